@@ -6,6 +6,7 @@ import {
   createHash,
   createPrivateKey,
   createPublicKey,
+  createSecretKey,
   diffieHellman,
   hash,
   type KeyObject,
@@ -60,6 +61,21 @@ function hmac(key: Uint8Array, text: Uint8Array): Uint8Array {
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64url");
 
+/**
+ * Node.js 24.21 finds out that something is no KeyObject by errors that it throws and catches, whose stack traces take longer than the
+ * cryptography. So every key becomes one before it is used, and meanwhile errors have none.
+ */
+function keyOf<T>(create: (given: T) => KeyObject, given: T): KeyObject {
+  const { stackTraceLimit } = Error;
+  // Not an assignment, which throws under --frozen-intrinsics.
+  Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return create(given);
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
+}
+
 /** Before Node.js 26 a private key as JWK may come with any public part: that is worked out anew. */
 const ANY_PUBLIC_PART =
   Number.parseInt(process.versions.node, 10) < 26 ? base64url(new Uint8Array(32)) : null;
@@ -68,13 +84,13 @@ const ANY_PUBLIC_PART =
 function privateX25519(secret: Uint8Array): KeyObject {
   if (ANY_PUBLIC_PART !== null) {
     const key = { kty: "OKP", crv: "X25519", d: base64url(secret), x: ANY_PUBLIC_PART };
-    return createPrivateKey({ key, format: "jwk" });
+    return keyOf(createPrivateKey, { key, format: "jwk" });
   }
-  return createPrivateKey({ key: Buffer.concat([PRIVATE_HEAD, secret]), format: "der", type: "pkcs8" });
+  return keyOf(createPrivateKey, { key: Buffer.concat([PRIVATE_HEAD, secret]), format: "der", type: "pkcs8" });
 }
 
 const publicX25519 = (key: Uint8Array): KeyObject =>
-  createPublicKey({ key: { kty: "OKP", crv: "X25519", x: base64url(key) }, format: "jwk" });
+  keyOf(createPublicKey, { key: { kty: "OKP", crv: "X25519", x: base64url(key) }, format: "jwk" });
 
 /** Whom everybody checks signatures of: root and managers. */
 const MOST_KEYS = 256;
@@ -86,7 +102,7 @@ function publicP256(key: Uint8Array): KeyObject {
   if (known === undefined) {
     const x = base64url(key.subarray(1, 1 + COORDINATE_BYTES));
     const y = base64url(key.subarray(1 + COORDINATE_BYTES));
-    known = createPublicKey({ key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
+    known = keyOf(createPublicKey, { key: { kty: "EC", crv: "P-256", x, y }, format: "jwk" });
     if (publicKeys.size === MOST_KEYS) publicKeys.clear();
     publicKeys.set(text, known);
   }
@@ -95,8 +111,9 @@ function publicP256(key: Uint8Array): KeyObject {
 
 const NAMES = { 16: "aes-128-gcm", 24: "aes-192-gcm", 32: "aes-256-gcm" } as const;
 
-const aesGcm: AeadFactory = (key) => {
-  const name = NAMES[key.length as keyof typeof NAMES];
+const aesGcm: AeadFactory = (bytes) => {
+  const name = NAMES[bytes.length as keyof typeof NAMES];
+  const key = createSecretKey(bytes);
   return {
     seal: (nonce, aad, text, tag) => {
       const cipher = createCipheriv(name, key, nonce).setAAD(aad);

@@ -137,7 +137,8 @@ const bundleProgram = (build) =>
     format: "cjs",
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "moduleUrl" },
-    banner: { js: 'const moduleUrl=require("node:url").pathToFileURL(__filename).href;' },
+    // The bundler's own directive stands behind the banner, where it says nothing.
+    banner: { js: '"use strict";const moduleUrl=require("node:url").pathToFileURL(__filename).href;' },
     sourcemap: true,
     sourcesContent: false,
   });
