@@ -8,6 +8,7 @@ import {
   createPublicKey,
   createSecretKey,
   diffieHellman,
+  type ECDH,
   hash,
   type KeyObject,
   verify,
@@ -33,16 +34,17 @@ const digest =
     ? (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("binary")
     : (bytes: Uint8Array): string => hash("sha256", bytes, "binary");
 
-function sha256(bytes: Uint8Array): Uint8Array {
+function hashInto(room: Uint8Array, at: number, bytes: Uint8Array): Uint8Array {
   const text = digest(bytes);
-  const sum = new Uint8Array(HASH_BYTES);
-  for (let i = 0; i < HASH_BYTES; i++) sum[i] = text.charCodeAt(i);
-  return sum;
+  for (let i = 0; i < HASH_BYTES; i++) room[at + i] = text.charCodeAt(i);
+  return room;
 }
+
+const sha256 = (bytes: Uint8Array): Uint8Array => hashInto(new Uint8Array(HASH_BYTES), 0, bytes);
 
 /** Room for the two texts of an HMAC, whose first blocks are made of the key. */
 const inner = new Uint8Array(HASH_BLOCK_BYTES + LONGEST_IN_ROOM);
-const outer = Buffer.alloc(HASH_BLOCK_BYTES + HASH_BYTES);
+const outer = new Uint8Array(HASH_BLOCK_BYTES + HASH_BYTES);
 
 /** createHmac takes four times as long for short texts. `key`: 64 bytes at most. */
 function hmac(key: Uint8Array, text: Uint8Array): Uint8Array {
@@ -55,7 +57,7 @@ function hmac(key: Uint8Array, text: Uint8Array): Uint8Array {
     outer[i] ^= key[i];
   }
   first.set(text, HASH_BLOCK_BYTES);
-  outer.write(digest(first), HASH_BLOCK_BYTES, "binary");
+  hashInto(outer, HASH_BLOCK_BYTES, first);
   return sha256(outer);
 }
 
@@ -86,7 +88,11 @@ function privateX25519(secret: Uint8Array): KeyObject {
     const key = { kty: "OKP", crv: "X25519", d: base64url(secret), x: ANY_PUBLIC_PART };
     return keyOf(createPrivateKey, { key, format: "jwk" });
   }
-  return keyOf(createPrivateKey, { key: Buffer.concat([PRIVATE_HEAD, secret]), format: "der", type: "pkcs8" });
+  return keyOf(createPrivateKey, {
+    key: Buffer.concat([PRIVATE_HEAD, secret]),
+    format: "der",
+    type: "pkcs8",
+  });
 }
 
 const publicX25519 = (key: Uint8Array): KeyObject =>
@@ -119,7 +125,8 @@ const aesGcm: AeadFactory = (bytes) => {
       const cipher = createCipheriv(name, key, nonce).setAAD(aad);
       text.set(cipher.update(text));
       cipher.final();
-      tag.set(cipher.getAuthTag().subarray(0, tag.length));
+      const whole = cipher.getAuthTag();
+      tag.set(tag.length === whole.length ? whole : whole.subarray(0, tag.length));
     },
     open: (nonce, aad, text, tag) => {
       const cipher = createDecipheriv(name, key, nonce, { authTagLength: tag.length });
@@ -135,13 +142,16 @@ const aesGcm: AeadFactory = (bytes) => {
   };
 };
 
+/** Takes one key after the other: making it costs more than a point. */
+let curve: ECDH | undefined;
+
 const PRIMITIVES: Primitives = {
   sha256,
   hmac,
   p256Public: (secret) => {
-    const ecdh = createECDH("prime256v1");
-    ecdh.setPrivateKey(secret);
-    return plain(ecdh.getPublicKey());
+    curve ??= createECDH("prime256v1");
+    curve.setPrivateKey(secret);
+    return plain(curve.getPublicKey());
   },
   p256Verify: (signature, message, key) => verify("sha256", message, publicP256(key), signature),
   x25519: (secret) => {

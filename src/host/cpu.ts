@@ -17,6 +17,8 @@ export interface Task {
   vruntimeNs: number;
   /** What is left of the work that it asked for last. */
   workNs: number;
+  /** It is about to run. The processor's to write. */
+  isNext: boolean;
   /** Goes on with its program. */
   run(): void;
 }
@@ -29,12 +31,12 @@ export class Cpu implements EventSink {
   private current: Task | null = null;
   private sinceNs = 0;
   private stepping = false;
-  /** Somebody who wanted to compute had to let those of `next` call the kernel first. */
+  /** Somebody who wanted to compute had to let those that are next call the kernel first. */
   private deferred = false;
   /** Number of the event at which the work of `current` ends. */
   private turn = 0;
-  /** Those that are about to run: nobody else gets the processor before. */
-  private readonly next = new Set<Task>();
+  /** How many are about to run: nobody else gets the processor before. */
+  private next = 0;
   private readonly queue: Task[] = [];
   private minVruntimeNs = 0;
 
@@ -52,8 +54,7 @@ export class Cpu implements EventSink {
   /** The same at once: it handles text, which costs nothing here, unless it turns into a program. */
   startPromptly(task: Task): void {
     task.vruntimeNs = this.minVruntimeNs;
-    this.next.add(task);
-    this.sim.schedule(this.sim.now, this, task);
+    this.runIn(task, 0);
   }
 
   /** A program that slept goes on in `delayNs`, if the processor is free or the program comes first; else when it is its turn. */
@@ -67,13 +68,23 @@ export class Cpu implements EventSink {
       }
       if (current.workNs > 0) this.suspend(current);
     }
-    this.next.add(task);
+    this.runIn(task, delayNs);
+  }
+
+  private runIn(task: Task, delayNs: number): void {
+    if (!task.isNext) this.next++;
+    task.isNext = true;
     this.sim.schedule(this.sim.now + delayNs, this, task);
+  }
+
+  private callOff(task: Task): void {
+    if (task.isNext) this.next--;
+    task.isNext = false;
   }
 
   /** Runs the next part of a program, and gives the processor on. */
   private step(task: Task): void {
-    this.next.delete(task);
+    this.callOff(task);
     this.current = task;
     this.sinceNs = this.sim.now;
     task.workNs = 0;
@@ -82,7 +93,7 @@ export class Cpu implements EventSink {
     this.stepping = false;
     this.current = null;
     if (task.workNs > 0) {
-      if (this.next.size === 0 && !this.deferred) {
+      if (this.next === 0 && !this.deferred) {
         this.compute(task);
         return;
       }
@@ -94,7 +105,7 @@ export class Cpu implements EventSink {
 
   /** Forgets a program that ended. */
   remove(task: Task): void {
-    this.next.delete(task);
+    this.callOff(task);
     const i = this.queue.indexOf(task);
     if (i >= 0) this.queue.splice(i, 1);
     task.workNs = 0;
@@ -103,7 +114,7 @@ export class Cpu implements EventSink {
     this.reschedule();
   }
 
-  /** The work of `current` ends, or one of `next` runs. */
+  /** The work of `current` ends, or one that is next runs. */
   onEvent(arg: unknown): void {
     if (!this.sim.enter(this.owner)) {
       this.sim.hold(this.owner, this, arg);
@@ -111,7 +122,7 @@ export class Cpu implements EventSink {
     }
     const { current } = this;
     if (typeof arg !== "number") {
-      if (this.next.has(arg as Task)) this.step(arg as Task);
+      if ((arg as Task).isNext) this.step(arg as Task);
     } else if (arg === this.turn && current !== null) {
       this.charge(current);
       this.step(current);
@@ -142,17 +153,14 @@ export class Cpu implements EventSink {
 
   /** Gives a free processor to who had least of it. */
   private reschedule(): void {
-    if (this.current !== null || this.next.size > 0 || this.queue.length === 0) return;
+    if (this.current !== null || this.next > 0 || this.queue.length === 0) return;
     this.deferred = false;
     let first = 0;
     for (let i = 1; i < this.queue.length; i++)
       if (this.queue[i].vruntimeNs < this.queue[first].vruntimeNs) first = i;
     const task = this.queue.splice(first, 1)[0];
     if (task.workNs > 0) this.compute(task);
-    else {
-      this.next.add(task);
-      this.sim.schedule(this.sim.now + WAKEUP_NS, this, task);
-    }
+    else this.runIn(task, WAKEUP_NS);
   }
 
   private compute(task: Task): void {

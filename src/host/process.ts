@@ -58,7 +58,8 @@ export function* giveWay(): Co<void> {
 
 /** Waits until `queue` is woken; "timeout" when `timeoutNs` is over before. */
 export function* waitFor(queue: WaitQueue, timeoutNs?: number): Co<Wake> {
-  return yield timeoutNs === undefined ? { queues: [queue] } : { queues: [queue], timeoutNs };
+  const queues = [queue];
+  return yield { queues, timeoutNs };
 }
 
 /** Thrown into a program by a signal; runs its `finally` blocks. */
@@ -79,6 +80,8 @@ export function* untilInterrupted(part: Co<void>): Co<void> {
     if (!(error instanceof KilledError) || error.signal !== SIGINT) throw error;
   }
 }
+
+const NO_QUEUES: readonly WaitQueue[] = [];
 
 export class Process implements Waiter, EventSink, Task {
   readonly pid: number;
@@ -107,6 +110,7 @@ export class Process implements Waiter, EventSink, Task {
   readonly exited = new WaitQueue();
   vruntimeNs = 0;
   workNs = 0;
+  isNext = false;
   /** What it waits for the end of; null when it waits for something else. */
   child: Process | null = null;
   /** The signal that ended it; 0: it ended by itself. */
@@ -122,7 +126,7 @@ export class Process implements Waiter, EventSink, Task {
   private pending = 0;
   private isHeld = false;
   private routine: Co<number> | null = null;
-  private waitingOn: readonly WaitQueue[] = [];
+  private waitingOn = NO_QUEUES;
   private generation = 0;
   private wake: Wake = "woken";
   private promptly = false;
@@ -239,8 +243,9 @@ export class Process implements Waiter, EventSink, Task {
       return;
     }
     this.promptly = value.promptly === true;
-    this.waitingOn = value.queues ?? [];
-    for (const queue of this.waitingOn) queue.add(this);
+    const queues = value.queues ?? NO_QUEUES;
+    this.waitingOn = queues;
+    for (let i = 0; i < queues.length; i++) queues[i].add(this);
     if (value.timeoutNs !== undefined) sim.schedule(sim.now + value.timeoutNs, this, this.generation);
   }
 
@@ -262,8 +267,9 @@ export class Process implements Waiter, EventSink, Task {
   }
 
   private stopWaiting(): void {
-    for (const queue of this.waitingOn) queue.remove(this);
-    this.waitingOn = [];
+    const queues = this.waitingOn;
+    for (let i = 0; i < queues.length; i++) queues[i].remove(this);
+    this.waitingOn = NO_QUEUES;
   }
 
   private exit(status: number): void {

@@ -7,22 +7,31 @@ export interface Waiter {
 }
 
 export class WaitQueue {
-  private waiters: Waiter[] = [];
+  /** Mostly nobody waits, or one: only who comes behind that one is in a list. */
+  private first: Waiter | null = null;
+  private others: Waiter[] | null = null;
 
   add(waiter: Waiter): void {
-    if (!this.waiters.includes(waiter)) this.waiters.push(waiter);
+    if (this.first === null) this.first = waiter;
+    else if (this.first !== waiter && this.others?.includes(waiter) !== true) {
+      this.others ??= [];
+      this.others.push(waiter);
+    }
   }
 
   remove(waiter: Waiter): void {
-    const i = this.waiters.indexOf(waiter);
-    if (i >= 0) this.waiters.splice(i, 1);
+    const { others } = this;
+    if (this.first === waiter) this.first = others?.shift() ?? null;
+    else if (others?.includes(waiter) === true) others.splice(others.indexOf(waiter), 1);
   }
 
   /** Wakes everybody who waits now. */
   wake(): void {
-    if (this.waiters.length === 0) return;
-    const woken = this.waiters;
-    this.waiters = [];
-    for (const waiter of woken) waiter.onWake();
+    const { first, others } = this;
+    if (first === null) return;
+    this.first = null;
+    this.others = null;
+    first.onWake();
+    if (others !== null) for (const waiter of others) waiter.onWake();
   }
 }

@@ -35,21 +35,24 @@ export class Daemon {
 
   /** Starts a routine; an error of a system call ends it. */
   go(routine: () => Co<void>): Process {
-    const { machine, process, threads } = this;
+    const { machine, process } = this;
     const thread = new Process(machine, process.pid, process.ns, COMM);
-    threads.add(thread);
-    thread.start(function* () {
-      try {
-        yield* routine();
-        return 0;
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-        return 1;
-      } finally {
-        threads.delete(thread);
-      }
-    });
+    this.threads.add(thread);
+    thread.start(() => this.threadMain(thread, routine));
     return thread;
+  }
+
+  /** A method: V8 gives each generator that is a closure a class of its own, and every connection is a routine. */
+  private *threadMain(thread: Process, routine: () => Co<void>): Co<number> {
+    try {
+      yield* routine();
+      return 0;
+    } catch (error) {
+      if (!(error instanceof SysError)) throw error;
+      return 1;
+    } finally {
+      this.threads.delete(thread);
+    }
   }
 
   /** Writes a line into the log of the engine (logrus, whose text the journal keeps); `fields` stand in order of their names. */

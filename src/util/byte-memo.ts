@@ -10,21 +10,18 @@ const LARGE_SLOTS = 16;
 /** So many bytes of a text, evenly spread, say where it is kept. */
 const HASHED_BYTES = 32;
 /** From here on words are compared. */
-const WORDS_BYTES = 256;
+const WORDS_BYTES = 96;
 
 function areEqual(a: Uint8Array, b: Uint8Array): boolean {
   const { length } = a;
   if (a === b) return true;
   if (length !== b.length) return false;
   let i = 0;
-  if (length >= WORDS_BYTES && ((a.byteOffset ^ b.byteOffset) & 3) === 0) {
-    const first = -a.byteOffset & 3;
-    for (; i < first; i++) if (a[i] !== b[i]) return false;
-    const words = (length - first) >> 2;
-    const x = new Int32Array(a.buffer, a.byteOffset + first, words);
-    const y = new Int32Array(b.buffer, b.byteOffset + first, words);
-    for (let at = 0; at < words; at++) if (x[at] !== y[at]) return false;
-    i = first + words * 4;
+  if (length >= WORDS_BYTES) {
+    if (a.buffer === b.buffer && a.byteOffset === b.byteOffset) return true;
+    const x = new DataView(a.buffer, a.byteOffset);
+    const y = new DataView(b.buffer, b.byteOffset);
+    for (; i + 3 < length; i += 4) if (x.getInt32(i, true) !== y.getInt32(i, true)) return false;
   }
   for (; i < length; i++) if (a[i] !== b[i]) return false;
   return true;
@@ -33,11 +30,13 @@ function areEqual(a: Uint8Array, b: Uint8Array): boolean {
 /** What is known of bytes. Neither those that are handed in nor what is kept is ever written again. */
 export class ByteMap<T> {
   private readonly slots: number;
-  private readonly known: ({ readonly bytes: Uint8Array; readonly value: T } | undefined)[] = [];
+  private readonly known: ({ readonly bytes: Uint8Array; readonly value: T } | undefined)[];
 
   /** `slots`: a power of two; a text takes the place of another that falls on the same one. */
   constructor(slots: number) {
     this.slots = slots;
+    // V8 makes a dictionary of an array that is written here and there.
+    this.known = new Array(slots).fill(undefined);
   }
 
   find(bytes: Uint8Array): T | undefined {

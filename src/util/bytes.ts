@@ -14,6 +14,13 @@ export type Part = number | Uint8Array | Length | readonly Part[];
 export const u16 = (value: number): Part => [value >> 8, value];
 export const u32 = (value: number): Part => [value >> 24, value >> 16, value >> 8, value];
 
+/** The number that stands in `size` bytes from `at` on, six at most. */
+export function numberIn(bytes: Uint8Array, at: number, size: number): number {
+  let value = 0;
+  for (let i = at; i < at + size; i++) value = value * 256 + bytes[i];
+  return value;
+}
+
 /** Where a message is written, up to the end: one at a time. */
 let room = new Uint8Array(4096);
 /** Where it begins so far. */

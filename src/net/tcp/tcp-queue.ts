@@ -15,7 +15,8 @@ export const TCPCB_LOST = 4;
 export const TCPCB_SKB_END = 8;
 export const TCPCB_EVER_RETRANS = 0x80;
 
-const FIRST_BYTES = 4096;
+const NO_BYTES = new Uint8Array(0);
+const FIRST_BYTES = 2048;
 /** Most connections never have more at a time. V8 makes arrays of up to 64 bytes with little work. */
 const FIRST_RECORDS = 8;
 /** Memory of a buffer beside its data: the sk_buff and a kmalloc-1024 head (SKB_TRUESIZE in tcp_stream_alloc_skb). */
@@ -35,7 +36,7 @@ export class TcpWriteQueue {
   flags = new Uint8Array(FIRST_RECORDS);
   state = new Uint8Array(FIRST_RECORDS);
   sentNs = new Float64Array(FIRST_RECORDS);
-  private bytes = new Uint8Array(0);
+  private bytes = NO_BYTES;
   /** Sequence number of the first data byte of the connection. */
   private origin = 0;
 
@@ -182,7 +183,7 @@ export class TcpWriteQueue {
     this.sent = 0;
     this.tail = 0;
     this.skbs = 0;
-    this.bytes = new Uint8Array(0);
+    this.bytes = NO_BYTES;
   }
 
   private growBytes(needed: number, una: number, used: number): void {

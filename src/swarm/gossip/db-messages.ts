@@ -191,9 +191,9 @@ function putHead(bytes: Uint8Array, start: number, no: number, length: number): 
   return at;
 }
 
-/** The envelopes that stand in a compound: parts of it, no copies. Each is the first field of a message of its own. */
-function envelopesOf(compound: Uint8Array): Uint8Array[] {
-  const found: Uint8Array[] = [];
+/** What the envelopes hold that stand in a compound. Each is the first field of a message of its own. */
+function readCompound(compound: Uint8Array): DbMessage[] {
+  const found: DbMessage[] = [];
   for (let at = 0; at < compound.length; ) {
     let length = 0;
     for (let field = 0; field < 2; field++) {
@@ -204,7 +204,9 @@ function envelopesOf(compound: Uint8Array): Uint8Array[] {
       for (; compound[at] > 127; shift += 7) length |= (compound[at++] & 127) << shift;
       length |= compound[at++] << shift;
     }
-    found.push(compound.subarray(at, at + length));
+    const one = compound.subarray(at, at + length);
+    if (one[1] === TYPE.table) found.push(records.of(one));
+    else for (const message of readMessages(one)) found.push(message);
     at += length;
   }
   return found;
@@ -298,7 +300,7 @@ function readMessages(bytes: Uint8Array): readonly DbMessage[] {
     case TYPE.bulkSync:
       return [{ kind: "sync", sync: bulkSync.decode(data) }];
     case TYPE.compound:
-      return envelopesOf(data).flatMap(readMessages);
+      return readCompound(data);
     default:
       return [];
   }

@@ -128,13 +128,17 @@ export class GossipReadKeys {
     if (end <= NONCE_BYTES || sealed[0] !== VERSION) return null;
     const text = sealed.subarray(1 + NONCE_BYTES, end);
     const nonce = sealed.subarray(1, 1 + NONCE_BYTES);
-    const fits = this.ciphers.some((cipher) => cipher.open(nonce, aad, text, sealed.subarray(end)));
-    return fits ? text : null;
+    const tag = sealed.subarray(end);
+    const { ciphers } = this;
+    for (let i = 0; i < ciphers.length; i++) if (ciphers[i].open(nonce, aad, text, tag)) return text;
+    return null;
   }
 }
 
 /** Where messages are encrypted: whoever sends one copies it at once. */
 const room = new Uint8Array(65536);
+const nonce = new Uint8Array(NONCE_BYTES);
+const tag = new Uint8Array(TAG_BYTES);
 
 /** The same, to write with too: by the first one. */
 export class GossipKeys extends GossipReadKeys {
@@ -150,15 +154,12 @@ export class GossipKeys extends GossipReadKeys {
     const size = 1 + NONCE_BYTES + text.length + TAG_BYTES;
     const bytes = size > room.length ? new Uint8Array(size) : room.subarray(0, size);
     bytes[0] = VERSION;
-    for (let i = 1; i <= NONCE_BYTES; i++) bytes[i] = this.prng.i32() >>> 24;
+    for (let i = 0; i < NONCE_BYTES; i++) nonce[i] = this.prng.i32() >>> 24;
+    bytes.set(nonce, 1);
     bytes.set(text, 1 + NONCE_BYTES);
-    const end = bytes.length - TAG_BYTES;
-    this.ciphers[0].seal(
-      bytes.subarray(1, 1 + NONCE_BYTES),
-      aad,
-      bytes.subarray(1 + NONCE_BYTES, end),
-      bytes.subarray(end),
-    );
+    const end = size - TAG_BYTES;
+    this.ciphers[0].seal(nonce, aad, bytes.subarray(1 + NONCE_BYTES, end), tag);
+    bytes.set(tag, end);
     return bytes;
   }
 }

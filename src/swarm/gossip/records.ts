@@ -52,9 +52,10 @@ export class Records {
 
   /** The messages of these networks' records at the time `now`, sorted by network, table and key. */
   messagesOf(networks: readonly string[], now: number): Uint8Array[] {
-    return networks
-      .toSorted()
-      .flatMap((id) => (this.networks.get(id) ?? []).map((entry) => told(entry, now)));
+    const messages: Uint8Array[] = [];
+    for (const id of networks.toSorted())
+      for (const entry of this.networks.get(id) ?? []) messages.push(told(entry, now));
+    return messages;
   }
 }
 

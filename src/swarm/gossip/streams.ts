@@ -4,7 +4,7 @@ import { connectTcp } from "../../host/socket.ts";
 import type { TcpSock } from "../../net/tcp/tcp-sock.ts";
 import { Timer } from "../../sim/timer.ts";
 import { WaitQueue } from "../../sim/wait-queue.ts";
-import { concat, u32 } from "../../util/bytes.ts";
+import { concat, numberIn, u32 } from "../../util/bytes.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Daemon } from "../daemon.ts";
 import { TcpPipe } from "../wire/tcp-pipe.ts";
@@ -45,7 +45,7 @@ export class StreamReader {
     this.length += bytes.length;
     if (this.length < HEAD_BYTES) return null;
     const first = this.parts[0].length < HEAD_BYTES ? concat(this.parts) : this.parts[0];
-    const end = HEAD_BYTES + new DataView(first.buffer, first.byteOffset).getUint32(1);
+    const end = HEAD_BYTES + numberIn(first, 1, 4);
     this.size = end;
     if (this.length < end) return null;
     const all = concat(this.parts);

@@ -3,7 +3,7 @@
  * call ended stands in the last header fields. Calls that a manager passes on say for whom (swarmkit ca/forward.go).
  */
 import { WaitQueue } from "../../sim/wait-queue.ts";
-import { concat } from "../../util/bytes.ts";
+import { concat, numberIn } from "../../util/bytes.ts";
 import type { Prng } from "../../util/prng.ts";
 import { type RpcCode, RpcError } from "../rpc-error.ts";
 import {
@@ -66,7 +66,7 @@ class MessageReader {
     this.input = this.input.length === 0 ? bytes : concat([this.input, bytes]);
     const found: Uint8Array[] = [];
     while (this.input.length >= HEAD_BYTES) {
-      const end = HEAD_BYTES + new DataView(this.input.buffer, this.input.byteOffset).getUint32(1);
+      const end = HEAD_BYTES + numberIn(this.input, 1, 4);
       if (this.input.length < end) break;
       found.push(this.input.subarray(HEAD_BYTES, end));
       this.input = this.input.subarray(end);

@@ -2,7 +2,7 @@
  * One end of an HTTP/2 connection (RFC 9113) as gRPC uses it (grpc-go internal/transport): streams that each carry one call,
  * credit for what may be sent, and pings that measure the way after data. What one event brings forth leaves together.
  */
-import { concat, type Part, u32 } from "../../../util/bytes.ts";
+import { concat, numberIn, type Part, u32 } from "../../../util/bytes.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import { type Headers, HpackDecoder, HpackEncoder } from "./hpack.ts";
 
@@ -216,13 +216,11 @@ export class Http2Connection {
         this.awaitsPreface = false;
       }
       while (this.input.length >= HEAD_BYTES) {
-        const [high, middle, low, type, flags] = this.input;
-        const end = HEAD_BYTES + high * 65536 + middle * 256 + low;
-        if (this.input.length < end) return;
-        const id = new DataView(this.input.buffer, this.input.byteOffset).getUint32(5) & 0x7fffffff;
-        const body = this.input.subarray(HEAD_BYTES, end);
-        this.input = this.input.subarray(end);
-        this.hear(type, flags, id, body);
+        const { input } = this;
+        const end = HEAD_BYTES + numberIn(input, 0, 3);
+        if (input.length < end) return;
+        this.input = end === input.length ? NOTHING : input.subarray(end);
+        this.hear(input[3], input[4], numberIn(input, 5, 4) & 0x7fffffff, input.subarray(HEAD_BYTES, end));
       }
     });
   }
@@ -252,7 +250,7 @@ export class Http2Connection {
         else this.isPinging = false;
         return;
       case WINDOW_UPDATE: {
-        const more = new DataView(body.buffer, body.byteOffset).getUint32(0);
+        const more = numberIn(body, 0, 4);
         const stream = this.streams.get(id);
         if (id === 0) this.credit += more;
         else if (stream !== undefined) stream.credit += more;

@@ -8,6 +8,11 @@ import { huffmanDecode, huffmanEncode } from "./huffman.ts";
 
 export type Headers = readonly (readonly [name: string, value: string])[];
 
+interface Field {
+  readonly name: string;
+  readonly value: string;
+}
+
 const TABLE_BYTES = 4096;
 const ENTRY_OVERHEAD = 32;
 const STATIC =
@@ -19,46 +24,45 @@ date|etag|expect|expires|from|host|if-match|if-modified-since|if-none-match|if-r
 link|location|max-forwards|proxy-authenticate|proxy-authorization|range|referer|refresh|retry-after|server|set-cookie
 strict-transport-security|transfer-encoding|user-agent|vary|via|www-authenticate`
     .split(/[|\n]/)
-    .map((field): readonly [string, string] => {
+    .map((field): Field => {
       const at = field.indexOf(" ");
-      return at < 0 ? [field, ""] : [field.slice(0, at), field.slice(at + 1)];
+      return at < 0 ? { name: field, value: "" } : { name: field.slice(0, at), value: field.slice(at + 1) };
     });
 
-/** Where a name stands first in that table, and a whole field. */
-const NAMES = indexOf(([name]) => name);
-const FIELDS = indexOf(([name, value]) => `${name} ${value}`);
-
-function indexOf(keyOf: (field: readonly [string, string]) => string): ReadonlyMap<string, number> {
-  return new Map(STATIC.map((field, i) => [keyOf(field), i + 1] as const).reverse());
-}
+/** Where a name stands first in that table; its other values follow. */
+const NAMES: ReadonlyMap<string, number> = new Map(
+  STATIC.map(({ name }, i) => [name, i + 1] as const).reverse(),
+);
 
 /** What one side has said and may refer to. */
 class FieldTable {
-  private readonly recent: (readonly [string, string])[] = [];
+  private readonly recent: Field[] = [];
   private bytes = 0;
 
   add(name: string, value: string): void {
-    this.recent.unshift([name, value]);
+    this.recent.unshift({ name, value });
     this.bytes += name.length + value.length + ENTRY_OVERHEAD;
     while (this.bytes > TABLE_BYTES) {
-      const [oldName, oldValue] = this.recent.pop()!;
-      this.bytes -= oldName.length + oldValue.length + ENTRY_OVERHEAD;
+      const old = this.recent.pop()!;
+      this.bytes -= old.name.length + old.value.length + ENTRY_OVERHEAD;
     }
   }
 
-  at(index: number): readonly [string, string] {
+  at(index: number): Field {
     return index <= STATIC.length ? STATIC[index - 1] : this.recent[index - STATIC.length - 1];
   }
 
   /** Index of a field, and of its name alone; 0: it is not there. */
   find(name: string, value: string): { readonly whole: number; readonly name: number } {
-    let whole = FIELDS.get(`${name} ${value}`) ?? 0;
+    let whole = 0;
     let named = NAMES.get(name) ?? 0;
+    for (let i = named; i > 0 && i <= STATIC.length && STATIC[i - 1].name === name; i++)
+      if (STATIC[i - 1].value === value) whole = i;
     for (let i = 0; i < this.recent.length && whole === 0; i++) {
-      const [oldName, oldValue] = this.recent[i];
-      if (oldName !== name) continue;
+      const old = this.recent[i];
+      if (old.name !== name) continue;
       if (named === 0) named = STATIC.length + i + 1;
-      if (oldValue === value) whole = STATIC.length + i + 1;
+      if (old.value === value) whole = STATIC.length + i + 1;
     }
     return { whole, name: named };
   }
@@ -135,12 +139,12 @@ export class HpackDecoder {
     };
     while (at < bytes.length) {
       if (bytes[at] >= 0x80) {
-        const [name, value] = this.table.at(number(7));
+        const { name, value } = this.table.at(number(7));
         headers.set(name, value);
         continue;
       }
       const index = number(6);
-      const name = index > 0 ? this.table.at(index)[0] : text();
+      const name = index > 0 ? this.table.at(index).name : text();
       const value = text();
       this.table.add(name, value);
       headers.set(name, value);

@@ -2,7 +2,7 @@
  * One end of a TLS 1.3 connection (RFC 8446) between nodes of a swarm, as a pure machine: bytes of the wire go in and out, and
  * what they say. The client checks the server's certificate when it knows the root; the server asks for one and takes none too.
  */
-import { concat, u16 } from "../../../util/bytes.ts";
+import { concat, numberIn, u16 } from "../../../util/bytes.ts";
 import type { Prng } from "../../../util/prng.ts";
 import { type Certificate, type Credentials, distrust, holderOf, readCertificate } from "./certificate.ts";
 import {
@@ -130,7 +130,7 @@ export class TlsConnection {
       records.push(record);
       at = end;
     }
-    this.host.send(concat(records));
+    this.host.send(records.length === 1 ? records[0] : concat(records));
   }
 
   /** Says that nothing more comes. */
@@ -143,7 +143,7 @@ export class TlsConnection {
   receive(bytes: Uint8Array): void {
     this.input = this.input.length === 0 ? bytes : concat([this.input, bytes]);
     while (!this.isOver && this.input.length >= HEADER_BYTES) {
-      const end = HEADER_BYTES + this.input[3] * 256 + this.input[4];
+      const end = HEADER_BYTES + numberIn(this.input, 3, 2);
       if (this.input.length < end) return;
       const header = this.input.subarray(0, HEADER_BYTES);
       const body = this.input.slice(HEADER_BYTES, end);
@@ -195,8 +195,7 @@ export class TlsConnection {
   private gather(part: Uint8Array): void {
     this.heard = this.heard.length === 0 ? part : concat([this.heard, part]);
     while (!this.isOver && this.heard.length >= 4) {
-      const [, high, middle, low] = this.heard;
-      const end = 4 + high * 65536 + middle * 256 + low;
+      const end = 4 + numberIn(this.heard, 1, 3);
       if (this.heard.length < end) return;
       const message = this.heard.subarray(0, end);
       this.heard = this.heard.subarray(end);
@@ -326,7 +325,10 @@ export class TlsConnection {
   private sealed(type: number, text: Uint8Array): Uint8Array {
     const length = text.length + 1 + TAG_BYTES;
     const bytes = new Uint8Array(HEADER_BYTES + length);
-    bytes.set([APPLICATION, 3, 3, length >> 8, length & 255]);
+    bytes[0] = APPLICATION;
+    bytes[1] = bytes[2] = 3;
+    bytes[3] = length >> 8;
+    bytes[4] = length;
     bytes.set(text, HEADER_BYTES);
     bytes[HEADER_BYTES + text.length] = type;
     this.writing!.seal(bytes.subarray(0, HEADER_BYTES), bytes.subarray(HEADER_BYTES));

@@ -1,5 +1,5 @@
 /** Handshake messages of TLS 1.3 (RFC 8446, section 4) as Go's crypto/tls writes them between the nodes of a swarm. */
-import { concat, type Part, u16 } from "../../../util/bytes.ts";
+import { concat, numberIn, type Part, u16 } from "../../../util/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../util/utf8.ts";
 
 export const CLIENT_HELLO = 1;
@@ -143,11 +143,13 @@ export const certificateVerify = (signature: Uint8Array): Uint8Array =>
 
 export const finished = (data: Uint8Array): Uint8Array => handshake(FINISHED, data);
 
+const contextOf = (side: string): Uint8Array =>
+  utf8Encode(`${" ".repeat(64)}TLS 1.3, ${side} CertificateVerify\0`);
+const CONTEXTS = { client: contextOf("client"), server: contextOf("server") };
+
 /** What a CertificateVerify signs. */
-export function signedContent(side: "client" | "server", transcript: Uint8Array): Uint8Array {
-  const spaces = new Uint8Array(64).fill(32);
-  return concat([spaces, utf8Encode(`TLS 1.3, ${side} CertificateVerify`), 0, transcript]);
-}
+export const signedContent = (side: keyof typeof CONTEXTS, transcript: Uint8Array): Uint8Array =>
+  concat([CONTEXTS[side], transcript]);
 
 /** Reads from the front; what is too short gives undefined numbers, which end in a refused handshake. */
 class Reader {
@@ -163,9 +165,8 @@ class Reader {
   }
 
   number(size: number): number {
-    let value = 0;
-    for (let i = 0; i < size; i++) value = value * 256 + this.bytes[this.at++];
-    return value;
+    this.at += size;
+    return numberIn(this.bytes, this.at - size, size);
   }
 
   take(count: number): Uint8Array {
