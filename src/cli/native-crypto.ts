@@ -20,6 +20,7 @@ import { type Primitives, usePrimitives } from "../swarm/wire/tls/primitives.ts"
 const COORDINATE_BYTES = 32;
 const HASH_BYTES = 32;
 const HASH_BLOCK_BYTES = 64;
+const TAG_BYTES = 16;
 const LONGEST_IN_ROOM = 448;
 /** What stands before the 32 bytes of a private key for X25519 (RFC 8410, section 7). */
 const PRIVATE_HEAD = Buffer.from("302e020100300506032b656e04220420", "hex");
@@ -122,15 +123,18 @@ const aesGcm: AeadFactory = (bytes) => {
   const key = createSecretKey(bytes);
   return {
     seal: (nonce, aad, text, tag) => {
-      const cipher = createCipheriv(name, key, nonce).setAAD(aad);
+      const cipher = createCipheriv(name, key, nonce);
+      if (aad.length > 0) cipher.setAAD(aad);
       text.set(cipher.update(text));
       cipher.final();
       const whole = cipher.getAuthTag();
-      tag.set(tag.length === whole.length ? whole : whole.subarray(0, tag.length));
+      tag.set(tag.length === TAG_BYTES ? whole : whole.subarray(0, tag.length));
     },
     open: (nonce, aad, text, tag) => {
-      const cipher = createDecipheriv(name, key, nonce, { authTagLength: tag.length });
-      const clear = cipher.setAAD(aad).setAuthTag(tag).update(text);
+      const options = tag.length === TAG_BYTES ? undefined : { authTagLength: tag.length };
+      const cipher = createDecipheriv(name, key, nonce, options).setAuthTag(tag);
+      if (aad.length > 0) cipher.setAAD(aad);
+      const clear = cipher.update(text);
       try {
         cipher.final();
       } catch {

@@ -5,12 +5,14 @@
  */
 import type { EventSink, Sim } from "./sim.ts";
 
+const nothing = (): void => {};
+
 export class Timer implements EventSink {
   /** When it fires, ns; -1 when not armed. */
   expiresNs = -1;
   private queuedNs = -1;
   private readonly sim: Sim;
-  private readonly fire: () => void;
+  private fire: () => void;
 
   constructor(sim: Sim, fire: () => void) {
     this.sim = sim;
@@ -37,6 +39,12 @@ export class Timer implements EventSink {
 
   cancel(): void {
     this.expiresNs = -1;
+  }
+
+  /** It never fires again (timer_shutdown), and its entry in the queue keeps nothing of its owner alive. */
+  shutdown(): void {
+    this.expiresNs = -1;
+    this.fire = nothing;
   }
 
   onEvent(arg: unknown): void {

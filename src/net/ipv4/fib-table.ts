@@ -90,9 +90,8 @@ export class FibIndex {
     this.keyLens = new Int8Array(size).fill(-1);
     this.heads = new Array<FibAlias | null>(size).fill(null);
     for (const alias of routes) this.add(alias);
-    const present = [...new Set(routes.map((alias) => alias.prefixLen))].sort((a, b) => b - a);
-    this.lens = Int32Array.from(present);
-    this.masks = Int32Array.from(present.map(prefixToMask));
+    this.lens = new Int32Array(new Set(routes.map((alias) => alias.prefixLen))).sort().reverse();
+    this.masks = this.lens.map(prefixToMask);
   }
 
   private add(alias: FibAlias): void {

@@ -261,10 +261,9 @@ function startTable(table: Table): void {
     for (const hook of TABLE_HOOKS.nat) natOf(ns).registerTable(hook, iptDoTable, table);
     return;
   }
-  const entry = { name: `iptable_${name}`, priority: TABLE_PRIORITY[name], priv: table };
   for (const hook of TABLE_HOOKS[name]) {
     const fn = name === "mangle" && hook === NF_INET_LOCAL_OUT ? mangleOut : iptDoTable;
-    ns.hooks.register({ ...entry, hook, fn });
+    ns.hooks.register({ name: `iptable_${name}`, hook, priority: TABLE_PRIORITY[name], fn, priv: table });
   }
 }
 

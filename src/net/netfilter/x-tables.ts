@@ -182,7 +182,9 @@ export class Table {
   }
 
   chain(name: string): Chain | undefined {
-    return this.chains.find((chain) => chain.name === name);
+    const { chains } = this;
+    for (let i = 0; i < chains.length; i++) if (chains[i].name === name) return chains[i];
+    return undefined;
   }
 
   /** Puts a user's chain in its place: behind the built-in ones, by name as bytes. */

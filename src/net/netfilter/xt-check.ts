@@ -27,8 +27,9 @@ export function checkTable(table: Table): void {
 /** The hooks that each chain is reached from, as bits; ELOOP when a way leads back. */
 function hookMasks(table: Table): Map<string, number> {
   const masks = new Map<string, number>();
+  const path = new Set<string>();
   for (const chain of table.chains)
-    if (chain.hook !== -1) markChain(table, chain, 1 << chain.hook, masks, new Set());
+    if (chain.hook !== -1) markChain(table, chain, 1 << chain.hook, masks, path);
   return masks;
 }
 

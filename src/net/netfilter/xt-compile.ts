@@ -93,7 +93,7 @@ export class CompiledTable {
   private readonly noDevice: InterfaceRow;
 
   constructor(parts: CompiledParts) {
-    this.rules = Int32Array.from(parts.records);
+    this.rules = new Int32Array(parts.records);
     this.matches = parts.matches;
     this.targets = parts.targets;
     this.hookEntry = parts.hookEntry;
@@ -185,8 +185,8 @@ function emitChain(parts: CompiledParts, chain: Chain, starts: ReadonlyMap<strin
   if (chain.hook !== -1) parts.underflow[chain.hook] = parts.records.length;
   const kind = chain.hook === -1 ? T_RETURN : chain.policy === "DROP" ? T_DROP : T_ACCEPT;
   const noMatch = parts.matches.length;
-  const base = [RF_ANY, 0, 0, 0, 0, 0, noMatch, 0];
-  parts.records.push(...base, noMatch, noMatch, kind, 0, chain.slot, noMatch, ALL_PORTS, ALL_PORTS);
+  parts.records.push(RF_ANY, 0, 0, 0, 0, 0, noMatch, 0);
+  parts.records.push(noMatch, noMatch, kind, 0, chain.slot, noMatch, ALL_PORTS, ALL_PORTS);
   parts.origins.push({ chain, rule: null, number });
 }
 
@@ -216,10 +216,10 @@ function emitRule(
   const kinds = (ip.fragment ? RF_FRAGMENT : 0) | (any ? RF_ANY : 0) | (rare ? RF_RARE : 0);
   const flags = ip.invert | kinds | indexed;
   const [kind, operand] = emitTarget(parts, rule.spec, starts);
-  const base = [flags, ip.src, ip.srcMask, ip.dst, ip.dstMask, interfaces, allEnd, ip.proto];
   const sports = ported === null ? ALL_PORTS : packPorts(ported.sports);
   const dports = ported === null ? ALL_PORTS : packPorts(ported.dports);
-  parts.records.push(...base, from, end, kind, operand, rule.slot, allFrom, sports, dports);
+  parts.records.push(flags, ip.src, ip.srcMask, ip.dst, ip.dstMask, interfaces, allEnd, ip.proto);
+  parts.records.push(from, end, kind, operand, rule.slot, allFrom, sports, dports);
 }
 
 function packPorts(range: readonly [number, number]): number {

@@ -262,7 +262,7 @@ function rtxSynAck(req: TcpReqSock): boolean {
 export function reqDrop(req: TcpReqSock): void {
   if (req.closed) return;
   req.closed = true;
-  req.timer.cancel();
+  req.timer.shutdown();
   req.listener.requests--;
   if (req.retransmits === 0) req.listener.youngRequests--;
   tcpOf(req.ns).unhash(req);

@@ -99,6 +99,9 @@ function unhash(sk: TcpSock): void {
 /** Frees what a socket holds (inet_csk_destroy_sock). */
 export function tcpDestroy(sk: TcpSock): void {
   sk.closed = true;
+  sk.writeTimer.shutdown();
+  sk.delackTimer.shutdown();
+  sk.keepTimer.shutdown();
   tcpPurgeReceive(sk);
   sk.queue.clear();
 }

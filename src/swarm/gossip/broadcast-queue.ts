@@ -58,8 +58,11 @@ export class BroadcastQueue<M> {
   take(limit: number, members: number): { messages: M[]; bytes: number } {
     const most = RETRANSMIT_MULT * Math.ceil(Math.log10(members + 1));
     const { items } = this;
-    const taken: Queued<M>[] = [];
     let bytes = 0;
+    // Those at the front go together: mostly they are all.
+    let front = 0;
+    while (front < items.length && bytes + items[front].bytes <= limit) bytes += items[front++].bytes;
+    const taken = this.remove(0, front);
     for (let i = 0; i < items.length && bytes + this.leastBytes <= limit; ) {
       const item = items[i];
       if (bytes + item.bytes > limit) i++;
@@ -84,16 +87,24 @@ export class BroadcastQueue<M> {
 
   /** Those are over that were sent so often. */
   private finish(most: number): void {
-    const done = this.remove(this.placeOf(most * SIZE_ROOM * ORDER_ROOM), this.items.length);
+    const place = this.placeOf(most * SIZE_ROOM * ORDER_ROOM);
+    if (place === this.items.length) return;
+    const done = this.remove(place, this.items.length);
     for (const { about } of done) this.latest.delete(about);
     for (const { finished } of done) finished();
   }
 
   private insert(item: Queued<M>): void {
+    const { items, ranks } = this;
     const rank = rankOf(item);
+    if (ranks.length === 0 || ranks[ranks.length - 1] < rank) {
+      items.push(item);
+      ranks.push(rank);
+      return;
+    }
     const place = this.placeOf(rank);
-    this.items.splice(place, 0, item);
-    this.ranks.splice(place, 0, rank);
+    items.splice(place, 0, item);
+    ranks.splice(place, 0, rank);
   }
 
   private remove(place: number, count: number): Queued<M>[] {

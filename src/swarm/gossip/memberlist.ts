@@ -199,7 +199,7 @@ export class Memberlist {
   say(addr: number, message: ProbeMessage): void {
     if (this.udp === null || this.keys.isEmpty) return;
     const own = probeBytes(message, this.name);
-    const { messages } = this.queue.take(PACKET_ROOM - own.length, this.others().length + 1);
+    const { messages } = this.queue.take(PACKET_ROOM - own.length, this.alive().length + 1);
     this.send(addr, [own, ...messages], false);
   }
 
@@ -272,7 +272,7 @@ export class Memberlist {
   /** Also to those who have just died: whoever lives all the same can say so. */
   private gossip(): void {
     const dead = justDied(this.members.values(), this.lastDeathNs, this.daemon.machine.kernel.sim.now);
-    const targets = this.prng.shuffle([...this.others(), ...dead]).slice(0, GOSSIP_NODES);
+    const targets = this.prng.shuffle(this.alive().concat(dead)).slice(0, GOSSIP_NODES);
     for (const target of targets) this.flushTo(target);
     if (targets.length > 0) this.armGossip();
   }

@@ -2,7 +2,6 @@
 import type { Co } from "../../host/process.ts";
 import { connectTcp } from "../../host/socket.ts";
 import type { TcpSock } from "../../net/tcp/tcp-sock.ts";
-import { Timer } from "../../sim/timer.ts";
 import { WaitQueue } from "../../sim/wait-queue.ts";
 import { concat, numberIn, u32 } from "../../util/bytes.ts";
 import { SysError } from "../../util/errors.ts";
@@ -74,7 +73,7 @@ export class GossipStreams {
     pipe.start(() => {});
     pipe.write(framed(this.keys, text));
     pipe.finish();
-    this.limit(pipe, timeoutNs);
+    pipe.closeIn(timeoutNs);
   }
 
   /** Says something and waits for the answer. ECONNRESET: there is none. */
@@ -106,20 +105,13 @@ export class GossipStreams {
   /** Hands the message of an accepted connection to `take`, and sends back what that returns, all within `timeoutNs`. */
   serve(sk: TcpSock, timeoutNs: number, take: (message: Uint8Array) => Uint8Array | null): void {
     const pipe = new TcpPipe(this.daemon, sk);
-    this.limit(pipe, timeoutNs);
+    pipe.closeIn(timeoutNs);
     const reader = new StreamReader(this.keys);
     pipe.start((bytes) => {
       const message = this.keys.isEmpty ? null : reader.read(bytes);
       const answer = message === null ? null : take(message);
       if (answer !== null) pipe.write(framed(this.keys, compressed(answer)));
     });
-  }
-
-  /** Closes a connection that is still there by then: the other end may have lost its power (handleConn, SetDeadline). */
-  private limit(pipe: TcpPipe, timeoutNs: number): void {
-    new Timer(this.daemon.machine.kernel.sim, () => {
-      if (!pipe.sk.closed) pipe.close();
-    }).armIn(timeoutNs);
   }
 
   private *dial(addr: number, timeoutNs: number): Co<TcpPipe> {

@@ -4,6 +4,7 @@ import { canSend, closeSocket, shutdownTcp } from "../../host/socket.ts";
 import { tcpRecvmsg } from "../../net/tcp/tcp.ts";
 import { tcpSendmsg } from "../../net/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../net/tcp/tcp-sock.ts";
+import { Timer } from "../../sim/timer.ts";
 import { WaitQueue } from "../../sim/wait-queue.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Daemon } from "../daemon.ts";
@@ -19,6 +20,7 @@ export class TcpPipe {
   private readonly backlog: Uint8Array[] = [];
   /** What is in the backlog is the last. */
   private isFinishing = false;
+  private deadline: Timer | null = null;
 
   constructor(daemon: Daemon, sk: TcpSock) {
     this.daemon = daemon;
@@ -43,9 +45,18 @@ export class TcpPipe {
     this.daemon.go(() => this.pump(received));
   }
 
+  /** Closes a connection that is still there by then: the other end may have lost its power (Go's SetDeadline). */
+  closeIn(timeoutNs: number): void {
+    this.deadline = new Timer(this.daemon.machine.kernel.sim, () => {
+      if (!this.sk.closed) this.close();
+    });
+    this.deadline.armIn(timeoutNs);
+  }
+
   close(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
+    this.deadline?.shutdown();
     closeSocket(this.daemon.process, this.sk);
     this.ended.wake();
   }

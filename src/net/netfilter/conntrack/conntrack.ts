@@ -7,6 +7,7 @@ import {
   HOOK_NEEDS_CT,
   HOOK_NEEDS_FRAGMENT,
   type Hook,
+  type HookEntry,
   NF_ACCEPT,
   NF_INET_LOCAL_IN,
   NF_INET_LOCAL_OUT,
@@ -89,28 +90,33 @@ export function conntrackInit(ns: NetNs): void {
   ns.sysctl.register(new ConntrackSysctls(ct));
 }
 
+const DEFRAG = {
+  name: "nf_defrag_ipv4",
+  priority: NF_IP_PRI_CONNTRACK_DEFRAG,
+  fn: conntrackDefrag,
+  needs: HOOK_NEEDS_FRAGMENT,
+} as const;
+const CONFIRM = {
+  name: "nf_confirm",
+  priority: NF_IP_PRI_CONNTRACK_CONFIRM,
+  fn: conntrackConfirm,
+  needs: HOOK_NEEDS_CT,
+} as const;
+
+/** The same in every namespace (ipv4_defrag_ops, ipv4_conntrack_ops). */
+const CONNTRACK_OPS: readonly HookEntry[] = [
+  { ...DEFRAG, hook: NF_INET_PRE_ROUTING },
+  { ...DEFRAG, hook: NF_INET_LOCAL_OUT },
+  { name: "nf_conntrack", priority: NF_IP_PRI_CONNTRACK, hook: NF_INET_PRE_ROUTING, fn: conntrackIn },
+  { name: "nf_conntrack", priority: NF_IP_PRI_CONNTRACK, hook: NF_INET_LOCAL_OUT, fn: conntrackLocal },
+  { ...CONFIRM, hook: NF_INET_POST_ROUTING },
+  { ...CONFIRM, hook: NF_INET_LOCAL_IN },
+];
+
 /** Registers the hooks, once: called by whoever needs tracked packets (nat table, state matches). */
 export function conntrackEnable(ns: NetNs): void {
   const ct = conntrackOf(ns);
   if (ct.enabled) return;
   ct.enabled = true;
-  const defrag = {
-    name: "nf_defrag_ipv4",
-    priority: NF_IP_PRI_CONNTRACK_DEFRAG,
-    fn: conntrackDefrag,
-    needs: HOOK_NEEDS_FRAGMENT,
-  } as const;
-  const confirm = {
-    name: "nf_confirm",
-    priority: NF_IP_PRI_CONNTRACK_CONFIRM,
-    fn: conntrackConfirm,
-    needs: HOOK_NEEDS_CT,
-  } as const;
-  ns.hooks.register({ ...defrag, hook: NF_INET_PRE_ROUTING });
-  ns.hooks.register({ ...defrag, hook: NF_INET_LOCAL_OUT });
-  const priority = NF_IP_PRI_CONNTRACK;
-  ns.hooks.register({ name: "nf_conntrack", priority, hook: NF_INET_PRE_ROUTING, fn: conntrackIn });
-  ns.hooks.register({ name: "nf_conntrack", priority, hook: NF_INET_LOCAL_OUT, fn: conntrackLocal });
-  ns.hooks.register({ ...confirm, hook: NF_INET_POST_ROUTING });
-  ns.hooks.register({ ...confirm, hook: NF_INET_LOCAL_IN });
+  for (const entry of CONNTRACK_OPS) ns.hooks.register(entry);
 }

@@ -7,6 +7,7 @@ import { IPPROTO_ICMP, ipDaddr, ipProtocol, ipSaddr } from "../../../wire/ipv4.t
 import {
   HOOK_NEEDS_CT,
   type Hook,
+  type HookEntry,
   type HookFn,
   HookTable,
   NF_ACCEPT,
@@ -57,6 +58,16 @@ function tablePriority(hook: Hook): number {
   return manipOf(hook) === NF_NAT_MANIP_DST ? NF_IP_PRI_NAT_DST : NF_IP_PRI_NAT_SRC;
 }
 
+/** The same in every namespace (nf_nat_ipv4_ops). */
+const NAT_OPS: readonly HookEntry[] = (
+  [
+    [NF_INET_PRE_ROUTING, NF_IP_PRI_NAT_DST, natPreRouting],
+    [NF_INET_POST_ROUTING, NF_IP_PRI_NAT_SRC, natFn],
+    [NF_INET_LOCAL_OUT, NF_IP_PRI_NAT_DST, natLocalOut],
+    [NF_INET_LOCAL_IN, NF_IP_PRI_NAT_SRC, natFn],
+  ] as const
+).map(([hook, priority, fn]) => ({ name: "nf_nat", hook, priority, fn, needs: HOOK_NEEDS_CT }));
+
 class Nat {
   readonly ns: NetNs;
   readonly prng: Prng;
@@ -78,12 +89,7 @@ class Nat {
     if (this.hooked) return;
     this.hooked = true;
     const { hooks } = this.ns;
-    const before = { name: "nf_nat", priority: NF_IP_PRI_NAT_DST, needs: HOOK_NEEDS_CT } as const;
-    const behind = { name: "nf_nat", priority: NF_IP_PRI_NAT_SRC, needs: HOOK_NEEDS_CT } as const;
-    hooks.register({ ...before, hook: NF_INET_PRE_ROUTING, fn: natPreRouting });
-    hooks.register({ ...behind, hook: NF_INET_POST_ROUTING, fn: natFn });
-    hooks.register({ ...before, hook: NF_INET_LOCAL_OUT, fn: natLocalOut });
-    hooks.register({ ...behind, hook: NF_INET_LOCAL_IN, fn: natFn });
+    for (const entry of NAT_OPS) hooks.register(entry);
   }
 
   /** Takes out the one that was registered with `priv`. */
