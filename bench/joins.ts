@@ -12,7 +12,8 @@ import type { Row } from "./measure.ts";
 
 const NODES = 10;
 const FIRST = 2;
-const ROUNDS = 7;
+/** Other guests of a host move one run by a third, and what is told is the difference of two. */
+const ROUNDS = 25;
 const PROGRAM = fileURLToPath(new URL("../src/cli/bin.js", import.meta.url));
 const CPU_AT_EXIT = new URL("cpu-at-exit.js", import.meta.url).href;
 

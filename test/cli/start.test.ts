@@ -25,6 +25,12 @@ a$ hostname -I
 `,
 );
 
+test("the program is strict code, as the sources are that the tests run", () => {
+  expect(spawnSync(process.execPath, [BIN, "--version"]).status).toBe(0);
+  const text = readFileSync(new URL("../../dist/cli/main.cjs", import.meta.url), "latin1");
+  expect(() => new Function(`${text}\nwith ({});`)).toThrow(/strict mode/i);
+});
+
 /** That of the tests, and the machine's own, which may be older and keep no code itself. */
 const NODES = [...new Set([process.execPath, process.env["npm_node_execpath"] ?? process.execPath])];
 

@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { Duplex } from "node:stream";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { p256 } from "@noble/curves/nist.js";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   certificateRequest,
@@ -15,6 +16,7 @@ import {
 } from "../../src/swarm/wire/tls/certificate.ts";
 import { TlsConnection, type TlsHost } from "../../src/swarm/wire/tls/connection.ts";
 import { newKeyPair, newShare, randomBytes, sign, verify } from "../../src/swarm/wire/tls/keys.ts";
+import { inverse } from "../../src/swarm/wire/tls/numbers.ts";
 import { PORTABLE, primitives } from "../../src/swarm/wire/tls/primitives.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { utf8Decode, utf8Encode } from "../../src/util/utf8.ts";
@@ -167,4 +169,22 @@ it("Node's curves and those that run everywhere give the same", () => {
   expect(other.secretWith(ours.public)).toEqual(ours.secretWith(other.public));
   expect(primitives.sha256(message)).toEqual(PORTABLE.sha256(message));
   expect(primitives.hmac(secret, message)).toEqual(PORTABLE.hmac(secret, message));
+});
+
+it("errors have their stack traces again after a key was read, or refused", () => {
+  const { stackTraceLimit } = Error;
+  const share = primitives.x25519(randomBytes(prng, 32));
+  expect(() => share.secretWith(new Uint8Array(5))).toThrow();
+  expect(Error.stackTraceLimit).toBe(stackTraceLimit);
+});
+
+it("numbers of every length have the inverse that @noble/curves finds", () => {
+  const { Fn } = p256.Point;
+  fc.assert(
+    fc.property(fc.bigInt(1n, Fn.ORDER - 1n), fc.bigInt(0n, 255n), (long, shift) => {
+      const number = long >> shift || 1n;
+      for (const one of [number, Fn.ORDER - number]) expect(inverse(one, Fn.ORDER)).toBe(Fn.inv(one));
+    }),
+    { seed: 1, numRuns: 2000 },
+  );
 });

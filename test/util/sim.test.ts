@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Lane, Sim } from "../../src/sim/sim.ts";
 import { Timer } from "../../src/sim/timer.ts";
+import { WaitQueue } from "../../src/sim/wait-queue.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { Ring } from "../../src/util/ring.ts";
 
@@ -94,6 +95,41 @@ describe("Timer", () => {
         if (armed !== null) expected = [...expected, armed];
         expect(fired).toEqual(expected);
         expect(timer.armed).toBe(false);
+      }),
+    );
+  });
+
+  it("that was shut down fires no more, whoever arms it", () => {
+    const sim = new Sim();
+    const fired: number[] = [];
+    const timer = new Timer(sim, () => fired.push(sim.now));
+    timer.armAt(5);
+    timer.shutdown();
+    sim.runUntil(10);
+    timer.armAt(15);
+    sim.runUntil(20);
+    expect(fired).toEqual([]);
+  });
+});
+
+describe("WaitQueue", () => {
+  it("wakes each who waits once, in the order of coming, whoever came twice or went meanwhile", () => {
+    const step = fc.tuple(fc.constantFrom("add", "add", "remove", "wake"), fc.nat(3));
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
+        const queue = new WaitQueue();
+        const woken: number[] = [];
+        const waiters = [0, 1, 2, 3].map((i) => ({ onWake: () => void woken.push(i) }));
+        const waiting = new Set<number>();
+        for (const [what, i] of steps) {
+          queue[what](waiters[i]);
+          if (what === "add") waiting.add(i);
+          else if (what === "remove") waiting.delete(i);
+          else {
+            expect(woken.splice(0)).toEqual([...waiting]);
+            waiting.clear();
+          }
+        }
       }),
     );
   });

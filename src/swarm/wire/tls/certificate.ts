@@ -181,8 +181,11 @@ function issue(content: Content, issuer: KeyPair, prng: Prng): Uint8Array {
 const ROOT = nameOf({ organization: "", unit: "", name: "swarm-ca" });
 
 /** Name and public key of whom a certificate is about, as DER. */
-export const holderOf = (certificate: Uint8Array): Certificate["holder"] =>
-  readCertificate(certificate).holder;
+export function holderOf(certificate: Uint8Array): { readonly name: Uint8Array; readonly key: Uint8Array } {
+  const [body] = derValues(derValues(certificate)[0].body);
+  const [, , , , , name, key] = derValues(body.body);
+  return { name: name.whole, key: key.whole };
+}
 
 export const serialOf = (certificate: Uint8Array): Uint8Array =>
   derValues(derValues(derValues(certificate)[0].body)[0].body)[1].body;
@@ -237,8 +240,6 @@ export function issueCertificate(
 export interface Certificate {
   readonly subject: Subject;
   readonly publicKey: Uint8Array;
-  /** Both as DER. */
-  readonly holder: { readonly name: Uint8Array; readonly key: Uint8Array };
   /** Virtual ns. */
   readonly untilNs: number;
   /** What is signed, and how. */
@@ -262,7 +263,6 @@ function parseCertificate(bytes: Uint8Array): Certificate {
   return Object.freeze({
     subject: { organization: nameAt("O"), unit: nameAt("OU"), name: nameAt("CN") },
     publicKey: derValues(key.body)[1].body.subarray(1),
-    holder: { name: subject.whole, key: key.whole },
     untilNs: momentsOf(times.body)[1],
     body: body.whole,
     signature: signature.body.subarray(1),
