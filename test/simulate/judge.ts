@@ -3,6 +3,7 @@ import { engineOf } from "../../src/swarm/engine/engine.ts";
 import type { GossipDb } from "../../src/swarm/gossip/gossip-db.ts";
 import type { Manager } from "../../src/swarm/manager/manager.ts";
 import { isTerminal, type TaskObject } from "../../src/swarm/manager/objects.ts";
+import { byPlace } from "../../src/swarm/manager/orchestrator/restart.ts";
 import type { Entry, RaftId } from "../../src/swarm/raft/messages.ts";
 import { formatIp4 } from "../../src/wire/address.ts";
 import { DataPlane, type Member } from "./data-plane.ts";
@@ -165,8 +166,12 @@ export class Judge {
     const running = this.running(leader);
     const here = new Set(this.members.map(({ node }) => node.nodeId));
     const wrong: string[] = [];
-    for (const { id, spec } of replica.services.values()) {
-      const count = running.filter(({ serviceId }) => serviceId === id).length;
+    for (const service of replica.services.values()) {
+      const { id, spec, updateStatus } = service;
+      const tasks = running.filter(({ serviceId }) => serviceId === id);
+      // Where a new task has failed before the old one was stopped both stay, as in SwarmKit, until the user lets the update go on.
+      const isHalfway = updateStatus?.state.endsWith("paused") === true;
+      const count = isHalfway ? byPlace(service, tasks).size : tasks.length;
       const wanted = spec.replicas ?? active.length;
       if (wanted !== count) wrong.push(`${spec.name} has ${count} of ${wanted} tasks`);
     }

@@ -27,6 +27,8 @@ export class Updater {
   private readonly replaced: { task: TaskObject; startedNs: number }[] = [];
   private active = 0;
   private failures = 0;
+  /** No other slot is begun; those that were are brought to their end. */
+  private isPaused = false;
   stopped = false;
 
   constructor(context: OrchestratorContext, service: ServiceObject, rollingBack: boolean, host: UpdateHost) {
@@ -64,7 +66,7 @@ export class Updater {
   }
 
   private next(): void {
-    if (this.stopped || this.service.specVersion !== this.specVersion) return;
+    if (this.stopped || this.isPaused || this.service.specVersion !== this.specVersion) return;
     const old = this.dirty.shift();
     if (old !== undefined) {
       this.active++;
@@ -100,7 +102,7 @@ export class Updater {
     const stepNs = Math.min(POLL_NS, leftNs);
     this.context.later(stepNs, () => {
       if (stepNs < leftNs) {
-        if (!this.stopped && !this.checkFailures()) this.goOn(leftNs - stepNs);
+        if (!this.checkFailures()) this.goOn(leftNs - stepNs);
         return;
       }
       this.active--;
@@ -118,13 +120,13 @@ export class Updater {
       startAfter(this.context, task, 0, old);
     }
     const poll = (): void => {
+      this.checkFailures();
       if (this.stopped) return;
-      if (this.checkFailures()) return;
       if (stateRank(task.status.state) < stateRank("running")) {
         this.context.later(POLL_NS, poll);
         return;
       }
-      if (startFirst) this.shutDown(live);
+      if (startFirst && task.status.state === "running") this.shutDown(live);
       this.goOn();
     };
     this.context.later(POLL_NS, poll);
@@ -136,7 +138,7 @@ export class Updater {
     const until = delayNs >= monitorNs ? delayNs + SEC : monitorNs;
     let waitedNs = 0;
     const poll = (): void => {
-      if (this.stopped || this.checkFailures()) return;
+      if (this.checkFailures()) return;
       waitedNs += POLL_NS;
       if (waitedNs < until) {
         this.context.later(POLL_NS, poll);
@@ -155,8 +157,9 @@ export class Updater {
     this.host.startUpdate(this.service, this.rollingBack);
   }
 
-  /** True when the failures stop the update. */
+  /** True when the update is over, by these failures or before. */
   private checkFailures(): boolean {
+    if (this.stopped || this.isPaused) return true;
     for (const entry of this.replaced) {
       const { task } = entry;
       if (entry.startedNs < 0 && task.status.state === "running") entry.startedNs = task.status.atNs;
@@ -174,11 +177,13 @@ export class Updater {
     if (this.config.failureAction === "continue") return false;
     if (this.failures / this.total <= this.config.maxFailureRatio) return false;
     const cause = `due to failure or early termination of task ${task.id}`;
-    this.stopped = true;
-    if (this.rollingBack) this.status("rollback_paused", `update paused ${cause}`);
-    else if (this.config.failureAction === "rollback")
+    if (this.config.failureAction === "rollback" && !this.rollingBack) {
+      this.stopped = true;
       this.host.rollBack(this.service, `update rolled back ${cause}`);
-    else this.status("paused", `update paused ${cause}`);
+    } else {
+      this.isPaused = true;
+      this.status(this.rollingBack ? "rollback_paused" : "paused", `update paused ${cause}`);
+    }
     return true;
   }
 
