@@ -3,6 +3,9 @@
 import type { Kernel } from "../net/core/kernel.ts";
 import type { NetNs } from "../net/core/net-ns.ts";
 import { nicOf } from "../net/drivers/nic.ts";
+import { tcpOf } from "../net/tcp/tcp-net.ts";
+import { TcpSock } from "../net/tcp/tcp-sock.ts";
+import { tcpDone } from "../net/tcp/tcp-state.ts";
 import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import { Cpu } from "./cpu.ts";
@@ -113,6 +116,9 @@ export class Machine {
     for (const process of [...this.processes]) process.kill(9);
     const { kernel, hostNs } = this;
     kernel.kthreads.purge();
+    // Closed connections would try for minutes to say good-bye, and keep what they have received.
+    for (const ns of kernel.namespaces)
+      for (const sk of tcpOf(ns).sockets()) if (sk instanceof TcpSock && sk.orphan) tcpDone(sk);
     for (const ns of kernel.namespaces.filter((one) => one !== hostNs)) kernel.deleteNs(ns);
     for (const dev of hostNs.devices().reverse())
       if (hostNs.deviceByIndex(dev.ifindex) === dev) hostNs.removeDevice(dev);

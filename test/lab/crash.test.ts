@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { loadPage, PageRun } from "../../src/scenario/run-page.ts";
+
+const PAGE = `---
+segments: { lan: { subnet: 10.0.0.0/24 } }
+machines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2 } }
+---
+\`\`\`console
+b$ iptables -A INPUT -p tcp -m length --length 1500 -j DROP
+b$ nc -l 9 &
+a$ seq 500 | nc 10.0.0.2 9 &
+lab$ wait 1s
+\`\`\`
+`;
+
+test("segments that wait for an earlier one go with the machine's power", () => {
+  const page = new PageRun(loadPage("crash.md", PAGE), { traces: false, recordRun: false });
+  page.run();
+  const { lab } = page.live;
+  expect(lab.pool.outstanding).toBe(1);
+  lab.crash("b");
+  expect(lab.pool.outstanding).toBe(0);
+});
