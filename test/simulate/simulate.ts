@@ -6,6 +6,8 @@ const STEPS = 10;
 /** A swarm that is healed has this long to recover. */
 const PEACE_SECONDS = 420;
 const LOOK_SECONDS = 20;
+/** By then a node that gets no place among the managers has tried several times. */
+const PATIENCE_SECONDS = 100;
 /** By then all nodes of a network have the same records. */
 const GOSSIP_SECONDS = 180;
 /** Longer than any connection or fragment is remembered that nobody asks for. */
@@ -45,6 +47,7 @@ function whatIsWrong(world: World): readonly string[] {
     if (wrong.length > 0) return wrong;
     wrong = judge.settled();
     if (wrong.length === 0) break;
+    if (waited + LOOK_SECONDS === PATIENCE_SECONDS) world.rescue();
     const differences = waited + LOOK_SECONDS === GOSSIP_SECONDS ? judge.gossip() : [];
     if (differences.length > 0) return differences.map((one) => `after three minutes ${one}`);
   }

@@ -184,7 +184,10 @@ export class World {
   private enterAnew(at: string): void {
     const workers = this.running.filter(({ isManager }) => !isManager);
     if (workers.length === 0) return;
-    const { name, address } = this.overlays.pick(workers);
+    this.rejoin(this.overlays.pick(workers), at);
+  }
+
+  private rejoin({ name, address }: Node, at: string): void {
     const token = this.type(at, "docker swarm join-token worker -q").stdout.trim();
     if (token === "") return;
     this.type(name, "docker swarm leave --force");
@@ -260,6 +263,16 @@ export class World {
       },
     ];
     prng.pick(choices)();
+  }
+
+  /** Docker lets a promoted node ask none but the manager that it joined by. Where that is none any more, its owner has it join anew. */
+  rescue(): void {
+    const asks = (name: string, words: string): string => this.look(name, `docker ${words}`).trim();
+    for (const node of this.running) {
+      if (!/initialize raft node.*refused/.test(asks(node.name, "info -f '{{.Swarm.Error}}'"))) continue;
+      const at = this.running.find(({ name }) => asks(name, "swarm join-token worker -q") !== "");
+      if (at !== undefined) this.rejoin(node, at.name);
+    }
   }
 
   /** All cables carry, all machines run, nobody is drained. */
