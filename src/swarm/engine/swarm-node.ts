@@ -54,7 +54,7 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
   manager: Manager | null = null;
   db!: GossipDb;
   private readonly remotes: Remotes;
-  private local: LocalChannel | null = null;
+  private locals: readonly LocalChannel[] = [];
   /** What `docker` asks the node's own manager by; null: it has none. */
   control: LocalChannel | null = null;
   /** The manager that the agent talks to. */
@@ -247,8 +247,14 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
     this.current = "";
     yield* chosen();
     if (!this.manager?.hasPlace) throw new SysError("ECONNRESET");
-    this.local = new LocalChannel(this.manager, this.identity);
-    return this.local;
+    return this.dialOwn(this.manager);
+  }
+
+  /** The way ends with that manager: who still waits for it then asks another. */
+  private dialOwn(manager: Manager): LocalChannel {
+    const channel = new LocalChannel(manager, this.identity);
+    this.locals = [...this.locals.filter(({ isOpen }) => isOpen), channel];
+    return channel;
   }
 
   get selected(): ManagerPeer {
@@ -326,23 +332,20 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
 
   private startManager(): Manager {
     this.manager = new Manager(this);
-    this.control = new LocalChannel(this.manager, this.identity);
-    const { events } = this.engine;
-    this.manager.replica.listen((action, before) => events.ofSwarm(action, before));
+    this.control = this.dialOwn(this.manager);
+    this.manager.replica.listen((action, before) => this.engine.events.ofSwarm(action, before));
     return this.manager;
   }
 
   private stopManager(): void {
     this.manager?.stop();
     this.manager = null;
-    this.control?.close();
     this.control = null;
-    this.local?.close();
-    this.local = null;
+    for (const channel of this.locals) channel.close();
   }
 
   *askManager(isRemote: boolean): Co<RpcChannel> {
-    if (!isRemote && this.manager?.hasPlace) return new LocalChannel(this.manager, this.identity);
+    if (!isRemote && this.manager?.hasPlace) return this.dialOwn(this.manager);
     try {
       return yield* this.dialAny(CALL_TIMEOUT_NS);
     } catch (error) {
@@ -357,9 +360,8 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
   }
 
   private *dialAny(timeoutNs: number, chosen?: () => Co<void>): Co<RpcChannel> {
-    const own = this.listenAddr;
     const addr = this.remotes.select();
-    if (addr === null || (addr === own && this.remotes.addresses.length === 1))
+    if (addr === null || (addr === this.listenAddr && this.remotes.addresses.length === 1))
       throw new SysError("ECONNREFUSED");
     return yield* this.dial(addr, timeoutNs, chosen);
   }
