@@ -62,12 +62,11 @@ export class DataPlane {
   private tables(network: NetworkObject): string[] {
     const { world } = this;
     const endpoints = this.endpoints(network);
-    // By the addresses that the tasks got: an update that has paused leaves some of an older spec.
-    const balanced = new Map<number, string[]>();
-    for (const { addr, task } of endpoints) {
-      const vip = task.vips.find(({ networkId }) => networkId === network.id);
-      if (vip !== undefined) balanced.set(vip.addr, [...(balanced.get(vip.addr) ?? []), formatIp4(addr)]);
-    }
+    // By what the tasks got, as an update that has paused leaves some of an older spec; one balancer, whichever address each was told.
+    const balanced = new Map<string, string[]>();
+    for (const { addr, task } of endpoints)
+      if (task.vips.some(({ networkId }) => networkId === network.id))
+        balanced.set(task.serviceId, [...(balanced.get(task.serviceId) ?? []), formatIp4(addr)]);
     const backends = list([...balanced.values()].map(list));
     const users = this.members.filter(
       ({ node }) => network.ingress || endpoints.some(({ task }) => task.nodeId === node.nodeId),
