@@ -65,6 +65,8 @@ export interface ConnectOptions {
 
 /** Connections that may wait for a server in Go: as many as net.core.somaxconn allows (net/sock_linux.go). */
 export const GO_BACKLOG = 4096;
+/** What Go gives each connection that it dials or accepts, unless told otherwise (net/dial.go defaultTCPKeepAlive). */
+export const GO_KEEP_ALIVE: KeepAlive = { idleSec: 15, intervalSec: 15 };
 
 /**
  * A listening TCP socket on `addr` (0: any) and `port`, which it shares with others that want so (`reusePort`). EADDRINUSE,

@@ -88,3 +88,15 @@ test("a manager that was demoted while it was off is an active worker when it is
   wait(lab, 30);
   expect([nodesOf(lab, "m1")!.get("m3"), state(lab, "m3")]).toEqual(["Ready", "active \n"]);
 });
+
+test("a manager gives up the connection of a machine that has lost its power, after nine probes", () => {
+  const lab = managerLab(1, 1);
+  const connections = () => type(lab, "m1", "ss -Htn sport = :2377 dst 10.9.0.1 | wc -l");
+  type(lab, "client", "nc -d 10.9.0.10 2377 &");
+  wait(lab, 60);
+  type(lab, "lab", "crash client");
+  wait(lab, 120);
+  expect(connections()).toBe("1\n");
+  wait(lab, 40);
+  expect(connections()).toBe("0\n");
+});

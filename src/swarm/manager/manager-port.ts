@@ -1,6 +1,13 @@
 /** 2377/tcp of a manager: connections of agents, of other managers, and of those who want to join. */
 import type { Co, Process } from "../../host/process.ts";
-import { acceptTcp, closeSocket, GO_BACKLOG, listenTcp } from "../../host/socket.ts";
+import {
+  acceptTcp,
+  closeSocket,
+  GO_BACKLOG,
+  GO_KEEP_ALIVE,
+  listenTcp,
+  setKeepAlive,
+} from "../../host/socket.ts";
 import type { TcpSock } from "../../net/tcp/tcp-sock.ts";
 import { type Errno, SysError, strerror } from "../../util/errors.ts";
 import { formatIp4 } from "../../wire/address.ts";
@@ -51,6 +58,7 @@ export class ManagerPort {
     this.service = service;
     this.listener = listen(daemon, address);
     this.listener.dualStack = address.addr === 0;
+    setKeepAlive(this.listener, GO_KEEP_ALIVE);
     this.acceptor = daemon.go(() => this.accept());
   }
 

@@ -1,6 +1,6 @@
 /** Connections to 2377/tcp: gRPC over HTTP/2, over TLS, over the emulated wire. */
 import type { Co } from "../../host/process.ts";
-import { connectTcp } from "../../host/socket.ts";
+import { connectTcp, GO_KEEP_ALIVE } from "../../host/socket.ts";
 import type { TcpSock } from "../../net/tcp/tcp-sock.ts";
 import type { Sim } from "../../sim/sim.ts";
 import { WaitQueue } from "../../sim/wait-queue.ts";
@@ -117,7 +117,7 @@ export function* dialRpc(
 ): Co<RpcChannel> {
   const { sim } = daemon.machine.kernel;
   const deadline = sim.now + timeoutNs;
-  const options = { timeoutNs, noDelay: true, usesPins: false };
+  const options = { timeoutNs, noDelay: true, keepAlive: GO_KEEP_ALIVE, usesPins: false };
   const sk = yield* connectTcp(daemon.process, target.addr, target.port, options);
   const channel = new SecureChannel(new TcpPipe(daemon, sk), config, sim, target);
   try {
