@@ -100,3 +100,27 @@ test("a manager gives up the connection of a machine that has lost its power, af
   wait(lab, 40);
   expect(connections()).toBe("0\n");
 });
+
+test("a manager that is demoted while it waits for a certificate asks another one for it", () => {
+  const lab = managerLab(2);
+  type(lab, "m1", "docker swarm ca --rotate -q --cert-expiry 1h");
+  // Nobody signs until the next rotation.
+  type(lab, "m1", "docker swarm update --external-ca protocol=cfssl,url=https://10.9.0.99/sign");
+  wait(lab, 40 * 60);
+  type(lab, "m1", "docker node demote m2; sleep 2; docker swarm ca --rotate -d");
+  wait(lab, 120);
+  expect(type(lab, "m2", "docker info -f '{{.Swarm.ControlAvailable}}'")).toBe("false\n");
+});
+
+test("a machine that leaves and joins again while it waits for tables has the address of the new node", () => {
+  const lab = managerLab(1, 3);
+  const token = type(lab, "m1", "docker swarm join-token -q worker").trim();
+  type(lab, "lab", "crash w1");
+  type(lab, "w2", "systemctl restart docker");
+  type(lab, "m1", "docker node update --label-add a=1 w2; sleep 1");
+  type(lab, "w2", `docker swarm leave --force; docker swarm join --token ${token} 10.9.0.10:2377`);
+  wait(lab, 100);
+  const address = type(lab, "w2", "nsenter --net=/var/run/docker/netns/ingress_sbox ip -br addr show eth0");
+  // The fifth node of the swarm.
+  expect(address).toContain(" 10.0.0.6/24");
+});

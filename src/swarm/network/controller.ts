@@ -154,9 +154,11 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
    * address that the node has then, int32. When it is here already, or another makes it, nothing but the wait for it.
    */
   *createOverlay(object: NetworkObject, lbAddr: () => number | undefined): Co<void> {
+    const { agent } = this;
     const lock = this.joining.get(object.id);
     if (lock !== undefined) yield* waitFor(lock);
-    if (this.overlay === null || this.findNetwork(object.id) !== null) return;
+    // A machine that has left and joined again meanwhile is another node, with other addresses.
+    if (this.overlay === null || this.agent !== agent || this.findNetwork(object.id) !== null) return;
     if (isNodeLocal(object)) {
       this.createUserBridge(nodeLocalRequest(object, (name) => this.findNetwork(name)));
       return yield* this.agent!.joinNetwork(object.id);
@@ -168,9 +170,11 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     this.joining.set(network.id, made);
     yield* this.agent!.joinNetwork(network.id);
     this.joining.delete(network.id);
-    const addr = lbAddr();
-    if (addr === undefined) this.deleteOverlay(network.id);
-    else if (this.networks.includes(network)) this.createBalancer(network, addr);
+    if (this.networks.includes(network)) {
+      const addr = lbAddr();
+      if (addr === undefined) this.deleteOverlay(network.id);
+      else this.createBalancer(network, addr);
+    }
     made.wake();
   }
 
