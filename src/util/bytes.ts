@@ -14,7 +14,7 @@ export type Part = number | Uint8Array | Length | readonly Part[];
 export const u16 = (value: number): Part => [value >> 8, value];
 export const u32 = (value: number): Part => [value >> 24, value >> 16, value >> 8, value];
 
-/** The number that stands in `size` bytes from `at` on, six at most. */
+/** The number that stands in `size` bytes from `at` on, six at most; NaN where they are not all there. */
 export function numberIn(bytes: Uint8Array, at: number, size: number): number {
   let value = 0;
   for (let i = at; i < at + size; i++) value = value * 256 + bytes[i];

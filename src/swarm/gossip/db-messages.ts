@@ -204,9 +204,7 @@ function readCompound(compound: Uint8Array): DbMessage[] {
       for (; compound[at] > 127; shift += 7) length |= (compound[at++] & 127) << shift;
       length |= compound[at++] << shift;
     }
-    const one = compound.subarray(at, at + length);
-    if (one[1] === TYPE.table) found.push(records.of(one));
-    else for (const message of readMessages(one)) found.push(message);
+    for (const message of readMessages(compound.subarray(at, at + length))) found.push(message);
     at += length;
   }
   return found;

@@ -61,12 +61,12 @@ function tablePriority(hook: Hook): number {
 /** The same in every namespace (nf_nat_ipv4_ops). */
 const NAT_OPS: readonly HookEntry[] = (
   [
-    [NF_INET_PRE_ROUTING, NF_IP_PRI_NAT_DST, natPreRouting],
-    [NF_INET_POST_ROUTING, NF_IP_PRI_NAT_SRC, natFn],
-    [NF_INET_LOCAL_OUT, NF_IP_PRI_NAT_DST, natLocalOut],
-    [NF_INET_LOCAL_IN, NF_IP_PRI_NAT_SRC, natFn],
+    [NF_INET_PRE_ROUTING, natPreRouting],
+    [NF_INET_POST_ROUTING, natFn],
+    [NF_INET_LOCAL_OUT, natLocalOut],
+    [NF_INET_LOCAL_IN, natFn],
   ] as const
-).map(([hook, priority, fn]) => ({ name: "nf_nat", hook, priority, fn, needs: HOOK_NEEDS_CT }));
+).map(([hook, fn]) => ({ name: "nf_nat", hook, priority: tablePriority(hook), fn, needs: HOOK_NEEDS_CT }));
 
 class Nat {
   readonly ns: NetNs;
