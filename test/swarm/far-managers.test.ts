@@ -1,6 +1,6 @@
 /** Managers that take long to agree, as those of several sites do. */
 import { expect, test } from "vitest";
-import { createLab } from "../../src/index.ts";
+import { createLab, type LabHandle } from "../../src/index.ts";
 
 const SOURCE = `---
 segments:
@@ -12,12 +12,17 @@ machines:
 ---
 `;
 
-test.each([1, 33, 60, 200])("a service runs with %i ms between its managers", (latency) => {
+function farManagers(latencyMs: number): LabHandle {
   const lab = createLab({ source: SOURCE });
   lab.shell("m1", "docker swarm init");
   const token = lab.shell("m1", "docker swarm join-token manager -q").stdout.trim();
   for (const name of ["m2", "m3"]) lab.shell(name, `docker swarm join --token ${token} 192.168.7.1:2377`);
-  lab.shell("lab", `set lan latency=${latency}ms`);
+  lab.shell("lab", `set lan latency=${latencyMs}ms`);
+  return lab;
+}
+
+test.each([1, 33, 60, 200])("a service runs with %i ms between its managers", (latency) => {
+  const lab = farManagers(latency);
   for (const name of ["a", "b"])
     lab.shell("m1", `docker service create -d --name ${name} --replicas 6 whoami`);
   lab.shell("lab", "wait 25s");
@@ -26,4 +31,14 @@ test.each([1, 33, 60, 200])("a service runs with %i ms between its managers", (l
   lab.shell("m2", "docker service scale -d b=2");
   lab.shell("lab", "wait 90s");
   expect(lab.shell("m3", "docker service ls --format '{{.Replicas}}'").stdout).toBe("6/6\n2/2\n");
+});
+
+test.each(["m1", "m2"])("%s takes commands while tasks fail and start without end", (machine) => {
+  const lab = farManagers(50);
+  lab.shell("m1", "docker service create -d --name bad --replicas 12 --restart-delay 1s alpine false");
+  lab.shell("lab", "wait 10s");
+  const startNs = lab.nowNs;
+  expect(lab.shell(machine, "docker node update --label-add site=b m3").stderr).toBe("");
+  expect(lab.shell(machine, "docker service rm bad").stderr).toBe("");
+  expect(lab.nowNs - startNs).toBeLessThan(4e9);
 });

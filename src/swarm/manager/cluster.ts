@@ -165,17 +165,20 @@ export class Cluster {
     return this.proposal?.state === "waiting" ? this.proposal : null;
   }
 
-  /** Waits until the managers have agreed on all that has changed. RpcError: they did not until `deadlineNs`. */
+  /**
+   * Waits until the managers have agreed on all that has changed so far; not on what follows, of which a busy swarm always has more.
+   * RpcError: they did not until `deadlineNs`.
+   */
   *agreed(deadlineNs: number): Co<void> {
     const { raft } = this.group;
     const { nextTake } = this.store;
     for (let open = this.flush(); open !== null || !raft.takesProposals; open = this.flush()) {
       if (this.sim.now >= deadlineNs) throw new RpcError("DeadlineExceeded", "context deadline exceeded");
+      const isLast = this.store.takes >= nextTake;
       const queues = open === null ? [] : [open.done];
       yield { queues, timeoutNs: Math.min(RETRY_NS * 10, deadlineNs - this.sim.now) };
+      if (open?.state === "agreed" && isLast) return;
       if (open?.state === "lost" || this.stopped) throw new RpcError("Unknown", LOST_LEAD);
-      // It hands over: what follows is not for whoever asked. What was asked since it does so is lost.
-      if (open?.state === "agreed" && !raft.takesProposals && this.store.takes >= nextTake) return;
     }
   }
 
