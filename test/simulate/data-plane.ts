@@ -31,8 +31,11 @@ export class DataPlane {
     this.world = world;
     this.members = members;
     this.replica = replica;
+    // Nobody ends the task that holds a container's address when its node leaves, in SwarmKit neither.
+    const here = new Set(members.map(({ node }) => node.nodeId));
     this.running = [...replica.tasks.values()].filter(
-      ({ status, desired }) => status.state === "running" && desired === "running",
+      ({ status, desired, serviceId, nodeId }) =>
+        status.state === "running" && desired === "running" && (serviceId !== "" || here.has(nodeId)),
     );
   }
 
