@@ -52,3 +52,19 @@ test("the journal tells why an engine has begun without its swarm", () => {
     'level=error msg="swarm component could not be started before timeout was reached"\n',
   );
 });
+
+test("a machine that joins anew waits for no tables that its former node has asked for", () => {
+  const lab = managerLab(3, 1);
+  lab.shell("m1", "docker network create -d overlay --attachable net");
+  lab.shell(
+    "m1",
+    "docker service create --name web --network net --constraint node.role==manager --mode global whoami",
+  );
+  // Answers come by connections of their own.
+  lab.shell("w1", "iptables -A INPUT -p tcp --dport 7946 -j DROP");
+  expect(lab.shell("w1", "docker run -d --network net whoami").stderr).toMatch("context deadline exceeded");
+  lab.shell("w1", "docker swarm leave; iptables -D INPUT -p tcp --dport 7946 -j DROP");
+  const token = lab.shell("m1", "docker swarm join-token -q worker").stdout.trim();
+  lab.shell("w1", `docker swarm join --token ${token} 10.9.0.10:2377`);
+  expect(lab.shell("w1", "docker run -d --network net whoami").stderr).toBe("");
+});

@@ -228,6 +228,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     yield* this.members.leave();
     this.halt();
     this.leftCluster.wake();
+    this.tables.giveUp();
   }
 
   /** A node event of this node; ends when it is out, or nobody takes it. */

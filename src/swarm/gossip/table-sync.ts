@@ -43,7 +43,12 @@ export class TableSync {
 
   /** Sends our tables to the nodes, one after the other, and gets theirs. One that cannot be reached is passed over. */
   *exchange(nodes: readonly Member[]): Co<void> {
-    for (const node of nodes) yield* this.exchangeWith(node);
+    for (const node of nodes) if (this.owner.members.isOpen) yield* this.exchangeWith(node);
+  }
+
+  /** The node has left the gossip: no answer can reach it any more. */
+  giveUp(): void {
+    for (const answered of this.awaited.values()) answered.wake();
   }
 
   /** The same with one node; false: it cannot be reached. */
