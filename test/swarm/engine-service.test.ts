@@ -125,3 +125,11 @@ it("counts the end of a container that nobody saw from when the engine is back",
   for (const words of ["crash m1", "wait 5m", "boot m1", "wait 30s"]) type(lab, "lab", words);
   expect(type(lab, "m1", "docker ps -a --format '{{.Status}}'")).toMatch(/^Exited \(255\) 3\d seconds ago$/m);
 });
+
+it.each(["0.05", "0.2", "0.6"])("killed %s s after it was told to end, it is started again", (seconds) => {
+  const lab = managerLab(3);
+  lab.shell("m3", `pkill dockerd; sleep ${seconds}; pkill -9 dockerd`);
+  lab.shell("lab", "wait 20s");
+  expect(type(lab, "m3", "systemctl is-active docker")).toBe("active\n");
+  expect(nodesOf(lab, "m1")!.get("m3")).toBe("Ready Reachable");
+});

@@ -215,29 +215,26 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
   retire(): void {
     if (this.stopped) return;
     this.agent.leave();
-    this.stopped = true;
-    this.renewer.stop();
-    this.supervisor.look();
-    this.keepUnlockKey();
-    this.agent.stop();
+    this.stop();
     this.stopManager();
     this.db.leave();
   }
 
-  /** The machine lost its power. */
+  /** The machine lost its power, or the engine was killed: perhaps while it said good-bye. */
   halt(): void {
-    if (this.stopped) return;
-    this.stopped = true;
-    this.renewer.stop();
-    this.supervisor.look();
-    this.keepUnlockKey();
-    this.agent.stop();
-    this.manager?.halt();
+    if (!this.stopped) {
+      this.stop();
+      this.manager?.halt();
+    }
     this.db.halt();
   }
 
-  private keepUnlockKey(): void {
+  private stop(): void {
+    this.stopped = true;
+    this.renewer.stop();
+    this.supervisor.look();
     this.disk.unlockKey = this.manager?.replica.cluster?.unlockKey ?? "";
+    this.agent.stop();
   }
 
   /** A manager's agent talks to its own manager, which passes on what only the leader can answer. */

@@ -169,6 +169,8 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     for (const timer of [this.gossipTimer, this.bulkTimer]) timer.cancel();
     this.nodes.halt();
     this.members.halt();
+    this.leftCluster.wake();
+    this.tables.giveUp();
   }
 
   joined(member: Member): void {
@@ -227,8 +229,6 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     yield* this.tellOfNode(true);
     yield* this.members.leave();
     this.halt();
-    this.leftCluster.wake();
-    this.tables.giveUp();
   }
 
   /** A node event of this node; ends when it is out, or nobody takes it. */
