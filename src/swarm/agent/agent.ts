@@ -17,7 +17,7 @@ import {
   taskContainerName,
 } from "../manager/objects.ts";
 import { LogPublisher } from "./log-publisher.ts";
-import { NetworkAttacher } from "./network-attacher.ts";
+import { NetworkAttacher, unclaimed } from "./network-attacher.ts";
 import type { DispatcherSession } from "./session.ts";
 import { type RunnerHost, type StatusReport, TaskRunner } from "./task-runner.ts";
 
@@ -125,12 +125,7 @@ export class Agent implements RunnerHost {
   private lost(task: TaskObject): void {
     const { id, desired, attachment } = task;
     const container = this.engine.containerOfTask(id);
-    if (attachment !== null)
-      this.report(id, {
-        state: "failed",
-        message: "starting",
-        err: `could not find attacher for container ${attachment.containerId} to network ${attachment.networkId}`,
-      });
+    if (attachment !== null) this.report(id, unclaimed(task));
     // An engine that was stopped has removed it and knows nothing of the task.
     else if (container === undefined && !isWanted(desired))
       this.report(id, { state: "shutdown", message: "shutdown" });

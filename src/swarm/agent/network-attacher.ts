@@ -4,14 +4,22 @@
  */
 import { type Co, sleep } from "../../host/process.ts";
 import type { TaskObject } from "../manager/objects.ts";
-import type { RunnerHost } from "./task-runner.ts";
+import type { RunnerHost, StatusReport } from "./task-runner.ts";
 
 const POLL_NS = 50_000_000;
 const WAIT_NS = 30_000_000_000;
 
+/** How the task ends when the engine knows nothing of it (daemon/cluster/networks.go UpdateAttachment). */
+export const unclaimed = ({ attachment }: TaskObject): StatusReport => ({
+  state: "failed",
+  message: "starting",
+  err: `could not find attacher for container ${attachment!.containerId} to network ${attachment!.networkId}`,
+});
+
 export class NetworkAttacher {
   private readonly host: RunnerHost;
   readonly task: TaskObject;
+  private hasFailed = false;
 
   constructor(host: RunnerHost, task: TaskObject) {
     this.host = host;
@@ -25,7 +33,7 @@ export class NetworkAttacher {
   update(_task: TaskObject): void {}
 
   neededNetworks(): string[] {
-    return this.task.networks.map(({ networkId }) => networkId);
+    return this.hasFailed ? [] : this.task.networks.map(({ networkId }) => networkId);
   }
 
   private *run(): Co<void> {
@@ -46,7 +54,8 @@ export class NetworkAttacher {
       yield* engine.controller.createOverlay(network, () => host.balancerAddr(networkId));
     host.report(task.id, { state: "ready", message: "prepared" });
     host.report(task.id, { state: "starting", message: "starting" });
-    engine.attachers.granted(task.id, networkId, addr);
-    host.report(task.id, { state: "running", message: "started" });
+    this.hasFailed = !engine.attachers.granted(task.id, task.attachment!.containerId, { networkId, addr });
+    host.report(task.id, this.hasFailed ? unclaimed(task) : { state: "running", message: "started" });
+    if (this.hasFailed) host.removeNetworks(task);
   }
 }

@@ -28,6 +28,8 @@ export class Attachers {
   private readonly grants = new Map<string, Grant>();
   /** Task by network and container. */
   private readonly tasks = new Map<string, string>();
+  /** What containers wait for. */
+  private readonly open = new Set<AttachRequest>();
   private readonly news = new WaitQueue();
 
   constructor(sim: Sim) {
@@ -36,6 +38,15 @@ export class Attachers {
 
   /** An address for a container on the network `target`. DockerError: refused, or not in time. */
   *attach(client: ResourceClient, request: AttachRequest): Co<Grant> {
+    this.open.add(request);
+    try {
+      return yield* this.obtain(client, request);
+    } finally {
+      this.open.delete(request);
+    }
+  }
+
+  private *obtain(client: ResourceClient, request: AttachRequest): Co<Grant> {
     const deadlineNs = this.sim.now + REQUEST_TIMEOUT_NS;
     const taskId = yield* this.request(client, request, deadlineNs);
     for (;;) {
@@ -53,10 +64,12 @@ export class Attachers {
     );
   }
 
-  /** The task has its network here. */
-  granted(taskId: string, networkId: string, addr: number): void {
-    this.grants.set(taskId, { networkId, addr });
+  /** The task has its network here. False: its container waits for none, as an engine before this one has asked. */
+  granted(taskId: string, containerId: string, grant: Grant): boolean {
+    if (![...this.open].some((request) => request.containerId === containerId)) return false;
+    this.grants.set(taskId, grant);
     this.news.wake();
+    return true;
   }
 
   /** The container has left the network. */
