@@ -220,12 +220,13 @@ export class Container {
   /** The engine ends without a word: nobody saw how the container ended. */
   lose(): void {
     this.onExit = null;
+    // One that has just ended still has them.
+    this.sandbox = null;
+    this.mappedPorts = [];
     if (this.state !== "running") return;
     this.isPaused = false;
     this.state = "exited";
     this.forgetEnd();
-    this.sandbox = null;
-    this.mappedPorts = [];
     this.log.finish();
   }
 
