@@ -124,3 +124,28 @@ test("a machine that leaves and joins again while it waits for tables has the ad
   // The fifth node of the swarm.
   expect(address).toContain(" 10.0.0.6/24");
 });
+
+test("tasks of a node that has left make no networks for the next one", () => {
+  const lab = managerLab(1, 1);
+  const token = type(lab, "m1", "docker swarm join-token -q worker").trim();
+  type(lab, "m1", "for n in a b; do docker network create -d overlay $n; done");
+  const create = "docker service create --network a --network b --constraint node.role==";
+  type(lab, "m1", `${create}manager whoami`);
+  // The first network waits ten seconds for a connection.
+  type(lab, "m1", "iptables -A INPUT -p tcp --dport 7946 -j DROP");
+  type(lab, "m1", `${create}worker -d --name late whoami; sleep 1; docker service rm late`);
+  type(lab, "w1", `docker swarm leave; docker swarm join --token ${token} 10.9.0.10:2377`);
+  wait(lab, 100);
+  expect(type(lab, "w1", "docker network ls -f driver=overlay --format '{{.Name}}'")).toBe("ingress\n");
+});
+
+test("a task that has just ended when the power fails leaves nothing of its network", () => {
+  const lab = managerLab(1, 1);
+  type(lab, "m1", "docker service create --name web -p 80:80 --constraint node.role==worker whoami");
+  type(lab, "w1", "pkill -9 whoami; sleep 0.02");
+  type(lab, "lab", "crash w1");
+  type(lab, "lab", "boot w1");
+  wait(lab, 30);
+  type(lab, "m1", "docker service rm web; sleep 20");
+  expect(type(lab, "w1", "docker ps -aq; ls /var/run/docker/netns | wc -l")).toBe("2\n");
+});

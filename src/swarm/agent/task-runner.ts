@@ -145,7 +145,7 @@ export class TaskRunner {
   private *joinNetworks(): Co<void> {
     for (const { networkId } of this.networkOrder()) {
       const network = this.host.network(networkId);
-      if (network !== undefined)
+      if (network !== undefined && !this.host.isLeaving)
         yield* this.host.engine.controller.createOverlay(network, () => this.host.balancerAddr(networkId));
     }
     // That may take minutes where gossip gets lost; a task that was given up meanwhile had nothing yet to take away.

@@ -170,11 +170,11 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     this.joining.set(network.id, made);
     yield* this.agent!.joinNetwork(network.id);
     this.joining.delete(network.id);
-    if (this.networks.includes(network)) {
-      const addr = lbAddr();
-      if (addr === undefined) this.deleteOverlay(network.id);
-      else this.createBalancer(network, addr);
-    }
+    const addr = lbAddr();
+    // It may have gone before the gossip was there to join.
+    if (!this.networks.includes(network)) agent!.leaveNetwork(network.id);
+    else if (addr === undefined) this.deleteOverlay(network.id);
+    else this.createBalancer(network, addr);
     made.wake();
   }
 
