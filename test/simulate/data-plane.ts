@@ -18,6 +18,8 @@ interface Endpoint {
 }
 
 const list = (texts: readonly string[]): string => [...texts].sort().join(" ");
+const without = (texts: readonly string[], others: readonly string[]): string =>
+  list(texts.filter((one) => !others.includes(one)));
 const addressesIn = (text: string): string[] =>
   [...text.matchAll(/-> (10\.[\d.]+):0/g)].map(([, addr]) => addr);
 
@@ -88,16 +90,17 @@ export class DataPlane {
       const groups = world.look(name, "ipvsadm -Ln", sandbox).split("FWM").slice(1);
       const found = list(groups.map((one) => list(addressesIn(one))).filter((one) => one !== ""));
       if (found !== backends) wrong.push(`${name} balances on ${network.name} to ${found}, not ${backends}`);
-      const tunnels = list(
-        places
-          .filter(({ nodeId }) => nodeId !== node.nodeId)
-          .map(({ addr, nodeId }) => `${formatMac(DOCKER_MAC_HI, addr)}>${this.addressOf(nodeId)}`),
-      );
+      const tunnels = places
+        .filter(({ nodeId }) => nodeId !== node.nodeId)
+        .map(({ addr, nodeId }) => `${formatMac(DOCKER_MAC_HI, addr)}>${this.addressOf(nodeId)}`);
       const fdb = world
         .look(name, "bridge fdb show", `ovl-${network.name}`)
         .matchAll(/^(02:42\S+) .*dst (\S+)/gm);
-      const known = list([...fdb].map(([, mac, to]) => `${mac}>${to}`));
-      if (known !== tunnels) wrong.push(`${name} has tunnels of ${network.name} to ${known}, not ${tunnels}`);
+      const known = [...fdb].map(([, mac, to]) => `${mac}>${to}`);
+      if (list(known) !== list(tunnels))
+        wrong.push(
+          `${name} on ${network.name}: tunnels missing [${without(tunnels, known)}], too many [${without(known, tunnels)}]`,
+        );
     }
     return wrong;
   }

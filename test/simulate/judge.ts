@@ -2,7 +2,7 @@
 import { engineOf } from "../../src/swarm/engine/engine.ts";
 import type { GossipDb } from "../../src/swarm/gossip/gossip-db.ts";
 import type { Manager } from "../../src/swarm/manager/manager.ts";
-import { isTerminal, type TaskObject } from "../../src/swarm/manager/objects.ts";
+import { isTerminal, stateRank, type TaskObject } from "../../src/swarm/manager/objects.ts";
 import { byPlace } from "../../src/swarm/manager/orchestrator/restart.ts";
 import type { Entry, RaftId } from "../../src/swarm/raft/messages.ts";
 import { formatIp4 } from "../../src/wire/address.ts";
@@ -168,6 +168,8 @@ export class Judge {
     const wrong: string[] = [];
     for (const service of replica.services.values()) {
       const { id, spec, updateStatus } = service;
+      // A rollback can lead to a network that has been removed since: its tasks stay new, as in SwarmKit.
+      if (spec.task.networks.some((networkId) => !replica.networks.has(networkId))) continue;
       const tasks = running.filter(({ serviceId }) => serviceId === id);
       // Where a new task has failed before the old one was stopped both stay, as in SwarmKit, until the user lets the update go on.
       const isHalfway = updateStatus?.state.endsWith("paused") === true;
@@ -178,6 +180,7 @@ export class Judge {
     for (const { serviceName, slot, nodeId, desired, status } of replica.tasks.values()) {
       // One that no node ever had stays as it was, and so does one whose node has left.
       if (desired === "running" || isTerminal(status.state) || !here.has(nodeId)) continue;
+      if (stateRank(status.state) < stateRank("assigned")) continue;
       const { hostname } = replica.nodes.get(nodeId) ?? { hostname: "nobody" };
       wrong.push(`${serviceName}.${slot} on ${hostname} is ${status.state}, not ${desired}`);
     }

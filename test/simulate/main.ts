@@ -1,7 +1,7 @@
 /**
- * `npm run simulate -- [--seed S] [--count N] [--story] [--hurry]`: N random swarms, the first with seed S. Prints what is wrong in
- * the first one that breaks, and the command that repeats it; with `--story` also what happened, with `--hurry` nobody waits between
- * commands. Exit status 1 when there was one.
+ * `npm run simulate -- [--seed S] [--count N] [--story] [--restless | --hurry]`: N random swarms, the first with seed S. Prints what
+ * is wrong in the first one that breaks, and the command that repeats it; with `--story` also what happened. `--restless`: three times
+ * as many steps, with short pauses. `--hurry`: no pauses, and only the lab is to go on. Exit status 1 when there was one.
  */
 import { parseArgs } from "node:util";
 import { hurry } from "./hurry.ts";
@@ -12,6 +12,7 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "20" },
     story: { type: "boolean", default: false },
+    restless: { type: "boolean", default: false },
     hurry: { type: "boolean", default: false },
   },
 });
@@ -20,13 +21,12 @@ const first = Number(values.seed);
 const count = Number(values.count);
 const started = performance.now();
 for (let seed = first; seed < first + count; seed++) {
-  const { wrong, story } = values.hurry ? hurry(seed) : simulate(seed);
+  const { wrong, story } = values.hurry ? hurry(seed) : simulate(seed, values.restless);
   if (values.story) console.log(story.join("\n"));
   if (wrong.length === 0) continue;
   console.error(`seed ${seed}:\n  ${wrong.slice(0, 10).join("\n  ")}`);
-  console.error(
-    `again: npm run simulate -- --count 1 --seed ${seed} --story${values.hurry ? " --hurry" : ""}`,
-  );
+  const pace = values.hurry ? " --hurry" : values.restless ? " --restless" : "";
+  console.error(`again: npm run simulate -- --count 1 --seed ${seed} --story${pace}`);
   process.exitCode = 1;
   break;
 }

@@ -13,3 +13,8 @@ it.each([6, 115, 71017, 777011, 1224086, 7400064])("swarm %i obeys its managers,
 it.each([36, 210, 477])("swarm %i goes on when nobody waits", (seed) => {
   expect(hurry(seed).wrong).toEqual([]);
 });
+
+// 1151: a network goes before the gossip has taken its node in. 1009, 1174: the owner has to restart an engine, and to go on alone.
+it.each([1009, 1151, 1174])("swarm %i recovers from users who hardly wait", (seed) => {
+  expect(simulate(seed, true).wrong).toEqual([]);
+});

@@ -1,8 +1,10 @@
 /** One simulated swarm: some minutes of commands and faults, then peace, and what is wrong at any time. */
 import { Judge } from "./judge.ts";
+import { rescue } from "./rescue.ts";
 import { World } from "./world.ts";
 
 const STEPS = 10;
+const RESTLESS_STEPS = 30;
 /** A swarm that is healed has this long to recover. */
 const PEACE_SECONDS = 420;
 const LOOK_SECONDS = 20;
@@ -21,20 +23,21 @@ export interface Outcome {
   readonly story: readonly string[];
 }
 
-export function simulate(seed: number): Outcome {
-  const world = new World(seed);
+/** `isRestless`: more happens, and mostly before the last thing has had its effect. */
+export function simulate(seed: number, isRestless = false): Outcome {
+  const world = new World(seed, isRestless);
   let wrong: readonly string[];
   try {
-    wrong = whatIsWrong(world);
+    wrong = whatIsWrong(world, isRestless ? RESTLESS_STEPS : STEPS);
   } catch (error) {
     wrong = [error instanceof Error ? (error.stack ?? error.message) : String(error)];
   }
   return { wrong, story: world.story };
 }
 
-function whatIsWrong(world: World): readonly string[] {
+function whatIsWrong(world: World, steps: number): readonly string[] {
   const judge = new Judge(world);
-  for (let i = 0; i < STEPS; i++) {
+  for (let i = 0; i < steps; i++) {
     world.step();
     const wrong = judge.always();
     if (wrong.length > 0) return wrong;
@@ -47,7 +50,7 @@ function whatIsWrong(world: World): readonly string[] {
     if (wrong.length > 0) return wrong;
     wrong = judge.settled();
     if (wrong.length === 0) break;
-    if (waited + LOOK_SECONDS === PATIENCE_SECONDS) world.rescue();
+    if ((waited + LOOK_SECONDS) % PATIENCE_SECONDS === 0) rescue(world);
     const differences = waited + LOOK_SECONDS === GOSSIP_SECONDS ? judge.gossip() : [];
     if (differences.length > 0) return differences.map((one) => `after three minutes ${one}`);
   }

@@ -12,6 +12,7 @@ const MOST_MANAGERS = 9;
 const MOST_WORKERS = 20;
 const FIRST_PORT = 8000;
 const MOST_NETWORKS = 4;
+const SHORT_PAUSES = ["20ms", "200ms", "1s", "3s", "12s"];
 
 /** What a secret says. */
 export const secretText = (name: string): string => `${name} is a secret\n`;
@@ -36,11 +37,14 @@ export class World {
   private readonly overlays: Prng;
   /** Of engines that die, and of what services are told beside their networks. */
   private readonly engines: Prng;
+  /** Of users who hardly wait; null: they let seconds pass after each step. */
+  private readonly haste: Prng | null;
   private services = 0;
   private networks = 0;
   private containers = 0;
 
-  constructor(seed: number) {
+  constructor(seed: number, isRestless = false) {
+    this.haste = isRestless ? new Prng(seed, "simulate/haste") : null;
     this.prng = new Prng(seed, "simulate");
     this.overlays = new Prng(seed, "simulate/overlays");
     this.engines = new Prng(seed, "simulate/engines");
@@ -120,10 +124,10 @@ export class World {
 
   /** Something happens; then some time passes. */
   step(): void {
-    const { prng } = this;
-    if (prng.below(2) === 0) this.command();
+    const { prng, haste } = this;
+    if (haste === null ? prng.below(2) === 0 : haste.below(4) > 0) this.command();
     else this.fault();
-    this.type("lab", `wait ${1 + prng.below(25)}s`);
+    this.type("lab", `wait ${haste === null ? `${1 + prng.below(25)}s` : haste.pick(SHORT_PAUSES)}`);
   }
 
   private get manager(): string | null {
@@ -187,7 +191,7 @@ export class World {
     this.rejoin(this.overlays.pick(workers), at);
   }
 
-  private rejoin({ name, address }: Node, at: string): void {
+  rejoin({ name, address }: Node, at: string): void {
     const token = this.type(at, "docker swarm join-token worker -q").stdout.trim();
     if (token === "") return;
     this.type(name, "docker swarm leave --force");
@@ -263,16 +267,6 @@ export class World {
       },
     ];
     prng.pick(choices)();
-  }
-
-  /** Docker lets a promoted node ask none but the manager that it joined by. Where that is none any more, its owner has it join anew. */
-  rescue(): void {
-    const asks = (name: string, words: string): string => this.look(name, `docker ${words}`).trim();
-    for (const node of this.running) {
-      if (!/initialize raft node.*refused/.test(asks(node.name, "info -f '{{.Swarm.Error}}'"))) continue;
-      const at = this.running.find(({ name }) => asks(name, "swarm join-token worker -q") !== "");
-      if (at !== undefined) this.rejoin(node, at.name);
-    }
   }
 
   /** All cables carry, all machines run, nobody is drained. */
