@@ -28,14 +28,14 @@ import {
   type NodeObject,
   type Role,
   type ServiceObject,
-  stateRank,
   type TaskObject,
 } from "./objects.ts";
 import { ConstraintEnforcer } from "./orchestrator/constraint-enforcer.ts";
 import { reconcileGlobal } from "./orchestrator/global.ts";
 import { reconcileJob, runAgain } from "./orchestrator/jobs.ts";
 import { reconcileReplicated } from "./orchestrator/replicated.ts";
-import { historyToReap, resumeStarts } from "./orchestrator/restart.ts";
+import { resumeStarts } from "./orchestrator/restart.ts";
+import { forgetTask, reapTasks } from "./orchestrator/task-reaper.ts";
 import type { OrchestratorContext } from "./orchestrator/tasks.ts";
 import { Updater } from "./orchestrator/update.ts";
 import { LOST_LEAD, type Proposal, type RaftNode } from "./raft-node.ts";
@@ -306,7 +306,8 @@ export class Cluster {
       if (service.allocated) this.ports.restore(service.ports);
     this.dispatcher.takeOver();
     for (const task of [...this.store.tasks.values()])
-      if (task.serviceId !== "" && !this.store.services.has(task.serviceId)) this.forget(task);
+      if (task.serviceId !== "" && !this.store.services.has(task.serviceId))
+        forgetTask(this.store, this.networks, task);
     resumeStarts(this.context);
     for (const service of this.store.services.values())
       this.startUpdate(service, service.updateStatus?.state === "rollback_started");
@@ -338,7 +339,7 @@ export class Cluster {
     this.allocateTasks();
     this.releaseEnded();
     for (const node of this.networks.allocateNodes([...this.store.nodes.values()])) this.store.touch(node);
-    this.reap();
+    reapTasks(this.store, this.networks);
     this.flush();
     this.scheduling.trigger();
   }
@@ -375,26 +376,5 @@ export class Cluster {
       this.networks.releaseTask(task);
       this.store.mark(task);
     }
-  }
-
-  /** Forgets old tasks, and tasks to be removed that no agent has. */
-  private reap(): void {
-    const { taskHistoryLimit } = this.store.cluster.settings;
-    for (const service of this.store.services.values())
-      for (const task of historyToReap(service, this.store.tasksOf(service.id), taskHistoryLimit)) {
-        task.desired = "remove";
-        this.store.mark(task);
-      }
-    for (const task of this.store.tasks.values()) {
-      if (task.desired !== "remove") continue;
-      // What a node that is down still has is not forgotten before it tells, or is removed itself.
-      if (stateRank(task.status.state) >= stateRank("assigned") && !isTerminal(task.status.state)) continue;
-      this.forget(task);
-    }
-  }
-
-  private forget(task: TaskObject): void {
-    this.networks.releaseTask(task);
-    this.store.tasks.delete(task.id);
   }
 }

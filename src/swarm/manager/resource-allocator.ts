@@ -7,6 +7,7 @@ import { RpcError } from "../rpc-error.ts";
 import type { AttachRequest } from "./api.ts";
 import type { Cluster } from "./cluster.ts";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE_NS, type TaskSpec } from "./objects.ts";
+import { forgetTask } from "./orchestrator/task-reaper.ts";
 import { unallocated } from "./orchestrator/tasks.ts";
 
 /** The id of the task that holds the address. RpcError: refused. */
@@ -43,8 +44,7 @@ export function detachNetwork(cluster: Cluster, taskId: string): void {
   const { store, networks } = cluster;
   const task = store.tasks.get(taskId);
   if (task === undefined) return;
-  networks.releaseTask(task);
-  store.tasks.delete(taskId);
+  forgetTask(store, networks, task);
   store.changed();
 }
 
