@@ -123,3 +123,15 @@ test("a task's container that is started again at once leaves nothing of its fir
   lab.wait(10e9);
   expect(type("curl -s localhost")).toMatch(/^Hostname: /);
 });
+
+// moby/moby#40989, mended in 20.10.8.
+test("a job that is done takes its network from the node, so that the balancer's address can be another's", () => {
+  const lab = createLab({ source: SOURCE });
+  const type = (command: string): string => lab.shell("n1", command).stdout;
+  type("docker swarm init; docker network create -d overlay --subnet 10.6.6.0/29 n0");
+  type("docker service create --name job --mode replicated-job --network n0 busybox sleep 1; sleep 2");
+  expect(type("ls /var/run/docker/netns | grep -c lb_")).toBe("0\n");
+  type("docker service create -d --name web --network n0 --replicas 2 whoami; sleep 10");
+  const inspect = "docker network inspect -f '{{range .Containers}}{{println .IPv4Address}}{{end}}' n0";
+  expect(new Set(type(inspect).trim().split("\n")).size).toBe(3);
+});

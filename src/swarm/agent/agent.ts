@@ -72,9 +72,12 @@ export class Agent implements RunnerHost {
   session({ attachments, networkBootstrapKeys }: SessionMessage): void {
     if (this.stopped) return;
     this.engine.controller.networkKeys(networkBootstrapKeys);
+    const before = [...this.attachments];
     this.attachments = new Map(attachments.map(({ network, addr }) => [network.id, addr]));
     for (const { network } of attachments) this.networks.set(network.id, network);
     this.settleIngress();
+    // A task that ends by itself takes no network away, and its balancer's address may be another's next (executor.go Configure).
+    this.removeUnused(before.filter(([id, addr]) => this.attachments.get(id) !== addr).map(([id]) => id));
   }
 
   /** What the managers say about its tasks: all of them, or what has changed. */
@@ -176,9 +179,12 @@ export class Agent implements RunnerHost {
 
   /** With their load balancers (removeNetworks of the executor's adapter). */
   removeNetworks({ networks }: TaskObject): void {
-    if (this.stopped) return;
+    this.removeUnused(networks.map(({ networkId }) => networkId));
+  }
+
+  private removeUnused(ids: readonly string[]): void {
+    if (this.stopped || ids.length === 0) return;
     const used = new Set([...this.runners.values()].flatMap((runner) => runner.neededNetworks()));
-    const ids = networks.map(({ networkId }) => networkId);
     this.engine.removeNetworks(ids.filter((id) => !used.has(id)));
   }
 
