@@ -149,3 +149,19 @@ test("a task that has just ended when the power fails leaves nothing of its netw
   type(lab, "m1", "docker service rm web; sleep 20");
   expect(type(lab, "w1", "docker ps -aq; ls /var/run/docker/netns | wc -l")).toBe("2\n");
 });
+
+test("a network that came and went while the node looked for the gossip has its tunnels when it comes again", () => {
+  const lab = managerLab(1, 1);
+  const create = "docker service create --network net --constraint node.role==";
+  type(lab, "m1", `docker network create -d overlay net; ${create}manager --name web whoami`);
+  type(
+    lab,
+    "w1",
+    "systemctl stop docker; iptables -A OUTPUT -p tcp --dport 7946 -j DROP; systemctl start docker",
+  );
+  type(lab, "m1", `${create}worker -d --name brief whoami; sleep 1; docker service rm brief; sleep 1`);
+  type(lab, "w1", "iptables -F OUTPUT");
+  wait(lab, 100);
+  type(lab, "m1", `${create}worker --name asker whoami`);
+  expect(type(lab, "w1", "docker exec $(docker ps -q) curl -s -m 3 web")).toContain("Hostname");
+});

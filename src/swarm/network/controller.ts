@@ -155,8 +155,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
    */
   *createOverlay(object: NetworkObject, lbAddr: () => number | undefined): Co<void> {
     const { agent } = this;
-    const lock = this.joining.get(object.id);
-    if (lock !== undefined) yield* waitFor(lock);
+    while (this.joining.has(object.id)) yield* waitFor(this.joining.get(object.id)!);
     // A machine that has left and joined again meanwhile is another node, with other addresses.
     if (this.overlay === null || this.agent !== agent || this.findNetwork(object.id) !== null) return;
     if (isNodeLocal(object)) {
