@@ -85,6 +85,10 @@ export class DataPlane {
     ];
     const wrong: string[] = [];
     const sandbox = network.ingress ? "ingress_sbox" : `lb-${network.name}`;
+    const unsure = users
+      .filter(({ name }) => this.leavesOut(name))
+      .map(({ node }) => this.addressOf(node.nodeId));
+    const isSure = (tunnel: string): boolean => !unsure.includes(tunnel.split(">")[1]);
     for (const { name, node } of users) {
       if (this.leavesOut(name)) continue;
       const groups = world.look(name, "ipvsadm -Ln", sandbox).split("FWM").slice(1);
@@ -92,11 +96,12 @@ export class DataPlane {
       if (found !== backends) wrong.push(`${name} balances on ${network.name} to ${found}, not ${backends}`);
       const tunnels = places
         .filter(({ nodeId }) => nodeId !== node.nodeId)
-        .map(({ addr, nodeId }) => `${formatMac(DOCKER_MAC_HI, addr)}>${this.addressOf(nodeId)}`);
+        .map(({ addr, nodeId }) => `${formatMac(DOCKER_MAC_HI, addr)}>${this.addressOf(nodeId)}`)
+        .filter(isSure);
       const fdb = world
         .look(name, "bridge fdb show", `ovl-${network.name}`)
         .matchAll(/^(02:42\S+) .*dst (\S+)/gm);
-      const known = [...fdb].map(([, mac, to]) => `${mac}>${to}`);
+      const known = [...fdb].map(([, mac, to]) => `${mac}>${to}`).filter(isSure);
       if (list(known) !== list(tunnels))
         wrong.push(
           `${name} on ${network.name}: tunnels missing [${without(tunnels, known)}], too many [${without(known, tunnels)}]`,
@@ -111,7 +116,7 @@ export class DataPlane {
     );
   }
 
-  /** Docker gives up tasks where an address of their service is in use still, and says so. */
+  /** Docker gives up tasks where an address of their service is in use still, as by a balancer that could not move, and says so. */
   private leavesOut(name: string): boolean {
     return this.world.look(name, "journalctl -u docker").includes("Failed add IP alias");
   }

@@ -168,11 +168,20 @@ export class Judge {
     const wrong: string[] = [];
     for (const service of replica.services.values()) {
       const { id, spec, updateStatus } = service;
+      if (spec.job !== undefined) continue;
       // A rollback can lead to a network that has been removed since: its tasks stay new, as in SwarmKit.
       if (spec.task.networks.some((networkId) => !replica.networks.has(networkId))) continue;
       const tasks = running.filter(({ serviceId }) => serviceId === id);
       // Where a new task has failed before the old one was stopped both stay, as in SwarmKit, until the user lets the update go on.
-      const isHalfway = updateStatus?.state.endsWith("paused") === true;
+      // An update also waits without end for a task whose node has left.
+      const isAbandoned = (task: TaskObject): boolean =>
+        task.serviceId === id &&
+        task.nodeId !== "" &&
+        !here.has(task.nodeId) &&
+        !isTerminal(task.status.state);
+      const isWaiting =
+        /updating|started/.test(updateStatus?.state ?? "") && [...replica.tasks.values()].some(isAbandoned);
+      const isHalfway = isWaiting || updateStatus?.state.endsWith("paused") === true;
       const count = isHalfway ? byPlace(service, tasks).size : tasks.length;
       const wanted = spec.replicas ?? active.length;
       if (wanted !== count) wrong.push(`${spec.name} has ${count} of ${wanted} tasks`);

@@ -1,7 +1,7 @@
 /**
  * `npm run simulate -- [--seed S] [--count N] [--story] [--restless | --hurry]`: N random swarms, the first with seed S. Prints what
  * is wrong in the first one that breaks, and the command that repeats it; with `--story` also what happened. `--restless`: three times
- * as many steps, with short pauses. `--hurry`: no pauses, and only the lab is to go on. Exit status 1 when there was one.
+ * as many steps, of more kinds, with short pauses, in either release of Docker. `--hurry`: no pauses, and only the lab is to go on. Exit status 1 when there was one.
  */
 import { parseArgs } from "node:util";
 import { hurry } from "./hurry.ts";

@@ -7,8 +7,8 @@ export function rescue(world: World): void {
   const asks = (name: string, words: string): string => world.look(name, `docker ${words}`).trim();
   for (const node of world.running) {
     const error = asks(node.name, "info -f '{{.Swarm.Error}}'");
-    if (/initialize raft node.*refused/.test(error)) {
-      // A promoted node asks none but the manager that it joined by, which is none any more.
+    // A promoted node asks none but the manager that it joined by, and one that was away none but those it knew: none is one any more.
+    if (/initialize raft node.*refused/.test(error) || knowsNoManager(world, node.name)) {
       const at = world.running.find(({ name }) => asks(name, "swarm join-token worker -q") !== "");
       if (at !== undefined) world.rejoin(node, at.name);
     } else if (error.includes("initialize raft node"))
@@ -17,23 +17,30 @@ export function rescue(world: World): void {
   }
 }
 
-const REJOINED = /removed from raft cluster, stopping manager.*newRaft.*role changed to worker/s;
+const nodeOf = (world: World, name: string) => engineOf(world.lab.machine(name))?.membership;
+
+/** Null: it is no manager, or one that ended before it had the log, and so knows of no other. */
+function groupOf(world: World, name: string) {
+  const manager = nodeOf(world, name)?.manager;
+  return manager?.hasPlace && manager.group.members.has(manager.group.id) ? manager.group : null;
+}
+
+function knowsNoManager(world: World, name: string): boolean {
+  if (nodeOf(world, name)?.manager?.hasPlace && groupOf(world, name) === null) return true;
+  const known = nodeOf(world, name)?.disk.remotes;
+  const managers = world.running.filter((other) => nodeOf(world, other.name)?.role === "manager");
+  return known !== undefined && !managers.some(({ address }) => known.includes(`${address}:2377`));
+}
 
 /**
- * A manager that leaves by force keeps its place. So does a demoted one that was started anew before it had a worker's certificate, and
- * took a place again. Where such have half of the places nobody is elected any more.
+ * A place in the group outlives its manager: one that has left by force, that ended before it had the log, or that was demoted, started anew
+ * before it had a worker's certificate, and took a place again. Where half of the places are such nobody is elected any more.
  */
 function goOnAlone(world: World): void {
-  const nodeOf = (name: string) => engineOf(world.lab.machine(name))?.membership;
-  const hasRejoined = (name: string): boolean =>
-    nodeOf(name)?.role === "worker" && REJOINED.test(world.look(name, "journalctl -u docker"));
-  const present = world.running
-    .filter(({ name }) => !hasRejoined(name))
-    .map(({ name }) => nodeOf(name)?.nodeId);
+  const taken = world.running.map(({ name }) => groupOf(world, name)?.id);
   const stranded = world.running.find(({ name }) => {
-    const manager = nodeOf(name)?.manager;
-    const places = manager?.hasPlace ? [...manager.group.members.values()] : [];
-    const lost = places.filter(({ nodeId }) => !present.includes(nodeId)).length;
+    const places = [...(groupOf(world, name)?.members.keys() ?? [])];
+    const lost = places.filter((id) => !taken.includes(id)).length;
     return lost > 0 && 2 * lost >= places.length;
   });
   if (stranded !== undefined)

@@ -14,7 +14,7 @@ it.each([36, 210, 477])("swarm %i goes on when nobody waits", (seed) => {
   expect(hurry(seed).wrong).toEqual([]);
 });
 
-// 1151: a network goes before the gossip has taken its node in. 1009, 1174: the owner has to restart an engine, and to go on alone.
-it.each([1009, 1151, 1174])("swarm %i recovers from users who hardly wait", (seed) => {
+// 25154: several tasks wait for a network that comes and goes. 25011, 35131: the owner has to restart an engine, and to go on alone.
+it.each([25011, 25154, 35131])("swarm %i recovers from users who hardly wait", (seed) => {
   expect(simulate(seed, true).wrong).toEqual([]);
 });

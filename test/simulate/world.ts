@@ -7,6 +7,7 @@ import type { ShellResult } from "../../src/scenario/results.ts";
 import { loadPage, PageRun } from "../../src/scenario/run-page.ts";
 import { SysError, UsageError } from "../../src/util/errors.ts";
 import { Prng } from "../../src/util/prng.ts";
+import { drawChore } from "./chores.ts";
 
 const MOST_MANAGERS = 9;
 const MOST_WORKERS = 20;
@@ -67,7 +68,8 @@ export class World {
         isManager: false,
       })),
     ];
-    const page = loadPage("simulate.md", pageOf(seed, this.nodes, behind), null);
+    const profile = this.haste?.below(2) === 0 ? "docker-28" : "docker-20.10";
+    const page = loadPage("simulate.md", pageOf(seed, profile, this.nodes, behind), null);
     this.run = new PageRun(page, { traces: false, recordRun: false });
     this.lab = this.run.live.lab;
     this.translate(behind);
@@ -124,10 +126,18 @@ export class World {
 
   /** Something happens; then some time passes. */
   step(): void {
-    const { prng, haste } = this;
+    const { prng } = this;
+    const haste = this.haste;
+    if (haste?.below(3) === 0) this.chore(haste);
     if (haste === null ? prng.below(2) === 0 : haste.below(4) > 0) this.command();
     else this.fault();
     this.type("lab", `wait ${haste === null ? `${1 + prng.below(25)}s` : haste.pick(SHORT_PAUSES)}`);
+  }
+
+  private chore(prng: Prng): void {
+    const { command, needsManager } = drawChore(prng, this.services, this.networks);
+    const places = this.running.filter(({ isManager }) => isManager || !needsManager);
+    if (places.length > 0) this.type(prng.pick(places).name, command);
   }
 
   private get manager(): string | null {
@@ -282,7 +292,7 @@ export class World {
   }
 }
 
-function pageOf(seed: number, nodes: readonly Node[], behind: number): string {
+function pageOf(seed: number, profile: string, nodes: readonly Node[], behind: number): string {
   const machines = nodes.map(({ name, address, isManager }) => {
     const i = Number(name.slice(1)) - 1;
     const hidden = !isManager && i < behind;
@@ -290,6 +300,7 @@ function pageOf(seed: number, nodes: readonly Node[], behind: number): string {
   });
   return `---
 seed: ${seed}
+profile: ${profile}
 segments:
   lan: { subnet: 10.9.0.0/24, latency: 1ms }
   inner: { subnet: 10.99.0.0/24 }
