@@ -146,7 +146,8 @@ export class CertificateRenewer {
       );
       const next = { ...issued, root: certificate.root };
       if (next.role === "manager") yield* persistently(0, (isRepeated) => holder.unlockKey(next, isRepeated));
-      return next;
+      // A session may have told of another root meanwhile.
+      return { ...issued, root: holder.certificate.root };
     } catch (error) {
       if (!(error instanceof SysError) && !(error instanceof RpcError)) throw error;
       if (!holder.isStopped) {
