@@ -300,7 +300,11 @@ export class DispatcherSession {
   }
 
   private sayAll(): void {
-    for (const taskId of this.statuses.keys()) this.unsaid.add(taskId);
+    for (const [taskId, known] of this.statuses) {
+      // A leader may have taken it and lost its term before the others had it.
+      known.said = false;
+      this.unsaid.add(taskId);
+    }
     this.isReporting = false;
     this.publishing.clear();
     this.sayNext();
