@@ -27,6 +27,10 @@ function groupOf(world: World, name: string) {
 
 function knowsNoManager(world: World, name: string): boolean {
   if (nodeOf(world, name)?.manager?.hasPlace && groupOf(world, name) === null) return true;
+  // It has missed a root, and the next one is vouched for by that alone.
+  const isSecondRoot = world.story.filter((line) => line.includes("ca --rotate")).length > 1;
+  if (isSecondRoot && world.look(name, "journalctl -u docker | tail").includes("unknown authority"))
+    return true;
   const known = nodeOf(world, name)?.disk.remotes;
   const managers = world.running.filter((other) => nodeOf(world, other.name)?.role === "manager");
   return known !== undefined && !managers.some(({ address }) => known.includes(`${address}:2377`));

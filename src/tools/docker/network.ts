@@ -217,7 +217,9 @@ export function* pruneNetworks(flags: Flags, context: DockerContext): Co<string[
   const rows = (yield* allNetworks(context)).filter((row) => fits(row) && row.extras?.configOnly !== true);
   // Those of the swarm go first (NetworksPrune).
   for (const { id, name } of rows.sort((a, b) => Number(b.scope === "swarm") - Number(a.scope === "swarm"))) {
-    const network = (yield* findNetwork(id, context))!;
+    const network = yield* findNetwork(id, context);
+    // It may have gone while the managers removed the one before.
+    if (network === null) continue;
     if (network.ingress || network.endpoints.length > 0 || ENGINE_NETWORKS.includes(name)) continue;
     try {
       yield* removeNetwork(network, context);
