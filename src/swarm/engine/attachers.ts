@@ -28,8 +28,8 @@ export class Attachers {
   private readonly grants = new Map<string, Grant>();
   /** Task by network and container. */
   private readonly tasks = new Map<string, string>();
-  /** What containers wait for. */
-  private readonly open = new Set<AttachRequest>();
+  /** What containers wait for, and the task that a manager has made of it; "": no answer yet. */
+  private readonly open = new Map<AttachRequest, string>();
   private readonly news = new WaitQueue();
 
   constructor(sim: Sim) {
@@ -38,7 +38,7 @@ export class Attachers {
 
   /** An address for a container on the network `target`. DockerError: refused, or not in time. */
   *attach(client: ResourceClient, request: AttachRequest): Co<Grant> {
-    this.open.add(request);
+    this.open.set(request, "");
     try {
       return yield* this.obtain(client, request);
     } finally {
@@ -49,6 +49,7 @@ export class Attachers {
   private *obtain(client: ResourceClient, request: AttachRequest): Co<Grant> {
     const deadlineNs = this.sim.now + REQUEST_TIMEOUT_NS;
     const taskId = yield* this.request(client, request, deadlineNs);
+    this.open.set(request, taskId);
     for (;;) {
       const grant = this.grants.get(taskId);
       if (grant !== undefined) {
@@ -66,7 +67,9 @@ export class Attachers {
 
   /** The task has its network here. False: its container waits for none, as an engine before this one has asked. */
   granted(taskId: string, containerId: string, grant: Grant): boolean {
-    if (![...this.open].some((request) => request.containerId === containerId)) return false;
+    const isFor = ([request, answer]: [AttachRequest, string]): boolean =>
+      answer === "" ? request.containerId === containerId : answer === taskId;
+    if (![...this.open].some(isFor)) return false;
     this.grants.set(taskId, grant);
     this.news.wake();
     return true;
