@@ -168,6 +168,7 @@ export class Judge {
     const wrong: string[] = [];
     for (const service of replica.services.values()) {
       const { id, spec, updateStatus } = service;
+      // A job keeps no tasks running: that its tasks end is looked at below.
       if (spec.job !== undefined) continue;
       // A rollback can lead to a network that has been removed since: its tasks stay new, as in SwarmKit.
       if (spec.task.networks.some((networkId) => !replica.networks.has(networkId))) continue;

@@ -1,7 +1,8 @@
 /**
  * `npm run simulate -- [--seed S] [--count N] [--story] [--restless | --hurry]`: N random swarms, the first with seed S. Prints what
  * is wrong in the first one that breaks, and the command that repeats it; with `--story` also what happened. `--restless`: three times
- * as many steps, of more kinds, with short pauses, in either release of Docker. `--hurry`: no pauses, and only the lab is to go on. Exit status 1 when there was one.
+ * as many steps, of more kinds, with short pauses, in either release of Docker. `--hurry`: no pauses, and only the lab is to go on.
+ * Exit status 1 when a swarm broke, 2 for wrong options.
  */
 import { parseArgs } from "node:util";
 import { hurry } from "./hurry.ts";
@@ -19,6 +20,10 @@ const { values } = parseArgs({
 
 const first = Number(values.seed);
 const count = Number(values.count);
+if (!Number.isInteger(first) || !Number.isInteger(count) || count < 1 || (values.restless && values.hurry)) {
+  console.error("simulate: --seed takes a whole number, --count one from 1 on; either --restless or --hurry");
+  process.exit(2);
+}
 const started = performance.now();
 for (let seed = first; seed < first + count; seed++) {
   const { wrong, story } = values.hurry ? hurry(seed) : simulate(seed, values.restless);

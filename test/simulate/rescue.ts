@@ -7,8 +7,8 @@ export function rescue(world: World): void {
   const asks = (name: string, words: string): string => world.look(name, `docker ${words}`).trim();
   for (const node of world.running) {
     const error = asks(node.name, "info -f '{{.Swarm.Error}}'");
-    // A promoted node asks none but the manager that it joined by, and one that was away none but those it knew: none is one any more.
-    if (/initialize raft node.*refused/.test(error) || knowsNoManager(world, node.name)) {
+    // A promoted node asks none but the manager that it joined by, which may be none any more.
+    if (/initialize raft node.*refused/.test(error) || isCutOff(world, node.name)) {
       const at = world.running.find(({ name }) => asks(name, "swarm join-token worker -q") !== "");
       if (at !== undefined) world.rejoin(node, at.name);
     } else if (error.includes("initialize raft node"))
@@ -25,7 +25,8 @@ function groupOf(world: World, name: string) {
   return manager?.hasPlace && manager.group.members.has(manager.group.id) ? manager.group : null;
 }
 
-function knowsNoManager(world: World, name: string): boolean {
+/** It has no log to find the others by, trusts none of them, or knows only of former managers. */
+function isCutOff(world: World, name: string): boolean {
   if (nodeOf(world, name)?.manager?.hasPlace && groupOf(world, name) === null) return true;
   // It has missed a root, and the next one is vouched for by that alone.
   const isSecondRoot = world.story.filter((line) => line.includes("ca --rotate")).length > 1;
