@@ -117,7 +117,7 @@ describe("packets", () => {
 it("LZW gives back what it was given, also when its table is full", () => {
   const prng = new Prng(3, "lzw");
   for (const length of [1, 2, 300, 40_000]) {
-    const bytes = Uint8Array.from({ length }, (_, i) => (i % 50 < 25 ? i % 7 : prng.below(64)));
+    const bytes = Uint8Array.from({ length }, (_, i) => (i % 50 < 25 ? i % 7 : prng.below(256)));
     expect(lzwExpand(lzwCompress(bytes))).toEqual(bytes);
   }
   const same = new Uint8Array(5000).fill(65);

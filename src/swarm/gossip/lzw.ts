@@ -19,7 +19,9 @@ function roomOf(bytes: number): Uint8Array<ArrayBuffer> {
   return room;
 }
 
-const SLOTS = 16384;
+/** A quarter full at most. A larger table, or a slot for every key, loses more to the processor's cache than it saves. */
+const SLOT_BITS = 14;
+const SLOTS = 1 << SLOT_BITS;
 /** Texts by code and next letter, as `key << 12 | code`; 0: free. Empty between calls. */
 const slots = new Int32Array(SLOTS);
 /** Which slots are taken, by code. */
@@ -48,8 +50,8 @@ export function lzwCompress(bytes: Uint8Array): Uint8Array {
     if (i < end) {
       letter = bytes[i];
       const key = (code << 8) | letter;
-      // As compress(1) spreads them.
-      at = code ^ (letter << 6);
+      // Codes follow each other, and so do letters: with a plainer hash the taken slots make long runs.
+      at = Math.imul(key, 0x9e3779b1) >>> (32 - SLOT_BITS);
       let found = table[at];
       while (found !== 0 && found >>> 12 !== key) found = table[(at = (at + 1) & (SLOTS - 1))];
       if (found !== 0) {
@@ -59,12 +61,12 @@ export function lzwCompress(bytes: Uint8Array): Uint8Array {
     }
     held |= code << bits;
     bits += width;
-    if (bits >= 16) {
-      out[length++] = held;
-      out[length++] = held >> 8;
-      held >>= 16;
-      bits -= 16;
-    }
+    // One or two bytes are whole: no processor could guess which.
+    out[length] = held;
+    out[length + 1] = held >> 8;
+    length += bits >> 3;
+    held >>= bits & ~7;
+    bits &= 7;
     if (++highest === 1 << width) width++;
     if (highest === LAST_CODE) {
       held |= CLEAR << bits;
