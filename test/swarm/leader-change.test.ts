@@ -46,8 +46,8 @@ it("whoever follows logs is told that the leader is another one; of two who chan
   );
   m1("(docker service logs -f web > log 2>&1) &");
   lab.shell("m2", "docker node demote m1; sleep 5");
-  expect(m1("tail -1 log")).toBe(
-    "error from daemon in stream: Error grabbing logs: rpc error: code = Unknown desc = context canceled\n",
+  expect(m1("tail -2 log")).toBe(
+    "error from daemon in stream: Error grabbing logs: rpc error: code = Unknown desc = context canceled\n\n",
   );
 });
 

@@ -5,19 +5,22 @@ import type { Engine } from "./engine.ts";
 
 export class ExecEvents {
   private readonly container: Container;
-  private readonly id: readonly [string, string];
+  readonly id: string;
 
   /** It was made, and starts. */
   constructor(engine: Engine, container: Container, [program, ...words]: readonly string[]) {
     this.container = container;
-    this.id = ["execID", newHexId(engine.execIds)];
+    this.id = newHexId(engine.execIds);
     // A blank stands behind a program without words, too.
     const told = `${program} ${words.join(" ")}`;
-    container.heard(`exec_create: ${told}`, [this.id]);
-    container.heard(`exec_start: ${told}`, [this.id]);
+    container.heard(`exec_create: ${told}`, [["execID", this.id]]);
+    container.heard(`exec_start: ${told}`, [["execID", this.id]]);
   }
 
   died(exitCode: number): void {
-    this.container.heard("exec_die", [this.id, ["exitCode", String(exitCode)]]);
+    this.container.heard("exec_die", [
+      ["execID", this.id],
+      ["exitCode", String(exitCode)],
+    ]);
   }
 }

@@ -1,9 +1,11 @@
 /** docker attach (cli/command/container/attach.go): a client that sees what process 1 prints from now on, and ends with it. */
+
 import { type Co, KilledError } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
 import type { Container } from "../../swarm/engine/container.ts";
 import type { ToolOutput } from "../tool.ts";
 import { type DockerCommand, type DockerContext, need } from "./command.ts";
+import { STREAM_CUT } from "./cut-off.ts";
 import type { Flags } from "./flags.ts";
 import { LogReader, silenceOf } from "./logs.ts";
 
@@ -36,6 +38,7 @@ export const attach: DockerCommand = {
   flags: ["detach-keys=", "no-stdin", "sig-proxy"],
   min: 1,
   max: 1,
+  cutOff: () => STREAM_CUT,
   *run(flags, context): Co<ToolOutput> {
     const container = need(flags.args[0], context);
     if (container.state !== "running")

@@ -18,6 +18,8 @@ export interface DockerContext {
 export interface DockerCommand extends CommandSpec {
   /** The client answers by itself, whether the daemon runs or not. */
   readonly isLocal?: boolean;
+  /** What the client says when its engine ends meanwhile. Without it, a command ends as its work does. */
+  cutOff?(flags: Flags, context: DockerContext): ToolOutput;
   run(flags: Flags, context: DockerContext): ToolOutput | Co<ToolOutput>;
 }
 

@@ -1,4 +1,5 @@
 /** docker start, stop, restart and port (cli/command/container). */
+
 import { type Co, sleep } from "../../host/process.ts";
 import { signalOf } from "../../host/signals.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
@@ -16,6 +17,7 @@ import {
   need,
   ok,
 } from "./command.ts";
+import { requestCut } from "./cut-off.ts";
 import { hostPlaces } from "./displayable-ports.ts";
 import type { Flags } from "./flags.ts";
 
@@ -50,6 +52,16 @@ function* stopOne(container: Container, flags: Flags, context: DockerContext): C
 
 const STOP_FLAGS = ["-time,t=", "+timeout,t=", "+time=", "+signal,s="] as const;
 
+/** One request for each container, and no answer. */
+const unanswered =
+  (verb: string) =>
+  (flags: Flags, context: DockerContext): ToolOutput => {
+    const seconds = flags.get("timeout", flags.get("time"));
+    const query = seconds === "" ? "" : `?t=${seconds}`;
+    const lines = flags.args.map((name) => requestCut(`containers/${name}/${verb}${query}`, context).stderr);
+    return failed(lines.join(""));
+  };
+
 export const stop: DockerCommand = {
   path: "docker stop",
   usage: "[OPTIONS] CONTAINER [CONTAINER...]",
@@ -57,6 +69,7 @@ export const stop: DockerCommand = {
   flags: STOP_FLAGS,
   min: 1,
   max: -1,
+  cutOff: unanswered("stop"),
   *run(flags, context): Co<ToolOutput> {
     const stopped = new Set<string>();
     for (const name of flags.args) {
@@ -80,6 +93,7 @@ export const restart: DockerCommand = {
   flags: STOP_FLAGS,
   min: 1,
   max: -1,
+  cutOff: unanswered("restart"),
   *run(flags, context): Co<ToolOutput> {
     let stdout = "";
     let stderr = "";

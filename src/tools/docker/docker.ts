@@ -1,9 +1,11 @@
 /** The docker command (cli/cmd/docker): finds the subcommand, parses its options, runs it against the machine's engine. */
+
 import type { Co } from "../../host/process.ts";
 import { engineOf } from "../../swarm/engine/engine.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../tool.ts";
 import { type DockerCommand, daemonError, dockerContext, failed, localContext, ok } from "./command.ts";
+import { whileConnected } from "./cut-off.ts";
 import { checkFlagValues } from "./flag-check.ts";
 import { type Flags, ofRelease, parseFlags } from "./flags.ts";
 import { ELSEWHERE, withoutGlobalOptions } from "./global-options.ts";
@@ -62,7 +64,9 @@ export const dockerTool: Tool<DockerArgs, ToolOutput> = {
       flags.add("format", '{{"json"}}');
     try {
       const started = command.run(flags, context);
-      return "status" in started ? started : yield* started;
+      if ("status" in started) return started;
+      if (command.cutOff === undefined) return yield* started;
+      return (yield* whileConnected(context, started)) ?? command.cutOff(flags, context);
     } catch (error) {
       if (error instanceof HelpWanted) throw new HelpWanted(commandHelp(command));
       return failed(daemonError(inItsWords(error, command, tool)));

@@ -1,4 +1,5 @@
 /** docker events (cli/command/system/events.go, daemon/events/filter.go): what the engine tells, as it happens. */
+
 import type { Co } from "../../host/process.ts";
 import { SEC } from "../../sim/sim.ts";
 import { EPOCH_SECONDS } from "../../sim/wall-clock.ts";
@@ -6,6 +7,7 @@ import type { EngineEvent } from "../../swarm/engine/events.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { ToolOutput } from "../tool.ts";
 import { type DockerCommand, ok } from "./command.ts";
+import { STREAM_CUT } from "./cut-off.ts";
 import { type FilterTable, filterOf, hasLabel } from "./filters.ts";
 import { renderTemplate } from "./go-template.ts";
 import { rfc3339Fixed } from "./human.ts";
@@ -102,6 +104,7 @@ export const events: DockerCommand = {
   flags: ["filter,f=", "format=", "since=", "until="],
   min: 0,
   max: 0,
+  cutOff: () => STREAM_CUT,
   *run(flags, { engine, tool, now }): Co<ToolOutput> {
     const filter = filterOf(flags, FILTERS);
     const { sinceNs, untilNs } = logChoice(flags, now);

@@ -1,4 +1,5 @@
 /** docker exec (cli/command/container/exec.go, daemon/exec.go, and runc's words for what it cannot run). */
+
 import { isFolder } from "../../host/folders.ts";
 import type { Co } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
@@ -13,6 +14,7 @@ import type { ExecOptions } from "../../swarm/fabric.ts";
 import { kernelFolder } from "../kernel-files.ts";
 import type { ToolOutput } from "../tool.ts";
 import { type DockerCommand, type DockerContext, failed, ok } from "./command.ts";
+import { isCutOff } from "./cut-off.ts";
 import { environmentOf } from "./environment.ts";
 import type { Flags } from "./flags.ts";
 import { userlandOf } from "./userland.ts";
@@ -100,6 +102,8 @@ export const exec: DockerCommand = {
     const output = yield* tool.exec(argv, container.ns, userland, {
       deaf: !flags.on("interactive"),
     });
+    // The client asks how it has ended, and the next engine has never heard of it.
+    if (isCutOff(context)) throw new DockerError(`No such exec instance: ${told.id}`);
     told.died(output.status);
     return output;
   },

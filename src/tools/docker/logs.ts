@@ -1,4 +1,5 @@
 /** docker logs (cli/command/container/logs.go, daemon/logs.go): what a container has printed, as it was printed. */
+
 import type { Co } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
 import { accessLogOf } from "../../swarm/engine/access-log.ts";
@@ -8,6 +9,7 @@ import { startsServer } from "../../swarm/images/image-spec.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { ToolContext, ToolOutput } from "../tool.ts";
 import { type DockerCommand, failed, ok } from "./command.ts";
+import { STREAM_CUT } from "./cut-off.ts";
 import type { Flags } from "./flags.ts";
 import { parseMoment, rfc3339Fixed } from "./human.ts";
 import { detailsText, logDetails } from "./log-details.ts";
@@ -100,6 +102,7 @@ export const logs: DockerCommand = {
   flags: ["details", ...LOG_FLAGS, "until="],
   min: 1,
   max: 1,
+  cutOff: () => STREAM_CUT,
   *run(flags, { engine, tool, now }): Co<ToolOutput> {
     const [name] = flags.args;
     const container = engine.findContainer(name);

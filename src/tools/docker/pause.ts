@@ -84,6 +84,7 @@ export const stats: DockerCommand = {
   flags: ["all,a", "no-stream", "no-trunc", "format="],
   min: 0,
   max: -1,
+  cutOff: () => ok(""),
   *run(flags, context): Co<ToolOutput> {
     const asked = new Map(flags.args.map((name) => [need(name, context), name]));
     const list = columns(flags.on("no-trunc"), (one) => asked.get(one) ?? one.shortId);

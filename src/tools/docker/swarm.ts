@@ -1,4 +1,5 @@
 /** docker swarm init, join, join-token, leave, ca (cli/command/swarm). */
+
 import { type Co, sleep } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
 import { settingsRefusal } from "../../swarm/manager/cluster-object.ts";
@@ -7,6 +8,7 @@ import { UsageError } from "../../util/errors.ts";
 import { formatIp4, parseCidr } from "../../wire/address.ts";
 import type { ToolOutput } from "../tool.ts";
 import { type DockerCommand, ok } from "./command.ts";
+import { requestCut } from "./cut-off.ts";
 import { externalAuthorities } from "./external-ca.ts";
 import type { Flags } from "./flags.ts";
 import { ADDRESS_FLAGS, hostPort, initAddresses, joinAddresses, managerAddress } from "./swarm-addresses.ts";
@@ -79,6 +81,7 @@ export const swarmJoin: DockerCommand = {
   flags: [...ADDRESS_FLAGS, "availability=", "token="],
   min: 1,
   max: 1,
+  cutOff: (_, context) => requestCut("swarm/join", context),
   *run(flags, context): Co<ToolOutput> {
     const { engine } = context;
     const availability = availabilityFlag(flags);

@@ -1,4 +1,5 @@
 /** docker wait, rename, update, top, pull, and what takes away that nobody uses (cli/command/container, image, system). */
+
 import { type Co, waitFor } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
 import type { Container } from "../../swarm/engine/container.ts";
@@ -17,6 +18,7 @@ import {
   ok,
 } from "./command.ts";
 import { restartRule } from "./container-options.ts";
+import { STREAM_CUT } from "./cut-off.ts";
 import { pruneFilter } from "./filters.ts";
 import type { Flags } from "./flags.ts";
 import { imageHint, pullDenied } from "./image.ts";
@@ -31,6 +33,7 @@ export const wait: DockerCommand = {
   flags: [],
   min: 1,
   max: -1,
+  cutOff: () => STREAM_CUT,
   run(flags, context): Co<ToolOutput> {
     return forEachAsked(flags.args, function* (name) {
       const container = need(name, context);

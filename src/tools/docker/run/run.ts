@@ -1,4 +1,5 @@
 /** docker run and create (cli/command/container/run.go, create.go). */
+
 import { type Co, sleep } from "../../../host/process.ts";
 import { DockerError } from "../../../swarm/docker-error.ts";
 import { startPlain } from "../../../swarm/engine/plain-container.ts";
@@ -7,6 +8,7 @@ import type { ToolOutput } from "../../tool.ts";
 import { passesSignals, stayWith } from "../attach.ts";
 import { type DockerCommand, failed, ok } from "../command.ts";
 import { START_NS } from "../container-life.ts";
+import { waitCut } from "../cut-off.ts";
 import { LogReader, silenceOf } from "../logs.ts";
 import { attachedOf } from "./attached.ts";
 import { createContainer, FAILED } from "./create.ts";
@@ -38,6 +40,7 @@ export const run: DockerCommand = {
   min: 1,
   max: -1,
   stopAtArgument: true,
+  cutOff: (_, context) => waitCut(context),
   *run(flags, context): Co<ToolOutput> {
     const { engine } = context;
     const attached = attachedOf(flags);

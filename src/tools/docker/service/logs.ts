@@ -2,6 +2,7 @@
  * docker service logs (cli/command/service/logs.go; swarmkit's log broker): what the containers of a service have printed, on
  * whatever node, each line behind the name of its task.
  */
+
 import { type Co, waitFor } from "../../../host/process.ts";
 import { WaitQueue } from "../../../sim/wait-queue.ts";
 import { DockerError } from "../../../swarm/docker-error.ts";
@@ -11,6 +12,7 @@ import type { LogMessage, LogRequest } from "../../../swarm/manager/api.ts";
 import { type NodeObject, type TaskObject, taskContainerName } from "../../../swarm/manager/objects.ts";
 import type { ToolOutput } from "../../tool.ts";
 import { type DockerCommand, type DockerContext, failed, ok } from "../command.ts";
+import { STREAM_CUT } from "../cut-off.ts";
 import type { Flags } from "../flags.ts";
 import { rfc3339Fixed } from "../human.ts";
 import { findService } from "../inspect/inspect.ts";
@@ -85,6 +87,7 @@ export const serviceLogs: DockerCommand = {
   flags: ["details", ...LOG_FLAGS, "no-resolve", "no-task-ids", "no-trunc", "raw"],
   min: 1,
   max: 1,
+  cutOff: () => STREAM_CUT,
   *run(flags, context): Co<ToolOutput> {
     const control = context.engine.control();
     const [name] = flags.args;
@@ -115,7 +118,9 @@ export const serviceLogs: DockerCommand = {
         silenceOf({ spec: image, words: taskWords(spec), image: withTag(spec.image) }),
       );
     const refusal = yield* read(request, flags, context, heads);
-    return refusal === "" ? ok("") : failed(`error from daemon in stream: Error grabbing logs: ${refusal}`);
+    return refusal === ""
+      ? ok("")
+      : failed(`error from daemon in stream: Error grabbing logs: ${refusal}\n\n`);
   },
 };
 

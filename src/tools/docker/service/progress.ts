@@ -2,6 +2,7 @@
  * What an attached `docker service create`, `update`, `scale` or `rollback` prints while it waits
  * (cli/command/service/progress, pkg/jsonmessage).
  */
+
 import { type Co, KilledError, sleep } from "../../../host/process.ts";
 import { SEC } from "../../../sim/sim.ts";
 import {
@@ -14,7 +15,8 @@ import {
 import { wantsTask } from "../../../swarm/manager/orchestrator/global.ts";
 import { isCurrent, isLive } from "../../../swarm/manager/orchestrator/tasks.ts";
 import { UsageError } from "../../../util/errors.ts";
-import type { DockerContext } from "../command.ts";
+import { type DockerContext, dockerContext } from "../command.ts";
+import { isCutOff } from "../cut-off.ts";
 import { type JobProgress, jobProgress } from "./job-progress.ts";
 
 const POLL_NS = 200_000_000;
@@ -185,13 +187,16 @@ export function* waitForService(named: string, context: DockerContext, quiet = f
 }
 
 /** Looks until all is well; why it stopped before, else null. Throws UsageError when that never comes. */
-function* converge(named: string, context: DockerContext, view: View): Co<string | null> {
+function* converge(named: string, first: DockerContext, view: View): Co<string | null> {
+  let context = first;
   const { sim } = context.engine;
   const startNs = sim.now;
   let done = false;
   let convergedNs = -1;
   let isRollback = false;
   for (;;) {
+    // Each look is a request of its own: the next engine answers it as well.
+    if (isCutOff(context)) context = (yield* dockerContext(context.tool)) ?? context;
     const control = context.engine.control();
     const service = yield* control.getService(named);
     const { updateStatus } = service;
