@@ -3,7 +3,7 @@ import { userName } from "../../host/accounts.ts";
 import { linksOf } from "../../host/links.ts";
 import { plainPath } from "../../host/working-files.ts";
 import type { Userland } from "../../tools/tool.ts";
-import { NotModelledError, UsageError } from "../../util/errors.ts";
+import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { attempt, type Builtin, hasLetter, now, operandsOf } from "./builtin.ts";
 import { changeMode } from "./chmod.ts";
 import { below, copy, removeFolder } from "./copy.ts";
@@ -19,16 +19,20 @@ const rm = now((shell, argv, io) => {
   const { files } = shell.place;
   const recursive = ["r", "R"].some((letter) => hasLetter(argv, letter)) || argv.includes("--recursive");
   let status = 0;
-  const refuse = (name: string, why: string): void => {
-    io.err.write(`rm: cannot remove '${name}': ${why}\n`);
-    status = 1;
-  };
-  for (const name of operandsOf(argv)) {
+  const isOfBusybox = isBusybox(shell.place);
+  const remove = (name: string): void => {
     const isFolder = !linksOf(files).has(plainPath(name)) && shell.fileView.kind(name) === "folder";
-    if (isFolder && !recursive) refuse(name, "Is a directory");
-    else if (isFolder) removeFolder(shell, name);
-    else if (!shell.fileView.remove(name) && !hasLetter(argv, "f")) refuse(name, "No such file or directory");
-  }
+    if (isFolder && !recursive) {
+      io.err.write(
+        isOfBusybox ? `rm: '${name}' is a directory\n` : `rm: cannot remove '${name}': Is a directory\n`,
+      );
+      status = 1;
+    } else if (isFolder) removeFolder(shell, name);
+    else if (!shell.fileView.remove(name) && !hasLetter(argv, "f")) throw new SysError("ENOENT", name);
+  };
+  const cannot = isOfBusybox ? "can't" : "cannot";
+  for (const name of operandsOf(argv))
+    if (!attempt(io, `rm: ${cannot} remove '${name}'`, () => remove(name))) status = 1;
   return status;
 });
 

@@ -182,13 +182,15 @@ class Redirections {
   private refused(error: unknown, target: string, isWritten = false): Refused {
     if (!(error instanceof SysError)) throw error;
     const why = strerror(error.code);
-    if (this.dialect === "bash" || !["ENOENT", "ENOTDIR"].includes(error.code))
-      return new Refused(`${target}: ${why}\n`);
+    if (this.dialect === "bash") return new Refused(`${target}: ${why}\n`);
     const verb = isWritten ? "create" : "open";
-    return new Refused(
+    const [cannot, noFolder, noFile] =
       this.dialect === "dash"
-        ? `cannot ${verb} ${target}: ${isWritten ? "Directory nonexistent" : "No such file"}\n`
-        : `can't ${verb} ${target}: ${isWritten ? "nonexistent directory" : "no such file"}\n`,
+        ? ["cannot", "Directory nonexistent", "No such file"]
+        : ["can't", "nonexistent directory", "no such file"];
+    const missing = isWritten ? noFolder : noFile;
+    return new Refused(
+      `${cannot} ${verb} ${target}: ${["ENOENT", "ENOTDIR"].includes(error.code) ? missing : why}\n`,
     );
   }
 }
