@@ -23,7 +23,7 @@ export function filesOf(container: Container, machine: Machine, volumes: Volumes
     files.set(`${wholeName(settings.dir)}/`, "");
   files.set("/etc/hostname", `${container.hostname}\n`);
   for (const [name, { text, ...owner }] of given) {
-    files.set(name, text);
+    files.give(name, text);
     ownersOf(files).set(name, owner);
   }
   known.set(container, files);

@@ -64,11 +64,18 @@ export function mountedPlaces(
 
 export class MountedFiles extends DatedFiles {
   private readonly places: readonly MountedPlace[];
+  private readonly given = new Set<string>();
 
   /** Mounts cover the files of the image. */
   constructor(places: readonly MountedPlace[], image: ImageSpec, now: () => number) {
     super(now, imageFiles(image), imageFolders(image), image.closed);
     this.places = places;
+  }
+
+  /** A secret or config: each is a mount of its own, for reading (container/container_unix.go SecretMounts). */
+  give(name: string, text: string): void {
+    this.given.add(name);
+    super.set(name, text);
   }
 
   override writtenNs(name: string): number {
@@ -88,6 +95,7 @@ export class MountedFiles extends DatedFiles {
   }
 
   override set(name: string, text: string): this {
+    if (this.given.has(name)) throw new SysError("EROFS", name);
     const at = this.placeOf(name);
     if (at === undefined) return super.set(name, text);
     if (at.readOnly) throw new SysError("EROFS", name);
@@ -96,6 +104,7 @@ export class MountedFiles extends DatedFiles {
   }
 
   override delete(name: string): boolean {
+    if (this.given.has(name)) throw new SysError("EBUSY", name);
     const at = this.placeOf(name);
     if (at === undefined) return super.delete(name);
     if (at.readOnly) throw new SysError("EROFS", name);
@@ -112,12 +121,13 @@ export class MountedFiles extends DatedFiles {
     for (const { target, files, insideOf } of this.places) {
       const inside = [...files.keys()].map(insideOf).filter((path) => path !== null);
       if (!inside.includes("")) yield `${target}/`;
-      for (const path of inside) yield target + path;
+      for (const path of inside) if (!this.given.has(target + path)) yield target + path;
     }
   }
 
-  /** The innermost mount that a name lies in. */
+  /** The innermost mount that a name lies in; a given file covers them all. */
   private placeOf(name: string): MountedPlace | undefined {
+    if (this.given.has(name)) return undefined;
     let best: MountedPlace | undefined;
     for (const place of this.places) {
       const { target } = place;

@@ -55,6 +55,8 @@ function filesOf({ membership }: Engine, task: TaskObject): Pick<ContainerOption
       const store = `unable to get ${kind} from ${kind} store`;
       // A service that was rolled back may want what has been removed meanwhile.
       if (file === undefined) return { files, refusal: `${store}: ${kind} ${id} not found` };
+      const name = [uid, gid].find((owner) => !/^[-+]?\d+$/.test(owner));
+      if (name !== undefined) return { files, refusal: `strconv.Atoi: parsing "${name}": invalid syntax` };
       try {
         const text = file.templating === "golang" ? expandTemplate(file.data, context, functions) : file.data;
         files.set(target.startsWith("/") ? target : folder + target, { text, uid, gid, mode });

@@ -23,7 +23,7 @@ import {
 import { runAgain } from "./orchestrator/jobs.ts";
 import { orphanTasks, sameSpec, setDesired } from "./orchestrator/tasks.ts";
 import { QUORUM_AT_RISK } from "./role-manager.ts";
-import { checkName, checkService } from "./spec-check.ts";
+import { checkName, checkService, isSameName } from "./spec-check.ts";
 
 const START_NS = 20_000_000;
 
@@ -137,6 +137,8 @@ export class ControlServer implements Omit<ControlService, keyof (FileService & 
       throw new RpcError("AlreadyExists", `ingress network (${ingress.id}) is already present`);
     if (store.networkByName(spec.name) !== null)
       throw new RpcError("AlreadyExists", `network with name ${spec.name} already exists`);
+    if ([...store.networks.values()].some(({ name }) => isSameName(name, spec.name)))
+      throw new RpcError("Unknown", "name conflicts with an existing object");
     const network: NetworkObject = {
       ...store.newMeta(),
       id: newId(this.cluster.ids),
@@ -193,7 +195,7 @@ export class ControlServer implements Omit<ControlService, keyof (FileService & 
     const { cluster } = this;
     const { store } = cluster;
     this.checkSpec(spec, "");
-    if ([...store.services.values()].some((service) => service.spec.name === spec.name))
+    if ([...store.services.values()].some((service) => isSameName(service.spec.name, spec.name)))
       throw new RpcError(
         "AlreadyExists",
         `name conflicts with an existing object: service ${spec.name} already exists`,

@@ -4,6 +4,7 @@ import { RpcError } from "../rpc-error.ts";
 import type { Cluster } from "./cluster.ts";
 import type { FileKind, FileSpec } from "./control-api.ts";
 import type { FileObject } from "./objects.ts";
+import { isSameName } from "./spec-check.ts";
 
 const MOST_BYTES: Readonly<Record<FileKind, number>> = { secret: 500 * 1024, config: 1000 * 1024 };
 const NAME = /^[a-zA-Z0-9]+(?:[a-zA-Z0-9-_.]*[a-zA-Z0-9])?$/;
@@ -33,7 +34,9 @@ export class FileServer implements FileService {
     const most = MOST_BYTES[kind];
     if (spec.driver === undefined && (spec.data.length === 0 || spec.data.length >= most))
       throw new RpcError("InvalidArgument", `${kind} data must be larger than 0 and less than ${most} bytes`);
-    if ([...this.table(kind).values()].some(({ name }) => name === spec.name))
+    // No engine of a lab has a plugin.
+    if (spec.driver !== undefined) throw new RpcError("Unknown", `plugin "${spec.driver.name}" not found`);
+    if ([...this.table(kind).values()].some(({ name }) => isSameName(name, spec.name)))
       throw new RpcError("AlreadyExists", `${kind} ${spec.name} already exists`);
     const file: FileObject = { ...store.newMeta(), id: newId(ids), ...spec };
     this.table(kind).set(file.id, file);

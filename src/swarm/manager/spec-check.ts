@@ -14,6 +14,9 @@ const LEAST_HEALTH_NS = 1_000_000;
 
 const invalid = (why: string): RpcError => new RpcError("InvalidArgument", why);
 
+/** The store finds names in small letters (store/memory.go indexName): two that differ in no more cannot both be there. */
+export const isSameName = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
+
 /** The name of a service or network. */
 export function checkName(name: string): void {
   if (!DNS_NAME.test(name)) throw invalid("name must be valid as a DNS name component");

@@ -32,7 +32,6 @@ export function templateContext(
 
 /** What Go calls the structs above, by the field that they are in. */
 const TYPES: Readonly<Record<string, string>> = {
-  "": "*template.Context",
   Service: "struct { ID string; Name string; Labels map[string]string }",
   Node: "struct { ID string; Hostname string; Platform template.Platform }",
   Platform: "template.Platform",
@@ -42,13 +41,14 @@ const UNKNOWN_FIELD = /(<\S*?(?:(\w+)\.|\.)\w+>: can't evaluate field \w+ in typ
 
 const join: GoFunction = (...[separator, ...parts]) => parts.join(String(separator));
 
-/** Throws TemplateError with Go's words. */
+/** Throws TemplateError with Go's words. `functions`: those of a secret or config. */
 export function expandTemplate(
   text: string,
   context: TemplateContext,
-  functions: Readonly<Record<string, GoFunction>> = {},
+  functions?: Readonly<Record<string, GoFunction>>,
 ): string {
   if (!text.includes("{{")) return text;
+  const whole = functions === undefined ? "*template.Context" : "*template.PayloadContext";
   try {
     return executeTemplate(text, context, { functions: { join, ...functions }, strict: true });
   } catch (error) {
@@ -56,7 +56,7 @@ export function expandTemplate(
     const why = error.message
       .replace("template: :", "template: expansion:")
       .replace('executing ""', 'executing "expansion"')
-      .replace(UNKNOWN_FIELD, (_, before, parent = "") => before + (TYPES[parent] ?? TYPES[""]));
+      .replace(UNKNOWN_FIELD, (_, before, parent = "") => before + (TYPES[parent] ?? whole));
     throw new TemplateError(why);
   }
 }

@@ -4,6 +4,7 @@ import type { Co } from "../../host/process.ts";
 import { NoSuchObjectError } from "../../swarm/docker-error.ts";
 import type { FileKind } from "../../swarm/manager/control-api.ts";
 import type { FileObject } from "../../swarm/manager/objects.ts";
+import { isSameName } from "../../swarm/manager/spec-check.ts";
 import { toBase64 } from "../../util/base64.ts";
 import { UsageError } from "../../util/errors.ts";
 import { utf8Encode } from "../../util/utf8.ts";
@@ -18,7 +19,7 @@ import { type Column, naturalCompare, renderTable } from "./table.ts";
 
 /** The one of that name or id; null when there is none. */
 export function findFile(files: readonly FileObject[], reference: string): FileObject | null {
-  const exact = files.find(({ id, name }) => id === reference || name === reference);
+  const exact = files.find(({ id, name }) => id === reference || isSameName(name, reference));
   if (exact !== undefined) return exact;
   const found = files.filter(({ id }) => id.startsWith(reference));
   return found.length === 1 ? found[0] : null;

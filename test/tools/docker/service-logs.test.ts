@@ -79,7 +79,7 @@ test("a node that is off cannot say what its tasks have printed", () => {
   m("sleep 20");
   const { stdout, stderr, status } = m("docker service logs say");
   expect(stdout).toContain("@m    | hello");
-  expect(stderr).toMatch(/warning: incomplete log stream\. .*: node [0-9a-z]{25} is not available\n$/);
+  expect(stderr).toMatch(/warning: incomplete log stream\. .*: node [0-9a-z]{25} is not available\n\n$/);
   expect(status).toBe(1);
 });
 

@@ -88,8 +88,8 @@ export function fileReferences(
         id: found.id,
         name,
         target: String(target ?? source),
-        uid: String(uid ?? "0"),
-        gid: String(gid ?? "0"),
+        uid: String(uid || "0"),
+        gid: String(gid || "0"),
         mode: Number(mode ?? MODE),
       };
     })
