@@ -18,6 +18,7 @@ import {
   type TaskState,
   type TaskStatus,
 } from "../manager/objects.ts";
+import { mountRefusal } from "./mount-check.ts";
 
 const ATTACHMENT_WAIT_NS = 30_000_000_000;
 const ATTACHMENT_POLL_NS = 50 * MS;
@@ -70,6 +71,11 @@ export class TaskRunner {
     this.delays = this.drawDelays();
     // One that was given up before the node heard of it only ends.
     if (!isWanted(task.desired)) return;
+    const refusal = mountRefusal(task.spec.mounts ?? []);
+    if (refusal !== null) {
+      this.reject(refusal, "resolving controller failed");
+      return;
+    }
     this.report({ state: "accepted", message: "accepted" });
     this.report({ state: "preparing", message: "preparing" });
     this.prepare(0);
@@ -349,9 +355,9 @@ export class TaskRunner {
     this.host.removed(this.task);
   }
 
-  private reject(err: string): void {
+  private reject(err: string, message = "preparing"): void {
     this.phase = "ended";
-    this.report({ state: "rejected", message: "preparing", err });
+    this.report({ state: "rejected", message, err });
   }
 
   private report(status: StatusReport): void {

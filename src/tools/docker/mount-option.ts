@@ -1,8 +1,10 @@
 /** Values of `--mount` and `--volume` (cli/opts/mount.go, volume/mounts/linux_parser.go). */
+import { WorkingFiles, wholeName } from "../../host/working-files.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
 import type { Mount, MountOptions } from "../../swarm/manager/objects.ts";
 import type { UsageError } from "../../util/errors.ts";
 import { quoted } from "../../util/go-template/quote.ts";
+import type { DockerContext } from "./command.ts";
 import { csvFields, goInteger } from "./flag-values.ts";
 import { badFlag } from "./misuse.ts";
 import { ramBytes } from "./resources.ts";
@@ -108,6 +110,27 @@ export function parseMount(text: string, path: string, option = "mount"): Mount 
     ...(options === undefined ? {} : { options }),
   };
 }
+
+/** What the engine has against a `--mount` of a container of its own (volume/mounts/linux_parser.go). Throws DockerError. */
+export function checkMount({ type, source, target }: Mount): void {
+  const refuse = (why: string): DockerError =>
+    new DockerError(`invalid mount config for type "${type}": ${why}`);
+  for (const path of [target, ...(type === "bind" ? [source] : [])]) {
+    if (path === "") throw refuse("field Source must not be empty");
+    if (!path.startsWith("/")) throw refuse(`invalid mount path: '${path}' mount path must be absolute`);
+  }
+  if (type === "tmpfs" && source !== "") throw refuse("field Source must not be specified");
+}
+
+/** Where a source lies that begins with a dot; null: this client leaves it as it is. */
+export const mountFolder = ({ engine, tool: { files } }: DockerContext): string | null =>
+  engine.fabric.profile.texts.isNewer && files instanceof WorkingFiles ? files.folder() : null;
+
+/** With a source that begins with a dot as a whole name. */
+export const inFolder = (mount: Mount, folder: string | null): Mount =>
+  folder !== null && mount.source.startsWith(".")
+    ? { ...mount, source: wholeName(mount.source, folder) }
+    : mount;
 
 const MODES: ReadonlySet<string> = new Set([
   "ro",

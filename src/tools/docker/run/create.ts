@@ -15,7 +15,7 @@ import type { Flags } from "../flags.ts";
 import { healthHint, imageHint, pullDenied } from "../image.ts";
 import { linesOf } from "../local-files.ts";
 import { JSON_FILE } from "../log-details.ts";
-import { parseMount, parseVolume } from "../mount-option.ts";
+import { checkMount, inFolder, mountFolder, parseMount, parseVolume } from "../mount-option.ts";
 import { randomName, unusedName } from "../names.ts";
 import { networkRequest } from "../network-connect.ts";
 import { settingsOf } from "../service/settings.ts";
@@ -41,12 +41,16 @@ const refuseWords =
 
 /** Volumes and folders; what shows the namespaces of the machine is there without. */
 function mountsOf(flags: Flags, verb: Verb, context: DockerContext): Mount[] {
+  const mounts = flags
+    .list("mount")
+    .map((text) => inFolder(parseMount(text, `docker ${verb}`), mountFolder(context)));
+  for (const mount of mounts) checkMount(mount);
   return [
     ...flags
       .list("volume")
       .filter((text) => !NETNS_MOUNT.test(text))
       .map((text) => parseVolume(text, (why) => new DockerError(why))),
-    ...flags.list("mount").map((text) => parseMount(text, `docker ${verb}`)),
+    ...mounts,
     ...flags.list("volumes-from").flatMap((text) => need(text.split(":")[0], context).options.mounts),
   ];
 }

@@ -1,4 +1,5 @@
 /** docker service create, update, scale, rollback and rm (cli/command/service). */
+
 import type { Co } from "../../../host/process.ts";
 import { unasked } from "../../../swarm/engine/health.ts";
 import { checkCommand } from "../../../swarm/engine/main-program.ts";
@@ -10,6 +11,7 @@ import { type DockerCommand, type DockerContext, daemonError, failed, forEachAsk
 import { environmentOf, withValues } from "../environment.ts";
 import type { Flags } from "../flags.ts";
 import { healthHint } from "../image.ts";
+import { mountFolder } from "../mount-option.ts";
 import { randomName } from "../names.ts";
 import { filesOfFlags } from "./file-references.ts";
 import { type WantedNetwork, wantedNetwork } from "./networks.ts";
@@ -78,6 +80,7 @@ export const serviceCreate: DockerCommand = {
       secrets: yield* filesOfFlags("secret", flags, [], control, path),
       configs: yield* filesOfFlags("config", flags, [], control, path),
       env: environmentOf(flags, context),
+      folder: mountFolder(context),
     });
     checkCommand([...spec.task.command, ...spec.task.args], context.engine.fabric.runCommand !== null);
     if (!flags.on("no-resolve-image")) yield* context.engine.registry.reach();
@@ -114,6 +117,7 @@ export const serviceUpdate: DockerCommand = {
         added,
         removed,
         env: withValues(flags.list("env-add"), context),
+        folder: mountFolder(context),
         secrets: yield* filesOfFlags("secret", flags, secrets, control, serviceUpdate.path),
         configs: yield* filesOfFlags("config", flags, configs, control, serviceUpdate.path),
       });

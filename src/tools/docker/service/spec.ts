@@ -14,7 +14,7 @@ import { UsageError } from "../../../util/errors.ts";
 import { labelMap } from "../command.ts";
 import { parseDuration } from "../flag-values.ts";
 import type { Flags } from "../flags.ts";
-import { parseMount } from "../mount-option.ts";
+import { inFolder, parseMount } from "../mount-option.ts";
 import { parsePort } from "../port-option.ts";
 import { shellWords } from "../shell-words.ts";
 import { modeOf } from "./mode.ts";
@@ -30,6 +30,8 @@ export interface Found {
   readonly configs: readonly FileReference[];
   /** `--env-file` and `--env`. */
   readonly env: readonly string[];
+  /** Of mounts, see `mountFolder`. */
+  readonly folder: string | null;
 }
 
 export function endpointModeOf(flags: Flags, otherwise: "vip" | "dnsrr"): "vip" | "dnsrr" {
@@ -40,9 +42,15 @@ export function endpointModeOf(flags: Flags, otherwise: "vip" | "dnsrr"): "vip" 
 }
 
 /** One that is added takes the place of what was mounted there; an update sorts them by source (updateMounts). */
-function mountsOf(flags: Flags, path: string, old: TaskSpec | undefined): readonly Mount[] {
-  if (old === undefined) return flags.list("mount").map((text) => parseMount(text, path, "mount"));
-  const added = flags.list("mount-add").map((text) => parseMount(text, path, "mount-add"));
+function mountsOf(
+  flags: Flags,
+  path: string,
+  folder: string | null,
+  old: TaskSpec | undefined,
+): readonly Mount[] {
+  const option = old === undefined ? "mount" : "mount-add";
+  const added = flags.list(option).map((text) => inFolder(parseMount(text, path, option), folder));
+  if (old === undefined) return added;
   if (new Set(added.map(({ target }) => target)).size < added.length)
     throw new UsageError("duplicate mount target");
   const removed = flags.list("mount-rm");
@@ -57,10 +65,10 @@ function mountsOf(flags: Flags, path: string, old: TaskSpec | undefined): readon
 export function extrasOf(
   flags: Flags,
   path: string,
-  { secrets, configs }: Pick<Found, "secrets" | "configs">,
+  { secrets, configs, folder }: Pick<Found, "secrets" | "configs" | "folder">,
   old?: TaskSpec,
 ): Pick<TaskSpec, "mounts" | "limits" | "reservations" | "settings" | "logDriver" | "secrets" | "configs"> {
-  const mounts = mountsOf(flags, path, old);
+  const mounts = mountsOf(flags, path, folder, old);
   const settings = settingsOf(flags, old?.settings);
   const logDriver = logDriverOf(flags, old?.logDriver);
   return {

@@ -63,7 +63,7 @@ function changedEnv(old: readonly string[], added: readonly string[], flags: Fla
 }
 
 /** What an update says of networks by name. */
-export interface FoundChanges extends Pick<Found, "secrets" | "configs" | "env"> {
+export interface FoundChanges extends Pick<Found, "secrets" | "configs" | "env" | "folder"> {
   readonly added: readonly WantedNetwork[];
   readonly removed: readonly WantedNetwork[];
 }
