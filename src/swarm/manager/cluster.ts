@@ -13,6 +13,7 @@ import { newId } from "../ids.ts";
 import type { PinBook } from "../pins.ts";
 import { NONE, type RaftId } from "../raft/messages.ts";
 import { RpcError } from "../rpc-error.ts";
+import { Allocator } from "./allocator/allocator.ts";
 import { globalPools } from "./allocator/ipam.ts";
 import { NetworkAllocator } from "./allocator/network.ts";
 import { PortAllocator } from "./allocator/port.ts";
@@ -21,21 +22,13 @@ import { newToken, newUnlockKey } from "./cluster-object.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { KeyManager } from "./key-manager.ts";
-import {
-  type Availability,
-  type ClusterObject,
-  isTerminal,
-  type NodeObject,
-  type Role,
-  type ServiceObject,
-  type TaskObject,
-} from "./objects.ts";
-import { ConstraintEnforcer } from "./orchestrator/constraint-enforcer.ts";
+import type { Availability, ClusterObject, NodeObject, Role, ServiceObject } from "./objects.ts";
+import { enforceConstraints } from "./orchestrator/constraint-enforcer.ts";
 import { reconcileGlobal } from "./orchestrator/global.ts";
 import { reconcileJob, runAgain } from "./orchestrator/jobs.ts";
 import { reconcileReplicated } from "./orchestrator/replicated.ts";
 import { resumeStarts } from "./orchestrator/restart.ts";
-import { forgetTask, reapTasks } from "./orchestrator/task-reaper.ts";
+import { forgetTask, TaskReaper } from "./orchestrator/task-reaper.ts";
 import type { OrchestratorContext } from "./orchestrator/tasks.ts";
 import { Updater } from "./orchestrator/update.ts";
 import { LOST_LEAD, type Proposal, type RaftNode } from "./raft-node.ts";
@@ -80,8 +73,7 @@ export class Cluster {
   private readonly host: LeaderHost;
   private readonly scheduler: Scheduler;
   private readonly context: OrchestratorContext;
-  /** Tasks for which a network has no address left. */
-  private readonly waiting = new WeakSet<TaskObject>();
+  private readonly allocator: Allocator;
   private readonly updaters = new Map<string, Updater>();
   private readonly commit: Debounce;
   private readonly flushing: Debounce;
@@ -89,7 +81,9 @@ export class Cluster {
   private readonly keys: KeyManager;
   private readonly roles: RoleManager;
   readonly roots: RootManager;
-  private readonly enforcer = new ConstraintEnforcer();
+  private readonly reaper: TaskReaper;
+  /** Versions in which nodes were last looked at. */
+  private readonly seen = new WeakMap<NodeObject, number>();
   /** The last changes that were put before the others. */
   private proposal: Proposal | null = null;
 
@@ -110,7 +104,9 @@ export class Cluster {
       chance.stream("allocator"),
       pins,
     );
+    this.allocator = new Allocator(this.store, this.networks, host);
     this.scheduler = new Scheduler(this.store, chance.stream("scheduler"), pins);
+    this.reaper = new TaskReaper(this.store, this.networks);
     this.dispatcher = new Dispatcher(this, chance, host.nodeId);
     this.keys = new KeyManager(sim, chance.stream("keys"), () => this.keysChanged(), networkBootstrapKeys);
     this.context = {
@@ -329,52 +325,24 @@ export class Cluster {
   private reconcile(): void {
     if (this.stopped) return;
     this.roots.reconcile();
-    this.enforcer.enforce(this.store);
+    const changed = new Set(
+      [...this.store.nodes.values()].filter((node) => this.seen.get(node) !== node.version),
+    );
+    for (const node of changed) {
+      this.seen.set(node, node.version);
+      enforceConstraints(this.store, node);
+    }
     for (const service of this.store.services.values()) {
       if (!service.allocated) continue;
       if (service.jobStatus !== undefined) reconcileJob(this.context, service, service.jobStatus);
-      else if (service.spec.replicas === null) reconcileGlobal(this.context, service);
+      else if (service.spec.replicas === null) reconcileGlobal(this.context, service, changed);
       else reconcileReplicated(this.context, service);
     }
-    this.allocateTasks();
-    this.releaseEnded();
-    for (const node of this.networks.allocateNodes([...this.store.nodes.values()])) this.store.touch(node);
-    reapTasks(this.store, this.networks);
+    this.allocator.reconcile();
+    this.scheduler.failures.note();
+    this.reaper.reap();
+    if (this.allocator.isDue) this.commit.trigger();
     this.flush();
     this.scheduling.trigger();
-  }
-
-  private allocateTasks(): void {
-    const batch = [...this.store.tasks.values()].filter(
-      (task) => !task.allocated && task.status.state === "new",
-    );
-    if (batch.length === 0) return;
-    for (const [task, networkId] of this.networks.allocateTasks(batch)) this.tellOfWait(task, networkId);
-    for (const task of batch) {
-      if (!task.allocated) continue;
-      task.status.state = "pending";
-      task.status.message = "pending task scheduling";
-      task.status.atNs = this.sim.now;
-      this.store.touch(task);
-    }
-  }
-
-  /** Only the log says why a task stays new, and once (procTasksNetwork). */
-  private tellOfWait(task: TaskObject, networkId: string): void {
-    if (this.waiting.has(task)) return;
-    this.waiting.add(task);
-    const { daemon, nodeId } = this.host;
-    const why = `failed to allocate network IP for task ${task.id} network ${networkId}: could not find an available IP`;
-    const error = `failed during network allocation for task ${task.id}: ${why}`;
-    daemon.log("error", "task allocation failure", { error, module: "node", "node.id": nodeId });
-  }
-
-  /** Addresses of ended tasks are free again. */
-  private releaseEnded(): void {
-    for (const task of this.store.tasks.values()) {
-      if (!isTerminal(task.status.state) || task.networks.length === 0) continue;
-      this.networks.releaseTask(task);
-      this.store.mark(task);
-    }
   }
 }

@@ -30,7 +30,8 @@ const UPDATE_NS = 100_000_000;
 /** So long an agent's tasks have to rest before it hears what has changed, unless that is much. */
 const QUIET_NS = 100_000_000;
 const MOST_CHANGES = 100;
-const HEARTBEAT_EPSILON = 0.1;
+/** A period is drawn so far around its mean, whatever that is. */
+const HEARTBEAT_EPSILON_NS = 500_000_000;
 const GRACE_PERIODS = 3;
 const UNKNOWN_PERIODS = 6;
 const ORPHANED_NS = 24 * 3600 * 1_000_000_000;
@@ -266,7 +267,7 @@ export class Dispatcher {
 
   private periodOf(part: number): number {
     const heartbeatNs = this.cluster.store.cluster.settings.heartbeatNs || DEFAULT_SETTINGS.heartbeatNs;
-    return Math.round(heartbeatNs + part * HEARTBEAT_EPSILON * heartbeatNs);
+    return Math.round(heartbeatNs + part * Math.min(HEARTBEAT_EPSILON_NS, heartbeatNs / 2));
   }
 
   private find(nodeId: string, sessionId: string): Session {

@@ -25,6 +25,8 @@ const VNI_FIRST = 4096;
 const VNI_LAST = (1 << 24) - 1;
 
 export class NetworkAllocator {
+  /** Counts the addresses that were given back. */
+  released = 0;
   private readonly store: Store;
   private readonly pools: PredefinedPools;
   private readonly prng: Prng;
@@ -140,6 +142,14 @@ export class NetworkAllocator {
     service.vips = vips;
   }
 
+  /** The id of a network that has had no virtual address for a service; its tasks wait for that. Null: it has all. */
+  missingVip(service: ServiceObject): string | null {
+    if (service.spec.endpointMode !== "vip") return null;
+    const lacks = (id: string): boolean =>
+      !this.isNodeLocal(id) && service.vips.every((vip) => vip.networkId !== id);
+    return this.serviceNetworks(service).find(lacks) ?? null;
+  }
+
   releaseVips(service: ServiceObject): void {
     for (const vip of service.vips) this.releaseAddr(vip.networkId, vip.addr);
     service.vips = [];
@@ -249,6 +259,8 @@ export class NetworkAllocator {
     if (task.attachment !== null) return this.allocateAttachment(task, task.attachment);
     const service = this.store.services.get(task.serviceId);
     if (service === undefined) return null;
+    const full = this.missingVip(service);
+    if (full !== null) return full;
     const pin = this.pins.task(task);
     const networks: NetworkAttachment[] = [];
     for (const networkId of this.serviceNetworks(service)) {
@@ -300,6 +312,7 @@ export class NetworkAllocator {
 
   private releaseAddr(networkId: string, addr: number): void {
     this.subnets.get(networkId)?.release(addr);
+    this.released++;
   }
 
   private isNodeLocal(networkId: string): boolean {

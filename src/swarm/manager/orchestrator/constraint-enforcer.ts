@@ -6,26 +6,12 @@ import { isTerminal, isWanted, type NodeObject } from "../objects.ts";
 import { fitsConstraints } from "../scheduler/constraint.ts";
 import type { Store } from "../store.ts";
 
-export class ConstraintEnforcer {
-  /** Versions in which nodes were looked at. */
-  private readonly seen = new Map<string, number>();
-
-  enforce(store: Store): void {
-    for (const node of store.nodes.values()) {
-      if (this.seen.get(node.id) === node.version) continue;
-      this.seen.set(node.id, node.version);
-      if (node.availability === "active") reject(store, node);
-    }
-  }
-}
-
-function reject(store: Store, node: NodeObject): void {
+export function enforceConstraints(store: Store, node: NodeObject): void {
+  if (node.availability !== "active") return;
   for (const task of store.tasksOn(node.id)) {
     if (!isWanted(task.desired) || isTerminal(task.status.state)) continue;
     const service = store.services.get(task.serviceId);
-    // Global services look at each node themselves.
-    if (service === undefined || service.spec.replicas === null) continue;
-    if (fitsConstraints(service.spec.task, node)) continue;
+    if (service === undefined || fitsConstraints(service.spec.task, node)) continue;
     Object.assign(task.status, {
       state: "rejected",
       atNs: store.now,

@@ -1,34 +1,30 @@
 /** Global services (swarmkit manager/orchestrator/global): one task on every node that may have one. */
 import type { NodeObject, ServiceObject } from "../objects.ts";
 import { fitsConstraints } from "../scheduler/constraint.ts";
-import { hasGivenUp, nodeKeepsTasks, restartIfNeeded } from "./restart.ts";
-import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
+import { byPlace, hasGivenUp, nodeKeepsTasks, restartIfNeeded, takesNewTask } from "./restart.ts";
+import { isCurrent, isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
 
-/** Brings one service's tasks in line with the nodes. */
-export function reconcileGlobal(context: OrchestratorContext, service: ServiceObject): void {
-  const tasks = context.store.tasksOf(service.id);
-  for (const task of tasks) restartIfNeeded(context, service, task);
-  for (const node of context.store.nodes.values()) {
-    const live = tasks.filter((task) => task.nodeId === node.id && isLive(task));
-    const wanted = wantsTask(service, node);
-    if (
-      wanted &&
-      live.length === 0 &&
-      !replacedOn(context, service, node.id) &&
-      !hasGivenUp(
-        context,
-        service,
-        tasks.filter((task) => task.nodeId === node.id),
-      ) &&
-      node.availability === "active"
-    )
+/** Brings one service's tasks in line with the nodes; `changed`: those of which something is new. */
+export function reconcileGlobal(
+  context: OrchestratorContext,
+  service: ServiceObject,
+  changed: ReadonlySet<NodeObject>,
+): void {
+  const { store } = context;
+  for (const task of store.tasksOf(service.id)) restartIfNeeded(context, service, task);
+  const places = byPlace(service, store.tasksOf(service.id));
+  for (const node of store.nodes.values()) {
+    const tasks = places.get(node.id) ?? [];
+    const takes = takesNewTask(service, node);
+    // A node that was paused during an update, say, catches up at once (reconcileOneNode).
+    const renews = takes && changed.has(node);
+    for (const task of tasks.filter(isLive))
+      if (!wantsTask(service, node) || (renews && !isCurrent(task, service, node)))
+        setDesired(store, task, "shutdown");
+    if (!takes || tasks.some(isLive)) continue;
+    if (!hasGivenUp(context, service, tasks) || (renews && !isCurrent(tasks.at(-1)!, service, node)))
       newTask(context, service, 0, node.id, "running");
-    if (!wanted) for (const task of live) setDesired(context.store, task, "shutdown");
   }
-}
-
-function replacedOn(context: OrchestratorContext, service: ServiceObject, nodeId: string): boolean {
-  return context.store.tasksOf(service.id).some((task) => task.nodeId === nodeId && isLive(task));
 }
 
 /** A node that the service should have a task on, also while a new leader has not heard of it yet. */

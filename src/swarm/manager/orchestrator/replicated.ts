@@ -1,5 +1,5 @@
 /** Replicated services (swarmkit manager/orchestrator/replicated): as many slots with a live task as there are replicas. */
-import { type ServiceObject, stateRank, type TaskObject } from "../objects.ts";
+import type { ServiceObject, TaskObject } from "../objects.ts";
 import { hasGivenUp, restartIfNeeded } from "./restart.ts";
 import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
 
@@ -8,14 +8,20 @@ export function reconcileReplicated(context: OrchestratorContext, service: Servi
   for (const task of context.store.tasksOf(service.id)) restartIfNeeded(context, service, task);
   const slots = liveSlots(context, service);
   const wanted = service.spec.replicas!;
-  if (slots.size < wanted) addSlots(context, service, slots, wanted - slots.size);
-  else if (slots.size > wanted) removeSlots(context, slots, slots.size - wanted);
+  for (const slot of freeSlots(slots, wanted - slots.size)) newTask(context, service, slot, "", "running");
+  if (slots.size > wanted) removeSlots(context, slots, slots.size - wanted);
 }
 
-/** Takes away slots above the replica count, as is done before an update replaces what is left. */
-export function removeExtraSlots(context: OrchestratorContext, service: ServiceObject): void {
+/**
+ * A service has changed: slots above the replica count go before an update replaces what is left, and so does the history of those
+ * that went earlier and are not filled again.
+ */
+export function trimSlots(context: OrchestratorContext, service: ServiceObject): void {
   const slots = liveSlots(context, service);
   const extra = slots.size - service.spec.replicas!;
+  const filled = new Set(freeSlots(slots, -extra));
+  for (const task of context.store.tasksOf(service.id))
+    if (!slots.has(task.slot) && !filled.has(task.slot)) setDesired(context.store, task, "remove");
   if (extra > 0) removeSlots(context, slots, extra);
 }
 
@@ -36,21 +42,17 @@ function liveSlots(context: OrchestratorContext, service: ServiceObject): Map<nu
   return slots;
 }
 
-function addSlots(
-  context: OrchestratorContext,
-  service: ServiceObject,
-  slots: ReadonlyMap<number, unknown>,
-  count: number,
-): void {
-  let slot = 0;
-  for (let i = 0; i < count; i++) {
-    do slot++;
-    while (slots.has(slot));
-    newTask(context, service, slot, "", "running");
-  }
+/** The lowest `count` numbers that no slot has. */
+function freeSlots(slots: ReadonlyMap<number, unknown>, count: number): number[] {
+  const free: number[] = [];
+  for (let slot = 1; free.length < count; slot++) if (!slots.has(slot)) free.push(slot);
+  return free;
 }
 
-/** Slots that do not run go first, then those of the node that has most; of equals the highest number. */
+/**
+ * Slots without one task on one node go first, then those of the node that has most; of equals one that does not run, then the highest
+ * number.
+ */
 function removeSlots(
   context: OrchestratorContext,
   slots: ReadonlyMap<number, readonly TaskObject[]>,
@@ -59,17 +61,18 @@ function removeSlots(
   const list = [...slots].map(([slot, tasks]) => ({
     slot,
     tasks,
-    running: tasks.some((task) => stateRank(task.status.state) === stateRank("running")),
-    nodeId: tasks[0].nodeId,
-    rank: 0,
+    running: tasks.some(({ status }) => status.state === "running"),
+    rank: slots.size,
   }));
   list.sort((a, b) => Number(b.running) - Number(a.running) || a.slot - b.slot);
   const perNode = new Map<string, number>();
   for (const entry of list) {
-    entry.rank = perNode.get(entry.nodeId) ?? 0;
-    perNode.set(entry.nodeId, entry.rank + 1);
+    const [{ nodeId }, ...others] = entry.tasks;
+    if (nodeId === "" || others.length > 0) continue;
+    entry.rank = perNode.get(nodeId) ?? 0;
+    perNode.set(nodeId, entry.rank + 1);
   }
-  list.sort((a, b) => Number(b.running) - Number(a.running) || a.rank - b.rank || a.slot - b.slot);
+  list.sort((a, b) => a.rank - b.rank);
   for (const { tasks } of list.slice(list.length - count))
     for (const task of tasks) setDesired(context.store, task, "remove");
 }

@@ -2,7 +2,8 @@
  * Restarts (swarmkit manager/orchestrator/restart): a task that ended, or whose node cannot keep it, is shut down and
  * replaced in its slot. The replacement is prepared at once and started after the delay.
  */
-import { isTerminal, type NodeObject, type ServiceObject, stateRank, type TaskObject } from "../objects.ts";
+import { isTerminal, type NodeObject, type ServiceObject, type TaskObject } from "../objects.ts";
+import { fitsConstraints } from "../scheduler/constraint.ts";
 import { isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
 
 const OLD_TASK_WAIT_NS = 60_000_000_000;
@@ -11,6 +12,11 @@ const POLL_NS = 100_000_000;
 /** A node that may keep its tasks. */
 export function nodeKeepsTasks(node: NodeObject | undefined): boolean {
   return node !== undefined && node.state !== "down" && node.availability !== "drain";
+}
+
+/** A node that may get another task of a global service. */
+export function takesNewTask(service: ServiceObject, node: NodeObject | undefined): boolean {
+  return node?.availability === "active" && node.state !== "down" && fitsConstraints(service.spec.task, node);
 }
 
 /** Replaces `task` when it should not be left as it is; true when something was done. */
@@ -30,12 +36,11 @@ export function restartIfNeeded(
   if (ended && task.desired === "ready") return false;
   setDesired(context.store, task, "shutdown");
   if (!shouldRestart(context, service, task)) return true;
-  if (service.spec.replicas === null && homeless) return true;
-  const drained = homeless && node?.availability === "drain" && node.state !== "down";
-  const delayNs = drained ? 0 : task.spec.restart.delayNs;
+  if (service.spec.replicas === null && !isJob && !takesNewTask(service, node)) return true;
+  const delayNs = node?.availability === "drain" ? 0 : task.spec.restart.delayNs;
   const nodeId = service.spec.replicas === null ? task.nodeId : "";
   const replacement = newTask(context, service, task.slot, nodeId, "ready");
-  startAfter(context, replacement, delayNs, homeless && !drained ? null : task);
+  startAfter(context, replacement, delayNs, node === undefined || node.state === "down" ? null : task);
   return true;
 }
 
@@ -123,28 +128,4 @@ export function startAfter(
     setDesired(store, task, task.jobIteration === undefined ? "running" : "complete");
   };
   context.later(delayNs, check);
-}
-
-/**
- * Tasks above the history limit, oldest first: to be forgotten (taskreaper). Where attempts are limited, as many stay as it takes
- * to count them.
- */
-export function historyToReap(
-  service: ServiceObject,
-  tasks: readonly TaskObject[],
-  retention: number,
-): TaskObject[] {
-  const { maxAttempts } = service.spec.task.restart;
-  const limit = maxAttempts > 0 ? maxAttempts + 1 : retention;
-  // A negative limit: all are kept.
-  if (limit < 0) return [];
-  const reap: TaskObject[] = [];
-  for (const list of byPlace(service, tasks).values()) {
-    const extra = list.length - limit;
-    if (extra <= 0) continue;
-    const old = list.filter((task) => stateRank(task.status.state) > stateRank("running") && !isLive(task));
-    old.sort((a, b) => a.createdNs - b.createdNs);
-    reap.push(...old.slice(0, extra));
-  }
-  return reap;
 }

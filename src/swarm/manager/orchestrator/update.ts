@@ -4,8 +4,8 @@
  */
 import { SEC } from "../../../sim/sim.ts";
 import { isTerminal, type ServiceObject, stateRank, type TaskObject, type UpdateConfig } from "../objects.ts";
-import { removeExtraSlots } from "./replicated.ts";
-import { byPlace, hasGivenUp, placeOf, startAfter } from "./restart.ts";
+import { trimSlots } from "./replicated.ts";
+import { byPlace, hasGivenUp, placeOf, startAfter, takesNewTask } from "./restart.ts";
 import { isCurrent, isLive, newTask, type OrchestratorContext, setDesired } from "./tasks.ts";
 
 const POLL_NS = 100_000_000;
@@ -37,7 +37,7 @@ export class Updater {
     this.rollingBack = rollingBack;
     this.host = host;
     this.specVersion = service.specVersion;
-    if (service.spec.replicas !== null) removeExtraSlots(context, service);
+    if (service.spec.replicas !== null) trimSlots(context, service);
     this.dirty = slotOrder(context, service);
     this.total = this.dirty.length;
   }
@@ -213,7 +213,9 @@ function slotOrder(context: OrchestratorContext, service: ServiceObject): TaskOb
     const live = tasks.filter(isLive);
     const task = live.at(-1) ?? (hasGivenUp(context, service, tasks) ? tasks.at(-1) : undefined);
     if (task === undefined) return [];
-    return live.length > 1 || !isCurrent(task, service, store.nodes.get(task.nodeId)) ? [task] : [];
+    const node = store.nodes.get(task.nodeId);
+    if (service.spec.replicas === null && !takesNewTask(service, node)) return [];
+    return live.length > 1 || !isCurrent(task, service, node) ? [task] : [];
   });
   return updates.shuffle(dirty).sort((a, b) => place(a) - place(b));
 }

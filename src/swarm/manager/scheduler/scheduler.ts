@@ -7,7 +7,8 @@ import type { PinBook } from "../../pins.ts";
 import { isWanted, type TaskObject } from "../objects.ts";
 import type { Store } from "../store.ts";
 import { fitsConstraints, nodeAttribute } from "./constraint.ts";
-import { MOST_FAILURES, type NodeInfo, nodeInfos } from "./node-info.ts";
+import { Failures } from "./failures.ts";
+import { type NodeInfo, nodeInfos } from "./node-info.ts";
 
 /** One filter of the pipeline: whether it lets a node through, and what `docker service ps` says when none is left. */
 interface Filter {
@@ -27,6 +28,10 @@ const FILTERS: readonly Filter[] = [
     explain: (n) => `insufficient resources on ${nodesText(n)}`,
   },
   {
+    check: (info, task) => info.hasPlugins(task),
+    explain: (n) => `missing plugin on ${nodesText(n)}`,
+  },
+  {
     check: ({ node }, task) => fitsConstraints(task.spec, node),
     explain: (n) => `scheduling constraints not satisfied on ${nodesText(n)}`,
   },
@@ -43,7 +48,11 @@ const FILTERS: readonly Filter[] = [
   },
 ];
 
+/** Tasks are spread by labels, and by nothing else that a constraint may name (nodeset.go tree). */
+const LABEL = /^(?:node|engine)\.labels\../i;
+
 export class Scheduler {
+  readonly failures: Failures;
   private readonly store: Store;
   private readonly prng: Prng;
   private readonly pins: PinBook;
@@ -52,6 +61,7 @@ export class Scheduler {
     this.store = store;
     this.prng = prng;
     this.pins = pins;
+    this.failures = new Failures(store);
   }
 
   /** Assigns every pending task that a node can take; the others keep the reason as their error. True: changes. */
@@ -85,25 +95,26 @@ export class Scheduler {
     if (info === undefined) return false;
     const failed = FILTERS.find((filter) => !filter.check(info, task));
     if (failed !== undefined) return this.refuse(task, failed.explain(1));
-    this.assign(task, info);
+    this.assign(task, info, "scheduler confirmed task can run on preassigned node");
     return true;
   }
 
   private scheduleOne(task: TaskObject, infos: ReadonlyMap<string, NodeInfo>): boolean {
-    const failures = new Map<Filter, number>();
+    const refusals = new Map(FILTERS.map((filter) => [filter, 0]));
     const candidates: NodeInfo[] = [];
     for (const info of infos.values()) {
       const failed = FILTERS.find((filter) => !filter.check(info, task));
       if (failed === undefined) candidates.push(info);
-      else failures.set(failed, (failures.get(failed) ?? 0) + 1);
+      else refusals.set(failed, refusals.get(failed)! + 1);
     }
     if (candidates.length === 0) {
-      const reasons = [...failures]
+      const reasons = [...refusals]
+        .filter(([, count]) => count > 0)
         .sort((a, b) => b[1] - a[1])
         .map(([filter, count]) => filter.explain(count));
       return this.refuse(task, `no suitable node (${reasons.join("; ")})`);
     }
-    this.assign(task, this.best(task, candidates));
+    this.assign(task, this.best(task, candidates, infos), "scheduler assigned task to node");
     return true;
   }
 
@@ -117,35 +128,34 @@ export class Scheduler {
       return true;
     }
     if (task.status.err === why) return false;
-    task.status.err = why;
+    Object.assign(task.status, { err: why, atNs: this.store.now });
     this.store.mark(task);
     return true;
   }
 
-  private best(task: TaskObject, candidates: readonly NodeInfo[]): NodeInfo {
+  private best(
+    task: TaskObject,
+    candidates: readonly NodeInfo[],
+    infos: ReadonlyMap<string, NodeInfo>,
+  ): NodeInfo {
     const pinned = this.pinnedNode(task, candidates);
     if (pinned !== null) return pinned;
     let pool = candidates;
-    for (const preference of task.spec.preferences) pool = this.leastUsedLabel(task, pool, preference);
-    const failures = (info: NodeInfo): number => {
-      const count = info.failuresOf(task);
-      return count < MOST_FAILURES ? 0 : count;
-    };
-    pool = fewest(pool, failures);
+    let branch = [...infos.values()];
+    for (const descriptor of task.spec.preferences.filter((one) => LABEL.test(one))) {
+      const labelOf = ({ node }: NodeInfo): string => nodeAttribute(node, descriptor) ?? "";
+      // Tasks count also on nodes that take no more.
+      const counts = new Map<string, number>();
+      for (const info of branch)
+        counts.set(labelOf(info), (counts.get(labelOf(info)) ?? 0) + info.countOf(task));
+      const emptiest = fewest(pool, (info) => counts.get(labelOf(info))!);
+      const value = this.prng.pick([...new Set(emptiest.map(labelOf))]);
+      pool = pool.filter((info) => labelOf(info) === value);
+      branch = branch.filter((info) => labelOf(info) === value);
+    }
+    pool = fewest(pool, ({ node }) => this.failures.weight(task, node.id));
     pool = fewest(pool, (info) => info.countOf(task));
     return this.prng.pick(fewest(pool, ({ total }) => total));
-  }
-
-  /** Nodes of the label value that has fewest tasks of the service. */
-  private leastUsedLabel(task: TaskObject, infos: readonly NodeInfo[], descriptor: string): NodeInfo[] {
-    const labelOf = ({ node }: NodeInfo): string => nodeAttribute(node, descriptor) ?? "";
-    const counts = new Map<string, number>();
-    for (const info of infos)
-      counts.set(labelOf(info), (counts.get(labelOf(info)) ?? 0) + info.countOf(task));
-    const least = Math.min(...counts.values());
-    const values = [...counts].filter(([, count]) => count === least).map(([value]) => value);
-    const value = this.prng.pick(values);
-    return infos.filter((info) => labelOf(info) === value);
   }
 
   private pinnedNode(task: TaskObject, candidates: readonly NodeInfo[]): NodeInfo | null {
@@ -156,10 +166,10 @@ export class Scheduler {
     return found ?? null;
   }
 
-  private assign(task: TaskObject, info: NodeInfo): void {
+  private assign(task: TaskObject, info: NodeInfo, message: string): void {
     task.nodeId = info.node.id;
     task.status.state = "assigned";
-    task.status.message = "scheduler assigned task to node";
+    task.status.message = message;
     task.status.err = "";
     this.store.touch(task);
     task.status.atNs = task.updatedNs;

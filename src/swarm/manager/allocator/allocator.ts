@@ -1,0 +1,89 @@
+/** The leader's allocator (swarmkit manager/allocator/network.go doNetworkAlloc): who lacks an address gets one, who has ended gives it back. */
+import type { Daemon } from "../../daemon.ts";
+import { isTerminal, type ServiceObject, type TaskObject } from "../objects.ts";
+import type { Store } from "../store.ts";
+import type { NetworkAllocator } from "./network.ts";
+
+/** Whose log tells of what waits. */
+interface Leader {
+  readonly daemon: Daemon;
+  readonly nodeId: string;
+}
+
+export class Allocator {
+  private readonly store: Store;
+  private readonly networks: NetworkAllocator;
+  private readonly leader: Leader;
+  /** Tasks for which a network has no address left. */
+  private readonly waiting = new WeakSet<TaskObject>();
+  /** How many addresses had been given back when somebody last got none; null: nobody waits. */
+  private refusedAt: number | null = null;
+
+  constructor(store: Store, networks: NetworkAllocator, leader: Leader) {
+    this.store = store;
+    this.networks = networks;
+    this.leader = leader;
+  }
+
+  /** Somebody waits for an address, and one has become free since. */
+  get isDue(): boolean {
+    return this.refusedAt !== null && this.refusedAt !== this.networks.released;
+  }
+
+  reconcile(): void {
+    const { store, networks } = this;
+    const isEnough = [this.allocateVips(), this.allocateTasks()].every(Boolean);
+    this.refusedAt = isEnough ? null : networks.released;
+    this.releaseEnded();
+    for (const node of networks.allocateNodes([...store.nodes.values()])) store.touch(node);
+  }
+
+  /** What has become free is for services before it is for tasks (procUnallocatedServices). False: one has to wait. */
+  private allocateVips(): boolean {
+    const lacks = (service: ServiceObject): boolean =>
+      service.allocated && this.networks.missingVip(service) !== null;
+    const needy = [...this.store.services.values()].filter(lacks);
+    for (const service of needy) {
+      const { length } = service.vips;
+      this.networks.allocateVips(service);
+      if (service.vips.length > length) this.store.touch(service);
+    }
+    return !needy.some(lacks);
+  }
+
+  /** False: one has to wait. */
+  private allocateTasks(): boolean {
+    const batch = [...this.store.tasks.values()].filter(
+      (task) => !task.allocated && task.status.state === "new",
+    );
+    if (batch.length === 0) return true;
+    for (const [task, networkId] of this.networks.allocateTasks(batch)) this.tellOfWait(task, networkId);
+    for (const task of batch) {
+      if (!task.allocated) continue;
+      task.status.state = "pending";
+      task.status.message = "pending task scheduling";
+      task.status.atNs = this.store.now;
+      this.store.touch(task);
+    }
+    return batch.every(({ allocated }) => allocated);
+  }
+
+  /** Only the log says why a task stays new, and once (procTasksNetwork). */
+  private tellOfWait(task: TaskObject, networkId: string): void {
+    if (this.waiting.has(task)) return;
+    this.waiting.add(task);
+    const { daemon, nodeId } = this.leader;
+    const why = `failed to allocate network IP for task ${task.id} network ${networkId}: could not find an available IP`;
+    const error = `failed during network allocation for task ${task.id}: ${why}`;
+    daemon.log("error", "task allocation failure", { error, module: "node", "node.id": nodeId });
+  }
+
+  /** Addresses of ended tasks are free again. */
+  private releaseEnded(): void {
+    for (const task of this.store.tasks.values()) {
+      if (!isTerminal(task.status.state) || task.networks.length === 0) continue;
+      this.networks.releaseTask(task);
+      this.store.mark(task);
+    }
+  }
+}
