@@ -218,3 +218,10 @@ it.each([
   expect(w("docker ps -q; docker network ls -qf name=back").stdout).toBe("");
   expect(m("docker network rm back")).toMatchObject({ stdout: "back\n", stderr: "" });
 });
+
+it("a container that ends while no manager can be reached takes its network away later", () => {
+  const { w } = swarm();
+  w("docker run -d --network back busybox sleep 5");
+  w("iptables -A OUTPUT -p tcp --dport 2377 -j DROP; sleep 40; iptables -F OUTPUT; sleep 40");
+  expect(w("docker network ls -qf name=back").stdout).toBe("");
+});

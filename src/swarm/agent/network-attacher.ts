@@ -19,7 +19,7 @@ export const unclaimed = ({ attachment }: TaskObject): StatusReport => ({
 export class NetworkAttacher {
   private readonly host: RunnerHost;
   readonly task: TaskObject;
-  private hasFailed = false;
+  private isPreparing = true;
 
   constructor(host: RunnerHost, task: TaskObject) {
     this.host = host;
@@ -32,8 +32,10 @@ export class NetworkAttacher {
   /** Nothing about an attachment can change. */
   update(_task: TaskObject): void {}
 
+  /** Until its container has left, also when the managers never hear of that and keep the task. */
   neededNetworks(): string[] {
-    return this.hasFailed ? [] : this.task.networks.map(({ networkId }) => networkId);
+    const isNeeded = this.isPreparing || this.host.engine.attachers.isGranted(this.task.id);
+    return isNeeded ? this.task.networks.map(({ networkId }) => networkId) : [];
   }
 
   private *run(): Co<void> {
@@ -44,6 +46,7 @@ export class NetworkAttacher {
     for (let waitedNs = 0; host.balancerAddr(networkId) === undefined; waitedNs += POLL_NS) {
       if (waitedNs >= WAIT_NS) {
         const err = "node is missing network attachments, ip addresses may be exhausted";
+        this.isPreparing = false;
         host.report(task.id, { state: "rejected", message: "preparing", err });
         return;
       }
@@ -54,8 +57,9 @@ export class NetworkAttacher {
       yield* engine.controller.createOverlay(network, () => host.balancerAddr(networkId));
     host.report(task.id, { state: "ready", message: "prepared" });
     host.report(task.id, { state: "starting", message: "starting" });
-    this.hasFailed = !engine.attachers.granted(task.id, task.attachment!.containerId, { networkId, addr });
-    host.report(task.id, this.hasFailed ? unclaimed(task) : { state: "running", message: "started" });
-    if (this.hasFailed) host.removeNetworks(task);
+    this.isPreparing = false;
+    const isClaimed = engine.attachers.granted(task.id, task.attachment!.containerId, { networkId, addr });
+    host.report(task.id, isClaimed ? { state: "running", message: "started" } : unclaimed(task));
+    if (!isClaimed) host.removeNetworks(task);
   }
 }

@@ -75,6 +75,11 @@ export class Attachers {
     return true;
   }
 
+  /** Whether a container has the address of this task. */
+  isGranted(taskId: string): boolean {
+    return this.grants.has(taskId);
+  }
+
   /** The container has left the network. */
   detach(client: ResourceClient | null, networkId: string, containerId: string): void {
     const key = `${networkId} ${containerId}`;
