@@ -134,9 +134,28 @@ export class DataPlane {
     return wrong;
   }
 
+  /**
+   * A service that leaves a network and comes back has another virtual address. Docker's balancers keep the first one for as long as they
+   * have any task, while the managers give it to somebody else.
+   */
+  private hasTwinAddress({ id }: NetworkObject): boolean {
+    const { nodes, services } = this.replica;
+    const balancers = this.members.flatMap(({ node }) => node.engine.controller.balancers.list(id));
+    return balancers.some(({ info: { serviceName, vip } }) => {
+      const others = [...services.values()].flatMap(({ spec, vips }) =>
+        spec.name === serviceName ? [] : vips,
+      );
+      const given = [...others, ...this.running.flatMap(({ networks }) => networks)];
+      return (
+        given.some(({ networkId, addr }) => networkId === id && addr === vip) ||
+        [...nodes.values()].some(({ attachments }) => attachments.get(id) === vip)
+      );
+    });
+  }
+
   /** From each node that has tasks on a user's network, every service of it is found by its name and answers. */
   private names(network: NetworkObject): string[] {
-    if (network.ingress) return [];
+    if (network.ingress || this.hasTwinAddress(network)) return [];
     const wrong: string[] = [];
     const endpoints = this.endpoints(network);
     for (const { name, node } of this.members) {

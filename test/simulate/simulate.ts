@@ -55,9 +55,10 @@ function whatIsWrong(world: World, steps: number): readonly string[] {
     if (differences.length > 0) return differences.map((one) => `after three minutes ${one}`);
   }
   if (wrong.length > 0) return wrong;
-  world.lab.wait(QUIET_NS);
   let lost = Number.POSITIVE_INFINITY;
-  for (let i = 0; i < LOOKS && lost > 0; i++) {
+  for (let i = 0; i < 2 * LOOKS && lost > 0; i++) {
+    // A connection that began in the first quiet time may say its FIN again for minutes, to a router that has forgotten it.
+    if (i % LOOKS === 0) world.lab.wait(QUIET_NS);
     world.lab.wait(LOOK_NS);
     lost = Math.min(lost, world.lab.pool.outstanding);
   }

@@ -64,3 +64,23 @@ it("what a leader hears while it hands over is refused, not lost", () => {
   lab.shell("lab", "wait 5s");
   expect(lab.shell("m2", "docker node inspect -f '{{.Spec.Labels}}' m2").stdout).toBe("map[]\n");
 });
+
+it("a task's end, told to a leader that had lost its majority, is told again though the next one wants the task removed", () => {
+  const lab = managerLab(3, 1);
+  const create = "docker service create -d --no-resolve-image --constraint node.role==worker";
+  lab.shell("w1", "iptables -A OUTPUT ! -d 10.9.0.10 -p tcp --dport 2377 -j REJECT; sleep 30");
+  // Reports go one by one: those of the other tasks come first.
+  lab.shell(
+    "m1",
+    `${create} --name others --replicas 20 whoami; sleep 5; ${create} --name web whoami; sleep 5`,
+  );
+  lab.shell("lab", "partition m1,w1 | m2,m3");
+  lab.shell("w1", "docker kill $(docker ps -qf name=web); sleep 22; iptables -F OUTPUT");
+  expect(lab.shell("m2", "docker service rm web").stdout).toBe("web\n");
+  for (const name of ["m1", "m2", "m3", "w1"]) lab.shell("lab", `heal lan ${name}`);
+  lab.shell("lab", "wait 60s");
+  expect(lab.shell("m2", "docker node ps w1 -f desired-state=remove -q")).toMatchObject({
+    stdout: "",
+    stderr: "",
+  });
+});
