@@ -31,11 +31,11 @@ export class FileServer implements FileService {
         "InvalidArgument",
         "invalid name, only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]",
       );
-    const most = MOST_BYTES[kind];
-    if (spec.driver === undefined && (spec.data.length === 0 || spec.data.length >= most))
-      throw new RpcError("InvalidArgument", `${kind} data must be larger than 0 and less than ${most} bytes`);
     // No engine of a lab has a plugin.
     if (spec.driver !== undefined) throw new RpcError("Unknown", `plugin "${spec.driver.name}" not found`);
+    const most = MOST_BYTES[kind];
+    if (spec.data.length === 0 || spec.data.length >= most)
+      throw new RpcError("InvalidArgument", `${kind} data must be larger than 0 and less than ${most} bytes`);
     if ([...this.table(kind).values()].some(({ name }) => isSameName(name, spec.name)))
       throw new RpcError("AlreadyExists", `${kind} ${spec.name} already exists`);
     const file: FileObject = { ...store.newMeta(), id: newId(ids), ...spec };
