@@ -52,14 +52,17 @@ export class Lane {
     this.sink = sink;
   }
 
-  /** Calls the sink with `arg` at `atNs`, which is not before the last one's time. */
-  push(atNs: number, arg: unknown): void {
-    assert(atNs >= this.lastNs, "event of a lane out of order");
-    this.lastNs = atNs;
+  /**
+   * Calls the sink with `arg` in `delayNs`, but not before the last one. A delay is a small integer, whereas a time would be boxed
+   * wherever V8 does not inline the call.
+   */
+  push(delayNs: number, arg: unknown): void {
+    const atNs = this.sim.now + delayNs;
+    if (atNs > this.lastNs) this.lastNs = atNs;
     const sequence = this.sim.nextSequence();
     if (this.count === this.times.length) this.grow();
     const i = (this.head + this.count) & (this.times.length - 1);
-    this.times[i] = atNs;
+    this.times[i] = this.lastNs;
     this.sequences[i] = sequence;
     this.args[i] = arg;
     if (this.count++ === 0) this.sim.scheduleLane(this);

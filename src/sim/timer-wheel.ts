@@ -3,6 +3,7 @@
  * far ahead waits in a wheel that turns eight times slower at each level. So it runs out late, at a moment that a whole
  * machine shares: a second from now at the next multiple of 80 ms.
  */
+import type { Sim } from "./sim.ts";
 
 /** Ticks a second of the kernels that the truth was recorded on (CONFIG_HZ). */
 export const HZ = 100;
@@ -25,6 +26,11 @@ export class TimerWheel {
   constructor(bootedNs: number) {
     this.bootedNs = bootedNs;
     this.tickNs = bootedNs;
+  }
+
+  /** Ticks of the machine so far. It reads the clock itself, as a time would be boxed wherever V8 does not inline the call. */
+  jiffiesNow({ now }: Sim): number {
+    return now >= this.tickNs && now < this.tickNs + JIFFY_NS ? this.jiffies : this.jiffiesOf(now);
   }
 
   /** Ticks of the machine until then. */

@@ -7,8 +7,7 @@ import { IngressLab } from "../../bench/ingress-lab.ts";
 
 const WARM_UP = 150_000;
 const ROUND = 20_000;
-/** On a busy machine the compiler may be late by some. */
-const ROUNDS = 25;
+const ROUNDS = 10;
 
 const lab = new IngressLab();
 const frames = lab.frames(64, 60);

@@ -7,10 +7,19 @@ const PROGRAM = fileURLToPath(new URL("allocation.ts", import.meta.url));
 /** A boxed number is 16 bytes: one such a packet is too much, the lab's own timers are far less. */
 const MOST_BYTES_PER_PACKET = 12;
 
+/**
+ * What V8 inlines depends on when its compiler's thread comes to a function, and a time is boxed for a call that it did not inline. Here
+ * it compiles at once and inlines none but the smallest functions: the worst case, and the same in every run.
+ */
+const FLAGS = [
+  "--expose-gc",
+  "--no-concurrent-recompilation",
+  "--no-concurrent-osr",
+  "--max-inlined-bytecode-size-cumulative=0",
+];
+
 describe("packets of known flows on the ingress path", () => {
-  const result = JSON.parse(
-    execFileSync(process.execPath, ["--expose-gc", PROGRAM], { encoding: "utf8" }),
-  ) as {
+  const result = JSON.parse(execFileSync(process.execPath, [...FLAGS, PROGRAM], { encoding: "utf8" })) as {
     bytesPerPacket: number;
     sent: number;
     delivered: number;

@@ -37,7 +37,7 @@ describe("Sim", () => {
       const last = [0, 0, 0];
       script.forEach(([delay, which, pause], i) => {
         last[which] = Math.max(last[which], sim.now + delay);
-        if (lanes) lane[which].push(last[which], i);
+        if (lanes) lane[which].push(delay, i);
         else sim.schedule(last[which], sinks[which], i);
         if (pause) sim.step();
       });

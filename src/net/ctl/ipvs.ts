@@ -158,7 +158,7 @@ export function totals(ns: NetNs): TotalsInfo {
 /** The connection table. */
 export function connList(ns: NetNs): ConnInfo[] {
   const net = ipvsOf(ns);
-  const now = ipvsWheel.jiffiesOf(ns.kernel.sim.now);
+  const now = ipvsWheel.jiffiesNow(ns.kernel.sim);
   return net.conns.list().map((conn) => ({
     protocol: conn.protocol,
     expiresNs: Math.max(0, conn.expires - now) * JIFFY_NS,

@@ -137,7 +137,7 @@ class SegmentPort implements NicPort, EventSink {
   release(): void {
     const { held, arrivals } = this;
     this.held = [];
-    for (const skb of held) arrivals.push(Math.max(arrivals.lastNs, arrivals.sim.now), skb);
+    for (const skb of held) arrivals.push(0, skb);
   }
 }
 
@@ -224,7 +224,7 @@ export class Segment {
       return;
     }
     if (from.txFreeNs <= sim.now) from.txFreeNs = sim.now;
-    else if (!this.fits(from.txFreeNs)) {
+    else if (!this.fits(from.txFreeNs - sim.now)) {
       from.dev.txDropped++;
       skb.drop(DROP.CABLE_QUEUE_FULL);
       return;
@@ -254,7 +254,7 @@ export class Segment {
       if (last !== null) {
         if (this.isAtOnce(from, last, skb)) {
           flood ??= this.spareFloods.pop() ?? new Flood(this.sim, this.spareFloods);
-          flood.reach(last, last.arrivals.lastNs, skb);
+          flood.reach(last, last.arrivals.lastNs - this.sim.now, skb);
         } else this.deliver(from, last, skb.clone());
       }
       last = port;
@@ -286,7 +286,7 @@ export class Segment {
       return;
     }
     const freeNs = to.rxFreeNs + this.frameNs;
-    if (freeNs > doneNs && !this.fits(freeNs - doneNs + this.sim.now)) {
+    if (freeNs > doneNs && !this.fits(freeNs - doneNs)) {
       skb.drop(DROP.CABLE_QUEUE_FULL);
       return;
     }
@@ -301,14 +301,13 @@ export class Segment {
       this.sim.owner = owner;
       return;
     }
-    const { arrivals } = to;
-    arrivals.push(atNs < arrivals.lastNs ? arrivals.lastNs : atNs, skb);
+    to.arrivals.push(atNs - this.sim.now, skb);
   }
 
-  /** Whether the queue of a line that is busy until `freeNs` has room for another frame. */
-  private fits(freeNs: number): boolean {
+  /** Whether the queue of a line that is busy for `waitNs` more has room for another frame. */
+  private fits(waitNs: number): boolean {
     const { bitsPerSecond, queueBytes } = this.options;
-    return (freeNs - this.sim.now) * bitsPerSecond <= queueBytes * 8e9;
+    return waitNs * bitsPerSecond <= queueBytes * 8e9;
   }
 
   /** Works out how long a frame of that length takes on a line. */

@@ -17,10 +17,10 @@ export class Flood implements EventSink {
     this.spare = spare;
   }
 
-  /** Sends it to `port` too, whose `onEvent` takes it at `atNs`: the same for all. `frame` stays with the caller. */
-  reach(port: EventSink, atNs: number, frame: Skb): void {
+  /** Sends it to `port` too, whose `onEvent` takes it in `delayNs`: the same for all. `frame` stays with the caller. */
+  reach(port: EventSink, delayNs: number, frame: Skb): void {
     this.frame ??= frame.clone();
-    this.arrivals.push(atNs, port);
+    this.arrivals.push(delayNs, port);
   }
 
   onEvent(arg: unknown): void {

@@ -43,7 +43,7 @@ export class IdentCounters implements IdentSource {
 
   /** Next id of a counter, 0..65535. */
   take(bucket: number, { sim, wheel }: Kernel): number {
-    const now = wheel.jiffiesOf(sim.now);
+    const now = wheel.jiffiesNow(sim);
     if (now !== this.stamps[bucket]) this.jump(bucket, now);
     return this.ids[bucket]++ & 0xffff;
   }

@@ -156,7 +156,7 @@ export class ConnTable implements OwnerTable {
   expireNow(conn: IpvsConn): void {
     const { flowPath, sim } = this.net.ns.kernel;
     flowPath.forget(conn);
-    if (conn.bucket !== NO_BUCKET && conn.expires > ipvsWheel.jiffiesOf(sim.now)) this.timers.arm(conn, 0);
+    if (conn.bucket !== NO_BUCKET && conn.expires > ipvsWheel.jiffiesNow(sim)) this.timers.arm(conn, 0);
   }
 
   /** Puts `conn` under a template. */

@@ -7,7 +7,7 @@ import { SysError } from "../../util/errors.ts";
 
 const RECENT = "xt_recent";
 
-const jiffies = ({ kernel: { wheel, sim } }: NetNs): number => wheel.jiffiesOf(sim.now);
+const jiffies = ({ kernel: { wheel, sim } }: NetNs): number => wheel.jiffiesNow(sim);
 
 /** Text of a file below /proc/net, undefined when it is none of theirs. */
 export function procNetXt(ns: NetNs, name: string): string | undefined {

@@ -46,7 +46,7 @@ function matcher({ config, table }: HashlimitMatch, ns: NetNs): MatchFn {
       ports >>> 16,
       ports & 0xffff,
       tail - data,
-      wheel.jiffiesOf(sim.now),
+      wheel.jiffiesNow(sim),
     );
     return within === null ? MATCH_HOTDROP : yes(within !== config.above);
   };
@@ -104,7 +104,7 @@ export const HASHLIMIT: XtMatch<HashlimitMatch> = {
   shares: ({ table }) => keyOf(table),
   start: ({ config, table }, ns) => {
     const { wheel, sim } = ns.kernel;
-    sharedOf(ns).take(keyOf(table), () => new HashlimitTable(config, wheel.jiffiesOf(sim.now)));
+    sharedOf(ns).take(keyOf(table), () => new HashlimitTable(config, wheel.jiffiesNow(sim)));
   },
   run: matcher,
 };

@@ -56,7 +56,7 @@ function fits(spec: RecentMatch, list: RecentList, skb: Skb, ns: NetNs, outDev: 
   const addr = (spec.side === "dest" ? ipDaddr(view, data) : ipSaddr(view, data)) & list.mask;
   // As it was before it was forwarded.
   const ttl = ipTtl(view, data) + (outDev !== null && skb.sk === null ? 1 : 0);
-  const now = ns.kernel.wheel.jiffiesOf(ns.kernel.sim.now);
+  const now = ns.kernel.wheel.jiffiesNow(ns.kernel.sim);
   const entry = list.find(addr, spec.rttl ? ttl : 0);
   if (entry === null) {
     if (spec.op === "set") list.add(addr, ttl, now);
