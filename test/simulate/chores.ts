@@ -1,7 +1,15 @@
-/** What restless users do besides: more kinds of updates, jobs, containers that they take into their own hands, cards that go down. */
+/**
+ * What users do besides. Restless ones: more kinds of updates, jobs, containers that they take into their own hands, cards that go
+ * down. Busy ones also stacks, configs, host ports, and clients that wait in the background.
+ */
 import type { Prng } from "../../src/util/prng.ts";
 
-/** Words in capitals are drawn. */
+/** Commands; words in capitals are drawn. One more in a list makes another story of every seed, also of those that tests hold. */
+export interface Chores {
+  readonly atManagers: readonly string[];
+  readonly anywhere: readonly string[];
+}
+
 const AT_MANAGERS = [
   "docker service update -d --publish-add 900DIGIT:80 SERVICE",
   "docker service update -d --publish-rm 80 SERVICE",
@@ -33,17 +41,54 @@ const ANYWHERE = [
   "conntrack -F",
 ];
 
+export const OF_THE_RESTLESS: Chores = { atManagers: AT_MANAGERS, anywhere: ANYWHERE };
+
+const FIRST = "a: {image: whoami, environment: [A=DIGIT], deploy: {replicas: DIGIT}, configs: [cf]}";
+const SECOND = 'b: {image: whoami, ports: ["950DIGIT:80"]}';
+const deploy = (services: string, options: string): string =>
+  `echo one > c.txt; echo '{version: "3.8", services: {${services}}, configs: {cf: {file: c.txt}}}' > s.yml; ` +
+  `docker stack deploy ${options}-c s.yml st`;
+const unseen = (command: string): string => `(${command} >/dev/null 2>&1) &`;
+
+export const OF_THE_BUSY: Chores = {
+  atManagers: [
+    deploy(`${FIRST}, ${SECOND}`, ""),
+    deploy(FIRST, "--prune "),
+    "docker stack rm st",
+    "echo c | docker config create cDIGIT -",
+    "docker config rm cDIGIT",
+    "docker service update -d --config-add cDIGIT SERVICE",
+    "docker service update -d --config-rm cDIGIT SERVICE",
+    "docker service create -d --name hDIGIT --mode global --network NETWORK -p mode=host,published=7DIGITDIGITDIGIT,target=80 whoami",
+    "docker service rm hDIGIT",
+    "timeout 20 docker service update --force SERVICE",
+    "timeout 8 docker service scale SERVICE=DIGIT",
+    unseen("timeout 60 docker service logs -f SERVICE"),
+    unseen("timeout 60 docker service update --force SERVICE"),
+    "docker swarm update --cert-expiry 1hDIGIT0m",
+  ],
+  anywhere: [
+    unseen("timeout 60 docker events"),
+    unseen("docker run --rm --network NETWORK busybox sleep DIGIT2"),
+    unseen("docker stop $(docker ps -q | head -1)"),
+    unseen("docker exec $(docker ps -q | head -1) sleep 20"),
+    unseen(`docker restart ${OWN}`),
+    "(sleep 0.DIGIT5; pkill -9 dockerd) & docker run -d --name x2DIGITDIGIT --network NETWORK whoami",
+    "docker node ls; docker info; docker service ps SERVICE; docker network inspect -v NETWORK; docker inspect $(docker ps -aq)",
+  ],
+};
+
 export interface Chore {
   readonly command: string;
   readonly needsManager: boolean;
 }
 
 /** `services`, `networks`: how many have been made, as s0, s1, … and n0, n1, …. */
-export function drawChore(prng: Prng, services: number, networks: number): Chore {
-  const pattern = prng.pick([...AT_MANAGERS, ...ANYWHERE]);
+export function drawChore(prng: Prng, chores: Chores, services: number, networks: number): Chore {
+  const pattern = prng.pick([...chores.atManagers, ...chores.anywhere]);
   const command = pattern
     .replace("SERVICE", `s${prng.below(services)}`)
     .replace("NETWORK", `n${prng.below(networks)}`)
     .replaceAll("DIGIT", () => `${prng.below(3)}`);
-  return { command, needsManager: AT_MANAGERS.includes(pattern) };
+  return { command, needsManager: chores.atManagers.includes(pattern) };
 }

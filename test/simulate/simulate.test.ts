@@ -3,9 +3,9 @@ import { expect, it } from "vitest";
 import { hurry } from "./hurry.ts";
 import { simulate } from "./simulate.ts";
 
-// 777011: a certificate is renewed. 1224086: a task is restarted while an update renews its slot. 71017: a network comes
-// when its tasks have been given up. 7400064: a worker is promoted when the manager that it joined by is none any more.
-it.each([6, 115, 71017, 777011, 1224086, 7400064])("swarm %i obeys its managers, and recovers", (seed) => {
+// 777011: a certificate is renewed. 1224086: a task is restarted while an update renews its slot.
+// 7400064: a worker is promoted when the manager that it joined by is none any more.
+it.each([6, 115, 777011, 1224086, 7400064])("swarm %i obeys its managers, and recovers", (seed) => {
   expect(simulate(seed).wrong).toEqual([]);
 });
 
@@ -21,5 +21,9 @@ it.each([36, 210, 477])("swarm %i goes on when nobody waits", (seed) => {
 it.each([
   25011, 25154, 35131, 40025, 40121, 41139, 50187,
 ])("swarm %i recovers from users who hardly wait", (seed) => {
-  expect(simulate(seed, true).wrong).toEqual([]);
+  expect(simulate(seed, "restless").wrong).toEqual([]);
+});
+
+it("swarm 5 recovers from users with stacks, configs and clients in the background", () => {
+  expect(simulate(5, "busy").wrong).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** One simulated swarm: some minutes of commands and faults, then peace, and what is wrong at any time. */
 import { Judge } from "./judge.ts";
 import { rescue } from "./rescue.ts";
-import { World } from "./world.ts";
+import { type Users, World } from "./world.ts";
 
 const STEPS = 10;
 const RESTLESS_STEPS = 30;
@@ -23,12 +23,12 @@ export interface Outcome {
   readonly story: readonly string[];
 }
 
-/** `isRestless`: more happens, and mostly before the last thing has had its effect. */
-export function simulate(seed: number, isRestless = false): Outcome {
-  const world = new World(seed, isRestless);
+/** With others than calm users more happens, and mostly before the last thing has had its effect. */
+export function simulate(seed: number, users: Users = "calm"): Outcome {
+  const world = new World(seed, users);
   let wrong: readonly string[];
   try {
-    wrong = whatIsWrong(world, isRestless ? RESTLESS_STEPS : STEPS);
+    wrong = whatIsWrong(world, users === "calm" ? STEPS : RESTLESS_STEPS);
   } catch (error) {
     wrong = [error instanceof Error ? (error.stack ?? error.message) : String(error)];
   }

@@ -7,7 +7,7 @@ import type { ShellResult } from "../../src/scenario/results.ts";
 import { loadPage, PageRun } from "../../src/scenario/run-page.ts";
 import { SysError, UsageError } from "../../src/util/errors.ts";
 import { Prng } from "../../src/util/prng.ts";
-import { drawChore } from "./chores.ts";
+import { type Chores, drawChore, OF_THE_BUSY, OF_THE_RESTLESS } from "./chores.ts";
 
 const MOST_MANAGERS = 9;
 const MOST_WORKERS = 20;
@@ -17,6 +17,9 @@ const SHORT_PAUSES = ["20ms", "200ms", "1s", "3s", "12s"];
 
 /** What a secret says. */
 export const secretText = (name: string): string => `${name} is a secret\n`;
+
+/** Calm users let seconds pass after each step, restless ones hardly wait, busy ones are restless and have more to do. */
+export type Users = "calm" | "restless" | "busy";
 
 interface Node {
   readonly name: string;
@@ -40,12 +43,15 @@ export class World {
   private readonly engines: Prng;
   /** Of users who hardly wait; null: they let seconds pass after each step. */
   private readonly haste: Prng | null;
+  /** Of what busy users do besides. */
+  private readonly errands: Prng | null;
   private services = 0;
   private networks = 0;
   private containers = 0;
 
-  constructor(seed: number, isRestless = false) {
-    this.haste = isRestless ? new Prng(seed, "simulate/haste") : null;
+  constructor(seed: number, users: Users = "calm") {
+    this.haste = users === "calm" ? null : new Prng(seed, "simulate/haste");
+    this.errands = users === "busy" ? new Prng(seed, "simulate/errands") : null;
     this.prng = new Prng(seed, "simulate");
     this.overlays = new Prng(seed, "simulate/overlays");
     this.engines = new Prng(seed, "simulate/engines");
@@ -128,14 +134,15 @@ export class World {
   step(): void {
     const { prng } = this;
     const haste = this.haste;
-    if (haste?.below(3) === 0) this.chore(haste);
+    if (this.errands?.below(2) === 0) this.chore(this.errands, OF_THE_BUSY);
+    if (haste?.below(3) === 0) this.chore(haste, OF_THE_RESTLESS);
     if (haste === null ? prng.below(2) === 0 : haste.below(4) > 0) this.command();
     else this.fault();
     this.type("lab", `wait ${haste === null ? `${1 + prng.below(25)}s` : haste.pick(SHORT_PAUSES)}`);
   }
 
-  private chore(prng: Prng): void {
-    const { command, needsManager } = drawChore(prng, this.services, this.networks);
+  private chore(prng: Prng, chores: Chores): void {
+    const { command, needsManager } = drawChore(prng, chores, this.services, this.networks);
     const places = this.running.filter(({ isManager }) => isManager || !needsManager);
     if (places.length > 0) this.type(prng.pick(places).name, command);
   }
