@@ -135,3 +135,23 @@ test("a job that is done takes its network from the node, so that the balancer's
   const inspect = "docker network inspect -f '{{range .Containers}}{{println .IPv4Address}}{{end}}' n0";
   expect(new Set(type(inspect).trim().split("\n")).size).toBe(3);
 });
+
+test("a network that is there only after its task was given up goes from the node again", () => {
+  const lab = createLab({ source: SOURCE });
+  const type = (name: string, line: string): string => lab.shell(name, line).stdout;
+  type("n1", "docker swarm init; docker network create -d overlay n0");
+  const token = type("n1", "docker swarm join-token worker -q").trim();
+  type("n2", `docker swarm join --token ${token} 192.168.7.1:2377`);
+  const create = "docker service create -d --constraint node.hostname==";
+  type(
+    "n1",
+    `docker network create -d overlay n1; ${create}n1 --name a --network n0 --network n1 whoami; sleep 8`,
+  );
+  // Joining a network waits for the tables of those who are in it.
+  type("n2", "iptables -A OUTPUT -p tcp --dport 7946 -j DROP");
+  type("n1", `${create}n2 --name b --network n0 --network n1 whoami; sleep 2`);
+  // The managers do not hear that the task has ended, and leave the node its addresses.
+  type("n2", "iptables -A OUTPUT -p tcp --dport 2377 -j DROP");
+  type("n1", "docker service scale -d b=0; sleep 60");
+  expect(type("n2", "docker network ls -q --filter name=n0 --filter name=n1")).toBe("");
+});

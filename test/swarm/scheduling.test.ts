@@ -1,0 +1,46 @@
+/** Which node gets a task and which loses one, as in swarmkit's scheduler and its orchestrator of replicated services. */
+import { beforeEach, expect, it } from "vitest";
+import type { LabHandle } from "../../src/index.ts";
+import { managerLab } from "./manager-lab.ts";
+
+let lab: LabHandle;
+const type = (words: string): string => lab.shell("m1", words).stdout;
+const wanted = (name: string, format: string): string[] =>
+  type(`docker service ps -f desired-state=running --format '${format}' ${name}`).trim().split("\n").sort();
+
+beforeEach(() => {
+  lab = managerLab(1, 2);
+});
+
+it("what a task has reserved is free when it has ended, not when it is told to", () => {
+  const all = type("docker node inspect -f '{{.Description.Resources.MemoryBytes}}' w1").trim();
+  const create = `docker service create -d --constraint node.hostname==w1 --reserve-memory ${all}`;
+  type(`${create} --name slow --stop-grace-period 30s busybox sleep 1d; sleep 5`);
+  type(`docker service scale -d slow=0; ${create} --name next whoami; sleep 20`);
+  expect(wanted("next", "{{.Error}}")[0]).toContain("no suitable node");
+  type("sleep 20");
+  expect(wanted("next", "{{.CurrentState}}")[0]).toMatch(/^Running /);
+});
+
+it("scaling down takes a task without a node first, then one of the node that has most", () => {
+  type("docker node update --availability pause w1; docker node update --availability pause w2");
+  type("docker service create -d --name s --replicas 3 --replicas-max-per-node 2 whoami; sleep 5");
+  const [waiting] = wanted("s", "{{.Node}} {{.Name}}");
+  expect(waiting).toMatch(/^ ?s\.\d$/);
+  type("docker service scale -d s=2; sleep 5");
+  expect(wanted("s", "{{.Node}}")).toEqual(["m1", "m1"]);
+  type("docker node update --availability active w1; docker service scale -d s=3; sleep 5");
+  type("docker service scale -d s=2; sleep 5");
+  expect(wanted("s", "{{.Node}}")).toEqual(["m1", "w1"]);
+});
+
+it.each([
+  ["node.labels.role", ["m1", "m1", "m1", "m1", "m1", "m1"]],
+  ["node.role", ["m1", "m1", "m1", "m1"]],
+])("tasks are spread by labels only: spread=%s", (descriptor, atManager) => {
+  type("docker node update --label-add role=manager m1");
+  type(
+    `docker service create -d --name s --replicas 12 --placement-pref spread=${descriptor} whoami; sleep 8`,
+  );
+  expect(wanted("s", "{{.Node}}").filter((node) => node === "m1")).toEqual(atManager);
+});
