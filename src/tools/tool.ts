@@ -87,6 +87,8 @@ export interface ToolOutput {
 
 export interface Tool<Args = unknown, Result = unknown> {
   readonly name: string;
+  /** It writes into a file or pipe at once, as programs in Go do. */
+  readonly isUnbuffered?: boolean;
   /** Throws UsageError with the real command's text. */
   parse(argv: readonly string[], context: ToolContext): Args;
   /** Throws SysError. A generator when it takes virtual time. */

@@ -1,5 +1,6 @@
 /** What an agent and its dispatcher know of each other when their connection breaks, and what `docker` sees right behind a change. */
 import { expect, it } from "vitest";
+import type { LabHandle } from "../../src/index.ts";
 import { managerLab } from "./manager-lab.ts";
 
 it("a node whose connection breaks again and again keeps its session; it has not registered anew", () => {
@@ -31,4 +32,29 @@ it("the tasks of a new service are there for the next command", () => {
       /^\w+\.1 Running (Pending|Assigned) less than a second ago\n\w+\.2 Running (Pending|Assigned) /,
     );
   }
+});
+
+/** Seconds between the heartbeats of w1: all that it has to say while nothing happens. */
+function heartbeatGaps(lab: LabHandle): number[] {
+  const filter = "'dst port 2377 and tcp[tcpflags] & tcp-push != 0 and greater 130'";
+  const { stdout } = lab.shell("w1", `sleep 30; timeout 200 tcpdump -i eth0 -n -tt ${filter}`);
+  const times = stdout.trim().split("\n").map(Number.parseFloat);
+  return times.slice(1).flatMap((time, i) => (time - times[i] > 0.1 ? [time - times[i]] : []));
+}
+
+it("heartbeats come up to half a second early or late", () => {
+  const gaps = heartbeatGaps(managerLab(1, 1));
+  expect(Math.min(...gaps)).toSatisfy((least: number) => least > 4.49 && least < 4.7);
+  expect(Math.max(...gaps)).toSatisfy((most: number) => most > 5.3 && most < 5.51);
+});
+
+it("with settings of 0 the leader keeps its period, and a node gets a certificate that holds", () => {
+  const lab = managerLab(1, 1);
+  lab.shell("m1", "docker swarm update --dispatcher-heartbeat 10s --cert-expiry 1h; sleep 20");
+  lab.shell("m1", "docker swarm update --dispatcher-heartbeat 0 --cert-expiry 0");
+  const token = lab.shell("m1", "docker swarm join-token -q worker").stdout.trim();
+  expect(
+    lab.shell("w1", `docker swarm leave; docker swarm join --token ${token} 10.9.0.10:2377`).status,
+  ).toBe(0);
+  expect(Math.min(...heartbeatGaps(lab))).toBeGreaterThan(9);
 });

@@ -257,9 +257,9 @@ function* withInput(whole: WholeInput, commands: CalledCommands, run: () => Tool
     }
 }
 
-/** A program keeps what it prints into a file or pipe until its end, but tells of errors at once. */
-function passOn({ out, err }: Io, { stdout, stderr }: ToolOutput): void {
-  const late = out === err && !isTerminal(out);
+/** Most programs keep what they print into a file or pipe until their end, but tell of errors at once. */
+function passOn({ isUnbuffered = false }: Tool, { out, err }: Io, { stdout, stderr }: ToolOutput): void {
+  const late = out === err && !isTerminal(out) && !isUnbuffered;
   if (late) err.write(stderr);
   out.write(stdout);
   if (!late) err.write(stderr);
@@ -277,7 +277,7 @@ function* runExternal(
     shell.process.comm = name;
     yield* sleep(WAKEUP_NS);
     const output = yield* toolOutput(shell, shell.process, tool, argv, io);
-    passOn(io, output);
+    passOn(tool, io, output);
     return output.status;
   }
   const child = startChild(shell.place, name, shell.place.ns, function* (process, own) {
@@ -290,7 +290,7 @@ function* runExternal(
   try {
     yield* waitChild(child);
   } finally {
-    if (child.output !== null) passOn(io, child.output);
+    if (child.output !== null) passOn(tool, io, child.output);
   }
   return child.process.exitStatus ?? 1;
 }

@@ -10,7 +10,7 @@ import { DockerError } from "../docker-error.ts";
 import { newId } from "../ids.ts";
 import { type Certificate, type JoinRequest, obtainCertificate } from "../join.ts";
 import { type LogRequest, SUBSCRIBE_LOGS } from "../manager/api.ts";
-import { type ClusterOptions, newCluster } from "../manager/cluster-object.ts";
+import { type ClusterOptions, certLifeNs, newCluster } from "../manager/cluster-object.ts";
 import { type ControlApi, controlApi } from "../manager/control-api.ts";
 import { drawId, REQUEST_TIMEOUT_NS } from "../manager/leader-service.ts";
 import { ListenError } from "../manager/manager-port.ts";
@@ -153,7 +153,7 @@ export class Membership {
       key.public,
       this.secrets,
       sim.now,
-      cluster.settings.certExpiryNs,
+      certLifeNs(cluster.settings),
     );
     const credentials = { key, certificate };
     const own: Certificate = { nodeId, role: "manager", credentials, root: root.certificate };

@@ -51,14 +51,18 @@ export interface ClusterOptions {
   readonly settings?: Partial<ClusterSettings>;
 }
 
+/** How long a certificate holds that is issued now, ns. */
+export const certLifeNs = ({ certExpiryNs }: ClusterSettings): number =>
+  certExpiryNs || DEFAULT_SETTINGS.certExpiryNs;
+
 /** Null: they are good (controlapi validateClusterSpec). */
 export function settingsRefusal({
-  certExpiryNs = MIN_EXPIRY_NS,
+  certExpiryNs = 0,
   heartbeatNs = 0,
 }: Partial<ClusterSettings>): RpcError | null {
   if (heartbeatNs < 0)
     return new RpcError("InvalidArgument", "heartbeat time period cannot be a negative duration");
-  if (certExpiryNs >= MIN_EXPIRY_NS) return null;
+  if (certExpiryNs === 0 || certExpiryNs >= MIN_EXPIRY_NS) return null;
   return new RpcError("InvalidArgument", "minimum certificate expiry time is: 1h0m0s");
 }
 

@@ -3,8 +3,11 @@
 /** What `docker swarm init` and `update` set. */
 export interface ClusterSettings {
   readonly taskHistoryLimit: number;
+  /** 0: a leader keeps the period that it has, the next one takes the default. */
   readonly heartbeatNs: number;
+  /** 0: the default. */
   readonly certExpiryNs: number;
+  /** Entries of the log; 0: no snapshot is made. */
   readonly snapshotInterval: number;
   readonly maxSnapshots: number;
   /** A manager that was started anew has to be unlocked with a key. */

@@ -84,6 +84,8 @@ export class Dispatcher {
   private readonly downs = new Map<string, number>();
   private readonly startNs: number;
   private readonly updating: Timer;
+  /** The last period that the swarm had in this term. */
+  private heartbeatNs = DEFAULT_SETTINGS.heartbeatNs;
   private arrivals: Arrival[] = [];
   private reports = new Map<string, TaskStatus>();
 
@@ -266,7 +268,8 @@ export class Dispatcher {
   }
 
   private periodOf(part: number): number {
-    const heartbeatNs = this.cluster.store.cluster.settings.heartbeatNs || DEFAULT_SETTINGS.heartbeatNs;
+    const heartbeatNs = this.cluster.store.cluster.settings.heartbeatNs || this.heartbeatNs;
+    this.heartbeatNs = heartbeatNs;
     return Math.round(heartbeatNs + part * Math.min(HEARTBEAT_EPSILON_NS, heartbeatNs / 2));
   }
 

@@ -2,6 +2,7 @@
  * What only the leader answers (swarmkit ca/server.go, manager/dispatcher, manager/resourceapi, manager/state/raft Join,
  * manager/controlapi): certificates, sessions of agents, addresses of containers, new managers, and what `docker` asks.
  */
+
 import type { Co } from "../../host/process.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
@@ -17,6 +18,7 @@ import type { TlsConfig } from "../wire/tls/connection.ts";
 import * as api from "./api.ts";
 import { wasRemoved } from "./authorization.ts";
 import type { Cluster } from "./cluster.ts";
+import { certLifeNs } from "./cluster-object.ts";
 import { CONTROL_METHODS } from "./codec/control.ts";
 import type { ControlReader } from "./control-reader.ts";
 import { ControlServer } from "./control-server.ts";
@@ -146,8 +148,7 @@ export class LeaderService extends RpcServer {
     this.requested.delete(csr);
     const subject = { organization: store.cluster.id, unit: `swarm-${certifiedRole}`, name: id };
     const serials = this.host.chance.stream("certificates");
-    const { certExpiryNs } = store.cluster.settings;
-    const bytes = issueCertificate(root, subject, key, serials, sim.now, certExpiryNs);
+    const bytes = issueCertificate(root, subject, key, serials, sim.now, certLifeNs(store.cluster.settings));
     const chain = crossSigned === null ? [bytes] : [bytes, crossSigned];
     return chain.map((one) => pem("CERTIFICATE", one)).join("");
   }

@@ -288,7 +288,7 @@ export class RaftNode {
     const index = log.applied;
     const interval =
       this.host.replica.cluster?.settings.snapshotInterval ?? DEFAULT_SETTINGS.snapshotInterval;
-    if (index - log.disk.snapshot.index < interval) return;
+    if (interval === 0 || index - log.disk.snapshot.index < interval) return;
     const data: GroupState = {
       store: this.host.replica.snapshot(),
       members: [...this.members.values()],

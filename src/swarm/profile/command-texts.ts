@@ -55,6 +55,8 @@ export interface CommandTexts {
   readonly jsonFormat: boolean;
   /** The client has the options of Docker 28, and its words for a wrong command line. */
   readonly isNewer: boolean;
+  /** The client makes a whole name of the source of a mount that begins with a dot. */
+  readonly relativeMounts: boolean;
   /** Stacks may have jobs: `mode: replicated-job`. */
   readonly stackJobs: boolean;
   /** `docker run` may name several networks. */
@@ -137,6 +139,7 @@ export const TEXTS_20_10: CommandTexts = {
   experimentalClient: true,
   jsonFormat: false,
   isNewer: false,
+  relativeMounts: false,
   stackJobs: false,
   severalNetworks: false,
   compose: { newest: 9, unnamed: "1.0", three: "3.0", yesIsSwitch: true, hostSeparators: ":" },
@@ -184,6 +187,7 @@ export const TEXTS_28: CommandTexts = {
   experimentalClient: false,
   jsonFormat: true,
   isNewer: true,
+  relativeMounts: true,
   stackJobs: true,
   severalNetworks: true,
   compose: { newest: 13, unnamed: "3.13", three: "3.13", yesIsSwitch: false, hostSeparators: "=:" },

@@ -18,7 +18,7 @@ export interface DockerContext {
 export interface DockerCommand extends CommandSpec {
   /** The client answers by itself, whether the daemon runs or not. */
   readonly isLocal?: boolean;
-  /** What the client says when its engine ends meanwhile. Without it, a command ends as its work does. */
+  /** What the client says when its engine ends meanwhile. Without it, that is left to `run`. */
   cutOff?(flags: Flags, context: DockerContext): ToolOutput;
   run(flags: Flags, context: DockerContext): ToolOutput | Co<ToolOutput>;
 }
@@ -31,8 +31,15 @@ export function failed(stderr: string, status = 1, stdout = ""): ToolOutput {
   return { stdout, stderr: stderr.endsWith("\n") ? stderr : `${stderr}\n`, status };
 }
 
-/** The daemon's refusal as the client prints it; throws everything else on. */
+export const NO_DAEMON =
+  "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?";
+
+/** No daemon has answered a request; the message is the client's. */
+export class ConnectionError extends Error {}
+
+/** The daemon's refusal, or that it did not answer, as the client prints it; throws everything else on. */
 export function daemonError(error: unknown): string {
+  if (error instanceof ConnectionError) return error.message;
   if (error instanceof NoSuchObjectError) return `Error: ${error.message}`;
   const missing =
     error instanceof RpcError

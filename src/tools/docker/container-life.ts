@@ -11,18 +11,18 @@ import { fromNow, stayWith } from "./attach.ts";
 import {
   type DockerCommand,
   type DockerContext,
-  daemonError,
   failed,
+  forEachAsked,
   forEachName,
   need,
   ok,
 } from "./command.ts";
-import { requestCut } from "./cut-off.ts";
+import { request, unanswered, waitCut, whileConnected } from "./cut-off.ts";
 import { hostPlaces } from "./displayable-ports.ts";
 import type { Flags } from "./flags.ts";
 
 /** From the request until the program runs: the runtime sets the container up. */
-export const START_NS = 400_000_000;
+const START_NS = 400_000_000;
 const POLL_NS = 50_000_000;
 
 const stillRuns = (container: Container): boolean => container.state === "running";
@@ -32,35 +32,49 @@ function settle(container: Container, { engine }: DockerContext): void {
   if (!container.options.labels.has("com.docker.swarm.task.id")) engine.releaseSandbox(container);
 }
 
-/** The signal that is asked for, else the container's own, and SIGKILL when it still runs after the time. */
-function* stopOne(container: Container, flags: Flags, context: DockerContext): Co<void> {
-  container.stopped = true;
-  if (!stillRuns(container)) return;
+/** Sends the signal that is asked for, else the container's own; returns when it is to be killed, ns. */
+function askToEnd(container: Container, flags: Flags, { engine }: DockerContext): number {
   const { StopTimeout = 10 } = container.options.keptConfig ?? {};
   const word = flags.get("signal", container.stopSignal ?? "TERM");
   const signal = signalOf(word);
   if (signal === null) throw new DockerError(`invalid signal: ${word}`);
   container.kill(signal);
-  const seconds = flags.get("timeout", flags.get("time", String(StopTimeout)));
-  const end = context.engine.sim.now + Number(seconds) * 1e9;
-  while (stillRuns(container) && context.engine.sim.now < end) yield* sleep(POLL_NS);
-  container.kill(9);
-  yield* sleep(0);
-  settle(container, context);
-  container.heard("stop");
+  return engine.sim.now + Number(flags.get("timeout", flags.get("time", String(StopTimeout)))) * 1e9;
+}
+
+/** Stops containers side by side, with SIGKILL for those that still run after their time; `left` loses each that has ended. */
+function* stopAll(left: Set<Container>, flags: Flags, context: DockerContext): Co<void> {
+  const ends = new Map<Container, number>();
+  for (const container of left) {
+    container.stopped = true;
+    if (stillRuns(container)) ends.set(container, askToEnd(container, flags, context));
+    else left.delete(container);
+  }
+  while (left.size > 0) {
+    const due = [...left].filter((one) => !stillRuns(one) || context.engine.sim.now >= ends.get(one)!);
+    for (const container of due) container.kill(9);
+    yield* sleep(due.length > 0 ? 0 : POLL_NS);
+    for (const container of due) {
+      settle(container, context);
+      container.heard("stop");
+      left.delete(container);
+    }
+  }
+}
+
+/** Starts a container that does not run, in the time that this takes. */
+export function* startAnew(container: Container, { engine }: DockerContext): Co<void> {
+  yield* sleep(START_NS);
+  yield* startPlain(engine, container);
 }
 
 const STOP_FLAGS = ["-time,t=", "+timeout,t=", "+time=", "+signal,s="] as const;
 
-/** One request for each container, and no answer. */
-const unanswered =
-  (verb: string) =>
-  (flags: Flags, context: DockerContext): ToolOutput => {
-    const seconds = flags.get("timeout", flags.get("time"));
-    const query = seconds === "" ? "" : `?t=${seconds}`;
-    const lines = flags.args.map((name) => requestCut(`containers/${name}/${verb}${query}`, context).stderr);
-    return failed(lines.join(""));
-  };
+/** What stands behind the path of a request to stop. */
+function queryOf(flags: Flags): string {
+  const seconds = flags.get("timeout", flags.get("time"));
+  return seconds === "" ? "" : `?t=${seconds}`;
+}
 
 export const stop: DockerCommand = {
   path: "docker stop",
@@ -69,18 +83,14 @@ export const stop: DockerCommand = {
   flags: STOP_FLAGS,
   min: 1,
   max: -1,
-  cutOff: unanswered("stop"),
   *run(flags, context): Co<ToolOutput> {
-    const stopped = new Set<string>();
-    for (const name of flags.args) {
-      const container = context.engine.findContainer(name);
-      if (container === null) continue;
-      yield* stopOne(container, flags, context);
-      stopped.add(name);
-    }
-    // One that was started with --rm is gone by now.
+    // One that was started with --rm is gone when it has stopped.
+    const found = new Map(flags.args.map((name) => [name, context.engine.findContainer(name)]));
+    const left = new Set([...found.values()].filter((container) => container !== null));
+    yield* whileConnected(context, stopAll(left, flags, context));
     return forEachName(flags.args, (name) => {
-      if (!stopped.has(name)) need(name, context);
+      const container = found.get(name) ?? need(name, context);
+      if (left.has(container)) throw unanswered(`containers/${name}/stop${queryOf(flags)}`, context);
       return name;
     });
   },
@@ -93,27 +103,26 @@ export const restart: DockerCommand = {
   flags: STOP_FLAGS,
   min: 1,
   max: -1,
-  cutOff: unanswered("restart"),
-  *run(flags, context): Co<ToolOutput> {
-    let stdout = "";
-    let stderr = "";
-    for (const name of flags.args) {
-      try {
-        const container = need(name, context);
-        yield* stopOne(container, flags, context);
-        yield* sleep(START_NS);
-        yield* startPlain(context.engine, container);
-        container.heard("restart");
-        stdout += `${name}\n`;
-      } catch (error) {
-        if (!(error instanceof DockerError)) throw error;
-        const said = error.message.startsWith("No such") ? "" : `Cannot restart container ${name}: `;
-        stderr += `Error response from daemon: ${said}${error.message}\n`;
-      }
-    }
-    return { stdout, stderr, status: stderr === "" ? 0 : 1 };
+  *run(flags, { tool }): Co<ToolOutput> {
+    return yield* forEachAsked(flags.args, function* (name) {
+      const path = `containers/${name}/restart${queryOf(flags)}`;
+      yield* request(path, tool, (context) => restartOne(name, flags, context));
+      return name;
+    });
   },
 };
+
+function* restartOne(name: string, flags: Flags, context: DockerContext): Co<void> {
+  const container = need(name, context);
+  try {
+    yield* stopAll(new Set([container]), flags, context);
+    yield* startAnew(container, context);
+  } catch (error) {
+    if (!(error instanceof DockerError) || error.message.startsWith("No such")) throw error;
+    throw new DockerError(`Cannot restart container ${name}: ${error.message}`);
+  }
+  container.heard("restart");
+}
 
 export const start: DockerCommand = {
   path: "docker start",
@@ -123,25 +132,23 @@ export const start: DockerCommand = {
   min: 1,
   max: -1,
   *run(flags, context): Co<ToolOutput> {
-    let stdout = "";
-    let stderr = "";
-    const refused: string[] = [];
     if (flags.on("attach") || flags.on("interactive")) return yield* startAttached(flags.args, context);
-    for (const name of flags.args) {
-      try {
-        const container = need(name, context);
-        if (!stillRuns(container)) {
-          yield* sleep(START_NS);
-          yield* startPlain(context.engine, container);
-        }
-        stdout += `${name}\n`;
-      } catch (error) {
-        stderr += `${daemonError(error)}\n`;
-        refused.push(name);
-      }
-    }
-    if (refused.length === 0) return ok(stdout);
-    return failed(`${stderr}Error: failed to start containers: ${refused.join(", ")}`, 1, stdout);
+    const started = new Set<string>();
+    const output = yield* forEachAsked(flags.args, function* (name) {
+      yield* request(`containers/${name}/start`, context.tool, function* (connected) {
+        const container = need(name, connected);
+        if (!stillRuns(container)) yield* startAnew(container, connected);
+      });
+      started.add(name);
+      return name;
+    });
+    const refused = flags.args.filter((name) => !started.has(name));
+    if (refused.length === 0) return output;
+    return failed(
+      `${output.stderr}Error: failed to start containers: ${refused.join(", ")}`,
+      1,
+      output.stdout,
+    );
   },
 };
 
@@ -151,11 +158,9 @@ function* startAttached(names: readonly string[], context: DockerContext): Co<To
   const container = need(names[0], context);
   const reader = fromNow(container, context);
   container.heard("attach");
-  if (!stillRuns(container)) {
-    yield* sleep(START_NS);
-    yield* startPlain(context.engine, container);
-  }
-  return yield* stayWith(container, reader);
+  if (!stillRuns(container) && (yield* whileConnected(context, startAnew(container, context))) === null)
+    return failed(waitCut(context).stderr + unanswered(`containers/${container.id}/start`, context).message);
+  return (yield* whileConnected(context, stayWith(container, reader))) ?? waitCut(context);
 }
 
 const bindings = (port: PortMapping, anyIp6: string): string[] =>

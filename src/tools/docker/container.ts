@@ -170,12 +170,12 @@ export const kill: DockerCommand = {
     const signal = signalOf(word);
     if (signal === null) throw new DockerError(`Invalid signal: ${word}`);
     return forEachName(flags.args, (name) => {
-      const container = need(name, context);
+      const refusal = (why: string) => new DockerError(`Cannot kill container: ${name}: ${why}`);
+      const container = context.engine.findContainer(name);
+      if (container === null) throw refusal(`No such container: ${name}`);
       container.stopped = true;
       if (!container.kill(signal))
-        throw new DockerError(
-          `Cannot kill container: ${name}: ${context.engine.fabric.profile.texts.notRunning(container.id)}`,
-        );
+        throw refusal(context.engine.fabric.profile.texts.notRunning(container.id));
       return name;
     });
   },

@@ -1,16 +1,18 @@
 /** A client whose engine ends while it waits: its connection is closed, and it says so in the words of what it was doing. */
 import type { Co, Wake } from "../../host/process.ts";
 import { formatRfc3339, wallTimeAt } from "../../sim/wall-clock.ts";
-import type { ToolOutput } from "../tool.ts";
-import { type DockerContext, failed } from "./command.ts";
+import type { ToolContext, ToolOutput } from "../tool.ts";
+import { ConnectionError, type DockerContext, dockerContext, failed, NO_DAEMON } from "./command.ts";
 
 /** Of one that read a stream. */
 export const STREAM_CUT = failed("unexpected EOF");
 
 /** Of one that had no answer yet; `path`: of the engine's API, behind the version. */
-export function requestCut(path: string, { engine }: DockerContext): ToolOutput {
+export function unanswered(path: string, { engine }: DockerContext): ConnectionError {
   const { api } = engine.fabric.profile.texts.versions;
-  return failed(`error during connect: Post "http://%2Fvar%2Frun%2Fdocker.sock/v${api}/${path}": EOF`);
+  return new ConnectionError(
+    `error during connect: Post "http://%2Fvar%2Frun%2Fdocker.sock/v${api}/${path}": EOF`,
+  );
 }
 
 /** Of one that waited for the end of the container that it had started (cli/command/container/utils.go). */
@@ -44,4 +46,15 @@ export function* whileConnected<T>(context: DockerContext, part: Co<T>): Co<T | 
     step = part.next(wake);
   }
   return isCutOff(context) ? null : step.value;
+}
+
+/** One request of several, to whichever engine is there by now. Throws ConnectionError when none answers. */
+export function* request(
+  path: string,
+  tool: ToolContext,
+  work: (context: DockerContext) => Co<void>,
+): Co<void> {
+  const context = yield* dockerContext(tool);
+  if (context === null) throw new ConnectionError(NO_DAEMON);
+  if ((yield* whileConnected(context, work(context))) === null) throw unanswered(path, context);
 }

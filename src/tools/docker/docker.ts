@@ -4,7 +4,15 @@ import type { Co } from "../../host/process.ts";
 import { engineOf } from "../../swarm/engine/engine.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../tool.ts";
-import { type DockerCommand, daemonError, dockerContext, failed, localContext, ok } from "./command.ts";
+import {
+  type DockerCommand,
+  daemonError,
+  dockerContext,
+  failed,
+  localContext,
+  NO_DAEMON,
+  ok,
+} from "./command.ts";
 import { whileConnected } from "./cut-off.ts";
 import { checkFlagValues } from "./flag-check.ts";
 import { type Flags, ofRelease, parseFlags } from "./flags.ts";
@@ -40,11 +48,9 @@ interface DockerArgs {
   readonly flags: Flags;
 }
 
-const NO_DAEMON =
-  "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?";
-
 export const dockerTool: Tool<DockerArgs, ToolOutput> = {
   name: "docker",
+  isUnbuffered: true,
 
   parse(argv, tool): DockerArgs {
     const { command, rest } = findCommand(argv, tool);

@@ -124,13 +124,16 @@ export function checkMount({ type, source, target }: Mount): void {
 
 /** Where a source lies that begins with a dot; null: this client leaves it as it is. */
 export const mountFolder = ({ engine, tool: { files } }: DockerContext): string | null =>
-  engine.fabric.profile.texts.isNewer && files instanceof WorkingFiles ? files.folder() : null;
+  engine.fabric.profile.texts.relativeMounts && files instanceof WorkingFiles ? files.folder() : null;
+
+const sourceIn = (source: string, folder: string | null): string =>
+  folder !== null && source.startsWith(".") ? wholeName(source, folder) : source;
 
 /** With a source that begins with a dot as a whole name. */
-export const inFolder = (mount: Mount, folder: string | null): Mount =>
-  folder !== null && mount.source.startsWith(".")
-    ? { ...mount, source: wholeName(mount.source, folder) }
-    : mount;
+export const inFolder = (mount: Mount, folder: string | null): Mount => ({
+  ...mount,
+  source: sourceIn(mount.source, folder),
+});
 
 const MODES: ReadonlySet<string> = new Set([
   "ro",
@@ -144,16 +147,18 @@ const MODES: ReadonlySet<string> = new Set([
 ]);
 const PROPAGATION = /^r?(?:private|shared|slave)$/;
 
-/** `NAME:/folder[:ro]`, `/folder:/folder`, or `/folder`. `refuse` makes the daemon's refusal. */
-export function parseVolume(text: string, refuse: (why: string) => Error): Mount {
+/** `NAME:/folder[:ro]`, `/folder:/folder`, or `/folder`. `folder`: see {@link mountFolder}. Throws DockerError. */
+export function parseVolume(text: string, folder: string | null): Mount {
   const parts = text.split(":");
-  const [source, target, mode = ""] = parts.length === 1 ? ["", parts[0]] : parts;
+  const [given, target, mode = ""] = parts.length === 1 ? ["", parts[0]] : parts;
+  const source = sourceIn(given, folder);
   const words = mode === "" ? [] : mode.split(",");
-  if (parts.length > 3 || parts.includes("")) throw refuse(`invalid volume specification: '${text}'`);
+  if (parts.length > 3 || parts.includes(""))
+    throw new DockerError(`invalid volume specification: '${text}'`);
   if (words.some((word) => !MODES.has(word) && !PROPAGATION.test(word)))
-    throw refuse(`invalid mode: ${mode}`);
+    throw new DockerError(`invalid mode: ${mode}`);
   if (!target.startsWith("/"))
-    throw refuse(
+    throw new DockerError(
       `invalid volume specification: '${text}': invalid mount config for type "volume": invalid mount path: '${target}' mount path must be absolute`,
     );
   const type = source.startsWith("/") ? "bind" : "volume";

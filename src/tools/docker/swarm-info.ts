@@ -89,6 +89,10 @@ const authorityJson = ({ url, options, caCert }: ExternalAuthority) => ({
   CACert: caCert,
 });
 
+/** A field with `omitempty`. */
+const unlessZero = <K extends string>(key: K, value: number) =>
+  (value === 0 ? {} : { [key]: value }) as Partial<Record<K, number>>;
+
 function clusterJson({ settings, root, ...cluster }: ClusterInfo) {
   return {
     ID: cluster.id,
@@ -100,19 +104,19 @@ function clusterJson({ settings, root, ...cluster }: ClusterInfo) {
       Labels: {},
       Orchestration: { TaskHistoryRetentionLimit: settings.taskHistoryLimit },
       Raft: {
-        SnapshotInterval: settings.snapshotInterval,
+        ...unlessZero("SnapshotInterval", settings.snapshotInterval),
         KeepOldSnapshots: settings.maxSnapshots,
         LogEntriesForSlowFollowers: 500,
         ElectionTick: 10,
         HeartbeatTick: 1,
       },
-      Dispatcher: { HeartbeatPeriod: settings.heartbeatNs },
+      Dispatcher: unlessZero("HeartbeatPeriod", settings.heartbeatNs),
       CAConfig: {
-        NodeCertExpiry: settings.certExpiryNs,
+        ...unlessZero("NodeCertExpiry", settings.certExpiryNs),
         ...(settings.externalAuthorities.length === 0
           ? {}
           : { ExternalCAs: settings.externalAuthorities.map(authorityJson) }),
-        ...(settings.forceRotate === 0 ? {} : { ForceRotate: settings.forceRotate }),
+        ...unlessZero("ForceRotate", settings.forceRotate),
       },
       TaskDefaults: {},
       EncryptionConfig: { AutoLockManagers: settings.autolock },
@@ -186,14 +190,14 @@ ${tellsPool ? pool : ""}  Data Path Port: ${rest.DataPathPort}
   Orchestration:
    Task History Retention Limit: ${Spec.Orchestration.TaskHistoryRetentionLimit}
   Raft:
-   Snapshot Interval: ${Spec.Raft.SnapshotInterval}
+   Snapshot Interval: ${Spec.Raft.SnapshotInterval ?? 0}
    Number of Old Snapshots to Retain: ${Spec.Raft.KeepOldSnapshots}
    Heartbeat Tick: 1
    Election Tick: 10
   Dispatcher:
-   Heartbeat Period: ${humanDuration(Spec.Dispatcher.HeartbeatPeriod).toLowerCase()}
+   Heartbeat Period: ${humanDuration(Spec.Dispatcher.HeartbeatPeriod ?? 0)}
   CA Configuration:
-   Expiry Duration: ${humanDuration(Spec.CAConfig.NodeCertExpiry).toLowerCase()}
+   Expiry Duration: ${humanDuration(Spec.CAConfig.NodeCertExpiry ?? 0)}
    Force Rotate: ${Spec.CAConfig.ForceRotate ?? 0}
 ${authoritiesText(Spec.CAConfig.ExternalCAs)}  Autolock Managers: ${Spec.EncryptionConfig.AutoLockManagers}
   Root Rotation In Progress: ${rest.RootRotationInProgress}

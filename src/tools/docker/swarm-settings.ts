@@ -19,7 +19,7 @@ export const SETTING_FLAGS = [
   "task-history-limit=",
 ] as const;
 
-/** Those that were given; where 0 is no value it changes nothing (daemon/cluster/convert MergeSwarmSpecToGRPC). */
+/** Those that were given. */
 export function settingsOf(
   flags: Flags,
   authorities: readonly ExternalAuthority[],
@@ -29,24 +29,24 @@ export function settingsOf(
     name: string,
     read: (text: string) => ClusterSettings[K],
   ): Partial<ClusterSettings> => (flags.has(name) ? { [key]: read(flags.get(name)) } : {});
-  const unlessZero = (
-    key: "certExpiryNs" | "heartbeatNs" | "snapshotInterval",
-    name: string,
-  ): Partial<ClusterSettings> => {
-    const isNumber = key === "snapshotInterval";
-    const settings = given(key, name, (text) => (isNumber ? Number(text) : parseDuration(text, name)));
-    return settings[key] === 0 ? {} : settings;
-  };
   return {
     ...given("autolock", "autolock", () => flags.on("autolock")),
-    ...unlessZero("certExpiryNs", "cert-expiry"),
-    ...unlessZero("heartbeatNs", "dispatcher-heartbeat"),
+    ...given("certExpiryNs", "cert-expiry", (text) => parseDuration(text, "cert-expiry")),
+    ...given("heartbeatNs", "dispatcher-heartbeat", (text) => parseDuration(text, "dispatcher-heartbeat")),
     ...given("maxSnapshots", "max-snapshots", Number),
-    ...unlessZero("snapshotInterval", "snapshot-interval"),
+    ...given("snapshotInterval", "snapshot-interval", Number),
     ...(authorities.length === 0 ? {} : { externalAuthorities: authorities }),
     ...given("taskHistoryLimit", "task-history-limit", Number),
   };
 }
+
+const NEVER_ZERO_AT_INIT: ReadonlySet<string> = new Set(["certExpiryNs", "heartbeatNs", "snapshotInterval"]);
+
+/** For `swarm init`, where 0 leaves some as they are (daemon/cluster/convert MergeSwarmSpecToGRPC); an update stores it. */
+export const withoutZeros = (settings: Partial<ClusterSettings>): Partial<ClusterSettings> =>
+  Object.fromEntries(
+    Object.entries(settings).filter(([key, value]) => value !== 0 || !NEVER_ZERO_AT_INIT.has(key)),
+  );
 
 /** How a manager is unlocked; "" when it never has to be. */
 export function unlockText(key: string): string {

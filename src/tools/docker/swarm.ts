@@ -7,12 +7,12 @@ import type { Availability } from "../../swarm/manager/objects.ts";
 import { UsageError } from "../../util/errors.ts";
 import { formatIp4, parseCidr } from "../../wire/address.ts";
 import type { ToolOutput } from "../tool.ts";
-import { type DockerCommand, ok } from "./command.ts";
-import { requestCut } from "./cut-off.ts";
+import { type DockerCommand, failed, ok } from "./command.ts";
+import { unanswered } from "./cut-off.ts";
 import { externalAuthorities } from "./external-ca.ts";
 import type { Flags } from "./flags.ts";
 import { ADDRESS_FLAGS, hostPort, initAddresses, joinAddresses, managerAddress } from "./swarm-addresses.ts";
-import { SETTING_FLAGS, settingsOf, unlockText } from "./swarm-settings.ts";
+import { SETTING_FLAGS, settingsOf, unlockText, withoutZeros } from "./swarm-settings.ts";
 
 const INIT_NS = 300_000_000;
 /** From the certificate until the node is ready. */
@@ -38,7 +38,7 @@ export const swarmInit: DockerCommand = {
   *run(flags, context): Co<ToolOutput> {
     const { engine } = context;
     const { swarm } = engine;
-    const settings = settingsOf(flags, externalAuthorities(flags, context, swarmInit));
+    const settings = withoutZeros(settingsOf(flags, externalAuthorities(flags, context, swarmInit)));
     const pools = poolFlags(flags);
     const availability = availabilityFlag(flags);
     const goesOn = flags.on("force-new-cluster") && (!swarm.isFree || swarm.former !== null);
@@ -81,7 +81,7 @@ export const swarmJoin: DockerCommand = {
   flags: [...ADDRESS_FLAGS, "availability=", "token="],
   min: 1,
   max: 1,
-  cutOff: (_, context) => requestCut("swarm/join", context),
+  cutOff: (_, context) => failed(unanswered("swarm/join", context).message),
   *run(flags, context): Co<ToolOutput> {
     const { engine } = context;
     const availability = availabilityFlag(flags);

@@ -69,14 +69,6 @@ test("a negative history limit keeps all tasks", () => {
   expect(d.text("docker service ps -q s | wc -l").trim()).toBe("8");
 });
 
-test("settings of the swarm that are 0 stay what they were", () => {
-  const text = "--dispatcher-heartbeat 0 --snapshot-interval 0 --cert-expiry 0";
-  expect(d.text(`docker swarm update ${text}`)).toBe("Swarm updated.\n");
-  const info = d.text("docker info");
-  for (const line of ["Heartbeat Period: 5 seconds", "Snapshot Interval: 10000", "Expiry Duration: 3 months"])
-    expect(info).toContain(line);
-});
-
 test("a service that wants resources of a user's own kind waits for a node that has them", () => {
   d.m("docker service create -d --name gpu --generic-resource gpu=1 nginx; sleep 3");
   expect(d.text("docker service ps --no-trunc --format '{{.CurrentState}} {{.Error}}' gpu")).toMatch(

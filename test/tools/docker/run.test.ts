@@ -1,5 +1,6 @@
 /** docker run: its options, images that are known by name, networks that are not its own (docker 20.10). */
 import { beforeEach, expect, test } from "vitest";
+import { createLab } from "../../../src/index.ts";
 import { type DockerLab, dockerLab } from "./lab.ts";
 
 let d: DockerLab;
@@ -159,4 +160,22 @@ test("numbers out of their range are refused before the image is looked for", ()
   expect(said("--mount x")).toBe(
     `invalid argument "x" for "--mount" flag: invalid field 'x' must be a key=value pair`,
   );
+});
+
+test("containers that do not heed their signal are stopped side by side", () => {
+  d.m("for name in aa bb cc; do docker run -d --name $name busybox sleep 1d; done");
+  expect(d.text("SECONDS=0; docker stop aa nosuch bb cc 2>&1 | cat; echo $SECONDS")).toBe(
+    "aa\nbb\ncc\nError response from daemon: No such container: nosuch\n10\n",
+  );
+});
+
+test.each([
+  "-v ./html:/x",
+  "--mount type=bind,src=./html,dst=/x",
+])("Docker 28 takes a folder by a relative name: %s", (mount) => {
+  const source =
+    "---\nprofile: docker-28\nsegments: { lan: { subnet: 10.0.0.0/24 } }\nmachines: { m: { lan: 10.0.0.1, docker: true } }\n---\n";
+  const words = `mkdir -p /srv/html; cd /srv; echo hi > html/a; docker run --name aa ${mount} busybox cat /x/a`;
+  const shown = "docker inspect -f '{{range .Mounts}}{{.Type}} {{.Source}}{{end}}' aa";
+  expect(createLab({ source }).shell("m", `${words}; ${shown}`).stdout).toBe("hi\nbind /srv/html\n");
 });

@@ -49,7 +49,7 @@ function mountsOf(flags: Flags, verb: Verb, context: DockerContext): Mount[] {
     ...flags
       .list("volume")
       .filter((text) => !NETNS_MOUNT.test(text))
-      .map((text) => parseVolume(text, (why) => new DockerError(why))),
+      .map((text) => parseVolume(text, mountFolder(context))),
     ...mounts,
     ...flags.list("volumes-from").flatMap((text) => need(text.split(":")[0], context).options.mounts),
   ];

@@ -1,14 +1,14 @@
 /** docker run and create (cli/command/container/run.go, create.go). */
 
-import { type Co, sleep } from "../../../host/process.ts";
+import type { Co } from "../../../host/process.ts";
 import { DockerError } from "../../../swarm/docker-error.ts";
-import { startPlain } from "../../../swarm/engine/plain-container.ts";
+import type { Container } from "../../../swarm/engine/container.ts";
 import { isThere, runsServer } from "../../../swarm/engine/start-container.ts";
 import type { ToolOutput } from "../../tool.ts";
 import { passesSignals, stayWith } from "../attach.ts";
-import { type DockerCommand, failed, ok } from "../command.ts";
-import { START_NS } from "../container-life.ts";
-import { waitCut } from "../cut-off.ts";
+import { type DockerCommand, type DockerContext, failed, ok } from "../command.ts";
+import { startAnew } from "../container-life.ts";
+import { unanswered, waitCut, whileConnected } from "../cut-off.ts";
 import { LogReader, silenceOf } from "../logs.ts";
 import { attachedOf } from "./attached.ts";
 import { createContainer, FAILED } from "./create.ts";
@@ -40,37 +40,48 @@ export const run: DockerCommand = {
   min: 1,
   max: -1,
   stopAtArgument: true,
-  cutOff: (_, context) => waitCut(context),
   *run(flags, context): Co<ToolOutput> {
     const { engine } = context;
     const attached = attachedOf(flags);
     const container = createContainer(flags, context, "run");
     if ("stdout" in container) return container;
-    const { autoRemove } = container.options;
     const detached = flags.on("detach");
     const isServer = runsServer(engine, container);
     if (!detached && isServer) context.tool.printError?.(silenceOf(container.options));
     const foreground = detached || isServer ? null : new Foreground();
     if (foreground !== null) container.attachedMain = () => foreground.main();
     if (!detached) container.heard("attach");
-    yield* sleep(START_NS);
-    try {
-      yield* startPlain(engine, container);
-    } catch (error) {
-      if (!(error instanceof DockerError)) throw error;
-      if (autoRemove) engine.removeContainer(container);
-      const { runRefused } = engine.fabric.profile.texts;
-      const id = detached ? `${container.id}\n` : "";
-      const isMissing = /executable file not found|no such file/.test(error.message);
-      const status = isMissing ? NOT_FOUND : isThere(error.message) ? NOT_STARTED : FAILED;
-      return failed(runRefused(`Error response from daemon: ${error.message}`, true), status, id);
-    }
+    const refusal = yield* refusedStart(container, detached, context);
+    if (refusal !== null) return refusal;
     if (detached) return ok(`${container.id}\n`);
     // Who sees nothing of it is told which one it is.
     if (!attached.has("stdout") && !attached.has("stderr")) context.tool.print(`${container.id}\n`);
-    if (foreground !== null) return yield* foreground.run(container, context, attached);
     const reader = new LogReader(container.log, context.tool);
     reader.streams = attached;
-    return yield* stayWith(container, reader, passesSignals(flags));
+    const staying =
+      foreground?.run(container, context, attached) ?? stayWith(container, reader, passesSignals(flags));
+    return (yield* whileConnected(context, staying)) ?? waitCut(context);
   },
 };
+
+/** Starts the new container; what the client says when that fails, else null. */
+function* refusedStart(
+  container: Container,
+  detached: boolean,
+  context: DockerContext,
+): Co<ToolOutput | null> {
+  const { engine } = context;
+  const { runRefused } = engine.fabric.profile.texts;
+  const id = detached ? `${container.id}\n` : "";
+  try {
+    if ((yield* whileConnected(context, startAnew(container, context))) !== null) return null;
+  } catch (error) {
+    if (!(error instanceof DockerError)) throw error;
+    if (container.options.autoRemove) engine.removeContainer(container);
+    const isMissing = /executable file not found|no such file/.test(error.message);
+    const status = isMissing ? NOT_FOUND : isThere(error.message) ? NOT_STARTED : FAILED;
+    return failed(runRefused(`Error response from daemon: ${error.message}`, true), status, id);
+  }
+  const { message } = unanswered(`containers/${container.id}/start`, context);
+  return failed(`${runRefused(message, true)}\n${waitCut(context).stderr}`, FAILED, id);
+}
