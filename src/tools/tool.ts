@@ -27,6 +27,8 @@ export interface Userland {
   readonly folder: string;
   /** Whose they are. */
   readonly user: Credentials;
+  /** Writes where its main process prints. */
+  log(stream: "stdout" | "stderr", text: string): void;
 }
 
 /** What is piped in while a program runs. */

@@ -1,5 +1,6 @@
 /** Carries out redirections (POSIX XCU 2.7) before a command runs. */
 import type { Co } from "../../host/process.ts";
+import type { Userland } from "../../tools/tool.ts";
 import { SysError, strerror } from "../../util/errors.ts";
 import type { ProcessPart, Redirect, Word } from "./ast.ts";
 import type { Dialect } from "./dialect.ts";
@@ -15,6 +16,14 @@ export interface Redirected {
   readonly sinks: readonly FileSink[];
 }
 
+const OWN_OUT = /^\/(?:dev\/stdout|(?:dev|proc\/self)\/fd\/1)$/;
+const OWN_ERR = /^\/(?:dev\/stderr|(?:dev|proc\/self)\/fd\/2)$/;
+/** By these any process of a container writes into its log. */
+const OF_MAIN: ReadonlyMap<string, "stdout" | "stderr"> = new Map([
+  ["/proc/1/fd/1", "stdout"],
+  ["/proc/1/fd/2", "stderr"],
+]);
+
 class Refused {
   readonly text: string;
   constructor(text: string) {
@@ -29,9 +38,10 @@ export function* applyRedirects(
   expander: Expander,
   files: FileView,
   processes: ProcessSubstitutions,
-  dialect: Dialect,
+  userland: Userland | undefined,
 ): Co<Redirected | string> {
-  const opened = new Redirections(io, files, dialect, expander.state.options.has("C"));
+  const { dialect, options } = expander.state;
+  const opened = new Redirections(io, files, userland, dialect, options.has("C"));
   for (const redirect of redirects) {
     const { kind } = redirect;
     const fd = descriptorOf(redirect, opened.io, expander);
@@ -76,12 +86,19 @@ class Redirections {
   readonly sinks: FileSink[] = [];
   private readonly outer: Io;
   private readonly files: FileView;
-
+  private readonly userland: Userland | undefined;
   private readonly dialect: Dialect;
   /** `set -C`: only `>|` writes over a file. */
   private readonly isCareful: boolean;
 
-  constructor(outer: Io, files: FileView, dialect: Dialect, isCareful: boolean) {
+  constructor(
+    outer: Io,
+    files: FileView,
+    userland: Userland | undefined,
+    dialect: Dialect,
+    isCareful: boolean,
+  ) {
+    this.userland = userland;
     this.isCareful = isCareful;
     this.dialect = dialect;
     this.outer = outer;
@@ -144,9 +161,12 @@ class Redirections {
   }
 
   private write(fd: number, kind: Redirect["kind"], target: string): Refused | null {
+    const log = this.userland?.log;
+    const ofMain = OF_MAIN.get(target);
     let sink: Sink;
-    if (target === "/dev/stdout" || target === "/dev/fd/1") sink = this.outer.out;
-    else if (target === "/dev/stderr" || target === "/dev/fd/2") sink = this.outer.err;
+    if (OWN_OUT.test(target)) sink = this.outer.out;
+    else if (OWN_ERR.test(target)) sink = this.outer.err;
+    else if (ofMain !== undefined && log !== undefined) sink = { write: (text) => log(ofMain, text) };
     else if (target === "/dev/null") sink = NOWHERE;
     else if (this.files.pipes.has(target)) sink = this.files.pipes.get(target)!;
     else if (this.isCareful && (kind === "write" || kind === "both") && this.files.kind(target) === "file")

@@ -346,7 +346,7 @@ export class Shell implements RunningShell, ParameterContext {
       expander,
       fileView,
       processes,
-      this.state.dialect,
+      this.place.userland,
     );
     if (typeof redirected === "string") {
       io.err.write(this.prefix() + redirected);

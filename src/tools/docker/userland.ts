@@ -171,5 +171,6 @@ export function userlandOf(
     files,
     folder: dir,
     user,
+    log: (stream, text) => container.log.write(stream, text),
   };
 }
