@@ -78,10 +78,7 @@ export class DataPlane {
     );
     const places = [
       ...endpoints.map(({ addr, task }) => ({ addr, nodeId: task.nodeId })),
-      ...users.map(({ node: { nodeId } }) => {
-        const addr = this.replica.nodes.get(nodeId)!.attachments.get(network.id) ?? 0;
-        return { addr, nodeId };
-      }),
+      ...users.map((user) => ({ addr: this.balancerOf(user, network), nodeId: user.node.nodeId })),
     ];
     const wrong: string[] = [];
     const sandbox = network.ingress ? "ingress_sbox" : `lb-${network.name}`;
@@ -108,6 +105,17 @@ export class DataPlane {
         );
     }
     return wrong;
+  }
+
+  /** As the managers say, unless the node has warned that it cannot change the address: then Docker keeps the one that it has. */
+  private balancerOf({ name, node }: Member, { id }: NetworkObject): number {
+    const given = this.replica.nodes.get(node.nodeId)!.attachments.get(id) ?? 0;
+    const endpoints = node.engine.controller.sandboxes.flatMap((sandbox) => sandbox.endpoints);
+    const kept =
+      endpoints.find(({ loadBalancer, network }) => loadBalancer && network.id === id)?.addr ?? given;
+    return kept !== given && this.world.look(name, "journalctl -u docker").includes(`network ${id} should `)
+      ? kept
+      : given;
   }
 
   private get places(): World["nodes"] {

@@ -6,6 +6,15 @@ export function rescue(world: World): void {
   goOnAlone(world);
   const asks = (name: string, words: string): string => world.look(name, `docker ${words}`).trim();
   for (const node of world.running) {
+    // systemd gives up an engine that has ended three times in a minute.
+    if (world.look(node.name, "systemctl is-failed docker") === "failed\n")
+      world.type(node.name, "systemctl reset-failed docker; systemctl start docker");
+    // Two managers may demote each other at once, and the last one cannot leave the group.
+    if (
+      groupOf(world, node.name)?.members.size === 1 &&
+      asks(node.name, "node inspect -f {{.Spec.Role}} self") === "worker"
+    )
+      world.type(node.name, `docker node promote ${nodeOf(world, node.name)!.nodeId}`);
     const error = asks(node.name, "info -f '{{.Swarm.Error}}'");
     // A promoted node asks none but the manager that it joined by, which may be none any more.
     if (/initialize raft node.*refused/.test(error) || isCutOff(world, node.name)) {

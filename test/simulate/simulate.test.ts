@@ -24,6 +24,9 @@ it.each([
   expect(simulate(seed, "restless").wrong).toEqual([]);
 });
 
-it("swarm 5 recovers from users with stacks, configs and clients in the background", () => {
-  expect(simulate(5, "busy").wrong).toEqual([]);
+// 80047: a node cannot change the address of its balancer. 80083: systemd gives up an engine. 80204: two managers demote each other.
+it.each([
+  80047, 80083, 80204,
+])("swarm %i recovers from users with stacks, configs and clients in the background", (seed) => {
+  expect(simulate(seed, "busy").wrong).toEqual([]);
 });

@@ -41,9 +41,7 @@ export class Agent implements RunnerHost {
   constructor(engine: Engine, dispatcher: DispatcherSession) {
     this.engine = engine;
     this.dispatcher = dispatcher;
-    this.logs = new LogPublisher(engine, (id, messages, close) =>
-      dispatcher.publishLogs(id, messages, close),
-    );
+    this.logs = new LogPublisher(engine, dispatcher);
   }
 
   start(): void {
@@ -77,7 +75,14 @@ export class Agent implements RunnerHost {
     for (const { network } of attachments) this.networks.set(network.id, network);
     this.settleIngress();
     // A task that ends by itself takes no network away, and its balancer's address may be another's next (executor.go Configure).
-    this.removeUnused(before.filter(([id, addr]) => this.attachments.get(id) !== addr).map(([id]) => id));
+    const changed = before.filter(([id, addr]) => this.attachments.get(id) !== addr).map(([id]) => id);
+    this.removeUnused(changed);
+    for (const id of changed.filter((one) => this.engine.hasContainersOn(one))) {
+      const why = this.attachments.has(id)
+        ? "should have its node LB IP changed, but cannot be removed because of active attachments"
+        : "should be removed, but still has active attachments";
+      this.dispatcher.log.warn(`network ${id} ${why}`);
+    }
   }
 
   /** What the managers say about its tasks: all of them, or what has changed. */

@@ -8,42 +8,43 @@ import type { LogLine } from "../engine/container-log.ts";
 import type { Engine } from "../engine/engine.ts";
 import { TASK_LABEL } from "../engine/task-container.ts";
 import type { LogMessage, LogOptions, SubscriptionMessage } from "../manager/api.ts";
+import type { RpcChannel } from "../wire/rpc.ts";
+import type { DispatcherSession } from "./session.ts";
 
 /** A follower looks for new lines, and for new containers, this often. */
 const FOLLOW_NS = 100_000_000;
 
-/** Takes lines for a subscription, the last ones with `close`. */
-export type Publish = (subscriptionId: string, messages: readonly LogMessage[], close: boolean) => void;
-
 export class LogPublisher {
   private readonly engine: Engine;
-  private readonly publish: Publish;
+  private readonly session: DispatcherSession;
   private readonly following = new Set<string>();
 
-  constructor(engine: Engine, publish: Publish) {
+  constructor(engine: Engine, session: DispatcherSession) {
     this.engine = engine;
-    this.publish = publish;
+    this.session = session;
   }
 
   /** A manager says what is wanted, or that nobody wants it any more. */
   subscription(message: SubscriptionMessage): void {
     const { id, options, close } = message;
     if (close) {
-      if (this.following.delete(id)) this.publish(id, [], true);
+      if (this.following.delete(id)) this.session.publishLogs(id, [], true);
       return;
     }
+    if (this.following.has(id)) return;
     const read = new Map<Container, number>();
     const messages = this.containersOf(message).flatMap((container) => {
       read.set(container, container.log.lines.length);
       return chosenLines(container.log.lines, options).map((line) => messageOf(container, line));
     });
-    this.publish(id, messages, !options.follow);
+    this.session.publishLogs(id, messages, !options.follow);
     if (!options.follow) return;
     this.following.add(id);
-    this.engine.daemon.go(() => this.follow(message, read));
+    const { channel } = this.session;
+    if (channel !== null) this.engine.daemon.go(() => this.follow(message, read, channel));
   }
 
-  /** The node has lost its manager, or leaves. */
+  /** The agent ends. */
   stop(): void {
     this.following.clear();
   }
@@ -55,15 +56,16 @@ export class LogPublisher {
     });
   }
 
-  private *follow(message: SubscriptionMessage, read: Map<Container, number>): Co<void> {
-    while (this.following.has(message.id)) {
+  /** Until `channel` ends: asked again in its next session, an agent takes the subscription for one that it serves already. */
+  private *follow(message: SubscriptionMessage, read: Map<Container, number>, channel: RpcChannel): Co<void> {
+    while (this.following.has(message.id) && channel.isOpen) {
       const messages = this.containersOf(message).flatMap((container) => {
         const { lines } = container.log;
         const from = read.get(container) ?? 0;
         read.set(container, lines.length);
         return lines.slice(from).map((line) => messageOf(container, line));
       });
-      if (messages.length > 0) this.publish(message.id, messages, false);
+      if (messages.length > 0) this.session.publishLogs(message.id, messages, false);
       yield { timeoutNs: FOLLOW_NS };
     }
   }

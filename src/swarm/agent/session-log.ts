@@ -35,6 +35,10 @@ export class SessionLog {
     this.daemon.log("error", "agent: session failed", fields);
   }
 
+  warn(message: string): void {
+    this.daemon.log("warning", message, this.fields());
+  }
+
   private fields(): Record<string, string> {
     return { module: "node/agent", "node.id": this.nodeId };
   }

@@ -59,6 +59,8 @@ interface Known {
 }
 
 export class DispatcherSession {
+  /** Of the session that stands. */
+  channel: RpcChannel | null = null;
   private readonly host: SessionHost;
   private readonly prng: Prng;
   private readonly statuses = new Map<string, Known>();
@@ -67,7 +69,6 @@ export class DispatcherSession {
   private isReporting = false;
   /** Calls that carry lines, by subscription. */
   private readonly publishing = new Map<string, ClientCall>();
-  private channel: RpcChannel | null = null;
   private id = "";
   private stopped = false;
   private isRenewing = false;
@@ -78,6 +79,10 @@ export class DispatcherSession {
   constructor(host: SessionHost, prng: Prng) {
     this.host = host;
     this.prng = prng;
+  }
+
+  get log(): SessionLog {
+    return new SessionLog(this.host.daemon, this.host.nodeId);
   }
 
   start(): void {
@@ -207,8 +212,7 @@ export class DispatcherSession {
   }
 
   private *run(): Co<void> {
-    const { host } = this;
-    const log = new SessionLog(host.daemon, host.nodeId);
+    const { host, log } = this;
     while (!this.stopped) {
       let channel: RpcChannel | null = null;
       let why = "";

@@ -268,13 +268,17 @@ export class Engine {
 
   /** Takes overlays of the user away from this node, unless a container is on them. */
   removeNetworks(ids: readonly string[]): void {
-    const endpoints = this.controller.sandboxes.flatMap((sandbox) => sandbox.endpoints);
-    const used = new Set(endpoints.flatMap((one) => (one.loadBalancer ? [] : [one.network.id])));
     for (const id of ids) {
       const network = this.controller.findNetwork(id);
       const isOfUser = network !== null && network.scope === "swarm" && !network.ingress;
-      if (isOfUser && !used.has(id)) this.controller.deleteOverlay(id);
+      if (isOfUser && !this.hasContainersOn(id)) this.controller.deleteOverlay(id);
     }
+  }
+
+  hasContainersOn(networkId: string): boolean {
+    return this.controller.sandboxes.some(({ endpoints }) =>
+      endpoints.some(({ loadBalancer, network }) => !loadBalancer && network.id === networkId),
+    );
   }
 
   private attachmentsOf(task: TaskObject, container: Container): Attachment[] {

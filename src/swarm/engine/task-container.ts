@@ -58,7 +58,10 @@ function filesOf({ membership }: Engine, task: TaskObject): Pick<ContainerOption
       const name = [uid, gid].find((owner) => !/^[-+]?\d+$/.test(owner));
       if (name !== undefined) return { files, refusal: `strconv.Atoi: parsing "${name}": invalid syntax` };
       try {
-        const text = file.templating === "golang" ? expandTemplate(file.data, context, functions) : file.data;
+        const { data, templating = "" } = file;
+        if (templating !== "" && templating !== "golang")
+          throw new TemplateError("unrecognized template type");
+        const text = templating === "" ? data : expandTemplate(data, context, functions);
         files.set(target.startsWith("/") ? target : folder + target, { text, uid, gid, mode });
       } catch (error) {
         if (!(error instanceof TemplateError)) throw error;

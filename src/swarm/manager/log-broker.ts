@@ -7,7 +7,7 @@ import { newId } from "../ids.ts";
 import { RpcError } from "../rpc-error.ts";
 import type { ServerCall } from "../wire/rpc.ts";
 import type { LogRequest, PublishedLogs, SubscriptionMessage } from "./api.ts";
-import type { TaskObject } from "./objects.ts";
+import { stateRank, type TaskObject } from "./objects.ts";
 import type { Store } from "./store.ts";
 
 interface Subscription extends LogRequest {
@@ -15,8 +15,23 @@ interface Subscription extends LogRequest {
   readonly call: ServerCall;
   /** Nodes that were told, and whether they still have something to say. */
   readonly nodes: Map<string, boolean>;
+  /** What has become of nodes that were to say something. */
   readonly problems: string[];
+  /** Ids of the tasks that had no node. */
+  readonly unscheduled: readonly string[];
 }
+
+/** Calls `then` when the caller has gone. */
+function whenEnded(call: ServerCall, then: () => void): void {
+  call.ended.add({ onWake: () => (call.isOpen ? whenEnded(call, then) : then()) });
+}
+
+const messageOf = ({ id, selector, options }: Subscription, close: boolean): SubscriptionMessage => ({
+  id,
+  selector,
+  options,
+  close,
+});
 
 export class LogBroker {
   private readonly store: Store;
@@ -40,9 +55,15 @@ export class LogBroker {
     for (const { call } of open) call.end(new RpcError("Unknown", "context canceled"));
   }
 
-  /** An agent can be asked from now on. */
+  /** An agent can be asked for as long as its connection stands, also when its node is down; it hears what is wanted already. */
   listen(call: ServerCall): void {
-    this.listeners.set(call.caller.nodeId, call);
+    const { nodeId } = call.caller;
+    this.listeners.set(nodeId, call);
+    whenEnded(call, () => {
+      if (this.listeners.get(nodeId) === call) this.disconnected(nodeId);
+    });
+    for (const one of [...this.subscriptions.values()])
+      if (one.nodes.get(nodeId) === true) call.reply(messageOf(one, false));
   }
 
   subscribe(request: LogRequest, call: ServerCall): void {
@@ -52,11 +73,10 @@ export class LogBroker {
       call,
       nodes: new Map(),
       problems: [],
+      unscheduled: this.tasksOf(request).flatMap(({ id, nodeId }) => (nodeId === "" ? [id] : [])),
     };
     this.subscriptions.set(subscription.id, subscription);
-    this.watch(subscription);
-    for (const { id } of this.tasksOf(request).filter(({ nodeId }) => nodeId === ""))
-      subscription.problems.push(`task ${id} has not been scheduled`);
+    whenEnded(call, () => this.drop(subscription));
     this.spread(subscription);
     this.finish(subscription);
   }
@@ -76,54 +96,55 @@ export class LogBroker {
     call.more.hear((request) => hear(request as PublishedLogs));
   }
 
-  private tasksOf({ selector: { serviceIds, taskIds } }: LogRequest): TaskObject[] {
+  /** Of a service, those that have not run yet count only for who follows. */
+  private tasksOf({ selector: { serviceIds, taskIds }, options }: LogRequest): TaskObject[] {
+    const counts = ({ status }: TaskObject): boolean =>
+      options.follow || stateRank(status.state) >= stateRank("running");
     return [...this.store.tasks.values()].filter(
-      ({ id, serviceId }) => taskIds.includes(id) || serviceIds.includes(serviceId),
+      (task) => taskIds.includes(task.id) || (serviceIds.includes(task.serviceId) && counts(task)),
     );
   }
 
   /** Tells the nodes that have tasks of it and do not know yet. */
   private spread(subscription: Subscription): void {
-    const { id, nodes, selector, options, problems } = subscription;
+    const { nodes, options, problems } = subscription;
     const told: ServerCall[] = [];
     for (const { nodeId } of this.tasksOf(subscription)) {
       if (nodeId === "" || nodes.has(nodeId)) continue;
-      const listener = this.listenerOf(nodeId);
-      nodes.set(nodeId, listener !== null);
-      if (listener === null) problems.push(`node ${nodeId} is not available`);
+      const listener = this.listeners.get(nodeId);
+      nodes.set(nodeId, listener !== undefined || options.follow);
+      if (listener === undefined) problems.push(`node ${nodeId} is not available`);
       else told.push(listener);
     }
     // The leader's own agent answers at once: by then it must be known who else is to.
-    const message: SubscriptionMessage = { id, selector, options, close: false };
-    for (const listener of told) listener.reply(message);
+    for (const listener of told) listener.reply(messageOf(subscription, false));
   }
 
-  private listenerOf(nodeId: string): ServerCall | null {
-    const listener = this.listeners.get(nodeId);
-    return listener?.isOpen && this.store.nodes.get(nodeId)?.state === "ready" ? listener : null;
+  private disconnected(nodeId: string): void {
+    this.listeners.delete(nodeId);
+    for (const one of [...this.subscriptions.values()]) {
+      if (one.options.follow || one.nodes.get(nodeId) !== true) continue;
+      one.nodes.set(nodeId, false);
+      one.problems.push(`node ${nodeId} disconnected unexpectedly`);
+      this.finish(one);
+    }
   }
 
-  /** Whoever reads it may go. */
-  private watch(subscription: Subscription): void {
-    subscription.call.ended.add({
-      onWake: () => {
-        if (subscription.call.isOpen) this.watch(subscription);
-        else this.drop(subscription);
-      },
-    });
-  }
-
+  /** Whoever read it has gone. */
   private drop(subscription: Subscription): void {
     if (!this.subscriptions.delete(subscription.id)) return;
-    const { id, selector, options, nodes } = subscription;
-    const message: SubscriptionMessage = { id, selector, options, close: true };
-    for (const nodeId of nodes.keys()) this.listenerOf(nodeId)?.reply(message);
+    for (const nodeId of subscription.nodes.keys())
+      this.listeners.get(nodeId)?.reply(messageOf(subscription, true));
   }
 
   /** Ends the answer when all nodes have said what they had, with what could not be had. */
   private finish(subscription: Subscription): void {
-    const { id, options, nodes, problems, call } = subscription;
+    const { id, options, nodes, unscheduled, call } = subscription;
     if (options.follow || [...nodes.values()].includes(true) || !this.subscriptions.delete(id)) return;
+    const problems = [
+      ...subscription.problems,
+      ...unscheduled.map((task) => `task ${task} has not been scheduled`),
+    ];
     call.end(
       problems.length === 0
         ? null

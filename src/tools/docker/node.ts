@@ -1,7 +1,7 @@
 /** docker node ls, inspect, update, promote, demote, rm, ps (cli/command/node). */
 import type { Co } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
-import type { Availability, NodeObject, Role, TaskObject } from "../../swarm/manager/objects.ts";
+import type { NodeObject, Role, TaskObject } from "../../swarm/manager/objects.ts";
 import type { TlsInfo } from "../../swarm/wire/tls/certificate.ts";
 import { formatIp4 } from "../../wire/address.ts";
 import type { ToolOutput } from "../tool.ts";
@@ -17,6 +17,7 @@ import {
   ok,
 } from "./command.ts";
 import { filterOf, hasLabel, onlyOf } from "./filters.ts";
+import type { Flags } from "./flags.ts";
 import { rfc3339 } from "./human.ts";
 import { inspectOfSwarm } from "./inspect/output.ts";
 import { tlsJson } from "./swarm-info.ts";
@@ -208,17 +209,15 @@ export const nodeUpdate: DockerCommand = {
   max: 1,
   *run(flags, context): Co<ToolOutput> {
     const node = yield* context.engine.control().getNode(flags.args[0]);
-    const availability = availabilityWord(flags.get("availability"));
-    const role = flags.get("role");
-    if (role !== "" && role !== "worker" && role !== "manager")
-      throw new DockerError(`invalid Role: "${role}"`);
+    const role = oneOf(flags, "role", ["worker", "manager"]);
+    const availability = oneOf(flags, "availability", ["active", "pause", "drain"]);
     const addLabels = labelMap(flags.list("label-add"));
     for (const key of flags.list("label-rm"))
       if (!node.labels.has(key) && !addLabels.has(key))
         return failed(`key ${key} doesn't exist in node's labels`);
     yield* context.engine.control().updateNode(node.id, {
       ...(availability === null ? {} : { availability }),
-      ...(role === "" ? {} : { role }),
+      ...(role === null ? {} : { role }),
       addLabels,
       removeLabels: flags.list("label-rm"),
     });
@@ -226,12 +225,13 @@ export const nodeUpdate: DockerCommand = {
   },
 };
 
-/** null when the flag was not given. */
-function availabilityWord(word: string): Availability | null {
-  if (word === "") return null;
-  const lower = word.toLowerCase();
-  if (lower === "active" || lower === "pause" || lower === "drain") return lower;
-  throw new DockerError(`invalid Availability: "${word}"`);
+/** The value of a flag, in any case (daemon/cluster/convert/node.go); null when it was not given. */
+function oneOf<const T extends string>(flags: Flags, name: string, known: readonly T[]): T | null {
+  if (!flags.has(name)) return null;
+  const word = flags.get(name);
+  const found = known.find((one) => one === word.toLowerCase());
+  if (found === undefined) throw new DockerError(`invalid ${capitalise(name)}: "${word}"`);
+  return found;
 }
 
 function changeRole(path: string, short: string, role: Role): DockerCommand {

@@ -74,13 +74,24 @@ test("docker inspect knows tasks and nodes", () => {
   expect(m("docker inspect nothing").stderr).toBe("Error: No such object: nothing\n");
 });
 
-test("a node that is off cannot say what its tasks have printed", () => {
+test("a node that comes back by a new connection is asked again", () => {
+  const port = "$(ss -tnH | awk '$5 ~ /:2377$/ { sub(/.*:/, \"\", $4); print $4; exit }')";
+  lab.shell("w", `iptables -A OUTPUT -p tcp --sport ${port} -j DROP`);
+  const { stdout, status } = m("docker service logs say");
+  expect(stdout).toContain("@w    | hello");
+  expect(status).toBe(0);
+});
+
+test("a node that is off is waited for until its connection ends, and then not any more", () => {
   lab.shell("lab", "crash w");
   m("sleep 20");
-  const { stdout, stderr, status } = m("docker service logs say");
-  expect(stdout).toContain("@m    | hello");
-  expect(stderr).toMatch(/warning: incomplete log stream\. .*: node [0-9a-z]{25} is not available\n\n$/);
-  expect(status).toBe(1);
+  expect(m("timeout 60 docker service logs say").status).toBe(124);
+  for (const why of ["disconnected unexpectedly", "is not available"]) {
+    const { stdout, stderr, status } = m("docker service logs say");
+    expect(stdout).toContain("@m    | hello");
+    expect(stderr).toMatch(new RegExp(`warning: incomplete log stream\\. .*: node [0-9a-z]{25} ${why}\n\n$`));
+    expect(status).toBe(1);
+  }
 });
 
 test("--details shows what the log driver notes of each container", () => {

@@ -94,6 +94,7 @@ export const serviceLogs: DockerCommand = {
     const service = yield* findService(name, context);
     const task = service === null ? findTask(name, yield* control.listTasks()) : null;
     if (service === null && task === null) return failed(`no such task or service: ${name}`);
+    if (/^-\d+$/.test(flags.get("tail"))) throw new DockerError("negative tail values not supported");
     if (!/^(?:all|\d*)$/.test(flags.get("tail")))
       throw new DockerError('tail value must be a positive integer or "all"');
     const spec = service?.spec.task ?? task!.spec;
