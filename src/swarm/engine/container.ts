@@ -51,6 +51,8 @@ export interface RestartRule {
 export interface NetworkRequest {
   /** Name or id. */
   readonly target: string;
+  /** The user's network that the container has been on: another one of the same name will not do (getNetworkID). */
+  networkId?: string;
   /** int32; 0: any. */
   readonly addr: number;
   readonly aliases: readonly string[];
@@ -114,6 +116,8 @@ export class Container {
   mappedPorts: readonly PortMapping[] = [];
   /** What the user asked for: networks that it joins at every start. */
   requests: NetworkRequest[] = [];
+  /** As it was named when the container was made (HostConfig.NetworkMode). */
+  firstNetwork: string | null = null;
   /** Process 1 of the next start, when it is not to run the command itself. */
   attachedMain: Program | null = null;
   /** What its programs have printed, in all its lives. */

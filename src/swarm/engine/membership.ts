@@ -197,8 +197,8 @@ export class Membership {
   }
 
   /** The networks of a node that has ended go. */
-  private *clearUp(): Co<void> {
-    clearSwarmNetworks(this.engine);
+  private *clearUp(hasLeft = false): Co<void> {
+    clearSwarmNetworks(this.engine, hasLeft);
     yield* this.engine.controller.leaveSwarm();
     this.node = null;
   }
@@ -274,7 +274,7 @@ export class Membership {
       );
     node.retire();
     this.engine.dropTasks();
-    yield* this.clearUp();
+    yield* this.clearUp(true);
   }
 
   /** The engine ends as a service does. */

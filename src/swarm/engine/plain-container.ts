@@ -89,6 +89,12 @@ function otherRequests(engine: Engine, { requests }: Container, reference: strin
   );
 }
 
+/** A container that has lost the last network that it asked for starts without any. */
+function keepRequests(engine: Engine, container: Container, kept: NetworkRequest[]): void {
+  if (kept.length === 0 && container.requests.length > 0) engine.attach(container, []);
+  container.requests = kept;
+}
+
 function* join(engine: Engine, container: Container, request: NetworkRequest): Co<void> {
   const attachment = yield* attachmentFor(engine, container, request);
   const network = engine.controller.findNetwork(attachment.networkId)!;
@@ -103,7 +109,7 @@ export function disconnectFromNetwork(engine: Engine, container: Container, refe
   if (container.state !== "running") {
     if (others.length === container.requests.length)
       throw new DockerError(`container ${container.id} is not connected to the network ${reference}`);
-    container.requests = others;
+    keepRequests(engine, container, others);
     return;
   }
   const network = findNetwork(engine, reference);
@@ -111,7 +117,7 @@ export function disconnectFromNetwork(engine: Engine, container: Container, refe
   const endpoint = endpointOn(container, network);
   if (endpoint === undefined)
     throw new DockerError(`container ${container.id} is not connected to network ${network.name}`);
-  container.requests = others;
+  keepRequests(engine, container, others);
   leave(engine, container, endpoint);
 }
 
@@ -125,12 +131,18 @@ export function forceDisconnect({ controller }: Engine, name: string, reference:
   controller.disconnect(sandbox, endpoint);
 }
 
-/** The node leaves the swarm, and its containers the networks that are the swarm's. */
-export function clearSwarmNetworks(engine: Engine): void {
+/**
+ * The node has ended, and its containers leave the networks that are the swarm's. `hasLeft` the swarm: they do not ask for them at
+ * their next start either (clearAttachableNetworks).
+ */
+export function clearSwarmNetworks(engine: Engine, hasLeft: boolean): void {
   for (const container of engine.containers)
-    for (const endpoint of [...(container.sandbox?.endpoints ?? [])])
-      if (endpoint.network.attachable || endpoint.network.driver === "overlay")
-        leave(engine, container, endpoint);
+    for (const endpoint of [...(container.sandbox?.endpoints ?? [])]) {
+      const { attachable, driver, id } = endpoint.network;
+      if (!attachable && driver !== "overlay") continue;
+      if (hasLeft) keepRequests(engine, container, otherRequests(engine, container, id));
+      leave(engine, container, endpoint);
+    }
 }
 
 function leave(engine: Engine, container: Container, endpoint: Endpoint): void {
@@ -143,16 +155,18 @@ function leave(engine: Engine, container: Container, endpoint: Endpoint): void {
 
 /** Finds the network, with the manager's help if it is the swarm's, and the address there. */
 function* attachmentFor(engine: Engine, container: Container, request: NetworkRequest): Co<Attachment> {
-  const { target, addr, mac } = request;
+  const { addr, mac } = request;
+  const target = request.networkId ?? request.target;
   const here = findNetwork(engine, target);
   const local = here !== null && here.scope === "local";
   if (here !== null && endpointOn(container, here) !== undefined) throw alreadyOn(container, here);
-  const grant = local ? null : yield* fromSwarm(engine, container, request);
+  const grant = local ? null : yield* fromSwarm(engine, container, target, addr);
   const network = grant === null ? here! : engine.controller.findNetwork(grant.networkId);
   if (network === null) throw new DockerError(`could not find network ${target} after successful attachment`);
   if (grant !== null && mac !== undefined)
     throw new NotModelledError("--mac-address on a network of the swarm");
   if (grant === null) checkLocal(engine, network, request);
+  if (isUserDefined(network)) request.networkId = network.id;
   return {
     networkId: network.id,
     addr: grant?.addr ?? addr,
@@ -163,7 +177,7 @@ function* attachmentFor(engine: Engine, container: Container, request: NetworkRe
   };
 }
 
-function* fromSwarm(engine: Engine, { id: containerId }: Container, { target, addr }: NetworkRequest) {
+function* fromSwarm(engine: Engine, { id: containerId }: Container, target: string, addr: number) {
   const client = engine.membership?.agent.dispatcher;
   if (engine.swarm.locked !== null) throw new DockerError("invalid cluster node while attaching to network");
   if (client === undefined) throw new DockerError(`network ${target} not found`);

@@ -70,7 +70,7 @@ export function containerJson(container: Container, { controller, fabric }: Engi
 
 const some = (list: readonly string[]) => (list.length === 0 ? null : list);
 
-function hostConfigJson({ options, requests }: Container, isNewer: boolean) {
+function hostConfigJson({ options, firstNetwork }: Container, isNewer: boolean) {
   const { settings, restart, networkMode, logDriver, kept } = options;
   const mode = typeof networkMode === "object" ? `container:${networkMode.container}` : networkMode;
   const lines = (settings.hosts ?? []).map((line) => line.split(" ").reverse().join(":"));
@@ -79,7 +79,7 @@ function hostConfigJson({ options, requests }: Container, isNewer: boolean) {
       Type: logDriver?.name || JSON_FILE,
       Config: mapJson(logDriver?.options ?? new Map<string, string>()),
     },
-    NetworkMode: mode === "own" ? (requests[0]?.target ?? (isNewer ? "bridge" : "default")) : mode,
+    NetworkMode: mode === "own" ? (firstNetwork ?? (isNewer ? "bridge" : "default")) : mode,
     PortBindings: bindingsJson(options),
     RestartPolicy: {
       Name: restart?.name ?? (isNewer || !options.labels.has(TASK_LABEL) ? "no" : ""),
@@ -232,10 +232,10 @@ function absentAttachments(
   dnsNames: boolean,
   controller: NetworkController,
 ): [string, object][] {
-  return requests.map(({ target, addr, aliases }) => {
+  return requests.map(({ target, networkId, addr, aliases }) => {
     const network = controller.findNetwork(target);
     const place = {
-      NetworkID: startedNs < 0 ? "" : (network?.id ?? ""),
+      NetworkID: startedNs < 0 ? "" : (networkId ?? network?.id ?? ""),
       EndpointID: "",
       Gateway: "",
       IPAddress: "",

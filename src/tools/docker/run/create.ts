@@ -223,6 +223,7 @@ function makeContainer(flags: Flags, context: DockerContext, verb: Verb): Contai
   context.tool.printError?.(healthHint(unasked(engine, [container.options])));
   container.networkNames = requests.map(({ target }) => target);
   container.requests = networkMode === "own" ? requests : [];
+  container.firstNetwork = container.requests.at(0)?.target ?? null;
   if (flags.has("cidfile")) context.tool.files.set(flags.get("cidfile"), container.id);
   return container;
 }
