@@ -39,7 +39,8 @@ function askToEnd(container: Container, flags: Flags, { engine }: DockerContext)
   const signal = signalOf(word);
   if (signal === null) throw new DockerError(`invalid signal: ${word}`);
   container.kill(signal);
-  return engine.sim.now + Number(flags.get("timeout", flags.get("time", String(StopTimeout)))) * 1e9;
+  const seconds = Number(flags.get("timeout", flags.get("time", String(StopTimeout))));
+  return seconds < 0 ? Number.POSITIVE_INFINITY : engine.sim.now + seconds * 1e9;
 }
 
 /** Stops containers side by side, with SIGKILL for those that still run after their time; `left` loses each that has ended. */

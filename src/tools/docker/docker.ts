@@ -83,7 +83,7 @@ export const dockerTool: Tool<DockerArgs, ToolOutput> = {
     return isNewer(tool) ? { ...result, stderr: notFound(result.stderr) } : result;
   },
 
-  failure: (error) => (error instanceof HelpWanted ? ok(error.message, error.warning) : null),
+  failure: (error) => (error instanceof HelpWanted ? ok(error.message) : null),
 };
 
 /** Whether this machine has a client of Docker 28. */
@@ -152,8 +152,8 @@ function findCommand(words: readonly string[], tool: ToolContext): Found {
   if (Object.hasOwn(REFUSED, first)) throw new NotModelledError(`docker ${first}; ${REFUSED[first]}`);
   const help = (): string => helpOfAll(newer, shownOf(tool));
   if (first === "") throw new UsageError(help(), 0);
-  if (first === "help" || asksHelp(argv))
-    throw new HelpWanted(help(), first === "-h" ? shorthandWarning(newer) : "");
+  if (first === "-h") tool.printError?.(shorthandWarning(newer));
+  if (first === "help" || asksHelp(argv)) throw new HelpWanted(help());
   throw noCommand(first, newer, help);
 }
 

@@ -75,3 +75,7 @@ test("a service that wants resources of a user's own kind waits for a node that 
     /^Pending .* "no suitable node \(insufficient resources on 1 node\)"\n$/,
   );
 });
+
+test("in a pipe the id of a service stands behind the warning about its image", () => {
+  expect(d.text("docker service create -d --name last whoami 2>&1 | tail -1")).toMatch(/^\w{25}\n$/);
+});

@@ -179,3 +179,8 @@ test.each([
   const shown = "docker inspect -f '{{range .Mounts}}{{.Type}} {{.Source}}{{end}}' aa";
   expect(createLab({ source }).shell("m", `${words}; ${shown}`).stdout).toBe("hi\nbind /srv/html\n");
 });
+
+test("docker stop with a negative time never kills", () => {
+  d.m("docker run -d --name aa busybox sleep 100");
+  expect(d.text("SECONDS=0; docker stop -t -1 aa; echo $SECONDS")).toMatch(/^aa\n(?:99|100)\n$/);
+});

@@ -8,12 +8,8 @@ import { OPTION_TEXTS } from "./option-texts.ts";
 
 /** What `--help` asked for: it is no refusal, so it goes to the standard output. */
 export class HelpWanted extends UsageError {
-  /** What is said beside it. */
-  readonly warning: string;
-
-  constructor(text: string, warning = "") {
+  constructor(text: string) {
     super(text, 0);
-    this.warning = warning;
   }
 }
 

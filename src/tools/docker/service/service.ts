@@ -30,15 +30,17 @@ export function digestWarning(image: string): string {
 
 /** Prints the service as it was named and, unless detached, waits for it. */
 function* attached(service: string, stderr: string, flags: Flags, context: DockerContext): Co<ToolOutput> {
-  const head = `${service}\n`;
-  if (flags.on("detach")) return ok(head, stderr);
   const quiet = flags.on("quiet");
-  const { columns, print, printError } = context.tool;
-  const isScreen = columns !== undefined && !quiet;
-  if (isScreen) printError?.(stderr);
-  print(head);
+  const detached = flags.on("detach");
+  const { columns, isTerminal, print, printError } = context.tool;
+  const isScreen = columns !== undefined && !quiet && !detached;
+  // The warning comes first, but for a page, which has always had it behind the rest.
+  const warnsFirst = printError !== undefined && (isScreen || isTerminal === false);
+  if (warnsFirst) printError(stderr);
+  const left = warnsFirst ? "" : stderr;
+  if (detached) return ok(`${service}\n`, left);
+  print(`${service}\n`);
   const error = yield* waitForService(service, context, quiet);
-  const left = isScreen ? "" : stderr;
   return error === null ? ok("", left) : failed(`${left}${error}`, 1);
 }
 
