@@ -15,6 +15,8 @@ export function rescue(world: World): void {
       asks(node.name, "node inspect -f {{.Spec.Role}} self") === "worker"
     )
       world.type(node.name, `docker node promote ${nodeOf(world, node.name)!.nodeId}`);
+    if (gossipsApart(world, node.name))
+      world.type(node.name, "systemctl reset-failed docker; systemctl restart docker");
     const error = asks(node.name, "info -f '{{.Swarm.Error}}'");
     // A promoted node asks none but the manager that it joined by, which may be none any more.
     if (/initialize raft node.*refused/.test(error) || isCutOff(world, node.name)) {
@@ -44,6 +46,16 @@ function isCutOff(world: World, name: string): boolean {
   const known = nodeOf(world, name)?.disk.remotes;
   const managers = world.running.filter((other) => nodeOf(world, other.name)?.role === "manager");
   return known !== undefined && !managers.some(({ address }) => known.includes(`${address}:2377`));
+}
+
+/** A worker looks for the others only at the managers that it knew when its engine began; none of them is one any more (agentSetup). */
+function gossipsApart(world: World, name: string): boolean {
+  if (nodeOf(world, name)?.role !== "worker") return false;
+  const first = world.look(name, "journalctl -u docker | grep -o 'Remote-addr-list=[^]]*' | tail -1");
+  const peers = world.look(name, "docker network inspect ingress -f '{{range .Peers}} {{.IP}}{{end}}'");
+  const known = `${first} ${peers}`.split(/[[\s]/);
+  const managers = world.running.filter((other) => nodeOf(world, other.name)?.role === "manager");
+  return first !== "" && managers.length > 0 && !managers.some(({ address }) => known.includes(address));
 }
 
 /**
