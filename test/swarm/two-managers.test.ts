@@ -18,6 +18,16 @@ it("a network can be removed whose containers left it while nobody led", () => {
   expect(type("m1", "docker network rm att")).toBe("att\n");
 });
 
+it("a container's address is free again though it left under a leader that had lost its majority", () => {
+  const lab = managerLab(3);
+  lab.shell("m1", "docker network create -d overlay --attachable att");
+  lab.shell("m1", "docker run -d --name box --network att alpine sleep 1d");
+  lab.shell("lab", "partition m1 | m2,m3");
+  lab.shell("m1", "docker rm -f box; sleep 40");
+  for (const machine of ["m1", "m2", "m3"]) lab.shell("lab", `heal lan ${machine}`);
+  expect(lab.shell("m2", "sleep 90; docker network rm att").stdout).toBe("att\n");
+});
+
 it("docker info warns of two managers behind all that it says", () => {
   const lab = managerLab(2);
   const lines = lab.shell("m1", "docker info 2>&1").stdout.trimEnd().split("\n");

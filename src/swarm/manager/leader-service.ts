@@ -2,7 +2,6 @@
  * What only the leader answers (swarmkit ca/server.go, manager/dispatcher, manager/resourceapi, manager/state/raft Join,
  * manager/controlapi): certificates, sessions of agents, addresses of containers, new managers, and what `docker` asks.
  */
-
 import type { Co } from "../../host/process.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
@@ -66,13 +65,8 @@ export class LeaderService extends RpcServer {
       dispatcher.updateTaskStatus(caller.nodeId, sessionId, updates);
       return null;
     });
-    this.unary(api.ATTACH_NETWORK, (request, { caller }) => ({
-      attachmentId: attachNetwork(cluster, caller.nodeId, request),
-    }));
-    this.unary(api.DETACH_NETWORK, ({ attachmentId }) => {
-      detachNetwork(cluster, attachmentId);
-      return null;
-    });
+    this.unary(api.ATTACH_NETWORK, (request, { caller }) => this.attach(caller.nodeId, request));
+    this.unary(api.DETACH_NETWORK, ({ attachmentId }) => this.detach(attachmentId));
     this.logs = new LogBroker(cluster.store, host.chance.stream("logs"));
     this.stream(api.SUBSCRIBE_LOGS, (request, call) => this.logs.subscribe(request, call));
     this.stream(api.LISTEN_SUBSCRIPTIONS, (_, call) => this.logs.listen(call));
@@ -104,6 +98,19 @@ export class LeaderService extends RpcServer {
     const node = this.cluster.store.nodes.get(nodeId);
     if (node === undefined) throw new RpcError("NotFound", `node ${nodeId} not found`);
     return node;
+  }
+
+  private *attach(nodeId: string, request: api.AttachRequest): Co<{ attachmentId: string }> {
+    const attachmentId = attachNetwork(this.cluster, nodeId, request);
+    yield* this.cluster.agreed(this.deadline(REQUEST_TIMEOUT_NS));
+    return { attachmentId };
+  }
+
+  /** Answered when the managers have agreed: a node that hears of no failure does not speak of the task again. */
+  private *detach(attachmentId: string): Co<null> {
+    detachNetwork(this.cluster, attachmentId);
+    yield* this.cluster.agreed(this.deadline(REQUEST_TIMEOUT_NS));
+    return null;
   }
 
   /** A node that has a certificate gets another one; a new one needs a token. */
