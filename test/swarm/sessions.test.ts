@@ -50,11 +50,11 @@ it("heartbeats come up to half a second early or late", () => {
 
 it("with settings of 0 the leader keeps its period, and a node gets a certificate that holds", () => {
   const lab = managerLab(1, 1);
-  lab.shell("m1", "docker swarm update --dispatcher-heartbeat 10s --cert-expiry 1h; sleep 20");
+  lab.shell("m1", "docker swarm update --dispatcher-heartbeat 10s --cert-expiry 1h");
   lab.shell("m1", "docker swarm update --dispatcher-heartbeat 0 --cert-expiry 0");
   const token = lab.shell("m1", "docker swarm join-token -q worker").stdout.trim();
   expect(
     lab.shell("w1", `docker swarm leave; docker swarm join --token ${token} 10.9.0.10:2377`).status,
   ).toBe(0);
-  expect(Math.min(...heartbeatGaps(lab))).toBeGreaterThan(9);
+  expect(Math.min(...heartbeatGaps(lab))).toSatisfy((least: number) => least > 9.49 && least < 10);
 });

@@ -120,6 +120,8 @@ export class Container {
   firstNetwork: string | null = null;
   /** Process 1 of the next start, when it is not to run the command itself. */
   attachedMain: Program | null = null;
+  /** The client that runs that command in its stead, for what others write where process 1 prints. */
+  attachedOutput: ContainerLog["write"] | null = null;
   /** What its programs have printed, in all its lives. */
   readonly log: ContainerLog;
   /** Called once when the main process has ended. */

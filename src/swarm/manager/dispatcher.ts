@@ -85,7 +85,7 @@ export class Dispatcher {
   private readonly startNs: number;
   private readonly updating: Timer;
   /** The last period that the swarm had in this term. */
-  private heartbeatNs = DEFAULT_SETTINGS.heartbeatNs;
+  private heartbeatNs: number;
   private arrivals: Arrival[] = [];
   private reports = new Map<string, TaskStatus>();
 
@@ -95,6 +95,7 @@ export class Dispatcher {
     this.ownPeriods = chance.stream("dispatcher/own");
     this.sessionIds = chance.stream("dispatcher/sessions");
     this.ownNode = ownNode;
+    this.heartbeatNs = cluster.store.cluster.settings.heartbeatNs || DEFAULT_SETTINGS.heartbeatNs;
     this.startNs = cluster.sim.now;
     this.updating = new Timer(cluster.sim, () => this.update());
     cluster.replica.listen(this.heard);
@@ -247,7 +248,10 @@ export class Dispatcher {
 
   /** What the managers have agreed on concerns all agents, or that of one node. */
   private readonly heard = ({ action, kind, object }: StoreAction): void => {
-    if (kind === "cluster") this.sessionsChanged();
+    if (kind === "cluster") {
+      this.heartbeatNs = object.settings.heartbeatNs || this.heartbeatNs;
+      this.sessionsChanged();
+    }
     if (kind === "node" && action === "update") {
       const session = this.sessions.get(object.id);
       if (session !== undefined) {
@@ -269,7 +273,6 @@ export class Dispatcher {
 
   private periodOf(part: number): number {
     const heartbeatNs = this.cluster.store.cluster.settings.heartbeatNs || this.heartbeatNs;
-    this.heartbeatNs = heartbeatNs;
     return Math.round(heartbeatNs + part * Math.min(HEARTBEAT_EPSILON_NS, heartbeatNs / 2));
   }
 

@@ -85,6 +85,8 @@ export interface CommandTexts {
    */
   readonly dnsNames: boolean;
   readonly notRunning: (containerId: string) => string;
+  /** Stands before the name of a container that gets no signal (container_routes.go postContainersKill). */
+  readonly cannotKill: string;
   /** `docker node|service|secret|config inspect`: why objects are not shown. */
   readonly inspectFailed: (errors: string) => string;
   /** What `docker run` makes of the daemon's answer when no container comes of it, or none that starts. */
@@ -150,6 +152,7 @@ export const TEXTS_20_10: CommandTexts = {
   networksLeft: "",
   dnsNames: false,
   notRunning: (containerId) => `Container ${containerId} is not running`,
+  cannotKill: "Cannot kill container",
   inspectFailed: (errors) => `Status: ${errors}, Code: 1`,
   runRefused: (answer, isMade) => `docker: ${answer}.${isMade ? "" : "\nSee 'docker run --help'."}`,
   networkingFailed: "",
@@ -201,6 +204,7 @@ export const TEXTS_28: CommandTexts = {
   networksLeft: "exit status 1\n",
   dnsNames: true,
   notRunning: (containerId) => `container ${containerId} is not running`,
+  cannotKill: "cannot kill container",
   inspectFailed: (errors) => errors,
   runRefused: (answer) => `docker: ${answer}\n\nRun 'docker run --help' for more information`,
   networkingFailed: "failed to set up container networking: ",

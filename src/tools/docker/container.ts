@@ -169,13 +169,13 @@ export const kill: DockerCommand = {
     const word = flags.get("signal", "KILL");
     const signal = signalOf(word);
     if (signal === null) throw new DockerError(`Invalid signal: ${word}`);
+    const { cannotKill, notRunning } = context.engine.fabric.profile.texts;
     return forEachName(flags.args, (name) => {
-      const refusal = (why: string) => new DockerError(`Cannot kill container: ${name}: ${why}`);
+      const refusal = (why: string) => new DockerError(`${cannotKill}: ${name}: ${why}`);
       const container = context.engine.findContainer(name);
       if (container === null) throw refusal(`No such container: ${name}`);
       container.stopped = true;
-      if (!container.kill(signal))
-        throw refusal(context.engine.fabric.profile.texts.notRunning(container.id));
+      if (!container.kill(signal)) throw refusal(notRunning(container.id));
       return name;
     });
   },

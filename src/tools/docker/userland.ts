@@ -171,6 +171,9 @@ export function userlandOf(
     files,
     folder: dir,
     user,
-    log: (stream, text) => container.log.write(stream, text),
+    log(stream, text) {
+      container.log.write(stream, text);
+      container.attachedOutput?.(stream, text);
+    },
   };
 }

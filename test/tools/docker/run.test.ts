@@ -184,3 +184,11 @@ test("docker stop with a negative time never kills", () => {
   d.m("docker run -d --name aa busybox sleep 100");
   expect(d.text("SECONDS=0; docker stop -t -1 aa; echo $SECONDS")).toMatch(/^aa\n(?:99|100)\n$/);
 });
+
+test("who runs a container in the foreground sees what is written where its process 1 prints", () => {
+  const { stdout, stderr } = d.m(
+    "docker run --name aa busybox sh -c 'echo a; echo b > /proc/1/fd/1; echo c > /proc/1/fd/2'",
+  );
+  expect([stdout, stderr]).toEqual(["a\nb\n", "c\n"]);
+  expect(d.text("docker logs aa")).toBe("a\nb\n");
+});

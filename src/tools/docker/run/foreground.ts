@@ -29,6 +29,9 @@ export class Foreground {
     let status = 1;
     try {
       container.pids.mainIsNext = true;
+      container.attachedOutput = (stream, text) => {
+        if (to.has(stream)) (stream === "stdout" ? tool.print : tool.printError)?.(text);
+      };
       const userland = userlandOf(container, tool.machine);
       const output = yield* tool.exec(container.program, container.ns!, userland, {
         deaf: !to.has("stdin"),
@@ -40,6 +43,7 @@ export class Foreground {
       status = output.status;
       return output;
     } finally {
+      container.attachedOutput = null;
       this.status = status;
       this.ended.wake();
     }
