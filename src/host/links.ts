@@ -44,13 +44,18 @@ export function followed(files: object, name: string): string {
 export class LinkedFiles extends WorkingFiles {
   /** What the system tells by the name of a file that nobody has written; undefined: nothing. */
   told: (name: string) => string | undefined = () => undefined;
+  /** What a name stands for that is no file, such as /dev/stdout; undefined: it is a file's. */
+  streamOf: (name: string) => { write(text: string): void } | undefined = () => undefined;
 
   override get(name: string): string | undefined {
     return super.get(this.real(name)) ?? this.told(name);
   }
 
   override set(name: string, text: string): this {
-    return super.set(this.real(name), text);
+    const stream = this.streamOf(name);
+    if (stream === undefined) return super.set(this.real(name), text);
+    if (text !== "") stream.write(text);
+    return this;
   }
 
   private real(name: string): string {

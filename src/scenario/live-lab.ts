@@ -166,6 +166,7 @@ export class LiveLab {
       resolver: resolverAt(machine, ns),
       misused: terminal.misused,
       limited: tty.limited,
+      terminal: io.out,
       missing,
     };
     desk.state.lenient = isScript || hasLines(script);

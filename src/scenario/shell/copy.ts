@@ -4,6 +4,7 @@ import { linksOf } from "../../host/links.ts";
 import { plainPath } from "../../host/working-files.ts";
 import { SysError, strerror, UsageError } from "../../util/errors.ts";
 import { type Builtin, now } from "./builtin.ts";
+import { sinkNamed } from "./descriptor-files.ts";
 import type { RunningShell } from "./place.ts";
 import type { Io } from "./streams.ts";
 import { getopt, lastValue, type Options } from "./text/utility.ts";
@@ -74,6 +75,7 @@ function copyOne(
   name: string,
   target: string,
   { command, options }: Copying,
+  io: Io,
 ): string | null {
   const { files } = shell.place;
   const { fileView } = shell;
@@ -102,6 +104,8 @@ function copyOne(
   if (fileView.whole(name) === fileView.whole(target)) return `'${name}' and '${target}' are the same file`;
   return refusal(`${fails ?? "cannot create regular file"} '${target}'`, () => {
     if (/[^/]\/$/.test(target)) throw new SysError("ENOTDIR", target);
+    const stream = isMove ? undefined : sinkNamed(target, io, shell);
+    if (stream !== undefined) return stream.write(fileView.read(name));
     const isNew = fileView.kind(target) === null;
     fileView.write(target, fileView.read(name));
     if (isNew || keeps) copyMode(shell, name, target, keeps);
@@ -144,7 +148,7 @@ export const copy = (command: "cp" | "mv"): Builtin =>
     for (const name of from) {
       const last = name.replace(/\/$/, "").replace(/^.*\//, "");
       const target = intoFolder && last !== "." ? `${to}/${last}`.replace(/\/+/g, "/") : to;
-      const problem = copyOne(shell, name, target, copying);
+      const problem = copyOne(shell, name, target, copying, io);
       if (problem !== null) {
         io.err.write(`${command}: ${problem}\n`);
         status = 1;

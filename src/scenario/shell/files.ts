@@ -44,7 +44,11 @@ const DEVICES: ReadonlySet<string> = new Set([
   "/dev/stdin",
   "/dev/stdout",
   "/dev/stderr",
+  "/dev/tty",
 ]);
+/** The standard streams of a process, by number. */
+const STREAMS = /^\/(?:dev|proc\/(?:self|1))\/fd\/[012]$/;
+const isDevice = (path: string): boolean => DEVICES.has(path) || STREAMS.test(path);
 
 /** What `shopt` says of names: dotglob, nocaseglob, globstar. */
 export interface GlobOptions {
@@ -85,7 +89,7 @@ export class FileView {
   /** What a name stands for; null: nothing. */
   kind(name: string): FileKind | null {
     const path = this.whole(name);
-    if (DEVICES.has(path) || this.pipes.has(path)) return "device";
+    if (isDevice(path) || this.pipes.has(path)) return "device";
     if (this.isFolder(path)) return "folder";
     if (this.tryRead(name) !== null) return "file";
     if (/^(?:\/usr)?\/s?bin\/[^/]+$/.test(path))
@@ -159,7 +163,7 @@ export class FileView {
     const path = this.whole(name);
     if (path === "/dev/zero") return "\0".repeat(ENDLESS);
     if (path === "/dev/urandom" || path === "/dev/random") return this.noise();
-    if (DEVICES.has(path)) return "";
+    if (isDevice(path)) return "";
     if (path.startsWith(PROC_SYS)) return this.sysctl(path);
     const here = this.files.get(path) ?? this.told(path);
     // As it was given, for what a page has.
@@ -180,11 +184,9 @@ export class FileView {
   /** Replaces the file's text. Throws SysError as the kernel does for its parameters. */
   write(name: string, text: string): void {
     const path = this.whole(name);
-    if (DEVICES.has(path)) return;
+    if (isDevice(path)) return;
     if (this.files.folders.has(path) || /[^/]\/$/.test(name)) throw new SysError("EISDIR", name);
-    const pipe = this.pipes.get(path);
-    if (pipe !== undefined) pipe.write(text);
-    else if (path.startsWith(PROC_SYS))
+    if (path.startsWith(PROC_SYS))
       this.process.ns.sysctl.set(path.slice(PROC_SYS.length).replaceAll("/", "."), text.trim());
     else if (!writeKernelFile(this.process.ns, path, text))
       try {

@@ -23,6 +23,8 @@ export interface ShellPlace {
   readonly files: Map<string, string>;
   /** Pipes that have names among the files: `>(…)`. */
   readonly pipes?: Map<string, Sink>;
+  /** What the prompt prints to, whatever becomes of a command's descriptors. */
+  readonly terminal?: Sink;
   /** Of the container that it is in; absent on the machine itself. */
   readonly userland?: Userland;
   /** Whom to ask for names, where it is not as the machine's or the container's files say. */

@@ -1,8 +1,8 @@
 /** Carries out redirections (POSIX XCU 2.7) before a command runs. */
 import type { Co } from "../../host/process.ts";
-import type { Userland } from "../../tools/tool.ts";
 import { SysError, strerror } from "../../util/errors.ts";
 import type { ProcessPart, Redirect, Word } from "./ast.ts";
+import { type Opener, sinkNamed } from "./descriptor-files.ts";
 import type { Dialect } from "./dialect.ts";
 import type { Expander } from "./expand.ts";
 import type { FileView } from "./files.ts";
@@ -16,14 +16,6 @@ export interface Redirected {
   readonly sinks: readonly FileSink[];
 }
 
-const OWN_OUT = /^\/(?:dev\/stdout|(?:dev|proc\/self)\/fd\/1)$/;
-const OWN_ERR = /^\/(?:dev\/stderr|(?:dev|proc\/self)\/fd\/2)$/;
-/** By these any process of a container writes into its log. */
-const OF_MAIN: ReadonlyMap<string, "stdout" | "stderr"> = new Map([
-  ["/proc/1/fd/1", "stdout"],
-  ["/proc/1/fd/2", "stderr"],
-]);
-
 class Refused {
   readonly text: string;
   constructor(text: string) {
@@ -36,12 +28,11 @@ export function* applyRedirects(
   redirects: readonly Redirect[],
   io: Io,
   expander: Expander,
-  files: FileView,
+  shell: Opener,
   processes: ProcessSubstitutions,
-  userland: Userland | undefined,
 ): Co<Redirected | string> {
   const { dialect, options } = expander.state;
-  const opened = new Redirections(io, files, userland, dialect, options.has("C"));
+  const opened = new Redirections(io, shell, dialect, options.has("C"));
   for (const redirect of redirects) {
     const { kind } = redirect;
     const fd = descriptorOf(redirect, opened.io, expander);
@@ -86,24 +77,18 @@ class Redirections {
   readonly sinks: FileSink[] = [];
   private readonly outer: Io;
   private readonly files: FileView;
-  private readonly userland: Userland | undefined;
+  private readonly shell: Opener;
   private readonly dialect: Dialect;
   /** `set -C`: only `>|` writes over a file. */
   private readonly isCareful: boolean;
 
-  constructor(
-    outer: Io,
-    files: FileView,
-    userland: Userland | undefined,
-    dialect: Dialect,
-    isCareful: boolean,
-  ) {
-    this.userland = userland;
+  constructor(outer: Io, shell: Opener, dialect: Dialect, isCareful: boolean) {
+    this.shell = shell;
     this.isCareful = isCareful;
     this.dialect = dialect;
     this.outer = outer;
     this.io = { ...outer };
-    this.files = files;
+    this.files = shell.fileView;
   }
 
   apply(fd: number, kind: Redirect["kind"], target: string): Refused | null {
@@ -161,26 +146,20 @@ class Redirections {
   }
 
   private write(fd: number, kind: Redirect["kind"], target: string): Refused | null {
-    const log = this.userland?.log;
-    const ofMain = OF_MAIN.get(target);
     let sink: Sink;
-    if (OWN_OUT.test(target)) sink = this.outer.out;
-    else if (OWN_ERR.test(target)) sink = this.outer.err;
-    else if (ofMain !== undefined && log !== undefined) sink = { write: (text) => log(ofMain, text) };
-    else if (target === "/dev/null") sink = NOWHERE;
-    else if (this.files.pipes.has(target)) sink = this.files.pipes.get(target)!;
-    else if (this.isCareful && (kind === "write" || kind === "both") && this.files.kind(target) === "file")
-      return new Refused(
-        this.dialect === "bash"
-          ? `${target}: cannot overwrite existing file\n`
-          : `${this.dialect === "dash" ? "cannot" : "can't"} create ${target}: File exists\n`,
-      );
-    else
-      try {
-        sink = this.open(target, kind === "append" || kind === "bothAppend");
-      } catch (error) {
-        return this.refused(error, target, true);
-      }
+    try {
+      if (this.isCareful && (kind === "write" || kind === "both") && this.files.kind(target) === "file")
+        return new Refused(
+          this.dialect === "bash"
+            ? `${target}: cannot overwrite existing file\n`
+            : `${this.dialect === "dash" ? "cannot" : "can't"} create ${target}: File exists\n`,
+        );
+      sink =
+        sinkNamed(target, this.io, this.shell) ??
+        this.open(target, kind === "append" || kind === "bothAppend");
+    } catch (error) {
+      return this.refused(error, target, true);
+    }
     this.put(fd, sink);
     if (kind === "both" || kind === "bothAppend") this.io.err = sink;
     return null;

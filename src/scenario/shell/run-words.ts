@@ -9,36 +9,21 @@ import { WorkingFiles } from "../../host/working-files.ts";
 import { WAKEUP_NS } from "../../net/core/kthread.ts";
 import type { NetNs } from "../../net/core/net-ns.ts";
 import { MS } from "../../sim/sim.ts";
-import { unixSeconds } from "../../sim/wall-clock.ts";
 import { runTool } from "../../tools/run-tool.ts";
-import { type Buffering, Stdio } from "../../tools/stdio.ts";
 import type { OwnStreams, Tool, ToolContext, ToolOutput, Userland } from "../../tools/tool.ts";
-import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
+import { NotModelledError } from "../../util/errors.ts";
+import { isTerminal, toldBuffering } from "./buffering.ts";
 import { BUILTINS, ONLY_BUILTIN } from "./builtins.ts";
-import { CalledCommands, CommandWanted } from "./called-commands.ts";
 import { UNMODELLED } from "./command-names.ts";
+import { sinkNamed } from "./descriptor-files.ts";
 import { lacksBuiltin } from "./dialect.ts";
 import { follow, followed } from "./follow.ts";
-import { ENDLESS, LimitError, PIECE } from "./limits.ts";
 import { checkOperands } from "./missing-operand.ts";
-import { drained, Pipe } from "./pipe.ts";
-import { isBusybox, type RunningShell, type ShellPlace, startChild, waitChild } from "./place.ts";
-import { isSet, ShellState } from "./state.ts";
-import {
-  beneath,
-  FileSink,
-  HeardSink,
-  Input,
-  InputWanted,
-  type Io,
-  NOWHERE,
-  type Sink,
-  TextSink,
-  WholeInput,
-} from "./streams.ts";
-import { STREAMS, writesAtOnce, writesEndlessly } from "./text/streams.ts";
+import { type RunningShell, type ShellPlace, startChild, waitChild } from "./place.ts";
+import { runUtility } from "./run-utility.ts";
+import { ShellState } from "./state.ts";
+import { HeardSink, Input, InputWanted, type Io, type Sink, WholeInput } from "./streams.ts";
 import { UTILITIES } from "./text/table.ts";
-import type { Streaming, Utility, UtilityContext } from "./text/utility.ts";
 
 /** Builtins that are replaced by the command that they name, and the one that looks whether it took a shell's place. */
 const FORWARDS: ReadonlySet<string> = new Set(
@@ -129,134 +114,6 @@ function* ended(status: number): Co<number> {
   return status;
 }
 
-function* runUtility(
-  shell: RunningShell,
-  name: string,
-  utility: Utility,
-  argv: readonly string[],
-  io: Io,
-): Co<number> {
-  const whole = new WholeInput(io.input);
-  const commands = new CalledCommands(shell, io.err);
-  const stdio = new Stdio(bufferingOf(shell, name, argv, io.out), (text) => io.out.write(text));
-  let result: ToolOutput;
-  try {
-    const context = utilityContext(shell, whole, commands);
-    const piped = writesEndlessly(name, argv)
-      ? beneath(io.out) instanceof Pipe
-      : io.input.readable !== null || io.input.isEndless;
-    const stream = piped ? STREAMS.get(name)?.(argv, context) : undefined;
-    result = stream
-      ? yield* streamed(stream, io, stdio)
-      : yield* withInput(whole, commands, () => utility(argv, context));
-  } catch (error) {
-    result = refusalOf(shell, name, error);
-  }
-  stdio.print(result.stdout);
-  stdio.flush();
-  io.err.write(result.stderr);
-  return result.status;
-}
-
-function utilityContext(shell: RunningShell, whole: WholeInput, commands: CalledCommands): UtilityContext {
-  return {
-    run: (command, input) => commands.result(command, input),
-    before: (path) => commands.before(path),
-    get stdin() {
-      return whole.get();
-    },
-    read: (path) =>
-      path === "-" || path === "/dev/stdin" ? whole.get() : commands.once(() => shell.fileView.read(path)),
-    write: (path, text) => commands.once(() => shell.fileView.write(path, text)),
-    kind: (path) => shell.fileView.kind(path),
-    writtenNs: (path) => shell.fileView.writtenNs(path),
-    mode: (path) => shell.fileView.mode(path),
-    linkTo: (path) => shell.fileView.linkTo(path),
-    below: (folder) => filesBelow(shell, folder),
-    isBusybox: isBusybox(shell.place),
-    dialect: shell.state.dialect,
-    isSet: (name) => isSet(shell.state, name),
-    get env() {
-      return shell.state.environment();
-    },
-    get epochSeconds() {
-      return unixSeconds(shell.place.machine.kernel.sim);
-    },
-  };
-}
-
-function filesBelow({ fileView }: RunningShell, folder: string): string[] {
-  const start = folder.replace(/(?!^)\/$/, "");
-  return fileView
-    .glob(`${start}/*`.replace("//", "/"))
-    .flatMap((name) =>
-      fileView.kind(name) === "folder" ? filesBelow({ fileView } as RunningShell, name) : [name],
-    );
-}
-
-/** What a refused utility says. Throws what is no refusal. */
-function refusalOf(shell: RunningShell, name: string, error: unknown): ToolOutput {
-  if (error instanceof LimitError) throw error;
-  if (error instanceof UsageError) {
-    shell.place.misused?.(error.message);
-    const stderr = `${error.message.replace(/^bash: /, shell.prefix())}\n`;
-    return { stdout: "", stderr, status: error.status };
-  }
-  if (!(error instanceof SysError)) throw error;
-  const stderr = `${name}: ${error.detail}: ${strerror(error.code)}\n`;
-  return { stdout: "", stderr, status: name.endsWith("grep") ? 2 : 1 };
-}
-
-/** How a utility keeps what it prints: `stdbuf` tells it by its environment. */
-function bufferingOf(shell: RunningShell, name: string, argv: readonly string[], out: Sink): Buffering {
-  if (isTerminal(out) || writesAtOnce(name, argv)) return "none";
-  return toldBuffering(shell) ?? "block";
-}
-
-function toldBuffering({ state }: RunningShell): Buffering | undefined {
-  const told = state.get("_STDBUF_O");
-  return told === "0" ? "none" : told === "L" ? "line" : undefined;
-}
-
-/** A terminal, as far as a program can tell: no pipe, no file. */
-function isTerminal(sink: Sink): boolean {
-  const out = beneath(sink);
-  return !(out === NOWHERE || out instanceof Pipe || out instanceof TextSink || out instanceof FileSink);
-}
-
-/** Of a file without end a piece at a time: a program may want little of it, and so may who reads what that prints. */
-function* partsOf(text: string): Generator<string> {
-  if (text.length !== ENDLESS) yield text;
-  else for (let at = 0; at < ENDLESS; at += PIECE) yield text.slice(at, at + PIECE);
-}
-
-/** Feeds a utility with what comes, until that ends or it wants no more. */
-function* streamed(stream: Streaming, { input, out }: Io, stdio: Stdio): Co<ToolOutput> {
-  while (!stream.done) {
-    const text = stream.endless === true ? "" : yield* input.chunk();
-    if (text === null) break;
-    for (const part of partsOf(text)) {
-      if (stream.done) break;
-      stdio.print(stream.feed(part));
-      yield* drained(out);
-    }
-  }
-  return stream.end();
-}
-
-/** Runs what wants its whole input, or what other commands print; what asks too early did nothing yet and is run again. */
-function* withInput(whole: WholeInput, commands: CalledCommands, run: () => ToolOutput): Co<ToolOutput> {
-  for (;;)
-    try {
-      commands.rewind();
-      return run();
-    } catch (error) {
-      if (error instanceof InputWanted) yield* whole.fill();
-      else if (error instanceof CommandWanted) yield* commands.call(error);
-      else throw error;
-    }
-}
-
 /** Most programs keep what they print into a file or pipe until their end, but tell of errors at once. */
 function passOn({ isUnbuffered = false }: Tool, { out, err }: Io, { stdout, stderr }: ToolOutput): void {
   const late = out === err && !isTerminal(out) && !isUnbuffered;
@@ -323,7 +180,7 @@ function toolContext(shell: RunningShell, process: Process, io: Io, whole: Whole
     machine,
     ns,
     process,
-    files: filesOf(shell),
+    files: filesOf(shell, io),
     env: shell.state.environment(),
     get stdin() {
       return whole.get();
@@ -340,10 +197,15 @@ function toolContext(shell: RunningShell, process: Process, io: Io, whole: Whole
 }
 
 /** The files as a program opens them. */
-function filesOf({ place: { files }, fileView }: RunningShell): Map<string, string> {
+function filesOf(shell: RunningShell, io: Io): Map<string, string> {
+  const {
+    place: { files },
+    fileView,
+  } = shell;
   if (!(files instanceof WorkingFiles)) return files;
   const own = files.fixed(LinkedFiles);
   own.told = (name) => fileView.told(fileView.whole(name));
+  own.streamOf = (name) => sinkNamed(name, io, shell);
   return own;
 }
 

@@ -339,15 +339,8 @@ export class Shell implements RunningShell, ParameterContext {
       if (state.trapped === "no") state.command = command.text;
     }
     if (command.redirects.length === 0) return yield* this.bare(command, io);
-    const { expander, fileView, processes } = this;
-    const redirected = yield* applyRedirects(
-      command.redirects,
-      io,
-      expander,
-      fileView,
-      processes,
-      this.place.userland,
-    );
+    const { expander, processes } = this;
+    const redirected = yield* applyRedirects(command.redirects, io, expander, this, processes);
     if (typeof redirected === "string") {
       io.err.write(this.prefix() + redirected);
       return this.state.dialect === "dash" ? 2 : 1;

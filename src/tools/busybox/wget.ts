@@ -169,7 +169,7 @@ function save(args: WgetArgs, url: Url, body: string, context: ToolContext, out:
   const last = url.path.replace(/[?#].*$/, "").replace(/^.*\//, "");
   const name = args.output !== "" ? args.output : last === "" ? "index.html" : last;
   if (name === "-") out.push(ownText(body));
-  else if (name !== "/dev/null") write(name, ownText(body), args.output !== "", context);
+  else write(name, ownText(body), args.output !== "", context);
   if (args.quiet) return "";
   return name === "-"
     ? `writing to stdout\n${progress("-", body.length)}written to stdout\n`

@@ -155,7 +155,7 @@ function put(args: CurlArgs, text: string, transfer: Transfer, { files }: ToolCo
     transfer.before = transfer.stderr;
     transfer.stderr = "";
     transfer.stdout += ownText(text);
-  } else if (output !== "/dev/null")
+  } else
     try {
       const folder = /^.*(?=\/)/.exec(output)?.[0];
       if (args.createDirs && folder && files instanceof WorkingFiles) files.makeFolders(folder);
@@ -170,7 +170,7 @@ function put(args: CurlArgs, text: string, transfer: Transfer, { files }: ToolCo
 
 /** `-D`: the heads of all responses, one behind the other. */
 function keepHeads({ dumpHeader: name, silent }: CurlArgs, transfer: Transfer, { files }: ToolContext): void {
-  if (name === "" || name === "-" || name === "/dev/null") return;
+  if (name === "" || name === "-") return;
   try {
     files.set(name, (transfer.index > 0 ? (files.get(name) ?? "") : "") + ownText(transfer.heads));
   } catch (error) {

@@ -38,10 +38,9 @@ export class Logs {
 
   private write(file: string, text: string): void {
     const { files, print, printError = print } = this.context;
-    if (file === "off" || file === "/dev/null") return;
-    if (file === "/dev/stdout" || (this.isForeground && file === ACCESS)) print(text);
-    else if (file === "/dev/stderr" || file === "stderr" || (this.isForeground && file === ERRORS))
-      printError(text);
+    if (file === "off") return;
+    if (this.isForeground && file === ACCESS) print(text);
+    else if (file === "stderr" || (this.isForeground && file === ERRORS)) printError(text);
     else files.set(file, (files.get(file) ?? "") + text);
   }
 

@@ -187,7 +187,7 @@ class FileEnd implements Endpoint {
       const text = this.files.get(this.path) ?? "";
       this.left = address.readBytes < 0 ? text : text.slice(0, address.readBytes);
     }
-    if (address.truncate && !this.path.startsWith("/dev/")) this.files.set(this.path, "");
+    if (address.truncate) this.files.set(this.path, "");
   }
 
   // biome-ignore lint/correctness/useYield: it never waits
@@ -199,8 +199,7 @@ class FileEnd implements Endpoint {
 
   // biome-ignore lint/correctness/useYield: it never waits
   *write(data: Uint8Array): Co<void> {
-    if (!this.path.startsWith("/dev/"))
-      this.files.set(this.path, (this.files.get(this.path) ?? "") + byteText(data));
+    this.files.set(this.path, (this.files.get(this.path) ?? "") + byteText(data));
   }
 
   finish(): void {}

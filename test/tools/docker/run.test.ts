@@ -192,3 +192,22 @@ test("who runs a container in the foreground sees what is written where its proc
   expect([stdout, stderr]).toEqual(["a\nb\n", "c\n"]);
   expect(d.text("docker logs aa")).toBe("a\nb\n");
 });
+
+test("any program of a container writes into its log, by a link too", () => {
+  const script = "echo a | tee /proc/1/fd/1 >/dev/null; ln -s /proc/1/fd/1 /l; echo b >f; cp f /l";
+  d.m("docker run -d --name aa busybox sleep 100");
+  expect(d.text(`docker exec aa sh -c '${script}'`)).toBe("");
+  expect(d.text("docker logs aa")).toBe("a\nb\n");
+});
+
+test("a client's file can be one of its own streams", () => {
+  d.m("docker run -d --name aa -p 80:80 traefik/whoami; sleep 1");
+  const { stdout, stderr } = d.m("curl -s -D /dev/stderr -o /dev/stdout localhost");
+  expect(stdout).toMatch(/^Hostname: /);
+  expect(stderr).toMatch(/^HTTP\/1.1 200 OK\r\n/);
+});
+
+test("/dev/tty is the prompt's terminal behind a pipe too, and refused in a container", () => {
+  expect(d.text("echo a | tee /dev/tty | wc -l")).toBe("a\n1\n");
+  expect(() => d.m("docker run busybox sh -c 'echo >/dev/tty'")).toThrow(/not modelled: \/dev\/tty/);
+});

@@ -3,6 +3,7 @@ import { gzip, ungzip } from "pako";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import type { Builtin } from "../builtin.ts";
+import { writeNamed } from "../descriptor-files.ts";
 import { LimitError } from "../limits.ts";
 import type { RunningShell } from "../place.ts";
 import { checkOutput, NOWHERE, type Sink } from "../streams.ts";
@@ -139,7 +140,7 @@ export const tar: Builtin = function* (shell, argv, io) {
   if (flags.has("c")) {
     const isFile = file !== "-" && options.operands.length > 0;
     // It is there before its members are read, and may lie among them.
-    const write = (text: string) => opened(file, () => shell.fileView.write(file, text));
+    const write = (text: string) => opened(file, () => writeNamed(file, text, io, shell));
     if (isFile) write("");
     const bytes = create(shell, options, isFile ? io.out : io.err, complaints);
     if (isFile) write(byteText(bytes));
