@@ -14,7 +14,16 @@ export const NO_FOLDERS: ReadonlySet<string> = new Set();
 
 const folderOf = (name: string): string => name.replace(/[^/]*\/?$/, "");
 
+/** A program that has files of its own. It is asked before anybody looks at files, so what nobody reads costs it nothing. */
+export interface FileKeeper {
+  /** Makes and removes what it would have since it was asked last. */
+  update(files: DatedFiles): void;
+}
+
 export class DatedFiles extends Map<string, string> implements Dated {
+  keeper: FileKeeper | null = null;
+  /** Files whose text is worked out when they are read. */
+  private readonly told = new Map<string, () => string>();
   private readonly times = new Map<string, number>();
   private readonly now: () => number;
   /** Whole names of those that are there whether or not a file lies in them. */
@@ -45,7 +54,34 @@ export class DatedFiles extends Map<string, string> implements Dated {
     this.times.set(name, atNs);
   }
 
+  /** Makes a file that has at any time what `text` gives, until somebody writes or removes it. */
+  tell(name: string, text: () => string): void {
+    this.set(name, "");
+    this.told.set(name, text);
+  }
+
+  override get(name: string): string | undefined {
+    this.keeper?.update(this);
+    return this.told.get(name)?.() ?? super.get(name);
+  }
+
+  override has(name: string): boolean {
+    this.keeper?.update(this);
+    return super.has(name);
+  }
+
+  override keys(): MapIterator<string> {
+    this.keeper?.update(this);
+    return super.keys();
+  }
+
+  override *[Symbol.iterator](): MapIterator<[string, string]> {
+    for (const name of this.keys()) yield [name, this.get(name)!];
+  }
+
   override set(name: string, text: string): this {
+    this.keeper?.update(this);
+    this.told.delete(name);
     const now = this.now();
     if (!super.has(name)) this.times.set(folderOf(name), now);
     this.times.set(name, now);
@@ -53,6 +89,8 @@ export class DatedFiles extends Map<string, string> implements Dated {
   }
 
   override delete(name: string): boolean {
+    this.keeper?.update(this);
+    this.told.delete(name);
     const had = super.delete(name);
     if (had) this.times.set(folderOf(name), this.now());
     return had;

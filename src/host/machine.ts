@@ -9,6 +9,7 @@ import { tcpDone } from "../net/tcp/tcp-state.ts";
 import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import { Cpu } from "./cpu.ts";
+import { DatedFiles } from "./dated-files.ts";
 import { Journal } from "./journal.ts";
 import { MachinePins } from "./machine-pins.ts";
 import { Process, type Program } from "./process.ts";
@@ -50,7 +51,7 @@ export class Machine {
   /** What its /etc/hosts has of itself: other machines by name, int32 addresses. */
   hosts: ReadonlyMap<string, number> = new Map();
   /** Its files by name; those in the folder of its shells without that folder. */
-  files: Map<string, string> = new Map();
+  files = new DatedFiles(() => this.kernel.sim.now, undefined, undefined, true);
   readonly journal = new Journal();
   /** What a lab page fixes of its chances. */
   pins = new MachinePins();

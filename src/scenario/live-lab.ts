@@ -82,6 +82,7 @@ export class LiveLab {
       };
       const own = new MachineFiles(files, beside, () => this.lab.sim.now);
       for (const [path, text] of DEBIAN_ACCOUNTS) if (!own.has(path)) own.set(path, text);
+      own.keeper = this.lab.machine(name).files.keeper;
       this.lab.machine(name).files = own;
       this.desks.set(name, { ...desk, files: own });
       connectMachine(this.lab.machine(name), (addr) => this.ownerOf(addr, name));

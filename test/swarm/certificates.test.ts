@@ -213,3 +213,34 @@ lab$ wait 30s
   const { stdout } = lab.shell("m1", "docker node ls --format '{{.Hostname}} {{.Status}} {{.TLSStatus}}'");
   expect(stdout).toBe("m1 Ready Ready\nm2 Ready Ready\n");
 });
+
+// As a real swarm of 20.10.24 did.
+it("a new expiry holds from the next leader on, that of `swarm init` too", () => {
+  const lab = createLab({ source: page(2, "").replace("docker swarm init", "$& --cert-expiry 2h") });
+  const token = lab.shell("m1", "docker swarm join-token -q worker").stdout.trim();
+  const file = "/var/lib/docker/swarm/certificates/swarm-node.crt";
+  const holds = (machine: string, hours: number): boolean =>
+    lab.shell(machine, `openssl x509 -in ${file} -checkend ${hours * 3600}`).status === 0;
+  const join = `docker swarm leave; docker swarm join --token ${token} 192.168.200.10:2377`;
+  lab.shell("m2", join);
+  expect([holds("m1", 2000), holds("m2", 2000)]).toEqual([true, true]);
+  lab.shell("m1", "systemctl restart docker; sleep 10");
+  lab.shell("m2", join);
+  expect([holds("m2", 1), holds("m2", 3)]).toEqual([true, false]);
+});
+
+it("a copy of the folder that was made while its manager ran is locked as the manager is", () => {
+  const lab = createLab({ source: page(1, "") });
+  const run = (command: string) => lab.shell("m1", command).stdout;
+  run("docker swarm update --autolock; cp -r /var/lib/docker/swarm /tmp/hot; docker swarm leave -f");
+  run("cp -r /tmp/hot/* /var/lib/docker/swarm");
+  expect(() => run("docker swarm init --force-new-cluster")).toThrow(/not modelled: .*restart docker first/);
+  expect(run("systemctl restart docker; docker info -f '{{.Swarm.LocalNodeState}}'")).toBe("locked\n");
+});
+
+it("what is removed from the folder is gone after a power failure too", () => {
+  const lab = createLab({
+    source: page(1, "m1$ rm -r /var/lib/docker/swarm\nlab$ crash m1\nlab$ boot m1\n"),
+  });
+  expect(lab.shell("m1", "docker info -f '{{.Swarm.LocalNodeState}}'").stdout).toBe("inactive\n");
+});

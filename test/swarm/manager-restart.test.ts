@@ -28,7 +28,7 @@ test("a swarm is restored from the copy of /var/lib/docker/swarm that its manage
   type("sleep 5; docker service rm web; docker node update --label-add late=1 w1");
   type("systemctl stop docker; rm -rf /var/lib/docker/swarm; systemctl start docker");
   expect(type("docker info -f '{{.Swarm.LocalNodeState}}'")).toBe("inactive\n");
-  type("systemctl stop docker; cp -r /root/backup /var/lib/docker/swarm; systemctl start docker");
+  type("systemctl stop docker; cp -r /root/backup/* /var/lib/docker/swarm; systemctl start docker");
   expect(type("docker swarm init --force-new-cluster")).toContain("Swarm initialized");
   type("sleep 30");
   expect(type("docker service ls --format '{{.Name}} {{.Replicas}}'")).toBe("web 3/3\n");

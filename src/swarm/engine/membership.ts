@@ -3,6 +3,7 @@
  * leaving, and the questions to its managers.
  */
 import { type Co, KilledError, type Process, sleep } from "../../host/process.ts";
+import { NotModelledError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import { formatIp4 } from "../../wire/address.ts";
 import { SwarmChance } from "../chance.ts";
@@ -10,7 +11,7 @@ import { DockerError } from "../docker-error.ts";
 import { newId } from "../ids.ts";
 import { type Certificate, type JoinRequest, obtainCertificate } from "../join.ts";
 import { type LogRequest, SUBSCRIBE_LOGS } from "../manager/api.ts";
-import { type ClusterOptions, certLifeNs, newCluster } from "../manager/cluster-object.ts";
+import { type ClusterOptions, DEFAULT_SETTINGS, newCluster } from "../manager/cluster-object.ts";
 import { type ControlApi, controlApi } from "../manager/control-api.ts";
 import { drawId, REQUEST_TIMEOUT_NS } from "../manager/leader-service.ts";
 import { ListenError } from "../manager/manager-port.ts";
@@ -41,7 +42,15 @@ import { addressesNow, type JoinAddresses, startConfig } from "./node-addresses.
 import { within } from "./patience.ts";
 import { clearSwarmNetworks } from "./plain-container.ts";
 import { logExit, watchStart } from "./start-log.ts";
-import { DamagedFolder, newDisk, readFolder, type SwarmDisk, writeFolder } from "./swarm-folder.ts";
+import {
+  DamagedFolder,
+  FOLDER,
+  type FolderOwner,
+  keepFolder,
+  newDisk,
+  readFolder,
+  type SwarmDisk,
+} from "./swarm-folder.ts";
 import { SwarmNode } from "./swarm-node.ts";
 
 /** From the certificate to the first call to the dispatcher: the node sets its manager and agent up. */
@@ -62,7 +71,7 @@ interface Joining {
   error: string;
 }
 
-export class Membership {
+export class Membership implements FolderOwner {
   /** Null: not part of a swarm. */
   node: SwarmNode | null = null;
   /** What lies on the disk of a manager that nobody has unlocked since it was started. */
@@ -79,13 +88,13 @@ export class Membership {
   private dueNs = 0;
   /** Until then an engine that begins answers nobody but when the node is one of the swarm. */
   private startDueNs = 0;
-  private isLaidDown = false;
   private readonly engine: Engine;
   private readonly secrets: Prng;
 
   constructor(engine: Engine) {
     this.engine = engine;
     this.secrets = engine.prng.stream("tls");
+    keepFolder(engine.machine.files, this);
   }
 
   /** With what the engine opens and takes connections; null: it has no certificate. */
@@ -133,6 +142,21 @@ export class Membership {
     if (!this.isFree) throw new DockerError(ALREADY_MEMBER);
   }
 
+  /**
+   * Takes what somebody has put into the folder of an engine that is in no swarm, for `docker swarm init --force-new-cluster` to go
+   * on with. NotModelledError: there is something, and it is wanted for another command or is of no use as it lies there.
+   */
+  findBackup(isForced: boolean): void {
+    const disk = this.isFree && this.former === null ? readFolder(this.engine.machine) : null;
+    if (disk === null) return;
+    const isUsable = !(disk instanceof DamagedFolder) && disk.raft !== null && disk.unlockKey === "";
+    if (!isForced || !isUsable || expiry(disk.certificate, this.engine.sim.now) !== null)
+      throw new NotModelledError(
+        `this command on the files that were put into ${FOLDER}; restart docker first`,
+      );
+    this.former = disk;
+  }
+
   /** `docker swarm init`: a new swarm with this engine as its leader. */
   init(addresses: JoinAddresses, options: ClusterOptions, availability: Availability): SwarmNode {
     this.checkFree();
@@ -153,7 +177,7 @@ export class Membership {
       key.public,
       this.secrets,
       sim.now,
-      certLifeNs(cluster.settings),
+      DEFAULT_SETTINGS.certExpiryNs,
     );
     const credentials = { key, certificate };
     const own: Certificate = { nodeId, role: "manager", credentials, root: root.certificate };
@@ -288,21 +312,14 @@ export class Membership {
     this.node?.halt();
   }
 
-  /** The engine is stopped: what it has on disk lies in files, to be copied away or put back. */
-  layDown(): void {
-    this.isLaidDown = true;
-    const { files } = this.engine.machine;
-    if (this.disk !== null) writeFolder(files, this.disk);
-  }
-
-  private get disk(): SwarmDisk | DamagedFolder | null {
+  get disk(): SwarmDisk | DamagedFolder | null {
     return this.locked ?? this.node?.disk ?? this.failed?.disk ?? this.former;
   }
 
-  /** Comes back with what `before` had on disk; who had no certificate yet is part of no swarm (utils.go loadPersistentState). */
-  restore(before: Membership): void {
+  /** Comes back with what lies in its folder. */
+  restore(): void {
     const { daemon, machine, sim } = this.engine;
-    const disk = before.isLaidDown ? readFolder(machine) : before.disk;
+    const disk = readFolder(machine);
     this.startDueNs = sim.now + JOIN_TIMEOUT_NS;
     if (disk instanceof DamagedFolder) this.fail(disk, disk.reason);
     else if (disk?.unlockKey === "") {
@@ -313,6 +330,8 @@ export class Membership {
       this.locked = disk;
       logExit(daemon, LOCKED, true);
     }
+    // From now on the files are this engine's: they go when it leaves.
+    machine.files.keeper?.update(machine.files);
   }
 
   /** `docker` is answered from then on (cluster.go Start). */

@@ -139,7 +139,6 @@ function* clearUp(engine: Engine): Co<void> {
   for (const container of engine.containers) engine.releaseSandbox(container);
   yield* engine.controller.leaveSwarm();
   engine.daemon.halt();
-  engine.swarm.layDown();
   engine.remains = "nothing";
 }
 

@@ -41,7 +41,7 @@ import { type CertificateHolder, CertificateRenewer } from "./certificate-renewe
 import type { Engine } from "./engine.ts";
 import { startGossip } from "./gossip-start.ts";
 import { ManagerSupervisor, type SupervisedNode } from "./manager-supervisor.ts";
-import type { SwarmDisk } from "./swarm-folder.ts";
+import { lockOf, type SwarmDisk } from "./swarm-folder.ts";
 
 const DIAL_TIMEOUT_NS = 10_000_000_000;
 /** To ask for a certificate. */
@@ -233,7 +233,7 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
     this.stopped = true;
     this.renewer.stop();
     this.supervisor.look();
-    this.disk.unlockKey = this.manager?.replica.cluster?.unlockKey ?? "";
+    this.disk.unlockKey = lockOf(this.manager);
     this.agent.stop();
   }
 

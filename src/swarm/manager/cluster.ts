@@ -120,7 +120,7 @@ export class Cluster {
         }),
     };
     this.roles = new RoleManager(this);
-    this.roots = new RootManager(this, chance);
+    this.roots = new RootManager(this, chance, fresh !== null);
     this.commit = new Debounce(sim, COMMIT_NS, () => this.reconcile());
     this.flushing = new Debounce(sim, 0, () => this.flush());
     this.scheduling = new Debounce(sim, SCHEDULER_DEBOUNCE_NS, () => this.schedule());

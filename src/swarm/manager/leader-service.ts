@@ -17,7 +17,6 @@ import type { TlsConfig } from "../wire/tls/connection.ts";
 import * as api from "./api.ts";
 import { wasRemoved } from "./authorization.ts";
 import type { Cluster } from "./cluster.ts";
-import { certLifeNs } from "./cluster-object.ts";
 import { CONTROL_METHODS } from "./codec/control.ts";
 import type { ControlReader } from "./control-reader.ts";
 import { ControlServer } from "./control-server.ts";
@@ -155,7 +154,7 @@ export class LeaderService extends RpcServer {
     this.requested.delete(csr);
     const subject = { organization: store.cluster.id, unit: `swarm-${certifiedRole}`, name: id };
     const serials = this.host.chance.stream("certificates");
-    const bytes = issueCertificate(root, subject, key, serials, sim.now, certLifeNs(store.cluster.settings));
+    const bytes = issueCertificate(root, subject, key, serials, sim.now, roots.lifeNs);
     const chain = crossSigned === null ? [bytes] : [bytes, crossSigned];
     return chain.map((one) => pem("CERTIFICATE", one)).join("");
   }

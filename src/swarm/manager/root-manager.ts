@@ -9,7 +9,7 @@ import { RpcError } from "../rpc-error.ts";
 import { type Credentials, crossSign, newRoot, tlsInfo, validity } from "../wire/tls/certificate.ts";
 import { givenRoot } from "../wire/tls/given-root.ts";
 import type { Cluster } from "./cluster.ts";
-import { newToken } from "./cluster-object.ts";
+import { certLifeNs, DEFAULT_SETTINGS, newToken } from "./cluster-object.ts";
 import type { RootInfo } from "./control-api.ts";
 import type { ClusterObject } from "./objects.ts";
 
@@ -37,8 +37,14 @@ export class RootManager {
   private readonly cluster: Cluster;
   private readonly chance: SwarmChance;
   private readonly again: Debounce;
+  /**
+   * How long the certificates hold that are signed now. The swarm's setting is read only when a manager takes the lead and when the
+   * root changes (ca/server.go UpdateRootCA); a new swarm gets its settings after that.
+   */
+  lifeNs: number;
 
-  constructor(cluster: Cluster, chance: SwarmChance) {
+  constructor(cluster: Cluster, chance: SwarmChance, isNew: boolean) {
+    this.lifeNs = certLifeNs(isNew ? DEFAULT_SETTINGS : cluster.store.cluster.settings);
     this.cluster = cluster;
     this.chance = chance;
     this.again = new Debounce(cluster.sim, INTERVAL_NS, () => this.work());
@@ -63,6 +69,7 @@ export class RootManager {
       return;
     const crossSigned = crossSign(cluster.root, root, prng, sim.now);
     cluster.rotation = { root, crossSigned };
+    this.lifeNs = certLifeNs(cluster.settings);
     this.cluster.store.touch(cluster);
     this.work();
   }
@@ -107,6 +114,7 @@ export class RootManager {
     const { cluster } = store;
     const rootDigest = digestOf(root.certificate);
     Object.assign(cluster, { root, rootDigest, rotation: undefined });
+    this.lifeNs = certLifeNs(cluster.settings);
     cluster.joinTokens = { worker: newToken(chance, rootDigest), manager: newToken(chance, rootDigest) };
     store.touch(cluster);
   }

@@ -41,6 +41,7 @@ export const swarmInit: DockerCommand = {
     const settings = withoutZeros(settingsOf(flags, externalAuthorities(flags, context, swarmInit)));
     const pools = poolFlags(flags);
     const availability = availabilityFlag(flags);
+    swarm.findBackup(flags.on("force-new-cluster"));
     const goesOn = flags.on("force-new-cluster") && (!swarm.isFree || swarm.former !== null);
     if (goesOn) swarm.endManager();
     else swarm.checkFree();
@@ -86,6 +87,7 @@ export const swarmJoin: DockerCommand = {
     const { engine } = context;
     const availability = availabilityFlag(flags);
     engine.swarm.checkFree();
+    engine.swarm.findBackup(false);
     const { host, port } = hostPort(flags.args[0]);
     const remote = yield* managerAddress(host, context);
     const addresses = joinAddresses(flags, context, remote);

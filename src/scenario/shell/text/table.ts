@@ -17,7 +17,7 @@ import { python } from "./json-tool.ts";
 import { nl, rev, tac } from "./lines.ts";
 import { numfmt } from "./numfmt.ts";
 import { od } from "./od.ts";
-import { openssl } from "./openssl.ts";
+import { openssl } from "./openssl/openssl.ts";
 import { expand, fold, shuf, split, unexpand } from "./reshape.ts";
 import { sed } from "./sed/sed.ts";
 import { sort } from "./sort.ts";

@@ -4,7 +4,13 @@
  */
 
 import { sha1 } from "@noble/hashes/legacy.js";
-import { EPOCH_SECONDS, formatRfc3339, wallTimeAt } from "../../../sim/wall-clock.ts";
+import {
+  daysFromCivil,
+  EPOCH_SECONDS,
+  formatRfc3339,
+  wallTimeAt,
+  wallTimeOf,
+} from "../../../sim/wall-clock.ts";
 import { fromBase64, toBase64 } from "../../../util/base64.ts";
 import { ByteMemo } from "../../../util/byte-memo.ts";
 import { concat, type Part } from "../../../util/bytes.ts";
@@ -14,6 +20,7 @@ import {
   BOOLEAN,
   bitString,
   context,
+  type DerValue,
   der,
   derValues,
   INTEGER,
@@ -29,17 +36,15 @@ import {
 import { type KeyPair, newKeyPair, randomBytes, sign, verify } from "./keys.ts";
 
 const id = (text: string): Uint8Array => concat([objectId(text)]);
-const ECDSA_SHA256 = concat([der(SEQUENCE, id("1.2.840.10045.4.3.2"))]);
+export const ECDSA_SHA256 = concat([der(SEQUENCE, id("1.2.840.10045.4.3.2"))]);
 export const P256 = id("1.2.840.10045.3.1.7");
 export const EC_P256 = concat([der(SEQUENCE, id("1.2.840.10045.2.1"), P256)]);
 const NAMES = { CN: id("2.5.4.3"), O: id("2.5.4.10"), OU: id("2.5.4.11") } as const;
 const SERIAL_BYTES = 20;
 const TRUE = der(BOOLEAN, 255);
 const HOUR_SECONDS = 3600;
-/** The digit, as a byte. */
-const ZERO = 0x30;
-/** Days from 1970 to the 1st of March 2000. */
-const MARCH_2000 = 11017;
+/** A node's certificate is good from so long before it was made. */
+export const DATED_BACK_NS = HOUR_SECONDS * 1e9;
 const ROOT_SECONDS = 20 * 365 * 24 * HOUR_SECONDS;
 
 export interface Subject {
@@ -73,38 +78,17 @@ function nameOf({ organization, unit, name }: Subject): Part {
 
 /** `261121040000Z` */
 function time(seconds: number): Part {
-  const days = Math.floor(seconds / 86400);
-  const { year, month, day } = civil(days);
-  const rest = seconds - days * 86400;
-  const digits = (value: number): string => String(value).padStart(2, "0");
-  const clock = [Math.floor(rest / 3600), Math.floor(rest / 60) % 60, rest % 60].map((part) => digits(part));
-  return der(UTC_TIME, utf8Encode(`${digits(year % 100)}${digits(month)}${digits(day)}${clock.join("")}Z`));
+  const { year, month, day, hour, minute, second } = wallTimeOf(seconds);
+  const parts = [year % 100, month, day, hour, minute, second].map((part) => String(part).padStart(2, "0"));
+  return der(UTC_TIME, utf8Encode(`${parts.join("")}Z`));
 }
 
-/** The same backwards. */
-function secondsOf(text: Uint8Array): number {
-  const part = (i: number): number => (text[2 * i] - ZERO) * 10 + text[2 * i + 1] - ZERO;
-  const [year, month, day, hours, minutes, seconds] = [0, 1, 2, 3, 4, 5].map(part);
-  // Days are counted by years that begin in March.
-  const ofEra = month <= 2 ? year - 1 : year;
-  const days = ofEra * 365 + Math.floor(ofEra / 4) - Math.floor(ofEra / 100) + Math.floor(ofEra / 400);
-  const ofYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1;
-  return (MARCH_2000 + days + ofYear) * 86400 + hours * 3600 + minutes * 60 + seconds;
-}
-
-/** Date of a day since 1970, by years that begin in March. */
-function civil(days: number): { year: number; month: number; day: number } {
-  const shifted = days + 719468;
-  const era = Math.floor(shifted / 146097);
-  const ofEra = shifted - era * 146097;
-  const yearOfEra = Math.floor(
-    (ofEra - Math.floor(ofEra / 1460) + Math.floor(ofEra / 36524) - Math.floor(ofEra / 146096)) / 365,
-  );
-  const ofYear = ofEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100));
-  const month = Math.floor((5 * ofYear + 2) / 153);
-  const day = ofYear - Math.floor((153 * month + 2) / 5) + 1;
-  const isLate = month >= 10;
-  return { year: yearOfEra + era * 400 + (isLate ? 1 : 0), month: isLate ? month - 9 : month + 3, day };
+/** The same backwards; from 2050 on the year has four digits. */
+function secondsOf({ tag, body }: DerValue): number {
+  const text = utf8Decode(body);
+  const whole = tag === UTC_TIME ? (text < "50" ? "20" : "19") + text : text;
+  const [century, year, month, day, hour, minute, second] = (whole.match(/\d\d/g) ?? []).map(Number);
+  return daysFromCivil(century * 100 + year, month, day) * 86400 + hour * HOUR_SECONDS + minute * 60 + second;
 }
 
 const extension = (name: Uint8Array, critical: boolean, value: Part): Part =>
@@ -220,7 +204,7 @@ export function crossSign(
   return issue({ ...names, publicKey: key.public, ...times, extensions }, old.key, prng);
 }
 
-/** A node's certificate, dated back by an hour. */
+/** A node's certificate. */
 export function issueCertificate(
   root: Credentials,
   subject: Subject,
@@ -230,7 +214,7 @@ export function issueCertificate(
   expiryNs: number,
 ): Uint8Array {
   const now = Math.floor(nowNs / 1e9);
-  const times = { from: now - HOUR_SECONDS, until: now + Math.floor(expiryNs / 1e9) };
+  const times = { from: now - DATED_BACK_NS / 1e9, until: now + Math.floor(expiryNs / 1e9) };
   const names = { issuer: holderOf(root.certificate).name, subject: nameOf(subject) };
   const extensions = leafExtensions(subject, publicKey, root.key);
   return issue({ ...names, publicKey, ...times, extensions }, root.key, prng);
@@ -328,10 +312,7 @@ export function validity(certificate: Uint8Array): { readonly fromNs: number; re
 
 /** Both ends of the validity. */
 function momentsOf(times: Uint8Array): number[] {
-  return derValues(times).map(
-    // From 2050 on the year has four digits.
-    ({ tag, body }) => (secondsOf(tag === UTC_TIME ? body : body.subarray(2)) - EPOCH_SECONDS) * 1e9,
-  );
+  return derValues(times).map((moment) => (secondsOf(moment) - EPOCH_SECONDS) * 1e9);
 }
 
 const LINES = /.{1,64}/g;

@@ -31,6 +31,19 @@ export function objectId(text: string): Part {
   return der(OBJECT_ID, bytes);
 }
 
+/** The same backwards, of the value's body. */
+export function objectIdText(body: Uint8Array): string {
+  const parts = [Math.floor(body[0] / 40), body[0] % 40];
+  let part = 0;
+  for (const byte of body.subarray(1)) {
+    part = part * 128 + (byte & 127);
+    if (byte > 127) continue;
+    parts.push(part);
+    part = 0;
+  }
+  return parts.join(".");
+}
+
 /** A number that is not negative, from its bytes. */
 export function integer(bytes: Uint8Array): Part {
   const start = bytes.findIndex((byte) => byte !== 0);

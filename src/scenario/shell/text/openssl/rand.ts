@@ -1,14 +1,12 @@
 /** `openssl rand` of OpenSSL 3.0, with which people make passwords and tokens. */
 
-import { toBase64 } from "../../../util/base64.ts";
-import { NotModelledError } from "../../../util/errors.ts";
-import { bytewise, joinedText, utf8Encode } from "../../../util/utf8.ts";
-import { getopt, joinLines, output, type Utility } from "./utility.ts";
+import { toBase64 } from "../../../../util/base64.ts";
+import { bytewise, joinedText, utf8Encode } from "../../../../util/utf8.ts";
+import { getopt, joinLines, output, type Utility } from "../utility.ts";
 
 const WIDTH = /.{1,64}/g;
 
-export const openssl: Utility = ([command = "", ...argv], context) => {
-  if (command !== "rand") throw new NotModelledError(`openssl ${command}`);
+export const rand: Utility = (argv, context) => {
   const words = argv.map((word) => (word === "-hex" ? "-h" : word === "-base64" ? "-b" : word));
   const { flags, operands } = getopt("openssl rand", words, "hb", "");
   const count = Number(operands[0]);
