@@ -2,9 +2,13 @@
 import { createCipheriv } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { aesGcm } from "../../src/net/xfrm/aes-gcm.ts";
+import { Sim } from "../../src/sim/sim.ts";
+import type { Daemon } from "../../src/swarm/daemon.ts";
 import { BroadcastQueue } from "../../src/swarm/gossip/broadcast-queue.ts";
+import { ClusterLog } from "../../src/swarm/gossip/cluster-log.ts";
 import { lzwCompress, lzwExpand } from "../../src/swarm/gossip/lzw.ts";
 import { type MemberNews, suspicionTimeout } from "../../src/swarm/gossip/members.ts";
+import { ClusterNodes } from "../../src/swarm/gossip/nodes.ts";
 import { GossipKeys, messagesOf, newsBytes, packetOf, probeBytes } from "../../src/swarm/gossip/packets.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { parseIp4 } from "../../src/wire/address.ts";
@@ -122,4 +126,36 @@ it("LZW gives back what it was given, also when its table is full", () => {
   }
   const same = new Uint8Array(5000).fill(65);
   expect(lzwExpand(lzwCompress(same))).toEqual(same);
+});
+
+describe("a machine's name that old news of its former one have driven out", () => {
+  const [now, former] = ["now", "former"].map((name) => ({ name, ip: 1 }));
+
+  function drivenOut(): { nodes: ClusterNodes; counted: Set<string> } {
+    const counted = new Set<string>();
+    const log = new ClusterLog({ log: () => {}, machine: { name: "m" } } as unknown as Daemon);
+    const nodes = new ClusterNodes(new Sim(), new Prng(1, "nodes"), log, {
+      admitNode: (name) => counted.add(name),
+      forgetNode: (name) => counted.delete(name),
+      lookFor: () => {},
+    });
+    nodes.joined(now);
+    nodes.joined(former);
+    expect([...counted]).toEqual(["former"]);
+    return { nodes, counted };
+  }
+
+  it("counts again as soon as the former one fails or leaves", () => {
+    const [failed, left] = [drivenOut(), drivenOut()];
+    failed.nodes.gone(former);
+    left.nodes.event({ node: "former", leave: true, ltime: 1 });
+    expect([...failed.counted, ...left.counted]).toEqual(["now", "now"]);
+  });
+
+  it("does not when it has died meanwhile", () => {
+    const { nodes, counted } = drivenOut();
+    nodes.gone(now);
+    nodes.gone(former);
+    expect([...counted]).toEqual([]);
+  });
 });

@@ -310,3 +310,26 @@ it("managers that join, are promoted or demoted at the same moment get their pla
   wait(lab, 25);
   expect([...nodesOf(lab, "m1")!.values()].filter((text) => text === "Ready Reachable").length).toBe(4);
 });
+
+it("two managers that were away together find back to a group whose leader has joined meanwhile", () => {
+  const lab = managerLab(5, 1);
+  lab.shell("lab", "partition m1,m2 | m3,m4,m5,w1");
+  wait(lab, 60);
+  const token = type(lab, "m3", "docker swarm join-token -q manager").trim();
+  type(lab, "w1", `docker swarm leave; docker swarm join --token ${token} 10.9.0.12:2377`);
+  const leader = (): string =>
+    type(
+      lab,
+      "w1",
+      "docker node ls --format '{{.ManagerStatus}} {{.Hostname}}' | awk '/^Leader/ {print $2}'",
+    ).trim();
+  for (let i = 0; i < 20 && leader() !== "w1"; i++) {
+    if (leader() !== "") type(lab, leader(), "systemctl restart docker");
+    wait(lab, 70);
+  }
+  expect(leader()).toBe("w1");
+  for (const machine of ["m1", "m2"]) lab.shell("lab", `heal lan ${machine}`);
+  wait(lab, 60);
+  for (const machine of ["m1", "m2"])
+    expect(type(lab, machine, "docker node ls -qf role=manager | wc -l")).toBe("6\n");
+});

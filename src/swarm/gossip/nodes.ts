@@ -19,6 +19,8 @@ interface KnownNode {
   downNs: number;
   /** It left because another had its address. */
   isReplaced: boolean;
+  /** Memberlist holds it for alive. */
+  isMember: boolean;
 }
 
 /** How long one that is gone is remembered, and looked for (nodeReapInterval). */
@@ -68,9 +70,17 @@ export class ClusterNodes {
   joined(node: Node): void {
     this.log.joined(node);
     const known = this.nodes.get(node.name);
+    if (known !== undefined) known.isMember = true;
     if (known !== undefined && this.change(known, "Active")) return;
     this.replace(node);
-    this.nodes.set(node.name, { node, state: "Active", ltime: 0, downNs: 0, isReplaced: false });
+    this.nodes.set(node.name, {
+      node,
+      state: "Active",
+      ltime: 0,
+      downNs: 0,
+      isReplaced: false,
+      isMember: true,
+    });
     this.owner.admitNode(node.name);
     this.log.added(node);
   }
@@ -79,9 +89,11 @@ export class ClusterNodes {
   gone(node: Node): void {
     this.log.gone(node);
     const known = this.nodes.get(node.name);
+    if (known !== undefined) known.isMember = false;
     if (known?.state !== "Active") return;
     this.change(known, "Failed");
     this.log.failed(node);
+    this.freed(node);
     if (!this.reconnectTimer.armed) this.reconnectTimer.armIn(RECONNECT_NS);
   }
 
@@ -90,10 +102,7 @@ export class ClusterNodes {
     const known = this.nodes.get(name);
     if (known === undefined || known.ltime >= ltime) return false;
     known.ltime = ltime;
-    if (!leave && known.isReplaced && !this.isTaken(known.node)) {
-      this.replace(known.node);
-      return this.change(known, "Active");
-    }
+    if (!leave && this.reinstate(known)) return true;
     if (known.state !== "Active") {
       this.log.unknown(name);
       return false;
@@ -101,6 +110,7 @@ export class ClusterNodes {
     if (!leave) return false;
     this.change(known, "Left");
     this.log.leaves(known.node);
+    this.freed(known.node);
     return true;
   }
 
@@ -122,10 +132,21 @@ export class ClusterNodes {
 
   /**
    * Somebody who had slept told of the old name of a machine, which drove out the new one. libnetwork never counts on that again; here
-   * it does when it speaks, and nobody of the old name lives.
+   * it does once nobody of the old name lives. False: it was not driven out, or its address is taken.
    */
-  private isTaken({ ip }: Node): boolean {
-    return [...this.nodes.values()].some(({ node, state }) => state === "Active" && node.ip === ip);
+  private reinstate(known: KnownNode): boolean {
+    const { ip } = known.node;
+    if (!known.isReplaced) return false;
+    if ([...this.nodes.values()].some(({ node, state }) => state === "Active" && node.ip === ip))
+      return false;
+    this.replace(known.node);
+    return this.change(known, "Active");
+  }
+
+  /** A name is gone. Whom it had driven out may not speak to this node for minutes, in a large swarm; that it answers pings will do. */
+  private freed({ name, ip }: Node): void {
+    for (const known of this.nodes.values())
+      if (known.isMember && known.node.ip === ip && known.node.name !== name) this.reinstate(known);
   }
 
   /** A machine that was started anew has another name: the one that it had does not come back. */

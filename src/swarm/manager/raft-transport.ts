@@ -219,8 +219,15 @@ export class RaftTransport {
     if (known.length === 0) return;
     this.resolving.add(to);
     try {
-      const { daemon } = this.host;
-      const { addr } = yield* callRpc(daemon, known[0], RESOLVE_ADDRESS, { raftId: to }, SEND_TIMEOUT_NS);
+      const { daemon, prng } = this.host;
+      // Any of them, as the order of Go's map has it (longestActive): one that was away as well does not know.
+      const { addr } = yield* callRpc(
+        daemon,
+        prng.pick(known),
+        RESOLVE_ADDRESS,
+        { raftId: to },
+        SEND_TIMEOUT_NS,
+      );
       if (!this.peers.has(to) && !this.stopped)
         this.peers.set(to, new Peer(this.host, { raftId: to, nodeId: "", addr }));
       this.peers.get(to)?.send(message);
