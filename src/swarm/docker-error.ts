@@ -1,7 +1,16 @@
 /** The engine knows no such object (status 404): the client has words of its own for that. */
 export class NoSuchObjectError extends Error {
   constructor(
-    object: "network" | "service" | "node" | "secret" | "config" | "volume" | "image" | "container:path",
+    object:
+      | "network"
+      | "service"
+      | "node"
+      | "secret"
+      | "config"
+      | "volume"
+      | "image"
+      | "container"
+      | "container:path",
     reference: string,
   ) {
     super(`No such ${object}: ${reference}`);

@@ -1,5 +1,5 @@
 /** Certificates of a swarm: renewed before they end, and all of them when the root is another one. */
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { expect, it } from "vitest";
 import { createLab } from "../../src/index.ts";
 import {
@@ -243,4 +243,21 @@ it("what is removed from the folder is gone after a power failure too", () => {
     source: page(1, "m1$ rm -r /var/lib/docker/swarm\nlab$ crash m1\nlab$ boot m1\n"),
   });
   expect(lab.shell("m1", "docker info -f '{{.Swarm.LocalNodeState}}'").stdout).toBe("inactive\n");
+});
+
+it("OpenSSL reads a node's key, and that of a locked manager with the bytes of the unlock key", () => {
+  const lab = createLab({ source: page(1, "") });
+  const run = (command: string) => lab.shell("m1", command).stdout;
+  const file = (kind: string) => run(`cat /var/lib/docker/swarm/certificates/swarm-node.${kind}`);
+  const certificate = new X509Certificate(file("crt"));
+  expect(certificate.checkPrivateKey(createPrivateKey(file("key")))).toBe(true);
+  const unlockKey = run("docker swarm update --autolock >/dev/null; docker swarm unlock-key -q");
+  expect(() => createPrivateKey({ key: file("key"), passphrase: "other" })).toThrow();
+  const passphrase = Buffer.from(unlockKey.replace("SWMKEY-1-", ""), "base64");
+  expect(certificate.checkPrivateKey(createPrivateKey({ key: file("key"), passphrase }))).toBe(true);
+});
+
+it("a manager whose log was removed is refused", () => {
+  const lab = createLab({ source: page(1, "m1$ rm -r /var/lib/docker/swarm/raft\n") });
+  expect(() => lab.shell("m1", "systemctl restart docker")).toThrow(/not modelled: .*\.wal is missing/);
 });

@@ -141,7 +141,7 @@ export class Engine {
     this.volumes.restore(before.volumes);
     for (const [name, image] of before.tags) this.tags.set(name, image);
     this.controller.restoreBridges(before.controller.networks);
-    this.swarm.restore();
+    this.swarm.restore(before.swarm);
   }
 
   /** One of this machine, or one that it can have from the registry. */

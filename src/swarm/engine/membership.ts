@@ -3,7 +3,6 @@
  * leaving, and the questions to its managers.
  */
 import { type Co, KilledError, type Process, sleep } from "../../host/process.ts";
-import { NotModelledError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import { formatIp4 } from "../../wire/address.ts";
 import { SwarmChance } from "../chance.ts";
@@ -36,21 +35,24 @@ import { issueCertificate } from "../wire/tls/certificate.ts";
 import type { TlsConfig } from "../wire/tls/connection.ts";
 import { newKeyPair } from "../wire/tls/keys.ts";
 import type { Engine } from "./engine.ts";
+import {
+  type DamagedFolder,
+  type Folder,
+  foundingOf,
+  isOpen,
+  type LockedFolder,
+  NO_FOUNDING,
+  newDisk,
+  type SwarmDisk,
+} from "./folder/disk.ts";
+import { readBackup, readFolder } from "./folder/read.ts";
+import { type FolderOwner, keepFolder } from "./folder/write.ts";
 import { callLocally } from "./local-call.ts";
 import { countManagers } from "./manager-count.ts";
 import { addressesNow, type JoinAddresses, startConfig } from "./node-addresses.ts";
 import { within } from "./patience.ts";
 import { clearSwarmNetworks } from "./plain-container.ts";
 import { logExit, watchStart } from "./start-log.ts";
-import {
-  DamagedFolder,
-  FOLDER,
-  type FolderOwner,
-  keepFolder,
-  newDisk,
-  readFolder,
-  type SwarmDisk,
-} from "./swarm-folder.ts";
 import { SwarmNode } from "./swarm-node.ts";
 
 /** From the certificate to the first call to the dispatcher: the node sets its manager and agent up. */
@@ -59,7 +61,6 @@ const CERTIFIED_NS = 240_000_000;
 const COUNT_TIMEOUT_NS = 5_000_000_000;
 /** As long as `docker swarm join` waits (swarmConnectTimeout). */
 const JOIN_TIMEOUT_NS = 20_000_000_000;
-const DEFAULT_VXLAN_PORT = 4789;
 const KEY = /^SWMKEY-1-[A-Za-z0-9+/]*$/;
 
 interface Joining {
@@ -75,7 +76,7 @@ export class Membership implements FolderOwner {
   /** Null: not part of a swarm. */
   node: SwarmNode | null = null;
   /** What lies on the disk of a manager that nobody has unlocked since it was started. */
-  locked: SwarmDisk | null = null;
+  locked: LockedFolder | null = null;
   /** What lies on the disk of a node that could not be started with it, and why. */
   failed: { readonly disk: SwarmDisk | DamagedFolder; readonly error: string } | null = null;
   /** What lies on the disk of a manager that ended to begin anew, and could not; null: nothing of that kind. */
@@ -142,19 +143,9 @@ export class Membership implements FolderOwner {
     if (!this.isFree) throw new DockerError(ALREADY_MEMBER);
   }
 
-  /**
-   * Takes what somebody has put into the folder of an engine that is in no swarm, for `docker swarm init --force-new-cluster` to go
-   * on with. NotModelledError: there is something, and it is wanted for another command or is of no use as it lies there.
-   */
+  /** Takes what somebody has put into the folder of an engine that is in no swarm; throws as `readBackup` does. */
   findBackup(isForced: boolean): void {
-    const disk = this.isFree && this.former === null ? readFolder(this.engine.machine) : null;
-    if (disk === null) return;
-    const isUsable = !(disk instanceof DamagedFolder) && disk.raft !== null && disk.unlockKey === "";
-    if (!isForced || !isUsable || expiry(disk.certificate, this.engine.sim.now) !== null)
-      throw new NotModelledError(
-        `this command on the files that were put into ${FOLDER}; restart docker first`,
-      );
-    this.former = disk;
+    if (this.isFree) this.former ??= readBackup(this.engine.machine, isForced);
   }
 
   /** `docker swarm init`: a new swarm with this engine as its leader. */
@@ -166,7 +157,6 @@ export class Membership implements FolderOwner {
     const chance = new SwarmChance(fabric.prng.stream(`cluster/${engine.machine.name}/${sim.now}`));
     const cluster = newCluster(chance, options, sim.now);
     fabric.addChance(cluster.id, chance);
-    const { dataPathPort: vxlanUdpPort } = options;
     const nodeId = newId(chance.prng);
     const key = newKeyPair(this.secrets);
     const subject = { organization: cluster.id, unit: "swarm-manager", name: nodeId };
@@ -181,7 +171,7 @@ export class Membership implements FolderOwner {
     );
     const credentials = { key, certificate };
     const own: Certificate = { nodeId, role: "manager", credentials, root: root.certificate };
-    const node = new SwarmNode(engine, newDisk(own, addresses, vxlanUdpPort));
+    const node = new SwarmNode(engine, newDisk(own, addresses, foundingOf(options)));
     this.node = node;
     try {
       node.found(cluster, drawId(chance.stream("raft")), availability);
@@ -200,11 +190,18 @@ export class Membership implements FolderOwner {
   }
 
   /** This manager, which has ended, goes on alone with what it knows. */
-  *forceNew(addresses: JoinAddresses): Co<SwarmNode> {
+  *forceNew(addresses: JoinAddresses, options: ClusterOptions): Co<SwarmNode> {
     const before = (this.node?.disk ?? this.former)!;
     yield* this.clearUp();
     const remotes = [`${formatIp4(addresses.advertise)}:${addresses.port}`];
-    const disk = { ...before, addresses, remotes, joinAddr: "", isJoining: false };
+    const disk = {
+      ...before,
+      addresses,
+      founding: foundingOf(options),
+      remotes,
+      joinAddr: "",
+      isJoining: false,
+    };
     const next = new SwarmNode(this.engine, disk);
     this.former = disk;
     try {
@@ -312,17 +309,17 @@ export class Membership implements FolderOwner {
     this.node?.halt();
   }
 
-  get disk(): SwarmDisk | DamagedFolder | null {
+  get disk(): Folder | null {
     return this.locked ?? this.node?.disk ?? this.failed?.disk ?? this.former;
   }
 
   /** Comes back with what lies in its folder. */
-  restore(): void {
+  restore(before: Membership): void {
     const { daemon, machine, sim } = this.engine;
-    const disk = readFolder(machine);
+    const disk = readFolder(machine, before.disk);
     this.startDueNs = sim.now + JOIN_TIMEOUT_NS;
-    if (disk instanceof DamagedFolder) this.fail(disk, disk.reason);
-    else if (disk?.unlockKey === "") {
+    if (disk !== null && "reason" in disk) this.fail(disk, disk.reason);
+    else if (isOpen(disk)) {
       this.resume(disk);
       const { node, startDueNs } = this;
       if (node !== null) daemon.go(() => watchStart(node, startDueNs));
@@ -343,9 +340,9 @@ export class Membership implements FolderOwner {
   *unlock(key: string): Co<void> {
     if (this.locked === null) throw new DockerError("swarm is not locked");
     if (!KEY.test(key)) throw new DockerError("invalid key string");
-    if (key !== this.locked.unlockKey)
-      throw new DockerError("swarm could not be unlocked: invalid key provided");
-    this.resume(this.locked);
+    const disk = this.locked.open(key);
+    if (disk === null) throw new DockerError("swarm could not be unlocked: invalid key provided");
+    this.resume(disk);
     this.locked = null;
     if (this.failed !== null)
       throw new DockerError(`swarm component could not be started: ${this.failed.error}`);
@@ -384,7 +381,7 @@ export class Membership implements FolderOwner {
     const certificate = yield* obtainCertificate(engine.daemon, this.tls(null), request);
     yield* sleep(CERTIFIED_NS);
     const joinAddr = `${formatIp4(request.remote)}:${request.port}`;
-    const node = new SwarmNode(engine, newDisk(certificate, addresses, DEFAULT_VXLAN_PORT, joinAddr));
+    const node = new SwarmNode(engine, newDisk(certificate, addresses, NO_FOUNDING, joinAddr));
     this.joining = null;
     this.node = node;
     node.enter([request.remote]);

@@ -39,9 +39,9 @@ import { fromPem, pem, tlsInfo } from "../wire/tls/certificate.ts";
 import type { TlsConfig } from "../wire/tls/connection.ts";
 import { type CertificateHolder, CertificateRenewer } from "./certificate-renewer.ts";
 import type { Engine } from "./engine.ts";
+import { lockOf, type SwarmDisk } from "./folder/disk.ts";
 import { startGossip } from "./gossip-start.ts";
 import { ManagerSupervisor, type SupervisedNode } from "./manager-supervisor.ts";
-import { lockOf, type SwarmDisk } from "./swarm-folder.ts";
 
 const DIAL_TIMEOUT_NS = 10_000_000_000;
 /** To ask for a certificate. */

@@ -87,6 +87,11 @@ export interface CommandTexts {
   readonly notRunning: (containerId: string) => string;
   /** Stands before the name of a container that gets no signal (container_routes.go postContainersKill). */
   readonly cannotKill: string;
+  /** Why a container that runs is not removed; `name`: as the user has called it (daemon/delete.go). */
+  readonly cannotRemove: (
+    name: string,
+    container: { readonly id: string; readonly isPaused: boolean },
+  ) => string;
   /** `docker node|service|secret|config inspect`: why objects are not shown. */
   readonly inspectFailed: (errors: string) => string;
   /** What `docker run` makes of the daemon's answer when no container comes of it, or none that starts. */
@@ -153,6 +158,10 @@ export const TEXTS_20_10: CommandTexts = {
   dnsNames: false,
   notRunning: (containerId) => `Container ${containerId} is not running`,
   cannotKill: "Cannot kill container",
+  cannotRemove: (_, { id, isPaused }) =>
+    isPaused
+      ? `You cannot remove a paused container ${id}. Unpause and then stop the container before attempting removal or force remove`
+      : `You cannot remove a running container ${id}. Stop the container before attempting removal or force remove`,
   inspectFailed: (errors) => `Status: ${errors}, Code: 1`,
   runRefused: (answer, isMade) => `docker: ${answer}.${isMade ? "" : "\nSee 'docker run --help'."}`,
   networkingFailed: "",
@@ -205,6 +214,8 @@ export const TEXTS_28: CommandTexts = {
   dnsNames: true,
   notRunning: (containerId) => `container ${containerId} is not running`,
   cannotKill: "cannot kill container",
+  cannotRemove: (name, { isPaused }) =>
+    `cannot remove container ${JSON.stringify(name)}: container is ${isPaused ? "paused and must be unpaused first" : "running: stop the container before removing or force remove"}`,
   inspectFailed: (errors) => errors,
   runRefused: (answer) => `docker: ${answer}\n\nRun 'docker run --help' for more information`,
   networkingFailed: "failed to set up container networking: ",

@@ -20,6 +20,7 @@ import {
 import { request, unanswered, waitCut, whileConnected } from "./cut-off.ts";
 import { hostPlaces } from "./displayable-ports.ts";
 import type { Flags } from "./flags.ts";
+import { eachInTurn } from "./in-turn.ts";
 
 /** From the request until the program runs: the runtime sets the container up. */
 const START_NS = 400_000_000;
@@ -134,22 +135,14 @@ export const start: DockerCommand = {
   max: -1,
   *run(flags, context): Co<ToolOutput> {
     if (flags.on("attach") || flags.on("interactive")) return yield* startAttached(flags.args, context);
-    const started = new Set<string>();
-    const output = yield* forEachAsked(flags.args, function* (name) {
+    const refused = yield* eachInTurn(flags.args, context, function* (name) {
       yield* request(`containers/${name}/start`, context.tool, function* (connected) {
         const container = need(name, connected);
         if (!stillRuns(container)) yield* startAnew(container, connected);
       });
-      started.add(name);
       return name;
     });
-    const refused = flags.args.filter((name) => !started.has(name));
-    if (refused.length === 0) return output;
-    return failed(
-      `${output.stderr}Error: failed to start containers: ${refused.join(", ")}`,
-      1,
-      output.stdout,
-    );
+    return refused.length === 0 ? ok("") : failed(`Error: failed to start containers: ${refused.join(", ")}`);
   },
 };
 

@@ -1,16 +1,26 @@
 /** docker ps, kill and rm (cli/command/container). */
 
+import type { Co } from "../../host/process.ts";
 import { signalOf } from "../../host/signals.ts";
-import { DockerError } from "../../swarm/docker-error.ts";
+import { DockerError, NoSuchObjectError } from "../../swarm/docker-error.ts";
 import type { Container } from "../../swarm/engine/container.ts";
 import { TASK_LABEL } from "../../swarm/engine/task-container.ts";
 import { withTag } from "../../swarm/images/images.ts";
 import type { CommandTexts } from "../../swarm/profile/command-texts.ts";
 import type { ToolOutput } from "../tool.ts";
-import { type DockerCommand, forEachName, need, ok } from "./command.ts";
+import {
+  type DockerCommand,
+  type DockerContext,
+  daemonError,
+  failed,
+  forEachName,
+  need,
+  ok,
+} from "./command.ts";
 import { displayablePorts } from "./displayable-ports.ts";
 import { type FilterTable, filterOf, fitsPattern, hasLabel, isOn, onlySwitch } from "./filters.ts";
 import { goTime, humanDuration } from "./human.ts";
+import { eachInTurn } from "./in-turn.ts";
 import { type Column, ellipsis, renderTable, tryTemplate } from "./table.ts";
 
 /** `(healthy)`, `(health: starting)` */
@@ -188,26 +198,31 @@ export const rm: DockerCommand = {
   flags: ["force,f", "volumes,v", "link,l!"],
   min: 1,
   max: -1,
-  run(flags, context): ToolOutput {
-    const result = forEachName(flags.args, (name) => {
-      const container = need(name, context);
-      if (container.state === "running") {
-        if (!flags.on("force") && container.isPaused)
-          throw new DockerError(
-            `You cannot remove a paused container ${container.id}. Unpause and then stop the container before attempting removal or force remove`,
-          );
-        if (!flags.on("force"))
-          throw new DockerError(
-            `You cannot remove a running container ${container.id}. Stop the container before attempting removal or force remove`,
-          );
-        container.kill(9);
+  *run(flags, context): Co<ToolOutput> {
+    const isForced = flags.on("force");
+    let stderr = "";
+    // With --force a container that is not there is told of at once, and is no failure.
+    // biome-ignore lint/correctness/useYield: no manager is asked
+    yield* eachInTurn(flags.args, context, function* (name) {
+      try {
+        removeContainer(name, isForced, context);
+        return name;
+      } catch (error) {
+        if (isForced && error instanceof NoSuchObjectError) throw error;
+        stderr += `${daemonError(error)}\n`;
+        return null;
       }
-      context.engine.removeContainer(container);
-      return name;
     });
-    return {
-      ...result,
-      stderr: result.stderr.replace(/^Error response from daemon: No such/gm, "Error: No such"),
-    };
+    return stderr === "" ? ok("") : failed(stderr);
   },
 };
+
+function removeContainer(name: string, isForced: boolean, { engine }: DockerContext): void {
+  const container = engine.findContainer(name);
+  if (container === null) throw new NoSuchObjectError("container", name);
+  if (container.state === "running") {
+    if (!isForced) throw new DockerError(engine.fabric.profile.texts.cannotRemove(name, container));
+    container.kill(9);
+  }
+  engine.removeContainer(container);
+}

@@ -167,7 +167,7 @@ export const rmi: DockerCommand = {
   min: 1,
   max: -1,
   run(flags, { engine }): ToolOutput {
-    return forEachName(flags.args, (name) => {
+    const output = forEachName(flags.args, (name) => {
       const reference = withTag(name);
       const tagged = engine.tags.get(reference);
       if (tagged !== undefined) {
@@ -179,5 +179,7 @@ export const rmi: DockerCommand = {
         throw new NotModelledError("docker rmi of the last name of an image");
       throw new NoSuchObjectError("image", name);
     });
+    // With --force what is not there is told of, and is no failure.
+    return flags.on("force") ? { ...output, status: 0 } : output;
   },
 };

@@ -8,7 +8,7 @@ import type { LocalNetwork } from "../../swarm/network/types.ts";
 import { RpcError } from "../../swarm/rpc-error.ts";
 import type { ToolOutput } from "../tool.ts";
 import { Answers } from "./answers.ts";
-import { type DockerCommand, type DockerContext, daemonError, forEachAsked, ok } from "./command.ts";
+import { type DockerCommand, type DockerContext, daemonError, ok } from "./command.ts";
 import {
   type FilterTable,
   filterOf,
@@ -20,6 +20,7 @@ import {
 } from "./filters.ts";
 import type { Flags } from "./flags.ts";
 import { goTime } from "./human.ts";
+import { eachInTurn } from "./in-turn.ts";
 import { networkJson } from "./inspect/network-json.ts";
 import { inspectEach, inspected } from "./inspect/output.ts";
 import { type Column, renderTable } from "./table.ts";
@@ -176,7 +177,7 @@ export const networkRm: DockerCommand = {
   max: -1,
   *run(flags, context): Co<ToolOutput> {
     const answers = new Answers(context.tool);
-    const output = yield* forEachAsked(flags.args, function* (name) {
+    const refused = yield* eachInTurn(flags.args, context, function* (name) {
       const network = yield* findNetwork(name, context);
       if (network === null && flags.on("force")) return null;
       if (network === null) throw new NoSuchObjectError("network", name);
@@ -184,8 +185,8 @@ export const networkRm: DockerCommand = {
       yield* removeNetwork(network, context);
       return name;
     });
-    if (output.status === 0) return output;
-    return { ...output, stderr: output.stderr + context.engine.fabric.profile.texts.networksLeft };
+    if (refused.length === 0) return ok("");
+    return { stdout: "", stderr: context.engine.fabric.profile.texts.networksLeft, status: 1 };
   },
 };
 

@@ -59,7 +59,7 @@ export const swarmInit: DockerCommand = {
       settings: refusal === null ? settings : { autolock: settings.autolock === true },
     };
     const { nodeId } = goesOn
-      ? yield* swarm.forceNew(addresses)
+      ? yield* swarm.forceNew(addresses, options)
       : swarm.init(addresses, options, availability);
     yield* sleep(INIT_NS);
     const control = engine.control();

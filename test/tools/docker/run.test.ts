@@ -211,3 +211,17 @@ test("/dev/tty is the prompt's terminal behind a pipe too, and refused in a cont
   expect(d.text("echo a | tee /dev/tty | wc -l")).toBe("a\n1\n");
   expect(() => d.m("docker run busybox sh -c 'echo >/dev/tty'")).toThrow(/not modelled: \/dev\/tty/);
 });
+
+// As a real Docker 20.10.24 answered.
+test("errors of start, rm -f and network rm stand in the order of the names; what is not there is no failure with -f", () => {
+  d.m("docker create --name c1 busybox sleep 100; docker network create n1");
+  const [one, two] = ["nope", "nope2"].map((name) => `No such container: ${name}\n`);
+  expect(d.m("docker start nope c1 nope2").text).toBe(
+    `Error response from daemon: ${one}c1\nError response from daemon: ${two}Error: failed to start containers: nope, nope2\n`,
+  );
+  expect(d.m("docker rm -f nope c1 nope2; echo $?").text).toBe(`Error: ${one}c1\nError: ${two}0\n`);
+  expect(d.m("docker network rm nope n1 nope2; echo $?").text).toBe(
+    "Error: No such network: nope\nn1\nError: No such network: nope2\n1\n",
+  );
+  expect(d.m("docker rmi -f nope; echo $?").text).toBe("Error: No such image: nope\n0\n");
+});

@@ -78,3 +78,10 @@ export function derValues(bytes: Uint8Array): DerValue[] {
   }
   return found;
 }
+
+/** The value that one comes to by `path`, whatever the bytes are; undefined: there is none. */
+export function valueAt(bytes: Uint8Array, ...path: readonly number[]): DerValue | undefined {
+  let found: DerValue | undefined = derValues(bytes)[0];
+  for (const i of path) found = found === undefined ? undefined : derValues(found.body)[i];
+  return found;
+}

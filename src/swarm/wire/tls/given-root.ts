@@ -1,20 +1,13 @@
 /** A root certificate and its key as people keep them in files: the PEM of OpenSSL (RFC 5280, 5915, 5958). */
 import { concat } from "../../../util/bytes.ts";
 import { allFromPem, type Credentials, EC_P256, fromPem, P256, pem } from "./certificate.ts";
-import { bitString, context, type DerValue, der, derValues, INTEGER, OCTET_STRING, SEQUENCE } from "./der.ts";
+import { bitString, context, der, INTEGER, OCTET_STRING, SEQUENCE, valueAt } from "./der.ts";
 import { type KeyPair, keyPairOf } from "./keys.ts";
 
 const SECRET_BYTES = 32;
 
 const isEqual = (a: Uint8Array, b: Uint8Array): boolean =>
   a.length === b.length && a.every((byte, i) => byte === b[i]);
-
-/** The value that one comes to by `path`, whatever the bytes are; undefined: there is none. */
-function valueAt(bytes: Uint8Array, ...path: readonly number[]): DerValue | undefined {
-  let found: DerValue | undefined = derValues(bytes)[0];
-  for (const i of path) found = found === undefined ? undefined : derValues(found.body)[i];
-  return found;
-}
 
 /** The certificate, if its key is one for ECDSA on P-256; null: another kind, or none at all. */
 export function p256Certificate(text: string): Uint8Array | null {
@@ -23,8 +16,8 @@ export function p256Certificate(text: string): Uint8Array | null {
   return kind !== undefined && isEqual(kind.whole, EC_P256) ? certificate : null;
 }
 
-/** OpenSSL may put the parameters of the curve before the key. */
-function secretOf(text: string): Uint8Array | null {
+/** Null: the text is no key. OpenSSL may put the parameters of the curve before it. */
+export function secretOf(text: string): Uint8Array | null {
   const [key = new Uint8Array(0)] = allFromPem(
     text.replace(/-----BEGIN EC PARAMETERS-----[^-]*-----END EC PARAMETERS-----/, ""),
   );

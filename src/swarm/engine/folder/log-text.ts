@@ -1,5 +1,5 @@
 /** Plain data as text and back: JSON, and what it has no words for (large integers, bytes, maps, sets). */
-import { fromBase64, toBase64 } from "../../util/base64.ts";
+import { fromBase64, toBase64 } from "../../../util/base64.ts";
 
 type Tagged = { readonly $: "integer" | "bytes" | "map" | "set" | "number"; readonly value: unknown };
 

@@ -1,0 +1,62 @@
+/**
+ * A node's key as its file has it (swarmkit ca/keyreadwriter.go, ca/pkcs8): PKCS #8 (RFC 5958), and on a manager that is locked
+ * encrypted by PBES2 (RFC 8018) with the bytes of the unlock key.
+ */
+import { cbc } from "@noble/ciphers/aes.js";
+import { sha1 } from "@noble/hashes/legacy.js";
+import { pbkdf2 } from "@noble/hashes/pbkdf2.js";
+import { ByteMemo } from "../../../util/byte-memo.ts";
+import { concat, u16 } from "../../../util/bytes.ts";
+import { EC_P256, fromPem, pem } from "./certificate.ts";
+import { bitString, context, der, INTEGER, OCTET_STRING, objectId, SEQUENCE, valueAt } from "./der.ts";
+import type { KeyPair } from "./keys.ts";
+import { primitives } from "./primitives.ts";
+
+const PLAIN = "PRIVATE KEY";
+const ENCRYPTED = "ENCRYPTED PRIVATE KEY";
+const PBES2 = "1.2.840.113549.1.5.13";
+const PBKDF2 = "1.2.840.113549.1.5.12";
+const AES_256_CBC = "2.16.840.1.101.3.4.1.42";
+const ROUNDS = 2048;
+const SALT_BYTES = 8;
+const IV_BYTES = 16;
+
+/** Of salt and password. It is slow on purpose, and a shell reads a file several times. */
+const derived = new ByteMemo(16, (both) =>
+  pbkdf2(sha1, both.subarray(SALT_BYTES), both.subarray(0, SALT_BYTES), { c: ROUNDS, dkLen: 32 }),
+);
+
+/** PEM. `password`: empty for a file that anybody may read. */
+export function keyFile({ secret, public: point }: KeyPair, password: Uint8Array): string {
+  const inner = der(SEQUENCE, der(INTEGER, 1), der(OCTET_STRING, secret), der(context(1), bitString(point)));
+  const plain = concat([der(SEQUENCE, der(INTEGER, 0), EC_P256, der(OCTET_STRING, inner))]);
+  if (password.length === 0) return pem(PLAIN, plain);
+  // Not drawn: the file is the same however often it is read.
+  const noise = primitives.sha256(concat([secret, password]));
+  const [salt, iv] = [noise.slice(0, SALT_BYTES), noise.slice(-IV_BYTES)];
+  const derivation = der(
+    SEQUENCE,
+    objectId(PBKDF2),
+    der(SEQUENCE, der(OCTET_STRING, salt), der(INTEGER, u16(ROUNDS))),
+  );
+  const cipher = der(SEQUENCE, objectId(AES_256_CBC), der(OCTET_STRING, iv));
+  const scheme = der(SEQUENCE, objectId(PBES2), der(SEQUENCE, derivation, cipher));
+  const text = cbc(derived.of(concat([salt, password])), iv).encrypt(plain);
+  return pem(ENCRYPTED, concat([der(SEQUENCE, scheme, der(OCTET_STRING, text))]));
+}
+
+export const isEncrypted = (file: string): boolean => file.includes(`-----BEGIN ${ENCRYPTED}-----`);
+
+/** The file as it would be without a password. A wrong one gives null, or now and then a text that is no key. */
+export function decrypted(file: string, password: Uint8Array): string | null {
+  const bytes = fromPem(file);
+  const [salt, iv, text] = [[0, 1, 0, 1, 0], [0, 1, 1, 1], [1]].map((path) => valueAt(bytes, ...path)?.body);
+  if (salt?.length !== SALT_BYTES || iv === undefined || text === undefined) return null;
+  const key = derived.of(concat([salt, password]));
+  try {
+    return pem(PLAIN, cbc(key, iv).decrypt(text));
+  } catch {
+    // The library has no class of errors for a wrong padding or length.
+    return null;
+  }
+}

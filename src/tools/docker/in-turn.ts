@@ -1,0 +1,24 @@
+/** Commands that tell of each name at once, its error too; the others keep their errors until the end (`forEachAsked`). */
+import type { Co } from "../../host/process.ts";
+import { type DockerContext, daemonError } from "./command.ts";
+import { notFound } from "./misuse.ts";
+
+/** Runs `one` for each of `names` and prints the line that it returns, if any. The result: the names that were refused. */
+export function* eachInTurn(
+  names: readonly string[],
+  { engine, tool }: DockerContext,
+  one: (name: string) => Co<string | null>,
+): Co<string[]> {
+  const { print, printError = print } = tool;
+  const refused: string[] = [];
+  for (const name of names)
+    try {
+      const line = yield* one(name);
+      if (line !== null) print(`${line}\n`);
+    } catch (error) {
+      const text = `${daemonError(error)}\n`;
+      printError(engine.fabric.profile.texts.isNewer ? notFound(text) : text);
+      refused.push(name);
+    }
+  return refused;
+}
