@@ -92,6 +92,14 @@ export interface CommandTexts {
     name: string,
     container: { readonly id: string; readonly isPaused: boolean },
   ) => string;
+  /** `docker swarm`: what follows the last line of `init`; how the advice on an unlock key begins; how `unlock` asks for it. */
+  readonly swarm: { readonly behindInit: string; readonly remember: string; readonly keyPrompt: string };
+  /** `docker secret|config create` refuse what is empty themselves, and name where it came from. */
+  readonly refusesEmptyFiles: boolean;
+  /** What `prune` warns of: the volumes that go without `--all`, and the build cache. */
+  readonly pruned: { readonly volumes: string; readonly volumesOfSystem: string; readonly cache: string };
+  /** Stands before the name of a stack of which something stays. */
+  readonly stackLeft: string;
   /** `docker node|service|secret|config inspect`: why objects are not shown. */
   readonly inspectFailed: (errors: string) => string;
   /** What `docker run` makes of the daemon's answer when no container comes of it, or none that starts. */
@@ -158,6 +166,10 @@ export const TEXTS_20_10: CommandTexts = {
   dnsNames: false,
   notRunning: (containerId) => `Container ${containerId} is not running`,
   cannotKill: "Cannot kill container",
+  swarm: { behindInit: "\n", remember: "Please remember", keyPrompt: "Please enter unlock key: " },
+  refusesEmptyFiles: false,
+  pruned: { volumes: "all", volumesOfSystem: "all", cache: "all dangling" },
+  stackLeft: "Failed to remove some resources from stack",
   cannotRemove: (_, { id, isPaused }) =>
     isPaused
       ? `You cannot remove a paused container ${id}. Unpause and then stop the container before attempting removal or force remove`
@@ -214,6 +226,10 @@ export const TEXTS_28: CommandTexts = {
   dnsNames: true,
   notRunning: (containerId) => `container ${containerId} is not running`,
   cannotKill: "cannot kill container",
+  swarm: { behindInit: "", remember: "Remember", keyPrompt: "Enter unlock key: " },
+  refusesEmptyFiles: true,
+  pruned: { volumes: "anonymous", volumesOfSystem: "all anonymous", cache: "unused" },
+  stackLeft: "failed to remove some resources from stack",
   cannotRemove: (name, { isPaused }) =>
     `cannot remove container ${JSON.stringify(name)}: container is ${isPaused ? "paused and must be unpaused first" : "running: stop the container before removing or force remove"}`,
   inspectFailed: (errors) => errors,

@@ -23,6 +23,10 @@ const FLAG = /\nSee '[^']+ --help'\.\n$/;
 const REWORDED: readonly (readonly [RegExp, string])[] = [
   [/flag: Invalid /, "flag: invalid "],
   [/^Invalid scale/, "invalid scale"],
+  [
+    /either specify --name or provide positional arg, not both/,
+    "cannot specify a volume-name through both --name and as a positional arg",
+  ],
   [/^Please specify a/, "Specify a"],
   [/mandatory field "target"/, "mandatory field 'target'"],
   [/publish mode value (.*)/, "publish mode value ($1): must be either 'ingress' or 'host'"],

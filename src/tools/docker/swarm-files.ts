@@ -32,19 +32,21 @@ function* asked(kind: FileKind, reference: string, { engine }: DockerContext): C
 /** What is to be kept; a secret of a driver has no text of its own. */
 function dataOf(kind: FileKind, flags: Flags, context: DockerContext): string {
   const [, name = ""] = flags.args;
+  const { refusesEmptyFiles } = context.engine.fabric.profile.texts;
   if (name === "") {
+    if (kind === "secret" && refusesEmptyFiles && !flags.has("driver"))
+      throw new UsageError("secret file is required", 1);
     if (kind === "secret") return "";
     throw new UsageError("config needs a file or -", 1);
   }
   if (flags.has("driver")) throw new UsageError("When using secret driver secret data must be empty", 1);
-  if (name === "-") return context.tool.stdin;
-  const text = textOf(name, context);
-  if (text === null)
-    throw new UsageError(
-      `${kind === "secret" ? `Error reading content from ${JSON.stringify(name)}: ` : ""}open ${name}: no such file or directory`,
-      1,
-    );
-  return text;
+  const text = name === "-" ? context.tool.stdin : textOf(name, context);
+  if (text !== null && (text !== "" || !refusesEmptyFiles)) return text;
+  const why = text === null ? `open ${name}: no such file or directory` : "data is empty";
+  const head = `Error reading content from ${JSON.stringify(name)}: `;
+  if (!refusesEmptyFiles) throw new UsageError(kind === "secret" ? head + why : why, 1);
+  const told = `error reading from ${name === "-" ? "STDIN" : name}: ${why}`;
+  throw new UsageError(kind === "config" ? head + told : told, 1);
 }
 
 function create(kind: FileKind): DockerCommand {

@@ -1,5 +1,6 @@
 /** docker swarm update, unlock, unlock-key, and the settings that init takes too (cli/command/swarm opts.go, update.go, unlock.go). */
 import type { Co } from "../../host/process.ts";
+import type { Engine } from "../../swarm/engine/engine.ts";
 import type { ClusterSettings, ExternalAuthority } from "../../swarm/manager/cluster-settings.ts";
 import type { ToolOutput } from "../tool.ts";
 import { Answers } from "./answers.ts";
@@ -49,12 +50,12 @@ export const withoutZeros = (settings: Partial<ClusterSettings>): Partial<Cluste
   );
 
 /** How a manager is unlocked; "" when it never has to be. */
-export function unlockText(key: string): string {
+export function unlockText(key: string, { fabric }: Engine): string {
   if (key === "") return "";
   return (
     "To unlock a swarm manager after it restarts, run the `docker swarm unlock`\n" +
     `command and provide the following key:\n\n    ${key}\n\n` +
-    "Please remember to store this key in a password manager, since without it you\n" +
+    `${fabric.profile.texts.swarm.remember} to store this key in a password manager, since without it you\n` +
     "will not be able to restart the manager.\n"
   );
 }
@@ -74,7 +75,7 @@ export const swarmUpdate: DockerCommand = {
     const { autolock } = (yield* control.info()).settings;
     yield* control.updateCluster(settings);
     const isNew = settings.autolock === true && !autolock;
-    return ok(`Swarm updated.\n${isNew ? unlockText(yield* control.unlockKey()) : ""}`);
+    return ok(`Swarm updated.\n${isNew ? unlockText(yield* control.unlockKey(), context.engine) : ""}`);
   },
 };
 
@@ -101,7 +102,7 @@ export const swarmUnlockKey: DockerCommand = {
       return failed(`could not fetch unlock key: ${daemonError(error)}`);
     }
     if (key === "") return failed("no unlock key is set");
-    return ok(flags.on("quiet") ? `${key}\n` : done + unlockText(key));
+    return ok(flags.on("quiet") ? `${key}\n` : done + unlockText(key, engine));
   },
 };
 
@@ -118,7 +119,8 @@ export const swarmUnlock: DockerCommand = {
         engine.swarm.isFree ? "Error: This node is not part of a swarm" : "Error: swarm is not locked",
       );
     const isTyped = tool.input?.isTerminal === true && tool.input.readable !== null;
-    yield* engine.swarm.unlock(yield* new Answers(tool).next(isTyped ? "Please enter unlock key: " : ""));
+    const { keyPrompt } = engine.fabric.profile.texts.swarm;
+    yield* engine.swarm.unlock(yield* new Answers(tool).next(isTyped ? keyPrompt : ""));
     return ok("");
   },
 };

@@ -69,8 +69,9 @@ export const swarmInit: DockerCommand = {
     return ok(
       `Swarm initialized: current node (${nodeId}) is now a manager.\n\n` +
         `To add a worker to this swarm, run the following command:\n\n${joinLine(workerToken, managers.get(nodeId)!)}\n` +
-        "To add a manager to this swarm, run 'docker swarm join-token manager' and follow the instructions.\n\n" +
-        (flags.on("autolock") ? unlockText(yield* control.unlockKey()) : ""),
+        "To add a manager to this swarm, run 'docker swarm join-token manager' and follow the instructions.\n" +
+        engine.fabric.profile.texts.swarm.behindInit +
+        (flags.on("autolock") ? unlockText(yield* control.unlockKey(), engine) : ""),
     );
   },
 };

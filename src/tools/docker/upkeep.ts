@@ -193,7 +193,8 @@ export const volumePrune: DockerCommand = {
   short: "Remove unused local volumes",
   flags: ["force,f", "+all,a", "filter="],
   *run(flags, context): Co<ToolOutput> {
-    const what = " all local volumes not used by at least one container.\n";
+    const which = flags.on("all") ? "all" : context.engine.fabric.profile.texts.pruned.volumes;
+    const what = ` ${which} local volumes not used by at least one container.\n`;
     if (!(yield* isWanted(flags, context, what))) return ok("");
     return ok(section("Volumes", pruneVolumes(context, volumeFilter(flags, context))) + RECLAIMED);
   },
@@ -216,10 +217,11 @@ export const systemPrune: DockerCommand = {
   flags: ["force,f", "all,a", "volumes", "filter="],
   *run(flags, context): Co<ToolOutput> {
     const volumes = flags.on("volumes");
+    const { volumesOfSystem, cache } = context.engine.fabric.profile.texts.pruned;
     const what =
       ":\n  - all stopped containers\n  - all networks not used by at least one container\n" +
-      `${volumes ? "  - all volumes not used by at least one container\n" : ""}  - all ${flags.on("all") ? "images without at least one container associated to them" : "dangling images"}\n` +
-      `  - all ${flags.on("all") ? "" : "dangling "}build cache\n\n`;
+      `${volumes ? `  - ${volumesOfSystem} volumes not used by at least one container\n` : ""}  - all ${flags.on("all") ? "images without at least one container associated to them" : "dangling images"}\n` +
+      `  - ${flags.on("all") ? "all" : cache} build cache\n\n`;
     if (!(yield* isWanted(flags, context, what))) return ok("");
     const containers = section("Containers", pruneContainers(context, containerFilter(flags, context)));
     const networks = section("Networks", yield* pruneNetworks(flags, context));

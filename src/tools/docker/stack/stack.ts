@@ -73,7 +73,7 @@ export const stackRm: DockerCommand = {
           yield* control.removeNetwork(id);
         } catch (error) {
           tool.printError?.(`Failed to remove network ${id}: ${daemonError(error)}`);
-          refused.push(`Failed to remove some resources from stack: ${stack}`);
+          refused.push(`${context.engine.fabric.profile.texts.stackLeft}: ${stack}`);
         }
       }
       if (flags.has("detach") && !flags.on("detach")) yield* ended(services, control);
