@@ -8,6 +8,7 @@ import { type Co, Process, waitFor } from "../host/process.ts";
 import { WaitQueue } from "../sim/wait-queue.ts";
 import { formatRfc3339, wallTimeAt } from "../sim/wall-clock.ts";
 import { SysError } from "../util/errors.ts";
+import { after } from "./clock.ts";
 
 const COMM = "dockerd";
 
@@ -23,6 +24,8 @@ export class Daemon {
   readonly machine: Machine;
   /** Owner of the sockets. */
   readonly process: Process;
+  /** Hears that the program ends by its own fault. */
+  onPanic: (() => void) | null = null;
   private readonly threads = new Set<Process>();
 
   constructor(machine: Machine) {
@@ -55,9 +58,12 @@ export class Daemon {
     }
   }
 
-  /** Writes a line into the log of the engine (logrus, whose text the journal keeps); `fields` stand in order of their names. */
+  /**
+   * Writes a line into the log of the engine (logrus, whose text the journal keeps); `fields` stand in order of their names. A panic
+   * is the engine's end.
+   */
   log(
-    level: "info" | "warning" | "error",
+    level: "info" | "warning" | "error" | "panic",
     message: string,
     fields: Readonly<Record<string, string>> = {},
   ): void {
@@ -69,6 +75,8 @@ export class Daemon {
       .map((name) => ` ${name}=${quoted(fields[name])}`);
     const text = `time="${time}" level=${level} msg=${quoted(message)}${more.join("")}`;
     machine.journal.add({ atNs, unit: "docker", comm: COMM, pid: process.pid, text });
+    // Not in the middle of the routine that has it.
+    if (level === "panic") after(machine.kernel.sim, 0, () => this.onPanic?.());
   }
 
   /** Ends the daemon with all its routines, as a power failure does. */

@@ -49,6 +49,7 @@ const STILL_ACTIVATED =
 const WHY = {
   "start-limit-hit": "start of the service was attempted too often",
   signal: "a fatal signal was delivered to the control process",
+  "exit-code": "the control process exited with error code",
 } as const;
 
 function refused({ unit: { result } }: Engine): ToolOutput {

@@ -37,7 +37,9 @@ export class Group {
       maxMessageBytes: this.maxMessageBytes,
       sizeOf: () => 100,
       draw: (bound: number) => this.draw(bound, id),
-      note: () => {},
+      note: (text: string, level?: string) => {
+        if (level === "panic") throw new Error(text);
+      },
     };
     this.applied.set(id, disk.snapshot.data === null ? [] : [...(disk.snapshot.data as unknown[])]);
     this.members.set(id, new Raft(config, disk));

@@ -1,7 +1,7 @@
 /** A manager whose engine was started anew is found again by those who came by it, and its published ports lead to their tasks. */
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
-import { managerLab } from "./manager-lab.ts";
+import { managerLab, nodesOf } from "./manager-lab.ts";
 
 test.each(["docker-20.10", "docker-28"])("%s: the routing mesh heals within two minutes", (profile) => {
   const machines =
@@ -50,5 +50,36 @@ test("after a power failure of all machines every node balances to all tasks as 
       expect(
         type("nsenter --net=/var/run/docker/netns/ingress_sbox ipvsadm -Sn | grep -c -- '-a'", machine),
       ).toBe("5\n");
+  }
+});
+
+const JOB_FAILED = "Job for docker.service failed because the control process exited with error code.";
+
+// As real managers of 20.10.24 did.
+test.each([
+  [
+    "an older copy of its folder",
+    "rm -r /var/lib/docker/swarm; cp -r /root/backup /var/lib/docker/swarm",
+    JOB_FAILED,
+  ],
+  ["no log", "rm -r /var/lib/docker/swarm/raft", ""],
+])("a follower that begins with %s panics until systemd gives up", (_, damage, told) => {
+  for (const seed of [1, 2, 3]) {
+    const lab = managerLab(3, 0, seed);
+    const type = (words: string): string => lab.shell("m3", words).text;
+    type("cp -r /var/lib/docker/swarm /root/backup; docker network create -d overlay late; sleep 1");
+    const started = type(`systemctl stop docker.socket docker; ${damage}; systemctl start docker`);
+    expect(started.split("\n")[0]).toBe(told);
+    expect(type("sleep 80; systemctl status docker")).toContain("Active: failed (Result: exit-code)");
+    expect(type("journalctl -u docker")).toMatch(
+      /level=panic msg="tocommit\(\d+\) is out of range \[lastIndex\(\d+\)\]\. Was the raft log corrupted, truncated, or lost\?" module=raft/,
+    );
+    expect(nodesOf(lab, "m1")?.get("m3")).toBe("Down Unreachable");
+    lab.shell("m1", "docker node demote m3; sleep 5; docker node rm m3");
+    const token = lab.shell("m1", "docker swarm join-token -q manager").stdout.trim();
+    type("rm -r /var/lib/docker/swarm; systemctl reset-failed docker; systemctl start docker");
+    expect(type(`docker swarm join --token ${token} 10.9.0.10:2377`)).toContain(
+      "joined a swarm as a manager",
+    );
   }
 });

@@ -40,9 +40,9 @@ export class Remotes {
     this.weights.set(addr, Math.ceil(SMOOTHING * old + (1 - SMOOTHING) * weight));
   }
 
-  /** Null: none is known. */
-  select(): string | null {
-    const list = [...this.weights];
+  /** Null: none is known, or none but `except`. */
+  select(except = ""): string | null {
+    const list = [...this.weights].filter(([addr]) => addr !== except);
     if (list.length < 2) return list[0]?.[0] ?? null;
     const shares = list.map(([, weight]) => Math.max(0, weight) + BIAS);
     let drawn = this.prng.fraction() * shares.reduce((sum, share) => sum + share, 0);

@@ -8,7 +8,7 @@ const BURST = 3;
 const INTERVAL_NS = 60_000_000_000;
 const INIT = 1;
 
-export type UnitResult = "start-limit-hit" | "signal";
+export type UnitResult = "start-limit-hit" | "signal" | "exit-code";
 
 export class DockerUnit {
   isEnabled = true;
@@ -35,6 +35,13 @@ export class DockerUnit {
     this.starts++;
     this.result = null;
     return true;
+  }
+
+  /** The engine has ended as a Go program does that panics. */
+  panicked(machine: Machine): void {
+    this.result = "exit-code";
+    this.log(machine, "docker.service: Main process exited, code=exited, status=2/INVALIDARGUMENT");
+    this.log(machine, `docker.service: Failed with result '${this.result}'.`);
   }
 
   /** `systemctl reset-failed`, and a new systemd. */

@@ -33,6 +33,7 @@ export function startDocker(machine: Machine, fabric: SwarmFabric, life = ""): E
   const engine = new Engine(machine, fabric, life);
   machine.engine = engine;
   engine.daemon.process.heeds = (signal) => heed(engine, signal);
+  engine.daemon.onPanic = () => panic(engine);
   engine.start();
   if (before !== null) {
     engine.restore(before);
@@ -69,7 +70,10 @@ export function* stopDocker(engine: Engine): Co<void> {
   yield* end(engine);
 }
 
-/** Starts it again with what lies on its disk. Null: it was started too often, and its socket is closed now. */
+/**
+ * Starts it again with what lies on its disk. Null: it has ended before it answered, or it was started too often, and its socket is
+ * closed now.
+ */
 export function* restartDocker(machine: Machine): Co<Engine | null> {
   const before = engineOf(machine)!;
   if (!before.isDown) return before;
@@ -85,7 +89,7 @@ export function* restartDocker(machine: Machine): Co<Engine | null> {
   const engine = startDocker(machine, before.fabric, `start/${before.sim.now}`);
   yield* sleep(START_NS);
   yield* engine.swarm.served();
-  return engine;
+  return engine.halted && engine.unit.result !== null ? null : engine;
 }
 
 function* end(engine: Engine): Co<void> {
@@ -152,6 +156,19 @@ function heed(engine: Engine, signal: number): true {
     engine.unit.result = "signal";
     die(engine);
   } else if (signal !== SIGINT && signal !== SIGTERM) return true;
+  startAgain(engine);
+  return true;
+}
+
+function panic(engine: Engine): void {
+  if (engine.isDown) return;
+  engine.unit.panicked(engine.machine);
+  die(engine);
+  startAgain(engine);
+}
+
+/** What systemd does with an engine that ends though nobody has stopped it. */
+function startAgain(engine: Engine): void {
   const { machine } = engine;
   const init = new Process(machine, 1, machine.hostNs, "systemd");
   init.start(function* () {
@@ -160,7 +177,6 @@ function heed(engine: Engine, signal: number): true {
     if (machine.isOn && engineOf(machine) === engine && engine.isWanted) yield* restartDocker(machine);
     return 0;
   });
-  return true;
 }
 
 /** Nobody hears of it but by the silence; containers and their networks go on without their proxies and servers of names. */

@@ -122,7 +122,7 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
   /** Waits until the node is ready. False: it was not until `deadlineNs`, or has ended. */
   *registered(deadlineNs: number): Co<boolean> {
     const { sim } = this.engine;
-    while (!this.isReady && this.supervisor.exit === null && sim.now < deadlineNs)
+    while (!this.isReady && this.supervisor.exit === null && !this.engine.halted && sim.now < deadlineNs)
       yield { queues: [this.told], timeoutNs: deadlineNs - sim.now };
     return this.isReady;
   }
@@ -182,8 +182,9 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
     const { addresses } = this.disk;
     let channel: RpcChannel | null = null;
     try {
-      if (this.joinAddr === "") channel = yield* this.dialAny(DIAL_TIMEOUT_NS);
-      else channel = yield* this.dial(this.joinAddr, DIAL_TIMEOUT_NS);
+      const other = this.joinAddr || this.remotes.select(this.listenAddr);
+      if (other === null) throw new SysError("ECONNREFUSED");
+      channel = yield* this.dial(other, DIAL_TIMEOUT_NS);
       const addr = addresses.isNamed ? this.listenAddr : `0.0.0.0:${addresses.port}`;
       this.disk.raft = yield* manager.join(channel, addr, { ...emptyDisk(), term: 1 });
       this.settle();
@@ -227,6 +228,7 @@ export class SwarmNode implements SessionHost, ManagerHost, CertificateHolder, S
       this.manager?.halt();
     }
     this.db.halt();
+    this.told.wake();
   }
 
   private stop(): void {

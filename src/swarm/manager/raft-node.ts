@@ -87,7 +87,7 @@ export class RaftNode {
       maxMessageBytes: MAX_MESSAGE_BYTES,
       sizeOf: entryBytes,
       draw: (bound: number) => prng.below(bound),
-      note: (text: string, level: "info" | "warning" = "info") =>
+      note: (text: string, level: "info" | "warning" | "panic" = "info") =>
         host.daemon.log(level, text, { module: "raft", "node.id": host.nodeId }),
     };
     this.raft = new Raft(config, disk);

@@ -79,9 +79,8 @@ export class RaftLog {
 
   /** True when that is news. */
   commitTo(index: number): boolean {
-    const target = Math.min(index, this.lastIndex);
-    if (target <= this.disk.commit) return false;
-    this.disk.commit = target;
+    if (index <= this.disk.commit) return false;
+    this.disk.commit = index;
     return true;
   }
 

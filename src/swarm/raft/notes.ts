@@ -1,8 +1,8 @@
 /** What a member writes into the log of its machine, in the words of etcd's raft/raft.go. */
 import type { Message, RaftId } from "./messages.ts";
 
-/** Takes a line. */
-export type Note = (text: string, level?: "warning") => void;
+/** Takes a line; after one of a panic the member is not to go on. */
+export type Note = (text: string, level?: "warning" | "panic") => void;
 
 /** A member as its lines show it. */
 interface Speaker {
@@ -69,6 +69,10 @@ export const hearsTerm = (member: Speaker, verb: string, { type, from, term }: M
 
 export const losesQuorum = (member: Speaker): string =>
   `${nameOf(member)} stepped down to follower since quorum is not active`;
+
+/** The leader counts on entries that this member had, and has no more (log.go commitTo). */
+export const lacksEntries = (commit: number, lastIndex: number): string =>
+  `tocommit(${commit}) is out of range [lastIndex(${lastIndex})]. Was the raft log corrupted, truncated, or lost?`;
 
 /** `isReady`: the other one has the whole log. */
 export const handsOver = (member: Speaker, to: RaftId, isReady: boolean): string[] => [

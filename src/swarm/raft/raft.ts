@@ -231,16 +231,17 @@ export class Raft {
 
   /** Something of the leader of this term. */
   private led(message: Message): void {
-    const { type, from } = message;
+    const { type, from, commit } = message;
     if (this.role === "leader") return;
     if (this.role === "candidate") this.follow(this.term, from);
     this.electionElapsed = 0;
     this.leader = from;
-    if (type === "MsgHeartbeat") {
-      this.log.commitTo(message.commit);
+    if (type === "MsgApp") this.takeEntries(message);
+    else if (type !== "MsgHeartbeat") this.takeState(message);
+    else if (commit <= this.log.lastIndex) {
+      this.log.commitTo(commit);
       this.send("MsgHeartbeatResp", from);
-    } else if (type === "MsgApp") this.takeEntries(message);
-    else this.takeState(message);
+    } else this.config.note(notes.lacksEntries(commit, this.log.lastIndex), "panic");
   }
 
   private takeEntries({ from, index, logTerm, entries, commit }: Message): void {

@@ -57,7 +57,8 @@ export function readFolder(machine: Machine, before: Folder | null = null): Fold
   const raft = log === undefined ? null : dataOf<RaftDisk>(log);
   if (log !== undefined && raft === null) return { addresses, reason: BAD_LOG };
   const hadLog = isOpen(before) && before.raft !== null && before.certificate.nodeId === named.nodeId;
-  if (hadLog && raft === null) throw unreadable(`${LOG} is missing`);
+  if (hadLog && raft === null && before.remotes.length === 1)
+    throw unreadable(`the only manager's ${LOG} is missing`);
   const remotes = dataOf<readonly { readonly addr: string }[]>(files.get(PEERS) ?? "");
   const diskWith = (plain: string, unlockKey: string): SwarmDisk | null => {
     const own = givenRoot(chain, plain);
