@@ -145,6 +145,8 @@ export function* issue(
         const [certificate, crossSigned] = allFromPem(issued.certificate);
         if (issued.csr === csr)
           return { nodeId, role: issued.role, credentials: { key, certificate, crossSigned } };
+        // A request that was given up has arrived after this one. SwarmKit would wait for ever.
+        yield* callRpc(daemon, channel, ISSUE_CERTIFICATE, request, CALL_TIMEOUT_NS);
       } catch (error) {
         if (!(error instanceof SysError) && !(error instanceof RpcError)) throw error;
         if (!(error instanceof SysError) || error.code !== "ETIMEDOUT") {

@@ -5,7 +5,8 @@ import { simulate } from "./simulate.ts";
 
 // 777011: a certificate is renewed. 1224086: a task is restarted while an update renews its slot.
 // 7400064: a worker is promoted when the manager that it joined by is none any more.
-it.each([6, 115, 777011, 1224086, 7400064])("swarm %i obeys its managers, and recovers", (seed) => {
+// 65000042: a request for a certificate that was given up arrives after the next one.
+it.each([6, 115, 777011, 1224086, 7400064, 65000042])("swarm %i obeys its managers, and recovers", (seed) => {
   expect(simulate(seed).wrong).toEqual([]);
 });
 
