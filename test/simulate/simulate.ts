@@ -14,6 +14,8 @@ const PATIENCE_SECONDS = 100;
 const GOSSIP_SECONDS = 180;
 /** Longer than any connection or fragment is remembered that nobody asks for. */
 const QUIET_NS = 300e9;
+/** A connection that nobody answers keeps its peer's FIN through all its tries, 2 minutes apart in the end. */
+const QUIET_TIMES = 5;
 /** Some packet may be on its way whenever one looks: what is lost is there each time. */
 const LOOKS = 5;
 const LOOK_NS = 77e6;
@@ -56,7 +58,7 @@ function whatIsWrong(world: World, steps: number): readonly string[] {
   }
   if (wrong.length > 0) return wrong;
   let lost = Number.POSITIVE_INFINITY;
-  for (let i = 0; i < 2 * LOOKS && lost > 0; i++) {
+  for (let i = 0; i < QUIET_TIMES * LOOKS && lost > 0; i++) {
     // A connection that began in the first quiet time may say its FIN again for minutes, to a router that has forgotten it.
     if (i % LOOKS === 0) world.lab.wait(QUIET_NS);
     world.lab.wait(LOOK_NS);
