@@ -2,6 +2,7 @@
  * A lab: machines with their network cards on segments, one clock and one seed. Every use of chance takes a stream of
  * its own, named by machine, so that one more machine does not move the draws of the others.
  */
+import type { DatedFiles } from "./host/dated-files.ts";
 import { Machine } from "./host/machine.ts";
 import { MachinePins } from "./host/machine-pins.ts";
 import type { Process } from "./host/process.ts";
@@ -183,7 +184,8 @@ export class Lab {
   readonly notes: string[] = [];
   private readonly prng: Prng;
 
-  constructor(spec: LabSpec) {
+  /** `filesOf` gives each machine its files, before its engine begins. */
+  constructor(spec: LabSpec, filesOf?: (sim: Sim) => DatedFiles) {
     this.spec = spec;
     this.seed = spec.seed;
     this.prng = new Prng(spec.seed, "lab");
@@ -193,6 +195,8 @@ export class Lab {
         new Segment(segment.name, this.sim, this.prng.stream(`segment/${segment.name}`), segment.options),
       );
     for (const machine of spec.machines) this.machines.set(machine.name, this.build(machine));
+    if (filesOf !== undefined)
+      for (const machine of this.machines.values()) machine.files = filesOf(this.sim);
     this.fabric = new LabFabric(
       this.sim,
       this.prng.stream("swarm"),

@@ -60,7 +60,11 @@ export class LiveLab {
     traces = true,
     beside: FileReader = () => null,
   ) {
-    this.lab = new Lab(spec);
+    this.lab = new Lab(spec, (sim) => {
+      const own = new MachineFiles(files, beside, () => sim.now);
+      for (const [path, text] of DEBIAN_ACCOUNTS) if (!own.has(path)) own.set(path, text);
+      return own;
+    });
     this.traces = traces;
     this.lab.fabric.runCommand = (machine, container, argv, options) => (process) => {
       const program = containerCommand({ machine, container, argv, process, options });
@@ -80,11 +84,7 @@ export class LiveLab {
         state: homeState(name, 0),
         io: terminalIo(terminal, tty),
       };
-      const own = new MachineFiles(files, beside, () => this.lab.sim.now);
-      for (const [path, text] of DEBIAN_ACCOUNTS) if (!own.has(path)) own.set(path, text);
-      own.keeper = this.lab.machine(name).files.keeper;
-      this.lab.machine(name).files = own;
-      this.desks.set(name, { ...desk, files: own });
+      this.desks.set(name, { ...desk, files: this.lab.machine(name).files });
       connectMachine(this.lab.machine(name), (addr) => this.ownerOf(addr, name));
     }
   }

@@ -9,6 +9,7 @@ import { WaitQueue } from "../sim/wait-queue.ts";
 import { formatRfc3339, wallTimeAt } from "../sim/wall-clock.ts";
 import { SysError } from "../util/errors.ts";
 import { after } from "./clock.ts";
+import { type DaemonConfig, readDaemonConfig } from "./daemon-config.ts";
 
 const COMM = "dockerd";
 
@@ -24,12 +25,16 @@ export class Daemon {
   readonly machine: Machine;
   /** Owner of the sockets. */
   readonly process: Process;
+  /** As it was when the engine began, but for what it has been told to read again. */
+  config: DaemonConfig;
   /** Hears that the program ends by its own fault. */
   onPanic: (() => void) | null = null;
   private readonly threads = new Set<Process>();
 
+  /** Throws as `readDaemonConfig` does, before anything is started. */
   constructor(machine: Machine) {
     this.machine = machine;
+    this.config = readDaemonConfig(machine);
     const forever = new WaitQueue();
     this.process = machine.spawn(COMM, machine.hostNs, function* () {
       for (;;) yield* waitFor(forever);

@@ -88,6 +88,12 @@ const enable = (isEnabled: boolean): Action =>
     return yield* isEnabled ? start(target) : stop({ ...target, quiet: true });
   };
 
+function reload({ engine }: Target): ToolOutput {
+  if (engine.halted) return said("", 1, "docker.service is not active, cannot reload.\n");
+  engine.reload();
+  return said("");
+}
+
 type State = "active" | "activating" | "inactive" | "failed";
 
 /** One that has ended by itself is started again. */
@@ -151,9 +157,9 @@ const VERBS: Readonly<Record<string, Action>> = {
   start,
   stop,
   restart,
-  "reload-or-restart": at(() => said("")),
+  "reload-or-restart": (target) => (target.engine.halted ? start(target) : at(reload)(target)),
   "try-restart": (target) => (target.engine.halted ? at(() => said(""))(target) : restart(target)),
-  reload: at(() => said("")),
+  reload: at(reload),
   status: at(statusText),
   "is-active": at(isActive),
   "is-failed": at(isFailed),

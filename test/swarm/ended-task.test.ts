@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { readCapture } from "../../src/capture/read-capture.ts";
 import { createLab } from "../../src/index.ts";
+import { managerLab } from "./manager-lab.ts";
 
 const SOURCE = `---
 segments:
@@ -154,4 +155,19 @@ test("a network that is there only after its task was given up goes from the nod
   type("n2", "iptables -A OUTPUT -p tcp --dport 2377 -j DROP");
   type("n1", "docker service scale -d b=0; sleep 60");
   expect(type("n2", "docker network ls -q --filter name=n0 --filter name=n1")).toBe("");
+});
+
+// As a real Docker 20.10.24 answered.
+test("the task that a removed service has left on a node that is down goes by the service's id", () => {
+  const lab = managerLab(1, 1);
+  const id = lab
+    .shell("m1", "docker service create -d --name web --constraint node.role==worker whoami; sleep 5")
+    .stdout.trim();
+  lab.shell("lab", "cut lan w1");
+  expect(
+    lab.shell(
+      "m1",
+      "sleep 40; docker service rm web; sleep 3; docker node ps w1 --format '{{.Name}} {{.DesiredState}}'",
+    ).stdout,
+  ).toBe(`web\n${id}.1 Remove\n`);
 });

@@ -24,7 +24,7 @@ it("a paused update stays paused, a restart waits no longer, tasks of a removed 
     );
   const healthy = running(m1)!;
   expect(healthy.length).toBeGreaterThan(1);
-  expect(m1("docker node ps w2 | grep -c gone")).toBe("1\n");
+  expect(m1("docker node ps w2 | grep -c Remove")).toBe("1\n");
   lab.shell("lab", "crash m1");
   lab.shell("lab", "wait 45s");
   expect(m2("docker service inspect web --format '{{.UpdateStatus.State}}'")).toBe("paused\n");
@@ -32,7 +32,7 @@ it("a paused update stays paused, a restart waits no longer, tasks of a removed 
   expect(m2("docker service ps slow --format '{{.CurrentState}}' | head -1")).toMatch(
     /^Running \d seconds ago/,
   );
-  expect(m2("docker node ps w2 | grep -c gone")).toBe("0\n");
+  expect(m2("docker node ps w2 | grep -c Remove")).toBe("0\n");
 });
 
 it("whoever follows logs is told that the leader is another one; of two who change a service at once one is refused", () => {

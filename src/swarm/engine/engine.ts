@@ -6,6 +6,7 @@ import type { Machine } from "../../host/machine.ts";
 import type { Sim } from "../../sim/sim.ts";
 import type { Prng } from "../../util/prng.ts";
 import { Daemon } from "../daemon.ts";
+import { isSameConfig, labelsOf, placesBridge, readDaemonConfig } from "../daemon-config.ts";
 import type { SwarmFabric } from "../fabric.ts";
 import { newHexId } from "../ids.ts";
 import type { ImageSpec } from "../images/image-spec.ts";
@@ -102,9 +103,26 @@ export class Engine {
     this.id = fabric.profile.engineId(prng);
   }
 
-  /** Daemon start. */
-  start(): void {
-    this.controller.start();
+  /** Daemon start. `before`: the machine's last engine, whose docker0 is still there unless the machine was started anew. */
+  start(before: Engine | null): void {
+    const { config } = this.daemon;
+    const bridge = before?.controller.findNetwork("bridge");
+    if (
+      bridge &&
+      before?.daemon.process.ns === this.machine.hostNs &&
+      !isSameConfig(config, before.daemon.config)
+    )
+      before.controller.bridge.giveUp(bridge, !placesBridge(config));
+    this.controller.start(config);
+  }
+
+  /** SIGHUP (daemon/reload.go): of what is modelled only the labels can change while it runs. */
+  reload(): void {
+    const { daemon } = this;
+    const config = { ...daemon.config, labels: readDaemonConfig(this.machine).labels };
+    if (isSameConfig(config, daemon.config)) return;
+    daemon.config = config;
+    this.membership?.agent.presentAgain();
   }
 
   /** Its place in a swarm; null: none. */
@@ -124,7 +142,11 @@ export class Engine {
   /** This machine as a manager sees it. */
   describe(): Omit<NodeDescription, "tls"> {
     const { texts } = this.fabric.profile;
-    const engine = { version: texts.versions.engine, plugins: pluginsOf(texts) };
+    const engine = {
+      version: texts.versions.engine,
+      labels: labelsOf(this.daemon.config),
+      plugins: pluginsOf(texts),
+    };
     return { hostname: this.machine.name, cpus: CPUS, memoryBytes: MEMORY_BYTES, engine };
   }
 

@@ -21,6 +21,7 @@ const POLL_NS = 50_000_000;
 const START_NS = 800_000_000;
 /** RestartSec of docker.service. */
 const REVIVAL_NS = 2_000_000_000;
+const SIGHUP = 1;
 const SIGINT = 2;
 const SIGTERM = 15;
 const SIGSTOP = 19;
@@ -34,11 +35,20 @@ export function startDocker(machine: Machine, fabric: SwarmFabric, life = ""): E
   machine.engine = engine;
   engine.daemon.process.heeds = (signal) => heed(engine, signal);
   engine.daemon.onPanic = () => panic(engine);
-  engine.start();
-  if (before !== null) {
-    engine.restore(before);
-    revive(engine);
+  engine.start(before);
+  try {
+    if (before !== null) engine.restore(before);
+    if (engine.controller.findNetwork("bridge") === null)
+      throw new NotModelledError(
+        "dockerd that ends because its address pools have no free subnet for docker0",
+      );
+  } catch (error) {
+    // It stays off, with all that it has found, until somebody has put that right.
+    die(engine);
+    engine.isWanted = false;
+    throw error;
   }
+  if (before !== null) revive(engine);
   return engine;
 }
 
@@ -152,6 +162,7 @@ function heed(engine: Engine, signal: number): true {
     throw new NotModelledError(
       "kill -STOP of dockerd; `freeze NAME` on the lab's console has the whole machine stand still",
     );
+  if (signal === SIGHUP) engine.reload();
   if (DEADLY.has(signal)) {
     engine.unit.result = "signal";
     die(engine);

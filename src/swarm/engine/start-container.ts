@@ -8,7 +8,7 @@ import { startsServer } from "../images/image-spec.ts";
 import type { SharedNamespace } from "../network/sandbox.ts";
 import type { Attachment } from "../network/types.ts";
 import type { Container } from "./container.ts";
-import { dnsOptionsOf, setsNdots } from "./container-dns.ts";
+import { dnsOf, dnsOptionsOf, setsNdots } from "./container-dns.ts";
 import { filesOf, isConfigured } from "./container-files.ts";
 import { userIn } from "./container-user.ts";
 import type { Engine } from "./engine.ts";
@@ -43,8 +43,9 @@ export function startContainer(
   const sandbox = controller.createSandbox(container.id, container.name, early ? attachments : []);
   sandbox.shared = shared;
   container.sandbox = sandbox;
-  sandbox.nameservers = settings.dns?.nameservers ?? [];
-  sandbox.searches = setsNdots(dnsOptionsOf(settings, machine));
+  const dns = dnsOf(settings, engine.daemon);
+  sandbox.nameservers = dns.nameservers;
+  sandbox.searches = setsNdots(dnsOptionsOf(dns, machine));
   container.networkNames =
     typeof networkMode === "string" && networkMode !== "own"
       ? [networkMode]

@@ -33,6 +33,7 @@ export interface ManagerStatus {
 /** The engine of a node, as its agent tells of it. */
 export interface EngineDescription {
   readonly version: string;
+  readonly labels: ReadonlyMap<string, string>;
   readonly plugins: readonly { readonly type: string; readonly name: string }[];
 }
 

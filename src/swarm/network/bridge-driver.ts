@@ -4,7 +4,7 @@
  */
 import type { NetDevice } from "../../net/core/net-device.ts";
 import type { NetNs } from "../../net/core/net-ns.ts";
-import { addressesOf } from "../../net/ctl/address.ts";
+import { addressDel, addressesOf } from "../../net/ctl/address.ts";
 import {
   linkAdd,
   linkDel,
@@ -69,6 +69,14 @@ export class BridgeDriver {
     this.profile.firewall.addBridge(ns, this.rulesOf(network));
     linkSetUp(dev);
     this.bridges.set(network.id, { dev, pool });
+  }
+
+  /** The next engine wants this network otherwise: its rules go, and its address unless that is to stay. */
+  giveUp(network: LocalNetwork, keepsAddress: boolean): void {
+    const { dev } = this.bridges.get(network.id)!;
+    this.profile.firewall.removeBridge(this.hostNs, this.rulesOf(network));
+    if (!keepsAddress)
+      for (const { local, prefixLen } of [...addressesOf(dev)]) addressDel(dev, local, prefixLen);
   }
 
   poolOf(network: LocalNetwork): LocalPool {

@@ -1,6 +1,7 @@
 /** Options of bridge networks by their full names (libnetwork drivers/bridge/labels.go, netlabel/labels.go). */
 import { NotModelledError } from "../../util/errors.ts";
 import { parseIp4 } from "../../wire/address.ts";
+import type { DaemonConfig } from "../daemon-config.ts";
 import { DockerError } from "../docker-error.ts";
 import type { GatewayMode, HostFirewall } from "../profile/profile.ts";
 
@@ -49,16 +50,17 @@ function bridgeOptions(options: Record<string, string>): Record<string, string> 
   return Object.fromEntries(Object.entries(options).map(([key, value]) => [PREFIX + key, value]));
 }
 
-export const DEFAULT_BRIDGE_OPTIONS: Record<string, string> = {
+/** Of docker0, in the order in which they are shown. */
+export const defaultBridgeOptions = (config: DaemonConfig): Record<string, string> => ({
   ...bridgeOptions({
     default_bridge: "true",
-    enable_icc: "true",
-    enable_ip_masquerade: "true",
-    host_binding_ipv4: "0.0.0.0",
+    enable_icc: String(config.icc),
+    enable_ip_masquerade: String(config["ip-masq"]),
+    host_binding_ipv4: config.ip,
     name: "docker0",
   }),
-  [NETWORK_MTU]: "1500",
-};
+  [NETWORK_MTU]: String(config.mtu),
+});
 
 /** Of docker_gwbridge, over which tasks reach the world. */
 export const GW_BRIDGE_OPTIONS = bridgeOptions({

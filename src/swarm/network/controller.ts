@@ -8,8 +8,9 @@ import { moduleLoad } from "../../net/ctl/module.ts";
 import { WaitQueue } from "../../sim/wait-queue.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { Daemon } from "../daemon.ts";
+import type { DaemonConfig } from "../daemon-config.ts";
 import { newHexId } from "../ids.ts";
-import { localPools, type PredefinedPools } from "../manager/allocator/ipam.ts";
+import type { PredefinedPools } from "../manager/allocator/ipam.ts";
 import { type EncryptionKey, SUBSYSTEM_GOSSIP, SUBSYSTEM_IPSEC } from "../manager/key-manager.ts";
 import { isNodeLocal, type NetworkObject, type PortConfig } from "../manager/objects.ts";
 import type { Profile } from "../profile/profile.ts";
@@ -17,7 +18,7 @@ import type { AnswerOrder } from "./answer-order.ts";
 import { BridgeDriver } from "./bridge-driver.ts";
 import {
   BRIDGE_NAME,
-  DEFAULT_BRIDGE_OPTIONS,
+  defaultBridgeOptions,
   GATEWAY_MODE,
   GW_BRIDGE_OPTIONS,
   gatewayModeOf,
@@ -31,13 +32,14 @@ import { LocalDrivers } from "./local-drivers.ts";
 import {
   type BridgeAddresses,
   type BridgeRequest,
+  byResolution,
   ENGINE_NETWORKS,
   localNetwork,
   NO_POOL,
   nodeLocalRequest,
   swarmNetwork,
 } from "./local-network.ts";
-import { freePool } from "./local-pool.ts";
+import { defaultBridgePool, freePool, poolsOf } from "./local-pool.ts";
 import { MacvlanDriver } from "./macvlan-driver.ts";
 import type { SwarmMembership } from "./network-db.ts";
 import { OverlayDriver } from "./overlay-driver.ts";
@@ -73,7 +75,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     const { machine } = daemon;
     this.machine = machine;
     this.profile = profile;
-    this.pools = localPools(profile.reusesPools);
+    this.pools = poolsOf(daemon.config, profile.reusesPools);
     this.answers = answers;
     this.prng = prng;
     this.bridge = new BridgeDriver(machine.hostNs, prng.stream("bridge"), profile);
@@ -84,11 +86,11 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
   }
 
   /** Daemon start: forwarding and chains, and the networks none, host and bridge (docker0). */
-  start(): void {
+  start(config: DaemonConfig): void {
     this.profile.firewall.start(this.machine.hostNs);
     this.addNetwork("none", "null", {});
     this.addNetwork("host", "host", {});
-    this.addBridge("bridge", DEFAULT_BRIDGE_OPTIONS);
+    this.addBridge("bridge", defaultBridgeOptions(config), { pool: defaultBridgePool(config) });
   }
 
   findNetwork(idOrName: string): LocalNetwork | null {
@@ -273,15 +275,14 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     moduleLoad(this.machine.kernel, "ip_vs");
   }
 
-  /** Overlays of the user by name, then ingress, then local networks; docker_gwbridge has no names. */
+  /** In the order in which they are asked; docker_gwbridge has no names. */
   resolverNetworks(sandbox: unknown): readonly ResolverNetwork[] {
     const networks = (sandbox as Sandbox).endpoints
       .map((ep) => ep.network)
       .filter((net) => net.name !== GW_BRIDGE);
-    const rank = (network: LocalNetwork): number =>
-      network.ingress ? 1 : network.driver === "overlay" ? 0 : 2;
-    networks.sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
-    return networks.map((network) => ({ name: network.name, records: this.records(network.id) }));
+    return networks
+      .sort(byResolution)
+      .map((network) => ({ name: network.name, records: this.records(network.id) }));
   }
 
   private get now(): number {

@@ -95,7 +95,7 @@ export function localNetwork(
     prefixLen: bridge?.prefixLen ?? 0,
     gateway: bridge?.gateway ?? 0,
     subnetGiven: bridge?.given ?? false,
-    showGateway: what.name !== "bridge",
+    showGateway: what.name !== "bridge" || bridge?.given === true,
     options: new Map(Object.entries(options)),
     labels: bridge?.labels ?? new Map(),
     extras: bridge?.extras ?? {},
@@ -128,3 +128,10 @@ export function swarmNetwork(object: NetworkObject, createdNs: number): LocalNet
     bridge: "",
   };
 }
+
+const rankOf = (network: LocalNetwork): number =>
+  network.ingress ? 1 : network.driver === "overlay" ? 0 : 2;
+
+/** Where a name is looked for first: overlays of the user by name, then ingress, then local networks. */
+export const byResolution = (a: LocalNetwork, b: LocalNetwork): number =>
+  rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1);

@@ -3,8 +3,9 @@ import type { Machine } from "../../host/machine.ts";
 import { addressesOf } from "../../net/ctl/address.ts";
 import { routeDump } from "../../net/ctl/route.ts";
 import { type FibAlias, RT_SCOPE_LINK, RT_TABLE_MAIN } from "../../net/ipv4/fib.ts";
-import { prefixToMask } from "../../wire/address.ts";
-import { type Pool, type PredefinedPools, Subnet } from "../manager/allocator/ipam.ts";
+import { parseCidr, prefixToMask } from "../../wire/address.ts";
+import type { DaemonConfig } from "../daemon-config.ts";
+import { localPools, type Pool, PredefinedPools, Subnet } from "../manager/allocator/ipam.ts";
 import type { BridgeRequest } from "./local-network.ts";
 import type { LocalNetwork } from "./types.ts";
 
@@ -31,6 +32,27 @@ export function freePool(
       .filter(isOnLink)
       .map(({ dst, prefixLen }) => ({ addr: dst, prefixLen })),
   ]);
+}
+
+/** The subnet that docker0 is to have; null: any. */
+export function defaultBridgePool({ bip }: DaemonConfig): BridgeRequest["pool"] {
+  const given = parseCidr(bip);
+  return (
+    given && {
+      addr: given.addr & prefixToMask(given.prefixLen),
+      prefixLen: given.prefixLen,
+      gateway: given.addr,
+    }
+  );
+}
+
+/** Where the subnets of local networks come from. `reuses`: see PredefinedPools. */
+export function poolsOf(config: DaemonConfig, reuses: boolean): PredefinedPools {
+  const ranges = config["default-address-pools"].map(({ base, size }) => {
+    const { addr, prefixLen } = parseCidr(base)!;
+    return { addr: addr & prefixToMask(prefixLen), prefixLen, size };
+  });
+  return ranges.length === 0 ? localPools(reuses) : new PredefinedPools(ranges, reuses);
 }
 
 export class LocalPool {

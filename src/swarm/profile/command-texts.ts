@@ -29,6 +29,8 @@ export interface InfoLines {
   readonly runc: string;
   readonly seccomp: string;
   readonly registry: string;
+  /** The heading of the engine's labels stands also where there are none. */
+  readonly emptyLabels: boolean;
   readonly insecure: string;
 }
 
@@ -147,7 +149,8 @@ export const TEXTS_20_10: CommandTexts = {
     containerd: "1.6.20~ds1-1+deb12u3",
     runc: "1.1.5+ds1-1+deb12u1",
     seccomp: "default",
-    registry: " Registry: https://index.docker.io/v1/\n Labels:\n",
+    registry: " Registry: https://index.docker.io/v1/\n",
+    emptyLabels: true,
     insecure: "",
   },
   logPlugins: [...LOG_PLUGINS_28, "gcplogs", "logentries"].sort(),
@@ -205,6 +208,7 @@ export const TEXTS_28: CommandTexts = {
     runc: "1.3.6+ds1-1",
     seccomp: "builtin",
     registry: "",
+    emptyLabels: false,
     insecure: "  ::1/128\n",
   },
   logPlugins: LOG_PLUGINS_28,

@@ -77,7 +77,7 @@ export const nodeLs: DockerCommand = {
         name: ({ hostname }, value) => hostname.startsWith(value),
         role: ({ role }, value) => role === value.toLowerCase(),
         id: ({ id }, value) => id.startsWith(value),
-        label: ({ labels }, value) => hasLabel(labels, value),
+        label: (node, value) => hasLabel(node.engine?.labels ?? new Map(), value),
         "node.label": ({ labels }, value) => hasLabel(labels, value),
         membership: (_, value) => value.toLowerCase() === "accepted",
       },
@@ -144,6 +144,7 @@ export function nodeJson(node: NodeObject) {
       Resources: { NanoCPUs: node.cpus * 1e9, MemoryBytes: node.memoryBytes },
       Engine: {
         EngineVersion: node.engine?.version,
+        ...(node.engine?.labels.size ? { Labels: mapJson(node.engine.labels) } : {}),
         Plugins: node.engine?.plugins.map(({ type, name }) => ({ Type: type, Name: name })),
       },
       TLSInfo: tlsJson(node.tls),
@@ -170,15 +171,19 @@ const prettyTls = (tls: TlsInfo | undefined): string =>
     ? ""
     : `TLS Info:\n TrustRoot:\n${tls.trustRoot}\n Issuer Subject:\t${tls.issuerSubject}\n Issuer Public Key:\t${tls.issuerKey}\n`;
 
-function prettyNode(node: NodeObject): string {
-  const { managerStatus } = node;
-  const labels = Object.entries(mapJson(node.labels))
+const labelLines = (labels: ReadonlyMap<string, string>): string =>
+  Object.entries(mapJson(labels))
     .map(([key, value]) => ` - ${key}${value === "" ? "" : `=${value}`}\n`)
     .join("");
+
+function prettyNode(node: NodeObject): string {
+  const { managerStatus } = node;
+  const labels = labelLines(node.labels);
   const manager =
     managerStatus === undefined
       ? ""
       : `Manager Status:\n Address:\t\t${managerStatus.addr}\n Raft Status:\t\t${capitalise(managerStatus.reachability)}\n Leader:\t\t${managerStatus.leader ? "Yes" : "No"}\n`;
+  const ofEngine = labelLines(node.engine?.labels ?? new Map());
   const kinds = ["Log", "Network", "Volume"];
   const plugins = kinds
     .map(
@@ -196,7 +201,7 @@ function prettyNode(node: NodeObject): string {
     ` Availability:         \t${capitalise(node.availability)}\n Address:\t\t${formatIp4(node.addr)}\n${manager}` +
     `Platform:\n Operating System:\tlinux\n Architecture:\t\tx86_64\n` +
     `Resources:\n CPUs:\t\t\t${node.cpus}\n Memory:\t\t${(node.memoryBytes / 2 ** 30).toPrecision(4)}GiB\n` +
-    `Plugins:\n${plugins}Engine Version:\t\t${node.engine?.version ?? ""}\n${prettyTls(node.tls)}`
+    `Plugins:\n${plugins}Engine Version:\t\t${node.engine?.version ?? ""}\n${ofEngine === "" ? "" : `Engine Labels:\n${ofEngine}`}${prettyTls(node.tls)}`
   );
 }
 

@@ -53,6 +53,7 @@ function* infoJson(context: DockerContext) {
   const { all, running, paused, stopped } = counts(context);
   const { versions, logPlugins, info: lines } = engine.fabric.profile.texts;
   const swarm = yield* swarmInfo(engine);
+  const pools = poolsJson(context);
   return {
     ID: engine.id,
     Containers: all,
@@ -77,17 +78,22 @@ function* infoJson(context: DockerContext) {
     HttpsProxy: "",
     NoProxy: "",
     Name: engine.machine.name,
-    Labels: [],
+    Labels: engine.daemon.config.labels,
     ExperimentalBuild: false,
     ServerVersion: versions.engine,
     DefaultRuntime: "runc",
     Swarm: swarm,
     LiveRestoreEnabled: false,
+    ...(pools.length === 0 ? {} : { DefaultAddressPools: pools }),
     Isolation: "",
     InitBinary: "docker-init",
     SecurityOptions: [`name=seccomp,profile=${lines.seccomp}`, "name=cgroupns"],
     Warnings: swarm.Warnings ?? null,
   };
+}
+
+function poolsJson({ engine }: DockerContext) {
+  return engine.daemon.config["default-address-pools"].map(({ base, size }) => ({ Base: base, Size: size }));
 }
 
 function* infoText(context: DockerContext): Co<ToolOutput> {
@@ -96,6 +102,8 @@ function* infoText(context: DockerContext): Co<ToolOutput> {
   const { versions, info: lines, logPlugins } = engine.fabric.profile.texts;
   const swarm = yield* swarmInfo(engine);
   const warnings = (swarm.Warnings ?? []).map((line) => `${line}\n`).join("");
+  const labels = engine.daemon.config.labels.map((label) => `  ${label}\n`);
+  const pools = poolsJson(context).map(({ Base, Size }) => `   Base: ${Base}, Size: ${Size}\n`);
   const text = `Client:
 ${lines.client} Context:    default
  Debug Mode: false
@@ -139,11 +147,11 @@ ${lines.plugins}${swarmText(swarm, lines.addressPool)} Runtimes: ${lines.runtime
  ID: ${engine.id}
  Docker Root Dir: /var/lib/docker
  Debug Mode: false
-${lines.registry} Experimental: false
+${lines.registry}${labels.length > 0 || lines.emptyLabels ? ` Labels:\n${labels.join("")}` : ""} Experimental: false
  Insecure Registries:
 ${lines.insecure}  127.0.0.0/8
  Live Restore Enabled: false
-
+${pools.length === 0 ? "" : ` Default Address Pools:\n${pools.join("")}`}
 `;
   context.tool.print(text);
   return ok("", warnings);

@@ -44,8 +44,13 @@ export function* taskTable(
   const all = yield* context.engine.control().listNodes();
   const nodes = new Map(all.map((node) => [node.id, node.hostname]));
   const plain = flags.on("no-resolve");
+  // Of a service that has been removed the client can find no name.
+  const mayBeGone = tasks.some(({ desired }) => desired === "remove");
+  const services = mayBeGone ? yield* context.engine.control().listServices() : null;
+  const isNamed = (serviceId: string): boolean =>
+    !plain && (services?.some(({ id }) => id === serviceId) ?? true);
   const nameOf = ({ serviceId, serviceName, slot, nodeId }: TaskObject): string =>
-    `${plain ? serviceId : serviceName}.${slot > 0 ? slot : nodeId}`;
+    `${isNamed(serviceId) ? serviceName : serviceId}.${slot > 0 ? slot : nodeId}`;
   const hostname = ({ nodeId }: TaskObject): string => nodes.get(nodeId) ?? nodeId;
   const own = context.engine.membership?.nodeId ?? "";
   const isNode = (value: string, id: string): boolean =>

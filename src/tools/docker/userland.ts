@@ -4,7 +4,7 @@ import type { Machine } from "../../host/machine.ts";
 import type { ResolverConfig } from "../../host/resolver.ts";
 import { parseResolvConf, resolverOptions } from "../../host/resolver-files.ts";
 import type { Container, ContainerOptions } from "../../swarm/engine/container.ts";
-import { dnsOptionsOf, setsNdots } from "../../swarm/engine/container-dns.ts";
+import { dnsOf, dnsOptionsOf, setsNdots } from "../../swarm/engine/container-dns.ts";
 import { filesOf } from "../../swarm/engine/container-files.ts";
 import { engineOf } from "../../swarm/engine/engine.ts";
 import type { ExecOptions } from "../../swarm/fabric.ts";
@@ -41,18 +41,15 @@ function presentFiles(container: Container, machine: Machine): Map<string, strin
   }
   const { containerFiles } = engineOf(machine)!.fabric.profile;
   const owner = networkOwner(container, machine);
-  const { settings } = owner.options;
+  const dns = dnsOf(owner.options.settings, engineOf(machine)!.daemon);
   keepFile(own, "/etc/hosts", containerFiles.hosts(hostsOf(owner)));
   const config = resolverOf(owner, machine);
-  const { nameservers = [], search = [], options = [] } = settings.dns ?? {};
   const conf = containerFiles.resolvConf(config, {
     ofHost: machine.nameservers,
-    given: addressesIn(nameservers),
-    overrides: Object.entries({ nameservers, search, options }).flatMap(([name, list]) =>
-      list.length > 0 ? name : [],
-    ),
+    given: addressesIn(dns.nameservers),
+    overrides: Object.entries(dns).flatMap(([name, list]) => (list.length > 0 ? name : [])),
     embedded: config.nameservers[0] === EMBEDDED_DNS,
-    isNdotsOwn: !setsNdots(dnsOptionsOf(settings, machine)),
+    isNdotsOwn: !setsNdots(dnsOptionsOf(dns, machine)),
   });
   if (conf !== null) keepFile(own, "/etc/resolv.conf", conf);
   return own.files;
@@ -96,16 +93,15 @@ const gatewayOf = ({ sandbox }: Container): number | null => sandbox?.gatewayEnd
 function resolverOf(container: Container, machine: Machine): ResolverConfig {
   const endpoints = endpointsOf(container);
   const hosts = new Map(hostsOf(container).map(([name, addr]) => [name.toLowerCase(), addr]));
-  const { settings } = container.options;
-  const { dns } = settings;
+  const dns = dnsOf(container.options.settings, engineOf(machine)!.daemon);
   const ofHost = parseResolvConf(machine.files.get("/etc/resolv.conf") ?? "");
-  const options = dnsOptionsOf(settings, machine);
-  const search = dns === undefined || dns.search.length === 0 ? {} : { search: dns.search };
+  const options = dnsOptionsOf(dns, machine);
+  const search = dns.search.length === 0 ? {} : { search: dns.search };
   if (endpoints.every((endpoint) => endpoint.network.name === "bridge"))
     return {
       ...ofHost,
       ...resolverOptions(options),
-      nameservers: outsideServers(machine.nameservers, dns?.nameservers),
+      nameservers: outsideServers(machine.nameservers, dns.nameservers),
       ...search,
       hosts,
     };

@@ -53,6 +53,7 @@ export const PLATFORM = { architecture: "x86_64", os: "linux" };
 export const platform = message<typeof PLATFORM>({ architecture: [1, text], os: [2, text] });
 export const engine = message<EngineDescription>({
   version: [1, text],
+  labels: [2, labels],
   plugins: [3, list(message<EngineDescription["plugins"][number]>({ type: [1, text], name: [2, text] }))],
 });
 

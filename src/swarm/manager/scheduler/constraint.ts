@@ -51,8 +51,7 @@ export const fitsConstraints = ({ constraints }: Pick<TaskSpec, "constraints">, 
 export function nodeAttribute(node: NodeObject, key: string): string | null {
   const lower = key.toLowerCase();
   if (lower.startsWith(NODE_LABELS)) return node.labels.get(key.slice(NODE_LABELS.length)) ?? "";
-  // The engines of a lab are started without labels of their own.
-  if (lower.startsWith(ENGINE_LABELS)) return "";
+  if (lower.startsWith(ENGINE_LABELS)) return node.engine?.labels.get(key.slice(ENGINE_LABELS.length)) ?? "";
   switch (lower) {
     case "node.id":
       return node.id;

@@ -1,0 +1,135 @@
+/** /etc/docker/daemon.json (moby daemon/config/config.go), which an engine reads when it begins. */
+import type { Machine } from "../host/machine.ts";
+import { NotModelledError } from "../util/errors.ts";
+import { parseCidr, parseIp4 } from "../wire/address.ts";
+
+const CONFIG_FILE = "/etc/docker/daemon.json";
+
+/** By the keys of the file. */
+export interface DaemonConfig {
+  /** `NAME=VALUE` */
+  readonly labels: readonly string[];
+  /** Of docker0: its address with the length of its prefix ("": any), and its options. */
+  readonly bip: string;
+  readonly mtu: number;
+  readonly icc: boolean;
+  readonly "ip-masq": boolean;
+  readonly ip: string;
+  /** Where subnets of local networks come from; empty: Docker's own. */
+  readonly "default-address-pools": readonly { readonly base: string; readonly size: number }[];
+  /** For containers that are given none. */
+  readonly dns: readonly string[];
+  readonly "dns-search": readonly string[];
+  readonly "dns-opts": readonly string[];
+}
+
+const DEFAULTS: DaemonConfig = {
+  labels: [],
+  bip: "",
+  mtu: 1500,
+  icc: true,
+  "ip-masq": true,
+  ip: "0.0.0.0",
+  "default-address-pools": [],
+  dns: [],
+  "dns-search": [],
+  "dns-opts": [],
+};
+
+type Check = (value: unknown) => boolean;
+
+const isText: Check = (value) => typeof value === "string";
+const isSwitch: Check = (value) => typeof value === "boolean";
+const isAddress: Check = (value) => typeof value === "string" && parseIp4(value) !== null;
+const isWithin = (value: unknown, least: number, most: number): boolean =>
+  Number.isInteger(value) && Number(value) >= least && Number(value) <= most;
+const listOf =
+  (check: Check): Check =>
+  (value) =>
+    Array.isArray(value) && value.every(check);
+
+/** Shortest and longest prefixes that a bridge can have. */
+const PREFIXES = [8, 30] as const;
+const prefixOf = (value: unknown): number | undefined =>
+  typeof value === "string" && value.includes("/") ? parseCidr(value)?.prefixLen : undefined;
+
+const isPool: Check = (value) => {
+  const { base, size } = Object(value);
+  return isWithin(prefixOf(base), ...PREFIXES) && isWithin(size, prefixOf(base)!, PREFIXES[1]);
+};
+
+/** With a value that would do. */
+const CHECKS: Readonly<Record<keyof DaemonConfig, readonly [Check, example: string]>> = {
+  labels: [listOf((value) => typeof value === "string" && value.includes("=")), '["zone=a"]'],
+  bip: [(value) => value === "" || isWithin(prefixOf(value), ...PREFIXES), '"10.55.0.1/24"'],
+  mtu: [(value) => isWithin(value, 68, 65535), "1400"],
+  icc: [isSwitch, "false"],
+  "ip-masq": [isSwitch, "false"],
+  ip: [isAddress, '"127.0.0.1"'],
+  "default-address-pools": [listOf(isPool), '[{"base": "10.66.0.0/16", "size": 24}]'],
+  dns: [listOf(isAddress), '["10.0.0.53"]'],
+  "dns-search": [listOf(isText), '["example.org"]'],
+  "dns-opts": [listOf(isText), '["ndots:2"]'],
+};
+
+/** About disks, images and the engine's own log: no packet of a lab depends on them. */
+const WITHOUT_EFFECT: ReadonlySet<string> = new Set(
+  `builder debug default-ulimits exec-opts experimental features insecure-registries log-level log-opts max-concurrent-downloads
+  max-concurrent-uploads registry-mirrors storage-driver storage-opts`.split(/\s+/),
+);
+
+/** Keys of which only these values are modelled: what an engine does anyway, or the same for `docker logs`. */
+const AS_IT_IS: ReadonlyMap<string, readonly unknown[]> = new Map<string, readonly unknown[]>([
+  ["iptables", [true]],
+  ["ip-forward", [true]],
+  ["userland-proxy", [true]],
+  ["ipv6", [false]],
+  ["live-restore", [false]],
+  ["log-driver", ["json-file", "local", "journald"]],
+]);
+
+function parse(text: string, place: string): object {
+  try {
+    const file: unknown = JSON.parse(text);
+    if (typeof file === "object" && file !== null && !Array.isArray(file)) return file;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  throw new NotModelledError(`dockerd that ends because ${place} is no object of JSON`);
+}
+
+/** Where people give dockerd options besides: a drop-in of its unit, and the file that Debian's unit reads. */
+const OF_UNIT = /^\/etc\/(?:default\/docker|systemd\/system\/docker\.service(?:\.d\/[^/]+\.conf)?)$/;
+const OPTIONS = /^\s*(?:DOCKER_OPTS=["']?\s*-|ExecStart=.*\s-)/m;
+
+/** Throws NotModelledError for a key that is not modelled, and for what a real engine would not begin with. */
+export function readDaemonConfig({ files, name }: Machine): DaemonConfig {
+  const other = [...files.keys()].find((path) => OF_UNIT.test(path) && OPTIONS.test(files.get(path)!));
+  if (other !== undefined)
+    throw new NotModelledError(`options of dockerd in ${other} of ${name}; ${CONFIG_FILE} is read`);
+  const text = files.get(CONFIG_FILE);
+  if (text === undefined) return DEFAULTS;
+  const place = `${CONFIG_FILE} of ${name}`;
+  const config = { ...DEFAULTS };
+  for (const [key, value] of Object.entries(parse(text, place))) {
+    if (WITHOUT_EFFECT.has(key) || AS_IT_IS.get(key)?.includes(value)) continue;
+    const what = `${JSON.stringify(key)}: ${JSON.stringify(value)} in ${place}`;
+    if (!Object.hasOwn(CHECKS, key))
+      throw new NotModelledError(`${what}; there are ${Object.keys(CHECKS).join(", ")}`);
+    const [isGood, example] = CHECKS[key as keyof DaemonConfig];
+    if (!isGood(value)) throw new NotModelledError(`${what}; ${example} would do`);
+    Object.assign(config, { [key]: value });
+  }
+  return config;
+}
+
+/** Whether docker0 is to have another subnet than it happens to have. */
+export const placesBridge = (config: DaemonConfig): boolean =>
+  config.bip !== "" || config["default-address-pools"].length > 0;
+
+export const isSameConfig = (a: DaemonConfig, b: DaemonConfig): boolean =>
+  JSON.stringify(a) === JSON.stringify(b);
+
+/** Of two with one name the last one counts. */
+export const labelsOf = ({ labels }: DaemonConfig): Map<string, string> =>
+  new Map(labels.map((label) => [label.slice(0, label.indexOf("=")), label.slice(label.indexOf("=") + 1)]));

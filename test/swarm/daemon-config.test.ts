@@ -1,0 +1,46 @@
+/** /etc/docker/daemon.json: when it is read, and what is refused. What its keys do stands in `recorded/daemon-json.md`. */
+import { expect, test } from "vitest";
+import { createLab } from "../../src/index.ts";
+import { managerLab } from "./manager-lab.ts";
+
+const FILE = "/etc/docker/daemon.json";
+const source =
+  "---\nsegments:\n  lan: { subnet: 10.0.0.0/24 }\nmachines:\n  m: { lan: 10.0.0.1, docker: true }\n---\n";
+
+test("a page's file counts from the start, and after a power failure", () => {
+  const lab = createLab({ source: `${source}\`\`\`json ${FILE}\n{ "bip": "10.55.0.5/24" }\n\`\`\`\n` });
+  const address = () => lab.shell("m", "ip -br -4 a show docker0 | awk '{print $3}'").stdout;
+  expect(address()).toBe("10.55.0.5/24\n");
+  lab.shell("m", `sed -i s/55/56/ ${FILE}`);
+  for (const words of ["crash m", "boot m"]) lab.shell("lab", words);
+  expect(address()).toBe("10.56.0.5/24\n");
+});
+
+test("a task waits for an engine's label, which a reload brings", () => {
+  const lab = managerLab(1, 1);
+  const state = () =>
+    lab.shell("m1", "sleep 25; docker service ps web --format '{{.CurrentState}} {{.Node}}'").stdout;
+  lab.shell("m1", "docker service create -d --name web --constraint engine.labels.disk==ssd whoami");
+  lab.shell("w1", `echo '{"labels": ["disk=ssd"], "log-opts": {}, "iptables": true}' > ${FILE}`);
+  expect(state()).toMatch(/^Pending /);
+  lab.shell("w1", "systemctl reload docker");
+  expect(state()).toMatch(/^Running .* w1\n$/);
+});
+
+test.each([
+  [
+    FILE,
+    '{"iptables": false}',
+    /"iptables": false in \/etc\/docker\/daemon.json of m; there are labels, bip/,
+  ],
+  [FILE, '{"mtu": "1400"}', /"mtu": "1400" in .*; 1400 would do/],
+  [FILE, '{"mtu": 1400,}', /is no object of JSON/],
+  [FILE, '{"default-address-pools": [{"base": "10.0.0.0/24", "size": 24}]}', /no free subnet for docker0/],
+  ["/etc/default/docker", 'DOCKER_OPTS="--mtu 1400"', /options of dockerd in \/etc\/default\/docker of m/],
+])("%s with %s is refused, and docker begins when it is gone", (file, text, refusal) => {
+  const lab = createLab({ source });
+  lab.shell("m", `docker run -d --name aa busybox sleep 100; echo '${text}' > ${file}`);
+  expect(() => lab.shell("m", "systemctl restart docker")).toThrow(refusal);
+  const again = `rm ${file}; systemctl restart docker; docker start aa; docker inspect aa -f '{{.State.Status}}'`;
+  expect(lab.shell("m", again).text).toBe("aa\nrunning\n");
+});
