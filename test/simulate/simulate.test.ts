@@ -19,8 +19,9 @@ it.each([36, 210, 477])("swarm %i goes on when nobody waits", (seed) => {
 // 40025: a root comes while a certificate is asked for. 40121: a network goes during a prune.
 // 50187: a container that is started anew hears of the address that it had asked for before.
 // 41139: the virtual address that a service had is given to another. 82162: the first manager is demoted, and the other starts anew.
+// 91086: containers are healthy before their tasks have come to wait for that.
 it.each([
-  25011, 25154, 35131, 40025, 40121, 41139, 50187, 82162,
+  25011, 25154, 35131, 40025, 40121, 41139, 50187, 82162, 91086,
 ])("swarm %i recovers from users who hardly wait", (seed) => {
   expect(simulate(seed, "restless").wrong).toEqual([]);
 });

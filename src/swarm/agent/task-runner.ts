@@ -222,6 +222,9 @@ export class TaskRunner {
       if (!isHealthy) this.unhealthy(container);
       else if (this.state === "starting") this.activate(container);
     };
+    // It may have been started long before, while the task waited for a network.
+    const status = container.health?.status ?? "starting";
+    if (status !== "starting") container.onHealth(status === "healthy");
   }
 
   private notStarted(err: string): void {
