@@ -51,7 +51,7 @@ export interface LabHandle {
   readonly seed: number;
   /** Virtual time, ns since the start. */
   readonly nowNs: number;
-  /** What imported machines leave out, a line each. */
+  /** What imported machines leave out, and engines of the page's daemon.json, a line each. */
   readonly notes: readonly string[];
   /** What came of the page's commands. */
   readonly results: readonly CommandResult[];

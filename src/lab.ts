@@ -180,7 +180,7 @@ export class Lab {
   private readonly boots = new Map<string, number>();
   /** Pinned source ports by machine; a machine that was started again has a list for each life. */
   private readonly portPins = new Map<string, Pinned<number>[]>();
-  /** What imported machines leave out. */
+  /** What imported machines leave out, and engines of the page's daemon.json. */
   readonly notes: string[] = [];
   private readonly prng: Prng;
 
@@ -204,7 +204,10 @@ export class Lab {
       imageTable(spec.images),
       spec.profile,
     );
-    for (const { name, docker } of spec.machines) if (docker) startDocker(this.machine(name), this.fabric);
+    for (const { name } of spec.machines.filter(({ docker }) => docker)) {
+      const { leftOut } = startDocker(this.machine(name), this.fabric).daemon;
+      this.notes.push(...leftOut.map((what) => `not modelled: ${what}`));
+    }
   }
 
   /** The machine of that name, which must exist. */

@@ -88,39 +88,55 @@ const AS_IT_IS: ReadonlyMap<string, readonly unknown[]> = new Map<string, readon
   ["log-driver", ["json-file", "local", "journald"]],
 ]);
 
-function parse(text: string, place: string): object {
+/** Null: it is no object of JSON. */
+function parse(text: string): object | null {
   try {
     const file: unknown = JSON.parse(text);
-    if (typeof file === "object" && file !== null && !Array.isArray(file)) return file;
+    return typeof file === "object" && !Array.isArray(file) ? file : null;
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
+    if (error instanceof SyntaxError) return null;
+    throw error;
   }
-  throw new NotModelledError(`dockerd that ends because ${place} is no object of JSON`);
 }
 
 /** Where people give dockerd options besides: a drop-in of its unit, and the file that Debian's unit reads. */
 const OF_UNIT = /^\/etc\/(?:default\/docker|systemd\/system\/docker\.service(?:\.d\/[^/]+\.conf)?)$/;
 const OPTIONS = /^\s*(?:DOCKER_OPTS=["']?\s*-|ExecStart=.*\s-)/m;
 
-/** Throws NotModelledError for a key that is not modelled, and for what a real engine would not begin with. */
-export function readDaemonConfig({ files, name }: Machine): DaemonConfig {
-  const other = [...files.keys()].find((path) => OF_UNIT.test(path) && OPTIONS.test(files.get(path)!));
-  if (other !== undefined)
-    throw new NotModelledError(`options of dockerd in ${other} of ${name}; ${CONFIG_FILE} is read`);
-  const text = files.get(CONFIG_FILE);
-  if (text === undefined) return DEFAULTS;
+export interface Configuration {
+  readonly config: DaemonConfig;
+  /** What the files say besides that is not modelled, or that a real engine would not begin with. */
+  readonly leftOut: readonly string[];
+}
+
+/**
+ * Throws NotModelledError for anything that is left out but `known`. Null, for a machine's first engine: nothing is refused, as a page
+ * may carry such a file only to show it.
+ */
+export function readDaemonConfig({ files, name }: Machine, known: readonly string[] | null): Configuration {
+  const leftOut = [...files.keys()]
+    .filter((path) => OF_UNIT.test(path) && OPTIONS.test(files.get(path)!))
+    .map((path) => `options of dockerd in ${path} of ${name}; ${CONFIG_FILE} is read`);
   const place = `${CONFIG_FILE} of ${name}`;
+  const file = parse(files.get(CONFIG_FILE) ?? "{}");
+  if (file === null) leftOut.push(`dockerd that ends because ${place} is no object of JSON`);
   const config = { ...DEFAULTS };
-  for (const [key, value] of Object.entries(parse(text, place))) {
+  for (const [key, value] of Object.entries(file ?? {})) {
     if (WITHOUT_EFFECT.has(key) || AS_IT_IS.get(key)?.includes(value)) continue;
-    const what = `${JSON.stringify(key)}: ${JSON.stringify(value)} in ${place}`;
-    if (!Object.hasOwn(CHECKS, key))
-      throw new NotModelledError(`${what}; there are ${Object.keys(CHECKS).join(", ")}`);
-    const [isGood, example] = CHECKS[key as keyof DaemonConfig];
-    if (!isGood(value)) throw new NotModelledError(`${what}; ${example} would do`);
-    Object.assign(config, { [key]: value });
+    const advice = adviceOn(key, value);
+    if (advice === null) Object.assign(config, { [key]: value });
+    else leftOut.push(`${JSON.stringify(key)}: ${JSON.stringify(value)} in ${place}; ${advice}`);
   }
-  return config;
+  const refused = leftOut.find((what) => known?.includes(what) === false);
+  if (refused !== undefined) throw new NotModelledError(refused);
+  return { config, leftOut };
+}
+
+/** What would do instead; null: it does. */
+function adviceOn(key: string, value: unknown): string | null {
+  if (!Object.hasOwn(CHECKS, key)) return `there are ${Object.keys(CHECKS).join(", ")}`;
+  const [isGood, example] = CHECKS[key as keyof DaemonConfig];
+  return isGood(value) ? null : `${example} would do`;
 }
 
 /** Whether docker0 is to have another subnet than it happens to have. */

@@ -9,7 +9,7 @@ import { WaitQueue } from "../sim/wait-queue.ts";
 import { formatRfc3339, wallTimeAt } from "../sim/wall-clock.ts";
 import { SysError } from "../util/errors.ts";
 import { after } from "./clock.ts";
-import { type DaemonConfig, readDaemonConfig } from "./daemon-config.ts";
+import type { Configuration, DaemonConfig } from "./daemon-config.ts";
 
 const COMM = "dockerd";
 
@@ -27,14 +27,16 @@ export class Daemon {
   readonly process: Process;
   /** As it was when the engine began, but for what it has been told to read again. */
   config: DaemonConfig;
+  /** What it does not do of its configuration. */
+  readonly leftOut: readonly string[];
   /** Hears that the program ends by its own fault. */
   onPanic: (() => void) | null = null;
   private readonly threads = new Set<Process>();
 
-  /** Throws as `readDaemonConfig` does, before anything is started. */
-  constructor(machine: Machine) {
+  constructor(machine: Machine, { config, leftOut }: Configuration) {
     this.machine = machine;
-    this.config = readDaemonConfig(machine);
+    this.config = config;
+    this.leftOut = leftOut;
     const forever = new WaitQueue();
     this.process = machine.spawn(COMM, machine.hostNs, function* () {
       for (;;) yield* waitFor(forever);

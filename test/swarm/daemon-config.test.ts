@@ -44,3 +44,11 @@ test.each([
   const again = `rm ${file}; systemctl restart docker; docker start aa; docker inspect aa -f '{{.State.Status}}'`;
   expect(lab.shell("m", again).text).toBe("aa\nrunning\n");
 });
+
+test("what is not modelled of a page's file is left out with a note, at every start", () => {
+  const text = '{ "userland-proxy": false, "labels": ["a=b"] }';
+  const lab = createLab({ source: `${source}\`\`\`json ${FILE}\n${text}\n\`\`\`\n` });
+  expect(lab.notes).toEqual([expect.stringMatching(/^not modelled: "userland-proxy": false in /)]);
+  for (const words of ["crash m", "boot m"]) lab.shell("lab", words);
+  expect(lab.shell("m", "docker info -f '{{.Labels}}'").text).toBe("[a=b]\n");
+});

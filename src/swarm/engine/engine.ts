@@ -79,7 +79,7 @@ export class Engine {
     this.images = new Map(fabric.images);
     const prng = fabric.prng.stream(`engine/${machine.name}`);
     this.prng = life === "" ? prng : prng.stream(life);
-    this.daemon = new Daemon(machine);
+    this.daemon = new Daemon(machine, readDaemonConfig(machine, engineOf(machine)?.daemon.leftOut ?? null));
     this.swarm = new Membership(this);
     this.attachers = new Attachers(fabric.sim);
     this.execIds = this.prng.stream("execs");
@@ -119,7 +119,7 @@ export class Engine {
   /** SIGHUP (daemon/reload.go): of what is modelled only the labels can change while it runs. */
   reload(): void {
     const { daemon } = this;
-    const config = { ...daemon.config, labels: readDaemonConfig(this.machine).labels };
+    const config = { ...daemon.config, labels: readDaemonConfig(this.machine, daemon.leftOut).config.labels };
     if (isSameConfig(config, daemon.config)) return;
     daemon.config = config;
     this.membership?.agent.presentAgain();
