@@ -261,3 +261,15 @@ it("a manager whose log was removed is refused", () => {
   const lab = createLab({ source: page(1, "m1$ rm -r /var/lib/docker/swarm/raft\n") });
   expect(() => lab.shell("m1", "systemctl restart docker")).toThrow(/not modelled: .*\.wal is missing/);
 });
+
+it.each([
+  ["sed -i 8d certificates/swarm-node.crt", /swarm-node\.crt is no certificate of a node/],
+  ["sed -i 6d certificates/swarm-root-ca.crt", /swarm-root-ca\.crt is no root of a swarm/],
+  ["echo [null] > state.json", /state\.json has a manager without an address/],
+  [`echo '{"ListenAddr":5}' > docker-state.json`, /docker-state\.json is not as docker writes it/],
+])("after `%s` an engine says which file it cannot begin with", (damage, refusal) => {
+  const lab = createLab({ source: page(1, "") });
+  expect(() => lab.shell("m1", `cd /var/lib/docker/swarm; ${damage}; systemctl restart docker`)).toThrow(
+    refusal,
+  );
+});

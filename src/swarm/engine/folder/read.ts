@@ -4,10 +4,11 @@
  */
 import type { Machine } from "../../../host/machine.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { parseIp4 } from "../../../wire/address.ts";
 import type { Certificate } from "../../join.ts";
 import type { RaftDisk } from "../../manager/manager.ts";
 import { expiry } from "../../swarm-errors.ts";
-import { allFromPem, readCertificate } from "../../wire/tls/certificate.ts";
+import { allFromPem, isReadable, readCertificate } from "../../wire/tls/certificate.ts";
 import { givenRoot, p256Certificate, secretOf } from "../../wire/tls/given-root.ts";
 import { decrypted, isEncrypted } from "../../wire/tls/key-file.ts";
 import { addressesNow, NOWHERE, type StartConfig } from "../node-addresses.ts";
@@ -50,7 +51,7 @@ export function readFolder(machine: Machine, before: Folder | null = null): Fold
     return null;
   }
   const config = dataOf<State>(state);
-  if (config === null) throw unreadable(`${STATE} is no JSON`);
+  if (config === null || !hasTexts(config)) throw unreadable(`${STATE} is not as docker writes it`);
   if (key === undefined) throw unreadable(`${KEY} is missing`);
   const addresses = addressesNow(config, before?.addresses ?? NOWHERE, machine);
   const named = namedIn(chain, files.get(ROOT) ?? "");
@@ -59,7 +60,7 @@ export function readFolder(machine: Machine, before: Folder | null = null): Fold
   const hadLog = isOpen(before) && before.raft !== null && before.certificate.nodeId === named.nodeId;
   if (hadLog && raft === null && before.remotes.length === 1)
     throw unreadable(`the only manager's ${LOG} is missing`);
-  const remotes = dataOf<readonly { readonly addr: string }[]>(files.get(PEERS) ?? "");
+  const remotes = remotesIn(files.get(PEERS) ?? "");
   const diskWith = (plain: string, unlockKey: string): SwarmDisk | null => {
     const own = givenRoot(chain, plain);
     if (own === null) return null;
@@ -68,7 +69,7 @@ export function readFolder(machine: Machine, before: Folder | null = null): Fold
     const { DefaultAddressPool, SubnetSize, DataPathPort } = { ...NO_FOUNDING, ...config };
     const founding = { DefaultAddressPool, SubnetSize, DataPathPort };
     const disk = newDisk({ ...named, credentials }, addresses, founding, config.RemoteAddr);
-    if (Array.isArray(remotes)) disk.remotes = remotes.map(({ addr }) => addr);
+    if (remotes !== null) disk.remotes = remotes;
     return { ...disk, isJoining: config.JoinInProgress === true, raft, unlockKey };
   };
   if (!isEncrypted(key)) return diskWith(key, "") ?? { addresses, reason: keyRefusal(key) };
@@ -95,12 +96,24 @@ export function readBackup(machine: Machine, isForced: boolean): SwarmDisk | nul
 /** Who a node is by its certificate, and whom it trusts. */
 function namedIn(chain: string, rootText: string): Omit<Certificate, "credentials"> {
   const root = p256Certificate(rootText);
-  if (root === null) throw unreadable(`${ROOT} is no root of a swarm`);
+  if (root === null || !isReadable(root)) throw unreadable(`${ROOT} is no root of a swarm`);
   const own = p256Certificate(chain);
-  const subject = own === null ? null : readCertificate(own).subject;
+  const subject = own === null || !allFromPem(chain).every(isReadable) ? null : readCertificate(own).subject;
   const role = (["manager", "worker"] as const).find((one) => subject?.unit === `swarm-${one}`);
   if (role === undefined) throw unreadable(`${CERTIFICATE} is no certificate of a node`);
   return { nodeId: subject!.name, role, root };
+}
+
+const hasTexts = (config: State): boolean =>
+  Object.entries(config).every(([key, value]) => !key.endsWith("Addr") || typeof value === "string");
+
+/** `address:port` of each manager; null: the file has no list. */
+function remotesIn(text: string): string[] | null {
+  const peers = dataOf<readonly ({ readonly addr?: unknown } | null)[]>(text);
+  if (!Array.isArray(peers)) return null;
+  const remotes = peers.map((peer) => String(peer?.addr));
+  if (remotes.every((addr) => parseIp4(addr.replace(/:\d+$/, "")) !== null)) return remotes;
+  throw unreadable(`${PEERS} has a manager without an address such as 10.0.0.1:2377`);
 }
 
 /** Go's crypto/tls, X509KeyPair. */

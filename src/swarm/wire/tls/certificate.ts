@@ -265,6 +265,18 @@ function isTrusted(certificate: Certificate, others: readonly Uint8Array[], root
     .some((issuer) => isSignedBy(issuer, root) && isSignedBy(certificate, issuer));
 }
 
+/** False: somebody has changed its bytes so that it cannot be read, or its key cannot be used. Nothing else here expects that. */
+export function isReadable(bytes: Uint8Array): boolean {
+  try {
+    const certificate = readCertificate(bytes);
+    isSignedBy(certificate, certificate);
+    return Number.isFinite(certificate.untilNs);
+  } catch (error) {
+    if (error instanceof TypeError) return false;
+    throw error;
+  }
+}
+
 /** Why who shows this certificate is not to be believed (Go crypto/x509, Certificate.Verify); null: he is. `nowNs`: virtual. */
 export function distrust(
   certificate: Certificate,

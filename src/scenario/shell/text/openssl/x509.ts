@@ -3,6 +3,7 @@ import { sha1 } from "@noble/hashes/legacy.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { EPOCH_SECONDS } from "../../../../sim/wall-clock.ts";
 import { allFromPem, pem, validity } from "../../../../swarm/wire/tls/certificate.ts";
+import type { ToolOutput } from "../../../../tools/tool.ts";
 import { NotModelledError, SysError, UsageError } from "../../../../util/errors.ts";
 import { output, type Utility, type UtilityContext } from "../utility.ts";
 import { CertificateText, hexText } from "./certificate-text.ts";
@@ -42,19 +43,16 @@ function optionsOf(argv: readonly string[]): Map<string, string> {
   return options;
 }
 
+const unable = (what: string, file = "<stdin>"): UsageError =>
+  new UsageError(`Could not ${what} certificate from ${file}\nUnable to load certificate`, 1);
+
 /** The first one of a file or of the standard input. */
 function load(file: string | undefined, context: UtilityContext): CertificateText {
-  const unable = (what: string): UsageError =>
-    new UsageError(`Could not ${what} certificate from ${file ?? "<stdin>"}\nUnable to load certificate`, 1);
-  try {
-    const text = context.read(file ?? "-");
-    const [bytes] = allFromPem(text.slice(text.indexOf("-----BEGIN CERTIFICATE-----")));
-    const certificate = bytes === undefined ? null : CertificateText.of(bytes);
-    if (certificate === null) throw unable("read");
-    return certificate;
-  } catch (error) {
-    throw error instanceof SysError ? unable("open file or uri for loading") : error;
-  }
+  const text = context.read(file ?? "-");
+  const [bytes] = allFromPem(text.slice(text.indexOf("-----BEGIN CERTIFICATE-----")));
+  const certificate = bytes === undefined ? null : CertificateText.of(bytes);
+  if (certificate === null) throw unable("read", file);
+  return certificate;
 }
 
 function fingerprint(bytes: Uint8Array, options: ReadonlyMap<string, string>): string {
@@ -64,7 +62,21 @@ function fingerprint(bytes: Uint8Array, options: ReadonlyMap<string, string>): s
 
 export const x509: Utility = (argv, context) => {
   const options = optionsOf(argv);
-  const certificate = load(options.get("in"), context);
+  const file = options.get("in");
+  try {
+    return shown(load(file, context), options, context);
+  } catch (error) {
+    if (error instanceof SysError) throw unable("open file or uri for loading", file);
+    // A part that every certificate has is not there.
+    throw error instanceof TypeError ? unable("read", file) : error;
+  }
+};
+
+function shown(
+  certificate: CertificateText,
+  options: ReadonlyMap<string, string>,
+  context: UtilityContext,
+): ToolOutput {
   const { bytes } = certificate;
   let text = "";
   let errors = "";
@@ -80,4 +92,4 @@ export const x509: Utility = (argv, context) => {
     return output(options.has("noout") ? text : text + pem("CERTIFICATE", bytes), 0, errors);
   const expires = EPOCH_SECONDS + validity(bytes).untilNs / 1e9 <= context.epochSeconds + Number(seconds);
   return output(`${text}Certificate will ${expires ? "" : "not "}expire\n`, Number(expires), errors);
-};
+}
