@@ -72,20 +72,24 @@ const CHECKS: Readonly<Record<keyof DaemonConfig, readonly [Check, example: stri
   "dns-opts": [listOf(isText), '["ndots:2"]'],
 };
 
-/** About disks, images and the engine's own log: no packet of a lab depends on them. */
-const WITHOUT_EFFECT: ReadonlySet<string> = new Set(
-  `builder debug default-ulimits exec-opts experimental features insecure-registries log-level log-opts max-concurrent-downloads
-  max-concurrent-uploads registry-mirrors storage-driver storage-opts`.split(/\s+/),
-);
+/** About building, pulling and pushing images, which have no contents here. */
+const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
+  "builder",
+  "max-concurrent-downloads",
+  "max-concurrent-uploads",
+]);
 
-/** Keys of which only these values are modelled: what an engine does anyway, or the same for `docker logs`. */
+/** Keys of which only these values are modelled: what an engine does anyway. */
 const AS_IT_IS: ReadonlyMap<string, readonly unknown[]> = new Map<string, readonly unknown[]>([
   ["iptables", [true]],
   ["ip-forward", [true]],
   ["userland-proxy", [true]],
   ["ipv6", [false]],
   ["live-restore", [false]],
-  ["log-driver", ["json-file", "local", "journald"]],
+  ["log-driver", ["json-file"]],
+  ["storage-driver", ["overlay2"]],
+  ["debug", [false]],
+  ["experimental", [false]],
 ]);
 
 /** Null: it is no object of JSON. */

@@ -273,3 +273,10 @@ it.each([
     refusal,
   );
 });
+
+it("a new root takes the place of what somebody has written into its file", () => {
+  const lab = createLab({ source: page(1, "") });
+  const root = "/var/lib/docker/swarm/certificates/swarm-root-ca.crt";
+  lab.shell("m1", `echo junk > ${root}; docker swarm ca --rotate -q; sleep 5`);
+  expect(lab.shell("m1", `cat ${root}`).stdout).toBe(lab.shell("m1", "docker swarm ca").stdout);
+});

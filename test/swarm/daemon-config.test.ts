@@ -21,7 +21,7 @@ test("a task waits for an engine's label, which a reload brings", () => {
   const state = () =>
     lab.shell("m1", "sleep 25; docker service ps web --format '{{.CurrentState}} {{.Node}}'").stdout;
   lab.shell("m1", "docker service create -d --name web --constraint engine.labels.disk==ssd whoami");
-  lab.shell("w1", `echo '{"labels": ["disk=ssd"], "log-opts": {}, "iptables": true}' > ${FILE}`);
+  lab.shell("w1", `echo '{"labels": ["disk=ssd"], "builder": {}, "iptables": true}' > ${FILE}`);
   expect(state()).toMatch(/^Pending /);
   lab.shell("w1", "systemctl reload docker");
   expect(state()).toMatch(/^Running .* w1\n$/);
@@ -34,6 +34,7 @@ test.each([
     /"iptables": false in \/etc\/docker\/daemon.json of m; there are labels, bip/,
   ],
   [FILE, '{"mtu": "1400"}', /"mtu": "1400" in .*; 1400 would do/],
+  [FILE, '{"log-driver": "journald"}', /"log-driver": "journald" in /],
   [FILE, '{"mtu": 1400,}', /is no object of JSON/],
   [FILE, '{"default-address-pools": [{"base": "10.0.0.0/24", "size": 24}]}', /no free subnet for docker0/],
   ["/etc/default/docker", 'DOCKER_OPTS="--mtu 1400"', /options of dockerd in \/etc\/default\/docker of m/],

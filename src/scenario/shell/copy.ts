@@ -2,9 +2,9 @@
 import { ownerOf, ownersOf } from "../../host/file-owners.ts";
 import { linksOf } from "../../host/links.ts";
 import { plainPath } from "../../host/working-files.ts";
-import { SysError, strerror, UsageError } from "../../util/errors.ts";
+import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
 import { type Builtin, now } from "./builtin.ts";
-import { sinkNamed } from "./descriptor-files.ts";
+import { isOwnInput, sinkNamed } from "./descriptor-files.ts";
 import type { RunningShell } from "./place.ts";
 import type { Io } from "./streams.ts";
 import { getopt, lastValue, type Options } from "./text/utility.ts";
@@ -81,6 +81,7 @@ function copyOne(
   const { fileView } = shell;
   const { flags } = options;
   const isMove = command === "mv";
+  if (isOwnInput(name)) throw new NotModelledError(`${command} of ${name}; \`cat > FILE\` does the same`);
   const keeps = isMove || flags.has("a") || flags.has("p");
   const fails = isMove ? `cannot move '${name}' to` : null;
   if (fileView.kind(name.replace(/\/\.?$/, "")) === "folder") {

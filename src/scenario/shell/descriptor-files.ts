@@ -1,5 +1,5 @@
 /** Names of files that stand for what a process has open (proc_pid_fd(5), tty(4)): who writes there writes into a stream. */
-import { NotModelledError } from "../../util/errors.ts";
+import { NotModelledError, SysError } from "../../util/errors.ts";
 import type { RunningShell } from "./place.ts";
 import { Input, type Io, NOWHERE, type Sink } from "./streams.ts";
 
@@ -18,8 +18,8 @@ const OF_MAIN: ReadonlyMap<string, "stdout" | "stderr"> = new Map([
 ]);
 
 /**
- * Where text goes that a command with the descriptors `io` writes to a name; undefined: into a file. Throws SysError for links that
- * go round, NotModelledError for the terminal of a container.
+ * Where text goes that a command with the descriptors `io` writes to a name; undefined: into a file. Throws SysError for a descriptor
+ * that is not open and links that go round, NotModelledError for the terminal of a container.
  */
 export function sinkNamed(name: string, io: Io, { fileView, place }: Opener): Sink | undefined {
   const path = fileView.whole(name);
@@ -34,8 +34,13 @@ export function sinkNamed(name: string, io: Io, { fileView, place }: Opener): Si
   if (ofMain !== undefined) return { write: (text) => userland?.log(ofMain, text) };
   const fd = STANDARD.get(path) ?? Number(OWN.exec(path)?.[1]);
   const stream = fd === 1 ? io.out : fd === 2 ? io.err : io.more?.get(fd);
-  return fileView.pipes.get(path) ?? (stream instanceof Input ? undefined : stream);
+  const sink = fileView.pipes.get(path) ?? (stream instanceof Input ? undefined : stream);
+  if (sink === undefined && fd > 2 && fileView.kind(path) === null) throw new SysError("ENOENT", name);
+  return sink;
 }
+
+/** Whether who reads that name reads his own standard input. */
+export const isOwnInput = (name: string): boolean => name === "/dev/stdin" || OWN.exec(name)?.[1] === "0";
 
 /** Writes as a program does that opens a name, be it a file's or a descriptor's. Throws SysError. */
 export function writeNamed(name: string, text: string, io: Io, shell: Opener): void {

@@ -46,8 +46,8 @@ const DEVICES: ReadonlySet<string> = new Set([
   "/dev/stderr",
   "/dev/tty",
 ]);
-/** The standard streams of a process, by number. */
-const STREAMS = /^\/(?:dev|proc\/(?:self|1))\/fd\/[012]$/;
+/** Where a process prints, by number. */
+const STREAMS = /^\/(?:dev|proc\/(?:self|1))\/fd\/[12]$/;
 const isDevice = (path: string): boolean => DEVICES.has(path) || STREAMS.test(path);
 
 /** What `shopt` says of names: dotglob, nocaseglob, globstar. */

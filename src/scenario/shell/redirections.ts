@@ -2,7 +2,7 @@
 import type { Co } from "../../host/process.ts";
 import { SysError, strerror } from "../../util/errors.ts";
 import type { ProcessPart, Redirect, Word } from "./ast.ts";
-import { type Opener, sinkNamed } from "./descriptor-files.ts";
+import { isOwnInput, type Opener, sinkNamed } from "./descriptor-files.ts";
 import type { Dialect } from "./dialect.ts";
 import type { Expander } from "./expand.ts";
 import type { FileView } from "./files.ts";
@@ -134,7 +134,7 @@ class Redirections {
   }
 
   private read(fd: number, target: string): Refused | null {
-    if (target === "/dev/stdin") this.put(fd, this.outer.input);
+    if (isOwnInput(target)) this.put(fd, this.outer.input);
     else
       try {
         if (this.files.kind(target) === "folder") this.put(fd, new Input(""));

@@ -6,7 +6,7 @@ import type { ToolOutput } from "../../tools/tool.ts";
 import { SysError, strerror, UsageError } from "../../util/errors.ts";
 import { bufferingOf } from "./buffering.ts";
 import { CalledCommands, CommandWanted } from "./called-commands.ts";
-import { writeNamed } from "./descriptor-files.ts";
+import { isOwnInput, writeNamed } from "./descriptor-files.ts";
 import { ENDLESS, LimitError, PIECE } from "./limits.ts";
 import { drained, Pipe } from "./pipe.ts";
 import { isBusybox, type RunningShell } from "./place.ts";
@@ -58,7 +58,7 @@ function utilityContext(
       return whole.get();
     },
     read: (path) =>
-      path === "-" || path === "/dev/stdin" ? whole.get() : commands.once(() => shell.fileView.read(path)),
+      path === "-" || isOwnInput(path) ? whole.get() : commands.once(() => shell.fileView.read(path)),
     write: (path, text) => commands.once(() => writeNamed(path, text, io, shell)),
     kind: (path) => shell.fileView.kind(path),
     writtenNs: (path) => shell.fileView.writtenNs(path),

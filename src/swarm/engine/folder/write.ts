@@ -48,12 +48,16 @@ export function emptyFolder(files: DatedFiles, folder = FOLDER): void {
   if (inside.length > 0) files.set(folder, "");
 }
 
-/** Writes all files when the node begins and when it gets or loses a log. What a user does to them in between stays. */
+/**
+ * Writes all files when the node begins and when it gets or loses a log, and its certificates when they are others. What a user does to
+ * them in between stays.
+ */
 class FolderKeeper implements FileKeeper {
   private readonly owner: FolderOwner;
   /** What the files are of; undefined: nobody has looked yet. */
   private disk: Folder | null | undefined;
   private raft: RaftDisk | null = null;
+  private certificate: SwarmDisk["certificate"] | null = null;
 
   constructor(owner: FolderOwner) {
     this.owner = owner;
@@ -63,15 +67,18 @@ class FolderKeeper implements FileKeeper {
     const { disk } = this.owner;
     const raft = isOpen(disk) ? disk.raft : null;
     const before = this.disk;
-    if (disk === before && raft === this.raft) return;
+    const certificate = isOpen(disk) ? disk.certificate : null;
+    const isSame = disk === before && raft === this.raft;
+    if (isSame && certificate === this.certificate) return;
+    this.certificate = certificate;
     this.disk = disk;
     this.raft = raft;
-    if (isOpen(disk)) this.write(files, disk);
+    if (isOpen(disk)) this.write(files, disk, isSame);
     else if (disk === null && before !== undefined) emptyFolder(files);
     files.set(FOLDER, "");
   }
 
-  private write(files: DatedFiles, disk: SwarmDisk): void {
+  private write(files: DatedFiles, disk: SwarmDisk, onlyCertificates: boolean): void {
     const { raft } = disk;
     const issuedNs = validity(disk.certificate.credentials.certificate).fromNs + DATED_BACK_NS;
     const tell = (name: string, mode: number, text: () => string): void => {
@@ -82,6 +89,7 @@ class FolderKeeper implements FileKeeper {
     tell(CERTIFICATE, 0o644, () => chainText(disk.certificate.credentials));
     tell(KEY, 0o600, () => this.keyText(disk));
     tell(ROOT, 0o644, () => pem("CERTIFICATE", disk.certificate.root));
+    if (onlyCertificates) return;
     tell(STATE, 0o600, () => stateText(disk));
     tell(PEERS, 0o600, () => this.peersText(disk));
     tell(`${FOLDER}worker/tasks.db`, 0o644, () => "");

@@ -3,6 +3,7 @@
 import { toBase64 } from "../../../../util/base64.ts";
 import { bytewise, joinedText, utf8Encode } from "../../../../util/utf8.ts";
 import { getopt, joinLines, output, type Utility } from "../utility.ts";
+import { hexText } from "./certificate-text.ts";
 
 const WIDTH = /.{1,64}/g;
 
@@ -15,5 +16,5 @@ export const rand: Utility = (argv, context) => {
   const text = bytewise(context.read("/dev/urandom").slice(0, count)).slice(0, count);
   if (flags.has("b")) return output(joinLines(toBase64(utf8Encode(text)).match(WIDTH) ?? []));
   if (!flags.has("h")) return output(joinedText(text));
-  return output(`${Array.from(utf8Encode(text), (byte) => byte.toString(16).padStart(2, "0")).join("")}\n`);
+  return output(`${hexText(utf8Encode(text), "")}\n`);
 };
