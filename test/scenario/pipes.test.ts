@@ -143,6 +143,7 @@ describe("process substitution", () => {
     ["ls none 2> >(cut -c1-3)", "ls:\n"],
     ["yes > >(head -2); echo $?", "y\ny\n141\n"],
     ["f() { cat $1; echo $1; }; f <(echo a); f <(echo b)", "a\n/dev/fd/63\nb\n/dev/fd/63\n"],
+    ["echo a | tee /dev/fd/7 2>&1 > /dev/null", "tee: /dev/fd/7: No such file or directory\n"],
     ["echo >(true) <(true)", "/dev/fd/63 /dev/fd/62\n"],
     ["seq 2 | { tee >(cat) >(cat); }", "1\n2\n1\n2\n1\n2\n"],
     ["while read n; do echo $n; break; done < <(yes 7)", "7\n"],

@@ -1,5 +1,5 @@
 /** Names of files that stand for what a process has open (proc_pid_fd(5), tty(4)): who writes there writes into a stream. */
-import { NotModelledError } from "../../util/errors.ts";
+import { NotModelledError, SysError } from "../../util/errors.ts";
 import type { RunningShell } from "./place.ts";
 import { Input, type Io, NOWHERE, type Sink } from "./streams.ts";
 
@@ -19,7 +19,7 @@ const OF_MAIN: ReadonlyMap<string, "stdout" | "stderr"> = new Map([
 
 /**
  * Where text goes that a command with the descriptors `io` writes to a name; undefined: into a file. Throws SysError for links that
- * go round, NotModelledError for the terminal of a container.
+ * go round and descriptors that are not open, NotModelledError for the terminal of a container.
  */
 export function sinkNamed(name: string, io: Io, { fileView, place }: Opener): Sink | undefined {
   const path = fileView.whole(name);
@@ -34,7 +34,9 @@ export function sinkNamed(name: string, io: Io, { fileView, place }: Opener): Si
   if (ofMain !== undefined) return { write: (text) => userland?.log(ofMain, text) };
   const fd = STANDARD.get(path) ?? Number(OWN.exec(path)?.[1]);
   const stream = fd === 1 ? io.out : fd === 2 ? io.err : io.more?.get(fd);
-  return fileView.pipes.get(path) ?? (stream instanceof Input ? undefined : stream);
+  const sink = fileView.pipes.get(path) ?? stream;
+  if (sink === undefined && fd > 2 && !place.files.has(path)) throw new SysError("ENOENT", name);
+  return sink instanceof Input ? undefined : sink;
 }
 
 /** Whether who reads that name reads his own standard input. */

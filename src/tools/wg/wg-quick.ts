@@ -139,7 +139,7 @@ class Tunnel {
 
   /** The same with a text as its last operand, as `<(…)` gives it. */
   private *withFile(text: string, ...argv: string[]): Co<void> {
-    const { files } = this.context;
+    const { files } = this.context.machine;
     const name = "/dev/fd/63";
     files.set(name, text);
     try {
