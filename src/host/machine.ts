@@ -6,6 +6,7 @@ import { nicOf } from "../net/drivers/nic.ts";
 import { tcpOf } from "../net/tcp/tcp-net.ts";
 import { TcpSock } from "../net/tcp/tcp-sock.ts";
 import { tcpDone } from "../net/tcp/tcp-state.ts";
+import { WaitQueue } from "../sim/wait-queue.ts";
 import { SysError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import { Cpu } from "./cpu.ts";
@@ -36,8 +37,14 @@ export const DEBIAN_12: ProgramVersions = {
   iptables: { version: "1.8.9", protocolNumbers: true },
 };
 
+/** Has the name that a machine takes when it boots. */
+export const HOSTNAME_FILE = "/etc/hostname";
+
 export class Machine {
+  /** By which the lab knows it. */
   readonly name: string;
+  /** Woken when it has another `hostname`. */
+  readonly renamed = new WaitQueue();
   versions = DEBIAN_12;
   kernel: Kernel;
   /** false from a power failure to the next boot. */
@@ -58,11 +65,28 @@ export class Machine {
   /** The Docker engine (`swarm/engine.ts`), null on a machine without Docker. */
   engine: unknown = null;
   private nextPid = 1500;
+  private readonly renamings: { readonly atNs: number; readonly hostname: string }[] = [];
 
   constructor(name: string, kernel: Kernel) {
     this.name = name;
     this.kernel = kernel;
     this.cpu = new Cpu(kernel.sim, kernel.owner);
+  }
+
+  /** What it calls itself (uname(2)). */
+  get hostname(): string {
+    return this.hostnameAt(Infinity);
+  }
+
+  hostnameAt(ns: number): string {
+    return this.renamings.findLast(({ atNs }) => atNs <= ns)?.hostname ?? this.name;
+  }
+
+  /** sethostname(2) */
+  rename(hostname: string): void {
+    if (hostname === this.hostname) return;
+    this.renamings.push({ atNs: this.kernel.sim.now, hostname });
+    this.renamed.wake();
   }
 
   get hostNs(): NetNs {
@@ -130,6 +154,7 @@ export class Machine {
     this.kernel = kernel;
     this.cpu.owner = kernel.owner;
     this.isOn = true;
+    this.rename(/^[^#\s]\S*/m.exec(this.files.get(HOSTNAME_FILE) ?? "")?.[0] ?? this.name);
   }
 
   /** Forgets an ended process. */

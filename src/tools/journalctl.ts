@@ -138,11 +138,11 @@ function chosenEntries(
     .filter(({ atNs, text }) => atNs >= since && atNs <= until && (grep === null || grep.test(text)));
 }
 
-function textOf(entries: readonly JournalEntry[], { output }: JournalArgs, { name }: Machine): string {
+function textOf(entries: readonly JournalEntry[], { output }: JournalArgs, machine: Machine): string {
   const line = ({ atNs, comm, pid, text }: JournalEntry): string => {
     if (output === "cat") return `${text}\n`;
     const from = pid === 0 ? comm : `${comm}[${pid}]`;
-    return `${stamp(atNs, output)} ${name} ${from}: ${text}\n`;
+    return `${stamp(atNs, output)} ${machine.hostnameAt(atNs)} ${from}: ${text}\n`;
   };
   return entries.map(line).join("");
 }

@@ -47,7 +47,7 @@ export const whoami: Tool<WhoamiArgs, ToolOutput> = {
     return {
       stdout: "",
       stderr: "",
-      status: yield* server({ hostname: machine.name, port, udpPorts })(process),
+      status: yield* server({ hostname: machine.hostname, port, udpPorts })(process),
     };
   },
   render: (output) => output,

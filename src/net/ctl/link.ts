@@ -73,7 +73,7 @@ export type LinkSpec =
 
 const NET_ADDR_RANDOM = 1;
 const NET_ADDR_SET = 3;
-const IFNAMSIZ = 16;
+export const IFNAMSIZ = 16;
 const MAX_VNI = 0xffffff;
 /** Kinds that look to their MTU themselves when they are made. */
 const SIZED: ReadonlySet<string> = new Set(["ipip", "gre", "gretap", "vlan", "macvlan"]);

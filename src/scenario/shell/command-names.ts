@@ -11,7 +11,7 @@ export const UNMODELLED: ReadonlySet<string> = new Set(
     "dockerd domainname dpkg du ebtables enable expiry factor faillog fallocate fc file fincore findfs " +
     "findmnt firewall-cmd fmt fping free fsck fsfreeze fstab-decode fstrim ftp fuser genl " +
     "getenforce getopt getty git gpasswd gpg groupadd groupdel groupmems groupmod grpck grpconv " +
-    "grpunconv gunzip gzexe gzip halt hardlink help history hostid hostnamectl htop hwclock ifstat " +
+    "grpunconv gunzip gzexe gzip halt hardlink help history hostid htop hwclock ifstat " +
     "infocmp infotocap insmod install installkernel ipcalc ipcmk ipcrm ipcs iperf ipmaddr ipset " +
     "iptables-apply iptables-nft iptables-persistent iptables-translate iptunnel ipvsadm-restore " +
     "ipvsadm-save ischroot isosize journalctl killall5 kubectl last lastb lastlog ldattach less link " +

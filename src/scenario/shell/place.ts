@@ -40,7 +40,8 @@ export interface ShellPlace {
 }
 
 /** The name of the machine, or of the container that the shell is in (UTS namespace). */
-export const hostnameOf = ({ userland, machine }: ShellPlace): string => userland?.hostname ?? machine.name;
+export const hostnameOf = ({ userland, machine }: ShellPlace): string =>
+  userland?.hostname ?? machine.hostname;
 
 /** In a container whose shell and small programs are busybox. */
 export const isBusybox = ({ userland }: ShellPlace): boolean => userland?.tools.has("ip") === true;

@@ -53,7 +53,7 @@ export const watch: Builtin = function* (shell, argv, io) {
       const { ns } = shell.place;
       const inner = { input: new Input(""), out, err: out };
       yield* waitChild(shell.spawn("sh", ns, systemShell(shell), (one) => one.run(command, inner)));
-      const at = `${shell.place.machine.name}: ${formatCtime(wallTime(kernel.sim))}`;
+      const at = `${shell.place.machine.hostname}: ${formatCtime(wallTime(kernel.sim))}`;
       const gap = " ".repeat(Math.max(1, (columns ?? COLUMNS) - every.length - at.length));
       shown = `${title ? `${every}${gap}${at}\n\n` : ""}${out.text}`;
       // Line by line over what is there: a terminal keeps what is cleared at once as lines above.

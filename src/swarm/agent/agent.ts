@@ -3,6 +3,9 @@
  * network with its load balancer for as long as the node is part of the swarm. It knows of the swarm what its session says.
  */
 import { type Co, sleep } from "../../host/process.ts";
+import type { Waiter } from "../../sim/wait-queue.ts";
+import { after } from "../clock.ts";
+import { DockerError } from "../docker-error.ts";
 import type { Container } from "../engine/container.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { AssignmentsMessage, SessionMessage } from "../manager/api.ts";
@@ -22,6 +25,8 @@ import type { DispatcherSession } from "./session.ts";
 import { type RunnerHost, type StatusReport, TaskRunner } from "./task-runner.ts";
 
 const END_POLL_NS = 50_000_000;
+/** nodeUpdatePeriod of agent.go */
+const NODE_UPDATE_NS = 20_000_000_000;
 
 export class Agent implements RunnerHost {
   readonly engine: Engine;
@@ -37,6 +42,7 @@ export class Agent implements RunnerHost {
   private readonly ending = new Set<string>();
   private attachments: ReadonlyMap<string, number> = new Map();
   private stopped = false;
+  private nameWatcher: Waiter | null = null;
 
   constructor(engine: Engine, dispatcher: DispatcherSession) {
     this.engine = engine;
@@ -46,6 +52,21 @@ export class Agent implements RunnerHost {
 
   start(): void {
     this.dispatcher.start();
+    this.watchName(this.engine.sim.now, this.engine.machine.hostname);
+  }
+
+  /** It looks at its machine at a steady pace from `sinceNs` on; nothing but a new name is worth an event. */
+  private watchName(sinceNs: number, known: string): void {
+    const { machine, sim } = this.engine;
+    const look = (): void => {
+      if (this.stopped) return;
+      if (machine.hostname !== known) this.presentAgain();
+      this.watchName(sinceNs, machine.hostname);
+    };
+    this.nameWatcher = {
+      onWake: () => after(sim, NODE_UPDATE_NS - ((sim.now - sinceNs) % NODE_UPDATE_NS), look),
+    };
+    machine.renamed.add(this.nameWatcher);
   }
 
   /** The managers are to hear again what the node is. */
@@ -62,6 +83,7 @@ export class Agent implements RunnerHost {
   /** After it has left, or when the machine has lost its power. */
   stop(): void {
     this.stopped = true;
+    if (this.nameWatcher !== null) this.engine.machine.renamed.remove(this.nameWatcher);
     this.logs.stop();
     this.dispatcher.stop();
   }
@@ -201,7 +223,16 @@ export class Agent implements RunnerHost {
     const { controller, daemon } = this.engine;
     for (const { id } of controller.networks.filter((one) => one.ingress && one.id !== ingress?.id))
       controller.deleteOverlay(id);
-    if (ingress === undefined) return;
-    daemon.go(() => controller.createOverlay(ingress, () => this.attachments.get(ingress.id)));
+    if (ingress !== undefined) daemon.go(() => this.createIngress(ingress));
+  }
+
+  private *createIngress(ingress: NetworkObject): Co<void> {
+    const { controller, daemon } = this.engine;
+    try {
+      yield* controller.createOverlay(ingress, () => this.attachments.get(ingress.id));
+    } catch (error) {
+      if (!(error instanceof DockerError)) throw error;
+      daemon.log("error", `Failed creating ingress network: ${error.message}`);
+    }
   }
 }

@@ -50,7 +50,8 @@ export class LogPublisher {
   }
 
   private containersOf({ selector: { serviceIds, taskIds } }: SubscriptionMessage): Container[] {
-    return this.engine.containers.filter(({ options: { labels } }) => {
+    return this.engine.containers.filter(({ options: { labels, logDriver } }) => {
+      if (logDriver?.name === "none") return false;
       const serviceId = labels.get("com.docker.swarm.service.id") ?? "";
       return taskIds.includes(labels.get(TASK_LABEL) ?? "") || serviceIds.includes(serviceId);
     });

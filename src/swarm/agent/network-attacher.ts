@@ -3,6 +3,7 @@
  * brings the network to this node, tells the engine the address, and runs until the container leaves the network.
  */
 import { type Co, sleep } from "../../host/process.ts";
+import { DockerError } from "../docker-error.ts";
 import type { TaskObject } from "../manager/objects.ts";
 import type { RunnerHost, StatusReport } from "./task-runner.ts";
 
@@ -45,21 +46,30 @@ export class NetworkAttacher {
     const [{ networkId, addr }] = task.networks;
     for (let waitedNs = 0; host.balancerAddr(networkId) === undefined; waitedNs += POLL_NS) {
       if (waitedNs >= WAIT_NS) {
-        const err = "node is missing network attachments, ip addresses may be exhausted";
-        this.isPreparing = false;
-        host.report(task.id, { state: "rejected", message: "preparing", err });
+        this.reject("node is missing network attachments, ip addresses may be exhausted");
         return;
       }
       yield* sleep(POLL_NS);
     }
     const network = host.network(networkId);
-    if (network !== undefined)
-      yield* engine.controller.createOverlay(network, () => host.balancerAddr(networkId));
+    try {
+      if (network !== undefined)
+        yield* engine.controller.createOverlay(network, () => host.balancerAddr(networkId));
+    } catch (error) {
+      if (!(error instanceof DockerError)) throw error;
+      this.reject(error.message);
+      return;
+    }
     host.report(task.id, { state: "ready", message: "prepared" });
     host.report(task.id, { state: "starting", message: "starting" });
     this.isPreparing = false;
     const isClaimed = engine.attachers.granted(task.id, task.attachment!.containerId, { networkId, addr });
     host.report(task.id, isClaimed ? { state: "running", message: "started" } : unclaimed(task));
     if (!isClaimed) host.removeNetworks(task);
+  }
+
+  private reject(err: string): void {
+    this.isPreparing = false;
+    this.host.report(this.task.id, { state: "rejected", message: "preparing", err });
   }
 }

@@ -1,6 +1,6 @@
 /**
  * One task on its node (swarmkit agent/exec/controller.go, daemon/cluster/executor/container): accepted, prepared,
- * started, watched, shut down, removed. How long each step takes is drawn from a random stream.
+ * started, watched, shut down, removed.
  */
 import type { Co } from "../../host/process.ts";
 import { MS } from "../../sim/sim.ts";
@@ -19,6 +19,7 @@ import {
   type TaskStatus,
 } from "../manager/objects.ts";
 import { mountRefusal } from "./mount-check.ts";
+import { type Delays, drawDelays, networkOrder, startDelayNs } from "./task-chance.ts";
 
 const ATTACHMENT_WAIT_NS = 30_000_000_000;
 const ATTACHMENT_POLL_NS = 50 * MS;
@@ -30,8 +31,6 @@ const BROKEN_OFF = -1;
 const GOSSIP_CONVERGE_NS = 2_000_000_000;
 /** Until the engine hears that a process has ended: its sockets close in a network that still stands. */
 const EXIT_EVENT_NS = 100 * MS;
-/** Distance between tasks whose order of starting is pinned. */
-const PINNED_STEP_NS = 500 * MS;
 
 /** What a task has come to; what is absent has not changed. */
 export type StatusReport = Partial<TaskStatus> & Pick<TaskStatus, "state">;
@@ -62,13 +61,13 @@ export class TaskRunner {
   private phase: Phase = "preparing";
   private container: Container | null = null;
   private removing = false;
-  private readonly delays: { readonly prepareNs: number; readonly startNs: number };
+  private readonly delays: Delays;
 
   constructor(host: RunnerHost, task: TaskObject) {
     this.host = host;
     this.task = task;
     this.state = task.status.state;
-    this.delays = this.drawDelays();
+    this.delays = drawDelays(host.engine, task);
     // One that was given up before the node heard of it only ends.
     if (!isWanted(task.desired)) return;
     const refusal = mountRefusal(task.spec.mounts ?? []);
@@ -116,27 +115,9 @@ export class TaskRunner {
 
   private *createNetworks(): Co<void> {
     const { engine } = this.host;
-    try {
-      if (engine.findImage(this.task.spec.image) !== null) yield* this.joinNetworks();
-    } catch (error) {
-      if (!(error instanceof DockerError)) throw error;
-      this.reject(error.message);
-      return;
-    }
-    this.later(this.delays.prepareNs, () => engine.daemon.go(() => this.pull()));
-  }
-
-  /** The networks of a task are kept in a Go map: which comes first is chance, unless a pin says. */
-  private networkOrder(): TaskObject["networks"][number][] {
-    const { id, networks } = this.task;
-    const { fabric, prng } = this.host.engine;
-    const list = prng.stream(`networks of ${id}`).shuffle([...networks]);
-    const order = fabric.pins.task(this.task)?.networks ?? [];
-    const rank = (networkId: string): number => {
-      const i = order.indexOf(this.host.network(networkId)?.name ?? "");
-      return i < 0 ? order.length : i;
-    };
-    return list.sort((a, b) => rank(a.networkId) - rank(b.networkId));
+    const err = engine.findImage(this.task.spec.image) === null ? null : yield* this.joinNetworks();
+    if (err === null) this.later(this.delays.prepareNs, () => engine.daemon.go(() => this.pull()));
+    else this.reject(err);
   }
 
   /** The registry is asked even for an image that is here; what it does not give is taken from the machine. */
@@ -148,14 +129,22 @@ export class TaskRunner {
     else this.prepared();
   }
 
-  private *joinNetworks(): Co<void> {
-    for (const { networkId } of this.networkOrder()) {
-      const network = this.host.network(networkId);
-      if (network !== undefined && !this.host.isLeaving)
-        yield* this.host.engine.controller.createOverlay(network, () => this.host.balancerAddr(networkId));
+  /** Null, or why one could not be made. */
+  private *joinNetworks(): Co<string | null> {
+    try {
+      const nameOf = (id: string): string => this.host.network(id)?.name ?? "";
+      for (const networkId of networkOrder(this.host.engine, this.task, nameOf)) {
+        const network = this.host.network(networkId);
+        if (network !== undefined && !this.host.isLeaving)
+          yield* this.host.engine.controller.createOverlay(network, () => this.host.balancerAddr(networkId));
+      }
+    } catch (error) {
+      if (!(error instanceof DockerError)) throw error;
+      return error.message;
     }
     // That may take minutes where gossip gets lost; a task that was given up meanwhile had nothing yet to take away.
     if (this.phase === "ended") this.host.removeNetworks(this.task);
+    return null;
   }
 
   private lacksNetwork(): boolean {
@@ -180,26 +169,20 @@ export class TaskRunner {
   private start(): void {
     this.phase = "starting";
     this.report({ state: "starting", message: "starting", containerId: this.container!.id });
-    if (!this.lacksNetwork()) this.later(this.startDelayNs(), () => this.started());
+    if (!this.lacksNetwork()) this.startSoon();
     else this.host.engine.daemon.go(() => this.startAnew());
   }
 
   /** The task in whose place it comes was the last one on a network, and took it away when it ended: the first start fails by that. */
   private *startAnew(): Co<void> {
     this.startError(this.container!);
-    yield* this.joinNetworks();
-    this.later(this.startDelayNs(), () => this.started());
+    const err = yield* this.joinNetworks();
+    if (err === null) this.startSoon();
+    else if (this.phase === "starting") this.notStarted(err);
   }
 
-  private startDelayNs(): number {
-    const { fabric, sim } = this.host.engine;
-    const pin = fabric.pins.task(this.task);
-    if (pin?.upNs === undefined) return this.delays.startNs;
-    if (pin.upNs < sim.now) {
-      const ready = `${Math.ceil(sim.now / MS) / 1000}s`;
-      fabric.pins.notKept(pin, ["up"], `the task was ready to start only at ${ready}`);
-    }
-    return Math.max(pin.upNs - sim.now, 0);
+  private startSoon(): void {
+    this.later(startDelayNs(this.host.engine, this.task, this.delays), () => this.started());
   }
 
   private started(): void {
@@ -376,13 +359,6 @@ export class TaskRunner {
     after(engine.sim, delayNs, () => {
       if (!engine.halted) fn();
     });
-  }
-
-  private drawDelays(): { prepareNs: number; startNs: number } {
-    const { fabric, prng } = this.host.engine;
-    const pin = fabric.pins.task(this.task)?.starts;
-    if (pin !== undefined) return { prepareNs: PINNED_STEP_NS * pin, startNs: PINNED_STEP_NS * pin };
-    return { prepareNs: 300 * MS + prng.below(400 * MS), startNs: 400 * MS + prng.below(500 * MS) };
   }
 }
 

@@ -5,6 +5,7 @@ import { isFolder } from "../../host/folders.ts";
 import type { Machine } from "../../host/machine.ts";
 import { wholeName } from "../../host/working-files.ts";
 import { imageFiles } from "../images/image-files.ts";
+import type { Mount } from "../manager/objects.ts";
 import type { Container } from "./container.ts";
 import { MountedFiles, mountedPlaces, plainName } from "./mounted-files.ts";
 import type { Volumes } from "./volumes.ts";
@@ -14,9 +15,10 @@ const known = new WeakMap<Container, MountedFiles>();
 export function filesOf(container: Container, machine: Machine, volumes: Volumes): MountedFiles {
   const before = known.get(container);
   if (before !== undefined) return before;
-  const { mounts, files: given, spec, settings } = container.options;
+  const { mounts, tmpfs = [], files: given, spec, settings } = container.options;
   for (const { type, source } of mounts) if (type === "bind") makeFolder(machine.files, source);
-  const places = mountedPlaces(mounts, volumes, machine.files);
+  const inMemory = tmpfs.map((target): Mount => ({ type: "tmpfs", source: "", target, readOnly: false }));
+  const places = mountedPlaces([...mounts, ...inMemory], volumes, machine.files);
   const files = new MountedFiles(places, spec, () => machine.kernel.sim.now);
   // The engine makes the folder in which the program is to begin (container.SetupWorkingDirectory).
   if (settings.dir !== undefined && !isFolder(files, settings.dir))

@@ -40,6 +40,9 @@ export type CommandRunner = (argv: readonly string[]) => Program;
 /** Whose network it has: one of its own, the machine's, none but the loopback, or that of another container. */
 export type NetworkMode = "own" | "host" | "none" | { readonly container: string };
 
+export const SHARES_NETWORK =
+  "container sharing network namespace with another container or host cannot be connected to any other network";
+
 /** When it is started again after its end (daemon/restartmanager). */
 export interface RestartRule {
   readonly name: "no" | "always" | "unless-stopped" | "on-failure";
@@ -82,9 +85,11 @@ export interface ContainerOptions {
   /** Ports that the image or the user names, such as `80/tcp`: those of `hostPorts` and others. */
   readonly exposed: readonly string[];
   readonly mounts: readonly Mount[];
+  /** Folders of `--tmpfs`, which Docker does not count among the mounts. */
+  readonly tmpfs?: readonly string[];
   /** What it finds at its paths: secrets and configs. */
   readonly files: ReadonlyMap<string, GivenFile>;
-  /** Why it cannot have them, and does not start. */
+  /** Why it does not start: it cannot have them, or not its networks. */
   readonly refusal?: string;
   readonly autoRemove: boolean;
   readonly networkMode: NetworkMode;
@@ -110,6 +115,8 @@ export class Container {
   startedNs = -1;
   finishedNs = -1;
   exitCode = 0;
+  /** Why its last start failed; "": it did not. */
+  startError = "";
   sandbox: Sandbox | null = null;
   /** Network names in the order of joining. */
   networkNames: string[] = [];
@@ -178,7 +185,12 @@ export class Container {
   /** Its name in its own files and on its prompt. */
   get hostname(): string {
     const { hostname, networkMode } = this.options;
-    return hostname || (networkMode === "host" ? this.machine.name : this.shortId);
+    return hostname || (networkMode === "host" ? this.machine.hostname : this.shortId);
+  }
+
+  /** By which it is known on networks of the user, behind the names that it is `given` there (updateNetworkConfig). */
+  aliases(given: readonly string[] = []): string[] {
+    return [...new Set([...given, this.shortId, this.hostname])];
   }
 
   /** The name of the signal that tells it to end: the user's, else its image's; undefined: SIGTERM. */

@@ -147,7 +147,7 @@ export class Engine {
       labels: labelsOf(this.daemon.config),
       plugins: pluginsOf(texts),
     };
-    return { hostname: this.machine.name, cpus: CPUS, memoryBytes: MEMORY_BYTES, engine };
+    return { hostname: this.machine.hostname, cpus: CPUS, memoryBytes: MEMORY_BYTES, engine };
   }
 
   /** What is left of tasks goes. */
@@ -203,7 +203,7 @@ export class Engine {
     return container;
   }
 
-  /** The container of a task, created but not started. */
+  /** The container of a task, created but not started. DockerError: why not. */
   createTaskContainer(task: TaskObject): Container {
     const container = this.createContainer(taskContainerOptions(this, task));
     this.attachments.set(container, this.attachmentsOf(task, container));
@@ -222,6 +222,7 @@ export class Engine {
     // A task's agent takes the network apart only after a while; somebody may start the container again before.
     if (container.sandbox !== null) this.releaseSandbox(container);
     const refused = startContainer(this, container, this.attachments.get(container) ?? []);
+    container.startError = refused ?? "";
     if (refused !== null) return refused;
     for (const { network } of container.sandbox!.endpoints) this.tellOfNetwork("connect", network, container);
     this.tellOfVolumes("mount", container);
@@ -306,7 +307,7 @@ export class Engine {
   private attachmentsOf(task: TaskObject, container: Container): Attachment[] {
     const { networks } = this.membership!.agent;
     if (container.options.networkMode === "host") return [];
-    const list = taskAttachments(task, container.shortId, networks, this.fabric.pins, this.prng);
+    const list = taskAttachments(task, container.aliases(), networks, this.fabric.pins, this.prng);
     if (list.length > 0) return list;
     const bridge = this.controller.findNetwork("bridge")!;
     return [{ networkId: bridge.id, addr: 0, service: null, aliases: [], anonymous: true }];

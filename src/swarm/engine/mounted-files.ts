@@ -23,6 +23,8 @@ interface MountedPlace {
   readonly target: string;
   readonly files: Map<string, string>;
   readonly readOnly: boolean;
+  /** A tmpfs: what lies there is gone when the container ends. */
+  readonly isInMemory: boolean;
   /** The name in `files` of what lies at a path inside, which is "" or begins with a slash. */
   nameOf(inside: string): string;
   /** The path inside of a name in `files`; null when it lies elsewhere. */
@@ -54,11 +56,12 @@ export function mountedPlaces(
   volumes: Volumes,
   machine: Map<string, string>,
 ): MountedPlace[] {
-  return mounts.flatMap(({ type, source, target, readOnly }) => {
-    if (type !== "volume" && type !== "bind") return [];
+  return mounts.map(({ type, source, target, readOnly }) => {
     const place =
-      type === "volume" ? volumePlace(volumes.create(source).files) : machinePlace(source, machine);
-    return [{ target: target.replace(/\/$/, ""), readOnly, ...place }];
+      type === "bind"
+        ? machinePlace(source, machine)
+        : volumePlace(type === "volume" ? volumes.create(source).files : new Map());
+    return { target: target.replace(/\/$/, ""), readOnly, isInMemory: type === "tmpfs", ...place };
   });
 }
 
@@ -76,6 +79,16 @@ export class MountedFiles extends DatedFiles {
   give(name: string, text: string): void {
     this.given.add(name);
     super.set(name, text);
+  }
+
+  /** The container begins another life. */
+  emptyMemory(): void {
+    for (const { isInMemory, files } of this.places) if (isInMemory) files.clear();
+  }
+
+  /** Where something is mounted; a folder has a slash at its end. */
+  mountPoints(): string[] {
+    return [...this.given, ...this.places.map(({ target }) => (this.has(target) ? target : `${target}/`))];
   }
 
   override writtenNs(name: string): number {

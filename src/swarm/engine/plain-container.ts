@@ -4,13 +4,15 @@
  */
 import { type Co, sleep } from "../../host/process.ts";
 import { NotModelledError } from "../../util/errors.ts";
-import { formatIp4 } from "../../wire/address.ts";
 import { DockerError } from "../docker-error.ts";
+import { checkAddress } from "../network/local-pool.ts";
 import type { Attachment, Endpoint, LocalNetwork } from "../network/types.ts";
-import type { Container, NetworkRequest } from "./container.ts";
+import { type Container, type NetworkRequest, SHARES_NETWORK } from "./container.ts";
 import type { Engine } from "./engine.ts";
 
 const PREDEFINED: readonly string[] = ["bridge", "host", "none"];
+const IS_PRIVATE =
+  "container cannot be connected to multiple networks with one of the networks in private (none) mode";
 const FIRST_PAUSE_NS = 100_000_000;
 const LONGEST_PAUSE_NS = 60_000_000_000;
 const STEADY_NS = 10_000_000_000;
@@ -73,12 +75,23 @@ function* restartLater(engine: Engine, container: Container): Co<void> {
 
 /** `docker network connect`: at once when the container runs, else when it does. */
 export function* connectToNetwork(engine: Engine, container: Container, request: NetworkRequest): Co<void> {
+  const { networkMode } = container.options;
+  const network = findNetwork(engine, request.target);
+  if (networkMode === "host" || typeof networkMode === "object") throw new DockerError(SHARES_NETWORK);
+  if (network?.name === "host") throw new DockerError(engine.fabric.profile.texts.hostNetwork.connect);
+  if (networkMode === "none" || (network?.name === "none" && container.networkNames.length > 0))
+    throw new DockerError(IS_PRIVATE);
+  if (network?.name === "none") return keepPrivate(container, true);
   if (container.state === "running") yield* join(engine, container, request);
-  else {
-    const network = findNetwork(engine, request.target);
-    if (network !== null) checkRequest(network, request);
-  }
+  else if (network !== null) checkRequest(network, request);
   container.requests = [...otherRequests(engine, container, request.target), request];
+}
+
+/** It comes onto the network `none`, or leaves it: nothing changes in its namespace. */
+function keepPrivate(container: Container, isPrivate: boolean): void {
+  container.firstNetwork ??= "none";
+  container.options = { ...container.options, networkMode: isPrivate ? "none" : "own" };
+  container.networkNames = isPrivate ? ["none"] : [];
 }
 
 /** Networks that a container asks for, but for one. */
@@ -98,13 +111,26 @@ function keepRequests(engine: Engine, container: Container, kept: NetworkRequest
 function* join(engine: Engine, container: Container, request: NetworkRequest): Co<void> {
   const attachment = yield* attachmentFor(engine, container, request);
   const network = engine.controller.findNetwork(attachment.networkId)!;
-  engine.controller.connect(container.sandbox!, container.name, attachment);
+  try {
+    engine.controller.connect(container.sandbox!, container.name, attachment);
+  } catch (error) {
+    engine.detach(network.id, container);
+    throw error;
+  }
+  container.mappedPorts = container.sandbox!.gatewayEndpoint()?.portMappings ?? [];
   container.networkNames.push(network.name);
   activate(engine, container);
 }
 
 /** `docker network disconnect`; the container does not come back to the network when it is started anew. */
 export function disconnectFromNetwork(engine: Engine, container: Container, reference: string): void {
+  const { networkMode } = container.options;
+  if (networkMode === findNetwork(engine, reference)?.name && networkMode !== "own") {
+    if (networkMode === "host") throw new DockerError(engine.fabric.profile.texts.hostNetwork.disconnect);
+    engine.attach(container, []);
+    keepPrivate(container, false);
+    return;
+  }
   const others = otherRequests(engine, container, reference);
   if (container.state !== "running") {
     if (others.length === container.requests.length)
@@ -128,7 +154,7 @@ export function forceDisconnect({ controller }: Engine, name: string, reference:
   const endpoint = network.endpoints.find((candidate) => candidate.name === name);
   const sandbox = controller.sandboxes.find(({ endpoints }) => endpoints.some((one) => one === endpoint));
   if (endpoint === undefined || sandbox === undefined) throw new DockerError(`endpoint ${name} not found`);
-  controller.disconnect(sandbox, endpoint);
+  controller.joins.disconnect(sandbox, endpoint);
 }
 
 /**
@@ -147,7 +173,7 @@ export function clearSwarmNetworks(engine: Engine, hasLeft: boolean): void {
 
 function leave(engine: Engine, container: Container, endpoint: Endpoint): void {
   const { id, name } = endpoint.network;
-  engine.controller.disconnect(container.sandbox!, endpoint);
+  engine.controller.joins.disconnect(container.sandbox!, endpoint);
   container.mappedPorts = container.sandbox!.gatewayEndpoint()?.portMappings ?? [];
   container.networkNames = container.networkNames.filter((other) => other !== name);
   engine.detach(id, container);
@@ -160,6 +186,7 @@ function* attachmentFor(engine: Engine, container: Container, request: NetworkRe
   const here = findNetwork(engine, target);
   const local = here !== null && here.scope === "local";
   if (here !== null && endpointOn(container, here) !== undefined) throw alreadyOn(container, here);
+  if (here?.driver === "overlay" && addr !== 0) checkAddress(here, addr);
   const grant = local ? null : yield* fromSwarm(engine, container, target, addr);
   const network = grant === null ? here! : engine.controller.findNetwork(grant.networkId);
   if (network === null) throw new DockerError(`could not find network ${target} after successful attachment`);
@@ -171,7 +198,7 @@ function* attachmentFor(engine: Engine, container: Container, request: NetworkRe
     networkId: network.id,
     addr: grant?.addr ?? addr,
     service: null,
-    aliases: isUserDefined(network) ? withShortId(request.aliases, container.shortId) : [],
+    aliases: isUserDefined(network) ? container.aliases(request.aliases) : [],
     anonymous: !container.options.named || !isUserDefined(network),
     ...(mac === undefined ? {} : { mac }),
   };
@@ -200,19 +227,14 @@ function checkRequest(network: LocalNetwork, { addr, aliases }: NetworkRequest):
 
 /** What a network of this node allows (validateNetworkingConfig); reserves the address that was asked for. */
 function checkLocal(engine: Engine, network: LocalNetwork, request: NetworkRequest): void {
-  const { addr } = request;
   if (network.extras.configOnly === true)
     throw new DockerError("cannot create endpoint on configuration-only network");
   if (network.driver !== "bridge" && network.driver !== "macvlan")
-    throw new NotModelledError(`a container on network ${network.name}`);
-  checkRequest(network, request);
-  if (addr === 0) return;
-  const found = engine.controller.local.poolOf(network).reserve(addr);
-  if (found === "taken") throw new DockerError("Address already in use");
-  if (found === "outside")
-    throw new DockerError(
-      `Invalid address ${formatIp4(addr)}: It does not belong to any of this network's subnets`,
+    throw new NotModelledError(
+      `a container on network ${network.name}; \`--network ${network.name}\` does it`,
     );
+  checkRequest(network, request);
+  if (request.addr !== 0) engine.controller.local.poolOf(network).reserve(request.addr);
 }
 
 /** Its names are known from now on (ActivateContainerServiceBinding). */
@@ -241,8 +263,4 @@ function findNetwork({ controller }: Engine, reference: string): LocalNetwork | 
 
 function isUserDefined({ name }: LocalNetwork): boolean {
   return !PREDEFINED.includes(name);
-}
-
-function withShortId(aliases: readonly string[], shortId: string): string[] {
-  return aliases.includes(shortId) ? [...aliases] : [...aliases, shortId];
 }

@@ -5,7 +5,8 @@
 import { isFolder } from "../../host/folders.ts";
 import { DockerError } from "../docker-error.ts";
 import { startsServer } from "../images/image-spec.ts";
-import type { SharedNamespace } from "../network/sandbox.ts";
+import { granted } from "../network/granted.ts";
+import type { Sandbox, SharedNamespace } from "../network/sandbox.ts";
 import type { Attachment } from "../network/types.ts";
 import type { Container } from "./container.ts";
 import { dnsOf, dnsOptionsOf, setsNdots } from "./container-dns.ts";
@@ -32,16 +33,25 @@ export function startContainer(
   attachments: readonly Attachment[],
 ): string | null {
   const { controller, fabric, machine } = engine;
-  const { nsName, hostPorts, settings, networkMode } = container.options;
+  const { hostPorts, settings, networkMode } = container.options;
+  const { networkingFailed } = fabric.profile.texts;
   const shared = sharedNamespace(engine, container);
-  const early = controller.profile.joins === "before-start";
+  const sandbox = controller.createSandbox(container.id);
   const missing = attachments.findIndex(({ networkId }) => controller.findNetwork(networkId) === null);
-  if (missing >= 0) {
-    joinInVain(engine, container, attachments.slice(0, missing));
-    return `network ${attachments[missing].networkId} not found`;
-  }
-  const sandbox = controller.createSandbox(container.id, container.name, early ? attachments : []);
   sandbox.shared = shared;
+  // It joins those before one that is missing, and leaves them at once (allocateNetwork).
+  const unjoined = joinNetworks(
+    engine,
+    container,
+    sandbox,
+    missing < 0 ? attachments : attachments.slice(0, missing),
+  );
+  if (unjoined !== null || missing >= 0) {
+    controller.deleteSandbox(sandbox);
+    if (unjoined === null) return `network ${attachments[missing].networkId} not found`;
+    container.exitCode = NOT_STARTED;
+    return networkingFailed + unjoined;
+  }
   container.sandbox = sandbox;
   const dns = dnsOf(settings, engine.daemon);
   sandbox.nameservers = dns.nameservers;
@@ -50,47 +60,75 @@ export function startContainer(
     typeof networkMode === "string" && networkMode !== "own"
       ? [networkMode]
       : attachments.map(({ networkId }) => controller.findNetwork(networkId)!.name);
-  const ns = sandbox.createNs(nsName);
-  if (!early) for (const attachment of attachments) controller.connect(sandbox, container.name, attachment);
-  if (shared === null)
-    for (const [name, value] of [...CONTAINER_SYSCTLS, ...(settings.sysctls ?? [])])
-      if (ns.sysctl.names().includes(name)) ns.sysctl.set(name, value);
-  const refused = controller.mapPorts(sandbox, hostPorts);
+  const refused = controller.joins.mapPorts(sandbox, hostPorts);
   if (refused !== null) {
     const { id, name } = sandbox.gatewayEndpoint()!;
     engine.releaseSandbox(container);
-    const { networkingFailed } = engine.fabric.profile.texts;
+    container.exitCode = NOT_STARTED;
     return `${networkingFailed}driver failed programming external connectivity on endpoint ${name} (${id}): ${refused}`;
   }
   container.mappedPorts = sandbox.gatewayEndpoint()?.portMappings ?? [];
+  const failure = startProgram(engine, container);
+  if (failure !== null) engine.releaseSandbox(container);
+  return failure;
+}
+
+/** The runtime's part. Null, or why it could not. */
+function startProgram(engine: Engine, container: Container): string | null {
+  const { fabric, machine } = engine;
+  const { runtime } = fabric.profile.texts;
   const { spec, words } = container.options;
-  const [program] = container.program;
-  const unknown = startsServer(spec, words) ? null : missingProgram(engine, container, program);
+  const unset = setSysctls(engine, container);
+  const unknown = startsServer(spec, words) ? null : missingProgram(engine, container, container.program[0]);
   container.standsIn = unknown !== null && spec.closed;
   const absent = container.standsIn ? null : unknown;
   const user = userIn(container, engine);
-  if (typeof user === "string" || absent !== null) {
-    engine.releaseSandbox(container);
-    container.exitCode = typeof user === "string" || isThere(absent!) ? NOT_STARTED : NOT_FOUND;
-    return typeof user === "string"
-      ? user
-      : `failed to create shim task: OCI runtime create failed: runc create failed: ${absent}`;
+  if (typeof user === "string" || unset !== null || absent !== null) {
+    container.exitCode =
+      typeof user === "string" || unset !== null || isThere(absent!) ? NOT_STARTED : NOT_FOUND;
+    return typeof user === "string" ? user : runtime.notStarted(unset ?? runtime.noProgram + absent);
   }
   container.user = user;
   const { runCommand } = fabric;
-  container.isConfigured =
-    runCommand !== null && isConfigured(container, filesOf(container, machine, engine.volumes));
+  const files = filesOf(container, machine, engine.volumes);
+  files.emptyMemory();
+  container.isConfigured = runCommand !== null && isConfigured(container, files);
   container.start(runCommand === null ? null : (argv) => runCommand(machine, container, argv));
   return null;
 }
 
-/** The container joins the networks before the one that is missing, and leaves them at once (allocateNetwork). */
-function joinInVain({ controller }: Engine, container: Container, attachments: readonly Attachment[]): void {
+/** Null, or why the runtime gives up. Parameters that the lab's kernels know nowhere are passed over. */
+function setSysctls({ fabric, machine }: Engine, { options, sandbox }: Container): string | null {
+  const { runtime } = fabric.profile.texts;
+  const given = [...(options.settings.sysctls ?? [])].filter(([name]) => name.startsWith("net."));
+  if (options.networkMode === "host" && given.length > 0)
+    return `sysctl ${JSON.stringify(given[0][0])} not allowed in host network namespace`;
+  const { sysctl } = sandbox!.ns!;
+  const names = sysctl.names();
+  for (const [name, value] of [...(sandbox!.shared === null ? CONTAINER_SYSCTLS : []), ...given])
+    if (!names.includes(name)) {
+      if (machine.hostNs.sysctl.names().includes(name)) return runtime.machineSysctl(name);
+    } else if (!granted(() => sysctl.set(name, value))) return runtime.badSysctl(name, value);
+  return null;
+}
+
+/** Gives the sandbox its namespace, and its networks in the order given. Null, or why one would not have it. */
+function joinNetworks(
+  { controller }: Engine,
+  { name, options }: Container,
+  sandbox: Sandbox,
+  attachments: readonly Attachment[],
+): string | null {
   const early = controller.profile.joins === "before-start";
-  const sandbox = controller.createSandbox(container.id, container.name, early ? attachments : []);
-  sandbox.createNs(container.options.nsName);
-  if (!early) for (const attachment of attachments) controller.connect(sandbox, container.name, attachment);
-  controller.deleteSandbox(sandbox);
+  if (!early) sandbox.createNs(options.nsName);
+  try {
+    for (const attachment of attachments) controller.connect(sandbox, name, attachment);
+  } catch (error) {
+    if (!(error instanceof DockerError)) throw error;
+    return error.message;
+  }
+  if (early) sandbox.createNs(options.nsName);
+  return null;
 }
 
 /** The network of the machine, or of another container. DockerError when that one does not run. */
@@ -117,6 +155,8 @@ export function runsServer(engine: Engine, container: Container): boolean {
 /** Whether what a runtime did not start is there (setExitCodeFromError). */
 export const isThere = (why: string): boolean => /permission denied|is a directory/.test(why);
 
+export const isNotFound = (why: string): boolean => /executable file not found|no such file/.test(why);
+
 /** What the runtime says when a container has no such program; null when it has. */
 export function missingProgram(
   { fabric, machine, volumes }: Engine,
@@ -127,9 +167,9 @@ export function missingProgram(
   const isInFolder = word.includes("/");
   const why =
     isInFolder && isFolder(filesOf(container, machine, volumes), word)
-      ? fabric.profile.texts.folderRefused
+      ? fabric.profile.texts.runtime.folderRefused
       : isInFolder
         ? `stat ${word}: no such file or directory`
         : "executable file not found in $PATH";
-  return `unable to start container process: exec: "${word}": ${why}: unknown`;
+  return `exec: "${word}": ${why}`;
 }

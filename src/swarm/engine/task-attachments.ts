@@ -7,7 +7,7 @@ import type { PinBook } from "../pins.ts";
 /** In the order in which the container joins them: that of a map, so any order, unless a pin says. */
 export function taskAttachments(
   task: TaskObject,
-  alias: string,
+  aliases: readonly string[],
   networks: ReadonlyMap<string, NetworkObject>,
   pins: PinBook,
   prng: Prng,
@@ -27,7 +27,7 @@ export function taskAttachments(
         aliases: task.spec.aliases?.get(networkId) ?? [],
         ingressPorts: ingress ? task.ports.filter((port) => port.mode === "ingress") : [],
       },
-      aliases: [alias],
+      aliases,
       anonymous: false,
     };
   });

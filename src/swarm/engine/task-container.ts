@@ -7,7 +7,7 @@ import { withTag } from "../images/images.ts";
 import type { FileReference } from "../manager/container-settings.ts";
 import { type TaskObject, type TaskSpec, taskContainerName } from "../manager/objects.ts";
 import { expandContainer, expandTemplate, templateContext } from "../manager/task-template.ts";
-import type { ContainerOptions, GivenFile } from "./container.ts";
+import { type ContainerOptions, type GivenFile, SHARES_NETWORK } from "./container.ts";
 import type { Engine } from "./engine.ts";
 
 export const TASK_LABEL = "com.docker.swarm.task.id";
@@ -73,12 +73,21 @@ function filesOf({ membership }: Engine, task: TaskObject): Pick<ContainerOption
 
 /** What its templates make of the container that the task asks for. DockerError: they make nothing. */
 function expanded({ machine }: Engine, task: TaskObject) {
-  const node = { hostname: machine.name, architecture: "x86_64", os: "linux" };
+  const node = { hostname: machine.hostname, architecture: "x86_64", os: "linux" };
   try {
     return expandContainer(task.spec, templateContext(task, node));
   } catch (error) {
     throw error instanceof TemplateError ? new DockerError(error.message) : error;
   }
+}
+
+const isOnHost = ({ predefined }: TaskSpec): boolean => [...(predefined?.values() ?? [])].includes("host");
+
+/** A task that is on its machine's network can be on no other, ingress neither. Older engines do not even make its container: DockerError. */
+function refusalBesideHost({ fabric }: Engine): string {
+  const { severalNetworks, hostNetwork, networkingFailed } = fabric.profile.texts;
+  if (!severalNetworks) throw new DockerError(hostNetwork.connect);
+  return networkingFailed + SHARES_NETWORK;
 }
 
 export function taskWords({ command, args }: TaskSpec): ContainerWords {
@@ -104,11 +113,12 @@ export function taskContainerOptions(engine: Engine, task: TaskObject): Omit<Con
     hostPorts,
     mounts: volumes.settle(mounts),
     ...filesOf(engine, task),
+    ...(isOnHost(spec) && task.networks.length > 0 ? { refusal: refusalBesideHost(engine) } : {}),
     exposed: [
       ...new Set([...image.exposed, ...hostPorts.map((port) => `${port.targetPort}/${port.protocol}`)]),
     ],
     autoRemove: false,
-    networkMode: [...(spec.predefined?.values() ?? [])].includes("host") ? "host" : "own",
+    networkMode: isOnHost(spec) ? "host" : "own",
     settings: spec.settings ?? {},
     ...(spec.logDriver === undefined ? {} : { logDriver: spec.logDriver }),
   };

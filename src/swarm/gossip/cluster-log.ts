@@ -59,7 +59,7 @@ export class ClusterLog {
 
   /** It has said so itself. */
   leaves(node: Node): void {
-    this.info(`${this.daemon.machine.name}(${this.nodeName}): Node leave event for ${who(node)}`);
+    this.info(`${this.daemon.machine.hostname}(${this.nodeName}): Node leave event for ${who(node)}`);
   }
 
   /** One that memberlist does not hold for alive speaks. */

@@ -132,6 +132,8 @@ export class ControlServer implements Omit<ControlService, keyof (FileService & 
   createNetwork(spec: NetworkSpec): NetworkObject {
     const { store, networks } = this.cluster;
     checkName(spec.name);
+    if (spec.ingress && spec.attachable)
+      throw new RpcError("InvalidArgument", "ingress network cannot be attachable");
     const ingress = store.ingressNetwork();
     if (spec.ingress && ingress !== null)
       throw new RpcError("AlreadyExists", `ingress network (${ingress.id}) is already present`);

@@ -6,6 +6,7 @@ import type { NetDevice } from "../../net/core/net-device.ts";
 import type { NetNs } from "../../net/core/net-ns.ts";
 import { addressDel, addressesOf } from "../../net/ctl/address.ts";
 import {
+  IFNAMSIZ,
   linkAdd,
   linkDel,
   linkSetAddress,
@@ -14,9 +15,9 @@ import {
   linkSetNetns,
   linkSetUp,
 } from "../../net/ctl/link.ts";
-import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
-import { formatIp4, parseIp4 } from "../../wire/address.ts";
+import { parseIp4 } from "../../wire/address.ts";
+import { DockerError } from "../docker-error.ts";
 import type { PortConfig } from "../manager/objects.ts";
 import type { BridgeRules, Profile } from "../profile/profile.ts";
 import {
@@ -31,6 +32,7 @@ import {
   TRUSTED_INTERFACES,
 } from "./bridge-options.ts";
 import type { DockerProxies } from "./docker-proxy.ts";
+import { granted } from "./granted.ts";
 import { addInterfaceAddress, createVethPair, randomVethName } from "./links.ts";
 import { LocalPool } from "./local-pool.ts";
 import { PortAllocator } from "./port-allocator.ts";
@@ -39,16 +41,12 @@ import { DOCKER_MAC_HI, type Endpoint, type LocalNetwork } from "./types.ts";
 /** Ports that are tried where any will do. */
 const MAX_ATTEMPTS = 10;
 
-interface BridgeState {
-  readonly dev: NetDevice;
-  readonly pool: LocalPool;
-}
-
 export class BridgeDriver {
   private readonly hostNs: NetNs;
   private readonly prng: Prng;
   private readonly profile: Profile;
-  private readonly bridges = new Map<string, BridgeState>();
+  /** By the networks' ids. Their devices are looked for by name each time: somebody may have deleted one, or made it anew. */
+  private readonly pools = new Map<string, LocalPool>();
   private readonly hostPorts: PortAllocator;
 
   constructor(hostNs: NetNs, prng: Prng, profile: Profile) {
@@ -58,54 +56,71 @@ export class BridgeDriver {
     this.prng = prng;
   }
 
-  /** Makes the bridge of a network with its gateway address, and the rules. */
+  /** Makes the bridge of a network with its gateway address, and the rules. DockerError: the kernel will not have them; what is made stays. */
   createNetwork(network: LocalNetwork): void {
     const ns = this.hostNs;
     // It is there when only the engine was started anew.
     const dev = ns.device(network.bridge) ?? this.createDevice(network.bridge);
-    const pool = new LocalPool({ addr: network.subnet, prefixLen: network.prefixLen }, network.gateway);
+    if (dev.ops.kind !== "bridge") throw new DockerError(`existing interface ${dev.name} is not a bridge`);
+    const pool = new LocalPool(network);
+    const [first] = addressesOf(dev);
+    if (network.isAdopted && first !== undefined && network.subnetGiven && first.local !== network.gateway)
+      addressDel(dev, first.local, first.prefixLen);
     if (network.gateway !== 0 && addressesOf(dev).length === 0)
       addInterfaceAddress(dev, network.gateway, network.prefixLen);
-    this.profile.firewall.addBridge(ns, this.rulesOf(network));
+    const { firewall } = this.profile;
+    const rules = this.rulesOf(network);
+    if (!granted(() => firewall.addBridge(ns, rules)))
+      throw new DockerError(firewall.bridgeRefusal(ns, rules));
     linkSetUp(dev);
-    this.bridges.set(network.id, { dev, pool });
+    this.pools.set(network.id, pool);
   }
 
   /** The next engine wants this network otherwise: its rules go, and its address unless that is to stay. */
   giveUp(network: LocalNetwork, keepsAddress: boolean): void {
-    const { dev } = this.bridges.get(network.id)!;
+    const dev = this.hostNs.device(network.bridge) ?? null;
     this.profile.firewall.removeBridge(this.hostNs, this.rulesOf(network));
-    if (!keepsAddress)
+    if (!keepsAddress && dev !== null)
       for (const { local, prefixLen } of [...addressesOf(dev)]) addressDel(dev, local, prefixLen);
   }
 
   poolOf(network: LocalNetwork): LocalPool {
-    return this.bridges.get(network.id)!.pool;
+    return this.pools.get(network.id)!;
   }
 
   private createDevice(name: string): NetDevice {
+    if (name.length >= IFNAMSIZ) throw new DockerError("numerical result out of range");
     const dev = linkAdd(this.hostNs, { kind: "bridge", name, txQueueLen: 0 });
     linkSetAddress(dev, this.macHi(), this.prng.i32());
     return dev;
   }
 
   deleteNetwork(network: LocalNetwork): void {
-    const state = this.bridges.get(network.id)!;
-    linkDel(state.dev);
+    const dev = this.hostNs.device(network.bridge) ?? null;
+    if (dev !== null && !network.isAdopted) linkDel(dev);
     this.profile.firewall.removeBridge(this.hostNs, this.rulesOf(network));
-    this.bridges.delete(network.id);
+    this.pools.delete(network.id);
   }
 
-  /** Makes the veth pair of an endpoint: one end on the bridge, the other for the sandbox, and in it if the release does so. */
+  /**
+   * Makes the veth pair of an endpoint: one end on the bridge, the other for the sandbox, and in it if the release does so. DockerError,
+   * and the address is free again: the bridge is gone.
+   */
   createEndpoint(endpoint: Endpoint, sandbox: NetNs | null): void {
     const { network } = endpoint;
-    const { dev: bridge } = this.bridges.get(network.id)!;
     const hostName = randomVethName(this.prng);
     const containerName = randomVethName(this.prng);
     // The way out by docker_gwbridge is made for no namespace (setupDefaultGW), and moves there.
     const isMadeInside = this.profile.joins === "at-start" && !endpoint.isGatewayBridge;
     const peerNs = (isMadeInside ? sandbox : null) ?? this.hostNs;
     const { dev, peer } = createVethPair(this.hostNs, hostName, containerName, peerNs);
+    const bridge = this.hostNs.device(network.bridge) ?? null;
+    if (bridge === null) {
+      linkDel(dev);
+      this.poolOf(network).release(endpoint.addr);
+      const why = `adding interface ${hostName} to bridge ${network.bridge} failed: ${this.profile.texts.bridgeGone(network.bridge)}`;
+      throw new DockerError(`failed to create endpoint ${endpoint.name} on network ${network.name}: ${why}`);
+    }
     const mtu = Number(network.options.get(NETWORK_MTU) ?? 0);
     if (mtu > 0) for (const end of [dev, peer]) linkSetMtu(end, mtu);
     linkSetMaster(dev, bridge);
@@ -129,12 +144,12 @@ export class BridgeDriver {
 
   /** Deletes the pair and gives the address back. */
   deleteEndpoint(endpoint: Endpoint): void {
-    const state = this.bridges.get(endpoint.network.id);
+    const pool = this.pools.get(endpoint.network.id);
     if (endpoint.dev !== null) this.deleteDevice(endpoint.dev);
     endpoint.dev = null;
-    if (state === undefined) return;
+    if (pool === undefined) return;
     this.profile.firewall.programEndpoint(this.hostNs, this.rulesOf(endpoint.network), endpoint.addr, false);
-    state.pool.release(endpoint.addr);
+    pool.release(endpoint.addr);
   }
 
   /** Publishes ports on the host, those without a number on the next free one. Null, or why it could not. */
@@ -171,16 +186,9 @@ export class BridgeDriver {
   /** The rules of a port; why iptables would not have them, in the words of the one that failed. */
   private openPort({ network, addr }: Endpoint, port: PortConfig): string | null {
     const rules = this.rulesOf(network);
-    try {
-      this.profile.firewall.programPort(this.hostNs, rules, port, addr, true);
-      return null;
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      const { protocol, publishedPort, targetPort, hostIp = 0 } = port;
-      const to = hostIp === 0 ? "0/0" : formatIp4(hostIp);
-      const rule = `-p ${protocol} -d ${to} --dport ${publishedPort} -j DNAT --to-destination ${formatIp4(addr)}:${targetPort}`;
-      return ` (iptables failed: iptables --wait -t nat -A DOCKER ${rule} ! -i ${rules.bridge}: iptables: No chain/target/match by that name.\n (exit status 1))`;
-    }
+    const { firewall } = this.profile;
+    if (granted(() => firewall.programPort(this.hostNs, rules, port, addr, true))) return null;
+    return firewall.portRefusal(this.hostNs, rules, port, addr);
   }
 
   unmapPorts(endpoint: Endpoint, proxies: DockerProxies): void {
@@ -193,18 +201,9 @@ export class BridgeDriver {
 
   private unmapPort(endpoint: Endpoint, port: PortConfig): void {
     this.hostPorts.release(port);
-    try {
-      this.profile.firewall.programPort(
-        this.hostNs,
-        this.rulesOf(endpoint.network),
-        port,
-        endpoint.addr,
-        false,
-      );
-    } catch (error) {
-      // Somebody has taken the chains away.
-      if (!(error instanceof SysError)) throw error;
-    }
+    const rules = this.rulesOf(endpoint.network);
+    // Somebody may have taken the chains away.
+    granted(() => this.profile.firewall.programPort(this.hostNs, rules, port, endpoint.addr, false));
   }
 
   /** Docker's own beginning, or a random one of a local address (GenerateRandomMAC). */

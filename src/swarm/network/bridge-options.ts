@@ -92,7 +92,11 @@ export function checkBridgeOptions(
     if (NOT_MODELLED.includes(name)) throw new NotModelledError(`the network option ${name}=${value}`);
     if ((name === BRIDGE_ICC || name === BRIDGE_MASQUERADE) && ![...TRUE, ...FALSE].includes(value))
       parseError(name, value, "ParseBool");
-    if (name === HOST_ADDRESS && parseIp4(value) === null)
+    if (
+      (name === HOST_ADDRESS || name === BRIDGE_BINDING) &&
+      parseIp4(value) === null &&
+      !value.includes(":")
+    )
       throw new DockerError(`failed to parse ${name} value: ${value} (nil ip)`);
     if (name === NETWORK_MTU && !/^\d+$/.test(value)) parseError(name, value, "Atoi");
   }

@@ -85,16 +85,20 @@ export class ClusterAgent implements TableWatcher {
   /** The endpoint is gone: nobody balances to it and nobody tunnels to it. */
   withdraw(endpoint: Endpoint): void {
     const { network, id } = endpoint;
-    if (network.scope !== "swarm") return;
-    if (endpoint.serviceEnabled) {
-      endpoint.serviceEnabled = false;
-      this.db.remove("endpoint_table", network.id, id);
-      this.backends.delete(id);
-      if (endpoint.service !== null)
-        this.host.balancers.remove(bindingOf(network.id, id, recordOf(endpoint, true)), true);
-      else nameEndpoint(this.host.records(network.id), endpoint, false);
-    }
+    this.unname(endpoint);
     if (network.driver === "overlay") this.db.remove("overlay_peer_table", network.id, id);
+  }
+
+  /** Nobody knows it by a name any more (deleteServiceInfoFromCluster). */
+  unname(endpoint: Endpoint): void {
+    const { network, id } = endpoint;
+    if (!endpoint.serviceEnabled) return;
+    endpoint.serviceEnabled = false;
+    this.db.remove("endpoint_table", network.id, id);
+    this.backends.delete(id);
+    if (endpoint.service !== null)
+      this.host.balancers.remove(bindingOf(network.id, id, recordOf(endpoint, true)), true);
+    else nameEndpoint(this.host.records(network.id), endpoint, false);
   }
 
   tableEvent(event: TableEvent): void {

@@ -1,5 +1,5 @@
 /**
- * Networks of one engine (libnetwork controller.go, network.go, default_gateway.go): local bridges, the swarm's
+ * Networks of one engine (libnetwork controller.go, network.go): local bridges, the swarm's
  * networks with their load balancers, the sandboxes, and what the other nodes tell about theirs.
  */
 import type { Machine } from "../../host/machine.ts";
@@ -9,6 +9,7 @@ import { WaitQueue } from "../../sim/wait-queue.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { Daemon } from "../daemon.ts";
 import type { DaemonConfig } from "../daemon-config.ts";
+import { DockerError } from "../docker-error.ts";
 import { newHexId } from "../ids.ts";
 import type { PredefinedPools } from "../manager/allocator/ipam.ts";
 import { type EncryptionKey, SUBSYSTEM_GOSSIP, SUBSYSTEM_IPSEC } from "../manager/key-manager.ts";
@@ -25,6 +26,7 @@ import {
 } from "./bridge-options.ts";
 import { ClusterAgent } from "./cluster-agent.ts";
 import { DockerProxies } from "./docker-proxy.ts";
+import { EndpointJoins, type JoinHost } from "./endpoint-joins.ts";
 import { IngressPorts } from "./ingress.ts";
 import { inOrder, KeyRing } from "./key-ring.ts";
 import { applyTweaks, type LoadBalancerHost, LoadBalancers } from "./load-balancer.ts";
@@ -39,19 +41,26 @@ import {
   nodeLocalRequest,
   swarmNetwork,
 } from "./local-network.ts";
-import { defaultBridgePool, freePool, poolsOf } from "./local-pool.ts";
+import {
+  bridgeConflict,
+  defaultBridgePool,
+  electGateway,
+  freePool,
+  isPoolTaken,
+  poolsOf,
+} from "./local-pool.ts";
 import { MacvlanDriver } from "./macvlan-driver.ts";
 import type { SwarmMembership } from "./network-db.ts";
 import { OverlayDriver } from "./overlay-driver.ts";
 import type { ResolverHost } from "./resolver.ts";
 import { Sandbox } from "./sandbox.ts";
-import { nameEndpoint, type ResolverNetwork, ServiceRecords } from "./service-records.ts";
+import { type ResolverNetwork, ServiceRecords } from "./service-records.ts";
 import { type Attachment, Endpoint, type LocalNetwork } from "./types.ts";
 
 const GW_BRIDGE = "docker_gwbridge";
 const LB_KEY_PREFIX = "lb_";
 
-export class NetworkController implements LoadBalancerHost, ResolverHost {
+export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHost {
   readonly machine: Machine;
   readonly prng: Prng;
   readonly profile: Profile;
@@ -61,6 +70,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
   readonly answers: AnswerOrder;
   readonly bridge: BridgeDriver;
   readonly local: LocalDrivers;
+  readonly joins: EndpointJoins;
   overlay: OverlayDriver | null = null;
   agent: ClusterAgent | null = null;
   private readonly pools: PredefinedPools;
@@ -69,7 +79,6 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
   private readonly nameRecords = new Map<string, ServiceRecords>();
   private readonly ingressPorts: IngressPorts;
   private keyRing = new KeyRing();
-  private readonly proxies: DockerProxies;
 
   constructor(daemon: Daemon, prng: Prng, answers: AnswerOrder, profile: Profile) {
     const { machine } = daemon;
@@ -82,7 +91,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     this.local = new LocalDrivers(this.bridge, new MacvlanDriver(machine.hostNs, prng.stream("macvlan")));
     this.balancers = new LoadBalancers(this, daemon);
     this.ingressPorts = new IngressPorts(machine, profile.firewall);
-    this.proxies = new DockerProxies(machine, profile.publishing.proxyOptions);
+    this.joins = new EndpointJoins(this, new DockerProxies(machine, profile.publishing));
   }
 
   /** Daemon start: forwarding and chains, and the networks none, host and bridge (docker0). */
@@ -99,9 +108,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
 
   /** `docker network create` of a network of this engine. Null: no pool left. Throws DockerError. */
   createUserBridge(request: BridgeRequest): LocalNetwork | null {
-    const network = this.addBridge(request.name, Object.fromEntries(request.options), request);
-    if (network !== null && network.driver !== "null") this.local.poolOf(network).restrict(request);
-    return network;
+    return this.addBridge(request.name, Object.fromEntries(request.options), request);
   }
 
   /** The user's bridges as the engine had them before it was started anew. */
@@ -154,6 +161,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
   /**
    * Makes a network of the swarm here, and its load-balancer sandbox when the other nodes have told what they know of it: at the
    * address that the node has then, int32. When it is here already, or another makes it, nothing but the wait for it.
+   * DockerError: another network here has its addresses, or the kernel will not have its devices.
    */
   *createOverlay(object: NetworkObject, lbAddr: () => number | undefined): Co<void> {
     const { agent } = this;
@@ -165,18 +173,22 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
       return yield* this.agent!.joinNetwork(object.id);
     }
     const network = swarmNetwork(object, this.now);
-    this.networks.push(network);
+    this.checkPlace(network);
     this.overlay.createNetwork(network);
+    this.networks.push(network);
     const made = new WaitQueue();
     this.joining.set(network.id, made);
     yield* this.agent!.joinNetwork(network.id);
     this.joining.delete(network.id);
     const addr = lbAddr();
-    // It may have gone before the gossip was there to join.
-    if (!this.networks.includes(network)) agent!.leaveNetwork(network.id);
-    else if (addr === undefined) this.deleteOverlay(network.id);
-    else this.createBalancer(network, addr);
-    made.wake();
+    try {
+      // It may have gone before the gossip was there to join.
+      if (!this.networks.includes(network)) agent!.leaveNetwork(network.id);
+      else if (addr === undefined) this.deleteOverlay(network.id);
+      else this.createBalancer(network, addr);
+    } finally {
+      made.wake();
+    }
   }
 
   /** Takes a network of the swarm away from this node; its containers have left. */
@@ -195,46 +207,31 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     this.nameRecords.delete(id);
   }
 
-  /** Joins a container to its networks in the order given. Its namespace is made later. */
-  createSandbox(containerId: string, containerName: string, attachments: readonly Attachment[]): Sandbox {
+  /** Of a container. Its namespace is made later. */
+  createSandbox(containerId: string): Sandbox {
     const sandbox = new Sandbox(this.machine, this, newHexId(this.prng), containerId, "container");
     this.sandboxes.push(sandbox);
-    for (const attachment of attachments) this.connect(sandbox, containerName, attachment);
     return sandbox;
   }
 
-  /** Joins a container to one more network. */
+  /** Joins a container to one more network. DockerError: why not. */
   connect(sandbox: Sandbox, containerName: string, attachment: Attachment): void {
     const { networkId, addr, service, aliases, anonymous, mac = null } = attachment;
     const network = this.findNetwork(networkId)!;
-    const ip = addr === 0 ? this.local.poolOf(network).request()! : addr;
+    const ip = addr === 0 ? this.local.poolOf(network).request() : addr;
     const id = newHexId(this.prng);
     const endpoint = new Endpoint(id, containerName, network, ip, false, service, aliases, anonymous);
     endpoint.givenMac = mac;
-    this.join(sandbox, endpoint);
+    this.joins.join(sandbox, endpoint);
   }
 
-  /** The container leaves one network and keeps the others. */
-  disconnect(sandbox: Sandbox, endpoint: Endpoint): void {
-    const before = sandbox.gatewayEndpoint();
-    this.leave(sandbox, endpoint);
-    this.settleGateway(sandbox, before);
+  gatewayBridge(): LocalNetwork {
+    return this.findNetwork(GW_BRIDGE) ?? this.addBridge(GW_BRIDGE, GW_BRIDGE_OPTIONS)!;
   }
 
-  /** Publishes host ports of a container on the network that gives it its gateway. Null, or why it could not. */
-  mapPorts(sandbox: Sandbox, ports: readonly PortConfig[]): string | null {
-    const endpoint = sandbox.gatewayEndpoint();
-    sandbox.published = ports;
-    // A card on the real network has no ports to open.
-    if (endpoint?.network.driver !== "bridge" || ports.length === 0) return null;
-    return this.bridge.mapPorts(endpoint, ports, this.proxies);
-  }
-
-  /** All endpoints leave (docker_gwbridge last), then the namespace goes. */
+  /** All endpoints leave, then the namespace goes. */
   deleteSandbox(sandbox: Sandbox): void {
-    for (const endpoint of [...sandbox.endpoints])
-      if (!endpoint.isGatewayBridge) this.leave(sandbox, endpoint);
-    for (const endpoint of [...sandbox.endpoints]) this.leave(sandbox, endpoint);
+    this.joins.leaveAll(sandbox);
     sandbox.destroy();
     const i = this.sandboxes.indexOf(sandbox);
     if (i >= 0) this.sandboxes.splice(i, 1);
@@ -289,7 +286,7 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     return this.machine.kernel.sim.now;
   }
 
-  /** The load-balancer sandbox, the last step of making a network. */
+  /** The load-balancer sandbox, the last step of making a network. DockerError: the network is gone again. */
   private createBalancer(network: LocalNetwork, addr: number): void {
     const id = network.ingress ? "ingress_sbox" : `${LB_KEY_PREFIX}${network.id}`;
     const containerId = network.ingress ? "ingress-sbox" : `lb-${network.name}`;
@@ -299,65 +296,18 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     if (this.machine.kernel.ipvsLoaded) applyTweaks(ns);
     const name = `${network.name}-endpoint`;
     const endpointId = newHexId(this.prng);
-    this.join(sandbox, new Endpoint(endpointId, name, network, addr, true, null, [], !network.ingress));
+    try {
+      this.joins.join(
+        sandbox,
+        new Endpoint(endpointId, name, network, addr, true, null, [], !network.ingress),
+      );
+    } catch (error) {
+      this.deleteSandbox(sandbox);
+      this.deleteOverlay(network.id);
+      throw error;
+    }
     this.balancers.populate(network.id);
     this.agent!.enableNext(sandbox);
-  }
-
-  private join(sandbox: Sandbox, endpoint: Endpoint): void {
-    const { network } = endpoint;
-    const before = sandbox.gatewayEndpoint();
-    network.endpoints.push(endpoint);
-    if (network.driver !== "overlay") {
-      this.local.createEndpoint(endpoint, sandbox.ns);
-      if (network.scope === "local") nameEndpoint(this.records(network.id), endpoint, true);
-      sandbox.join(endpoint);
-    } else {
-      const record = this.overlay!.join(endpoint);
-      sandbox.join(endpoint);
-      this.agent!.publishPeer(endpoint, record);
-    }
-    this.settleGateway(sandbox, before);
-  }
-
-  /** docker_gwbridge is there for who has no other way out; published ports and the default route follow the gateway. */
-  private settleGateway(sandbox: Sandbox, before: Endpoint | null): void {
-    const own = sandbox.endpoints.find((endpoint) => endpoint.isGatewayBridge);
-    const needed = sandbox.needsDefaultGateway();
-    if (needed && own === undefined) {
-      this.joinGatewayBridge(sandbox);
-      return;
-    }
-    if (!needed && own !== undefined) this.leave(sandbox, own);
-    sandbox.updateGateway();
-    if (sandbox.published.length === 0 || before === sandbox.gatewayEndpoint()) return;
-    if (before !== null && before.dev !== null) this.bridge.unmapPorts(before, this.proxies);
-    this.mapPorts(sandbox, sandbox.published);
-  }
-
-  private leave(sandbox: Sandbox, endpoint: Endpoint): void {
-    const { network } = endpoint;
-    this.agent?.withdraw(endpoint);
-    sandbox.leave(endpoint);
-    if (network.driver !== "overlay") {
-      this.bridge.unmapPorts(endpoint, this.proxies);
-      if (network.scope === "local") nameEndpoint(this.records(network.id), endpoint, false);
-      this.local.deleteEndpoint(endpoint);
-    } else this.overlay!.leave(endpoint);
-    const i = network.endpoints.indexOf(endpoint);
-    if (i >= 0) network.endpoints.splice(i, 1);
-  }
-
-  private joinGatewayBridge(sandbox: Sandbox): void {
-    const network = this.findNetwork(GW_BRIDGE) ?? this.createGatewayBridge();
-    const suffix = sandbox.containerId.length <= 12 ? sandbox.containerId : sandbox.id.slice(0, 12);
-    const addr = this.bridge.poolOf(network).request()!;
-    const id = newHexId(this.prng);
-    this.join(sandbox, new Endpoint(id, `gateway_${suffix}`, network, addr, false, null, [], true));
-  }
-
-  private createGatewayBridge(): LocalNetwork {
-    return this.addBridge(GW_BRIDGE, GW_BRIDGE_OPTIONS)!;
   }
 
   private addBridge(
@@ -365,16 +315,20 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
     options: Readonly<Record<string, string>>,
     { pool: wanted, internal, labels, extras, driver = "bridge", ofSwarm }: Partial<BridgeRequest> = {},
   ): LocalNetwork | null {
-    const free = () => freePool(this.machine, this.pools, this.networks, options[BRIDGE_NAME]);
+    const device = options[BRIDGE_NAME] ?? "";
+    const isEngines = ENGINE_NETWORKS.includes(name);
+    const free = () => freePool(this.machine, this.pools, this.networks, isEngines ? device : "");
     const pool = wanted ?? (driver === "null" ? NO_POOL : free());
     if (pool === null) return null;
     const isolated = gatewayModeOf(options[GATEWAY_MODE], this.profile.firewall) === "isolated";
-    const bridge = {
+    const gateway = wanted?.gateway ?? null;
+    const bridge: BridgeAddresses = {
       ...pool,
-      gateway: isolated ? 0 : (wanted?.gateway ?? (pool.addr + 1) | 0),
-      device: options[BRIDGE_NAME] ?? "",
+      gateway: isolated ? 0 : driver === "null" ? (gateway ?? 0) : electGateway(pool, gateway, extras ?? {}),
+      device,
+      isAdopted: this.machine.hostNs.device(device) !== undefined,
       internal: internal ?? false,
-      given: wanted != null,
+      given: gateway !== null ? "gateway" : wanted == null ? "nothing" : "subnet",
       ...(labels === undefined ? {} : { labels }),
       ...(extras === undefined ? {} : { extras }),
     };
@@ -390,8 +344,16 @@ export class NetworkController implements LoadBalancerHost, ResolverHost {
   ): LocalNetwork {
     const what = { ...(ofSwarm ?? { id: newHexId(this.prng) }), name, driver, createdNs: this.now };
     const network = localNetwork(what, options, bridge);
+    this.checkPlace(network);
     this.local.createNetwork(network, this.networks);
     this.networks.push(network);
     return network;
+  }
+
+  private checkPlace(network: LocalNetwork): void {
+    const refusal = isPoolTaken(network, this.networks)
+      ? this.profile.texts.poolTaken
+      : bridgeConflict(network, this.networks);
+    if (refusal !== null) throw new DockerError(refusal);
   }
 }

@@ -21,19 +21,19 @@ import { WaitQueue } from "../../sim/wait-queue.ts";
 import { SysError, strerror } from "../../util/errors.ts";
 import { formatIp4 } from "../../wire/address.ts";
 import type { PortConfig } from "../manager/objects.ts";
+import type { PortPublishing } from "../profile/profile.ts";
 import type { PortMapping } from "./types.ts";
 
 const COMM = "docker-proxy";
 
 export class DockerProxies {
   private readonly machine: Machine;
-  /** Words that the release adds to those of each proxy. */
-  private readonly options: readonly string[];
+  private readonly publishing: PortPublishing;
   private readonly proxies = new Map<string, Process[]>();
 
-  constructor(machine: Machine, options: readonly string[]) {
+  constructor(machine: Machine, publishing: PortPublishing) {
     this.machine = machine;
-    this.options = options;
+    this.publishing = publishing;
   }
 
   /** Starts the proxies of a published port. Null, or why one could not listen. */
@@ -66,11 +66,9 @@ export class DockerProxies {
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
       process.kill(9);
-      const at = `listen ${port.protocol}4 ${formatIp4(hostIp)}:${port.publishedPort}`;
-      const why = strerror(error.code);
-      return `Error starting userland proxy: ${at}: bind: ${why[0].toLowerCase()}${why.slice(1)}`;
+      return this.publishing.notBound(port, containerIp, strerror(error.code).toLowerCase());
     }
-    process.words = [...proxyCommand(port, formatIp4(hostIp), containerIp), ...this.options];
+    process.words = [...proxyCommand(port, formatIp4(hostIp), containerIp), ...this.publishing.proxyOptions];
     return process;
   }
 
@@ -78,7 +76,7 @@ export class DockerProxies {
   private startIp6(port: PortConfig, containerIp: number): Process {
     const process = this.machine.spawn(COMM, this.machine.hostNs, forever);
     holdIp6(process, port.protocol === "udp" ? "udp" : "tcp", port.publishedPort);
-    process.words = [...proxyCommand(port, "::", containerIp), ...this.options];
+    process.words = [...proxyCommand(port, "::", containerIp), ...this.publishing.proxyOptions];
     return process;
   }
 

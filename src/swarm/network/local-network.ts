@@ -1,6 +1,5 @@
 /** The networks of an engine as objects: its own, and those of the swarm. */
 
-import { parseCidr, parseIp4 } from "../../wire/address.ts";
 import { DockerError } from "../docker-error.ts";
 import type { Pool } from "../manager/allocator/ipam.ts";
 import { type NetworkExtras, VXLAN_ID_LIST } from "../manager/network-extras.ts";
@@ -20,12 +19,8 @@ export interface BridgeRequest {
   readonly driver?: "bridge" | "macvlan" | "null";
   readonly extras?: NetworkExtras;
   readonly internal: boolean;
-  /** null: the next free pool of the engine. */
-  readonly pool: (Pool & { readonly gateway: number }) | null;
-  /** Where addresses of containers are taken from; null: the whole pool. */
-  readonly range: Pool | null;
-  /** Addresses that nobody gets. */
-  readonly reserved: readonly number[];
+  /** null: the next free pool of the engine; its gateway: the first address. */
+  readonly pool: (Pool & { readonly gateway: number | null }) | null;
   readonly options: ReadonlyMap<string, string>;
   readonly labels: ReadonlyMap<string, string>;
   /** Of one that every node has for the swarm. */
@@ -38,8 +33,9 @@ export function nodeLocalRequest(
   find: (name: string) => LocalNetwork | null,
 ): BridgeRequest {
   const { configFrom = "" } = extras;
+  const { range: _, ...kept } = extras;
   // A subnet that was given to the managers gets lost (moby#34203).
-  const own = { pool: null, range: null, reserved: [], options, extras };
+  const own = { pool: null, options, extras: kept };
   return {
     ...(configFrom === "" ? own : configuredBy(find(configFrom), configFrom)),
     name,
@@ -54,15 +50,13 @@ export function nodeLocalRequest(
 export function configuredBy(
   config: LocalNetwork | null,
   from: string,
-): Pick<BridgeRequest, "pool" | "range" | "reserved" | "options" | "extras"> {
+): Pick<BridgeRequest, "pool" | "options" | "extras"> {
   if (config === null) throw new DockerError(`configuration network ${JSON.stringify(from)} not found`);
-  const { subnet: addr, prefixLen, gateway, options, extras } = config;
+  const { subnet: addr, prefixLen, gateway, showGateway, options, extras } = config;
   if (extras.configOnly !== true)
     throw new DockerError(`network ${JSON.stringify(from)} is not a configuration network`);
   return {
-    pool: prefixLen === 0 ? null : { addr, prefixLen, gateway },
-    range: parseCidr(extras.range ?? ""),
-    reserved: [...(extras.reserved?.values() ?? [])].flatMap((text) => parseIp4(text) ?? []),
+    pool: prefixLen === 0 ? null : { addr, prefixLen, gateway: showGateway ? gateway : null },
     options,
     extras: { ...extras, configOnly: false, configFrom: from },
   };
@@ -73,8 +67,9 @@ export interface BridgeAddresses extends Pool {
   readonly gateway: number;
   /** "": named by its id. */
   readonly device: string;
+  readonly isAdopted: boolean;
   readonly internal: boolean;
-  readonly given: boolean;
+  readonly given: "nothing" | "subnet" | "gateway";
   readonly labels?: ReadonlyMap<string, string>;
   readonly extras?: NetworkExtras;
 }
@@ -85,6 +80,7 @@ export function localNetwork(
   options: Readonly<Record<string, string>>,
   bridge?: BridgeAddresses,
 ): LocalNetwork {
+  const given = bridge?.given ?? "nothing";
   return {
     scope: "local",
     attachable: false,
@@ -94,12 +90,13 @@ export function localNetwork(
     subnet: bridge?.addr ?? 0,
     prefixLen: bridge?.prefixLen ?? 0,
     gateway: bridge?.gateway ?? 0,
-    subnetGiven: bridge?.given ?? false,
-    showGateway: what.name !== "bridge" || bridge?.given === true,
+    subnetGiven: given !== "nothing",
+    showGateway: given === "gateway" || (given === "nothing" && what.name !== "bridge"),
     options: new Map(Object.entries(options)),
     labels: bridge?.labels ?? new Map(),
     extras: bridge?.extras ?? {},
     endpoints: [],
+    isAdopted: bridge?.isAdopted ?? false,
     bridge:
       bridge === undefined || what.driver !== "bridge" ? "" : bridge.device || `br-${what.id.slice(0, 12)}`,
   };
@@ -126,6 +123,7 @@ export function swarmNetwork(object: NetworkObject, createdNs: number): LocalNet
     extras: object.extras ?? {},
     endpoints: [],
     bridge: "",
+    isAdopted: false,
   };
 }
 

@@ -3,11 +3,51 @@ import type { Machine } from "../../host/machine.ts";
 import { addressesOf } from "../../net/ctl/address.ts";
 import { routeDump } from "../../net/ctl/route.ts";
 import { type FibAlias, RT_SCOPE_LINK, RT_TABLE_MAIN } from "../../net/ipv4/fib.ts";
-import { parseCidr, prefixToMask } from "../../wire/address.ts";
+import { formatIp4, parseCidr, parseIp4, prefixToMask } from "../../wire/address.ts";
 import type { DaemonConfig } from "../daemon-config.ts";
-import { localPools, type Pool, PredefinedPools, Subnet } from "../manager/allocator/ipam.ts";
+import { DockerError } from "../docker-error.ts";
+import {
+  areOverlapping,
+  type Claim,
+  clashes,
+  localPools,
+  type Pool,
+  PredefinedPools,
+  Subnet,
+} from "../manager/allocator/ipam.ts";
+import type { NetworkExtras } from "../manager/network-extras.ts";
 import type { BridgeRequest } from "./local-network.ts";
 import type { LocalNetwork } from "./types.ts";
+
+const IN_USE = "Address already in use";
+
+const poolOf = ({ subnet, prefixLen }: LocalNetwork): Pool => ({ addr: subnet, prefixLen });
+
+/** Also a network of the swarm, for as long as it is on this node; not one that is there for its settings alone. */
+const holdsPool = ({ driver, prefixLen }: LocalNetwork): boolean => driver !== "null" && prefixLen > 0;
+
+/** Whether a new network may not have its addresses beside the others. */
+export function isPoolTaken(network: LocalNetwork, others: readonly LocalNetwork[]): boolean {
+  const claimOf = (one: LocalNetwork): Claim => ({ ...poolOf(one), range: one.extras.range });
+  return (
+    holdsPool(network) &&
+    others.some((other) => holdsPool(other) && clashes(claimOf(network), claimOf(other)))
+  );
+}
+
+/** Why the driver will not have a new bridge beside another one (drivers/bridge Conflicts); null: it will. */
+export function bridgeConflict(network: LocalNetwork, others: readonly LocalNetwork[]): string | null {
+  for (const other of others) {
+    if (network.driver !== "bridge" || other.driver !== "bridge") continue;
+    const isSame = other.bridge === network.bridge;
+    if (isSame || areOverlapping(poolOf(network), poolOf(other)))
+      return (
+        `cannot create network ${network.id} (${network.bridge}): conflicts with network ${other.id} (${other.bridge}): ` +
+        `networks have ${isSame ? "same bridge name" : "overlapping IPv4"}`
+      );
+  }
+  return null;
+}
 
 /**
  * The subnet of a network that asks for none: what its bridge has when that is there before the engine (ElectInterfaceAddresses), else
@@ -22,11 +62,10 @@ export function freePool(
   const dev = hostNs.device(bridge);
   const [own] = dev === undefined ? [] : addressesOf(dev);
   if (own !== undefined) return { addr: own.local & prefixToMask(own.prefixLen), prefixLen: own.prefixLen };
-  const isLocal = ({ driver }: LocalNetwork): boolean => driver === "bridge" || driver === "macvlan";
   const isOnLink = ({ table, scope, prefixLen }: FibAlias): boolean =>
     table === RT_TABLE_MAIN && scope === RT_SCOPE_LINK && prefixLen > 0;
   return pools.take([
-    ...networks.filter(isLocal).map(({ subnet, prefixLen }) => ({ addr: subnet, prefixLen })),
+    ...networks.filter(holdsPool).map(poolOf),
     ...nameservers.map((addr) => ({ addr, prefixLen: 32 })),
     ...routeDump(hostNs)
       .filter(isOnLink)
@@ -55,38 +94,61 @@ export function poolsOf(config: DaemonConfig, reuses: boolean): PredefinedPools 
   return ranges.length === 0 ? localPools(reuses) : new PredefinedPools(ranges, reuses);
 }
 
+/** The addresses of a network that are there to be given. */
+function subnetOf({ addr, prefixLen }: Pool, { range = "" }: NetworkExtras): Subnet {
+  const subnet = new Subnet(addr, prefixLen);
+  const part = parseCidr(range);
+  if (part !== null) subnet.limit(part);
+  return subnet;
+}
+
+/** The gateway of a new network, int32: `wanted`, or the first address of its range (ipamAllocateVersion). Throws DockerError. */
+export function electGateway(pool: Pool, wanted: number | null, extras: NetworkExtras): number {
+  const subnet = subnetOf(pool, extras);
+  const gateway = wanted ?? subnet.take(false);
+  if (gateway === null)
+    throw new DockerError("failed to allocate gateway (): No available addresses on this pool");
+  if (wanted !== null && !subnet.takeThis(wanted))
+    throw new DockerError(`failed to allocate gateway (${formatIp4(wanted)}): ${IN_USE}`);
+  for (const [name, text] of extras.reserved ?? []) {
+    const addr = parseIp4(text);
+    if (addr !== null && !subnet.takeThis(addr))
+      throw new DockerError(`failed to allocate secondary ip address (${name}:${text}): ${IN_USE}`);
+  }
+  return gateway;
+}
+
+/** DockerError for an address, int32, that is none of the network's. */
+export function checkAddress(network: LocalNetwork, addr: number): void {
+  if (!areOverlapping(poolOf(network), { addr, prefixLen: 32 }))
+    throw new DockerError(
+      `Invalid address ${formatIp4(addr)}: It does not belong to any of this network's subnets`,
+    );
+}
+
 export class LocalPool {
+  private readonly network: LocalNetwork;
   private readonly subnet: Subnet;
-  /** Where addresses are taken from; null: anywhere. */
-  private range: Pool | null = null;
 
-  constructor({ addr, prefixLen }: Pool, gateway: number) {
-    this.subnet = new Subnet(addr, prefixLen);
-    this.subnet.takeThis(gateway);
+  constructor(network: LocalNetwork) {
+    this.network = network;
+    this.subnet = subnetOf(poolOf(network), network.extras);
+    this.subnet.takeThis(network.gateway);
+    for (const text of network.extras.reserved?.values() ?? []) this.subnet.takeThis(parseIp4(text) ?? 0);
   }
 
-  /** Keeps the containers to a part of the addresses. */
-  restrict({ range, reserved }: Pick<BridgeRequest, "range" | "reserved">): void {
-    this.range = range;
-    for (const addr of reserved) this.subnet.takeThis(addr);
+  /** Takes one address. DockerError: it is not of the network, or not free. */
+  reserve(addr: number): void {
+    checkAddress(this.network, addr);
+    if (!this.subnet.takeThis(addr)) throw new DockerError(IN_USE);
   }
 
-  /** Takes one address: whether it is of the network and was free. */
-  reserve(addr: number): "taken" | "outside" | "ok" {
-    if (!this.subnet.contains(addr)) return "outside";
-    return this.subnet.takeThis(addr) ? "ok" : "taken";
-  }
-
-  /** The lowest free address; null when there is none. */
-  request(): number | null {
-    const { subnet } = this;
-    const range = this.range;
-    if (range === null) return subnet.take(false);
-    for (let i = 0; i < 2 ** (32 - range.prefixLen); i++) {
-      const addr = (range.addr + i) | 0;
-      if (subnet.takeThis(addr)) return addr;
-    }
-    return null;
+  /** The lowest free address. DockerError: there is none. */
+  request(): number {
+    const { name, id } = this.network;
+    const addr = this.subnet.take(false);
+    if (addr !== null) return addr;
+    throw new DockerError(`no available IPv4 addresses on this network's address pools: ${name} (${id})`);
   }
 
   release(addr: number): void {

@@ -39,10 +39,7 @@ export class MacvlanDriver {
         `network dm-${network.id.slice(0, 12)} is already using parent interface ${parent}`,
       );
     if (ns.device(parent) === undefined) this.made.set(network.id, this.createParent(network, parent));
-    this.pools.set(
-      network.id,
-      new LocalPool({ addr: network.subnet, prefixLen: network.prefixLen }, network.gateway),
-    );
+    this.pools.set(network.id, new LocalPool(network));
   }
 
   /** `eth0.10` is made where there is an `eth0`; without an option, a device that leads nowhere. */

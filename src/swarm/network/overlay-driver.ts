@@ -5,11 +5,15 @@
 import type { NetDevice } from "../../net/core/net-device.ts";
 import type { NetNs } from "../../net/core/net-ns.ts";
 import { linkAdd, linkDel, linkSetAddress, linkSetMtu } from "../../net/ctl/link.ts";
+import { SysError, strerror } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
+import { formatCidr } from "../../wire/address.ts";
+import { DockerError } from "../docker-error.ts";
 import { VXLAN_ID_LIST } from "../manager/network-extras.ts";
 import type { HostFirewall, Profile } from "../profile/profile.ts";
 import { NETWORK_MTU } from "./bridge-options.ts";
 import { OverlayEncryption } from "./encryption.ts";
+import { granted } from "./granted.ts";
 import { addBridgeInterface, addInterface, createVethPair, randomVethName, setupNamespace } from "./links.ts";
 import type { PeerRecord } from "./network-db.ts";
 import { PeerDb } from "./peer-db.ts";
@@ -67,9 +71,10 @@ export class OverlayDriver {
     });
   }
 
+  /** DockerError: its option for the MTU is none. */
   createNetwork(network: LocalNetwork): void {
     const encrypted = network.options.has("encrypted");
-    const base = Number(network.options.get(NETWORK_MTU) ?? DEFAULT_MTU) - VXLAN_ENCAP;
+    const base = mtuOf(network) - VXLAN_ENCAP;
     const vni = Number(network.options.get(VXLAN_ID_LIST));
     // An encrypted network that had this VNI before may have left its rules.
     if (!encrypted) this.firewall.programEncryption(this.hostNs, vni, this.dataPathPort, false);
@@ -92,10 +97,14 @@ export class OverlayDriver {
     this.peerDb.forget(network.id);
   }
 
-  /** Makes the endpoint's veth pair: one end a port of br0, the other for the sandbox. Returns what others must know. */
+  /**
+   * Makes the endpoint's veth pair: one end a port of br0, the other for the sandbox. Returns what others must know.
+   * DockerError: another device has the VNI, or another program the port.
+   */
   join(endpoint: Endpoint): PeerRecord {
     const state = this.networks.get(endpoint.network.id)!;
-    if (state.joins++ === 0) this.initSandbox(state);
+    if (state.joins === 0) this.initSandbox(state);
+    state.joins++;
     const { dev, peer } = createVethPair(this.hostNs, randomVethName(this.prng), randomVethName(this.prng));
     linkSetMtu(dev, state.mtu);
     addInterface(dev, state.ns!, `veth${state.nextVeth++}`, { master: state.bridge! });
@@ -146,8 +155,15 @@ export class OverlayDriver {
       addr: network.gateway,
       prefixLen: network.prefixLen,
     });
-    const created = this.createVxlan(`vx-${suffix}`, vni, state.mtu);
-    const vxlan = addInterface(created, ns, "vxlan0", { master: bridge });
+    let vxlan: NetDevice;
+    try {
+      vxlan = addInterface(this.createVxlan(`vx-${suffix}`, vni, state.mtu), ns, "vxlan0", {
+        master: bridge,
+      });
+    } catch (error) {
+      this.hostNs.kernel.deleteNs(ns);
+      throw error instanceof SysError ? joinRefusal(network, error) : error;
+    }
     if (state.encrypted) this.firewall.programEncryption(this.hostNs, vni, this.dataPathPort, true);
     state.ns = ns;
     state.bridge = bridge;
@@ -174,6 +190,28 @@ export class OverlayDriver {
   private testVxlan(): void {
     if (this.tested) return;
     this.tested = true;
-    linkDel(this.createVxlan("testvxlan", 1, 0));
+    granted(() => linkDel(this.createVxlan("testvxlan", 1, 0)));
   }
+}
+
+function mtuOf({ options }: LocalNetwork): number {
+  const text = options.get(NETWORK_MTU) ?? "0";
+  if (!/^[-+]?\d+$/.test(text))
+    throw new DockerError(`failed to parse ${text}: strconv.Atoi: parsing "${text}": invalid syntax`);
+  const mtu = Number(text);
+  if (mtu < 0) throw new DockerError(`invalid MTU value: ${mtu}`);
+  // What the kernel says of a veth pair that has none left.
+  if (mtu === VXLAN_ENCAP) throw new DockerError("invalid argument");
+  return mtu || DEFAULT_MTU;
+}
+
+/** The kernel has refused to make the VXLAN device, or to set it up. */
+function joinRefusal({ subnet, prefixLen }: LocalNetwork, { code }: SysError): DockerError {
+  const name = `"${formatCidr(subnet, prefixLen)}"`;
+  const step =
+    code === "EADDRINUSE"
+      ? `vxlan interface creation failed for subnet ${name}: failed to set link up`
+      : "error creating vxlan interface";
+  const why = `${step}: ${strerror(code).toLowerCase()}`;
+  return new DockerError(`network sandbox join failed: subnet sandbox join failed for ${name}: ${why}`);
 }

@@ -23,7 +23,7 @@ export interface LocalNetwork {
   readonly gateway: number;
   /** The user gave the subnet, so a container may ask for an address of it. */
   readonly subnetGiven: boolean;
-  /** The gateway was given, so inspect shows it. */
+  /** Inspect shows the gateway: not of a subnet that was given without one. */
   readonly showGateway: boolean;
   readonly options: ReadonlyMap<string, string>;
   readonly labels: ReadonlyMap<string, string>;
@@ -31,6 +31,8 @@ export interface LocalNetwork {
   readonly endpoints: Endpoint[];
   /** Name of the bridge device; "" for other drivers. */
   readonly bridge: string;
+  /** That device was there before the network, and stays when it goes. */
+  readonly isAdopted: boolean;
 }
 
 /** Tasks answer who asked their service themselves, past the load balancer (`--opt dsr`, loadBalancerModeDSR). */
@@ -57,14 +59,14 @@ export interface PortMapping extends PortConfig {
 
 export class Endpoint {
   readonly id: string;
-  readonly name: string;
+  name: string;
   readonly network: LocalNetwork;
   readonly addr: number;
   readonly loadBalancer: boolean;
   readonly service: ServiceInfo | null;
   readonly aliases: readonly string[];
   /** Its name says nothing to others: its first alias stands for it, if it has one. */
-  readonly anonymous: boolean;
+  anonymous: boolean;
   portMappings: PortMapping[] = [];
   /** The container's end of the veth pair, from the driver's join on. */
   dev: NetDevice | null = null;

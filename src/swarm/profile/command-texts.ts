@@ -1,4 +1,5 @@
 /** Where the words of the `docker` command differ from release to release. */
+import { RUNC_1_1, RUNC_1_3, type RuntimeTexts } from "./runtime-texts.ts";
 
 /** Lines of `docker info` and `docker version` that name what a node is made of. */
 export interface Versions {
@@ -46,6 +47,8 @@ export interface ComposeReading {
   /** What may stand between name and address of `extra_hosts`, the first choice first. */
   readonly hostSeparators: string;
 }
+
+const NOT_WITH_HOST = "container cannot be disconnected from host network or connected to host network";
 
 export interface CommandTexts {
   readonly versions: Versions;
@@ -108,8 +111,16 @@ export interface CommandTexts {
   readonly runRefused: (answer: string, isMade: boolean) => string;
   /** Stands before why a container could not be given its networks. */
   readonly networkingFailed: string;
-  /** Why a folder is no program (findExecutable of Go 1.19 and 1.20). */
-  readonly folderRefused: string;
+  /** Another network of the engine has some of the addresses. */
+  readonly poolTaken: string;
+  /** Why nothing can be put on a bridge that somebody has deleted. */
+  bridgeGone(bridge: string): string;
+  /** Why a container that runs cannot come onto the machine's own network, and cannot leave it. */
+  readonly hostNetwork: { readonly connect: string; readonly disconnect: string };
+  notRenamed(name: string): string;
+  /** A subnet is to be given by its first address; else any of its addresses will do. */
+  readonly exactSubnets: boolean;
+  readonly runtime: RuntimeTexts;
 }
 
 export const NETWORK_PLUGINS = ["bridge", "host", "ipvlan", "macvlan", "null", "overlay"];
@@ -180,7 +191,12 @@ export const TEXTS_20_10: CommandTexts = {
   inspectFailed: (errors) => `Status: ${errors}, Code: 1`,
   runRefused: (answer, isMade) => `docker: ${answer}.${isMade ? "" : "\nSee 'docker run --help'."}`,
   networkingFailed: "",
-  folderRefused: "permission denied",
+  poolTaken: "Pool overlaps with other one on this address space",
+  bridgeGone: (bridge) => `could not find bridge ${bridge}: route ip+net: no such network interface`,
+  hostNetwork: { connect: NOT_WITH_HOST, disconnect: NOT_WITH_HOST },
+  notRenamed: (name) => `Could not add service state for endpoint ${name} to cluster on rename`,
+  exactSubnets: false,
+  runtime: RUNC_1_1,
 };
 
 export const TEXTS_28: CommandTexts = {
@@ -239,5 +255,13 @@ export const TEXTS_28: CommandTexts = {
   inspectFailed: (errors) => errors,
   runRefused: (answer) => `docker: ${answer}\n\nRun 'docker run --help' for more information`,
   networkingFailed: "failed to set up container networking: ",
-  folderRefused: "is a directory",
+  poolTaken: "invalid pool request: Pool overlaps with other one on this address space",
+  bridgeGone: () => "Device does not exist",
+  hostNetwork: {
+    connect: "cannot connect container to host network - container must be created in host network mode",
+    disconnect: "cannot disconnect container from host network - container was created in host network mode",
+  },
+  notRenamed: (name) => `could not add service state for endpoint ${name} to cluster on UpdateDNSNames`,
+  exactSubnets: true,
+  runtime: RUNC_1_3,
 };

@@ -18,6 +18,7 @@ export const DOCKER_20_10: Profile = {
   looksAtFilter: true,
   bridgeMac: "address",
   reusesPools: false,
+  rereadsSysctls: true,
   joins: "before-start",
   reusesInterfaces: false,
   announcements: 0,

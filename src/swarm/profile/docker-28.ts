@@ -23,6 +23,7 @@ export const DOCKER_28: Profile = {
   looksAtFilter: false,
   bridgeMac: "random",
   reusesPools: true,
+  rereadsSysctls: false,
   joins: "at-start",
   reusesInterfaces: true,
   announcements: 3,

@@ -23,7 +23,10 @@ import {
   hookPublishedPorts,
   internalRules,
   masqueradeRule,
+  noChain,
   portRules,
+  portWords,
+  unableTo,
 } from "./firewall-rules.ts";
 import type { BridgeRules, HostFirewall } from "./profile.ts";
 
@@ -61,6 +64,25 @@ export const FIREWALL_20_10: HostFirewall = {
     );
     deleteIfThere(ns, "filter", ISOLATION_1, `-i ${bridge} ! -o ${bridge} -j ${ISOLATION_2}`);
     deleteIfThere(ns, "filter", ISOLATION_2, `-o ${bridge} -j DROP`);
+  },
+
+  bridgeRefusal(ns, rules) {
+    const { bridge, internal, masquerade } = rules;
+    const setup = "Failed to Setup IP tables: ";
+    if (internal) return setup + unableTo("DROP INCOMING", `-I ${ISOLATION_1} ${internalRules(rules)[0]}`);
+    if (masquerade && !chainExists(ns, "nat", DOCKER))
+      return setup + unableTo("SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`);
+    return (
+      `Failed to program FILTER chain: iptables failed: iptables --wait -I FORWARD -o ${bridge} -j ${DOCKER}: iptables v1.8.9 (legacy): ` +
+      `Couldn't load target \`${DOCKER}':No such file or directory\n\nTry \`iptables -h' or 'iptables --help' for more information.\n (exit status 2)`
+    );
+  },
+
+  portRefusal(ns, { bridge }, port, addr) {
+    const { dnat, accept } = portWords(bridge, port, addr);
+    return noChain(
+      chainExists(ns, "nat", DOCKER) ? `-t filter -A ${DOCKER} ${accept}` : `-t nat -A ${DOCKER} ${dnat}`,
+    );
   },
 
   programEndpoint() {},

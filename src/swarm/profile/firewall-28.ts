@@ -25,6 +25,8 @@ import {
   internalRules,
   masqueradeRule,
   portRules,
+  portWords,
+  unableTo,
 } from "./firewall-rules.ts";
 import type { BridgeRules, HostFirewall } from "./profile.ts";
 
@@ -60,6 +62,23 @@ export const FIREWALL_28: HostFirewall = {
   },
 
   removeBridge: (ns, rules) => changeBridge(ns, rules, deleteIfThere, deleteIfThere),
+
+  bridgeRefusal(ns, rules) {
+    const { bridge, internal, masquerade } = rules;
+    const [rule, words] = internal
+      ? ["DROP INCOMING", `-t filter -I ${ISOLATION_1} ${internalRules(rules)[0]}`]
+      : masquerade && !chainExists(ns, "nat", DOCKER)
+        ? ["SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`]
+        : ["ACCEPT OUTGOING", `-t filter -A ${FORWARD} -i ${bridge} -j ACCEPT`];
+    return `Failed to Setup IP tables: ${unableTo(rule, words)}`;
+  },
+
+  portRefusal(ns, { bridge }, port, addr) {
+    const { dnat, accept } = portWords(bridge, port, addr);
+    return chainExists(ns, "nat", DOCKER)
+      ? unableTo("OPEN PORT", `-t filter -I ${DOCKER} ${accept}`)
+      : unableTo("DNAT", `-t nat -A ${DOCKER} ${dnat}`);
+  },
 
   programEndpoint(ns, { bridge, internal, gatewayMode, trusted }, addr, add) {
     if (internal || gatewayMode !== "nat") return;

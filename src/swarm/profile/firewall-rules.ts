@@ -35,6 +35,23 @@ export function internalRules({ bridge, subnet, prefixLen }: BridgeRules): reado
   return [`-i ${bridge} ! -d ${own} -j DROP`, `-o ${bridge} ! -s ${own} -j DROP`];
 }
 
+/** How the engine passes on that `iptables` with these words found no such chain. */
+export const noChain = (words: string): string =>
+  ` (iptables failed: iptables --wait ${words}: iptables: No chain/target/match by that name.\n (exit status 1))`;
+
+export const unableTo = (rule: string, words: string): string =>
+  `Unable to enable ${rule} rule: ${noChain(words)}`;
+
+/** The rules of a published port as the engine types them. */
+export function portWords(bridge: string, port: PortConfig, addr: number) {
+  const { protocol, publishedPort, targetPort, hostIp = 0 } = port;
+  const [ip, to] = [formatIp4(addr), hostIp === 0 ? "0/0" : formatIp4(hostIp)];
+  return {
+    dnat: `-p ${protocol} -d ${to} --dport ${publishedPort} -j DNAT --to-destination ${ip}:${targetPort} ! -i ${bridge}`,
+    accept: `! -i ${bridge} -o ${bridge} -p ${protocol} -d ${ip} --dport ${targetPort} -j ACCEPT`,
+  };
+}
+
 /** VXLAN packets of an encrypted network, which `match` finds: marked on their way out, refused when they came in the clear. */
 export function encryptionRules(match: readonly string[]) {
   return {

@@ -1,4 +1,5 @@
 /** Published ports of containers: in which order they are opened, and which the engine takes where any will do. */
+import { formatIp4 } from "../../wire/address.ts";
 import type { PortConfig } from "../manager/objects.ts";
 import type { PortPublishing } from "./profile.ts";
 
@@ -10,6 +11,8 @@ export const PUBLISHING_20_10: PortPublishing = {
   first: 49153,
   last: 65535,
   proxyOptions: [],
+  notBound: ({ protocol, hostIp = 0, publishedPort }, _, why) =>
+    `Error starting userland proxy: listen ${protocol}4 ${formatIp4(hostIp)}:${publishedPort}: bind: ${why}`,
   sort(ports) {
     const before = (a: PortConfig, b: PortConfig): boolean =>
       a.publishedPort > b.publishedPort ||
@@ -31,6 +34,8 @@ export const PUBLISHING_28: PortPublishing = {
   first: 32768,
   last: 60999,
   proxyOptions: ["-use-listen-fd"],
+  notBound: ({ protocol, hostIp = 0, publishedPort, targetPort }, containerIp, why) =>
+    `failed to bind host port for ${formatIp4(hostIp)}:${publishedPort}:${formatIp4(containerIp)}:${targetPort}/${protocol}: ${why}`,
   sort: (ports) =>
     ports.toSorted((a, b) => {
       const [keysA, keysB] = [a, b].map((port) => [

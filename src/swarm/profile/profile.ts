@@ -38,9 +38,12 @@ export interface HostFirewall {
   readonly gatewayModes: boolean;
   /** Daemon start: forwarding on, and the chains of the bridge driver. */
   start(ns: NetNs): void;
-  /** A bridge network comes or goes. */
+  /** A bridge network comes or goes. SysError: somebody has taken a chain away. */
   addBridge(ns: NetNs, rules: BridgeRules): void;
   removeBridge(ns: NetNs, rules: BridgeRules): void;
+  /** What the engine says then, and when that keeps a port from being published. */
+  bridgeRefusal(ns: NetNs, rules: BridgeRules): string;
+  portRefusal(ns: NetNs, rules: BridgeRules, port: PortConfig, addr: number): string;
   /** An endpoint on a bridge comes or goes. */
   programEndpoint(ns: NetNs, rules: BridgeRules, addr: number, add: boolean): void;
   /** A port of a container is published on the host, or no longer. */
@@ -60,6 +63,8 @@ export interface PortPublishing {
   readonly last: number;
   /** What docker-proxy is called with behind the ends that it connects. */
   readonly proxyOptions: readonly string[];
+  /** Somebody else has the port of the host, or the machine not that address (int32, as the container's); `why`: as Go has errno. */
+  notBound(port: PortConfig, containerIp: number, why: string): string;
   /** The ports of one container in the order in which they are opened. */
   sort(ports: readonly PortConfig[]): PortConfig[];
 }
@@ -116,6 +121,8 @@ export interface Profile {
   readonly bridgeMac: "address" | "random";
   /** The addresses of a network that was removed are those of the next one, else only when all others had their turn. */
   readonly reusesPools: boolean;
+  /** The engine warns of switches of the kernel that were turned off while it ran; else it has looked only when it began. */
+  readonly rereadsSysctls: boolean;
   /** A container's networks are joined before its namespace is there (and sorted then), or one by one when it is. */
   readonly joins: "before-start" | "at-start";
   /** An interface of a container gets the lowest number that is free, else the one behind the last one given. */

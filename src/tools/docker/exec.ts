@@ -9,8 +9,9 @@ import { ContainerLog } from "../../swarm/engine/container-log.ts";
 import { userIn } from "../../swarm/engine/container-user.ts";
 import type { Engine } from "../../swarm/engine/engine.ts";
 import { ExecEvents } from "../../swarm/engine/exec-events.ts";
-import { missingProgram } from "../../swarm/engine/start-container.ts";
+import { isNotFound, missingProgram } from "../../swarm/engine/start-container.ts";
 import type { ExecOptions } from "../../swarm/fabric.ts";
+import { NO_PROCESS } from "../../swarm/profile/runtime-texts.ts";
 import { kernelFolder } from "../kernel-files.ts";
 import type { ToolOutput } from "../tool.ts";
 import { type DockerCommand, type DockerContext, failed, ok } from "./command.ts";
@@ -32,7 +33,7 @@ function detached(engine: Engine, container: Container, argv: readonly string[],
 
 /** Why the runtime cannot begin in a folder; null when it can. */
 function missingFolder(engine: Engine, container: Container, dir: string): string | null {
-  if (!dir.startsWith("/")) return "Cwd must be an absolute path: unknown";
+  if (!dir.startsWith("/")) return "Cwd must be an absolute path";
   const files = filesOf(container, engine.machine, engine.volumes);
   if (isFolder(files, dir) || kernelFolder(container.ns!, dir) !== null) return null;
   if (container.options.spec.closed && !files.has(dir)) {
@@ -41,7 +42,7 @@ function missingFolder(engine: Engine, container: Container, dir: string): strin
     return null;
   }
   const why = files.has(dir) ? "not a directory" : "no such file or directory";
-  return `unable to start container process: chdir to cwd ("${dir}") set in config.json failed: ${why}: unknown`;
+  return `${NO_PROCESS}chdir to cwd ("${dir}") set in config.json failed: ${why}`;
 }
 
 /** How the command runs. A text: why it cannot. */
@@ -55,8 +56,11 @@ function optionsOf(
   const user = flags.has("user") ? userIn(container, engine, flags.get("user")) : container.user;
   if (typeof user === "string") return user;
   const dir = flags.get("workdir", container.options.settings.dir ?? "/");
-  const missing = missingFolder(engine, container, dir) ?? missingProgram(engine, container, word);
-  if (missing !== null) return `OCI runtime exec failed: exec failed: ${missing}`;
+  const { notExecuted } = engine.fabric.profile.texts.runtime;
+  const nowhere = missingFolder(engine, container, dir);
+  if (nowhere !== null) return notExecuted(nowhere);
+  const missing = missingProgram(engine, container, word);
+  if (missing !== null) return notExecuted(NO_PROCESS + missing);
   return { env: environmentOf(flags, context), dir, user };
 }
 
@@ -91,7 +95,8 @@ export const exec: DockerCommand = {
     if (typeof options === "string") {
       if (flags.on("detach")) throw new DockerError(options);
       // The stream is the command's by then: the daemon writes into its standard output.
-      return { stdout: `${options}\r\n`, stderr: "", status: NOT_STARTED };
+      const status = isNotFound(options) ? engine.fabric.profile.texts.runtime.notFoundStatus : NOT_STARTED;
+      return { stdout: `${options}\r\n`, stderr: "", status };
     }
     const told = new ExecEvents(engine, container, argv);
     if (flags.on("detach")) {

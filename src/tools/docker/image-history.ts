@@ -72,20 +72,24 @@ export const diff: DockerCommand = {
   run(flags, context): ToolOutput {
     const container = need(flags.args[0], context);
     const { engine } = context;
-    const { files: given, spec } = container.options;
+    const { spec } = container.options;
     const files = filesOf(container, engine.machine, engine.volumes);
     const ofImage = imageFiles(spec);
     const changes = new Map<string, "A" | "C">();
-    for (const name of files.ownNames()) {
+    const isInImage = (folder: string): boolean =>
+      isFolder({ folders: files.folders, keys: () => ofImage.keys() }, folder);
+    // The runtime makes those that the image lacks.
+    const points = container.startedNs < 0 ? [] : files.mountPoints();
+    const made = points.filter((name) => !ofImage.has(name) && !isInImage(name));
+    for (const name of [...files.ownNames().filter((own) => !points.includes(own)), ...made]) {
       const whole = name.startsWith("/") ? name : `/root/${name}`;
       const path = whole.replace(/\/$/, "");
       const before = ofImage.get(whole);
-      if (LAID_OVER.has(path) || given.has(path) || before === files.get(name)) continue;
+      if (LAID_OVER.has(path) || (before !== undefined && before === files.get(name))) continue;
       const parts = path.split("/");
       for (let i = 2; i < parts.length; i++) {
         const folder = parts.slice(0, i).join("/");
-        const isOld = isFolder({ folders: files.folders, keys: () => ofImage.keys() }, folder);
-        changes.set(folder, isOld ? "C" : "A");
+        changes.set(folder, isInImage(folder) ? "C" : "A");
       }
       changes.set(path, before === undefined ? "A" : "C");
     }

@@ -2,8 +2,9 @@
 
 import type { Co } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
+import type { Pool } from "../../swarm/manager/allocator/ipam.ts";
 import type { NetworkExtras } from "../../swarm/manager/network-extras.ts";
-import { BRIDGE_NAME, checkBridgeOptions } from "../../swarm/network/bridge-options.ts";
+import { checkBridgeOptions } from "../../swarm/network/bridge-options.ts";
 import { type BridgeRequest, configuredBy } from "../../swarm/network/local-network.ts";
 import { RpcError } from "../../swarm/rpc-error.ts";
 import { NO_SWARM } from "../../swarm/swarm-errors.ts";
@@ -51,6 +52,8 @@ export const networkCreate: DockerCommand = {
       throw new NotModelledError(`docker network create --ipam-driver ${flags.get("ipam-driver")}`);
     const addresses = addressesOf(flags);
     if (flags.list("subnet").filter((text) => !text.includes(":")).length > 1) refuseSubnets(driver);
+    if (addresses.subnet !== null && context.engine.fabric.profile.texts.exactSubnets)
+      checkSubnet(addresses.subnet);
     if (isSwarm) return yield* createSwarmNetwork(name, driver, flags, addresses, context);
     if (yield* isOfSwarm(name, context)) throw new DockerError(`network with name ${name} already exists`);
     return createLocal(name, driver, flags, addresses, context);
@@ -63,6 +66,14 @@ function refuseSubnets(driver: string): never {
   throw new NotModelledError(`docker network create -d ${driver} with several --subnet`);
 }
 
+/** api/types/network ValidateIPAM */
+function checkSubnet({ addr, prefixLen }: Pool): void {
+  const [given, first] = [addr, addr & prefixToMask(prefixLen)].map((one) => formatCidr(one, prefixLen));
+  if (given !== first)
+    throw new DockerError(`invalid network config:\ninvalid subnet ${given}: it should be ${first}`);
+  if (prefixLen > 30) throw new NotModelledError(`a network of ${given}; /30 is the smallest`);
+}
+
 /** Whether the managers have a network of that name; without a leader nobody minds (postNetworkCreate). */
 function* isOfSwarm(name: string, { engine }: DockerContext): Co<boolean> {
   if (engine.role !== "manager") return false;
@@ -73,6 +84,9 @@ function* isOfSwarm(name: string, { engine }: DockerContext): Co<boolean> {
     throw error;
   }
 }
+
+/** Words of `--network` (IsPreDefinedNetwork). */
+const RESERVED: ReadonlySet<string> = new Set(["bridge", "default", "host", "none"]);
 
 /** Those that come with the engine. */
 const DRIVERS: ReadonlySet<string> = new Set([
@@ -92,15 +106,14 @@ function requestOf(
   addresses: Addresses,
   { engine }: DockerContext,
 ): BridgeRequest {
-  const { subnet, gateway, range, reserved, extras } = addresses;
+  const { subnet, gateway, extras } = addresses;
   const own = { name, internal: flags.on("internal"), labels: labelMap(flags.list("label")) };
   const from = flags.get("config-from");
   if (from === "")
     return {
       ...own,
-      pool: subnet === null ? null : { ...subnet, gateway: gateway ?? (subnet.addr + 1) | 0 },
-      range,
-      reserved,
+      pool:
+        subnet === null ? null : { ...subnet, addr: subnet.addr & prefixToMask(subnet.prefixLen), gateway },
       options: labelMap(flags.list("opt")),
       extras: { ...extras, ...(flags.on("config-only") ? { configOnly: true } : {}) },
     };
@@ -119,20 +132,20 @@ function createLocal(
   addresses: Addresses,
   context: DockerContext,
 ): ToolOutput {
-  const { controller, events, machine } = context.engine;
+  const { controller, events, fabric } = context.engine;
+  if (RESERVED.has(name)) throw new DockerError(`operation is not permitted on predefined ${name} network`);
+  if (name.trim() === "") throw new DockerError("invalid name: name is empty");
+  if (flags.on("ingress")) throw new DockerError("Ingress network can only be global scope network");
+  if ((driver === "host" || driver === "null") && !flags.on("config-only"))
+    throw new DockerError(`only one instance of "${driver}" network is allowed`);
   if (!DRIVERS.has(driver)) throw new DockerError(`plugin ${JSON.stringify(driver)} not found`);
   if (driver !== "bridge" && driver !== "macvlan" && !flags.on("config-only"))
     throw new NotModelledError(`docker network create -d ${driver}`);
   if (controller.findNetwork(name) !== null)
     throw new DockerError(`network with name ${name} already exists`);
   const request = requestOf(name, flags, addresses, context);
-  if (driver === "bridge" && !flags.on("config-only")) {
-    const options = Object.fromEntries(request.options);
-    checkBridgeOptions(options, request.internal, context.engine.fabric.profile.firewall);
-    const device = options[BRIDGE_NAME];
-    if (device !== undefined && machine.hostNs.device(device) !== undefined)
-      throw new DockerError(`network with name ${device} already exists`);
-  }
+  if (driver === "bridge" && !flags.on("config-only"))
+    checkBridgeOptions(Object.fromEntries(request.options), request.internal, fabric.profile.firewall);
   const kind = flags.on("config-only") ? "null" : driver === "macvlan" ? driver : "bridge";
   const network = controller.createUserBridge({ ...request, driver: kind });
   if (network === null)
@@ -175,13 +188,7 @@ function addressesOf(flags: Flags) {
     ...(flags.on("ipv6") ? { ipv6: true } : {}),
     ...(pools6.length === 0 ? {} : { pools6: new Map(pools6.map((text, i) => [text, via6[i] ?? ""])) }),
   };
-  return {
-    subnet,
-    gateway,
-    range,
-    reserved: [...named.values()].flatMap((text) => parseIp4(text) ?? []),
-    extras,
-  };
+  return { subnet, gateway, extras };
 }
 
 /** What the client has against the addresses of IPv4 before it asks the daemon (consolidateIpam). */
@@ -214,13 +221,16 @@ function* createSwarmNetwork(
   name: string,
   driver: string,
   flags: Flags,
-  { subnet, gateway, extras }: Addresses,
+  // The daemon does not pass `--aux-address` on to the managers (convert/network.go).
+  { subnet, gateway, extras: { reserved: _, ...extras } }: Addresses,
   { engine }: DockerContext,
 ): Co<ToolOutput> {
   const { membership } = engine;
   if (engine.role !== "manager" && membership?.isStopped !== true)
     throw new DockerError(membership?.supervisor.state === "active" ? FROM_WORKER : NO_SWARM);
   const control = engine.control();
+  if (engine.controller.findNetwork(name)?.scope === "local")
+    throw new DockerError(`network with name ${name} already exists`);
   const configFrom = flags.get("config-from");
   const settings = configFrom === "" ? extras : { ...extras, configFrom };
   const spec = {

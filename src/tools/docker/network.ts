@@ -21,7 +21,7 @@ import {
 import type { Flags } from "./flags.ts";
 import { goTime } from "./human.ts";
 import { eachInTurn } from "./in-turn.ts";
-import { networkJson } from "./inspect/network-json.ts";
+import { isWaiting, networkJson } from "./inspect/network-json.ts";
 import { inspectEach, inspected } from "./inspect/output.ts";
 import { type Column, renderTable } from "./table.ts";
 
@@ -46,7 +46,8 @@ function* allNetworks({ engine }: DockerContext): Co<NetworkRow[]> {
   if (engine.role !== "manager") return rows;
   try {
     for (const network of yield* engine.control().listNetworks())
-      if (!rows.some((row) => row.id === network.id)) rows.push({ ...network, scope: "swarm" });
+      if (!rows.some((row) => row.id === network.id))
+        rows.push({ ...network, scope: "swarm", driver: isWaiting(network) ? "" : network.driver });
   } catch (error) {
     // Without a leader there are those that this machine has.
     if (!(error instanceof RpcError)) throw error;

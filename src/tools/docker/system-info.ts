@@ -1,5 +1,6 @@
 /** docker info, version (cli/command/system): the daemon as Debian packages it. */
 import type { Co } from "../../host/process.ts";
+import { filtersBridges, isForwarding } from "../../swarm/engine/system-switches.ts";
 import { NETWORK_PLUGINS, type Versions } from "../../swarm/profile/command-texts.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { ToolOutput } from "../tool.ts";
@@ -51,9 +52,10 @@ function counts({ engine }: DockerContext) {
 function* infoJson(context: DockerContext) {
   const { engine } = context;
   const { all, running, paused, stopped } = counts(context);
-  const { versions, logPlugins, info: lines } = engine.fabric.profile.texts;
+  const { versions, logPlugins, info: lines, isNewer } = engine.fabric.profile.texts;
   const swarm = yield* swarmInfo(engine);
   const pools = poolsJson(context);
+  const warnings = warningsOf(context, swarm.Warnings);
   return {
     ID: engine.id,
     Containers: all,
@@ -63,6 +65,8 @@ function* infoJson(context: DockerContext) {
     Images: engine.images.size,
     Driver: "overlay2",
     Plugins: { Volume: ["local"], Network: NETWORK_PLUGINS, Authorization: null, Log: logPlugins },
+    IPv4Forwarding: isForwarding(engine),
+    ...(isNewer ? {} : { BridgeNfIptables: filtersBridges(engine) }),
     Debug: false,
     LoggingDriver: JSON_FILE,
     CgroupDriver: "systemd",
@@ -77,7 +81,7 @@ function* infoJson(context: DockerContext) {
     HttpProxy: "",
     HttpsProxy: "",
     NoProxy: "",
-    Name: engine.machine.name,
+    Name: engine.machine.hostname,
     Labels: engine.daemon.config.labels,
     ExperimentalBuild: false,
     ServerVersion: versions.engine,
@@ -88,9 +92,15 @@ function* infoJson(context: DockerContext) {
     Isolation: "",
     InitBinary: "docker-init",
     SecurityOptions: [`name=seccomp,profile=${lines.seccomp}`, "name=cgroupns"],
-    Warnings: swarm.Warnings ?? null,
+    Warnings: warnings.length === 0 ? null : warnings,
   };
 }
+
+const warningsOf = ({ engine }: DockerContext, ofSwarm: readonly string[] = []): string[] => [
+  ...(isForwarding(engine) ? [] : ["WARNING: IPv4 forwarding is disabled"]),
+  ...(filtersBridges(engine) ? [] : ["WARNING: bridge-nf-call-iptables is disabled"]),
+  ...ofSwarm,
+];
 
 function poolsJson({ engine }: DockerContext) {
   return engine.daemon.config["default-address-pools"].map(({ base, size }) => ({ Base: base, Size: size }));
@@ -101,7 +111,6 @@ function* infoText(context: DockerContext): Co<ToolOutput> {
   const { all, running, paused, stopped } = counts(context);
   const { versions, info: lines, logPlugins } = engine.fabric.profile.texts;
   const swarm = yield* swarmInfo(engine);
-  const warnings = (swarm.Warnings ?? []).map((line) => `${line}\n`).join("");
   const labels = engine.daemon.config.labels.map((label) => `  ${label}\n`);
   const pools = poolsJson(context).map(({ Base, Size }) => `   Base: ${Base}, Size: ${Size}\n`);
   const text = `Client:
@@ -143,7 +152,7 @@ ${lines.plugins}${swarmText(swarm, lines.addressPool)} Runtimes: ${lines.runtime
  Architecture: x86_64
  CPUs: 1
  Total Memory: 1.134GiB
- Name: ${engine.machine.name}
+ Name: ${engine.machine.hostname}
  ID: ${engine.id}
  Docker Root Dir: /var/lib/docker
  Debug Mode: false
@@ -154,7 +163,7 @@ ${lines.insecure}  127.0.0.0/8
 ${pools.length === 0 ? "" : ` Default Address Pools:\n${pools.join("")}`}
 `;
   context.tool.print(text);
-  return ok("", warnings);
+  return ok("", [...warningsOf(context, swarm.Warnings), ""].join("\n"));
 }
 
 export const version: DockerCommand = {

@@ -11,6 +11,7 @@ import { Answers } from "./answers.ts";
 import {
   type DockerCommand,
   type DockerContext,
+  daemonError,
   failed,
   forEachAsked,
   forEachName,
@@ -23,7 +24,7 @@ import { pruneFilter } from "./filters.ts";
 import type { Flags } from "./flags.ts";
 import { imageHint, pullDenied } from "./image.ts";
 import { pruneNetworks } from "./network.ts";
-import { checkContainerName, nameTaken } from "./run/create.ts";
+import { containerName, nameTaken } from "./run/create.ts";
 import { LIMIT_FLAGS, limitsOf } from "./run/options.ts";
 
 export const wait: DockerCommand = {
@@ -50,20 +51,26 @@ export const rename: DockerCommand = {
   flags: [],
   min: 2,
   max: 2,
-  run(flags, context): ToolOutput {
-    const [reference, name] = flags.args;
-    const container = need(reference, context);
-    checkContainerName(name);
-    const taken = context.engine.containers.find((one) => one.name === name);
-    if (taken === container)
-      throw new DockerError("Renaming a container with the same name as its current name");
-    if (taken !== undefined) throw new DockerError(nameTaken(name, taken));
-    const oldName = `/${container.name}`;
-    container.options = { ...container.options, name, named: true };
-    container.heard("rename", [["oldName", oldName]]);
+  run({ args: [reference, name] }, context): ToolOutput {
+    try {
+      renameContainer(need(reference, context), containerName(name), context);
+    } catch (error) {
+      return failed(`${daemonError(error)}\nError: failed to rename container named ${reference}`);
+    }
     return ok("");
   },
 };
+
+function renameContainer(container: Container, name: string, { engine }: DockerContext): void {
+  const taken = engine.containers.find((one) => one.name === name);
+  if (taken === container)
+    throw new DockerError("Renaming a container with the same name as its current name");
+  if (taken !== undefined) throw new DockerError(nameTaken(name, taken));
+  if (container.sandbox !== null) engine.controller.joins.rename(container.sandbox, name);
+  const oldName = `/${container.name}`;
+  container.options = { ...container.options, name, named: true };
+  container.heard("rename", [["oldName", oldName]]);
+}
 
 export const update: DockerCommand = {
   path: "docker update",

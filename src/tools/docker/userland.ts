@@ -76,14 +76,18 @@ function ownAddresses(container: Container): number[] {
   return (named.length > 0 ? named : endpoints).map(({ addr }) => addr);
 }
 
-/** Names of /etc/hosts: those that were given, then its own. */
+/** Lines of /etc/hosts, their names with spaces between: those that were given, then its own (sandbox_dns_unix.go updateHostsFile). */
 function hostsOf(container: Container): [string, number][] {
   const given = (container.options.settings.hosts ?? []).flatMap((line): [string, number][] => {
     const [text, name] = line.split(" ");
     const addr = text === "host-gateway" ? gatewayOf(container) : parseIp4(text);
     return addr === null ? [] : [[name, addr]];
   });
-  return [...given, ...ownAddresses(container).map((addr): [string, number] => [container.hostname, addr])];
+  const { hostname, options } = container;
+  const { Domainname = "" } = options.keptConfig ?? {};
+  const whole = Domainname === "" ? hostname : `${hostname}.${Domainname}`;
+  const own = [...new Set([whole, whole.split(".")[0]])].join(" ");
+  return [...given, ...ownAddresses(container).map((addr): [string, number] => [own, addr])];
 }
 
 /** The machine, as its containers see it. */
@@ -92,7 +96,11 @@ const gatewayOf = ({ sandbox }: Container): number | null => sandbox?.gatewayEnd
 /** Name servers and own address: the embedded server on every network but the default bridge. */
 function resolverOf(container: Container, machine: Machine): ResolverConfig {
   const endpoints = endpointsOf(container);
-  const hosts = new Map(hostsOf(container).map(([name, addr]) => [name.toLowerCase(), addr]));
+  const hosts = new Map(
+    hostsOf(container).flatMap(([names, addr]) =>
+      names.split(" ").map((name) => [name.toLowerCase(), addr] as const),
+    ),
+  );
   const dns = dnsOf(container.options.settings, engineOf(machine)!.daemon);
   const ofHost = parseResolvConf(machine.files.get("/etc/resolv.conf") ?? "");
   const options = dnsOptionsOf(dns, machine);

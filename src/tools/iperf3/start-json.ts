@@ -9,7 +9,7 @@ export function startJson(parameters: Parameters, peer: object, { machine }: Too
   const { udp, parallel, len, omit, time, num, blockcount, reverse, bandwidth = 0 } = parameters;
   return {
     version: "iperf 3.12",
-    system_info: `Linux ${machine.name} ${machine.versions.kernel} #1 SMP x86_64`,
+    system_info: `Linux ${machine.hostname} ${machine.versions.kernel} #1 SMP x86_64`,
     timestamp: { time: formatRfc1123(wallTime(sim)), timesecs: unixSeconds(sim) },
     ...peer,
     target_bitrate: bandwidth,

@@ -136,7 +136,7 @@ function* serve(
     "error_log",
     logs.errorFile,
   );
-  const hostname = files.get("/etc/hostname")?.trim() || machine.name;
+  const hostname = files.get("/etc/hostname")?.trim() || machine.hostname;
   const started = new Master(config, { hostname, files: configured, logs });
   const place = keptFiles(files);
   running.set(place, { master: started, args });

@@ -83,7 +83,7 @@ class Traefik {
       log: (text) => this.complain(text),
       random: (below) => prng.below(Math.max(below, 1)),
     });
-    const hostname = context.files.get("/etc/hostname")?.trim() || context.machine.name;
+    const hostname = context.files.get("/etc/hostname")?.trim() || context.machine.hostname;
     const logs = at(options, "accesslog") !== undefined;
     this.routing = new Routing(
       nothing(),

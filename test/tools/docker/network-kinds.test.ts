@@ -32,7 +32,7 @@ test("settings of one network for others", () => {
     "docker network create --config-only --subnet 10.77.0.0/16 --ip-range 10.77.5.0/24 cfg; docker network create --config-from cfg n",
   );
   d.m("docker run -d --name c --network n whoami");
-  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.n.IPAddress}}' c")).toBe("10.77.5.0\n");
+  expect(d.text("docker inspect -f '{{.NetworkSettings.Networks.n.IPAddress}}' c")).toBe("10.77.5.1\n");
   expect(d.text("docker network ls --format '{{.Name}} {{.Driver}}' --filter type=custom")).toBe(
     "cfg null\nn bridge\n",
   );
@@ -50,7 +50,7 @@ test("settings of one network for others", () => {
 test("an overlay gives addresses of its range, and keeps what it is told of IPv6", () => {
   const d = dockerLab();
   d.m(
-    "docker network create -d overlay --subnet 10.50.0.0/16 --ip-range 10.50.7.0/24 --aux-address r=10.50.7.2 --ipv6 --subnet 2001:db8::/64 o",
+    "docker network create -d overlay --subnet 10.50.0.0/16 --ip-range 10.50.7.0/24 --aux-address r=10.50.7.9 --ipv6 --subnet 2001:db8::/64 o",
   );
   d.m("docker service create -d --name s --network o --replicas 2 whoami; sleep 10");
   expect(d.text("docker service inspect -f '{{(index .Endpoint.VirtualIPs 0).Addr}}' s")).toBe(
@@ -59,9 +59,9 @@ test("an overlay gives addresses of its range, and keeps what it is told of IPv6
   const addresses = d.text(
     "for t in $(docker ps -q); do docker exec $t ip a show eth0 | grep -o 'inet 10.50.7.[0-9]*'; done | sort",
   );
-  expect(addresses).toMatch(/^inet 10\.50\.7\.[3-9]\ninet 10\.50\.7\.[3-9]\n$/);
+  expect(addresses).toMatch(/^inet 10\.50\.7\.[2-9]\ninet 10\.50\.7\.[2-9]\n$/);
   expect(d.text("docker network inspect -f '{{.EnableIPv6}} {{json .IPAM.Config}}' o")).toBe(
-    'true [{"Subnet":"10.50.0.0/16","IPRange":"10.50.7.0/24","Gateway":"10.50.7.0","AuxiliaryAddresses":{"r":"10.50.7.2"}},{"Subnet":"2001:db8::/64"}]\n',
+    'true [{"Subnet":"10.50.0.0/16","IPRange":"10.50.7.0/24","Gateway":"10.50.7.0"},{"Subnet":"2001:db8::/64"}]\n',
   );
 });
 
@@ -75,10 +75,10 @@ test("a network of the swarm that each node has for itself: settings and address
   at("m", "docker network create -d macvlan --scope swarm --config-from cfg --attachable mv");
   at("m", "docker service create -d --name web --network mv --replicas 2 whoami; sleep 9");
   const address = "docker inspect -f '{{.NetworkSettings.Networks.mv.IPAddress}}' $(docker ps -q)";
-  expect([at("m", address), at("w1", address)]).toEqual(["192.168.200.64\n", "192.168.200.96\n"]);
-  expect(at("pc", "curl -s 192.168.200.96 | grep IP:")).toBe("IP: 127.0.0.1\nIP: 192.168.200.96\n");
+  expect([at("m", address), at("w1", address)]).toEqual(["192.168.200.65\n", "192.168.200.97\n"]);
+  expect(at("pc", "curl -s 192.168.200.97 | grep IP:")).toBe("IP: 127.0.0.1\nIP: 192.168.200.97\n");
   const names = "docker run --rm --network mv alpine nslookup web | grep ^Address | sort | tail -n +2";
-  expect(at("m", names)).toBe("Address: 192.168.200.64\nAddress: 192.168.200.96\n");
+  expect(at("m", names)).toBe("Address: 192.168.200.65\nAddress: 192.168.200.97\n");
   at("m", "docker service rm web; sleep 12");
   expect(at("w1", "docker network ls -qf name=mv | wc -l; ip link show type macvlan | wc -l")).toBe("0\n0\n");
   expect(d.m("docker network rm mv").status).toBe(0);

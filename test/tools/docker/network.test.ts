@@ -7,7 +7,7 @@ const BRIDGE = "com.docker.network.bridge";
 test("a bridge has the name, the addresses and the size of packets that it was given", () => {
   const { text } = dockerLab({}, { swarm: false });
   text(
-    `docker network create --subnet 10.5.0.0/16 --ip-range 10.5.7.0/24 --aux-address x=10.5.7.0 --aux-address y=10.5.7.1 -o ${BRIDGE}.name=br5 -o com.docker.network.driver.mtu=1400 --label a=b five`,
+    `docker network create --subnet 10.5.0.0/16 --ip-range 10.5.7.0/24 --gateway 10.5.0.1 --aux-address x=10.5.7.0 --aux-address y=10.5.7.1 -o ${BRIDGE}.name=br5 -o com.docker.network.driver.mtu=1400 --label a=b five`,
   );
   text("docker run -d --name a --network five busybox top");
   expect(

@@ -109,8 +109,18 @@ type PoolRange = Pool & { readonly size: number };
 const blocksIn = ({ prefixLen, size }: PoolRange): number => 2 ** (size - prefixLen);
 
 /** Whether the smaller one is a part of the other. */
-const areOverlapping = (a: Pool, b: Pool): boolean =>
+export const areOverlapping = (a: Pool, b: Pool): boolean =>
   ((a.addr ^ b.addr) & prefixToMask(Math.min(a.prefixLen, b.prefixLen))) === 0;
+
+/** A pool as a network asks for it; `range`: the part that it takes addresses from, as CIDR. */
+export interface Claim extends Pool {
+  readonly range?: string | undefined;
+}
+
+/** Whether `held` keeps a new network from having its pool: one with a range only by being the very same (ipam/structures.go). */
+export const clashes = (wanted: Claim, held: Claim): boolean =>
+  areOverlapping(wanted, held) &&
+  (wanted.range === undefined || (wanted.range === held.range && wanted.prefixLen === held.prefixLen));
 
 /** The predefined pools in order: each entry of `ranges` cut into blocks of its size. 65536 of them, so none is kept. */
 export class PredefinedPools {

@@ -19,7 +19,7 @@ import {
   type TaskObject,
 } from "../objects.ts";
 import type { Store } from "../store.ts";
-import { OrdinalSet, type Pool, type PredefinedPools, Subnet } from "./ipam.ts";
+import { type Claim, clashes, OrdinalSet, type Pool, type PredefinedPools, Subnet } from "./ipam.ts";
 
 const VNI_FIRST = 4096;
 const VNI_LAST = (1 << 24) - 1;
@@ -60,40 +60,37 @@ export class NetworkAllocator {
       for (const [networkId, addr] of attachments) take(networkId, addr);
   }
 
-  /** True when `pool` has addresses in common with a network of the swarm. */
-  overlaps(pool: Pool): boolean {
-    const size = new Subnet(pool.addr, pool.prefixLen);
-    return [...this.subnets.values()].some(
-      (subnet) => subnet.contains(size.base) || size.contains(subnet.base),
+  /** True when a network of the swarm has what is wanted. */
+  private overlaps(wanted: Claim): boolean {
+    return [...this.subnets].some(([id, { base, prefixLen }]) =>
+      clashes(wanted, { addr: base, prefixLen, range: this.store.networks.get(id)?.extras?.range }),
     );
   }
 
   /** Gives a network its subnet, gateway and VNI. False when no pool is left, or others have what it wants. */
   allocateNetwork(network: NetworkObject): boolean {
     if (isNodeLocal(network)) return true;
-    if (network.wantedSubnet !== null && this.overlaps(network.wantedSubnet)) return false;
+    const { wantedSubnet, wantedGateway, extras } = network;
+    if (wantedSubnet !== null && this.overlaps({ ...wantedSubnet, range: extras?.range })) return false;
     const pin = this.pins.network(network.name);
     const pinned = this.pinnedPool(pin);
-    const pool = network.wantedSubnet ?? pinned ?? this.pools.take(this.takenPools());
+    const pool = wantedSubnet ?? pinned ?? this.pools.take(this.takenPools());
     if (pool === null) return false;
     const subnet = new Subnet(pool.addr, pool.prefixLen);
-    this.subnets.set(network.id, subnet);
     this.keepTo(subnet, network);
-    network.subnet = subnet.base;
-    network.prefixLen = subnet.prefixLen;
-    const wanted = network.wantedGateway;
-    network.gateway = wanted !== null && subnet.takeThis(wanted) ? wanted : subnet.take(true)!;
+    const gateway = wantedGateway ?? subnet.take(true);
+    if (gateway === null || (wantedGateway !== null && !subnet.takeThis(gateway))) return false;
     const vni = this.takeVni(network, pin);
-    if (vni < 0) this.subnets.delete(network.id);
-    else network.vni = vni;
-    return vni >= 0;
+    if (vni < 0) return false;
+    this.subnets.set(network.id, subnet);
+    Object.assign(network, { subnet: subnet.base, prefixLen: subnet.prefixLen, gateway, vni });
+    return true;
   }
 
-  /** The range of a network, and the addresses that nobody gets. */
+  /** The range of a network. */
   private keepTo(subnet: Subnet, { extras }: NetworkObject): void {
     const range = parseCidr(extras?.range ?? "");
     if (range !== null) subnet.limit(range);
-    for (const text of extras?.reserved?.values() ?? []) subnet.takeThis(parseIp4(text) ?? 0);
   }
 
   private pinnedPool(pin: NetworkPin | undefined): Pool | null {

@@ -154,7 +154,7 @@ function stateJson(container: Container) {
     Dead: false,
     Pid: container.pid,
     ExitCode: container.exitCode,
-    Error: "",
+    Error: container.startError,
     StartedAt: time(container.startedNs),
     FinishedAt: time(container.finishedNs),
     ...healthJson(container),

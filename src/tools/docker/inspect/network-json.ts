@@ -7,10 +7,15 @@ import { type DockerContext, mapJson } from "../command.ts";
 import { rfc3339 } from "../human.ts";
 import { macOf } from "./container-json.ts";
 
+/** An overlay that the managers have found no addresses for has no driver either. */
+export const isWaiting = ({ driver, prefixLen }: { driver: string; prefixLen: number }): boolean =>
+  driver === "overlay" && prefixLen === 0;
+
 /** Its subnets, and what else is said of its addresses. */
 function ipamJson(network: LocalNetwork, shape: CommandTexts["network"]) {
   const { range, reserved, pools6 = new Map<string, string>() } = network.extras;
-  const showGateway = network.gateway !== 0 && (network.showGateway || shape.bridgeGateway);
+  const showGateway =
+    network.gateway !== 0 && (network.showGateway || (shape.bridgeGateway && !network.subnetGiven));
   const config = {
     Subnet: formatCidr(network.subnet, network.prefixLen),
     ...(range === undefined ? {} : { IPRange: range }),
@@ -25,7 +30,7 @@ function ipamJson(network: LocalNetwork, shape: CommandTexts["network"]) {
     Driver: "default",
     // A user's command sends none of its options along; the store of a swarm keeps no empty list.
     Options: network.scope === "local" && !ENGINE_NETWORKS.includes(network.name) ? {} : null,
-    Config: configs.length === 0 ? shape.noConfig : configs,
+    Config: configs.length > 0 ? configs : isWaiting(network) ? null : shape.noConfig,
   };
 }
 
@@ -56,7 +61,7 @@ export function networkJson(network: LocalNetwork, { engine }: DockerContext, ve
     Id: network.id,
     Created: rfc3339(network.createdNs),
     Scope: network.scope,
-    Driver: network.driver,
+    Driver: isWaiting(network) ? "" : network.driver,
     ...(shape.enableIp4 ? { EnableIPv4: true } : {}),
     EnableIPv6: ipv6,
     IPAM: ipamJson(network, shape),

@@ -153,7 +153,10 @@ export function servicePretty(
 ): string {
   const { spec, updateStatus, ports } = service;
   const { task } = spec;
-  const names = task.networks.map((id) => networks.find((network) => network.id === id)?.name ?? id);
+  const names = [
+    ...task.networks.map((id) => networks.find((network) => network.id === id)?.name ?? id),
+    ...(task.predefined?.values() ?? []),
+  ];
   const lines = [
     `\nID:\t\t${service.id}`,
     `Name:\t\t${spec.name}`,

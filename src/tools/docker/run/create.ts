@@ -1,6 +1,6 @@
 /** The container that the words of `docker run` and `create` describe (cli/command/container/create.go, opts.go). */
 import { DockerError } from "../../../swarm/docker-error.ts";
-import type { Container, NetworkMode, NetworkRequest, RestartRule } from "../../../swarm/engine/container.ts";
+import type { Container, RestartRule } from "../../../swarm/engine/container.ts";
 import { unasked } from "../../../swarm/engine/health.ts";
 import { isReference, withTag } from "../../../swarm/images/images.ts";
 import type { ContainerSettings } from "../../../swarm/manager/container-settings.ts";
@@ -14,12 +14,11 @@ import { environmentOf } from "../environment.ts";
 import type { Flags } from "../flags.ts";
 import { healthHint, imageHint, pullDenied } from "../image.ts";
 import { linesOf } from "../local-files.ts";
-import { JSON_FILE } from "../log-details.ts";
 import { checkMount, inFolder, mountFolder, parseMount, parseVolume } from "../mount-option.ts";
 import { randomName, unusedName } from "../names.ts";
-import { networkRequest } from "../network-connect.ts";
 import { settingsOf } from "../service/settings.ts";
 import { NETNS_MOUNT } from "./foreground.ts";
+import { checkMode, networkModeOf, requestsOf, warningsOf } from "./networks.ts";
 import { configOf, hostConfigOf } from "./options.ts";
 import { exposedOf, portsOf, withAll } from "./ports.ts";
 
@@ -62,41 +61,6 @@ function restartOf(flags: Flags, refuse: (why: string) => UsageError): RestartRu
   return rule;
 }
 
-/** `host`, `none` and `container:NAME` have no network of their own that one could join. */
-function networkModeOf(target: string, context: DockerContext): NetworkMode {
-  if (target === "host" || target === "none") return target;
-  return target.startsWith("container:")
-    ? { container: need(target.slice("container:".length), context).id }
-    : "own";
-}
-
-/** The networks that are asked for; what other options say of addresses and names is about the first (parseNetworkOpts). */
-function requestsOf(
-  flags: Flags,
-  refuse: (why: string) => UsageError,
-  { engine }: DockerContext,
-): NetworkRequest[] {
-  const words = [...flags.list("network"), ...flags.list("net")];
-  if (words.length < 2) return [networkRequest(flags, words[0] ?? "bridge")];
-  if (!engine.fabric.profile.texts.severalNetworks)
-    throw new DockerError(`Container cannot be connected to network endpoints: ${words.join(", ")}`);
-  const requests = words.map((one, i) => networkRequest(i === 0 ? flags : null, one));
-  const targets = requests.map(({ target }) => target);
-  const twice = targets.find((target, i) => targets.indexOf(target) < i);
-  if (twice !== undefined) throw refuse(`network ${JSON.stringify(twice)} is specified multiple times`);
-  if (targets.some((target) => /^(?:bridge|default|host|none|container:.*)$/.test(target)))
-    throw refuse("conflicting options: cannot attach both user-defined and non-user-defined network-modes");
-  return requests;
-}
-
-/** Ports lead nowhere where the container has no network of its own. */
-function checkPublishing(mode: NetworkMode, { tool }: DockerContext): void {
-  if (typeof mode === "object")
-    throw new DockerError("conflicting options: port publishing and the container type network mode");
-  if (mode === "host")
-    tool.printError?.("WARNING: Published ports are discarded when using host network mode\n");
-}
-
 /** `--add-host`, and the names of `--link` with the address that the other container has now. */
 function hostsOf(flags: Flags, verb: Verb, context: DockerContext): string[] {
   const given = flags.list("add-host").map((text) => extraHost(text, refuseWords(verb)));
@@ -125,17 +89,18 @@ function ownSettings(flags: Flags, verb: Verb, context: DockerContext): Containe
   };
 }
 
-/** DockerError for a name that is none. One character will do here, though the daemon wants two. */
-export function checkContainerName(name: string): void {
-  if (!/^\/?[a-zA-Z0-9][\w.-]*$/.test(name))
-    throw new DockerError(`Invalid container name (${name}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
+/** Without a slash in front. DockerError for a name that is none; one character will do here, though the daemon wants two. */
+export function containerName(given: string): string {
+  if (!/^\/?[a-zA-Z0-9][\w.-]*$/.test(given))
+    throw new DockerError(`Invalid container name (${given}), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed`);
+  return given.replace("/", "");
 }
 
-/** Where the image comes from, or what is said instead. */
 /** Refusal of a name that another container has. */
 export const nameTaken = (name: string, { id }: Container): string =>
   `Conflict. The container name "/${name}" is already in use by container "${id}". You have to remove (or rename) that container to be able to reuse that name`;
 
+/** Where the image comes from, or what is said instead. */
 function missingImage(image: string, verb: Verb, context: DockerContext): ToolOutput {
   if (!isReference(image)) {
     const why = isReference(image.toLowerCase()) ? ": repository name must be lowercase" : "";
@@ -179,20 +144,16 @@ function makeContainer(flags: Flags, context: DockerContext, verb: Verb): Contai
   const exposed = exposedOf(flags, refuse, spec, published);
   const requests = requestsOf(flags, refuse, context);
   const networkMode = networkModeOf(requests[0].target, context);
+  checkMode(flags, networkMode, refuse);
   // Drawn in any case: what is drawn behind it stays the same in pages that give a name.
   const drawn = randomName(engine.prng);
   const isTaken = (name: string): boolean => engine.containers.some((one) => one.name === name);
-  const name = flags.has("name") ? flags.get("name", drawn) : unusedName(drawn, engine.prng, isTaken);
-  checkContainerName(name);
+  const name = flags.has("name") ? containerName(flags.get("name")) : unusedName(drawn, engine.prng, isTaken);
   const taken = engine.findContainer(name);
   if (taken !== null && taken.name === name) throw new DockerError(nameTaken(name, taken));
   const restart = restartOf(flags, refuseWords(verb));
-  const logDriver =
-    flags.has("log-driver") || flags.has("log-opt")
-      ? { name: flags.get("log-driver") || JSON_FILE, options: labelMap(flags.list("log-opt")) }
-      : null;
+  const logDriver = { name: flags.get("log-driver"), options: labelMap(flags.list("log-opt")) };
   const hostPorts = flags.on("publish-all") ? withAll(exposed, published) : published;
-  if (hostPorts.length > 0) checkPublishing(networkMode, context);
   makeIdFile(flags, refuse, context);
   const container = engine.createContainer({
     name,
@@ -210,16 +171,18 @@ function makeContainer(flags: Flags, context: DockerContext, verb: Verb): Contai
     hostPorts: networkMode === "own" ? hostPorts : [],
     exposed,
     mounts: engine.volumes.settle(mountsOf(flags, verb, context)),
+    tmpfs: flags.list("tmpfs").map((word) => word.split(":")[0]),
     files: new Map(),
     autoRemove: flags.on("rm"),
     isOpen: flags.on("interactive") || flags.on("tty"),
     networkMode,
     settings: ownSettings(flags, verb, context),
     ...(restart === undefined ? {} : { restart }),
-    ...(logDriver === null ? {} : { logDriver }),
+    logDriver,
     kept: hostConfigOf(flags, engine.fabric.profile.texts.isNewer),
     keptConfig: configOf(flags),
   });
+  context.tool.printError?.(warningsOf(networkMode, hostPorts.length > 0, context));
   context.tool.printError?.(healthHint(unasked(engine, [container.options])));
   container.networkNames = requests.map(({ target }) => target);
   container.requests = networkMode === "own" ? requests : [];

@@ -3,7 +3,7 @@
 import type { Co } from "../../../host/process.ts";
 import { DockerError } from "../../../swarm/docker-error.ts";
 import type { Container } from "../../../swarm/engine/container.ts";
-import { isThere, runsServer } from "../../../swarm/engine/start-container.ts";
+import { isNotFound, isThere, runsServer } from "../../../swarm/engine/start-container.ts";
 import type { ToolOutput } from "../../tool.ts";
 import { passesSignals, stayWith } from "../attach.ts";
 import { type DockerCommand, type DockerContext, failed, ok } from "../command.ts";
@@ -78,8 +78,7 @@ function* refusedStart(
   } catch (error) {
     if (!(error instanceof DockerError)) throw error;
     if (container.options.autoRemove) engine.removeContainer(container);
-    const isMissing = /executable file not found|no such file/.test(error.message);
-    const status = isMissing ? NOT_FOUND : isThere(error.message) ? NOT_STARTED : FAILED;
+    const status = isNotFound(error.message) ? NOT_FOUND : isThere(error.message) ? NOT_STARTED : FAILED;
     return failed(runRefused(`Error response from daemon: ${error.message}`, true), status, id);
   }
   const { message } = unanswered(`containers/${container.id}/start`, context);

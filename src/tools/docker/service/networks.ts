@@ -1,5 +1,5 @@
 /** Values of `--network` of a service: networks of the swarm, and those that every node has of its own. */
-import { DockerError, NoSuchObjectError } from "../../../swarm/docker-error.ts";
+import { NoSuchObjectError } from "../../../swarm/docker-error.ts";
 import type { NetworkObject, TaskSpec } from "../../../swarm/manager/objects.ts";
 import type { LocalNetwork } from "../../../swarm/network/types.ts";
 import { UsageError } from "../../../util/errors.ts";
@@ -7,9 +7,6 @@ import { csvFields } from "../flag-values.ts";
 
 /** Networks of this name are on every node, and a service may use them. */
 const PREDEFINED: readonly string[] = ["host", "bridge"];
-
-export const notForServices = (name: string): string =>
-  `The network ${name} cannot be used with services. Only networks scoped to the swarm can be used, such as those created with the overlay driver.`;
 
 /** One value, found. */
 export interface WantedNetwork {
@@ -55,7 +52,7 @@ export function networkWords(text: string, refuse: (why: string) => UsageError):
   return { name, aliases, options };
 }
 
-/** The network that an option of a service names. Throws the daemon's words when it is unknown or not for services. */
+/** The network that an option of a service names. Throws when it is unknown or not for services. */
 export function wantedNetwork(
   text: string,
   known: readonly NetworkObject[],
@@ -65,9 +62,9 @@ export function wantedNetwork(
   const found = known.find((network) => network.name === name || network.id.startsWith(name));
   if (found !== undefined) return { id: found.id, name, aliases, options, predefined: "" };
   const here = local.find((network) => network.name === name || network.id === name);
-  if (here === undefined) throw new NoSuchObjectError("network", name);
-  if (PREDEFINED.includes(here.name)) return { id: here.id, name, aliases, options, predefined: here.name };
-  throw new DockerError(notForServices(name));
+  // The client asks for the swarm's alone.
+  if (here === undefined || !PREDEFINED.includes(here.name)) throw new NoSuchObjectError("network", name);
+  return { id: here.id, name, aliases, options, predefined: here.name };
 }
 
 /** The client hands networks over by id, whatever the order of the options was (byNetworkTarget). */

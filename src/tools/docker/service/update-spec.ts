@@ -56,10 +56,11 @@ const envName = (word: string): string => word.split("=")[0];
 
 function changedEnv(old: readonly string[], added: readonly string[], flags: Flags): string[] {
   const removed = flags.list("env-rm");
-  const kept = old.filter(
-    (word) => !removed.includes(envName(word)) && !added.some((one) => envName(one) === envName(word)),
-  );
-  return [...kept, ...added];
+  const kept = old.filter((word) => !removed.includes(envName(word)));
+  if (added.length === 0) return kept;
+  // The client puts them into a map: the last of a name counts, and any order is right.
+  const all = [...kept, ...added];
+  return all.filter((word, i) => all.findLastIndex((one) => envName(one) === envName(word)) === i);
 }
 
 /** What an update says of networks by name. */

@@ -9,7 +9,6 @@ import { type DockerCommand, type DockerContext, failed, ok } from "../command.t
 import type { Flags } from "../flags.ts";
 import { rfc3339 } from "../human.ts";
 import { healthHint, imageHint } from "../image.ts";
-import { notForServices } from "../service/networks.ts";
 import { waitForService } from "../service/progress.ts";
 import { digestWarning } from "../service/service.ts";
 import { attempt } from "./attempt.ts";
@@ -124,7 +123,9 @@ function refusalOf({ labels, task }: ServiceSpec, { controller }: DockerContext[
   const local = task.networks
     .map((id) => controller.findNetwork(id))
     .find((network) => network?.scope === "local");
-  return local == null ? null : notForServices(local.name);
+  return local == null
+    ? null
+    : `The network ${local.name} cannot be used with services. Only networks scoped to the swarm can be used, such as those created with the overlay driver.`;
 }
 
 /** What nobody knows here gets a word about the cure. */

@@ -84,7 +84,7 @@ function* create(spec: NetworkSpec, { engine }: DockerContext): Co<string> {
   if (spec.driver === "bridge") {
     checkBridgeOptions(Object.fromEntries(spec.options), spec.internal, engine.fabric.profile.firewall);
     const { name, internal, options, labels } = spec;
-    const wanted = { name, internal, options, labels, pool: null, range: null, reserved: [] };
+    const wanted = { name, internal, options, labels, pool: null };
     const network = engine.controller.createUserBridge(wanted);
     return network?.id ?? "";
   }

@@ -1,0 +1,155 @@
+/**
+ * How an endpoint joins a sandbox and leaves it (libnetwork endpoint.go), and the way out by docker_gwbridge for those that have no other
+ * (default_gateway.go).
+ */
+import type { Prng } from "../../util/prng.ts";
+import { DockerError } from "../docker-error.ts";
+import { newHexId } from "../ids.ts";
+import type { PortConfig } from "../manager/objects.ts";
+import type { Profile } from "../profile/profile.ts";
+import type { BridgeDriver } from "./bridge-driver.ts";
+import type { ClusterAgent } from "./cluster-agent.ts";
+import type { DockerProxies } from "./docker-proxy.ts";
+import type { LocalDrivers } from "./local-drivers.ts";
+import type { OverlayDriver } from "./overlay-driver.ts";
+import type { Sandbox } from "./sandbox.ts";
+import { nameEndpoint, type ServiceRecords } from "./service-records.ts";
+import { Endpoint, type LocalNetwork } from "./types.ts";
+
+/** The networks of an engine. */
+export interface JoinHost {
+  readonly prng: Prng;
+  readonly profile: Profile;
+  readonly bridge: BridgeDriver;
+  readonly local: LocalDrivers;
+  readonly overlay: OverlayDriver | null;
+  readonly agent: ClusterAgent | null;
+  records(networkId: string): ServiceRecords;
+  /** Made when it is first asked for. */
+  gatewayBridge(): LocalNetwork;
+}
+
+export class EndpointJoins {
+  private readonly host: JoinHost;
+  private readonly proxies: DockerProxies;
+
+  constructor(host: JoinHost, proxies: DockerProxies) {
+    this.host = host;
+    this.proxies = proxies;
+  }
+
+  /** DockerError: the kernel is not as the driver left it; the sandbox is as before. */
+  join(sandbox: Sandbox, endpoint: Endpoint): void {
+    const { local, overlay, agent } = this.host;
+    const { network } = endpoint;
+    const before = sandbox.gatewayEndpoint();
+    const record = network.driver === "overlay" ? overlay!.join(endpoint) : null;
+    if (record === null) {
+      local.createEndpoint(endpoint, sandbox.ns);
+      if (network.scope === "local") nameEndpoint(this.host.records(network.id), endpoint, true);
+    }
+    network.endpoints.push(endpoint);
+    sandbox.join(endpoint);
+    if (record !== null) agent!.publishPeer(endpoint, record);
+    try {
+      this.settleGateway(sandbox, before);
+    } catch (error) {
+      this.leave(sandbox, endpoint);
+      throw error;
+    }
+  }
+
+  /** The sandbox keeps its other networks. DockerError: it has left, and got no other way out. */
+  disconnect(sandbox: Sandbox, endpoint: Endpoint): void {
+    const before = sandbox.gatewayEndpoint();
+    this.leave(sandbox, endpoint);
+    // Who is taken off docker_gwbridge stays off: the name of his endpoint is still taken when a new one is wanted.
+    if (endpoint.isGatewayBridge) sandbox.updateGateway();
+    else this.settleGateway(sandbox, before);
+  }
+
+  /**
+   * Its container is to have another name (sandbox.go Rename). DockerError on a network of the swarm, where it has lost its names then:
+   * the gossip takes no new entry while it still tells of the old one's end.
+   */
+  rename(sandbox: Sandbox, name: string): void {
+    const { agent, profile } = this.host;
+    const told = sandbox.endpoints.find(({ serviceEnabled }) => serviceEnabled);
+    if (told !== undefined) {
+      agent!.unname(told);
+      const entry = `table endpoint_table with network id ${told.network.id} and key ${told.id}`;
+      throw new DockerError(
+        `${profile.texts.notRenamed(name)}: cannot create entry in ${entry}, already exists`,
+      );
+    }
+    for (const endpoint of sandbox.endpoints) {
+      const { network, isGatewayBridge } = endpoint;
+      if (isGatewayBridge || network.scope !== "local") continue;
+      nameEndpoint(this.host.records(network.id), endpoint, false);
+      endpoint.name = name;
+      endpoint.anonymous &&= network.name === "bridge";
+      nameEndpoint(this.host.records(network.id), endpoint, true);
+    }
+  }
+
+  /** docker_gwbridge is the last. */
+  leaveAll(sandbox: Sandbox): void {
+    for (const endpoint of [...sandbox.endpoints])
+      if (!endpoint.isGatewayBridge) this.leave(sandbox, endpoint);
+    for (const endpoint of [...sandbox.endpoints]) this.leave(sandbox, endpoint);
+  }
+
+  /** Publishes host ports of a container on the network that gives it its gateway. Null, or why it could not. */
+  mapPorts(sandbox: Sandbox, ports: readonly PortConfig[]): string | null {
+    const endpoint = sandbox.gatewayEndpoint();
+    sandbox.published = ports;
+    // A card on the real network has no ports to open.
+    if (endpoint?.network.driver !== "bridge" || ports.length === 0) return null;
+    return this.host.bridge.mapPorts(endpoint, ports, this.proxies);
+  }
+
+  /** Published ports and the default route follow the gateway. */
+  private settleGateway(sandbox: Sandbox, before: Endpoint | null): void {
+    const own = sandbox.endpoints.find((endpoint) => endpoint.isGatewayBridge);
+    const needed = sandbox.needsDefaultGateway();
+    if (needed && own === undefined) {
+      this.joinGatewayBridge(sandbox);
+      return;
+    }
+    if (!needed && own !== undefined) this.leave(sandbox, own);
+    sandbox.updateGateway();
+    if (sandbox.published.length === 0 || before === sandbox.gatewayEndpoint()) return;
+    if (before !== null && before.dev !== null) this.host.bridge.unmapPorts(before, this.proxies);
+    this.mapPorts(sandbox, sandbox.published);
+  }
+
+  private leave(sandbox: Sandbox, endpoint: Endpoint): void {
+    const { bridge, local, overlay, agent } = this.host;
+    const { network } = endpoint;
+    agent?.withdraw(endpoint);
+    sandbox.leave(endpoint);
+    if (network.driver !== "overlay") {
+      bridge.unmapPorts(endpoint, this.proxies);
+      if (network.scope === "local") nameEndpoint(this.host.records(network.id), endpoint, false);
+      local.deleteEndpoint(endpoint);
+    } else overlay!.leave(endpoint);
+    const i = network.endpoints.indexOf(endpoint);
+    if (i >= 0) network.endpoints.splice(i, 1);
+  }
+
+  private joinGatewayBridge(sandbox: Sandbox): void {
+    const { containerId } = sandbox;
+    const network = this.host.gatewayBridge();
+    const suffix = containerId.length <= 12 ? containerId : sandbox.id.slice(0, 12);
+    const addr = this.host.bridge.poolOf(network).request();
+    const id = newHexId(this.host.prng);
+    try {
+      this.join(sandbox, new Endpoint(id, `gateway_${suffix}`, network, addr, false, null, [], true));
+    } catch (error) {
+      if (!(error instanceof DockerError)) throw error;
+      throw new DockerError(
+        `container ${containerId}: endpoint create on GW Network failed: ${error.message}`,
+      );
+    }
+  }
+}

@@ -1,0 +1,46 @@
+/** What people do to a node by hand while it is part of a swarm; Docker's words for it stand in `recorded/changed-host.md`. */
+import { expect, test } from "vitest";
+import { dockerLab } from "../tools/docker/lab.ts";
+
+const NAMES = "docker node ls --format '{{.Hostname}}' | sort";
+
+test("the managers hear of a node's new name within 20 s; only hostnamectl keeps it over a boot", () => {
+  const d = dockerLab({}, { workers: 1 });
+  const at = (machine: string, command: string): string => d.lab.shell(machine, command).text;
+  at("w1", "hostname for-now");
+  expect(d.text(NAMES)).toBe("m\nw1\n");
+  expect(d.text(`sleep 21; ${NAMES}`)).toBe("for-now\nm\n");
+  d.m(
+    "docker service create --name s --constraint node.hostname==for-now --hostname '{{.Node.Hostname}}' whoami",
+  );
+  expect(at("w1", "docker exec $(docker ps -q) hostname")).toBe("for-now\n");
+  const reboot = () => {
+    for (const line of ["crash w1", "boot w1", "wait 20s"]) at("lab", line);
+  };
+  reboot();
+  expect(d.text(NAMES)).toBe("m\nw1\n");
+  at("w1", "hostnamectl set-hostname for-good");
+  reboot();
+  expect(d.text(NAMES)).toBe("for-good\nm\n");
+  expect(at("w1", "journalctl -u docker | cut -d' ' -f4 | uniq | sed -n '1p;$p'")).toBe("w1\nfor-good\n");
+});
+
+test("docker_gwbridge gets another subnet by the usual recipe", () => {
+  const d = dockerLab();
+  const option = "-o com.docker.network.bridge.name=docker_gwbridge";
+  const answer = (): number => d.lab.shell("pc", "curl -sm 3 m:8080").status;
+  expect(d.m("docker network disconnect -f docker_gwbridge gateway_ingress-sbox").status).toBe(0);
+  expect(d.text("docker network rm docker_gwbridge")).toBe("docker_gwbridge\n");
+  d.m(`docker network create --subnet 172.30.0.0/16 ${option} docker_gwbridge`);
+  d.m("docker service create --name web -p 8080:80 whoami");
+  expect(answer()).toBe(7);
+  d.m("systemctl restart docker; sleep 20");
+  expect(d.text("iptables -t nat -S DOCKER-INGRESS")).toContain("--to-destination 172.30.0.2:8080");
+  expect(answer()).toBe(0);
+});
+
+test("a bridge keeps its range when the engine begins anew", () => {
+  const d = dockerLab({}, { swarm: false });
+  d.m("docker network create --subnet 10.5.0.0/16 --ip-range 10.5.7.0/24 five; systemctl restart docker");
+  expect(d.text("docker run --rm --network five busybox hostname -i")).toBe("10.5.7.1\n");
+});
