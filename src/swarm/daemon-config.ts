@@ -2,6 +2,7 @@
 import type { Machine } from "../host/machine.ts";
 import { NotModelledError } from "../util/errors.ts";
 import { parseCidr, parseIp4 } from "../wire/address.ts";
+import type { DriverConfig } from "./manager/container-settings.ts";
 
 const CONFIG_FILE = "/etc/docker/daemon.json";
 
@@ -21,6 +22,8 @@ export interface DaemonConfig {
   readonly dns: readonly string[];
   readonly "dns-search": readonly string[];
   readonly "dns-opts": readonly string[];
+  readonly "log-driver": string;
+  readonly "log-opts": Readonly<Record<string, string>>;
 }
 
 const DEFAULTS: DaemonConfig = {
@@ -34,6 +37,8 @@ const DEFAULTS: DaemonConfig = {
   dns: [],
   "dns-search": [],
   "dns-opts": [],
+  "log-driver": "json-file",
+  "log-opts": {},
 };
 
 type Check = (value: unknown) => boolean;
@@ -47,6 +52,19 @@ const listOf =
   (check: Check): Check =>
   (value) =>
     Array.isArray(value) && value.every(check);
+
+/** Those that every driver here takes. */
+const LOG_OPTIONS: ReadonlySet<string> = new Set([
+  "max-size",
+  "max-file",
+  "compress",
+  "mode",
+  "max-buffer-size",
+]);
+const areLogOptions: Check = (value) =>
+  typeof value === "object" &&
+  value !== null &&
+  Object.entries(value).every(([name, text]) => LOG_OPTIONS.has(name) && isText(text));
 
 /** Shortest and longest prefixes that a bridge can have. */
 const PREFIXES = [8, 30] as const;
@@ -70,6 +88,9 @@ const CHECKS: Readonly<Record<keyof DaemonConfig, readonly [Check, example: stri
   dns: [listOf(isAddress), '["10.0.0.53"]'],
   "dns-search": [listOf(isText), '["example.org"]'],
   "dns-opts": [listOf(isText), '["ndots:2"]'],
+  // Those that keep the lines on the machine, or nowhere.
+  "log-driver": [(value) => value === "json-file" || value === "local" || value === "none", '"local"'],
+  "log-opts": [areLogOptions, '{"max-size": "10m", "max-file": "3"}'],
 };
 
 /** About building, pulling and pushing images, which have no contents here. */
@@ -86,7 +107,6 @@ const AS_IT_IS: ReadonlyMap<string, readonly unknown[]> = new Map<string, readon
   ["userland-proxy", [true]],
   ["ipv6", [false]],
   ["live-restore", [false]],
-  ["log-driver", ["json-file"]],
   ["storage-driver", ["overlay2"]],
   ["debug", [false]],
   ["experimental", [false]],
@@ -149,6 +169,13 @@ export const placesBridge = (config: DaemonConfig): boolean =>
 
 export const isSameConfig = (a: DaemonConfig, b: DaemonConfig): boolean =>
   JSON.stringify(a) === JSON.stringify(b);
+
+/** Of a container that was `given` one or none: the engine's options go with the engine's driver (daemon/logs.go). */
+export function withLogDefaults(config: DaemonConfig, given: DriverConfig | undefined): DriverConfig {
+  const name = given?.name || config["log-driver"];
+  const ofEngine = name === config["log-driver"] ? Object.entries(config["log-opts"]) : [];
+  return { name, options: new Map([...ofEngine, ...(given?.options ?? [])]) };
+}
 
 /** Of two with one name the last one counts. */
 export const labelsOf = ({ labels }: DaemonConfig): Map<string, string> =>

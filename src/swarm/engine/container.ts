@@ -95,7 +95,7 @@ export interface ContainerOptions {
   readonly networkMode: NetworkMode;
   readonly settings: ContainerSettings;
   readonly restart?: RestartRule;
-  /** Absent: the engine's own, json-file. */
+  /** Absent, or without a name: the engine's own, which it fills in. */
   readonly logDriver?: DriverConfig;
   /** What else of HostConfig was said, as `docker inspect` shows it: it changes no packet. */
   readonly kept?: Readonly<Record<string, unknown>>;

@@ -6,7 +6,7 @@ import type { Machine } from "../../host/machine.ts";
 import type { Sim } from "../../sim/sim.ts";
 import type { Prng } from "../../util/prng.ts";
 import { Daemon } from "../daemon.ts";
-import { isSameConfig, labelsOf, placesBridge, readDaemonConfig } from "../daemon-config.ts";
+import { isSameConfig, labelsOf, placesBridge, readDaemonConfig, withLogDefaults } from "../daemon-config.ts";
 import type { SwarmFabric } from "../fabric.ts";
 import { newHexId } from "../ids.ts";
 import type { ImageSpec } from "../images/image-spec.ts";
@@ -189,7 +189,8 @@ export class Engine {
 
   createContainer(options: Omit<ContainerOptions, "id">): Container {
     if (!this.hasImage(options.image)) this.tags.set(withTag(options.image), options.spec);
-    const container = new Container(this.machine, { ...options, id: newHexId(this.prng) });
+    const logDriver = withLogDefaults(this.daemon.config, options.logDriver);
+    const container = new Container(this.machine, { ...options, logDriver, id: newHexId(this.prng) });
     const { labels, image } = options;
     container.heard = (action, more = []) =>
       this.events.add("container", action, container.id, [

@@ -74,6 +74,11 @@ export class Sandbox {
     return this.shared?.key ?? this.ownKey;
   }
 
+  /** It has been on another network than the default bridge: from then on it asks the engine for names. */
+  get hasResolver(): boolean {
+    return this.resolver !== null;
+  }
+
   /** Makes the namespace (load balancers at once, containers at start) and populates the endpoints that have joined. */
   createNs(name: string): NetNs {
     if (this.shared !== null) {

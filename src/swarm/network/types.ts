@@ -106,8 +106,9 @@ export class Endpoint {
     return this.anonymous ? (this.aliases[0] ?? "") : this.name;
   }
 
+  /** The way out that the engine has added, not what a user has asked for (endpointInGWNetwork). */
   get isGatewayBridge(): boolean {
-    return this.network.name === "docker_gwbridge";
+    return this.network.name === "docker_gwbridge" && this.name.startsWith("gateway_");
   }
 }
 

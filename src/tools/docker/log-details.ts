@@ -2,9 +2,6 @@
 import type { DriverConfig } from "../../swarm/manager/container-settings.ts";
 import { renderTemplate } from "./go-template.ts";
 
-/** The driver where nobody says another. */
-export const JSON_FILE = "json-file";
-
 /** The container as a driver knows it. */
 export interface Logged {
   readonly logDriver?: DriverConfig | undefined;

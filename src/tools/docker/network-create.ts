@@ -3,6 +3,7 @@
 import type { Co } from "../../host/process.ts";
 import { DockerError } from "../../swarm/docker-error.ts";
 import type { Pool } from "../../swarm/manager/allocator/ipam.ts";
+import type { ControlApi, NetworkSpec } from "../../swarm/manager/control-api.ts";
 import type { NetworkExtras } from "../../swarm/manager/network-extras.ts";
 import { checkBridgeOptions } from "../../swarm/network/bridge-options.ts";
 import { type BridgeRequest, configuredBy } from "../../swarm/network/local-network.ts";
@@ -245,8 +246,13 @@ function* createSwarmNetwork(
     gateway,
     ...(Object.keys(settings).length === 0 ? {} : { extras: settings }),
   };
+  return ok(`${yield* createInSwarm(control, spec)}\n`);
+}
+
+/** The id of a new network of the swarm. That a name is taken the daemon says in words of its own. */
+export function* createInSwarm(control: ControlApi, spec: NetworkSpec): Co<string> {
   try {
-    return ok(`${(yield* control.createNetwork(spec)).id}\n`);
+    return (yield* control.createNetwork(spec)).id;
   } catch (error) {
     if (error instanceof RpcError && error.code === "AlreadyExists" && !spec.ingress)
       throw new DockerError(error.desc);

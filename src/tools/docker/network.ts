@@ -191,7 +191,7 @@ export const networkRm: DockerCommand = {
   },
 };
 
-function* removeNetwork(network: LocalNetwork, { engine }: DockerContext): Co<void> {
+export function* removeNetwork(network: LocalNetwork, { engine }: DockerContext): Co<void> {
   if (network.scope === "swarm") {
     yield* engine.control().removeNetwork(network.id);
     return;

@@ -6,7 +6,6 @@ import { UsageError } from "../../util/errors.ts";
 import type { ToolOutput } from "../tool.ts";
 import { type DockerCommand, type DockerContext, failed, ok } from "./command.ts";
 import { NO_TEMPLATE, renderObject } from "./go-template.ts";
-import { JSON_FILE } from "./log-details.ts";
 import { swarmInfo, swarmText } from "./swarm-info.ts";
 import { templateOf } from "./table.ts";
 
@@ -68,7 +67,7 @@ function* infoJson(context: DockerContext) {
     IPv4Forwarding: isForwarding(engine),
     ...(isNewer ? {} : { BridgeNfIptables: filtersBridges(engine) }),
     Debug: false,
-    LoggingDriver: JSON_FILE,
+    LoggingDriver: engine.daemon.config["log-driver"],
     CgroupDriver: "systemd",
     CgroupVersion: "2",
     KernelVersion: versions.kernel,
@@ -129,7 +128,7 @@ Server:
   Supports d_type: true
 ${lines.storage}  Native Overlay Diff: true
   userxattr: false
- Logging Driver: json-file
+ Logging Driver: ${engine.daemon.config["log-driver"]}
  Cgroup Driver: systemd
  Cgroup Version: 2
  Plugins:

@@ -95,7 +95,6 @@ const gatewayOf = ({ sandbox }: Container): number | null => sandbox?.gatewayEnd
 
 /** Name servers and own address: the embedded server on every network but the default bridge. */
 function resolverOf(container: Container, machine: Machine): ResolverConfig {
-  const endpoints = endpointsOf(container);
   const hosts = new Map(
     hostsOf(container).flatMap(([names, addr]) =>
       names.split(" ").map((name) => [name.toLowerCase(), addr] as const),
@@ -105,7 +104,7 @@ function resolverOf(container: Container, machine: Machine): ResolverConfig {
   const ofHost = parseResolvConf(machine.files.get("/etc/resolv.conf") ?? "");
   const options = dnsOptionsOf(dns, machine);
   const search = dns.search.length === 0 ? {} : { search: dns.search };
-  if (endpoints.every((endpoint) => endpoint.network.name === "bridge"))
+  if (container.sandbox?.hasResolver !== true)
     return {
       ...ofHost,
       ...resolverOptions(options),

@@ -11,7 +11,6 @@ import { formatIp4, formatMac } from "../../../wire/address.ts";
 import { mapJson } from "../command.ts";
 import { hostPlaces } from "../displayable-ports.ts";
 import { rfc3339 } from "../human.ts";
-import { JSON_FILE } from "../log-details.ts";
 import { wholeHostConfig } from "./host-config.ts";
 import { healthcheckJson } from "./task-spec-json.ts";
 
@@ -76,7 +75,7 @@ function hostConfigJson({ options, firstNetwork }: Container, isNewer: boolean) 
   const lines = (settings.hosts ?? []).map((line) => line.split(" ").reverse().join(":"));
   return {
     LogConfig: {
-      Type: logDriver?.name || JSON_FILE,
+      Type: logDriver?.name,
       Config: mapJson(logDriver?.options ?? new Map<string, string>()),
     },
     NetworkMode: mode === "own" ? (firstNetwork ?? (isNewer ? "bridge" : "default")) : mode,

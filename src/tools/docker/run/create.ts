@@ -38,18 +38,27 @@ const refuseWords =
   (why: string): UsageError =>
     new UsageError(`docker: ${why}.\nSee 'docker ${verb} --help'.\n`, FAILED);
 
+const tmpfsOf = (flags: Flags): string[] => [
+  ...new Set(flags.list("tmpfs").map((word) => word.split(":")[0])),
+];
+
 /** Volumes and folders; what shows the namespaces of the machine is there without. */
 function mountsOf(flags: Flags, verb: Verb, context: DockerContext): Mount[] {
   const mounts = flags
     .list("mount")
     .map((text) => inFolder(parseMount(text, `docker ${verb}`), mountFolder(context)));
   for (const mount of mounts) checkMount(mount);
+  const volumes = [...new Set(flags.list("volume"))].filter((text) => !NETNS_MOUNT.test(text));
+  const own = [...volumes.map((text) => parseVolume(text, mountFolder(context))), ...mounts];
+  // A volume without a name gives way (registerMountPoints).
+  const targets = [
+    ...own.filter(({ source }) => source !== "").map(({ target }) => target),
+    ...tmpfsOf(flags),
+  ];
+  const twice = targets.find((target, i) => targets.indexOf(target) < i);
+  if (twice !== undefined) throw new DockerError(`Duplicate mount point: ${twice}`);
   return [
-    ...flags
-      .list("volume")
-      .filter((text) => !NETNS_MOUNT.test(text))
-      .map((text) => parseVolume(text, mountFolder(context))),
-    ...mounts,
+    ...own,
     ...flags.list("volumes-from").flatMap((text) => need(text.split(":")[0], context).options.mounts),
   ];
 }
@@ -171,7 +180,7 @@ function makeContainer(flags: Flags, context: DockerContext, verb: Verb): Contai
     hostPorts: networkMode === "own" ? hostPorts : [],
     exposed,
     mounts: engine.volumes.settle(mountsOf(flags, verb, context)),
-    tmpfs: flags.list("tmpfs").map((word) => word.split(":")[0]),
+    tmpfs: tmpfsOf(flags),
     files: new Map(),
     autoRemove: flags.on("rm"),
     isOpen: flags.on("interactive") || flags.on("tty"),

@@ -134,8 +134,10 @@ function checkServices(specs: readonly ServiceSpec[], { engine, tool }: DockerCo
     const { name, labels, task } = spec;
     const image = labels.get(IMAGE_LABEL)!;
     const why = refusalOf(spec, engine);
-    if (why !== null)
+    if (why !== null) {
+      tool.print(`Creating service ${name}\n`);
       throw new UsageError(`failed to create service ${name}: Error response from daemon: ${why}`, 1);
+    }
     if (engine.findImage(task.image) === null) tool.printError?.(imageHint(image));
   }
   tool.printError?.(

@@ -5,7 +5,7 @@ import { UsageError } from "../../../util/errors.ts";
 import type { DockerContext } from "../command.ts";
 import type { ComposeFile } from "./compose-file.ts";
 import { externalName, NAMESPACE_LABEL } from "./networks.ts";
-import { type Dict, dictOf, isDict, labelsOf, listOf, textsOf } from "./normal.ts";
+import { type Dict, dictOf, isDict, labelsOf, listOf } from "./normal.ts";
 
 const PROPAGATION = /^r?(?:private|shared|slave)$/;
 
@@ -40,7 +40,8 @@ function checkKind(type: string, given: Dict): void {
 }
 
 export function mountsOf(service: Dict, stack: string, file: ComposeFile, context: DockerContext): Mount[] {
-  const mounts = listOf(service.volumes).map((volume): Mount => {
+  // Stacks pass `tmpfs:` of a service over without a word.
+  return listOf(service.volumes).map((volume): Mount => {
     const given = isDict(volume) ? volume : longForm(String(volume));
     const type = String(given.type || "volume");
     if (type !== "volume" && type !== "bind" && type !== "tmpfs")
@@ -60,16 +61,7 @@ export function mountsOf(service: Dict, stack: string, file: ComposeFile, contex
       ...(Object.keys(options).length === 0 ? {} : { options }),
     };
   });
-  return [...mounts, ...textsOf(service.tmpfs).map(tmpfsMount)];
 }
-
-/** `tmpfs: /run` of a service says the same as a mount of that type. */
-const tmpfsMount = (text: string): Mount => ({
-  type: "tmpfs",
-  source: "",
-  target: text.split(":")[0],
-  readOnly: false,
-});
 
 function folderOf(source: string, { folder }: ComposeFile, { tool }: DockerContext): string {
   const home = tool.env?.get("HOME") ?? "/root";

@@ -1,10 +1,14 @@
 /** Networks of a stack (cli/compose/convert/compose.go, cli/command/stack/swarm/deploy_composefile.go). */
 import type { Co } from "../../../host/process.ts";
+import { DockerError } from "../../../swarm/docker-error.ts";
 import type { NetworkSpec } from "../../../swarm/manager/control-api.ts";
+import type { NetworkObject } from "../../../swarm/manager/objects.ts";
 import { checkBridgeOptions } from "../../../swarm/network/bridge-options.ts";
+import type { LocalNetwork } from "../../../swarm/network/types.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { parseCidr } from "../../../wire/address.ts";
 import type { DockerContext } from "../command.ts";
+import { createInSwarm } from "../network-create.ts";
 import { attempt } from "./attempt.ts";
 import type { ComposeFile } from "./compose-file.ts";
 import { type Dict, dictOf, isDict, labelsOf, listOf } from "./normal.ts";
@@ -50,6 +54,16 @@ function networkOf(stack: string, name: string, config: Dict): StackNetwork {
   return { fullName, external, predefined: external && PREDEFINED.has(fullName) ? fullName : "", spec };
 }
 
+/** Those that a stack has made: of the swarm's, and bridges of this node. */
+export const networksOf = (
+  stack: string,
+  ofSwarm: readonly NetworkObject[],
+  { engine }: DockerContext,
+): Pick<LocalNetwork, "id" | "name" | "labels">[] =>
+  [...ofSwarm, ...engine.controller.networks.filter(({ scope }) => scope === "local")].filter(
+    ({ labels }) => labels.get(NAMESPACE_LABEL) === stack,
+  );
+
 /** Makes the networks that the services name and that are missing; all by the names in the file. */
 export function* settleNetworks(
   stack: string,
@@ -67,12 +81,15 @@ export function* settleNetworks(
   for (const { external, predefined, fullName } of all)
     if (external && predefined === "" && find(fullName) === undefined) throw missing(fullName, context);
   const found = new Map<string, StackNetwork & { readonly id: string }>();
+  const own = new Map(networksOf(stack, present, context).map(({ name, id }) => [name, id]));
   for (const network of all) {
-    const { name, fullName, predefined, spec } = network;
-    let id = predefined === "" ? find(fullName)?.id : engine.controller.findNetwork(fullName)?.id;
+    const { name, fullName, external, predefined, spec } = network;
+    const outside = predefined === "" ? find(fullName) : engine.controller.findNetwork(fullName);
+    let id = external ? outside?.id : own.get(fullName);
     if (id === undefined) {
       tool.print(`Creating network ${fullName}\n`);
-      id = yield* create(spec, context);
+      id = yield* attempt(`create network ${fullName}`, create(spec, context));
+      own.set(fullName, id);
     }
     found.set(name, { ...network, id });
   }
@@ -84,12 +101,14 @@ function* create(spec: NetworkSpec, { engine }: DockerContext): Co<string> {
   if (spec.driver === "bridge") {
     checkBridgeOptions(Object.fromEntries(spec.options), spec.internal, engine.fabric.profile.firewall);
     const { name, internal, options, labels } = spec;
+    if (engine.controller.findNetwork(name) !== null)
+      throw new DockerError(`network with name ${name} already exists`);
     const wanted = { name, internal, options, labels, pool: null };
     const network = engine.controller.createUserBridge(wanted);
     return network?.id ?? "";
   }
   if (spec.driver !== "overlay") throw new NotModelledError(`a stack's network with driver ${spec.driver}`);
-  return (yield* attempt(`create network ${spec.name}`, engine.control().createNetwork(spec))).id;
+  return yield* createInSwarm(engine.control(), spec);
 }
 
 function missing(name: string, { engine }: DockerContext): UsageError {

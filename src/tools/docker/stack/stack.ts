@@ -11,10 +11,11 @@ import { UsageError } from "../../../util/errors.ts";
 import { quoted } from "../../../util/go-template/quote.ts";
 import type { ToolOutput } from "../../tool.ts";
 import { type DockerCommand, type DockerContext, daemonError, failed, ok } from "../command.ts";
+import { removeNetwork } from "../network.ts";
 import { serviceTable } from "../service/list.ts";
 import { type Column, naturalCompare, renderTable } from "../table.ts";
 import { tasksOf, taskTable } from "../task-table.ts";
-import { NAMESPACE_LABEL } from "./networks.ts";
+import { NAMESPACE_LABEL, networksOf } from "./networks.ts";
 
 /** Names of nothing but blanks and quotes are none (cli/command/stack/common.go). */
 export function checkStackName(name: string): void {
@@ -56,9 +57,7 @@ export const stackRm: DockerCommand = {
     const refused: string[] = [];
     for (const stack of flags.args) {
       const services = yield* servicesOf(control, stack);
-      const networks = (yield* control.listNetworks()).filter(
-        ({ labels }) => labels.get(NAMESPACE_LABEL) === stack,
-      );
+      const networks = networksOf(stack, yield* control.listNetworks(), context);
       const files = yield* filesOf(control, stack);
       if (services.length + networks.length + files.length === 0)
         tool.printError?.(`Nothing found in stack: ${stack}\n`);
@@ -70,7 +69,8 @@ export const stackRm: DockerCommand = {
       for (const { id, name } of networks) {
         tool.print(`Removing network ${name}\n`);
         try {
-          yield* control.removeNetwork(id);
+          const local = context.engine.controller.findNetwork(id);
+          yield* local === null ? control.removeNetwork(id) : removeNetwork(local, context);
         } catch (error) {
           tool.printError?.(`Failed to remove network ${id}: ${daemonError(error)}`);
           refused.push(`${context.engine.fabric.profile.texts.stackLeft}: ${stack}`);
