@@ -25,7 +25,7 @@ test("the managers hear of a node's new name within 20 s; only hostnamectl keeps
   expect(at("w1", "journalctl -u docker | cut -d' ' -f4 | uniq | sed -n '1p;$p'")).toBe("w1\nfor-good\n");
 });
 
-test("docker_gwbridge gets another subnet by the usual recipe", () => {
+test("docker_gwbridge gets another subnet by the usual recipe, and keeps it over a boot", () => {
   const d = dockerLab();
   const option = "-o com.docker.network.bridge.name=docker_gwbridge";
   const answer = (): number => d.lab.shell("pc", "curl -sm 3 m:8080").status;
@@ -37,6 +37,8 @@ test("docker_gwbridge gets another subnet by the usual recipe", () => {
   d.m("systemctl restart docker; sleep 20");
   expect(d.text("iptables -t nat -S DOCKER-INGRESS")).toContain("--to-destination 172.30.0.2:8080");
   expect(answer()).toBe(0);
+  for (const line of ["crash m", "boot m", "wait 30s"]) d.lab.shell("lab", line);
+  expect(d.text("iptables -t nat -S DOCKER-INGRESS")).toContain("--to-destination 172.30.0.2:8080");
 });
 
 test("a bridge keeps its range when the engine begins anew", () => {

@@ -61,10 +61,9 @@ export class BridgeDriver {
     const ns = this.hostNs;
     // It is there when only the engine was started anew.
     const dev = ns.device(network.bridge) ?? this.createDevice(network.bridge);
-    if (dev.ops.kind !== "bridge") throw new DockerError(`existing interface ${dev.name} is not a bridge`);
     const pool = new LocalPool(network);
     const [first] = addressesOf(dev);
-    if (network.isAdopted && first !== undefined && network.subnetGiven && first.local !== network.gateway)
+    if (network.madeBy !== "engine" && first !== undefined && first.local !== network.gateway)
       addressDel(dev, first.local, first.prefixLen);
     if (network.gateway !== 0 && addressesOf(dev).length === 0)
       addInterfaceAddress(dev, network.gateway, network.prefixLen);
@@ -97,7 +96,7 @@ export class BridgeDriver {
 
   deleteNetwork(network: LocalNetwork): void {
     const dev = this.hostNs.device(network.bridge) ?? null;
-    if (dev !== null && !network.isAdopted) linkDel(dev);
+    if (dev !== null && network.madeBy !== "user of a bridge") linkDel(dev);
     this.profile.firewall.removeBridge(this.hostNs, this.rulesOf(network));
     this.pools.delete(network.id);
   }

@@ -35,7 +35,6 @@ import {
   type BridgeAddresses,
   type BridgeRequest,
   byResolution,
-  ENGINE_NETWORKS,
   localNetwork,
   NO_POOL,
   nodeLocalRequest,
@@ -108,13 +107,18 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
 
   /** `docker network create` of a network of this engine. Null: no pool left. Throws DockerError. */
   createUserBridge(request: BridgeRequest): LocalNetwork | null {
-    return this.addBridge(request.name, Object.fromEntries(request.options), request);
+    const dev = this.machine.hostNs.device(request.options.get(BRIDGE_NAME) ?? "");
+    const { driver = "bridge", name, options } = request;
+    if (driver === "bridge" && dev !== undefined && dev.ops.kind !== "bridge")
+      throw new DockerError(`existing interface ${dev.name} is not a bridge`);
+    const madeBy = dev === undefined ? "user" : "user of a bridge";
+    return this.addBridge(name, Object.fromEntries(options), request, madeBy);
   }
 
   /** The user's bridges as the engine had them before it was started anew. */
   restoreBridges(before: readonly LocalNetwork[]): void {
     for (const network of before) {
-      if (ENGINE_NETWORKS.includes(network.name) || network.scope !== "local") continue;
+      if (network.madeBy === "engine" || network.scope !== "local") continue;
       this.networks.push({ ...network, endpoints: [] });
       this.local.createNetwork(this.networks.at(-1)!, this.networks);
     }
@@ -314,19 +318,22 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
     name: string,
     options: Readonly<Record<string, string>>,
     { pool: wanted, internal, labels, extras, driver = "bridge", ofSwarm }: Partial<BridgeRequest> = {},
+    madeBy: LocalNetwork["madeBy"] = "engine",
   ): LocalNetwork | null {
     const device = options[BRIDGE_NAME] ?? "";
-    const isEngines = ENGINE_NETWORKS.includes(name);
+    const isEngines = madeBy === "engine";
     const free = () => freePool(this.machine, this.pools, this.networks, isEngines ? device : "");
     const pool = wanted ?? (driver === "null" ? NO_POOL : free());
     if (pool === null) return null;
     const isolated = gatewayModeOf(options[GATEWAY_MODE], this.profile.firewall) === "isolated";
     const gateway = wanted?.gateway ?? null;
+    const elect = (): number =>
+      isEngines ? (gateway ?? (pool.addr + 1) | 0) : electGateway(pool, gateway, extras ?? {});
     const bridge: BridgeAddresses = {
       ...pool,
-      gateway: isolated ? 0 : driver === "null" ? (gateway ?? 0) : electGateway(pool, gateway, extras ?? {}),
+      gateway: isolated ? 0 : driver === "null" ? (gateway ?? 0) : elect(),
       device,
-      isAdopted: this.machine.hostNs.device(device) !== undefined,
+      madeBy,
       internal: internal ?? false,
       given: gateway !== null ? "gateway" : wanted == null ? "nothing" : "subnet",
       ...(labels === undefined ? {} : { labels }),

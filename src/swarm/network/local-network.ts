@@ -67,7 +67,7 @@ export interface BridgeAddresses extends Pool {
   readonly gateway: number;
   /** "": named by its id. */
   readonly device: string;
-  readonly isAdopted: boolean;
+  readonly madeBy: LocalNetwork["madeBy"];
   readonly internal: boolean;
   readonly given: "nothing" | "subnet" | "gateway";
   readonly labels?: ReadonlyMap<string, string>;
@@ -96,7 +96,7 @@ export function localNetwork(
     labels: bridge?.labels ?? new Map(),
     extras: bridge?.extras ?? {},
     endpoints: [],
-    isAdopted: bridge?.isAdopted ?? false,
+    madeBy: bridge?.madeBy ?? "engine",
     bridge:
       bridge === undefined || what.driver !== "bridge" ? "" : bridge.device || `br-${what.id.slice(0, 12)}`,
   };
@@ -123,7 +123,7 @@ export function swarmNetwork(object: NetworkObject, createdNs: number): LocalNet
     extras: object.extras ?? {},
     endpoints: [],
     bridge: "",
-    isAdopted: false,
+    madeBy: "user",
   };
 }
 

@@ -31,8 +31,8 @@ export interface LocalNetwork {
   readonly endpoints: Endpoint[];
   /** Name of the bridge device; "" for other drivers. */
   readonly bridge: string;
-  /** That device was there before the network, and stays when it goes. */
-  readonly isAdopted: boolean;
+  /** What the engine has made, the next one makes anew. A bridge that was there before its network stays when that goes. */
+  readonly madeBy: "engine" | "user" | "user of a bridge";
 }
 
 /** Tasks answer who asked their service themselves, past the load balancer (`--opt dsr`, loadBalancerModeDSR). */

@@ -1,5 +1,4 @@
 /** What docker inspect shows of networks (api/types), in Docker's field order. */
-import { ENGINE_NETWORKS } from "../../../swarm/network/local-network.ts";
 import type { LocalNetwork } from "../../../swarm/network/types.ts";
 import type { CommandTexts } from "../../../swarm/profile/command-texts.ts";
 import { formatCidr, formatIp4 } from "../../../wire/address.ts";
@@ -29,7 +28,7 @@ function ipamJson(network: LocalNetwork, shape: CommandTexts["network"]) {
   return {
     Driver: "default",
     // A user's command sends none of its options along; the store of a swarm keeps no empty list.
-    Options: network.scope === "local" && !ENGINE_NETWORKS.includes(network.name) ? {} : null,
+    Options: network.scope === "local" && network.madeBy !== "engine" ? {} : null,
     Config: configs.length > 0 ? configs : isWaiting(network) ? null : shape.noConfig,
   };
 }
