@@ -18,7 +18,7 @@ services:
     ports: ["80:80"]
     configs: [{ source: site, target: /etc/nginx/conf.d/default.conf }]
   web: { image: traefik/whoami, hostname: "web{{.Task.Slot}}", deploy: { replicas: 2 } }
-  api: { image: traefik/whoami, hostname: api }
+  api: { image: traefik/whoami, hostname: api1 }
 configs: { site: { file: ./site.conf } }
 `;
 /** Answers without servers behind them. */
