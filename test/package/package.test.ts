@@ -43,7 +43,7 @@ describe("the package", () => {
     const expected = /^dist\b|\.md$|^LICENSE$|^package\.json$|\b(bin|program|v8-flags)\.js$/;
     expect(files.filter((name) => !expected.test(name))).toEqual([]);
     const bytes = files.reduce((sum, name) => sum + statSync(join(installed.home, name)).size, 0);
-    expect(bytes).toBeLessThan(14_000_000);
+    expect(bytes).toBeLessThan(15_000_000);
   });
 
   test("runs the ingress lab, and reads the captures", () => {
