@@ -46,3 +46,21 @@ test("a bridge keeps its range when the engine begins anew", () => {
   d.m("docker network create --subnet 10.5.0.0/16 --ip-range 10.5.7.0/24 five; systemctl restart docker");
   expect(d.text("docker run --rm --network five busybox hostname -i")).toBe("10.5.7.1\n");
 });
+
+test("an overlay whose headers leave no MTU rejects its tasks", () => {
+  const d = dockerLab();
+  d.m("docker network create -d overlay -o encrypted -o com.docker.network.driver.mtu=76 o");
+  d.m("docker service create -d --name s --network o --restart-condition none whoami; sleep 5");
+  expect(d.text("docker service ps s --format '{{.Error}}'")).toBe('"invalid argument"\n');
+});
+
+test("a refusal names no chain that is there, and the machine's network takes no address", () => {
+  const d = dockerLab({}, { swarm: false });
+  d.m("iptables -F; iptables -X DOCKER-ISOLATION-STAGE-2");
+  expect(d.m("docker network create n").stderr).toBe(
+    "Error response from daemon: Failed to Setup IP tables: iptables: No chain/target/match by that name.\n",
+  );
+  expect(d.m("docker run --network host --ip 1.2.3.4 busybox true").stderr).toContain(
+    "user defined networks only",
+  );
+});

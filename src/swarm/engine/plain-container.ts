@@ -13,6 +13,7 @@ import type { Engine } from "./engine.ts";
 const PREDEFINED: readonly string[] = ["bridge", "host", "none"];
 const IS_PRIVATE =
   "container cannot be connected to multiple networks with one of the networks in private (none) mode";
+export const NO_OWN_ADDRESS = "user specified IP address is supported on user defined networks only";
 const FIRST_PAUSE_NS = 100_000_000;
 const LONGEST_PAUSE_NS = 60_000_000_000;
 const STEADY_NS = 10_000_000_000;
@@ -214,8 +215,7 @@ function* fromSwarm(engine: Engine, { id: containerId }: Container, target: stri
 /** What a network allows whether or not the container runs (updateNetworkConfig). */
 function checkRequest(network: LocalNetwork, { addr, aliases }: NetworkRequest): void {
   if (!isUserDefined(network)) {
-    if (addr !== 0)
-      throw new DockerError("user specified IP address is supported on user defined networks only");
+    if (addr !== 0) throw new DockerError(NO_OWN_ADDRESS);
     if (aliases.length > 0)
       throw new DockerError("network-scoped alias is supported only for containers in user defined networks");
   }

@@ -99,14 +99,18 @@ export class OverlayDriver {
 
   /**
    * Makes the endpoint's veth pair: one end a port of br0, the other for the sandbox. Returns what others must know.
-   * DockerError: another device has the VNI, or another program the port.
+   * DockerError: another device has the VNI, another program the port, or the headers leave no MTU.
    */
   join(endpoint: Endpoint): PeerRecord {
     const state = this.networks.get(endpoint.network.id)!;
     if (state.joins === 0) this.initSandbox(state);
     state.joins++;
     const { dev, peer } = createVethPair(this.hostNs, randomVethName(this.prng), randomVethName(this.prng));
-    linkSetMtu(dev, state.mtu);
+    if (!granted(() => linkSetMtu(dev, state.mtu))) {
+      linkDel(dev);
+      this.leave(endpoint);
+      throw new DockerError("invalid argument");
+    }
     addInterface(dev, state.ns!, `veth${state.nextVeth++}`, { master: state.bridge! });
     linkSetMtu(peer, state.mtu);
     linkSetAddress(peer, endpoint.macHi, endpoint.macLo);
@@ -200,8 +204,6 @@ function mtuOf({ options }: LocalNetwork): number {
     throw new DockerError(`failed to parse ${text}: strconv.Atoi: parsing "${text}": invalid syntax`);
   const mtu = Number(text);
   if (mtu < 0) throw new DockerError(`invalid MTU value: ${mtu}`);
-  // What the kernel says of a veth pair that has none left.
-  if (mtu === VXLAN_ENCAP) throw new DockerError("invalid argument");
   return mtu || DEFAULT_MTU;
 }
 

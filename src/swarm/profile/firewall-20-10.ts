@@ -26,6 +26,7 @@ import {
   noChain,
   portRules,
   portWords,
+  SOME_CHAIN_GONE,
   unableTo,
 } from "./firewall-rules.ts";
 import type { BridgeRules, HostFirewall } from "./profile.ts";
@@ -69,9 +70,11 @@ export const FIREWALL_20_10: HostFirewall = {
   bridgeRefusal(ns, rules) {
     const { bridge, internal, masquerade } = rules;
     const setup = "Failed to Setup IP tables: ";
-    if (internal) return setup + unableTo("DROP INCOMING", `-I ${ISOLATION_1} ${internalRules(rules)[0]}`);
+    if (internal && !chainExists(ns, "filter", ISOLATION_1))
+      return setup + unableTo("DROP INCOMING", `-I ${ISOLATION_1} ${internalRules(rules)[0]}`);
     if (masquerade && !chainExists(ns, "nat", DOCKER))
       return setup + unableTo("SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`);
+    if (chainExists(ns, "filter", DOCKER)) return SOME_CHAIN_GONE;
     return (
       `Failed to program FILTER chain: iptables failed: iptables --wait -I FORWARD -o ${bridge} -j ${DOCKER}: iptables v1.8.9 (legacy): ` +
       `Couldn't load target \`${DOCKER}':No such file or directory\n\nTry \`iptables -h' or 'iptables --help' for more information.\n (exit status 2)`

@@ -26,6 +26,7 @@ import {
   masqueradeRule,
   portRules,
   portWords,
+  SOME_CHAIN_GONE,
   unableTo,
 } from "./firewall-rules.ts";
 import type { BridgeRules, HostFirewall } from "./profile.ts";
@@ -65,12 +66,13 @@ export const FIREWALL_28: HostFirewall = {
 
   bridgeRefusal(ns, rules) {
     const { bridge, internal, masquerade } = rules;
-    const [rule, words] = internal
-      ? ["DROP INCOMING", `-t filter -I ${ISOLATION_1} ${internalRules(rules)[0]}`]
-      : masquerade && !chainExists(ns, "nat", DOCKER)
-        ? ["SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`]
-        : ["ACCEPT OUTGOING", `-t filter -A ${FORWARD} -i ${bridge} -j ACCEPT`];
-    return `Failed to Setup IP tables: ${unableTo(rule, words)}`;
+    const setup = "Failed to Setup IP tables: ";
+    if (internal && !chainExists(ns, "filter", ISOLATION_1))
+      return setup + unableTo("DROP INCOMING", `-t filter -I ${ISOLATION_1} ${internalRules(rules)[0]}`);
+    if (!internal && masquerade && !chainExists(ns, "nat", DOCKER))
+      return setup + unableTo("SKIP DNAT", `-t nat -I ${DOCKER} -i ${bridge} -j RETURN`);
+    if (chainExists(ns, "filter", FORWARD)) return SOME_CHAIN_GONE;
+    return setup + unableTo("ACCEPT OUTGOING", `-t filter -A ${FORWARD} -i ${bridge} -j ACCEPT`);
   },
 
   portRefusal(ns, { bridge }, port, addr) {

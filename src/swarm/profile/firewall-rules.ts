@@ -39,6 +39,9 @@ export function internalRules({ bridge, subnet, prefixLen }: BridgeRules): reado
 export const noChain = (words: string): string =>
   ` (iptables failed: iptables --wait ${words}: iptables: No chain/target/match by that name.\n (exit status 1))`;
 
+/** Where nobody has recorded which rule the engine names. */
+export const SOME_CHAIN_GONE = "Failed to Setup IP tables: iptables: No chain/target/match by that name.";
+
 export const unableTo = (rule: string, words: string): string =>
   `Unable to enable ${rule} rule: ${noChain(words)}`;
 

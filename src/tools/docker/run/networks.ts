@@ -1,6 +1,7 @@
 /** The networks that `docker run` and `create` ask for, and the options that do not go with them (runconfig/hostconfig.go). */
 import { DockerError } from "../../../swarm/docker-error.ts";
 import type { NetworkMode, NetworkRequest } from "../../../swarm/engine/container.ts";
+import { NO_OWN_ADDRESS } from "../../../swarm/engine/plain-container.ts";
 import { isForwarding } from "../../../swarm/engine/system-switches.ts";
 import type { UsageError } from "../../../util/errors.ts";
 import { type DockerContext, need } from "../command.ts";
@@ -51,6 +52,7 @@ export function checkMode(flags: Flags, mode: NetworkMode, refuse: (why: string)
   if (mode === "own") return;
   if (flags.has("network-alias") || flags.has("net-alias"))
     throw refuse("network-scoped aliases are only supported for user-defined networks");
+  if (typeof mode === "string" && flags.has("ip")) throw new DockerError(NO_OWN_ADDRESS);
   const counts = (option: string): boolean =>
     typeof mode === "object" || (mode === "host" && option === "mac-address");
   const [, what] = NOT_SHARED.find(([option]) => flags.has(option) && counts(option)) ?? [];
