@@ -24,7 +24,9 @@ import { type ImportSpec, importMachine } from "./import/import-machine.ts";
 import { writeTableNames } from "./import/route-tables.ts";
 import type { OrchestratorSpec, PinProblem } from "./orchestrator.ts";
 import { Orchestrators, unusedPin } from "./orchestrator-set.ts";
+import { omissionDoubt } from "./setup-doubts.ts";
 import { type TunnelSpec, Tunnels } from "./tunnels.ts";
+import type { Doubt } from "./verdict.ts";
 
 /** A segment as the front matter describes it. */
 export interface SegmentSpec {
@@ -155,6 +157,8 @@ export class Lab extends EmulatedNetwork {
   readonly gateways = new Map<string, NatGateway>();
   readonly orchestrators: Orchestrators;
   readonly tunnels: Tunnels;
+  /** The steps of the set-up that failed or were skipped. */
+  readonly failedSteps: Doubt[] = [];
   private readonly pins: LabPins;
   /** The pinned source ports by machine, with one list per boot. */
   private readonly portPins = new Map<string, Pinned<number>[]>();
@@ -177,6 +181,12 @@ export class Lab extends EmulatedNetwork {
       if (imported !== undefined) writeTableNames(this.machine(name).files, imported.dump);
     for (const { name, orchestrator } of spec.machines)
       this.orchestrators.byKey(orchestrator)?.start(this.machine(name), 0);
+  }
+
+  /** Returns the doubts about the set-up that could change any verdict on this lab. */
+  doubts(): Doubt[] {
+    const omissions = this.notes.omissions.filter(({ effect }) => effect === "any");
+    return [...this.failedSteps, ...omissions.map(omissionDoubt)];
   }
 
   /** Returns a machine by name. It must exist. */

@@ -19,6 +19,7 @@ import { abandonRecording, rec } from "./flow-cache/recorder.ts";
 import { KernelParameters } from "./kernel-parameters.ts";
 import { Kthreads } from "./kthread.ts";
 import { NetNs } from "./net-ns.ts";
+import type { Omission } from "./notes.ts";
 import { Notes } from "./notes.ts";
 import type { Pauses } from "./pauses.ts";
 import type { Skb } from "./skb.ts";
@@ -245,8 +246,12 @@ export class Kernel {
     this.configGeneration++;
   }
 
-  /** Notes that a setting on this machine is not modelled. `instead` says what happens in its place. */
-  noteNotModelled(setting: string, instead: string): void {
+  /**
+   * Notes that a setting on this machine is not modelled. `instead` says what happens in its place. Give `effect` if
+   * it could change which connections succeed.
+   */
+  noteNotModelled(setting: string, instead: string, effect?: Omission["effect"]): void {
+    if (effect !== undefined) this.notes.omit(`${setting} on ${this.name}`, effect);
     this.notes.add(`not modelled: ${setting} on ${this.name}; ${instead}`);
   }
 

@@ -1,3 +1,10 @@
+/** Something that is not modelled, and that could change which connections succeed. */
+export interface Omission {
+  readonly what: string;
+  /** `listens`: it could only open sockets on a host. `filters`: it could only drop packets. */
+  readonly effect: "listens" | "filters" | "any";
+}
+
 /**
  * Notes tell the user where a run may differ from reality. They appear outside the output of commands, so they
  * never change whether a lab file passes.
@@ -5,12 +12,18 @@
 export class Notes {
   /** All notes so far, each once, in order. */
   readonly lines: string[] = [];
+  /** The subjects of the notes that verdicts must take into account. */
+  readonly omissions: Omission[] = [];
   private readonly listeners: ((line: string) => void)[] = [];
 
   add(line: string): void {
     if (this.lines.includes(line)) return;
     this.lines.push(line);
     for (const listener of this.listeners) listener(line);
+  }
+
+  omit(what: string, effect: Omission["effect"]): void {
+    if (!this.omissions.some((known) => known.what === what)) this.omissions.push({ what, effect });
   }
 
   /** Calls `listener` with the notes so far, and with each later one. */

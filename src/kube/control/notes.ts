@@ -1,5 +1,6 @@
 /** Finds what an object asks for that would change packets and is not modelled. */
 
+import type { Omission } from "../../engine/core/notes.ts";
 import { KINDS, kindOf, WORKLOAD_KINDS } from "../api/kinds.ts";
 import type { KubeObject, Objects, PodSpec, Service, Workload } from "../api/schema.ts";
 
@@ -55,3 +56,17 @@ export const notesOf = (object: KubeObject): string[] =>
     ([what, instead]) =>
       `not modelled: ${what === "" ? "" : `${what} of `}the ${object.kind} ${object.metadata.name}; ${instead}`,
   );
+
+/** Returns the part of an object that is not modelled and could change which connections succeed, or null. */
+export function omissionOf(object: KubeObject): Omission | null {
+  const what = `the ${object.kind} ${object.metadata.name}`;
+  const json = JSON.stringify(object);
+  if (object.kind.endsWith("NetworkPolicy")) return { what, effect: "filters" };
+  const usesHost = /"hostNetwork":true|"hostPort":/.test(json);
+  const isStarted = ["Pod", ...WORKLOAD_KINDS].includes(object.kind);
+  if (usesHost && !isStarted) return { what, effect: "any" };
+  const canAddRules = /"NET_ADMIN"/.test(json) || (usesHost && /"privileged":true/.test(json));
+  return canAddRules && /"(?:initContainers|postStart)":/.test(json)
+    ? { what: `the privileged initialization of ${what}`, effect: "any" }
+    : null;
+}

@@ -17,6 +17,7 @@ import { applyParameters } from "./apply-parameters.ts";
 import { trimBlank, withoutLeadingBlanks } from "./block.ts";
 import { checkCommands, commandError, isPasted } from "./check-commands.ts";
 import type { CommandResult } from "./command-result.ts";
+import { commandDoubts, skippedBlockDoubt } from "./doubts.ts";
 import { type Bindings, fillWildcards, matchLines } from "./expectation.ts";
 import { type FrontMatterLocations, parseFrontMatter } from "./front-matter.ts";
 import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
@@ -151,6 +152,8 @@ export class LabFileRun {
     this.labFile = labFile;
     this.bindings = loaded.parameters;
     this.live = build(loaded, options);
+    for (const line of loaded.skipped)
+      this.live.lab.failedSteps.push(skippedBlockDoubt(labFile.source.file, line));
     this.transcripts = this.live.lab.orchestrators.all.flatMap(({ transcript }) => transcript ?? []);
     this.controlCapture = options.recordRun ? this.live.lab.orchestrators.recordControlPlane() : null;
     const startsCapture = labFile.commands.some(
@@ -207,6 +210,7 @@ export class LabFileRun {
       if (this.results.length > 0 && command.machine !== "lab") this.pause();
       const result = this.attempt(command);
       this.results.push(result);
+      this.live.lab.failedSteps.push(...commandDoubts(this.labFile.source.file, result));
       return result;
     } finally {
       this.isInCommand = false;

@@ -73,6 +73,7 @@ function nativeRows(at: ImportedNs, table: Block, problems: Problems): readonly 
     problems.note(
       `${at.ns.name}: skipped ${table.title}: neither nft nor iptables-save listed its rules completely`,
     );
+    at.ns.kernel.notes.omit(`${table.title} on ${at.ns.kernel.name}`, "any");
     return null;
   }
   const rows = [...table.rows];
@@ -91,10 +92,12 @@ function importTable(at: ImportedNs, table: Block, problems: Problems): void {
   if (family === "arp" || family === "bridge") {
     const hasEffect = ({ rows }: Block) =>
       rows.slice(1, -1).some((row) => !/hook .*policy accept;$/.test(row));
-    if (chainsOf(table).some(hasEffect))
+    if (chainsOf(table).some(hasEffect)) {
       problems.note(
         `${at.ns.name}: skipped ${table.title}: the ${family} family of nftables is not modelled`,
       );
+      at.ns.kernel.notes.omit(`${table.title} on ${at.ns.kernel.name}`, "filters");
+    }
     return;
   }
   const rows = nativeRows(at, table, problems);

@@ -130,6 +130,7 @@ export class LiveLab {
   /** Adds a note for a background job or a container whose program is not modelled. */
   noteBackgroundError({ what }: NotModelledError): void {
     this.lab.notes.add(`not modelled: ${what}, in a background job or a container`);
+    this.lab.notes.omit(what, "any");
   }
 
   /**

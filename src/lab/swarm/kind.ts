@@ -102,8 +102,10 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
       const view = engine === undefined ? fabric : fabric.withProfile(engine);
       if (restarts > 0) bootDocker(machine, view, `boot/${restarts}`);
       else
-        for (const what of startDocker(machine, view).daemon.unsupported)
+        for (const what of startDocker(machine, view).daemon.unsupported) {
           lab.notes.add(`not modelled: ${what}`);
+          lab.notes.omit(`Docker's configuration (${what})`, "any");
+        }
     },
     powerOff: powerOffDocker,
     connectShell: (supervise) => connectShell(fabric, supervise),

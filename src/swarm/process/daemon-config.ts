@@ -2,6 +2,7 @@
  * Reads and validates /etc/docker/daemon.json (moby daemon/config/config.go), which dockerd loads at startup.
  */
 
+import type { Omission } from "../../engine/core/notes.ts";
 import { parseCidr, parseIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { NotModelledError } from "../../util/errors.ts";
@@ -178,7 +179,11 @@ export function readDaemonConfig(
   for (const [key, value] of Object.entries(file ?? {})) {
     const support = DAEMON_SUPPORT.find(key)?.support;
     if (support === "not modelled" && !OFF.includes(JSON.stringify(value)))
-      kernel.noteNotModelled(`"${key}" in ${CONFIG_FILE}`, DAEMON_SUPPORT.shortfall(key)!);
+      kernel.noteNotModelled(
+        `"${key}" in ${CONFIG_FILE}`,
+        DAEMON_SUPPORT.shortfall(key)!,
+        effectOf(key, value),
+      );
     if (support !== undefined && support !== "modelled") continue;
     const hint = hintFor(key, value);
     if (hint === null) Object.assign(config, { [key]: value });
@@ -190,6 +195,7 @@ export function readDaemonConfig(
     kernel.noteNotModelled(
       `"firewall-backend": "nftables" in ${CONFIG_FILE}`,
       "dockerd adds the rules of its iptables backend, with DOCKER-USER, and enables IP forwarding",
+      "any",
     );
   return { config, unsupported };
 }
@@ -229,3 +235,12 @@ export const withNetworkDefaults = (
 /** Returns the engine labels as a map. The last of duplicate keys wins. */
 export const labelsOf = ({ labels }: DaemonConfig): Map<string, string> =>
   new Map(labels.map((label) => [label.slice(0, label.indexOf("=")), label.slice(label.indexOf("=") + 1)]));
+
+/** Returns how a key that is not modelled could change which connections succeed. */
+function effectOf(key: string, value: unknown): Omission["effect"] | undefined {
+  const isExposed = (address: unknown): boolean =>
+    !/^(?:unix:|fd:|(?:tcp:\/\/)?(?:127\.|localhost))/.test(`${address}`);
+  if (key === "hosts" || key === "metrics-addr")
+    return [value].flat().some(isExposed) ? "listens" : undefined;
+  return ["allow-direct-routing", "bridge", "bridge-accept-fwmark"].includes(key) ? "any" : undefined;
+}

@@ -1,0 +1,32 @@
+/** Finds the commands of a lab file that did not do what their author meant. */
+import { onlyObserves } from "../setup-doubts.ts";
+import type { Doubt } from "../verdict.ts";
+import type { CommandResult } from "./command-result.ts";
+
+/** The statuses of a command that `timeout` or Ctrl-C has ended. */
+const STOPPED: readonly number[] = [124, 130];
+
+export const skippedBlockDoubt = (file: string, line: number): Doubt => ({
+  kind: "skipped",
+  what: `${file}:${line}: the block did not run, because its commands name no machine`,
+  remedy: "start each command with `MACHINE$ `, or mark the block as `text`",
+});
+
+export function commandDoubts(file: string, { command, result, ok, problem }: CommandResult): Doubt[] {
+  const doubt = (what: string, remedy: string): Doubt[] => [
+    { kind: "failed", what: `${file}:${command.line}: \`${command.text.split("\n")[0]}\` ${what}`, remedy },
+  ];
+  const { status, stderr, misuse } = result;
+  const error = stderr.split("\n").findLast((line) => line !== "" && !line.includes("--help"));
+  const failure = `failed with status ${status}${error === undefined ? "" : ` (${error})`}`;
+  if (problem !== null) return doubt("could not run", "correct or remove the command");
+  if (ok === false)
+    return doubt(
+      status === 0 || status === command.status ? "did not give the expected result" : failure,
+      "correct the lab file until `meshwire run` passes",
+    );
+  if (ok === true || onlyObserves(command.text)) return [];
+  if (status !== 0 && !STOPPED.includes(status))
+    return doubt(failure, `correct the command, or add the line \`[${status}]\` below it if it should fail`);
+  return misuse === null ? [] : doubt(`reported an error (${misuse.split("\n")[0]})`, "correct the command");
+}
