@@ -17,4 +17,5 @@ export type * from "./lab/reach/types.ts";
 export { bisect, changedVerdicts, shrink, sweep, sweepCsv, sweepJunit } from "./lab/sweep/library.ts";
 export type { SweepResult, SweepRun, Verdict } from "./lab/sweep/result.ts";
 export type * from "./lab/sweep/types.ts";
+export type { Doubt, Judgement } from "./lab/verdict.ts";
 export { ScenarioError } from "./util/errors.ts";

@@ -25,3 +25,16 @@ export interface MapTask {
   /** The task's error message, or "". */
   readonly error: string;
 }
+
+/** A container, task or pod that should run and does not. */
+export interface IdleWorkload {
+  /** Its name and state, as a clause. */
+  readonly what: string;
+  /** The machines on which it could start. */
+  readonly machines: readonly string[];
+  /** The ports that it would publish there: `8080->80/tcp`. */
+  readonly published: readonly string[];
+  readonly usesHostNetwork: boolean;
+  /** The names of the services that would lead to it. */
+  readonly services: readonly string[];
+}

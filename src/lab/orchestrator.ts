@@ -25,7 +25,7 @@ import type { FrontMatter, FrontMatterLocations } from "./file/front-matter.ts";
 import type { CollectPart } from "./import/collect-script.ts";
 import type { NodeDump } from "./import/dump.ts";
 import type { NamespaceNamer } from "./import/names.ts";
-import type { MapService, NamespaceRole } from "./inventory.ts";
+import type { IdleWorkload, MapService, NamespaceRole } from "./inventory.ts";
 import type { Lab, LabPins, LabProfile, MachineSpec } from "./lab.ts";
 
 export type { FrontMatter, FrontMatterLocations };
@@ -149,6 +149,7 @@ export interface Orchestrator {
   /** Returns its services, with their published ports and their endpoints. */
   services(): readonly MapService[];
   containers(machine: Machine): readonly LabContainer[];
+  idleWorkloads?(): readonly IdleWorkload[];
   /** Returns the candidates for `word`, which follows `words`; null if the command is not its own. */
   complete?(machine: Machine, words: readonly string[], word: string): readonly string[] | null;
 

@@ -18,7 +18,7 @@ const WRAPPER = new RegExp(
 const OBSERVER = new RegExp(
   `^(?:${anyOf(
     /curl|wget|ping|arping|hping3|dig|nslookup|host|getent|telnet|traceroute|tracepath|tcpdump/,
-    /(?:nc|netcat)(?!.* -\w*l)|socat(?!.*(?:-L|-RECV))|iperf3(?=.* -c)/,
+    /(?:nc|netcat)(?!.* -\w*l)|socat(?!.*\w-(?:[Ll]|RECV|recv))|iperf3(?=.* -c)/,
     /ss|netstat|lsof|nstat|conntrack|dmesg|journalctl|ps|pgrep|pidof|which|type|command -v|ls|iptables-save/,
     /e?grep|head|tail|wc|sort|uniq|cut|tr|awk|jq|diff|cmp|cat(?!.*>)|echo|printf|sleep|test|\[\[?/,
     /true|false|read|for|done|fi|\}/,
@@ -26,7 +26,6 @@ const OBSERVER = new RegExp(
     /(?:ip|tc|bridge|wg)(?: -\S+)*(?: \w+)? (?:show|get|list)|systemctl (?:status|is-\w+)/,
     /docker(?: \w+)? (?:ls|ps|inspect|info|logs|port)|kubectl(?: -n \S+)? (?:get|describe|logs)/,
   )})(?: |$)`,
-  "i",
 );
 
 /** Reports whether a command line only sends requests and reads state. An unknown command does not. */

@@ -11,8 +11,8 @@ import { diffReach } from "../../lab/reach/diff.ts";
 import { reach } from "../../lab/reach/reach.ts";
 import { diffText, reachText } from "../../lab/reach/text.ts";
 import type { ReachOptions, ReachQuery } from "../../lab/reach/types.ts";
+import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
-import { BAD_INPUT, EXPECTATION_FAILED, OK } from "../failure.ts";
 import { assertWritableFile, readText, withFileErrors, writeFile } from "../io/files.ts";
 import { isDump, readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -86,8 +86,7 @@ export function reachFiles(files: readonly string[], flags: ReachFlags, terminal
   const result = reach(lab, { ...flags, onProgress: progressOf(terminal) });
   terminal.out(reachText(result, { all: flags.all, labs: [lab] }));
   writeJson(flags.json, result);
-  if (result.ok) return OK;
-  return result.assertions!.failed.length > 0 ? EXPECTATION_FAILED : BAD_INPUT;
+  return VERDICT_STATUS[result.verdict];
 }
 
 function parseRun(line: string): { machine: string; netns?: string; command: string } {
@@ -130,6 +129,5 @@ export function diffFiles(
   const result = diffReach(first.lab, second.lab, { ...flags, onProgress: progressOf(terminal) });
   terminal.out(diffText(result, { all: flags.all, labs }));
   writeJson(flags.json, result);
-  if (result.ok) return OK;
-  return result.changes.length > 0 ? EXPECTATION_FAILED : BAD_INPUT;
+  return VERDICT_STATUS[result.verdict];
 }

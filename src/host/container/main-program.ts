@@ -6,6 +6,7 @@ import { TIME_UNITS } from "../../engine/sim/time-units.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { NotModelledError, SysError, strerror } from "../../util/errors.ts";
 import type { Files } from "../fs/file-system.ts";
+import { guessPorts, portGuesses } from "../images/guessed-ports.ts";
 import { imageFiles } from "../images/image-files.ts";
 import {
   argvOf,
@@ -58,7 +59,7 @@ export function mainProgram(container: MainContainer, run: CommandRunner | null)
   const { spec, cmdline, isOpen } = container.options;
   if (container.isConfigured && startsServer(spec, cmdline)) return configured(container, run!);
   if (container.usesStandIn || startsServer(spec, cmdline))
-    return reportBindError(serverProgram(container), container);
+    return reportBindError(recordGuess(serverProgram(container), container.options), container);
   const argv = programOf(spec, cmdline);
   // A shell with a terminal or an open stdin waits for input forever.
   if (isOpen === true && /(?:^|\/)(?:ba|a|z|)sh$/.test(argv.join(" "))) return forever;
@@ -88,6 +89,20 @@ function reportBindError(program: Program, { log, options }: MainContainer): Pro
       if (!quiet) log.write("stderr", `listen tcp :${tcp[0]}: bind: ${strerror(error.code).toLowerCase()}\n`);
       return 1;
     }
+  };
+}
+
+/** Records that the ports of a stand-in server are guessed, if they are. */
+function recordGuess(program: Program, { spec, cmdline, env, mounts }: MainOptions): Program {
+  const guess = guessPorts(
+    spec,
+    cmdline.command,
+    env,
+    mounts.map(({ target }) => target),
+  );
+  return (process) => {
+    if (guess !== null) portGuesses.set(process, guess);
+    return program(process);
   };
 }
 

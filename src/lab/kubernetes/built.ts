@@ -13,7 +13,7 @@ import { podUserland } from "../../userland/kubectl/userland.ts";
 import { loadListing } from "../../userland/net/nft/nft.ts";
 import type { Prng } from "../../util/prng.ts";
 import { on, remedy } from "../diagnosis/failure.ts";
-import type { MapService } from "../inventory.ts";
+import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { containerCommand, hasProgram } from "../live/container-shell.ts";
 import type { ClusterNode, LabContainer, Orchestrator } from "../orchestrator.ts";
@@ -78,14 +78,42 @@ function serviceOf({ service, slices }: ServiceState, pods: readonly Pod[]): Map
   };
 }
 
+const publishedBy = (spec: Pod["spec"]): string[] =>
+  hostPortsOf(spec).map(
+    ({ hostPort, containerPort, protocol }) => `${hostPort}->${containerPort}/${protocol.toLowerCase()}`,
+  );
+
+function selects({ service: { metadata, spec } }: ServiceState, pod: Pod): boolean {
+  const selector = Object.entries(spec.selector ?? {});
+  return (
+    metadata.namespace === pod.namespace &&
+    selector.length > 0 &&
+    selector.every(([key, value]) => pod.object.metadata.labels?.[key] === value)
+  );
+}
+
+export function idlePods(lab: Lab): IdleWorkload[] {
+  const cluster = builtCluster(lab);
+  if (cluster === null) return [];
+  return cluster.pods
+    .filter(({ status }) => !["Running", "Completed", "Terminating"].includes(status))
+    .map((pod) => ({
+      what: `the pod ${pod.labName} has the status ${pod.status}`,
+      machines: pod.nodeName === null ? cluster.nodes.map(({ name }) => name) : [pod.nodeName],
+      published: publishedBy(pod.spec),
+      usesHostNetwork: pod.spec.hostNetwork === true,
+      services: cluster.services
+        .filter((state) => selects(state, pod))
+        .map(({ service }) => labName(service)),
+    }));
+}
+
 function containersOf(node: KubeNode | undefined): LabContainer[] {
   return [...(node?.sandboxes ?? [])].map(([{ labName: name, ns, spec }, containers]) => ({
     name,
     image: spec.containers[0].image,
     ns: spec.hostNetwork ? null : ns,
-    published: hostPortsOf(spec).map(
-      ({ hostPort, containerPort, protocol }) => `${hostPort}->${containerPort}/${protocol.toLowerCase()}`,
-    ),
+    published: publishedBy(spec),
     resolver() {
       const running = containers.find(({ isRunning }) => isRunning);
       return running && podUserland(running).resolver;

@@ -43,6 +43,7 @@ function startAtBoot(machine: Machine, argv: readonly string[]): Process {
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
       note(error.message);
+      machine.kernel.notes.omit(`${error.what} at the boot of ${machine.name}`, "any");
       return 1;
     }
   }).process;

@@ -2,14 +2,16 @@
 
 import { UsageError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
+import type { Doubt } from "../verdict.ts";
+import { causesOf, filterDoubts, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
+import { type Cause, type Facts, NO_TASK } from "./listeners.ts";
 import { PROTOCOLS, parseServices, type Scope, senderOf, uplinkAddresses } from "./query.ts";
 import { DESTINATION, intersect, PORT, portTexts, type Ranges, rangesOf, subtract } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
-import type { ReachOptions, ReachResult, ReachRow } from "./types.ts";
-import { endText, isOpen, RATE_LIMITS, reachesSocket, serviceText, shortList } from "./wording.ts";
+import type { ReachOptions } from "./types.ts";
+import { endText, isOpen, reachesSocket, serviceText, shortList } from "./wording.ts";
 
-type Facts = Pick<ReachRow, "approximate" | "outcomes">;
-type Check = (rows: readonly Row<Facts>[]) => ReachResult["assertions"];
+type Check = (rows: readonly Row<Facts>[]) => { failed: string[]; doubts: Doubt[] };
 
 /** Returns the addresses of the other machines. A published port need not be open at the addresses of containers. */
 function machineAddresses(lab: Lab, from: string): Ranges {
@@ -23,8 +25,8 @@ const restricted = (row: Row<Facts>, ports: Ranges, destinations: Ranges): Row<F
     ? []
     : [{ ...row, box: row.box.with(PORT, ports).with(DESTINATION, destinations) }];
 
-const doubtsOf = ({ facts }: Row<Facts>): string[] =>
-  facts.approximate.filter((cause) => !RATE_LIMITS.includes(cause));
+const doubtsOf = ({ facts }: Row<Facts>, mustBeOpen: boolean): Cause[] =>
+  causesOf(facts).filter(({ name }) => !mustBeOpen || name !== NO_TASK);
 
 /** Returns one line for each distinct message. `messageOf` returns null for a row that needs none. */
 function lines(
@@ -40,7 +42,11 @@ function failureOf(row: Row<Facts>, mustBeOpen: boolean): string | null {
   const wrong = row.facts.outcomes.filter((outcome) =>
     mustBeOpen ? !isOpen(outcome) : reachesSocket(outcome),
   );
-  if (wrong.length === 0 || doubtsOf(row).length > 0) return null;
+  // A port that reaches a socket is exposed, whatever is unknown about the listeners.
+  const excuses = doubtsOf(row, mustBeOpen).filter(
+    (cause) => mustBeOpen || !row.facts.causes?.includes(cause),
+  );
+  if (wrong.length === 0 || excuses.length > 0) return null;
   const texts = wrong.map(
     (outcome) =>
       `${outcome.verdict === "leaves" ? "leaves the lab" : `is ${outcome.verdict}`} at ${endText(outcome)}`,
@@ -79,14 +85,25 @@ export function assertionsOf(
         intersect(row.box[DESTINATION], hosts),
       ),
     );
-    const doubt = (row: Row<Facts>): string | null =>
-      doubtsOf(row).length === 0 ? null : `is approximate (${doubtsOf(row).join(", ")})`;
     return {
       failed: [
         ...lines("--only-open", others, (row) => failureOf(row, false)),
         ...lines("--open", listed, (row) => failureOf(row, true)),
       ],
-      undecided: [...lines("--only-open", others, doubt), ...lines("--open", listed, doubt)],
+      doubts: [
+        ...lab.doubts(),
+        ...rowDoubts(
+          others.map((row) => ({ ...row, facts: doubtsOf(row, false) })),
+          "--only-open: ",
+        ),
+        ...rowDoubts(
+          listed.map((row) => ({ ...row, facts: doubtsOf(row, true) })),
+          "--open: ",
+        ),
+        ...missedTargets(lab, { from, to }, others),
+        ...forwardedAway(lab, others),
+        ...(listed.length === 0 ? [] : filterDoubts(lab)),
+      ],
     };
   };
 }

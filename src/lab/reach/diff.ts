@@ -1,10 +1,13 @@
 /** `diff`: the connections whose outcome differs between two labs. */
 
 import type { Lab } from "../lab.ts";
+import { type Doubt, judge } from "../verdict.ts";
+import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
+import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
 import { coverageNotes, INCOMPLETE_NOTE } from "./notes.ts";
 import { type Scope, scopeOf } from "./query.ts";
-import { intersect, overlaps, SOURCE } from "./ranges.ts";
+import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
 import { isOpen, RATE_LIMITS } from "./wording.ts";
@@ -18,7 +21,63 @@ function sideOf(lab: Lab, scope: Scope, options: DiffOptions) {
   const explored = classes.filter(({ facts }) => facts.outcomes.length > 0);
   const rows = mergeRows(explored.map((row) => ({ ...row, facts: row.facts.outcomes })));
   const causes = classes.flatMap(({ facts }) => facts.approximate);
-  return { rows: rows.map((row) => ({ ...row, essence: essenceOf(row.facts) })), isComplete, causes };
+  return {
+    rows: rows.map((row) => ({ ...row, essence: essenceOf(row.facts) })),
+    isComplete,
+    causes,
+    lab,
+    marked: mergeRows(markListeners(lab, classes)),
+  };
+}
+
+type Side = ReturnType<typeof sideOf>;
+
+/** Returns the packets that two rows share, or null. By default the sender's address may differ between the sides. */
+function sharedBox(old: Row<unknown>, { protocol, box }: Row<unknown>, scope: Scope): Box | null {
+  const isFree = (variable: number): boolean => variable === SOURCE && scope.sources === null;
+  if (protocol !== old.protocol || !box.every((set, i) => isFree(i) || overlaps(set, old.box[i])))
+    return null;
+  return box.map((set, i) => (isFree(i) ? set : intersect(set, old.box[i])));
+}
+
+/** These causes hide no change if both sides have them: they lie behind the compared path, or choose among listed outcomes. */
+const NEUTRAL: readonly string[] = [
+  GUESSED_PORTS,
+  NO_TASK,
+  "missing node",
+  "missing namespace",
+  "missing sockets",
+  "hash",
+  "multipath",
+];
+
+const isShared = ({ what }: Doubt, others: readonly Doubt[]): boolean =>
+  others.some((other) => other.what === what);
+
+const hidingCauses = (own: Facts, other: Facts): Cause[] =>
+  causesOf(own).filter(
+    (cause) =>
+      !(
+        NEUTRAL.includes(cause.name) &&
+        other.approximate.includes(cause.name) &&
+        isShared(cause, causesOf(other))
+      ),
+  );
+
+/** Returns the doubts about one side that could hide a difference from the other. */
+function doubtsOf(side: Side, other: Side, scope: Scope): Doubt[] {
+  const approximate = side.marked.filter(({ facts }) => causesOf(facts).length > 0);
+  const hiding = approximate.flatMap((row) =>
+    other.marked.flatMap((counterpart) => {
+      const box = sharedBox(row, counterpart, scope);
+      return box === null ? [] : [{ ...row, box, facts: hidingCauses(row.facts, counterpart.facts) }];
+    }),
+  );
+  return [
+    ...side.lab.doubts(),
+    ...filterDoubts(side.lab).filter((doubt) => !isShared(doubt, filterDoubts(other.lab))),
+    ...rowDoubts(hiding),
+  ];
 }
 
 function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[]): ReachChange["change"] {
@@ -33,16 +92,15 @@ function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[
 export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachDiff {
   const scope = scopeOf(options, [before, after]);
   const sides = [before, after].map((lab) => sideOf(lab, scope, options));
-  // The sender's own address may differ between the sides.
-  const isFree = (variable: number): boolean => variable === SOURCE && scope.sources === null;
   const changes: Row<Omit<ReachChange, keyof ReturnType<typeof rangeKeys>>>[] = [];
   for (const old of sides[0].rows)
-    for (const { protocol, box, facts, essence } of sides[1].rows) {
-      if (protocol !== old.protocol || essence === old.essence) continue;
-      if (!box.every((set, i) => isFree(i) || overlaps(set, old.box[i]))) continue;
+    for (const row of sides[1].rows) {
+      const { protocol, facts, essence } = row;
+      const box = essence === old.essence ? null : sharedBox(old, row, scope);
+      if (box === null) continue;
       changes.push({
         protocol,
-        box: box.map((set, i) => (isFree(i) ? set : intersect(set, old.box[i]))),
+        box,
         facts: { before: old.facts, after: facts, change: changeOf(old.facts, facts) },
       });
     }
@@ -50,10 +108,18 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
   const causes = [...new Set(sides.flatMap((side) => side.causes))].filter(
     (cause) => cause !== UNEXPLORED && !RATE_LIMITS.includes(cause),
   );
+  const missed = sides.map(({ lab, marked }) => missedTargets(lab, options, marked, [before, after]));
+  const { verdict, doubts } = judge(changes.length > 0, [
+    ...doubtsOf(sides[0], sides[1], scope),
+    ...doubtsOf(sides[1], sides[0], scope),
+    ...missed[0].filter((doubt) => isShared(doubt, missed[1])),
+  ]);
   return {
     version: 1,
     from: options.from,
-    ok: changes.length === 0 && isComplete,
+    ok: verdict === "true",
+    verdict,
+    doubts,
     notes: [
       ...(causes.length === 0
         ? []

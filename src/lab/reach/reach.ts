@@ -1,8 +1,10 @@
 /** `reach`: what happens to every new TCP or UDP connection from one place. README.md describes the method. */
 
 import type { Lab } from "../lab.ts";
+import { judge } from "../verdict.ts";
 import { assertionsOf } from "./assertions.ts";
 import { explore } from "./explore.ts";
+import { markListeners, withoutDetails } from "./listeners.ts";
 import { notesOf } from "./notes.ts";
 import { scopeOf } from "./query.ts";
 import { mergeRows, rangeKeys } from "./rows.ts";
@@ -13,21 +15,20 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
   const scope = scopeOf(options, [lab]);
   const check = assertionsOf(lab, scope, options);
   const exploration = explore(lab, scope, options);
-  const rows = mergeRows(
-    exploration.classes.map(({ protocol, box, facts: { approximate, outcomes } }) => ({
-      protocol,
-      box,
-      facts: { approximate, outcomes },
-    })),
-  );
-  const assertions = check?.(rows);
+  const rows = mergeRows(markListeners(lab, exploration.classes));
+  const { failed = [], doubts: found = [] } = check?.(rows) ?? {};
+  const { verdict, doubts } = judge(failed.length > 0, found);
+  // A listing asserts nothing, but its reader must still learn that the lab is not the intended one.
+  const warnings = check === null ? lab.doubts().map(({ what }) => `${what}.`) : [];
   return {
     version: 1,
     from: options.from,
-    ok: assertions === undefined || assertions.failed.length + assertions.undecided.length === 0,
-    notes: notesOf(lab, options.from, exploration),
-    rows: rows.map((row) => ({ ...rangeKeys(row), ...row.facts })),
+    ok: verdict === "true",
+    verdict,
+    doubts,
+    notes: [...notesOf(lab, options.from, exploration), ...warnings],
+    rows: mergeRows(rows.map(withoutDetails)).map((row) => ({ ...rangeKeys(row), ...row.facts })),
     ...(options.shadowed === true ? { shadowed: exploration.shadowed } : {}),
-    ...(assertions === undefined ? {} : { assertions }),
+    ...(check === null ? {} : { assertions: { failed, undecided: doubts.map(({ what }) => what) } }),
   };
 }

@@ -5,6 +5,7 @@ import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { withoutControls } from "../import/dump.ts";
 import type { Lab } from "../lab.ts";
+import { type Doubt, formatDoubts } from "../verdict.ts";
 import { parseAddresses, parsePorts, uplinkAddresses } from "./query.ts";
 import { addressTexts, intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "./ranges.ts";
 import { namespacesOf } from "./sandbox.ts";
@@ -215,6 +216,13 @@ function joined(blocks: readonly (readonly string[])[]): string {
   return lines.join("\n").split("\n").map(withoutControls).join("\n");
 }
 
+const MAX_DOUBTS = 10;
+
+const doubtLines = (doubts: readonly Doubt[]): string[] => [
+  ...formatDoubts(doubts.slice(0, MAX_DOUBTS)).split("\n").slice(0, -1),
+  ...(doubts.length > MAX_DOUBTS ? [`--json lists all ${doubts.length} doubts.`] : []),
+];
+
 const noteLines = (notes: readonly string[]): string[] => notes.map((note) => wrap(`! ${note}`));
 
 /** Returns the text that `meshwire reach` prints. */
@@ -240,7 +248,7 @@ export function reachText(result: ReachResult, options: TextOptions = {}): strin
       ? []
       : [
           ...assertions.failed.map((line) => wrap(`Failed: ${line}.`)),
-          ...assertions.undecided.map((line) => wrap(`Undecided: ${line}.`)),
+          ...doubtLines(result.doubts),
           ...(result.ok ? ["The assertions hold."] : []),
         ],
   ]);
@@ -263,7 +271,7 @@ function changeLines(change: ReachChange, group: Group<ReachChange>): string[][]
 
 /** Returns the text that `meshwire diff` prints. */
 export function diffText(
-  { from, changes, notes }: ReachDiff,
+  { from, changes, notes, ok, doubts }: ReachDiff,
   { all = false, labs = [] }: TextOptions = {},
 ): string {
   const listed = changes.filter(({ before, after }) => all || ![...before, ...after].every(isBlocked));
@@ -277,7 +285,9 @@ export function diffText(
         ...group.rows.flatMap((row) => changeLines(row, group)),
       ]),
     ]),
-    changes.length === 0 ? [`Nothing changes for connections from ${from}.`] : [],
+    changes.length === 0
+      ? [`${ok ? "Nothing changes" : "No change was found"} for connections from ${from}.`]
+      : [],
     hidden.length === 0
       ? []
       : [
@@ -286,5 +296,6 @@ export function diffText(
           ),
         ],
     noteLines(notes),
+    doubtLines(doubts),
   ]);
 }

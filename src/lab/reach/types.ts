@@ -1,5 +1,7 @@
 /** The queries and results of `reach` and `diff`, as plain JSON. */
 
+import type { Judgement } from "../verdict.ts";
+
 export type ReachProtocol = "tcp" | "udp";
 
 /** The connections to examine. Lists have commas, and take ranges, prefixes and `any`. */
@@ -74,7 +76,8 @@ export interface ReachRow extends ReachRanges {
   readonly outcomes: readonly ReachOutcome[];
 }
 
-export interface ReachResult {
+/** The verdict is that of the assertions, and true if there are none. */
+export interface ReachResult extends Judgement {
   readonly version: 1;
   readonly from: string;
   /** False if an assertion fails or is undecided. */
@@ -83,7 +86,7 @@ export interface ReachResult {
   readonly notes: readonly string[];
   readonly rows: readonly ReachRow[];
   readonly shadowed?: readonly ReachRule[];
-  /** Present if there are assertions. `undecided` lists those that depend on an approximate row. */
+  /** Present if there are assertions. `undecided` has the `what` of each doubt. */
   readonly assertions?: { readonly failed: readonly string[]; readonly undecided: readonly string[] };
 }
 
@@ -94,10 +97,11 @@ export interface ReachChange extends ReachRanges {
   readonly change: "opened" | "lost" | "changed";
 }
 
-export interface ReachDiff {
+/** The verdict is true if nothing changed. */
+export interface ReachDiff extends Judgement {
   readonly version: 1;
   readonly from: string;
-  /** True if nothing changed. */
+  /** False if something changed, or if that is undecided. */
   readonly ok: boolean;
   readonly notes: readonly string[];
   readonly changes: readonly ReachChange[];

@@ -39,7 +39,7 @@ import { ManagerCapture } from "./control-capture.ts";
 import { CONVENTIONS, MACHINE_KEY, runsDocker } from "./conventions.ts";
 import { DUMPS } from "./dumps.ts";
 import { machineKeyProblem, readEngines } from "./engines.ts";
-import { containersOf, servicesOf } from "./map-state.ts";
+import { containersOf, idleWorkloadsOf, servicesOf } from "./map-state.ts";
 import { swarmNodes } from "./nodes.ts";
 import { type CheckedPins, checkPins, PIN_KEYS, type PinsData, pinProblems, pinsSchema } from "./pins.ts";
 import { dockerRestart, MTU_OPTION, recreateOverlay } from "./state.ts";
@@ -114,6 +114,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     nodes: () => swarmNodes(lab),
     services: () => servicesOf(lab),
     containers: containersOf,
+    idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,
     check: (nodes) => checkSwarm(lab, nodes),
     probeControlPorts: (nodes) => probeControlPorts(lab, nodes),

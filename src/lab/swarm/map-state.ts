@@ -3,10 +3,11 @@
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
+import { isOnHost } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
 import { userlandOf } from "../../userland/docker/userland.ts";
-import type { MapService, MapTask } from "../inventory.ts";
+import type { IdleWorkload, MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { LabContainer } from "../orchestrator.ts";
 
@@ -60,4 +61,58 @@ function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks
       .filter(({ serviceId, desired }) => serviceId === service.id && mayRun(desired))
       .map(taskOf),
   };
+}
+
+function idleTasks(replica: Replica, everywhere: readonly string[]): IdleWorkload[] {
+  return [...replica.services.values()].flatMap((service) => {
+    const { name, tasks, hostPorts } = serviceOf(service, replica);
+    // Between two attempts, a service has only the tasks that failed.
+    const hasFailed = [...replica.tasks.values()].some(
+      ({ serviceId, status }) => serviceId === service.id && status.err !== "",
+    );
+    return (tasks.length === 0 && hasFailed ? [{ node: "", state: "failed" }] : tasks)
+      .filter(({ state }) => !/^(running|complete)/i.test(state))
+      .map((task) => ({
+        what: `a task of ${name} is not running`,
+        machines: everywhere.includes(task.node) ? [task.node] : everywhere,
+        published: hostPorts,
+        usesHostNetwork: isOnHost(service.spec.task),
+        services: [name],
+      }));
+  });
+}
+
+/** Returns the tasks that have not started, and the other containers that ended with an error. */
+export function idleWorkloadsOf(lab: Lab): IdleWorkload[] {
+  const machines = [...lab.machines.values()].filter(
+    (machine) => machine.isOn && dockerdOf(machine) !== null,
+  );
+  return machines.flatMap((machine) => {
+    const { containers, membership } = dockerdOf(machine)!;
+    const replica = membership?.manager?.replica;
+    const crashed = containers.filter(
+      // A signal, or the end of the daemon, gives a status above 128.
+      ({ state, exitCode, stopped, options }) =>
+        state === "exited" &&
+        exitCode > 0 &&
+        exitCode < 128 &&
+        !stopped &&
+        !options.labels.has("com.docker.swarm.task.id"),
+    );
+    return [
+      ...(replica === undefined
+        ? []
+        : idleTasks(
+            replica,
+            machines.map(({ name }) => name),
+          )),
+      ...crashed.map(({ name, exitCode, options }) => ({
+        what: `the container ${name} exited with status ${exitCode}`,
+        machines: [machine.name],
+        published: options.hostPorts.map(portText),
+        usesHostNetwork: options.networkMode === "host",
+        services: [],
+      })),
+    ];
+  });
 }

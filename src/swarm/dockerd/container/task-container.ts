@@ -85,7 +85,8 @@ function expandSpec({ machine }: Dockerd, task: TaskObject) {
   }
 }
 
-const isOnHost = ({ predefined }: TaskSpec): boolean => [...(predefined?.values() ?? [])].includes("host");
+export const isOnHost = ({ predefined }: TaskSpec): boolean =>
+  [...(predefined?.values() ?? [])].includes("host");
 
 /**
  * Returns the start error for a task that combines the host network with another one, including ingress.

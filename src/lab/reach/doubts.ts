@@ -1,0 +1,111 @@
+/** Turns what an exploration left open into the doubts of a verdict. */
+
+import type { Lab } from "../lab.ts";
+import { omissionDoubt } from "../setup-doubts.ts";
+import type { Doubt } from "../verdict.ts";
+import { UNEXPLORED } from "./explore.ts";
+import type { Cause, Facts } from "./listeners.ts";
+import { parseAddresses } from "./query.ts";
+import { DESTINATION, overlaps, rangesOf, single } from "./ranges.ts";
+import { mergeRows, type Row } from "./rows.ts";
+import { namespacesOf } from "./sandbox.ts";
+import type { ReachOutcome, ReachQuery } from "./types.ts";
+import { ownAddresses } from "./watch/routes.ts";
+import { RATE_LIMITS, serviceText } from "./wording.ts";
+
+function causeNamed(name: string): Cause {
+  const skipped = (what: string, remedy: string): Cause => ({ name, kind: "skipped", what, remedy });
+  if (name === UNEXPLORED)
+    return skipped("the search stopped at its limit", "narrow it with --to, --source or --ports");
+  if (name === "starting")
+    return skipped("a job has had no time to open its socket", "let the lab wait first");
+  if (name === "missing node")
+    return skipped("the request goes to a node without a dump", "add that node's dump");
+  if (name.startsWith("missing "))
+    return skipped("the dump is incomplete", "collect it again as root, with all tools installed");
+  return {
+    name,
+    kind: "not-modelled",
+    what: "the outcome depends on more than addresses and ports",
+    remedy: "test the rules without that condition, or leave these ports out with --ports",
+  };
+}
+
+/** Returns the reasons why a row's outcomes may be wrong. */
+export const causesOf = ({ approximate, causes = [] }: Facts): Cause[] => [
+  ...causes,
+  ...approximate
+    .filter((name) => !RATE_LIMITS.includes(name) && !causes.some((cause) => cause.name === name))
+    .map(causeNamed),
+];
+
+/** Returns a doubt for each cause, which names its ports. */
+export function rowDoubts(rows: readonly Row<readonly Cause[]>[], prefix = ""): Doubt[] {
+  return mergeRows(rows.flatMap((row) => row.facts.map((facts) => ({ ...row, facts })))).map((row) => {
+    const { name, kind, what, remedy } = row.facts;
+    return { kind, what: `${prefix}${serviceText(row)} is approximate (${name}): ${what}`, remedy };
+  });
+}
+
+/** Returns the doubts about filters that are not modelled. They can close a port, and never open one. */
+export const filterDoubts = (lab: Lab): Doubt[] =>
+  lab.notes.omissions.filter(({ effect }) => effect === "filters").map(omissionDoubt);
+
+/** Returns a doubt for each entry of `--to` that the probes missed, such as a mistyped address. */
+export function missedTargets(
+  lab: Lab,
+  { from, to }: ReachQuery,
+  rows: readonly Row<Facts>[],
+  labs = [lab],
+): Doubt[] {
+  const known = rangesOf(
+    [...namespacesOf(lab).flatMap(ownAddresses), ...lab.orchestrators.virtualAddresses()].map(single),
+  );
+  // A container without a route is isolated on purpose.
+  const isMiss = ({ verdict, reason, at }: ReachOutcome): boolean =>
+    verdict === "leaves" ||
+    (verdict === "dropped" && reason !== "NETFILTER_DROP" && !(at === from && at.includes("/")));
+  // In a lab of dumps, the sender's routes are invented, so their gaps protect nothing.
+  const hasDumps = lab.spec.machines.some(({ imported }) => imported !== undefined);
+  return (to ?? "any").split(",").flatMap((word): Doubt[] => {
+    const addresses = parseAddresses(word, "--to", labs);
+    const outcomes = rows.flatMap(({ box, facts }) =>
+      overlaps(box[DESTINATION], addresses) ? facts.outcomes : [],
+    );
+    if (!outcomes.some(isMiss)) return [];
+    if (!overlaps(addresses, known))
+      return [
+        {
+          kind: "skipped",
+          what: `no running machine of the lab has the address ${word.trim()}`,
+          remedy: "correct --to, or add the machine to the lab",
+        },
+      ];
+    if (!hasDumps || !outcomes.every((outcome) => isMiss(outcome) && outcome.at === from)) return [];
+    return [
+      {
+        kind: "skipped",
+        what: `no probe from ${from} arrived at ${to === undefined ? "another machine" : word.trim()}`,
+        remedy: "send from a machine that has a route there",
+      },
+    ];
+  });
+}
+
+/** Returns a doubt for each port that a machine of the lab forwards to one outside it. */
+export function forwardedAway(lab: Lab, rows: readonly Row<Facts>[]): Doubt[] {
+  const found = rows.flatMap((row) =>
+    row.facts.outcomes.flatMap(({ verdict, at }) => {
+      const machine = lab.machines.get(at);
+      if (verdict !== "leaves" || machine === undefined || causesOf(row.facts).length > 0) return [];
+      return overlaps(row.box[DESTINATION], rangesOf(ownAddresses(machine.hostNs).map(single)))
+        ? [{ ...row, facts: at }]
+        : [];
+    }),
+  );
+  return mergeRows(found).map((row) => ({
+    kind: "skipped",
+    what: `${row.facts} forwards ${serviceText(row)} to a machine that is not in the lab`,
+    remedy: "add that machine, or list the port in --only-open",
+  }));
+}

@@ -1,0 +1,208 @@
+/** Marks the packets whose outcome depends on a server that the lab guessed, or that does not run. */
+
+import { parseIp4 } from "../../engine/wire/address.ts";
+import { portGuesses } from "../../host/images/guessed-ports.ts";
+import type { IdleWorkload } from "../inventory.ts";
+import type { Lab } from "../lab.ts";
+import { omissionDoubt } from "../setup-doubts.ts";
+import type { Doubt } from "../verdict.ts";
+import {
+  DESTINATION,
+  intersect,
+  MAX_PORT,
+  overlaps,
+  PORT,
+  type Ranges,
+  rangesOf,
+  remainder,
+  single,
+  sizeOf,
+  subtract,
+  union,
+} from "./ranges.ts";
+import type { Row } from "./rows.ts";
+import { placeOf } from "./traced-rules.ts";
+import type { ReachOutcome, ReachRow } from "./types.ts";
+import { ownAddresses } from "./watch/routes.ts";
+import { reachesSocket } from "./wording.ts";
+
+export const GUESSED_PORTS = "guessed ports";
+export const NOT_STARTED = "not started";
+/** A service has no task, and none is due. Its ports are certainly not open now, but they are published. */
+export const NO_TASK = "no task";
+
+/** A doubt, with the word that stands for it in `approximate`. */
+export type Cause = Doubt & { readonly name: string };
+
+export interface Facts extends Pick<ReachRow, "approximate" | "outcomes"> {
+  /** The details of some entries of `approximate`. */
+  readonly causes?: readonly Cause[];
+}
+
+interface Mark {
+  readonly cause: Cause;
+  /** Default: all. */
+  readonly destinations?: Ranges;
+  /** Returns the ports, as the client dials them, for which an outcome of a class is in doubt. */
+  ports(outcome: ReachOutcome, row: Row<unknown>): Ranges;
+}
+
+const ALL_PORTS: Ranges = [1, MAX_PORT];
+const setOf = (values: readonly number[]): Ranges => rangesOf(values.map(single));
+
+function guessMarks(lab: Lab): Mark[] {
+  const virtual = setOf(lab.orchestrators.virtualAddresses());
+  return [...lab.machines.values()]
+    .flatMap(({ processes }) => processes)
+    .flatMap((process): Mark[] => {
+      const guess = portGuesses.get(process);
+      if (guess === undefined || process.exitStatus !== null) return [];
+      const place = placeOf(process.ns);
+      const own = setOf(ownAddresses(process.ns));
+      const named = guess.named.length === 0 ? "" : `, and its settings name ${guess.named.join(", ")}`;
+      const cause: Cause = {
+        name: GUESSED_PORTS,
+        kind: "guessed",
+        what: `the ports of ${process.comm} in ${place} are its image's defaults${named}`,
+        remedy: "declare the image's ports under `images:` in the lab file",
+      };
+      const ports: Mark["ports"] = ({ at, verdict, port }, { box }) => {
+        if (at !== place) return [];
+        if (verdict !== "closed") return port !== null && guess.replaced.includes(port) ? ALL_PORTS : [];
+        // A forwarded port suggests a listener. A virtual IP that forwards every port does not.
+        const isDirect =
+          process.ns.id === 0 ||
+          overlaps(box[DESTINATION], own) ||
+          (overlaps(box[DESTINATION], virtual) && sizeOf(box[PORT]) > 1);
+        return isDirect && !guess.hasConfigFile ? setOf(guess.named) : ALL_PORTS;
+      };
+      return [{ cause, ports }];
+    });
+}
+
+const isClosedOnHost = ({ at, verdict }: ReachOutcome): boolean => verdict === "closed" && !at.includes("/");
+
+const omissionMarks = (lab: Lab): Mark[] =>
+  lab.notes.omissions
+    .filter(({ effect }) => effect === "listens")
+    .map((omission) => ({
+      cause: { name: GUESSED_PORTS, ...omissionDoubt(omission) },
+      ports: (outcome) => (isClosedOnHost(outcome) ? ALL_PORTS : []),
+    }));
+
+/** Returns the ports of a protocol in labels such as `8080->80/tcp`. Port 0 is chosen at the start. */
+function publishedPorts(labels: readonly string[], protocol: string): Ranges {
+  const ports = labels
+    .filter((label) => label.endsWith(protocol) && !label.startsWith("127."))
+    .map((label) => Number.parseInt(label.replace(/^.*:/, ""), 10));
+  return ports.includes(0) ? ALL_PORTS : setOf(ports);
+}
+
+/** A started container adds DNAT rules, after which the filter rules of its host see another packet. */
+function couldBeForwarded(outcome: ReachOutcome, machines: readonly string[]): boolean {
+  const { at, reason, rules } = outcome;
+  const last = reason === "NETFILTER_DROP" ? rules.at(-1) : undefined;
+  const isFinal =
+    last !== undefined && (last.table === "raw" || /^(prerouting|DOCKER-USER)$/i.test(last.chain));
+  return !reachesSocket(outcome) && !isFinal && machines.includes(at.split("/")[0]);
+}
+
+function idleCause(name: string, what: string): Cause {
+  const remedy =
+    name === NO_TASK
+      ? "start a task, or remove the service"
+      : "make it start: declare an unknown image under `images:`, or end the lab file with `lab$ wait 30s`";
+  return { name, kind: "failed", what, remedy };
+}
+
+function workloadMarks(
+  lab: Lab,
+  cause: Cause,
+  { machines, published, usesHostNetwork }: Omit<IdleWorkload, "what" | "services">,
+): Mark[] {
+  const addresses = (isOwn: boolean): Ranges =>
+    setOf(
+      [...lab.machines.values()].flatMap(({ name, hostNs }) =>
+        machines.includes(name) === isOwn ? ownAddresses(hostNs) : [],
+      ),
+    );
+  const ports: Mark["ports"] = (outcome, { protocol }) => {
+    if (!couldBeForwarded(outcome, machines)) return [];
+    if (usesHostNetwork) return isClosedOnHost(outcome) ? ALL_PORTS : [];
+    return publishedPorts(published, protocol);
+  };
+  const own = addresses(true);
+  return [
+    { cause, destinations: own, ports },
+    // A gateway that forwards a port to the machine may also translate it.
+    {
+      cause,
+      destinations: subtract(addresses(false), own),
+      ports: (outcome, row) =>
+        sizeOf(row.box[PORT]) === 1 && ports(outcome, row).length > 0 ? ALL_PORTS : ports(outcome, row),
+    },
+  ];
+}
+
+function idleMarks(lab: Lab): Mark[] {
+  return lab.orchestrators.all.flatMap((orchestrator) => {
+    const machines = orchestrator.nodes().map(({ name }) => name);
+    const workloads = orchestrator.idleWorkloads?.() ?? [];
+    const services = orchestrator
+      .services()
+      .filter(({ tasks }) => !tasks.some(({ state }) => /^running/i.test(state)));
+    return [
+      ...workloads.flatMap((workload) => workloadMarks(lab, idleCause(NOT_STARTED, workload.what), workload)),
+      ...services.flatMap(({ name, ports, hostPorts, vips }): Mark[] => {
+        const isDue = workloads.some((workload) => workload.services.includes(name));
+        const cause = idleCause(isDue ? NOT_STARTED : NO_TASK, `the service ${name} has no running task`);
+        const published = isDue ? ports : [...ports, ...hostPorts];
+        const offered = vips.filter((vip) => isDue || vip.endsWith("(external)"));
+        return [
+          ...workloadMarks(lab, cause, { machines, published, usesHostNetwork: false }),
+          {
+            cause,
+            destinations: setOf(offered.flatMap((vip) => parseIp4(vip.split(" ")[0]) ?? [])),
+            // kube-proxy rejects the ports of such a service. An overlay loses them outside the host's namespace.
+            ports: (outcome) =>
+              couldBeForwarded(outcome, machines) &&
+              (outcome.verdict === "rejected" || outcome.at.includes("/"))
+                ? ALL_PORTS
+                : [],
+          },
+        ];
+      }),
+    ];
+  });
+}
+
+function marked(row: Row<Facts>, { cause, ports, destinations = row.box[DESTINATION] }: Mark): Row<Facts>[] {
+  const { box, facts } = row;
+  const doubted = intersect(box[PORT], union(facts.outcomes.map((outcome) => ports(outcome, row))));
+  if (doubted.length === 0 || !overlaps(box[DESTINATION], destinations)) return [row];
+  const part = box.with(PORT, doubted).with(DESTINATION, intersect(box[DESTINATION], destinations));
+  const approximate = [...new Set([...facts.approximate, cause.name])].sort();
+  return [
+    { ...row, box: part, facts: { ...facts, approximate, causes: [...(facts.causes ?? []), cause] } },
+    ...remainder(box, part).map((rest) => ({ ...row, box: rest })),
+  ];
+}
+
+/** Splits the classes of an exploration where a listener is in doubt, and makes those parts approximate. */
+export function markListeners(lab: Lab, classes: readonly Row<Facts>[]): Row<Facts>[] {
+  return [...guessMarks(lab), ...omissionMarks(lab), ...idleMarks(lab)].reduce(
+    (rows, mark) => rows.flatMap((row) => marked(row, mark)),
+    classes.map(withoutDetails),
+  );
+}
+
+/** Keeps the facts that a result lists, so that rows which differ only in others can merge. */
+export const withoutDetails = ({
+  protocol,
+  box,
+  facts: { approximate, outcomes },
+}: Row<Facts>): Row<Facts> => ({
+  protocol,
+  box,
+  facts: { approximate, outcomes },
+});

@@ -1,0 +1,221 @@
+/** Tests when `reach` and `diff` are true, false and undecided. */
+import { describe, expect, test } from "vitest";
+import { createLab, type ReachOptions } from "../../../src/index.ts";
+import { diffText, reachText } from "../../../src/lab/reach/text.ts";
+import { onlyObserves } from "../../../src/lab/setup-doubts.ts";
+import { VERDICT_STATUS } from "../../../src/lab/verdict.ts";
+
+/** Runs commands on `server`, which has Docker or Kubernetes if they use it. */
+function labOf(commands: string) {
+  const key = /kubectl/.test(commands)
+    ? ", kubernetes: true"
+    : /docker/.test(commands)
+      ? ", docker: true"
+      : "";
+  const source = `---
+segments: { lan: { subnet: 192.0.2.0/24 } }
+machines: { client: { lan: 192.0.2.1 }, server: { lan: 192.0.2.10${key} } }
+images: { declared: { http: 80 }, portless: {} }
+---
+~~~console
+${commands.replace(/^(?!\[|\w+\$)/gm, "server$ ")}
+lab$ wait 1s
+~~~
+`;
+  return createLab({ source });
+}
+
+const apply = (kind: string, spec: object, apiVersion = "v1") =>
+  `echo '${JSON.stringify({ apiVersion, kind, metadata: { name: "app", labels: { app: "app" } }, spec })}' | kubectl apply -f -\n`;
+const pod = (image: string, container = {}, spec = {}) =>
+  apply("Pod", { containers: [{ name: "app", image, ...container }], ...spec });
+const service = (spec: object) =>
+  apply("Service", { selector: { app: "app" }, ports: [{ port: 80 }], ...spec });
+const join = (...commands: string[]) => commands.map((command) => command.trim()).join("\n");
+const daemon = (config: object) =>
+  `echo '${JSON.stringify(config)}' > /etc/docker/daemon.json\nsystemctl restart docker`;
+
+const NODE_PORT = service({ type: "NodePort", ports: [{ port: 80, nodePort: 30080 }] });
+const POLICY = apply("NetworkPolicy", { podSelector: {} }, "networking.k8s.io/v1");
+const SWARM = "docker swarm init\ndocker service create -d --name app";
+const LISTEN = "nc -lk 80 > /dev/null &";
+const DENY = "iptables -P INPUT DROP";
+const MUTE = "iptables -P OUTPUT DROP";
+const hours = (start: string) =>
+  `iptables -A INPUT -p tcp --dport 80 -m time --timestart ${start} --timestop 18:00 -j ACCEPT`;
+const NONE = { onlyOpen: "none" };
+const CLUSTER = { onlyOpen: "2377,7946,4789,8472" };
+const WEB = { open: "80/tcp" };
+
+/** `expected` is a verdict, or a part of the doubt that leaves it undecided. */
+function expectVerdict(result: { ok: boolean; verdict: string }, text: string, expected: boolean | string) {
+  expect([result.verdict, result.ok], text).toEqual([
+    typeof expected === "string" ? "undecided" : `${expected}`,
+    expected === true,
+  ]);
+  expect(/The assertions hold|Nothing changes/.test(text)).toBe(expected === true);
+  if (typeof expected === "string")
+    expect(text.replace(/\s+/g, " ")).toMatch(new RegExp(`Undecided: .*${expected}.* To decide, `));
+}
+
+describe("reach", () => {
+  test.each<[string, string[], Partial<ReachOptions>, boolean | string]>([
+    ["a listed port", [LISTEN], { onlyOpen: "80/tcp", ...WEB }, true],
+    ["a port listed for the other protocol", [LISTEN], { onlyOpen: "80/udp" }, false],
+    ["an unanswered port is exposed", [LISTEN, MUTE], NONE, false],
+    ["an unanswered port is not open", [LISTEN, MUTE], WEB, false],
+    ["ufw limit", [LISTEN, "ufw limit 80/tcp; ufw --force enable"], { onlyOpen: "80", ...WEB }, true],
+    ["a time match", [LISTEN, DENY, hours("08:00")], NONE, "80/tcp.*time"],
+    ["a time match on a required port", [LISTEN, DENY, hours("08:00")], WEB, "--open: 80/tcp"],
+    ["a time match on a listed port", [LISTEN, DENY, hours("08:00")], { onlyOpen: "80" }, true],
+    ["a failed command", ["docker run -d -p 80:80 unknown"], NONE, "lab.md:7: .*status 125"],
+    ["a missed expectation", ["true", "[1]"], NONE, "expected result"],
+    ["an expected failure", ["iptables -D INPUT 1", "[1]"], NONE, true],
+    ["a failed request", ["client$ curl -s 192.0.2.10"], NONE, true],
+    ["a server that timeout ended", ["timeout 1 nc -l 80"], NONE, true],
+    ["an error in the middle of a line", ["iptables --bad; true"], NONE, "iptables --bad"],
+    ["a counterexample beside a doubt", [LISTEN, "iptables -D INPUT 1"], NONE, false],
+    ["a sysctl that only tunes", ["sysctl -w net.core.netdev_max_backlog=5000"], NONE, true],
+    ["Docker's API port", [daemon({ hosts: ["tcp://0.0.0.0:2375"] })], NONE, "hosts"],
+    ["Docker's API port behind a firewall", [daemon({ hosts: ["tcp://0.0.0.0:2375"] }), DENY], NONE, true],
+    ["harmless daemon settings", [daemon({ hosts: ["fd://"], "live-restore": true })], NONE, true],
+    ["direct routing", [daemon({ "allow-direct-routing": true })], NONE, "allow-direct-routing"],
+    ["a guessed listener", ["docker run -d -p 81:81 redis"], NONE, "81/tcp.*guessed"],
+    ["an image without ports", ["docker run -d -p 81:81 portless"], NONE, "guessed"],
+    ["a default port", ["docker run -d -p 80:6379 redis"], { onlyOpen: "80/tcp", ...WEB }, true],
+    ["a default port that was moved", ["docker run -d -e PGPORT=81 -p 80:5432 postgres"], WEB, "name 81"],
+    ["a moved port is still published", ["docker run -d -e PGPORT=81 -p 80:5432 postgres"], NONE, false],
+    ["a default port that is named", ["docker run -d -e PGPORT=5432 -p 80:5432 postgres"], WEB, true],
+    ["the port of another server", ["docker run -d -e DB_HOST=db -e DB_PORT=81 -p 80:80 drupal"], WEB, true],
+    ["known listeners", ["docker run -d -p 81:81 declared", "docker run -d -p 82:82 nginx"], NONE, true],
+    ["a container's own address", ["docker run -d redis"], { from: "server", onlyOpen: "6379" }, true],
+    ["defaults on the host network", ["docker run -d --network host redis"], { onlyOpen: "6379" }, true],
+    [
+      "a moved port on the host network",
+      ["docker run -d --network host -e PGPORT=81 postgres"],
+      { onlyOpen: "5432" },
+      " 81/tcp",
+    ],
+    [
+      "a mounted configuration",
+      ["docker run -d --network host -v /tmp:/etc/redis redis"],
+      { onlyOpen: "6379" },
+      "guessed",
+    ],
+    ["a crashed container", ["docker run -d -p 80:80 alpine false", DENY], NONE, " 80/tcp.*exited"],
+    ["a crashed container on loopback", ["docker run -d -p 127.0.0.1:80:80 alpine false"], NONE, true],
+    ["a finished container", ["docker run -d -p 80:80 alpine true"], NONE, true],
+    ["a stopped container", ["docker run -d --name a -p 80:80 whoami", "docker stop a"], NONE, true],
+    ["a guessed task", [`${SWARM} -p 81:81 redis`, "sleep 5"], CLUSTER, "81/tcp.*guessed"],
+    ["a task that cannot start", [`${SWARM} -p 80:80 unknown`, DENY], CLUSTER, "no running task"],
+    [
+      "a task with a host port",
+      [`${SWARM} -p mode=host,published=80,target=80 unknown`],
+      CLUSTER,
+      "a task of app",
+    ],
+    ["a task without ports", [`${SWARM} unknown`], CLUSTER, true],
+    ["a pod that cannot start", [pod("unknown"), NODE_PORT], CLUSTER, "30080/tcp"],
+    ["its port, if listed", [pod("unknown"), NODE_PORT], { onlyOpen: "8472,30080/tcp" }, true],
+    ["its port, if required", [pod("unknown"), NODE_PORT], { open: "30080/tcp" }, "not started"],
+    [
+      "its port, if dropped before DNAT",
+      [pod("unknown"), NODE_PORT, "iptables -t raw -A PREROUTING -j DROP"],
+      NONE,
+      true,
+    ],
+    ["its external IP", [pod("unknown"), service({ externalIPs: ["192.0.2.10"] })], CLUSTER, " 80/tcp"],
+    ["its cluster IP", [pod("unknown"), service({})], CLUSTER, true],
+    ["its host port", [pod("unknown", { ports: [{ containerPort: 80, hostPort: 81 }] })], CLUSTER, "81/tcp"],
+    ["its host network", [pod("unknown", {}, { hostNetwork: true })], CLUSTER, "ErrImagePull"],
+    ["a service without pods is published", [NODE_PORT], CLUSTER, "no task"],
+    ["a service without pods is not open", [NODE_PORT], { open: "30080/tcp" }, false],
+    ["a guessed pod", [pod("redis"), NODE_PORT], CLUSTER, "guessed"],
+    ["a network policy opens nothing", [POLICY], CLUSTER, true],
+    [
+      "a network policy may close",
+      [pod("whoami"), NODE_PORT, POLICY],
+      { open: "30080/tcp" },
+      "NetworkPolicy",
+    ],
+    ["an address that nobody has", ["true"], { to: "server,192.0.2.99", ...NONE }, "192.0.2.99"],
+    ["an address without a route", ["true"], { to: "198.51.100.1", ...NONE }, "198.51.100.1"],
+    ["a machine that is off", ["lab$ crash server"], { to: "192.0.2.10", ...NONE }, "no running machine"],
+    ["a subnet", ["true"], { to: "192.0.2.0/24", ...NONE }, true],
+    ["blocked egress", [MUTE], { from: "server", to: "192.0.2.99", ...NONE }, true],
+    [
+      "a port forwarded out of the lab",
+      [
+        "sysctl -w net.ipv4.ip_forward=1",
+        "iptables -t nat -A PREROUTING -p tcp --dport 80 -j DNAT --to 192.0.2.99",
+      ],
+      NONE,
+      "forwards 80/tcp",
+    ],
+  ])("%s", (_, commands, options, expected) => {
+    const result = labOf(join(...commands)).reach({ from: "client", ...options });
+    expectVerdict(result, reachText(result), expected);
+  });
+
+  test("a listing reports a failed command", () => {
+    const { ok, notes } = labOf("iptables -D INPUT 1").reach({ from: "client" });
+    expect([ok, notes]).toEqual([true, [expect.stringContaining("failed with status 1")]]);
+  });
+});
+
+describe("diff", () => {
+  const backend = (name: string) => `docker run -d --name ${name} -p 80:80 whoami`;
+  const GUESSED = "docker run -d --name db -p 81:81 redis";
+  const TWO = [LISTEN, "nc -lk 81 > /dev/null &"];
+
+  test.each<[string, string[], string[], boolean | string]>([
+    ["another rule with the same effect", [DENY], ["iptables -A INPUT -j DROP"], true],
+    ["another backend", [backend("a")], [backend("b")], false],
+    [
+      "another port of the backend",
+      TWO,
+      [...TWO, "iptables -t nat -A PREROUTING -p tcp --dport 80 -j REDIRECT --to-ports 81"],
+      false,
+    ],
+    ["a lost reply", [LISTEN], [LISTEN, MUTE], false],
+    ["a failure before", ["iptables -D INPUT 1"], ["true"], "status 1"],
+    ["a failure after", ["true"], ["iptables -D INPUT 1"], "status 1"],
+    ["other hours", [LISTEN, DENY, hours("08:00")], [LISTEN, DENY, hours("09:00")], "time"],
+    ["the same guess", [GUESSED], [GUESSED], true],
+    ["another guess", [GUESSED], [GUESSED.replace("-p", "-e PORT=81 -p")], "guessed"],
+    ["a new container that crashes", ["docker ps"], ["docker run -d -p 80:80 alpine false"], "exited"],
+    ["a new network policy", ["kubectl get pods"], [POLICY], "NetworkPolicy"],
+    ["the same network policy", [POLICY], [POLICY], true],
+  ])("%s", (_, before, after, expected) => {
+    const result = labOf(join(...before)).diff(labOf(join(...after)), { from: "client", to: "server" });
+    expectVerdict(result, diffText(result), expected);
+  });
+
+  test.each([
+    ["stopped at its limit", { onProgress: () => false }],
+    ["192.0.2.99", { to: "192.0.2.99" }],
+  ])("an incomplete search: %s", (expected, options) => {
+    const lab = labOf("for i in $(seq 70); do iptables -A INPUT -p tcp --dport $i -j DROP; done");
+    const result = lab.diff(lab, { from: "client", ...options });
+    expectVerdict(result, diffText(result), expected);
+  });
+});
+
+test("each verdict has its exit status", () => {
+  expect(VERDICT_STATUS).toEqual({ true: 0, false: 1, undecided: 2 });
+});
+
+test.each([
+  ["sudo timeout 2 nc -zv db 5432 2>&1 | grep 'a;b'", true],
+  ["docker exec $(docker ps -q) sh -c 'wget -qO- web'", true],
+  ["docker run --rm --network app busybox ping -c1 db", true],
+  ["kubectl exec app -- curl web", true],
+  ["iptables -t nat -S | grep 80", true],
+  ["iptables -A INPUT -s 192.0.2.1 -j missing", false],
+  ["curl web && ufw enable", false],
+  ["docker exec web nc -lk 80", false],
+  ["cat missing > rules.v4", false],
+  ["./firewall.sh", false],
+])("`%s` only observes: %s", (line, expected) => {
+  expect(onlyObserves(line)).toBe(expected);
+});
