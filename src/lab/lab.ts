@@ -159,6 +159,8 @@ export class Lab extends EmulatedNetwork {
   readonly tunnels: Tunnels;
   /** The steps of the set-up that failed or were skipped. */
   readonly failedSteps: Doubt[] = [];
+  /** Returns the errors of background jobs that no command has reported yet. */
+  failedJobs: () => Doubt[] = () => [];
   private readonly pins: LabPins;
   /** The pinned source ports by machine, with one list per boot. */
   private readonly portPins = new Map<string, Pinned<number>[]>();
@@ -186,7 +188,7 @@ export class Lab extends EmulatedNetwork {
   /** Returns the doubts about the set-up that could change any verdict on this lab. */
   doubts(): Doubt[] {
     const omissions = this.notes.omissions.filter(({ effect }) => effect === "any");
-    return [...this.failedSteps, ...omissions.map(omissionDoubt)];
+    return [...this.failedSteps, ...this.failedJobs(), ...omissions.map(omissionDoubt)];
   }
 
   /** Returns a machine by name. It must exist. */

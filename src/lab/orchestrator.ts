@@ -88,6 +88,8 @@ export interface Conventions {
   readonly internalDevices?: RegExp;
   /** The iptables chains that completion offers. */
   readonly chains: readonly string[];
+  /** The chain for the user's rules, which comes before its own. */
+  readonly userChain?: string;
   /** Matches the iptables chains and nftables tables that it keeps rewriting, so that no experiment changes them. */
   readonly managedRules?: RegExp;
   /** The address of a name server that it runs inside each container. */
@@ -101,6 +103,8 @@ export interface Conventions {
     readonly query: RegExp;
     /** Matches command lines that run a program in a container. */
     readonly exec: RegExp;
+    /** Matches the words before the program that such a command runs, if it publishes no port. */
+    readonly execPrefix?: RegExp;
     /** The container can be on another machine. */
     readonly isExecRemote?: true;
     /** The command that opens a shell in a container, for advice. */

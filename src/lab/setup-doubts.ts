@@ -1,5 +1,7 @@
 /** The reasons why a lab may not be the one that its author meant. */
+
 import type { Omission } from "../engine/core/notes.ts";
+import type { Conventions } from "./orchestrator.ts";
 import type { Doubt } from "./verdict.ts";
 
 const anyOf = (...patterns: readonly RegExp[]): string => patterns.map(({ source }) => source).join("|");
@@ -9,8 +11,6 @@ const WRAPPER = new RegExp(
   `^(?:${anyOf(
     /sudo|time|env|busybox|if|then|else|while|until|do|[!{]|\w+=\S*/,
     /timeout(?: -\S+)* \d\S*|ip netns exec \S+|nsenter(?: -\S+| \d+)*|ssh \S+/,
-    /docker (?:compose )?exec(?: -\S+)* \S+|kubectl (?:\S+ )*?exec .*? --/,
-    /docker run --rm(?: --(?:net|network|name|dns) \S+| -[it]+| --net\S+)* [^-\s]\S*/,
   )}) `,
 );
 
@@ -24,22 +24,25 @@ const OBSERVER = new RegExp(
     /true|false|read|for|done|fi|\}/,
     /iptables(?: \S+)*? -[nv]*[CLS][nv]*|ipset (?:test|list)|nft list|ufw status/,
     /(?:ip|tc|bridge|wg)(?: -\S+)*(?: \w+)? (?:show|get|list)|systemctl (?:status|is-\w+)/,
-    /docker(?: \w+)? (?:ls|ps|inspect|info|logs|port)|kubectl(?: -n \S+)? (?:get|describe|logs)/,
+    /\w+(?: service| compose| -n \S+)? (?:logs|describe)/,
   )})(?: |$)`,
 );
 
 /** Reports whether a command line only sends requests and reads state. An unknown command does not. */
-export function onlyObserves(line: string): boolean {
+export function onlyObserves(line: string, conventions: readonly Conventions[]): boolean {
+  const wrappers = [WRAPPER, ...conventions.flatMap(({ commands }) => commands.execPrefix ?? [])];
+  const observers = [OBSERVER, ...conventions.map(({ commands }) => commands.query)];
+  const observes = (command: string): boolean => {
+    const wrapper = wrappers.find((pattern) => pattern.test(command));
+    if (wrapper !== undefined) return observes(command.replace(wrapper, ""));
+    return command === "" || observers.some((pattern) => pattern.test(command));
+  };
   return line
     .replace(/\b(?:ba)?sh -c (?:'([^']*)'|"([^"]*)")/g, "$1$2")
     .replace(/'[^']*'|"[^"]*"|\$\([^()]*\)/g, "_")
     .replace(/\\\n|\d?>&\d|&>|\s#.*/g, " ")
     .split(/[;&|()\n]/)
-    .every((command) => {
-      let rest = command.trim().replace(/\s+/g, " ");
-      while (WRAPPER.test(rest)) rest = rest.replace(WRAPPER, "");
-      return rest === "" || OBSERVER.test(rest);
-    });
+    .every((command) => observes(command.trim().replace(/\s+/g, " ")));
 }
 
 export const omissionDoubt = ({ what }: Omission): Doubt => ({
@@ -47,3 +50,27 @@ export const omissionDoubt = ({ what }: Omission): Doubt => ({
   what: `${what} is not modelled`,
   remedy: "remove it, or replace it with rules or servers that have the same effect",
 });
+
+/** The error messages of the shell and of the programs that configure a machine. */
+const ERROR =
+  /^(?:iptables(?:-\S+)?|ipset|sysctl|nginx: \[emerg\]|RTNETLINK|Cannot find device)[ :]|\b(?:Error|ERROR|error)(?::| response| from)|: (?:command )?not found$|sh: .*: No such file|Address already in use/;
+/** Scripts often remove what may be absent, and create what may exist. */
+const HARMLESS =
+  /already exists|File exists|does a matching rule exist|No such container|^(?:curl|wget|ping):/;
+
+/** Returns the first line that reports a failed step of a set-up. */
+export const errorIn = (output: string): string | undefined =>
+  output.split("\n").find((line) => ERROR.test(line) && !HARMLESS.test(line));
+
+/** `output` is what the jobs of a machine have printed since its last command. */
+export function jobDoubts(machine: string, output: string): Doubt[] {
+  const error = errorIn(output);
+  if (error === undefined) return [];
+  return [
+    {
+      kind: "failed",
+      what: `a job on ${machine} reported an error (${error})`,
+      remedy: "correct its command",
+    },
+  ];
+}

@@ -25,7 +25,7 @@ export function addReach(program: Command, context: CommandContext): void {
   withQueryOptions(addLabCommand(program, "reach"))
     .summary("list the ports that a machine can reach")
     .description(
-      "List what happens to every new TCP and UDP connection from one place, and which rule decides. The exit status is 1 if an assertion fails, and 2 if it depends on an approximate row.",
+      "List what happens to every new TCP and UDP connection from one place, and which rule decides. The exit status is 1 if an assertion fails, and 2 if it is undecided.",
     )
     .argument("<files...>", "one lab file, or node dumps made with `meshwire collect`")
     .option("--only-open <ports>", "assert that no other port is open, such as 22/tcp,443/tcp or none")
@@ -41,7 +41,7 @@ export function addDiff(program: Command, context: CommandContext): void {
   withQueryOptions(addLabCommand(program, "diff"))
     .summary("show which connections a change opens or blocks")
     .description(
-      "Compare what happens to every new TCP and UDP connection in two labs, or in one lab before and after some commands. The exit status is 1 if anything changes.",
+      "Compare what happens to every new TCP and UDP connection in two labs, or in one lab before and after some commands. The exit status is 1 if anything changes, and 2 if that is undecided.",
     )
     .argument("<before>", "a lab file, a dump, or a directory of dumps")
     .argument("[after]", "the same, for the other side")

@@ -4,6 +4,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { CONVERGE_S } from "../../lab/diagnosis/failure.ts";
+import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
@@ -115,7 +116,9 @@ export function diffFiles(
     after === undefined ? { ...terminal, err() {} } : terminal,
   );
   for (const { machine, netns, command } of commands) {
-    const { status, text } = second.shell(machine, command, netns);
+    const result = second.shell(machine, command, netns);
+    const { status, text } = result;
+    second.lab.failedSteps.push(...ignoredErrorDoubts("--run", command, result));
     if (status !== 0)
       throw new UsageError(
         `--run: \`${command}\` failed on ${machine} with status ${status}\n${text}`.trimEnd(),

@@ -1,5 +1,8 @@
 /** Finds the commands of a lab file that did not do what their author meant. */
-import { onlyObserves } from "../setup-doubts.ts";
+
+import type { Lab } from "../lab.ts";
+import type { ShellResult } from "../live/results.ts";
+import { errorIn, onlyObserves } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CommandResult } from "./command-result.ts";
 
@@ -12,11 +15,15 @@ export const skippedBlockDoubt = (file: string, line: number): Doubt => ({
   remedy: "start each command with `MACHINE$ `, or mark the block as `text`",
 });
 
-export function commandDoubts(file: string, { command, result, ok, problem }: CommandResult): Doubt[] {
+export function commandDoubts(
+  lab: Lab,
+  file: string,
+  { command, result, ok, problem }: CommandResult,
+): Doubt[] {
   const doubt = (what: string, remedy: string): Doubt[] => [
     { kind: "failed", what: `${file}:${command.line}: \`${command.text.split("\n")[0]}\` ${what}`, remedy },
   ];
-  const { status, stderr, misuse } = result;
+  const { status, stderr } = result;
   const error = stderr.split("\n").findLast((line) => line !== "" && !line.includes("--help"));
   const failure = `failed with status ${status}${error === undefined ? "" : ` (${error})`}`;
   if (problem !== null) return doubt("could not run", "correct or remove the command");
@@ -25,8 +32,21 @@ export function commandDoubts(file: string, { command, result, ok, problem }: Co
       status === 0 || status === command.status ? "did not give the expected result" : failure,
       "correct the lab file until `meshwire run` passes",
     );
-  if (ok === true || onlyObserves(command.text)) return [];
-  if (status !== 0 && !STOPPED.includes(status))
+  if (ok === true && (status !== 0 || command.expected.length > 0)) return [];
+  if (status !== 0 && !STOPPED.includes(status) && !onlyObserves(command.text, lab.orchestrators.conventions))
     return doubt(failure, `correct the command, or add the line \`[${status}]\` below it if it should fail`);
-  return misuse === null ? [] : doubt(`reported an error (${misuse.split("\n")[0]})`, "correct the command");
+  return ignoredErrorDoubts(`${file}:${command.line}`, command.text, result);
+}
+
+/** Returns a doubt for an error that the exit status does not show, as in a script without `set -e`. */
+export function ignoredErrorDoubts(place: string, command: string, { stderr, misuse }: ShellResult): Doubt[] {
+  const error = misuse?.split("\n")[0] ?? (command.includes("||") ? undefined : errorIn(stderr));
+  if (error === undefined) return [];
+  return [
+    {
+      kind: "failed",
+      what: `${place}: \`${command.split("\n")[0]}\` reported an error (${error})`,
+      remedy: "correct the command, or add its message to the lab file as expected output",
+    },
+  ];
 }

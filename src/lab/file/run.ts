@@ -210,7 +210,7 @@ export class LabFileRun {
       if (this.results.length > 0 && command.machine !== "lab") this.pause();
       const result = this.attempt(command);
       this.results.push(result);
-      this.live.lab.failedSteps.push(...commandDoubts(this.labFile.source.file, result));
+      this.live.lab.failedSteps.push(...commandDoubts(this.live.lab, this.labFile.source.file, result));
       return result;
     } finally {
       this.isInCommand = false;

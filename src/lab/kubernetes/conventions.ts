@@ -20,6 +20,7 @@ export const CONVENTIONS: Conventions = {
     query: /^(?:sudo )?kubectl (?:(?:-n|--namespace)[ =]\S+ )?get\b/,
     exec: /\bkubectl (?:.* )?exec\b/,
     isExecRemote: true,
+    execPrefix: /^kubectl (?:\S+ )*?exec .*? -- /,
     shell: "kubectl exec -it POD -- sh",
   },
 };

@@ -24,6 +24,7 @@ import { hasLines, parseShell } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { Lab, type LabSpec } from "../lab.ts";
 import { checkedWait } from "../limits.ts";
+import { jobDoubts } from "../setup-doubts.ts";
 import { bootMachine, newShellState } from "./autostart.ts";
 import { consoleHelp, type LabCommand, parseLabCommand } from "./lab-command.ts";
 import { gatewayListing } from "./nat-console.ts";
@@ -76,6 +77,8 @@ export class LiveLab {
       return own;
     });
     this.traces = traces;
+    this.lab.failedJobs = () =>
+      [...this.consoles].flatMap(([name, { terminal }]) => jobDoubts(name, terminal.text));
     for (const orchestrator of this.lab.orchestrators.all)
       orchestrator.connectShell((program) => this.mainProgram(program));
     for (const { name } of spec.machines) {

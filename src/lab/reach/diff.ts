@@ -46,7 +46,6 @@ const NEUTRAL: readonly string[] = [
   NO_TASK,
   "missing node",
   "missing namespace",
-  "missing sockets",
   "hash",
   "multipath",
 ];
@@ -54,23 +53,32 @@ const NEUTRAL: readonly string[] = [
 const isShared = ({ what }: Doubt, others: readonly Doubt[]): boolean =>
   others.some((other) => other.what === what);
 
-const hidingCauses = (own: Facts, other: Facts): Cause[] =>
-  causesOf(own).filter(
-    (cause) =>
-      !(
-        NEUTRAL.includes(cause.name) &&
-        other.approximate.includes(cause.name) &&
-        isShared(cause, causesOf(other))
-      ),
-  );
+function hidingCauses(own: Facts, other: Facts, isSameDump: boolean): Cause[] {
+  const neutral = [
+    ...NEUTRAL,
+    ...(isSameDump ? ["missing sockets"] : []),
+    // Like a rate limit, these only turn away a client that is already connected.
+    ...(own.outcomes.every(isOpen) ? ["connlimit", "quota"] : []),
+  ].filter((name) => other.approximate.includes(name));
+  return causesOf(own).filter((cause) => !neutral.includes(cause.name) || !isShared(cause, causesOf(other)));
+}
+
+const dumpTexts = ({ spec }: Lab): string =>
+  spec.machines
+    .flatMap(({ imported }) => imported?.dump.namespaces ?? [])
+    .flatMap(({ sections }) => [...sections.values()].map(({ text }) => text))
+    .join();
 
 /** Returns the doubts about one side that could hide a difference from the other. */
 function doubtsOf(side: Side, other: Side, scope: Scope): Doubt[] {
+  const isSameDump = dumpTexts(side.lab) === dumpTexts(other.lab);
   const approximate = side.marked.filter(({ facts }) => causesOf(facts).length > 0);
   const hiding = approximate.flatMap((row) =>
     other.marked.flatMap((counterpart) => {
       const box = sharedBox(row, counterpart, scope);
-      return box === null ? [] : [{ ...row, box, facts: hidingCauses(row.facts, counterpart.facts) }];
+      return box === null
+        ? []
+        : [{ ...row, box, facts: hidingCauses(row.facts, counterpart.facts, isSameDump) }];
     }),
   );
   return [

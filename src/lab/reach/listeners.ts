@@ -99,11 +99,13 @@ function publishedPorts(labels: readonly string[], protocol: string): Ranges {
 }
 
 /** A started container adds DNAT rules, after which the filter rules of its host see another packet. */
-function couldBeForwarded(outcome: ReachOutcome, machines: readonly string[]): boolean {
+function couldBeForwarded(lab: Lab, outcome: ReachOutcome, machines: readonly string[]): boolean {
   const { at, reason, rules } = outcome;
   const last = reason === "NETFILTER_DROP" ? rules.at(-1) : undefined;
   const isFinal =
-    last !== undefined && (last.table === "raw" || /^(prerouting|DOCKER-USER)$/i.test(last.chain));
+    last !== undefined &&
+    (/^prerouting$/i.test(last.chain) ||
+      lab.orchestrators.conventions.some(({ userChain }) => userChain === last.chain));
   return !reachesSocket(outcome) && !isFinal && machines.includes(at.split("/")[0]);
 }
 
@@ -127,7 +129,7 @@ function workloadMarks(
       ),
     );
   const ports: Mark["ports"] = (outcome, { protocol }) => {
-    if (!couldBeForwarded(outcome, machines)) return [];
+    if (!couldBeForwarded(lab, outcome, machines)) return [];
     if (usesHostNetwork) return isClosedOnHost(outcome) ? ALL_PORTS : [];
     return publishedPorts(published, protocol);
   };
@@ -165,7 +167,7 @@ function idleMarks(lab: Lab): Mark[] {
             destinations: setOf(offered.flatMap((vip) => parseIp4(vip.split(" ")[0]) ?? [])),
             // kube-proxy rejects the ports of such a service. An overlay loses them outside the host's namespace.
             ports: (outcome) =>
-              couldBeForwarded(outcome, machines) &&
+              couldBeForwarded(lab, outcome, machines) &&
               (outcome.verdict === "rejected" || outcome.at.includes("/"))
                 ? ALL_PORTS
                 : [],

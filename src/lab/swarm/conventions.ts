@@ -18,6 +18,7 @@ export const CONVENTIONS: Conventions = {
   ],
   dataPort: VXLAN_PORT,
   bridges: /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/,
+  userChain: "DOCKER-USER",
   chains: ["DOCKER-USER", "DOCKER-INGRESS"],
   embeddedDns: parseIp4("127.0.0.11")!,
   registryDomain: "docker.io",
@@ -26,6 +27,8 @@ export const CONVENTIONS: Conventions = {
       /^(?:sudo )?(?:docker (?!exec|run|compose|container (exec|run))|systemctl .*\bdocker\b|service docker )/,
     query: /^(sudo )?docker (\w+ )?(ls|ps|inspect|info)\b/,
     exec: /\bdocker (exec|run)\b/,
+    execPrefix:
+      /^docker (?:(?:compose )?exec(?: -\S+)*|run(?: --(?:net|network|name|dns) \S+| --rm| -[it]+| --net\S+)*) [^-\s]\S* /,
     shell: "docker exec -it CONTAINER sh",
   },
   namespace(name) {

@@ -66,11 +66,9 @@ function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks
 function idleTasks(replica: Replica, everywhere: readonly string[]): IdleWorkload[] {
   return [...replica.services.values()].flatMap((service) => {
     const { name, tasks, hostPorts } = serviceOf(service, replica);
-    // Between two attempts, a service has only the tasks that failed.
-    const hasFailed = [...replica.tasks.values()].some(
-      ({ serviceId, status }) => serviceId === service.id && status.err !== "",
-    );
-    return (tasks.length === 0 && hasFailed ? [{ node: "", state: "failed" }] : tasks)
+    // Between two attempts, a service has no task.
+    const isDue = service.spec.replicas !== 0 && service.spec.job === undefined;
+    return (tasks.length === 0 && isDue ? [{ node: "", state: "failed" }] : tasks)
       .filter(({ state }) => !/^(running|complete)/i.test(state))
       .map((task) => ({
         what: `a task of ${name} is not running`,

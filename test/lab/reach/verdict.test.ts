@@ -1,8 +1,11 @@
 /** Tests when `reach` and `diff` are true, false and undecided. */
+
 import { describe, expect, test } from "vitest";
 import { createLab, type ReachOptions } from "../../../src/index.ts";
+import { KUBERNETES } from "../../../src/lab/kubernetes/kind.ts";
 import { diffText, reachText } from "../../../src/lab/reach/text.ts";
 import { onlyObserves } from "../../../src/lab/setup-doubts.ts";
+import { SWARM as DOCKER } from "../../../src/lab/swarm/kind.ts";
 import { VERDICT_STATUS } from "../../../src/lab/verdict.ts";
 
 /** Runs commands on `server`, which has Docker or Kubernetes if they use it. */
@@ -74,6 +77,15 @@ describe("reach", () => {
     ["a failed request", ["client$ curl -s 192.0.2.10"], NONE, true],
     ["a server that timeout ended", ["timeout 1 nc -l 80"], NONE, true],
     ["an error in the middle of a line", ["iptables --bad; true"], NONE, "iptables --bad"],
+    [
+      "an error in a script",
+      ["sh -c 'docker run -d -p 80:80 unknown; echo done'", "[0]"],
+      NONE,
+      "pull access",
+    ],
+    ["a script that cleans up first", ["iptables -D INPUT -j DROP; true"], NONE, true],
+    ["a tolerated error", ["iptables -F missing || true"], NONE, true],
+    ["a job that fails later", ["docker run -p 80:80 unknown &"], NONE, "pull access"],
     ["a counterexample beside a doubt", [LISTEN, "iptables -D INPUT 1"], NONE, false],
     ["a sysctl that only tunes", ["sysctl -w net.core.netdev_max_backlog=5000"], NONE, true],
     ["Docker's API port", [daemon({ hosts: ["tcp://0.0.0.0:2375"] })], NONE, "hosts"],
@@ -166,6 +178,7 @@ describe("reach", () => {
 describe("diff", () => {
   const backend = (name: string) => `docker run -d --name ${name} -p 80:80 whoami`;
   const GUESSED = "docker run -d --name db -p 81:81 redis";
+  const CONNLIMIT = "iptables -A INPUT -p tcp --dport 80 -m connlimit --connlimit-above 9 -j DROP";
   const TWO = [LISTEN, "nc -lk 81 > /dev/null &"];
 
   test.each<[string, string[], string[], boolean | string]>([
@@ -181,6 +194,7 @@ describe("diff", () => {
     ["a failure before", ["iptables -D INPUT 1"], ["true"], "status 1"],
     ["a failure after", ["true"], ["iptables -D INPUT 1"], "status 1"],
     ["other hours", [LISTEN, DENY, hours("08:00")], [LISTEN, DENY, hours("09:00")], "time"],
+    ["the same connection limit", [LISTEN, CONNLIMIT], [LISTEN, CONNLIMIT], true],
     ["the same guess", [GUESSED], [GUESSED], true],
     ["another guess", [GUESSED], [GUESSED.replace("-p", "-e PORT=81 -p")], "guessed"],
     ["a new container that crashes", ["docker ps"], ["docker run -d -p 80:80 alpine false"], "exited"],
@@ -217,5 +231,5 @@ test.each([
   ["cat missing > rules.v4", false],
   ["./firewall.sh", false],
 ])("`%s` only observes: %s", (line, expected) => {
-  expect(onlyObserves(line)).toBe(expected);
+  expect(onlyObserves(line, [DOCKER.conventions, KUBERNETES.conventions])).toBe(expected);
 });
