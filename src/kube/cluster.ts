@@ -3,7 +3,6 @@
  * controllers and reprograms the nodes at once.
  */
 
-import type { Notes } from "../engine/core/notes.ts";
 import { MS, SEC, type Sim } from "../engine/sim/sim.ts";
 import { WaitQueue } from "../engine/sim/wait-queue.ts";
 import { formatCidr, parseIp4 } from "../engine/wire/address.ts";
@@ -18,7 +17,7 @@ import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
 import type { ClusterSettings } from "./api/settings.ts";
 import { Store } from "./api/store.ts";
 import { slicesOf } from "./control/endpoints.ts";
-import { notesOf, omissionOf } from "./control/notes.ts";
+import { notesOf } from "./control/notes.ts";
 import { completeService } from "./control/services.ts";
 import { systemObjects } from "./control/system-objects.ts";
 import {
@@ -50,7 +49,7 @@ export interface ClusterOptions {
   readonly prng: Prng;
   readonly images: ImageTable;
   /** Receives the notes about what is not modelled. */
-  readonly notes: Notes;
+  readonly notes: { add(note: string): void };
   readonly runNft: NftRunner;
 }
 
@@ -166,8 +165,6 @@ export class Cluster implements NodeContext {
     if (isCore(object, "Pod")) this.applyPod(object);
     else this.store.put(object);
     for (const note of notesOf(object)) this.notes.add(note);
-    const omission = omissionOf(object);
-    if (omission !== null) this.notes.omit(omission.what, omission.effect);
     if (old === undefined) return "created";
     return sortedJson(old) === sortedJson(object) ? "unchanged" : "configured";
   }

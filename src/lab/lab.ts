@@ -3,6 +3,7 @@
 import type { PernetInit } from "../engine/core/kernel.ts";
 import type { NetDevice } from "../engine/core/net-device.ts";
 import { enableOffloads } from "../engine/core/netdev-features.ts";
+import type { Omission } from "../engine/core/notes.ts";
 import { linkSetUp } from "../engine/ctl/link.ts";
 import { routeAdd } from "../engine/ctl/route.ts";
 import { type NicDriver, nicOf, nicPinPauses } from "../engine/drivers/nic.ts";
@@ -185,9 +186,16 @@ export class Lab extends EmulatedNetwork {
       this.orchestrators.byKey(orchestrator)?.start(this.machine(name), 0);
   }
 
+  omissions(): Omission[] {
+    return [
+      ...this.notes.omissions,
+      ...this.orchestrators.collect((orchestrator) => orchestrator.omissions?.()),
+    ];
+  }
+
   /** Returns the doubts about the set-up that could change any verdict on this lab. */
   doubts(): Doubt[] {
-    const omissions = this.notes.omissions.filter(({ effect }) => effect === "any");
+    const omissions = this.omissions().filter(({ effect }) => effect === "any");
     return [...this.failedSteps, ...this.failedJobs(), ...omissions.map(omissionDoubt)];
   }
 

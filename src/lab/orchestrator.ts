@@ -10,6 +10,7 @@
 import type { ZodRawShape } from "zod";
 import type { NetDevice } from "../engine/core/net-device.ts";
 import type { NetNs } from "../engine/core/net-ns.ts";
+import type { Omission } from "../engine/core/notes.ts";
 import type { NetworkCapture } from "../engine/network-capture.ts";
 import type { FrameReader } from "../engine/trace/merge.ts";
 import type { ResolverConfig } from "../host/dns/resolver.ts";
@@ -88,8 +89,6 @@ export interface Conventions {
   readonly internalDevices?: RegExp;
   /** The iptables chains that completion offers. */
   readonly chains: readonly string[];
-  /** The chain for the user's rules, which comes before its own. */
-  readonly userChain?: string;
   /** Matches the iptables chains and nftables tables that it keeps rewriting, so that no experiment changes them. */
   readonly managedRules?: RegExp;
   /** The address of a name server that it runs inside each container. */
@@ -153,6 +152,8 @@ export interface Orchestrator {
   /** Returns its services, with their published ports and their endpoints. */
   services(): readonly MapService[];
   containers(machine: Machine): readonly LabContainer[];
+  /** Returns the parts of its current objects that are not modelled. */
+  omissions?(): readonly Omission[];
   idleWorkloads?(): readonly IdleWorkload[];
   /** Returns the candidates for `word`, which follows `words`; null if the command is not its own. */
   complete?(machine: Machine, words: readonly string[], word: string): readonly string[] | null;

@@ -10,7 +10,7 @@ const anyOf = (...patterns: readonly RegExp[]): string => patterns.map(({ source
 const WRAPPER = new RegExp(
   `^(?:${anyOf(
     /sudo|time|env|busybox|if|then|else|while|until|do|[!{]|\w+=\S*/,
-    /timeout(?: -\S+)* \d\S*|ip netns exec \S+|nsenter(?: -\S+| \d+)*|ssh \S+/,
+    /timeout(?: -\S+)* \d\S*|ip netns exec \S+|nsenter(?: -\S+| [\d$_]\S*)*|ssh \S+/,
   )}) `,
 );
 
@@ -39,8 +39,9 @@ export function onlyObserves(line: string, conventions: readonly Conventions[]):
   };
   return line
     .replace(/\b(?:ba)?sh -c (?:'([^']*)'|"([^"]*)")/g, "$1$2")
-    .replace(/'[^']*'|"[^"]*"|\$\([^()]*\)/g, "_")
+    .replace(/'[^']*'|"[^"]*"|\$\((?:[^()]|\([^()]*\))*\)/g, "_")
     .replace(/\\\n|\d?>&\d|&>|\s#.*/g, " ")
+    .replace(/(?<=^|; )\w+=[^\s;]*;/g, "")
     .split(/[;&|()\n]/)
     .every((command) => observes(command.trim().replace(/\s+/g, " ")));
 }

@@ -251,7 +251,7 @@ export class Kernel {
    * it could change which connections succeed.
    */
   noteNotModelled(setting: string, instead: string, effect?: Omission["effect"]): void {
-    if (effect !== undefined) this.notes.omit(`${setting} on ${this.name}`, effect);
+    if (effect !== undefined) this.notes.omit(`${setting} on ${this.name}`, effect, { machine: this.name });
     this.notes.add(`not modelled: ${setting} on ${this.name}; ${instead}`);
   }
 

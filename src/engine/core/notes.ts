@@ -3,6 +3,10 @@ export interface Omission {
   readonly what: string;
   /** `listens`: it could only open sockets on a host. `filters`: it could only drop packets. */
   readonly effect: "listens" | "filters" | "any";
+  /** The machine that it concerns, if it is a setting of one. */
+  readonly machine?: string;
+  /** Its content, if that can change under the same name. */
+  readonly definition?: string;
 }
 
 /**
@@ -22,8 +26,13 @@ export class Notes {
     for (const listener of this.listeners) listener(line);
   }
 
-  omit(what: string, effect: Omission["effect"]): void {
-    if (!this.omissions.some((known) => known.what === what)) this.omissions.push({ what, effect });
+  omit(
+    what: string,
+    effect: Omission["effect"],
+    details: Pick<Omission, "machine" | "definition"> = {},
+  ): void {
+    if (!this.omissions.some((known) => known.what === what))
+      this.omissions.push({ what, effect, ...details });
   }
 
   /** Calls `listener` with the notes so far, and with each later one. */

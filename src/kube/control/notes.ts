@@ -61,7 +61,8 @@ export const notesOf = (object: KubeObject): string[] =>
 export function omissionOf(object: KubeObject): Omission | null {
   const what = `the ${object.kind} ${object.metadata.name}`;
   const json = JSON.stringify(object);
-  if (object.kind.endsWith("NetworkPolicy")) return { what, effect: "filters" };
+  if (object.kind.endsWith("NetworkPolicy"))
+    return { what, effect: "filters", definition: JSON.stringify(Object(object).spec) };
   const usesHost = /"hostNetwork":true|"hostPort":/.test(json);
   const isStarted = ["Pod", ...WORKLOAD_KINDS].includes(object.kind);
   if (usesHost && !isStarted) return { what, effect: "any" };

@@ -96,7 +96,9 @@ function importTable(at: ImportedNs, table: Block, problems: Problems): void {
       problems.note(
         `${at.ns.name}: skipped ${table.title}: the ${family} family of nftables is not modelled`,
       );
-      at.ns.kernel.notes.omit(`${table.title} on ${at.ns.kernel.name}`, "filters");
+      at.ns.kernel.notes.omit(`${table.title} on ${at.ns.kernel.name}`, "filters", {
+        definition: table.rows.join("\n"),
+      });
     }
     return;
   }

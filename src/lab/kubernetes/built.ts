@@ -1,11 +1,13 @@
 /** The cluster that a lab builds from its lab file and manifests, in the lab's terms. */
 
+import type { Omission } from "../../engine/core/notes.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { type ImageDecl, imageTable } from "../../host/images/images.ts";
 import type { Machine } from "../../host/machine.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
+import { omissionOf } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import type { ServiceState } from "../../kube/proxy/service-ports.ts";
@@ -90,6 +92,13 @@ function selects({ service: { metadata, spec } }: ServiceState, pod: Pod): boole
     selector.length > 0 &&
     selector.every(([key, value]) => pod.object.metadata.labels?.[key] === value)
   );
+}
+
+export function omissionsOf(lab: Lab): Omission[] {
+  const cluster = builtCluster(lab);
+  if (cluster === null) return [];
+  const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
+  return [...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object) ?? []);
 }
 
 export function idlePods(lab: Lab): IdleWorkload[] {

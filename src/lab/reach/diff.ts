@@ -81,11 +81,7 @@ function doubtsOf(side: Side, other: Side, scope: Scope): Doubt[] {
         : [{ ...row, box, facts: hidingCauses(row.facts, counterpart.facts, isSameDump) }];
     }),
   );
-  return [
-    ...side.lab.doubts(),
-    ...filterDoubts(side.lab).filter((doubt) => !isShared(doubt, filterDoubts(other.lab))),
-    ...rowDoubts(hiding),
-  ];
+  return [...side.lab.doubts(), ...filterDoubts(side.lab, other.lab), ...rowDoubts(hiding)];
 }
 
 function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[]): ReachChange["change"] {

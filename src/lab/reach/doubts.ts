@@ -47,9 +47,14 @@ export function rowDoubts(rows: readonly Row<readonly Cause[]>[], prefix = ""): 
   });
 }
 
-/** Returns the doubts about filters that are not modelled. They can close a port, and never open one. */
-export const filterDoubts = (lab: Lab): Doubt[] =>
-  lab.notes.omissions.filter(({ effect }) => effect === "filters").map(omissionDoubt);
+/** Returns the doubts about filters that are not modelled, except those that `other` has too. They never open a port. */
+export function filterDoubts(lab: Lab, other?: Lab): Doubt[] {
+  const shared = new Set(other?.omissions().map((omission) => JSON.stringify(omission)));
+  return lab
+    .omissions()
+    .filter((omission) => omission.effect === "filters" && !shared.has(JSON.stringify(omission)))
+    .map(omissionDoubt);
+}
 
 /** Returns a doubt for each entry of `--to` that the probes missed, such as a mistyped address. */
 export function missedTargets(

@@ -83,11 +83,12 @@ function guessMarks(lab: Lab): Mark[] {
 const isClosedOnHost = ({ at, verdict }: ReachOutcome): boolean => verdict === "closed" && !at.includes("/");
 
 const omissionMarks = (lab: Lab): Mark[] =>
-  lab.notes.omissions
+  lab
+    .omissions()
     .filter(({ effect }) => effect === "listens")
     .map((omission) => ({
       cause: { name: GUESSED_PORTS, ...omissionDoubt(omission) },
-      ports: (outcome) => (isClosedOnHost(outcome) ? ALL_PORTS : []),
+      ports: ({ at, verdict }) => (verdict === "closed" && at === omission.machine ? ALL_PORTS : []),
     }));
 
 /** Returns the ports of a protocol in labels such as `8080->80/tcp`. Port 0 is chosen at the start. */
@@ -99,13 +100,10 @@ function publishedPorts(labels: readonly string[], protocol: string): Ranges {
 }
 
 /** A started container adds DNAT rules, after which the filter rules of its host see another packet. */
-function couldBeForwarded(lab: Lab, outcome: ReachOutcome, machines: readonly string[]): boolean {
+function couldBeForwarded(outcome: ReachOutcome, machines: readonly string[]): boolean {
   const { at, reason, rules } = outcome;
   const last = reason === "NETFILTER_DROP" ? rules.at(-1) : undefined;
-  const isFinal =
-    last !== undefined &&
-    (/^prerouting$/i.test(last.chain) ||
-      lab.orchestrators.conventions.some(({ userChain }) => userChain === last.chain));
+  const isFinal = last?.chain.toUpperCase() === "PREROUTING";
   return !reachesSocket(outcome) && !isFinal && machines.includes(at.split("/")[0]);
 }
 
@@ -129,7 +127,7 @@ function workloadMarks(
       ),
     );
   const ports: Mark["ports"] = (outcome, { protocol }) => {
-    if (!couldBeForwarded(lab, outcome, machines)) return [];
+    if (!couldBeForwarded(outcome, machines)) return [];
     if (usesHostNetwork) return isClosedOnHost(outcome) ? ALL_PORTS : [];
     return publishedPorts(published, protocol);
   };
@@ -167,7 +165,7 @@ function idleMarks(lab: Lab): Mark[] {
             destinations: setOf(offered.flatMap((vip) => parseIp4(vip.split(" ")[0]) ?? [])),
             // kube-proxy rejects the ports of such a service. An overlay loses them outside the host's namespace.
             ports: (outcome) =>
-              couldBeForwarded(lab, outcome, machines) &&
+              couldBeForwarded(outcome, machines) &&
               (outcome.verdict === "rejected" || outcome.at.includes("/"))
                 ? ALL_PORTS
                 : [],

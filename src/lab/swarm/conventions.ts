@@ -18,7 +18,6 @@ export const CONVENTIONS: Conventions = {
   ],
   dataPort: VXLAN_PORT,
   bridges: /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/,
-  userChain: "DOCKER-USER",
   chains: ["DOCKER-USER", "DOCKER-INGRESS"],
   embeddedDns: parseIp4("127.0.0.11")!,
   registryDomain: "docker.io",

@@ -1,5 +1,6 @@
 /** Tests when `reach` and `diff` are true, false and undecided. */
 
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { createLab, type ReachOptions } from "../../../src/index.ts";
 import { KUBERNETES } from "../../../src/lab/kubernetes/kind.ts";
@@ -17,11 +18,11 @@ function labOf(commands: string) {
       : "";
   const source = `---
 segments: { lan: { subnet: 192.0.2.0/24 } }
-machines: { client: { lan: 192.0.2.1 }, server: { lan: 192.0.2.10${key} } }
+machines: { gateway: { lan: 192.0.2.2 }, client: { lan: 192.0.2.1 }, server: { lan: 192.0.2.10${key} } }
 images: { declared: { http: 80 }, portless: {} }
 ---
 ~~~console
-${commands.replace(/^(?!\[|\w+\$)/gm, "server$ ")}
+${commands.replace(/^(?!\[|\w+\$|iptables:|root@)/gm, "server$ ")}
 lab$ wait 1s
 ~~~
 `;
@@ -46,9 +47,15 @@ const DENY = "iptables -P INPUT DROP";
 const MUTE = "iptables -P OUTPUT DROP";
 const hours = (start: string) =>
   `iptables -A INPUT -p tcp --dport 80 -m time --timestart ${start} --timestop 18:00 -j ACCEPT`;
+const CRASH = "docker run -d -p 80:80 alpine false";
+const forward = (match: string) =>
+  `gateway$ sysctl -w net.ipv4.ip_forward=1; iptables -t nat -A PREROUTING -p ${match}`;
+const OVERLAY =
+  "docker swarm init; docker network create -d overlay --attachable net; docker run -d --name a --network net whoami";
+const TO_VIP = { from: "server/a", to: "10.0.1.4", onlyOpen: "6379" };
 const NONE = { onlyOpen: "none" };
 const CLUSTER = { onlyOpen: "2377,7946,4789,8472" };
-const WEB = { open: "80/tcp" };
+const WEB = { to: "server", open: "80/tcp" };
 
 /** `expected` is a verdict, or a part of the doubt that leaves it undecided. */
 function expectVerdict(result: { ok: boolean; verdict: string }, text: string, expected: boolean | string) {
@@ -129,7 +136,7 @@ describe("reach", () => {
     ["a task without ports", [`${SWARM} unknown`], CLUSTER, true],
     ["a pod that cannot start", [pod("unknown"), NODE_PORT], CLUSTER, "30080/tcp"],
     ["its port, if listed", [pod("unknown"), NODE_PORT], { onlyOpen: "8472,30080/tcp" }, true],
-    ["its port, if required", [pod("unknown"), NODE_PORT], { open: "30080/tcp" }, "not started"],
+    ["its port, if required", [pod("unknown"), NODE_PORT], { ...WEB, open: "30080/tcp" }, "not started"],
     [
       "its port, if dropped before DNAT",
       [pod("unknown"), NODE_PORT, "iptables -t raw -A PREROUTING -j DROP"],
@@ -141,18 +148,116 @@ describe("reach", () => {
     ["its host port", [pod("unknown", { ports: [{ containerPort: 80, hostPort: 81 }] })], CLUSTER, "81/tcp"],
     ["its host network", [pod("unknown", {}, { hostNetwork: true })], CLUSTER, "ErrImagePull"],
     ["a service without pods is published", [NODE_PORT], CLUSTER, "no task"],
-    ["a service without pods is not open", [NODE_PORT], { open: "30080/tcp" }, false],
+    ["a service without pods is not open", [NODE_PORT], { ...WEB, open: "30080/tcp" }, false],
     ["a guessed pod", [pod("redis"), NODE_PORT], CLUSTER, "guessed"],
     ["a network policy opens nothing", [POLICY], CLUSTER, true],
     [
       "a network policy may close",
       [pod("whoami"), NODE_PORT, POLICY],
-      { open: "30080/tcp" },
+      { ...WEB, open: "30080/tcp" },
       "NetworkPolicy",
     ],
     ["an address that nobody has", ["true"], { to: "server,192.0.2.99", ...NONE }, "192.0.2.99"],
     ["an address without a route", ["true"], { to: "198.51.100.1", ...NONE }, "198.51.100.1"],
     ["a machine that is off", ["lab$ crash server"], { to: "192.0.2.10", ...NONE }, "no running machine"],
+    [
+      "an isolated container",
+      ["docker run -d --name a --network none whoami"],
+      { from: "server/a", to: "192.0.2.99", ...NONE },
+      true,
+    ],
+    ["a machine without a route to it", ["client$ ip route flush dev eth0"], NONE, true],
+    [
+      "a blocked address beside a subnet",
+      ["client$ iptables -A OUTPUT -d 192.0.2.99 -j DROP"],
+      { to: "192.0.2.0/28,192.0.2.99", ...NONE },
+      true,
+    ],
+    ["a port that is open only at this hour", [LISTEN, DENY, hours("00:00")], NONE, "time"],
+    [
+      "a required port at every other machine",
+      [LISTEN, `gateway$ ${LISTEN}`, "docker ps"],
+      { open: "80/tcp" },
+      true,
+    ],
+    [
+      "a required port of a container",
+      ["docker run -d whoami"],
+      { ...WEB, from: "server", to: "172.17.0.2" },
+      true,
+    ],
+    [
+      "an expected error message",
+      ["iptables -D INPUT 1; true", "iptables: Index of deletion too big."],
+      NONE,
+      true,
+    ],
+    ["a pasted command that cannot run", ["root@server:~# firewall-cmd --reload"], NONE, "could not run"],
+    [
+      "a running pod behind a firewall",
+      [pod("whoami"), NODE_PORT, "iptables -I FORWARD -j DROP"],
+      CLUSTER,
+      true,
+    ],
+    ["an idle host network behind a firewall", [pod("unknown", {}, { hostNetwork: true }), DENY], NONE, true],
+    ["an external IP without pods", [service({ externalIPs: ["192.0.2.10"] })], CLUSTER, "no task"],
+    [
+      "an idle cluster IP, from inside",
+      [pod("unknown"), service({ clusterIP: "10.96.0.80" }), "ip route replace default via 192.0.2.2"],
+      { from: "server", to: "10.96.0.80", open: "80/tcp" },
+      "not started",
+    ],
+    [
+      "a host port without replicas",
+      [`${SWARM} --replicas 0 -p mode=host,published=80,target=80 whoami`],
+      CLUSTER,
+      "no task",
+    ],
+    [
+      "a virtual IP with default ports",
+      [OVERLAY, "docker service create -q --network net redis"],
+      TO_VIP,
+      true,
+    ],
+    [
+      "an idle virtual IP",
+      [OVERLAY, "docker service create -d --network net unknown"],
+      TO_VIP,
+      "not started",
+    ],
+    ["a crashed container with a random port", [CRASH.replace("80:", "")], NONE, "exited"],
+    ["a crashed container's port, in use", [CRASH, "sleep 1", LISTEN], WEB, true],
+    [
+      "a task that no node accepts",
+      [`${SWARM} -p 80:80 --constraint node.role==worker whoami`],
+      CLUSTER,
+      "no running task",
+    ],
+    [
+      "an idle port behind a gateway",
+      [CRASH, forward("tcp --dport 81 -j DNAT --to 192.0.2.10:80")],
+      { to: "gateway", ...NONE },
+      "81/tcp",
+    ],
+    [
+      "another protocol through the gateway",
+      [CRASH, forward("udp --dport 81 -j DNAT --to 192.0.2.10")],
+      { to: "gateway", ...NONE },
+      true,
+    ],
+    [
+      "all ports through the gateway",
+      [CRASH, "docker run -d --network host redis", forward("tcp -j DNAT --to 192.0.2.10")],
+      { to: "gateway", onlyOpen: "80,6379" },
+      true,
+    ],
+    [
+      "a server with another configuration",
+      ["docker run -d -p 81:81 nginx nginx -c /app.conf"],
+      NONE,
+      "guessed",
+    ],
+    ["one of several ports is named", ["docker run -d -e SSH_PORT=81 -p 80:3000 gitea/gitea"], WEB, true],
     ["a subnet", ["true"], { to: "192.0.2.0/24", ...NONE }, true],
     ["blocked egress", [MUTE], { from: "server", to: "192.0.2.99", ...NONE }, true],
     [
@@ -199,6 +304,15 @@ describe("diff", () => {
     ["another guess", [GUESSED], [GUESSED.replace("-p", "-e PORT=81 -p")], "guessed"],
     ["a new container that crashes", ["docker ps"], ["docker run -d -p 80:80 alpine false"], "exited"],
     ["a new network policy", ["kubectl get pods"], [POLICY], "NetworkPolicy"],
+    ["a deleted network policy", [POLICY], [POLICY, "kubectl delete networkpolicy app"], "NetworkPolicy"],
+    ["an edited network policy", [POLICY], [POLICY.replace("{}", '{},"ingress":[{}]')], "NetworkPolicy"],
+    ["a new connection limit", [LISTEN], [LISTEN, CONNLIMIT], "connlimit"],
+    [
+      "a change seen from another address",
+      ["true"],
+      [LISTEN, "client$ ip addr flush eth0; ip addr add 192.0.2.3/24 dev eth0"],
+      false,
+    ],
     ["the same network policy", [POLICY], [POLICY], true],
   ])("%s", (_, before, after, expected) => {
     const result = labOf(join(...before)).diff(labOf(join(...after)), { from: "client", to: "server" });
@@ -229,7 +343,59 @@ test.each([
   ["curl web && ufw enable", false],
   ["docker exec web nc -lk 80", false],
   ["cat missing > rules.v4", false],
+  ["P=$(docker inspect $(docker ps -q)); nsenter -t $P -n ping db && echo up", true],
+  ["ID=$(docker run -d db)", false],
   ["./firewall.sh", false],
 ])("`%s` only observes: %s", (line, expected) => {
   expect(onlyObserves(line, [DOCKER.conventions, KUBERNETES.conventions])).toBe(expected);
+});
+
+test("diff says whether a port was opened or lost, and for which sources", () => {
+  const [closed, open, partly] = ["true", LISTEN, "iptables -A INPUT -s 192.0.2.5 -j DROP"].map(labOf);
+  const changes = [
+    [closed, open],
+    [open, closed],
+    [partly, closed],
+  ].map(([before, after]) =>
+    before
+      .diff(after, { from: "client", to: "server", protocol: "tcp", source: "192.0.2.4/31" })
+      .changes.map(({ change, sources }) => `${change} ${sources}`),
+  );
+  expect(changes).toEqual([
+    ["opened 192.0.2.4-192.0.2.5"],
+    ["lost 192.0.2.4-192.0.2.5"],
+    ["changed 192.0.2.5"],
+  ]);
+});
+
+test.each([{ protocol: "udp" }, { ports: "22" }] as const)("--open rejects a port outside %o", (scope) => {
+  expect(() => labOf("true").reach({ from: "client", ...WEB, ...scope })).toThrow("80/tcp is not examined");
+});
+
+describe("a dump", () => {
+  const DUMP = readFileSync(new URL("../../truth29/worker.dump", import.meta.url), "utf8");
+  const QUERY = { from: "client", to: "server", ports: "81" };
+  const imported = (dump: string) =>
+    createLab({
+      files: { dump },
+      topology: {
+        segments: { lan: { subnet: "192.168.200.0/24" } },
+        machines: { client: { lan: "192.168.200.1" }, server: { import: "dump" } },
+      },
+    });
+
+  test("that no probe reaches is not safe", () => {
+    const lab = imported(DUMP);
+    expect(lab.reach({ ...QUERY, to: "any", ...NONE }).verdict).toBe("true");
+    lab.shell("client", "ip route flush dev eth0");
+    const result = lab.reach({ ...QUERY, ...NONE });
+    expectVerdict(result, reachText(result), "no probe from client arrived at server");
+  });
+
+  test("without sockets equals only itself", () => {
+    const partial = DUMP.replace(/^@section sockets\n[^@]*/m, "");
+    expect(imported(partial).diff(imported(partial), QUERY).verdict).toBe("true");
+    const result = imported(partial).diff(imported(partial.replace(/\[\d+:\d+\]/, "[7:7]")), QUERY);
+    expectVerdict(result, diffText(result), "the dump is incomplete");
+  });
 });
