@@ -23,6 +23,7 @@ import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT } from "./ranges.ts";
 import { namespacesOf, settle } from "./sandbox.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRule } from "./types.ts";
+import { type Variant, weigh } from "./variants.ts";
 import { NamespaceWatch } from "./watch/namespace.ts";
 import { ownAddresses, resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
@@ -70,6 +71,8 @@ class Flight {
 export interface Probed {
   readonly outcomes: ReachOutcome[];
   readonly approximate: string[];
+  /** The causes in `approximate` that do not change whether the request can reach a socket. */
+  readonly harmless?: readonly string[];
   /** The INPUT rule that denies the port, if the request reached a container in spite of it. */
   readonly bypassed: ReachRule | null;
 }
@@ -139,19 +142,20 @@ export class Prober {
   /** Probes a class once for each combination of choices. The class shrinks to the packets with these outcomes. */
   probe(protocol: number, packets: PacketClass): Probed {
     const { watcher } = this;
-    const outcomes: ReachOutcome[] = [];
+    const variants: Variant[] = [];
     let bypassed: ReachRule | null = null;
     let attempts = 0;
     watcher.begin(packets);
     for (let hasMore = true; hasMore; ) {
       const { attempt } = watcher;
       for (const [end, outcome] of this.exchange(protocol)) {
-        outcomes.push(outcome);
+        variants.push({ outcome, reversed: attempt.reversed });
         for (const cause of this.dumps.approximations(attempt.entered, end, outcome))
           watcher.approximations.add(cause);
         const host = attempt.bypassed?.ns.kernel;
         const isPublished = end.id !== 0 && (host === end.kernel || this.clusterNodes.has(host?.name ?? ""));
-        if (outcome.port !== null && isPublished) bypassed = attempt.bypassed!.rule;
+        if (outcome.port !== null && isPublished && attempt.reversed.length === 0)
+          bypassed = attempt.bypassed!.rule;
       }
       hasMore = watcher.nextAttempt();
       if (hasMore && ++attempts === MAX_ALTERNATIVES) {
@@ -159,15 +163,16 @@ export class Prober {
         break;
       }
     }
+    const { outcomes, causes, harmless } = weigh(variants);
     // One backend that gets the request settles that the port is exposed.
     if (outcomes.some(reachesSocket)) watcher.approximations.delete(MISSING_NODE);
     const byText = new Map(outcomes.map((outcome) => [JSON.stringify(outcome), outcome]));
     const keyOf = ([text, { verdict, at }]: [string, ReachOutcome]): string => `${verdict} ${at} ${text}`;
+    const unexplored = [...watcher.approximations, ...(byText.size > 1 ? watcher.hashes : [])];
     return {
       outcomes: [...byText].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)).map(([, outcome]) => outcome),
-      approximate: [
-        ...new Set([...watcher.approximations, ...(byText.size > 1 ? watcher.hashes : [])]),
-      ].sort(),
+      approximate: [...new Set([...unexplored, ...causes])].sort(),
+      harmless: harmless.filter((cause) => !unexplored.includes(cause)).sort(),
       bypassed,
     };
   }

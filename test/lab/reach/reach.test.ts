@@ -98,13 +98,54 @@ describe("approximate rows", () => {
     `nft 'add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c ${rule}'`;
   test.each([
     ["iptables -A INPUT -p tcp --dport 22 -m u32 --u32 '4&0xffff=0' -j DROP", "u32"],
-    ["iptables -A INPUT -p tcp --dport 22 -m limit --limit 1/hour --limit-burst 1 -j ACCEPT", "limit"],
+    [
+      "iptables -A INPUT -p tcp --dport 22 -m limit -j ACCEPT; iptables -A INPUT -p tcp --dport 22 -j DROP",
+      "limit",
+    ],
     ["iptables -A INPUT -p tcp --dport 22 -m connlimit --connlimit-above 2 -j DROP", "connlimit"],
     [nft("tcp dport 22 limit rate over 1/hour drop"), "limit"],
     [nft("tcp dport 22 jhash tcp sport mod 2 == 5 drop"), "hash"],
     [nft("tcp dport 22 ip length 1000 drop"), "ip length"],
   ])("%s", (command, cause) => {
     expect(tcpRows(server(command))).toEqual(["1-21,23-65535 closed", `22 open ${cause}`]);
+  });
+
+  const SSH = "iptables -A INPUT -p tcp --dport 22";
+  const only = (match: string) => `${SSH} ${match} -j ACCEPT; ${SSH} -j DROP`;
+  test.each([
+    `${SSH} -m limit -j DROP`,
+    `${SSH} -m quota --quota 100 -j DROP`,
+    only("-m hashlimit --hashlimit-name h --hashlimit-above 1/hour"),
+    only("-m recent --rcheck"),
+    only("-m connlimit --connlimit-above 1"),
+    only("-m time --datestop 2001-01-01"),
+    only("-m mac --mac-source 02:00:00:00:00:99"),
+    only("-m ttl --ttl-eq 255"),
+    only("--tcp-option 8"),
+    `ipset create k hash:ip; iptables -A INPUT -p udp -j SET --add-set k src; ${only("-m set --match-set k src")}`,
+    nft("tcp dport 22 limit rate 1/minute log drop"),
+    nft("tcp dport 22 meter m { ip saddr limit rate 1/minute } drop"),
+    nft("tcp dport 22 ct count 1 drop"),
+    nft("ether saddr != 02:00:00:00:00:99 tcp dport 22 drop"),
+    nft("tcp dport 22 tcp option timestamp missing drop"),
+  ])("a port may be open after %s", (command) => {
+    const lab = server(command);
+    expect(tcpRows(lab, { ports: "22" })[0]).toMatch(/^22 dropped,open ./);
+    const verdicts = ["none", "22/tcp"].map((onlyOpen) => lab.reach({ ...FROM, onlyOpen }).verdict);
+    expect(verdicts).toEqual(["undecided", "true"]);
+  });
+
+  test.each([
+    `${SSH} -m limit -j LOG`,
+    `${SSH} -m recent --update --hitcount 5 -j LOG`,
+    `${SSH} -m time --weekdays Mon -m limit -m length --length 99 -j ACCEPT`,
+    nft("limit rate 1/second udp dport 9 drop"),
+    `nft 'add table ip t; add chain ip t l; add rule ip t l log'; ${nft("limit rate 1/second jump l")}`,
+  ])("40 rules that change no outcome are exact: %s", (command) => {
+    expect(tcpRows(server(`for i in $(seq 40); do ${command}; done`))).toEqual([
+      "1-21,23-65535 closed",
+      "22 open",
+    ]);
   });
 
   test("a server that was just started is not called closed", () => {
@@ -156,7 +197,7 @@ docker service create -d --name web --network app -p 80:80 whoami`,
     const lab = server(
       "iptables -A INPUT -m recent --rcheck -j DROP; iptables -A INPUT -p tcp ! --dport 22 -m recent --set -j DROP",
     );
-    expect(tcpRows(lab)).toEqual(["1-21,23-65535 dropped recent", "22 open recent"]);
+    expect(tcpRows(lab)).toEqual(["1-21,23-65535 dropped", "22 open recent"]);
   });
 
   test("a search that is stopped lists the rest, and decides no assertion", () => {
@@ -165,6 +206,19 @@ docker service create -d --name web --network app -p 80:80 whoami`,
     expect(rows.at(-1)).toMatchObject({ protocol: "udp", approximate: ["unexplored"], outcomes: [] });
     expect([ok, assertions?.failed.length, assertions!.undecided.length > 0]).toEqual([false, 0, true]);
   });
+});
+
+test.each([
+  "REJECT --reject-with tcp-reset",
+  "CONNMARK --set-mark 1",
+  "NFQUEUE",
+])("-j %s in INPUT does not affect a published port", (target) => {
+  const lab = server(
+    `docker swarm init; docker service create -q --name web -p 9000:80 whoami
+iptables -A INPUT -i eth0 -p tcp -j ${target}; iptables -I FORWARD -m connmark --mark 1 -j DROP`,
+    { docker: true },
+  );
+  expect(tcpRows(lab, { ports: "9000" })).toEqual(["9000 open"]);
 });
 
 test("a multipath route has the outcome of each next hop", () => {

@@ -44,6 +44,18 @@ export const X_RETURN = 17;
 export const X_JUMP = 18;
 const X_GOTO = 19;
 
+/** The kinds that compare selectors with constants. */
+export const COMPARISONS: ReadonlySet<number> = new Set([X_RANGES, X_BITS, X_PAIR]);
+/** The kinds that only decide whether their rule goes on. */
+export const CONDITIONS: ReadonlySet<number> = new Set([
+  ...COMPARISONS,
+  X_IIFNAME,
+  X_OIFNAME,
+  X_LOOKUP,
+  X_OBJECTS,
+  X_TEST,
+]);
+
 const VERDICTS: Readonly<Record<NftVerdictName, number>> = {
   accept: X_ACCEPT,
   drop: X_DROP,

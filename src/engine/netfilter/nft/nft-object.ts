@@ -39,6 +39,7 @@ export interface NftObject extends NftObjectBehaviour {
 
 /** Assigns a helper to a new connection (nft_ct_helper_obj_eval). */
 export class NftAssignHelper implements NftTest {
+  readonly reads = "path";
   private readonly helper: ConnHelper;
 
   constructor(helper: ConnHelper) {

@@ -6,6 +6,7 @@
 import { deviceType } from "../../core/device-type.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
+import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import type { Sock } from "../../ipv4/sock.ts";
 import { ARPHRD_ETHER } from "../../wire/arp.ts";
@@ -130,12 +131,13 @@ export interface Selector {
   readonly mask: number;
   /** Computes a value that has no fixed offset. */
   readonly source: NftSource | null;
+  readonly reads: Reads | undefined;
 }
 
 function field(text: string, type: NftType, off: number, size: number): Selector {
   const proto = text.slice(0, text.indexOf(" ")) as NftProto;
   const load = proto === "ip" ? L_NETWORK : L_TRANSPORT;
-  return { text: text, type, proto, load, off, size, shift: 0, mask: 0, source: null };
+  return { text: text, type, proto, load, off, size, shift: 0, mask: 0, source: null, reads: undefined };
 }
 
 /** Defines a bit field within one header byte. */
@@ -154,7 +156,7 @@ function ctFields(name: string, type: NftType, load: number, undirected = true):
 
 /** Defines a field that IPv4 packets never have. */
 export function nonIpv4Field(text: string, type: NftType): Selector {
-  return { ...field(text, type, 0, 4), load: L_NEVER };
+  return { ...field(text, type, 0, 4), load: L_NEVER, reads: "path" };
 }
 
 /** Defines an address field of the received Ethernet header. */
@@ -163,117 +165,140 @@ function macField(text: string, off: number): Selector {
 }
 
 function meta(text: string, type: NftType, load: number, size = 4, off = 0): Selector {
-  return { text: text, type, proto: "", load, off, size, shift: 0, mask: 0, source: null };
+  return { text: text, type, proto: "", load, off, size, shift: 0, mask: 0, source: null, reads: undefined };
+}
+
+const reading = (reads: Reads, selectors: readonly Selector[]): Selector[] =>
+  selectors.map((selector) => Object.assign(selector, { reads }));
+
+/**
+ * Returns the position of a selector that reads "tuple": 0 to 3 for the packet's source, destination, source port and
+ * port, 4 to 7 for those of the connection's original direction, and 8 to 11 for its reply direction.
+ */
+export function tupleIndexOf({ reads, load, off }: Selector): number | undefined {
+  if (reads !== "tuple") return undefined;
+  if (load === L_NETWORK) return (off - 12) / 4;
+  if (load === L_TRANSPORT) return 2 + off / 2;
+  const loads: number[] = [CT_LOADS.saddr, CT_LOADS.daddr, CT_LOADS.sport, CT_LOADS.dport];
+  return 4 * off + loads.indexOf(load);
 }
 
 const NFPROTO_IPV4 = 2;
 
 const ALL: readonly Selector[] = [
-  field("ip ttl", "integer", 8, 1),
-  field("ip protocol", "inet_proto", 9, 1),
-  field("ip saddr", "ipv4_addr", 12, 4),
-  field("ip daddr", "ipv4_addr", 16, 4),
-  field("th sport", "inet_service", 0, 2),
-  field("th dport", "inet_service", 2, 2),
-  field("tcp sport", "inet_service", 0, 2),
-  field("tcp dport", "inet_service", 2, 2),
-  field("tcp flags", "tcp_flag", 13, 1),
-  field("udp sport", "inet_service", 0, 2),
-  field("udp dport", "inet_service", 2, 2),
-  field("icmp type", "icmp_type", 0, 1),
-  field("icmp code", "icmp_code", 1, 1),
-  meta("iif", "iface_index", L_IIF),
-  meta("oif", "iface_index", L_OIF),
-  meta("iifname", "ifname", L_IIFNAME),
-  meta("oifname", "ifname", L_OIFNAME),
-  meta("meta mark", "mark", L_MARK),
-  meta("meta l4proto", "inet_proto", L_L4PROTO, 1),
-  meta("ct state", "ct_state", CT_LOADS.state),
-  meta("ct status", "ct_status", CT_LOADS.status),
-  meta("ct mark", "mark", CT_LOADS.mark),
-  field("ip length", "short", 2, 2),
-  field("ip id", "short", 4, 2),
-  field("ip frag-off", "short", 6, 2),
-  bits("ip dscp", "dscp", 1, 2, 0x3f),
-  bits("ip ecn", "ecn", 1, 0, 3),
-  bits("ip version", "integer", 0, 4, 0xf),
-  bits("ip hdrlength", "integer", 0, 0, 0xf),
-  field("ip checksum", "short", 10, 2),
-  field("tcp sequence", "long", 4, 4),
-  field("tcp ackseq", "long", 8, 4),
-  bits("tcp doff", "integer", 12, 4, 0xf),
-  bits("tcp reserved", "integer", 12, 0, 0xf),
-  field("tcp window", "short", 14, 2),
-  field("tcp checksum", "short", 16, 2),
-  field("tcp urgptr", "short", 18, 2),
-  field("udp checksum", "short", 6, 2),
-  field("icmp checksum", "short", 2, 2),
-  field("icmp id", "short", 4, 2),
-  field("icmp sequence", "short", 6, 2),
-  field("icmp mtu", "short", 6, 2),
-  field("icmp gateway", "long", 4, 4),
-  field("sctp vtag", "long", 4, 4),
-  field("sctp checksum", "long", 8, 4),
-  field("udplite sport", "inet_service", 0, 2),
-  field("udplite dport", "inet_service", 2, 2),
-  field("udplite checksum", "short", 6, 2),
-  field("dccp sport", "inet_service", 0, 2),
-  field("dccp dport", "inet_service", 2, 2),
-  bits("dccp type", "dccp_pkttype", 8, 1, 0xf),
-  field("ah nexthdr", "inet_proto", 0, 1),
-  field("ah hdrlength", "integer", 1, 1),
-  field("ah reserved", "short", 2, 2),
-  field("ah spi", "long", 4, 4),
-  field("ah sequence", "long", 8, 4),
-  field("esp spi", "long", 0, 4),
-  field("esp sequence", "long", 4, 4),
-  field("comp nexthdr", "inet_proto", 0, 1),
-  field("comp cpi", "short", 2, 2),
-  field("igmp type", "igmp_type", 0, 1),
-  field("igmp mrt", "integer", 1, 1),
-  field("igmp checksum", "short", 2, 2),
-  field("igmp group", "ipv4_addr", 4, 4),
-  field("udp length", "short", 4, 2),
-  field("sctp sport", "inet_service", 0, 2),
-  field("sctp dport", "inet_service", 2, 2),
-  meta("meta nfproto", "nf_proto", L_CONSTANT, 1, NFPROTO_IPV4),
-  meta("meta protocol", "ether_type", L_CONSTANT, 2, ETH_P_IP),
-  meta("meta pkttype", "pkt_type", L_PKTTYPE, 1),
-  meta("meta length", "short", L_LENGTH),
-  meta("meta skuid", "uid", L_USER),
-  meta("meta skgid", "gid", L_GROUP),
-  meta("ct direction", "ct_dir", CT_LOADS.direction, 1),
-  meta("iifgroup", "devgroup", L_IIFGROUP),
-  meta("oifgroup", "devgroup", L_OIFGROUP),
-  meta("meta iiftype", "iface_type", L_IIFTYPE, 2),
-  meta("meta oiftype", "iface_type", L_OIFTYPE, 2),
-  meta("meta priority", "classid", L_PRIORITY),
-  // Emulated machines have one CPU, and their sockets have no cgroup class.
-  meta("meta cpu", "long", L_CONSTANT),
-  meta("meta cgroup", "long", L_CGROUP),
-  meta("meta rtclassid", "realm", L_REALM),
-  meta("rt classid", "realm", L_REALM),
-  meta("meta random", "long", L_RANDOM),
-  meta("ct expiration", "time", CT_LOADS.expiration),
-  meta("ct l3proto", "nf_proto", L_CONSTANT, 1, NFPROTO_IPV4),
-  ...ctFields("zone", "short", CT_LOADS.zone),
-  ...ctFields("protocol", "inet_proto", CT_LOADS.proto),
-  ...ctFields("bytes", "long", CT_LOADS.bytes),
-  ...ctFields("packets", "long", CT_LOADS.packets),
-  ...ctFields("avgpkt", "long", CT_LOADS.avgpkt),
-  ...ctFields("ip saddr", "ipv4_addr", CT_LOADS.saddr, false),
-  ...ctFields("ip daddr", "ipv4_addr", CT_LOADS.daddr, false),
-  ...ctFields("proto-src", "inet_service", CT_LOADS.sport, false),
-  ...ctFields("proto-dst", "inet_service", CT_LOADS.dport, false),
-  nonIpv4Field("ip6 saddr", "ipv6_addr"),
-  nonIpv4Field("ip6 daddr", "ipv6_addr"),
-  nonIpv4Field("ip6 nexthdr", "inet_proto"),
-  nonIpv4Field("ip6 hoplimit", "integer"),
-  nonIpv4Field("icmpv6 type", "icmpv6_type"),
-  nonIpv4Field("icmpv6 code", "icmpv6_code"),
-  macField("ether saddr", 6),
-  macField("ether daddr", 0),
-  { ...field("ether type", "ether_type", 12, 2), load: L_ETHER_TYPE },
+  ...reading("tuple", [
+    field("ip saddr", "ipv4_addr", 12, 4),
+    field("ip daddr", "ipv4_addr", 16, 4),
+    field("th sport", "inet_service", 0, 2),
+    field("th dport", "inet_service", 2, 2),
+    field("tcp sport", "inet_service", 0, 2),
+    field("tcp dport", "inet_service", 2, 2),
+    field("udp sport", "inet_service", 0, 2),
+    field("udp dport", "inet_service", 2, 2),
+    ...ctFields("ip saddr", "ipv4_addr", CT_LOADS.saddr, false),
+    ...ctFields("ip daddr", "ipv4_addr", CT_LOADS.daddr, false),
+    ...ctFields("proto-src", "inet_service", CT_LOADS.sport, false),
+    ...ctFields("proto-dst", "inet_service", CT_LOADS.dport, false),
+  ]),
+  ...reading("path", [
+    field("ip protocol", "inet_proto", 9, 1),
+    field("tcp flags", "tcp_flag", 13, 1),
+    field("icmp type", "icmp_type", 0, 1),
+    field("icmp code", "icmp_code", 1, 1),
+    meta("iif", "iface_index", L_IIF),
+    meta("oif", "iface_index", L_OIF),
+    meta("iifname", "ifname", L_IIFNAME),
+    meta("oifname", "ifname", L_OIFNAME),
+    meta("meta mark", "mark", L_MARK),
+    meta("meta l4proto", "inet_proto", L_L4PROTO, 1),
+    meta("ct state", "ct_state", CT_LOADS.state),
+    meta("ct status", "ct_status", CT_LOADS.status),
+    meta("ct mark", "mark", CT_LOADS.mark),
+    field("ip frag-off", "short", 6, 2),
+    bits("ip version", "integer", 0, 4, 0xf),
+    bits("ip hdrlength", "integer", 0, 0, 0xf),
+    field("icmp checksum", "short", 2, 2),
+    field("icmp id", "short", 4, 2),
+    field("icmp sequence", "short", 6, 2),
+    field("icmp mtu", "short", 6, 2),
+    field("icmp gateway", "long", 4, 4),
+    field("sctp vtag", "long", 4, 4),
+    field("sctp checksum", "long", 8, 4),
+    field("udplite sport", "inet_service", 0, 2),
+    field("udplite dport", "inet_service", 2, 2),
+    field("udplite checksum", "short", 6, 2),
+    field("dccp sport", "inet_service", 0, 2),
+    field("dccp dport", "inet_service", 2, 2),
+    bits("dccp type", "dccp_pkttype", 8, 1, 0xf),
+    field("ah nexthdr", "inet_proto", 0, 1),
+    field("ah hdrlength", "integer", 1, 1),
+    field("ah reserved", "short", 2, 2),
+    field("ah spi", "long", 4, 4),
+    field("ah sequence", "long", 8, 4),
+    field("esp spi", "long", 0, 4),
+    field("comp nexthdr", "inet_proto", 0, 1),
+    field("comp cpi", "short", 2, 2),
+    field("igmp type", "igmp_type", 0, 1),
+    field("igmp mrt", "integer", 1, 1),
+    field("igmp checksum", "short", 2, 2),
+    field("igmp group", "ipv4_addr", 4, 4),
+    field("sctp sport", "inet_service", 0, 2),
+    field("sctp dport", "inet_service", 2, 2),
+    meta("meta nfproto", "nf_proto", L_CONSTANT, 1, NFPROTO_IPV4),
+    meta("meta protocol", "ether_type", L_CONSTANT, 2, ETH_P_IP),
+    meta("meta pkttype", "pkt_type", L_PKTTYPE, 1),
+    meta("meta skuid", "uid", L_USER),
+    meta("meta skgid", "gid", L_GROUP),
+    meta("ct direction", "ct_dir", CT_LOADS.direction, 1),
+    meta("iifgroup", "devgroup", L_IIFGROUP),
+    meta("oifgroup", "devgroup", L_OIFGROUP),
+    meta("meta iiftype", "iface_type", L_IIFTYPE, 2),
+    meta("meta oiftype", "iface_type", L_OIFTYPE, 2),
+    meta("meta priority", "classid", L_PRIORITY),
+    // Emulated machines have one CPU, and their sockets have no cgroup class.
+    meta("meta cpu", "long", L_CONSTANT),
+    meta("meta cgroup", "long", L_CGROUP),
+    meta("meta rtclassid", "realm", L_REALM),
+    meta("rt classid", "realm", L_REALM),
+    meta("ct l3proto", "nf_proto", L_CONSTANT, 1, NFPROTO_IPV4),
+    ...ctFields("zone", "short", CT_LOADS.zone),
+    ...ctFields("protocol", "inet_proto", CT_LOADS.proto),
+    nonIpv4Field("ip6 saddr", "ipv6_addr"),
+    nonIpv4Field("ip6 daddr", "ipv6_addr"),
+    nonIpv4Field("ip6 nexthdr", "inet_proto"),
+    nonIpv4Field("ip6 hoplimit", "integer"),
+    nonIpv4Field("icmpv6 type", "icmpv6_type"),
+    nonIpv4Field("icmpv6 code", "icmpv6_code"),
+    macField("ether daddr", 0),
+    { ...field("ether type", "ether_type", 12, 2), load: L_ETHER_TYPE },
+  ]),
+  ...reading("client", [
+    field("ip ttl", "integer", 8, 1),
+    bits("ip dscp", "dscp", 1, 2, 0x3f),
+    bits("ip ecn", "ecn", 1, 0, 3),
+    macField("ether saddr", 6),
+  ]),
+  ...reading("content", [
+    field("ip length", "short", 2, 2),
+    field("ip id", "short", 4, 2),
+    field("ip checksum", "short", 10, 2),
+    field("tcp sequence", "long", 4, 4),
+    field("tcp ackseq", "long", 8, 4),
+    bits("tcp doff", "integer", 12, 4, 0xf),
+    bits("tcp reserved", "integer", 12, 0, 0xf),
+    field("tcp window", "short", 14, 2),
+    field("tcp checksum", "short", 16, 2),
+    field("tcp urgptr", "short", 18, 2),
+    field("udp checksum", "short", 6, 2),
+    field("esp sequence", "long", 4, 4),
+    field("udp length", "short", 4, 2),
+    meta("meta length", "short", L_LENGTH),
+    meta("meta random", "long", L_RANDOM),
+    meta("ct expiration", "time", CT_LOADS.expiration),
+    ...ctFields("bytes", "long", CT_LOADS.bytes),
+    ...ctFields("packets", "long", CT_LOADS.packets),
+    ...ctFields("avgpkt", "long", CT_LOADS.avgpkt),
+  ]),
 ];
 
 export const SELECTORS: ReadonlyMap<string, Selector> = new Map(
@@ -282,12 +307,12 @@ export const SELECTORS: ReadonlyMap<string, Selector> = new Map(
 
 /** Returns a selector for a constant port in a concatenation, as in `ip saddr . 10002`. */
 export function constantPort(port: number): Selector {
-  return meta(String(port), "inet_service", L_CONSTANT, 2, port);
+  return { ...meta(String(port), "inet_service", L_CONSTANT, 2, port), reads: "path" };
 }
 
 /** Returns a selector for a computed value. */
 export function computed(text: string, type: NftType, source: NftSource, proto: NftProto = ""): Selector {
-  return { ...meta(text, type, L_SOURCE), proto, source };
+  return { ...meta(text, type, L_SOURCE), proto, source, reads: source.reads };
 }
 
 /** Loads an unsigned 32-bit value, or returns {@link LOAD_BREAK}. `skb.data` must point at the IP header. */

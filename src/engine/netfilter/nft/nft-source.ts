@@ -6,6 +6,7 @@
 import { rec } from "../../core/flow-cache/recorder.ts";
 import { skbGetHash } from "../../core/flow-dissector.ts";
 import type { NetDevice } from "../../core/net-device.ts";
+import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import { unixSeconds } from "../../sim/wall-clock.ts";
 import { ETH_P_IP } from "../../wire/ethernet.ts";
@@ -19,6 +20,9 @@ import type { Selector } from "./nft-selector.ts";
 
 /** Computes a value for a packet whose `data` points at its IP header, or returns LOAD_BREAK. */
 export interface NftSource {
+  readonly reads?: Reads;
+  /** The name under which `reach` reports that a result depends on this expression. */
+  readonly name?: string;
   value(skb: Skb, inDev: NetDevice | null, outDev: NetDevice | null): number;
 }
 
@@ -48,6 +52,8 @@ export class NftNumber implements NftSource {
 
 /** `jhash`: hashes packet fields and scales the result to `modulus`. */
 export class NftHash implements NftSource {
+  readonly reads = "content";
+  readonly name = "hash";
   private readonly keys: readonly Selector[];
   private readonly modulus: number;
   private readonly seed: number;
@@ -92,6 +98,8 @@ export class NftHash implements NftSource {
 
 /** `symhash`: a hash that is equal for both directions of a flow. */
 export class NftFlowHash implements NftSource {
+  readonly reads = "content";
+  readonly name = "hash";
   private readonly modulus: number;
   private readonly offset: number;
 
@@ -107,6 +115,8 @@ export class NftFlowHash implements NftSource {
 
 /** A field of a TCP option. With `size` 0, tests whether the option is present. */
 export class NftTcpOption implements NftSource {
+  readonly reads = "content";
+  readonly name = "tcp option";
   private readonly kind: number;
   private readonly off: number;
   private readonly size: number;
@@ -136,6 +146,8 @@ const DAY_SECONDS = 86_400;
  * `meta time`, `meta hour` and `meta day`: seconds since 1970, seconds since midnight, and days since Sunday.
  */
 export class NftClock implements NftSource {
+  readonly reads = "clock";
+  readonly name = "time";
   private readonly what: "time" | "hour" | "day";
 
   constructor(what: "time" | "hour" | "day") {

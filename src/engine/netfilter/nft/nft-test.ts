@@ -7,6 +7,7 @@ import { RTN_LOCAL, RTN_UNICAST } from "../../core/dst.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
+import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import { ipv4Of } from "../../ipv4/ipv4-net.ts";
 import { fibLookup } from "../../ipv4/route/fib-rules.ts";
@@ -22,11 +23,17 @@ import type { NftCounter } from "./nft-table.ts";
 
 /** A predicate on a packet whose `data` points at its IP header. Any state lives as long as its rule. */
 export interface NftTest {
+  readonly reads?: Reads;
+  /** The name under which `reach` reports that a result depends on this expression. */
+  readonly name?: string;
+  /** The result of a test that reads "history" if there were no earlier packets. */
+  readonly whenQuiet?: boolean;
   matches(skb: Skb, ns: NetNs, inDev: NetDevice | null, outDev: NetDevice | null): boolean;
 }
 
 /** A fixed result, for expressions about IPv6, bridges or programs that are not modelled. */
 export class NftConstant implements NftTest {
+  readonly reads = "path";
   private readonly result: boolean;
 
   constructor(result: boolean) {
@@ -40,6 +47,8 @@ export class NftConstant implements NftTest {
 
 /** Matches the MAC address at offset `off` of the Ethernet header against a list. */
 export class NftMacMatch implements NftTest {
+  readonly reads = "client";
+  readonly name = "mac";
   private readonly off: number;
   private readonly macs: readonly { readonly hi: number; readonly lo: number }[];
   private readonly negate: boolean;
@@ -62,6 +71,9 @@ export class NftMacMatch implements NftTest {
 
 /** `limit`: a token bucket whose tokens are nanoseconds. */
 export class NftLimit implements NftTest {
+  readonly reads = "history";
+  readonly name = "limit";
+  readonly whenQuiet: boolean;
   private readonly cost: number;
   private readonly maxTokens: number;
   private readonly bytes: boolean;
@@ -74,6 +86,7 @@ export class NftLimit implements NftTest {
     this.cost = unitNs / rate;
     this.maxTokens = Math.floor(bytes ? (unitNs * (rate + burst)) / rate : (unitNs * burst) / rate);
     this.bytes = bytes;
+    this.whenQuiet = !over;
     this.over = over;
     this.tokens = this.maxTokens;
   }
@@ -91,12 +104,16 @@ export class NftLimit implements NftTest {
 
 /** `quota`: matches until a number of bytes has passed or, with `over`, after that. */
 export class NftQuota implements NftTest {
+  readonly reads = "history";
+  readonly name = "quota";
+  readonly whenQuiet: boolean;
   private counted: number;
   private readonly bytes: number;
   readonly over: boolean;
 
   constructor(bytes: number, over: boolean, used = 0) {
     this.bytes = bytes;
+    this.whenQuiet = used < bytes !== over;
     this.over = over;
     this.counted = used;
   }
@@ -115,6 +132,7 @@ export class NftQuota implements NftTest {
 
 /** The `counter` of a set element. */
 export class NftElementCounter implements NftTest {
+  readonly reads = "path";
   readonly counter: NftCounter;
 
   constructor(counter: NftCounter) {
@@ -132,6 +150,9 @@ export class NftElementCounter implements NftTest {
  * `ct count`: compares the number of connections, including the packet's own, with a limit (nft_connlimit.c).
  */
 export class NftConnLimit implements NftTest {
+  readonly reads = "history";
+  readonly name = "connlimit";
+  readonly whenQuiet: boolean;
   readonly limit: number;
   readonly over: boolean;
   private readonly tuple = new Tuple();
@@ -139,6 +160,7 @@ export class NftConnLimit implements NftTest {
 
   constructor(limit: number, over: boolean) {
     this.limit = limit;
+    this.whenQuiet = limit < 1 === over;
     this.over = over;
   }
 
@@ -190,6 +212,7 @@ export interface FibQuery {
 
 /** `fib`: looks up one of the packet's addresses in the routing tables. */
 export class NftFib implements NftTest {
+  readonly reads = "path";
   private readonly query: FibQuery;
 
   constructor(query: FibQuery) {

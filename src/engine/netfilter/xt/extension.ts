@@ -4,10 +4,12 @@
  *
  * To add an extension, create a file in match/ or target/ and list it in matches.ts or targets.ts.
  */
+
 import type { Prng } from "../../../util/prng.ts";
 import type { Hook, Verdict } from "../../core/hooks.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
+import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import type { Extension, Family } from "../../libxtables/options.ts";
 import type { IpSpec, RuleSpec } from "../rule-spec.ts";
@@ -68,6 +70,8 @@ interface XtExtension<S> extends Extension<S> {
    * core/flow-cache/README.md). Flows that reach an extension without this flag are not cached.
    */
   readonly cacheable?: boolean;
+  /** Returns the input on which the result depends, or undefined if no single kind describes it. */
+  reads?(spec: S): Reads | undefined;
 }
 
 export interface XtMatch<S> extends XtExtension<S> {
@@ -75,6 +79,8 @@ export interface XtMatch<S> extends XtExtension<S> {
   print(spec: S, numeric: boolean, ip: IpSpec): string;
   /** Whether the match has no side effects and never drops a packet, so that it can be reordered. */
   readonly pure?: boolean;
+  /** Returns the result of a match that reads "history" if there were no earlier packets. */
+  whenQuiet?(spec: S): boolean;
   /**
    * Creates the match function, or returns null if the match is always true. All rules of a table share
    * `getPrng`.
@@ -89,5 +95,7 @@ export interface XtTarget<S> extends XtExtension<S> {
   /** The only table that accepts the target, and a bit mask of its valid hooks. Both default to all. */
   readonly table?: TableName;
   readonly hooks?: number;
+  /** Whether the target only logs or counts, and leaves the packet as it is. */
+  readonly onlyLogs?: boolean;
   run(spec: S): TargetFn;
 }

@@ -6,6 +6,7 @@ import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
 import { inetAddrType } from "../../../engine/ipv4/route/route.ts";
+import { ctOf } from "../../../engine/netfilter/conntrack/conntrack-net.ts";
 import { ipDaddr } from "../../../engine/wire/ipv4.ts";
 import { droppingRule } from "../traced-rules.ts";
 import type { Watcher } from "./watcher.ts";
@@ -14,6 +15,9 @@ export function noteBypass(watcher: Watcher, ns: NetNs, skb: Skb, inDev: NetDevi
   const { attempt } = watcher;
   if (attempt.isReply || ns.id !== 0 || inetAddrType(ns, ipDaddr(skb.view, skb.data)) !== RTN_LOCAL) return;
   const copy = skb.clone();
+  // The copy shares the conntrack entry of the probe, and INPUT may change its mark.
+  const conn = ctOf(skb)!;
+  const { mark } = conn;
   const recentHits = [...attempt.recentHits];
   const isDropped = watcher.muted(() =>
     ns.hooks
@@ -23,6 +27,7 @@ export function noteBypass(watcher: Watcher, ns: NetNs, skb: Skb, inDev: NetDevi
   );
   const rule = isDropped ? droppingRule(copy.trace!.records) : null;
   if (rule !== null) attempt.bypassed = { ns, rule };
+  conn.mark = mark;
   attempt.recentHits.clear();
   for (const [key, hits] of recentHits) attempt.recentHits.set(key, hits);
   copy.consume();

@@ -14,7 +14,9 @@ import {
   MATCH_YES,
   type MatchFn,
   type MatchResult,
+  matchIf,
 } from "../../../engine/netfilter/xt/extension.ts";
+import type { MatchSpec } from "../../../engine/netfilter/xt/matches.ts";
 import type { CompiledMatch } from "../../../engine/netfilter/xt/run.ts";
 import * as xt from "../../../engine/netfilter/xt-compile.ts";
 import { ipProtocol } from "../../../engine/wire/ipv4.ts";
@@ -24,8 +26,8 @@ import { override } from "../sandbox.ts";
 import { iptablesRule } from "../traced-rules.ts";
 import type { ReachRule } from "../types.ts";
 import { RuleBounds } from "./bounds.ts";
-import { conditionOf, conditionsOf, isConstant, watchMatch } from "./matches.ts";
-import { LOGGING, watchTarget } from "./targets.ts";
+import { conditionOf, conditionsOf, isConstant, readsOf, watchMatch } from "./matches.ts";
+import { isSkipped, watchTarget } from "./targets.ts";
 import { fieldOf, type WatchedRule, type Watcher } from "./watcher.ts";
 
 type Device = NetDevice | null;
@@ -39,10 +41,15 @@ export function termOf(conditions: readonly Condition[]): Term {
     .filter(({ field, set }) => set[0] !== 0 || set[1] < (isPortField(field) ? MAX_PORT : MAX_ADDRESS));
 }
 
+/** Reports whether a match may change the results of later matches for the same probe. */
+const hasEffect = (spec: MatchSpec): boolean =>
+  spec.name === "recent" ? spec.op !== "rcheck" && spec.hitCount < 2 : readsOf(spec) === undefined;
+
 /** Reports whether a rule, and any chain that it jumps to, at most logs. */
 function onlyLogs({ spec: { target, matches }, chain }: Rule, known: Map<string, boolean>): boolean {
-  if (matches.some(({ name }) => name === "recent")) return false;
-  if (target === null || target.name !== "chain") return target === null || LOGGING.has(target.name);
+  if (matches.some(hasEffect)) return false;
+  if (target === null) return true;
+  if (target.name !== "chain") return !ipt.isVerdict(target) && isSkipped(target);
   if (!known.has(target.chain)) {
     const { rules } = chain.table.chain(target.chain)!;
     known.set(
@@ -89,7 +96,10 @@ class IptablesRule implements WatchedRule {
     // A rule that fails on the connection's state must not split the class.
     const result = this.run(this.constants, skb, inDev, outDev);
     if (result !== MATCH_YES) return result;
-    return this.watcher.split(skb, this.term) ? this.run(this.others, skb, inDev, outDev) : MATCH_NO;
+    if (!this.watcher.split(skb, this.term)) return MATCH_NO;
+    this.watcher.beginRule();
+    const rest = this.run(this.others, skb, inDev, outDev);
+    return rest === MATCH_YES ? matchIf(this.watcher.decide()) : rest;
   }
 
   accepts(skb: Skb, inDev: Device, outDev: Device): boolean {
@@ -133,8 +143,11 @@ class IptablesRule implements WatchedRule {
       const range = maskedRange(addr, mask);
       if (range !== null) return [conditionOf(field, [range], isInverted)];
       this.others.push((skb) => {
-        if (this.watcher.variableOf(skb, field) >= 0) this.watcher.approximate(skb, "mask");
-        return ((fieldOf(skb, field) & mask) === addr) !== isInverted ? MATCH_YES : MATCH_NO;
+        const usual = ((fieldOf(skb, field) & mask) === addr) !== isInverted;
+        const varies = this.watcher.variableOf(skb, field) >= 0;
+        return matchIf(
+          varies ? this.watcher.suppose(skb, { cause: "mask", reads: "content" }, usual) : usual,
+        );
       });
       return [];
     });

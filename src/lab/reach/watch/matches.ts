@@ -1,14 +1,14 @@
-/** Says what each iptables match reads. A match that is not described here makes its rows approximate. */
+/** Makes each iptables match report what it reads, according to its declaration. */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import type { Reads } from "../../../engine/core/reads.ts";
 import { IpSet } from "../../../engine/netfilter/ipset/ip-set.ts";
 import { ipSetsOf, type SetName } from "../../../engine/netfilter/ipset/ip-sets.ts";
-import type { Rule } from "../../../engine/netfilter/x-tables.ts";
-import { type MatchFn, matchIf } from "../../../engine/netfilter/xt/extension.ts";
+import { type Rule, xtOf } from "../../../engine/netfilter/x-tables.ts";
+import { MATCH_NO, MATCH_YES, type MatchFn, matchIf } from "../../../engine/netfilter/xt/extension.ts";
 import { matchOf } from "../../../engine/netfilter/xt/find.ts";
 import { type ConntrackMatch, comparedTupleFields } from "../../../engine/netfilter/xt/match/conntrack.ts";
 import type { RecentMatch } from "../../../engine/netfilter/xt/match/recent.ts";
-import type { SetMatch } from "../../../engine/netfilter/xt/match/set.ts";
 import type { StatisticMatch } from "../../../engine/netfilter/xt/match/statistic.ts";
 import type { MatchSpec } from "../../../engine/netfilter/xt/matches.ts";
 import { INV_DPORT, INV_SPORT } from "../../../engine/netfilter/xt/ports.ts";
@@ -29,13 +29,11 @@ import {
 } from "../ranges.ts";
 import { splitByListeners } from "./sockets.ts";
 import { readsOnlyVni } from "./vni.ts";
-import { fieldOf, type Watcher } from "./watcher.ts";
+import { fieldOf, type Uncertainty, type Watcher } from "./watcher.ts";
 
-/** The matches that read no address or port, or only through routes and IPsec policies, which split every class. */
-const CONSTANT: ReadonlySet<string> = new Set(
-  `addrtype ah cgroup connlabel connmark cpu dccp devgroup dscp ecn esp helper icmp ipcomp mac mark nfacct owner
-  physdev pkttype policy realm rpfilter sctp state tcpmss tos ttl`.split(/\s+/),
-);
+export const DYNAMIC_SET: Uncertainty = { cause: "dynamic set", reads: "history" };
+
+export const readsOf = (spec: MatchSpec): Reads | undefined => matchOf(spec).reads?.(spec);
 
 export const conditionOf = (field: number, ranges: readonly Range[], isInverted = false): Condition => ({
   field,
@@ -71,9 +69,8 @@ export function conditionsOf(spec: MatchSpec): Condition[] | null {
 
 /** Reports whether a match has no side effects, and the same result for all packets of a class. */
 export function isConstant(spec: MatchSpec): boolean {
-  if (spec.name === "ipvs") return !/--v(addr|port) /.test(matchOf(spec).save(spec));
   if (spec.name === "conntrack") return conntrackTerms(spec)?.length === 0;
-  return CONSTANT.has(spec.name);
+  return readsOf(spec) === "path";
 }
 
 /** Returns null if a mask is not contiguous. */
@@ -116,29 +113,30 @@ function setTerms({ set }: SetName, sources: number): Term[] {
 function termsOf(spec: MatchSpec, ns: NetNs): Term[] | null {
   if (spec.name === "conntrack") return conntrackTerms(spec);
   if (spec.name === "multiport") return [SOURCE_PORT, PORT].map((field) => [conditionOf(field, spec.ranges)]);
-  const isPlain = ({ packets, bytes }: SetMatch): boolean => packets === null && bytes === null;
-  return spec.name === "set" && isPlain(spec) ? setTerms(ipSetsOf(ns).get(spec.set), spec.sources) : null;
+  return spec.name === "set" && readsOf(spec) === "tuple"
+    ? setTerms(ipSetsOf(ns).get(spec.set), spec.sources)
+    : null;
 }
 
-/** Returns the result of a stateful match for a client that has been quiet, or null for other matches. */
-function quietResult(spec: MatchSpec): boolean | null {
-  if (spec.name === "limit") return true;
-  if (spec.name === "hashlimit") return !spec.config.above;
-  if (spec.name === "connlimit") return spec.limit < 1 !== spec.upto;
-  return null;
+/** Reports whether a SET target can change a set, or a member of a list of sets. */
+function isDynamic(ns: NetNs, name: string): boolean {
+  const isList = !(ipSetsOf(ns).get(name).set instanceof IpSet);
+  const changes = ({ spec: { target } }: Rule): boolean =>
+    target?.name === "SET" && (isList || target.add?.set === name || target.del?.set === name);
+  return xtOf(ns).tables.some(({ chains }) => chains.some(({ rules }) => rules.some(changes)));
 }
 
-/** The lists of `recent` hold only what the probe itself has added. */
+/** The lists of `recent` usually hold only what the probe itself has added. */
 function recent(watcher: Watcher, { op, list, side, hitCount, invert }: RecentMatch): MatchFn {
   return (skb, ns) => {
+    if (op !== "rcheck" && !watcher.decide()) return MATCH_NO;
     const { recentHits } = watcher.attempt;
     const key = `${ns.kernel.name} ${ns.id} ${list} ${fieldOf(skb, side === "dest" ? DESTINATION : SOURCE)}`;
     const hits = recentHits.get(key) ?? 0;
     const found = op === "set" || hits >= Math.max(1, hitCount);
     if (op === "remove") recentHits.delete(key);
     else if (op === "set" || (op === "update" && hits > 0 && found !== invert)) recentHits.set(key, hits + 1);
-    watcher.approximate(skb, "recent");
-    return matchIf(found !== invert);
+    return matchIf(found ? !invert : watcher.suppose(skb, { cause: "recent", reads: "history" }, invert));
   };
 }
 
@@ -154,18 +152,32 @@ export function watchMatch(
   { spec, test }: CompiledMatch,
 ): MatchFn {
   const { ns } = chain.table;
-  if (isConstant(spec) || conditionsOf(spec) !== null) return test;
+  const reads = readsOf(spec);
+  if (isConstant(spec) || (reads === "tuple" && conditionsOf(spec) !== null)) return test;
+  if (spec.name === "tcp") {
+    const withoutOption = matchOf(spec).run({ ...spec, option: 0 }, ns, () => ns.kernel.prng)!;
+    return (skb, ...rest) =>
+      withoutOption(skb, ...rest) &&
+      matchIf(watcher.suppose(skb, { cause: "tcp option", reads }, test(skb, ...rest) === MATCH_YES));
+  }
   if (spec.name === "recent") return recent(watcher, spec);
   if (spec.name === "statistic") return statistic(watcher, spec, test);
   const terms = termsOf(spec, ns);
   const isVniTest = readsOnlyVni(spec);
   // A rule that drops the datagrams of one VNI leaves the port as open, or as blocked, as it is for the probe.
   if (isVniTest && target?.name === "DROP") return test;
-  const quiet = quietResult(spec);
+  const quiet = matchOf(spec).whenQuiet?.(spec);
+  const isChanging = spec.name === "set" && terms !== null && isDynamic(ns, spec.set);
+  // Addresses and ports that form no terms are as opaque as a payload.
+  const uncertainty: Uncertainty = isChanging
+    ? DYNAMIC_SET
+    : { cause: spec.name, reads: reads === "tuple" ? "content" : reads };
+  const isExact = (terms !== null && !isChanging) || spec.name === "socket";
   return (skb, _, inDev, outDev) => {
     if (terms !== null) watcher.splitAll(skb, terms);
     else if (spec.name === "socket") splitByListeners(watcher, ns, skb);
-    else if (!isVniTest || isBareProbe(skb)) watcher.approximate(skb, spec.name);
-    return quiet === null ? test(skb, ns, inDev, outDev) : matchIf(quiet);
+    const usual = quiet === undefined ? test(skb, ns, inDev, outDev) : matchIf(quiet);
+    if (isExact || (isVniTest && !isBareProbe(skb))) return usual;
+    return matchIf(watcher.suppose(skb, uncertainty, usual === MATCH_YES));
   };
 }

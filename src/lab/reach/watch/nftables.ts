@@ -1,76 +1,54 @@
-/** Makes an nf_tables chain report what its rules read. An expression that is not described here is approximate. */
+/** Makes an nf_tables chain report what its rules read. An expression without a declaration is approximate. */
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
 import { nftEval } from "../../../engine/netfilter/nft/nft-chain.ts";
 import * as nft from "../../../engine/netfilter/nft/nft-compile.ts";
-import { NftAssignHelper } from "../../../engine/netfilter/nft/nft-object.ts";
 import type { NftStatement } from "../../../engine/netfilter/nft/nft-rule.ts";
-import type { Selector } from "../../../engine/netfilter/nft/nft-selector.ts";
+import { type Selector, tupleIndexOf } from "../../../engine/netfilter/nft/nft-selector.ts";
 import { elementsOf, lookupOf, type NftSetLookup } from "../../../engine/netfilter/nft/nft-set.ts";
 import * as sources from "../../../engine/netfilter/nft/nft-source.ts";
 import type { NftChain, NftTable } from "../../../engine/netfilter/nft/nft-table.ts";
 import * as tests from "../../../engine/netfilter/nft/nft-test.ts";
-import { type Condition, CT_ORIGINAL, CT_REPLY, type Term } from "../packet-class.ts";
-import {
-  DESTINATION,
-  maskedRange,
-  PORT,
-  pairsOf,
-  type Range,
-  SOURCE,
-  SOURCE_PORT,
-  single,
-} from "../ranges.ts";
+import { type Condition, CT_ORIGINAL, type Term } from "../packet-class.ts";
+import { maskedRange, pairsOf, type Range, single } from "../ranges.ts";
 import { nftablesRule } from "../traced-rules.ts";
 import { RuleBounds } from "./bounds.ts";
 import { termOf } from "./iptables.ts";
-import { conditionOf } from "./matches.ts";
+import { conditionOf, DYNAMIC_SET } from "./matches.ts";
 import { splitByListeners } from "./sockets.ts";
-import { LOGGING, watchTarget } from "./targets.ts";
-import type { WatchedRule, Watcher } from "./watcher.ts";
+import { isSkipped, watchTarget } from "./targets.ts";
+import type { Uncertainty, WatchedRule, Watcher } from "./watcher.ts";
 
 type Device = NetDevice | null;
 type Report = (skb: Skb, inDev: Device, outDev: Device) => void;
 
-const FIELDS: ReadonlyMap<string, number> = new Map([
-  ["ip saddr", SOURCE],
-  ["ip daddr", DESTINATION],
-  ...["th", "tcp", "udp"].flatMap((header): [string, number][] => [
-    [`${header} sport`, SOURCE_PORT],
-    [`${header} dport`, PORT],
-  ]),
-  ...["ip saddr", "ip daddr", "proto-src", "proto-dst"].flatMap((name, field): [string, number][] => [
-    [`ct original ${name}`, CT_ORIGINAL + field],
-    [`ct reply ${name}`, CT_REPLY + field],
-  ]),
-]);
+const isConstant = ({ reads }: Selector): boolean => reads === "path";
+const isUncertain = ({ reads }: Selector): boolean =>
+  reads !== undefined && reads !== "path" && reads !== "tuple";
+const uncertaintyOf = ({ source, text, reads }: Selector): Uncertainty => ({
+  cause: source?.name ?? text,
+  reads,
+});
 
-/** The selectors that have one value for all packets of a class. */
-const CONSTANT = new RegExp(
-  `^(${[
-    "[io]if(name|group)?",
-    "meta (mark|l4proto|nfproto|protocol|pkttype|sk[ug]id|[io]iftype|cpu|cgroup|priority|rtclassid)",
-    "ct (original |reply )?(state|status|mark|direction|l3proto|zone|protocol)",
-    "ip (protocol|ttl|dscp|ecn|version|hdrlength|frag-off)",
-    "tcp flags",
-    "(ether|icmp|icmpv6|ip6|igmp|sctp|dccp|udplite|ah|comp) .*",
-    "esp spi",
-    "\\d+",
-  ].join("|")})$`,
-);
+/** Returns the selectors that a comparison or a lookup reads. */
+const selectorsOf = ({ selector, second, keys }: nft.NftExpr): Selector[] =>
+  [selector, second, ...keys].filter((one) => one !== null);
 
-const CONSTANT_TESTS = [
-  tests.NftConstant,
-  tests.NftMacMatch,
-  tests.NftFib,
-  tests.NftElementCounter,
-  NftAssignHelper,
-];
-
-const isConstant = ({ text, source }: Selector): boolean =>
-  source === null ? CONSTANT.test(text) : source instanceof sources.NftTcpOption;
+/** Reports whether an expression can change the probe or its fate. `known` has the chains that can. */
+function acts({ kind, target, chain }: nft.NftExpr, known: Map<NftChain, boolean>): boolean {
+  if (kind !== nft.X_JUMP)
+    return target === null ? kind !== nft.X_COUNTER && !nft.CONDITIONS.has(kind) : !isSkipped(target.spec);
+  if (!known.has(chain!)) {
+    const program = chain!.program ?? nft.compileChain(chain!);
+    known.set(
+      chain!,
+      program.some((rule) => rule.some((expr) => expr.kind !== nft.X_RETURN && acts(expr, known))),
+    );
+  }
+  return known.get(chain!)!;
+}
 
 function testExpr(matches: tests.NftTest["matches"]): nft.NftExpr {
   const expr = new nft.NftExpr(nft.X_TEST);
@@ -86,10 +64,10 @@ const reportExpr = (report: Report): nft.NftExpr =>
 
 /** Returns the elements of a set as terms. Those that differ only in their first address or port form one term. */
 function elementTerms(table: NftTable, use: NftSetLookup): Term[] {
-  const varying = [...use.keys.keys()].filter((i) => FIELDS.has(use.keys[i].text));
+  const varying = [...use.keys.keys()].filter((i) => use.keys[i].reads === "tuple");
   if (varying.length === 0) return [];
   const groups = new Map<string, { readonly first: Range[]; readonly rest: Condition[] }>();
-  const fieldAt = (i: number): number => FIELDS.get(use.keys[i].text)!;
+  const fieldAt = (i: number): number => tupleIndexOf(use.keys[i])!;
   for (const [n, { key, data, life }] of elementsOf(table, use).entries()) {
     const id = JSON.stringify([key.toSpliced(varying[0], 1), data, life === undefined ? 0 : n]);
     const rest = varying.slice(1).map((i) => ({ field: fieldAt(i), set: key[i] as Range }));
@@ -137,26 +115,27 @@ class NftablesRule implements WatchedRule {
       leading++;
     }
     this.term = termOf(conditions);
-    const end =
-      exprs.findLastIndex(
-        ({ kind }) =>
-          kind < nft.X_COUNTER || kind === nft.X_LOOKUP || (kind >= nft.X_VMAP && kind <= nft.X_TEST),
-      ) + 1;
-    this.isSimple = end <= leading;
-    const onlyLogs =
-      statements.every(
-        ({ kind }, i) =>
-          ["match", "lookup", "test", "named", "counter", "object"].includes(kind) ||
-          LOGGING.has(exprs[i].target?.name ?? ""),
-      ) && !exprs.some(({ target }) => target !== null && !LOGGING.has(target.name));
-    const rest = onlyLogs
-      ? []
-      : exprs.slice(leading).flatMap((expr, i) => this.watch(expr, statements[leading + i]));
+    this.isSimple = exprs
+      .slice(leading)
+      .every(({ kind }) => !nft.CONDITIONS.has(kind) && kind !== nft.X_VMAP);
+    // `--shadowed` must see the rules of a chain that only logs.
+    const acting = exprs.map(
+      (expr) => acts(expr, new Map()) || (expr.chain !== null && watcher.rules !== null),
+    );
+    const rest = exprs
+      .slice(leading, acting.lastIndexOf(true) + 1)
+      .flatMap((expr, i) => [
+        ...(i > 0 && acting[leading + i] ? [testExpr(() => watcher.decide())] : []),
+        ...this.watch(expr, statements[leading + i]),
+      ]);
     this.program = [
       ...this.constants,
       testExpr((skb) => watcher.split(skb, this.term)),
       ...comparisons,
-      reportExpr((skb, inDev, outDev) => watcher.matched(siblings, index, skb, inDev, outDev)),
+      reportExpr((skb, inDev, outDev) => {
+        watcher.beginRule();
+        watcher.matched(siblings, index, skb, inDev, outDev);
+      }),
       ...rest,
     ];
   }
@@ -171,12 +150,12 @@ class NftablesRule implements WatchedRule {
 
   /** Returns the conditions that equal a comparison: none if it is constant, and null if it is anything else. */
   private conditionsOf(expr: nft.NftExpr, statement: NftStatement): Condition[] | null {
-    const { kind, selector, second, negate, keys } = expr;
+    const { kind, negate, keys } = expr;
     if (kind === nft.X_IIFNAME || kind === nft.X_OIFNAME) return [];
-    if (kind > nft.X_PAIR && kind !== nft.X_LOOKUP) return null;
-    const read = kind === nft.X_LOOKUP ? keys : second === null ? [selector!] : [selector!, second];
+    if (!nft.COMPARISONS.has(kind) && kind !== nft.X_LOOKUP) return null;
+    const read = selectorsOf(expr);
     if (read.every(isConstant)) return [];
-    const fields = read.map(({ text }) => FIELDS.get(text) ?? CT_ORIGINAL);
+    const fields = read.map((selector) => tupleIndexOf(selector) ?? CT_ORIGINAL);
     if (fields.some((field) => field >= CT_ORIGINAL)) return null;
     if (kind === nft.X_RANGES) return [conditionOf(fields[0], pairsOf([...expr.ranges]), negate)];
     if (kind === nft.X_PAIR && !negate)
@@ -192,36 +171,45 @@ class NftablesRule implements WatchedRule {
     const reports: Report[] = [];
     const use = lookupOf(statement);
     const terms = use === null || statement.kind === "dynamic" ? [] : elementTerms(this.table, use);
-    if (expr.selector !== null && expr.kind <= nft.X_PAIR) {
+    const isCondition = nft.COMPARISONS.has(expr.kind) || expr.kind === nft.X_LOOKUP;
+    const uncertain = isCondition ? selectorsOf(expr).filter(isUncertain) : [];
+    const watchSelector = (selector: Selector): Selector =>
+      uncertain.includes(selector) ? selector : this.watchSelector(selector, reports);
+    if (expr.selector !== null && isCondition) {
       const ranges = expr.kind === nft.X_RANGES ? pairsOf([...expr.ranges]) : [single(expr.value)];
       terms.push(...this.comparisonTerms(expr.selector, ranges));
       if (expr.second !== null) terms.push(...this.comparisonTerms(expr.second, [single(expr.secondValue)]));
-      expr.second &&= this.watchSelector(expr.second, reports);
+      expr.second &&= watchSelector(expr.second);
     } else if (expr.selector !== null) {
-      const field = FIELDS.get(expr.selector.text);
+      const field = tupleIndexOf(expr.selector);
       // The value may end up in a mark, where it is no longer recognised.
       if (field !== undefined) reports.push((skb) => watcher.pin(skb, field));
     }
-    expr.selector &&= this.watchSelector(expr.selector, reports);
-    expr.keys = (use?.keys ?? []).map((key) => this.watchSelector(key, reports));
+    expr.selector &&= watchSelector(expr.selector);
+    expr.keys = (use?.keys ?? []).map(watchSelector);
     if (terms.length > 0) reports.push((skb) => watcher.splitAll(skb, terms));
     if (expr.test !== null) expr.test = this.watchTest(expr.test, statement);
     expr.target &&= watchTarget(watcher, expr.target);
     if (expr.index !== null)
       expr.index.targets = expr.index.targets.map((target) => watchTarget(watcher, target));
-    return [...reports.map(reportExpr), expr];
+    if (uncertain.length === 0) return [...reports.map(reportExpr), expr];
+    const supposed = testExpr((skb, ns, inDev, outDev) => {
+      const usual = nftEval(expr, ns, skb, inDev, outDev) === 0;
+      return uncertain.every((selector) => watcher.suppose(skb, uncertaintyOf(selector), usual));
+    });
+    return [...reports.map(reportExpr), supposed];
   }
 
-  private comparisonTerms({ text }: Selector, ranges: readonly Range[]): Term[] {
-    const field = FIELDS.get(text);
+  private comparisonTerms(selector: Selector, ranges: readonly Range[]): Term[] {
+    const field = tupleIndexOf(selector);
     return field === undefined ? [] : [[conditionOf(field, ranges)]];
   }
 
   /** Adds a report unless the selector is constant or a field, and returns the selector to use. */
   private watchSelector(selector: Selector, reports: Report[]): Selector {
     const { watcher, ns } = this;
-    const { text, source } = selector;
-    if (isConstant(selector) || FIELDS.has(text)) return selector;
+    const { reads, source } = selector;
+    if (isConstant(selector) || reads === "tuple") return selector;
     if (source instanceof sources.NftNumber) {
       let number = 0;
       reports.push(() => {
@@ -229,8 +217,7 @@ class NftablesRule implements WatchedRule {
       });
       return { ...selector, source: { value: () => number } };
     }
-    const isHash = source instanceof sources.NftHash || source instanceof sources.NftFlowHash;
-    const cause = isHash ? "hash" : source instanceof sources.NftClock ? "time" : text;
+    const { cause } = uncertaintyOf(selector);
     reports.push((skb) =>
       source instanceof sources.NftSocket
         ? splitByListeners(watcher, ns, skb)
@@ -241,33 +228,33 @@ class NftablesRule implements WatchedRule {
 
   private watchTest(test: tests.NftTest, statement: NftStatement | null): tests.NftTest {
     const { watcher } = this;
-    const reporting = (report: (skb: Skb) => void, result?: boolean): tests.NftTest => ({
-      matches: (skb, ...rest) => {
-        report(skb);
-        return result ?? test.matches(skb, ...rest);
-      },
+    const uncertain = (uncertainty: Uncertainty): tests.NftTest => ({
+      matches: (skb, ...rest) =>
+        watcher.suppose(skb, uncertainty, test.whenQuiet ?? test.matches(skb, ...rest)),
     });
-    const stateful = (cause: string, result?: boolean) =>
-      reporting((skb) => watcher.approximate(skb, cause), result);
-    if (CONSTANT_TESTS.some((type) => test instanceof type)) return test;
-    if (test instanceof tests.NftLimit) return stateful("limit", !test.over);
-    if (test instanceof tests.NftQuota) return stateful("quota", !test.over);
-    if (test instanceof tests.NftConnLimit) return stateful("connlimit", test.limit < 1 === test.over);
+    if (test.reads === "path") return test;
     if (test instanceof tests.NftMasked) {
-      if (isConstant(test.selector)) return test;
-      const isAddress = test.selector.type === "ipv4_addr" && FIELDS.has(test.selector.text);
-      const range = isAddress ? maskedRange(test.value, test.mask) : null;
-      const terms = range === null ? [] : this.comparisonTerms(test.selector, [range]);
-      return range === null ? stateful("mask") : reporting((skb) => watcher.splitAll(skb, terms));
+      const { selector } = test;
+      if (isConstant(selector)) return test;
+      if (selector.reads !== "tuple") return uncertain(uncertaintyOf(selector));
+      const range = selector.type === "ipv4_addr" ? maskedRange(test.value, test.mask) : null;
+      if (range === null) return uncertain({ cause: "mask", reads: "content" });
+      const terms = this.comparisonTerms(selector, [range]);
+      return {
+        matches: (skb, ...rest) => {
+          watcher.splitAll(skb, terms);
+          return test.matches(skb, ...rest);
+        },
+      };
     }
-    if (statement?.kind !== "dynamic" && statement?.kind !== "lookup") return stateful("nftables");
+    if (statement?.kind !== "dynamic" && statement?.kind !== "lookup")
+      return uncertain({ cause: test.name ?? "nftables", reads: test.reads });
     const { set: named } = statement.use;
     const set = typeof named === "string" ? this.table.set(named)! : named;
     const own = statement.kind === "dynamic" ? statement.change.states : [];
     const states = (own.length > 0 ? own : (set.spec.life?.states ?? [])).map(({ make }) => make());
-    const isStateful =
-      set.updatedByPackets || states.some((state) => !(state instanceof tests.NftElementCounter));
-    if (statement.kind === "lookup") return isStateful ? stateful("dynamic set") : test;
+    const isStateful = set.updatedByPackets || states.some((state) => state.reads !== "path");
+    if (statement.kind === "lookup") return isStateful ? uncertain(DYNAMIC_SET) : test;
     // A quiet client gets a new element, which is not stored.
     const watched = states.map((state) => this.watchTest(state, null));
     return { matches: (...args) => watched.every((state) => state.matches(...args)) };

@@ -1,6 +1,6 @@
-/** Says what each target reads. A target that is not described here makes its rows approximate. */
+/** Makes each target report what it reads. A target without a declaration makes its rows approximate. */
 
-import { NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
+import { NF_ACCEPT, NF_DROP, NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
 import { ctOf } from "../../../engine/netfilter/conntrack/conntrack-net.ts";
 import { manipOf } from "../../../engine/netfilter/nat/nat.ts";
@@ -12,21 +12,17 @@ import {
   NF_NAT_RANGE_PROTO_SPECIFIED,
 } from "../../../engine/netfilter/nat/nat-range.ts";
 import { type TargetFn, XT_CONTINUE } from "../../../engine/netfilter/xt/extension.ts";
+import { targetOf } from "../../../engine/netfilter/xt/find.ts";
 import { type CompiledTarget, compileXtTarget } from "../../../engine/netfilter/xt/run.ts";
 import type { NatTarget } from "../../../engine/netfilter/xt/target/nat.ts";
+import type { ExtensionTarget } from "../../../engine/netfilter/xt/targets.ts";
 import { DESTINATION, MAX_PORT, PORT, type Range, SOURCE, SOURCE_PORT } from "../ranges.ts";
 import { noteBypass } from "./bypass.ts";
 import { fieldOf, type Watcher } from "./watcher.ts";
 
-/** The targets that only log or count. */
-export const LOGGING: ReadonlySet<string> = new Set("AUDIT IDLETIMER LED LOG NFLOG RATEEST TRACE".split(" "));
-
-/** The targets that read no address or port. */
-const CONSTANT: ReadonlySet<string> = new Set(
-  "CHECKSUM CLASSIFY CONNMARK CONNSECMARK CT DSCP ECN MARK NOTRACK SECMARK TCPMSS TCPOPTSTRIP TOS TTL".split(
-    " ",
-  ),
-);
+/** Reports whether a probe skips a target. An element that one probe added to a set would ban the next. */
+export const isSkipped = (spec: ExtensionTarget): boolean =>
+  spec.name === "SET" ? spec.map === null : targetOf(spec).onlyLogs === true;
 
 /** The largest range of addresses or ports whose members are all tried. */
 const MAX_TRIED = 64;
@@ -85,8 +81,8 @@ function watchNat(watcher: Watcher, spec: NatTarget, run: TargetFn): TargetFn {
 }
 
 function watchedRun(watcher: Watcher, { spec, run }: CompiledTarget): TargetFn {
-  if (CONSTANT.has(spec.name)) return run;
-  if (LOGGING.has(spec.name)) return () => XT_CONTINUE;
+  if (targetOf(spec).reads?.(spec) === "path") return run;
+  if (isSkipped(spec)) return () => XT_CONTINUE;
   switch (spec.name) {
     case "DNAT":
     case "SNAT":
@@ -95,15 +91,15 @@ function watchedRun(watcher: Watcher, { spec, run }: CompiledTarget): TargetFn {
     case "NETMAP":
       return watchNat(watcher, spec, run);
     case "REJECT":
-      return (skb, ...rest) => {
+      // A reset or an ICMP error would confirm or end conntrack entries, which later packets would meet.
+      return (skb) => {
         if (!watcher.isMuted && watcher.follows(skb)) watcher.attempt.rejected.add(skb.trace!);
-        return run(skb, ...rest);
+        return NF_DROP;
       };
     default:
       return (skb, ...rest) => {
         watcher.approximate(skb, spec.name);
-        // An element that one probe adds would ban the next.
-        return spec.name === "SET" && spec.map === null ? XT_CONTINUE : run(skb, ...rest);
+        return watcher.isMuted ? NF_ACCEPT : run(skb, ...rest);
       };
   }
 }

@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import type { Reads } from "../../../engine/core/reads.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
 import type { PacketTrace } from "../../../engine/core/trace.ts";
 import { ctOf } from "../../../engine/netfilter/conntrack/conntrack-net.ts";
@@ -38,6 +39,12 @@ export interface WatchedRule {
   describe(): ReachRule;
 }
 
+/** A condition whose result does not follow from the addresses and ports. */
+export interface Uncertainty {
+  readonly cause: string;
+  readonly reads: Reads | undefined;
+}
+
 /** One probe and its reply. */
 export class Attempt {
   /** The trace of the packet in flight. */
@@ -52,6 +59,8 @@ export class Attempt {
   readonly recentHits = new Map<string, number>();
   /** The next hop that the probe takes on each multipath route. */
   readonly nextHops = new Map<object, number>();
+  /** The conditions that did not give their usual result. */
+  readonly reversed: Uncertainty[] = [];
   /** The functions that remove the probe's state. */
   readonly cleanups: (() => void)[] = [];
   /** The INPUT rule that would have dropped the request without DNAT. */
@@ -73,7 +82,12 @@ export class Watcher {
   /** All rules, or null unless shadowed rules are wanted. */
   readonly rules: WatchedRule[] | null;
   private candidates: [WatchedRule, code: number][] = [];
-  private choices: { index: number; readonly count: number }[] = [];
+  private choices: number[] = [];
+  /** The first choices of the remaining attempts. Those that reverse a condition run last. */
+  private usualAttempts: number[][] = [];
+  private otherAttempts: number[][] = [];
+  /** The uncertain conditions of the current rule, with their usual results. */
+  private readonly supposed: [Uncertainty, boolean][] = [];
   private choicesMade = 0;
   private readonly values = new Float64Array(10);
 
@@ -87,17 +101,18 @@ export class Watcher {
     this.hashes = new Set();
     this.candidates = [];
     this.choices = [];
+    this.usualAttempts = [];
+    this.otherAttempts = [];
   }
 
   /** Ends an attempt, and selects the next combination of choices. Returns false after the last one. */
   nextAttempt(): boolean {
-    const { choices } = this;
     for (const cleanup of this.attempt.cleanups) cleanup();
     this.attempt = new Attempt();
-    choices.length = Math.min(choices.length, this.choicesMade);
+    const next = this.usualAttempts.pop() ?? this.otherAttempts.shift();
+    this.choices = next ?? [];
     this.choicesMade = 0;
-    while (choices.length > 0 && ++choices.at(-1)!.index === choices.at(-1)!.count) choices.pop();
-    return choices.length > 0;
+    return next !== undefined;
   }
 
   /** Evaluates the shadowed rules once the class is final. */
@@ -138,10 +153,43 @@ export class Watcher {
   }
 
   /** Returns one of `count` alternatives. The probe is repeated for the others. */
-  choose(count: number): number {
+  choose(count: number, reverses = this.attempt.reversed.length > 0): number {
     if (count < 2 || this.isMuted || this.attempt.origin === null) return 0;
-    this.choices[this.choicesMade] ??= { index: 0, count };
-    return Math.min(this.choices[this.choicesMade++].index, count - 1);
+    if (this.choicesMade === this.choices.length) {
+      const attempts = reverses ? this.otherAttempts : this.usualAttempts;
+      for (let i = 1; i < count && attempts.length <= MAX_ALTERNATIVES; i++)
+        attempts.push([...this.choices, i]);
+      this.choices.push(0);
+    }
+    return Math.min(this.choices[this.choicesMade++], count - 1);
+  }
+
+  /** Forgets the uncertain conditions of the previous rule. */
+  beginRule(): void {
+    if (this.supposed.length > 0) this.supposed.length = 0;
+  }
+
+  /**
+   * Returns whether a rule goes on after an uncertain condition. For a probe it does, until {@link decide}. A rule thus
+   * costs one more attempt however many such conditions it has, and none if another condition fails.
+   */
+  suppose(skb: Skb, uncertainty: Uncertainty, usual: boolean): boolean {
+    const { cause, reads } = uncertainty;
+    if (this.isMuted || !this.follows(skb) || (reads === "client" && this.attempt.isReply)) return usual;
+    if (reads === undefined) this.approximations.add(cause);
+    this.supposed.push([uncertainty, usual]);
+    return true;
+  }
+
+  /** Returns whether the rule's uncertain conditions hold. The probe is repeated for the other result. */
+  decide(): boolean {
+    if (this.supposed.length === 0) return true;
+    const supposed = this.supposed.splice(0);
+    const usual = supposed.every(([, result]) => result);
+    if (this.choose(2, true) === 0) return usual;
+    for (const [uncertainty, result] of supposed)
+      if (result === usual) this.attempt.reversed.push(uncertainty);
+    return !usual;
   }
 
   /** Runs rules that cannot affect the outcome. */

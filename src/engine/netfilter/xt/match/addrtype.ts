@@ -94,6 +94,7 @@ export const ADDRTYPE: XtMatch<AddrtypeMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: (spec) =>
     (spec.source === 0 ? "" : `${not(spec.invertSource)} --src-type ${typesText(spec.source)}`) +
     (spec.dest === 0 ? "" : `${not(spec.invertDest)} --dst-type ${typesText(spec.dest)}`) +

@@ -71,6 +71,7 @@ export const BPF: XtMatch<BpfMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "content",
   save: ({ program }) => ` --bytecode "${program.length / BPF_WORDS},${instructionsText(program)}"`,
   // libxt_bpf omits the leading space and prints a trailing NUL.
   print: ({ program }) => `match bpf ${instructionsText(program)}\0`,

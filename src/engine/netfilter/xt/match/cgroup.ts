@@ -38,6 +38,7 @@ export const CGROUP: XtMatch<CgroupMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ classId, path, invert }) =>
     (path === null ? "" : `${not(invert)} --path ${quoteArg(path)}`) +
     (classId === null ? "" : `${not(invert)} --cgroup ${classId}`),

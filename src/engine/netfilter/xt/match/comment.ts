@@ -24,6 +24,7 @@ export const COMMENT: XtMatch<CommentMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ text }) => ` --comment ${quoteArg(text)}`,
   print: ({ text }) => ` /* ${text} */`,
   run: () => null,

@@ -74,6 +74,7 @@ export const CONNBYTES: XtMatch<ConnbytesMatch> = {
       finish: () => spec,
     };
   },
+  reads: () => "content",
   save: (spec) => `${rangeText(spec, "--")} --connbytes-mode ${spec.mode} --connbytes-dir ${spec.direction}`,
   print: (spec) => `${rangeText(spec, "")} connbytes mode ${spec.mode} connbytes direction ${spec.direction}`,
   start: (_, ns) => {

@@ -56,6 +56,7 @@ export const CONNLABEL: XtMatch<ConnlabelMatch> = {
       finish: () => spec,
     };
   },
+  reads: ({ set }) => (set ? undefined : "path"),
   save: ({ bit, set, invert }) => `${not(invert)} --label "${bit}"${set ? " --set" : ""}`,
   print: ({ bit, set, invert }) => ` connlabel${not(invert)} ${bit}${set ? " set" : ""}`,
   check: ({ bit }) => {

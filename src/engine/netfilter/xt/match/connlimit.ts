@@ -117,6 +117,8 @@ export const CONNLIMIT: XtMatch<ConnlimitMatch> = {
           : { name: "connlimit", limit, upto, bits, side },
     };
   },
+  reads: () => "history",
+  whenQuiet: ({ limit, upto }) => limit < 1 !== upto,
   save: ({ limit, upto, bits, side }) =>
     ` --connlimit-${upto ? "upto" : "above"} ${limit} --connlimit-mask ${bits} --connlimit-${side}`,
   print: ({ limit, upto, bits, side }) =>

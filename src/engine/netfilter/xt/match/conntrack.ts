@@ -257,6 +257,7 @@ export const CONNTRACK: XtMatch<ConntrackMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "tuple",
   save: (spec) => formatOptions(spec, "--", true),
   print: (spec, numeric) => formatOptions(spec, "", numeric),
   start: (_, ns) => conntrackEnable(ns),

@@ -24,6 +24,7 @@ export const CPU: XtMatch<CpuMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ cpu, invert }) => `${not(invert)} --cpu ${cpu}`,
   print: ({ cpu, invert }) => ` cpu ${invert ? "! " : ""}${cpu}`,
   run: ({ cpu, invert }) => {

@@ -121,6 +121,7 @@ export const DCCP: XtMatch<DccpMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ flags, invert, sports, dports, types, option }) => {
     const words = (bit: number, text: string): string =>
       (flags & bit) === 0 ? "" : `${not((invert & bit) !== 0)} --${text}`;

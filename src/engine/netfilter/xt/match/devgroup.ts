@@ -57,6 +57,7 @@ export const DEVGROUP: XtMatch<DevgroupMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: (spec) => formatOptions(spec, "--", NAMES),
   print: (spec, numeric) => formatOptions(spec, "", numeric ? null : NAMES),
   check: ({ src, dst }, { hooks }) => {

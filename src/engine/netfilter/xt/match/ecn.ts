@@ -52,6 +52,7 @@ export const ECN_MATCH: XtMatch<EcnMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "client",
   save: ({ flags, notFlags, ect, notEct }) =>
     ((flags & TCP_ECE) === 0 ? "" : `${not((notFlags & TCP_ECE) !== 0)} --ecn-tcp-ece`) +
     ((flags & TCP_CWR) === 0 ? "" : `${not((notFlags & TCP_CWR) !== 0)} --ecn-tcp-cwr`) +

@@ -96,6 +96,8 @@ export const HASHLIMIT: XtMatch<HashlimitMatch> = {
       finish: () => ({ name: "hashlimit", config: parser.finish(), table }),
     };
   },
+  reads: () => "history",
+  whenQuiet: ({ config }) => !config.above,
   save: ({ config, table }) =>
     ` --hashlimit-${config.above ? "above" : "upto"}${configText(config, "--hashlimit-", table)}`,
   print: ({ config }) => ` limit: ${config.above ? "above" : "up to"}${configText(config, "", null)}`,

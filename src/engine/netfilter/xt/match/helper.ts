@@ -29,6 +29,7 @@ export const HELPER: XtMatch<HelperMatch> = {
     };
   },
   pure: true,
+  reads: () => "path",
   save: ({ helper, invert }) => `${not(invert)} --helper ${quoteArg(helper)}`,
   print: ({ helper, invert }) => ` helper match ${invert ? "! " : ""}"${helper}"`,
   start: (_, ns) => conntrackEnable(ns),

@@ -130,6 +130,7 @@ export const ICMP: XtMatch<IcmpMatch> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: (spec) => `${not(spec.invert)} --icmp-type ${typeText(spec)}`,
   print: ({ type, codes: [low, high], invert }, numeric) => {
     const found = ICMP_NAMES.find((entry) => entry[1] === type && entry[2] === low && entry[3] === high);

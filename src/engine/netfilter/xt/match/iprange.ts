@@ -69,6 +69,7 @@ export const IPRANGE: XtMatch<IprangeMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "tuple",
   save: ({ src, dst, invertSrc, invertDst }) =>
     (src === null ? "" : `${not(invertSrc)} --src-range ${rangeText(src)}`) +
     (dst === null ? "" : `${not(invertDst)} --dst-range ${rangeText(dst)}`),

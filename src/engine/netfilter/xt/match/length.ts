@@ -25,6 +25,7 @@ export const LENGTH: XtMatch<LengthMatch> = {
     };
   },
   pure: true,
+  reads: () => "content",
   save: ({ range, invert }) => `${not(invert)} --length ${rangeText(range)}`,
   print: ({ range, invert }) => ` length ${invert ? "!" : ""}${rangeText(range)}`,
   run:

@@ -113,6 +113,8 @@ export const LIMIT: XtMatch<LimitMatch> = {
       finish: () => ({ name: "limit", avg, burst }),
     };
   },
+  reads: () => "history",
+  whenQuiet: () => true,
   save: ({ avg, burst }) =>
     ` --limit ${rateText(avg)}${burst === DEFAULT_BURST ? "" : ` --limit-burst ${burst}`}`,
   print: ({ avg, burst }) => ` limit: avg ${rateText(avg)} burst ${burst}`,

@@ -30,6 +30,7 @@ export const MAC: XtMatch<MacMatch> = {
     };
   },
   pure: true,
+  reads: () => "client",
   save: ({ hi, lo, invert }) => `${not(invert)} --mac-source ${formatMac(hi, lo)}`,
   print: ({ hi, lo, invert }) => ` MAC ${invert ? "! " : ""}${formatMac(hi, lo)}`,
   check: (_, ctx) => forbidHooks(ctx, OUT | POST, "mac"),

@@ -40,6 +40,7 @@ function markMatch<N extends "mark" | "connmark">(
     },
     pure: true,
     cacheable: true,
+    reads: () => "path",
     save: (spec) => `${not(spec.invert)} --mark ${markText(spec)}`,
     print: (spec) =>
       name === "mark"

@@ -89,6 +89,7 @@ export const MULTIPORT: XtMatch<MultiportMatch> = {
     };
   },
   cacheable: true,
+  reads: () => "tuple",
   save: ({ which, ranges, invert }) => `${not(invert)} --${which} ${ranges.map(rangeText).join(",")}`,
   print: ({ which, ranges, invert }, numeric, { proto }) => {
     const port = (value: number): string => portText(value, protocolName(proto) as ServiceProto, numeric);

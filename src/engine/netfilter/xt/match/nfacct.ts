@@ -29,6 +29,7 @@ export const NFACCT: XtMatch<NfacctMatch> = {
       finish: () => ({ name: "nfacct", object }),
     };
   },
+  reads: () => "path",
   save: ({ object }) => ` --nfacct-name  ${quoteArg(object)}`,
   print: ({ object }) => ` nfacct-name  ${quoteArg(object)}`,
   check: ({ object }, { ns }) => {

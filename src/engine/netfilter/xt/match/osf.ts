@@ -41,6 +41,7 @@ export const OSF: XtMatch<OsfMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "content",
   save: ({ genre, invert, ttl, log }) =>
     `${not(invert)} --genre ${genre}` +
     (ttl === null ? "" : ` --ttl ${ttl}`) +

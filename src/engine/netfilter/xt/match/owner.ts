@@ -101,6 +101,7 @@ export const OWNER: XtMatch<OwnerMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: (spec) =>
     formatOptions(spec, ["--socket-exists", "--uid-owner", "--gid-owner", "--suppl-groups"], true),
   print: (spec, numeric) =>

@@ -82,6 +82,7 @@ export const PHYSDEV: XtMatch<PhysdevMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: formatOptions,
   print: (spec) => ` PHYSDEV match${formatOptions(spec)}`,
   check: ({ flags, invert }, ctx) => {

@@ -41,6 +41,7 @@ export const PKTTYPE: XtMatch<PkttypeMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ type, invert }) => `${not(invert)} --pkt-type ${NAMES[type]}`,
   print: ({ type, invert }) => ` PKTTYPE ${invert ? "!=" : "="} ${NAMES[type]}`,
   run:

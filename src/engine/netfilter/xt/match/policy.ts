@@ -51,6 +51,7 @@ export const POLICY: XtMatch<PolicyMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ dir, pol }) => ` --dir ${dir} --pol ${pol}`,
   print: ({ dir, pol }) => ` policy match dir ${dir} pol ${pol}`,
   check: ({ dir }, ctx) =>

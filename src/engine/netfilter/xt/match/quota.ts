@@ -23,6 +23,8 @@ export const QUOTA: XtMatch<QuotaMatch> = {
       finish: () => spec,
     };
   },
+  reads: () => "history",
+  whenQuiet: ({ bytes, invert }) => bytes > 0 !== invert,
   save: ({ bytes, invert }) => `${not(invert)} --quota ${u64Text(bytes)}`,
   print: ({ bytes }) => ` quota: ${u64Text(bytes)} bytes`,
   run: ({ bytes, invert }) => {

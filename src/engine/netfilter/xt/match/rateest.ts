@@ -212,6 +212,7 @@ export const RATEEST_MATCH: XtMatch<RateestMatch> = {
     { name: "rateest-pps", arg: false, invert: true, multi: true, alias: "rateest-pps2" },
   ],
   open: () => new RateestParser(),
+  reads: () => "history",
   save,
   print,
   sharedKeys: ({ first, second }) => [estimatorKey(first.estimator), estimatorKey(second.estimator)],

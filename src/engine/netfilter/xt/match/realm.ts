@@ -32,6 +32,7 @@ export const REALM: XtMatch<RealmMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ realm, mask, invert }) => `${not(invert)} --realm ${namedMaskText(realm, mask, NAMES)}`,
   print: ({ realm, mask, invert }, numeric) =>
     `${not(invert)} realm ${namedMaskText(realm, mask, numeric ? null : NAMES)}`,

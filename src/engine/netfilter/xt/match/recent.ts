@@ -156,6 +156,7 @@ export const RECENT: XtMatch<RecentMatch> = {
     { name: "mask", arg: true },
   ],
   open: (family) => new RecentParser(family),
+  reads: () => "history",
   save: (spec) =>
     `${not(spec.invert)} --${spec.op}` +
     (spec.seconds === 0 ? "" : ` --seconds ${spec.seconds | 0}`) +

@@ -70,6 +70,7 @@ export const RPFILTER: XtMatch<RpfilterMatch> = {
     };
   },
   pure: true,
+  reads: () => "path",
   save: ({ flags }) => formatOptions(flags, "--"),
   print: ({ flags }) => ` rpfilter${formatOptions(flags, "")}`,
   check: (_, ctx) => {

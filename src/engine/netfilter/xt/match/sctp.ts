@@ -122,6 +122,7 @@ export const SCTP: XtMatch<SctpMatch> = {
   open: () => new SctpParser(),
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ flags, invert, sports, dports, chunks }) =>
     ((flags & SPORT) === 0 ? "" : `${not((invert & SPORT) !== 0)} --sport ${rangeText(sports)}`) +
     ((flags & DPORT) === 0 ? "" : `${not((invert & DPORT) !== 0)} --dport ${rangeText(dports)}`) +

@@ -110,6 +110,7 @@ export const SET_MATCH: XtMatch<SetMatch> = {
     ...COUNTER_OPTIONS.map((name) => ({ name, arg: true, invert: true, multi: true })),
   ],
   open: () => new SetMatchParser(),
+  reads: ({ packets, bytes }) => (packets === null && bytes === null ? "tuple" : undefined),
   save: (spec) => formatOptions(spec, "--"),
   print: (spec) => formatOptions(spec, ""),
   run: (spec, ns) => {

@@ -60,6 +60,7 @@ function spiMatch<N extends "esp" | "ah" | "ipcomp">(
     },
     pure: true,
     cacheable: true,
+    reads: () => "path",
     save: ({ spis, invert, reserved }) =>
       (spis[0] === 0 && spis[1] === ANY[1] ? "" : `${not(invert)} --${option} ${rangeText(spis)}`) +
       (reserved ? " --compres" : ""),

@@ -38,6 +38,7 @@ export const STATE: XtMatch<StateMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "path",
   save: ({ states, invert }) => `${not(invert)} --state ${bitNames(states, NAMES)}`,
   print: ({ states, invert }) => `${not(invert)} state ${bitNames(states, NAMES)}`,
   start: (_, ns) => conntrackEnable(ns),

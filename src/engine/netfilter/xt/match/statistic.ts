@@ -87,6 +87,7 @@ export const STATISTIC: XtMatch<StatisticMatch> = {
       },
     };
   },
+  reads: () => "history",
   save: (spec) =>
     spec.mode === "random"
       ? ` --mode random${not(spec.invert)} --probability ${probabilityText(spec)}`

@@ -99,6 +99,7 @@ export const STRING: XtMatch<StringMatch> = {
   order: ["from", "to", "algo", "icase", "string", "hex-string"],
   open: () => new StringParser(),
   pure: true,
+  reads: () => "content",
   save: ({ pattern, algo, from, to, ignoreCase, invert }) => {
     const [text, isHex] = patternText(pattern);
     return (

@@ -157,6 +157,7 @@ export const TCP: XtMatch<TcpMatch> = {
   ],
   open: () => new TcpParser(),
   cacheable: true,
+  reads: ({ option }) => (option === 0 ? "tuple" : "content"),
   save: ({ sports, dports, option, flagMask, flagCmp, invert }) => {
     const flags =
       flagMask === 0 && (invert & INV_FLAGS) === 0

@@ -47,6 +47,7 @@ export const TCPMSS_MATCH: XtMatch<TcpmssMatch> = {
       finish: () => spec,
     };
   },
+  reads: () => "client",
   save: ({ range, invert }) => `${not(invert)} --mss ${rangeText(range)}`,
   print: ({ range, invert }) => ` tcpmss match ${invert ? "!" : ""}${rangeText(range)}`,
   check: (_, ctx) => requireProtocol(ctx, IPPROTO_TCP, "tcpmss"),

@@ -191,6 +191,7 @@ export const TIME: XtMatch<TimeMatch> = {
           : spec,
     };
   },
+  reads: () => "clock",
   save: (spec) =>
     (hasDayTime(spec)
       ? ` --timestart ${clockText(spec.dayStart)} --timestop ${clockText(spec.dayStop)}`

@@ -36,6 +36,7 @@ export const TOS_MATCH: XtMatch<TosMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "client",
   save: ({ tos, mask, invert }) => `${not(invert)} --tos ${hexByte(tos)}/${hexByte(mask)}`,
   print: ({ tos, mask, invert }, numeric) => {
     const name = numeric ? null : tosName(tos, mask);
@@ -66,6 +67,7 @@ export const DSCP_MATCH: XtMatch<DscpMatch> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "client",
   save: ({ dscp, invert }) => `${not(invert)} --dscp ${hexByte(dscp)}`,
   print: ({ dscp, invert }) => ` DSCP match ${invert ? "!" : ""}${hexByte(dscp)}`,
   run:

@@ -45,6 +45,7 @@ function hopsMatch<N extends "ttl" | "hl">(name: N, family: Family, missing: str
     },
     pure: true,
     cacheable: true,
+    reads: () => "client",
     save: ({ op, hops }) => `${op === "ne" ? ` ! --${eq}` : ` --${name}-${op}`} ${hops}`,
     print: ({ op, hops }) => ` ${title} match ${title} ${SIGNS[op]} ${hops}`,
     run:

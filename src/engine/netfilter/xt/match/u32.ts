@@ -71,6 +71,7 @@ export const U32: XtMatch<U32Match> = {
   },
   pure: true,
   cacheable: true,
+  reads: () => "content",
   save: ({ tests, invert }) => `${not(invert)} --u32 "${u32Text(tests)}"`,
   print: ({ tests, invert }) => ` u32 ${invert ? "! " : ""}"${u32Text(tests)}"`,
   run:

@@ -45,6 +45,7 @@ export const UDP: XtMatch<UdpMatch> = {
     };
   },
   cacheable: true,
+  reads: () => "tuple",
   save: ({ sports, dports, invert }) =>
     savePorts("sport", sports, (invert & INV_SPORT) !== 0) +
     savePorts("dport", dports, (invert & INV_DPORT) !== 0),

@@ -16,6 +16,7 @@ export const CHECKSUM: XtTarget<ChecksumTarget> = {
   options: [{ name: "checksum-fill", arg: false, mandatory: true }],
   open: () => ({ parse: () => {}, finish: () => ({ name: "CHECKSUM" }) }),
   cacheable: true,
+  reads: () => "path",
   save: () => " --checksum-fill",
   print: () => " CHECKSUM fill",
   table: "mangle",

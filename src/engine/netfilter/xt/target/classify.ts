@@ -31,6 +31,7 @@ export const CLASSIFY: XtTarget<ClassifyTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ major, minor }) => ` --set-class ${hex4(major)}:${hex4(minor)}`,
   print: ({ major, minor }) => ` CLASSIFY set ${major.toString(16)}:${minor.toString(16)}`,
   hooks: OUT | FWD | POST,

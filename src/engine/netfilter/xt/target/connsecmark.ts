@@ -32,6 +32,7 @@ export const CONNSECMARK: XtTarget<ConnsecmarkTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ mode }) => ` --${mode}`,
   print: ({ mode }) => ` CONNSECMARK ${mode}`,
   check: (_, ctx) => requireSecurityTable(ctx, "CONNSECMARK"),

@@ -160,6 +160,7 @@ export const CT: XtTarget<CtTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: (spec) => formatOptions(spec, "--"),
   print: (spec) => ` CT${formatOptions(spec, "")}`,
   check: ({ notrack, helper, timeout }, { proto }) => {
@@ -184,6 +185,7 @@ export const NOTRACK: XtTarget<NotrackTarget> = {
   options: [],
   open: () => ({ parse: () => {}, finish: () => ({ name: "NOTRACK" }) }),
   cacheable: true,
+  reads: () => "path",
   save: () => "",
   print: () => " NOTRACK",
   listedAs: "CT",

@@ -63,6 +63,7 @@ export const ECN: XtTarget<EcnTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ mask, flags, ect }) => {
     if (mask === BOTH && flags === 0) return " --ecn-tcp-remove";
     return (

@@ -36,6 +36,7 @@ export const IDLETIMER: XtTarget<IdletimerTarget> = {
     };
   },
   cacheable: true,
+  onlyLogs: true,
   save: ({ seconds, label, alarm }) => ` --timeout ${seconds} --label ${label}${alarm ? " --alarm" : ""}`,
   print: ({ seconds, label, alarm }) => ` timeout:${seconds} label:${label}${alarm ? " alarm" : ""}`,
   check: ({ seconds, label }) => {

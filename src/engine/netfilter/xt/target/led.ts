@@ -45,6 +45,7 @@ export const LED: XtTarget<LedTarget> = {
     };
   },
   cacheable: true,
+  onlyLogs: true,
   save: ({ trigger, delay: ms, alwaysBlink }) =>
     ` --led-trigger-id ${quoted(trigger)}` +
     (ms > 0 ? ` --led-delay ${ms}` : ms === -1 ? " --led-delay inf" : "") +

@@ -77,6 +77,7 @@ export const LOG: XtTarget<LogTarget> = {
       finish: () => spec,
     };
   },
+  onlyLogs: true,
   save: ({ level, prefix, flags }) =>
     (prefix === "" ? "" : ` --log-prefix ${quoteArg(prefix)}`) +
     (level === DEFAULT_LEVEL ? "" : ` --log-level ${level}`) +

@@ -71,6 +71,7 @@ export const MARK: XtTarget<MarkTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ mark, mask }) => ` --set-xmark ${hex(mark)}/${hex(mask)}`,
   print: ({ mark, mask }) => ` MARK ${markChange(mark, mask)}`,
   run:
@@ -168,6 +169,7 @@ export const CONNMARK: XtTarget<ConnmarkTarget> = {
   order: ["set-mark", "save-mark", "restore-mark", ...MARK_ORDER.slice(1), "ctmask", "nfmask", "mask"],
   open: () => new ConnmarkParser(),
   cacheable: true,
+  reads: () => "path",
   save: (spec) =>
     (spec.mode === "set"
       ? ` --set-xmark ${hex(spec.mark)}/${hex(spec.ctMask)}`

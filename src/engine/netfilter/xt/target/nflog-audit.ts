@@ -74,6 +74,7 @@ export const NFLOG: XtTarget<NflogTarget> = {
     };
   },
   cacheable: true,
+  onlyLogs: true,
   save: (spec) => nflogText(spec, "--"),
   print: (spec) => nflogText(spec, ""),
   run: () => () => XT_CONTINUE,
@@ -96,6 +97,7 @@ export const AUDIT: XtTarget<AuditTarget> = {
     };
   },
   cacheable: true,
+  onlyLogs: true,
   save: ({ type }) => ` --type ${type}`,
   print: ({ type }) => ` AUDIT ${type}`,
   run: () => () => XT_CONTINUE,

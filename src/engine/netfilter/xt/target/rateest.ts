@@ -86,6 +86,7 @@ export const RATEEST: XtTarget<RateestTarget> = {
       },
     };
   },
+  onlyLogs: true,
   save: (spec) => formatOptions(spec, "--rateest-"),
   print: (spec) => formatOptions(spec, ""),
   sharedKeys: ({ estimator }) => estimatorKey(estimator),

@@ -33,6 +33,7 @@ export const SECMARK: XtTarget<SecmarkTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ context }) => ` --selctx ${context}`,
   print: ({ context }) => ` SECMARK selctx ${context}`,
   check: ({ context }, ctx) => {

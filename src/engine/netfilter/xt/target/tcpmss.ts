@@ -48,6 +48,7 @@ export const TCPMSS: XtTarget<TcpmssTarget> = {
           : { name: "TCPMSS", mss },
     };
   },
+  reads: () => "path",
   save: ({ mss }) => (mss === CLAMP ? " --clamp-mss-to-pmtu" : ` --set-mss ${mss}`),
   print: ({ mss }) => (mss === CLAMP ? " TCPMSS clamp to PMTU" : ` TCPMSS set ${mss}`),
   check: ({ mss }, ctx) => {

@@ -77,6 +77,7 @@ export const TCPOPTSTRIP: XtTarget<TcpoptstripTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ options }) => (options.length === 0 ? "" : ` --strip-options ${options.join(",")}`),
   print: ({ options }, numeric) => {
     const nameOf = (option: number): string | number =>

@@ -65,6 +65,7 @@ export const TOS: XtTarget<TosTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ tos, mask }) => ` --set-tos ${hexByte(tos)}/${hexByte(mask)}`,
   print: tosText,
   table: "mangle",
@@ -94,6 +95,7 @@ export const DSCP: XtTarget<DscpTarget> = {
     };
   },
   cacheable: true,
+  reads: () => "path",
   save: ({ dscp }) => ` --set-dscp ${hexByte(dscp)}`,
   print: ({ dscp }) => ` DSCP set ${hexByte(dscp)}`,
   table: "mangle",

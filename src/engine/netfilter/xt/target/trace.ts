@@ -10,6 +10,7 @@ export const TRACE: XtTarget<TraceTarget> = {
   family: "both",
   options: [],
   open: () => ({ parse: () => {}, finish: () => ({ name: "TRACE" }) }),
+  onlyLogs: true,
   save: () => "",
   print: () => "",
   table: "raw",

@@ -48,6 +48,7 @@ function hopsTarget<N extends "TTL" | "HL">(name: N, family: Family): XtTarget<H
       };
     },
     cacheable: true,
+    reads: () => "path",
     save: ({ mode, hops }) => ` --${prefix}${mode} ${hops}`,
     print: ({ mode, hops }) => ` ${name} ${MODE_TEXTS[mode]} ${hops}`,
     table: "mangle",
