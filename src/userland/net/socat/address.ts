@@ -1,6 +1,7 @@
 /** Parses the addresses of `socat` 1.7.4: `TYPE:PARAMETERS,OPTION,OPTION=VALUE`. */
 
 import type { PmtuDiscovery } from "../../../engine/ipv4/sock.ts";
+import { SEC } from "../../../engine/sim/sim.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { rejectIp6 } from "../../../host/ipv6.ts";
 import type { KeepAlive } from "../../../host/socket.ts";
@@ -30,6 +31,8 @@ export interface SocketOptions {
   /** Whether TCP keepalive is on. `keepAlive` holds its timers. */
   useKeepAlive: boolean;
   keepAlive: KeepAlive;
+  /** The time limit of a TCP connection attempt, in ns. */
+  connectTimeoutNs?: number;
 }
 
 export type Address =
@@ -162,6 +165,7 @@ function socketOptions(options: readonly string[]): SocketOptions {
     else if ((name === "linger" || name === "so-linger") && value === "0") found.reset = true;
     else if (name === "tos" || name === "ip-tos") found.tos = Number(value);
     else if (name === "so-bindtodevice" || name === "interface" || name === "if") found.device = value;
+    else if (name === "connect-timeout") found.connectTimeoutNs = durationOf(option, value);
     else if (name === "fork") found.fork = true;
     else if (name === "shut-none") found.staysOpen = true;
     else if (name === "nodelay" || name === "tcp-nodelay") found.noDelay = true;
@@ -171,6 +175,13 @@ function socketOptions(options: readonly string[]): SocketOptions {
     else if (!IGNORED_OPTIONS.has(name)) throw new NotModelledError(`socat option ${option}`);
   }
   return found;
+}
+
+function durationOf(option: string, value: string): number {
+  if (!option.includes("=")) throw usage(`option "${option}": value required`);
+  const seconds = Number.parseFloat(value);
+  if (Number.isNaN(seconds)) throw usage(`parseopts(): missing numerical value of option "${option}"`);
+  return Math.round(seconds * SEC);
 }
 
 function addressOf(text: string): number {

@@ -55,7 +55,12 @@ export function* openEndpoint(
   try {
     return yield* connect(address, addr, process);
   } catch (error) {
-    throw failedCall(`connect(5, AF=2 ${formatIp4(addr)}:${address.port}, 16)`, error);
+    const peer = `AF=2 ${formatIp4(addr)}:${address.port}`;
+    const isExpired =
+      address.options.connectTimeoutNs !== undefined &&
+      error instanceof SysError &&
+      error.code === "ETIMEDOUT";
+    throw failedCall(isExpired ? `connecting to ${peer}` : `connect(5, ${peer}, 16)`, error);
   }
 }
 
@@ -85,6 +90,7 @@ function* connect({ kind, port, options }: Remote, addr: number, process: Proces
     tos,
     ttl,
     noDelay,
+    ...(options.connectTimeoutNs === undefined ? {} : { timeoutNs: options.connectTimeoutNs }),
     ...(useKeepAlive ? { keepAlive } : {}),
   });
   sk.lingerReset = options.reset;
