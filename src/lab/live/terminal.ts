@@ -6,6 +6,7 @@ import type { Process } from "../../host/process.ts";
 import type { Child } from "../../userland/shell/runtime/context.ts";
 import type { ShellState } from "../../userland/shell/runtime/state.ts";
 import type { Io, Sink } from "../../userland/shell/runtime/streams.ts";
+import { checkOutput, MAX_OUTPUT } from "../../userland/shell/runtime/streams.ts";
 import type { Tty } from "../../userland/shell/runtime/tty.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { joinedText } from "../../util/utf8.ts";
@@ -30,6 +31,7 @@ export class Terminal {
   };
   readonly out: Sink & { columns?: number } = {
     write: (text) => {
+      this.checkRoom(text);
       this.stdout += text;
       this.text += text;
       this.listener?.(text, false);
@@ -37,11 +39,19 @@ export class Terminal {
   };
   readonly err: Sink = {
     write: (text) => {
+      this.checkRoom(text);
       this.stderr += text;
       this.text += text;
       this.listener?.(text, true);
     },
   };
+
+  /** Throws LimitError past the output limit. The output is dropped first, so that the error can be printed. */
+  private checkRoom(text: string): void {
+    const length = this.text.length + text.length;
+    if (length > MAX_OUTPUT) this.take(0);
+    checkOutput(length);
+  }
 
   /** Echoes keyboard input, which appears on the screen but not in stdout or stderr. */
   echo(text: string): void {

@@ -10,7 +10,6 @@ import {
   lastValue,
   type Options,
   output,
-  recordsOf,
   type StreamUtility,
   textsOf,
   type Utility,
@@ -66,10 +65,18 @@ function eachFile(
 
 const endOf = ({ flags }: Options): string => (flags.has("z") ? "\0" : "\n");
 
-/** Splits text into records that keep their terminators. The last may have none. */
-function withEnds(text: string, end: string): string[] {
-  const records = recordsOf(text, end);
-  return records.map((record, i) => (i < records.length - 1 || text.endsWith(end) ? record + end : record));
+/** Returns the offset after the first `count` records. The last record may have no terminator. */
+function afterFirst(text: string, end: string, count: number): number {
+  let at = 0;
+  for (let i = 0; i < count && at < text.length; i++) at = text.indexOf(end, at) + 1 || text.length;
+  return at;
+}
+
+/** Returns the offset of the last `count` records. */
+function beforeLast(text: string, end: string, count: number): number {
+  let at = text.length;
+  for (let i = 0; i < count && at > 0; i++) at = at === 1 ? 0 : text.lastIndexOf(end, at - 2) + 1;
+  return at;
 }
 
 const LONG = {
@@ -90,8 +97,8 @@ export const head: Utility = (argv, context) => {
   const lines = bytes === undefined ? countOf("head", lastValue(options, "n") ?? "10") : 0;
   return eachFile("head", options, context, (text) => {
     if (bytes === undefined) {
-      const wanted = Object.is(lines, -0) ? undefined : lines;
-      return withEnds(text, endOf(options)).slice(0, wanted).join("");
+      const offset = lines < 0 || Object.is(lines, -0) ? beforeLast : afterFirst;
+      return text.slice(0, offset(text, endOf(options), Math.abs(lines)));
     }
     const wanted = countOf("head", bytes, "bytes");
     checkInfiniteRead("head", wanted, text.length);
@@ -156,8 +163,9 @@ export const tail: Utility = (argv, context) => {
     }
     const wanted = lastValue(options, "n") ?? "10";
     const count = Math.abs(countOf("tail", wanted));
-    const lines = withEnds(text, endOf(options));
-    if (wanted.startsWith("+")) return lines.slice(Math.max(0, count - 1)).join("");
-    return count === 0 ? "" : lines.slice(-count).join("");
+    const end = endOf(options);
+    return text.slice(
+      wanted.startsWith("+") ? afterFirst(text, end, count - 1) : beforeLast(text, end, count),
+    );
   });
 };

@@ -5,6 +5,7 @@
 
 import { NotModelledError, SysError, strerror, UsageError } from "../../util/errors.ts";
 import type { Dialect } from "../command/dialect.ts";
+import { LimitError, MAX_TEXT } from "../command/limits.ts";
 import type { FileKind, ToolOutput } from "../command/tool.ts";
 
 export interface UtilityContext {
@@ -70,11 +71,18 @@ export class ByLine implements Streaming {
   }
 
   feed(text: string): string {
+    if (!text.includes("\n")) {
+      if (this.rest.length + text.length > MAX_TEXT)
+        throw new LimitError(`a line of more than ${MAX_TEXT >> 20} MiB`);
+      this.rest += text;
+      return "";
+    }
     const lines = (this.rest + text).split("\n");
     this.rest = lines.pop()!;
-    let printed = "";
-    for (let i = 0; i < lines.length && !this.done; i++) printed += this.line(lines[i], this, "\n");
-    return printed;
+    // Appending to a string would keep a node of 32 bytes for each line.
+    const printed: string[] = [];
+    for (let i = 0; i < lines.length && !this.done; i++) printed.push(this.line(lines[i], this, "\n"));
+    return printed.join("");
   }
 
   end(): ToolOutput {

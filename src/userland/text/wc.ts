@@ -6,13 +6,20 @@ import { getopt, joinLines, output, textsOf, type Utility, type UtilityContext }
 const columnsOf = (line: string): number =>
   [...line].reduce((at, letter) => (letter === "\t" ? at + 8 - (at % 8) : at + 1), 0);
 
+/** Counts the matches of a global pattern without keeping them. */
+function occurrences(text: string, pattern: RegExp): number {
+  let count = 0;
+  while (pattern.test(text)) count++;
+  return count;
+}
+
 /** The counts, in output order. */
 const COUNTS: readonly (readonly [letter: string, count: (text: string) => number])[] = [
-  ["l", (text) => text.split("\n").length - 1],
-  ["w", (text) => text.split(/\s+/).filter((word) => word !== "").length],
-  ["m", (text) => [...text].length],
+  ["l", (text) => occurrences(text, /\n/g)],
+  ["w", (text) => occurrences(text, /\S+/g)],
+  ["m", (text) => text.length - occurrences(text, /[\u{10000}-\u{10ffff}]/gu)],
   ["c", (text) => utf8Encode(text).length],
-  ["L", (text) => Math.max(...text.split("\n").map(columnsOf))],
+  ["L", (text) => text.split("\n").reduce((most, line) => Math.max(most, columnsOf(line)), 0)],
 ];
 
 /**

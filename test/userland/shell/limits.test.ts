@@ -25,6 +25,12 @@ test.each([
   ],
   ["brace expansion", "echo {1..40}{1..400}{1..400}", "more than 1000000 words"],
   ["string growth", "t=ab; while :; do t+=$t; done", "t: more than 64 MiB in a variable"],
+  ["terminal output", "yes $(seq 99) | head -n 999999999", "more than 64 MiB of output"],
+  [
+    "line growth",
+    'x=$(printf %99999s); while :; do echo -n "$x"; done | grep y',
+    "a line of more than 64 MiB",
+  ],
   ["forking", "b() { b & b & wait; }; b", "the command was stopped"],
   ["recursion in a pipe", "g() { g | cat | g; }; g", "the command was stopped"],
 ])("a limit stops unbounded %s", (_name, command, message) => {

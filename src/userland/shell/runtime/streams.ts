@@ -153,8 +153,9 @@ export class Input {
     while (at < 0) {
       const part = yield* this.chunk();
       if (part === null) return { text, ended: false };
+      checkOutput(text.length + part.length);
       text += part;
-      at = text.indexOf(end);
+      if (part.includes(end.slice(-1))) at = text.indexOf(end);
     }
     this.text = text.slice(at + end.length);
     return { text: text.slice(0, at), ended: true };
