@@ -84,11 +84,22 @@ function bracketEnd(pattern: string, start: number): number {
   return -1;
 }
 
+/** A character class, or a character with an optional end of its range. */
+const BRACKET_ITEM = /\[:(\w+):\]|\\?(.)(?:-\\?(.))?/gs;
+
 function bracket(inside: string): string {
   const negated = /^[!^]/.test(inside);
-  const body = (negated ? inside.slice(1) : inside)
-    .replace(/\\([^-])/g, "$1")
-    .replace(/\\(?!-)|[\]^]|\[(?!:)/g, "\\$&")
-    .replace(/\[:(\w+):\\?\]/g, (_, name: string) => CLASSES[name] ?? "");
+  const literal = (c: string): string => c.replace(/[-\\[\]^]/, "\\$&");
+  const body = (negated ? inside.slice(1) : inside).replace(
+    BRACKET_ITEM,
+    (_, name: string | undefined, from: string, to: string | undefined) => {
+      if (name !== undefined) return Object.hasOwn(CLASSES, name) ? CLASSES[name] : "";
+      if (to === undefined) return literal(from);
+      // A descending range matches nothing.
+      return from > to ? "" : `${literal(from)}-${literal(to)}`;
+    },
+  );
+  // RE2 has no empty class.
+  if (body === "") return negated ? "[\\s\\S]" : "[^\\s\\S]";
   return `[${negated ? "^" : ""}${body}]`;
 }

@@ -225,7 +225,13 @@ const byName = (kills: boolean): Builtin =>
       },
     );
     const [pattern = ""] = operands;
-    const regex = new RegExp(flags.has("x") ? `^(?:${pattern})$` : pattern);
+    let regex: RegExp;
+    try {
+      regex = new RegExp(flags.has("x") ? `^(?:${pattern})$` : pattern);
+    } catch {
+      io.err.write(`${name}: regex error: Invalid regular expression\n`);
+      return 2;
+    }
     const selects = (letter: string, of: string[]): boolean =>
       values.get(letter)?.every((value) => value.split(",").some((one) => of.includes(one))) ?? true;
     const matching = processRows(shell).filter(

@@ -50,7 +50,7 @@ const exit = syncBuiltin((shell, argv, io) => {
     io.err.write(`${shell.prefix()}exit: ${what}\n`);
     throw new ShellFlow("exit", 2);
   }
-  throw new ShellFlow("exit", status(shell, argv));
+  throw new ShellFlow("exit", (argv.length === 0 ? shell.state.exitStatus : null) ?? status(shell, argv));
 });
 
 const leaveFunction = syncBuiltin((shell, argv, io) => {

@@ -8,6 +8,7 @@ import { ShellFlow } from "../runtime/context.ts";
 import { FileSink, type Io } from "../runtime/streams.ts";
 import type { Command, Script, SimpleCommand, Word } from "../syntax/ast.ts";
 import { evaluateCondition } from "./conditions.ts";
+import { pollingPause } from "./polling.ts";
 import type { Shell } from "./shell.ts";
 
 /** Limits iterations, because a loop that never blocks would stop virtual time. */
@@ -111,8 +112,10 @@ function* cFor(shell: Shell, command: Loop<"cfor">, io: Io): Coroutine<number> {
   };
   yield* value(command.start);
   state.status = 0;
+  const pause = pollingPause(shell, command.test, command.body, io);
   for (let iterations = 0; (yield* value(command.test)) !== 0n; iterations++) {
     checkIterations(iterations);
+    yield* pause();
     if (!(yield* runIteration(shell, command.body, io))) break;
     yield* value(command.step);
   }
@@ -121,8 +124,10 @@ function* cFor(shell: Shell, command: Loop<"cfor">, io: Io): Coroutine<number> {
 
 function* whileLoop(shell: Shell, command: Loop<"while">, io: Io): Coroutine<number> {
   let status = 0;
+  const pause = pollingPause(shell, command.condition, command.body, io);
   for (let iterations = 0; ; iterations++) {
     checkIterations(iterations);
+    yield* pause();
     let continues: boolean;
     try {
       continues = (yield* shell.test(command.condition, io)) !== command.until;

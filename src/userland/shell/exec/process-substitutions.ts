@@ -47,7 +47,7 @@ export class ProcessSubstitutions {
     else {
       const { files } = this.shell.context;
       const out = new TextSink();
-      yield* this.shell.subshell().run(script, { input: new Input(""), out, err: this.io.err });
+      yield* this.shell.subshell().run(script, { ...this.io, input: new Input(""), out });
       files.set(name, out.text);
       this.opened.push({ end: () => files.delete(name), child: null, reads });
     }
@@ -58,10 +58,10 @@ export class ProcessSubstitutions {
   output(script: Script): Input {
     const pipe = new Pipe();
     const input = new Input("", pipe);
-    const { err } = this.io;
+    const { err, more } = this.io;
     const child = this.shell.fork(function* (inner) {
       try {
-        return yield* inner.run(script, { input: new Input(""), out: pipe, err });
+        return yield* inner.run(script, { input: new Input(""), out: pipe, err, more });
       } finally {
         pipe.release();
       }

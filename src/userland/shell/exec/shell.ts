@@ -60,6 +60,7 @@ export class Shell implements RunningShell, ParameterContext {
   /** The shell's own standard error, before the command's redirections. */
   private ownErrors: Sink = new TextSink();
   private input = new Input("");
+  private more: Io["more"];
   private readonly processes = new ProcessSubstitutions(this);
 
   constructor(context: ShellContext, process: Process, state: ShellState) {
@@ -102,13 +103,14 @@ export class Shell implements RunningShell, ParameterContext {
     }
   }
 
-  /** Runs the EXIT trap. An `exit` in the trap overrides `status`. */
+  /** Runs the EXIT trap. An `exit N` in the trap overrides `status`. */
   *atExit(status: number, io: Io): Coroutine<number> {
     const { state } = this;
     const text = state.traps.get("EXIT");
     state.traps.delete("EXIT");
     state.status = status;
     if (text === undefined || text === "") return status;
+    state.exitStatus = status;
     try {
       yield* runTrapText(this, text, io, "exit trap");
     } catch (flow) {
@@ -344,6 +346,7 @@ export class Shell implements RunningShell, ParameterContext {
     this.errors = io.err;
     this.ownErrors = io.err;
     this.input = io.input;
+    this.more = io.more;
     if (command.kind === "simple") {
       const { state } = this;
       if (state.trapped !== "error") state.line = command.line;
@@ -394,7 +397,12 @@ export class Shell implements RunningShell, ParameterContext {
     const shell = this.subshell();
     if (!this.state.shellOptions.has("inherit_errexit")) shell.state.options.delete("e");
     shell.state.substitutions++;
-    this.state.status = yield* shell.run(script, { input: this.input, out, err: this.errors });
+    this.state.status = yield* shell.run(script, {
+      input: this.input,
+      out,
+      err: this.errors,
+      more: this.more,
+    });
     return out.text;
   }
 }

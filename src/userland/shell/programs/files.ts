@@ -1,6 +1,7 @@
 /** File commands of coreutils 9.1 (rm, mkdir, rmdir, truncate, mktemp) and the table of all file commands. */
 
 import { canonicalPath } from "../../../host/fs/paths.ts";
+import type { Machine } from "../../../host/machine.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import { getopt, lastValue } from "../../text/utility.ts";
 import { attempt, type Builtin, hasLetter, operandsOf, syncBuiltin } from "../runtime/builtin.ts";
@@ -16,9 +17,12 @@ import { touch } from "./touch.ts";
 const rm = syncBuiltin((shell, argv, io) => {
   const { files } = shell.context;
   const recursive = ["r", "R"].some((letter) => hasLetter(argv, letter)) || argv.includes("--recursive");
+  const isForced = hasLetter(argv, "f") || argv.includes("--force");
   let status = 0;
   const busybox = isBusybox(shell.context);
   const remove = (name: string): void => {
+    if (name === "" && isForced) return;
+    if (name === "") throw new SysError("ENOENT", name);
     const isDirectory = !files.symlinks.has(canonicalPath(name)) && shell.fileView.kind(name) === "directory";
     if (isDirectory && !recursive) {
       io.err.write(
@@ -26,7 +30,7 @@ const rm = syncBuiltin((shell, argv, io) => {
       );
       status = 1;
     } else if (isDirectory) removeDirectory(shell, name);
-    else if (!shell.fileView.remove(name) && !hasLetter(argv, "f")) throw new SysError("ENOENT", name);
+    else if (!shell.fileView.remove(name) && !isForced) throw new SysError("ENOENT", name);
   };
   const cannot = busybox ? "can't" : "cannot";
   for (const name of operandsOf(argv))
@@ -112,6 +116,9 @@ function fill(template: string, shell: RunningShell): string {
   );
 }
 
+/** The names that `mktemp -u` has printed. Every subshell draws the same letters, and no file marks these as taken. */
+const reservedNames = new WeakMap<Machine, Set<string>>();
+
 const mktemp = syncBuiltin((shell, argv, io) => {
   const long = { "--directory": "d", "--dry-run": "u", "--quiet": "q", "--tmpdir": "p", "--suffix": "s" };
   const words = argv.map((word) => (word === "--tmpdir" ? "--tmpdir=" : word));
@@ -123,8 +130,10 @@ const mktemp = syncBuiltin((shell, argv, io) => {
   const inTmp = given !== undefined || options.operands.length === 0 || options.flags.has("t");
   const prefix = inTmp ? `${(given || (shell.state.get("TMPDIR") ?? "/tmp")).replace(/\/$/, "")}/` : "";
   let name: string;
+  const reserved = reservedNames.get(shell.context.machine) ?? new Set<string>();
   do name = prefix + fill(template, shell) + suffix;
-  while (shell.fileView.kind(name) !== null);
+  while (reserved.has(name) || shell.fileView.kind(name) !== null);
+  if (options.flags.has("u")) reservedNames.set(shell.context.machine, reserved.add(name));
   const kind = options.flags.has("d") ? "directory" : "file";
   const isMade =
     options.flags.has("u") ||

@@ -96,6 +96,8 @@ export class ShellState {
    * an ERR trap.
    */
   trapped: "no" | "error" | "other" = "no";
+  /** `$?` before the running EXIT trap, which `exit` without a number keeps. Null outside that trap. */
+  exitStatus: number | null = null;
   /** `$BASH_COMMAND` */
   command = "";
   /** `$_`: the last word of the previous command. */
