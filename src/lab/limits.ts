@@ -12,6 +12,11 @@ export const MAX_TUNNEL_LINKS = 2000;
 export const MAX_LAB_DAYS = 100;
 /** A cluster sends heartbeats all the time, so the work of a wait grows with its length. */
 export const MAX_CLUSTER_WAIT_DAYS = 7;
+/** The events of one wait. They take a few minutes of real time. */
+export const MAX_WAIT_EVENTS = 100_000_000;
+/** A sample of the event rate has at least this length and this many events, unless the lab is very busy. */
+const SAMPLE_NS = 600 * TIME_UNITS.s;
+const SAMPLE_EVENTS = 200_000;
 
 const DAY_NS = TIME_UNITS.d;
 
@@ -37,4 +42,49 @@ export function checkedWait(lab: Lab, durationNs: number, isSkipped = false): nu
   const problem = waitProblem(lab, durationNs, isSkipped);
   if (problem !== null) throw new UsageError(problem, 2);
   return durationNs;
+}
+
+/**
+ * Returns a check to call often during a wait that starts now. It throws UsageError once two samples in a row
+ * predict more than MAX_WAIT_EVENTS, so that one burst of traffic does not count as periodic work.
+ */
+export function waitForecast({ sim }: Lab, durationNs: number): () => void {
+  const work = (): number => sim.scheduled + sim.extraWork;
+  const endNs = sim.now + durationNs;
+  let fromNs = sim.now;
+  let fromWork = work();
+  let lastRate = 0;
+  return () => {
+    const events = work() - fromWork;
+    const spanNs = sim.now - fromNs;
+    if (events < (spanNs < SAMPLE_NS ? MAX_WAIT_EVENTS / 4 : SAMPLE_EVENTS)) return;
+    const rate = events / spanNs;
+    const affordableNs = MAX_WAIT_EVENTS / Math.min(rate, lastRate);
+    fromNs = sim.now;
+    fromWork = work();
+    lastRate = rate;
+    if (endNs - sim.now <= affordableNs) return;
+    sim.leave();
+    const unit = (["d", "h"] as const).find((name) => affordableNs >= TIME_UNITS[name]) ?? "s";
+    throw new UsageError(
+      `this wait would take more than ${MAX_WAIT_EVENTS / 1e6} million events: wait for at most ${Math.floor(affordableNs / TIME_UNITS[unit])}${unit} at a time, or stop tunnels and background jobs first`,
+      2,
+    );
+  };
+}
+
+/** Advances the clock. Throws UsageError for a {@link waitProblem}, or partway for a {@link waitForecast}. */
+export function limitedWait(lab: Lab, durationNs: number): void {
+  const { sim } = lab;
+  const { checkpoint } = sim;
+  const forecast = waitForecast(lab, checkedWait(lab, durationNs));
+  sim.checkpoint = () => {
+    checkpoint?.();
+    forecast();
+  };
+  try {
+    lab.wait(durationNs);
+  } finally {
+    sim.checkpoint = checkpoint;
+  }
 }

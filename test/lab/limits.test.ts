@@ -1,6 +1,8 @@
 /** Tests that input past a limit is refused by name, and that names and line endings have no hidden limits. */
+
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
+import { parseManifests } from "../../src/kube/api/manifest.ts";
 
 const head = (name: string) =>
   `---\nsegments: { lan: { subnet: 10.1.0.0/16 } }\nmachines: { ${name}: { lan: 10.1.0.1, docker: true } }\n---\n`;
@@ -27,6 +29,26 @@ test.each([
   ["docker run -d -p 1000-30000:1000-30000 nginx", "more than 16384 published ports"],
 ])("%s", (command, limit) => {
   expect(() => run(`a$ ${command}`)).toThrow(new RegExp(`^lab.md:6:4: .*${limit}`));
+});
+
+test.each(["wait", "skip"])("%s is refused early if periodic work would make it slow", (verb) => {
+  expect(() => run(`a$ ping -q -i 0.01 127.0.0.1 &\nlab$ ${verb} 99d`)).toThrow(
+    /^lab.md:7:6: .*100 million events: wait for at most \d+d/,
+  );
+});
+
+test("a burst of work does not refuse a long wait", () => {
+  expect(run("a$ ping -q -i 0.002 -c 100000 127.0.0.1 &\nlab$ wait 99d").results).toHaveLength(2);
+});
+
+test("manifests are limited in size, objects and aliases", () => {
+  const aliased = (length: number, count: number) =>
+    parseManifests("m", `a: &a ${"x".repeat(length)}\nb: [${"*a,".repeat(count)}]`);
+  expect(parseManifests("m", "#".repeat(17 << 20))).toMatch("larger than 16 MiB");
+  expect(parseManifests("m", "---\na: 1\n".repeat(50_001))).toMatch("more than 50000 objects");
+  expect(aliased(1 << 18, 70)).toMatch("excessive aliasing");
+  expect(aliased(1, 10_001)).toMatch("excessive aliasing");
+  expect(aliased(1, 200)).toHaveLength(1);
 });
 
 test("long waits are refused only where they would be slow or inexact", () => {

@@ -111,6 +111,9 @@ export class Lane {
   }
 }
 
+/** The cost of a Curve25519 handshake, for {@link Sim.extraWork}. */
+export const HANDSHAKE_WORK = 10_000;
+
 const MAX_BATCH = 64;
 
 export class Sim {
@@ -139,6 +142,8 @@ export class Sim {
   private dirtyCount = 0;
   /** True while an event delivers a frame, or processes frames that were delivered earlier. */
   isArriving = false;
+  /** The computation so far that {@link scheduled} does not reflect, as a number of ordinary events. */
+  extraWork = 0;
   /** Called between batches of events. It can end a run by throwing. */
   checkpoint: (() => void) | null = null;
   /** Called when an event has thrown, before the exception leaves the event loop. */

@@ -2,6 +2,7 @@
 
 import { type Document, isMap, isNode, isScalar, LineCounter, parseAllDocuments } from "yaml";
 import { nearest } from "../../util/suggestion.ts";
+import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
 import { groupOf, KINDS, kindOf } from "./kinds.ts";
 import { type KubeObject, schemaOf } from "./schema.ts";
 
@@ -122,18 +123,27 @@ function offsetOf(document: Document, path: Path): number {
   return document.contents?.range?.[0] ?? 0;
 }
 
-/** Returns the objects of a file, or the message for a file that is not valid YAML. */
+export const MAX_MANIFEST_OBJECTS = 50_000;
+
+/** Returns the objects of a file, or the message for a file that is not valid YAML or exceeds a limit. */
 export function parseManifests(file: string, text: string): Manifest[] | string {
+  const tooLong = yamlLengthProblem(text);
+  if (tooLong !== null) return `${file}: ${tooLong}`;
+  const tooMany = `${file}: the file has more than ${MAX_MANIFEST_OBJECTS} objects; split it`;
+  if ((text.match(/^---\s/gm)?.length ?? 0) > MAX_MANIFEST_OBJECTS) return tooMany;
   const lineCounter = new LineCounter();
   const place = (offset: number): string => `${file}:${lineCounter.linePos(offset).line}`;
   const manifests: Manifest[] = [];
-  for (const document of parseAllDocuments(text, {
+  const documents = parseAllDocuments(text, {
     lineCounter,
     merge: true,
     uniqueKeys: false,
     prettyErrors: false,
     logLevel: "error",
-  })) {
+  });
+  const problem = aliasProblem(documents);
+  if (problem !== null) return `${file}: invalid YAML: ${problem}`;
+  for (const document of documents) {
     const [syntax] = document.errors;
     if (syntax !== undefined) return `${place(syntax.pos[0])}: invalid YAML: ${syntax.message}`;
     const add = (value: unknown, root: Path): void => {
@@ -146,13 +156,13 @@ export function parseManifests(file: string, text: string): Manifest[] | string 
         });
     };
     try {
-      add(JSON.parse(JSON.stringify(document.toJS() ?? null)), []);
+      add(JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }) ?? null)), []);
     } catch (error) {
-      // An alias that is undefined, refers to itself or expands too often.
+      // An alias that is undefined, or a merge of something other than a mapping.
       return `${place(offsetOf(document, []))}: invalid YAML: ${(error as Error).message.split("\n")[0]}`;
     }
   }
-  return manifests;
+  return manifests.length > MAX_MANIFEST_OBJECTS ? tooMany : manifests;
 }
 
 /** Returns JSON with sorted keys, as Go writes a map. */

@@ -23,7 +23,7 @@ import { type InnerShell, TerminalInput, Tty } from "../../userland/shell/runtim
 import { hasLines, parseShell } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { Lab, type LabSpec } from "../lab.ts";
-import { checkedWait } from "../limits.ts";
+import { checkedWait, limitedWait } from "../limits.ts";
 import { jobDoubts } from "../setup-doubts.ts";
 import { bootMachine, newShellState } from "./autostart.ts";
 import { consoleHelp, type LabCommand, parseLabCommand } from "./lab-command.ts";
@@ -370,9 +370,9 @@ export class LiveLab {
   private perform(command: Exclude<LabCommand, { kind: "capture-stop" | "help" | "nat-list" }>): void {
     const { lab } = this;
     match(command)
-      .with({ kind: "wait" }, ({ durationNs }) => lab.wait(checkedWait(lab, durationNs)))
+      .with({ kind: "wait" }, ({ durationNs }) => limitedWait(lab, durationNs))
       .with({ kind: "skip" }, ({ durationNs }) => new Skip(lab, checkedWait(lab, durationNs, true)).run())
-      .with({ kind: "wait-until" }, ({ atNs }) => lab.wait(checkedWait(lab, Math.max(0, atNs - lab.sim.now))))
+      .with({ kind: "wait-until" }, ({ atNs }) => limitedWait(lab, Math.max(0, atNs - lab.sim.now)))
       .with(
         { kind: "capture-start" },
         ({ name, promiscuous, interfaces }) => void this.startCapture(name, promiscuous, interfaces),

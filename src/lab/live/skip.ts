@@ -5,6 +5,7 @@
 
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../lab.ts";
+import { waitForecast } from "../limits.ts";
 import type { Daemon } from "../orchestrator.ts";
 
 /** The daemons run normally for this long at the start, at the end and after each change. */
@@ -28,10 +29,11 @@ export class Skip {
     this.endNs = lab.sim.now + durationNs;
   }
 
-  /** Runs to the end. */
+  /** Runs to the end. Throws UsageError if that would take too many events. */
   run(): void {
+    const forecast = waitForecast(this.lab, this.endNs - this.lab.sim.now);
     try {
-      while (!this.advance(Number.POSITIVE_INFINITY));
+      while (!this.advance(Number.POSITIVE_INFINITY)) forecast();
     } finally {
       this.stop();
     }

@@ -1,13 +1,18 @@
 /** The tables of limits. The argument names the group. */
 import { SEC } from "../../../src/engine/sim/sim.ts";
+import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
 import { MAX_ALIGNED_PAIRS, MAX_DIFF_LINES } from "../../../src/lab/file/alignment.ts";
 import { MAX_MATCH_ATTEMPTS } from "../../../src/lab/file/line-pattern.ts";
-import { MAX_CLUSTER_WAIT_DAYS, MAX_LAB_DAYS, MAX_MACHINES } from "../../../src/lab/limits.ts";
+import {
+  MAX_CLUSTER_WAIT_DAYS,
+  MAX_LAB_DAYS,
+  MAX_MACHINES,
+  MAX_WAIT_EVENTS,
+} from "../../../src/lab/limits.ts";
 import { COMMAND_LIMIT_NS } from "../../../src/lab/live/terminal.ts";
 import { MAX_CONTAINERS, MAX_PUBLISHED_PORTS, MAX_REPLICAS } from "../../../src/swarm/dockerd/limits.ts";
 import { MAX_NESTING, MAX_PROCESSES, MAX_TEXT, MAX_WORDS } from "../../../src/userland/command/limits.ts";
-import { MAX_EXPANDED_NODES } from "../../../src/userland/docker/stack/compose-yaml.ts";
 import { MAX_ITERATIONS } from "../../../src/userland/shell/exec/compound.ts";
 import { MAX_OUTPUT } from "../../../src/userland/shell/runtime/streams.ts";
 import { MAX_DIGITS } from "../../../src/userland/text/bc.ts";
@@ -15,6 +20,7 @@ import { MAX_COMPARED_PAIRS } from "../../../src/userland/text/diff.ts";
 import { MAX_NUMBERS } from "../../../src/userland/text/echo.ts";
 import { MAX_VALUE_SIZE } from "../../../src/userland/text/jq/run.ts";
 import { MAX_ELEMENTS, MAX_STEPS, STEPS_PER_INPUT_CHAR } from "../../../src/userland/text/work.ts";
+import { MAX_ALIASES, MAX_EXPANDED_NODES, MAX_YAML_LENGTH } from "../../../src/util/yaml-limits.ts";
 import { table } from "../markdown.ts";
 
 const count = (value: number) => value.toLocaleString("en-US");
@@ -28,9 +34,14 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["Replicas of one Kubernetes workload (`kubectl` fails)", count(MAX_PODS)],
     ["Pods that are scheduled to one node (the others stay pending)", count(MAX_PODS_PER_NODE)],
     ["Published ports of one service or container, with ranges expanded", count(MAX_PUBLISHED_PORTS)],
-    ["Nodes of a Compose file, with aliases expanded (`docker stack` fails)", count(MAX_EXPANDED_NODES)],
+    [
+      "A Compose file or manifest, with aliases expanded (the command fails)",
+      `${mebibytes(MAX_YAML_LENGTH)}, ${count(MAX_EXPANDED_NODES)} nodes, ${count(MAX_ALIASES)} aliases`,
+    ],
+    ["Objects in one manifest", count(MAX_MANIFEST_OBJECTS)],
     ["Virtual time of one command", `${COMMAND_LIMIT_NS / (3600 * SEC)} hours`],
     ["One `wait` or `pace` while a swarm runs", `${MAX_CLUSTER_WAIT_DAYS} days`],
+    ["Predicted events of one `wait` or `skip` in a lab file", count(MAX_WAIT_EVENTS)],
     ["Virtual time of a lab file", `${MAX_LAB_DAYS} days`],
   ],
   expected: [

@@ -1,10 +1,7 @@
 /** Parses Compose YAML as the client's library does (gopkg.in/yaml.v2, or yaml.v3 in Docker 28). */
 import {
   type Document,
-  isAlias,
-  isCollection,
   isMap,
-  isPair,
   isScalar,
   isSeq,
   LineCounter,
@@ -14,6 +11,7 @@ import {
 } from "yaml";
 import type { ComposeTraits } from "../../../swarm/profile/command-texts.ts";
 import { UsageError } from "../../../util/errors.ts";
+import { aliasProblem, yamlLengthProblem } from "../../../util/yaml-limits.ts";
 import { type Dict, isDict } from "./normalise.ts";
 import { duplicateKeyErrors, yamlErrorMessage } from "./yaml-errors.ts";
 
@@ -61,31 +59,10 @@ function nonStringKey(node: unknown, path: string): { readonly path: string; rea
   return null;
 }
 
-/** The most nodes that a file may have once its aliases are expanded. */
-export const MAX_EXPANDED_NODES = 1_000_000;
-
-/** Throws UsageError with the client's message if aliases expand without end or past the limit. */
-function checkAliases(document: Document): void {
-  /** The expanded size of each anchor so far, or null while its node is being measured. */
-  const sizes = new Map<string, number | null>();
-  const sizeOf = (node: unknown): number => {
-    if (isPair(node)) return sizeOf(node.key) + sizeOf(node.value);
-    if (isAlias(node)) {
-      const size = sizes.get(node.source);
-      return size === null ? fail(`yaml: anchor '${node.source}' value contains itself`) : (size ?? 1);
-    }
-    const anchor = isCollection(node) || isScalar(node) ? node.anchor : undefined;
-    if (anchor !== undefined) sizes.set(anchor, null);
-    const size = (isCollection(node) ? node.items : []).reduce<number>((sum, item) => sum + sizeOf(item), 1);
-    if (anchor !== undefined) sizes.set(anchor, size);
-    return size;
-  };
-  if (sizeOf(document.contents) > MAX_EXPANDED_NODES) fail("yaml: document contains excessive aliasing");
-}
-
 /** Returns the document's value with aliases resolved. */
 function contentOf(document: Document): unknown {
-  checkAliases(document);
+  const problem = aliasProblem([document]);
+  if (problem !== null) fail(`yaml: ${problem}`);
   try {
     return document.toJS({ maxAliasCount: -1 });
   } catch (error) {
@@ -100,6 +77,8 @@ function contentOf(document: Document): unknown {
 
 /** Parses a Compose file into its top-level mapping. Throws UsageError with the client's message. */
 export function composeYaml(text: string, reading: ComposeTraits): Dict {
+  const tooLong = yamlLengthProblem(text);
+  if (tooLong !== null) fail(`yaml: ${tooLong}`);
   const customTags = (tags: Tags): Tags => plainTags(tags, reading);
   const lineCounter = new LineCounter();
   const options = { version: "1.1", customTags, uniqueKeys: false, merge: true, lineCounter } as const;
