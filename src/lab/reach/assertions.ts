@@ -25,8 +25,12 @@ const restricted = (row: Row<Facts>, ports: Ranges, destinations: Ranges): Row<F
     ? []
     : [{ ...row, box: row.box.with(PORT, ports).with(DESTINATION, destinations) }];
 
-const doubtsOf = ({ facts }: Row<Facts>, mustBeOpen: boolean): Cause[] =>
-  causesOf(facts).filter(({ name }) => !mustBeOpen || name !== NO_TASK);
+function doubtsOf({ facts }: Row<Facts>, mustBeOpen: boolean): Cause[] {
+  const { harmless = [] } = facts;
+  // A port that admits a client's first connections is open.
+  const ignored = mustBeOpen ? [NO_TASK, ...harmless.filter((name) => name === "connlimit")] : harmless;
+  return causesOf(facts).filter(({ name }) => !ignored.includes(name));
+}
 
 /** Returns one line for each distinct message. `messageOf` returns null for a row that needs none. */
 function lines(

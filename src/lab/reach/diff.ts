@@ -10,7 +10,7 @@ import { type Scope, scopeOf } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
-import { isOpen, RATE_LIMITS } from "./wording.ts";
+import { isOpen, RATE_LIMITS, reachesSocket } from "./wording.ts";
 
 /** Only these keys count, so a renumbered rule is no change. */
 const essenceOf = (outcomes: readonly ReachOutcome[]): string =>
@@ -59,6 +59,9 @@ function hidingCauses(own: Facts, other: Facts, isSameDump: boolean): Cause[] {
     ...(isSameDump ? ["missing sockets"] : []),
     // Like a rate limit, these only turn away a client that is already connected.
     ...(own.outcomes.every(isOpen) ? ["connlimit", "quota"] : []),
+    ...(own.outcomes.some((outcome) => reachesSocket(outcome) || outcome.verdict === "leaves")
+      ? []
+      : (own.harmless ?? [])),
   ].filter((name) => other.approximate.includes(name));
   return causesOf(own).filter((cause) => !neutral.includes(cause.name) || !isShared(cause, causesOf(other)));
 }

@@ -35,6 +35,8 @@ export const NO_TASK = "no task";
 export type Cause = Doubt & { readonly name: string };
 
 export interface Facts extends Pick<ReachRow, "approximate" | "outcomes"> {
+  /** The entries of `approximate` that do not change whether the request can reach a socket. */
+  readonly harmless?: readonly string[];
   /** The details of some entries of `approximate`. */
   readonly causes?: readonly Cause[];
 }
@@ -192,7 +194,7 @@ function marked(row: Row<Facts>, { cause, ports, destinations = row.box[DESTINAT
 export function markListeners(lab: Lab, classes: readonly Row<Facts>[]): Row<Facts>[] {
   return [...guessMarks(lab), ...omissionMarks(lab), ...idleMarks(lab)].reduce(
     (rows, mark) => rows.flatMap((row) => marked(row, mark)),
-    classes.map(withoutDetails),
+    [...classes],
   );
 }
 

@@ -53,6 +53,7 @@ const forward = (match: string) =>
 const OVERLAY =
   "docker swarm init; docker network create -d overlay --attachable net; docker run -d --name a --network net whoami";
 const TO_VIP = { from: "server/a", to: "10.0.1.4", onlyOpen: "6379" };
+const CONNLIMIT = "iptables -A INPUT -p tcp --dport 80 -m connlimit --connlimit-above 9 -j DROP";
 const NONE = { onlyOpen: "none" };
 const CLUSTER = { onlyOpen: "2377,7946,4789,8472" };
 const WEB = { to: "server", open: "80/tcp" };
@@ -173,7 +174,7 @@ describe("reach", () => {
       { to: "192.0.2.0/28,192.0.2.99", ...NONE },
       true,
     ],
-    ["a port that is open only at this hour", [LISTEN, DENY, hours("00:00")], NONE, "time"],
+    ["a port that is open only at this hour", [LISTEN, DENY, hours("00:00")], NONE, false],
     [
       "a required port at every other machine",
       [LISTEN, `gateway$ ${LISTEN}`, "docker ps"],
@@ -258,6 +259,31 @@ describe("reach", () => {
       "guessed",
     ],
     ["one of several ports is named", ["docker run -d -e SSH_PORT=81 -p 80:3000 gitea/gitea"], WEB, true],
+    ["a time match without a listener", [DENY, hours("08:00")], NONE, true],
+    [
+      "a time match before a guessed listener",
+      ["docker run -d --network host -e PORT=80 redis", DENY, hours("08:00")],
+      NONE,
+      "80/tcp",
+    ],
+    ["a required port that closes at night", [LISTEN, DENY, hours("00:00")], WEB, "time"],
+    ["a connection limit", [LISTEN, CONNLIMIT], { onlyOpen: "80", ...WEB }, true],
+    ["Docker's API port closes nothing", [LISTEN, daemon({ hosts: ["tcp://0.0.0.0:2375"] })], WEB, true],
+    [
+      "a guessed pod behind a cluster IP",
+      [pod("redis"), service({ clusterIP: "10.96.0.80" }), "ip route replace default via 192.0.2.2"],
+      { from: "server", to: "10.96.0.80", ports: "80", protocol: "tcp", ...NONE },
+      "guessed",
+    ],
+    [
+      "a range forwarded to a guessed listener",
+      [
+        "docker run -d redis",
+        "iptables -I FORWARD -j ACCEPT; iptables -t raw -F; iptables -t nat -I PREROUTING -p tcp --dport 80:89 -j DNAT --to 172.17.0.2",
+      ],
+      NONE,
+      "80-89/tcp.*guessed",
+    ],
     ["a subnet", ["true"], { to: "192.0.2.0/24", ...NONE }, true],
     ["blocked egress", [MUTE], { from: "server", to: "192.0.2.99", ...NONE }, true],
     [
@@ -283,7 +309,6 @@ describe("reach", () => {
 describe("diff", () => {
   const backend = (name: string) => `docker run -d --name ${name} -p 80:80 whoami`;
   const GUESSED = "docker run -d --name db -p 81:81 redis";
-  const CONNLIMIT = "iptables -A INPUT -p tcp --dport 80 -m connlimit --connlimit-above 9 -j DROP";
   const TWO = [LISTEN, "nc -lk 81 > /dev/null &"];
 
   test.each<[string, string[], string[], boolean | string]>([
@@ -300,6 +325,8 @@ describe("diff", () => {
     ["a failure after", ["true"], ["iptables -D INPUT 1"], "status 1"],
     ["other hours", [LISTEN, DENY, hours("08:00")], [LISTEN, DENY, hours("09:00")], "time"],
     ["the same connection limit", [LISTEN, CONNLIMIT], [LISTEN, CONNLIMIT], true],
+    ["the same hours without a listener", [DENY, hours("08:00")], [DENY, hours("08:00")], true],
+    ["other hours of an open port", [LISTEN, DENY, hours("00:00")], [LISTEN, DENY, hours("01:00")], "time"],
     ["the same guess", [GUESSED], [GUESSED], true],
     ["another guess", [GUESSED], [GUESSED.replace("-p", "-e PORT=81 -p")], "guessed"],
     ["a new container that crashes", ["docker ps"], ["docker run -d -p 80:80 alpine false"], "exited"],
