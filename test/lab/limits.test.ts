@@ -37,6 +37,17 @@ test.each(["wait", "skip"])("%s is refused early if periodic work would make it 
   );
 });
 
+test("the handshakes of a tunnel count as work", () => {
+  const source = `---
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
+tunnels:
+  v: { type: wireguard, keepalive: 25s, peers: { a: 10.8.0.1/24, b: 10.8.0.2/24 }, endpoints: { a: "10.1.0.1:51820" } }
+---
+`;
+  expect(() => createLab({ source }).shell("lab", "wait 99d")).toThrow("100 million events");
+});
+
 test("a burst of work does not refuse a long wait", () => {
   expect(run("a$ ping -q -i 0.002 -c 100000 127.0.0.1 &\nlab$ wait 99d").results).toHaveLength(2);
 });

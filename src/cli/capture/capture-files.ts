@@ -1,4 +1,5 @@
 /** Writes the files of one capture to its directory while the lab runs. */
+
 import { join } from "node:path";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
@@ -6,6 +7,7 @@ import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
 import { PcapWriter } from "../../engine/pcap/pcap.ts";
 import { wallNsec, wallSec } from "../../engine/pcap/recorder.ts";
 import type { MergedWriter } from "../../engine/trace/merge.ts";
+import { FileError } from "../failure.ts";
 import { fileNames } from "../io/file-name.ts";
 import { withFileErrors } from "../io/files.ts";
 import { StagedDirectory, type StagedFile } from "./staged-directory.ts";
@@ -18,6 +20,8 @@ export const MANAGERS_FILE = "managers.pcapng";
 export const ESP_KEYS_FILE = "esp_sa";
 /** The frames of an interface are written in pieces of about this size. */
 const PIECE_BYTES = 96 << 10;
+/** The limit on {@link MERGED_FILE}, which keeps a forgotten capture from filling the disk. */
+export const MAX_CAPTURE_GIB = 16;
 
 /** The paths of the files of a capture. */
 export interface WrittenCapture {
@@ -41,6 +45,7 @@ export class CaptureFiles implements FrameSink {
   private readonly staged: StagedDirectory;
   private readonly merged: MergedWriter;
   private mergedFile: StagedFile | null = null;
+  private mergedBytes = 0;
   /** By interface number. An interface without frames has no file. */
   private readonly interfaces: (InterfaceFile | undefined)[] = [];
   private lastFrames: readonly IndexedFrame[] = [];
@@ -93,7 +98,13 @@ export class CaptureFiles implements FrameSink {
   private append(frames: readonly IndexedFrame[]): void {
     const { staged } = this;
     this.mergedFile ??= staged.create();
-    staged.append(this.mergedFile, this.merged.write(frames));
+    const blocks = this.merged.write(frames);
+    this.mergedBytes += blocks.length;
+    if (this.mergedBytes > MAX_CAPTURE_GIB * 2 ** 30)
+      throw new FileError(
+        `${this.directory}: the capture is larger than ${MAX_CAPTURE_GIB} GiB; capture fewer interfaces or stop it earlier`,
+      );
+    staged.append(this.mergedFile, blocks);
     for (const { sighting } of frames) {
       const { timeNs, interfaceId, bytes } = sighting;
       const { writer, file } = this.interfaces[interfaceId] ?? this.addInterface(interfaceId);

@@ -6,7 +6,7 @@ import type { InnerShell } from "../../userland/shell/runtime/tty.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { plainText } from "../../util/plain-text.ts";
 import { type LabSpec, ParameterError } from "../lab.ts";
-import { waitProblem } from "../limits.ts";
+import { limitedWait, waitProblem } from "../limits.ts";
 import { LiveLab } from "../live/live-lab.ts";
 import type { ShellResult } from "../live/results.ts";
 import type { ControlPlaneCapture, Transcript } from "../orchestrator.ts";
@@ -222,7 +222,7 @@ export class LabFileRun {
     const { lab } = this.live;
     const problem = waitProblem(lab, this.loaded.paceNs);
     if (problem !== null) throw this.loaded.locations.errorAtValue(["pace"], problem);
-    lab.wait(this.loaded.paceNs);
+    limitedWait(lab, this.loaded.paceNs);
   }
 
   /** Closes the inner shells and stops the captures, as the end of the lab file does. */

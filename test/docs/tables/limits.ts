@@ -1,4 +1,5 @@
 /** The tables of limits. The argument names the group. */
+import { MAX_CAPTURE_GIB } from "../../../src/cli/capture/capture-files.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
@@ -39,9 +40,10 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
       `${mebibytes(MAX_YAML_LENGTH)}, ${count(MAX_EXPANDED_NODES)} nodes, ${count(MAX_ALIASES)} aliases`,
     ],
     ["Objects in one manifest", count(MAX_MANIFEST_OBJECTS)],
+    ["`all.pcapng` of one capture", `${MAX_CAPTURE_GIB} GiB`],
     ["Virtual time of one command", `${COMMAND_LIMIT_NS / (3600 * SEC)} hours`],
     ["One `wait` or `pace` while a swarm runs", `${MAX_CLUSTER_WAIT_DAYS} days`],
-    ["Predicted events of one `wait` or `skip` in a lab file", count(MAX_WAIT_EVENTS)],
+    ["Predicted events of one `wait`, `pace` or `skip` in a lab file", count(MAX_WAIT_EVENTS)],
     ["Virtual time of a lab file", `${MAX_LAB_DAYS} days`],
   ],
   expected: [

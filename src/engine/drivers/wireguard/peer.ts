@@ -3,7 +3,7 @@
 import { DROP } from "../../core/drop-reason.ts";
 import type { Skb } from "../../core/skb.ts";
 import { TRACE_WIREGUARD_OUT } from "../../core/trace.ts";
-import { SEC } from "../../sim/sim.ts";
+import { HANDSHAKE_WORK, SEC } from "../../sim/sim.ts";
 import { Timer } from "../../sim/timer.ts";
 import { EPOCH_SECONDS } from "../../sim/wall-clock.ts";
 import { ipTunnelEcnEncap } from "../../wire/ecn.ts";
@@ -145,6 +145,7 @@ export class WgPeer {
     this.lastSentHandshakeNs = now;
     const index = wg.newIndex(this);
     const ephemeral = wg.randomKey();
+    wg.sim.extraWork += HANDSHAKE_WORK;
     const created = createInitiation(wg.identity, this.keys, ephemeral, index, timestampAt(now));
     if (created === null) {
       wg.byIndex.delete(index);
