@@ -17,6 +17,7 @@ import { addLive } from "./live.ts";
 import { addNew } from "./new.ts";
 import { addPcap } from "./pcap.ts";
 import { addDiff, addReach } from "./reach.ts";
+import { handleRepeats } from "./repeats.ts";
 import { addRun } from "./run.ts";
 import { addShell } from "./shell.ts";
 import { addSweep, addWorker } from "./sweep.ts";
@@ -61,8 +62,10 @@ export function buildProgram(
     })
     .configureOutput({ outputError: usageErrorWriter("meshwire") });
   for (const add of COMMANDS) add(program, context);
-  for (const command of program.commands)
+  for (const command of program.commands) {
+    handleRepeats(command, context.terminal);
     command.configureOutput({ outputError: usageErrorWriter(`meshwire ${command.name()}`) });
+  }
   return program;
 }
 

@@ -11,7 +11,6 @@ import {
   mkdirSync,
   openSync,
   readdirSync,
-  readFileSync,
   readSync,
   realpathSync,
   statSync,
@@ -41,7 +40,35 @@ export function withFileErrors<T>(path: string, action: () => T): T {
   }
 }
 
-const readBytes = (path: string): Uint8Array => withFileErrors(path, () => readFileSync(path));
+/** The limit of an input that is read as a whole. Captures are read in chunks, and have none. */
+const MAX_INPUT_MIB = 64;
+/** The results of a sweep may be larger. V8's longest string has almost 512 MiB. */
+const MAX_RESULT_MIB = 500;
+
+function readBytes(path: string, maxMib = MAX_INPUT_MIB): Uint8Array {
+  const checkSize = (sizeBytes: number): void => {
+    if (sizeBytes > maxMib * 2 ** 20)
+      throw new FileError(
+        `${path}: the file exceeds the limit of ${maxMib} MiB; remove what the lab does not need`,
+      );
+  };
+  checkSize(withFileErrors(path, () => statSync(path).size));
+  // A pipe or a device reports no size.
+  const chunks: Uint8Array[] = [];
+  let totalBytes = 0;
+  for (const chunk of chunksOf(path)) {
+    totalBytes += chunk.length;
+    checkSize(totalBytes);
+    chunks.push(chunk.length < CHUNK_BYTES ? chunk.slice() : chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Returns the first lines of a file of any size. */
+export function readStart(path: string): string {
+  const [chunk = new Uint8Array()] = chunksOf(path);
+  return decodeText(chunk).text;
+}
 
 /** Protects a file from the outputs of the command. Throws if it is already reserved as one. */
 function addInput(path: string): void {
@@ -51,22 +78,26 @@ function addInput(path: string): void {
 
 /** Reads an input, which no output may replace afterwards. */
 export function readText(path: string): string {
-  const text = readOwnOutput(path);
+  const { text } = decodeText(readBytes(path));
   addInput(path);
   return text;
 }
 
 /** Reads a file that the command may write again, such as the results from which it resumes. */
-export const readOwnOutput = (path: string): string => decodeText(readBytes(path)).text;
+export const readOwnOutput = (path: string): string => decodeText(readBytes(path, MAX_RESULT_MIB)).text;
 
 /** Small chunks are freed by the cheap collections of young objects, which keeps the memory use flat. */
 const CHUNK_BYTES = 64 * 1024;
 
 /** Yields the contents of a file in chunks. */
 export function* readChunks(path: string): Generator<Uint8Array> {
+  addInput(path);
+  yield* chunksOf(path);
+}
+
+function* chunksOf(path: string): Generator<Uint8Array> {
   const fd = withFileErrors(path, () => openSync(path, "r"));
   try {
-    addInput(path);
     for (;;) {
       const chunk = new Uint8Array(CHUNK_BYTES);
       const lenBytes = withFileErrors(path, () => readSync(fd, chunk));

@@ -1,7 +1,5 @@
 /** `meshwire reach` and `meshwire diff`. */
 
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { CONVERGE_S } from "../../lab/diagnosis/failure.ts";
 import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
@@ -14,8 +12,8 @@ import { diffText, reachText } from "../../lab/reach/text.ts";
 import type { ReachOptions, ReachQuery } from "../../lab/reach/types.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
-import { assertWritableFile, readText, withFileErrors, writeFile } from "../io/files.ts";
-import { isDump, readLabOrDumps } from "../io/lab-or-dumps.ts";
+import { assertWritableFile, writeFile } from "../io/files.ts";
+import { readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runSetup } from "../setup.ts";
 
@@ -34,26 +32,8 @@ const STARTUP_NS = 100 * MS;
 const TIME_LIMIT_MS = 60_000;
 const PROGRESS_INTERVAL_MS = 250;
 
-/** Returns the dumps in a directory, or any other path itself. */
-function expand(path: string): string[] {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return [path];
-  const files = withFileErrors(path, () => readdirSync(path)).map((name) => join(path, name));
-  const dumps = files.filter(
-    (file) => statSync(file, { throwIfNoEntry: false })?.isFile() && isDump(readText(file)),
-  );
-  if (dumps.length === 0)
-    throw new UsageError(`${path}: the directory has no node dump; see meshwire collect --help`, 2);
-  return dumps.sort();
-}
-
 function start(command: string, paths: readonly string[], flags: CommonFlags, terminal: Terminal): LiveLab {
-  const loaded = readLabOrDumps(
-    command,
-    paths.flatMap(expand),
-    flags.seed ?? null,
-    flags.set,
-    flags.from === "outside",
-  );
+  const loaded = readLabOrDumps(command, paths, flags.seed ?? null, flags.set, flags.from === "outside");
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
   runSetup(run, terminal);
   run.live.lab.wait(STARTUP_NS);
