@@ -1,10 +1,12 @@
 /** `meshwire/vitest`: importing it adds matchers for journeys and labs to vitest's `expect`. A failure prints the whole journey. */
+
 import { expect } from "vitest";
 import type { Fate, Headers, Journey } from "./engine/trace/journey.ts";
 import { aJourney, formatJourney, placeText } from "./engine/trace/journey-text.ts";
 import type { LabHandle } from "./lab/api/create-lab.ts";
 import { reachText } from "./lab/reach/text.ts";
 import type { ReachQuery } from "./lab/reach/types.ts";
+import { type Doubt, formatDoubts, type Judgement, judge } from "./lab/verdict.ts";
 import { anInteger, aString, badArgument, partialOptions } from "./util/arguments.ts";
 
 /** The fields of a drop that `toBeDropped` compares. `at` is `MACHINE` or `MACHINE/NETNS`. */
@@ -61,7 +63,20 @@ const isAt = (where: Pick<Fate, "machine" | "netns">, place: string): boolean =>
 const has = (actual: object, fields: object): boolean =>
   Object.entries(fields).every(([key, value]) => Reflect.get(actual, key) === value);
 
+/** Throws, so that neither a matcher nor its negation passes. */
+function assertDecided(name: string, { verdict, doubts }: Judgement): void {
+  if (verdict === "undecided") throw badArgument(name, formatDoubts(doubts).trimEnd());
+}
+
+const PENDING: Doubt = {
+  kind: "skipped",
+  what: "the packet was still in flight at the time limit",
+  remedy: "give it more time",
+};
+
 function result(journey: Journey, pass: boolean, expected: string, fields: object): Result {
+  if (!pass && journey.fate.kind === "pending")
+    assertDecided(`${formatJourney(journey)}\n\nexpected the packet to ${expected}`, judge(false, [PENDING]));
   const details = Object.keys(fields).length === 0 ? "" : ` with ${JSON.stringify(fields)}`;
   return {
     pass,
@@ -76,9 +91,7 @@ expect.extend({
       throw badArgument("toExposeOnly: received", "expected the result of createLab()");
     const onlyOpen = aString(ports, "toExposeOnly: ports");
     const reached = received.reach({ ...query, onlyOpen, open: onlyOpen });
-    const { failed, undecided } = reached.assertions!;
-    // Neither the matcher nor its negation may pass on an approximate row.
-    if (failed.length === 0 && undecided.length > 0) throw badArgument("toExposeOnly", undecided.join("\n"));
+    assertDecided("toExposeOnly", reached);
     return {
       pass: reached.ok,
       message: () =>

@@ -18,7 +18,14 @@ test("lab files, reboots, the map, completion, `check` and `explain` use a secon
     completion: ["TOY-SERVICES "],
     // Its control traffic is not a request.
     requests: [81],
-    check: { nodes: ["n1", "n2"], findings: [], notes: ["checked by the toy"], warnings: [] },
+    check: {
+      nodes: ["n1", "n2"],
+      findings: [],
+      notes: ["checked by the toy"],
+      warnings: [],
+      verdict: "undecided",
+      doubts: [expect.objectContaining({ kind: "skipped" })],
+    },
     // Its detector is asked before a firewall is blamed.
     causes: ["no-backend", "firewall"],
   });

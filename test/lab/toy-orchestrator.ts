@@ -70,7 +70,11 @@ function toyOf(kind: OrchestratorKind, lab: Lab, image: string): Orchestrator {
       kernel.namespaces
         .filter(({ name }) => name === "ctr-pod")
         .map((ns) => ({ name: "pod", image, ns, published: ["80/tcp"], resolver: () => undefined })),
-    check: (nodes) => ({ nodes: nodes.map(({ name }) => name), findings: [], notes: ["checked by the toy"] }),
+    check: (nodes) => ({
+      nodes: nodes.map(({ name }) => name),
+      findings: [],
+      doubts: [{ kind: "skipped", what: "checked by the toy", remedy: "check it" }],
+    }),
   };
 }
 

@@ -1,4 +1,5 @@
 /** Compares the path and network figures with those of an earlier `meshwire bench --json`. */
+
 import {
   FIGURES,
   type Figure,
@@ -10,6 +11,7 @@ import {
   variedNames,
 } from "../../lab/bench/figures.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
+import type { Doubt } from "../../lab/verdict.ts";
 import { badArgument } from "../../util/arguments.ts";
 import { plural } from "../../util/plural.ts";
 import { changeText, exceedsTolerance } from "../../util/tolerance.ts";
@@ -25,6 +27,8 @@ export interface Baseline {
   readonly runs: readonly SetUpFigures[];
   /** What differs between the set-ups and those of the file. */
   readonly notes: readonly string[];
+  /** The results of the file that nothing is compared with. */
+  readonly doubts: readonly Doubt[];
 }
 
 function parseRuns(text: string, file: string): SetUpFigures[] {
@@ -78,16 +82,22 @@ export function readBaseline(
     notes.push(
       `${file} has ${setUpText(runs[0].parameters, others)}, and this run has ${setUpText(setUps[0].parameters, others)}`,
     );
-  if (all.length > runs.length)
-    notes.push(`${file} has ${plural(all.length - runs.length, "set-up")} that this run leaves out`);
-  return { runs, notes };
+  if (all.length <= runs.length) return { runs, notes, doubts: [] };
+  const what = `${file} has ${plural(all.length - runs.length, "set-up")} that this run leaves out`;
+  return {
+    runs,
+    notes: [...notes, what],
+    doubts: [{ kind: "skipped", what, remedy: "select set-ups with --set" }],
+  };
 }
 
-/** Returns a note if the baseline was measured between other endpoints, as that of another lab would be. */
-export function endpointNotes(baseline: Baseline, runs: readonly SetUpFigures[], file: string): string[] {
+/** Returns a doubt if the baseline was measured between other endpoints, as that of another lab would be. */
+export function endpointDoubts(baseline: Baseline, runs: readonly SetUpFigures[], file: string): Doubt[] {
   const text = ({ from, to }: SetUpFigures): string => `from ${from} to ${to}`;
   const i = runs.findIndex((run, n) => text(run) !== text(baseline.runs[n]));
-  return i < 0 ? [] : [`${file} was measured ${text(baseline.runs[i])}, and this run ${text(runs[i])}`];
+  if (i < 0) return [];
+  const what = `${file} was measured ${text(baseline.runs[i])}, and this run ${text(runs[i])}`;
+  return [{ kind: "skipped", what, remedy: `use the same --from and --to, or ${REMEDY}` }];
 }
 
 /** A figure that differs from the baseline by more than the tolerance. */

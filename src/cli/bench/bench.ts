@@ -2,13 +2,14 @@
 
 import { setUpText, variedNames } from "../../lab/bench/figures.ts";
 import type { BenchPageData } from "../../lab/bench/page/data.ts";
+import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
-import { EXPECTATION_FAILED, OK } from "../failure.ts";
+import { OK } from "../failure.ts";
 import { prepareOutputFile, readText, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { printNote } from "../setup.ts";
-import { changesOf, endpointNotes, FORMAT_VERSION, readBaseline } from "./baseline.ts";
+import { changesOf, endpointDoubts, FORMAT_VERSION, readBaseline } from "./baseline.ts";
 import { baselineText, comparisonText, notesOf } from "./comparison.ts";
 import { dropCountJson } from "./delivery.ts";
 import { kernelLauncher, measureKernel } from "./kernel/kernel.ts";
@@ -121,8 +122,17 @@ export async function benchLabFile(file: string, flags: BenchFlags, terminal: Te
       }),
     );
   if (baseline === null) return OK;
-  for (const note of endpointNotes(baseline, runs, flags.baseline!)) printNote(note, terminal);
   const changes = runs.map((run, i) => changesOf(baseline.runs[i], run, tolerance));
   terminal.out(baselineText(runs, changes, flags.baseline!, tolerance));
-  return changes.flat().some(({ isWorse }) => isWorse) ? EXPECTATION_FAILED : OK;
+  const { verdict, doubts } = judge(
+    changes.flat().some(({ isWorse }) => isWorse),
+    [
+      ...setUps.flatMap((setUp) => setUp.doubts),
+      ...endpointDoubts(baseline, runs, flags.baseline!),
+      // With --set, the user has chosen what to compare.
+      ...(flags.set === undefined ? baseline.doubts : []),
+    ],
+  );
+  terminal.err(formatDoubts(doubts));
+  return VERDICT_STATUS[verdict];
 }

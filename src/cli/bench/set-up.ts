@@ -1,8 +1,11 @@
 /** The set-ups of a benchmark: the lab file with each combination of the values of `--set`. */
+
+import { deliveryDoubts } from "../../lab/check/delivery-doubts.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { parseValues, SweepPlan } from "../../lab/sweep/plan.ts";
+import type { Doubt } from "../../lab/verdict.ts";
 import { readLabFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { printNotes } from "../setup.ts";
@@ -29,6 +32,8 @@ export interface StartedLab extends Endpoints {
 export interface SetUp {
   /** Every parameter of the lab file, and `profile` and `seed` if they are set. */
   readonly parameters: ParameterValues;
+  /** The doubts about its lab, once that has started. */
+  readonly doubts: readonly Doubt[];
   /** Runs the lab file in a new lab. Only the first call prints its notes and errors. */
   start(progress: (text: string) => void): StartedLab;
 }
@@ -73,10 +78,19 @@ export function setUpsOf(file: string, flags: SetUpFlags, terminal: Terminal): S
     const load = (): LoadedLabFile => readLabFile(file, seed, parameters);
     load();
     let starts = 0;
+    const doubts: Doubt[] = [];
     return {
       parameters: overrides.has("seed") ? { ...parameters, seed } : parameters,
-      start: (progress) =>
-        startLab(file, load(), flags, { ...terminal, progress, ...(starts++ === 0 ? {} : { err() {} }) }),
+      doubts,
+      start(progress) {
+        const started = startLab(file, load(), flags, {
+          ...terminal,
+          progress,
+          ...(starts++ === 0 ? {} : { err() {} }),
+        });
+        doubts.push(...deliveryDoubts(started.lab));
+        return started;
+      },
     };
   });
 }

@@ -1,9 +1,9 @@
 /** `meshwire check`: finds problems between the nodes of a lab, or of a real cluster given as node dumps. */
-import type { CheckResult } from "../../lab/check/finding.ts";
+import type { LabCheck } from "../../lab/check/check-lab.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { byCause, printCheck } from "../../lab/prompt/check-text.ts";
-import { EXPECTATION_FAILED, OK } from "../failure.ts";
+import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import { readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -16,7 +16,7 @@ export interface CheckOptions {
   readonly json?: string;
 }
 
-/** Returns the exit status, which is 1 if there are findings. */
+/** Returns the exit status of the verdict. */
 export function checkFiles(
   files: readonly string[],
   { seed, set, json }: CheckOptions,
@@ -27,10 +27,10 @@ export function checkFiles(
   runSetup(run, terminal);
   const result = printCheck(run.live.lab, terminal);
   if (json !== undefined) writeFile(json, `${JSON.stringify(documentOf(result), null, 2)}\n`);
-  return result.findings.length === 0 ? OK : EXPECTATION_FAILED;
+  return VERDICT_STATUS[result.verdict];
 }
 
-function documentOf({ nodes, findings, notes, warnings = [] }: CheckResult) {
+function documentOf({ nodes, findings, notes, warnings, verdict, doubts }: LabCheck) {
   const causes = byCause(findings).map((group) => {
     const [{ cause, advice }] = group;
     const { code, machine, message, remedies } = cause;
@@ -39,5 +39,5 @@ function documentOf({ nodes, findings, notes, warnings = [] }: CheckResult) {
     const fix = remedy === undefined ? null : { commands: remedy.commands, verified: false };
     return { code, machine, message, certainty: "suspected", evidence, fix, advice };
   });
-  return { version: 1, ok: findings.length === 0, nodes, causes, notes, warnings };
+  return { version: 1, ok: verdict === "true", verdict, doubts, nodes, causes, notes, warnings };
 }

@@ -7,7 +7,7 @@ export function addCheck(program: Command, context: CommandContext): void {
   addLabCommand(program, "check")
     .summary("find network problems in a cluster")
     .description(
-      "Find network problems between the nodes of a swarm or a Kubernetes cluster: blocked ports, MTU mismatches, stale overlay entries, overlapping subnets and broken Services. The exit status is 1 if there is a problem.",
+      "Find network problems between the nodes of a swarm or a Kubernetes cluster: blocked ports, MTU mismatches, stale overlay entries, overlapping subnets and broken Services. The exit status is 1 if there is a problem, and 2 if that is undecided.",
     )
     .argument("<files...>", "one lab file, or node dumps made with `meshwire collect`")
     .addOption(seedOption())

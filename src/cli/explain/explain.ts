@@ -7,10 +7,10 @@ import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";
 import { commandText, printCause } from "../../lab/prompt/cause-text.ts";
 import type { Output } from "../../lab/prompt/output.ts";
+import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
-import { EXPECTATION_FAILED, OK } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import { readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -61,18 +61,18 @@ export function explainFiles(words: readonly string[], options: ExplainOptions, 
   printExplanation(explanation, terminal);
   if (options.json !== undefined)
     writeFile(options.json, `${JSON.stringify({ version: 1, ...explanation }, null, 2)}\n`);
-  return explanation.ok ? OK : EXPECTATION_FAILED;
+  return VERDICT_STATUS[explanation.verdict];
 }
 
 function printExplanation(
-  { ok, facts, causes, fix, status, output: text, tries }: Explanation,
+  { ok, doubts, facts, causes, fix, status, output: text, tries }: Explanation,
   output: Output,
 ): void {
   const lines = text.split(/[\r\n]+/).filter((line) => line.trim() !== "");
   if (lines.length > OUTPUT_LINES) output.out("...\n");
   for (const line of lines.slice(-OUTPUT_LINES)) output.out(`${wrap(line.slice(0, 2 * COLUMNS))}\n`);
   if (ok) {
-    output.out(`\n${output.green("The command works.")}\n`);
+    output.out(`\n${output.green("The command works.")}\n${formatDoubts(doubts)}`);
     return;
   }
   output.out(

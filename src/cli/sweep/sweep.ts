@@ -11,11 +11,11 @@ import { sweepJunit } from "../../lab/sweep/junit.ts";
 import { checkMeasures, measureChanges } from "../../lab/sweep/measure-changes.ts";
 import type { SweepPageData } from "../../lab/sweep/page/data.ts";
 import { parseValues, type Shard, SweepPlan, shardOf } from "../../lab/sweep/plan.ts";
-import { runKey, type SweepResult, type SweepRun } from "../../lab/sweep/result.ts";
+import { doubtsOfRun, runKey, type SweepResult, type SweepRun } from "../../lab/sweep/result.ts";
+import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { badArgument } from "../../util/arguments.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
-import { BAD_INPUT, EXPECTATION_FAILED, OK } from "../failure.ts";
 import { lockDirectory } from "../io/directory-lock.ts";
 import {
   labReaders,
@@ -123,9 +123,10 @@ async function runMissing(
   });
 }
 
+/** Returns the highest status of the runs that are unexpected or undecided. */
 function statusOf(unexpected: readonly SweepResult[]): number {
-  if (unexpected.some(({ verdict }) => verdict === "error" || verdict === "timeout")) return BAD_INPUT;
-  return unexpected.length > 0 ? EXPECTATION_FAILED : OK;
+  const doubts = unexpected.flatMap(doubtsOfRun);
+  return VERDICT_STATUS[judge(unexpected.length > 0 && doubts.length === 0, doubts).verdict];
 }
 
 /** Throws UsageError if the directory has a file with the name of a result that no sweep has written. */
@@ -187,16 +188,17 @@ function measuresVerdict(changed: number, { expect, tolerance }: SweepFlags): st
 }
 
 /** Prints the summary, writes the JUnit file, and returns the exit status. */
-function judge(
+function summarize(
   { file, measures, expectations }: GridSweep,
   results: readonly SweepResult[],
   flags: SweepFlags,
   terminal: Terminal,
 ): number {
   const { junit, expect, tolerance } = flags;
-  const changes = verdictChanges(results, expectations);
+  const flagged = verdictChanges(results, expectations);
+  const changes = flagged.filter(({ result, expected }) => result.verdict !== (expected ?? "pass"));
   const moved = expectations === null ? [] : measureChanges(results, expectations, measures, tolerance ?? 0);
-  const unexpected = new Map(changes.map(({ result }) => [result, result]));
+  const unexpected = new Map(flagged.map(({ result }) => [result, result]));
   for (const { result, message } of tolerance === undefined ? [] : moved)
     if (!unexpected.has(result)) unexpected.set(result, { ...result, message });
   if (junit !== undefined) {
@@ -219,6 +221,16 @@ function judge(
   for (const note of [...runNotes, ...(expectations?.notes ?? [])])
     terminal.err(`${wrap(`note: ${note}`)}\n`);
   terminal.out(`${lines.join("\n")}\n`);
+  // The summary has already explained an unexpected error.
+  const undecided = flagged.filter(({ result, expected }) => [expected, "pass"].includes(result.verdict));
+  terminal.out(
+    formatDoubts(
+      judge(
+        false,
+        undecided.flatMap(({ result }) => doubtsOfRun(result)),
+      ).doubts,
+    ),
+  );
   return statusOf([...unexpected.keys()]);
 }
 
@@ -249,7 +261,7 @@ async function runGrid(
       fallback: `${CSV_FILE} has the same results.`,
     }),
   );
-  const status = judge(sweep, resultsOf(runs), flags, terminal);
+  const status = summarize(sweep, resultsOf(runs), flags, terminal);
   terminal.out(`Results: ${join(out, PAGE_FILE)}, ${CSV_FILE} and ${LOG_FILE}\n`);
   return status;
 }

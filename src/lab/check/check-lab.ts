@@ -1,15 +1,36 @@
 /** Runs all checks of `meshwire check` on a lab whose commands have finished. */
 
+import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../lab.ts";
-import type { CheckResult } from "./finding.ts";
+import { type Judgement, judge } from "../verdict.ts";
+import { deliveryDoubts } from "./delivery-doubts.ts";
+import type { CheckResult, Finding } from "./finding.ts";
+import { checkHostPorts, idleDoubts } from "./servers.ts";
+
+/** The longest wait for the tasks that the last commands have created. */
+const STARTUP_SEC = 10;
+
+export interface LabCheck extends Required<CheckResult>, Judgement {
+  /** The checks that were skipped. */
+  readonly notes: readonly string[];
+}
 
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
-export function checkLab(lab: Lab): CheckResult {
+export function checkLab(lab: Lab): LabCheck {
+  for (let i = 0; i < STARTUP_SEC && idleDoubts(lab).length > 0; i++) lab.wait(SEC);
+  const idle = idleDoubts(lab);
   const results = lab.orchestrators.clusters().map(([orchestrator, nodes]) => orchestrator.check(nodes));
+  const probed = results.flatMap((result) => result.findings);
+  const hostPorts = checkHostPorts(lab);
+  const isNew = ({ cause }: Finding): boolean =>
+    !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
+  const findings = [...probed, ...hostPorts.findings.filter(isNew)];
+  const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
-    findings: results.flatMap(({ findings }) => findings),
-    notes: results.flatMap(({ notes }) => notes),
+    findings,
+    notes: [...new Set(doubts.map(({ what }) => what))],
     warnings: results.flatMap(({ warnings = [] }) => warnings),
+    ...judge(findings.length > 0, [...deliveryDoubts(lab), ...idle, ...idleDoubts(lab), ...doubts]),
   };
 }

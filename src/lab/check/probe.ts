@@ -8,6 +8,7 @@ import { ip, tcp, udp, vxlan } from "../../engine/packet/build.ts";
 import { encode } from "../../engine/packet/encode.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
+import { hopsOf } from "../../engine/trace/hops.ts";
 import { type Place, placeOf } from "../../engine/trace/packet-fate.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { IP_HLEN, IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP, ipId } from "../../engine/wire/ipv4.ts";
@@ -17,8 +18,11 @@ import { fragmentationFault, mtuFault } from "../diagnosis/causes/mtu.ts";
 import { wrongSourceFault } from "../diagnosis/causes/node-address.ts";
 import { Diagnoser, type Observed, unroutedFault } from "../diagnosis/diagnoser.ts";
 import type { Detector, Fault } from "../diagnosis/failure.ts";
+import { realListenersOf } from "../diagnosis/listeners.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
+import type { Doubt } from "../verdict.ts";
+import { listensOn } from "./servers.ts";
 
 export interface Probe {
   readonly from: ClusterNode;
@@ -173,6 +177,33 @@ function dropOf(probe: Probe, { packets }: Observed): UndiagnosedLoss | null {
   return { place, reason, cause, isReply: packets[keyPacket].isReply, keyPacket };
 }
 
+/** Detects that the container behind a published port has no server. */
+function refusalOf(
+  lab: Lab,
+  probe: Probe,
+  { packets: [{ path }] }: Observed,
+  doubts: Doubt[],
+): UndiagnosedLoss | null {
+  const place = path.stops.at(-1)!.at;
+  const ns = probe.isPublished ? lab.machine(place.machine).kernel.findNs(place.netns) : null;
+  if (!ns) return null;
+  const port = hopsOf(path).at(-1)!.after.dport;
+  const listens = listensOn(lab, ns, probe.proto === IPPROTO_TCP ? "tcp" : "udp", port);
+  if (typeof listens !== "boolean") {
+    doubts.push(listens);
+    return null;
+  }
+  // The servers of a dump do not run, so only its list of sockets counts.
+  if (path.end?.cause !== "NO_SOCKET" || (listens && realListenersOf(lab, ns).length > 0)) return null;
+  return {
+    place,
+    reason: `port ${port} refuses connections`,
+    cause: "NO_SOCKET",
+    isReply: false,
+    keyPacket: 0,
+  };
+}
+
 function fragmentation({ packets: [{ path }] }: Observed): UndiagnosedLoss | null {
   const event = eventsOf(path.trace.records, "fragment").at(-1);
   if (event === undefined) return null;
@@ -204,8 +235,8 @@ function assignIds(probes: readonly Probe[]): number[] {
   });
 }
 
-/** Sends all probes at once. Returns the loss of each probe or its reply, or null if there was none. */
-export function runProbes(lab: Lab, probes: readonly Probe[]): (ProbeLoss | null)[] {
+/** Sends all probes at once. Returns the loss of each probe or its reply, or null if there was none. Adds to `doubts`. */
+export function runProbes(lab: Lab, probes: readonly Probe[], doubts: Doubt[] = []): (ProbeLoss | null)[] {
   const ids = assignIds(probes);
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
   const sendErrors = probes.map((probe, i) => send(probe, ids[i]));
@@ -234,7 +265,11 @@ export function runProbes(lab: Lab, probes: readonly Probe[]): (ProbeLoss | null
         fault,
       };
     }
-    const symptom = dropOf(probe, observed) ?? misdelivery(lab, probe, observed) ?? fragmentation(observed);
+    const symptom =
+      dropOf(probe, observed) ??
+      misdelivery(lab, probe, observed) ??
+      refusalOf(lab, probe, observed, doubts) ??
+      fragmentation(observed);
     if (symptom === null) return null;
     const { keyPacket } = symptom;
     return { ...symptom, fault: diagnoser.faultOf({ ...observed, keyPacket }, detectorFor(probe, symptom)) };

@@ -1,12 +1,16 @@
 /** Explains why a command fails: what was observed, the causes and how sure they are, and a fix. */
 
 import { UsageError } from "../../util/errors.ts";
+import { deliveryDoubts } from "../check/delivery-doubts.ts";
+import { RECOLLECT, skipped } from "../check/finding.ts";
 import { isMistyped } from "../diagnosis/command-line.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { causeOf } from "../diagnosis/index.ts";
 import { factsOf, isBroadcast } from "../diagnosis/trail.ts";
 import type { Cause } from "../diagnosis/types.ts";
 import type { LoadedLabFile } from "../file/run.ts";
+import { gapsOf, gapText } from "../import/gaps.ts";
+import { type Doubt, judge } from "../verdict.ts";
 import { History } from "./history/history.ts";
 import { persistenceOf } from "./persistence.ts";
 import { challenge } from "./rivals.ts";
@@ -60,6 +64,14 @@ function certaintyOf(fault: Fault, outcome: Outcome | null): Cause["certainty"] 
 const rivalText = ({ code, machine, message }: Fault) =>
   `the command also works after a change against another cause, ${code} on ${machine}: ${message}`;
 
+/** Returns a doubt for each dump without its firewall rules. */
+const firewallGaps = ({ spec }: LoadedLabFile): Doubt[] =>
+  spec.machines.flatMap(({ name, imported }) =>
+    (imported === undefined ? [] : gapsOf(imported.dump))
+      .filter(({ section }) => section === "iptables" || section === "nft")
+      .map((gap) => skipped(`the dump of ${name} lacks its ${gapText(gap)}`, RECOLLECT)),
+  );
+
 function fixOf({ steps, works, breaks, exposure }: Outcome): Fix {
   const commands = commandsOf(steps);
   return {
@@ -92,7 +104,9 @@ export function explainRequest(
   for (const note of trial.notes) onNote(note);
   const { status, text: output } = result;
   if (isMistyped(result)) throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
-  if (faults.length === 0) return { ok: true, facts: [], causes: [], fix: null, status, output, tries: 0 };
+  const judgement = judge(faults.length > 0, [...deliveryDoubts(trial.lab), ...firewallGaps(loaded)]);
+  if (faults.length === 0)
+    return { ok: true, ...judgement, facts: [], causes: [], fix: null, status, output, tries: 0 };
   // A check that records the failure itself is expected to change.
   const isSymptom = (check: Recheck) =>
     check.command.machine === request.machine &&
@@ -131,5 +145,14 @@ export function explainRequest(
     withheld === null &&
     (best.works || !best.steps.every(({ remedy }) => onlyWaits(remedy)));
   const facts = [...new Set(faults[0].trails?.filter((trail) => !isBroadcast(trail)).flatMap(factsOf))];
-  return { ok: false, facts, causes, fix: isOffered ? fixOf(best) : null, status, output, tries };
+  return {
+    ok: false,
+    ...judgement,
+    facts,
+    causes,
+    fix: isOffered ? fixOf(best) : null,
+    status,
+    output,
+    tries,
+  };
 }

@@ -1,6 +1,8 @@
 /** The input and the result of `explain`, as plain JSON. */
+
 import type { Cause, FixCommand } from "../diagnosis/types.ts";
 import type { ReachChange } from "../reach/types.ts";
+import type { Judgement } from "../verdict.ts";
 
 /** A command to run after the commands of a lab file. */
 export interface Request {
@@ -27,8 +29,8 @@ export interface Fix {
   readonly persistence: readonly string[];
 }
 
-export interface Explanation {
-  /** The command works. */
+export interface Explanation extends Judgement {
+  /** The command works in the lab. `verdict` also weighs the doubts about that lab. */
   readonly ok: boolean;
   /** What was observed: where each failed connection went wrong, and the decisions on its way. */
   readonly facts: readonly string[];

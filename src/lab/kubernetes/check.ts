@@ -6,7 +6,8 @@ import { interfaceLabel } from "../../engine/trace/merge.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
-import type { CheckResult, Finding } from "../check/finding.ts";
+import { type CheckResult, type Finding, MODEL_NAT, RECOLLECT, skipped } from "../check/finding.ts";
+import { listensOn, refusal } from "../check/servers.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
 import { matchingRoute } from "../diagnosis/causes/routing.ts";
 import { type Fault, placeText } from "../diagnosis/failure.ts";
@@ -21,11 +22,12 @@ import {
 import { gapsOf, gapText } from "../import/gaps.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
+import type { Doubt } from "../verdict.ts";
 import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
 import { addProbePod, type Probe, type ProbeFailure, removeProbePod, runProbes } from "./probes.ts";
-import { type Frontend, proxyModeOf } from "./proxy-rules.ts";
+import { type Endpoint, type Frontend, proxyModeOf } from "./proxy-rules.ts";
 
 /** The port of probes that need no server. */
 const DISCARD_PORT = 9;
@@ -44,20 +46,27 @@ const placeOf = ({ protocol, address, port }: Pick<Probe, "protocol" | "address"
   `${protocol} ${address} ${port}`;
 
 /** Returns the reason why a node cannot be probed, or null. */
-function obstacleOf(lab: Lab, { dump, ns, member: { isTranslated, dataPath } }: NodeState): string | null {
+function obstacleOf(
+  lab: Lab,
+  { name, dump, ns, member: { isTranslated, dataPath } }: NodeState,
+): Doubt | null {
   const gaps = (dump === undefined ? [] : gapsOf(dump)).filter(
     ({ section }) => section !== "xfrm" && (section !== "ipvs" || ns.device("kube-ipvs0") !== undefined),
   );
-  if (gaps.length > 0) return `its dump lacks its ${gaps.map(gapText).join(", ")}`;
+  if (gaps.length > 0)
+    return skipped(`${name} was not checked: its dump lacks its ${gaps.map(gapText).join(", ")}`, RECOLLECT);
   const isBehindNat = dump !== undefined && isTranslated && !isPrivate(dataPath) && !ownerOf(lab, dataPath);
   return isBehindNat
-    ? `other nodes reach it at ${formatIp4(dataPath)}, and the dumps do not include that NAT`
+    ? skipped(
+        `${name} was not checked: other nodes reach it at ${formatIp4(dataPath)}, and the dumps do not include that NAT`,
+        MODEL_NAT,
+      )
     : null;
 }
 
 class ClusterCheck {
   readonly findings: Finding[] = [];
-  readonly notes = new Set<string>();
+  readonly doubts: Doubt[] = [];
   readonly warnings = new Set<string>();
   private readonly cluster: ClusterState;
   /** The nodes that can be probed. */
@@ -73,14 +82,17 @@ class ClusterCheck {
     this.cluster = cluster;
     this.nodes = cluster.nodes.filter((node) => {
       const obstacle = obstacleOf(cluster.lab, node);
-      if (obstacle !== null) this.notes.add(`${node.name} was not checked: ${obstacle}`);
+      if (obstacle !== null) this.doubts.push(obstacle);
       return obstacle === null;
     });
     this.frontends = this.nodes.flatMap(({ frontends }) =>
       frontends.filter(({ protocol }) => protocol === IPPROTO_TCP || protocol === IPPROTO_UDP),
     );
     if (this.frontends.length === 0)
-      this.notes.add("no node has rules of kube-proxy, so no Service was checked");
+      this.skip(
+        "no node has rules of kube-proxy, so no Service was checked",
+        "use nodes that run kube-proxy",
+      );
   }
 
   run(): void {
@@ -91,9 +103,11 @@ class ClusterCheck {
         continue;
       }
       const client = node.bridge === undefined ? node.pods[0] : addProbePod(node, node.bridge);
-      if (client === undefined) this.notes.add(`${node.name} has no pod to send probes from`);
+      if (client === undefined) this.skip(`${node.name} has no pod to send probes from`, "start a pod on it");
       else this.clients.set(node, client);
     }
+    // Real clusters often keep idle Services, and a dump does not show whether a pod is due.
+    if (this.nodes.every(({ dump }) => dump === undefined)) this.inspectNodePorts();
     const isBroken =
       !this.probe(this.nodeChecks(false), false) ||
       this.findings.some(({ cause }) => cause.code === "link-down");
@@ -104,6 +118,41 @@ class ClusterCheck {
     // A full-size probe makes the nodes learn a path MTU, so those come last.
     this.probe(this.nodeChecks(true), isBroken);
     for (const [{ bridge }, pod] of this.clients) if (bridge !== undefined) removeProbePod(pod);
+  }
+
+  private skip(what: string, remedy: string): void {
+    this.doubts.push(skipped(what, remedy));
+  }
+
+  /** Returns the fault of the server at an endpoint, which may be a pod or a machine. */
+  private serverFault(node: NodeState, frontend: Frontend, endpoint: Endpoint): Fault | null {
+    const { cluster } = this;
+    const found = endpointFault(cluster, node, frontend, endpoint);
+    const owner =
+      cluster.podWith(endpoint.address) ??
+      underlayOf(cluster.lab).find(({ addr }) => addr === endpoint.address);
+    // The API server is not modelled. IPVS does not show the name of its Service.
+    const isApi =
+      frontend.service === "default/kubernetes" || (frontend.service === "" && frontend.port === 443);
+    if (owner === undefined || isApi || !this.frontends.includes(frontend)) return found;
+    const protocol = frontend.protocol === IPPROTO_TCP ? "tcp" : "udp";
+    const listens = listensOn(cluster.lab, owner.dev.ns, protocol, endpoint.port);
+    if (listens === true) return found;
+    if (listens === false)
+      return found ?? refusal(owner.dev.ns, protocol, endpoint.port, frontendText(frontend)).cause;
+    this.doubts.push(listens);
+    return null;
+  }
+
+  /** A node port without local endpoints is normal, as long as another node serves it. */
+  private inspectNodePorts(): void {
+    const nodePorts = this.frontends.filter(({ kind }) => kind === "node-port");
+    for (const group of groupBy(nodePorts, ({ protocol, port }) => `${protocol} ${port}`))
+      if (group.every(({ endpoints }) => endpoints.length === 0))
+        this.skip(
+          `${frontendText(group[0])} has no endpoint on any node`,
+          "start a ready pod, or remove the Service",
+        );
   }
 
   private report(where: string, problem: string, fault: Fault | null, key = fault?.message ?? ""): void {
@@ -123,8 +172,9 @@ class ClusterCheck {
       ({ dev, dst, gateway }) => dev === node.tunnel && gateway !== 0 && cluster.nodeWith(dst) === undefined,
     );
     for (const { dst, prefixLen } of absent)
-      this.notes.add(
+      this.skip(
         `the node with the pod subnet ${formatCidr(dst, prefixLen)} ${node.dump === undefined ? "is not running" : "has no dump"}, so it was not checked`,
+        "add its dump, or start it",
       );
     for (const frontend of node.frontends) {
       this.inspectFlows(node, frontend);
@@ -136,7 +186,7 @@ class ClusterCheck {
       }
       for (const endpoint of frontend.kind === "cluster-ip" ? frontend.endpoints : []) {
         const target = `${frontendText(frontend)} leads to ${formatIp4(endpoint.address)}:${endpoint.port}`;
-        this.report(node.name, target, endpointFault(cluster, node, frontend, endpoint));
+        this.report(node.name, target, this.serverFault(node, frontend, endpoint));
         const pod = node.pods.find(({ addr }) => addr === endpoint.address);
         if (pod !== undefined) this.report(node.name, target, hairpinModeFault(pod));
       }
@@ -248,7 +298,10 @@ class ClusterCheck {
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
       );
     else if (NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? ""))
-      this.notes.add("network policies drop some probes, so the paths behind them were not checked");
+      this.skip(
+        "network policies drop some probes, so the paths behind them were not checked",
+        "test them with `meshwire reach` from a pod that is admitted",
+      );
     else if (isSignalled) this.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
     else return false;
     return true;
@@ -277,9 +330,9 @@ class ClusterCheck {
 export function checkCluster(lab: Lab, members: readonly ClusterNode[]): CheckResult {
   const check = new ClusterCheck(new ClusterState(lab, members));
   check.run();
-  const { notes, warnings } = check;
+  const { doubts, warnings } = check;
   // A loss without a cause usually follows from one of the others.
   const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
   const findings = known.length > 0 ? known : check.findings;
-  return { nodes: members.map(({ name }) => name), findings, notes: [...notes], warnings: [...warnings] };
+  return { nodes: members.map(({ name }) => name), findings, doubts, warnings: [...warnings] };
 }

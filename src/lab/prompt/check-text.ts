@@ -3,9 +3,10 @@
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
-import { checkLab } from "../check/check-lab.ts";
-import type { CheckResult, Finding } from "../check/finding.ts";
+import { checkLab, type LabCheck } from "../check/check-lab.ts";
+import type { Finding } from "../check/finding.ts";
 import type { Lab } from "../lab.ts";
+import { formatDoubts } from "../verdict.ts";
 import { printCause, printUntriedFix } from "./cause-text.ts";
 import type { Output } from "./output.ts";
 
@@ -33,21 +34,21 @@ function printProblem(group: readonly Finding[], earlier: Finding | undefined, o
 }
 
 /** Checks the clusters of a lab, and prints and returns the result. Virtual time passes. */
-export function printCheck(lab: Lab, output: Output): CheckResult {
+export function printCheck(lab: Lab, output: Output): LabCheck {
   const result = checkLab(lab);
-  const { nodes, findings, notes, warnings = [] } = result;
+  const { nodes, findings, verdict, doubts, warnings } = result;
   if (nodes.length === 0)
     throw new UsageError("check: no machine is part of a swarm or a Kubernetes cluster", 2);
   const problems = byCause(findings);
   for (const [i, group] of problems.entries()) printProblem(group, problems[i - 1]?.[0], output);
   for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
-  for (const note of notes) output.out(`${wrap(`note: ${note}`)}\n`);
+  output.out(formatDoubts(doubts));
   const count = problems.length === 0 ? "No problems" : plural(problems.length, "problem");
   const scope = nodes.length === 1 ? `on ${nodes[0]}, the only node` : `between ${nodes.join(", ")}`;
-  const isInconclusive = problems.length === 0 && notes.length > 0;
-  const summary = isInconclusive
-    ? `The check is incomplete ${scope}; the parts that ran passed`
-    : `${count} found ${scope}`;
+  const summary =
+    verdict === "undecided"
+      ? `The check is incomplete ${scope}; the parts that ran passed`
+      : `${count} found ${scope}`;
   output.out(
     `${wrap(warnings.length === 0 ? summary : `${summary}; ${plural(warnings.length, "warning")}`)}\n`,
   );

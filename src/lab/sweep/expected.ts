@@ -5,7 +5,7 @@ import type { Declarations } from "../file/parameters.ts";
 import type { Values } from "../file/value-range.ts";
 import { unitOf, valueFinder } from "./cell-value.ts";
 import { type CsvRow, readRows } from "./csv.ts";
-import { runKey, type SweepResult, type SweepRun, type Verdict } from "./result.ts";
+import { doubtsOfRun, runKey, type SweepResult, type SweepRun, type Verdict } from "./result.ts";
 import type { VerdictChange } from "./types.ts";
 
 const VERDICTS: readonly Verdict[] = ["pass", "fail", "error", "timeout"];
@@ -132,12 +132,14 @@ export function readExpectations(
   return { byRun, notes };
 }
 
-/** Returns the results that differ from the expected verdicts. A run that is not listed is expected to pass. */
+/** Returns the results that differ from the expected verdicts, or are undecided. A run that is not listed is expected to pass. */
 export function verdictChanges(
   results: readonly SweepResult[],
   expectations: Expectations | null,
 ): VerdictChange[] {
   return results
     .map((result) => ({ result, expected: expectations?.byRun.get(runKey(result))?.verdict ?? null }))
-    .filter(({ result, expected }) => result.verdict !== (expected ?? "pass"));
+    .filter(
+      ({ result, expected }) => result.verdict !== (expected ?? "pass") || doubtsOfRun(result).length > 0,
+    );
 }

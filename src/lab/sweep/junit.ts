@@ -1,6 +1,6 @@
 /** Writes results as JUnit XML, for CI systems. */
 import { groupBy } from "../../util/group-by.ts";
-import { failureTitle, parametersText, replayCommand, type SweepResult } from "./result.ts";
+import { doubtsOfRun, failureTitle, parametersText, replayCommand, type SweepResult } from "./result.ts";
 
 /** XML 1.0 cannot hold control characters or unpaired surrogates, even as references. */
 const escapeXml = (text: string): string =>
@@ -15,6 +15,7 @@ function details(file: string, result: SweepResult): string {
     command,
     message,
     cause?.message,
+    ...(result.doubts ?? []).map(({ what }) => what),
     replayCommand(file, result),
   ]
     .filter((line) => line !== undefined)
@@ -28,7 +29,9 @@ function details(file: string, result: SweepResult): string {
 export function sweepJunit(
   results: readonly SweepResult[],
   file = "lab.md",
-  unexpected: readonly SweepResult[] = results.filter(({ verdict }) => verdict !== "pass"),
+  unexpected: readonly SweepResult[] = results.filter(
+    ({ verdict, doubts }) => verdict !== "pass" || doubts !== undefined,
+  ),
 ): string {
   const reported = new Set(unexpected);
   const counts = { failure: 0, error: 0 };
@@ -36,9 +39,7 @@ export function sweepJunit(
     const open = `  <testcase classname="${escapeXml(file)}" name="${escapeXml(parametersText(runs[0].parameters) || "defaults")}"`;
     const wrong = runs.filter((one) => reported.has(one));
     if (wrong.length === 0) return `${open}/>\n`;
-    const tag = wrong.every(({ verdict }) => verdict === "error" || verdict === "timeout")
-      ? "error"
-      : "failure";
+    const tag = wrong.every((one) => doubtsOfRun(one).length > 0) ? "error" : "failure";
     counts[tag]++;
     const message = `seeds ${wrong.map(({ seed }) => seed).join(", ")}: ${failureTitle(wrong[0])}; ${replayCommand(file, wrong[0])}`;
     const body = wrong.map((one) => details(file, one)).join("\n\n");

@@ -114,7 +114,7 @@ export function shrink(settings: SearchOptions): Shrunk {
 }
 
 /**
- * Returns the results whose verdicts differ from those in the text of an earlier results.csv. A run that it does
+ * Returns the results that are undecided, or whose verdicts differ from the text of an earlier results.csv. A run that it does
  * not list is expected to pass. Throws UsageError if the text is not such a file, or has a known failure that
  * it cannot match.
  */

@@ -1,6 +1,8 @@
 /** The runs of a sweep and their results, as plain JSON. */
+
 import { groupBy } from "../../util/group-by.ts";
 import type { Value } from "../file/value-range.ts";
+import type { Doubt } from "../verdict.ts";
 
 /** One combination of parameters with one seed. */
 export interface SweepRun {
@@ -28,6 +30,8 @@ export interface SweepResult extends SweepRun {
   readonly message?: string;
   /** The settings of this run that are not modelled, if it has any. */
   readonly notes?: readonly string[];
+  /** Why a run that passed proves nothing, such as a failed command of its set-up. */
+  readonly doubts?: readonly Doubt[];
   /** Why the packets of the failed command did not get through, as `meshwire explain` names it. */
   readonly cause?: { readonly code: string; readonly machine: string; readonly message: string };
 }
@@ -110,4 +114,11 @@ export function axesOf(results: readonly SweepResult[]): { name: string; values:
       values: [...new Set(results.map(({ parameters }) => String(parameters[name])))],
     }))
     .filter(({ values }) => values.length > 1);
+}
+
+/** Returns why a run decides nothing, even if its verdict is the expected one. */
+export function doubtsOfRun({ verdict, message = "", doubts = [] }: SweepResult): readonly Doubt[] {
+  if (verdict !== "error" && verdict !== "timeout") return doubts;
+  const remedy = `${verdict === "error" ? "correct the lab file" : "raise --timeout"}, or leave the run out with --set`;
+  return [{ kind: "failed", what: `a run has the verdict ${verdict} (${message.split("\n")[0]})`, remedy }];
 }

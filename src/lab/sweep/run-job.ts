@@ -1,6 +1,7 @@
 /** Runs one combination of a sweep. A job carries all its input, so it gives the same result on any thread or machine. */
 
 import { NotModelledError, ScenarioError, SysError, UsageError } from "../../util/errors.ts";
+import { deliveryDoubts } from "../check/delivery-doubts.ts";
 import { NETWORK_CLIENT } from "../diagnosis/command-line.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { type Diagnosis, Observation } from "../diagnosis/observation.ts";
@@ -96,7 +97,8 @@ function runCommands(run: LabFileRun): Outcome {
   }
   run.finish();
   run.checkPins();
-  return { verdict: "pass" };
+  const doubts = deliveryDoubts(run.live.lab);
+  return { verdict: "pass", ...(doubts.length > 0 && { doubts }) };
 }
 
 function errorOutcome(error: unknown): Outcome {

@@ -1,11 +1,11 @@
 /** Runs the checks of `meshwire check` on the nodes of a swarm. */
 
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import type { CheckResult } from "../../check/finding.ts";
+import { type CheckResult, MODEL_NAT, skipped } from "../../check/finding.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { Coverage } from "./coverage.ts";
-import { checkOverlay, overlaysOf } from "./overlays.ts";
+import { absentPeers, checkOverlay, overlaysOf } from "./overlays.ts";
 import { checkPublished } from "./published.ts";
 import { checkMtu, checkReach } from "./reach.ts";
 import { checkSubnets } from "./subnets.ts";
@@ -19,21 +19,30 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[]): CheckResult
     ...overlays.flatMap((overlay) => checkOverlay(overlay, tables)),
     ...checkSubnets(lab, nodes, overlays),
   ];
+  const absent = absentPeers(overlays, nodes).map((address) =>
+    skipped(
+      `the node at ${formatIp4(address)} has no dump or is not running, so it was not checked`,
+      "add its dump, or start it",
+    ),
+  );
   const probed = coverage.nodesFor("reach");
   const reach = [...checkReach(lab, probed, overlays), ...checkMtu(lab, probed, overlays)];
   const known = [...reach, ...state];
   const targets =
     coverage.nodesFor("forwarding").length === nodes.length ? coverage.nodesFor("publishing") : [];
   const published = checkPublished(lab, nodes, targets, overlays, known);
-  const notes = nodes
+  const translated = nodes
     .filter(({ isTranslated }) => isTranslated)
-    .map(
-      ({ name, address }) =>
+    .map(({ name, address }) =>
+      skipped(
         `${name}: other nodes reach it at ${formatIp4(address)}, which is not one of its addresses; the dumps do not include that NAT, so its ports and MTU were not checked`,
+        MODEL_NAT,
+      ),
     );
   return {
     nodes: nodes.map(({ name }) => name),
-    findings: [...known, ...published],
-    notes: [...coverage.notes(), ...notes],
+    findings: [...known, ...published.findings],
+    doubts: [...coverage.doubts(), ...translated, ...absent, ...published.doubts],
+    warnings: published.warnings,
   };
 }

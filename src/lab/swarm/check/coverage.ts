@@ -1,8 +1,10 @@
 /** Decides which checks the dumps have the data for, so that no finding rests on a section that is missing. */
 
+import { RECOLLECT, skipped } from "../../check/finding.ts";
 import { type Gap, gapsOf, gapText, type Section } from "../../import/gaps.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import type { Doubt } from "../../verdict.ts";
 import { dumpOf } from "../nodes.ts";
 
 /** The sections that each check reads, and its name in notes. */
@@ -37,8 +39,8 @@ export class Coverage {
       .map(([node]) => node);
   }
 
-  /** Returns a note for each missing section: the nodes that lack it, and what was not checked. */
-  notes(): string[] {
+  /** Returns a doubt for each missing section: the nodes that lack it, and what was not checked. */
+  doubts(): Doubt[] {
     const groups = new Map<string, { section: Section; nodes: string[] }>();
     for (const [{ name }, gaps] of this.gaps)
       for (const gap of gaps) {
@@ -50,10 +52,13 @@ export class Coverage {
       const checks = (Object.keys(CHECKS) as (keyof typeof CHECKS)[]).filter((check) =>
         needs(check, section),
       );
-      const skipped = checks.map((check) => CHECKS[check].name).join(", ");
+      const names = checks.map((check) => CHECKS[check].name).join(", ");
       const dumps = `${nodes.length === 1 ? "dump" : "dumps"} of ${nodes.join(", ")}`;
-      const more = skipped === "" ? "" : `; not checked either: ${skipped}`;
-      return `${text} are not in the ${dumps}, so they were not examined${more}`;
+      const more = names === "" ? "" : `; not checked either: ${names}`;
+      return skipped(
+        `${text} are not in the ${dumps}, so they were not examined${more}`,
+        section === "xfrm" ? "build the encrypted network in a lab file" : RECOLLECT,
+      );
     });
   }
 }

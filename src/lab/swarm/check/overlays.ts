@@ -140,6 +140,13 @@ function isOnUncheckedNode({ parts }: Overlay, addr: number): boolean {
   });
 }
 
+/** Returns the int32 VTEPs that FDB entries name, and that belong to none of the nodes. */
+export function absentPeers(overlays: readonly Overlay[], nodes: readonly ClusterNode[]): number[] {
+  return overlays
+    .flatMap(({ parts }) => parts.flatMap(({ ns, tunnel }) => fdbDump(ns, { dev: tunnel })))
+    .flatMap(({ dst }) => (!dst || nodes.some(({ dataPath }) => dataPath === dst) ? [] : dst));
+}
+
 function checkBackends(overlay: Overlay, nodes: readonly ClusterNode[]): Finding[] {
   const lists = new Map([...backends(overlay)].filter(([node]) => nodes.includes(node)));
   const real = new Set(overlay.endpoints.map(({ ip }) => ip));

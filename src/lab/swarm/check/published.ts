@@ -3,14 +3,18 @@
  * rules, IP forwarding, the host's FORWARD chain and IPVS.
  */
 
+import { serviceList } from "../../../engine/ctl/ipvs.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
-import type { Finding } from "../../check/finding.ts";
+import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import { type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { rulesOf } from "../../diagnosis/underlay.ts";
+import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import type { Doubt } from "../../verdict.ts";
+import { servicesOf } from "../map-state.ts";
 import type { Overlay } from "./overlays.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 
@@ -25,7 +29,7 @@ interface PublishedPort {
 /** The chains of the nat table for the routing mesh, and for the ports of one node (`mode=host` and `docker run -p`). */
 const INGRESS_CHAIN = "DOCKER-INGRESS";
 const HOST_CHAIN = "DOCKER";
-/** Limit on the probes per port and node. */
+/** Limit on the probes per port and node. The first node tries every task. */
 const MAX_PROBES = 8;
 
 function portsOf({ machine }: ClusterNode, name: string): PublishedPort[] {
@@ -43,31 +47,46 @@ function portsOf({ machine }: ClusterNode, name: string): PublishedPort[] {
   });
 }
 
-/** Returns the ports of the routing mesh that at least one node has a DNAT rule for. */
-function ingressPorts(nodes: readonly ClusterNode[]): PublishedPort[] {
-  const all = nodes.flatMap((node) => portsOf(node, INGRESS_CHAIN));
+const hasTask = ({ tasks }: MapService): boolean => tasks.some(({ state }) => /^running/i.test(state));
+
+/** Returns the ports of the routing mesh that a running service publishes, or that a node has a DNAT rule for. */
+function ingressPorts(lab: Lab, nodes: readonly ClusterNode[]): PublishedPort[] {
+  const declared = servicesOf(lab)
+    .filter(hasTask)
+    .flatMap(({ ports }) => ports.filter((label) => /\/(tcp|udp)$/.test(label)))
+    .map(
+      (label): PublishedPort => ({
+        proto: label.endsWith("tcp") ? IPPROTO_TCP : IPPROTO_UDP,
+        port: Number.parseInt(label, 10),
+        address: null,
+      }),
+    );
+  const all = [...nodes.flatMap((node) => portsOf(node, INGRESS_CHAIN)), ...declared];
   return all.filter(
     (one, i) => all.findIndex(({ proto, port }) => proto === one.proto && port === one.port) === i,
   );
 }
 
-/** Returns a sender for probes to `node`: another node, or else any running machine outside the swarm. */
-function senderFor(lab: Lab, nodes: readonly ClusterNode[], node: ClusterNode): ClusterNode | null {
+/** Returns a sender for probes to `node`: another node, a running machine outside the swarm, or else itself. */
+function senderFor(lab: Lab, nodes: readonly ClusterNode[], node: ClusterNode): ClusterNode {
   const other = nodes.find((one) => one !== node);
   if (other !== undefined) return other;
   const machine = [...lab.machines.values()].find(
     (one) => one.isOn && nodes.every((known) => known.machine !== one),
   );
-  return machine === undefined ? null : { ...node, name: machine.name, machine };
+  return machine === undefined ? node : { ...node, name: machine.name, machine };
 }
 
 /** Returns one check per endpoint, up to the limit, so that round-robin scheduling tries each backend. */
 function portChecks(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly Overlay[]): PortCheck[] {
   const tasks = Math.max(1, ...overlays.map(({ endpoints }) => endpoints.length));
-  const meshPorts = ingressPorts(nodes);
+  const meshPorts = ingressPorts(lab, nodes);
+  const backends = nodes[0].machine.kernel.namespaces.flatMap((ns) =>
+    serviceList(ns).map(({ dests }) => dests.length),
+  );
   return nodes.flatMap((to) => {
     const from = senderFor(lab, nodes, to);
-    if (from === null) return [];
+    const probes = Math.max(Math.min(tasks, MAX_PROBES), ...(to === nodes[0] ? backends : []));
     const checksOf = ({ proto, port }: PublishedPort, use: string, count: number) =>
       Array.from({ length: count }, () => ({
         probe: { from, to, address: to.address, proto, port, vni: 0, lengthBytes: 0, isPublished: true },
@@ -79,7 +98,7 @@ function portChecks(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly 
       ({ address }) => address === null || address === to.address,
     );
     return [
-      ...meshPorts.flatMap((port) => checksOf(port, "published port", Math.min(tasks, MAX_PROBES))),
+      ...meshPorts.flatMap((port) => checksOf(port, "published port", probes)),
       ...hostPorts.flatMap((port) => checksOf(port, "host-mode port", 1)),
     ];
   });
@@ -115,25 +134,44 @@ export function checkPublished(
   targets: readonly ClusterNode[],
   overlays: readonly Overlay[],
   known: readonly Finding[],
-): Finding[] {
+): Omit<CheckResult, "nodes"> {
+  const doubts: Doubt[] = servicesOf(lab)
+    .filter((service) => service.ports.length + service.hostPorts.length > 0 && !hasTask(service))
+    .map(({ name }) =>
+      skipped(
+        `the service ${name} has no running task behind its published ports`,
+        "start a task, or remove the service",
+      ),
+    );
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
-  if (nodes.some(({ isTranslated }) => isTranslated)) return [];
+  if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts };
   const checks = portChecks(lab, nodes, overlays).filter(({ probe }) => targets.includes(probe.to));
   const losses = runProbes(
     lab,
     checks.map(({ probe }) => probe),
+    doubts,
   );
   const found = new Map<string, Finding>();
   for (const [i, check] of checks.entries()) {
     const loss = losses[i];
-    if (
-      loss === null ||
-      isBetweenNodes(loss) ||
-      !(known.length === 0 || isIndependent(known, loss, check.probe))
-    )
+    if (loss === null) continue;
+    if (isBetweenNodes(loss)) {
+      const { from, to } = check.probe;
+      if (known.length === 0)
+        doubts.push(
+          skipped(
+            `a request from ${from.name} for ${check.port} of ${to.name} found no path to a task's node`,
+            "add the missing node or route",
+          ),
+        );
       continue;
+    }
+    if (known.length > 0 && loss.cause !== "NO_SOCKET" && !isIndependent(known, loss, check.probe)) continue;
     const finding = findingOf(check, loss);
     found.set(`${finding.where} ${finding.problem}`, finding);
   }
-  return [...found.values()];
+  const warnings = checks.some(({ probe }) => probe.from === probe.to)
+    ? ["the lab has no other machine, so the node called its own published ports"]
+    : [];
+  return { findings: [...found.values()], doubts, warnings };
 }

@@ -1,0 +1,62 @@
+/** Status 0 means "checked and true", and so does a matcher that passes. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { createLab } from "../../src/index.ts";
+import "../../src/vitest.ts";
+import { meshwire, tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+const labAfter = (setUp: string) => `---
+segments: { lan: { subnet: 10.1.0.0/24, bandwidth: 1Mbit } }
+machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2, docker: true } }
+---
+~~~console
+b$ docker swarm init
+b$ ${setUp}
+a$ echo done
+done
+~~~
+`;
+const BROKEN = labAfter("iptables -A MISSING -j DROP");
+writeFileSync(join(directory, "good.md"), labAfter("true"));
+writeFileSync(join(directory, "broken.md"), BROKEN);
+
+function expectUndecided(args: readonly string[], reason: RegExp): void {
+  const { status, stdout, stderr } = meshwire(directory, args);
+  expect((stdout + stderr).replace(/\s+/g, " ").split("Undecided:").slice(1).join()).toMatch(reason);
+  expect(status).toBe(2);
+}
+
+test.each([
+  ["check", []],
+  ["explain", ["--from", "a", "ping -c 1 b"]],
+  ["sweep", ["--jobs", "1"]],
+])("%s is undecided after a failed set-up", (command, args) => {
+  expect(meshwire(directory, [command, "good.md", ...args]).status).toBe(0);
+  expectUndecided([command, "broken.md", ...args], /MISSING.*To decide/);
+});
+
+test("a sweep does not pass because its errors are expected", () => {
+  writeFileSync(join(directory, "error.md"), labAfter("kind=ipoib; ip link add x type $kind"));
+  writeFileSync(join(directory, "expected.csv"), "seed,verdict\n1,error\n");
+  expectUndecided(["sweep", "error.md", "--jobs", "1", "--expect", "expected.csv"], /verdict error/);
+});
+
+test("bench is undecided after a failed set-up, and with the baseline of another path", () => {
+  const flags = ["--from", "a", "--flows", "1", "--to"];
+  expect(
+    meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9/udp", "--json", "base.json"]).status,
+  ).toBe(0);
+  expectUndecided(
+    ["bench", "broken.md", ...flags, "10.1.0.2:7/udp", "--baseline", "base.json"],
+    /MISSING.*was measured/,
+  );
+});
+
+test("an undecided matcher fails, also when negated", () => {
+  const lab = createLab(BROKEN);
+  const query = { from: "a", ports: "80" };
+  expect(() => expect(lab).toExposeOnly("none", query)).toThrow("Undecided");
+  expect(() => expect(lab).not.toExposeOnly("none", query)).toThrow("Undecided");
+});
