@@ -1,7 +1,7 @@
 /** Tests the path and network figures of `meshwire bench` against values that follow from the topology. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { changesOf, endpointNotes, readBaseline } from "../../src/cli/bench/baseline.ts";
+import { changesOf, endpointDoubts, readBaseline } from "../../src/cli/bench/baseline.ts";
 import { comparisonText } from "../../src/cli/bench/comparison.ts";
 import { measureNetwork } from "../../src/cli/bench/network.ts";
 import type { BenchRun } from "../../src/cli/bench/run.ts";
@@ -159,9 +159,11 @@ describe("a baseline", () => {
     expect(readBaseline(JSON.stringify(host), "b.json", [mesh]).notes).toEqual([
       "b.json has mode=host, and this run has mode=mesh",
     ]);
-    expect(endpointNotes({ runs: [host], notes: [] }, [{ ...host, to: "10.0.0.3:80" }], "b.json")).toEqual([
-      "b.json was measured from a/host to 10.0.0.2:80, and this run from a/host to 10.0.0.3:80",
-    ]);
+    expect(
+      endpointDoubts({ runs: [host], notes: [], doubts: [] }, [{ ...host, to: "10.0.0.3:80" }], "b.json").map(
+        ({ what }) => what,
+      ),
+    ).toEqual(["b.json was measured from a/host to 10.0.0.2:80, and this run from a/host to 10.0.0.3:80"]);
   });
 
   test.each([

@@ -13,6 +13,7 @@ machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2, docker: true } }
 ---
 ~~~console
 b$ docker swarm init
+b$ docker run -d -p 7:80 -p 9:80 whoami
 b$ ${setUp}
 a$ echo done
 done
@@ -31,6 +32,7 @@ function expectUndecided(args: readonly string[], reason: RegExp): void {
 test.each([
   ["check", []],
   ["explain", ["--from", "a", "ping -c 1 b"]],
+  ["trace", ["--from", "a", "ping -c 1 b"]],
   ["sweep", ["--jobs", "1"]],
 ])("%s is undecided after a failed set-up", (command, args) => {
   expect(meshwire(directory, [command, "good.md", ...args]).status).toBe(0);
@@ -46,16 +48,16 @@ test("a sweep does not pass because its errors are expected", () => {
 test("bench is undecided after a failed set-up, and with the baseline of another path", () => {
   const flags = ["--from", "a", "--flows", "1", "--to"];
   expect(
-    meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9/udp", "--json", "base.json"]).status,
+    meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9", "--json", "base.json"]).status,
   ).toBe(0);
   expectUndecided(
-    ["bench", "broken.md", ...flags, "10.1.0.2:7/udp", "--baseline", "base.json"],
+    ["bench", "broken.md", ...flags, "10.1.0.2:7", "--baseline", "base.json"],
     /MISSING.*was measured/,
   );
 });
 
 test("an undecided matcher fails, also when negated", () => {
-  const lab = createLab(BROKEN);
+  const lab = createLab({ source: BROKEN });
   const query = { from: "a", ports: "80" };
   expect(() => expect(lab).toExposeOnly("none", query)).toThrow("Undecided");
   expect(() => expect(lab).not.toExposeOnly("none", query)).toThrow("Undecided");

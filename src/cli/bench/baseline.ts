@@ -94,7 +94,9 @@ export function readBaseline(
 /** Returns a doubt if the baseline was measured between other endpoints, as that of another lab would be. */
 export function endpointDoubts(baseline: Baseline, runs: readonly SetUpFigures[], file: string): Doubt[] {
   const text = ({ from, to }: SetUpFigures): string => `from ${from} to ${to}`;
-  const i = runs.findIndex((run, n) => text(run) !== text(baseline.runs[n]));
+  const i = runs.findIndex(
+    (run, n) => baseline.runs[n].to !== undefined && text(run) !== text(baseline.runs[n]),
+  );
   if (i < 0) return [];
   const what = `${file} was measured ${text(baseline.runs[i])}, and this run ${text(runs[i])}`;
   return [{ kind: "skipped", what, remedy: `use the same --from and --to, or ${REMEDY}` }];

@@ -4,8 +4,9 @@ import { isMistyped } from "../../lab/diagnosis/command-line.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { CommandTrace, type TraceFormat } from "../../lab/prompt/command-trace.ts";
+import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
-import { BAD_INPUT, OK } from "../failure.ts";
+import { BAD_INPUT } from "../failure.ts";
 import { assertWritableFile, readLabFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runSetup } from "../setup.ts";
@@ -37,6 +38,7 @@ export function traceCommand(
   const run = new LabFileRun(loaded, { traces: true, recordRun: false });
   runSetup(run, terminal);
   const { live } = run;
+  const { verdict, doubts } = judge(false, live.lab.doubts());
   const trace = new CommandTrace(live.lab);
   const result = live.shell(machine, command, netns ?? "host");
   const causes = trace.finish({ machine, netns, text: command, result });
@@ -45,13 +47,14 @@ export function traceCommand(
   );
   if (result.status !== 0) terminal.out(`[${result.status}]\n`);
   trace.print(options, causes, terminal);
+  terminal.err(formatDoubts(doubts));
   if (options.json !== undefined) {
     const journeys = trace.journeys();
     const { status, stdout, stderr } = result;
     writeFile(
       options.json,
-      `${JSON.stringify({ version: 1, machine, command, status, stdout, stderr, causes, journeys }, null, 2)}\n`,
+      `${JSON.stringify({ version: 1, machine, command, status, stdout, stderr, causes, doubts, journeys }, null, 2)}\n`,
     );
   }
-  return isMistyped(result) ? BAD_INPUT : OK;
+  return isMistyped(result) ? BAD_INPUT : VERDICT_STATUS[verdict];
 }

@@ -71,6 +71,10 @@ describe("send", () => {
       machine: "router",
       message: "in transit",
     });
+    const journey = client.send(datagram(), { timeoutNs: 100 * MS });
+    expect(journey).toPassThrough("client");
+    expect(() => expect(journey).not.toArriveAt("server")).toThrow("Undecided");
+    expect(() => expect(journey).not.toBeDropped()).toThrow("Undecided");
   });
 
   test.each([

@@ -65,12 +65,7 @@ test.each([
   [{ image: "nginx" }, 81, true, /^false no-listener/],
   [{ image: "nginx", ports: [{ hostPort: 81, containerPort: 81 }] }, 80, false, /^false no-listener/],
   [{ image: "redis" }, 81, false, /^undecided the defaults/],
-  [
-    { image: "nginx", readinessProbe: { tcpSocket: { port: 81 } } },
-    80,
-    false,
-    /^(?!true).*no endpoint on any node/,
-  ],
+  [{ image: "alpine", command: ["false"] }, 80, false, /^(?!true).*no endpoint on any node/],
 ])("a node port of %j to port %i, hostNetwork: %s", (container, port, hostNetwork, result) => {
   const labels = { app: "web" };
   const commands = Object.entries({
