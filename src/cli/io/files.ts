@@ -41,7 +41,7 @@ export function withFileErrors<T>(path: string, action: () => T): T {
 }
 
 /** The limit of an input that is read as a whole. Captures are read in chunks, and have none. */
-const MAX_INPUT_MIB = 64;
+export const MAX_INPUT_MIB = 64;
 /** The results of a sweep may be larger. V8's longest string has almost 512 MiB. */
 const MAX_RESULT_MIB = 500;
 

@@ -22,7 +22,7 @@ import {
 
 const TWO_32 = 0x1_0000_0000;
 /** A longer block indicates damage; libpcap has the same limit. */
-const MAX_BLOCK_BYTES = 16 * 1024 * 1024;
+export const MAX_BLOCK_BYTES = 16 * 1024 * 1024;
 
 /** Reports whether the bytes start with a pcapng section header. */
 export function isPcapng(bytes: Uint8Array): boolean {

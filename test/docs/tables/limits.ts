@@ -1,5 +1,7 @@
 /** The tables of limits. The argument names the group. */
 import { MAX_CAPTURE_GIB } from "../../../src/cli/capture/capture-files.ts";
+import { MAX_INPUT_MIB } from "../../../src/cli/io/files.ts";
+import { MAX_BLOCK_BYTES } from "../../../src/engine/pcap/pcapng-decoder.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
@@ -29,6 +31,8 @@ const mebibytes = (bytes: number) => `${bytes >> 20} MiB`;
 
 const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limit: string])[]>> = {
   lab: [
+    ["An input file, such as a dump, rule file or baseline", `${MAX_INPUT_MIB} MiB`],
+    ["A pcapng block (`pcap` streams files of any size)", mebibytes(MAX_BLOCK_BYTES)],
     ["Machines", count(MAX_MACHINES)],
     ["Running containers on one machine", count(MAX_CONTAINERS)],
     ["Replicas of one service", count(MAX_REPLICAS)],
