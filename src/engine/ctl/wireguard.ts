@@ -55,10 +55,12 @@ export function wgSet(dev: NetDevice, change: WgChange): void {
     if (change.port !== undefined) wg.setPort(change.port);
     if (change.replacesPeers === true) for (const peer of [...wg.peers]) remove(peer);
     if (change.privateKey !== undefined) {
+      const hadKey = wg.identity !== null;
       wg.setPrivateKey(change.privateKey);
       const { identity } = wg;
       const self = identity === null ? undefined : find(wg, identity.publicKey);
       if (self !== undefined) remove(self);
+      if (!hadKey && identity !== null && dev.isUp) wg.startPeers();
     }
     for (const peer of change.peers ?? []) setPeer(wg, peer);
   } finally {

@@ -96,6 +96,14 @@ export class WgDevice {
     else this.port = port;
   }
 
+  /** Sends the packets and persistent keepalives that waited for the device to be up and to have a key. */
+  startPeers(): void {
+    for (const peer of this.peers) {
+      peer.sendStaged();
+      if (peer.keepaliveSec > 0) peer.sendKeepalive();
+    }
+  }
+
   listen(port: number): void {
     const sock = new UdpSock(this.net);
     sock.bind(0, port);
@@ -140,10 +148,7 @@ function wgOpen(dev: NetDevice): void {
   if (inDev !== null) inDev.conf.sendRedirects = 0;
   ipv4Of(dev.ns).confAll.sendRedirects = 0;
   wg.listen(wg.port);
-  for (const peer of wg.peers) {
-    peer.sendStaged();
-    if (peer.keepaliveSec > 0) peer.sendKeepalive();
-  }
+  wg.startPeers();
 }
 
 function wgStop(dev: NetDevice): void {

@@ -46,7 +46,7 @@ const TAI64_EPOCH = 10;
 export class WgPeer {
   readonly wg: WgDevice;
   keys: PeerKeys;
-  readonly endpoint: Endpoint = { addr: 0, port: 0, source: 0 };
+  readonly endpoint: Endpoint = { addr: 0, port: 0, source: 0, sourceIf: 0 };
   /** The persistent keepalive interval in seconds, or 0 for none. */
   keepaliveSec = 0;
   /** The time of the last handshake, or -1. */

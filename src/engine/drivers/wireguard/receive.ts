@@ -95,10 +95,11 @@ function compare(a: Uint8Array, b: Uint8Array): number {
 }
 
 /** Updates a peer's endpoint to the source of its latest authenticated packet. */
-function roam({ endpoint }: WgPeer, { view, netOff, transOff }: Skb): void {
+function roam({ endpoint }: WgPeer, { view, netOff, transOff, iif }: Skb): void {
   endpoint.addr = ipSaddr(view, netOff);
   endpoint.port = udpSport(view, transOff);
   endpoint.source = ipDaddr(view, netOff);
+  endpoint.sourceIf = iif;
 }
 
 function receiveData(wg: WgDevice, skb: Skb, off: number): void {

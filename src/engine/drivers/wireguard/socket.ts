@@ -5,12 +5,13 @@
 
 import { countTx } from "../../core/dev.ts";
 import { DROP } from "../../core/drop-reason.ts";
+import { RTN_LOCAL } from "../../core/dst.ts";
 import type { Skb } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
 import { ipSelectIdent } from "../../ipv4/ip-ident.ts";
 import { ipBuildHeader, ipLocalOut } from "../../ipv4/ip-output.ts";
 import { ipv4Of } from "../../ipv4/ipv4-net.ts";
-import { ipRouteOutputKey, routeSource, skbSetRoute } from "../../ipv4/route/route.ts";
+import { inetAddrType, ipRouteOutputKey, routeSource, skbSetRoute } from "../../ipv4/route/route.ts";
 import { csumFold, csumPartial, pseudoHeaderSum } from "../../wire/checksum.ts";
 import { IPPROTO_UDP } from "../../wire/ipv4.ts";
 import { setUdpCheck, UDP_HLEN, writeUdp } from "../../wire/udp.ts";
@@ -23,10 +24,13 @@ export interface Endpoint {
   port: number;
   /** The local address that the peer last sent to, as int32, or 0 to use the route's source. */
   source: number;
+  /** The ifindex on which that packet arrived (src_if4). It has no meaning if `source` is 0. */
+  sourceIf: number;
 }
 
 /** Sends and consumes the message at `data`. Returns false if there is no socket, endpoint or route. */
-export function sendTo(wg: WgDevice, { addr, port, source }: Endpoint, skb: Skb, tos: number): boolean {
+export function sendTo(wg: WgDevice, endpoint: Endpoint, skb: Skb, tos: number): boolean {
+  const { addr, port, source } = endpoint;
   const { net, dev, sock, fwmark } = wg;
   if (sock === null || addr === 0) {
     skb.drop(DROP.DEV_DOWN);
@@ -35,6 +39,15 @@ export function sendTo(wg: WgDevice, { addr, port, source }: Endpoint, skb: Skb,
   const underlay = ipv4Of(net);
   const fl4 = underlay.fl4.initOutput(addr, source, 0, fwmark, 0).setTransport(IPPROTO_UDP, sock.sport, port);
   const dst = ipRouteOutputKey(underlay, fl4);
+  if (source !== 0) {
+    // The source is stale if the address is gone, or if the route has moved to another interface.
+    const isStale =
+      dst === null ? inetAddrType(net, source) !== RTN_LOCAL : dst.dev.ifindex !== endpoint.sourceIf;
+    if (isStale) {
+      endpoint.source = 0;
+      return sendTo(wg, endpoint, skb, tos);
+    }
+  }
   if (dst === null || dst.dev === dev) {
     skb.drop(dst === null ? DROP.IP_NOROUTE : DROP.LOOP);
     return false;
