@@ -71,7 +71,7 @@ export type Decision = { readonly text: string } & (
   | GatewayDecision
   | RouteDecision
   | TunnelDecision
-  | OtherDecision
+  | (OtherDecision & { readonly kind: Exclude<OtherDecision["kind"], "tunnel"> })
 );
 
 /** An iptables or nftables rule that matched, or the policy of a chain in which none decided. */
@@ -131,7 +131,8 @@ export interface TunnelDecision {
 
 /** A step that its `text` describes. `conntrack` is a new entry. */
 export interface OtherDecision {
-  readonly kind: "conntrack" | "forward" | "bridge" | "deliver" | "drop" | "other";
+  /** `tunnel` is accepted for older programs. In a journey, that kind is always a {@link TunnelDecision}. */
+  readonly kind: "conntrack" | "forward" | "bridge" | "tunnel" | "deliver" | "drop" | "other";
 }
 
 /** How a journey ended. */
