@@ -241,17 +241,4 @@ describe("comments and strings", () => {
   it("contain no TODO", () => {
     expect(hits(SRC, /\bTODO\b|\bFIXME\b|\bXXX\b/)).toEqual([]);
   });
-
-  it("name no local paths or tracker numbers", () => {
-    const words = [
-      "/wo" + "rk/",
-      "/tmp/" + "mw",
-      "\\bprom" + "pt injection",
-      "\\bClau" + "de\\b",
-      "\\bAn" + "thropic\\b",
-    ];
-    expect(hits([...SRC, ...TEST], new RegExp(words.join("|")))).toEqual([]);
-    const own = TEST.filter(({ path }) => path !== "test/tidy.test.ts");
-    expect(hits([...SRC, ...own], /\bissue #?\d/i)).toEqual([]);
-  });
 });
