@@ -82,8 +82,8 @@ describe("with tshark", requires("tshark"), () => {
     );
     expect(path).toEqual(
       expect.arrayContaining([
-        "DNAT to 172.18.0.2:8080",
-        expect.stringMatching(/^IPVS to 10\.0\.0\.\d+:8080, SNAT from 10\.0\.0\.2:\d+$/),
+        expect.stringMatching(/ 192\.168\.200\.10 DNAT to 172\.18\.0\.2:8080$/),
+        expect.stringMatching(/ 172\.18\.0\.2 IPVS to 10\.0\.0\.\d+:8080, SNAT from 10\.0\.0\.2:\d+$/),
         "192.168.200.10 192.168.200.11 VXLAN from 192.168.200.10",
       ]),
     );

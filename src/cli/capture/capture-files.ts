@@ -23,6 +23,9 @@ const PIECE_BYTES = 96 << 10;
 /** The limit on {@link MERGED_FILE}, which keeps a forgotten capture from filling the disk. */
 export const MAX_CAPTURE_GIB = 16;
 
+const NO_HANDSHAKE =
+  "Wireshark decrypts WireGuard only after a captured handshake; to get one, begin the capture with `lab$ wait 3m`";
+
 /** The paths of the files of a capture. */
 export interface WrittenCapture {
   readonly fileCount: number;
@@ -30,7 +33,7 @@ export interface WrittenCapture {
   readonly managers: string | null;
   /** The pcap files, by interface number. */
   readonly interfaces: ReadonlyMap<number, string>;
-  /** One message for each file that could not have its usual name. */
+  /** Messages about files that could not have their usual names, and about frames that cannot be decrypted. */
   readonly notes: readonly string[];
 }
 
@@ -148,11 +151,13 @@ export class CaptureFiles implements FrameSink {
       merged: paths[pcaps.length],
       managers: managers === null ? null : paths[pcaps.length + 1],
       interfaces: new Map(pcaps.map(({ interfaceId }, i) => [interfaceId, paths[i]])),
-      notes: files.flatMap(([name], i) =>
-        name === names[i]
-          ? []
-          : [`${join(this.directory, name)} is another file, so the capture is in ${names[i]}`],
-      ),
+      notes: files
+        .flatMap(([name], i) =>
+          name === names[i]
+            ? []
+            : [`${join(this.directory, name)} is another file, so the capture is in ${names[i]}`],
+        )
+        .concat(this.merged.missesHandshake ? [`${this.directory}: ${NO_HANDSHAKE}`] : []),
     };
   }
 }

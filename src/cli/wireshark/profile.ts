@@ -46,8 +46,10 @@ const BUTTONS: readonly Pick<Category, "name" | "filter">[] = [
 type Column = readonly [title: string, format: string, width: number];
 
 const field = (name: string): string => `%Cus:${name}:0:R`;
-/** Shows the header around the one that Source and Destination show, without host names. */
-const outerField = (name: string): string => `%Cus:${name}:-2:U`;
+/** Shows the outermost header, which routers and NAT act on, without host names. */
+const outerField = (name: string): string => `%Cus:${name}:1:U`;
+/** Wireshark 4.4 has one occurrence for each line of a comment, and the whole comment last. */
+const COMMENT_FIELD = "%Cus:frame.comment:-1:R";
 
 const columnsOf = (isMerged: boolean): readonly Column[] => [
   ["No.", "%m", 72],
@@ -64,7 +66,7 @@ const columnsOf = (isMerged: boolean): readonly Column[] => [
   ["Outer destination", outerField("ip.dst"), 125],
   ["Protocol", "%p", 70],
   ["Info", "%i", isMerged ? 160 : 900],
-  ...(isMerged ? ([["Decision", field("frame.comment"), 1500]] as const) : []),
+  ...(isMerged ? ([["Decision", COMMENT_FIELD, 1500]] as const) : []),
 ];
 
 const PREFERENCES = {
