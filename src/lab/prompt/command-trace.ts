@@ -2,7 +2,7 @@
 
 import { Dissector, PLAIN } from "../../analysis/dissect/dissect.ts";
 import { conversationLines, tableLines } from "../../analysis/trace/conversation-text.ts";
-import type { PacketTrace } from "../../engine/core/trace.ts";
+import { PacketTrace } from "../../engine/core/trace.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { type Conversation, conversations } from "../../engine/trace/conversations.ts";
@@ -10,6 +10,7 @@ import type { Journey } from "../../engine/trace/journey.ts";
 import { journeysOf, liveTraces } from "../../engine/trace/journey-of.ts";
 import { frameComments, interfaceLabel } from "../../engine/trace/merge.ts";
 import { packetPaths } from "../../engine/trace/packet-paths.ts";
+import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { type Cause, causeOf } from "../diagnosis/index.ts";
 import { type EndedCommand, Observation } from "../diagnosis/observation.ts";
 import type { Lab } from "../lab.ts";
@@ -31,6 +32,8 @@ export class CommandTrace {
   /** Holds every frame, because all are printed. */
   private readonly capture: NetworkCapture;
   private readonly observation: Observation;
+  /** The origins of the packets that were already under way when the capture started. */
+  private readonly earlier = new Set<PacketTrace>();
   /** The packets that were still under way when the capture stopped. */
   private pending: ReadonlySet<PacketTrace> = new Set();
 
@@ -38,6 +41,10 @@ export class CommandTrace {
   constructor(lab: Lab) {
     this.lab = lab;
     lab.wait(SETTLE_NS);
+    lab.pool.eachLive((skb) => {
+      skb.trace ??= new PacketTrace();
+      this.earlier.add(skb.trace.origin);
+    });
     this.capture = new NetworkCapture(lab, "trace", { promiscuous: false, traces: true });
     this.observation = new Observation(lab);
   }
@@ -82,10 +89,22 @@ export class CommandTrace {
 
   /** Returns the captured conversations, except those of control planes. */
   private requests(): Conversation[] {
-    return conversations(packetPaths(this.capture.recorder)).filter(({ packets }) => {
-      const { sport, dport } = packets[0].path.stops[0].ends;
-      return ![sport, dport].some((port) => this.lab.orchestrators.isControlPort(port));
-    });
+    return conversations(packetPaths(this.capture.recorder))
+      .flatMap((conversation) => this.ownPart(conversation))
+      .filter(({ packets }) => {
+        const { sport, dport } = packets[0].path.stops[0].ends;
+        return ![sport, dport].some((port) => this.lab.orchestrators.isControlPort(port));
+      });
+  }
+
+  /** Leaves out the packets that were sent before the command, their replies, and the rest of their TCP connections. */
+  private ownPart(conversation: Conversation): Conversation[] {
+    const later = conversation.packets.filter(({ path }) => !this.earlier.has(path.trace.origin));
+    if (later[0] === conversation.packets[0]) return [{ packets: later }];
+    const first = later.findIndex(
+      ({ path, isReply }) => !isReply && path.stops[0].ends.proto !== IPPROTO_TCP,
+    );
+    return first < 0 ? [] : [{ packets: later.slice(first) }];
   }
 
   private printRequests(table: boolean, output: Output): void {
