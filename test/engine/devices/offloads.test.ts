@@ -134,3 +134,21 @@ test("a segment may be called offloads", () => {
     /10\.0\.0\.1.*tx-checksumming: off/s,
   );
 });
+
+test("only the last segment of a packet keeps FIN and PSH", () => {
+  const lab = pair(true, false);
+  const capture = lab.startCapture("close");
+  lab.at("b").listenTcp(80);
+  const client = lab.at("a").connectTcp("10.0.0.2", 80);
+  lab.wait(100 * MS);
+  // More than the initial window, so that FIN joins data that is still queued.
+  client.send(DATA.subarray(0, 20_000));
+  client.close();
+  lab.wait(100 * MS);
+  const [FLAGS, FIN, PSH] = [47, 1, 8];
+  const flagged = (machine: string, flag: number) =>
+    readCapture(capture.pcap(`${machine}/host/eth0`)).frames.filter(({ bytes }) => bytes[FLAGS] & flag);
+  expect(flagged("a", FIN)[0].bytes.length).toBeGreaterThan(FRAME);
+  expect(flagged("b", FIN)).toHaveLength(1);
+  expect(flagged("b", PSH)).toHaveLength(flagged("a", PSH).length);
+});
