@@ -183,7 +183,11 @@ export class Lab extends EmulatedNetwork {
     for (const { name, imported } of spec.machines)
       if (imported !== undefined) writeTableNames(this.machine(name).files, imported.dump);
     for (const { name, orchestrator } of spec.machines)
-      this.orchestrators.byKey(orchestrator)?.start(this.machine(name), 0);
+      try {
+        this.orchestrators.byKey(orchestrator)?.start(this.machine(name), 0);
+      } catch (error) {
+        throw this.tunnels.portConflict(name, error) ?? error;
+      }
   }
 
   omissions(): Omission[] {
@@ -332,10 +336,17 @@ export class Lab extends EmulatedNetwork {
     if (nic.driver !== undefined) nicOf(dev)!.driver = nic.driver;
   }
 
+  /** An address is unique only within its segment. */
+  private ownerOf(segment: string, address: number): MachineSpec | undefined {
+    return this.spec.machines.find(({ nics }) =>
+      nics.some((nic) => nic.segment === segment && nic.address === address),
+    );
+  }
+
   /** Gives a NAT gateway a default route if another machine is the gateway of its outside segment. */
   private addUpstreamRoute({ name, hostNs }: Machine, outside: string): void {
     const { gateway } = this.spec.segments.find((one) => one.name === outside)!;
-    const owner = this.spec.machines.find(({ nics }) => nics.some(({ address }) => address === gateway));
+    const owner = this.ownerOf(outside, gateway);
     if (owner !== undefined && owner.name !== name) routeAdd(hostNs, { dst: 0, dstLen: 0, gateway });
   }
 
@@ -352,9 +363,7 @@ export class Lab extends EmulatedNetwork {
     const gateway = spec.gateway ?? this.spec.segments.find((one) => one.name === first.segment)!.gateway;
     if (spec.nics.some((nic) => nic.address === gateway)) return;
     const sharesSegment = spec.nics.some((nic) => nic !== first && nic.segment === first.segment);
-    const gatewayExists = this.spec.machines.some(({ nics }) =>
-      nics.some(({ address }) => address === gateway),
-    );
+    const gatewayExists = this.ownerOf(first.segment, gateway) !== undefined;
     if (sharesSegment && !gatewayExists && spec.gateway === undefined) return;
     const dev = machine.hostNs.device("eth0")!;
     routeAdd(machine.hostNs, { dst: 0, dstLen: 0, gateway, ...(spec.gateway === undefined ? { dev } : {}) });

@@ -9,6 +9,7 @@ import { type WgPeerChange, wgGet, wgSet } from "../engine/ctl/wireguard.ts";
 import { clampKey, KEY_LEN, publicKeyOf, type StaticIdentity } from "../engine/drivers/wireguard/noise.ts";
 import type { EmulatedNetwork } from "../engine/network.ts";
 import { SEC } from "../engine/sim/sim.ts";
+import { vxlanOf } from "../engine/vxlan/vxlan-private.ts";
 import { SysError, UsageError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import type { Keepalive } from "./import/import-wireguard.ts";
@@ -132,6 +133,20 @@ export class Tunnels {
       if (round.length > 0)
         this.network.runUntil(() => round.every(({ isConnected }) => isConnected()), HANDSHAKE_WAIT_NS);
     }
+  }
+
+  /** Returns the error to report if `error` arose because a tunnel holds the port of a machine's VXLAN device. */
+  portConflict(machine: string, error: unknown): TunnelError | null {
+    if (!(error instanceof SysError) || error.code !== "EADDRINUSE") return null;
+    const ports = this.network
+      .devices()
+      .flatMap((dev) => (dev.ns.kernel.name === machine ? (vxlanOf(dev)?.cfg.dstPort ?? []) : []));
+    for (const tunnel of this.specs) {
+      const peer = tunnel.peers.find((one) => one.machine === machine);
+      if (peer?.endpoint !== undefined && ports.includes(peer.endpoint.port))
+        return new TunnelError(tunnel, peer, error);
+    }
+    return null;
   }
 
   /** Starts the handshakes of a machine that has booted. */

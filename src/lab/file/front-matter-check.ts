@@ -59,7 +59,7 @@ export function labSpec(
   readFile: FileReader = () => null,
 ): LabSpec {
   const segments = Object.keys(data.segments).map((name) => segmentSpec(name, data.segments, locations));
-  checkOverlap(segments, locations);
+  checkOverlap(segments, data.machines, locations);
   const plain = Object.entries(data.machines).map(([name, keys]) =>
     machineSpec(name, keys, segments, locations, readFile),
   );
@@ -159,14 +159,23 @@ function addressIn(
   return addr;
 }
 
-function checkOverlap(segments: readonly SegmentSpec[], locations: FrontMatterLocations): void {
+/** Separate sites can use the same addresses, but a machine on both segments could reach only one. */
+function checkOverlap(
+  segments: readonly SegmentSpec[],
+  machines: FrontMatter["machines"],
+  locations: FrontMatterLocations,
+): void {
   segments.forEach((b, i) => {
     for (const a of segments.slice(0, i)) {
       if (!cidrRange(a.network, a.prefixLen).isOverlapping(cidrRange(b.network, b.prefixLen))) continue;
+      const shared = Object.keys(machines).find((name) =>
+        [a, b].every((segment) => Object.hasOwn(machines[name], segment.name)),
+      );
+      if (shared === undefined) continue;
       const other = `\`${a.name}\` (${formatCidr(a.network, a.prefixLen)})`;
       throw locations.errorAtValue(
         ["segments", b.name, "subnet"],
-        `the subnet overlaps segment ${other}: use a separate subnet for each segment`,
+        `the subnet overlaps segment ${other}, and \`${shared}\` is on both: use separate subnets`,
       );
     }
   });

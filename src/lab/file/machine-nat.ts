@@ -13,9 +13,11 @@ function hostsBehind(gateway: MachineSpec, outside: string, machines: readonly M
     const nic = nics.find(({ segment }) => segments.includes(segment)) ?? nics[0];
     if (nic !== undefined && nic.segment !== outside) inside.set(name, nic.address);
   }
-  const owners = new Map(
-    machines.flatMap(({ name, nics }) => nics.map(({ address }) => [address, name] as const)),
-  );
+  const owners = new Map<number, string>();
+  // Another site can use the same addresses, so the gateway's own machines take precedence.
+  for (const { name, nics } of machines)
+    for (const { segment, address } of nics)
+      if (segments.includes(segment) || !owners.has(address)) owners.set(address, name);
   return { inside, owners };
 }
 

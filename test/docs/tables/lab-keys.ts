@@ -27,7 +27,7 @@ const TOP: Descriptions = {
 };
 
 const SEGMENT: Descriptions = {
-  subnet: ["IPv4 prefix", "Required", "The segment's addresses. Segments must not overlap."],
+  subnet: ["IPv4 prefix", "Required", "The segment's addresses. One machine's segments cannot overlap."],
   gateway: ["address", "The subnet's first address", "The next hop of its machines' default routes."],
   latency: ["duration", "`200us`", "The one-way delay between two machines."],
   jitter: ["duration", "0", "The upper limit of a random addition to the delay."],

@@ -125,7 +125,7 @@ describe("each mistake produces one error with its location and a fix", () => {
     [
       "overlap",
       broken("203.0.113.0/24, gateway: 203.0.113.254", "192.168.0.0/16"),
-      "5:18: the subnet overlaps segment `lan` (192.168.200.0/24): use a separate subnet for each segment",
+      "5:18: the subnet overlaps segment `lan` (192.168.200.0/24), and `router` is on both: use separate subnets",
     ],
     [
       "bad time",
