@@ -105,6 +105,7 @@ export function bridgeNetfilterInit(ns: NetNs): void {
 
 const sabotageEntry: HookEntry = {
   name: "br_netfilter",
+  reads: "path",
   hook: NF_INET_PRE_ROUTING,
   priority: -0x80000000,
   fn: ipSabotageIn,

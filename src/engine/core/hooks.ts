@@ -65,6 +65,13 @@ export interface HookEntry {
   /** The value passed to `fn` (nf_hook_entry->priv). */
   readonly priv?: unknown;
   readonly needs?: HookNeed;
+  /**
+   * What decides the fate of a new connection: only its path (see reads.ts), a chain of filter or NAT rules, IPVS's
+   * services, or a NAT gateway's mappings. `reach` calls the result approximate if this is omitted.
+   */
+  readonly reads?: "path" | "rules" | "nat rules" | "services" | "mappings";
+  /** Whether the entry inserts new connections into the conntrack table. */
+  readonly confirms?: boolean;
 }
 
 /**

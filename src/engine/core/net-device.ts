@@ -96,6 +96,8 @@ export interface DeviceHook {
 export type RxHandler = (skb: Skb, dev: NetDevice) => void;
 
 export class NetDevice {
+  /** A snapshot of the kernel leaves out the capture. */
+  static readonly unsaved = ["currentTap"];
   name: string;
   ifindex = 0;
   ns: NetNs;

@@ -21,6 +21,8 @@ export interface LossWatcher {
 
 /** A pool of packet buffers in two sizes. Each lab has one. */
 export class SkbPool {
+  /** A snapshot of the kernel leaves out the observers. */
+  static readonly unsaved = ["lossWatchers"];
   /** The number of buffers in use. It is 0 when the lab is idle. */
   outstanding = 0;
   /** The total number of allocations. */

@@ -78,6 +78,8 @@ export function skbTruesize(lenBytes: number): number {
 }
 
 export class Sock {
+  /** A snapshot of the kernel leaves out the waiting programs. */
+  static readonly unsaved = ["wq"];
   readonly ns: NetNs;
   readonly protocol: number;
   state: TcpState = TCP_CLOSE;

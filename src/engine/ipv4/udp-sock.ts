@@ -37,6 +37,8 @@ export interface DatagramSink {
 }
 
 export class UdpSock extends Sock {
+  /** A snapshot of the kernel leaves out the receiving program. */
+  static override readonly unsaved = [...Sock.unsaved, "sink"];
   sink: DatagramSink | null = null;
   readonly receiveQueue = new SkbQueue();
   /** Bytes charged for queued datagrams. `rcvBuf` is the limit (SO_RCVBUF). */

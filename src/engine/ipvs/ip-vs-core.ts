@@ -86,18 +86,37 @@ export function ipvsHookEntries(icmp: IcmpHandlers): HookEntry[] {
   const reply = (ns: NetNs, skb: Skb, hook: Hook): Verdict => ipVsOut(ns, skb, hook, icmp);
   const [beforeSnat, afterDnat] = [NF_IP_PRI_NAT_SRC - 2, NF_IP_PRI_NAT_DST + 1];
   return [
-    { name: "ip_vs_reply", hook: NF_INET_LOCAL_IN, priority: beforeSnat, fn: reply },
-    { name: "ip_vs_remote_request", hook: NF_INET_LOCAL_IN, priority: beforeSnat + 1, fn: request },
-    { name: "ip_vs_local_reply", hook: NF_INET_LOCAL_OUT, priority: afterDnat, fn: reply },
-    { name: "ip_vs_local_request", hook: NF_INET_LOCAL_OUT, priority: afterDnat + 1, fn: request },
+    { name: "ip_vs_reply", reads: "path", hook: NF_INET_LOCAL_IN, priority: beforeSnat, fn: reply },
+    {
+      name: "ip_vs_remote_request",
+      reads: "services",
+      hook: NF_INET_LOCAL_IN,
+      priority: beforeSnat + 1,
+      fn: request,
+    },
+    { name: "ip_vs_local_reply", reads: "path", hook: NF_INET_LOCAL_OUT, priority: afterDnat, fn: reply },
+    {
+      name: "ip_vs_local_request",
+      reads: "services",
+      hook: NF_INET_LOCAL_OUT,
+      priority: afterDnat + 1,
+      fn: request,
+    },
     {
       name: "ip_vs_forward_icmp",
+      reads: "path",
       hook: NF_INET_FORWARD,
       priority: FORWARD_ICMP_PRIORITY,
       fn: (ns, skb, hook) =>
         ipProtocol(skb.view, skb.netOff) === IPPROTO_ICMP ? icmp.in(ns, skb, hook) : NF_ACCEPT,
     },
-    { name: "ip_vs_reply", hook: NF_INET_FORWARD, priority: FORWARD_REPLY_PRIORITY, fn: reply },
+    {
+      name: "ip_vs_reply",
+      reads: "path",
+      hook: NF_INET_FORWARD,
+      priority: FORWARD_REPLY_PRIORITY,
+      fn: reply,
+    },
   ];
 }
 

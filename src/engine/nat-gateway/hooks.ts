@@ -48,17 +48,17 @@ export class GatewayHooks {
 
   /** Returns the entries to register in the gateway's namespace. */
   entries(): HookEntry[] {
-    const name = "nat_gateway";
+    const shared = { name: "nat_gateway", reads: "mappings" } as const;
     return [
       {
-        name,
+        ...shared,
         hook: NF_INET_PRE_ROUTING,
         priority: FIRST,
         fn: (_ns, skb, _hook, inDev) => this.preRouting(skb, inDev!),
       },
-      { name, hook: NF_INET_LOCAL_OUT, priority: FIRST, fn: (_ns, skb) => this.localOut(skb) },
+      { ...shared, hook: NF_INET_LOCAL_OUT, priority: FIRST, fn: (_ns, skb) => this.localOut(skb) },
       {
-        name,
+        ...shared,
         hook: NF_INET_POST_ROUTING,
         priority: LAST,
         fn: (_ns, skb, _hook, inDev, outDev) => this.postRouting(skb, inDev, outDev!),

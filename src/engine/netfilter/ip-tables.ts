@@ -291,7 +291,14 @@ function registerTable(table: Table): void {
   }
   for (const hook of TABLE_HOOKS[name]) {
     const fn = name === "mangle" && hook === NF_INET_LOCAL_OUT ? mangleOut : iptDoTable;
-    ns.hooks.register({ name: `iptable_${name}`, hook, priority: TABLE_PRIORITY[name], fn, priv: table });
+    ns.hooks.register({
+      name: `iptable_${name}`,
+      reads: "rules",
+      hook,
+      priority: TABLE_PRIORITY[name],
+      fn,
+      priv: table,
+    });
   }
 }
 

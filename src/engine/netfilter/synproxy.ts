@@ -311,6 +311,7 @@ export function synproxyEnable(ns: NetNs): void {
   ext.synproxy = new SynproxyTrack();
   const entry = {
     name: "ipv4_synproxy",
+    reads: "path" as const,
     priority: NF_IP_PRI_CONNTRACK_CONFIRM - 1,
     fn: synproxyHook,
     needs: HOOK_NEEDS_CT,

@@ -70,6 +70,8 @@ export type Policy = "ACCEPT" | "DROP";
  * A rule in a chain. Its counters are in the table's array, so the packet path does not touch this object.
  */
 export class Rule {
+  /** A snapshot of the kernel leaves out the immutable specification. */
+  static readonly unsaved = ["spec"];
   readonly chain: Chain;
   spec: RuleSpec;
   /** Index of the rule's counters in the table. */

@@ -1,4 +1,4 @@
-/** Builds the packets of a probe: a SYN and its SYN-ACK, or two small datagrams. */
+/** Builds the packets of a probe: a TCP handshake, or two small datagrams. */
 
 import { DROP } from "../../engine/core/drop-reason.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
@@ -17,6 +17,14 @@ const MSS_OPTION = 0x020405b4;
 const EXTRA_BYTES = 4;
 const SEQUENCE = 1000;
 const WINDOW = 64240;
+const NOP_OPTIONS = 0x01010101;
+
+const SEGMENTS = {
+  request: { flags: TCP_SYN, seq: SEQUENCE, ack: 0, option: MSS_OPTION },
+  reply: { flags: TCP_SYN | TCP_ACK, seq: SEQUENCE, ack: SEQUENCE + 1, option: MSS_OPTION },
+  ack: { flags: TCP_ACK, seq: SEQUENCE + 1, ack: SEQUENCE + 1, option: NOP_OPTIONS },
+};
+export type Step = keyof typeof SEGMENTS;
 
 const transportBytes = (protocol: number): number =>
   (protocol === IPPROTO_TCP ? TCP_HLEN : UDP_HLEN) + EXTRA_BYTES;
@@ -31,7 +39,7 @@ export function sendProbe(
   sock: Sock,
   protocol: number,
   header: readonly number[],
-  isReply: boolean,
+  step: Step,
 ): void {
   const [saddr, daddr, sport, dport] = header.map((value) => value | 0);
   const { ns } = sock;
@@ -39,10 +47,10 @@ export function sendProbe(
   const length = transportBytes(protocol);
   const off = skb.put(length);
   const { view } = skb;
-  const flags = isReply ? TCP_SYN | TCP_ACK : TCP_SYN;
+  const { flags, seq, ack, option } = SEGMENTS[step];
   if (protocol !== IPPROTO_TCP) writeUdp(view, off, sport, dport, length);
-  else writeTcp(view, off, sport, dport, SEQUENCE, isReply ? SEQUENCE + 1 : 0, length, flags, WINDOW);
-  view.setInt32(off + length - EXTRA_BYTES, protocol === IPPROTO_TCP ? MSS_OPTION : 0);
+  else writeTcp(view, off, sport, dport, seq, ack, length, flags, WINDOW);
+  view.setInt32(off + length - EXTRA_BYTES, protocol === IPPROTO_TCP ? option : 0);
   ipBuildHeader(skb, saddr, daddr, protocol, 0, net.defaultTtl, true, 0);
   l4ChecksumSet(view, skb.data);
   skb.sk = sock;

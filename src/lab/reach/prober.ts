@@ -18,7 +18,7 @@ import { IPPROTO_ICMP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.t
 import type { Lab } from "../lab.ts";
 import { Dumps } from "./dumps.ts";
 import type { PacketClass } from "./packet-class.ts";
-import { isBareProbe, sendProbe } from "./probe-packet.ts";
+import { isBareProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT } from "./ranges.ts";
 import { namespacesOf, settle } from "./sandbox.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
@@ -179,9 +179,13 @@ export class Prober {
 
   /** Sends the request and its replies. Returns each outcome with the namespace in which the request ended. */
   private exchange(protocol: number): [NetNs, ReachOutcome][] {
-    const request = this.send(this.client, protocol, this.watcher.packets.point, 0);
+    const request = this.send("request", this.client, protocol, this.watcher.packets.point, 0);
     const accepted = request.deliveries.filter(({ sock }) => sock !== null);
-    if (accepted.length > 0) return accepted.map((delivery) => [delivery.ns, this.reply(protocol, delivery)]);
+    const replies = (): [NetNs, ReachOutcome][] =>
+      accepted.map((delivery) => [delivery.ns, this.reply(protocol, delivery)]);
+    // The port is exposed whatever follows, so the choices of later packets need not multiply those of the request.
+    if (accepted.length > 0)
+      return this.watcher.attempt.reversed.length > 0 ? this.watcher.muted(replies) : replies();
     const [closed] = request.deliveries;
     const drop = this.dropOf(request);
     const { ns, trace } = closed ?? drop;
@@ -209,11 +213,9 @@ export class Prober {
     const rules = acceptingRules(trace.records);
     const mirrored = (fields: readonly number[]): number[] => fields.map((_, i) => fields[i ^ 1]);
     const inherits = protocol === IPPROTO_TCP && tcpOf(ns).fwmarkAccept !== 0;
-    attempt.isReply = true;
-    const flight = this.send(sock!, protocol, mirrored(header), sock!.mark || (inherits ? mark : 0));
-    const drop = this.dropOf(flight);
+    const flight = this.send("reply", sock!, protocol, mirrored(header), sock!.mark || (inherits ? mark : 0));
     const expected = mirrored(packets.point).join();
-    const exit = this.exitOf(flight, drop);
+    const exit = this.exitOf(flight, this.dropOf(flight));
     const isBack =
       flight.deliveries.some(
         (delivery) => delivery.ns === this.sender && delivery.header.join() === expected,
@@ -221,9 +223,15 @@ export class Prober {
       flight.isAtSender ||
       (exit !== null && this.isForeign() && this.facesSender(exit));
     const outcome = { at: placeOf(ns), port: header[PORT] };
-    if (isBack) return { verdict: "open", ...outcome, reason: null, rules };
-    if (flight.deliveries.length > 0)
-      return { verdict: "unanswered", ...outcome, reason: "NO_SOCKET", rules };
+    // A firewall may accept the SYN and drop the rest. A reversed condition is taken to admit both.
+    const needsAck = isBack && protocol === IPPROTO_TCP && attempt.reversed.length === 0;
+    const last = needsAck ? this.send("ack", this.client, protocol, packets.point, 0) : flight;
+    const isComplete = needsAck
+      ? last.deliveries.some((ack) => ack.ns === ns && ack.header.join() === header.join())
+      : isBack;
+    if (isComplete) return { verdict: "open", ...outcome, reason: null, rules };
+    const drop = this.dropOf(last);
+    if (last.deliveries.length > 0) return { verdict: "unanswered", ...outcome, reason: "NO_SOCKET", rules };
     return {
       verdict: "unanswered",
       ...outcome,
@@ -232,15 +240,16 @@ export class Prober {
     };
   }
 
-  private send(sock: Sock, protocol: number, header: readonly number[], mark: number): Flight {
+  private send(step: Step, sock: Sock, protocol: number, header: readonly number[], mark: number): Flight {
     const { attempt } = this.watcher;
     const flight = new Flight(sock.ns);
     const skb = this.lab.pool.alloc(0);
     this.flight = flight;
+    attempt.isReply = step === "reply";
     flight.trace = attempt.origin = skb.trace;
     this.watches.get(sock.ns)!.enter();
     skb.mark = mark;
-    sendProbe(skb, sock, protocol, header, attempt.isReply);
+    sendProbe(skb, sock, protocol, header, step);
     settle(this.lab);
     const wait = eventOf(flight.trace!.records.at(-1), "neighbour-wait");
     const waiting = wait === undefined ? null : neighLookup(wait.dev.ns, wait.dev, wait.address);

@@ -13,9 +13,6 @@ import { ConntrackEvents } from "../../engine/netfilter/conntrack/ecache.ts";
 import type { Lab } from "../lab.ts";
 import { Snapshot } from "./snapshot.ts";
 
-/** The fields that lead from a kernel to programs and captures, which do not run, and to immutable rules. */
-const BORDERS: ReadonlySet<string> = new Set(["tap", "wq", "sink", "lossWatchers", "notes", "spec"]);
-
 /** Returns the namespaces of the machines that are on. */
 export const namespacesOf = (lab: Lab): NetNs[] =>
   [...lab.machines.values()].flatMap(({ isOn, kernel }) => (isOn ? kernel.namespaces : []));
@@ -28,7 +25,7 @@ export function override<T extends object>(object: T, fields: Partial<T>): void 
 /** Runs `work` in the sandbox. It must intercept all deliveries to sockets before it calls {@link settle}. */
 export function inSandbox<T>(lab: Lab, work: () => T): T {
   lab.sim.flushCounters();
-  const snapshot = new Snapshot([lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways], BORDERS);
+  const snapshot = new Snapshot([lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways]);
   try {
     isolate(lab);
     return work();

@@ -1,6 +1,7 @@
 /**
  * Saves and restores everything that can be reached from some objects. It knows no class, so state that the engine
- * gains later is covered too. It cannot see the variables of closures.
+ * gains later is covered too. It cannot see the variables of closures. If a class lists a field in its static
+ * `unsaved`, the field is restored, but the object that it refers to is not.
  */
 
 type Fields = Record<string, unknown>;
@@ -14,11 +15,11 @@ export class Snapshot {
   private readonly seen = new Set<object>();
   private readonly pending: object[] = [];
 
-  /** A field named in `borders` is restored, but the object that it refers to is not. */
-  constructor(roots: readonly object[], borders: ReadonlySet<string>) {
+  /** The search stops at the objects in `excluded`. */
+  constructor(roots: readonly object[], excluded: readonly object[] = []) {
+    for (const object of excluded) this.seen.add(object);
     this.visitAll(roots);
-    for (let next = this.pending.pop(); next !== undefined; next = this.pending.pop())
-      this.save(next, borders);
+    for (let next = this.pending.pop(); next !== undefined; next = this.pending.pop()) this.save(next);
     this.seen.clear();
   }
 
@@ -55,7 +56,7 @@ export class Snapshot {
     for (let i = 0; i < values.length; i++) this.visit(values[i]);
   }
 
-  private save(object: object, borders: ReadonlySet<string>): void {
+  private save(object: object): void {
     if (Array.isArray(object)) {
       this.arrays.push([object, object.slice()]);
       this.visitAll(object);
@@ -69,11 +70,12 @@ export class Snapshot {
       this.sets.push([object, [...object]]);
       this.visitAll([...object]);
     } else {
+      const unsaved = (object.constructor as { unsaved?: readonly string[] } | undefined)?.unsaved;
       const keys = Object.keys(object);
       const values = Object.values(object);
       this.objects.push([object as Fields, keys, values]);
       for (let i = 0; i < keys.length; i++)
-        if (typeof values[i] === "object" && !borders.has(keys[i])) this.visit(values[i]);
+        if (typeof values[i] === "object" && unsaved?.includes(keys[i]) !== true) this.visit(values[i]);
     }
   }
 }

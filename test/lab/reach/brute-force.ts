@@ -1,6 +1,14 @@
 /** Compares `reach` with real packets, which `send()` passes to real sockets through the unmodified engine. */
 
-import { ip, type Journey, type ReachOutcome, type ReachRow, tcp, udp } from "../../../src/index.ts";
+import {
+  ip,
+  type Journey,
+  type LabHandle,
+  type ReachOutcome,
+  type ReachRow,
+  tcp,
+  udp,
+} from "../../../src/index.ts";
 import { parseAddresses, parsePorts } from "../../../src/lab/reach/query.ts";
 import { addressTexts, has, pairsOf } from "../../../src/lab/reach/ranges.ts";
 import { RATE_LIMITS } from "../../../src/lab/reach/wording.ts";
@@ -105,6 +113,20 @@ function sendReal({ lab, from }: RandomLab, protocol: string, [src, dst, sport, 
   return journey;
 }
 
+/** Opens a TCP connection, with time for two retries, sends a request, and reports whether any data comes back. */
+export function isAnswered(lab: LabHandle, from: string, [address, dst, port, dport]: Packet): boolean {
+  const socket = lab.at(from).connectTcp(dst, dport, { address, port });
+  let bytes = 0;
+  socket.onData(({ length }) => {
+    bytes += length;
+  });
+  lab.wait(4e9);
+  if (socket.state === "ESTABLISHED") socket.send("GET / HTTP/1.0\r\n\r\n");
+  lab.wait(1e9);
+  socket.close();
+  return bytes > 0;
+}
+
 /** Sends `perRow` packets of each row. With Infinity it sends one for each destination and each port up to `lastPort`. */
 export function compareWithBruteForce(seed: number, perRow: number, lastPort = LAST_PORT + 6): Comparison {
   const random = randomLab(seed);
@@ -128,6 +150,12 @@ export function compareWithBruteForce(seed: number, perRow: number, lastPort = L
       packets++;
       verdicts.add(real.split(/[ ,]/)[0]);
       if (row.outcomes.map(factsOf).includes(real)) continue;
+      // A journey ends with the SYN-ACK, so only a connection shows that the ACK is lost.
+      const mayLoseAck =
+        row.protocol === "tcp" &&
+        real.startsWith("open") &&
+        row.outcomes.some(({ verdict }) => verdict === "unanswered");
+      if (mayLoseAck && !isAnswered(randomLab(seed).lab, from, packet)) continue;
       const difference = `${script}\nfrom ${from}: ${row.protocol} ${packet.join(" ")}\nreal:  ${real}\nreach: ${JSON.stringify(row)}`;
       return { packets, verdicts, difference };
     }

@@ -274,7 +274,9 @@ function listen(lab: LabHandle, random: Generator, machine: Machine): void {
   const addresses = host.interfaces().flatMap((dev) => dev.addresses.map((address) => address.split("/")[0]));
   for (let port = 1; port <= LAST_PORT; port++) {
     if (random.chance(0.5))
-      host.listenTcp(port, random.chance(0.3) ? { address: random.pick(...addresses) } : {});
+      host
+        .listenTcp(port, random.chance(0.3) ? { address: random.pick(...addresses) } : {})
+        .onConnection((socket) => socket.send("reply"));
     if (random.chance(0.5))
       for (const address of addresses.filter(() => random.chance(0.8))) {
         const socket = host.openUdp({ address, port });

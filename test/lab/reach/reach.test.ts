@@ -1,7 +1,9 @@
 /** Tests `reach` and `diff` through the library. */
+
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { createLab, type LabHandle, type ReachOptions, type Topology } from "../../../src/index.ts";
+import { compareWithConnections, PLATFORMS } from "./connections.ts";
 import "../../../src/vitest.ts";
 import { compareWithBruteForce } from "./brute-force.ts";
 
@@ -38,6 +40,15 @@ test("real packets agree with it in random labs", () => {
   const verdicts = new Set(comparisons.flatMap((comparison) => [...comparison.verdicts]));
   expect([...verdicts].sort()).toEqual(["closed", "dropped", "open", "unanswered"]);
 }, 120_000);
+
+test.each([...PLATFORMS.entries()])("complete connections agree with it: seed %i, %s", (seed) => {
+  expect(compareWithConnections(seed)).toMatchObject({ difference: "", packets: 12 });
+});
+
+test("a port that accepts only the SYN is not open", () => {
+  const lab = server("iptables -A INPUT -m conntrack --ctstate NEW -j ACCEPT; iptables -P INPUT DROP");
+  expect(tcpRows(lab, { ports: "22" })).toEqual(["22 unanswered"]);
+});
 
 describe("a swarm node with ufw", () => {
   test("has every backend, and a note on each danger", () => {

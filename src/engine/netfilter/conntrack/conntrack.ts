@@ -97,14 +97,17 @@ export function conntrackInit(ns: NetNs): void {
 
 const DEFRAG = {
   name: "nf_defrag_ipv4",
+  reads: "path",
   priority: NF_IP_PRI_CONNTRACK_DEFRAG,
   fn: conntrackDefrag,
   needs: HOOK_NEEDS_FRAGMENT,
 } as const;
 const CONFIRM = {
   name: "nf_confirm",
+  reads: "path",
   priority: NF_IP_PRI_CONNTRACK_CONFIRM,
   fn: conntrackConfirm,
+  confirms: true,
   needs: HOOK_NEEDS_CT,
 } as const;
 
@@ -112,8 +115,20 @@ const CONFIRM = {
 const CONNTRACK_OPS: readonly HookEntry[] = [
   { ...DEFRAG, hook: NF_INET_PRE_ROUTING },
   { ...DEFRAG, hook: NF_INET_LOCAL_OUT },
-  { name: "nf_conntrack", priority: NF_IP_PRI_CONNTRACK, hook: NF_INET_PRE_ROUTING, fn: conntrackIn },
-  { name: "nf_conntrack", priority: NF_IP_PRI_CONNTRACK, hook: NF_INET_LOCAL_OUT, fn: conntrackLocal },
+  {
+    name: "nf_conntrack",
+    reads: "path",
+    priority: NF_IP_PRI_CONNTRACK,
+    hook: NF_INET_PRE_ROUTING,
+    fn: conntrackIn,
+  },
+  {
+    name: "nf_conntrack",
+    reads: "path",
+    priority: NF_IP_PRI_CONNTRACK,
+    hook: NF_INET_LOCAL_OUT,
+    fn: conntrackLocal,
+  },
   { ...CONFIRM, hook: NF_INET_POST_ROUTING },
   { ...CONFIRM, hook: NF_INET_LOCAL_IN },
 ];

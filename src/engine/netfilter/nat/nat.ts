@@ -66,7 +66,14 @@ const NAT_OPS: readonly HookEntry[] = (
     [NF_INET_LOCAL_OUT, natLocalOut],
     [NF_INET_LOCAL_IN, natFn],
   ] as const
-).map(([hook, fn]) => ({ name: "nf_nat", hook, priority: tablePriority(hook), fn, needs: HOOK_NEEDS_CT }));
+).map(([hook, fn]) => ({
+  name: "nf_nat",
+  reads: "nat rules",
+  hook,
+  priority: tablePriority(hook),
+  fn,
+  needs: HOOK_NEEDS_CT,
+}));
 
 class Nat {
   readonly ns: NetNs;

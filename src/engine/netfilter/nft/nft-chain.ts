@@ -312,6 +312,7 @@ function registerChain(ns: NetNs, chain: NftChain): () => void {
   }
   const entry = {
     name: `nft_${chain.table.name}_${chain.name}`,
+    reads: "rules" as const,
     hook,
     priority,
     fn: type === "route" ? routeChain : nftDoChain,

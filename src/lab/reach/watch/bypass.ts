@@ -22,7 +22,7 @@ export function noteBypass(watcher: Watcher, ns: NetNs, skb: Skb, inDev: NetDevi
   const isDropped = watcher.muted(() =>
     ns.hooks
       .list(NF_INET_LOCAL_IN)
-      .filter(({ name }) => /^(iptable_filter|nft_)/.test(name))
+      .filter(({ reads }) => reads === "rules")
       .some(({ fn, priv }) => fn(ns, copy, NF_INET_LOCAL_IN, inDev, null, priv) === NF_DROP),
   );
   const rule = isDropped ? droppingRule(copy.trace!.records) : null;

@@ -1,6 +1,7 @@
 /** Makes a NAT gateway report its open ports and mappings. */
 
 import type { HookFn } from "../../../engine/core/hooks.ts";
+import type { Kernel } from "../../../engine/core/kernel.ts";
 import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { eventOf } from "../../../engine/trace/events.ts";
 import { ipProtocol } from "../../../engine/wire/ipv4.ts";
@@ -33,9 +34,9 @@ function admittedTerms(gateway: NatGateway): [proto: number, Term][] {
 }
 
 /** Returns a function that wraps the hook functions of a gateway. */
-export function watchGateway(watcher: Watcher, gateway: NatGateway): (fn: HookFn) => HookFn {
+export function watchGateway(watcher: Watcher, kernel: Kernel, gateway: NatGateway): (fn: HookFn) => HookFn {
   const terms = admittedTerms(gateway);
-  const sessions = new Snapshot([gateway.table], new Set(["kernel", "settings"]));
+  const sessions = new Snapshot([gateway.table], [kernel, gateway.settings]);
   const restore = (): void => sessions.restore();
   const { first, last } = gateway.settings.ports;
   return (fn) =>

@@ -1,7 +1,8 @@
-/** Attaches the watcher to every layer of a namespace. A netfilter hook that is not known here is approximate. */
+/** Attaches the watcher to every layer of a namespace. A netfilter hook without a declaration is approximate. */
 
 import {
   type Hook,
+  type HookEntry,
   type HookFn,
   NF_ACCEPT,
   NF_INET_NUMHOOKS,
@@ -25,10 +26,6 @@ import { watchIpvs } from "./ipvs.ts";
 import { watchChain } from "./nftables.ts";
 import { routedAddresses, routedPorts, watchMultipath, watchQueue } from "./routes.ts";
 import { fieldOf, type Watcher } from "./watcher.ts";
-
-/** The hook entries that read no address or port, or only through rules. SYNPROXY's needs its target to act. */
-const TRANSPARENT =
-  /^(iptable_|nft_|(nf_defrag_ipv4|nf_conntrack|nf_nat|br_netfilter|ipv4_synproxy|ip_vs_(local_)?reply|ip_vs_forward_icmp)$)/;
 
 const FIRST_PRIORITY = -0x80000000;
 
@@ -113,19 +110,19 @@ export class NamespaceWatch {
         if (watcher.follows(skb)) report(skb);
         return fn(ns, skb, hook, inDev, outDev, priv);
       };
-    const wrap = (name: string, fn: HookFn): HookFn => {
-      if (name === "nf_confirm") return before(fn, (skb) => this.forgetLater(skb));
-      if (name === "nat_gateway") {
-        wrapGateway ??= watchGateway(watcher, gateway!);
+    const wrap = ({ name, reads, confirms, fn }: HookEntry): HookFn => {
+      if (confirms === true) return before(fn, (skb) => this.forgetLater(skb));
+      if (reads === "mappings") {
+        wrapGateway ??= watchGateway(watcher, ns.kernel, gateway!);
         return wrapGateway(fn);
       }
-      if (!/^ip_vs_\w+_request$/.test(name)) return before(fn, (skb) => watcher.approximate(skb, name));
+      if (reads === undefined) return before(fn, (skb) => watcher.approximate(skb, name));
+      if (reads !== "services") return fn;
       beforeIpvs ??= watchIpvs(watcher, ns);
       return before(fn, (skb) => hasPorts(skb) && !skb.ipvsProperty && beforeIpvs!(skb));
     };
     for (const [hook, slots] of ns.hooks.slots.entries())
-      for (const [i, { name, fn }] of ns.hooks.list(hook as Hook).entries())
-        if (!TRANSPARENT.test(name)) override(slots[i], { fn: wrap(name, fn) });
+      for (const [i, entry] of ns.hooks.list(hook as Hook).entries()) override(slots[i], { fn: wrap(entry) });
   }
 
   private forgetLater(skb: Skb): void {

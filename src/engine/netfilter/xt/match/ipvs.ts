@@ -192,7 +192,7 @@ export const IPVS: XtMatch<IpvsMatch> = {
   },
   pure: true,
   cacheable: true,
-  reads: (spec) => (/--v(addr|port) /.test(IPVS.save(spec)) ? "tuple" : "path"),
+  reads: ({ flags }) => ((flags & (VADDR | VPORT | VPORTCTL)) === 0 ? "path" : "tuple"),
   save: (spec) => formatOptions(spec, "--", true),
   print: (spec, numeric) => formatOptions(spec, "", numeric),
   run: (spec) => {
