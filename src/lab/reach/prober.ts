@@ -181,11 +181,10 @@ export class Prober {
   private exchange(protocol: number): [NetNs, ReachOutcome][] {
     const request = this.send("request", this.client, protocol, this.watcher.packets.point, 0);
     const accepted = request.deliveries.filter(({ sock }) => sock !== null);
-    const replies = (): [NetNs, ReachOutcome][] =>
-      accepted.map((delivery) => [delivery.ns, this.reply(protocol, delivery)]);
-    // The port is exposed whatever follows, so the choices of later packets need not multiply those of the request.
     if (accepted.length > 0)
-      return this.watcher.attempt.reversed.length > 0 ? this.watcher.muted(replies) : replies();
+      return accepted.flatMap((delivery) =>
+        this.reply(protocol, delivery).map((outcome): [NetNs, ReachOutcome] => [delivery.ns, outcome]),
+      );
     const [closed] = request.deliveries;
     const drop = this.dropOf(request);
     const { ns, trace } = closed ?? drop;
@@ -208,11 +207,12 @@ export class Prober {
     ];
   }
 
-  private reply(protocol: number, { ns, trace, sock, header, mark }: Delivery): ReachOutcome {
+  private reply(protocol: number, { ns, trace, sock, header, mark }: Delivery): ReachOutcome[] {
     const { attempt, packets } = this.watcher;
     const rules = acceptingRules(trace.records);
     const mirrored = (fields: readonly number[]): number[] => fields.map((_, i) => fields[i ^ 1]);
     const inherits = protocol === IPPROTO_TCP && tcpOf(ns).fwmarkAccept !== 0;
+    const isReversed = attempt.reversed.length > 0;
     const flight = this.send("reply", sock!, protocol, mirrored(header), sock!.mark || (inherits ? mark : 0));
     const expected = mirrored(packets.point).join();
     const exit = this.exitOf(flight, this.dropOf(flight));
@@ -223,21 +223,23 @@ export class Prober {
       flight.isAtSender ||
       (exit !== null && this.isForeign() && this.facesSender(exit));
     const outcome = { at: placeOf(ns), port: header[PORT] };
-    // A firewall may accept the SYN and drop the rest. A reversed condition is taken to admit both.
-    const needsAck = isBack && protocol === IPPROTO_TCP && attempt.reversed.length === 0;
+    // A firewall may accept the SYN and drop the rest.
+    const needsAck = isBack && protocol === IPPROTO_TCP;
     const last = needsAck ? this.send("ack", this.client, protocol, packets.point, 0) : flight;
     const isComplete = needsAck
       ? last.deliveries.some((ack) => ack.ns === ns && ack.header.join() === header.join())
       : isBack;
-    if (isComplete) return { verdict: "open", ...outcome, reason: null, rules };
-    const drop = this.dropOf(last);
-    if (last.deliveries.length > 0) return { verdict: "unanswered", ...outcome, reason: "NO_SOCKET", rules };
-    return {
+    const open: ReachOutcome = { verdict: "open", ...outcome, reason: null, rules };
+    if (isComplete) return [open];
+    const drop = last.deliveries.length > 0 ? null : this.dropOf(last);
+    const unanswered: ReachOutcome = {
       verdict: "unanswered",
       ...outcome,
-      reason: dropReasonName(drop.reason),
-      rules: [...rules, ...blamed(drop)],
+      reason: drop === null ? "NO_SOCKET" : dropReasonName(drop.reason),
+      rules: drop === null ? rules : [...rules, ...blamed(drop)],
     };
+    // The reversed condition that admitted the SYN may admit the ACK too.
+    return isBack && isReversed ? [open, unanswered] : [unanswered];
   }
 
   private send(step: Step, sock: Sock, protocol: number, header: readonly number[], mark: number): Flight {
@@ -249,8 +251,13 @@ export class Prober {
     flight.trace = attempt.origin = skb.trace;
     this.watches.get(sock.ns)!.enter();
     skb.mark = mark;
-    sendProbe(skb, sock, protocol, header, step);
-    settle(this.lab);
+    const transmit = (): void => {
+      sendProbe(skb, sock, protocol, header, step);
+      settle(this.lab);
+    };
+    // Only one packet of an attempt reverses conditions, so that their choices do not multiply.
+    if (attempt.reversed.length > 0) this.watcher.muted(transmit);
+    else transmit();
     const wait = eventOf(flight.trace!.records.at(-1), "neighbour-wait");
     const waiting = wait === undefined ? null : neighLookup(wait.dev.ns, wait.dev, wait.address);
     if (waiting?.isIncomplete === true) {

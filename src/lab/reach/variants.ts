@@ -43,12 +43,12 @@ export function weigh(variants: readonly Variant[]): Weighed {
     const { outcome, reversed } = variant;
     const opens = reachesSocket(outcome) && !isExposed;
     const getsFurther = reachesSocket(outcome)
-      ? !usual.some((other) => isOpen(other) && isSameEnd(other, outcome))
+      ? !outcomes.some((other) => isOpen(other) && isSameEnd(other, outcome))
       : !isExposed && (outcome.verdict === "closed" || outcome.verdict === "leaves");
     if (getsFurther) outcomes.push(outcome);
     for (const { cause, reads } of reversed) {
       // A client that locks itself out says nothing about the lab's client.
-      if (reads !== "client" || getsFurther) causes.add(cause);
+      if (reads !== "client" || getsFurther || opens) causes.add(cause);
       // The probe's content does not stand for the other packets of its class.
       if (opens || (isExposed && reads === "content")) harmful.add(cause);
       if (opens && reads === "history") for (const set of [causes, harmful]) set.add(EARLIER_PACKETS);

@@ -77,7 +77,7 @@ export class Watcher {
   approximations = new Set<string>();
   /** The hashes that were treated as choices. They make the class approximate if its outcomes differ. */
   hashes = new Set<string>();
-  /** True while the rules that run cannot affect the outcome. */
+  /** True while rules give their usual results, and make nothing approximate. */
   isMuted = false;
   /** All rules, or null unless shadowed rules are wanted. */
   readonly rules: WatchedRule[] | null;
@@ -192,7 +192,7 @@ export class Watcher {
     return !usual;
   }
 
-  /** Runs rules that cannot affect the outcome. */
+  /** Runs rules without exploring their choices. */
   muted<T>(work: () => T): T {
     const { isMuted } = this;
     this.isMuted = true;
