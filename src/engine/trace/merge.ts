@@ -81,7 +81,7 @@ export class MergedWriter {
   private readonly writtenNames = new Map<number, string>();
   private readonly associations = new Set<XfrmStateSpec>();
   private readonly vxlanPorts = new Set<number>();
-  /** Whether the first WireGuard message belongs to an earlier handshake; null if there is no message. */
+  /** Whether no WireGuard message so far starts a handshake; null if there is no message. */
   missesHandshake: boolean | null = null;
 
   constructor(source: MergeSource) {
@@ -148,7 +148,7 @@ export class MergedWriter {
   private noteTunnel({ type, port, esp, keys }: Tunnel): void {
     if (type === "vxlan") this.vxlanPorts.add(port);
     if (esp !== undefined) this.associations.add(esp.state.spec);
-    if (type === "wireguard") this.missesHandshake ??= keys === undefined;
+    if (type === "wireguard") this.missesHandshake = (this.missesHandshake ?? true) && keys === undefined;
     if (keys !== undefined) this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
   }
 
