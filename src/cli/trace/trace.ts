@@ -53,7 +53,7 @@ export function traceCommand(
     const { status, stdout, stderr } = result;
     writeFile(
       options.json,
-      `${JSON.stringify({ version: 1, machine, command, status, stdout, stderr, causes, doubts, journeys }, null, 2)}\n`,
+      `${JSON.stringify({ version: 1, machine, command, status, stdout, stderr, causes, journeys, ...(doubts.length > 0 && { doubts }) }, null, 2)}\n`,
     );
   }
   return isMistyped(result) ? BAD_INPUT : VERDICT_STATUS[verdict];
