@@ -31,6 +31,8 @@ const transportBytes = (protocol: number): number =>
 
 /** Reports whether a packet of the probe is outside all tunnels. `data` is at its IP header. */
 export const isBareProbe = ({ view, data }: Skb): boolean =>
+  // No tunnel uses TCP, and TCPMSS can lengthen a SYN.
+  ipProtocol(view, data) === IPPROTO_TCP ||
   ipTotLen(view, data) === IP_HLEN + transportBytes(ipProtocol(view, data));
 
 /** Fills an empty packet, and sends it as `sock` would. `header` has the source, destination, source port and port. */

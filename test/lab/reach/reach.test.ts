@@ -45,6 +45,12 @@ test.each([...PLATFORMS.keys(), 68])("complete connections agree with it: seed %
   expect(compareWithConnections(seed)).toMatchObject({ difference: "", packets: 12 });
 });
 
+test("a SYN that TCPMSS lengthens is still the probe", () => {
+  const rule = "iptables -t mangle -A INPUT -p tcp --syn -j";
+  const lab = server(`${rule} TCPOPTSTRIP --strip-options mss; ${rule} TCPMSS --set-mss 500`);
+  expect(tcpRows(lab, { ports: "22" })).toEqual(["22 open"]);
+});
+
 test("a port that accepts only the SYN is not open", () => {
   const lab = server("iptables -A INPUT -m conntrack --ctstate NEW -j ACCEPT; iptables -P INPUT DROP");
   expect(tcpRows(lab, { ports: "22" })).toEqual(["22 unanswered"]);
