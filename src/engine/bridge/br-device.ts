@@ -17,6 +17,7 @@ import { brPortCarrierCheck, brPortStateSelection, brStpDisablePort } from "./br
 
 const bridgeOps: DeviceOps = {
   kind: "bridge",
+  reads: "path",
   vlanTx: true,
   xmit: brDevXmit,
   open: brDevOpen,

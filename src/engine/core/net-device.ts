@@ -28,6 +28,11 @@ export type OperState = "UNKNOWN" | "DOWN" | "LOWERLAYERDOWN" | "UP";
 export interface DeviceOps {
   /** The driver name (rtnl_link_ops->kind), such as "nic", "veth", "bridge" or "vxlan". */
   readonly kind: string;
+  /**
+   * Declares that only routes, neighbours, IPsec policies and WireGuard's allowed IPs decide where a packet goes (see
+   * reads.ts). Otherwise `reach` calls the connections through the device approximate.
+   */
+  readonly reads?: "path";
   xmit(skb: Skb, dev: NetDevice): void;
   /** Called when the device goes up or down (ndo_open, ndo_stop). */
   open?(dev: NetDevice): void;

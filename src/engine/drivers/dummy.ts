@@ -4,7 +4,7 @@ import { type DeviceOps, IFF_BROADCAST, IFF_NOARP, type NetDevice } from "../cor
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
 
-const dummyOps: DeviceOps = { kind: "dummy", xmit: dummyXmit };
+const dummyOps: DeviceOps = { kind: "dummy", reads: "path", xmit: dummyXmit };
 
 /**
  * Creates a dummy device in the down state. The caller sets its address. Throws EEXIST if the name is in use.

@@ -56,10 +56,22 @@ import { ipTunnelXmit } from "./ip-tunnel-xmit.ts";
 
 export type GreKind = "gre" | "gretap";
 
-const greOps: DeviceOps = { kind: "gre", keepsDst: true, xmit: ipgreXmit, uninit: ipTunnelUninit };
-const greTapOps: DeviceOps = { kind: "gretap", keepsDst: true, xmit: greTapXmit, uninit: ipTunnelUninit };
+const greOps: DeviceOps = {
+  kind: "gre",
+  reads: "path",
+  keepsDst: true,
+  xmit: ipgreXmit,
+  uninit: ipTunnelUninit,
+};
+const greTapOps: DeviceOps = {
+  kind: "gretap",
+  reads: "path",
+  keepsDst: true,
+  xmit: greTapXmit,
+  uninit: ipTunnelUninit,
+};
 /** ERSPAN is not modelled. Its fallback device appears in listings, and `ctl` keeps it down. */
-const erspanOps: DeviceOps = { kind: "erspan", xmit: erspanXmit, uninit: ipTunnelUninit };
+const erspanOps: DeviceOps = { kind: "erspan", reads: "path", xmit: erspanXmit, uninit: ipTunnelUninit };
 const greProtocolHandler: NetProtocol = { rcv: greRcv, err: greErr };
 
 /** 1500 bytes minus the IP, GRE (with sequence number), ERSPAN and Ethernet headers. */

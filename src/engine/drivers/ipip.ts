@@ -36,7 +36,13 @@ import {
 import { ipTunnelErr, ipTunnelRcv } from "./ip-tunnel-rcv.ts";
 import { ipTunnelXmit } from "./ip-tunnel-xmit.ts";
 
-const ipipOps: DeviceOps = { kind: "ipip", keepsDst: true, xmit: ipipTunnelXmit, uninit: ipTunnelUninit };
+const ipipOps: DeviceOps = {
+  kind: "ipip",
+  reads: "path",
+  keepsDst: true,
+  xmit: ipipTunnelXmit,
+  uninit: ipTunnelUninit,
+};
 const tunnel4Protocol: NetProtocol = { rcv: ipipRcv, err: ipipErr };
 
 /** Loads the module unless it is already loaded (ipip_init). */

@@ -9,7 +9,7 @@ import type { Skb } from "../core/skb.ts";
 
 const LOOPBACK_MTU = 65536;
 
-const loopbackOps: DeviceOps = { kind: "loopback", xmit: loopbackXmit };
+const loopbackOps: DeviceOps = { kind: "loopback", reads: "path", xmit: loopbackXmit };
 
 /** Creates a namespace's `lo` (ifindex 1) in the down state. */
 export function loopbackInit(ns: NetNs): void {

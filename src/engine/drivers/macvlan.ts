@@ -29,6 +29,7 @@ interface MacvlanPort {
 
 const macvlanOps: DeviceOps = {
   kind: "macvlan",
+  reads: "path",
   xmit: macvlanStartXmit,
   open: (dev) => {
     const { lower } = dev.priv as MacvlanPort;

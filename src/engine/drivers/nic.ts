@@ -61,7 +61,7 @@ class Nic {
   }
 }
 
-const nicOps: DeviceOps = { kind: "nic", xmit: nicXmit };
+const nicOps: DeviceOps = { kind: "nic", reads: "path", xmit: nicXmit };
 
 /** Creates a NIC that is down and unplugged. The MAC address is given as its upper 16 and lower 32 bits. */
 export function nicCreate(

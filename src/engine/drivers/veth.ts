@@ -12,6 +12,7 @@ import { skbScrubPacket } from "../core/skb-scrub.ts";
 
 const vethOps: DeviceOps = {
   kind: "veth",
+  reads: "path",
   vlanTx: true,
   xmit: vethXmit,
   open: vethOpen,

@@ -55,6 +55,7 @@ class Vlan implements VlanDev {
 
 const vlanOps: DeviceOps = {
   kind: "vlan",
+  reads: "path",
   xmit: vlanDevHardStartXmit,
   open: vlanDevOpen,
   stop: vlanDevStop,

@@ -35,7 +35,13 @@ export interface XfrmInterface {
   txCarrierErrors: number;
 }
 
-const xfrmiOps: DeviceOps = { kind: "xfrm", keepsDst: true, xmit: xfrmiXmit, uninit: xfrmiUninit };
+const xfrmiOps: DeviceOps = {
+  kind: "xfrm",
+  reads: "path",
+  keepsDst: true,
+  xmit: xfrmiXmit,
+  uninit: xfrmiUninit,
+};
 
 /**
  * Creates an xfrm interface in the down state. `lower` is only displayed. Throws EINVAL if `ifId` is 0, and

@@ -21,6 +21,7 @@ import { vxlanXmit } from "./vxlan-xmit.ts";
 
 const vxlanOps: DeviceOps = {
   kind: "vxlan",
+  reads: "path",
   keepsDst: true,
   xmit: vxlanXmit,
   open: vxlanOpen,

@@ -27,6 +27,7 @@ import { wgReceive } from "./receive.ts";
 
 const wireguardOps: DeviceOps = {
   kind: "wireguard",
+  reads: "path",
   keepsDst: true,
   xmit: wgXmit,
   open: wgOpen,

@@ -24,7 +24,7 @@ import { gatewayAddresses, watchGateway } from "./gateway.ts";
 import { watchTable } from "./iptables.ts";
 import { watchIpvs } from "./ipvs.ts";
 import { watchChain } from "./nftables.ts";
-import { routedAddresses, routedPorts, watchMultipath, watchQueue } from "./routes.ts";
+import { routedAddresses, routedPorts, watchDriver, watchMultipath, watchQueue } from "./routes.ts";
 import { fieldOf, type Watcher } from "./watcher.ts";
 
 const FIRST_PRIORITY = -0x80000000;
@@ -51,7 +51,10 @@ export class NamespaceWatch {
     this.ports = new Partition(this.portRanges);
     for (const table of xtOf(ns).tables) if (table.family === "ip") watchTable(watcher, table);
     for (const table of nftOf(ns).tables) for (const chain of table.chains) watchChain(watcher, ns, chain);
-    for (const dev of ns.devices()) watchQueue(watcher, dev);
+    for (const dev of ns.devices()) {
+      watchDriver(watcher, dev);
+      watchQueue(watcher, dev);
+    }
     watchMultipath(watcher, ns);
     this.watchEntries();
     const fn: HookFn = (_, skb, hook) => {

@@ -106,6 +106,17 @@ export function watchMultipath(watcher: Watcher, ns: NetNs): void {
   }
 }
 
+/** Makes a probe approximate if it is sent by a driver that does not declare what it reads. */
+export function watchDriver(watcher: Watcher, dev: NetDevice): void {
+  const { ops } = dev;
+  if (ops.reads !== undefined) return;
+  const xmit: typeof ops.xmit = (skb) => {
+    watcher.approximate(skb, ops.kind);
+    ops.xmit(skb, dev);
+  };
+  override(dev, { ops: { ...ops, xmit } });
+}
+
 const losesAll = (qdisc: Qdisc): boolean => qdisc instanceof Netem && qdisc.loss >= 0xffffffff;
 const mayLoseAll = (qdisc: Qdisc): boolean => losesAll(qdisc) || qdisc.children().some(mayLoseAll);
 
