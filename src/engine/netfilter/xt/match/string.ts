@@ -36,10 +36,10 @@ function lower(byte: number): number {
   return byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte;
 }
 
-/** Reports whether the pattern starts between `from` and `to` and ends within the packet (skb_find_text). */
+/** Reports whether the pattern lies entirely between `from` and `to` (skb_find_text). */
 function found(pattern: Uint8Array, { from, to, ignoreCase }: StringMatch, skb: Skb): boolean {
   const { bytes, data, tail } = skb;
-  const last = Math.min(tail - pattern.length, data + to);
+  const last = Math.min(tail, data + to) - pattern.length;
   for (let at = data + from; at <= last; at++) {
     let i = 0;
     while (
