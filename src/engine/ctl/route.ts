@@ -2,6 +2,7 @@
  * Edits and lists routes, like RTM_NEWROUTE, RTM_DELROUTE and RTM_GETROUTE (net/ipv4/fib_frontend.c,
  * fib_semantics.c).
  */
+
 import { SysError } from "../../util/errors.ts";
 import {
   NO_METRICS,
@@ -26,7 +27,13 @@ import {
   RT_TABLE_MAIN,
   RTPROT_BOOT,
 } from "../ipv4/route/fib.ts";
-import { type FibPathRequest, fibCheck, fibDelete, fibInsert } from "../ipv4/route/fib-semantics.ts";
+import {
+  type FibPathRequest,
+  fibCheck,
+  fibDelete,
+  fibInsert,
+  retainExceptions,
+} from "../ipv4/route/fib-semantics.ts";
 import type { FibInsertMode } from "../ipv4/route/fib-table.ts";
 import { nexthopConfig } from "../ipv4/route/nexthop-routes.ts";
 import { prefixToMask } from "../wire/address.ts";
@@ -104,7 +111,7 @@ export function routeAdd(ns: NetNs, spec: RouteSpec, mode: FibInsertMode = "excl
     paths: spec.paths ?? [],
   });
   fibInsert(net, config, mode);
-  if (mode === "replace" || mode === "change") retainExceptions(ns);
+  if (mode === "replace" || mode === "change") retainExceptions(ipv4Of(ns));
 }
 
 /** The largest MSS of an IPv4 packet. */
@@ -146,14 +153,6 @@ function checkTos({ tos = 0 }: RouteSpec): void {
     throw new SysError("EINVAL", "Error: Invalid dsfield (tos): ECN bits must be 0.");
 }
 
-function retainExceptions(ns: NetNs): void {
-  const { exceptions } = ipv4Of(ns);
-  if (exceptions.size === 0) return;
-  const routes = routeDump(ns);
-  const hops = routes.flatMap((alias) => (alias.paths.length === 0 ? [alias] : alias.paths));
-  exceptions.retain((dev, gateway) => hops.some((hop) => hop.dev === dev && hop.gateway === gateway));
-}
-
 /**
  * Deletes the first route that matches every field of `spec` (fib_table_delete). Throws ESRCH if there is
  * none.
@@ -166,7 +165,7 @@ export function routeDel(ns: NetNs, spec: RouteSpec): void {
   const found = net.rules.tables.get(table)?.routes.find((alias) => routeMatches(alias, spec));
   if (found === undefined) throw new SysError("ESRCH");
   fibDelete(net, found);
-  retainExceptions(ns);
+  retainExceptions(ipv4Of(ns));
 }
 
 function routeMatches(alias: FibAlias, spec: RouteSpec): boolean {
@@ -207,7 +206,7 @@ function pathMatches(hop: Pick<FibAlias, "gateway" | "dev">, { gateway, dev }: F
 export function routeFlush(ns: NetNs, shouldDelete: (alias: FibAlias) => boolean): number {
   const removed = routeDump(ns).filter(shouldDelete);
   for (const alias of removed) fibDelete(ipv4Of(ns), alias);
-  if (removed.length > 0) retainExceptions(ns);
+  if (removed.length > 0) retainExceptions(ipv4Of(ns));
   return removed.length;
 }
 

@@ -155,3 +155,14 @@ export function fibFlush(net: Ipv4Net, matches: (alias: FibAlias) => boolean): v
   net.rules.invalidate();
   net.flushRoutes();
 }
+
+/** Forgets the path MTUs and redirects of next hops that no route or nexthop object holds any more. */
+export function retainExceptions({ exceptions, rules, nexthops }: Ipv4Net): void {
+  if (exceptions.size === 0) return;
+  const routes = rules.tablesInOrder().flatMap((table) => table.routes);
+  const hops = [
+    ...routes.flatMap((alias) => (alias.paths.length === 0 ? [alias] : alias.paths)),
+    ...nexthops.list.flatMap((nexthop) => nexthops.pathsOf(nexthop)),
+  ];
+  exceptions.retain((dev, gateway) => hops.some((hop) => hop.dev === dev && hop.gateway === gateway));
+}

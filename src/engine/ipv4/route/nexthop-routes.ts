@@ -4,7 +4,7 @@ import type { NetDevice } from "../../core/net-device.ts";
 import type { Ipv4Net } from "../ipv4-net.ts";
 import { FibAlias, type FibConfig, RT_SCOPE_NOWHERE } from "./fib.ts";
 import { fibRebalance } from "./fib-multipath.ts";
-import { fibFlush } from "./fib-semantics.ts";
+import { fibFlush, retainExceptions } from "./fib-semantics.ts";
 import { type Nexthop, Nexthops } from "./nexthop.ts";
 
 /** Returns `request` with the current paths of `nexthop`. */
@@ -30,6 +30,7 @@ export function nexthopUpdateRoutes(net: Ipv4Net): void {
       table.routes[i] = rebuilt;
     });
   net.rules.invalidate();
+  retainExceptions(net);
   net.flushRoutes();
 }
 
