@@ -27,14 +27,22 @@ interface MacvlanPort {
   readonly devices: NetDevice[];
 }
 
+/** Passes the carrier of a lower device on to its MACVLAN devices (macvlan_device_event). */
+function transferCarrier(lower: NetDevice): void {
+  for (const dev of (lower.macvlanPort as MacvlanPort | null)?.devices ?? [])
+    if (dev.isUp) (lower.carrier ? netifCarrierOn : netifCarrierOff)(dev);
+}
+
+const LOWER_EVENTS = { up: transferCarrier, down: transferCarrier, carrierChanged: transferCarrier };
+
 const macvlanOps: DeviceOps = {
   kind: "macvlan",
   reads: "path",
   xmit: macvlanStartXmit,
   open: (dev) => {
     const { lower } = dev.priv as MacvlanPort;
-    if (!lower.isUp) throw new SysError("ENETDOWN");
     devUcAdd(lower, 1);
+    if (!lower.ns.listeners.includes(LOWER_EVENTS)) lower.ns.listeners.push(LOWER_EVENTS);
     if (lower.carrier) netifCarrierOn(dev);
   },
   stop: (dev) => {

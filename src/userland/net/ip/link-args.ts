@@ -2,6 +2,7 @@
  * The link options shared by `ip link add`, `ip link set` and a veth peer (iproute2 6.1 ip/iplink.c
  * iplink_parse).
  */
+
 import {
   IFF_ALLMULTI,
   IFF_DYNAMIC,
@@ -14,6 +15,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { MacSpec } from "../../../engine/ctl/link.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
+import { namedNamespaces } from "../netns-files.ts";
 import { type ArgReader, invarg, isCommand, parseNumberArg } from "./args.ts";
 
 export interface LinkRequest {
@@ -163,8 +165,11 @@ export function isIfname(name: string): boolean {
   return name !== "" && name.length < IFNAMSIZ && !/[/\s]/.test(name);
 }
 
-/** Resolves a namespace by PID, name or path. PID 1 selects the host namespace. */
-function parseNetns(text: string, { machine }: ToolContext): NetNs {
+/** Resolves a namespace by name, PID or path, in that order. PID 1 selects the host namespace. */
+function parseNetns(text: string, context: ToolContext): NetNs {
+  const named = namedNamespaces(context).get(text);
+  if (named !== undefined) return named;
+  const { machine } = context;
   if (text === "1") return machine.hostNs;
   const process = /^\d+$/.test(text) ? machine.processes.find(({ pid }) => pid === Number(text)) : undefined;
   if (process !== undefined) return process.ns;

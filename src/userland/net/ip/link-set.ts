@@ -59,14 +59,14 @@ function checkAddress(dev: NetDevice, { address }: LinkRequest): void {
 
 /** Applies the changes in the kernel's order (do_setlink). */
 function apply(dev: NetDevice, request: LinkRequest): void {
-  if (request.netns !== null) linkSetNetns(dev, request.netns);
+  if (request.netns !== null) linkSetNetns(dev, request.netns, request.name ?? dev.name);
   if (request.address !== null) {
     const { hi, lo } = macOf(request.address);
     linkSetAddress(dev, hi, lo);
   }
   if (request.mtu !== null) linkSetMtu(dev, request.mtu);
   if (request.group !== null) linkSetGroup(dev, request.group);
-  if (request.name !== null && request.name !== request.dev) linkSetName(dev, request.name);
+  if (request.name !== null && request.name !== dev.name) linkSetName(dev, request.name);
   if (request.alias !== null) linkSetAlias(dev, request.alias);
   for (const [flag, on] of request.flags) {
     if (flag === IFF_PROMISC) linkSetPromisc(dev, on);
