@@ -196,6 +196,26 @@ export class NftMasked implements NftTest {
   }
 }
 
+/** Looks up a field under a mask in an anonymous set. */
+export class NftMaskedSet implements NftTest {
+  private readonly selector: Selector;
+  private readonly mask: number;
+  private readonly values: readonly number[];
+  private readonly negate: boolean;
+
+  constructor(selector: Selector, mask: number, values: readonly number[], negate: boolean) {
+    this.selector = selector;
+    this.mask = mask;
+    this.values = values;
+    this.negate = negate;
+  }
+
+  matches(skb: Skb, _: NetNs, inDev: NetDevice | null, outDev: NetDevice | null): boolean {
+    const value = nftLoad(this.selector, skb, inDev, outDev);
+    return value !== LOAD_BREAK && this.values.includes((value & this.mask) >>> 0) !== this.negate;
+  }
+}
+
 export interface FibQuery {
   readonly source: boolean;
   readonly mark: boolean;

@@ -1,9 +1,11 @@
 /** Parses FIB lookup expressions such as `fib saddr . iif oif missing` (src/fib.c). */
+
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import type { NftStatement } from "../../../../engine/netfilter/nft/nft-rule.ts";
 import { type FibQuery, NftFib } from "../../../../engine/netfilter/nft/nft-test.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
-import { type Cursor, NftTextError } from "../tokens.ts";
+import { type Cursor, NftTextError, type SourceLocation, span } from "../tokens.ts";
+import { readBraced, readOp } from "./match.ts";
 
 /** Names of the RTN_* route types, indexed by value. */
 const TYPES: readonly string[] =
@@ -15,16 +17,23 @@ const FIELDS: readonly string[] = ["saddr", "daddr", "mark", "iif", "oif"];
 /** Parses the expression after the `fib` keyword. */
 export function readFib(ns: NetNs, cursor: Cursor): NftStatement {
   const fields: string[] = [];
+  const start = cursor.token;
   do {
     if (!FIELDS.includes(cursor.token.text)) cursor.unexpected();
     fields.push(cursor.next().text);
   } while (cursor.take("."));
-  const result = cursor.name();
+  checkFields(fields, span(start, cursor.last));
+  // Releases after nft 1.0.6 list `oif exists` as `check exists`.
+  const result = cursor.is("check") ? { ...cursor.next(), text: "oif" } : cursor.name();
   if (result.text !== "type" && result.text !== "oif" && result.text !== "oifname")
     throw new NftTextError("syntax error, unexpected string", result);
-  if (cursor.is("vmap") || cursor.is("map")) throw new NotModelledError(`nft: fib ${cursor.token.text}`);
-  const negate = cursor.take("!=") || cursor.take("ne");
-  if (!negate && !cursor.take("==")) cursor.take("eq");
+  if (cursor.is("vmap") || cursor.is("map") || cursor.is(".") || cursor.is("&"))
+    throw new NotModelledError(`nft: fib ${cursor.token.text}`);
+  const op = readOp(cursor);
+  // The result is unsigned, so `> 0` means `!= 0`.
+  const negate = op === "!=" || (op === ">" && cursor.is("0") && result.text !== "oifname");
+  if (!negate && op !== "" && op !== "==") throw new NotModelledError(`nft: fib with ${op}`);
+  if (cursor.is("@")) throw new NotModelledError("nft: fib with a named set");
   const query = {
     source: fields.includes("saddr"),
     mark: fields.includes("mark"),
@@ -35,10 +44,21 @@ export function readFib(ns: NetNs, cursor: Cursor): NftStatement {
   const ordered = FIELDS.filter((field) => fields.includes(field)).join(" . ");
   return {
     kind: "test",
-    text: `fib ${ordered} ${result.text} ${negate ? "!= " : ""}${words}`,
+    text: `fib ${ordered} ${result.text} ${negate ? `${op} ` : ""}${words}`,
     test: new NftFib({ ...query, ...right, negate: negate !== right.missing }),
     proto: "",
   };
+}
+
+function checkFields(fields: readonly string[], location: SourceLocation): void {
+  if (!fields.includes("saddr") && !fields.includes("daddr"))
+    throw new NftTextError("fib: need either saddr or daddr", location);
+  for (const [a, b] of [
+    ["saddr", "daddr"],
+    ["iif", "oif"],
+  ])
+    if (fields.includes(a) && fields.includes(b))
+      throw new NftTextError(`fib: ${a} and ${b} are mutually exclusive`, location);
 }
 
 interface Right extends Pick<FibQuery, "values" | "exists" | "names"> {
@@ -51,10 +71,7 @@ function readRight(ns: NetNs, cursor: Cursor, result: FibQuery["result"]): { rig
     const words = cursor.next().text;
     return { right: { ...right, exists: true, missing: words === "missing" }, words };
   }
-  const several = cursor.take("{");
-  const tokens = [cursor.next()];
-  while (several && cursor.take(",")) tokens.push(cursor.next());
-  if (several) cursor.expect("}");
+  const tokens = cursor.is("{") ? readBraced(cursor, () => cursor.next()) : [cursor.next()];
   const braces = (words: readonly string[]): string =>
     words.length > 1 ? `{ ${words.join(", ")} }` : words[0];
   if (result === "oifname") {

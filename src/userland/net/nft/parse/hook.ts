@@ -42,6 +42,11 @@ const PRIORITIES: Priorities = [
   ["security", 50, ANY],
   ["srcnat", 100, [NF_INET_POST_ROUTING]],
 ];
+/** Releases after nft 1.0.6 list these names too, so they are accepted as input. */
+const NEWER_PRIORITIES: Priorities = [
+  ["dstnat", -100, [NF_INET_LOCAL_OUT]],
+  ["srcnat", 100, [NF_INET_LOCAL_IN]],
+];
 const BRIDGE_PRIORITIES: Priorities = [
   ["dstnat", -300, [NF_INET_PRE_ROUTING]],
   ["filter", -200, ANY],
@@ -91,7 +96,8 @@ export function readPriority(cursor: Cursor, family: NftFamily, hook: number, st
   if (cursor.take("-")) return -cursor.number();
   if (cursor.token.kind === "number") return cursor.number();
   const name = cursor.name();
-  const found = prioritiesOf(family).find(([word, , hooks]) => word === name.text && hooks.includes(hook));
+  const names = family === "bridge" ? BRIDGE_PRIORITIES : [...PRIORITIES, ...NEWER_PRIORITIES];
+  const found = names.find(([word, , hooks]) => word === name.text && hooks.includes(hook));
   const all = span(start, name);
   if (found === undefined) throw new NftTextError("invalid priority expression value in this context.", all);
   if (cursor.take("+")) return found[1] + cursor.number();

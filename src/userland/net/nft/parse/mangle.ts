@@ -2,6 +2,7 @@
  * Statements that mangle a packet and have their own syntax: bitwise marks, MSS, DSCP, priority and queues
  * (src/statement.c).
  */
+
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import type { NftStatement } from "../../../../engine/netfilter/nft/nft-rule.ts";
 import type { Selector } from "../../../../engine/netfilter/nft/nft-selector.ts";
@@ -12,7 +13,9 @@ import { NotModelledError } from "../../../../util/errors.ts";
 import { classToken } from "../time-values.ts";
 import type { Cursor } from "../tokens.ts";
 import { formatValue, hex32, readValue } from "../values.ts";
+import { startsSelector } from "./match.ts";
 
+const SHIFT = /^(<<|>>|[lr]shift)$/;
 const OPERATORS: Readonly<Record<string, "and" | "or" | "xor">> = {
   "&": "and",
   and: "and",
@@ -85,6 +88,7 @@ function readQueue(_: NetNs, cursor: Cursor): NftStatement {
     if (cursor.take("flags") || cursor.take(",")) continue;
     if (cursor.is("bypass") || cursor.is("fanout")) flags.add(cursor.next().text);
     else if (cursor.take("num") || cursor.take("to")) {
+      if (startsSelector(cursor)) throw new NotModelledError("nft: a computed queue number");
       queue = cursor.number();
       last = cursor.take("-") ? cursor.number() : queue;
     } else break;
@@ -118,10 +122,12 @@ export function readDscpSet(ns: NetNs, cursor: Cursor, selector: Selector): NftS
  * flipped (nft_bitwise.c).
  */
 export function readMarkBits(ns: NetNs, cursor: Cursor, to: Selector, from: Selector): NftStatement {
+  if (SHIFT.test(cursor.token.text)) return readMarkShift(cursor, to, from);
   let kept = -1;
   let flipped = 0;
   for (let op = OPERATORS[cursor.token.text]; op !== undefined; op = OPERATORS[cursor.token.text]) {
     cursor.next();
+    if (startsSelector(cursor)) throw new NotModelledError("nft: a bitwise operation on two fields");
     const value = readValue(ns, "mark", cursor.next()) | 0;
     if (op === "xor") flipped ^= value;
     else if (op === "and") {
@@ -132,12 +138,25 @@ export function readMarkBits(ns: NetNs, cursor: Cursor, to: Selector, from: Sele
       flipped = (flipped & ~value) | value;
     }
   }
+  if (SHIFT.test(cursor.token.text)) throw new NotModelledError("nft: a shift with other operators");
   return {
     kind: "target",
     text: `${to.text} set ${from.text}${bitsText(kept, flipped)}`,
     target: markTarget(to, from, kept, flipped),
     proto: "",
   };
+}
+
+/** Parses `meta mark set ct mark >> 16` from the operator. */
+function readMarkShift(cursor: Cursor, to: Selector, from: Selector): NftStatement {
+  const isLeft = ["<<", "lshift"].includes(cursor.next().text);
+  const bits = cursor.number();
+  if (SHIFT.test(cursor.token.text) || Object.hasOwn(OPERATORS, cursor.token.text))
+    throw new NotModelledError("nft: a shift with other operators");
+  const text = `${to.text} set ${from.text} ${isLeft ? "<<" : ">>"} ${bits}`;
+  const copy = markTarget(to, from, -1, 0);
+  if (copy.name !== "CONNMARK" || bits > 31) throw new NotModelledError(`nft: ${text}`);
+  return { kind: "target", text, target: { ...copy, shift: isLeft ? bits : -bits }, proto: "" };
 }
 
 /** netlink_parse_bitwise_bool */
@@ -158,7 +177,8 @@ function markTarget(to: Selector, from: Selector, kept: number, flipped: number)
     return isPacketMark
       ? { name: "MARK", mark: flipped, mask: ~kept }
       : { name: "CONNMARK", mode: "set", mark: flipped, ctMask: ~kept, nfMask: -1, shift: 0 };
-  if (flipped !== 0) throw new NotModelledError(`nft: ${to.text} from bits of ${from.text}`);
+  if (flipped !== 0 || (from.text !== "meta mark" && from.text !== "ct mark"))
+    throw new NotModelledError(`nft: ${to.text} from bits of ${from.text}`);
   return isPacketMark
     ? { name: "CONNMARK", mode: "restore", mark: 0, ctMask: kept, nfMask: -1, shift: 0 }
     : { name: "CONNMARK", mode: "save", mark: 0, ctMask: -1, nfMask: kept, shift: 0 };

@@ -124,7 +124,7 @@ export function moreKeys(cursor: Cursor, first: Selector, start: SourceLocation)
 export function readMatch(ns: NetNs, cursor: Cursor, { selector }: ParsedSelector): NftMatch {
   const op = readOp(cursor);
   if (op === "" && "|^".includes(cursor.token.text)) throw new NotModelledError(`nft: ${cursor.token.text}`);
-  if (["or", "xor", "lshift", "rshift"].includes(cursor.token.text))
+  if (["or", "xor", "lshift", "rshift", "<<", ">>"].includes(cursor.token.text))
     throw new NotModelledError(`nft: ${cursor.token.text}`);
   const wraps = wrapsMidnight(cursor, selector);
   const right = cursor.is("{") ? readSet(ns, cursor, selector) : readRight(ns, cursor, selector);
@@ -138,7 +138,7 @@ function wrapsMidnight(cursor: Cursor, { type }: Selector): boolean {
   return type === "hour" && cursor.ahead(1).text === "-" && cursor.token.text > cursor.ahead(2).text;
 }
 
-function readOp(cursor: Cursor): NftOp {
+export function readOp(cursor: Cursor): NftOp {
   const { kind, text } = cursor.token;
   if (kind === "sign" && OPS.has(text)) return cursor.next().text as NftOp;
   if (kind !== "word" || !Object.hasOwn(NAMED_OPS, text)) return "";
@@ -199,26 +199,43 @@ function readPrefix(cursor: Cursor, addr: number): Exclude<NftRight, { kind: "na
 
 /** Parses an anonymous set. Elements are sorted, and merged if the set contains ranges. */
 function readSet(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
-  cursor.expect("{");
-  const elements: NftRight[] = [];
-  do {
-    skipNewlines(cursor);
-    if (cursor.is("}") && elements.length > 0) break;
-    elements.push(
-      isText(selector.type)
-        ? { kind: "names", names: [readText(cursor, selector.type)], isSet: true }
-        : readElement(ns, cursor, selector.type),
-    );
+  const elements = readBraced(cursor, () => {
+    const element: NftRight = isText(selector.type)
+      ? { kind: "names", names: [readText(cursor, selector.type)], isSet: true }
+      : readElement(ns, cursor, selector.type);
     skipNewlines(cursor);
     if (cursor.is(".") || cursor.is(":") || cursor.is("|") || cursor.is("comment"))
       throw new NotModelledError(`nft: ${cursor.token.text} in a set`);
-  } while (cursor.take(","));
-  cursor.expect("}");
+    return element;
+  });
   if (elements.length === 1) {
     const [only] = elements;
     return only.kind === "names" ? { ...only, isSet: false } : only;
   }
   return mergeElements(elements);
+}
+
+/** Parses `{ a, b }` with `read` for each element. Nested sets are flattened. */
+export function readBraced<T>(cursor: Cursor, read: () => T): T[] {
+  cursor.expect("{");
+  const elements: T[] = [];
+  for (let depth = 1; depth > 0; ) {
+    skipNewlines(cursor);
+    if (cursor.take("{")) {
+      depth++;
+      continue;
+    }
+    elements.push(read());
+    while (depth > 0) {
+      skipNewlines(cursor);
+      const hasComma = cursor.take(",");
+      skipNewlines(cursor);
+      if (hasComma && !cursor.is("}")) break;
+      cursor.expect("}");
+      depth--;
+    }
+  }
+  return elements;
 }
 
 export function skipNewlines(cursor: Cursor): void {

@@ -186,6 +186,7 @@ function readSetStatement(ns: NetNs, context: RuleContext, cursor: Cursor, selec
   if (type === "dscp") return readDscpSet(ns, cursor, selector);
   const writable = type === "mark" || words === "ip ttl" || (proto !== "" && /addr|port/.test(words));
   if (!writable) throw new NotModelledError(`nft: ${words} set`);
+  if (cursor.is("fib")) throw new NotModelledError(`nft: ${words} set fib`);
   let map: NftSetLookup | null = null;
   let from: Selector | null = null;
   if (startsSelector(cursor)) {
@@ -195,7 +196,7 @@ function readSetStatement(ns: NetNs, context: RuleContext, cursor: Cursor, selec
   }
   const fits = from === null || (type === "mark" && (from.type === "mark" || from.type === "long"));
   if (!fits) throw new NotModelledError(`nft: ${words} set ${from!.text}`);
-  if (from !== null && /^([&|^]|and|or|xor)$/.test(cursor.token.text))
+  if (from !== null && /^([&|^]|and|or|xor|<<|>>|[lr]shift)$/.test(cursor.token.text))
     return readMarkBits(ns, cursor, selector, from);
   const value = from === null && map === null ? readConstant(ns, type, cursor) : 0;
   return { kind: "set", selector, value, from, map };
@@ -217,6 +218,7 @@ function readVerdict(cursor: Cursor, first: Token): ParsedStatement {
   const verdict = first.text as NftVerdictName;
   if (verdict !== "jump" && verdict !== "goto")
     return { statement: { kind: "verdict", verdict, chain: "" }, location: first };
+  if (cursor.is("{")) throw new NotModelledError(`nft: ${verdict} to an anonymous chain`);
   const name = cursor.name();
   return { statement: { kind: "verdict", verdict, chain: name.text }, location: name };
 }

@@ -1,4 +1,5 @@
 /** Parses nft(8) sets and maps (src/parser_bison.y set_block, map_block, set_elem_expr; src/evaluate.c). */
+
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import { NftElementState, type NftStatefulExpr } from "../../../../engine/netfilter/nft/nft-dynamic-set.ts";
 import type { NftVerdictName } from "../../../../engine/netfilter/nft/nft-rule.ts";
@@ -15,7 +16,7 @@ import { readText } from "../text-values.ts";
 import { type Cursor, NftTextError, type SourceLocation, span, type Token } from "../tokens.ts";
 import { readValue, typesText } from "../values.ts";
 import { readStates } from "./dynamic.ts";
-import { readElement, readKeys, skipNewlines } from "./match.ts";
+import { readBraced, readElement, readKeys, skipNewlines } from "./match.ts";
 
 export interface ParsedElements {
   readonly elements: readonly NftElement[];
@@ -179,24 +180,18 @@ function readFlags(cursor: Cursor, flags: Set<string>): void {
 
 /** `{ 10.0.0.1 . 80 : accept, 10.0.0.2 . 80 : drop }` */
 export function readElements(ns: NetNs, cursor: Cursor, spec: NftSetSpec): ParsedElements {
-  cursor.expect("{");
-  const elements: NftElement[] = [];
   const locations: SourceLocation[] = [];
-  do {
-    skipNewlines(cursor);
-    if (cursor.is("}") && elements.length > 0) break;
+  const elements = readBraced(cursor, (): NftElement => {
     const start = cursor.token;
     const key = readKey(ns, cursor, spec);
     const location = span(start, cursor.last);
-    checkOverlap(spec, elements, locations, key, location);
     const { comment, life } = readElementOptions(cursor, spec);
     skipNewlines(cursor);
     const data = cursor.take(":") ? readData(ns, cursor, spec) : null;
-    skipNewlines(cursor);
-    elements.push({ key, data, comment, ...life });
     locations.push(location);
-  } while (cursor.take(","));
-  cursor.expect("}");
+    return { key, data, comment, ...life };
+  });
+  checkOverlap(spec, elements, locations);
   return { elements, locations };
 }
 
@@ -229,17 +224,21 @@ function checkOverlap(
   { interval, autoMerge, types }: NftSetSpec,
   elements: readonly NftElement[],
   locations: readonly SourceLocation[],
-  [part]: readonly NftKeyPart[],
-  location: SourceLocation,
 ): void {
-  if (!interval || autoMerge || types.length > 1 || typeof part === "string") return;
-  const at = elements.findIndex(
-    ({ key: [other] }) => typeof other !== "string" && part[0] <= other[1] && other[0] <= part[1],
-  );
-  if (at < 0) return;
-  const [other] = elements[at].key as readonly (readonly [number, number])[];
-  if (other[0] !== part[0] || other[1] !== part[1])
-    throw new NftTextError("conflicting intervals specified", location, locations[at]);
+  if (!interval || autoMerge || types.length > 1) return;
+  const ranges = elements
+    .flatMap(({ key: [part] }, at) => (typeof part === "string" ? [] : [{ low: part[0], high: part[1], at }]))
+    .sort((a, b) => a.low - b.low);
+  for (let i = 1; i < ranges.length; i++) {
+    const a = ranges[i - 1];
+    const b = ranges[i];
+    if (b.low > a.high || (a.low === b.low && a.high === b.high)) continue;
+    throw new NftTextError(
+      "conflicting intervals specified",
+      locations[Math.max(a.at, b.at)],
+      locations[Math.min(a.at, b.at)],
+    );
+  }
 }
 
 function readKey(ns: NetNs, cursor: Cursor, spec: NftSetSpec): readonly NftKeyPart[] {
