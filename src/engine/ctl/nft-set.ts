@@ -1,6 +1,7 @@
 /**
  * Edits nf_tables sets and maps (nf_tables_newset and nf_tables_newsetelem in net/netfilter/nf_tables_api.c).
  */
+
 import type { NetNs } from "../core/net-ns.ts";
 import { isAlive, type NftDynamicSetSpec, NftElementState } from "../netfilter/nft/nft-dynamic-set.ts";
 import {
@@ -12,6 +13,7 @@ import {
   sameKey,
 } from "../netfilter/nft/nft-set.ts";
 import type { NftTable } from "../netfilter/nft/nft-table.ts";
+import { checkSetSize } from "../netfilter/size-limits.ts";
 import { anyStatement, checkNames, NftError, type NftTableRef, nftTable, nftValidate } from "./nft.ts";
 
 export function nftSet(ns: NetNs, ref: NftTableRef, name: string): NftSet {
@@ -62,19 +64,46 @@ export function nftAddElements(
   const { now } = ns.kernel.sim;
   checkChangeable(table, set);
   if (spec.life !== null) set.elements = set.elements.filter((one) => isAlive(one, now));
+  const all = [...set.elements];
+  const known = indexCandidates(all, elements);
+  const mayOverlap =
+    spec.interval && (spec.types.length > 1 || elements.length === 1 || !areDisjoint([...all, ...elements]));
   elements.forEach((input, i) => {
     const element = spec.life === null ? input : withLifetime(input, spec.life, now);
-    const existing = set.elements.find(({ key }) => sameKey(key, element.key));
+    const existing = known.get(String(element.key));
     if (existing !== undefined && (create || !sameData(existing, element)))
       throw new NftError("EEXIST", "element", i);
     if (existing !== undefined) return;
     checkData(table, spec, element, i);
-    if (set.limit > 0 && set.elements.length >= set.limit) throw new NftError("ENFILE", "element", i);
-    if (spec.interval) checkOverlap(set, element, i);
-    set.elements = [...set.elements, element];
-    if (spec.autoMerge) set.elements = merged(set.elements);
+    if (!spec.autoMerge && set.limit > 0 && all.length >= set.limit)
+      throw new NftError("ENFILE", "element", i);
+    if (mayOverlap) checkOverlap(spec, all, element, i);
+    checkSetSize(all.push(element));
+    known.set(String(element.key), element);
   });
+  const result = spec.autoMerge ? merged(all) : all;
+  if (spec.autoMerge && set.limit > 0 && result.length > set.limit)
+    throw new NftError("ENFILE", "element", elements.length - 1);
+  set.elements = result;
   if (spec.data === "verdict") nftValidate(table);
+}
+
+/** Indexes by key the elements of `old` that `added` may repeat, so that a small change stays cheap. */
+function indexCandidates(old: readonly NftElement[], added: readonly NftElement[]): Map<string, NftElement> {
+  const startOf = ({ key: [part] }: NftElement) => (typeof part === "string" ? part : part[0]);
+  const starts = new Set(added.map(startOf));
+  return new Map(old.filter((one) => starts.has(startOf(one))).map((one) => [String(one.key), one]));
+}
+
+/** Reports whether the ranges of the first key field are disjoint, apart from exact repeats. */
+function areDisjoint(elements: readonly NftElement[]): boolean {
+  const ranges = elements
+    .map(({ key }) => key[0])
+    .filter((part) => typeof part !== "string")
+    .sort((a, b) => a[0] - b[0]);
+  return ranges.every(
+    (range, i) => i === 0 || range[0] > ranges[i - 1][1] || sameKey([range], [ranges[i - 1]]),
+  );
 }
 
 /**
@@ -98,7 +127,12 @@ function checkChangeable(table: NftTable, { name, spec }: NftSet): void {
  * Rejects overlapping ranges. For concatenations, only the new element's first and last keys are looked up
  * (nft_pipapo_insert).
  */
-function checkOverlap({ spec, elements }: NftSet, { key }: NftElement, i: number): void {
+function checkOverlap(
+  spec: NftSetSpec,
+  elements: readonly NftElement[],
+  { key }: NftElement,
+  i: number,
+): void {
   if (spec.types.length === 1) {
     if (!spec.autoMerge && elements.some((one) => overlap(one.key, key)))
       throw new NftError("EEXIST", "overlap", i);

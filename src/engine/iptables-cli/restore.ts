@@ -12,6 +12,7 @@ import {
   iptTransaction,
 } from "../ctl/iptables.ts";
 import { type Family, parameterProblem, programOf } from "../libxtables/options.ts";
+import { checkRuleCount } from "../netfilter/size-limits.ts";
 import type { TableKey } from "../netfilter/x-tables.ts";
 import { parseRestoreLine, usageText, WarnedError } from "./command.ts";
 import { findTable, NoTableError, runCommand } from "./run-command.ts";
@@ -59,6 +60,7 @@ export class Restorer {
   }
 
   run(): string {
+    checkRuleCount(this.lines.filter((line) => /^\s*[-[]/.test(line)).length);
     /** The most recent table, or "" before the first. */
     let current = "";
     for (; this.at < this.lines.length; this.at++) {

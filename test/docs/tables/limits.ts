@@ -1,6 +1,8 @@
 /** The tables of limits. The argument names the group. */
+
 import { MAX_CAPTURE_GIB } from "../../../src/cli/capture/capture-files.ts";
 import { MAX_INPUT_MIB } from "../../../src/cli/io/files.ts";
+import { MAX_RULES, MAX_SET_ELEMENTS } from "../../../src/engine/netfilter/size-limits.ts";
 import { MAX_BLOCK_BYTES } from "../../../src/engine/pcap/pcapng-decoder.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
@@ -43,6 +45,8 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
       "A Compose file or manifest, with aliases expanded (the command fails)",
       `${mebibytes(MAX_YAML_LENGTH)}, ${count(MAX_EXPANDED_NODES)} nodes, ${count(MAX_ALIASES)} aliases`,
     ],
+    ["Rules in one `nft` or `iptables-restore` input", count(MAX_RULES)],
+    ["Elements of one IP set or nftables set", count(MAX_SET_ELEMENTS)],
     ["Objects in one manifest", count(MAX_MANIFEST_OBJECTS)],
     ["`all.pcapng` of one capture", `${MAX_CAPTURE_GIB} GiB`],
     ["Virtual time of one command", `${COMMAND_LIMIT_NS / (3600 * SEC)} hours`],

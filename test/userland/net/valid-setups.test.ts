@@ -68,3 +68,11 @@ test.each([
 ])("nft reports %s as not modelled", (rule) => {
   expect(() => machine()(`${CHAIN}; nft 'add rule inet t c ${rule}'`)).toThrow("not modelled");
 });
+
+test("iptables-restore refuses too many rules before it loads any", () => {
+  const a = machine();
+  expect(a(`iptables-restore <<"X"\n*filter\n${"-A INPUT\n".repeat(500_001)}COMMIT\nX`)).toContain(
+    "more than 500000 rules",
+  );
+  expect(a("iptables -S")).not.toContain("-A");
+});

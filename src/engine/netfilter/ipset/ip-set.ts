@@ -10,6 +10,7 @@ import type { Skb } from "../../core/skb.ts";
 import { SEC } from "../../sim/sim.ts";
 import { prefixToMask } from "../../wire/address.ts";
 import { ipDaddr, ipSaddr } from "../../wire/ipv4.ts";
+import { checkSetSize } from "../size-limits.ts";
 import {
   contains6,
   type ElementOptions,
@@ -103,6 +104,7 @@ export class IpSet {
     if (existing !== null && this.isLive(existing) && !exist) throw new IpsetError("exists");
     if (existing !== null) this.remove(existing);
     else if (this.type.kind === "hash" && this.size >= this.options.maxElements) this.makeRoom();
+    checkSetSize(this.size + 1);
     const hash = hashOf(element);
     const { packets, bytes, comment, nomatch, skbinfo } = options;
     const entry: SetEntry = {

@@ -29,7 +29,7 @@ export class Definitions {
       else if (begins && token.kind === "word" && token.text === "include")
         i = this.include(tokens, i, out, depth);
       else if (isSign(token, "$") && tokens[i + 1]?.kind === "word") {
-        out.push(...this.value(tokens[i + 1].text, tokens[i + 1], out.at(-1)));
+        for (const one of this.value(tokens[i + 1].text, tokens[i + 1], out.at(-1))) out.push(one);
         i += 2;
       } else {
         out.push(token);
@@ -93,14 +93,7 @@ export class Definitions {
     }
     for (const text of texts) {
       const included = tokenize(text).slice(0, -1);
-      out.push(
-        ...this.expand(included, depth + 1).map((token) => ({
-          ...token,
-          ...location,
-          kind: token.kind,
-          text: token.text,
-        })),
-      );
+      for (const token of this.expand(included, depth + 1)) out.push({ ...token, ...location });
       out.push({ kind: "newline", text: "newline", ...location });
     }
     return from + 2;

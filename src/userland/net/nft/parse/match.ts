@@ -1,4 +1,5 @@
 /** Parses nft(8) matches: selector, operator and right-hand side (src/parser_bison.y, src/evaluate.c). */
+
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import { isFlags } from "../../../../engine/netfilter/nft/nft-compile.ts";
 import type { NftMatch, NftOp, NftRange, NftRight } from "../../../../engine/netfilter/nft/nft-rule.ts";
@@ -10,6 +11,7 @@ import {
   type Selector,
   TRANSPORTS,
 } from "../../../../engine/netfilter/nft/nft-selector.ts";
+import { checkSetSize } from "../../../../engine/netfilter/size-limits.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
 import { readText } from "../text-values.ts";
 import { classToken } from "../time-values.ts";
@@ -225,7 +227,7 @@ export function readBraced<T>(cursor: Cursor, read: () => T): T[] {
       depth++;
       continue;
     }
-    elements.push(read());
+    checkSetSize(elements.push(read()));
     while (depth > 0) {
       skipNewlines(cursor);
       const hasComma = cursor.take(",");

@@ -1,7 +1,9 @@
 /** Parses nft(8) input into commands (src/parser_bison.y). */
+
 import type { NftTableRef } from "../../../../engine/ctl/nft.ts";
 import type { NftObjectKind } from "../../../../engine/netfilter/nft/nft-object.ts";
 import type { NftBase } from "../../../../engine/netfilter/nft/nft-table.ts";
+import { checkRuleCount } from "../../../../engine/netfilter/size-limits.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
 import {
   type CommandFields,
@@ -31,6 +33,8 @@ interface DeferredCommands {
 }
 
 export class CommandParser extends CommandReader {
+  private ruleCount = 0;
+
   parse(): readonly NftCommand[] {
     const { cursor } = this;
     for (cursor.skipLines(); cursor.token.kind !== "end"; cursor.skipLines())
@@ -212,6 +216,7 @@ export class CommandParser extends CommandReader {
       else if (cursor.is("flags")) throw new NotModelledError(`nft: ${cursor.token.text} of a chain`);
       else {
         const start = cursor.token;
+        checkRuleCount(++this.ruleCount);
         const rule = readRule(this.ns, ref.family, cursor);
         const at = { command: rule.location, table, name };
         rules.push(() => this.pushRule("add", start, { ref, name: name.text, rule, at }));
@@ -258,6 +263,7 @@ export class CommandParser extends CommandReader {
       index: byIndex ? number : null,
       replaces: verb === "replace",
     };
+    checkRuleCount(++this.ruleCount);
     const rule = readRule(this.ns, ref.family, cursor);
     // nft looks ahead for a comment after the rule, so the next token is part of the command's location.
     const command = span(first, cursor.token);
