@@ -40,6 +40,12 @@ test.each([
   [`${SERVICE} -p 7000:7000 redis`, /^undecided the defaults/],
   ["docker run -d -p 127.0.0.1:1:6379 redis redis-server --port 7000", /^undecided the defaults/],
   ["docker run -d -p 8080:80 alpine false", /^undecided .*exited/],
+  ["docker run -d redis\ndocker run -d -p 8080:81 nginx", /^false no-listener$/],
+  ["docker run -d -p 1:6379 -e APP_PORT=7000 redis", /^undecided the defaults/],
+  [
+    `docker network create --subnet 192.0.2.128/25 overlap\n${SERVICE} -p 8080:81 whoami`,
+    /^false \S+ no-listener$/,
+  ],
   ["iptables -A MISSING -j DROP", /^undecided .*failed/],
 ])("a swarm after %s", (commands, result) => {
   expect(checkAfter(`docker swarm init\n${commands}`)).toMatch(result);
@@ -91,4 +97,17 @@ test.each([
   const names = ["swarm-manager", "swarm-worker1", "swarm-worker2"].slice(0, count);
   const dumps = names.map((name) => ({ name, text: convertDumps(directory, name).replace(removed, "") }));
   expect(check(loadDumps(dumps, null))).toMatch(result);
+});
+
+test("a filter that is not modelled leaves the check undecided", () => {
+  const text =
+    "---\nsegments: { lan: { subnet: 192.0.2.0/24 } }\nmachines: { n1: { lan: 192.0.2.11, docker: true } }\n---\n";
+  const { live } = new LabFileRun(
+    loadLabFile("lab.md", text, null, () => null),
+    { traces: true, recordRun: false },
+  );
+  live.shell("n1", "docker swarm init");
+  expect(checkLab(live.lab).verdict).toBe("true");
+  live.lab.notes.omit("a table", "filters");
+  expect(checkLab(live.lab).verdict).toBe("undecided");
 });
