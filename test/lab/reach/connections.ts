@@ -34,7 +34,7 @@ const TARGETS: readonly [chains: string[], targets: string[]][] = [
   [
     list("INPUT | FORWARD"),
     list(`LOG | NFLOG | AUDIT --type drop | MARK --set-mark 1 | CONNMARK --set-mark 1 | SET --add-set seen src
-    NFQUEUE | NFQUEUE --queue-bypass | SYNPROXY --mss 1460 | TEE --gateway ${N2} | LED --led-trigger-id a
+    NFQUEUE | NFQUEUE --queue-bypass | SYNPROXY --mss 1460 | TEE --gateway ${CLIENT} | LED --led-trigger-id a
     IDLETIMER --timeout 5 --label a | RATEEST --rateest-name a --rateest-interval 250ms --rateest-ewmalog 500ms
     HMARK --hmark-tuple src,sport --hmark-mod 2 --hmark-rnd 1`),
   ],
@@ -46,15 +46,18 @@ const TARGETS: readonly [chains: string[], targets: string[]][] = [
   [list("FORWARD -t mangle"), list("CLASSIFY --set-class 1:1 | TCPMSS --set-mss 500 --syn")],
   [list("PREROUTING -t mangle"), list("TPROXY --on-port 22 | MARK --set-mark 1 | DROP")],
   [list("PREROUTING -t raw | OUTPUT -t raw"), list("NOTRACK | CT --zone 1 | TRACE")],
-  [list("PREROUTING -t nat"), list(`REDIRECT --to-ports 22 | DNAT --to ${N2}:22 | NETMAP --to ${N2}/32`)],
-  [list("POSTROUTING -t nat"), list(`MASQUERADE | MASQUERADE --random | SNAT --to ${N1}`)],
+  [
+    list("PREROUTING -t nat"),
+    list(`REDIRECT --to-ports 22 | DNAT --to-destination ${N2}:22 | NETMAP --to ${N2}/32`),
+  ],
+  [list("POSTROUTING -t nat"), list(`MASQUERADE | MASQUERADE --random | SNAT --to-source ${N1}`)],
 ];
 
 const MATCHES =
   list(`-m conntrack --ctstate NEW | -m conntrack --ctstate ESTABLISHED | -m conntrack --ctstate DNAT
   -m conntrack --ctstate INVALID,UNTRACKED | -m tcp ! --syn | -m mark --mark 1 | -m connmark --mark 1 | -s ${CLIENT}
   -m limit --limit 1/hour --limit-burst 1 | -m hashlimit --hashlimit-name h --hashlimit-above 1/hour --hashlimit-burst 1
-  -m recent --set | -m recent ! --rcheck | -m connlimit --connlimit-upto 1 | -m quota --quota 100 | -m tos --tos 16
+  -m recent --set | -m recent ! --rcheck | -m connlimit --connlimit-upto 1 | -m quota --quota 100 | -m dscp --dscp 4
   -m set ! --match-set seen src | -m tcp ! --tcp-option 8 | -m length --length 0:50 | -m time --weekdays Mon`);
 const EXPRESSIONS =
   list(`counter | ct state new | ct state established | ct mark 1 | ct count 1 | quota until 100 bytes
