@@ -180,8 +180,8 @@ function attachConnection(skb: Skb, old: Skb): void {
  */
 function closeConnection(ns: NetNs, old: Skb): void {
   if (!hasConntrack(old)) return;
-  const conn = old.ct as Conn;
-  if (!conn.isConfirmed || conn.tcp === null) return;
+  const conn = old.ct as Conn | null;
+  if (conn === null || !conn.isConfirmed || conn.tcp === null) return;
   const { state } = conn.tcp;
   conn.tcp.state = TCP_CONNTRACK_CLOSE;
   if (state === TCP_CONNTRACK_CLOSE || (conn.status & IPS_FIXED_TIMEOUT) !== 0) return;

@@ -41,7 +41,7 @@ test("real packets agree with it in random labs", () => {
   expect([...verdicts].sort()).toEqual(["closed", "dropped", "open", "unanswered"]);
 }, 120_000);
 
-test.each([...PLATFORMS.keys(), 68])("complete connections agree with it: seed %i", (seed) => {
+test.each([...PLATFORMS.keys(), 68, 430])("complete connections agree with it: seed %i", (seed) => {
   expect(compareWithConnections(seed)).toMatchObject({ difference: "", packets: 12 });
 });
 
