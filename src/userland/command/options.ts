@@ -45,7 +45,7 @@ export class OptionReader {
     while (this.at < this.argv.length) {
       const arg = this.argv[this.at++];
       if (arg === "--") {
-        this.rest.push(...this.argv.slice(this.at));
+        for (const word of this.argv.slice(this.at)) this.rest.push(word);
         break;
       }
       if (arg.startsWith("--")) found.push(this.long(arg.slice(2)));

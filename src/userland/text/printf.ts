@@ -223,12 +223,14 @@ export function formatOnce(
 
 /** Implements the shell's printf, which reuses the format until the arguments run out. */
 export function shellPrintf(format: string, words: readonly string[]): Formatted {
-  let { text, used, problems, stopped } = formatOnce(format, words);
+  const first = formatOnce(format, words);
+  const problems = [...first.problems];
+  let { text, used, stopped } = first;
   while (!stopped && used > 0 && used < words.length) {
-    const more = formatOnce(format, words.slice(used));
+    const more = formatOnce(format, words.slice(used, used + first.used));
     text += more.text;
     used += more.used;
-    problems = [...problems, ...more.problems];
+    problems.push(...more.problems);
     stopped = more.stopped;
   }
   return { text, used, problems, stopped };

@@ -18,7 +18,7 @@ export function* runSimple(shell: Shell, command: SimpleCommand, io: Io): Corout
   const words: string[] = [];
   let substituted = false;
   for (const { word, assignment } of command.words) {
-    if (assignment === null) words.push(...(yield* expander.words([word])));
+    if (assignment === null) for (const field of yield* expander.words([word])) words.push(field);
     else words.push(yield* assignmentWord(assignment, words, shell));
     substituted ||= word.parts.some((part) => part.kind === "command");
   }

@@ -66,7 +66,8 @@ export class Expander {
     const out: string[] = [];
     const hasBraces = hasFeature(this.state.dialect, "braces");
     for (const word of words)
-      for (const one of hasBraces ? expandBraces(word) : [word]) out.push(...(yield* this.fields(one)));
+      for (const one of hasBraces ? expandBraces(word) : [word])
+        for (const field of yield* this.fields(one)) out.push(field);
     return out;
   }
 
