@@ -4,6 +4,7 @@
 
 import type { NetNs } from "../core/net-ns.ts";
 import { isAlive, type NftDynamicSetSpec, NftElementState } from "../netfilter/nft/nft-dynamic-set.ts";
+import { NftRangeBuckets } from "../netfilter/nft/nft-range-buckets.ts";
 import {
   lookupOf,
   type NftElement,
@@ -15,6 +16,9 @@ import {
 import type { NftTable } from "../netfilter/nft/nft-table.ts";
 import { checkSetSize } from "../netfilter/size-limits.ts";
 import { anyStatement, checkNames, NftError, type NftTableRef, nftTable, nftValidate } from "./nft.ts";
+
+/** Below this number of new elements, scanning a set for overlaps is cheaper than indexing it. */
+const MIN_INDEXED = 16;
 
 export function nftSet(ns: NetNs, ref: NftTableRef, name: string): NftSet {
   const found = nftTable(ns, ref).set(name);
@@ -68,6 +72,8 @@ export function nftAddElements(
   const known = indexCandidates(all, elements);
   const mayOverlap =
     spec.interval && (spec.types.length > 1 || elements.length === 1 || !areDisjoint([...all, ...elements]));
+  const isIndexed = mayOverlap && spec.types.length > 1 && elements.length >= MIN_INDEXED;
+  const buckets = isIndexed ? new NftRangeBuckets(all) : null;
   elements.forEach((input, i) => {
     const element = spec.life === null ? input : withLifetime(input, spec.life, now);
     const existing = known.get(String(element.key));
@@ -77,7 +83,8 @@ export function nftAddElements(
     checkData(table, spec, element, i);
     if (!spec.autoMerge && set.limit > 0 && all.length >= set.limit)
       throw new NftError("ENFILE", "element", i);
-    if (mayOverlap) checkOverlap(spec, all, element, i);
+    if (mayOverlap) checkOverlap(spec, all, buckets, element, i);
+    buckets?.add(element);
     checkSetSize(all.push(element));
     known.set(String(element.key), element);
   });
@@ -130,6 +137,7 @@ function checkChangeable(table: NftTable, { name, spec }: NftSet): void {
 function checkOverlap(
   spec: NftSetSpec,
   elements: readonly NftElement[],
+  buckets: NftRangeBuckets | null,
   { key }: NftElement,
   i: number,
 ): void {
@@ -138,9 +146,9 @@ function checkOverlap(
       throw new NftError("EEXIST", "overlap", i);
     return;
   }
-  const [low, high] = [boundaryKey(key, 0), boundaryKey(key, 1)];
-  if (elements.some((one) => overlap(one.key, low) || overlap(one.key, high)))
-    throw new NftError("EEXIST", "element", i);
+  for (const point of [boundaryKey(key, 0), boundaryKey(key, 1)])
+    if ((buckets?.near(point) ?? elements).some((one) => overlap(one.key, point)))
+      throw new NftError("EEXIST", "element", i);
 }
 
 /** Returns the first (`end` 0) or last (`end` 1) key of a range. */

@@ -146,7 +146,20 @@ export function nftFlushRuleset(ns: NetNs, family: NftFamily | null): void {
 
 /** Deletes the rules of every chain in a table. */
 export function nftFlushTable(ns: NetNs, ref: NftTableRef): void {
-  for (const chain of nftTable(ns, ref).chains) chain.rules = [];
+  for (const chain of nftTable(ns, ref).chains) flush(chain);
+}
+
+function flush(chain: NftChain): void {
+  unbindChains(chain.table, chain.rules);
+  chain.rules = [];
+}
+
+/** Deletes the anonymous chains of rules that are being deleted. */
+function unbindChains(table: NftTable, rules: readonly NftRule[]): void {
+  const bound = new Set<NftChain>();
+  for (const { statements } of rules)
+    for (const one of statements) if (one.kind === "verdict" && one.bound !== undefined) bound.add(one.bound);
+  if (bound.size > 0) table.chains = table.chains.filter((chain) => !bound.has(chain));
 }
 
 /** Adds a chain. `drops` is true for policy drop, false for policy accept and null if no policy is given. */
@@ -192,6 +205,7 @@ export function nftDeleteChain(ns: NetNs, ref: NftTableRef, name: string): void 
   const used = (one: NftStatement) => jumpsOf(table, one).includes(name);
   const mapped = table.sets.some(({ elements }) => elements.some((one) => chainOf(one.data) === name));
   if (mapped || anyStatement(table, used, chain)) throw new NftError("EBUSY", "chain");
+  flush(chain);
   table.chains = table.chains.filter((one) => one !== chain);
 }
 
@@ -210,7 +224,7 @@ export function nftRenameChain(ns: NetNs, ref: NftTableRef, name: string, to: st
 }
 
 export function nftFlushChain(ns: NetNs, ref: NftTableRef, name: string): void {
-  nftChain(ns, ref, name).rules = [];
+  flush(nftChain(ns, ref, name));
 }
 
 function chainOf(data: NftData | null): string {
@@ -267,6 +281,7 @@ export function nftAddRule(
     if (usesSynproxy(statement)) synproxyEnable(ns);
     if (statement.kind === "dynamic") markDynamic(table, statement.use);
   });
+  if (place.replaces) unbindChains(table, [rules[at - 1]]);
   chain.rules = [...rules.slice(0, place.replaces ? at - 1 : at), { ...rule, handle }, ...rules.slice(at)];
   nftValidate(table);
 }
@@ -314,6 +329,7 @@ export function checkNames(
   if (named.kind !== "verdict" || named.chain === "") return;
   const chain = table.chain(named.chain);
   if (chain === undefined) throw new NftError("ENOENT", place, number);
+  if (chain.isAnonymous && !("bound" in named)) throw new NftError("EINVAL", place, number);
   if (chain.base !== null) throw new NftError("EOPNOTSUPP", place, number);
 }
 
@@ -364,6 +380,10 @@ export function nftDeleteRule(ns: NetNs, ref: NftTableRef, chainName: string, ha
   const chain = nftChain(ns, ref, chainName);
   const rest = chain.rules.filter((rule) => rule.handle !== handle);
   if (rest.length === chain.rules.length) throw new NftError("ENOENT", "handle");
+  unbindChains(
+    chain.table,
+    chain.rules.filter((rule) => rule.handle === handle),
+  );
   chain.rules = rest;
 }
 

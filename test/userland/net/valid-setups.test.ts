@@ -62,10 +62,7 @@ test("a path MTU disappears with its nexthop object", () => {
   expect(a(`ip nexthop del id 7; ${route}; ip route get 10.4.0.9`)).not.toContain("mtu");
 });
 
-test.each([
-  "jump { drop; }",
-  "ct mark & 0xff vmap { 1 : drop }",
-])("nft reports %s as not modelled", (rule) => {
+test.each(["ct mark & 0xff vmap { 1 : drop }"])("nft reports %s as not modelled", (rule) => {
   expect(() => machine()(`${CHAIN}; nft 'add rule inet t c ${rule}'`)).toThrow("not modelled");
 });
 
@@ -75,4 +72,58 @@ test("iptables-restore refuses too many rules before it loads any", () => {
     "more than 500000 rules",
   );
   expect(a("iptables -S")).not.toContain("-A");
+});
+
+test("an anonymous chain runs, is listed in its rule and survives a rollback", () => {
+  const a = machine();
+  a(`${CHAIN}; nft 'add rule inet t c ip daddr 127.0.0.2 jump { counter; ip ttl 9 drop; }'`);
+  a("nft add rule inet t c ip daddr 127.0.0.2 counter; nft -c flush table inet t");
+  a("ping -c1 -W1 -t9 -I 127.0.0.1 127.0.0.2; ping -c1 -I 127.0.0.1 127.0.0.2");
+  expect(a("nft -a list ruleset").split("\n").slice(3, -3)).toEqual([
+    "\t\tip daddr 127.0.0.2 jump {",
+    "\t\t\tcounter packets 2 bytes 168",
+    "\t\t\tip ttl 9 drop",
+    "\t\t} # handle 5",
+    "\t\tip daddr 127.0.0.2 counter packets 1 bytes 84 # handle 6",
+  ]);
+});
+
+test.each([
+  "flush chain inet t c",
+  "delete chain inet t c",
+  "delete rule inet t c handle 5",
+  "replace rule inet t c handle 5 drop",
+])("%s deletes the anonymous chain", (command) => {
+  const a = machine();
+  a(`${CHAIN}; nft 'add chain inet t d; add rule inet t c goto { jump d; }'`);
+  expect(a("nft delete chain inet t d")).toContain("busy");
+  expect(a(`nft ${command}; nft delete chain inet t d`)).toBe("");
+});
+
+test("nft points at the overlap among many add element commands", () => {
+  const a = machine();
+  a(`${CHAIN}; nft 'add set inet t s { type ipv4_addr . inet_service; flags interval; }'`);
+  const lines = Array.from({ length: 99 }, (_, i) => `add element inet t s { 200.0.${i}.0/24 . 60-70 }\n`);
+  const load = (last: string) => a(`nft -f - <<X\n${lines.join("")}add element inet t s { ${last} }\nX`);
+  expect(load("200.0.7.7 . 50-60")).toMatch(/^\/dev\/stdin:100:.*File exists/);
+  expect(load("200.0.7.7 . 50-59")).toBe("");
+  expect(a("nft list ruleset").match(/200\.0/g)).toHaveLength(100);
+});
+
+test("nft refuses too many rules before it loads any", () => {
+  const a = machine();
+  expect(a(`nft -f - <<"X"\ntable t { chain c {\n${"drop\n".repeat(500_001)}}\n}\nX`)).toContain(
+    "more than 500000 rules",
+  );
+  expect(a("nft list ruleset")).toBe("");
+});
+
+test("ipset refuses too many elements", () => {
+  expect(machine()("ipset create s hash:ip maxelem 2000000; ipset add s 10.0.0.0/12")).toContain(
+    "more than 1000000 elements",
+  );
+});
+
+test("a command takes more words than fit on the call stack", () => {
+  expect(machine()("printf '%s\\n' $(echo {1..150000}) | wc -l")).toBe("150000\n");
 });

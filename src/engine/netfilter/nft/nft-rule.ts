@@ -10,7 +10,7 @@ import type { NftSetUpdate } from "./nft-dynamic.ts";
 import type { NftObjectKind } from "./nft-object.ts";
 import type { NftProto, Selector } from "./nft-selector.ts";
 import type { NftSetLookup } from "./nft-set.ts";
-import type { NftCounter } from "./nft-table.ts";
+import type { NftChain, NftCounter } from "./nft-table.ts";
 import type { NftTest } from "./nft-test.ts";
 
 /**
@@ -44,8 +44,13 @@ export type NftStatement =
   | NftMatch
   | { readonly kind: "counter"; readonly counter: NftCounter }
   | { readonly kind: "object"; readonly name: string }
-  /** `chain` is the target of jump and goto. */
-  | { readonly kind: "verdict"; readonly verdict: NftVerdictName; readonly chain: string }
+  /** `chain` is the target of jump and goto. `bound` is that chain if it is anonymous. */
+  | {
+      readonly kind: "verdict";
+      readonly verdict: NftVerdictName;
+      readonly chain: string;
+      readonly bound?: NftChain;
+    }
   | { readonly kind: "log"; readonly target: LogTarget }
   /** `withFamily` restricts a statement in an inet table to IPv4. */
   | { readonly kind: "reject"; readonly target: RejectTarget; readonly withFamily: boolean }

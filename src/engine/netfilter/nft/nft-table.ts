@@ -58,6 +58,8 @@ export class NftChain {
   /** Null for a regular chain, which only jumps can reach. */
   readonly base: NftBase | null;
   readonly comment: string;
+  /** Whether the chain belongs to one rule, as in `jump { drop; }` (NFT_CHAIN_BINDING). */
+  isAnonymous = false;
   drops = false;
   rules: readonly NftRule[] = [];
   /** The compiled rules, or null if they must be recompiled. */
@@ -121,6 +123,17 @@ export class NftTable {
 
   set(name: string): NftSet | undefined {
     return this.sets.find((set) => set.name === name);
+  }
+
+  /** Adds an empty anonymous chain. It has no effect until a rule jumps to it. */
+  addAnonymousChain(): NftChain {
+    const handle = this.allocHandle();
+    let id = handle;
+    while (this.chain(`__chain${id}`) !== undefined) id++;
+    const chain = new NftChain(this, `__chain${id}`, handle, null);
+    chain.isAnonymous = true;
+    this.chains = [...this.chains, chain];
+    return chain;
   }
 
   allocHandle(): number {

@@ -120,3 +120,34 @@ export const OBJECT_PLURALS: Readonly<Record<string, NftObjectKind>> = {
   flowtables: "flowtable",
 };
 export const OTHER_OBJECTS: ReadonlySet<string> = new Set(["meter", "meters", "hooks", "rules"]);
+
+/** The position after the last rule of a chain. */
+export const CHAIN_END: NftRulePosition = { before: false, handle: null, index: null, replaces: false };
+
+/**
+ * Joins each run of `add element` commands into one command per set (nft_cmd_collapse), because a command takes
+ * time in proportion to the size of its set.
+ */
+export function collapseElements(commands: readonly NftCommand[]): NftCommand[] {
+  const groups: NftCommand[][] = [];
+  const open = new Map<string, NftCommand[]>();
+  for (const command of commands) {
+    const { verb, noun, ref, name } = command;
+    if (verb !== "add" || noun !== "element") {
+      open.clear();
+      groups.push([command]);
+      continue;
+    }
+    const key = `${ref.family} ${ref.table} ${name}`;
+    const group = open.get(key) ?? [];
+    if (group.length === 0) groups.push(group);
+    group.push(command);
+    open.set(key, group);
+  }
+  return groups.map((group) => {
+    const [first] = group;
+    if (group.length === 1) return first;
+    const locations = { ...first.locations, elements: group.flatMap((one) => one.locations.elements) };
+    return { ...first, locations, elements: group.flatMap((one) => one.elements) };
+  });
+}

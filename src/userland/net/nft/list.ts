@@ -38,11 +38,16 @@ export function listTable(options: ListOptions, table: NftTable): string {
       .map((one) => (one instanceof NftCounter ? counterText(options, one) : objectText(options, one))),
     ...table.sets.map((set) => setText(options, set)),
     ...table.objects.filter(({ kind }) => kind === "flowtable").map((one) => objectText(options, one)),
-    ...table.chains.map((chain) => chainText(options, chain)),
+    ...namedChains(table).map((chain) => chainText(options, chain)),
   ];
   const comment = table.comment === "" ? "" : `\tcomment "${table.comment}"\n`;
   const flags = table.flags === "" ? "" : `\tflags ${table.flags}\n${blocks.length > 0 ? "\n" : ""}`;
   return tableText(options, table, comment + flags + blocks.join("\n"));
+}
+
+/** Returns the chains that have a block of their own in a listing. */
+export function namedChains({ chains }: NftTable): NftChain[] {
+  return chains.filter((chain) => !chain.isAnonymous);
 }
 
 /** Wraps `body` in the table's block. */
@@ -67,16 +72,23 @@ export function chainText(options: ListOptions, chain: NftChain, rules = true): 
   const { base, comment } = chain;
   if (comment !== "") lines.push(`\t\tcomment "${comment}"`);
   if (base !== null) lines.push(`\t\t${hookText(chain.table.family, base, chain.drops, options.numeric)}`);
-  if (rules) for (const rule of chain.rules) lines.push(`\t\t${ruleText(options, chain.table, rule)}`);
+  if (rules) for (const rule of chain.rules) lines.push(`\t\t${ruleText(options, chain.table, rule, true)}`);
   return `${lines.join("\n")}\n\t}\n`;
 }
 
+/** Formats a rule on one line. With `multiline`, each rule of an anonymous chain gets its own line. */
 export function ruleText(
   options: ListOptions,
   table: Pick<NftTable, "family">,
   rule: Omit<NftRule, "text">,
+  multiline = false,
 ): string {
-  const words = withoutImplied(table.family, rule.statements).map((one) => statementText(options, one));
+  const words = withoutImplied(table.family, rule.statements).map((one) => {
+    if (one.kind !== "verdict" || one.bound === undefined) return statementText(options, one);
+    const rules = one.bound.rules.map((inner) => ruleText({ ...options, handles: false }, table, inner));
+    const body = rules.map((text) => (multiline ? `\n\t\t\t${text}` : ` ${text};`)).join("");
+    return `${one.verdict} {${body}${multiline ? "\n\t\t" : " "}}`;
+  });
   if (rule.comment !== "") words.push(`comment "${rule.comment}"`);
   return words.join(" ") + handleText(options, rule.handle);
 }

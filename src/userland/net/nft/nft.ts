@@ -16,6 +16,7 @@ import {
   nftFlushRuleset,
   nftFlushTable,
   nftRenameChain,
+  nftTable,
   nftTransaction,
   nftValidate,
 } from "../../../engine/ctl/nft.ts";
@@ -31,7 +32,7 @@ import { type NftTable, nftOf } from "../../../engine/netfilter/nft/nft-table.ts
 import { NotModelledError, strerror, UsageError } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { usesNfTables } from "../iptables/backend.ts";
-import type { NftCommand } from "./command.ts";
+import { CHAIN_END, type NftCommand } from "./command.ts";
 import type { Includes } from "./definitions.ts";
 import { IptablesTables } from "./iptables-tables.ts";
 import { ruleText } from "./list.ts";
@@ -285,9 +286,8 @@ function execute(options: ListOptions, command: NftCommand): string {
     else if (noun === "set" || noun === "map") nftDeleteSet(ns, ref, name);
     else if (noun === "element") nftDeleteElements(ns, ref, name, command.elements);
     else nftDeleteRule(ns, ref, name, command.handle);
-  } else {
-    add(ns, command);
-  }
+  } else if (noun === "rule") addRule(ns, command);
+  else add(ns, command);
   return "";
 }
 
@@ -301,8 +301,6 @@ function add(
     comment,
     base,
     drops,
-    rule,
-    rulePlace,
     packets,
     bytes,
     spec,
@@ -318,13 +316,26 @@ function add(
   else if (noun === "chain") nftAddChain(ns, ref, name, base, drops, create, comment);
   else if (noun === "counter") nftAddCounter(ns, ref, name, packets, bytes, create, comment);
   else if (noun === "set" || noun === "map") nftAddSet(ns, ref, name, spec!, elements, create);
-  else if (noun === "element") nftAddElements(ns, ref, name, elements, create);
-  else {
-    const { statements, comment, sets } = rule!;
-    const options = { ns, handles: false, numeric: false, stateless: true };
-    const text = () => ruleText(options, ref, { statements, comment, handle: 0 });
-    nftAddRule(ns, ref, name, rulePlace, { statements, comment, text }, sets);
-  }
+  else nftAddElements(ns, ref, name, elements, create);
+}
+
+/** Adds a rule, after its anonymous chains. */
+function addRule(ns: NetNs, command: NftCommand): void {
+  const { ref, name, rulePlace, rule } = command;
+  const { comment, sets, chains } = rule!;
+  const statements = rule!.statements.map((statement) => {
+    const body = chains.find(({ verdict }) => verdict === statement);
+    if (body === undefined) return statement;
+    const bound = nftTable(ns, ref).addAnonymousChain();
+    for (const one of body.rules) {
+      const inner = { ...command, name: bound.name, rule: one, rulePlace: CHAIN_END };
+      withLocation(inner, () => addRule(ns, inner));
+    }
+    return { ...statement, chain: bound.name, bound };
+  });
+  const options = { ns, handles: false, numeric: false, stateless: true };
+  const text = () => ruleText(options, ref, { statements, comment, handle: 0 });
+  nftAddRule(ns, ref, name, rulePlace, { statements, comment, text }, sets);
 }
 
 export const nft: Tool<NftArgs, Outcome> = {

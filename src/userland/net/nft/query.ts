@@ -14,7 +14,7 @@ import { NftSet } from "../../../engine/netfilter/nft/nft-set.ts";
 import type { NftTable } from "../../../engine/netfilter/nft/nft-table.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import type { NftCommand } from "./command.ts";
-import { chainText, counterText, listTable, objectText, tableText } from "./list.ts";
+import { chainText, counterText, listTable, namedChains, objectText, tableText } from "./list.ts";
 import type { ListOptions } from "./list-options.ts";
 import { setText } from "./list-set.ts";
 
@@ -30,7 +30,13 @@ export function list(options: ListOptions, command: NftCommand): string {
     case "chains":
       return tables
         .map((table) =>
-          tableText(options, table, table.chains.map((chain) => chainText(options, chain, false)).join("")),
+          tableText(
+            options,
+            table,
+            namedChains(table)
+              .map((chain) => chainText(options, chain, false))
+              .join(""),
+          ),
         )
         .join("");
     case "table":

@@ -1,16 +1,15 @@
 /** Parsing helpers shared by all nft(8) commands: families, tables, names and source locations. */
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
-import type { NftRulePosition, NftTableRef } from "../../../../engine/ctl/nft.ts";
+import type { NftTableRef } from "../../../../engine/ctl/nft.ts";
 import type { NftDynamicSetSpec } from "../../../../engine/netfilter/nft/nft-dynamic-set.ts";
 import type { NftSetSpec } from "../../../../engine/netfilter/nft/nft-set.ts";
 import { type NftFamily, nftOf } from "../../../../engine/netfilter/nft/nft-table.ts";
-import type { CommandFields, NftCommand, Noun, Verb } from "../command.ts";
+import { CHAIN_END, type CommandFields, type NftCommand, type Noun, type Verb } from "../command.ts";
 import { Definitions, type Includes } from "../definitions.ts";
 import { Cursor, NftTextError, span, type Token, tokenize } from "../tokens.ts";
 
 const NO_LIFE: NftDynamicSetSpec = { dynamic: false, timeouts: false, timeout: 0, gcInterval: 0, states: [] };
 const FAMILIES: readonly NftFamily[] = ["ip", "inet", "ip6", "arp", "bridge", "netdev"];
-const END: NftRulePosition = { before: false, handle: null, index: null, replaces: false };
 
 /** Maximum number of errors reported for one input. */
 const MAX_ERRORS = 10;
@@ -72,7 +71,7 @@ export class CommandReader {
       rule: null,
       spec: null,
       elements: [],
-      rulePlace: END,
+      rulePlace: CHAIN_END,
       handle: 0,
       packets: 0,
       bytes: 0,

@@ -7,6 +7,7 @@ import { checkRuleCount } from "../../../../engine/netfilter/size-limits.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
 import {
   type CommandFields,
+  collapseElements,
   type NftCommand,
   type Noun,
   OBJECT_PLURALS,
@@ -42,7 +43,7 @@ export class CommandParser extends CommandReader {
         this.command();
         if (!cursor.atEnd) cursor.unexpected("end of file or newline or semicolon");
       });
-    return this.commands;
+    return collapseElements(this.commands);
   }
 
   private command(): void {
@@ -216,8 +217,7 @@ export class CommandParser extends CommandReader {
       else if (cursor.is("flags")) throw new NotModelledError(`nft: ${cursor.token.text} of a chain`);
       else {
         const start = cursor.token;
-        checkRuleCount(++this.ruleCount);
-        const rule = readRule(this.ns, ref.family, cursor);
+        const rule = this.ruleBody(ref);
         const at = { command: rule.location, table, name };
         rules.push(() => this.pushRule("add", start, { ref, name: name.text, rule, at }));
       }
@@ -263,8 +263,7 @@ export class CommandParser extends CommandReader {
       index: byIndex ? number : null,
       replaces: verb === "replace",
     };
-    checkRuleCount(++this.ruleCount);
-    const rule = readRule(this.ns, ref.family, cursor);
+    const rule = this.ruleBody(ref);
     // nft looks ahead for a comment after the rule, so the next token is part of the command's location.
     const command = span(first, cursor.token);
     this.pushRule(verb, first, {
@@ -276,18 +275,41 @@ export class CommandParser extends CommandReader {
     });
   }
 
+  private ruleBody(ref: NftTableRef, isNested = false): ParsedRule {
+    const { cursor } = this;
+    checkRuleCount(++this.ruleCount);
+    return readRule(this.ns, ref.family, cursor, () => {
+      // An anonymous chain cannot hold another (nf_tables_bind_chain).
+      if (isNested) throw new NftTextError("too many levels of nesting", cursor.last);
+      const rules: ParsedRule[] = [];
+      cursor.expect("{");
+      for (cursor.skipLines(); !cursor.take("}"); cursor.skipLines()) {
+        rules.push(this.ruleBody(ref, true));
+        if (!cursor.atEnd) cursor.unexpected("newline or semicolon");
+      }
+      return rules;
+    });
+  }
+
   private pushRule(
     verb: Verb,
     first: Token,
     fields: CommandFields & { ref: NftTableRef; rule: ParsedRule },
   ): void {
-    const specOf = (name: string) => this.specOf(fields.ref, name);
-    for (const use of fields.rule.uses) checkUse(use, specOf(use.name));
-    const statements = fields.rule.statements.map((one) => withNatFamily(one, specOf));
+    this.push(verb, "rule", first, { ...fields, rule: this.resolveSets(fields.ref, fields.rule) });
+  }
+
+  private resolveSets(ref: NftTableRef, rule: ParsedRule): ParsedRule {
+    const specOf = (name: string) => this.specOf(ref, name);
+    for (const use of rule.uses) checkUse(use, specOf(use.name));
+    const statements = rule.statements.map((one) => withNatFamily(one, specOf));
     for (const one of statements)
-      if (one.kind === "dynamic" && typeof one.use.set === "string")
-        this.markDynamic(fields.ref, one.use.set);
-    this.push(verb, "rule", first, { ...fields, rule: { ...fields.rule, statements } });
+      if (one.kind === "dynamic" && typeof one.use.set === "string") this.markDynamic(ref, one.use.set);
+    const chains = rule.chains.map(({ verdict, rules }) => ({
+      verdict,
+      rules: rules.map((one) => this.resolveSets(ref, one)),
+    }));
+    return { ...rule, statements, chains };
   }
 
   private setBlock(ref: NftTableRef, name: Token, isMap: boolean): ParsedSet {

@@ -29,6 +29,8 @@ export interface ParsedRule {
   readonly sets: number;
   /** Named sets that the rule references. */
   readonly uses: readonly NamedUse[];
+  /** The rules of its anonymous chains, each with the verdict that jumps to them. */
+  readonly chains: readonly { readonly verdict: NftStatement; readonly rules: readonly ParsedRule[] }[];
   readonly location: SourceLocation;
 }
 
@@ -41,7 +43,13 @@ export interface ParsedStatement {
   readonly location: SourceLocation;
 }
 
-export function readRule(ns: NetNs, family: NftFamily, cursor: Cursor): ParsedRule {
+/** Parses a rule. `readChain` parses the block of an anonymous chain. */
+export function readRule(
+  ns: NetNs,
+  family: NftFamily,
+  cursor: Cursor,
+  readChain: () => readonly ParsedRule[],
+): ParsedRule {
   const first = cursor.token;
   const context: RuleContext = {
     family,
@@ -52,6 +60,7 @@ export function readRule(ns: NetNs, family: NftFamily, cursor: Cursor): ParsedRu
     uses: [],
     sets: 0,
   };
+  let chains: ParsedRule["chains"] = [];
   let terminal: SourceLocation | null = null;
   while (!cursor.atEnd && !cursor.is("}") && !(cursor.is("comment") && context.entries.length > 0)) {
     const start = cursor.token;
@@ -61,7 +70,8 @@ export function readRule(ns: NetNs, family: NftFamily, cursor: Cursor): ParsedRu
       throw new NftTextError("Statement after terminal statement has no effect", all, terminal);
     if (needsEcho(context, read)) evaluate(context, readStatement(ns, context, new Cursor(tokenize(ECHO))));
     evaluate(context, read);
-    if (isTerminal(read.statement)) terminal = all;
+    if (startsChain(read.statement)) chains = [...chains, { verdict: read.statement, rules: readChain() }];
+    else if (isTerminal(read.statement)) terminal = all;
   }
   if (context.entries.length === 0) cursor.unexpected();
   const location = span(first, cursor.last);
@@ -75,6 +85,7 @@ export function readRule(ns: NetNs, family: NftFamily, cursor: Cursor): ParsedRu
       context.sets +
       entries.filter(({ statement }) => statement.kind === "match" && isSet(statement.right)).length,
     uses: context.uses,
+    chains,
     location,
   };
 }
@@ -96,6 +107,10 @@ function needsEcho({ entries }: RuleContext, { statement }: ParsedStatement): bo
 
 function isSet(right: { readonly kind: string; readonly isSet?: boolean }): boolean {
   return right.kind === "set" || right.isSet === true;
+}
+
+function startsChain(one: NftStatement): boolean {
+  return one.kind === "verdict" && one.chain === "" && (one.verdict === "jump" || one.verdict === "goto");
 }
 
 function isTerminal(statement: NftStatement): boolean {
@@ -216,9 +231,8 @@ function readConstant(ns: NetNs, type: NftType, cursor: Cursor): number {
 
 function readVerdict(cursor: Cursor, first: Token): ParsedStatement {
   const verdict = first.text as NftVerdictName;
-  if (verdict !== "jump" && verdict !== "goto")
+  if ((verdict !== "jump" && verdict !== "goto") || cursor.is("{"))
     return { statement: { kind: "verdict", verdict, chain: "" }, location: first };
-  if (cursor.is("{")) throw new NotModelledError(`nft: ${verdict} to an anonymous chain`);
   const name = cursor.name();
   return { statement: { kind: "verdict", verdict, chain: name.text }, location: name };
 }
