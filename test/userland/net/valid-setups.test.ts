@@ -62,7 +62,13 @@ test("a path MTU disappears with its nexthop object", () => {
   expect(a(`ip nexthop del id 7; ${route}; ip route get 10.4.0.9`)).not.toContain("mtu");
 });
 
-test.each(["ct mark & 0xff vmap { 1 : drop }"])("nft reports %s as not modelled", (rule) => {
+test.each([
+  "ct mark & 0xff vmap { 1 : drop }",
+  "reset tcp option sack-perm",
+  "tcp option @9,16,8 1",
+  "ip dscp set mark map { 1 : ef }",
+  "reject with icmp 7",
+])("nft reports %s as not modelled", (rule) => {
   expect(() => machine()(`${CHAIN}; nft 'add rule inet t c ${rule}'`)).toThrow("not modelled");
 });
 

@@ -11,6 +11,9 @@ import type { NftFamily } from "../../../engine/netfilter/nft/nft-table.ts";
 import type { NamedUse } from "./parse/set-use.ts";
 import { NftTextError, type SourceLocation } from "./tokens.ts";
 
+const NFPROTO_IPV4 = 2;
+const NFPROTO_IPV6 = 10;
+
 interface Entry {
   statement: NftStatement;
   readonly location: SourceLocation;
@@ -75,9 +78,20 @@ function needHeader(context: RuleContext, { proto }: Selector, location: SourceL
   if (proto === "ip6" || proto === "icmpv6") context.network6 = true;
 }
 
+/** Returns the IP version that a `meta nfproto` match selects, or null for any other statement. */
+export function networkOf(statement: NftStatement): "ip" | "ip6" | null {
+  if (statement.kind !== "match" || statement.selector.text !== "meta nfproto") return null;
+  const { op, right } = statement;
+  if (right.kind !== "value" || (op !== "" && op !== "==")) return null;
+  return right.value === NFPROTO_IPV4 ? "ip" : right.value === NFPROTO_IPV6 ? "ip6" : null;
+}
+
 function evaluateMatch(context: RuleContext, match: NftMatch, location: SourceLocation): void {
   const { selector, right } = match;
   needHeader(context, selector, location);
+  const network = networkOf(match);
+  context.network ||= network === "ip";
+  context.network6 ||= network === "ip6";
   if (selector.type === "inet_proto" && match.op !== "!=") {
     const proto = right.kind === "value" ? right.value : right.kind === "set" ? right.ranges.at(-1)![0] : -1;
     if (right.kind === "value" && context.transport !== null && context.transport.proto !== proto)

@@ -21,7 +21,7 @@ import {
 } from "../../../engine/netfilter/nft/nft-table.ts";
 import type { RejectTarget } from "../../../engine/netfilter/xt/target/reject.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import { isDualStack } from "./evaluate.ts";
+import { isDualStack, networkOf } from "./evaluate.ts";
 import { handleText, type ListOptions } from "./list-options.ts";
 import { setText, sortedNames, testText, useText } from "./list-set.ts";
 import { hookText } from "./parse/hook.ts";
@@ -93,7 +93,7 @@ export function ruleText(
   return words.join(" ") + handleText(options, rule.handle);
 }
 
-/** Omits each protocol match that the following transport header match implies. */
+/** Omits each protocol match that the following header match implies. */
 function withoutImplied(family: NftFamily, statements: readonly NftStatement[]): readonly NftStatement[] {
   const left: NftStatement[] = [];
   let protocolMatch: NftMatch | null = null;
@@ -111,9 +111,21 @@ function withoutImplied(family: NftFamily, statements: readonly NftStatement[]):
     if (statement.kind !== "match") protocolMatch = null;
     else if (known !== null)
       protocolMatch = isDualStack(family) && known !== "meta l4proto" ? null : statement;
+    const network = left.length === 0 ? null : networkOf(left.at(-1)!);
+    if (network !== null && network === impliedNetwork(statement)) left.pop();
     left.push(statement);
   }
   return left;
+}
+
+/** Returns the IP version to which a statement is restricted, or null. */
+function impliedNetwork(statement: NftStatement): "ip" | "ip6" | null {
+  if (statement.kind === "reject")
+    return statement.withFamily && statement.target.with !== "tcp-reset" ? "ip" : null;
+  if (statement.kind === "test") return statement.text.startsWith("reject with icmpv6") ? "ip6" : null;
+  const proto = statement.kind === "match" ? statement.selector.proto : "";
+  if (proto === "ip" || proto === "icmp") return "ip";
+  return proto === "ip6" || proto === "icmpv6" ? "ip6" : null;
 }
 
 function protoOf(family: NftFamily, statement: NftStatement): number | null {

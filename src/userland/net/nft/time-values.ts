@@ -59,6 +59,8 @@ export function classToken(cursor: Cursor): Token {
   if (text === ":" || cursor.is(":")) {
     if (text !== ":") text += cursor.next().text;
     if (!cursor.atEnd && cursor.token.from === cursor.last.to) text += cursor.next().text;
+    // The lexer takes the middle of the range `a:b-c:d` for one word.
+    if (text.includes("-") && cursor.take(":")) text += `:${cursor.next().text}`;
     kind = "word";
   }
   return { ...first, kind, text, to: cursor.last.to };

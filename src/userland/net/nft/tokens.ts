@@ -27,7 +27,7 @@ export class NftTextError extends UsageError {
 }
 
 const PATTERN =
-  /[ \t\r]+|#[^\n]*|\\\n|(?<newline>\n)|"(?<quoted>[^"\n]*)"|(?<address>[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+|(?:[0-9a-fA-F]{0,4}:){2,}[0-9a-fA-F.]*)|(?<number>0x[0-9a-fA-F]+|[0-9]+)(?![A-Za-z0-9_])|(?<word>[A-Za-z0-9_\\][A-Za-z0-9_/\-.\\]*\*?|\*)|(?<sign>==|!=|<=|>=|<<|>>|[^\s])/y;
+  /[ \t\r]+|#[^\n]*|\\\n|(?<newline>\n)|"(?<quoted>[^"\n]*)"|(?<address>[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+|(?:[0-9a-fA-F]{0,4}:){2,}[0-9a-fA-F.]*)|(?<number>0x[0-9a-fA-F]+|[0-9]+)(?![A-Za-z0-9_])|(?<word>(?:[0-9]+(?:ms|[dhms]))+(?=-[0-9])|[A-Za-z0-9_\\][A-Za-z0-9_/\-.\\]*\*?|\*)|(?<sign>==|!=|<=|>=|<<|>>|[^\s])/y;
 
 export function tokenize(text: string): Token[] {
   const tokens: Token[] = [];

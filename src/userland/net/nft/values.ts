@@ -129,7 +129,7 @@ export function readValue(ns: NetNs, type: NftType, token: Token): number {
   if (type === "hour") return readHour(token);
   if (type === "date") return readDate(token);
   if (type === "classid" && token.kind !== "number") return readClass(token);
-  const value = token.kind === "number" && type !== "ipv4_addr" ? Number(text) : named(ns, type, token);
+  const value = token.kind === "number" ? Number(text) : named(ns, type, token);
   const max = MAX[type] ?? 0xffffffff;
   if (value > max)
     throw new NftTextError(
@@ -142,7 +142,7 @@ export function readValue(ns: NetNs, type: NftType, token: Token): number {
 function named(ns: NetNs, type: NftType, token: Token): number {
   const { text } = token;
   if (type === "ipv4_addr") {
-    const addr = parseIp4(text);
+    const addr = parseIp4(text === "localhost" ? "127.0.0.1" : text);
     if (addr === null) throw new NftTextError("Could not resolve hostname: Name or service not known", token);
     return addr >>> 0;
   }
@@ -153,7 +153,7 @@ function named(ns: NetNs, type: NftType, token: Token): number {
     return port;
   }
   if (type === "inet_proto") {
-    const proto = text === "icmpv6" ? 58 : protocolNumber(text);
+    const proto = text === "icmpv6" ? 58 : text === "comp" ? 108 : protocolNumber(text);
     if (proto === null) throw new NftTextError("Could not resolve protocol name", token);
     return proto;
   }

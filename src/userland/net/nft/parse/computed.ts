@@ -18,7 +18,7 @@ import {
   NftTcpOption,
 } from "../../../../engine/netfilter/nft/nft-source.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
-import type { Cursor } from "../tokens.ts";
+import { type Cursor, NftTextError } from "../tokens.ts";
 
 const MAX_HASHED = 3;
 
@@ -120,10 +120,12 @@ function readJhash(cursor: Cursor, keys: readonly Selector[]): Selector {
 
 function readOption(cursor: Cursor): Selector {
   cursor.expect("option");
+  if (cursor.is("@")) throw new NotModelledError("nft: tcp option @");
   const name = cursor.token.kind === "number" ? cursor.next() : cursor.name();
   const known = name.kind === "number" ? ([Number(name.text), []] as const) : OPTIONS[name.text];
   if (known === undefined) throw new NotModelledError(`nft: tcp option ${name.text}`);
   const [kind, fields] = known;
+  if (kind > 0xff) throw new NftTextError("value too large", name);
   const shown = Object.keys(OPTIONS).find((option) => OPTIONS[option][0] === kind) ?? String(kind);
   const field = fields.find(([word]) => cursor.is(word));
   if (field === undefined) {

@@ -45,6 +45,7 @@ export function readLog(cursor: Cursor, first: Token): ParsedStatement {
     return { statement: { kind: "log", target }, location: first };
   }
   if (leveled) throw new NftTextError("level and group are mutually exclusive", first);
+  if (flags !== 0) throw new NftTextError("flags and group are mutually exclusive", first);
   const { group, snaplen, "queue-threshold": threshold = 0 } = nflog;
   const words = ["group", "snaplen", "queue-threshold"]
     .filter((word) => nflog[word] !== undefined)
@@ -166,6 +167,11 @@ export function readReject(context: RuleContext, cursor: Cursor, first: Token): 
     const words = `reject with icmpx ${found[0]}`;
     return { statement: { kind: "target", text: words, target, proto: "" }, location: first };
   }
+  const conflicts =
+    kind === "icmp"
+      ? context.family === "ip6" || context.network6
+      : context.family === "ip" || context.network;
+  if (conflicts) throw new NftTextError("conflicting protocols specified: ip vs ip6", first);
   if (kind === "icmpv6") {
     const found = ICMP6_CODES.find(([name, code]) => name === token.text || String(code) === token.text)?.[0];
     if (found === undefined) throw new NftTextError("Could not parse icmpv6 code", token);
@@ -175,6 +181,8 @@ export function readReject(context: RuleContext, cursor: Cursor, first: Token): 
   const named = ICMP_CODES.find(([name]) => name === token.text);
   const code = token.kind === "number" ? Number(token.text) : named?.[1];
   const rejectWith = REJECT_CODES.find(([number]) => number === code);
+  if (rejectWith === undefined && code !== undefined && code <= 0xff)
+    throw new NotModelledError(`nft: reject with icmp ${token.text}`);
   if (rejectWith === undefined) throw new NftTextError("Could not parse icmp code", token);
   return done(rejectWith[1]);
 }

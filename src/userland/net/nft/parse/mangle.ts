@@ -36,7 +36,8 @@ export function readMangle(ns: NetNs, cursor: Cursor): NftStatement | null {
     return { kind: "test", text: words, test: new NftConstant(true), proto: "" };
   }
   if (cursor.is("meta") && second === "priority" && cursor.ahead(2).text === "set") {
-    const value = readValue(ns, "classid", classToken(skipTo(cursor, "priority")));
+    needConstant(skipTo(cursor, "priority"), "meta priority");
+    const value = readValue(ns, "classid", classToken(cursor));
     const words = `meta priority set ${formatValue(ns, "classid", value, false)}`;
     const target = { name: "CLASSIFY", major: value >>> 16, minor: value & 0xffff } as const;
     return { kind: "target", text: words, target, proto: "" };
@@ -44,6 +45,10 @@ export function readMangle(ns: NetNs, cursor: Cursor): NftStatement | null {
   if (!cursor.is("queue")) return null;
   cursor.next();
   return readQueue(ns, cursor);
+}
+
+function needConstant(cursor: Cursor, field: string): void {
+  if (startsSelector(cursor)) throw new NotModelledError(`nft: ${field} set from a field or map`);
 }
 
 /** Consumes `meta WORD set`. */
@@ -68,6 +73,7 @@ function readOption(cursor: Cursor): NftStatement {
   let words = "rt mtu";
   if (cursor.take("rt")) cursor.expect("mtu");
   else {
+    needConstant(cursor, "tcp option maxseg size");
     mss = cursor.number();
     words = String(mss);
   }
@@ -80,7 +86,7 @@ function readOption(cursor: Cursor): NftStatement {
 }
 
 /** `queue num 1-3 bypass,fanout`, `queue flags bypass to 3` */
-function readQueue(_: NetNs, cursor: Cursor): NftStatement {
+function readQueue(ns: NetNs, cursor: Cursor): NftStatement {
   const flags = new Set<string>();
   let queue = 0;
   let last = 0;
@@ -89,8 +95,8 @@ function readQueue(_: NetNs, cursor: Cursor): NftStatement {
     if (cursor.is("bypass") || cursor.is("fanout")) flags.add(cursor.next().text);
     else if (cursor.take("num") || cursor.take("to")) {
       if (startsSelector(cursor)) throw new NotModelledError("nft: a computed queue number");
-      queue = cursor.number();
-      last = cursor.take("-") ? cursor.number() : queue;
+      queue = readValue(ns, "short", cursor.next());
+      last = cursor.take("-") ? readValue(ns, "short", cursor.next()) : queue;
     } else break;
   }
   const set = ["bypass", "fanout"].filter((flag) => flags.has(flag));
@@ -112,6 +118,7 @@ function readQueue(_: NetNs, cursor: Cursor): NftStatement {
 
 /** `ip dscp set ef` */
 export function readDscpSet(ns: NetNs, cursor: Cursor, selector: Selector): NftStatement {
+  needConstant(cursor, selector.text);
   const dscp = readValue(ns, selector.type, cursor.next());
   const words = `${selector.text} set ${formatValue(ns, selector.type, dscp, false)}`;
   return { kind: "target", text: words, target: { name: "DSCP", dscp }, proto: selector.proto };

@@ -38,7 +38,9 @@ export function readMask(ns: NetNs, cursor: Cursor, selector: Selector): NftStat
   if (/^([@.^&]|<<|>>|v?map|xor|and|[lr]shift)$/.test(cursor.token.text))
     throw new NotModelledError(`nft: ${cursor.token.text} after a mask`);
   if (cursor.is("{")) return readMaskedSet(ns, cursor, selector, mask, negate);
-  return masked(selector, mask, readBits(ns, cursor, selector), negate);
+  const value = readBits(ns, cursor, selector);
+  if (cursor.is("-")) throw new NotModelledError("nft: a range after a mask");
+  return masked(selector, mask, value, negate);
 }
 
 /** Parses the rest of a match such as `tcp flags syn / …`, starting at the `/`. */

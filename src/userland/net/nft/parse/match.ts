@@ -46,11 +46,12 @@ const NAMED_OPS: Readonly<Record<string, NftOp>> = {
   gt: ">",
   le: "<=",
   ge: ">=",
+  not: "!",
 };
 /** Keywords that start an expression or statement that is not modelled. */
 const UNSUPPORTED: ReadonlySet<string> = new Set(
   `arp vlan hbh frag mh dst srh osf ipsec tunnel gre gretap geneve vxlan
-  fwd secmark xt nftrace ibrname obrname ibriport obriport`.split(/\s+/),
+  fwd reset secmark xt nftrace ibrname obrname ibriport obriport`.split(/\s+/),
 );
 
 export interface ParsedSelector {
@@ -152,8 +153,12 @@ function readRight(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
   if (cursor.is("@") || cursor.is("$")) throw new NotModelledError(`nft: ${cursor.token.text}`);
   if (isText(selector.type)) return { kind: "names", names: [readText(cursor, selector.type)], isSet: false };
   const location = cursor.token;
-  const right = readElement(ns, cursor, selector.type);
-  if (right.kind !== "value" || !(cursor.is(",") || cursor.is("|") || cursor.is("/"))) return right;
+  const within = cursor.take("(");
+  let right = readElement(ns, cursor, selector.type);
+  while (right.kind === "value" && (cursor.take("|") || cursor.take("or")))
+    right = { kind: "value", value: (right.value | readValue(ns, selector.type, valueToken(cursor))) >>> 0 };
+  if (within) cursor.expect(")");
+  if (right.kind !== "value" || !(cursor.is(",") || cursor.is("/"))) return right;
   if (cursor.is("/")) {
     if (isFlags(selector)) return right;
     throw new NotModelledError("nft: /");
@@ -178,11 +183,13 @@ export function readElement(
   cursor: Cursor,
   type: NftType,
 ): Exclude<NftRight, { kind: "names" | "set" }> {
-  const first = type === "classid" ? classToken(cursor) : valueToken(cursor);
-  const low = readValue(ns, type, first);
+  const readToken = type === "classid" ? classToken : valueToken;
+  const first = readToken(cursor);
+  const [lowText, highText] = type === "classid" ? first.text.split("-") : [];
+  const low = readValue(ns, type, highText === undefined ? first : { ...first, text: lowText });
   if (type === "ipv4_addr" && cursor.take("/")) return readPrefix(cursor, low);
-  if (!cursor.take("-")) return { kind: "value", value: low };
-  const last = valueToken(cursor);
+  if (highText === undefined && !cursor.take("-")) return { kind: "value", value: low };
+  const last = highText === undefined ? readToken(cursor) : { ...first, text: highText };
   const high = readValue(ns, type, last);
   if (high < low && type === "hour") return { kind: "range", range: [high, low] };
   if (high < low) throw new NftTextError("Range has zero or negative size", span(first, last));
@@ -206,7 +213,7 @@ function readSet(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
       ? { kind: "names", names: [readText(cursor, selector.type)], isSet: true }
       : readElement(ns, cursor, selector.type);
     skipNewlines(cursor);
-    if (cursor.is(".") || cursor.is(":") || cursor.is("|") || cursor.is("comment"))
+    if (cursor.is(".") || cursor.is(":") || cursor.is("|") || cursor.is("comment") || cursor.is("counter"))
       throw new NotModelledError(`nft: ${cursor.token.text} in a set`);
     return element;
   });
