@@ -195,18 +195,22 @@ export function nftDeleteElements(
 ): void {
   const set = nftSet(ns, ref, name);
   checkChangeable(nftTable(ns, ref), set);
+  const known = indexCandidates(set.elements, elements);
+  const deleted = new Set<NftElement>();
   elements.forEach(({ key }, i) => {
     const { interval } = set.spec;
     const first = boundaryKey(key, 0);
     // For concatenated ranges, the kernel deletes the element that contains the first key
     // (nft_pipapo_deactivate).
-    const removed = set.elements.find((one) =>
-      interval && key.length > 1 ? overlap(one.key, first) : sameKey(one.key, key),
-    );
-    if (removed === undefined)
+    const removed =
+      interval && key.length > 1
+        ? set.elements.find((one) => overlap(one.key, first) && !deleted.has(one))
+        : known.get(String(key));
+    if (removed === undefined || deleted.has(removed))
       throw new NftError("ENOENT", interval && key.length === 1 ? "interval" : "element", i);
-    set.elements = set.elements.filter((one) => one !== removed);
+    deleted.add(removed);
   });
+  set.elements = set.elements.filter((one) => !deleted.has(one));
 }
 
 export function nftFlushSet(ns: NetNs, ref: NftTableRef, name: string): void {

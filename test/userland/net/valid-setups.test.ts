@@ -116,6 +116,14 @@ test("nft points at the overlap among many add element commands", () => {
   expect(a("nft list ruleset").match(/200\.0/g)).toHaveLength(100);
 });
 
+test("nft adds and deletes elements in the order of its input", () => {
+  const a = machine();
+  const steps = ["add 1", "add 2", "add 3", "delete 1", "delete 2", "add 1"];
+  a("nft 'add table t; add set t s { type inet_service; }'");
+  a(`nft '${steps.map((step) => `${step.replace(" ", " element t s { ")} }`).join(";")}'`);
+  expect(a("nft list ruleset")).toContain("{ 1, 3 }");
+});
+
 test("nft refuses too many rules before it loads any", () => {
   const a = machine();
   expect(a(`nft -f - <<"X"\ntable t { chain c {\n${"drop\n".repeat(500_001)}}\n}\nX`)).toContain(

@@ -125,20 +125,21 @@ export const OTHER_OBJECTS: ReadonlySet<string> = new Set(["meter", "meters", "h
 export const CHAIN_END: NftRulePosition = { before: false, handle: null, index: null, replaces: false };
 
 /**
- * Joins each run of `add element` commands into one command per set (nft_cmd_collapse), because a command takes
- * time in proportion to the size of its set.
+ * Joins each run of `add element` or `delete element` commands into one command per set (nft_cmd_collapse),
+ * because a command takes time in proportion to the size of its set.
  */
 export function collapseElements(commands: readonly NftCommand[]): NftCommand[] {
   const groups: NftCommand[][] = [];
   const open = new Map<string, NftCommand[]>();
   for (const command of commands) {
     const { verb, noun, ref, name } = command;
-    if (verb !== "add" || noun !== "element") {
+    if ((verb !== "add" && verb !== "delete") || noun !== "element") {
       open.clear();
       groups.push([command]);
       continue;
     }
     const key = `${ref.family} ${ref.table} ${name}`;
+    if (open.get(key)?.[0].verb !== verb) open.delete(key);
     const group = open.get(key) ?? [];
     if (group.length === 0) groups.push(group);
     group.push(command);
