@@ -7,7 +7,9 @@ export interface PortGuess {
   readonly named: readonly number[];
   /** True if a mounted file may select any other. */
   readonly hasConfigFile: boolean;
-  /** The default ports, if the named ones seem to replace them. */
+  /** True if the settings seem to bind the server to loopback. */
+  readonly isLocal: boolean;
+  /** The default ports, if the named ones or loopback seem to replace them. */
   readonly replaced: readonly number[];
 }
 
@@ -15,10 +17,13 @@ export interface PortGuess {
 export const portGuesses = new WeakMap<Process, PortGuess>();
 
 const PORT_OPTION = /(?:port|listen|addr(?:ess)?|bind|(?:^| )-p)[= ](?:[\w.[\]:]*:)?(\d+)(?= |$)/gi;
+const LOOPBACK_OPTION =
+  /(?:(?:bind|listen)[\w.-]*|--host|(?:^| )-l)[= ]'?(?:127\.[\d.]+|localhost)(?::\d+)?'?(?= \D|$)/i;
 const CONFIG_PATH = /^\/etc\/(?!localtime|timezone|ssl)|conf|\.(?:ya?ml|toml|ini|cnf|json)$/;
 
-/** `DB_PORT` beside `DB_HOST` is the port of another server. */
+/** `DB_PORT`, or `X_PORT` beside `X_HOST`, is the port of another server. */
 function isClientSetting(variable: string, env: readonly string[]): boolean {
+  if (/(?:^|_)(?:DB|DATABASE|SMTP)_PORT=/.test(variable)) return true;
   const prefix = /^(\w+)PORT=/i.exec(variable)?.[1];
   return prefix !== undefined && env.some((other) => new RegExp(`^${prefix}HOST\\w*=[a-z]`, "i").test(other));
 }
@@ -35,9 +40,12 @@ export function guessPorts(
   if (!(spec.quiet ? spec.closed || hasConfigOption : spec.closed && defaults.length === 0)) return null;
   const settings = [...env.filter((variable) => !isClientSetting(variable, env)), ...args].join(" ");
   const named = [...settings.matchAll(PORT_OPTION)].map(([, port]) => Number(port));
+  const isLocal = LOOPBACK_OPTION.test(settings);
   return {
     named,
+    isLocal,
     hasConfigFile: mountPoints.some((path) => CONFIG_PATH.test(path)),
-    replaced: named.length > 0 && defaults.length === 1 && !named.includes(defaults[0]) ? defaults : [],
+    replaced:
+      isLocal || (named.length > 0 && defaults.length === 1 && !named.includes(defaults[0])) ? defaults : [],
   };
 }

@@ -15,6 +15,7 @@ import { podUserland } from "../../userland/kubectl/userland.ts";
 import { loadListing } from "../../userland/net/nft/nft.ts";
 import type { Prng } from "../../util/prng.ts";
 import { on, remedy } from "../diagnosis/failure.ts";
+import { listenersOf } from "../diagnosis/listeners.ts";
 import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { containerCommand, hasProgram } from "../live/container-shell.ts";
@@ -94,11 +95,32 @@ function selects({ service: { metadata, spec } }: ServiceState, pod: Pod): boole
   );
 }
 
+/** Probes do not run. One whose port has no listener would keep its pod out of every Service. */
+function failingProbes(lab: Lab, { ns, spec, status, labName: name }: Pod): Omission[] {
+  if (ns === null || status !== "Running") return [];
+  return spec.containers.flatMap((container) =>
+    ["readinessProbe", "startupProbe", "livenessProbe"].flatMap((key): Omission[] => {
+      const probe = Object(container)[key];
+      const wanted: unknown = (probe?.httpGet ?? probe?.tcpSocket ?? probe?.grpc)?.port;
+      const port = container.ports?.find((one) => one.name === wanted)?.containerPort ?? wanted;
+      if (
+        wanted === undefined ||
+        listenersOf(lab, ns).some((one) => one.protocol === "tcp" && one.port === port)
+      )
+        return [];
+      return [{ what: `the ${key} of ${name}, whose port ${port} has no listener,`, effect: "filters" }];
+    }),
+  );
+}
+
 export function omissionsOf(lab: Lab): Omission[] {
   const cluster = builtCluster(lab);
   if (cluster === null) return [];
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
-  return [...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object) ?? []);
+  return [
+    ...[...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object) ?? []),
+    ...cluster.pods.flatMap((pod) => failingProbes(lab, pod)),
+  ];
 }
 
 export function idlePods(lab: Lab): IdleWorkload[] {

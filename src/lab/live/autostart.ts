@@ -29,7 +29,7 @@ export function newShellState(machine: string, status: number): ShellState {
 const START_LIMIT_NS = 90 * SEC;
 
 /** Starts a command of the boot sequence. Nobody sees its output, so a failure becomes a note. */
-function startAtBoot(machine: Machine, argv: readonly string[]): Process {
+function startAtBoot(lab: Lab, machine: Machine, argv: readonly string[]): Process {
   const context = { machine, ns: machine.hostNs, tools: TOOLS, files: machine.files };
   const discard: Sink = { write: () => {} };
   const note = (problem: string): void =>
@@ -38,7 +38,15 @@ function startAtBoot(machine: Machine, argv: readonly string[]): Process {
     const shell = new Shell(context, process, newShellState(machine.name, 0));
     try {
       const status = yield* runWords(shell, argv, { input: new Input(""), out: discard, err: discard });
-      if (status !== 0) note(`exit status ${status}`);
+      if (status === 0) return 0;
+      note(`exit status ${status}`);
+      // A higher status means that a signal stopped the service.
+      if (status < 128)
+        lab.failedSteps.push({
+          kind: "failed",
+          what: `\`${argv.join(" ")}\` failed with status ${status} at the boot of ${machine.name}`,
+          remedy: "run it by hand, and correct the error",
+        });
       return status;
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
@@ -54,7 +62,7 @@ export function bootMachine(lab: Lab, name: string): void {
   const machine = lab.machine(name);
   lab.boot(name, () => {
     for (const argv of earlyBootCommands(machine.files))
-      lab.runProcess(startAtBoot(machine, argv), START_LIMIT_NS);
+      lab.runProcess(startAtBoot(lab, machine, argv), START_LIMIT_NS);
   });
-  for (const argv of lateBootCommands(machine.files)) startAtBoot(machine, argv);
+  for (const argv of lateBootCommands(machine.files)) startAtBoot(lab, machine, argv);
 }

@@ -5,7 +5,7 @@ import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { causesOf, filterDoubts, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
 import { type Cause, type Facts, NO_TASK } from "./listeners.ts";
-import { PROTOCOLS, parseServices, type Scope, senderOf, uplinkAddresses } from "./query.ts";
+import { PROTOCOLS, parseServices, publicAddresses, type Scope, senderOf, uplinkAddresses } from "./query.ts";
 import { DESTINATION, intersect, PORT, portTexts, type Ranges, rangesOf, subtract } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
 import type { ReachOptions } from "./types.ts";
@@ -48,7 +48,7 @@ function failureOf(row: Row<Facts>, mustBeOpen: boolean): string | null {
   );
   // A port that reaches a socket is exposed, whatever is unknown about the listeners.
   const excuses = doubtsOf(row, mustBeOpen).filter(
-    (cause) => mustBeOpen || !row.facts.causes?.includes(cause),
+    (cause) => mustBeOpen || cause.mayBeLocal === true || !row.facts.causes?.includes(cause),
   );
   if (wrong.length === 0 || excuses.length > 0) return null;
   const texts = wrong.map(
@@ -78,6 +78,18 @@ export function assertionsOf(
     to === undefined ? intersect(scope.destinations, machineAddresses(lab, from)) : scope.destinations;
   if (open !== undefined && hosts.length === 0)
     throw new UsageError("--open: name the addresses with --to", 2);
+  // A sender without a route to a machine's private addresses uses the public one.
+  const translated = rangesOf(
+    (to ?? "")
+      .split(",")
+      .map((word) => word.trim())
+      .filter((name) => publicAddresses(lab, name, from).length > 0)
+      .flatMap((name) => uplinkAddresses(lab, lab.machine(name).hostNs)),
+  );
+  const hostsOf = ({ facts }: Row<Facts>): Ranges =>
+    facts.outcomes.every(({ verdict, at }) => verdict === "leaves" || (at === from && verdict === "dropped"))
+      ? subtract(hosts, translated)
+      : hosts;
   return (rows) => {
     const others = rows.flatMap((row) =>
       restricted(row, subtract(row.box[PORT], allowed[row.protocol]), row.box[DESTINATION]),
@@ -86,7 +98,7 @@ export function assertionsOf(
       restricted(
         row,
         intersect(row.box[PORT], required[row.protocol]),
-        intersect(row.box[DESTINATION], hosts),
+        intersect(row.box[DESTINATION], hostsOf(row)),
       ),
     );
     return {

@@ -56,13 +56,14 @@ const isShared = ({ what }: Doubt, others: readonly Doubt[]): boolean =>
 function hidingCauses(own: Facts, other: Facts, isSameDump: boolean): Cause[] {
   const neutral = [
     ...NEUTRAL,
+    ...(own.branches?.key === other.branches?.key ? (own.branches?.causes ?? []) : []),
     ...(isSameDump ? ["missing sockets"] : []),
     // Like a rate limit, these only turn away a client that is already connected.
     ...(own.outcomes.every(isOpen) ? ["connlimit", "quota"] : []),
     ...(own.outcomes.some((outcome) => reachesSocket(outcome) || outcome.verdict === "leaves")
       ? []
       : (own.harmless ?? [])),
-  ].filter((name) => other.approximate.includes(name));
+  ];
   return causesOf(own).filter((cause) => !neutral.includes(cause.name) || !isShared(cause, causesOf(other)));
 }
 
@@ -128,7 +129,7 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
     verdict,
     doubts,
     notes: [
-      ...(causes.length === 0
+      ...(causes.length === 0 || verdict === "true"
         ? []
         : [`Some outcomes are approximate (${causes.join(", ")}), so a change may be missing.`]),
       ...new Set([before, after].flatMap(coverageNotes)),

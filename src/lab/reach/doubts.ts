@@ -5,7 +5,7 @@ import { omissionDoubt } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import { UNEXPLORED } from "./explore.ts";
 import type { Cause, Facts } from "./listeners.ts";
-import { parseAddresses } from "./query.ts";
+import { parseAddresses, twinsOf } from "./query.ts";
 import { DESTINATION, overlaps, rangesOf, single } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
 import { namespacesOf } from "./sandbox.ts";
@@ -73,10 +73,21 @@ export function missedTargets(
   // In a lab of dumps, the sender's routes are invented, so their gaps protect nothing.
   const hasDumps = lab.spec.machines.some(({ imported }) => imported !== undefined);
   return (to ?? "any").split(",").flatMap((word): Doubt[] => {
-    const addresses = parseAddresses(word, "--to", labs);
+    const addresses = parseAddresses(word, "--to", labs, from);
     const outcomes = rows.flatMap(({ box, facts }) =>
       overlaps(box[DESTINATION], addresses) ? facts.outcomes : [],
     );
+    const twin = twinsOf(lab, word.trim()).find(
+      ({ machine }) => machine !== from.split("/")[0] && outcomes.some(({ at }) => at === machine),
+    );
+    if (twin !== undefined)
+      return [
+        {
+          kind: "skipped",
+          what: `probes for ${word.trim()} arrived at ${twin.machine}, which has the same address`,
+          remedy: "give --to an address that is unique",
+        },
+      ];
     if (!outcomes.some(isMiss)) return [];
     if (!overlaps(addresses, known))
       return [
@@ -86,12 +97,14 @@ export function missedTargets(
           remedy: "correct --to, or add the machine to the lab",
         },
       ];
-    if (!hasDumps || !outcomes.every((outcome) => isMiss(outcome) && outcome.at === from)) return [];
+    const isUnrouted = hasDumps && outcomes.every((outcome) => isMiss(outcome) && outcome.at === from);
+    const isBypassed = lab.machines.has(word.trim()) && outcomes.every(({ verdict }) => verdict === "leaves");
+    if (!isUnrouted && !isBypassed) return [];
     return [
       {
         kind: "skipped",
         what: `no probe from ${from} arrived at ${to === undefined ? "another machine" : word.trim()}`,
-        remedy: "send from a machine that has a route there",
+        remedy: "send from a machine that has a route there, or give --to its gateway",
       },
     ];
   });

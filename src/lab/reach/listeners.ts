@@ -2,9 +2,11 @@
 
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
+import { delayedCommands } from "../../userland/shell/runtime/upcoming.ts";
+import { listensOn } from "../check/servers.ts";
 import type { IdleWorkload } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
-import { omissionDoubt } from "../setup-doubts.ts";
+import { omissionDoubt, onlyObserves } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import {
   DESTINATION,
@@ -23,6 +25,7 @@ import {
 import type { Row } from "./rows.ts";
 import { placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRow } from "./types.ts";
+import type { Branches } from "./variants.ts";
 import { ownAddresses } from "./watch/routes.ts";
 import { reachesSocket } from "./wording.ts";
 
@@ -32,11 +35,16 @@ export const NOT_STARTED = "not started";
 export const NO_TASK = "no task";
 
 /** A doubt, with the word that stands for it in `approximate`. */
-export type Cause = Doubt & { readonly name: string };
+export type Cause = Doubt & {
+  readonly name: string;
+  /** True if the real socket may be bound to the host's loopback, and so not be exposed. */
+  readonly mayBeLocal?: boolean;
+};
 
 export interface Facts extends Pick<ReachRow, "approximate" | "outcomes"> {
   /** The entries of `approximate` that do not change whether the request can reach a socket. */
   readonly harmless?: readonly string[];
+  readonly branches?: Branches;
   /** The details of some entries of `approximate`. */
   readonly causes?: readonly Cause[];
 }
@@ -64,8 +72,9 @@ function guessMarks(lab: Lab): Mark[] {
       const named = guess.named.length === 0 ? "" : `, and its settings name ${guess.named.join(", ")}`;
       const cause: Cause = {
         name: GUESSED_PORTS,
+        mayBeLocal: guess.isLocal && process.ns.id === 0,
         kind: "guessed",
-        what: `the ports of ${process.comm} in ${place} are its image's defaults${named}`,
+        what: `the ports of ${process.comm} in ${place} are its image's defaults${named}${guess.isLocal ? ", and it may listen on loopback only" : ""}`,
         remedy: "declare the image's ports under `images:` in the lab file",
       };
       const ports: Mark["ports"] = ({ at, verdict, port }, { box }) => {
@@ -81,6 +90,63 @@ function guessMarks(lab: Lab): Mark[] {
       return [{ cause, ports }];
     });
 }
+
+/** These commands of a job open and close no port. */
+const INERT = /^(?:date|touch|rm|mkdir|cat|tee|logger|hostname|exit|return|break|continue|wait|:)(?: |$)/;
+
+/** Marks what the commands could change that jobs and containers will run after a `sleep`. */
+function delayMarks(lab: Lab): Mark[] {
+  const processes = [...lab.machines.values()].flatMap((machine) => machine.processes);
+  return processes.flatMap((process) =>
+    delayedCommands(process)
+      .filter((command) => !INERT.test(command) && !onlyObserves(command, lab.orchestrators.conventions))
+      .map((command): Mark => {
+        const place = placeOf(process.ns);
+        const own = setOf(ownAddresses(process.ns));
+        const onlyListens = /^(?:nc|netcat|socat) [^$`]*$/.test(command);
+        const named = setOf((command.match(/(?<![\d.&])\d+(?![\d.>])/g) ?? []).map(Number));
+        return {
+          cause: {
+            name: "starting",
+            kind: "skipped",
+            what: `a job in ${place} has not run \`${command}\` yet`,
+            remedy: "end the lab file with a `lab$ wait` that outlasts its `sleep`, or stop the job",
+          },
+          ports({ at, verdict }, { box }) {
+            if (!onlyListens) return at === place || at.startsWith(`${place}/`) ? ALL_PORTS : [];
+            if (at !== place || verdict !== "closed") return [];
+            // A forwarded port may have been translated.
+            return overlaps(box[DESTINATION], own) ? named : ALL_PORTS;
+          },
+        };
+      }),
+  );
+}
+
+/** docker-proxy accepts a connection before it learns that the container refuses it. */
+const proxyMarks = (lab: Lab): Mark[] =>
+  [...lab.machines.values()].flatMap((machine) =>
+    lab.orchestrators.containers(machine).flatMap(({ ns, published }) =>
+      published.flatMap((label): Mark[] => {
+        const [, hostPort, target, protocol] = /(\d+)->(\d+)\/(tcp|udp)$/.exec(label) ?? [];
+        if (ns === null || target === undefined || listensOn(lab, ns, protocol, Number(target)) === true)
+          return [];
+        const cause: Cause = {
+          name: GUESSED_PORTS,
+          kind: "guessed",
+          what: `a proxy relays it to port ${target} of ${placeOf(ns)}, which has no known listener`,
+          remedy: "publish the port on which the server listens, or declare it under `images:`",
+        };
+        return [
+          {
+            cause,
+            ports: ({ at, port }, row) =>
+              at === machine.name && port === Number(hostPort) && row.protocol === protocol ? ALL_PORTS : [],
+          },
+        ];
+      }),
+    ),
+  );
 
 const isClosedOnHost = ({ at, verdict }: ReachOutcome): boolean => verdict === "closed" && !at.includes("/");
 
@@ -192,10 +258,13 @@ function marked(row: Row<Facts>, { cause, ports, destinations = row.box[DESTINAT
 
 /** Splits the classes of an exploration where a listener is in doubt, and makes those parts approximate. */
 export function markListeners(lab: Lab, classes: readonly Row<Facts>[]): Row<Facts>[] {
-  return [...guessMarks(lab), ...omissionMarks(lab), ...idleMarks(lab)].reduce(
-    (rows, mark) => rows.flatMap((row) => marked(row, mark)),
-    [...classes],
-  );
+  return [
+    ...guessMarks(lab),
+    ...proxyMarks(lab),
+    ...delayMarks(lab),
+    ...omissionMarks(lab),
+    ...idleMarks(lab),
+  ].reduce((rows, mark) => rows.flatMap((row) => marked(row, mark)), [...classes]);
 }
 
 /** Keeps the facts that a result lists, so that rows which differ only in others can merge. */

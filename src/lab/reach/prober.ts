@@ -23,7 +23,7 @@ import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT } from "./ranges.ts";
 import { namespacesOf, settle } from "./sandbox.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRule } from "./types.ts";
-import { type Variant, weigh } from "./variants.ts";
+import { type Branches, branchesOf, type Variant, weigh } from "./variants.ts";
 import { NamespaceWatch } from "./watch/namespace.ts";
 import { ownAddresses, resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
@@ -73,6 +73,7 @@ export interface Probed {
   readonly approximate: string[];
   /** The causes in `approximate` that do not change whether the request can reach a socket. */
   readonly harmless?: readonly string[];
+  readonly branches?: Branches;
   /** The INPUT rule that denies the port, if the request reached a container in spite of it. */
   readonly bypassed: ReachRule | null;
 }
@@ -149,7 +150,7 @@ export class Prober {
     for (let hasMore = true; hasMore; ) {
       const { attempt } = watcher;
       for (const [end, outcome] of this.exchange(protocol)) {
-        variants.push({ outcome, reversed: attempt.reversed });
+        variants.push({ outcome, reversed: attempt.reversed, decisions: attempt.decisions });
         for (const cause of this.dumps.approximations(attempt.entered, end, outcome))
           watcher.approximations.add(cause);
         const host = attempt.bypassed?.ns.kernel;
@@ -173,6 +174,10 @@ export class Prober {
       outcomes: [...byText].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)).map(([, outcome]) => outcome),
       approximate: [...new Set([...unexplored, ...causes])].sort(),
       harmless: harmless.filter((cause) => !unexplored.includes(cause)).sort(),
+      branches: branchesOf(
+        variants,
+        causes.filter((cause) => !unexplored.includes(cause)),
+      ),
       bypassed,
     };
   }

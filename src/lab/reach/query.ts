@@ -99,14 +99,64 @@ export function uplinkAddresses(lab: Lab, ns: NetNs): Range[] {
   return devices.flatMap((dev) => addressesOf(dev).map(({ local }) => single(local)));
 }
 
-/** Parses a list of addresses, in which the name of a machine stands for its own. */
-export function parseAddresses(text: string, option: string, labs: readonly Lab[] = []): Ranges {
+/** Returns the addresses of a machine that a machine on another segment has too. */
+export function twinsOf(
+  { spec }: Lab,
+  name: string,
+): { machine: string; segment: string; address: number }[] {
+  const own = spec.machines.find((machine) => machine.name === name)?.nics ?? [];
+  return spec.machines.flatMap(({ name: machine, nics }) =>
+    nics.flatMap(({ segment, address }) =>
+      machine !== name && own.some((nic) => nic.address === address && nic.segment !== segment)
+        ? [{ machine, segment, address }]
+        : [],
+    ),
+  );
+}
+
+/** Returns the addresses that NAT gateways translate one-to-one to a machine, for a sender outside them. */
+export function publicAddresses(lab: Lab, name: string, from: string): Range[] {
+  const nicsOf = (machine: string) => lab.spec.machines.find((one) => one.name === machine)?.nics ?? [];
+  const isOn = (machine: string, segment: string): boolean =>
+    nicsOf(machine).some((nic) => nic.segment === segment);
+  const remote = from === "" ? [] : nicsOf(name).filter(({ segment }) => !isOn(from.split("/")[0], segment));
+  return [...lab.gateways].flatMap(([gateway, { settings }]) =>
+    settings.public
+      .filter(({ insideAddr }) =>
+        remote.some(
+          ({ address, segment }) =>
+            address === insideAddr && (isOn(gateway, segment) || twinsOf(lab, name).length === 0),
+        ),
+      )
+      .map(({ publicAddr }) => single(publicAddr)),
+  );
+}
+
+/** Returns the addresses of a machine, except those that belong to another one at the sender's site. */
+function addressesFrom(lab: Lab, name: string, from: string, option: string): Range[] {
+  const sender = lab.spec.machines.find((machine) => machine.name === from.split("/")[0]);
+  const twins = twinsOf(lab, name).filter(
+    ({ segment }) => sender?.nics.length === 1 && sender.nics[0].segment === segment,
+  );
+  const own = uplinkAddresses(lab, lab.machine(name).hostNs).filter(
+    ([first]) => !twins.some(({ address }) => address >>> 0 === first),
+  );
+  own.push(...publicAddresses(lab, name, from));
+  if (own.length === 0 && twins.length > 0)
+    fail(
+      `${option}: at the site of ${from}, the address of ${name} belongs to ${twins[0].machine}; name the gateway of ${name}`,
+    );
+  return own;
+}
+
+/** Parses a list of addresses, in which the name of a machine stands for those that it has for the sender `from`. */
+export function parseAddresses(text: string, option: string, labs: readonly Lab[] = [], from = ""): Ranges {
   return rangesOf(
     wordsOf(text).flatMap((word) => {
       const range = addressRange(word);
       if (range !== null) return [range];
       const own = labs.flatMap((lab) =>
-        lab.machines.has(word) ? uplinkAddresses(lab, lab.machine(word).hostNs) : [],
+        lab.machines.has(word) ? addressesFrom(lab, word, from, option) : [],
       );
       if (own.length > 0) return own;
       const hint = suggestion(word, [...(labs[0]?.machines.keys() ?? [])]);
@@ -134,7 +184,7 @@ export function scopeOf(query: ReachQuery, labs: readonly Lab[]): Scope {
   return {
     protocols: protocol === undefined ? PROTOCOLS : [protocol],
     sources: source === undefined ? null : parseAddresses(source, "--source", labs),
-    destinations: to === undefined ? others : parseAddresses(to, "--to", labs),
+    destinations: to === undefined ? others : parseAddresses(to, "--to", labs, from),
     sourcePorts: parsePorts(sourcePorts, "--source-ports"),
     ports: parsePorts(ports, "--ports"),
   };

@@ -1,7 +1,7 @@
 /** Compares the usual outcomes of a class with those that it has if an uncertain match gives its other result. */
 
 import type { ReachOutcome } from "./types.ts";
-import type { Uncertainty } from "./watch/watcher.ts";
+import type { Decision, Uncertainty } from "./watch/watcher.ts";
 import { isOpen, reachesSocket } from "./wording.ts";
 
 /** The cause of a row that is blocked for a quiet client, but that a retry, a flood or port knocking may open. */
@@ -11,6 +11,14 @@ export interface Variant {
   readonly outcome: ReachOutcome;
   /** The matches that did not give their usual result. */
   readonly reversed: readonly Uncertainty[];
+  readonly decisions: readonly Decision[];
+}
+
+/** How a class depends on uncertain rules. With equal keys, two labs agree whatever the results of `causes` are. */
+export interface Branches {
+  readonly key: string;
+  /** The causes whose meaning follows from the text of their rules. */
+  readonly causes: readonly string[];
 }
 
 interface Weighed {
@@ -55,4 +63,21 @@ export function weigh(variants: readonly Variant[]): Weighed {
     }
   }
   return { outcomes, causes: [...causes], harmless: [...causes].filter((cause) => !harmful.has(cause)) };
+}
+
+/** Returns undefined if each of `causes` depends on more than its rule's text, such as a set or earlier packets. */
+export function branchesOf(variants: readonly Variant[], causes: readonly string[]): Branches | undefined {
+  const stateful = variants
+    .flatMap(({ decisions }) => decisions)
+    .flatMap(({ rule, conditions }) =>
+      conditions.filter(({ reads }) => reads === "history" || /@|--match-set/.test(rule)),
+    );
+  const defined = causes.filter(
+    (name) => name !== EARLIER_PACKETS && !stateful.some(({ cause }) => cause === name),
+  );
+  if (defined.length === 0) return undefined;
+  const paths = variants.map(({ decisions, outcome: { verdict, at, port } }) =>
+    JSON.stringify([decisions, verdict, at, port]),
+  );
+  return { key: [...new Set(paths)].sort().join(), causes: defined };
 }

@@ -54,6 +54,16 @@ const OVERLAY =
   "docker swarm init; docker network create -d overlay --attachable net; docker run -d --name a --network net whoami";
 const TO_VIP = { from: "server/a", to: "10.0.1.4", onlyOpen: "6379" };
 const CONNLIMIT = "iptables -A INPUT -p tcp --dport 80 -m connlimit --connlimit-above 9 -j DROP";
+const LATE = "(sleep 60; nc -lk 80) &";
+const PROXIED = daemon({ iptables: false });
+const probed = (port: number | string) =>
+  pod("whoami", { ports: [{ name: "web", containerPort: 80 }], readinessProbe: { httpGet: { port } } });
+const init = (securityContext: object) =>
+  pod("whoami", {}, { initContainers: [{ name: "init", image: "alpine", securityContext }] });
+const atBoot = (rule: string) =>
+  `mkdir -p /etc/iptables; printf '*filter\\n${rule}\\nCOMMIT\\n' > /etc/iptables/rules.v4; systemctl enable netfilter-persistent\nlab$ crash server\nlab$ boot server`;
+const nftHours = (start: string) =>
+  `nft 'add table t; add chain t c { type filter hook input priority 0; }; add rule t c tcp dport 80 meta hour "${start}"-"18:00" drop'`;
 const NONE = { onlyOpen: "none" };
 const CLUSTER = { onlyOpen: "2377,7946,4789,8472" };
 const WEB = { to: "server", open: "80/tcp" };
@@ -106,7 +116,12 @@ describe("reach", () => {
     ["a default port that was moved", ["docker run -d -e PGPORT=81 -p 80:5432 postgres"], WEB, "name 81"],
     ["a moved port is still published", ["docker run -d -e PGPORT=81 -p 80:5432 postgres"], NONE, false],
     ["a default port that is named", ["docker run -d -e PGPORT=5432 -p 80:5432 postgres"], WEB, true],
-    ["the port of another server", ["docker run -d -e DB_HOST=db -e DB_PORT=81 -p 80:80 drupal"], WEB, true],
+    [
+      "the port of another server",
+      ["docker run -d -e CACHE_HOST=db -e CACHE_PORT=81 -p 80:80 drupal"],
+      WEB,
+      true,
+    ],
     ["known listeners", ["docker run -d -p 81:81 declared", "docker run -d -p 82:82 nginx"], NONE, true],
     ["a container's own address", ["docker run -d redis"], { from: "server", onlyOpen: "6379" }, true],
     ["defaults on the host network", ["docker run -d --network host redis"], { onlyOpen: "6379" }, true],
@@ -284,6 +299,66 @@ describe("reach", () => {
       NONE,
       "80-89/tcp.*guessed",
     ],
+    ["a late listener", [LATE], NONE, " 80/tcp.*has not run `nc -lk 80`"],
+    ["a late listener on a listed port", [LATE], { onlyOpen: "80" }, true],
+    ["a late listener behind a firewall", [LATE, DENY], NONE, true],
+    ["a late listener that has started", [LATE, "sleep 61"], WEB, true],
+    ["a late listener in a script", ["printf 'sleep 60\\nnc -l 80\\n' > s; sh s &"], NONE, "has not run"],
+    [
+      "a late listener in a container",
+      ["docker run -d -p 81:80 alpine sh -c 'sleep 60 && nc -l -p 80'"],
+      NONE,
+      "81/tcp.*has not run",
+    ],
+    [
+      "a late change of the rules",
+      [LISTEN, DENY, "sleep 60 && iptables -P INPUT ACCEPT &"],
+      NONE,
+      "has not run",
+    ],
+    ["a loop that only observes", ["while true; do sleep 5; date; ss -l; done &"], NONE, true],
+    ["a server on loopback", ["docker run -d -p 80:6379 redis --bind 127.0.0.1"], WEB, "loopback"],
+    ["a server on all addresses", ["docker run -d -p 80:6379 redis --bind 0.0.0.0"], WEB, true],
+    ["a proxy without a server", [PROXIED, "docker run -d -p 80:81 whoami"], WEB, "proxy"],
+    ["a proxy with a server", [PROXIED, "docker run -d -p 80:80 whoami"], WEB, true],
+    ["a probe of a closed port", [probed(81), NODE_PORT], { ...WEB, open: "30080/tcp" }, "readinessProbe"],
+    ["a probe of a named port", [probed("web"), NODE_PORT], { ...WEB, open: "30080/tcp" }, true],
+    ["a privileged init container", [init({ capabilities: { add: ["NET_ADMIN"] } })], CLUSTER, "privileged"],
+    ["an ordinary init container", [init({})], CLUSTER, true],
+    ["rules that load at boot", [atBoot("-A INPUT -j DROP")], NONE, true],
+    ["rules that fail at boot", [atBoot("-A MISSING -j DROP")], NONE, "failed.*at the boot"],
+    [
+      "rules at boot that are not modelled",
+      [atBoot("-A INPUT -m osf --genre Linux -j DROP")],
+      NONE,
+      "at the boot of server",
+    ],
+    ["a failure's own message", ["docker run -d unknown"], NONE, "status 125 .*pull access"],
+    [
+      "a stopped guess",
+      ["docker run -d --name a --network host -e PORT=81 redis", "docker stop a"],
+      NONE,
+      true,
+    ],
+    [
+      "rejected egress",
+      ["iptables -A OUTPUT -j REJECT"],
+      { from: "server", to: "192.0.2.99", ...NONE },
+      true,
+    ],
+    ["an idle port that is closed, if listed", [CRASH], { onlyOpen: "80/tcp" }, true],
+    [
+      "a server on the host's loopback",
+      ["docker run -d --network host redis --bind 127.0.0.1"],
+      NONE,
+      "loopback",
+    ],
+    [
+      "the port of a database",
+      ["docker run -d -e GF_DATABASE_PORT=3306 -p 80:3000 grafana/grafana"],
+      WEB,
+      true,
+    ],
     ["a subnet", ["true"], { to: "192.0.2.0/24", ...NONE }, true],
     ["blocked egress", [MUTE], { from: "server", to: "192.0.2.99", ...NONE }, true],
     [
@@ -298,6 +373,32 @@ describe("reach", () => {
   ])("%s", (_, commands, options, expected) => {
     const result = labOf(join(...commands)).reach({ from: "client", ...options });
     expectVerdict(result, reachText(result), expected);
+  });
+
+  test("a block without prompts is a doubt", () => {
+    const source =
+      "---\nsegments: { lan: { subnet: 192.0.2.0/24 } }\nmachines: { a: { lan: 192.0.2.1 }, b: { lan: 192.0.2.2 } }\n---\n~~~console\na$ true\n~~~\n~~~sh\nnc -lk 80 &\n~~~\n";
+    const result = createLab({ source }).reach({ from: "a", ...NONE });
+    expectVerdict(result, reachText(result), "the block did not run");
+  });
+
+  test.each([
+    [[NODE_PORT], "start a task"],
+    [[pod("unknown"), NODE_PORT], "make it start"],
+  ])("an idle service has its own remedy: %#", (commands, remedy) => {
+    expect(labOf(join(...commands)).reach({ from: "client", ...CLUSTER }).doubts[0].remedy).toContain(remedy);
+  });
+
+  test("a job that has just started is a doubt", () => {
+    const lab = labOf("true");
+    lab.shell("server", LISTEN);
+    expect(lab.reach({ from: "client", ...NONE }).doubts[0].remedy).toBe("let the lab wait first");
+  });
+
+  test("a failure says where the request ended", () => {
+    const result = labOf("iptables -D INPUT 1").reach({ from: "client", ...WEB, to: "server,192.0.2.99" });
+    expect(result.assertions?.failed.join()).toMatch(/is closed at server.*leaves the lab at client/);
+    expect([result.notes, result.shadowed]).toEqual([[], undefined]);
   });
 
   test("a listing reports a failed command", () => {
@@ -327,6 +428,27 @@ describe("diff", () => {
     ["the same connection limit", [LISTEN, CONNLIMIT], [LISTEN, CONNLIMIT], true],
     ["the same hours without a listener", [DENY, hours("08:00")], [DENY, hours("08:00")], true],
     ["other hours of an open port", [LISTEN, DENY, hours("00:00")], [LISTEN, DENY, hours("01:00")], "time"],
+    [
+      "the same hours",
+      [LISTEN, DENY, hours("08:00")],
+      [LISTEN, DENY, "iptables -A INPUT -p udp -j DROP", hours("08:00")],
+      true,
+    ],
+    [
+      "the same hours with another rule behind them",
+      [LISTEN, DENY, hours("00:00"), "iptables -A INPUT -p tcp --dport 80 -j ACCEPT"],
+      [LISTEN, DENY, hours("00:00")],
+      "time",
+    ],
+    ["the same hours in nftables", [LISTEN, nftHours("08:00")], [LISTEN, nftHours("08:00")], true],
+    ["other hours in nftables", [LISTEN, nftHours("08:00")], [LISTEN, nftHours("09:00")], "time"],
+    [
+      "another limit that opens",
+      [LISTEN, DENY, CONNLIMIT.replace("DROP", "ACCEPT")],
+      [LISTEN, DENY, CONNLIMIT.replace("9 -j DROP", "1 -j ACCEPT")],
+      "connlimit",
+    ],
+    ["a new late listener", ["true"], [LATE], "has not run"],
     ["the same guess", [GUESSED], [GUESSED], true],
     ["another guess", [GUESSED], [GUESSED.replace("-p", "-e PORT=81 -p")], "guessed"],
     ["a new container that crashes", ["docker ps"], ["docker run -d -p 80:80 alpine false"], "exited"],
@@ -344,6 +466,23 @@ describe("diff", () => {
   ])("%s", (_, before, after, expected) => {
     const result = labOf(join(...before)).diff(labOf(join(...after)), { from: "client", to: "server" });
     expectVerdict(result, diffText(result), expected);
+  });
+
+  test("an address that only one side has is compared", () => {
+    const result = labOf("true").diff(labOf("ip addr add 192.0.2.99/24 dev eth0"), {
+      from: "client",
+      to: "192.0.2.99",
+    });
+    expect(result).toMatchObject({ verdict: "false", doubts: [], notes: [] });
+  });
+
+  test("other hours of a route out of the lab", () => {
+    const [before, after] = ["08:00", "09:00"].map((start) =>
+      labOf(hours(start).replace("INPUT", "OUTPUT").replace("ACCEPT", "DROP")),
+    );
+    const result = before.diff(after, { from: "server", to: "192.0.2.0/24" });
+    expect(result.doubts.map(({ what }) => what).join()).toContain("(time)");
+    expect(result.notes).toEqual([expect.stringContaining("approximate (time)")]);
   });
 
   test.each([

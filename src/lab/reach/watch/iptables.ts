@@ -97,7 +97,7 @@ class IptablesRule implements WatchedRule {
     const result = this.run(this.constants, skb, inDev, outDev);
     if (result !== MATCH_YES) return result;
     if (!this.watcher.split(skb, this.term)) return MATCH_NO;
-    this.watcher.beginRule();
+    this.watcher.beginRule(this);
     const rest = this.run(this.others, skb, inDev, outDev);
     return rest === MATCH_YES ? matchIf(this.watcher.decide()) : rest;
   }

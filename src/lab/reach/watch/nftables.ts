@@ -133,7 +133,7 @@ class NftablesRule implements WatchedRule {
       testExpr((skb) => watcher.split(skb, this.term)),
       ...comparisons,
       reportExpr((skb, inDev, outDev) => {
-        watcher.beginRule();
+        watcher.beginRule(this);
         watcher.matched(siblings, index, skb, inDev, outDev);
       }),
       ...rest,

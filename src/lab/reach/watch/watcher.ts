@@ -45,6 +45,13 @@ export interface Uncertainty {
   readonly reads: Reads | undefined;
 }
 
+export interface Decision {
+  /** The chain and the text of the rule. */
+  readonly rule: string;
+  readonly conditions: readonly Uncertainty[];
+  readonly matches: boolean;
+}
+
 /** One probe and its reply. */
 export class Attempt {
   /** The trace of the packet in flight. */
@@ -61,6 +68,8 @@ export class Attempt {
   readonly nextHops = new Map<object, number>();
   /** The conditions that did not give their usual result. */
   readonly reversed: Uncertainty[] = [];
+  /** The uncertain rules that the probe met, in order. */
+  readonly decisions: Decision[] = [];
   /** The functions that remove the probe's state. */
   readonly cleanups: (() => void)[] = [];
   /** The INPUT rule that would have dropped the request without DNAT. */
@@ -88,6 +97,7 @@ export class Watcher {
   private otherAttempts: number[][] = [];
   /** The uncertain conditions of the current rule, with their usual results. */
   private readonly supposed: [Uncertainty, boolean][] = [];
+  private rule: WatchedRule | null = null;
   private choicesMade = 0;
   private readonly values = new Float64Array(10);
 
@@ -165,7 +175,8 @@ export class Watcher {
   }
 
   /** Forgets the uncertain conditions of the previous rule. */
-  beginRule(): void {
+  beginRule(rule: WatchedRule): void {
+    this.rule = rule;
     if (this.supposed.length > 0) this.supposed.length = 0;
   }
 
@@ -186,7 +197,14 @@ export class Watcher {
     if (this.supposed.length === 0) return true;
     const supposed = this.supposed.splice(0);
     const usual = supposed.every(([, result]) => result);
-    if (this.choose(2, true) === 0) return usual;
+    const isUsual = this.choose(2, true) === 0;
+    const { at, table, chain, spec } = this.rule!.describe();
+    this.attempt.decisions.push({
+      rule: `${at} ${table} ${chain} ${spec}`,
+      conditions: supposed.map(([uncertainty]) => uncertainty),
+      matches: usual === isUsual,
+    });
+    if (isUsual) return usual;
     for (const [uncertainty, result] of supposed)
       if (result === usual) this.attempt.reversed.push(uncertainty);
     return !usual;

@@ -14,6 +14,7 @@ import { pidOf, processAt, processesAt, type RunningShell, waitChild } from "../
 import { commOf, processRows } from "../runtime/process-rows.ts";
 import { signalTable } from "../runtime/signal-table.ts";
 import type { Io } from "../runtime/streams.ts";
+import { sleepers } from "../runtime/upcoming.ts";
 
 /** Parses a duration such as `1.5`, `200ms` or `2m` and returns nanoseconds. */
 function duration(name: string, text: string, status: number): number {
@@ -27,13 +28,18 @@ function duration(name: string, text: string, status: number): number {
   return Math.round(Number(found[1]) * TIME_UNITS[found[2] ?? "s"]);
 }
 
-const sleepCommand: Builtin = function* (_shell, argv) {
+const sleepCommand: Builtin = function* ({ process }, argv) {
   if (argv.length === 0)
     throw new UsageError("sleep: missing operand\nTry 'sleep --help' for more information.", 1);
   let total = 0;
   for (const word of argv) total += duration("sleep", word, 1);
   if (total === Number.POSITIVE_INFINITY) for (;;) yield { queues: [] };
-  yield* sleep(total);
+  sleepers.add(process);
+  try {
+    yield* sleep(total);
+  } finally {
+    sleepers.delete(process);
+  }
   return 0;
 };
 

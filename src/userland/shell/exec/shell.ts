@@ -33,6 +33,7 @@ import { Input, type Io, type Sink, TextSink } from "../runtime/streams.ts";
 import { formattedTime, timeText } from "../runtime/time-text.ts";
 import { trace } from "../runtime/tracing.ts";
 import { installTraps, runCaught, runErrorTrap, runTrap, runTrapText } from "../runtime/traps.ts";
+import { pushUpcoming } from "../runtime/upcoming.ts";
 import type { AndOr, Command, Pipeline, Script } from "../syntax/ast.ts";
 import { fileOnly, isBareExec, triggersErrexit } from "./command-forms.ts";
 import { runCompound } from "./compound.ts";
@@ -146,12 +147,15 @@ export class Shell implements RunningShell, ParameterContext {
     for (const list of script.lists) {
       // `set -n`: the rest is parsed but not run.
       if (this.state.options.has("n") && !this.isInteractive) break;
+      const upcoming = pushUpcoming(this.process, () => script.lists.slice(script.lists.indexOf(list) + 1));
       try {
         if (list.background) this.background(list, io);
         else yield* this.andOr(list, io);
         yield* drained(io.out);
       } catch (error) {
         yield* runTrap(this, error, io);
+      } finally {
+        upcoming.pop();
       }
     }
     return this.state.status;
@@ -233,10 +237,12 @@ export class Shell implements RunningShell, ParameterContext {
       if (when !== "always" && (this.state.status === 0) !== (when === "success")) continue;
       const tested = i < last || pipeline.negated;
       if (tested) this.tested++;
+      const upcoming = pushUpcoming(this.process, () => [{ ...list, items: list.items.slice(i + 1) }]);
       try {
         this.state.status = yield* this.pipeline(pipeline, io);
         if (this.state.caught.length > 0) yield* runCaught(this, io);
       } finally {
+        upcoming.pop();
         if (tested) this.tested--;
       }
       if (!tested && this.state.status !== 0 && this.tested === 0 && triggersErrexit(pipeline))

@@ -1,4 +1,5 @@
 /** Runs source text one line at a time, as the shell reads it (POSIX XCU 2.10, bash's reader_loop). */
+
 import type { Coroutine } from "../../../host/process.ts";
 import type { Script } from "../syntax/ast.ts";
 import { parseProgram } from "../syntax/parser.ts";
@@ -6,6 +7,7 @@ import { syntaxErrorText } from "../syntax/syntax-error.ts";
 import type { OpenDocument } from "../syntax/word-reader.ts";
 import { type RunningShell, ShellFlow } from "./context.ts";
 import type { Io } from "./streams.ts";
+import { pushUpcoming } from "./upcoming.ts";
 
 /**
  * Runs a script line by line. A failed expansion aborts only its own line. `text` is the source for `set -v`.
@@ -22,11 +24,14 @@ export function* runLines(shell: RunningShell, { lists }: Script, io: Io, text =
     // Errors of a compound command report the last line read (bash's line_number).
     if (state.dialect === "bash" && state.trapped !== "error") state.line = lists[end - 1].line;
     show(lists[end - 1].readTo ?? text.length);
+    const upcoming = pushUpcoming(shell.process, () => lists.slice(end));
     try {
       yield* shell.script({ lists: lists.slice(at, end) }, io);
     } catch (flow) {
       if (!(flow instanceof ShellFlow) || flow.kind !== "discard") throw flow;
       state.status = flow.status;
+    } finally {
+      upcoming.pop();
     }
     at = end;
   }

@@ -4,12 +4,14 @@ import type { Command, Script, Word } from "./ast.ts";
 
 export interface CommandWords {
   readonly words: Word[];
+  /** The source text of each command in `words`. */
+  readonly texts: string[];
   readonly functions: string[];
 }
 
 export function commandWords(
   script: Script,
-  found: CommandWords = { words: [], functions: [] },
+  found: CommandWords = { words: [], texts: [], functions: [] },
 ): CommandWords {
   for (const list of script.lists)
     for (const { pipeline } of list.items) for (const command of pipeline.commands) collect(command, found);
@@ -21,8 +23,10 @@ function collect(command: Command, found: CommandWords): void {
     if (script !== null) commandWords(script, found);
   };
   match(command)
-    .with({ kind: "simple" }, ({ words }) => {
-      if (words.length > 0) found.words.push(words[0].word);
+    .with({ kind: "simple" }, ({ words, text }) => {
+      if (words.length === 0) return;
+      found.words.push(words[0].word);
+      found.texts.push(text);
     })
     .with({ kind: "if" }, ({ branches, otherwise }) => {
       for (const { condition, body } of branches) [condition, body].forEach(inside);
