@@ -1,6 +1,7 @@
 /** Limits on the size of a lab and on virtual time. */
 
 import { TIME_UNITS } from "../engine/sim/time-units.ts";
+import { sleepers } from "../userland/shell/runtime/upcoming.ts";
 import { UsageError } from "../util/errors.ts";
 import type { Lab } from "./lab.ts";
 import type { Orchestrator } from "./orchestrator.ts";
@@ -17,6 +18,10 @@ export const MAX_WAIT_EVENTS = 100_000_000;
 /** A sample of the event rate has at least this length and this many events, unless the lab is very busy. */
 const SAMPLE_NS = 600 * TIME_UNITS.s;
 const SAMPLE_EVENTS = 200_000;
+
+/** A shell loop may end or not, so it gets this many events before its rate counts. */
+const LOOP_EVENTS = 5_000_000;
+const FINITE_JOB = /^(?:timeout |iperf3 (?:.* )?-c|(?:ping|hping3|arping) (?:.* )?-[a-z]*[cw])/;
 
 const DAY_NS = TIME_UNITS.d;
 
@@ -44,15 +49,29 @@ export function checkedWait(lab: Lab, durationNs: number, isSkipped = false): nu
   return durationNs;
 }
 
+/** Returns the events that a wait may use before its rate counts, because the running jobs may end. */
+function graceEvents({ machines }: Lab): number {
+  const processes = [...machines.values()].flatMap((machine) => machine.processes);
+  const commands = processes.flatMap(({ argv, inlineArgv }) => [argv ?? [], inlineArgv ?? []]);
+  if (commands.some((words) => FINITE_JOB.test(words.join(" ")))) return MAX_WAIT_EVENTS;
+  return processes.some(
+    (process) => sleepers.has(process) || (process.child !== null && !process.isSingleCommand),
+  )
+    ? LOOP_EVENTS
+    : 0;
+}
+
 /**
  * Returns a check to call often during a wait that starts now. It throws UsageError once two samples in a row
  * predict more than MAX_WAIT_EVENTS, so that one burst of traffic does not count as periodic work.
  */
-export function waitForecast({ sim }: Lab, durationNs: number): () => void {
+export function waitForecast(lab: Lab, durationNs: number): () => void {
+  const { sim } = lab;
   const work = (): number => sim.scheduled + sim.extraWork;
   const endNs = sim.now + durationNs;
   let fromNs = sim.now;
-  let fromWork = work();
+  const startWork = work();
+  let fromWork = startWork;
   let lastRate = 0;
   return () => {
     const events = work() - fromWork;
@@ -64,6 +83,10 @@ export function waitForecast({ sim }: Lab, durationNs: number): () => void {
     fromWork = work();
     lastRate = rate;
     if (endNs - sim.now <= affordableNs) return;
+    if (fromWork - startWork < graceEvents(lab)) {
+      lastRate = 0;
+      return;
+    }
     sim.leave();
     const unit = (["d", "h"] as const).find((name) => affordableNs >= TIME_UNITS[name]) ?? "s";
     throw new UsageError(

@@ -52,6 +52,10 @@ test("a burst of work does not refuse a long wait", () => {
   expect(run("a$ ping -q -i 0.002 -c 100000 127.0.0.1 &\nlab$ wait 99d").results).toHaveLength(2);
 });
 
+test("a job that ends does not refuse a long wait", () => {
+  expect(run("a$ ping -q -i 0.01 -c 300000 127.0.0.1 &\nlab$ wait 99d").results).toHaveLength(2);
+});
+
 test("manifests are limited in size, objects and aliases", () => {
   const aliased = (length: number, count: number) =>
     parseManifests("m", `a: &a ${"x".repeat(length)}\nb: [${"*a,".repeat(count)}]`);
