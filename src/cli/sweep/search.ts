@@ -1,9 +1,11 @@
 /** `meshwire sweep --bisect` and `--shrink`. */
+
 import { Notes } from "../../engine/core/notes.ts";
 import type { SweepPlan } from "../../lab/sweep/plan.ts";
 import { failureTitle, parametersText, type SweepResult, tally, tallyText } from "../../lab/sweep/result.ts";
 import { bisectSearch, type Search, shrinkSearch } from "../../lab/sweep/search.ts";
 import type { Boundary, Shrunk } from "../../lab/sweep/types.ts";
+import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { EXPECTATION_FAILED, OK } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -11,8 +13,8 @@ import { printNote } from "../setup.ts";
 import type { Runner } from "./runner.ts";
 import { failureLines } from "./summary.ts";
 
-/** Runs a search, and prints a line for each of its steps. */
-async function drive<T>(search: Search<T>, runner: Runner, terminal: Terminal): Promise<T> {
+/** Runs a search, and prints a line for each of its steps. Adds the doubts of passing runs to `doubts`. */
+async function drive<T>(search: Search<T>, runner: Runner, terminal: Terminal, doubts: Doubt[]): Promise<T> {
   const notes = new Notes();
   notes.watch((note) => printNote(note, terminal));
   let step = search.next();
@@ -23,6 +25,7 @@ async function drive<T>(search: Search<T>, runner: Runner, terminal: Terminal): 
     await runner.runAll(step.value, ({ result }, index) => (results[index] = result));
     for (const note of results.flatMap((result) => result.notes ?? [])) notes.add(note);
     terminal.out(`${label}: ${tallyText(tally(results))} passed\n`);
+    doubts.push(...results.flatMap((result) => (result.verdict === "pass" ? (result.doubts ?? []) : [])));
     step = search.next(results);
   }
   return step.value;
@@ -46,7 +49,7 @@ function shrunkLines({ parameters, failure }: Shrunk): string[] {
   ];
 }
 
-/** Resolves to 0 if the search found a boundary or a failure to shrink, and to 1 otherwise. */
+/** Resolves to 0 if the search found a boundary or a failure to shrink, to 2 if a pass is in doubt, and to 1 otherwise. */
 export async function runSearch(
   file: string,
   plan: SweepPlan,
@@ -55,10 +58,12 @@ export async function runSearch(
   terminal: Terminal,
 ): Promise<number> {
   if (json !== undefined) assertWritableFile(json);
+  const doubts: Doubt[] = [];
   const found = await drive<Boundary | Shrunk>(
     bisect === undefined ? shrinkSearch(plan) : bisectSearch(plan, bisect),
     runner,
     terminal,
+    doubts,
   );
   const { failure } = found;
   const lines = "pass" in found ? boundaryLines(bisect!, found) : shrunkLines(found);
@@ -70,5 +75,7 @@ export async function runSearch(
       json,
       `${JSON.stringify("pass" in found ? { pass: found.pass, fail: found.fail } : found, null, 2)}\n`,
     );
+  terminal.out(formatDoubts(judge(false, doubts).doubts));
+  if (doubts.length > 0) return VERDICT_STATUS.undecided;
   return failure === null || ("pass" in found && found.pass === null) ? EXPECTATION_FAILED : OK;
 }
