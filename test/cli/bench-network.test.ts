@@ -155,7 +155,7 @@ describe("a baseline", () => {
 
   test("matches set-ups by their parameters, and notes what differs", () => {
     const both = JSON.stringify({ version: 1, runs: [host, mesh] });
-    expect(readBaseline(both, "b.json", [mesh, host])).toEqual({ runs: [mesh, host], notes: [] });
+    expect(readBaseline(both, "b.json", [mesh, host])).toEqual({ runs: [mesh, host], notes: [], doubts: [] });
     expect(readBaseline(JSON.stringify(host), "b.json", [mesh]).notes).toEqual([
       "b.json has mode=host, and this run has mode=mesh",
     ]);

@@ -63,8 +63,11 @@ describe("front matter", () => {
     ],
     [
       "overlapping subnets",
-      changed("machines:", "  two: { subnet: 192.168.200.128/25 }\nmachines:"),
-      "x.md:5:18: the subnet overlaps segment `lan` (192.168.200.0/24): use a separate subnet for each segment",
+      changed(
+        "machines:",
+        "  two: { subnet: 192.168.200.128/25 }\nmachines:\n  both: { lan: 192.168.200.99, two: 192.168.200.199 }",
+      ),
+      "x.md:5:18: the subnet overlaps segment `lan` (192.168.200.0/24), and `both` is on both: use separate subnets",
     ],
     [
       "host bits in a subnet",
