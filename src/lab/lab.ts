@@ -193,6 +193,7 @@ export class Lab extends EmulatedNetwork {
   omissions(): Omission[] {
     return [
       ...this.notes.omissions,
+      ...this.tunnels.staleSessions(),
       ...this.orchestrators.collect((orchestrator) => orchestrator.omissions?.()),
     ];
   }

@@ -260,6 +260,8 @@ export interface Daemon {
   readonly machine: Machine;
   /** True while it is a member of a cluster. */
   readonly isClustered: boolean;
+  /** The UDP ports that it needs for its cluster. */
+  readonly udpPorts?: readonly number[];
   /** A number that changes with the cluster's objects. */
   readonly version: number;
   /** The time of its latest log line, in ns. */

@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../engine/core/net-device.ts";
 import type { NetNs } from "../engine/core/net-ns.ts";
+import type { Omission } from "../engine/core/notes.ts";
 import { addressAdd } from "../engine/ctl/address.ts";
 import { iptAppend } from "../engine/ctl/iptables.ts";
 import { linkAdd, linkSetMtu, linkSetUp } from "../engine/ctl/link.ts";
@@ -13,6 +14,7 @@ import { vxlanOf } from "../engine/vxlan/vxlan-private.ts";
 import { SysError, UsageError } from "../util/errors.ts";
 import type { Prng } from "../util/prng.ts";
 import type { Keepalive } from "./import/import-wireguard.ts";
+import type { Daemon } from "./orchestrator.ts";
 
 /** A machine in a tunnel. Addresses are int32. */
 export interface TunnelPeer {
@@ -147,6 +149,44 @@ export class Tunnels {
         return new TunnelError(tunnel, peer, error);
     }
     return null;
+  }
+
+  /** Returns the error to report if a tunnel holds a port that a daemon needs. */
+  daemonConflict(daemons: () => readonly Daemon[]): TunnelError | null {
+    for (const tunnel of this.specs)
+      for (const { machine, udpPorts = [] } of daemons()) {
+        const peer = tunnel.peers.find((one) => one.machine === machine.name);
+        if (peer?.endpoint === undefined || !udpPorts.includes(peer.endpoint.port)) continue;
+        const dev = machine.hostNs.device(tunnel.name);
+        if (dev?.ops.kind === "wireguard" && dev.isUp && wgGet(dev).port === peer.endpoint.port)
+          return new TunnelError(tunnel, peer, new SysError("EADDRINUSE", tunnel.name));
+      }
+    return null;
+  }
+
+  /** Returns the sessions that work only until their next handshake, because the preshared keys now differ. */
+  staleSessions(): Omission[] {
+    const devices = this.network
+      .devices()
+      .filter(({ ops }) => ops.kind === "wireguard")
+      .map(wgGet);
+    const byKey = new Map(devices.map((wg) => [wg.identity?.publicKey.join(), wg]));
+    return devices.flatMap(({ dev, identity, peers }) =>
+      peers.flatMap(({ keys, lastHandshakeNs }): Omission[] => {
+        if (lastHandshakeNs < 0 || keys.presharedKey.every((byte) => byte === 0)) return [];
+        const own = identity?.publicKey.join();
+        const other = byKey
+          .get(keys.publicKey.join())
+          ?.peers.find((peer) => peer.keys.publicKey.join() === own);
+        if (other === undefined || other.keys.presharedKey.join() === keys.presharedKey.join()) return [];
+        return [
+          {
+            what: `the later effect of the mismatched preshared key of ${dev.name} on ${dev.ns.kernel.name}`,
+            effect: "filters",
+          },
+        ];
+      }),
+    );
   }
 
   /** Starts the handshakes of a machine that has booted. */

@@ -6,6 +6,7 @@ import { type Judgement, judge } from "../verdict.ts";
 import { deliveryDoubts } from "./delivery-doubts.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { checkHostPorts, idleDoubts } from "./servers.ts";
+import { tunnelDoubts } from "./tunnels.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
@@ -26,11 +27,18 @@ export function checkLab(lab: Lab): LabCheck {
     !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
   const findings = [...probed, ...hostPorts.findings.filter(isNew)];
   const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
+  const tunnels = findings.length === 0 ? tunnelDoubts(lab) : [];
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
     notes: [...new Set(doubts.map(({ what }) => what))],
     warnings: results.flatMap(({ warnings = [] }) => warnings),
-    ...judge(findings.length > 0, [...deliveryDoubts(lab), ...idle, ...idleDoubts(lab), ...doubts]),
+    ...judge(findings.length > 0, [
+      ...deliveryDoubts(lab),
+      ...idle,
+      ...idleDoubts(lab),
+      ...doubts,
+      ...tunnels,
+    ]),
   };
 }

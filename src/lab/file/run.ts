@@ -210,7 +210,10 @@ export class LabFileRun {
       if (this.results.length > 0 && command.machine !== "lab") this.pause();
       const result = this.attempt(command);
       this.results.push(result);
-      this.live.lab.failedSteps.push(...commandDoubts(this.live.lab, this.labFile.source.file, result));
+      const { lab } = this.live;
+      const conflict = lab.tunnels.daemonConflict(() => lab.orchestrators.daemons());
+      if (conflict !== null) throw this.loaded.locations.errorAtKey(conflict.path, conflict.message);
+      lab.failedSteps.push(...commandDoubts(lab, this.labFile.source.file, result));
       return result;
     } finally {
       this.isInCommand = false;

@@ -98,12 +98,15 @@ export class LiveLab {
 
   /**
    * Returns the SSH server of the machine that owns an address. The caller's own addresses, such as loopback,
-   * come first.
+   * come first, then those of its segments.
    */
   private remoteMachineAt(addr: number, client: string): RemoteMachine | null {
     const { lab } = this;
     const has = (name: string): boolean => inetAddrType(lab.machine(name).hostNs, addr) === RTN_LOCAL;
-    const name = has(client) ? client : lab.spec.machines.find((one) => has(one.name))?.name;
+    const segments = lab.spec.machines.find((one) => one.name === client)!.nics.map(({ segment }) => segment);
+    const owners = lab.spec.machines.filter((one) => has(one.name));
+    const neighbour = owners.find(({ nics }) => nics.some(({ segment }) => segments.includes(segment)));
+    const name = has(client) ? client : (neighbour ?? owners.at(0))?.name;
     if (name === undefined) return null;
     const machine = lab.machine(name);
     const context = { machine, ns: machine.hostNs, tools: TOOLS, files: machine.files };

@@ -4,13 +4,15 @@ import { Dissector, PLAIN } from "../../analysis/dissect/dissect.ts";
 import { conversationLines, tableLines } from "../../analysis/trace/conversation-text.ts";
 import { PacketTrace } from "../../engine/core/trace.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
+import { viewOf } from "../../engine/packet/decode.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { type Conversation, conversations } from "../../engine/trace/conversations.ts";
 import type { Journey } from "../../engine/trace/journey.ts";
 import { journeysOf, liveTraces } from "../../engine/trace/journey-of.ts";
 import { frameComments, interfaceLabel } from "../../engine/trace/merge.ts";
-import { packetPaths } from "../../engine/trace/packet-paths.ts";
-import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import { type PacketPath, packetPaths } from "../../engine/trace/packet-paths.ts";
+import { IPPROTO_TCP, ipHeaderLen } from "../../engine/wire/ipv4.ts";
+import { TCP_HLEN, tcpOffsetFlags } from "../../engine/wire/tcp.ts";
 import { type Cause, causeOf } from "../diagnosis/index.ts";
 import { type EndedCommand, Observation } from "../diagnosis/observation.ts";
 import type { Lab } from "../lab.ts";
@@ -27,6 +29,13 @@ export interface TraceFormat {
   readonly table: boolean;
 }
 
+function hasTcpData({ stops, bytes }: PacketPath): boolean {
+  if (stops[0].ends.proto !== IPPROTO_TCP) return false;
+  const view = viewOf(bytes);
+  const tcp = ipHeaderLen(view, 0);
+  return bytes.length > tcp + TCP_HLEN && bytes.length > tcp + (tcpOffsetFlags(view, tcp) >> 12) * 4;
+}
+
 export class CommandTrace {
   private readonly lab: Lab;
   /** Holds every frame, because all are printed. */
@@ -36,6 +45,7 @@ export class CommandTrace {
   private readonly earlier = new Set<PacketTrace>();
   /** The packets that were still under way when the capture stopped. */
   private pending: ReadonlySet<PacketTrace> = new Set();
+  private machine = "";
 
   /** Waits for the last packets of the previous command, then starts capturing. */
   constructor(lab: Lab) {
@@ -55,6 +65,7 @@ export class CommandTrace {
    */
   finish(command: EndedCommand, withoutRecording = (work: () => void) => work()): Cause[] {
     const { observation } = this;
+    this.machine = command.machine;
     let diagnosis = observation.diagnose(command);
     this.lab.wait(SETTLE_NS);
     this.capture.stop();
@@ -89,12 +100,29 @@ export class CommandTrace {
 
   /** Returns the captured conversations, except those of control planes. */
   private requests(): Conversation[] {
-    return conversations(packetPaths(this.capture.recorder))
-      .flatMap((conversation) => this.ownPart(conversation))
-      .filter(({ packets }) => {
-        const { sport, dport } = packets[0].path.stops[0].ends;
-        return ![sport, dport].some((port) => this.lab.orchestrators.isControlPort(port));
-      });
+    const all = conversations(packetPaths(this.capture.recorder)).filter(({ packets }) => {
+      const { sport, dport } = packets[0].path.stops[0].ends;
+      return ![sport, dport].some((port) => this.lab.orchestrators.isControlPort(port));
+    });
+    const own = all.flatMap((conversation) => this.ownPart(conversation));
+    const hasOwn = own.some(({ packets }) => packets[0].path.stops[0].at.machine === this.machine);
+    return hasOwn ? own : [...all.flatMap((conversation) => this.reusedPart(conversation)), ...own];
+  }
+
+  /** Returns a TCP connection that had a packet under way, from the first new data of the command's machine. */
+  private reusedPart({ packets }: Conversation): Conversation[] {
+    const later = packets.filter(({ path }) => !this.earlier.has(path.trace.origin));
+    const first = later.findIndex(
+      ({ path }) => path.stops[0].at.machine === this.machine && hasTcpData(path),
+    );
+    if (later[0] === packets[0] || first < 0) return [];
+    return [
+      {
+        packets: later
+          .slice(first)
+          .map(({ path, isReply }) => ({ path, isReply: isReply !== later[first].isReply })),
+      },
+    ];
   }
 
   /** Leaves out the packets that were sent before the command, their replies, and the rest of their TCP connections. */

@@ -8,6 +8,7 @@ import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { LabFabric } from "../../swarm/dockerd/fabric.ts";
 import { overlayName } from "../../swarm/dockerd/overlay-name.ts";
 import { bootDocker, powerOffDocker, startDocker } from "../../swarm/dockerd/service.ts";
+import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import type { Profile } from "../../swarm/profile/profile.ts";
 import { PROFILE_NAMES, profileByName } from "../../swarm/profile/profiles.ts";
 import type { Prng } from "../../util/prng.ts";
@@ -172,5 +173,10 @@ function daemonsOn(machine: Machine): Daemon[] {
     swarm,
   } = dockerd;
   const version = swarm.node?.manager?.replica.version ?? 0;
-  return [{ machine, isClustered: swarm.role !== null, version, lastLogNs, routine }];
+  // A joining node learns the data path port later.
+  const udpPorts =
+    swarm.node === null
+      ? []
+      : [GOSSIP_PORT, ...(swarm.node.disk.isJoining ? [] : [swarm.node.disk.vxlanUdpPort])];
+  return [{ machine, udpPorts, isClustered: swarm.role !== null, version, lastLogNs, routine }];
 }

@@ -13,6 +13,7 @@ import { rulesOf } from "../../diagnosis/underlay.ts";
 import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import { publicAddresses } from "../../reach/query.ts";
 import type { Doubt } from "../../verdict.ts";
 import { servicesOf } from "../map-state.ts";
 import type { Overlay } from "./overlays.ts";
@@ -104,6 +105,28 @@ function portChecks(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly 
   });
 }
 
+/** Repeats the checks from a client outside, for each node that has a public address besides the advertised one. */
+function publicChecks(lab: Lab, nodes: readonly ClusterNode[], checks: readonly PortCheck[]): PortCheck[] {
+  const outside = [...lab.segments.values()].filter(({ ports }) =>
+    ports.some(({ dev }) => lab.gateways.get(dev.ns.kernel.name)?.outside === dev),
+  );
+  const name = outside
+    .flatMap(({ ports }) => ports.map(({ dev }) => dev.ns.kernel.name))
+    .find(
+      (one) =>
+        lab.machines.get(one)?.isOn && !lab.gateways.has(one) && !nodes.some((node) => node.name === one),
+    );
+  if (name === undefined) return [];
+  return checks.flatMap((check) => {
+    const { probe } = check;
+    if (check.use !== "published port") return [];
+    const from = { ...probe.to, name, machine: lab.machine(name) };
+    return publicAddresses(lab, probe.to.name, name)
+      .filter(([address]) => (address | 0) !== probe.address)
+      .map(([address]) => ({ ...check, probe: { ...probe, from, address: address | 0 } }));
+  });
+}
+
 /** Reports whether the node has a gossip finding, which would explain why it lacks a service. */
 const hasGossipFinding = (known: readonly Finding[], { name }: ClusterNode) =>
   known.some(
@@ -145,7 +168,9 @@ export function checkPublished(
     );
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
   if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts };
-  const checks = portChecks(lab, nodes, overlays).filter(({ probe }) => targets.includes(probe.to));
+  const inner = portChecks(lab, nodes, overlays).filter(({ probe }) => targets.includes(probe.to));
+  const checks = [...inner, ...publicChecks(lab, nodes, inner)];
+  const warnings = new Set<string>();
   const losses = runProbes(
     lab,
     checks.map(({ probe }) => probe),
@@ -155,6 +180,13 @@ export function checkPublished(
   for (const [i, check] of checks.entries()) {
     const loss = losses[i];
     if (loss === null) continue;
+    // A security group often keeps a published port private on purpose.
+    if (i >= inner.length && !nodes.some(({ name }) => name === loss.place?.machine)) {
+      warnings.add(
+        `${check.probe.from.name} does not reach ${check.port} at the public address of ${check.probe.to.name}`,
+      );
+      continue;
+    }
     if (isBetweenNodes(loss)) {
       const { from, to } = check.probe;
       if (known.length === 0)
@@ -170,8 +202,7 @@ export function checkPublished(
     const finding = findingOf(check, loss);
     found.set(`${finding.where} ${finding.problem}`, finding);
   }
-  const warnings = checks.some(({ probe }) => probe.from === probe.to)
-    ? ["the lab has no other machine, so the node called its own published ports"]
-    : [];
-  return { findings: [...found.values()], doubts, warnings };
+  if (checks.some(({ probe }) => probe.from === probe.to))
+    warnings.add("the lab has no other machine, so the node called its own published ports");
+  return { findings: [...found.values()], doubts, warnings: [...warnings] };
 }

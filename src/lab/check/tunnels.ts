@@ -1,0 +1,45 @@
+/** Checks that the lab's tunnels could start again. Their first handshakes precede the firewall rules of the lab file. */
+
+import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import type { Lab } from "../lab.ts";
+import { type TunnelPeer, tunnelLinks } from "../tunnels.ts";
+import type { Doubt } from "../verdict.ts";
+import { skipped } from "./finding.ts";
+import { type Probe, runProbes } from "./probe.ts";
+
+/** Returns a doubt for each pair of peers of which neither accepts a new flow from the other. */
+export function tunnelDoubts(lab: Lab): Doubt[] {
+  const [node] = lab.orchestrators.nodes();
+  const links = (lab.spec.tunnels ?? [])
+    .flatMap(tunnelLinks)
+    .filter(({ caller, callee }) => [caller, callee].every(({ machine }) => lab.machine(machine).isOn));
+  if (node === undefined || links.length === 0) return [];
+  const endOf = ({ machine }: TunnelPeer) => ({ ...node, name: machine, machine: lab.machine(machine) });
+  const call = (from: TunnelPeer, to: TunnelPeer): Probe[] =>
+    to.endpoint === undefined
+      ? []
+      : [
+          {
+            from: endOf(from),
+            to: endOf(to),
+            address: to.endpoint.addr,
+            proto: IPPROTO_UDP,
+            port: to.endpoint.port,
+            vni: 0,
+            lengthBytes: 0,
+            isPublished: false,
+          },
+        ];
+  const calls = links.map(({ caller, callee }) => [...call(caller, callee), ...call(callee, caller)]);
+  const losses = runProbes(lab, calls.flat());
+  return links.flatMap(({ tunnel, caller, callee }, i) => {
+    if (!losses.splice(0, calls[i].length).every((loss) => loss?.cause === "NETFILTER_DROP")) return [];
+    const port = `${calls[i][0].port}/udp`;
+    return [
+      skipped(
+        `a firewall drops new flows from ${caller.machine} to ${port} of ${callee.machine}, so ${tunnel.name} may not come back after a pause`,
+        `allow ${port}`,
+      ),
+    ];
+  });
+}
