@@ -2,8 +2,8 @@
 
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
+import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import { delayedCommands } from "../../userland/shell/runtime/upcoming.ts";
-import { listensOn } from "../check/servers.ts";
 import type { IdleWorkload } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { omissionDoubt, onlyObserves } from "../setup-doubts.ts";
@@ -125,28 +125,35 @@ function delayMarks(lab: Lab): Mark[] {
 
 /** docker-proxy accepts a connection before it learns that the container refuses it. */
 const proxyMarks = (lab: Lab): Mark[] =>
-  [...lab.machines.values()].flatMap((machine) =>
-    lab.orchestrators.containers(machine).flatMap(({ ns, published }) =>
-      published.flatMap((label): Mark[] => {
-        const [, hostPort, target, protocol] = /(\d+)->(\d+)\/(tcp|udp)$/.exec(label) ?? [];
-        if (ns === null || target === undefined || listensOn(lab, ns, protocol, Number(target)) === true)
-          return [];
-        const cause: Cause = {
-          name: GUESSED_PORTS,
-          kind: "guessed",
-          what: `a proxy relays it to port ${target} of ${placeOf(ns)}, which has no known listener`,
-          remedy: "publish the port on which the server listens, or declare it under `images:`",
-        };
-        return [
-          {
-            cause,
-            ports: ({ at, port }, row) =>
-              at === machine.name && port === Number(hostPort) && row.protocol === protocol ? ALL_PORTS : [],
-          },
-        ];
-      }),
-    ),
-  );
+  lab.spec.machines
+    .filter(({ imported }) => imported === undefined)
+    .map(({ name }) => lab.machine(name))
+    .flatMap((machine) =>
+      lab.orchestrators.containers(machine).flatMap(({ ns, published }) =>
+        published.flatMap((label): Mark[] => {
+          const [, hostPort, target, protocol] = /(\d+)->(\d+)\/(tcp|udp)$/.exec(label) ?? [];
+          if (ns === null || target === undefined) return [];
+          const sockets = protocol === "tcp" ? tcpSockets(ns) : udpSockets(ns);
+          if (sockets.some(({ sport, rcvSaddr }) => sport === Number(target) && rcvSaddr >>> 24 !== 127))
+            return [];
+          const cause: Cause = {
+            name: GUESSED_PORTS,
+            kind: "guessed",
+            what: `a proxy relays it to port ${target} of ${placeOf(ns)}, which has no known listener`,
+            remedy: "publish the port on which the server listens, or declare it under `images:`",
+          };
+          return [
+            {
+              cause,
+              ports: ({ at, port }, row) =>
+                at === machine.name && port === Number(hostPort) && row.protocol === protocol
+                  ? ALL_PORTS
+                  : [],
+            },
+          ];
+        }),
+      ),
+    );
 
 const isClosedOnHost = ({ at, verdict }: ReachOutcome): boolean => verdict === "closed" && !at.includes("/");
 

@@ -333,7 +333,7 @@ describe("reach", () => {
       NONE,
       "at the boot of server",
     ],
-    ["a failure's own message", ["docker run -d unknown"], NONE, "status 125 .*pull access"],
+    ["a failure's own message", ["docker run -d unknown"], NONE, "status 125 .*unknown image"],
     [
       "a stopped guess",
       ["docker run -d --name a --network host -e PORT=81 redis", "docker stop a"],
