@@ -45,6 +45,17 @@ test("a sweep does not pass because its errors are expected", () => {
   expectUndecided(["sweep", "error.md", "--jobs", "1", "--expect", "expected.csv"], /verdict error/);
 });
 
+test("a bisection is undecided after a failed set-up", () => {
+  writeFileSync(
+    join(directory, "range.md"),
+    BROKEN.replace("segments", "parameters: { n: [1, 2] }\nsegments").replace(
+      "echo done",
+      "test <n> = 1 && echo done",
+    ),
+  );
+  expectUndecided(["sweep", "range.md", "--jobs", "1", "--bisect", "n"], /MISSING/);
+});
+
 test("bench is undecided after a failed set-up, and with the baseline of another path", () => {
   const flags = ["--from", "a", "--flows", "1", "--to"];
   expect(
