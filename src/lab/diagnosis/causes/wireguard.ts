@@ -132,6 +132,28 @@ function endpointLoopFault({ lab }: Failure, { wg, endpoint }: WgPeer): Fault | 
   );
 }
 
+/** Finds that the other end answers through another interface, and so from another address, than the one called. */
+function wrongUplinkFault(lab: Lab, peer: WgPeer): Fault | null {
+  const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
+  const caller = remote && peerFor(remote, peer.wg)?.endpoint;
+  if (remote === undefined || caller === undefined) return null;
+  const inbound = remote.net.devices().find(({ ifindex }) => ifindex === caller.sourceIf);
+  const outbound = routeTo(remote.net, caller.addr, remote.fwmark)?.dst.dev;
+  if (caller.source !== 0 || inbound === undefined || outbound === undefined || inbound === outbound)
+    return null;
+  const address = formatIp4(caller.addr);
+  const segment = lab.spec.segments.find(({ name }) =>
+    lab.segments.get(name)?.ports.some(({ dev }) => dev === inbound),
+  );
+  const route = segment && `ip route add ${address}/32 ${hopText(inbound, segment.gateway)}`;
+  return fault(
+    "no-route",
+    machineOf(remote),
+    `${nameOf(remote)} receives the handshake of ${address} on ${inbound.name}, but answers through ${outbound.name}, from an address that the peer did not call`,
+    route === undefined ? [] : [remedy(inNamespace(remote.net, route))],
+  );
+}
+
 /** Returns the remedy that makes the other end of a tunnel keep it open. */
 function keepalive(lab: Lab, peer: WgPeer): Remedy[] {
   const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
@@ -144,7 +166,8 @@ function handshakeFault(failure: Failure, peer: WgPeer): Fault {
   const { addr, port } = peer.endpoint;
   const message = `${nameOf(peer.wg)} completes no WireGuard handshake with ${formatIp4(addr)}:${port}`;
   const mismatch = mismatchFault(failure.lab, peer) ?? endpointLoopFault(failure, peer);
-  const root = mismatch ?? failure.underlayFault(machineOf(peer.wg), addr, port);
+  const root =
+    mismatch ?? failure.underlayFault(machineOf(peer.wg), addr, port) ?? wrongUplinkFault(failure.lab, peer);
   if (root === null) return fault("link-down", machineOf(peer.wg), message);
   const retried = root.remedies.map((one) => ({ ...one, commands: [...one.commands, ...wait(RETRY_S)] }));
   // Keepalives hold a NAT's mapping open for one peer, and a port forward opens it for everyone.
