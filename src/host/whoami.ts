@@ -10,6 +10,7 @@ import { formatIp4 } from "../engine/wire/address.ts";
 import { SysError } from "../util/errors.ts";
 import { asciiBytes, asciiText } from "./ascii.ts";
 import { passFd } from "./fd-table.ts";
+import type { ImageSpec } from "./images/image-spec.ts";
 import { type Coroutine, type Process, type Program, sleep, work } from "./process.ts";
 import {
   acceptTcp,
@@ -39,6 +40,7 @@ export interface WhoamiOptions {
   readonly hostname: string;
   /** The value of `-name`, which is printed first. */
   readonly name?: string;
+  readonly page?: ImageSpec["page"];
   /** TCP port. The default is 80. */
   readonly port?: number;
   /** Additional TCP ports. */
@@ -160,9 +162,20 @@ function head(type: string, length: number): string {
 export function describe(
   process: Process,
   sk: Pick<TcpSock, "daddr" | "dport">,
-  { hostname, name }: Pick<WhoamiOptions, "hostname" | "name">,
+  { hostname, name, page }: Pick<WhoamiOptions, "hostname" | "name" | "page">,
   request: string,
 ): string {
+  if (page === "hostname") return `${hostname}\n`;
+  if (page === "echoserver") {
+    const [[method, path], ...headers] = request
+      .split("\r\n\r\n")[0]
+      .split("\r\n")
+      .map((line) => line.split(" "));
+    const received = headers.map(
+      ([key, ...value]) => `${key.slice(0, -1).toLowerCase()}=${value.join(" ")}\n`,
+    );
+    return `CLIENT VALUES:\nclient_address=${formatIp4(sk.daddr)}\ncommand=${method}\nreal path=${path}\n\nHEADERS RECEIVED:\n${received.sort().join("")}`;
+  }
   let text = `${name === undefined ? "" : `Name: ${name}\n`}Hostname: ${hostname}\n`;
   for (const dev of process.ns.devices())
     for (const { local } of addressesOf(dev)) text += `IP: ${formatIp4(local)}\n`;

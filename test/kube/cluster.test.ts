@@ -178,6 +178,23 @@ test("containers restart as their policy says, and a failure or an unknown image
   ]);
 });
 
+test("an unknown image serves its container ports, whatever its command", () => {
+  const cluster = new ClusterLab();
+  cluster.apply(
+    pod(
+      "own",
+      "",
+      "image: acme/own:1, command: [sh, -c, ./run], ports: [{ containerPort: 81 }, { containerPort: 82 }]",
+    ),
+  );
+  expect([80, 81, 82].map((port) => cluster.request("n1", `10.244.0.2:${port}`))).toEqual([
+    "status 7",
+    "own saw 10.244.0.1",
+    "own saw 10.244.0.1",
+  ]);
+  expect(cluster.lab.notes).toEqual([expect.stringContaining("assumed on its containerPort 81/tcp, 82/tcp")]);
+});
+
 test("a crashed node loses its endpoints and then its pods, and a paused one catches up", () => {
   const endpoints = "kubectl get ep web -o jsonpath='{.subsets[*].addresses[*].nodeName}'";
   const manifests = [

@@ -101,7 +101,8 @@ function recordGuess(program: Program, { spec, cmdline, env, mounts }: MainOptio
     mounts.map(({ target }) => target),
   );
   return (process) => {
-    if (guess !== null) portGuesses.set(process, guess);
+    if (guess !== null)
+      portGuesses.set(process, spec.isAssumed ? { ...guess, replaced: [...spec.tcp, ...spec.udp] } : guess);
     return program(process);
   };
 }
@@ -124,6 +125,7 @@ function serverProgram(container: MainContainer): Program {
     port: first,
     extraPorts: others,
     udpPorts: spec.udp,
+    page: spec.page,
     ...(spec.quiet ? {} : { print: (text: string) => log.write("stderr", text) }),
     ...(format === null ? {} : { onServed: (served) => log.write("stdout", `${format(served)}\n`) }),
     ...(name === undefined ? {} : { name }),

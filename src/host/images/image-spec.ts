@@ -22,6 +22,10 @@ export interface ImageSpec {
    * True if the image's programs are unknown. Any command that is not emulated then runs the stand-in server.
    */
   readonly closed: boolean;
+  /** True if the image is unknown, and its ports are those that a manifest names. */
+  readonly isAssumed?: boolean;
+  /** The body of its server's responses. Default: that of whoami. */
+  readonly page?: "hostname" | "echoserver";
   /** Exposed ports (EXPOSE), such as `80/tcp`. */
   readonly exposed: readonly string[];
   /**

@@ -115,10 +115,38 @@ export function findImage(table: ImageTable, reference: string): ImageSpec | nul
   return found.length === 1 ? found[0] : null;
 }
 
+const serverImage = (program: string, tcp: readonly number[]): ImageSpec => ({
+  ...WHOAMI,
+  tcp,
+  cmd: [`/${program}`],
+  servers: [program],
+  quiet: true,
+});
+
+/** Returns the stand-in for an unknown image. Verdicts treat its ports as guesses. */
+export function assumedImage(reference: string, tcp: readonly number[], udp: readonly number[]): ImageSpec {
+  const name = nameOf(reference);
+  return {
+    ...serverImage(name.replace(/^.*\//, ""), tcp),
+    udp,
+    closed: true,
+    isAssumed: true,
+    id: idOf(name),
+  };
+}
+
+/** The registry of Kubernetes has had several names. */
+const KUBERNETES_REGISTRY = /^(?:registry\.k8s\.io|k8s\.gcr\.io|gcr\.io\/google[-_]containers)\/(.+)/;
+const KUBERNETES_IMAGES = new Map<string | undefined, ImageSpec>([
+  ["busybox", BUILT_IN["busybox"]],
+  ["echoserver", { ...serverImage("echoserver", [8080]), page: "echoserver" }],
+  ["serve_hostname", { ...serverImage("serve_hostname", [9376]), page: "hostname" }],
+]);
+
 /** Finds an image in the public registry. Returns null if it is not a well-known image. */
 export function registryImage(reference: string): ImageSpec | null {
   const name = withoutHub(nameOf(reference));
-  const found = WELL_KNOWN.get(name);
+  const found = WELL_KNOWN.get(name) ?? KUBERNETES_IMAGES.get(KUBERNETES_REGISTRY.exec(name)?.[1]);
   return found === undefined ? null : forTag({ ...found, id: idOf(name) }, reference);
 }
 

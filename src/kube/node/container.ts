@@ -82,11 +82,10 @@ export class PodContainer implements ContainerStatus {
     const image = this.image;
     if (image === null) return;
     const variables = variablesOf(spec);
-    const expanded = (words: readonly string[] = []) => words.map((word) => expand(word, variables));
-    const cmdline = {
-      entrypoint: spec.command?.length ? expanded(spec.command) : null,
-      command: expanded(spec.args),
-    };
+    const expanded = (words: readonly string[]) => words.map((word) => expand(word, variables));
+    // The command of an unknown image needs programs that the lab lacks.
+    const { command = [], args = [] } = image.isAssumed ? {} : spec;
+    const cmdline = { entrypoint: command.length > 0 ? expanded(command) : null, command: expanded(args) };
     const mounts = (spec.volumeMounts ?? []).map(({ mountPath }) => ({
       target: mountPath.replace(/\/$/, ""),
     }));

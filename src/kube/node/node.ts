@@ -4,7 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { moduleLoad } from "../../engine/ctl/module.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
-import { findImage, type ImageTable, registryImage } from "../../host/images/images.ts";
+import type { ImageTable } from "../../host/images/images.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { Prng } from "../../util/prng.ts";
 import { containersOf, hostPortsOf, type Pod } from "../api/pod.ts";
@@ -16,6 +16,7 @@ import { PodNetwork, randomMac } from "./cni.ts";
 import { PodContainer, type PodShell } from "./container.ts";
 import { clusterDns } from "./dns.ts";
 import { addPeer, type Lease, startFlannel } from "./flannel.ts";
+import { imageOf } from "./image.ts";
 
 /** The cluster, as its nodes see it. */
 export interface NodeContext {
@@ -193,11 +194,7 @@ export class KubeNode {
       onChange: () => context.changed(),
     };
     const containers = containersOf(pod.spec).map((spec) => {
-      const image = findImage(context.images, spec.image) ?? registryImage(spec.image);
-      if (image === null)
-        machine.kernel.notes.add(
-          `the image ${spec.image} is unknown, so its pods do not start; declare it under \`images:\` in the lab file`,
-        );
+      const image = imageOf(spec, context.images, machine.kernel.notes);
       const builtIn = isDnsPod(pod) ? clusterDns(() => context.services) : null;
       return new PodContainer(host, spec, image, builtIn);
     });
