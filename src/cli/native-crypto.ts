@@ -19,7 +19,7 @@ import {
 } from "node:crypto";
 import type { AeadFactory } from "../engine/xfrm/aead.ts";
 import { usePlatformCiphers } from "../engine/xfrm/aes-gcm.ts";
-import { type Primitives, usePrimitives } from "../swarm/rpc/tls/primitives.ts";
+import { type Primitives, usePrimitives } from "../host/tls/primitives.ts";
 
 const COORDINATE_BYTES = 32;
 const HASH_BYTES = 32;

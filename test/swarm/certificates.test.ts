@@ -1,7 +1,6 @@
 /** Swarm certificates: renewal before expiry, root CA rotation, and the files in the state directory. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { expect, it } from "vitest";
-import { createLab } from "../../src/index.ts";
 import {
   crossSign,
   issueCertificate,
@@ -9,8 +8,9 @@ import {
   readCertificate,
   validity,
   verifyChain,
-} from "../../src/swarm/rpc/tls/certificate.ts";
-import { newKeyPair } from "../../src/swarm/rpc/tls/keys.ts";
+} from "../../src/host/tls/certificate.ts";
+import { newKeyPair } from "../../src/host/tls/keys.ts";
+import { createLab } from "../../src/index.ts";
 import { Prng } from "../../src/util/prng.ts";
 
 const HOUR_NS = 3600e9;

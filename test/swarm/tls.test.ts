@@ -13,11 +13,11 @@ import {
   pem,
   readCertificate,
   requestedKey,
-} from "../../src/swarm/rpc/tls/certificate.ts";
-import { TlsConnection, type TlsHost } from "../../src/swarm/rpc/tls/connection.ts";
-import { newKeyPair, newShare, randomBytes, sign, verify } from "../../src/swarm/rpc/tls/keys.ts";
-import { inverse } from "../../src/swarm/rpc/tls/numbers.ts";
-import { PORTABLE, primitives } from "../../src/swarm/rpc/tls/primitives.ts";
+} from "../../src/host/tls/certificate.ts";
+import { TlsConnection, type TlsHost } from "../../src/host/tls/connection.ts";
+import { newKeyPair, newShare, randomBytes, sign, verify } from "../../src/host/tls/keys.ts";
+import { inverse } from "../../src/host/tls/numbers.ts";
+import { PORTABLE, primitives } from "../../src/host/tls/primitives.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { utf8Decode, utf8Encode } from "../../src/util/utf8.ts";
 

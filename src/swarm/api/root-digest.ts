@@ -3,9 +3,10 @@
  * For a swarm's first root, the digest comes from the PRNG, so that tokens in existing lab files stay valid,
  * and the root's serial number is derived from it.
  */
+
+import { pem, serialOf } from "../../host/tls/certificate.ts";
+import { primitives } from "../../host/tls/primitives.ts";
 import { utf8Encode } from "../../util/utf8.ts";
-import { pem, serialOf } from "../rpc/tls/certificate.ts";
-import { primitives } from "../rpc/tls/primitives.ts";
 
 const DIGITS = 50;
 const SERIAL_BYTES = 20;

@@ -3,11 +3,11 @@
  * (networkdb.proto). Wrappers are listed outermost first, as in `crc, compressed, compound of 3`.
  */
 import { formatIp4 } from "../../engine/wire/address.ts";
+import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import { type DbMessage, dbMessages, type NetworkEvent, type TableRecord } from "../gossip/db-messages.ts";
 import { bytesAt, type MsgpackMap, MsgpackReader, numberAt, textAt } from "../gossip/msgpack.ts";
 import { decompress, MESSAGE_TYPE as TYPE } from "../gossip/packets.ts";
 import type { EndpointRecord, PeerRecord } from "../network/network-db.ts";
-import { type CodecCache, NO_CACHE } from "../rpc/codec-cache.ts";
 
 /** The description of a message and of the messages that it contains. */
 export interface Description {

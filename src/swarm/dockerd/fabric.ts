@@ -9,6 +9,7 @@ import type { Credentials } from "../../host/fs/accounts.ts";
 import { type ImageTable, imageTable } from "../../host/images/images.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { Program } from "../../host/process.ts";
+import { type CodecCache, MemoryCodecCache } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
 import { SecretLog, type SecretSink } from "../decode/secret-log.ts";
 import { AnswerOrder } from "../network/answer-order.ts";
@@ -16,7 +17,6 @@ import type { Profile } from "../profile/profile.ts";
 import { DEFAULT_PROFILE } from "../profile/profiles.ts";
 import { type PinBook, PinLedger, type Pins } from "../random/pins.ts";
 import type { SwarmRandom } from "../random/streams.ts";
-import { type CodecCache, MemoryCodecCache } from "../rpc/codec-cache.ts";
 import type { Container } from "./container/container.ts";
 
 /** Options for running an extra command in a container. Absent options default to those of the container. */

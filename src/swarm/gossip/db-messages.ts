@@ -4,10 +4,10 @@
  */
 
 import { formatIp4, formatMac, parseIp4 } from "../../engine/wire/address.ts";
+import { type Cacheable, type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import { address, type Cidr, cidr } from "../api/kinds.ts";
 import type { PortConfig } from "../api/objects.ts";
 import type { EndpointRecord, PeerRecord, TableEvent, TableName } from "../network/network-db.ts";
-import { type Cacheable, type CodecCache, NO_CACHE } from "../rpc/codec-cache.ts";
 import {
   as,
   blob,

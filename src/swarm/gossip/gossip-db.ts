@@ -7,11 +7,11 @@
 import { Timer } from "../../engine/sim/timer.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
+import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { NetworkDb, TableEvent, TableName, TableWatcher } from "../network/network-db.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { RoutineTimer } from "../process/routine.ts";
-import { type CodecCache, NO_CACHE } from "../rpc/codec-cache.ts";
 import { Attachments, witnessed } from "./attachments.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import { ClusterLog, type Node } from "./cluster-log.ts";

@@ -11,12 +11,12 @@ import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
 import { acceptTcp, closeSocket, GO_BACKLOG, listenTcp, openUdp, recvUdp } from "../../host/socket.ts";
 import { after } from "../../host/timers.ts";
+import type { CodecCache } from "../../util/codec-cache.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import { dialText } from "../errors/dial-errors.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { RoutineTimer } from "../process/routine.ts";
-import type { CodecCache } from "../rpc/codec-cache.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import {
   type Member,

@@ -5,9 +5,9 @@
 import type { AeadCipher } from "../../engine/xfrm/aead.ts";
 import { aesGcm } from "../../engine/xfrm/aes-gcm.ts";
 import { concat, type Part, u16, u32 } from "../../util/bytes.ts";
+import { type Cacheable, type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import { crc32 } from "../../util/crc32.ts";
 import type { Prng } from "../../util/prng.ts";
-import { type Cacheable, type CodecCache, NO_CACHE } from "../rpc/codec-cache.ts";
 import { lzwCompress, lzwDecompress } from "./lzw.ts";
 import type { MemberUpdate } from "./members.ts";
 import { bytesAt, encodeMap, MsgpackReader, numberAt, textAt } from "./msgpack.ts";

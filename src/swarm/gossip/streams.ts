@@ -8,9 +8,9 @@ import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { connectTcp } from "../../host/socket.ts";
 import { concat, readUint, u32 } from "../../util/bytes.ts";
+import type { CodecCache } from "../../util/codec-cache.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Daemon } from "../process/daemon.ts";
-import type { CodecCache } from "../rpc/codec-cache.ts";
 import { TcpPipe } from "../rpc/tcp-pipe.ts";
 import {
   compress,

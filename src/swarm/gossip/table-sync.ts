@@ -5,10 +5,10 @@
 
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
+import type { CodecCache } from "../../util/codec-cache.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { Daemon } from "../process/daemon.ts";
-import type { CodecCache } from "../rpc/codec-cache.ts";
 import type { Attachments } from "./attachments.ts";
 import type { ClusterLog } from "./cluster-log.ts";
 import { type BulkSync, encodeBulkSync, encodeCompound } from "./db-messages.ts";

@@ -3,6 +3,7 @@
  * api/*.proto). The encodings are in `codec/`.
  */
 
+import type { TlsInfo } from "../../host/tls/certificate.ts";
 import type {
   Availability,
   EncryptionKey,
@@ -17,7 +18,6 @@ import type {
 import type { Message } from "../raft/messages.ts";
 import { type MessageKind, message, nothing } from "../rpc/protobuf.ts";
 import type { Method, Methods } from "../rpc/rpc.ts";
-import type { TlsInfo } from "../rpc/tls/certificate.ts";
 import { CONTROL_METHODS } from "./codec/control.ts";
 import * as codec from "./codec/dispatcher.ts";
 import * as membership from "./codec/membership.ts";

@@ -4,6 +4,7 @@
  */
 
 import type { Coroutine } from "../../host/process.ts";
+import type { TlsInfo } from "../../host/tls/certificate.ts";
 import type { ClusterSettings } from "../api/cluster-settings.ts";
 import type { DriverConfig } from "../api/container-settings.ts";
 import type { NetworkExtras } from "../api/network-extras.ts";
@@ -19,7 +20,6 @@ import type {
   TaskObject,
 } from "../api/objects.ts";
 import type { Method } from "../rpc/rpc.ts";
-import type { TlsInfo } from "../rpc/tls/certificate.ts";
 import { CONTROL_METHODS } from "./codec/control.ts";
 import type { FileService } from "./file-server.ts";
 

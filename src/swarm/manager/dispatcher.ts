@@ -6,6 +6,7 @@
 import { Timer } from "../../engine/sim/timer.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { after } from "../../host/timers.ts";
+import { pem } from "../../host/tls/certificate.ts";
 import type { Prng } from "../../util/prng.ts";
 import {
   type NodeObject,
@@ -19,7 +20,6 @@ import { RoutineTimer } from "../process/routine.ts";
 import { newId } from "../random/ids.ts";
 import type { SwarmRandom } from "../random/streams.ts";
 import type { ServerCall } from "../rpc/rpc.ts";
-import { pem } from "../rpc/tls/certificate.ts";
 import type {
   AssignmentsMessage,
   NodeDescription,

@@ -7,13 +7,13 @@
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { ResolveError, resolveHost } from "../../host/dns/resolver.ts";
 import type { Coroutine } from "../../host/process.ts";
+import { fromPem, pem } from "../../host/tls/certificate.ts";
+import type { TlsConfig } from "../../host/tls/connection.ts";
 import { SysError } from "../../util/errors.ts";
 import { dialText, lookupText } from "../errors/dial-errors.ts";
 import { RpcError } from "../errors/rpc-error.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { dialRpc } from "../rpc/secure-channel.ts";
-import { fromPem, pem } from "../rpc/tls/certificate.ts";
-import type { TlsConfig } from "../rpc/tls/connection.ts";
 import type { Cluster } from "./cluster.ts";
 
 const RETRY_NS = 10_000_000_000;

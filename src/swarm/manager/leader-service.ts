@@ -4,6 +4,8 @@
  * Join, manager/controlapi).
  */
 import type { Coroutine } from "../../host/process.ts";
+import { fromPem, issueCertificate, pem, requestedKey } from "../../host/tls/certificate.ts";
+import type { TlsConfig } from "../../host/tls/connection.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { NodeObject } from "../api/objects.ts";
@@ -14,8 +16,6 @@ import type { RaftId } from "../raft/messages.ts";
 import type { SwarmRandom } from "../random/streams.ts";
 import { callRpc, RpcServer, type ServerCall } from "../rpc/rpc.ts";
 import { dialRpc } from "../rpc/secure-channel.ts";
-import { fromPem, issueCertificate, pem, requestedKey } from "../rpc/tls/certificate.ts";
-import type { TlsConfig } from "../rpc/tls/connection.ts";
 import * as api from "./api.ts";
 import { wasRemoved } from "./authorization.ts";
 import type { Cluster } from "./cluster.ts";

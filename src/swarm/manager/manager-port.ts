@@ -11,12 +11,12 @@ import {
   listenTcp,
   setKeepAlive,
 } from "../../host/socket.ts";
+import type { TlsConfig } from "../../host/tls/connection.ts";
 import { type Errno, SysError, strerror } from "../../util/errors.ts";
 import type { Daemon } from "../process/daemon.ts";
 import type { RpcService } from "../rpc/rpc.ts";
 import { serveRpc } from "../rpc/secure-channel.ts";
 import type { TcpPipe } from "../rpc/tcp-pipe.ts";
-import type { TlsConfig } from "../rpc/tls/connection.ts";
 import { METHODS } from "./api.ts";
 
 export const MANAGER_PORT = 2377;

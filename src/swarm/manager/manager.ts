@@ -7,6 +7,7 @@
 import type { Sim } from "../../engine/sim/sim.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { type Coroutine, sleep } from "../../host/process.ts";
+import type { TlsConfig } from "../../host/tls/connection.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { ClusterObject } from "../api/objects.ts";
 import { RpcError } from "../errors/rpc-error.ts";
@@ -25,7 +26,6 @@ import {
   type RpcService,
   type ServerCall,
 } from "../rpc/rpc.ts";
-import type { TlsConfig } from "../rpc/tls/connection.ts";
 import { HEALTH, JOIN_RAFT, LEADER_METHODS, RAFT_MESSAGE, RESOLVE_ADDRESS } from "./api.ts";
 import { authorize } from "./authorization.ts";
 import { Cluster, type LeaderHost } from "./cluster.ts";

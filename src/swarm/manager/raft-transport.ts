@@ -7,6 +7,7 @@ import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { after } from "../../host/timers.ts";
+import type { TlsConfig } from "../../host/tls/connection.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import { callError } from "../errors/dial-errors.ts";
@@ -15,7 +16,6 @@ import type { Daemon } from "../process/daemon.ts";
 import type { Message, RaftId } from "../raft/messages.ts";
 import { callRpc, type RpcChannel } from "../rpc/rpc.ts";
 import { dialRpc, type Target } from "../rpc/secure-channel.ts";
-import type { TlsConfig } from "../rpc/tls/connection.ts";
 import { HEALTH, RAFT_MESSAGE, type RaftMember, RESOLVE_ADDRESS } from "./api.ts";
 
 /** Timeout for any message, including entries and snapshots. */

@@ -7,6 +7,7 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Coroutine } from "../../host/process.ts";
 import { connectTcp, GO_KEEP_ALIVE } from "../../host/socket.ts";
 import { after } from "../../host/timers.ts";
+import { type TlsConfig, TlsConnection } from "../../host/tls/connection.ts";
 import { SysError } from "../../util/errors.ts";
 import { RpcError } from "../errors/rpc-error.ts";
 import type { Daemon } from "../process/daemon.ts";
@@ -22,7 +23,6 @@ import type {
   RpcService,
 } from "./rpc.ts";
 import { TcpPipe } from "./tcp-pipe.ts";
-import { type TlsConfig, TlsConnection } from "./tls/connection.ts";
 
 /**
  * Delay for HTTP/2 acknowledgements. In captures of real nodes they are this late and share a packet with the

@@ -5,6 +5,8 @@
 
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import { type Coroutine, sleep } from "../../../host/process.ts";
+import { validity } from "../../../host/tls/certificate.ts";
+import type { TlsConfig } from "../../../host/tls/connection.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { Prng } from "../../../util/prng.ts";
 import { type ManagerPeer, sessionError } from "../../agent/session-log.ts";
@@ -12,8 +14,6 @@ import type { Role } from "../../api/objects.ts";
 import { RpcError } from "../../errors/rpc-error.ts";
 import type { Daemon } from "../../process/daemon.ts";
 import type { RpcChannel } from "../../rpc/rpc.ts";
-import { validity } from "../../rpc/tls/certificate.ts";
-import type { TlsConfig } from "../../rpc/tls/connection.ts";
 import { type Certificate, issue, withRetries } from "./join.ts";
 
 /** Delay before a forced renewal, because the managers may not have applied the role change yet. */

@@ -5,6 +5,15 @@
 
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { type Coroutine, sleep } from "../../../host/process.ts";
+import {
+  allFromPem,
+  type Credentials,
+  certificateRequest,
+  fromPem,
+  pem,
+} from "../../../host/tls/certificate.ts";
+import type { TlsConfig } from "../../../host/tls/connection.ts";
+import { newKeyPair } from "../../../host/tls/keys.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { Availability, Role } from "../../api/objects.ts";
 import { fingerprint, matchesDigest } from "../../api/root-digest.ts";
@@ -15,9 +24,6 @@ import { CERTIFICATE_STATUS, GET_ROOT_CA, ISSUE_CERTIFICATE, UNLOCK_KEY } from "
 import type { Daemon } from "../../process/daemon.ts";
 import { callRpc, type RpcChannel } from "../../rpc/rpc.ts";
 import { dialRpc, type Target } from "../../rpc/secure-channel.ts";
-import { allFromPem, type Credentials, certificateRequest, fromPem, pem } from "../../rpc/tls/certificate.ts";
-import type { TlsConfig } from "../../rpc/tls/connection.ts";
-import { newKeyPair } from "../../rpc/tls/keys.ts";
 
 const TRIES = 5;
 const CALL_TIMEOUT_NS = 5_000_000_000;

@@ -5,6 +5,9 @@
 
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { type Coroutine, KilledError, type Process, sleep } from "../../../host/process.ts";
+import { issueCertificate } from "../../../host/tls/certificate.ts";
+import type { TlsConfig } from "../../../host/tls/connection.ts";
+import { newKeyPair } from "../../../host/tls/keys.ts";
 import type { Prng } from "../../../util/prng.ts";
 import type { Availability, Role } from "../../api/objects.ts";
 import { DockerError } from "../../errors/docker-error.ts";
@@ -19,9 +22,6 @@ import { swarmConflict } from "../../process/daemon-config.ts";
 import { newId } from "../../random/ids.ts";
 import { SwarmRandom } from "../../random/streams.ts";
 import type { ClientCall, LocalChannel, Reply } from "../../rpc/rpc.ts";
-import { issueCertificate } from "../../rpc/tls/certificate.ts";
-import type { TlsConfig } from "../../rpc/tls/connection.ts";
-import { newKeyPair } from "../../rpc/tls/keys.ts";
 import { clearSwarmNetworks } from "../container/standalone-container.ts";
 import { runWithDeadline } from "../deadline.ts";
 import type { Dockerd } from "../dockerd.ts";

@@ -6,6 +6,8 @@
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import type { Coroutine } from "../../../host/process.ts";
+import { fromPem, pem, tlsInfo } from "../../../host/tls/certificate.ts";
+import type { TlsConfig } from "../../../host/tls/connection.ts";
 import { SysError } from "../../../util/errors.ts";
 import { Remotes } from "../../agent/remotes.ts";
 import { DispatcherSession, type SessionHost } from "../../agent/session.ts";
@@ -32,8 +34,6 @@ import type { Daemon } from "../../process/daemon.ts";
 import { bootstrapStorage, emptyStorage, type RaftId } from "../../raft/messages.ts";
 import { type Identity, LocalChannel, type RpcChannel } from "../../rpc/rpc.ts";
 import { dialRpc } from "../../rpc/secure-channel.ts";
-import { fromPem, pem, tlsInfo } from "../../rpc/tls/certificate.ts";
-import type { TlsConfig } from "../../rpc/tls/connection.ts";
 import type { Dockerd } from "../dockerd.ts";
 import { Agent } from "../executor/agent.ts";
 import type { SwarmFabric } from "../fabric.ts";

@@ -6,11 +6,11 @@
 import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import type { Machine } from "../../../host/machine.ts";
+import { allFromPem, isReadable, readCertificate, validity } from "../../../host/tls/certificate.ts";
+import { p256Certificate, parsePrivateKey, parseUserRoot } from "../../../host/tls/given-root.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import type { RaftDisk } from "../../manager/manager.ts";
-import { allFromPem, isReadable, readCertificate, validity } from "../../rpc/tls/certificate.ts";
-import { p256Certificate, parsePrivateKey, parseUserRoot } from "../../rpc/tls/given-root.ts";
-import { decrypted, isEncrypted } from "../../rpc/tls/key-file.ts";
+import { decrypted, isEncrypted } from "../../rpc/key-file.ts";
 import type { Certificate } from "../cluster/join.ts";
 import {
   CERTIFICATE,

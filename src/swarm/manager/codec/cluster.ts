@@ -2,6 +2,8 @@
  * Codecs for the cluster object, secrets and configs (swarmkit api/objects.proto Cluster, Secret, Config).
  */
 
+import { type Credentials, fromPem, pem } from "../../../host/tls/certificate.ts";
+import { keyText, parseStoredRoot } from "../../../host/tls/given-root.ts";
 import type { ClusterSettings, ExternalAuthority } from "../../api/cluster-settings.ts";
 import type { DriverConfig } from "../../api/container-settings.ts";
 import { cidr, driver, duration, encryptionKey, META } from "../../api/kinds.ts";
@@ -21,8 +23,6 @@ import {
   text,
   uint,
 } from "../../rpc/protobuf.ts";
-import { type Credentials, fromPem, pem } from "../../rpc/tls/certificate.ts";
-import { keyText, parseStoredRoot } from "../../rpc/tls/given-root.ts";
 
 /** A root CA's key and certificate, as PEM. */
 interface RootOnWire {

@@ -2,6 +2,8 @@
  * Codecs for nodes, which embed the networks of their load balancer addresses (swarmkit api/objects.proto
  * Node).
  */
+
+import { fromPem, type TlsInfo } from "../../../host/tls/certificate.ts";
 import { toBase64 } from "../../../util/base64.ts";
 import { address, META, role } from "../../api/kinds.ts";
 import type { EngineDescription, ManagerStatus, NodeObject } from "../../api/objects.ts";
@@ -23,7 +25,6 @@ import {
   uint,
   uint64,
 } from "../../rpc/protobuf.ts";
-import { fromPem, type TlsInfo } from "../../rpc/tls/certificate.ts";
 import {
   type AttachmentOnWire,
   attachment,

@@ -4,9 +4,9 @@
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Coroutine, sleep } from "../../../host/process.ts";
+import { p256Certificate } from "../../../host/tls/given-root.ts";
 import type { NodeObject } from "../../../swarm/api/objects.ts";
 import type { RootInfo } from "../../../swarm/manager/control-api.ts";
-import { p256Certificate } from "../../../swarm/rpc/tls/given-root.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import type { ToolOutput } from "../../command/tool.ts";

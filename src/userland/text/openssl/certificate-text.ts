@@ -3,8 +3,8 @@
  * of Swarm certificates.
  */
 import { formatSyslog, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
-import { EC_P256, ECDSA_SHA256, validity } from "../../../swarm/rpc/tls/certificate.ts";
-import { context, type DerValue, derValues, implicit, objectIdText } from "../../../swarm/rpc/tls/der.ts";
+import { EC_P256, ECDSA_SHA256, validity } from "../../../host/tls/certificate.ts";
+import { context, type DerValue, derValues, implicit, objectIdText } from "../../../host/tls/der.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { utf8Decode } from "../../../util/utf8.ts";
 

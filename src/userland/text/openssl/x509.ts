@@ -5,7 +5,7 @@
 import { sha1 } from "@noble/hashes/legacy.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { EPOCH_SECONDS } from "../../../engine/sim/wall-clock.ts";
-import { allFromPem, pem, validity } from "../../../swarm/rpc/tls/certificate.ts";
+import { allFromPem, pem, validity } from "../../../host/tls/certificate.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
 import { output, type Utility, type UtilityContext } from "../utility.ts";

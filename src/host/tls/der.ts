@@ -1,5 +1,5 @@
 /** The subset of DER encoding and decoding that certificates need (X.690). */
-import type { Part } from "../../../util/bytes.ts";
+import type { Part } from "../../util/bytes.ts";
 
 export const SEQUENCE = 0x30;
 export const SET = 0x31;

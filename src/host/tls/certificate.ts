@@ -10,12 +10,12 @@ import {
   formatRfc3339,
   wallTimeAt,
   wallTimeOf,
-} from "../../../engine/sim/wall-clock.ts";
-import { fromBase64, toBase64 } from "../../../util/base64.ts";
-import { concat, type Part } from "../../../util/bytes.ts";
-import type { Prng } from "../../../util/prng.ts";
-import { utf8Decode, utf8Encode } from "../../../util/utf8.ts";
-import { type Cacheable, type CodecCache, NO_CACHE } from "../codec-cache.ts";
+} from "../../engine/sim/wall-clock.ts";
+import { fromBase64, toBase64 } from "../../util/base64.ts";
+import { concat, type Part } from "../../util/bytes.ts";
+import { type Cacheable, type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
+import type { Prng } from "../../util/prng.ts";
+import { utf8Decode, utf8Encode } from "../../util/utf8.ts";
 import {
   BOOLEAN,
   bitString,

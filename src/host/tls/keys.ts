@@ -5,9 +5,9 @@
 
 import { p256 } from "@noble/curves/nist.js";
 import { createHmacDrbg } from "@noble/curves/utils.js";
-import { concat } from "../../../util/bytes.ts";
-import type { Prng } from "../../../util/prng.ts";
-import { type Cacheable, NO_CACHE } from "../codec-cache.ts";
+import { concat } from "../../util/bytes.ts";
+import { type Cacheable, NO_CACHE } from "../../util/codec-cache.ts";
+import type { Prng } from "../../util/prng.ts";
 import { der, integer, SEQUENCE } from "./der.ts";
 import { bytesOf, inverse, numberOf } from "./numbers.ts";
 import { primitives, type Share } from "./primitives.ts";

@@ -3,7 +3,7 @@
  * identical bytes: gossip is relayed, and both ends of a TLS connection derive the same secrets. Every lookup
  * needs the complete input, so a node cannot learn anything from the cache that it could not compute itself.
  */
-import { ByteMemo } from "../../util/byte-memo.ts";
+import { ByteMemo } from "./byte-memo.ts";
 
 /** A pure function of bytes. Neither its input nor its result may be modified afterwards. */
 export interface Cacheable<T> {

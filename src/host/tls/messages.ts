@@ -1,6 +1,6 @@
 /** TLS 1.3 handshake messages as Go's crypto/tls encodes them between swarm nodes (RFC 8446, section 4). */
-import { concat, type Part, readUint, u16 } from "../../../util/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../../util/utf8.ts";
+import { concat, type Part, readUint, u16 } from "../../util/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../util/utf8.ts";
 
 export const CLIENT_HELLO = 1;
 export const SERVER_HELLO = 2;

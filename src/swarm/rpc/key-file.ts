@@ -5,12 +5,21 @@
 import { cbc } from "@noble/ciphers/aes.js";
 import { sha1 } from "@noble/hashes/legacy.js";
 import { pbkdf2 } from "@noble/hashes/pbkdf2.js";
-import { concat, u16 } from "../../../util/bytes.ts";
-import { type Cacheable, NO_CACHE } from "../codec-cache.ts";
-import { EC_P256, fromPem, pem } from "./certificate.ts";
-import { bitString, context, der, INTEGER, OCTET_STRING, objectId, SEQUENCE, valueAt } from "./der.ts";
-import type { KeyPair } from "./keys.ts";
-import { primitives } from "./primitives.ts";
+import { EC_P256, fromPem, pem } from "../../host/tls/certificate.ts";
+import {
+  bitString,
+  context,
+  der,
+  INTEGER,
+  OCTET_STRING,
+  objectId,
+  SEQUENCE,
+  valueAt,
+} from "../../host/tls/der.ts";
+import type { KeyPair } from "../../host/tls/keys.ts";
+import { primitives } from "../../host/tls/primitives.ts";
+import { concat, u16 } from "../../util/bytes.ts";
+import { type Cacheable, NO_CACHE } from "../../util/codec-cache.ts";
 
 const PLAIN = "PRIVATE KEY";
 const ENCRYPTED = "ENCRYPTED PRIVATE KEY";

@@ -3,9 +3,9 @@
  * client verifies the server's certificate if it knows the root. The server requests a client certificate but
  * does not require one.
  */
-import { concat, readUint, u16 } from "../../../util/bytes.ts";
-import type { Prng } from "../../../util/prng.ts";
-import { type CodecCache, NO_CACHE } from "../codec-cache.ts";
+import { concat, readUint, u16 } from "../../util/bytes.ts";
+import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
+import type { Prng } from "../../util/prng.ts";
 import {
   type Certificate,
   type Credentials,

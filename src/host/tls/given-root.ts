@@ -1,5 +1,5 @@
 /** Reads and writes a root certificate and its key in OpenSSL's PEM formats (RFC 5280, 5915, 5958). */
-import { concat } from "../../../util/bytes.ts";
+import { concat } from "../../util/bytes.ts";
 import { allFromPem, type Credentials, EC_P256, fromPem, P256, pem } from "./certificate.ts";
 import { bitString, context, der, INTEGER, OCTET_STRING, SEQUENCE, valueAt } from "./der.ts";
 import { type KeyPair, keyPairOf } from "./keys.ts";

@@ -1,10 +1,10 @@
 /** The TLS 1.3 key schedule for SHA-256 and AES-128-GCM (RFC 8446, section 7). */
 
-import type { AeadCipher } from "../../../engine/xfrm/aead.ts";
-import { aesGcm } from "../../../engine/xfrm/aes-gcm.ts";
-import { concat } from "../../../util/bytes.ts";
-import { utf8Encode } from "../../../util/utf8.ts";
-import type { Cacheable, CodecCache } from "../codec-cache.ts";
+import type { AeadCipher } from "../../engine/xfrm/aead.ts";
+import { aesGcm } from "../../engine/xfrm/aes-gcm.ts";
+import { concat } from "../../util/bytes.ts";
+import type { Cacheable, CodecCache } from "../../util/codec-cache.ts";
+import { utf8Encode } from "../../util/utf8.ts";
 import { primitives } from "./primitives.ts";
 
 const HASH_BYTES = 32;
