@@ -15,6 +15,7 @@ import { FileSystem } from "./fs/file-system.ts";
 import { Journal } from "./journal.ts";
 import { MachinePins } from "./machine-pins.ts";
 import { Process, type Program } from "./process.ts";
+import { Pki } from "./tls/pki.ts";
 
 /** Version-dependent output of programs, such as `uname -r` and the user agent of curl. */
 export interface ProgramVersions {
@@ -50,6 +51,8 @@ export class Machine {
   isFrozen = false;
   readonly processes: Process[] = [];
   readonly cpu: Cpu;
+  /** The CA and the secrets of HTTPS, which the machines of a lab share. */
+  readonly pki: Pki;
   /** The name servers (int32) in the host's /etc/resolv.conf. */
   nameservers: number[] = [];
   /** The default entries of /etc/hosts: the addresses (int32) of other machines, by name. */
@@ -70,7 +73,8 @@ export class Machine {
   /** Number of namespace inodes assigned so far. */
   netnsInodeCount = 0;
 
-  constructor(name: string, kernel: Kernel) {
+  constructor(name: string, kernel: Kernel, pki = new Pki(kernel.sim, kernel.prng.stream("pki"))) {
+    this.pki = pki;
     this.name = name;
     this.kernel = kernel;
     this.cpu = new Cpu(kernel.sim, kernel.owner);

@@ -67,6 +67,19 @@ export interface ConnectOptions {
   readonly usesPins?: boolean;
 }
 
+/** A protocol between TCP and the program, such as TLS (TCP_ULP). */
+export interface UpperLayer {
+  /** Returns the bytes that carry `data` over TCP. */
+  encode(data: Uint8Array): Uint8Array;
+  /** Behave like `tcpPoll` and `tcpRecvmsg`. */
+  poll(): boolean;
+  read(max: number): Uint8Array | null;
+  /** Called before the program shuts the socket down or closes it. */
+  end(): void;
+}
+
+export const upperLayers = new WeakMap<object, UpperLayer>();
+
 /** The listen backlog of Go servers, which is net.core.somaxconn (net/sock_linux.go). */
 export const GO_BACKLOG = 4096;
 /** Go's default for dialed and accepted connections (net/dial.go defaultTCPKeepAlive). */
@@ -181,8 +194,9 @@ export function* acceptTcp(
   }
 }
 
-/** Sends all of `data`. Throws EPIPE, ECONNRESET or ETIMEDOUT. */
-export function* sendTcp(sk: TcpSock, data: Uint8Array): Coroutine<void> {
+/** Sends all of `text`. Throws EPIPE, ECONNRESET or ETIMEDOUT. */
+export function* sendTcp(sk: TcpSock, text: Uint8Array): Coroutine<void> {
+  const data = upperLayers.get(sk)?.encode(text) ?? text;
   let sent = 0;
   while (sent < data.length) {
     const count = tcpSendmsg(sk, data, sent);
@@ -204,8 +218,9 @@ export function recvTcp(
 export function* recvTcp(sk: TcpSock, max = 65536, timeoutNs?: number): Coroutine<Uint8Array | null> {
   const { sim } = sk.ns.kernel;
   const deadline = timeoutNs === undefined ? undefined : sim.now + timeoutNs;
+  const layer = upperLayers.get(sk);
   for (;;) {
-    const data = tcpRecvmsg(sk, max);
+    const data = layer === undefined ? tcpRecvmsg(sk, max) : layer.read(max);
     if (data !== null) return data;
     const left = deadline === undefined ? undefined : deadline - sim.now;
     if (left !== undefined && left <= 0) return null;
@@ -215,12 +230,13 @@ export function* recvTcp(sk: TcpSock, max = 65536, timeoutNs?: number): Coroutin
 
 /** Shuts down the sending direction (SHUT_WR). */
 export function shutdownTcp(sk: TcpSock): void {
+  upperLayers.get(sk)?.end();
   tcpShutdown(sk, SEND_SHUTDOWN);
 }
 
 /** Reports whether a read would return without blocking. */
 export function readableTcp(sk: TcpSock): boolean {
-  return tcpPoll(sk);
+  return upperLayers.get(sk)?.poll() ?? tcpPoll(sk);
 }
 
 /** Reports whether the peer has sent a FIN or the connection has failed, even if data is unread (POLLRDHUP). */
@@ -235,6 +251,7 @@ export function isConnected(sk: TcpSock): boolean {
 
 /** Closes a socket of the process. */
 export function closeSocket(process: Process, sk: TcpSock | UdpSock | RawSock): void {
+  upperLayers.get(sk)?.end();
   closeFd(process, sk);
 }
 

@@ -22,6 +22,9 @@ import {
   setKeepAlive,
   shutdownTcp,
 } from "./socket.ts";
+import { acceptTls, readGreeting, startsWithTls } from "./tls/server.ts";
+import { labCertificate } from "./tls/server-certificate.ts";
+import { HTTP_1_1, tlsOf } from "./tls/session.ts";
 import { udpEcho } from "./udp-echo.ts";
 
 /** The log record of a request. */
@@ -119,6 +122,9 @@ function* serve(process: Process, sk: TcpSock, options: WhoamiOptions): Coroutin
       const data = yield* recvTcp(sk, REQUEST_MAX - request.length);
       if (data.length === 0) return 0;
       request += asciiText(data);
+      if (!startsWithTls(request) || tlsOf(sk) !== null) continue;
+      if (!(yield* answerHello(process, sk, request))) return 0;
+      request = "";
     }
     const size = numberAfter(request, "/data?size=");
     const delay = numberAfter(request, "/wait?s=");
@@ -144,6 +150,24 @@ function* serve(process: Process, sk: TcpSock, options: WhoamiOptions): Coroutin
     closeSocket(process, sk);
   }
   return 0;
+}
+
+/** The ports on which the image that this server stands in for would speak TLS. */
+const TLS_PORTS: readonly number[] = [443, 8443, 9443];
+
+/** Completes a TLS handshake on those ports. On others, it answers as a plain HTTP server does, and returns false. */
+function* answerHello(process: Process, sk: TcpSock, received: string): Coroutine<boolean> {
+  const { machine } = process;
+  if (!TLS_PORTS.includes(sk.sport)) {
+    yield* sendTcp(sk, asciiBytes("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"));
+    return false;
+  }
+  machine.kernel.noteNotModelled(
+    `the TLS settings of the server on port ${sk.sport}`,
+    "it accepts TLS with a certificate from the lab's CA",
+  );
+  yield* acceptTls(process, sk, yield* readGreeting(sk, received), labCertificate(machine, []), HTTP_1_1);
+  return true;
 }
 
 function numberAfter(text: string, mark: string): number {

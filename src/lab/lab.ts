@@ -19,6 +19,7 @@ import type { FileSystem } from "../host/fs/file-system.ts";
 import { Machine, type ProgramVersions } from "../host/machine.ts";
 import { type MachinePinLists, MachinePins } from "../host/machine-pins.ts";
 import type { Process } from "../host/process.ts";
+import { Pki } from "../host/tls/pki.ts";
 import { type Errno, InvariantError, SysError, strerror, UsageError } from "../util/errors.ts";
 import { Pinned, type PinnedPart } from "../util/pinned.ts";
 import { type ImportSpec, importMachine } from "./import/import-machine.ts";
@@ -152,6 +153,7 @@ function hostsOf(
 }
 
 export class Lab extends EmulatedNetwork {
+  readonly pki = new Pki(this.sim, this.prng.stream("pki"));
   readonly spec: LabSpec;
   readonly machines = new Map<string, Machine>();
   /** The NAT gateways, by machine name. */
@@ -214,6 +216,7 @@ export class Lab extends EmulatedNetwork {
   override tlsKeyLog(fromNs: number, untilNs: number): string {
     return this.orchestrators.all
       .map(({ captures }) => captures?.tlsKeyLog?.(fromNs, untilNs) ?? "")
+      .concat(this.pki.secrets.tlsBetween(fromNs, untilNs))
       .join("");
   }
 
@@ -273,7 +276,7 @@ export class Lab extends EmulatedNetwork {
 
   private build(spec: MachineSpec): Machine {
     const uptimeNs = this.pins.nodes?.[spec.name]?.uptimeNs;
-    const machine = new Machine(spec.name, this.addKernel(spec.name, uptimeNs));
+    const machine = new Machine(spec.name, this.addKernel(spec.name, uptimeNs), this.pki);
     machine.pins = new MachinePins(this.pins, spec.name);
     if (uptimeNs !== undefined) machine.kernel.upSinceNs = machine.kernel.wheel.bootedNs;
     if (this.spec.profile !== undefined) machine.versions = this.spec.profile.programs;

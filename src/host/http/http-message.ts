@@ -4,6 +4,9 @@ import type { Framing } from "./body-decoder.ts";
 /** The status after which a connection carries another protocol. */
 export const SWITCHING_PROTOCOLS = 101;
 
+export const DEFAULT_PORTS = { http: 80, https: 443 } as const;
+export type Scheme = keyof typeof DEFAULT_PORTS;
+
 export type Header = readonly [name: string, value: string];
 
 export interface HttpHead {

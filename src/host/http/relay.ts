@@ -2,7 +2,7 @@
 import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { type Coroutine, waitFor } from "../process.ts";
-import { readableTcp, recvTcp, shutdownTcp } from "../socket.ts";
+import { readableTcp, recvTcp, shutdownTcp, upperLayers } from "../socket.ts";
 
 export type Side = "client" | "server";
 
@@ -23,8 +23,9 @@ export const untilFirstFin = (idleNs: number | undefined): RelayOptions => ({
   idleNs: (_, isHalfClosed) => (isHalfClosed ? 0 : idleNs),
 });
 
-/** Sends all of `data`. Returns false if the socket accepts nothing for `idleNs`. Throws SysError. */
-export function* sendWithin(sk: TcpSock, data: Uint8Array, idleNs: number | undefined): Coroutine<boolean> {
+/** Sends all of `text`. Returns false if the socket accepts nothing for `idleNs`. Throws SysError. */
+export function* sendWithin(sk: TcpSock, text: Uint8Array, idleNs: number | undefined): Coroutine<boolean> {
+  const data = upperLayers.get(sk)?.encode(text) ?? text;
   for (let sent = 0; sent < data.length; ) {
     const count = tcpSendmsg(sk, data, sent);
     sent += count;

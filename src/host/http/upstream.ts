@@ -7,7 +7,9 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import { SysError } from "../../util/errors.ts";
 import { asciiBytes } from "../ascii.ts";
 import type { Coroutine, Process } from "../process.ts";
-import { type ConnectOptions, closeSocket, connectTcp, hasPeerClosed, sendTcp } from "../socket.ts";
+import { type ConnectOptions, closeSocket, hasPeerClosed, sendTcp } from "../socket.ts";
+import { connectStream, type TlsOptions } from "../tls/client.ts";
+import { TlsError } from "../tls/session.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
 import {
   type Header,
@@ -38,11 +40,14 @@ export interface UpstreamReply {
 export class UpstreamError extends Error {
   readonly stage: "connect" | "answer";
   readonly reason: SysError["code"] | ReadFailure;
-  constructor(stage: UpstreamError["stage"], reason: UpstreamError["reason"]) {
+  /** Set if the TLS handshake has failed. */
+  readonly tls: TlsError | null;
+  constructor(stage: UpstreamError["stage"], reason: UpstreamError["reason"], tls: TlsError | null = null) {
     super(`${stage}: ${reason}`);
     this.name = "UpstreamError";
     this.stage = stage;
     this.reason = reason;
+    this.tls = tls;
   }
 
   get isTimeout(): boolean {
@@ -64,6 +69,8 @@ export interface UpstreamOptions {
 export interface UpstreamRequest {
   readonly addr: number;
   readonly port: number;
+  /** Undefined for plain HTTP. */
+  readonly tls?: TlsOptions | undefined;
   /** The head and the body. */
   readonly text: string;
   /** If true, the request is sent again when a reused connection turns out to be dead. */
@@ -74,7 +81,8 @@ export interface UpstreamRequest {
 
 const NO_HEAD: HttpHead = { startLine: ["HTTP/0.9", "200", ""], headers: [] };
 
-const poolKey = ({ addr, port }: UpstreamRequest): string => `${formatIp4(addr)}:${port}`;
+const poolKey = ({ addr, port, tls }: UpstreamRequest): string =>
+  `${formatIp4(addr)}:${port} ${tls?.host} ${tls?.verifies}`;
 
 /** Sends a request and reads the response head. The caller must release the reply. Throws UpstreamError. */
 export function* requestUpstream(
@@ -95,14 +103,18 @@ export function* requestUpstream(
 
 function* connect(
   process: Process,
-  { addr, port, client }: UpstreamRequest,
+  { addr, port, tls, client }: UpstreamRequest,
   options: UpstreamOptions,
 ): Coroutine<TcpSock> {
   try {
-    return yield* connectTcp(process, addr, port, options.connect);
+    return yield* connectStream(process, addr, port, { ...options.connect, tls });
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
-    throw new UpstreamError("connect", hasPeerClosed(client) ? "interrupted" : error.code);
+    throw new UpstreamError(
+      "connect",
+      hasPeerClosed(client) ? "interrupted" : error.code,
+      error instanceof TlsError ? error : null,
+    );
   }
 }
 

@@ -11,8 +11,9 @@ import {
   wallTimeAt,
   wallTimeOf,
 } from "../../engine/sim/wall-clock.ts";
+import { parseIp4 } from "../../engine/wire/address.ts";
 import { fromBase64, toBase64 } from "../../util/base64.ts";
-import { concat, type Part } from "../../util/bytes.ts";
+import { concat, type Part, u32 } from "../../util/bytes.ts";
 import { type Cacheable, type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
 import { utf8Decode, utf8Encode } from "../../util/utf8.ts";
@@ -32,6 +33,7 @@ import {
   SEQUENCE,
   SET,
   UTC_TIME,
+  UTF8_STRING,
 } from "./der.ts";
 import { type KeyPair, newKeyPair, randomBytes, sign, verify } from "./keys.ts";
 
@@ -65,9 +67,12 @@ export interface Credentials {
 }
 
 const attribute = (name: keyof typeof NAMES, value: string): Part =>
-  der(SET, der(SEQUENCE, NAMES[name], der(PRINTABLE_STRING, utf8Encode(value))));
+  der(
+    SET,
+    der(SEQUENCE, NAMES[name], der(/[*_]/.test(value) ? UTF8_STRING : PRINTABLE_STRING, utf8Encode(value))),
+  );
 
-function nameOf({ organization, unit, name }: Subject): Part {
+export function nameOf({ organization, unit, name }: Subject): Part {
   const parts = [
     ...(organization === "" ? [] : [attribute("O", organization)]),
     ...(unit === "" ? [] : [attribute("OU", unit)]),
@@ -91,38 +96,43 @@ function secondsOf({ tag, body }: DerValue): number {
   return daysFromCivil(century * 100 + year, month, day) * 86400 + hour * HOUR_SECONDS + minute * 60 + second;
 }
 
-const extension = (name: Uint8Array, critical: boolean, value: Part): Part =>
+export const extension = (name: Uint8Array, critical: boolean, value: Part): Part =>
   der(SEQUENCE, name, critical ? TRUE : [], der(OCTET_STRING, value));
 
 const KEY_USAGE = id("2.5.29.15");
 const CONSTRAINTS = id("2.5.29.19");
-const ALT_NAME = id("2.5.29.17");
+export const ALT_NAME = id("2.5.29.17");
 const EXTENDED_USAGE = id("2.5.29.37");
-const SUBJECT_KEY = id("2.5.29.14");
-const AUTHORITY_KEY = id("2.5.29.35");
+export const SUBJECT_KEY = id("2.5.29.14");
+export const AUTHORITY_KEY = id("2.5.29.35");
 const AUTHENTICATION = der(SEQUENCE, id("1.3.6.1.5.5.7.3.1"), id("1.3.6.1.5.5.7.3.2"));
 
 const bits = (unused: number, byte: number): Part => der(3, unused, byte);
 /** Returns the subject key identifier, which is the SHA-1 of the public key (RFC 5280, section 4.2.1.2). */
 const subjectKey = (point: Uint8Array): Part => extension(SUBJECT_KEY, false, der(OCTET_STRING, sha1(point)));
-const authorityKey = (point: Uint8Array): Part =>
+export const authorityKey = (point: Uint8Array): Part =>
   extension(AUTHORITY_KEY, false, der(SEQUENCE, der(implicit(0), sha1(point))));
 
-const rootExtensions = (point: Uint8Array): Part[] => [
+export const rootExtensions = (point: Uint8Array): Part[] => [
   extension(KEY_USAGE, true, bits(1, 0x06)),
   extension(CONSTRAINTS, true, der(SEQUENCE, TRUE)),
   subjectKey(point),
 ];
 
-function leafExtensions({ unit, name }: Subject, point: Uint8Array, issuer: KeyPair): Part[] {
-  const names = [unit, name, ...(unit === "swarm-manager" ? ["swarm-ca"] : [])];
+function altName(name: string): Part {
+  const addr = parseIp4(name);
+  return addr === null ? der(implicit(2), utf8Encode(name)) : der(implicit(7), u32(addr));
+}
+
+/** `names` are host names or IPv4 addresses. */
+export function leafExtensions(names: readonly string[], point: Uint8Array, issuer: KeyPair): Part[] {
   return [
     extension(KEY_USAGE, true, bits(5, 0xa0)),
     extension(EXTENDED_USAGE, false, AUTHENTICATION),
     extension(CONSTRAINTS, true, der(SEQUENCE)),
     subjectKey(point),
     authorityKey(issuer.public),
-    extension(ALT_NAME, false, der(SEQUENCE, ...names.map((one) => der(implicit(2), utf8Encode(one))))),
+    extension(ALT_NAME, false, der(SEQUENCE, ...names.map(altName))),
   ];
 }
 
@@ -145,7 +155,7 @@ function signed(text: Part, key: KeyPair, cache: CodecCache): Uint8Array {
   return concat([der(SEQUENCE, body, ECDSA_SHA256, bitString(sign(body, key, cache)))]);
 }
 
-function issue(content: Content, issuer: KeyPair, prng: Prng, cache = NO_CACHE): Uint8Array {
+export function issue(content: Content, issuer: KeyPair, prng: Prng, cache = NO_CACHE): Uint8Array {
   const { subject, publicKey, from, until, extensions } = content;
   const randomSerial = randomBytes(prng, SERIAL_BYTES).map((byte, i) => (i === 0 ? (byte & 0x7f) | 1 : byte));
   const body = der(
@@ -220,7 +230,8 @@ export function issueCertificate(
   const now = Math.floor(nowNs / 1e9);
   const times = { from: now - BACKDATE_NS / 1e9, until: now + Math.floor(expiryNs / 1e9) };
   const names = { issuer: subjectOf(root.certificate).name, subject: nameOf(subject) };
-  const extensions = leafExtensions(subject, publicKey, root.key);
+  const hosts = [subject.unit, subject.name, ...(subject.unit === "swarm-manager" ? ["swarm-ca"] : [])];
+  const extensions = leafExtensions(hosts, publicKey, root.key);
   return issue({ ...names, publicKey, ...times, extensions }, root.key, prng, cache);
 }
 
@@ -342,7 +353,7 @@ export function validity(certificate: Uint8Array): { readonly fromNs: number; re
 }
 
 /** Decodes notBefore and notAfter to virtual ns. */
-function parseValidity(times: Uint8Array): number[] {
+export function parseValidity(times: Uint8Array): number[] {
   return derValues(times).map((value) => (secondsOf(value) - EPOCH_SECONDS) * 1e9);
 }
 

@@ -1,7 +1,7 @@
 /**
- * One endpoint of a TLS 1.3 connection between swarm nodes (RFC 8446), as a state machine without I/O. The
- * client verifies the server's certificate if it knows the root. The server requests a client certificate but
- * does not require one.
+ * One endpoint of a TLS 1.3 connection (RFC 8446), as a state machine without I/O. Between swarm nodes, the client
+ * verifies the server's certificate if it knows the root, and the server requests a client certificate but does not
+ * require one. `TlsConfig.web` selects the behaviour of HTTPS instead.
  */
 import { concat, readUint, u16 } from "../../util/bytes.ts";
 import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
@@ -28,9 +28,9 @@ import { primitives, type Share } from "./primitives.ts";
 
 const CHANGE_CIPHER_SPEC = 20;
 const ALERT = 21;
-const HANDSHAKE = 22;
+export const HANDSHAKE = 22;
 const APPLICATION = 23;
-const HEADER_BYTES = 5;
+export const HEADER_BYTES = 5;
 const RANDOM_BYTES = 32;
 const MAX_RECORD_BYTES = 16384;
 /**
@@ -41,7 +41,44 @@ const BOOST_BYTES = 128 * 1024;
 const EMPTY = new Uint8Array(0);
 const CCS_BODY = Uint8Array.of(1);
 const CLOSE_NOTIFY = Uint8Array.of(1, 0);
-const BAD_CERTIFICATE = Uint8Array.of(2, 42);
+const FATAL = 2;
+
+/** Alert descriptions (RFC 8446, section 6). */
+export const ALERTS = {
+  closeNotify: 0,
+  handshakeFailure: 40,
+  badCertificate: 42,
+  certificateExpired: 45,
+  unknownCa: 48,
+  protocolVersion: 70,
+  unrecognizedName: 112,
+  certificateRequired: 116,
+} as const;
+
+/** Returns the record of a fatal alert that answers a ClientHello. */
+export const alertRecord = (description: number): Uint8Array =>
+  record(ALERT, Uint8Array.of(FATAL, description));
+
+/** The messages that may follow each message of the peer. */
+const SUCCESSORS: Readonly<Record<number, readonly number[]>> = {
+  [messages.CLIENT_HELLO]: [messages.CERTIFICATE, messages.FINISHED],
+  [messages.SERVER_HELLO]: [messages.EXTENSIONS_TYPE],
+  [messages.EXTENSIONS_TYPE]: [messages.REQUEST_TYPE, messages.CERTIFICATE],
+  [messages.REQUEST_TYPE]: [messages.CERTIFICATE],
+  [messages.CERTIFICATE]: [messages.CERTIFICATE_VERIFY, messages.FINISHED],
+  [messages.CERTIFICATE_VERIFY]: [messages.FINISHED],
+};
+
+/** An endpoint of HTTPS: only the server has a certificate, and close_notify ends only one direction. */
+export interface WebEndpoint {
+  readonly share: Share;
+  /** The protocol to offer or accept with ALPN, or "" for none. */
+  readonly protocol: string;
+  /** The certificates that a server sends after its own. */
+  readonly intermediates?: readonly Uint8Array[];
+  /** Judges the server's chain. Returns its public key, or the alert that rejects it. */
+  verify?(chain: readonly Uint8Array[]): Uint8Array | number;
+}
 
 /** Receives secrets with their NSS key log labels, for decrypting captures. */
 export type KeyLog = (label: string, clientRandom: Uint8Array, secret: Uint8Array) => void;
@@ -61,6 +98,7 @@ export interface TlsConfig {
    * dockerd stops sending ALPN after it renews its certificate (swarmkit ca/transport.go loadNewTLSConfig).
    */
   readonly isRenewed?: boolean;
+  readonly web?: WebEndpoint;
 }
 
 /** The transport below the connection and the application above it. */
@@ -79,6 +117,13 @@ export class TlsConnection {
   /** The peer's certificate, or null if it presented none. */
   peer: Certificate | null = null;
   isSecured = false;
+  /** The protocol that ALPN has selected, or "". */
+  protocol = "";
+  /** The description of the alert that the peer has sent, or null. */
+  alert: number | null = null;
+  private peerKey: Uint8Array | null = null;
+  private expected: readonly number[];
+  private isCertificateRequested = false;
   private readonly config: TlsConfig;
   private readonly host: TlsHost;
   private readonly cache: CodecCache;
@@ -108,7 +153,8 @@ export class TlsConnection {
     this.host = host;
     this.cache = cache;
     this.isClient = isClient;
-    this.share = newShare(prng, cache);
+    this.expected = [isClient ? messages.SERVER_HELLO : messages.CLIENT_HELLO];
+    this.share = config.web?.share ?? newShare(prng, cache);
     this.random = randomBytes(prng, RANDOM_BYTES);
     this.clientRandom = this.random;
     this.sessionId = isClient ? randomBytes(prng, RANDOM_BYTES) : new Uint8Array(0);
@@ -117,11 +163,12 @@ export class TlsConnection {
   /** Sends the ClientHello. */
   begin(serverName: string): void {
     const { random, sessionId, share } = this;
-    const hello = messages.clientHello(
-      { random, sessionId, share: share.public },
-      serverName,
-      !this.config.isRenewed,
-    );
+    const { web, isRenewed } = this.config;
+    const own = { random, sessionId, share: share.public };
+    const hello =
+      web === undefined
+        ? messages.clientHello(own, serverName, !isRenewed)
+        : messages.paddedClientHello(own, serverName, web.protocol);
     this.transcriptMessages.push(hello);
     this.host.send(record(HANDSHAKE, hello));
   }
@@ -155,13 +202,17 @@ export class TlsConnection {
   /** Sends close_notify. */
   end(): void {
     if (this.writing !== null && !this.isClosed) this.host.send(this.seal(ALERT, CLOSE_NOTIFY));
-    this.isClosed = true;
+    if (this.config.web === undefined) this.isClosed = true;
   }
 
   /** Processes bytes from the transport, which need not end on a record boundary. */
   receive(bytes: Uint8Array): void {
     this.input = this.input.length === 0 ? bytes : concat([this.input, bytes]);
     while (!this.isClosed && this.input.length >= HEADER_BYTES) {
+      if (this.config.web !== undefined && this.input[1] !== 3) {
+        this.fail();
+        return;
+      }
       const end = HEADER_BYTES + readUint(this.input, 3, 2);
       if (this.input.length < end) return;
       const header = this.input.subarray(0, HEADER_BYTES);
@@ -173,6 +224,7 @@ export class TlsConnection {
 
   private handleRecord(header: Uint8Array, body: Uint8Array): void {
     if (header[0] === CHANGE_CIPHER_SPEC) return;
+    if (header[0] === ALERT) this.alert = body[1] ?? null;
     if (this.reading === null) {
       if (header[0] === HANDSHAKE) this.readHandshake(body);
       else this.fail();
@@ -183,12 +235,14 @@ export class TlsConnection {
       this.fail();
       return;
     }
-    const end = text.length - 1;
+    let end = text.length - 1;
+    while (text[end] === 0) end--;
     if (text[end] === APPLICATION && this.isSecured) this.host.received(text.subarray(0, end));
     else if (text[end] === HANDSHAKE) this.readHandshake(text.subarray(0, end));
     else {
-      // Reply to an alert with close_notify.
-      if (text[end] === ALERT && this.isSecured) this.end();
+      if (text[end] === ALERT) this.alert = text[1];
+      // A swarm node replies to an alert with close_notify.
+      if (text[end] === ALERT && this.isSecured && this.config.web === undefined) this.end();
       this.fail();
     }
   }
@@ -201,12 +255,22 @@ export class TlsConnection {
   /** Verifies the peer's certificate chain, if it presented one. */
   private handleCertificate(certificates: readonly Uint8Array[]): void {
     const [certificate, ...others] = certificates;
+    const { root, now, web } = this.config;
+    if (web !== undefined) {
+      const result = web.verify?.(certificates) ?? ALERTS.badCertificate;
+      if (typeof result === "number") this.reject(result);
+      else this.peerKey = result;
+      return;
+    }
     if (certificate === undefined) return;
     this.peer = readCertificate(certificate, this.cache);
-    const { root, now } = this.config;
+    this.peerKey = this.peer.publicKey;
     const reason = root === null ? null : verifyChain(this.peer, others, root, now(), this.cache);
-    if (reason === null) return;
-    this.host.send(this.seal(ALERT, BAD_CERTIFICATE));
+    if (reason !== null) this.reject(ALERTS.badCertificate, reason);
+  }
+
+  private reject(alert: number, reason?: string): void {
+    this.host.send(this.seal(ALERT, Uint8Array.of(FATAL, alert)));
     this.fail(reason);
   }
 
@@ -223,6 +287,13 @@ export class TlsConnection {
   }
 
   private handleHandshake(message: Uint8Array): void {
+    // Session tickets are not used.
+    if (this.isSecured) return;
+    if (!this.expected.includes(message[0])) {
+      this.fail();
+      return;
+    }
+    this.expected = SUCCESSORS[message[0]] ?? [];
     const body = message.subarray(4);
     const isProof = message[0] === messages.CERTIFICATE_VERIFY || message[0] === messages.FINISHED;
     // These messages authenticate the transcript that precedes them.
@@ -235,12 +306,19 @@ export class TlsConnection {
       case messages.SERVER_HELLO:
         this.deriveHandshakeKeys(messages.readServerHello(body).share);
         return;
+      case messages.EXTENSIONS_TYPE:
+        this.protocol = messages.readProtocol(body);
+        return;
+      case messages.REQUEST_TYPE:
+        this.isCertificateRequested = true;
+        return;
       case messages.CERTIFICATE:
         this.handleCertificate(messages.readCertificates(body));
         return;
       case messages.CERTIFICATE_VERIFY: {
         const content = messages.signedContent(this.isClient ? "server" : "client", before);
-        if (!verify(messages.readSignature(body), content, this.peer!.publicKey, this.cache)) this.fail();
+        if (this.peerKey === null || !verify(messages.readSignature(body), content, this.peerKey, this.cache))
+          this.fail();
         return;
       }
       case messages.FINISHED:
@@ -260,14 +338,17 @@ export class TlsConnection {
     const { random, sessionId, share } = this;
     const own = messages.serverHello({ random, sessionId, share: share.public });
     this.transcriptMessages.push(own);
-    const { root } = this.config;
+    const { root, web, isRenewed } = this.config;
+    const protocol = web?.protocol ?? (isRenewed ? "" : messages.ALPN);
+    if (hello.protocols.includes(protocol)) this.protocol = protocol;
     const clear = concat([record(HANDSHAKE, own), record(CHANGE_CIPHER_SPEC, CCS_BODY)]);
     this.deriveHandshakeKeys(hello.share);
+    if (this.isClosed) return;
     const flight = [
-      this.handshakeRecord(
-        hello.offersAlpn && !this.config.isRenewed ? messages.ENCRYPTED_EXTENSIONS : messages.NO_EXTENSIONS,
-      ),
-      this.handshakeRecord(messages.certificateRequest(root === null ? [] : [subjectOf(root).name])),
+      this.handshakeRecord(messages.encryptedExtensions(this.protocol)),
+      web === undefined
+        ? this.handshakeRecord(messages.certificateRequest(root === null ? [] : [subjectOf(root).name]))
+        : EMPTY,
       ...this.authenticate("server"),
       this.handshakeRecord(
         messages.finished(finishedData(this.handshake.serverFinished, this.transcript(), this.cache)),
@@ -280,7 +361,15 @@ export class TlsConnection {
   }
 
   private deriveHandshakeKeys(share: Uint8Array): void {
-    this.handshake = handshakeSecrets(this.share.secretWith(share), this.transcript(), this.cache);
+    let shared: Uint8Array;
+    try {
+      shared = this.share.secretWith(share);
+    } catch {
+      // The libraries have no error class for an invalid public key.
+      this.fail();
+      return;
+    }
+    this.handshake = handshakeSecrets(shared, this.transcript(), this.cache);
     const { client, server } = this.handshake;
     this.reading = new RecordCipher(this.isClient ? server : client);
     this.writing = new RecordCipher(this.isClient ? client : server);
@@ -308,7 +397,8 @@ export class TlsConnection {
     }
     if (this.isClient) {
       const secrets = this.deriveApplicationSecrets();
-      const flight = [record(CHANGE_CIPHER_SPEC, CCS_BODY), ...this.authenticate("client")];
+      const flight = [record(CHANGE_CIPHER_SPEC, CCS_BODY)];
+      if (this.isCertificateRequested) flight.push(...this.authenticate("client"));
       flight.push(
         this.handshakeRecord(messages.finished(finishedData(clientFinished, this.transcript(), this.cache))),
       );
@@ -326,9 +416,8 @@ export class TlsConnection {
     const { credentials } = this.config;
     if (credentials === null) return [this.handshakeRecord(messages.certificates([]))];
     const { certificate, crossSigned } = credentials;
-    const certificateRecord = this.handshakeRecord(
-      messages.certificates(crossSigned === undefined ? [certificate] : [certificate, crossSigned]),
-    );
+    const issuers = crossSigned === undefined ? (this.config.web?.intermediates ?? []) : [crossSigned];
+    const certificateRecord = this.handshakeRecord(messages.certificates([certificate, ...issuers]));
     const content = messages.signedContent(side, this.transcript());
     return [
       certificateRecord,

@@ -8,6 +8,7 @@ const BIT_STRING = 3;
 export const OCTET_STRING = 4;
 export const NULL = 5;
 const OBJECT_ID = 6;
+export const UTF8_STRING = 12;
 export const PRINTABLE_STRING = 19;
 export const UTC_TIME = 23;
 export const BOOLEAN = 1;

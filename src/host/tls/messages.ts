@@ -1,12 +1,12 @@
-/** TLS 1.3 handshake messages as Go's crypto/tls encodes them between swarm nodes (RFC 8446, section 4). */
+/** TLS 1.3 handshake messages of swarm nodes, as Go's crypto/tls encodes them, and of HTTPS (RFC 8446, section 4). */
 import { concat, type Part, readUint, u16 } from "../../util/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../util/utf8.ts";
 
 export const CLIENT_HELLO = 1;
 export const SERVER_HELLO = 2;
-const EXTENSIONS_TYPE = 8;
+export const EXTENSIONS_TYPE = 8;
 export const CERTIFICATE = 11;
-const REQUEST_TYPE = 13;
+export const REQUEST_TYPE = 13;
 export const CERTIFICATE_VERIFY = 15;
 export const FINISHED = 20;
 
@@ -43,12 +43,13 @@ const EXT = {
   schemes: 13,
   alpn: 16,
   timestamps: 18,
+  padding: 21,
   versions: 43,
   authorities: 47,
   share: 51,
   renegotiation: 0xff01,
 } as const;
-const ALPN = "h2";
+export const ALPN = "h2";
 
 /** Prefixes the parts with an 8-bit length. `in16` and `in24` use wider ones. */
 const in8 = (...parts: Part[]): Part => ["length8", parts];
@@ -74,7 +75,10 @@ const EXTENSIONS = concat([
   KNOWN_SCHEMES,
   extension(EXT.renegotiation, in8()),
 ]);
-const PROTOCOL = concat([extension(EXT.alpn, in16(in8(utf8Encode(ALPN))))]);
+const alpn = (protocol: string): Part =>
+  protocol === "" ? [] : extension(EXT.alpn, in16(in8(utf8Encode(protocol))));
+const sni = (name: string): Part => (name === "" ? [] : extension(EXT.name, in16(0, in16(utf8Encode(name)))));
+const PROTOCOL = concat([alpn(ALPN)]);
 const VERSIONS = concat([
   extension(EXT.timestamps),
   extension(EXT.versions, in8(u16(TLS_1_3), u16(TLS_1_2))),
@@ -89,7 +93,6 @@ export function clientHello(
   serverName: string,
   offersAlpn = true,
 ): Uint8Array {
-  const name = extension(EXT.name, in16(0, in16(utf8Encode(serverName))));
   return handshake(
     CLIENT_HELLO,
     u16(TLS_1_2),
@@ -97,13 +100,39 @@ export function clientHello(
     in8(sessionId),
     CIPHERS,
     in16(
-      ...(serverName === "" ? [] : [name]),
+      sni(serverName),
       EXTENSIONS,
       ...(offersAlpn ? [PROTOCOL] : []),
       VERSIONS,
       extension(EXT.share, in16(u16(X25519), in16(share))),
     ),
   );
+}
+
+/** OpenSSL and GnuTLS pad a ClientHello to this size (RFC 7685). */
+const PADDED_BYTES = 512;
+const IMPLEMENTED = concat([
+  extension(EXT.groups, in16(u16(X25519))),
+  extension(EXT.schemes, in16(u16(ECDSA_P256_SHA256))),
+  extension(EXT.versions, in8(u16(TLS_1_3))),
+]);
+
+/** Encodes the ClientHello of an HTTPS client. It has the usual size, but offers only what is implemented. */
+export function paddedClientHello(
+  { random, sessionId, share }: Hello,
+  serverName: string,
+  protocol: string,
+): Uint8Array {
+  const start = [u16(TLS_1_2), random, in8(sessionId), in16(u16(AES_128_GCM_SHA256)), in8(0)];
+  const offers = [
+    sni(serverName),
+    alpn(protocol),
+    IMPLEMENTED,
+    extension(EXT.share, in16(u16(X25519), in16(share))),
+  ];
+  const padded = (count: number): Uint8Array =>
+    handshake(CLIENT_HELLO, start, in16(offers, extension(EXT.padding, new Uint8Array(count))));
+  return padded(Math.max(0, PADDED_BYTES - padded(0).length));
 }
 
 export function serverHello({ random, sessionId, share }: Hello): Uint8Array {
@@ -118,9 +147,9 @@ export function serverHello({ random, sessionId, share }: Hello): Uint8Array {
   );
 }
 
-/** EncryptedExtensions when both sides use ALPN. NO_EXTENSIONS is sent otherwise. */
-export const ENCRYPTED_EXTENSIONS = handshake(EXTENSIONS_TYPE, in16(PROTOCOL));
-export const NO_EXTENSIONS = handshake(EXTENSIONS_TYPE, in16());
+/** Encodes EncryptedExtensions with the protocol that ALPN has selected, or "" for none. */
+export const encryptedExtensions = (protocol: string): Uint8Array =>
+  handshake(EXTENSIONS_TYPE, in16(alpn(protocol)));
 
 const REQUEST_EXTENSIONS = concat([extension(EXT.status), extension(EXT.timestamps), KNOWN_SCHEMES]);
 
@@ -164,7 +193,7 @@ class Reader {
   }
 
   get isAtEnd(): boolean {
-    return this.at >= this.bytes.length;
+    return Number.isNaN(this.at) || this.at >= this.bytes.length;
   }
 
   number(size: number): number {
@@ -197,25 +226,52 @@ function extensions(reader: Reader): Map<number, Reader> {
 /** A parsed ClientHello. */
 export interface ClientHello extends Hello {
   readonly serverName: string;
-  readonly offersAlpn: boolean;
+  /** The protocols offered with ALPN. */
+  readonly protocols: readonly string[];
+  readonly offersTls13: boolean;
+  /** True if the client offers the implemented version, cipher suite, key share and signature scheme. */
+  readonly isSupported: boolean;
 }
+
+function offers(list: Reader | undefined, code: number): boolean {
+  while (list?.isAtEnd === false) if (list.number(2) === code) return true;
+  return false;
+}
+
+function protocolsIn(found: ReadonlyMap<number, Reader>): string[] {
+  const list = found.get(EXT.alpn)?.vector(2);
+  const protocols: string[] = [];
+  while (list?.isAtEnd === false) protocols.push(utf8Decode(list.vector(1).rest()));
+  return protocols;
+}
+
+/** Returns the protocol that EncryptedExtensions selects, or "". */
+export const readProtocol = (body: Uint8Array): string => protocolsIn(extensions(new Reader(body)))[0] ?? "";
 
 export function readClientHello(body: Uint8Array): ClientHello {
   const reader = new Reader(body);
   reader.number(2);
   const random = reader.take(32);
   const sessionId = reader.vector(1).rest();
-  reader.vector(2);
+  const suites = reader.vector(2);
   reader.vector(1);
   const found = extensions(reader);
   const names = found.get(EXT.name)?.vector(2);
   names?.number(1);
+  const share = x25519Share(found.get(EXT.share)?.vector(2));
+  const offersTls13 = offers(found.get(EXT.versions)?.vector(1), TLS_1_3);
   return {
     random,
     sessionId,
-    share: x25519Share(found.get(EXT.share)?.vector(2)),
+    share,
     serverName: names === undefined ? "" : utf8Decode(names.vector(2).rest()),
-    offersAlpn: found.has(EXT.alpn),
+    protocols: protocolsIn(found),
+    offersTls13,
+    isSupported:
+      offersTls13 &&
+      share.length > 0 &&
+      offers(suites, AES_128_GCM_SHA256) &&
+      offers(found.get(EXT.schemes)?.vector(2), ECDSA_P256_SHA256),
   };
 }
 

@@ -14,6 +14,7 @@ import type { FileSystem } from "../../host/fs/file-system.ts";
 import { type FileReader, MachineFiles } from "../../host/fs/machine-files.ts";
 import type { Machine } from "../../host/machine.ts";
 import { type Coroutine, waitFor } from "../../host/process.ts";
+import { CA_BUNDLE } from "../../host/tls/pki.ts";
 import { TOOLS } from "../../userland/registry.ts";
 import { connectMachine, type RemoteMachine } from "../../userland/shell/builtins/ssh.ts";
 import { Shell } from "../../userland/shell/exec/shell.ts";
@@ -74,6 +75,7 @@ export class LiveLab {
     this.lab = new Lab(spec, (sim) => {
       const own = new MachineFiles(files, readAdjacent, () => sim.now);
       for (const [path, text] of DEBIAN_ACCOUNTS) if (!own.has(path)) own.set(path, text);
+      if (!own.has(CA_BUNDLE)) own.setGenerated(CA_BUNDLE, () => this.lab.pki.rootPem);
       return own;
     });
     this.traces = traces;

@@ -1,12 +1,14 @@
-/** `wget` of busybox 1.35 over plain HTTP (networking/wget.c). */
+/** `wget` of busybox 1.35 for HTTP and HTTPS (networking/wget.c). */
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { asciiBytes, fromByteString, toByteString } from "../../../host/ascii.ts";
 import { type HttpResponse, readResponse } from "../../../host/http/client.ts";
+import { DEFAULT_PORTS, type Scheme } from "../../../host/http/http-message.ts";
 import { type Coroutine, work } from "../../../host/process.ts";
 import { closeSocket, connectTcp, sendTcp } from "../../../host/socket.ts";
+import { startTls } from "../../../host/tls/client.ts";
 import { type Errno, NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { OptionReader } from "../../command/options.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
@@ -17,6 +19,7 @@ import { busyboxAddress, busyboxNumber } from "./lib.ts";
 interface WgetArgs {
   urls: string[];
   quiet: boolean;
+  insecure: boolean;
   spider: boolean;
   showHead: boolean;
   /** Output file. "" derives the name from the URL, and "-" is standard output. */
@@ -28,6 +31,7 @@ interface WgetArgs {
 }
 
 interface Url {
+  readonly scheme: Scheme;
   readonly host: string;
   readonly port: number;
   readonly path: string;
@@ -60,6 +64,7 @@ function parse(argv: readonly string[]): WgetArgs {
   const args: WgetArgs = {
     urls: [],
     quiet: false,
+    insecure: false,
     spider: false,
     showHead: false,
     output: "",
@@ -71,6 +76,7 @@ function parse(argv: readonly string[]): WgetArgs {
   const reader = new OptionReader("wget", argv, SHORT, 1, LONG);
   for (const { option, value } of reader.options())
     if (option === "q") args.quiet = true;
+    else if (option === "no-check-certificate") args.insecure = true;
     else if (option === "S") args.showHead = true;
     else if (option === "spider") args.spider = true;
     else if (option === "O") args.output = value;
@@ -89,11 +95,12 @@ function parseUrl(text: string): Url {
   const match = /^(?:([a-z]+):\/\/)?([^/:?#]+)(?::(\d+))?([/?][^#]*)?/i.exec(text);
   if (match === null) throw new UsageError(`wget: not an http or ftp url: ${text}`, 1);
   const scheme = (match[1] ?? "http").toLowerCase();
-  if (scheme === "https" || scheme === "ftp") throw new NotModelledError(`wget ${scheme}://`);
-  if (scheme !== "http") throw new UsageError(`wget: not an http or ftp url: ${text}`, 1);
+  if (scheme === "ftp") throw new NotModelledError(`wget ${scheme}://`);
+  if (scheme !== "http" && scheme !== "https")
+    throw new UsageError(`wget: not an http or ftp url: ${text}`, 1);
   const path = match[4] ?? "/";
-  const port = match[3] === undefined ? 80 : Number(match[3]);
-  return { host: match[2], port, path: path.startsWith("?") ? `/${path}` : path };
+  const port = match[3] === undefined ? DEFAULT_PORTS[scheme] : Number(match[3]);
+  return { scheme, host: match[2], port, path: path.startsWith("?") ? `/${path}` : path };
 }
 
 function requestText(args: WgetArgs, url: Url): string {
@@ -101,7 +108,8 @@ function requestText(args: WgetArgs, url: Url): string {
   const has = (name: string): boolean =>
     args.headers.some((line) => line.toLowerCase().startsWith(`${name}:`));
   const lines = [`${method} ${url.path} HTTP/1.1`];
-  if (!has("host")) lines.push(`Host: ${url.host}${url.port === 80 ? "" : `:${url.port}`}`);
+  if (!has("host"))
+    lines.push(`Host: ${url.host}${url.port === DEFAULT_PORTS[url.scheme] ? "" : `:${url.port}`}`);
   if (!has("user-agent")) lines.push(`User-Agent: ${args.userAgent}`);
   lines.push("Connection: close", ...args.headers);
   if (args.body !== null) {
@@ -128,10 +136,11 @@ function* connect(args: WgetArgs, url: Url, addr: number, context: ToolContext):
   }
 }
 
-function* exchange(args: WgetArgs, url: Url, sk: TcpSock): Coroutine<HttpResponse> {
+function* exchange(args: WgetArgs, url: Url, sk: TcpSock, { process }: ToolContext): Coroutine<HttpResponse> {
   const deadlineNs = sk.ns.kernel.sim.now + args.timeoutSec * SEC;
   let response: HttpResponse | "empty" | "timeout";
   try {
+    if (url.scheme === "https") yield* startTls(process, sk, { host: url.host, verifies: false }, deadlineNs);
     yield* work(REQUEST_NS);
     yield* sendTcp(sk, asciiBytes(requestText(args, url)));
     response = yield* readResponse(
@@ -140,6 +149,7 @@ function* exchange(args: WgetArgs, url: Url, sk: TcpSock): Coroutine<HttpRespons
     );
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
+    if (sk.ns.kernel.sim.now >= deadlineNs) throw die("download timed out");
     throw die(`error getting response: ${strerror(error.code)}`);
   }
   if (typeof response === "object" && response.error instanceof SysError)
@@ -191,8 +201,10 @@ function* run(args: WgetArgs, context: ToolContext): Coroutine<ToolOutput> {
       const addr = yield* busyboxAddress("wget", url.host, context.process);
       if (!args.quiet) stderr += `Connecting to ${url.host} (${formatIp4(addr)}:${url.port})\n`;
       const sk = yield* connect(args, url, addr, context);
+      if (url.scheme === "https" && !args.insecure)
+        stderr += "wget: note: TLS certificate validation not implemented\n";
       try {
-        const response = yield* exchange(args, url, sk);
+        const response = yield* exchange(args, url, sk, context);
         if (args.showHead)
           stderr += response.head.replace(/\r\n$/, "").replace(/^/gm, "  ").replace(/\r/g, "");
         stderr += save(args, url, response.body, context, out);

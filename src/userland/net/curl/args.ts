@@ -12,6 +12,9 @@ export interface CurlArgs {
   showVersion: boolean;
   silent: boolean;
   ipv4Only: boolean;
+  insecure: boolean;
+  /** The file of `--cacert`, or "". */
+  caFile: string;
   progress: ProgressKind;
   showError: boolean;
   verbose: boolean;
@@ -104,6 +107,9 @@ const LONGS: Record<string, string> = {
   globoff: "g",
   fail: "f",
   insecure: "k",
+  cacert: "cacert:",
+  "tlsv1.2": "tls-min",
+  "tlsv1.3": "tls-min",
   location: "L",
   ipv4: "4",
   "no-buffer": "N",
@@ -159,7 +165,17 @@ const NOT_MODELLED = new Set([
   "haproxy-protocol",
   "dns-servers",
   "ipv6",
-  "cacert",
+  "capath",
+  "ciphers",
+  "curves",
+  "pinnedpubkey",
+  "tls-max",
+  "tls13-ciphers",
+  "tlsv1",
+  "tlsv1.0",
+  "tlsv1.1",
+  "http3",
+  "http3-only",
   "cert",
   "key",
   "http2",
@@ -168,7 +184,7 @@ const NOT_MODELLED = new Set([
   "proxy",
 ]);
 
-const IGNORED = new Set("k N tcp-nodelay http1.1 noproxy".split(" "));
+const IGNORED = new Set("tls-min N tcp-nodelay http1.1 noproxy".split(" "));
 const TWO_BODIES =
   "Warning: You can only select one HTTP request method! You asked for both POST \n" +
   "Warning: (-d, --data) and multipart formpost (-F, --form).";
@@ -180,6 +196,8 @@ const defaults = (version: string): CurlArgs => ({
   showVersion: false,
   silent: false,
   ipv4Only: false,
+  insecure: false,
+  caFile: "",
   progress: "table",
   showError: false,
   verbose: false,
@@ -262,6 +280,8 @@ function setOption(args: CurlArgs, option: string, value: string, context: ToolC
   if (IGNORED.has(option)) return;
   if (option === "s") args.silent = true;
   else if (option === "4") args.ipv4Only = true;
+  else if (option === "k") args.insecure = true;
+  else if (option === "cacert") args.caFile = value;
   else if (option === "#") args.progress = "bar";
   else if (option === "no-progress-meter") args.progress = "none";
   else if (option === "S") args.showError = true;

@@ -14,6 +14,7 @@ import type { ToolContext } from "../../command/tool.ts";
 import { noteLocalhost } from "../localhost-note.ts";
 import type { CurlArgs } from "./args.ts";
 import type { Url } from "./request.ts";
+import { secure } from "./tls.ts";
 import type { Transfer } from "./write-out.ts";
 
 export class CurlError extends Error {
@@ -56,7 +57,7 @@ export class Connections {
   /** Returns an idle or new connection to the URL's host. Throws CurlError. */
   *acquire(url: Url, transfer: Transfer): Coroutine<Connection> {
     this.loadResolved(transfer);
-    const key = `${url.host}:${url.port}`;
+    const key = originOf(url);
     const known = this.idle.get(key);
     this.idle.delete(key);
     if (known !== undefined && isConnected(known.sk)) {
@@ -64,6 +65,7 @@ export class Connections {
       this.info(transfer, "Can not multiplex, even if we wanted to");
       this.info(transfer, `Re-using existing connection #${known.index} with host ${url.host}`);
       this.current = known;
+      recordConnection(known.sk, transfer);
       return known;
     }
     if (known !== undefined) {
@@ -79,7 +81,26 @@ export class Connections {
     const name = destination.host === url.host ? url.host : "(nil)";
     this.current = { sk, index, name };
     this.info(transfer, `Connected to ${name} (${formatIp4(sk.daddr)}) port ${destination.port} (#${index})`);
+    recordConnection(sk, transfer);
+    if (url.scheme === "http") return this.current;
+    const info = (text: string): void => this.info(transfer, text);
+    const failure = yield* secure(sk, url, transfer, {
+      ...this.deadlines(transfer),
+      args: this.args,
+      context: this.context,
+      info,
+    });
+    if (failure !== null) throw new CurlError(...failure);
     return this.current;
+  }
+
+  /** Returns the absolute times in ns at which the transfer (`overall`) and the attempt to connect (`limit`) end. */
+  private deadlines({ startNs }: Transfer): { overall: number; limit: number } {
+    const { maxTimeSec, connectTimeoutSec } = this.args;
+    return {
+      overall: startNs + (maxTimeSec || Infinity) * SEC,
+      limit: startNs + (connectTimeoutSec || 300) * SEC,
+    };
   }
 
   /**
@@ -91,7 +112,7 @@ export class Connections {
     if (closes) this.info(transfer, `Closing connection ${index}`);
     else this.info(transfer, `Connection #${index} to host ${name} left intact`);
     if (closes) closeSocket(this.context.process, sk);
-    else this.idle.set(`${url.host}:${url.port}`, connection);
+    else this.idle.set(originOf(url), connection);
   }
 
   /** Closes the connection of a failed transfer. */
@@ -165,8 +186,7 @@ export class Connections {
   private *connect(url: Destination, transfer: Transfer): Coroutine<TcpSock> {
     const { args, context } = this;
     const { sim } = context.machine.kernel;
-    const overall = args.maxTimeSec > 0 ? transfer.startNs + args.maxTimeSec * SEC : Number.POSITIVE_INFINITY;
-    const limit = transfer.startNs + (args.connectTimeoutSec > 0 ? args.connectTimeoutSec : 300) * SEC;
+    const { overall, limit } = this.deadlines(transfer);
     const texts = context.machine.versions.curl;
     const list = yield* this.addresses(url, transfer);
     if (!args.ipv4Only) noteLocalhost(context, url.host, url.port);
@@ -231,6 +251,16 @@ export class Connections {
           );
       }
   }
+}
+
+const originOf = ({ scheme, host, port }: Url): string => `${scheme}://${host}:${port}`;
+
+function recordConnection(sk: TcpSock, transfer: Transfer): void {
+  transfer.connectNs = sk.ns.kernel.sim.now - transfer.startNs;
+  transfer.remoteIp = formatIp4(sk.daddr);
+  transfer.remotePort = sk.dport;
+  transfer.localIp = formatIp4(sk.saddr);
+  transfer.localPort = sk.sport;
 }
 
 /** Returns a fake heap address for -v output. */

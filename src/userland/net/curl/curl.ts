@@ -1,8 +1,7 @@
-/** `curl` 7.88.1 over plain HTTP, including its -v output, errors and exit statuses. */
+/** `curl` 7.88.1 for HTTP and HTTPS, including its -v output, errors and exit statuses. */
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
-import { formatIp4 } from "../../../engine/wire/address.ts";
 import { asciiBytes, fromByteString, toByteString } from "../../../host/ascii.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { encodeChunked } from "../../../host/http/chunked.ts";
@@ -33,6 +32,7 @@ import {
   urlText,
 } from "./request.ts";
 import { Retries } from "./retry.ts";
+import { adviceFor } from "./tls.ts";
 import { expandGlobs, outputName } from "./url-glob.ts";
 import { newTransfer, type Transfer, writeOut } from "./write-out.ts";
 
@@ -220,11 +220,6 @@ function* follow(
     transfer.fullUrl = urlText(request.url);
     const connection = yield* connections.acquire(request.url, transfer);
     const { sk } = connection;
-    transfer.connectNs = sk.ns.kernel.sim.now - transfer.startNs;
-    transfer.remoteIp = formatIp4(sk.daddr);
-    transfer.remotePort = sk.dport;
-    transfer.localIp = formatIp4(sk.saddr);
-    transfer.localPort = sk.sport;
     const response = yield* exchange(args, request, sk, transfer, context, jar);
     transfer.httpCode = response.status;
     transfer.head = response.head;
@@ -309,7 +304,8 @@ function* transferOne(
     if (args.verbose) transfer.stderr += `* ${error.message}\n`;
     if (error.status !== 6) transfer.stderr += transfer.progress.end(sim.now);
     shared.connections.abandon(transfer);
-    if (!args.silent || args.showError) transfer.stderr += `curl: (${error.status}) ${error.message}\n`;
+    if (!args.silent || args.showError)
+      transfer.stderr += `curl: (${error.status}) ${error.message}\n${adviceFor(error.status)}`;
   }
   transfer.stderr += transfer.progress.close();
   dumpHeaders(args, transfer, context);
@@ -376,9 +372,9 @@ function* runCurl(args: CurlArgs, context: ToolContext): Coroutine<ToolOutput> {
   return result;
 }
 
-/** Returns the `--version` text. It lists only http, the one protocol that is modelled. */
+/** Returns the `--version` text. It lists only the protocols that are modelled. */
 const versionText = (version: string): string =>
-  `curl ${version} (x86_64-pc-linux-gnu) libcurl/${version}\nProtocols: http\n`;
+  `curl ${version} (x86_64-pc-linux-gnu) libcurl/${version}\nProtocols: http https\n`;
 
 /** Reports whether the output is a file, which a retry overwrites. */
 const writesFile = ({ output }: Target): boolean => output !== "" && output !== "-";

@@ -2,6 +2,7 @@
 
 import { formatRfc1123, parseRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { toByteString } from "../../../host/ascii.ts";
+import { DEFAULT_PORTS, type Scheme } from "../../../host/http/http-message.ts";
 import { rejectIp6Url } from "../../../host/ipv6.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
@@ -11,6 +12,7 @@ import type { CookieJar } from "./cookies.ts";
 import { formBody } from "./form.ts";
 
 export interface Url {
+  readonly scheme: Scheme;
   readonly host: string;
   readonly port: number;
   readonly path: string;
@@ -28,12 +30,12 @@ export function parseUrl(text: string, isAsIs = false): Url | null {
   const scheme = (match[1] ?? "http").toLowerCase();
   if (!SCHEMES.has(scheme))
     throw new CurlError(1, `Protocol "${scheme}" not supported or disabled in libcurl`);
-  if (scheme !== "http") throw new NotModelledError(`curl ${scheme}://`);
+  if (scheme !== "http" && scheme !== "https") throw new NotModelledError(`curl ${scheme}://`);
   let path = match[4] ?? "/";
   if (path.startsWith("?")) path = `/${path}`;
   if (!isAsIs) path = withoutDots(path);
-  const port = Number(match[3] || 80);
-  return port > 65535 ? null : { host: match[2], port, path };
+  const port = Number(match[3] || DEFAULT_PORTS[scheme]);
+  return port > 65535 ? null : { scheme, host: match[2], port, path };
 }
 
 /** Schemes that Debian's curl supports. */
@@ -44,8 +46,8 @@ const SCHEMES: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 
-const portText = ({ port }: Url): string => (port === 80 ? "" : `:${port}`);
-export const urlText = (url: Url): string => `http://${url.host}${portText(url)}${url.path}`;
+const portText = ({ scheme, port }: Url): string => (port === DEFAULT_PORTS[scheme] ? "" : `:${port}`);
+export const urlText = (url: Url): string => `${url.scheme}://${url.host}${portText(url)}${url.path}`;
 
 export interface Request {
   readonly url: Url;
@@ -84,7 +86,7 @@ export function locationOf({ url }: Request, status: number, head: string): stri
   const text = /^location:[ \t]*(.*?)[ \t]*\r$/im.exec(head)?.[1];
   if (status < 300 || status > 399 || text === undefined || text === "") return null;
   if (/^[a-z][a-z0-9+.-]*:/i.test(text)) return /^[^/]*\/\/[^/]*$/.test(text) ? `${text}/` : text;
-  if (text.startsWith("//")) return `http:${text}`;
+  if (text.startsWith("//")) return `${url.scheme}:${text}`;
   if (text.startsWith("/")) return urlText({ ...url, path: text });
   const [, dir] = /^([^?]*\/)/.exec(url.path)!;
   const path = withoutDots(text.startsWith("?") ? url.path.replace(/\?.*/, "") + text : dir + text);

@@ -1,5 +1,7 @@
 /** The variables and format of curl's -w (tool_writeout.c). */
 
+import { pem } from "../../../host/tls/certificate.ts";
+import type { WebCertificate } from "../../../host/tls/trust.ts";
 import type { Progress } from "./progress.ts";
 
 /**
@@ -17,6 +19,10 @@ export interface Transfer {
   startNs: number;
   lookupNs: number;
   connectNs: number;
+  handshakeNs: number;
+  /** The result of the certificate's verification, as OpenSSL numbers it. */
+  verifyResult: number;
+  certificates: readonly WebCertificate[];
   requestNs: number;
   firstNs: number;
   endNs: number;
@@ -65,6 +71,9 @@ export function newTransfer(
     startNs,
     lookupNs: 0,
     connectNs: 0,
+    handshakeNs: 0,
+    verifyResult: 0,
+    certificates: [],
     requestNs: 0,
     firstNs: 0,
     endNs: 0,
@@ -109,7 +118,7 @@ function valuesOf(t: Transfer): ReadonlyMap<string, Value> {
   const isConnected = t.remoteIp !== "";
   const speed = (bytes: number) => (t.endNs === 0 ? 0 : Math.floor((bytes * 1e9) / t.endNs));
   return new Map<string, Value>([
-    ["certs", ""],
+    ["certs", t.certificates.map(({ bytes }) => pem("CERTIFICATE", bytes)).join("")],
     ["content_type", headerOf(t.head, "content-type")],
     ["errormsg", t.error || null],
     ["exitcode", t.status],
@@ -121,7 +130,7 @@ function valuesOf(t: Transfer): ReadonlyMap<string, Value> {
     ["local_ip", t.localIp],
     ["local_port", t.localPort],
     ["method", t.method],
-    ["num_certs", 0],
+    ["num_certs", t.certificates.length],
     ["num_connects", t.connects],
     ["num_headers", Math.max(0, t.head.split("\r\n").length - 3)],
     ["num_redirects", t.redirects],
@@ -131,15 +140,15 @@ function valuesOf(t: Transfer): ReadonlyMap<string, Value> {
     ["remote_ip", t.remoteIp],
     ["remote_port", t.remotePort],
     ["response_code", t.httpCode],
-    ["scheme", isConnected ? "HTTP" : null],
+    ["scheme", isConnected ? t.fullUrl.split(":")[0].toUpperCase() : null],
     ["size_download", t.size],
     ["size_header", t.heads.length],
     ["size_request", t.requestBytes],
     ["size_upload", t.uploadBytes],
     ["speed_download", speed(t.size)],
     ["speed_upload", speed(t.uploadBytes)],
-    ["ssl_verify_result", 0],
-    ["time_appconnect", new Seconds(0)],
+    ["ssl_verify_result", t.verifyResult],
+    ["time_appconnect", new Seconds(t.handshakeNs)],
     ["time_connect", new Seconds(t.connectNs)],
     ["time_namelookup", new Seconds(t.lookupNs)],
     ["time_pretransfer", new Seconds(t.requestNs)],

@@ -1,4 +1,6 @@
 /** The supported options of GNU wget 1.21. */
+
+import { DEFAULT_PORTS, type Scheme } from "../../../host/http/http-message.ts";
 import { rejectIp6Url } from "../../../host/ipv6.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { OptionReader, type ParsedOption } from "../../command/options.ts";
@@ -30,7 +32,8 @@ const LONG = {
   method: "method:",
   "body-data": "post-data:",
   "max-redirect": "max-redirect:",
-  "no-check-certificate": "ignored",
+  "no-check-certificate": "no-check-certificate",
+  "ca-certificate": "ca-certificate:",
   "no-proxy": "ignored",
   "no-cache": "ignored",
   "no-clobber": "no-clobber",
@@ -65,6 +68,7 @@ export interface WgetArgs {
 }
 
 export interface Url {
+  readonly scheme: Scheme;
   readonly text: string;
   readonly host: string;
   readonly port: number;
@@ -98,12 +102,13 @@ export function parseUrl(text: string): Url {
   const match = /^(?:([a-z]+):\/\/)?([^/:?#]+)(?::(\d+))?([/?][^#]*)?/i.exec(text);
   if (match === null) throw new UsageError(`${text}: Invalid host name.`, 1);
   const scheme = (match[1] ?? "http").toLowerCase();
-  if (scheme !== "http") throw new NotModelledError(`wget ${scheme}://`);
+  if (scheme !== "http" && scheme !== "https") throw new NotModelledError(`wget ${scheme}://`);
   const path = (match[4] ?? "/").replace(/[^\x00-\x7f]+/g, encodeURIComponent);
   return {
-    text: `http://${match[2]}${match[3] === undefined ? "" : `:${match[3]}`}${path}`,
+    scheme,
+    text: `${scheme}://${match[2]}${match[3] === undefined ? "" : `:${match[3]}`}${path}`,
     host: match[2],
-    port: Number(match[3] ?? 80),
+    port: Number(match[3] ?? DEFAULT_PORTS[scheme]),
     path: path.startsWith("?") ? `/${path}` : path,
   };
 }

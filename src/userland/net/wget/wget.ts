@@ -1,4 +1,4 @@
-/** GNU wget 1.21 over plain HTTP. */
+/** GNU wget 1.21 for HTTP and HTTPS. */
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { wallTimeAt } from "../../../engine/sim/wall-clock.ts";
@@ -8,13 +8,16 @@ import { asciiBytes, fromByteString, toByteString } from "../../../host/ascii.ts
 import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { type HttpResponse, readResponse } from "../../../host/http/client.ts";
+import { DEFAULT_PORTS } from "../../../host/http/http-message.ts";
 import { type Coroutine, sleep, work } from "../../../host/process.ts";
 import { closeSocket, connectTcp, isConnected, sendTcp } from "../../../host/socket.ts";
+import { schemeOf } from "../../../host/tls/session.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { noteLocalhost } from "../localhost-note.ts";
 import { parse, parseUrl, type Url, type WgetArgs } from "./args.ts";
 import { barText, shortSize, speedText, timeText } from "./format.ts";
+import { secure } from "./tls.ts";
 
 const READ_TIMEOUT_SEC = 900;
 const MAX_REDIRECTS = 20;
@@ -36,7 +39,7 @@ function requestText({ options, headers }: WgetArgs, url: Url, from: number): st
     options.get("method") ?? (options.has("spider") ? "HEAD" : body === undefined ? "GET" : "POST");
   const own = [
     ...(from === 0 ? [] : [`Range: bytes=${from}-`]),
-    `Host: ${url.host}${url.port === 80 ? "" : `:${url.port}`}`,
+    `Host: ${url.host}${url.port === DEFAULT_PORTS[url.scheme] ? "" : `:${url.port}`}`,
     `User-Agent: ${options.get("U") ?? "Wget/1.21.3"}`,
     "Accept: */*",
     "Accept-Encoding: identity",
@@ -141,7 +144,7 @@ class Download {
         this.log(`${redirects} redirections exceeded.\n`);
         return SERVER;
       }
-      const origin = `http://${url.host}:${url.port}`;
+      const origin = `${url.scheme}://${url.host}:${url.port}`;
       url = parseUrl(location.startsWith("/") ? origin + location : location);
     }
   }
@@ -181,6 +184,7 @@ class Download {
 
   private *once(url: Url): Coroutine<Outcome> {
     const server = `${url.host}:${url.port}`;
+    if (this.idle !== null && schemeOf(this.idle.sk) !== url.scheme) this.closeIdle();
     const sk = this.reused(server) ?? (yield* this.connect(url));
     if ("retry" in sk) return sk;
     const outcome = yield* this.exchange(url, sk);
@@ -217,7 +221,12 @@ class Download {
       const options = limit === "0" ? {} : { timeoutNs: Number(limit) * SEC };
       const sk = yield* connectTcp(process, addr, url.port, options);
       this.logVerbose("connected.\n");
-      return sk;
+      if (url.scheme === "http") return sk;
+      const { status, text } = yield* secure(sk, url.host, this.args, this.context, this.readDeadlineNs());
+      this.log(text);
+      if (status === 0) return sk;
+      closeSocket(process, sk);
+      return { retry: false, status };
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
       this.logVerbose(`failed: ${strerror(error.code)}.\n`);
@@ -245,10 +254,14 @@ class Download {
     }
   }
 
-  private *exchange(url: Url, sk: TcpSock): Coroutine<Outcome> {
+  private readDeadlineNs(): number {
     const limit = Number(this.option("read-timeout", this.option("T", String(READ_TIMEOUT_SEC))));
+    return this.context.machine.kernel.sim.now + (limit || Infinity) * SEC;
+  }
+
+  private *exchange(url: Url, sk: TcpSock): Coroutine<Outcome> {
     const { sim } = sk.ns.kernel;
-    const deadlineNs = limit === 0 ? Number.POSITIVE_INFINITY : sim.now + limit * SEC;
+    const deadlineNs = this.readDeadlineNs();
     this.logVerbose("HTTP request sent, awaiting response... ");
     let reason: string;
     try {

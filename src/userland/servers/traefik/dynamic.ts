@@ -3,9 +3,9 @@
  * pkg/provider/configuration.go).
  */
 import type { ProxyVersion } from "../../../host/http/proxy-protocol.ts";
-import { oldRuleOf, RuleError, ruleOf, type Test } from "./rule.ts";
-import { CATCH_ALL } from "./support.ts";
-import { at, entriesAt, isOn, listAt, put, type Tree, textAt, treeOf } from "./tree.ts";
+import type { DeclaredCertificate } from "../../../host/tls/server-certificate.ts";
+import { hostsIn, oldRuleOf, RuleError, ruleOf, type TcpClient, type Test, tcpRuleOf } from "./rule.ts";
+import { at, entriesAt, listAt, put, type Tree, textAt, treeOf } from "./tree.ts";
 
 export interface Router {
   /** `NAME@PROVIDER`, like all names in this file. */
@@ -18,6 +18,10 @@ export interface Router {
   readonly middlewares: readonly string[];
   /** True if the router handles only TLS connections. */
   readonly isSecure: boolean;
+  /** The router's `tls` section. */
+  readonly tls?: Tree | undefined;
+  /** The host names in the rule. */
+  readonly hosts?: readonly string[];
 }
 
 export interface Service {
@@ -27,15 +31,16 @@ export interface Service {
   /** Name of the sticky cookie, or "" for none. */
   readonly cookie: string;
   readonly passesHost: boolean;
+  /** The name of its `serversTransport`, if it has one. */
+  readonly transport?: string | undefined;
   /** The version of the PROXY header that a TCP service sends, or null for none. */
   readonly sendProxy: ProxyVersion | null;
   /** Weighted child services, used instead of servers. */
   readonly weighted: readonly (readonly [name: string, weight: number])[];
 }
 
-export interface TcpRouter {
-  readonly entryPoints: readonly string[];
-  readonly service: string;
+export interface TcpRouter extends Omit<Router, "rule" | "middlewares"> {
+  readonly rule: Test<TcpClient>;
   /** True for the catch-all rule `HostSNI(`*`)`. */
   readonly isCatchAll: boolean;
 }
@@ -45,6 +50,11 @@ export interface Dynamic {
   readonly services: Map<string, Service>;
   readonly middlewares: Map<string, Tree>;
   readonly tcpRouters: Map<string, TcpRouter>;
+  readonly transports: Map<string, Tree>;
+  /** The top-level `tls` sections, with certificate files, stores and options. */
+  readonly tlsSections: Tree[];
+  /** Certificates whose contents a provider supplies. */
+  readonly certificates: DeclaredCertificate[];
 }
 
 export const emptyConfig = (): Dynamic => ({
@@ -52,6 +62,9 @@ export const emptyConfig = (): Dynamic => ({
   services: new Map(),
   middlewares: new Map(),
   tcpRouters: new Map(),
+  transports: new Map(),
+  tlsSections: [],
+  certificates: [],
 });
 
 /** A task or container that can receive requests. */
@@ -90,34 +103,61 @@ export function addTree(
   { provider, log }: Pick<BuildOptions, "provider" | "log">,
 ): void {
   const full = (name: string): string => qualified(name, provider);
-  for (const [name, router] of entriesAt(tree, "http", "routers")) {
-    const text = textAt(router, "rule");
-    try {
-      dynamic.routers.set(full(name), {
-        name: full(name),
-        rule: textAt(router, "isold") === "" ? ruleOf(text) : oldRuleOf(text),
-        priority: Number(textAt(router, "priority")) || text.length,
-        entryPoints: listAt(router, "entrypoints").map((one) => one.toLowerCase()),
-        service: full(textAt(router, "service")),
-        middlewares: listAt(router, "middlewares").map(full),
-        isSecure: at(router, "tls") !== undefined && textAt(router, "tls") !== "false",
-      });
-    } catch (error) {
-      if (!(error instanceof RuleError || error instanceof SyntaxError)) throw error;
-      log(`error while adding rule ${text}: ${error.message} routerName=${full(name)}`);
-    }
-  }
+  for (const kind of ["http", "tcp"] as const)
+    for (const [name, router] of entriesAt(tree, kind, "routers"))
+      try {
+        addRouter(dynamic, kind, full(name), router, full);
+      } catch (error) {
+        if (!(error instanceof RuleError || error instanceof SyntaxError)) throw error;
+        log(`error while adding rule ${textAt(router, "rule")}: ${error.message} routerName=${full(name)}`);
+      }
   for (const [name, middleware] of entriesAt(tree, "http", "middlewares"))
     dynamic.middlewares.set(full(name), middleware);
   for (const [name, service] of entriesAt(tree, "http", "services"))
     addService(dynamic, full(name), service, full);
   for (const [name, service] of entriesAt(tree, "tcp", "services"))
     addService(dynamic, `tcp:${full(name)}`, service, full);
-  for (const [name, router] of entriesAt(tree, "tcp", "routers"))
-    dynamic.tcpRouters.set(full(name), {
-      entryPoints: listAt(router, "entrypoints").map((one) => one.toLowerCase()),
-      service: `tcp:${full(textAt(router, "service"))}`,
-      isCatchAll: CATCH_ALL.test(textAt(router, "rule")) && !isOn(textAt(router, "tls")),
+  for (const [name, transport] of entriesAt(tree, "http", "serverstransports"))
+    dynamic.transports.set(full(name), transport);
+  const tls = tlsSection(tree);
+  if (tls !== undefined) dynamic.tlsSections.push(tls);
+}
+
+/** Returns the `tls` section of a router or an entry point, or undefined if TLS is off. */
+export const tlsSection = (node: Tree | undefined): Tree | undefined =>
+  textAt(node, "tls") === "false" ? undefined : at(node, "tls");
+
+/** Throws RuleError or SyntaxError for an invalid rule. */
+function addRouter(
+  dynamic: Dynamic,
+  kind: "http" | "tcp",
+  name: string,
+  router: Tree,
+  full: (name: string) => string,
+): void {
+  const text = textAt(router, "rule");
+  const tls = tlsSection(router);
+  const isCatchAll = /^\s*HostSNI\(\s*[`"]\*[`"]\s*\)\s*$/i.test(text);
+  const common = {
+    name,
+    priority: Number(textAt(router, "priority")) || (isCatchAll ? -1 : text.length),
+    entryPoints: listAt(router, "entrypoints").map((one) => one.toLowerCase()),
+    service: full(textAt(router, "service")),
+    isSecure: tls !== undefined,
+    tls,
+    hosts: hostsIn(text),
+  };
+  if (kind === "http") {
+    const rule = textAt(router, "isold") === "" ? ruleOf(text) : oldRuleOf(text);
+    dynamic.routers.set(name, { ...common, rule, middlewares: listAt(router, "middlewares").map(full) });
+  } else if (tls === undefined && common.hosts.length > 0)
+    throw new RuleError("has HostSNI matcher, but no TLS on router");
+  else
+    dynamic.tcpRouters.set(name, {
+      ...common,
+      rule: tcpRuleOf(text),
+      service: `tcp:${common.service}`,
+      isCatchAll,
     });
 }
 
@@ -137,6 +177,7 @@ function addService(dynamic: Dynamic, name: string, service: Tree, full: (name: 
     name,
     servers: [...new Set([...before, ...own])],
     cookie: sticky === undefined ? "" : textAt(sticky, "name") || "_traefik",
+    transport: listAt(balancer, "serverstransport").map(full)[0],
     passesHost: textAt(balancer, "passhostheader") !== "false",
     sendProxy:
       at(balancer, "proxyprotocol") === undefined

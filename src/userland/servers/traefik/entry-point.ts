@@ -15,7 +15,8 @@ import {
   type UpstreamReply,
 } from "../../../host/http/upstream.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
-import type { Dynamic, Service } from "./dynamic.ts";
+import { schemeOf } from "../../../host/tls/session.ts";
+import { type Dynamic, qualified, type Service } from "./dynamic.ts";
 import {
   applyMiddleware,
   canonical,
@@ -26,7 +27,9 @@ import {
 } from "./middlewares.ts";
 import { cookieOf, WeightedRoundRobin } from "./round-robin.ts";
 import { clientText } from "./rule.ts";
+import { listensOn, type TlsManager } from "./tls.ts";
 import type { Transport } from "./transport.ts";
+import type { Tree } from "./tree.ts";
 
 const REQUEST_NS = 120_000;
 const CLIENT_CLOSED = 499;
@@ -62,13 +65,18 @@ const plainError = (status: number, body: string): PlainAnswer => ({
     ["X-Content-Type-Options", "nosniff"],
   ],
 });
-const statusOf = ({ reason, isTimeout }: UpstreamError): number =>
-  reason === "interrupted" ? CLIENT_CLOSED : reason === "invalid" ? 500 : isTimeout ? 504 : 502;
+function statusOf({ reason, isTimeout, tls }: UpstreamError): number {
+  if (reason === "interrupted") return CLIENT_CLOSED;
+  if (reason === "invalid" || tls?.reason === "invalid" || tls?.reason === "certificate") return 500;
+  return isTimeout ? 504 : 502;
+}
 const NOT_FOUND = plainError(404, "404 page not found");
 
 export interface EntryPoint {
   readonly name: string;
   readonly transport: Transport;
+  /** The `tls` section for routers that have none. With it, they all require TLS on this entry point. */
+  readonly tls?: Tree | undefined;
   /** Redirection for all requests, or null. */
   readonly redirection: {
     readonly scheme: string;
@@ -81,6 +89,7 @@ export interface EntryPoint {
 export class Routing {
   dynamic: Dynamic;
   readonly hostname: string;
+  readonly tls: TlsManager;
   private readonly schedulers = new Map<
     string,
     { readonly of: string; readonly next: WeightedRoundRobin<string> }
@@ -93,12 +102,14 @@ export class Routing {
     dynamic: Dynamic,
     hostname: string,
     upstream: UpstreamOptions,
+    tls: TlsManager,
     internal: (path: string) => PlainAnswer,
     logAccess: (request: HttpRequest, status: number, router: string, server: string) => void,
   ) {
     this.dynamic = dynamic;
     this.hostname = hostname;
     this.upstream = upstream;
+    this.tls = tls;
     this.internal = internal;
     this.logAccess = logAccess;
   }
@@ -124,12 +135,13 @@ export class Routing {
     return inner === undefined ? next : this.choose(inner, request);
   }
 
-  site({ name, redirection, transport }: EntryPoint): HttpHandler {
+  site(entry: EntryPoint): HttpHandler {
+    const { transport } = entry;
     const answer = (request: HttpRequest, process: Process): Coroutine<HttpReply> => {
       const client = request.proxied ?? request.client;
       const isTrusted = transport.forwardedHeaders(client.daddr);
       const headers = request.headers.filter(([header]) => isTrusted || !FORWARDED.test(header));
-      return this.answer({ ...request, client, headers }, process, name, redirection);
+      return this.answer({ ...request, client, headers }, process, entry);
     };
     return {
       handle: answer,
@@ -146,8 +158,7 @@ export class Routing {
   private *answer(
     request: HttpRequest,
     process: Process,
-    entry: string,
-    redirection: EntryPoint["redirection"],
+    { name, redirection, tls }: EntryPoint,
   ): Coroutine<HttpReply> {
     yield* work(REQUEST_NS);
     const state: RequestState = {
@@ -160,18 +171,24 @@ export class Routing {
       this.logAccess(request, answer.status, router, "-");
       return ownReply(process, request, answer);
     };
-    if (redirection !== null)
-      return own(toScheme(state, redirection.scheme, redirection.port, redirection.isPermanent));
+    const isSecure = schemeOf(request.sk) === "https";
+    const redirect =
+      redirection !== null && isSecure === (tls !== undefined)
+        ? toScheme(state, redirection.scheme, redirection.port, redirection.isPermanent)
+        : null;
+    if (redirect !== null) return own(redirect);
     const { routers, services, middlewares } = this.dynamic;
     const router = [...routers.values()]
-      .filter((one) => !one.isSecure && (one.entryPoints.length === 0 || one.entryPoints.includes(entry)))
+      .filter((one) => (one.isSecure || tls !== undefined) === isSecure && listensOn(one, name))
       .filter((one) => one.service.endsWith("@internal") || services.has(one.service))
       .filter((one) => one.middlewares.every((middleware) => middlewares.has(middleware)))
       .sort((a, b) => b.priority - a.priority)
       .find(({ rule }) => rule(request));
     if (router === undefined) return own(NOT_FOUND);
     for (const middleware of router.middlewares) {
-      const answer = applyMiddleware(state, middlewares.get(middleware)!, (one) => middlewares.get(one));
+      const answer = applyMiddleware(state, middlewares.get(middleware)!, (one) =>
+        middlewares.get(qualified(one, middleware.split("@")[1])),
+      );
       if (answer !== null) return own(answer, router.name);
     }
     if (router.service.endsWith("@internal")) return own(this.internal(state.target), router.name);
@@ -188,22 +205,22 @@ export class Routing {
 
   private *forward(
     state: RequestState,
-    { passesHost }: Service,
+    { passesHost, transport }: Service,
     server: string,
     process: Process,
   ): Coroutine<UpstreamReply | PlainAnswer> {
-    const [, authority, host, port = "80"] = /^\w+:\/\/(([^:/]+)(?::(\d+))?)/.exec(server) ?? [
-      "",
+    const isSecure = server.startsWith("https:");
+    const [, authority, host, port = isSecure ? "443" : "80"] = /^\w+:\/\/(([^:/]+)(?::(\d+))?)/.exec(
       server,
-      server,
-    ];
+    ) ?? ["", server, server];
     try {
       const [addr] = yield* resolveHost(process, host);
       const { request } = state;
       const named = (passesHost ? headerOf(request.headers, "host") : undefined) ?? authority;
       const text = this.requestText(state, named);
       const isRepeatable = /^(?:GET|HEAD|OPTIONS|TRACE)$/.test(request.startLine[0]);
-      const sent = { addr, port: Number(port), text, isRepeatable, client: request.sk };
+      const tls = isSecure ? this.tls.towards(host, this.dynamic.transports.get(transport ?? "")) : undefined;
+      const sent = { addr, port: Number(port), tls, text, isRepeatable, client: request.sk };
       return yield* requestUpstream(process, sent, this.upstream);
     } catch (error) {
       if (!(error instanceof UpstreamError || error instanceof ResolveError)) throw error;
@@ -231,7 +248,9 @@ export class Routing {
     const earlier = sent.filter(([name]) => name.toLowerCase() === "x-forwarded-for");
     const chain = [...earlier.map(([, value]) => value), clientText(request)];
     const isWebSocket = isUpgrade && headerOf(headers, "upgrade")?.toLowerCase() === "websocket";
-    const proto = headerOf(sent, "x-forwarded-proto") ?? (isWebSocket ? "ws" : "http");
+    const proto =
+      headerOf(sent, "x-forwarded-proto") ??
+      schemeOf(request.sk).replace("http", isWebSocket ? "ws" : "http");
     sent = setHeader(sent, "X-Forwarded-For", chain.join(", "));
     sent = setHeader(sent, "X-Forwarded-Server", this.hostname);
     for (const [name, value] of [

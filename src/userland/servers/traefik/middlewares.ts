@@ -2,6 +2,7 @@
 import { asciiText } from "../../../host/ascii.ts";
 import { type Header, headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
+import { schemeOf } from "../../../host/tls/session.ts";
 import { fromBase64 } from "../../../util/base64.ts";
 import { comesFrom } from "./rule.ts";
 import { entriesAt, isOn, listAt, type Tree, textAt } from "./tree.ts";
@@ -44,16 +45,20 @@ export function setHeader(headers: readonly Header[], name: string, value: strin
 
 const hostWithPort = ({ request }: RequestState): string => headerOf(request.headers, "host") ?? "";
 
-/** Redirects to another scheme, including the port unless it is the default. */
+/** Redirects to another scheme, including the port unless it is the default. Returns null if the URL stays the same. */
 export function toScheme(
   state: RequestState,
   scheme: string,
   port: string,
   isPermanent: boolean,
-): PlainAnswer {
+): PlainAnswer | null {
   const usual = { https: "443", http: "80" }[scheme];
   const suffix = port === "" || port === usual ? "" : `:${port}`;
   const host = hostWithPort(state).replace(/:\d+$/, "");
+  const current =
+    headerOf(state.headers, "x-forwarded-proto")?.replace(/^ws/, "http") ?? schemeOf(state.request.sk);
+  if (current === scheme && hostWithPort(state).replace(new RegExp(`:${usual}$`), "") === host + suffix)
+    return null;
   return redirect(state, `${scheme}://${host}${suffix}${state.request.startLine[1]}`, isPermanent);
 }
 
@@ -101,11 +106,9 @@ const STEPS: Readonly<Record<string, Step>> = {
     return null;
   },
   redirectscheme: (state, config) =>
-    textAt(config, "scheme").toLowerCase() === "http"
-      ? null
-      : toScheme(state, textAt(config, "scheme"), textAt(config, "port"), isOn(textAt(config, "permanent"))),
+    toScheme(state, textAt(config, "scheme"), textAt(config, "port"), isOn(textAt(config, "permanent"))),
   redirectregex: (state, config) => {
-    const url = `http://${hostWithPort(state)}${state.request.startLine[1]}`;
+    const url = `${schemeOf(state.request.sk)}://${hostWithPort(state)}${state.request.startLine[1]}`;
     const location = url.replace(
       new RegExp(textAt(config, "regex")),
       template(textAt(config, "replacement")),

@@ -7,7 +7,7 @@ import { formatIp4, parseCidr, prefixToMask } from "../../../engine/wire/address
 import { headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
 
-export type Test = (request: HttpRequest) => boolean;
+export type Test<T = HttpRequest> = (request: T) => boolean;
 
 /** An invalid rule. */
 export class RuleError extends Error {}
@@ -48,7 +48,7 @@ export const isFrom =
       return cidr !== null && ((cidr.addr ^ client) & prefixToMask(cidr.prefixLen)) === 0;
     });
 
-type Matcher = (args: readonly string[]) => Test;
+type Matcher<T = HttpRequest> = (args: readonly string[]) => Test<T>;
 
 const hosts: Matcher = (args) => {
   const names = args.map((arg) => arg.toLowerCase().replace(/\.$/, ""));
@@ -95,11 +95,13 @@ const MATCHERS: Readonly<Record<string, Matcher>> = {
 
 const TOKEN = /\s+|(&&|\|\||!|\(|\)|,)|([A-Za-z]\w*)|`([^`]*)`|"((?:[^"\\]|\\.)*)"/y;
 
-class RuleParser {
+class RuleParser<T> {
+  private readonly matchers: Readonly<Record<string, Matcher<T>>>;
   private readonly tokens: { readonly mark?: string; readonly name?: string; readonly text?: string }[] = [];
   private at = 0;
 
-  constructor(rule: string) {
+  constructor(rule: string, matchers: Readonly<Record<string, Matcher<T>>>) {
+    this.matchers = matchers;
     TOKEN.lastIndex = 0;
     while (TOKEN.lastIndex < rule.length) {
       const start = TOKEN.lastIndex;
@@ -113,7 +115,7 @@ class RuleParser {
     }
   }
 
-  parse(): Test {
+  parse(): Test<T> {
     const test = this.parseOr();
     if (this.at < this.tokens.length) throw new RuleError("error while parsing rule: unexpected token");
     return test;
@@ -125,19 +127,19 @@ class RuleParser {
     return true;
   }
 
-  private parseOr(): Test {
+  private parseOr(): Test<T> {
     const tests = [this.parseAnd()];
     while (this.accept("||")) tests.push(this.parseAnd());
     return (request) => tests.some((test) => test(request));
   }
 
-  private parseAnd(): Test {
+  private parseAnd(): Test<T> {
     const tests = [this.parseTerm()];
     while (this.accept("&&")) tests.push(this.parseTerm());
     return (request) => tests.every((test) => test(request));
   }
 
-  private parseTerm(): Test {
+  private parseTerm(): Test<T> {
     if (this.accept("!")) {
       const test = this.parseTerm();
       return (request) => !test(request);
@@ -148,7 +150,9 @@ class RuleParser {
       return test;
     }
     const name = this.tokens[this.at++]?.name ?? "";
-    const matcher = Object.hasOwn(MATCHERS, name.toLowerCase()) ? MATCHERS[name.toLowerCase()] : undefined;
+    const matcher = Object.hasOwn(this.matchers, name.toLowerCase())
+      ? this.matchers[name.toLowerCase()]
+      : undefined;
     if (matcher === undefined) throw new RuleError(`error while parsing rule: unsupported function: ${name}`);
     const args: string[] = [];
     if (!this.accept("(")) throw new RuleError("error while parsing rule: expected '('");
@@ -163,7 +167,42 @@ class RuleParser {
 }
 
 /** Parses a rule or throws RuleError. */
-export const ruleOf = (text: string): Test => new RuleParser(text).parse();
+export const ruleOf = (text: string): Test => new RuleParser(text, MATCHERS).parse();
+
+/** What the rule of a TCP router sees of a connection. */
+export interface TcpClient {
+  readonly addr: number;
+  readonly serverName: string;
+  readonly protocols: readonly string[];
+}
+
+const TCP_MATCHERS: Readonly<Record<string, Matcher<TcpClient>>> = {
+  hostsni:
+    (args) =>
+    ({ serverName }) =>
+      args.some((arg) => arg === "*" || arg.toLowerCase() === serverName),
+  hostsniregexp: (args) => {
+    const patterns = args.map((arg) => pattern(arg));
+    return ({ serverName }) => patterns.some((one) => one.test(serverName));
+  },
+  clientip:
+    (args) =>
+    ({ addr }) =>
+      isFrom(args)(addr),
+  alpn:
+    (args) =>
+    ({ protocols }) =>
+      args.some((arg) => protocols.includes(arg)),
+};
+
+/** Parses the rule of a TCP router or throws RuleError. */
+export const tcpRuleOf = (text: string): Test<TcpClient> => new RuleParser(text, TCP_MATCHERS).parse();
+
+/** Returns the names in the `Host` and `HostSNI` matchers of a rule, in the syntax of any version. */
+export const hostsIn = (rule: string): string[] =>
+  [...rule.toLowerCase().matchAll(/\bhost(?:sni)?\s*[(:]([^);]*)/g)].flatMap(
+    ([, list]) => list.match(/[\w.-]+/g) ?? [],
+  );
 
 /** Parses a version 1 rule such as `Host:a.test,b.test;PathPrefixStrip:/api`. All parts must match. */
 export function oldRuleOf(text: string): Test {

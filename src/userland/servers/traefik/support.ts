@@ -25,7 +25,10 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     headers.customrequestheaders.*, headers.customresponseheaders.*, ipallowlist.sourcerange,
     ipwhitelist.sourcerange, redirectregex.*, redirectscheme.*, replacepath.path, replacepathregex.*,
     stripprefix.prefixes, stripprefixregex.regex`),
-  modelled("tcp.routers.*.: entrypoints, rule, service", "only the rule that matches every connection"),
+  modelled("tcp.routers.*.: entrypoints, priority, rule, service"),
+  modelled(`*.tls, *.tls.certresolver, *.tls.domains.*, *.tls.options, *.tls.passthrough, *tls.certificates.*,
+    tls.options.*.snistrict, tls.stores.default.*`),
+  modelled("*.insecureskipverify, *.rootcas, *.servername, http.*.serverstransport", "for HTTPS servers"),
   modelled(
     `tcp.services.*.loadbalancer.: proxyprotocol, proxyprotocol.version, server.port, servers.address`,
   ),
@@ -39,17 +42,18 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     "they repeat the defaults",
   ),
   noEffect("global.checknewversion, global.sendanonymoususage", "a lab has no Internet"),
+  noEffect("tls.options.*.: ciphersuites, minversion", "they do not affect TLS 1.3"),
 
   notModelled(
-    `certificatesresolvers.*, tls.*, entrypoints.*.http.tls*, http.routers.*.tls*, tcp.routers.*.tls*,
-    serverstransport.insecureskipverify`,
-    "there is no TLS",
+    "acme, certificatesresolvers",
+    "the lab's CA issues the certificates, as if every challenge succeeded",
   ),
+  notModelled("tls.options.*.clientauth.*", "a handshake that requires a client certificate fails"),
+  notModelled("tcp.services.*.tls", "the connection is not encrypted"),
   notModelled("udp.*, a UDP entry point", "UDP ports stay closed"),
   notModelled("an endpoint on the network", "Traefik needs the Docker socket of its own machine"),
   notModelled("watch turned off", "changes of files and containers take effect"),
-  notModelled("another TCP rule", "the router never matches"),
-  notModelled("a scheme other than http", "the request is sent as plain HTTP/1.1"),
+  notModelled("a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
   notModelled("http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
   notModelled(
     `http.middlewares.*.: buffering*, circuitbreaker*, compress*, contenttype*, grpcweb*, headers.*,
@@ -61,7 +65,11 @@ export const TRAEFIK_SUPPORT = new SettingTable([
 
 /** Returns the path and the value of each leaf. List indexes are not part of a path. */
 function leavesOf(node: Tree, path: string): [path: string, value: string][] {
-  if (typeof node === "string" || Object.keys(node).length === 0)
+  if (
+    typeof node === "string" ||
+    /^(?:acme|certificatesresolvers)$/.test(path) ||
+    Object.keys(node).length === 0
+  )
     return [[path, typeof node === "string" ? node : ""]];
   return Object.entries(node).flatMap(([name, child]) =>
     leavesOf(child, /^\d+$/.test(name) ? path : path === "" ? name : `${path}.${name}`),
@@ -74,14 +82,10 @@ function keyOf(path: string, value: string): string | null {
   if (path.endsWith(".watch") && value === "false") return "watch turned off";
   if (path === "" || value === "false") return null;
   if (/^entrypoints\..*\.address$/.test(path) && value.endsWith("/udp")) return "a UDP entry point";
-  if (/^tcp\.routers\..*\.rule$/.test(path) && !CATCH_ALL.test(value)) return "another TCP rule";
   if (/\.loadbalancer\.(?:server\.scheme|servers\.url)$/.test(path))
-    return /^http(?::|$)/.test(value) ? null : "a scheme other than http";
+    return /^https?(?::|$)/.test(value) ? null : "a scheme other than http or https";
   return path;
 }
-
-/** The TCP rule that matches every connection. */
-export const CATCH_ALL = /HostSNI\(\s*[`"]\*[`"]\s*\)/i;
 
 /** Adds a note for each option in `tree` that is not modelled. */
 export function noteUnsupported(tree: Tree, kernel: Kernel): void {

@@ -4,15 +4,26 @@
  */
 
 import { MS, SEC } from "../../../engine/sim/sim.ts";
+import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
 import { serveHttp } from "../../../host/http/http-server.ts";
-import { NO_PREAMBLE, proxyHeader, readProxyHeader } from "../../../host/http/proxy-protocol.ts";
+import {
+  NO_PREAMBLE,
+  type Preamble,
+  proxyHeader,
+  readProxyHeader,
+} from "../../../host/http/proxy-protocol.ts";
 import { relay } from "../../../host/http/relay.ts";
 import type { Serve } from "../../../host/http/workers.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, connectTcp, GO_KEEP_ALIVE, sendTcp, setKeepAlive } from "../../../host/socket.ts";
+import { acceptTls, type Greeting, readGreeting } from "../../../host/tls/server.ts";
+import { HTTP_1_1 } from "../../../host/tls/session.ts";
+import type { Service } from "./dynamic.ts";
 import type { EntryPoint, Routing } from "./entry-point.ts";
+import { listensOn } from "./tls.ts";
+import { isOn, textAt } from "./tree.ts";
 
 /** The keepalive of accepted connections (tcpKeepAliveListener). */
 const KEEP_ALIVE = { idleSec: 180, intervalSec: 180 };
@@ -38,26 +49,62 @@ export const tcpServer = (entry: EntryPoint, routing: Routing): Serve =>
     const read = proxyProtocol === null ? NO_PREAMBLE : yield* readProxyHeader(client, "optional", readNs);
     if (typeof read === "string") return;
     // The header of a peer that is not trusted is removed and ignored.
-    const preamble = { ...read, ends: proxyProtocol?.(client.daddr) === true ? read.ends : null };
-    const { tcpRouters, services } = routing.dynamic;
-    const router = [...tcpRouters.values()].find(
-      ({ isCatchAll, entryPoints }) =>
-        isCatchAll && (entryPoints.length === 0 || entryPoints.includes(entry.name)),
+    const ends = proxyProtocol?.(client.daddr) === true ? read.ends : null;
+    const { dynamic } = routing;
+    const tcp = [...dynamic.tcpRouters.values()]
+      .filter((one) => listensOn(one, entry.name) && dynamic.services.has(one.service))
+      .sort((a, b) => b.priority - a.priority);
+    const https = [...dynamic.routers.values()].filter(
+      (one) => listensOn(one, entry.name) && (one.isSecure || entry.tls !== undefined),
     );
-    const service = router === undefined ? undefined : services.get(router.service);
-    if (service === undefined) return yield* serveHttp(routing.site(entry), process, client, preamble);
-    const [, host, port] = /([^/:]+):(\d+)$/.exec(routing.choose(service, null) ?? "") ?? [];
-    const addr = host === undefined ? null : yield* addressOf(process, host);
-    if (addr === null) return;
-    const other = yield* connectTcp(process, addr, Number(port), DIAL);
-    try {
-      const header =
-        service.sendProxy === null ? "" : proxyHeader(service.sendProxy, preamble.ends ?? client);
-      yield* sendTcp(other, asciiBytes(header + preamble.rest));
-      yield* relay(client, other, {
-        idleNs: (_, isHalfClosed) => (isHalfClosed ? TERMINATION_NS : undefined),
-      });
-    } finally {
-      closeSocket(process, other);
+    const match = ({ hello, serverName }: Pick<Greeting, "hello" | "serverName">) => {
+      const peer = { addr: (ends ?? client).daddr, serverName, protocols: hello?.protocols ?? [] };
+      return tcp.find(({ isSecure, rule }) => isSecure === (hello !== null) && rule(peer));
+    };
+    // Only an entry point without TLS routers lets the server speak first.
+    let router =
+      https.length > 0 || tcp.some(({ isSecure }) => isSecure)
+        ? undefined
+        : match({ hello: null, serverName: "" });
+    let { rest } = read;
+    if (router === undefined) {
+      const greeting = yield* readGreeting(client, rest, readNs);
+      const { hello, serverName } = greeting;
+      rest = greeting.received;
+      if (rest === "") return;
+      // An HTTPS router wins if it names the host, or if both kinds accept any host.
+      const named = https.find(({ hosts }) => hosts?.includes(serverName));
+      router = named === undefined ? match(greeting) : undefined;
+      if (hello !== null && router?.isCatchAll && https.some(({ hosts }) => !hosts?.length))
+        router = undefined;
+      if (hello !== null && !isOn(textAt(router?.tls, "passthrough"))) {
+        const answer = routing.tls.answer(dynamic, serverName, (router ?? named)?.tls ?? entry.tls);
+        yield* acceptTls(process, client, greeting, answer, HTTP_1_1);
+        rest = "";
+      }
     }
+    if (router === undefined) yield* serveHttp(routing.site(entry), process, client, { ends, rest });
+    else yield* proxy(routing, dynamic.services.get(router.service)!, process, client, { ends, rest });
   };
+
+function* proxy(
+  routing: Routing,
+  service: Service,
+  process: Process,
+  client: TcpSock,
+  preamble: Preamble,
+): Coroutine<void> {
+  const [, host, port] = /([^/:]+):(\d+)$/.exec(routing.choose(service, null) ?? "") ?? [];
+  const addr = host === undefined ? null : yield* addressOf(process, host);
+  if (addr === null) return;
+  const other = yield* connectTcp(process, addr, Number(port), DIAL);
+  try {
+    const header = service.sendProxy === null ? "" : proxyHeader(service.sendProxy, preamble.ends ?? client);
+    yield* sendTcp(other, asciiBytes(header + preamble.rest));
+    yield* relay(client, other, {
+      idleNs: (_, isHalfClosed) => (isHalfClosed ? TERMINATION_NS : undefined),
+    });
+  } finally {
+    closeSocket(process, other);
+  }
+}

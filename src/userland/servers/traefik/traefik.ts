@@ -15,6 +15,7 @@ import { readTree, staticOptions } from "./options.ts";
 import { clientText, ruleOf } from "./rule.ts";
 import { noteUnsupported } from "./support.ts";
 import { tcpServer } from "./tcp.ts";
+import { entryPointTls, TlsManager } from "./tls.ts";
 import { transportOf, upstreamOptions } from "./transport.ts";
 import { at, entriesAt, isOn, type Tree, textAt } from "./tree.ts";
 
@@ -41,7 +42,9 @@ function entryPoints(options: Tree): Port[] {
       const scheme = textAt(to, "scheme") || "https";
       const redirection =
         target === "" ? null : { scheme, port: targetPort, isPermanent: textAt(to, "permanent") !== "false" };
-      return [{ name, host, port: Number(port), redirection, transport: transportOf(one) }];
+      return [
+        { name, host, port: Number(port), redirection, transport: transportOf(one), tls: entryPointTls(one) },
+      ];
     },
   );
   const api = at(options, "api");
@@ -112,6 +115,7 @@ class Traefik {
       emptyConfig(),
       hostname,
       upstreamOptions(options, this.workers),
+      new TlsManager(options, context, (text) => this.logError(text)),
       (path) => this.internal(path),
       ({ client, startLine, ...rest }, status, router, server) => {
         if (!logs) return;

@@ -68,3 +68,9 @@ export const entriesAt = (node: Tree | undefined, ...path: readonly string[]): [
   const found = at(node, ...path);
   return isBranch(found) ? Object.entries(found) : [];
 };
+
+/** Returns the items of a list of sections, which flags and labels store under their indexes. */
+export function itemsAt(node: Tree | undefined, ...path: readonly string[]): Tree[] {
+  const found = at(node, ...path);
+  return typeof found === "object" ? Object.values(found) : [];
+}

@@ -5,6 +5,7 @@
 import { formatSyslog, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { EC_P256, ECDSA_SHA256, validity } from "../../../host/tls/certificate.ts";
 import { context, type DerValue, derValues, implicit, objectIdText } from "../../../host/tls/der.ts";
+import { ATTRIBUTES } from "../../../host/tls/trust.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { utf8Decode } from "../../../util/utf8.ts";
 
@@ -27,16 +28,6 @@ function nameAt(names: Readonly<Record<string, string>>, id: DerValue): string {
   return names[text] ?? unknown(`the object ${text}`);
 }
 
-const ATTRIBUTES = {
-  "2.5.4.3": "CN",
-  "2.5.4.6": "C",
-  "2.5.4.7": "L",
-  "2.5.4.8": "ST",
-  "2.5.4.10": "O",
-  "2.5.4.11": "OU",
-  "1.2.840.113549.1.9.1": "emailAddress",
-};
-
 /** Escapes non-ASCII bytes as hex, and quotes values with RFC 2253 special characters. */
 function valueText(bytes: Uint8Array): string {
   const text = Array.from(bytes, (byte) =>
@@ -55,7 +46,7 @@ function nameText(name: DerValue): string {
     .join(", ");
 }
 
-function timeText(atNs: number): string {
+export function timeText(atNs: number): string {
   const time = wallTimeAt(atNs);
   return `${formatSyslog(time).replace(/ 0(\d )/, "  $1")} ${time.year} GMT`;
 }

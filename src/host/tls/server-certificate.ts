@@ -1,0 +1,75 @@
+/** Loads the certificate that a server's configuration names, or a stand-in if the lab cannot use it. */
+import type { Machine } from "../machine.ts";
+import { parsePrivateKey } from "./given-root.ts";
+import { type KeyPair, keyPairOf, newKeyPair } from "./keys.ts";
+import type { ServerIdentity } from "./pki.ts";
+import { certificatesIn, matchingName, withKey } from "./trust.ts";
+
+export interface DeclaredCertificate {
+  /** Names the certificate in notes, such as its path. */
+  readonly source: string;
+  /** PEM texts, or undefined for a missing file. */
+  readonly chain?: string | undefined;
+  readonly key?: string | undefined;
+  /** The names of a stand-in. Without any, it has the name that the client requests. */
+  readonly names: readonly string[];
+}
+
+export interface ServerCertificate {
+  /** Empty for a stand-in that fits any name. */
+  readonly names: readonly string[];
+  identityFor(serverName: string): ServerIdentity;
+}
+
+/** Returns a certificate from the lab's CA. Without `names`, it has the requested name, but never an IP address. */
+export const labCertificate = ({ pki }: Machine, names: readonly string[]): ServerCertificate => ({
+  names,
+  identityFor: (serverName) => pki.issue(names.length > 0 ? names : [serverName || "stand-in.invalid"]),
+});
+
+function keyIn(text = ""): KeyPair | null {
+  const secret = parsePrivateKey(/-----BEGIN (?:EC )?PRIVATE KEY.*/s.exec(text)?.[0] ?? "");
+  try {
+    return secret === null ? null : keyPairOf(secret);
+  } catch {
+    // The libraries have no error class for a key that is out of range.
+    return null;
+  }
+}
+
+/** Adds a note if the certificate or its key is replaced. */
+export function loadCertificate(
+  machine: Machine,
+  { source, chain, key, names }: DeclaredCertificate,
+): ServerCertificate {
+  const [leaf, ...issuers] = certificatesIn(chain);
+  if (leaf === undefined) {
+    const hosts = names.join(", ") || "any host name";
+    machine.kernel.noteNotModelled(
+      `the ${chain === undefined ? "missing" : "unreadable"} certificate ${source}`,
+      `the lab's CA issues one for ${hosts}`,
+    );
+    return labCertificate(machine, names);
+  }
+  let pair = keyIn(key);
+  let certificate = leaf.bytes;
+  if (pair === null || pair.public.join() !== leaf.publicKey?.join()) {
+    const problem = leaf.publicKey === null ? "is not ECDSA P-256" : "is missing or does not match";
+    machine.kernel.noteNotModelled(
+      `the key of ${source}`,
+      `it ${problem}, so the certificate gets a new key, which only the lab's clients accept`,
+    );
+    pair = newKeyPair(machine.pki.prng.stream(`key/${source}`));
+    certificate = withKey(leaf, pair.public);
+  }
+  const identity = { key: pair, certificate, intermediates: issuers.map(({ bytes }) => bytes) };
+  return { names: leaf.names, identityFor: () => identity };
+}
+
+/** Returns the certificate for a server name: an exact match, or else a wildcard. */
+export const certificateFor = (
+  all: readonly ServerCertificate[],
+  serverName: string,
+): ServerCertificate | undefined =>
+  all.find(({ names }) => names.includes(serverName)) ??
+  all.find(({ names }) => matchingName(names, serverName) !== undefined);
