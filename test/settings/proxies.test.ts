@@ -179,7 +179,7 @@ describe("nginx", () => {
   });
 
   test.each([
-    ["proxy_pass to https", `http { server { location / { proxy_pass https://${SERVER}; } } }`],
+    ["ssl_protocols without TLSv1.3", "http { ssl_protocols TLSv1.2; }"],
     ["access_log to syslog", `http { access_log syslog:server=${SERVER}; }`],
     ["tcp_nodelay", "http { tcp_nodelay off; }"],
   ])("%s adds a note", (key, text) => {

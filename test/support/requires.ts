@@ -43,6 +43,7 @@ const PACKAGES = {
   nft: "nftables",
   nsenter: "util-linux",
   nstat: "iproute2",
+  openssl: "openssl",
   ping: "iputils-ping",
   "redis-server": "redis-server",
   ss: "iproute2",

@@ -1,4 +1,4 @@
-/** Summarizes a packet: TCP flags and the first line of HTTP, or tcpdump's text for other protocols. */
+/** Summarizes a packet: TCP flags and the first line of HTTP or the TLS record, or tcpdump's text for other protocols. */
 
 import { LINKTYPE_RAW } from "../../engine/pcap/link-type.ts";
 import { IPPROTO_TCP, IPPROTO_UDP, ipHeaderLen, ipProtocol, ipTotLen } from "../../engine/wire/ipv4.ts";
@@ -18,6 +18,21 @@ const SHOWN = 200;
 const MISTAKEN = /\(invalid\)|\[\|/;
 /** The dissector keeps state only for TCP, so one instance serves all other packets. */
 const DISSECTOR = new Dissector({ ...PLAIN, stamp: 1 });
+
+/** Wireshark's names of TLS records, by their type, and of the hellos. */
+const TLS_RECORDS: Readonly<Record<number, string>> = {
+  20: "Change Cipher Spec",
+  21: "Alert",
+  23: "Application Data",
+};
+const TLS_HANDSHAKE = 22;
+const TLS_HELLOS: Readonly<Record<number, string>> = { 1: "Client Hello", 2: "Server Hello" };
+
+/** Names the TLS record that a segment starts with. */
+function tlsText([type, major, minor, , , message]: Uint8Array): string | null {
+  const name = type === TLS_HANDSHAKE ? TLS_HELLOS[message] : TLS_RECORDS[type];
+  return name !== undefined && major === 3 && minor <= 3 ? `TLS ${name}` : null;
+}
 
 /** Returns the payload length of a TCP segment, or 0 for other packets. */
 export function payloadBytes(bytes: Uint8Array): number {
@@ -42,7 +57,7 @@ export function packetText(bytes: Uint8Array): string {
   const names = FLAGS.filter(([flag]) => (flags & flag) !== 0).map(([, name]) => name);
   if (size === 0) return names.join(" ");
   const data = bytes.subarray(tcp + tcpDoff(view, tcp), tcp + tcpDoff(view, tcp) + SHOWN);
-  const line = HTTP_LINE.exec(String.fromCharCode(...data))?.[0] ?? "data";
+  const line = HTTP_LINE.exec(String.fromCharCode(...data))?.[0] ?? tlsText(data) ?? "data";
   const end = names.filter((name) => name !== "ACK").map((name) => `, ${name}`);
   return `${line}, ${size} bytes${end.join("")}`;
 }

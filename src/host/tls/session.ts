@@ -11,6 +11,7 @@ import type { Pki, ServerIdentity } from "./pki.ts";
 
 /** The name of HTTP/1.1 in ALPN. */
 export const HTTP_1_1 = "http/1.1";
+export const CIPHER_SUITE = "TLS_AES_128_GCM_SHA256";
 /** An estimate of each side's CPU time for the key exchange and the signature. */
 const HANDSHAKE_NS = 300_000;
 const READ_BYTES = 65536;

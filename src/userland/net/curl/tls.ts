@@ -4,7 +4,7 @@ import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { CertificateError, startTls, type TlsPeer } from "../../../host/tls/client.ts";
 import { CA_BUNDLE } from "../../../host/tls/pki.ts";
-import { HTTP_1_1, TlsError, tlsOf } from "../../../host/tls/session.ts";
+import { CIPHER_SUITE, HTTP_1_1, TlsError, tlsOf } from "../../../host/tls/session.ts";
 import { CHAIN_PROBLEMS, certificatesIn, matchingName } from "../../../host/tls/trust.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
@@ -108,7 +108,7 @@ function report(
   info(message("IN", "Finished (20)"));
   info("TLSv1.3 (OUT), TLS change cipher, Change cipher spec (1):");
   info(message("OUT", "Finished (20)"));
-  info("SSL connection using TLSv1.3 / TLS_AES_128_GCM_SHA256");
+  info(`SSL connection using TLSv1.3 / ${CIPHER_SUITE}`);
   info(
     `ALPN: server ${protocol === "" ? "did not agree on a protocol. Uses default." : `accepted ${protocol}`}`,
   );

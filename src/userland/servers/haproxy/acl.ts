@@ -1,84 +1,77 @@
-/** HAProxy ACLs: conditions on a request (configuration manual, section 7). */
+/** HAProxy ACLs: conditions on a connection or request (configuration manual, section 7). */
+import { parseCidr, parseIp4, prefixToMask } from "../../../engine/wire/address.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { sampleOf, type Traffic } from "./samples.ts";
 
-export interface Acl {
-  /** The sample to test, such as `hdr(host)` or `path`. */
-  readonly sample: string;
-  readonly method: "str" | "beg" | "end" | "sub" | "dom" | "reg" | "found";
-  readonly ignoreCase: boolean;
-  readonly values: readonly string[];
-}
+export type Acl = (traffic: Traffic) => boolean;
 
-const SAMPLE = /^(path|url|method|base|(?:req\.)?hdr)(?:_(beg|end|sub|dom|reg|str))?(?:\((.+?)\))?$/;
+const METHODS: Readonly<Record<string, (text: string, value: string) => boolean>> = {
+  str: (text, value) => text === value,
+  beg: (text, value) => text.startsWith(value),
+  end: (text, value) => text.endsWith(value),
+  sub: (text, value) => text.includes(value),
+  dom: (text, value) => `.${text.replace(/[:/?]/g, ".")}.`.includes(`.${value.replace(/[:/?]/g, ".")}.`),
+  ip(text, value) {
+    const [addr, cidr] = [parseIp4(text), parseCidr(value)];
+    return addr !== null && cidr !== null && ((cidr.addr ^ addr) & prefixToMask(cidr.prefixLen)) === 0;
+  },
+};
+const METHOD_SUFFIX = /_(beg|end|sub|dom|reg|str)(?=\(|$)/;
 
-/** Parses an ACL such as `hdr(host) -i a.example b.example` or `path_beg /api`. */
-export function aclOf([criterion, ...tokens]: readonly string[]): Acl {
-  const found = SAMPLE.exec(criterion);
-  if (found === null) throw new NotModelledError(`acl ${criterion} of haproxy`);
-  const values = [...tokens];
+/** Parses an ACL such as `hdr(host) -i a.example b.example` or `path_beg /api`. Throws NotModelledError. */
+export function aclOf([criterion = "", ...values]: readonly string[]): Acl {
+  const sample = sampleOf(criterion.replace(METHOD_SUFFIX, ""));
   let ignoreCase = false;
-  let match = found[2] as Acl["method"] | undefined;
+  let method = METHOD_SUFFIX.exec(criterion)?.[1] ?? (/^(?:src|dst)$/.test(criterion) ? "ip" : "str");
   while (values[0]?.startsWith("-") === true) {
     const flag = values.shift()!;
     if (flag === "-i") ignoreCase = true;
-    else if (flag === "-m") match = values.shift() as Acl["method"];
+    else if (flag === "-m") method = values.shift() ?? "";
     else if (flag === "--") break;
     else throw new NotModelledError(`acl ${flag} of haproxy`);
   }
-  const header = found[3]?.split(",")[0].toLowerCase();
-  return { sample: header ?? found[1], method: match ?? "str", ignoreCase, values };
-}
-
-/** Extracts a sample from a request head. Returns null if it is absent. */
-function sampleOf(head: string, sample: string): string | null {
-  const [first, ...headers] = head.split("\r\n");
-  const [method, url = ""] = first.split(" ");
-  if (sample === "method") return method;
-  if (sample === "url") return url;
-  if (sample === "path") return url.split("?")[0];
-  const value = (name: string): string | null =>
-    headers
-      .find((line) => line.toLowerCase().startsWith(`${name}:`))
-      ?.slice(name.length + 1)
-      .trim() ?? null;
-  return sample === "base" ? `${value("host") ?? ""}${url.split("?")[0]}` : value(sample);
-}
-
-function matches({ sample, method: how, ignoreCase, values }: Acl, head: string): boolean {
-  const text = sampleOf(head, sample);
-  if (text === null || how === "found") return text !== null && how === "found";
+  if (method === "found") return (traffic) => sample(traffic) !== undefined;
+  if (values.length === 0) return (traffic) => sample(traffic) === "1";
+  const isComparison =
+    /_(?:port|type)$/.test(criterion) && values.some((value) => !/^(?:eq|\d+)$/.test(value));
+  if (isComparison || (method !== "reg" && !Object.hasOwn(METHODS, method)))
+    throw new NotModelledError(
+      `acl ${criterion} ${isComparison ? values.join(" ") : `-m ${method}`} of haproxy`,
+    );
   const plain = (token: string): string => (ignoreCase ? token.toLowerCase() : token);
-  const has = plain(text);
-  return values.map(plain).some((value) => {
-    if (how === "beg") return has.startsWith(value);
-    if (how === "end") return has.endsWith(value);
-    if (how === "sub") return has.includes(value);
-    if (how === "dom") return has === value || has.endsWith(`.${value}`) || has.startsWith(`${value}.`);
-    return how === "reg" ? new RegExp(value, ignoreCase ? "i" : "").test(text) : has === value;
-  });
+  const matches = (text: string, value: string): boolean =>
+    method === "reg"
+      ? new RegExp(value, ignoreCase ? "i" : "").test(text)
+      : METHODS[method](plain(text), plain(value));
+  return (traffic) => {
+    const text = sample(traffic);
+    return text !== undefined && values.some((value) => matches(text, value));
+  };
 }
 
 /**
- * Evaluates a condition such as `if A !B or C` or `unless A`. Adjacent ACLs are ANDed, and an empty condition
- * is true.
+ * Compiles a condition such as `if A !{ ssl_fc } or C` or `unless A`. Adjacent ACLs are ANDed, and an empty condition is
+ * true. `definitions` are the arguments of the `acl` lines. Throws NotModelledError.
  */
-export function evaluateCondition(
-  tokens: readonly string[],
-  acls: ReadonlyMap<string, readonly Acl[]>,
-  head: string,
-): boolean {
-  if (tokens.length === 0) return true;
-  const [verb, ...names] = tokens;
-  const groups: string[][] = [[]];
-  for (const name of names)
-    if (name === "or" || name === "||") groups.push([]);
-    else groups.at(-1)!.push(name);
-  const result = groups.some((group) =>
-    group.every((name) => {
-      const negated = name.startsWith("!");
-      const found = (acls.get(name.replace("!", "")) ?? []).some((acl) => matches(acl, head));
-      return found !== negated;
-    }),
-  );
-  return result === (verb === "if");
+export function conditionOf(
+  [verb = "if", ...words]: readonly string[],
+  definitions: readonly (readonly string[])[],
+): Acl {
+  const tokens = words.flatMap((word) => (/^!./.test(word) ? ["!", word.slice(1)] : word));
+  const groups: Acl[][] = [[]];
+  while (tokens.length > 0) {
+    const isNegated = tokens[0] === "!";
+    const token = tokens.splice(0, isNegated ? 2 : 1).at(-1);
+    if (token === "or" || token === "||") {
+      groups.push([]);
+      continue;
+    }
+    const acls =
+      token === "{"
+        ? [aclOf(tokens.splice(0, tokens.indexOf("}") + 1).slice(0, -1))]
+        : definitions.filter(([name]) => name === token).map(([, ...test]) => aclOf(test));
+    if (acls.length === 0) throw new NotModelledError(`the ACL ${token} of haproxy`);
+    groups.at(-1)!.push((traffic) => acls.some((acl) => acl(traffic)) !== isNegated);
+  }
+  return (traffic) => groups.some((group) => group.every((acl) => acl(traffic))) === (verb === "if");
 }

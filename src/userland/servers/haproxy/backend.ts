@@ -5,9 +5,12 @@ import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
 import { rejectIp6 } from "../../../host/ipv6.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
+import type { ToolContext } from "../../command/tool.ts";
 import { type ConfigLine, parametersOf, timeOf } from "./config.ts";
 import type { ProxiedServer, ServerPool } from "./proxies.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
+import { httpRulesOf, rulesOf, tcpRulesOf } from "./rules.ts";
+import { type ServerTls, serverTlsOf } from "./ssl.ts";
 
 const BALANCES: Readonly<Record<string, ServerPool["balance"]>> = {
   roundrobin: "roundrobin",
@@ -40,11 +43,17 @@ function sourceOf(text = ""): ProxiedServer["source"] {
 }
 
 /** Returns the settings of a server from its parameters. */
-function settingsOf(given: ReadonlyMap<string, string>, port: number, settings: ProxySettings) {
+function settingsOf(
+  given: ReadonlyMap<string, string>,
+  port: number,
+  settings: ProxySettings,
+  tls: ServerTls | null,
+) {
   const number = (key: string, otherwise: number): number => Number(given.get(key) ?? otherwise);
   const sendProxy = given.has("send-proxy-v2") ? 2 : given.has("send-proxy") ? 1 : null;
   const check = {
     intervalNs: timeOf(given.get("inter") ?? "") || INTERVAL_NS,
+    tls: given.has("check-ssl") || !given.has("port") ? tls : null,
     rise: number("rise", 2),
     fall: number("fall", 3),
     port: number("port", port),
@@ -53,6 +62,7 @@ function settingsOf(given: ReadonlyMap<string, string>, port: number, settings: 
   return {
     port,
     weight: given.has("disabled") ? 0 : number("weight", 1),
+    tls: given.has("ssl") ? tls : null,
     backup: given.has("backup"),
     check: given.has("check") && !given.has("disabled") ? check : null,
     sendProxy,
@@ -68,7 +78,7 @@ function* serversOf(
   line: ConfigLine,
   settings: ProxySettings,
   file: string,
-  process: Process,
+  context: ToolContext,
 ): Coroutine<ProxiedServer[]> {
   const isTemplate = line.tokens[0] === "server-template";
   const [, name, ...rest] = line.tokens;
@@ -79,25 +89,33 @@ function* serversOf(
   const [, host, port = settings.lines("bind")[0]?.[0].split(":").at(-1) ?? 0] = /^(.*?)(?::(\d*))?$/.exec(
     address,
   )!;
-  const addresses = (yield* addressesOf(host, process)).slice(0, count);
+  const addresses = (yield* addressesOf(host, context.process)).slice(0, count);
   if (addresses.length === 0 && !isTemplate && !given.has("init-addr"))
     throw new UsageError(
       `[ALERT]    (1) : config : [${file}:${line.number}] : 'server ${name}' : could not resolve address '${host}'.\n[ALERT]    (1) : config : Failed to initialize server(s) addr.`,
       1,
     );
-  const common = settingsOf(given, Number(port), settings);
+  const isSecure = given.has("ssl") || given.has("check-ssl");
+  const tls = isSecure ? serverTlsOf(given, settings, context) : null;
+  if (isSecure && tls === null)
+    throw new UsageError(
+      `[ALERT]    (1) : config : [${file}:${line.number}] : 'server ${settings.section.name}/${name}' : verify is enabled by default but no CA file specified.`,
+      1,
+    );
+  const common = settingsOf(given, Number(port), settings, tls);
   return addresses.map((addr, i) => ({ name: isTemplate ? `${name}${i + 1}` : name, addr, ...common }));
 }
 
 /** Throws UsageError if a server's name does not resolve, and NotModelledError for another algorithm. */
-export function* poolOf(settings: ProxySettings, file: string, process: Process): Coroutine<ServerPool> {
+export function* poolOf(settings: ProxySettings, file: string, context: ToolContext): Coroutine<ServerPool> {
+  const { kernel } = context.machine;
   const algorithm = settings.value("balance") ?? "roundrobin";
   const balance = BALANCES[algorithm];
   if (balance === undefined) throw new NotModelledError(`balance ${algorithm} of haproxy`);
   const servers: ProxiedServer[] = [];
   for (const line of settings.section.lines)
     if (line.tokens[0] === "server" || line.tokens[0] === "server-template")
-      servers.push(...(yield* serversOf(line, settings, file, process)));
+      servers.push(...(yield* serversOf(line, settings, file, context)));
   return {
     name: settings.section.name,
     balance,
@@ -108,5 +126,8 @@ export function* poolOf(settings: ProxySettings, file: string, process: Process)
     redispatches: settings.hasOption("redispatch"),
     keepAlive: settings.keepAlive("srv"),
     forwardsFor: settings.hasOption("forwardfor"),
+    httpRules: settings.section.kind === "listen" ? null : httpRulesOf(settings, kernel),
+    serverRules: rulesOf(settings, "use-server", kernel, ([name]) => name),
+    ...tcpRulesOf(settings, kernel),
   };
 }

@@ -8,6 +8,7 @@ import { Workers } from "../../../host/http/workers.ts";
 import { type Coroutine, type Process, sleep, waitFor } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
 import { closeSocket, connectTcp, listenTcp, sendTcp, setKeepAlive } from "../../../host/socket.ts";
+import { startTls } from "../../../host/tls/client.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { HealthCheck, Listener, ProxiedServer, ServerPool } from "./proxies.ts";
 import { ServerState } from "./server-state.ts";
@@ -150,8 +151,8 @@ export class Balancer {
         state.streak = 0;
         const left = pool.servers.filter((one) => this.isUp(one)).length;
         const reason = isUp
-          ? "UP, reason: Layer4 check passed"
-          : `DOWN, reason: Layer4 ${failure === "ETIMEDOUT" ? "timeout" : `connection problem, info: "Connection refused"`}`;
+          ? `UP, reason: Layer${server.check!.tls === null ? 4 : 6} check passed`
+          : `DOWN, reason: ${failure}`;
         this.print(
           `[WARNING]  (1) : Server ${pool.name}/${server.name} is ${reason}. ${left} active servers left.\n`,
         );
@@ -161,24 +162,31 @@ export class Balancer {
     }
   }
 
-  /** Returns the errno of a failed check, or null. */
+  /** Returns the reason for a failed check, or null. */
   private *probe(
     process: Process,
     { addr, source }: ProxiedServer,
-    { port, intervalNs, sendProxy }: HealthCheck,
+    { port, intervalNs, sendProxy, tls }: HealthCheck,
   ): Coroutine<string | null> {
+    const deadlineNs = process.machine.kernel.sim.now + intervalNs;
+    let sk: TcpSock | undefined;
     try {
       const options = { saddr: source.saddr, timeoutNs: intervalNs, usesPins: false, delaysAck: true };
-      const sk = yield* connectTcp(process, addr, port, options);
+      sk = yield* connectTcp(process, addr, port, options);
       const own = { daddr: sk.saddr, dport: sk.sport, saddr: addr, sport: port };
       if (sendProxy !== null)
         yield* sendTcp(sk, asciiBytes(proxyHeader(sendProxy, sendProxy === 1 ? own : null)));
       sk.lingerReset = true;
-      closeSocket(process, sk);
+      if (tls !== null) yield* startTls(process, sk, tls(null), deadlineNs);
       return null;
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
-      return error.code;
+      const isTimeout = error.code === "ETIMEDOUT";
+      if (sk !== undefined && tls !== null)
+        return `Layer6 ${isTimeout ? "timeout" : 'invalid response, info: "SSL handshake failure"'}`;
+      return `Layer4 ${isTimeout ? "timeout" : 'connection problem, info: "Connection refused"'}`;
+    } finally {
+      if (sk !== undefined) closeSocket(process, sk);
     }
   }
 }

@@ -2,6 +2,7 @@
 
 const PAGES = {
   400: ["Bad request", "Your browser sent an invalid request."],
+  403: ["Forbidden", "Request forbidden by administrative rules."],
   408: ["Request Time-out", "Your browser didn't send a complete request in time."],
   502: ["Bad Gateway", "The server returned an invalid or incomplete response."],
   503: ["Service Unavailable", "No server is available to handle this request."],
@@ -17,7 +18,7 @@ export function errorPage(status: ErrorStatus, connection = ""): string {
   const last = connection === "" ? "" : `connection: ${connection}\r\n`;
   // A request that cannot be parsed is answered before a stream exists, with headers in another form.
   const headers =
-    status < 500
+    status === 400 || status === 408
       ? `Content-length: ${body.length}\r\nCache-Control: no-cache\r\nConnection: close\r\nContent-Type: text/html\r\n`
       : `content-length: ${body.length}\r\ncache-control: no-cache\r\ncontent-type: text/html\r\n${last}`;
   return `HTTP/1.1 ${status} ${reason}\r\n${headers}\r\n${body}`;

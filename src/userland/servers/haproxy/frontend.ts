@@ -1,11 +1,17 @@
 /** Builds the listeners of a `frontend` or `listen` section. */
+
+import type { Kernel } from "../../../engine/core/kernel.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
-import { type Acl, aclOf, evaluateCondition } from "./acl.ts";
+import type { ToolContext } from "../../command/tool.ts";
+import { aclOf } from "./acl.ts";
 import { addressesOf } from "./backend.ts";
 import { parametersOf } from "./config.ts";
 import type { Listener, ServerPool } from "./proxies.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
+import { firstAction, httpRulesOf, rulesOf, tcpRulesOf } from "./rules.ts";
+import { formatOf } from "./samples.ts";
+import { bindTlsOf } from "./ssl.ts";
 import { isBindable } from "./support.ts";
 
 const NO_POOL: Omit<ServerPool, "name"> = {
@@ -17,20 +23,21 @@ const NO_POOL: Omit<ServerPool, "name"> = {
   redispatches: false,
   keepAlive: undefined,
   forwardsFor: false,
+  httpRules: null,
+  serverRules: [],
+  inspectNs: 0,
+  admits: () => true,
 };
 
 /** Returns the function that applies the `use_backend` rules in order and then the default backend. */
-function routerOf(settings: ProxySettings, pools: readonly ServerPool[]): Listener["route"] {
+function routerOf(settings: ProxySettings, pools: readonly ServerPool[], kernel: Kernel): Listener["route"] {
   const { section } = settings;
-  const acls = new Map<string, Acl[]>();
-  for (const [name, ...test] of settings.lines("acl"))
-    acls.set(name, [...(acls.get(name) ?? []), aclOf(test)]);
-  const rules = settings.lines("use_backend");
+  const rules = rulesOf(settings, "use_backend", kernel, ([name = ""]) => formatOf(name));
   const otherwise = settings.value("default_backend") ?? (section.kind === "listen" ? section.name : "");
-  return (head) => {
-    const name = rules.find(([, ...when]) => evaluateCondition(when, acls, head))?.[0] ?? otherwise;
-    return pools.find((pool) => pool.name === name) ?? { ...NO_POOL, name };
-  };
+  const named = (name: string | undefined): ServerPool | undefined =>
+    pools.find((pool) => pool.name === name);
+  return (traffic) =>
+    named(firstAction(rules, traffic)?.(traffic)) ?? named(otherwise) ?? { ...NO_POOL, name: otherwise };
 }
 
 /** Throws NotModelledError for an ACL that is not modelled, and for a relative `mss`. */
@@ -38,15 +45,20 @@ export function* listenersOf(
   settings: ProxySettings,
   pools: readonly ServerPool[],
   onServed: Listener["onServed"],
-  process: Process,
+  context: ToolContext,
 ): Coroutine<Listener[]> {
+  const { process } = context;
+  const { kernel } = context.machine;
+  for (const [, ...test] of settings.lines("acl")) aclOf(test);
   const common = {
     http: settings.value("mode") === "http",
     timeout: settings.timeout,
     keepAlive: settings.keepAlive("cli"),
     forwardsFor: settings.hasOption("forwardfor"),
     statsUri: settings.statsUri,
-    route: routerOf(settings, pools),
+    route: routerOf(settings, pools, kernel),
+    httpRules: httpRulesOf(settings, kernel),
+    ...tcpRulesOf(settings, kernel),
     onServed,
   };
   const listeners: Listener[] = [];
@@ -54,9 +66,10 @@ export function* listenersOf(
     const given = parametersOf(words);
     const mss = given.get("mss") ?? "0";
     if (!/^\d+$/.test(mss)) throw new NotModelledError(`mss ${mss} of haproxy; give a number of bytes`);
-    for (const text of given.has("ssl") ? [] : addresses.split(",").filter(isBindable)) {
+    const tls = given.has("ssl") ? bindTlsOf(words, settings, context) : null;
+    for (const text of addresses.split(",").filter(isBindable)) {
       const bound = yield* bindAddress(text, process);
-      listeners.push({ ...common, ...bound, mss: Number(mss), acceptsProxy: given.has("accept-proxy") });
+      listeners.push({ ...common, ...bound, tls, mss: Number(mss), acceptsProxy: given.has("accept-proxy") });
     }
   }
   return listeners;

@@ -38,18 +38,19 @@ function readSections(names: readonly string[], { files, env = new Map() }: Tool
 function* balancerOf(sections: readonly Section[], file: string, context: ToolContext): Coroutine<Balancer> {
   const pools: ServerPool[] = [];
   const frontends: ProxySettings[] = [];
+  const globals = sections.filter(({ kind }) => kind === "global");
   let defaults: Section[] = [];
   for (const section of sections) {
     const { kind } = section;
-    const settings = new ProxySettings(section, defaults);
+    const settings = new ProxySettings(section, defaults, globals);
     if (kind === "defaults") defaults = [section];
-    if (kind === "backend" || kind === "listen") pools.push(yield* poolOf(settings, file, context.process));
+    if (kind === "backend" || kind === "listen") pools.push(yield* poolOf(settings, file, context));
     if (kind === "frontend" || kind === "listen") frontends.push(settings);
   }
   const listeners: Listener[] = [];
   for (const settings of frontends) {
     const log = loggerOf(sections, settings.sections, context.print);
-    listeners.push(...(yield* listenersOf(settings, pools, log, context.process)));
+    listeners.push(...(yield* listenersOf(settings, pools, log, context)));
   }
   return new Balancer(listeners, pools, context.printError ?? context.print);
 }

@@ -20,6 +20,7 @@ import { readableTcp, recvTcp, sendTcp, shutdownTcp } from "../../../host/socket
 import { SysError } from "../../../util/errors.ts";
 import { type ErrorStatus, errorPage } from "./error-pages.ts";
 import type { ServerPool } from "./proxies.ts";
+import type { Verdict } from "./rules.ts";
 import { type ServerConnection, type Session, Stream } from "./stream.ts";
 
 /** Serves the requests of a connection. `received` is the data that has been read already. Throws SysError. */
@@ -77,22 +78,28 @@ class Transaction {
   private readonly request: HttpHead;
   private readonly pool: ServerPool;
   private readonly stream: Stream;
+  private readonly verdict: Verdict | undefined;
   private isServerReusable = false;
 
   constructor(session: Session, client: MessageReader, request: HttpHead) {
     const head = formatHead(request.startLine.join(" "), request.headers);
     this.session = session;
     this.client = client;
-    this.request = request;
-    this.pool = session.listener.route(head);
-    this.stream = new Stream(session, this.pool, head);
+    const { listener, ends, tls } = session;
+    const front = listener.httpRules({ ends, tls, hello: null, request });
+    const traffic = { ends, tls, hello: null, request: front.request };
+    this.pool = listener.route(traffic);
+    const back = front.verdict === undefined ? (this.pool.httpRules?.(traffic) ?? front) : front;
+    this.request = back.request;
+    this.verdict = back.verdict;
+    this.stream = new Stream(session, this.pool, head, { ...traffic, request: back.request });
   }
 
   /** Returns true if the client's connection can carry another request. */
   *run(isFirst: boolean): Coroutine<boolean> {
     const { listener, balancer } = this.session;
     const isAsked = (uri?: string): boolean => uri !== undefined && this.request.startLine[1].startsWith(uri);
-    if (isAsked(listener.statsUri) || isAsked(this.pool.statsUri)) {
+    if (this.verdict === undefined && (isAsked(listener.statsUri) || isAsked(this.pool.statsUri))) {
       yield* sendTcp(this.client.sk, asciiBytes(balancer.statsPage()));
       return false;
     }
@@ -102,6 +109,7 @@ class Transaction {
   }
 
   private *forward(isFirst: boolean): Coroutine<boolean> {
+    if (this.verdict !== undefined) return yield* this.answer(this.verdict);
     // A client repeats only a later request if its connection ends, so the first never risks an idle connection.
     const connection = yield* this.stream.connect(!isFirst);
     if (connection === null) return yield* this.fail(503);
@@ -126,6 +134,22 @@ class Transaction {
     return version === "HTTP/1.1" && this.request.startLine[2] === version ? "" : "keep-alive";
   }
 
+  private *answer(verdict: Verdict): Coroutine<boolean> {
+    const { record } = this.stream;
+    record.termination = verdict === "deny" ? "PR" : "LR";
+    if (verdict === "deny") return yield* this.fail(403);
+    this.client.takeBody();
+    const head = formatHead(`HTTP/1.1 ${verdict.status}`, [
+      ["content-length", "0"],
+      ["location", verdict.location],
+      ["cache-control", verdict.status.includes("Permanent") ? "" : "no-cache"],
+      ["connection", this.connectionOption(this.keepsClient, "HTTP/1.1")],
+    ]);
+    Object.assign(record, { status: Number.parseInt(verdict.status, 10), bytes: head.length });
+    yield* sendTcp(this.client.sk, asciiBytes(head));
+    return this.keepsClient;
+  }
+
   private *fail(status: ErrorStatus): Coroutine<boolean> {
     this.client.takeBody();
     const page = errorPage(status, this.connectionOption(this.keepsClient, "HTTP/1.1"));
@@ -135,10 +159,7 @@ class Transaction {
   }
 
   /** Sends the request and passes on interim responses. Returns the head of the final response. */
-  private *exchange(
-    { header, isReused }: ServerConnection,
-    server: MessageReader,
-  ): Coroutine<HttpHead | ReadFailure> {
+  private *exchange({ unsent }: ServerConnection, server: MessageReader): Coroutine<HttpHead | ReadFailure> {
     const { client, request, pool } = this;
     const { listener, ends } = this.session;
     const added: Header[] = [
@@ -152,7 +173,7 @@ class Transaction {
       interrupt: { sk: server.sk, isDue: readableTcp },
     };
     try {
-      for (let head = (isReused ? "" : header) + forwardedHead(request, added); ; head = "") {
+      for (let head = unsent + forwardedHead(request, added); ; head = "") {
         const isSent = head === "" && client.isBodyComplete;
         const failure = isSent ? null : yield* forwardBody(client, server.sk, { ...options, head });
         if (failure === "blocked") return "timeout";

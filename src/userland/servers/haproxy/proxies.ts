@@ -1,8 +1,12 @@
 /** The frontends and backends that a configuration describes. */
 import type { Ends, ProxyVersion } from "../../../host/http/proxy-protocol.ts";
 import type { KeepAlive } from "../../../host/socket.ts";
+import type { HttpRules, Rule, TcpRules } from "./rules.ts";
+import type { Traffic } from "./samples.ts";
+import type { BindTls, ServerTls } from "./ssl.ts";
 
 export interface HealthCheck {
+  readonly tls: ServerTls | null;
   readonly intervalNs: number;
   readonly rise: number;
   readonly fall: number;
@@ -17,6 +21,7 @@ export interface ProxiedServer {
   readonly port: number;
   readonly weight: number;
   readonly backup: boolean;
+  readonly tls: ServerTls | null;
   /** If null, the server is always considered up. */
   readonly check: HealthCheck | null;
   readonly sendProxy: ProxyVersion | null;
@@ -27,7 +32,7 @@ export interface ProxiedServer {
 /** Returns the value of `timeout NAME` in ns, or undefined if there is no limit. */
 export type Timeouts = (name: string) => number | undefined;
 
-export interface ServerPool {
+export interface ServerPool extends TcpRules {
   readonly name: string;
   readonly balance: "roundrobin" | "leastconn" | "source" | "first";
   readonly servers: readonly ProxiedServer[];
@@ -41,9 +46,13 @@ export interface ServerPool {
   readonly keepAlive: KeepAlive | undefined;
   /** True if requests get an X-Forwarded-For header. */
   readonly forwardsFor: boolean;
+  /** Null in a `listen` section, whose listener applies them. */
+  readonly httpRules: HttpRules | null;
+  /** The `use-server` lines. */
+  readonly serverRules: readonly Rule<string>[];
 }
 
-export interface Listener {
+export interface Listener extends TcpRules {
   readonly addr: number;
   readonly port: number;
   /** If true, the proxy reads the request head before it picks a server. */
@@ -57,8 +66,9 @@ export interface Listener {
   readonly forwardsFor: boolean;
   /** The path of the statistics page, if there is one. */
   readonly statsUri: string | undefined;
-  /** Returns the pool for a request head, which is "" in TCP mode. */
-  route(head: string): ServerPool;
+  readonly tls: BindTls | null;
+  readonly httpRules: HttpRules;
+  route(traffic: Traffic): ServerPool;
   /** Called when a request or, in TCP mode, a connection ends. */
   readonly onServed: ((one: ServedConnection) => void) | undefined;
 }

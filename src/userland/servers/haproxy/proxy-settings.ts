@@ -9,8 +9,10 @@ export class ProxySettings {
   /** The defaults section, if there is one, and then the proxy's own. */
   readonly sections: readonly Section[];
   private readonly tokens: readonly (readonly string[])[];
+  private readonly globals: readonly Section[];
 
-  constructor(section: Section, defaults: readonly Section[]) {
+  constructor(section: Section, defaults: readonly Section[], globals: readonly Section[]) {
+    this.globals = globals;
     this.section = section;
     this.sections = [...defaults, section];
     this.tokens = this.sections.flatMap(({ lines }) => lines.map(({ tokens }) => tokens));
@@ -26,6 +28,12 @@ export class ProxySettings {
   /** Returns the first argument of the last line that starts with `keywords`. */
   value(...keywords: string[]): string | undefined {
     return this.lines(...keywords).at(-1)?.[0];
+  }
+
+  /** Returns the first argument of a keyword of the `global` section. */
+  global(keyword: string): string | undefined {
+    return this.globals.flatMap(({ lines }) => lines).findLast(({ tokens }) => tokens[0] === keyword)
+      ?.tokens[1];
   }
 
   /** Reports whether the last `option` or `no option` line with one of these names turns it on. */

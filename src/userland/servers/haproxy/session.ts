@@ -4,9 +4,13 @@ import { asciiBytes } from "../../../host/ascii.ts";
 import { NO_PREAMBLE, readProxyHeader } from "../../../host/http/proxy-protocol.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { recvTcp, sendTcp } from "../../../host/socket.ts";
+import { acceptTls, readGreeting } from "../../../host/tls/server.ts";
+import { HTTP_1_1, tlsOf } from "../../../host/tls/session.ts";
 import type { Balancer } from "./balancer.ts";
 import { serveRequests } from "./http-mode.ts";
 import type { Listener } from "./proxies.ts";
+import type { TcpRules } from "./rules.ts";
+import type { Traffic } from "./samples.ts";
 import { type Session, Stream } from "./stream.ts";
 
 /** Throws SysError if a connection fails. */
@@ -22,13 +26,41 @@ export function* runSession(
   client.lingerReset = preamble === "invalid";
   if (typeof preamble === "string") return;
   client.noDelay = true;
-  const session = { balancer, listener, process, client, ends: preamble.ends ?? client };
-  yield* (listener.http ? serveRequests : proxyConnection)(session, preamble.rest);
+  let { rest } = preamble;
+  if (listener.tls !== null) {
+    const greeting = yield* readGreeting(client, rest, listener.timeout("client"));
+    yield* acceptTls(
+      process,
+      client,
+      greeting,
+      listener.tls(greeting.serverName),
+      listener.http ? HTTP_1_1 : "",
+    );
+    rest = "";
+  }
+  const session = { balancer, listener, process, client, ends: preamble.ends ?? client, tls: tlsOf(client) };
+  yield* (listener.http ? serveRequests : proxyConnection)(session, rest);
 }
 
-/** Proxies a connection in TCP mode. `received` is the data that has been read from the client already. */
-function* proxyConnection(session: Session, received: string): Coroutine<void> {
-  const stream = new Stream(session, session.listener.route(""), "");
+/** Proxies a connection in TCP mode. `start` is the data that has been read from the client already. */
+function* proxyConnection(session: Session, start: string): Coroutine<void> {
+  const { client, listener, ends, tls } = session;
+  let traffic: Traffic = { ends, tls, hello: null, request: null };
+  let received = start;
+  let hasWaited = false;
+  function* inspect({ inspectNs, admits }: TcpRules): Coroutine<boolean> {
+    if (!hasWaited && inspectNs > 0) {
+      const greeting = yield* readGreeting(client, received, inspectNs);
+      traffic = { ...traffic, hello: greeting.hello };
+      received = greeting.received;
+      hasWaited = true;
+    }
+    return admits(traffic);
+  }
+  if (!(yield* inspect(listener))) return;
+  const pool = listener.route(traffic);
+  if (!(yield* inspect(pool))) return;
+  const stream = new Stream(session, pool, "", traffic);
   yield* stream.guard(forward(session, stream, received));
   stream.finish(false);
 }
@@ -40,6 +72,6 @@ function* forward({ client }: Session, stream: Stream, received: string): Corout
     yield* recvTcp(client, 65536, 0);
     return;
   }
-  yield* sendTcp(connection.sk, asciiBytes(connection.header + received));
+  yield* sendTcp(connection.sk, asciiBytes(connection.unsent + received));
   yield* stream.tunnel(connection.sk, { timeoutIsFin: true });
 }

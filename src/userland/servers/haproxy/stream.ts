@@ -2,13 +2,17 @@
 import { TCP_CLOSE } from "../../../engine/ipv4/sock.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
+import { asciiBytes } from "../../../host/ascii.ts";
 import { type Ends, proxyHeader } from "../../../host/http/proxy-protocol.ts";
 import { type RelayOptions, relay } from "../../../host/http/relay.ts";
 import { type Coroutine, type Process, sleep } from "../../../host/process.ts";
-import { closeSocket, connectTcp, hasPeerClosed } from "../../../host/socket.ts";
+import { closeSocket, connectTcp, hasPeerClosed, sendTcp } from "../../../host/socket.ts";
+import { startTls } from "../../../host/tls/client.ts";
+import type { TlsSession } from "../../../host/tls/session.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { Balancer } from "./balancer.ts";
 import type { Listener, ProxiedServer, ServedConnection, ServerPool } from "./proxies.ts";
+import type { Traffic } from "./samples.ts";
 
 /** The longest pause before a refused connection is tried again. */
 const TURNAROUND_NS = SEC;
@@ -21,24 +25,28 @@ export interface Session {
   readonly client: TcpSock;
   /** The client's addresses, from its PROXY header or else from the socket. */
   readonly ends: Ends;
+  readonly tls: TlsSession | null;
 }
 
 export interface ServerConnection {
   readonly server: ProxiedServer;
   readonly sk: TcpSock;
-  /** The PROXY header that the server expects at the start of the connection, or "". */
-  readonly header: string;
-  readonly isReused: boolean;
+  /** The PROXY header that must precede the first data, or "". */
+  readonly unsent: string;
+  /** Only a stream with the same PROXY header and server name can reuse the connection. */
+  readonly key: string;
 }
 
 export class Stream {
   readonly record: ServedConnection;
   private readonly session: Session;
   private readonly pool: ServerPool;
+  private readonly traffic: Traffic;
   private connection: ServerConnection | null = null;
 
   /** `head` is the request head, or "" in TCP mode. */
-  constructor(session: Session, pool: ServerPool, head: string) {
+  constructor(session: Session, pool: ServerPool, head: string, traffic: Traffic) {
+    this.traffic = traffic;
     this.session = session;
     this.pool = pool;
     const startNs = this.nowNs;
@@ -69,7 +77,10 @@ export class Stream {
   *connect(mayReuse: boolean): Coroutine<ServerConnection | null> {
     const { pool, record } = this;
     const { balancer, ends } = this.session;
-    let server = balancer.pickServer(pool, ends.daddr, null);
+    const [named] = pool.serverRules
+      .filter(({ applies }) => applies(this.traffic))
+      .flatMap(({ action }) => pool.servers.filter((one) => one.name === action && balancer.stateOf(one).up));
+    let server: ProxiedServer | null = named ?? balancer.pickServer(pool, ends.daddr, null);
     for (let left = pool.retries; server !== null; left--) {
       record.server = server.name;
       const result = yield* this.attempt(server, mayReuse);
@@ -125,11 +136,11 @@ export class Stream {
     const { record } = this;
     const { balancer, listener, process } = this.session;
     if (this.connection !== null) {
-      const { server, sk, header } = this.connection;
+      const { server, sk, key } = this.connection;
       const state = balancer.stateOf(server);
       // HAProxy resets a server that has not closed first, so that its own port does not stay in TIME_WAIT.
       sk.lingerReset = !hasPeerClosed(sk);
-      if (isReusable && state.needsIdleConnection) state.idle.put(process, header, sk);
+      if (isReusable && state.needsIdleConnection) state.idle.put(process, key, sk);
       else closeSocket(process, sk);
       state.connections--;
     }
@@ -142,18 +153,22 @@ export class Stream {
     const { balancer, process, ends } = this.session;
     const { timeout, keepAlive } = this.pool;
     const header = server.sendProxy === null ? "" : proxyHeader(server.sendProxy, ends);
-    const idle = mayReuse ? balancer.stateOf(server).idle.take(process, header) : null;
-    if (idle !== null) return { server, sk: idle, header, isReused: true };
+    const tls = server.tls?.(this.traffic);
+    const key = header + (tls?.serverName ?? "");
+    const idle = mayReuse ? balancer.stateOf(server).idle.take(process, key) : null;
+    if (idle !== null) return { server, sk: idle, key, unsent: "" };
     const options = { ...server.source, timeoutNs: timeout("connect"), keepAlive, noDelay: true };
+    const deadlineNs = this.nowNs + (options.timeoutNs ?? Infinity);
+    let sk: TcpSock | undefined;
     try {
-      return {
-        server,
-        sk: yield* connectTcp(process, server.addr, server.port, options),
-        header,
-        isReused: false,
-      };
+      sk = yield* connectTcp(process, server.addr, server.port, options);
+      if (tls === undefined) return { server, sk, key, unsent: header };
+      yield* sendTcp(sk, asciiBytes(header));
+      yield* startTls(process, sk, tls, deadlineNs);
+      return { server, sk, key, unsent: "" };
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
+      if (sk !== undefined) closeSocket(process, sk);
       return error.code;
     }
   }

@@ -20,6 +20,12 @@ export const HAPROXY_SUPPORT = new SettingTable([
   modelled(`option clitcpka, option srvtcpka, option tcpka, clitcpka-cnt, clitcpka-idle, clitcpka-intvl,
     srvtcpka-cnt, srvtcpka-idle, srvtcpka-intvl`),
   modelled("bind accept-proxy, bind mss"),
+  modelled(`ca-base, crt-base, ssl-server-verify, bind crt, bind ssl, bind strict-sni, server ca-file, server check-sni,
+    server check-ssl, server sni, server ssl, server verify, server verifyhost`),
+  modelled(
+    "http-request, redirect, tcp-request content, tcp-request inspect-delay, use-server",
+    "rules can change headers, redirect, allow and deny; others are skipped with a note",
+  ),
   modelled(`server backup, server check, server check-send-proxy, server disabled, server fall, server init-addr,
     server inter, server port, server rise, server send-proxy, server send-proxy-v2, server source, server weight`),
 
@@ -36,13 +42,10 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "stats hide-version, stats realm, stats refresh, stats show-*",
     "they only format the statistics page",
   ),
-  noEffect(
-    "ca-base, crt-base, ssl-*, tune.ssl.*, bind alpn, bind crt, server ca-file, server verify",
-    "they matter only with ssl",
-  ),
+  noEffect("ssl-*, tune.ssl.*, * ciphers, * ssl-min-ver, bind ca-file", "all handshakes are alike"),
 
-  notModelled("bind ssl", "the port stays closed"),
-  notModelled("server ssl, server check-ssl", "the connection is not encrypted"),
+  notModelled("bind alpn, server alpn", "connections use HTTP/1.1"),
+  notModelled("bind verify, server crt", "no client sends a certificate"),
   notModelled("balance random", "servers take turns"),
   notModelled("balance *", "HAProxy does not start"),
   notModelled("maxconn, fullconn, timeout queue, bind maxconn, server maxconn", "connections have no limit"),
@@ -59,21 +62,20 @@ export const HAPROXY_SUPPORT = new SettingTable([
   notModelled("a range of source ports", "the kernel chooses the port"),
   notModelled("stats socket on a TCP port", "the port stays closed"),
   notModelled("log over the network", "nothing is sent"),
-  notModelled("anonymous or predefined ACL", "it never matches"),
   notModelled("bind to an IPv6 address or a port range", "the port stays closed"),
   notModelled("*"),
 ]);
 
 /** Keywords whose first argument is part of the key. */
-const TWO_WORDS: ReadonlySet<string> = new Set(["balance", "option", "stats", "timeout"]);
+const TWO_WORDS: ReadonlySet<string> = new Set(["balance", "option", "stats", "tcp-request", "timeout"]);
 /** Lines that only repeat a default. */
 const DEFAULTS = /^(?:no option (?!http-keep-alive)|no log|http-reuse safe)/;
 
 /** Reports whether an address of a `bind` line is one that a lab can listen on. */
 export const isBindable = (text: string): boolean => /^(?:ipv4@)?(?:[\w.*-]*|\[::\]|::):\d+$/.test(text);
 
-/** Returns the keys that one line uses. `acls` are the names that its section defines. */
-function keysOf(tokens: readonly string[], acls: readonly string[]): string[] {
+/** Returns the keys that one line uses. */
+function keysOf(tokens: readonly string[]): string[] {
   const [word, first = "", ...rest] = tokens;
   const parameters = (kind: string, words: readonly string[]): string[] =>
     [...parametersOf(words).keys()].map((name) => `${kind} ${name}`);
@@ -97,12 +99,6 @@ function keysOf(tokens: readonly string[], acls: readonly string[]): string[] {
       return [word, ...parameters(word, rest)];
     case "log":
       return [/^(?:global|stdout|stderr|fd@|\/|127\.|localhost)/.test(first) ? word : "log over the network"];
-    case "use_backend": {
-      const names = rest.slice(1).filter((name) => name !== "or" && name !== "||");
-      return [
-        names.every((name) => acls.includes(name.replace(/^!/, ""))) ? word : "anonymous or predefined ACL",
-      ];
-    }
     case "no":
       return [tokens.join(" ")];
     case "option":
@@ -120,9 +116,8 @@ function keysOf(tokens: readonly string[], acls: readonly string[]): string[] {
 export function noteUnsupported(sections: readonly Section[], kernel: Kernel): void {
   // The other sections only take effect through a keyword in these.
   for (const { lines } of sections.filter(({ kind }) => kind !== "other")) {
-    const acls = lines.filter(({ tokens }) => tokens[0] === "acl").map(({ tokens }) => tokens[1]);
     for (const { tokens } of lines) {
-      for (const key of keysOf(tokens, acls)) noteKey(key, kernel);
+      for (const key of keysOf(tokens)) noteKey(key, kernel);
       if (/\bsource \S*:\d+-\d+/.test(tokens.join(" "))) noteKey("a range of source ports", kernel);
     }
   }

@@ -8,8 +8,9 @@ import type { Tables } from "./exchange.ts";
 import { resolveNames } from "./host-names.ts";
 import { DEFAULT_LISTEN, type Listen, mergeListens, parseListen } from "./listen.ts";
 import { type ServerBlock, serverOf } from "./locations.ts";
-import { inner, own, type Scope } from "./scope.ts";
+import { inner, own, type Scope, settingOf } from "./scope.ts";
 import type { Site } from "./site.ts";
+import { checkCertificate } from "./ssl.ts";
 import { type Unsupported, unsupportedIn } from "./support.ts";
 import { type ConfigFiles, type Directive, emerg, readConfig } from "./syntax.ts";
 import { Upstreams } from "./upstreams.ts";
@@ -34,16 +35,24 @@ const within = (directives: readonly Directive[], name: string): Scope | null =>
 interface Bound extends Listen {
   readonly server: ServerBlock;
   readonly isDefault: boolean;
-  readonly isSecure: boolean;
 }
 
 function boundOf(server: ServerBlock): Bound[] {
   const listens = own(server.scope, "listen");
-  if (listens.length === 0) return [{ ...DEFAULT_LISTEN, server, isDefault: false, isSecure: false }];
+  if (listens.length === 0) return [{ ...DEFAULT_LISTEN, server, isDefault: false }];
   return listens.flatMap((listen) => {
     const address = parseListen(listen);
     const isDefault = listen.args.includes("default_server") || listen.args.includes("default");
-    return address === null ? [] : [{ ...address, server, isDefault, isSecure: listen.args.includes("ssl") }];
+    return address === null
+      ? []
+      : [
+          {
+            ...address,
+            server,
+            isDefault,
+            isSecure: address.isSecure || settingOf(server.scope, "ssl", "off") === "on",
+          },
+        ];
   });
 }
 
@@ -66,6 +75,7 @@ function sitesOf(http: Scope): (Listen & { site: Site })[] {
       );
     const defaultServer = defaults[0]?.server ?? server;
     const isSecure = group.some((one) => one.isSecure);
+    if (isSecure) checkCertificate(defaultServer.scope);
     return {
       ...mergeListens(group),
       site: { servers: group.map((one) => one.server), defaultServer, isSecure },
@@ -86,7 +96,10 @@ function* resolveProxyHosts(
     if (!isStream && found === undefined) throw emerg("invalid URL prefix", at);
     if (isStream && upstreams.find(args[0]) === null && !/:\d+$/.test(args[0]))
       throw emerg(`no port in upstream "${args[0]}"`, at);
-    yield* upstreams.addImplicit(isStream ? args[0] : found!, at, args[0].startsWith("https") ? 443 : 80);
+    yield* upstreams.addImplicit(
+      isStream ? args[0] : upstreams.nameFor(found!, args[0].startsWith("https")),
+      at,
+    );
   }
 }
 
@@ -132,6 +145,7 @@ export function* loadConfig(
     streams: streams.flatMap((server) =>
       own(server, "listen").flatMap((listen) => {
         const address = parseListen(listen);
+        if (address?.isSecure) checkCertificate(server);
         return address === null ? [] : [{ ...address, server, isUdp: listen.args.includes("udp") }];
       }),
     ),

@@ -94,7 +94,7 @@ tv/1 preread_buffer_size preread_timeout proxy_download_rate proxy_downstream_bu
 tv/1 proxy_protocol_timeout proxy_requests proxy_responses proxy_timeout proxy_upload_rate proxy_upstream_buffer
 tv/1 ssl_handshake_timeout
 hs/f http2 http3 http3_hq ignore_invalid_headers merge_slashes quic_gso quic_retry ssl_early_data
-hs/f underscores_in_headers
+hs/f ssl underscores_in_headers
 hsl/123 dav_access fastcgi_store_access grpc_ssl_certificate_cache limit_req proxy_store_access scgi_store_access
 hsl/123 userid_flags uwsgi_ssl_certificate_cache uwsgi_store_access
 hslL/1 add_header_inherit add_trailer_inherit charset limit_rate limit_rate_after post_action root source_charset

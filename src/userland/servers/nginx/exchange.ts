@@ -6,12 +6,14 @@ import type { Ends } from "../../../host/http/proxy-protocol.ts";
 import type { Process } from "../../../host/process.ts";
 import { realClient } from "./client-address.ts";
 import { type Scope, settingOf } from "./scope.ts";
+import type { ConfigFiles } from "./syntax.ts";
 
 /** Variables defined by `map` and `geo`. */
 export type Tables = ReadonlyMap<string, (exchange: Exchange) => string>;
 
 export interface ServerInfo {
   readonly hostname: string;
+  readonly files: ConfigFiles;
   readonly tables: Tables;
   /** The version in the Server header. */
   readonly version: string;

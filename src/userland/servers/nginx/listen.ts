@@ -13,6 +13,7 @@ export interface Listen {
   readonly keepAlive: KeepAlive | undefined;
   /** True if each connection must start with a PROXY header. */
   readonly acceptsProxy: boolean;
+  readonly isSecure: boolean;
 }
 
 export const DEFAULT_LISTEN: Listen = {
@@ -21,6 +22,7 @@ export const DEFAULT_LISTEN: Listen = {
   backlog: 511,
   keepAlive: undefined,
   acceptsProxy: false,
+  isSecure: false,
 };
 
 /** Parses `on`, `off` or `[IDLE]:[INTERVAL]:[COUNT]`. */
@@ -31,10 +33,10 @@ function keepAliveOf(text = "off"): KeepAlive | undefined {
   return { idleSec: seconds(idle), intervalSec: seconds(interval), probes: Number(count ?? 0) };
 }
 
-/** Returns null for IPv6 and Unix sockets, which a lab cannot reach. Throws UsageError for an unknown host. */
+/** Returns null for IPv6, QUIC and Unix sockets, which a lab cannot reach. Throws UsageError for an unknown host. */
 export function parseListen({ args: [given, ...parameters], at }: Directive): Listen | null {
   const text = parameters.includes("ipv6only=off") ? given.replace("[::]", "*") : given;
-  if (text.startsWith("[") || text.startsWith("unix:")) return null;
+  if (text.startsWith("[") || text.startsWith("unix:") || parameters.includes("quic")) return null;
   const [, host = "", port] = /^(?:(.*):)?(\d+)$/.exec(text) ?? ["", text, "80"];
   const addr = host === "" || host === "*" ? 0 : parseIp4(host);
   if (addr === null) throw emerg(`host not found in "${text}" of the "listen" directive`, at);
@@ -46,6 +48,7 @@ export function parseListen({ args: [given, ...parameters], at }: Directive): Li
     backlog: Number(value("backlog") ?? DEFAULT_LISTEN.backlog),
     keepAlive: keepAliveOf(value("so_keepalive")),
     acceptsProxy: parameters.includes("proxy_protocol"),
+    isSecure: parameters.includes("ssl"),
   };
 }
 
@@ -56,4 +59,5 @@ export const mergeListens = (all: readonly Listen[]): Listen => ({
   backlog: all.find(({ backlog }) => backlog !== DEFAULT_LISTEN.backlog)?.backlog ?? DEFAULT_LISTEN.backlog,
   keepAlive: all.find(({ keepAlive }) => keepAlive !== undefined)?.keepAlive,
   acceptsProxy: all.some(({ acceptsProxy }) => acceptsProxy),
+  isSecure: all.some(({ isSecure }) => isSecure),
 });

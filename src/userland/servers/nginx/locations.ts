@@ -1,7 +1,7 @@
 /** Selects the server and location for a request (ngx_http_core_module.c, ngx_http_request.c). */
 import { inner, own, type Scope } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
-import { regex } from "./variables.ts";
+import { nameScore, regex } from "./variables.ts";
 
 export interface Location {
   readonly kind: "=" | "^~" | "~" | "@" | "";
@@ -72,16 +72,6 @@ export interface ServerBlock {
   readonly scope: Scope;
   readonly names: readonly string[];
   readonly locations: readonly Location[];
-}
-
-/** Scores how well a server name matches a host. The highest score wins, and 0 is no match. */
-function nameScore(name: string, host: string): number {
-  const lower = name.toLowerCase();
-  if (lower === host) return 1e6;
-  if (lower.startsWith("*.") && host.endsWith(lower.slice(1))) return 1e5 + lower.length;
-  if (lower.startsWith(".") && `.${host}`.endsWith(lower)) return 1e5 + lower.length;
-  if (lower.endsWith(".*") && host.startsWith(lower.slice(0, -1))) return 1e4 + lower.length;
-  return name.startsWith("~") && regex(name.slice(1), true, "").test(host) ? 1 : 0;
 }
 
 /** Returns the server whose name best matches the host, or the default server. */

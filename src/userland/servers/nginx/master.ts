@@ -3,19 +3,23 @@
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import { serveHttp } from "../../../host/http/http-server.ts";
+import { type HttpHandler, serveHttp } from "../../../host/http/http-server.ts";
 import { NO_PREAMBLE, type Preamble, readProxyHeader } from "../../../host/http/proxy-protocol.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import { type Coroutine, type Process, type Program, waitFor } from "../../../host/process.ts";
 import { listenTcp, setKeepAlive } from "../../../host/socket.ts";
+import { acceptTls, readGreeting } from "../../../host/tls/server.ts";
+import { HTTP_1_1 } from "../../../host/tls/session.ts";
 import { describe } from "../../../host/whoami.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { NginxConfig } from "./config.ts";
 import type { Listen } from "./listen.ts";
+import { findServer } from "./locations.ts";
 import type { Logs } from "./logs.ts";
 import { timeOf } from "./scope.ts";
-import { type NginxContext, nginxSite } from "./site.ts";
-import { datagramServer, streamServer } from "./stream.ts";
+import { type NginxContext, nginxSite, type Site } from "./site.ts";
+import { certificateOf } from "./ssl.ts";
+import { datagramServer, type StreamContext, streamServer } from "./stream.ts";
 import { type ConfigFiles, emerg } from "./syntax.ts";
 
 const SIGKILL = 9;
@@ -96,7 +100,7 @@ export class Master {
     for (const [address, service] of sockets)
       if (!this.acceptors.has(address)) this.acceptors.set(address, this.listen(process, service));
     for (const server of this.datagramServers) server.kill(SIGKILL);
-    const stream = { upstreams: config.streamUpstreams, log: this.context.logs.error };
+    const stream = this.streamContext(config);
     this.datagramServers = config.streams
       .filter(({ isUdp }) => isUdp)
       .map(({ server, addr, port }) =>
@@ -132,6 +136,37 @@ export class Master {
     client.lingerReset = service.peeksPreamble;
   }
 
+  private streamContext({ streamUpstreams }: NginxConfig): StreamContext {
+    return { upstreams: streamUpstreams, log: this.context.logs.error, files: this.context.files };
+  }
+
+  /** SNI selects the certificate. A plain request goes on to the handler, which rejects it. */
+  private httpsServer({ servers, defaultServer }: Site, handler: HttpHandler): TcpService["serve"] {
+    const scopes = servers.map(({ scope }) => scope);
+    const answers = new Map(
+      servers.map((one) => [
+        one,
+        certificateOf(one.scope, scopes, this.context.files, this.process!.machine),
+      ]),
+    );
+    return function* (process, client, { ends, rest }) {
+      const greeting = yield* readGreeting(client, rest, handler.headerNs);
+      const { hello, serverName, received } = greeting;
+      if (received === "") return;
+      if (hello !== null) {
+        const server = serverName === "" ? defaultServer : findServer(servers, defaultServer, serverName);
+        yield* acceptTls(
+          process,
+          client,
+          greeting,
+          answers.get(server) ?? answers.get(defaultServer)!,
+          HTTP_1_1,
+        );
+      }
+      yield* serveHttp(handler, process, client, { ends, rest: hello === null ? received : "" });
+    };
+  }
+
   private servicesOf(config: NginxConfig): TcpService[] {
     const { hostname, files, logs } = this.context;
     const context: NginxContext = {
@@ -144,14 +179,16 @@ export class Master {
       logAccess: (exchange) => logs.access(exchange, config.http!),
       standIn: (client, process, request) => describe(process, client, { hostname }, request),
     };
-    const stream = { upstreams: config.streamUpstreams, log: logs.error };
+    const stream = this.streamContext(config);
     const sites = config.sites.map((bound): TcpService => {
       const handler = nginxSite(bound.site, context);
       return {
         ...bound,
         preambleNs: handler.headerNs,
         peeksPreamble: false,
-        serve: (...connection) => serveHttp(handler, ...connection),
+        serve: bound.isSecure
+          ? this.httpsServer(bound.site, handler)
+          : (...connection) => serveHttp(handler, ...connection),
       };
     });
     const streams = config.streams
@@ -160,7 +197,11 @@ export class Master {
         ...bound,
         preambleNs: timeOf(bound.server, "proxy_protocol_timeout", "30"),
         peeksPreamble: true,
-        serve: streamServer(bound.server, stream),
+        serve: streamServer(
+          bound.server,
+          stream,
+          bound.isSecure ? certificateOf(bound.server, [], files, this.process!.machine) : undefined,
+        ),
       }));
     return [...sites, ...streams];
   }

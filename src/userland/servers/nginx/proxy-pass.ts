@@ -4,16 +4,27 @@
  */
 
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
-import { formatHead, type Header, headerOf } from "../../../host/http/http-message.ts";
+import {
+  DEFAULT_PORTS,
+  formatHead,
+  type Header,
+  headerOf,
+  type Scheme,
+} from "../../../host/http/http-message.ts";
 import type { HttpReply } from "../../../host/http/http-server.ts";
 import { requestUpstream, UpstreamError, type UpstreamReply } from "../../../host/http/upstream.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import type { ConnectOptions } from "../../../host/socket.ts";
+import { CertificateError, type TlsOptions } from "../../../host/tls/client.ts";
+import type { TlsError } from "../../../host/tls/session.ts";
+import { CHAIN_PROBLEMS } from "../../../host/tls/trust.ts";
 import { type SysError, strerror } from "../../../util/errors.ts";
+import { opensslError } from "../../net/tls-client.ts";
 import { type Exchange, escapedPath } from "./exchange.ts";
 import type { Peer } from "./peers.ts";
 import { absolute, CLIENT_CLOSED, headOf } from "./response.ts";
 import { nearest, type Scope, settingOf, timeOf } from "./scope.ts";
+import { upstreamTls } from "./ssl.ts";
 import type { Upstream, Upstreams } from "./upstreams.ts";
 import { expandVariables } from "./variables.ts";
 
@@ -39,13 +50,20 @@ const NON_IDEMPOTENT = new Set(["POST", "LOCK", "PATCH"]);
 
 /** The target of `proxy_pass`: the upstream name, and the URI, or null to keep the request's. */
 interface Target {
+  readonly scheme: Scheme;
   readonly name: string;
   readonly path: string | null;
 }
 
 function targetOf(text: string): Target | null {
   const found = /^https?:\/\/([^/?]+)(.*)$/.exec(text);
-  return found === null ? null : { name: found[1], path: found[2] === "" ? null : found[2] };
+  return found === null
+    ? null
+    : {
+        scheme: text.startsWith("https") ? "https" : "http",
+        name: found[1],
+        path: found[2] === "" ? null : found[2],
+      };
 }
 
 /** Returns the upstream URI. The target's URI replaces the location prefix. */
@@ -118,7 +136,23 @@ export const maxTriesOf = (scope: Scope): number =>
 
 export type Log = (level: string, text: string) => void;
 
-function failureText({ stage, reason, isTimeout }: UpstreamError): string {
+const tlsFor = (exchange: Exchange): TlsOptions =>
+  upstreamTls(
+    exchange.scope,
+    expandVariables(settingOf(exchange.scope, "proxy_ssl_name", "$proxy_host"), exchange),
+    exchange.info.files,
+  );
+
+function handshakeText(error: TlsError): string {
+  if (error.reason === "closed") return "peer closed connection in SSL handshake";
+  if (!(error instanceof CertificateError)) return `SSL_do_handshake() failed (SSL: ${opensslError(error)})`;
+  if (error.peer.problem === null) return "upstream SSL certificate does not match";
+  const { code, text } = CHAIN_PROBLEMS[error.peer.problem];
+  return `upstream SSL certificate verify error: (${code}:${text})`;
+}
+
+function failureText({ stage, reason, isTimeout, tls }: UpstreamError): string {
+  if (tls !== null) return `${handshakeText(tls)} while SSL handshaking to upstream`;
   if (reason === "invalid") return "upstream sent invalid header while reading response header from upstream";
   if (reason === "closed")
     return "upstream prematurely closed connection while reading response header from upstream";
@@ -140,6 +174,7 @@ export function requestDetails(exchange: Exchange, upstream: string): string {
 function* tryServers(
   exchange: Exchange,
   upstream: Upstream,
+  scheme: Scheme,
   path: string,
   log: Log,
 ): Coroutine<UpstreamReply | number> {
@@ -159,6 +194,7 @@ function* tryServers(
     text: requestText(exchange, path),
     isRepeatable: isRepeatable(exchange),
     client: request.sk,
+    tls: scheme === "https" ? tlsFor(exchange) : undefined,
   };
   const key = expandVariables(upstream.key, exchange);
   let status = 502;
@@ -168,7 +204,7 @@ function* tryServers(
       if (tried.size === 0)
         log(
           "error",
-          `no live upstreams while connecting to upstream, ${requestDetails(exchange, `http://${exchange.proxyHost}${path}`)}`,
+          `no live upstreams while connecting to upstream, ${requestDetails(exchange, `${scheme}://${exchange.proxyHost}${path}`)}`,
         );
       return status;
     }
@@ -191,7 +227,7 @@ function* tryServers(
       if (error.reason === "interrupted") return CLIENT_CLOSED;
       status = error.isTimeout ? 504 : 502;
       exchange.upstreams.push({ addr, status });
-      log("error", `${failureText(error)}, ${requestDetails(exchange, `http://${addr}${path}`)}`);
+      log("error", `${failureText(error)}, ${requestDetails(exchange, `${scheme}://${addr}${path}`)}`);
     }
     if (tried.size >= maxTries || !shouldTryNext(exchange, failure)) return status;
   }
@@ -201,7 +237,9 @@ function* tryServers(
 function redirected(exchange: Exchange, value: string, target: Target): string {
   const rules = nearest(exchange.scope, "proxy_redirect").map(({ args }) => args);
   if (rules.some(([first]) => first === "off")) return value;
-  const ours = [[`http://${target.name}${target.path ?? "/"}`, target.path === null ? "/" : exchange.prefix]];
+  const ours = [
+    [`${target.scheme}://${target.name}${target.path ?? "/"}`, target.path === null ? "/" : exchange.prefix],
+  ];
   const pairs = rules.some(([first]) => first === "default") || rules.length === 0 ? ours : [];
   for (const [from, to = ""] of [...rules.filter(({ length }) => length === 2), ...pairs]) {
     const start = expandVariables(from, exchange);
@@ -260,16 +298,21 @@ export function* proxyPass(
     );
     return 500;
   }
-  exchange.proxyHost = target.name.replace(/:80$/, "");
+  exchange.proxyHost = target.name.replace(new RegExp(`:${DEFAULT_PORTS[target.scheme]}$`), "");
   const { scope, process } = exchange;
-  const upstream = hasVariables
-    ? yield* upstreams.resolve(process, scope, target.name)
-    : upstreams.find(target.name)!;
+  const name = upstreams.nameFor(target.name, target.scheme === "https");
+  const upstream = hasVariables ? yield* upstreams.resolve(process, scope, name) : upstreams.find(name)!;
   if (typeof upstream === "string") {
     log("error", `${upstream}, ${requestDetails(exchange, "")}`);
     return 502;
   }
-  const reply = yield* tryServers(exchange, upstream, pathFor(exchange, target, hasVariables), log);
+  const reply = yield* tryServers(
+    exchange,
+    upstream,
+    target.scheme,
+    pathFor(exchange, target, hasVariables),
+    log,
+  );
   if (typeof reply === "number") return reply;
   const isIntercepted = reply.status >= 300 && settingOf(scope, "proxy_intercept_errors", "off") === "on";
   if (!isIntercepted || !nearest(scope, "error_page").some(({ args }) => args.includes(String(reply.status))))

@@ -5,8 +5,9 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
-import { formatHead, type Header } from "../../../host/http/http-message.ts";
+import { DEFAULT_PORTS, formatHead, type Header } from "../../../host/http/http-message.ts";
 import type { HttpReply } from "../../../host/http/http-server.ts";
+import { schemeOf } from "../../../host/tls/session.ts";
 import type { Exchange } from "./exchange.ts";
 import { isRedirect } from "./rewrite.ts";
 import { nearest, type Scope, settingOf, timeNs, timeOf } from "./scope.ts";
@@ -48,6 +49,13 @@ const ADD_HEADER_STATUSES: readonly number[] = [200, 201, 204, 206, 301, 302, 30
 /** The statuses that only appear in the log: `return 444`, and a client that has given up. Nothing is sent. */
 const NO_RESPONSE = 444;
 export const CLIENT_CLOSED = 499;
+/** The statuses that only `error_page` sees. The client gets 400. */
+export const NO_CERTIFICATE = 496;
+export const PLAIN_TO_HTTPS = 497;
+const TLS_PROBLEMS: Readonly<Record<number, string>> = {
+  [NO_CERTIFICATE]: "No required SSL certificate was sent",
+  [PLAIN_TO_HTTPS]: "The plain HTTP request was sent to HTTPS port",
+};
 
 /** Returns how long a connection may be idle after a request in that scope. 0 closes it. */
 export const idleNsOf = (scope: Scope): number => timeOf(scope, "keepalive_timeout", "75");
@@ -130,6 +138,12 @@ export function builtInPage(
     return { head: "" };
   }
   if (status < 300) return textReply(exchange, status, "", "", more);
+  const problem = TLS_PROBLEMS[status];
+  if (problem !== undefined) {
+    exchange.request = { ...exchange.request, keepAlive: false };
+    const text = `<html>\r\n<head><title>400 ${problem}</title></head>\r\n<body>\r\n<center><h1>400 Bad Request</h1></center>\r\n<center>${problem}</center>\r\n<hr><center>${serverToken(exchange)}</center>\r\n</body>\r\n</html>\r\n`;
+    return textReply(exchange, 400, text, "text/html");
+  }
   const title = `${status} ${TITLES[status] ?? REASONS[status] ?? ""}`;
   const page = `<html>\r\n<head><title>${title}</title></head>\r\n<body>\r\n<center><h1>${title}</h1></center>\r\n<hr><center>${serverToken(exchange)}</center>\r\n</body>\r\n</html>\r\n`;
   return REASONS[status] === undefined
@@ -141,8 +155,12 @@ export function builtInPage(
 export function absolute({ request, scope, host }: Exchange, location: string): string {
   if (!location.startsWith("/") || settingOf(scope, "absolute_redirect", "on") === "off") return location;
   const { sport } = request.client;
-  const port = sport === 80 || settingOf(scope, "port_in_redirect", "on") === "off" ? "" : `:${sport}`;
-  return `http://${host}${port}${location}`;
+  const scheme = schemeOf(request.sk);
+  const port =
+    sport === DEFAULT_PORTS[scheme] || settingOf(scope, "port_in_redirect", "on") === "off"
+      ? ""
+      : `:${sport}`;
+  return `${scheme}://${host}${port}${location}`;
 }
 
 export function redirect(exchange: Exchange, status: number, target: string): HttpReply {

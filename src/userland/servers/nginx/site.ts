@@ -8,16 +8,27 @@ import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import type { HttpHandler, HttpReply } from "../../../host/http/http-server.ts";
 import type { Ends } from "../../../host/http/proxy-protocol.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
+import { tlsOf } from "../../../host/tls/session.ts";
 import { isAllowed } from "./client-address.ts";
 import { Exchange, hostOf, type ServerInfo, targetOf } from "./exchange.ts";
 import { findLocation, findServer, groupsOf, lacksSlash, type ServerBlock } from "./locations.ts";
 import { type Log, proxyPass, requestDetails } from "./proxy-pass.ts";
-import { builtInPage, idleNsOf, redirect, returnReply, textReply, withStatus } from "./response.ts";
+import {
+  builtInPage,
+  idleNsOf,
+  NO_CERTIFICATE,
+  PLAIN_TO_HTTPS,
+  redirect,
+  returnReply,
+  textReply,
+  withStatus,
+} from "./response.ts";
 import { isRedirect, runRewrites } from "./rewrite.ts";
 import { nearest, own, type Scope, settingOf, sizeOf, timeOf } from "./scope.ts";
+import { requiresClientCertificate } from "./ssl.ts";
 import { staticReply } from "./static-files.ts";
 import { isBlocking } from "./support.ts";
-import type { ConfigFiles, Directive } from "./syntax.ts";
+import type { Directive } from "./syntax.ts";
 import type { Upstreams } from "./upstreams.ts";
 import { expandVariables } from "./variables.ts";
 
@@ -31,7 +42,6 @@ const MAX_REQUESTS = 1000;
 
 /** State shared by all server blocks. */
 export interface NginxContext extends ServerInfo {
-  readonly files: ConfigFiles;
   readonly upstreams: Upstreams;
   readonly log: Log;
   logAccess(exchange: Exchange): void;
@@ -43,7 +53,7 @@ export interface NginxContext extends ServerInfo {
 export interface Site {
   readonly servers: readonly ServerBlock[];
   readonly defaultServer: ServerBlock;
-  /** True if the port uses TLS, which is not modelled. */
+  /** True if the port uses TLS. */
   readonly isSecure: boolean;
 }
 
@@ -72,22 +82,12 @@ export function nginxSite(site: Site, context: NginxContext): HttpHandler {
       exchange.serverName = server.names[0];
       for (const [name, text] of Object.entries(groupsOf(server, exchange.host)))
         exchange.variables.set(name, text);
-      const reply = site.isSecure
-        ? plainToSecure(exchange)
-        : yield* new RequestPhases(server, exchange, context).run();
+      const reply = yield* new RequestPhases(server, exchange, context).run(site.isSecure);
       context.logAccess(exchange);
       return { ...reply, idleNs: idleNsOf(exchange.scope) };
     },
   };
 }
-
-const plainToSecure = (exchange: Exchange): HttpReply =>
-  textReply(
-    exchange,
-    400,
-    `<html>\r\n<head><title>400 The plain HTTP request was sent to HTTPS port</title></head>\r\n<body>\r\n<center><h1>400 Bad Request</h1></center>\r\n<center>The plain HTTP request was sent to HTTPS port</center>\r\n<hr><center>nginx/${exchange.info.version}</center>\r\n</body>\r\n</html>\r\n`,
-    "text/html",
-  );
 
 class RequestPhases {
   private readonly server: ServerBlock;
@@ -104,8 +104,10 @@ class RequestPhases {
     this.location = server.scope;
   }
 
-  *run(): Coroutine<HttpReply> {
+  *run(isSecure: boolean): Coroutine<HttpReply> {
     const { exchange, context } = this;
+    if (isSecure && tlsOf(exchange.request.sk) === null) return yield* this.fail(PLAIN_TO_HTTPS);
+    if (isSecure && requiresClientCertificate(this.server.scope)) return yield* this.fail(NO_CERTIFICATE);
     const first = runRewrites(this.server.scope, exchange, context.files, true);
     return first.kind === "respond" ? returnReply(exchange, first.status, first.text) : yield* this.locate();
   }
@@ -230,7 +232,12 @@ class RequestPhases {
     this.hasFailed = true;
     const changed = rule.args.find((arg) => arg.startsWith("="));
     const target = expandVariables(rule.args.at(-1)!, exchange);
-    if (/^https?:/.test(target)) return redirect(exchange, 302, target);
+    if (/^https?:/.test(target))
+      return redirect(
+        exchange,
+        isRedirect(Number(changed?.slice(1))) ? Number(changed!.slice(1)) : 302,
+        target,
+      );
     const reply = yield* this.goTo(target, status);
     if (changed === "=" || (changed === undefined && target.startsWith("@"))) return reply;
     const shown = changed === undefined ? status : Number(changed.slice(1));

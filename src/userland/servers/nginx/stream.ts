@@ -1,4 +1,4 @@
-/** Proxies TCP connections and UDP datagrams unchanged (stream/ngx_stream_proxy_module.c). */
+/** Proxies TCP connections and UDP datagrams (stream/ngx_stream_proxy_module.c). */
 
 import type { Kernel } from "../../../engine/core/kernel.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
@@ -8,87 +8,162 @@ import { type Ends, type Preamble, proxyHeader } from "../../../host/http/proxy-
 import { relay, untilFirstFin } from "../../../host/http/relay.ts";
 import type { Coroutine, Process, Program } from "../../../host/process.ts";
 import { closeSocket, connectTcp, openUdp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
+import { startTls } from "../../../host/tls/client.ts";
+import { acceptTls, type Greeting, readGreeting } from "../../../host/tls/server.ts";
+import { tlsOf } from "../../../host/tls/session.ts";
 import { relayDatagrams } from "../../../host/udp-relay.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import { isAllowed, realClient } from "./client-address.ts";
 import type { Peer } from "./peers.ts";
 import { connectOptions, type Log, maxTriesOf } from "./proxy-pass.ts";
-import { own, type Scope, settingOf, timeOf } from "./scope.ts";
+import { nearest, own, type Scope, settingOf, timeOf } from "./scope.ts";
+import { type certificateOf, requiresClientCertificate, upstreamTls } from "./ssl.ts";
+import type { ConfigFiles } from "./syntax.ts";
 import type { Upstream, Upstreams } from "./upstreams.ts";
+import { mapLookup } from "./variables.ts";
 
 export interface StreamContext {
   readonly upstreams: Upstreams;
   readonly log: Log;
+  readonly files: ConfigFiles;
 }
 
 function upstreamOf(server: Scope, { upstreams }: StreamContext, kernel: Kernel): Upstream | null {
   const target = own(server, "proxy_pass")[0]?.args[0] ?? "";
   if (target.includes("$"))
-    kernel.noteNotModelled("a variable in `proxy_pass` of an nginx stream", "no server is reached");
+    kernel.noteNotModelled("a variable in `proxy_pass` of nginx over UDP", "no server is reached");
   return upstreams.find(target);
 }
 
-/** Expands the variables that describe a connection. Any other is empty, and adds a note. */
-function expand(text: string, { daddr, dport, saddr, sport }: Ends, kernel: Kernel): string {
-  const values = new Map([
+/** Returns the variables that describe a connection. `preread` is null unless `ssl_preread` is on. */
+const variablesOf = (
+  { daddr, dport, saddr, sport }: Ends,
+  client: TcpSock,
+  preread: Greeting | null,
+): Map<string, string> =>
+  new Map([
     ["remote_addr", formatIp4(daddr)],
     ["remote_port", String(dport)],
     ["server_addr", formatIp4(saddr)],
     ["server_port", String(sport)],
+    ["ssl_server_name", tlsOf(client)?.serverName ?? ""],
+    ["ssl_preread_server_name", preread?.serverName ?? ""],
+    ["ssl_preread_alpn_protocols", preread?.hello?.protocols.join() ?? ""],
+    ["ssl_preread_protocol", preread?.hello == null ? "" : `TLSv1.${preread.hello.offersTls13 ? 3 : 2}`],
   ]);
-  return text.replace(/\$(?:\{(\w+)\}|(\w+))/g, (whole, braced, bare) => {
-    const value = values.get(braced ?? bare);
-    if (value === undefined) kernel.noteNotModelled(`\`${whole}\` in an nginx stream`, "it is empty");
-    return value ?? "";
-  });
+
+/** Returns a function that expands `values` and the variables of `map`. Any other is empty, and adds a note. */
+function expander(server: Scope, values: Map<string, string>, kernel: Kernel): (text: string) => string {
+  const mapped = (name: string): string | undefined => {
+    const map = nearest(server, "map").find(({ args }) => args[1] === `$${name}`);
+    if (map === undefined) return undefined;
+    // A map can refer to itself.
+    values.set(name, "");
+    const { value, found } = mapLookup(map)(expand(map.args[0]));
+    for (const [group, text] of [...(found?.entries() ?? []), ...Object.entries(found?.groups ?? {})])
+      values.set(String(group), text ?? "");
+    return values.set(name, expand(value)).get(name);
+  };
+  const expand = (text: string): string =>
+    text.replace(/\$(?:\{(\w+)\}|(\w+))/g, (whole, braced, bare) => {
+      const value = values.get(braced ?? bare) ?? mapped(braced ?? bare);
+      if (value === undefined) kernel.noteNotModelled(`\`${whole}\` in an nginx stream`, "it is empty");
+      return value ?? "";
+    });
+  return expand;
 }
 
-/** Connects a client to the first upstream server that accepts the connection. */
-export const streamServer = (server: Scope, context: StreamContext) =>
+/** Connects a client to the first upstream server that accepts the connection. With a `certificate`, it terminates TLS. */
+export const streamServer = (
+  server: Scope,
+  context: StreamContext,
+  certificate: ReturnType<typeof certificateOf>,
+) =>
   function* (process: Process, client: TcpSock, { ends, rest }: Preamble): Coroutine<void> {
-    const { kernel } = process.machine;
-    const { sim } = kernel;
     const real = realClient(server, client, ends, null);
     if (!isAllowed(server, real.daddr)) return;
-    const [returnDirective] = own(server, "return");
-    if (returnDirective !== undefined) {
-      yield* sendTcp(client, asciiBytes(expand(returnDirective.args[0], real, kernel)));
-      shutdownTcp(client);
-      return;
+    let received = rest;
+    let preread: Greeting | null = null;
+    if (certificate !== undefined) {
+      const greeting = yield* readGreeting(client, rest, timeOf(server, "ssl_handshake_timeout", "60"));
+      yield* acceptTls(process, client, greeting, certificate, "");
+      if (requiresClientCertificate(server)) return;
+      received = "";
     }
-    const upstream = upstreamOf(server, context, kernel);
-    const tried = new Set<Peer>();
-    const idleNs = timeOf(server, "proxy_timeout", "600");
-    const header = settingOf(server, "proxy_protocol", "off") === "off" ? "" : proxyHeader(1, real);
-    while (tried.size < maxTriesOf(server)) {
-      const peer =
-        upstream?.group.next(tried, expand(upstream.key, real, kernel), real.daddr, sim.now) ?? null;
-      if (peer === null) return;
-      tried.add(peer);
-      const { addr, port } = peer.spec;
-      let other: TcpSock;
-      try {
-        other = yield* connectTcp(process, addr, port, connectOptions(server));
-      } catch (error) {
-        if (!(error instanceof SysError)) throw error;
-        peer.release(false, sim.now);
-        const what = `connect() failed (${error.code === "ECONNREFUSED" ? 111 : 110}: ${strerror(error.code)}) while connecting to upstream`;
-        context.log(
-          "error",
-          `${what}, client: ${formatIp4(real.daddr)}, upstream: "${formatIp4(addr)}:${port}"`,
-        );
-        continue;
-      }
-      try {
-        yield* sendTcp(other, asciiBytes(header + rest));
-        yield* relay(client, other, untilFirstFin(idleNs));
-      } finally {
-        peer.release(true, sim.now);
-        closeSocket(process, other);
-      }
-      return;
+    if (settingOf(server, "ssl_preread", "off") === "on") {
+      preread = yield* readGreeting(client, received, timeOf(server, "preread_timeout", "30"));
+      received = preread.received;
+      if (received === "") return;
     }
+    const expand = expander(server, variablesOf(real, client, preread), process.machine.kernel);
+    yield* forward(server, context, { process, client, real, received, expand });
   };
+
+interface Session {
+  readonly process: Process;
+  readonly client: TcpSock;
+  /** The client's addresses after `set_real_ip_from`. */
+  readonly real: Ends;
+  /** The data that has been read from the client already. */
+  readonly received: string;
+  expand(text: string): string;
+}
+
+function* forward(
+  server: Scope,
+  context: StreamContext,
+  { process, client, real, received, expand }: Session,
+): Coroutine<void> {
+  const { sim } = process.machine.kernel;
+  const [returnDirective] = own(server, "return");
+  if (returnDirective !== undefined) {
+    yield* sendTcp(client, asciiBytes(expand(returnDirective.args[0])));
+    shutdownTcp(client);
+    return;
+  }
+  const target = expand(settingOf(server, "proxy_pass", ""));
+  const upstream = target.includes(":")
+    ? yield* context.upstreams.resolve(process, server, target)
+    : (context.upstreams.find(target) ?? `no ${target === "" ? "host" : "port"} in upstream "${target}"`);
+  if (typeof upstream === "string")
+    return context.log("error", `${upstream}, client: ${formatIp4(real.daddr)}`);
+  const tried = new Set<Peer>();
+  const idleNs = timeOf(server, "proxy_timeout", "600");
+  const header = settingOf(server, "proxy_protocol", "off") === "off" ? "" : proxyHeader(1, real);
+  while (tried.size < maxTriesOf(server)) {
+    const peer = upstream.group.next(tried, expand(upstream.key), real.daddr, sim.now);
+    if (peer === null) return;
+    tried.add(peer);
+    const { addr, port } = peer.spec;
+    let other: TcpSock;
+    try {
+      other = yield* connectTcp(process, addr, port, connectOptions(server));
+    } catch (error) {
+      if (!(error instanceof SysError)) throw error;
+      peer.release(false, sim.now);
+      const what = `connect() failed (${error.code === "ECONNREFUSED" ? 111 : 110}: ${strerror(error.code)}) while connecting to upstream`;
+      context.log(
+        "error",
+        `${what}, client: ${formatIp4(real.daddr)}, upstream: "${formatIp4(addr)}:${port}"`,
+      );
+      continue;
+    }
+    try {
+      const isSecure = settingOf(server, "proxy_ssl", "off") === "on";
+      if (isSecure) {
+        const tls = upstreamTls(server, expand(settingOf(server, "proxy_ssl_name", target)), context.files);
+        yield* sendTcp(other, asciiBytes(header));
+        yield* startTls(process, other, tls, sim.now + connectOptions(server).timeoutNs!);
+      }
+      yield* sendTcp(other, asciiBytes(isSecure ? received : header + received));
+      yield* relay(client, other, untilFirstFin(idleNs));
+    } finally {
+      peer.release(true, sim.now);
+      closeSocket(process, other);
+    }
+    return;
+  }
+}
 
 /** Proxies a UDP port, with one upstream socket per client to relay the replies. */
 export const datagramServer = (server: Scope, addr: number, port: number, context: StreamContext): Program =>

@@ -5,7 +5,7 @@ import type { Directive } from "./syntax.ts";
 /** Directives that determine routing or access control. */
 const BLOCKING = notModelled(
   `auth_basic, auth_request, dav_methods, fastcgi_pass, grpc_pass, memcached_pass, mirror, pass, proxy_method,
-  proxy_set_body, proxy_ssl, proxy_store, random_index, scgi_pass, secure_link, secure_link_secret, slice, sticky,
+  proxy_set_body, proxy_store, random_index, scgi_pass, secure_link, secure_link_secret, slice, sticky,
   tunnel_pass, uwsgi_pass`,
   "affected requests are answered with 501",
 );
@@ -34,7 +34,11 @@ export const NGINX_SUPPORT = new SettingTable([
   modelled(
     "listen, listen backlog, listen default, listen default_server, listen proxy_protocol, listen so_keepalive, listen udp",
   ),
+  modelled(`listen ssl, ssl, ssl_certificate, ssl_certificate_key, ssl_handshake_timeout, ssl_preread, preread_timeout,
+    ssl_reject_handshake, proxy_ssl, proxy_ssl_name, proxy_ssl_server_name, proxy_ssl_trusted_certificate,
+    proxy_ssl_verify`),
 
+  noEffect("ssl_*, proxy_ssl_*", "all handshakes are alike"),
   noEffect(
     `accept_mutex*, aio*, debug_*, directio*, env, load_module, lock_file, master_process, multi_accept, open_*,
     pcre_jit, pid, read_ahead, sendfile*, thread_pool, timer_resolution, use, user, worker_cpu_affinity,
@@ -48,21 +52,21 @@ export const NGINX_SUPPORT = new SettingTable([
   ),
   noEffect(
     `auth_basic_user_file, auth_request_set, autoindex_*, fastcgi_*, grpc_*, gzip_*, limit_conn_*, limit_req_*,
-    memcached_*, proxy_cache_*, proxy_ssl_*, scgi_*, ssi_*, ssl_*, sub_filter_*, userid_*, uwsgi_*`,
+    memcached_*, proxy_cache_*, scgi_*, ssi_*, sub_filter_*, userid_*, uwsgi_*`,
     "they only tune a feature that is reported when it is turned on",
   ),
 
   BLOCKING,
   MISSING,
-  notModelled("listen ssl", "the port answers plain HTTP with status 400"),
+  notModelled("http2, http3, listen http2, listen quic", "clients use HTTP/1.1"),
+  notModelled("ssl_verify_client, proxy_ssl_certificate", "no client sends a certificate"),
+  notModelled("ssl_protocols without TLSv1.3", "TLS 1.3 is used"),
   notModelled("listen on an IPv6 address or a Unix socket", "the socket is not opened"),
   notModelled("worker_connections", "connections have no limit"),
   notModelled("gzip, gzip_static", "responses are not compressed"),
   notModelled("proxy_bind transparent, proxy_bind with a variable", "the kernel chooses the source address"),
-  notModelled("proxy_pass to https", "the request is sent as plain HTTP"),
   notModelled("random two", "one server is picked at random"),
   notModelled("access_log to syslog, error_log to syslog", "nothing is sent"),
-  notModelled("ssl_preread"),
   notModelled("*"),
 ]);
 
@@ -80,7 +84,8 @@ function keysOf({ name, args: [first = "", ...rest] }: Directive): string[] {
   if (name === "worker_connections" && Number(first) >= 512) return [];
   if (name === "proxy_bind" && rest.length > 0) return ["proxy_bind transparent"];
   if (name === "proxy_bind" && first.includes("$")) return ["proxy_bind with a variable"];
-  if (name === "proxy_pass" && first.startsWith("https:")) return ["proxy_pass to https"];
+  if (name.endsWith("ssl_protocols") && ![first, ...rest].includes("TLSv1.3"))
+    return ["ssl_protocols without TLSv1.3"];
   if (name === "random" && first === "two") return ["random two"];
   if (name.endsWith("_log") && first.startsWith("syslog:server=")) return [`${name} to syslog`];
   if (name !== "listen") return [name];

@@ -74,6 +74,8 @@ function* addressesOf(process: Process, host: string, text: string, at: string):
 
 export class Upstreams {
   private readonly named = new Map<string, Upstream>();
+  /** The names of the `upstream` blocks. */
+  private readonly blocks = new Set<string>();
   private readonly process: Process;
   /** Cache of the names that were resolved at run time, with their expiry. */
   private readonly cache = new Map<
@@ -105,6 +107,7 @@ export class Upstreams {
       }
       if (specs.length === 0) throw emerg("no servers are inside upstream", directive.at);
       const method = scope.directives.find(({ name }) => Object.hasOwn(METHODS, name));
+      this.blocks.add(directive.args[0]);
       const isRing = method?.args[1] === "consistent";
       this.named.set(directive.args[0], {
         group: new PeerGroup(
@@ -129,10 +132,15 @@ export class Upstreams {
     return capacity > 0 ? new ConnectionPool(new Workers(), { capacity, idleNs }) : undefined;
   }
 
+  /** Returns the name of the upstream for the host of a URL. For HTTPS it includes the default port. */
+  nameFor(host: string, isSecure: boolean): string {
+    return isSecure && !this.blocks.has(host) && !host.includes(":") ? `${host}:443` : host;
+  }
+
   /** Creates the implicit upstream for a host that is named without variables. */
-  *addImplicit(name: string, at: string, defaultPort: number): Coroutine<void> {
+  *addImplicit(name: string, at: string): Coroutine<void> {
     if (this.named.has(name)) return;
-    const [host, port] = hostAndPort(name, defaultPort);
+    const [host, port] = hostAndPort(name, 80);
     const addresses = yield* addressesOf(this.process, host, host, at);
     this.named.set(name, { group: this.groupOf(name, addresses, port), key: "" });
   }

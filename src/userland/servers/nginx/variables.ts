@@ -3,6 +3,7 @@
 import { EPOCH_SECONDS, formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { formatIp4, parseCidr, prefixToMask } from "../../../engine/wire/address.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
+import { CIPHER_SUITE, schemeOf, tlsOf } from "../../../host/tls/session.ts";
 import type { Exchange, Tables } from "./exchange.ts";
 import { type Directive, emerg } from "./syntax.ts";
 
@@ -27,6 +28,11 @@ function forwardedFor(exchange: Exchange): string {
   return `${before === "" ? "" : `${before}, `}${formatIp4(exchange.request.client.daddr)}`;
 }
 
+const ifSecure =
+  (value: string) =>
+  ({ request }: Exchange): string =>
+    tlsOf(request.sk) === null ? "" : value;
+
 const VALUES: Readonly<Record<string, (exchange: Exchange) => string>> = {
   args: ({ args }) => args,
   body_bytes_sent: ({ bytes }) => String(bytes),
@@ -38,7 +44,9 @@ const VALUES: Readonly<Record<string, (exchange: Exchange) => string>> = {
   document_uri: ({ uri }) => uri,
   host: ({ host }) => host,
   hostname: ({ info: around }) => around.hostname,
-  https: () => "",
+  http2: () => "",
+  http3: () => "",
+  https: ifSecure("on"),
   is_args: ({ args }) => (args === "" ? "" : "?"),
   limit_rate: () => "",
   msec: (exchange) => (EPOCH_SECONDS + now(exchange) / SEC).toFixed(3),
@@ -67,7 +75,11 @@ const VALUES: Readonly<Record<string, (exchange: Exchange) => string>> = {
   request_method: ({ request }) => request.startLine[0],
   request_time: (exchange) => seconds(now(exchange) - exchange.startNs),
   request_uri: ({ request }) => request.startLine[1],
-  scheme: () => "http",
+  scheme: ({ request }) => schemeOf(request.sk),
+  ssl_cipher: ifSecure(CIPHER_SUITE),
+  ssl_client_verify: ifSecure("NONE"),
+  ssl_protocol: ifSecure("TLSv1.3"),
+  ssl_server_name: ({ request }) => tlsOf(request.sk)?.serverName ?? "",
   server_addr: ({ request }) => formatIp4(request.client.saddr),
   server_name: ({ serverName }) => serverName,
   server_port: ({ request }) => String(request.client.sport),
@@ -153,26 +165,53 @@ export function regex(text: string, ignoreCase: boolean, at: string): RegExp {
 
 const plainName = (name: string): string => name.replace(/^\$/, "");
 
-/** Implements `map SOURCE $NAME { KEY VALUE; … }` (ngx_http_map_module.c). */
-function mapTable({ args: [source], block }: Directive): (exchange: Exchange) => string {
+/** Scores how well a server name matches a host. The highest score wins, and 0 is no match. */
+export function nameScore(name: string, host: string): number {
+  const lower = name.toLowerCase();
+  if (lower === host) return 1e6;
+  if (lower.startsWith("*.") && host.endsWith(lower.slice(1))) return 1e5 + lower.length;
+  if (lower.startsWith(".") && `.${host}`.endsWith(lower)) return 1e5 + lower.length;
+  if (lower.endsWith(".*") && host.startsWith(lower.slice(0, -1))) return 1e4 + lower.length;
+  return name.startsWith("~") && regex(name.slice(1), true, "").test(host) ? 1 : 0;
+}
+
+/**
+ * Compiles the rows of `map SOURCE $NAME { KEY VALUE; … }` (ngx_http_map_module.c). The result returns the unexpanded value
+ * for a key, and the match if a pattern selected it.
+ */
+export function mapLookup({ block }: Directive): (key: string) => { value: string; found?: RegExpExecArray } {
   const rows = (block ?? []).filter(({ name }) => !["hostnames", "volatile", "include"].includes(name));
   const otherwise = rows.find(({ name }) => name === "default")?.args[0] ?? "";
   const patterns = rows.map(({ name, args }) => ({ pattern: patternOf(name), value: args[0] ?? "" }));
-  return (exchange) => {
-    const key = expandVariables(source, exchange);
+  const wildcards = block?.some(({ name }) => name === "hostnames")
+    ? rows.filter(({ name }) => name[0] !== "~")
+    : [];
+  return (key) => {
     const lower = key.toLowerCase();
     const exact = rows.find(
       ({ name }) => name !== "default" && name.replace(/^\\/, "").toLowerCase() === lower,
     );
-    if (exact !== undefined) return expandVariables(exact.args[0] ?? "", exchange);
+    const best =
+      exact ??
+      wildcards
+        .filter(({ name }) => nameScore(name, lower) > 0)
+        .sort((a, b) => nameScore(b.name, lower) - nameScore(a.name, lower))[0];
+    if (best !== undefined) return { value: best.args[0] ?? "" };
     for (const { pattern, value } of patterns) {
       const found = pattern?.exec(key);
-      if (found == null) continue;
-      exchange.captures = found;
-      for (const [name, text] of Object.entries(found.groups ?? {})) exchange.variables.set(name, text);
-      return expandVariables(value, exchange);
+      if (found != null) return { value, found };
     }
-    return expandVariables(otherwise, exchange);
+    return { value: otherwise };
+  };
+}
+
+function mapTable(directive: Directive): (exchange: Exchange) => string {
+  const lookUp = mapLookup(directive);
+  return (exchange) => {
+    const { value, found } = lookUp(expandVariables(directive.args[0], exchange));
+    exchange.captures = found ?? exchange.captures;
+    for (const [name, text] of Object.entries(found?.groups ?? {})) exchange.variables.set(name, text);
+    return expandVariables(value, exchange);
   };
 }
 
