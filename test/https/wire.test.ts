@@ -97,7 +97,8 @@ test(
       join(directory, "clients.sh"),
       `to=$(sed -n 's/.*\\(127.0.0.1:[0-9]*\\).*/\\1/p' log)
     curl -sS --noproxy b --cacert ca.pem --connect-to ::$to https://b 2>&1
-    openssl s_client -brief -x509_strict -CAfile ca.pem -verify_hostname b -connect $to < /dev/null 2>&1
+    openssl s_client -brief -groups P-384:X25519 -x509_strict -CAfile ca.pem -verify_hostname b -connect $to < /dev/null 2>&1
+    openssl s_client -brief -groups X25519 -CAfile ca.pem -connect $to < /dev/null 2>&1
     openssl s_client -brief -tls1_2 -connect $to < /dev/null 2>&1; true`,
     );
     const script = '"$0" "$1" live lab.md --from a --forward 0=b:8000 -- sh clients.sh 2> log';
@@ -105,6 +106,6 @@ test(
       cwd: directory,
       encoding: "utf8",
     });
-    expect(text).toMatch(/^ok.*TLSv1.3.*Verification: OK.*alert protocol version/s);
+    expect(text).toMatch(/^ok(.*TLSv1.3.*Verification: OK){2}.*alert protocol version/s);
   },
 );

@@ -330,7 +330,8 @@ export class TlsConnection {
   private handleClientHello(body: Uint8Array): void {
     const hello = messages.readClientHello(body);
     if (hello.share.length === 0) {
-      this.fail();
+      if (hello.isSupported && this.transcriptMessages.length === 1) this.requestRetry(hello.sessionId);
+      else this.fail();
       return;
     }
     this.clientRandom = hello.random;
@@ -358,6 +359,13 @@ export class TlsConnection {
     const secrets = this.deriveApplicationSecrets();
     this.writing = new RecordCipher(secrets.server);
     this.next = secrets;
+  }
+
+  private requestRetry(sessionId: Uint8Array): void {
+    const request = messages.helloRetryRequest(sessionId);
+    this.transcriptMessages.splice(0, 1, messages.messageHash(this.transcript()), request);
+    this.expected = [messages.CLIENT_HELLO];
+    this.host.send(record(HANDSHAKE, request));
   }
 
   private deriveHandshakeKeys(share: Uint8Array): void {

@@ -1,6 +1,7 @@
 /** TLS 1.3 handshake messages of swarm nodes, as Go's crypto/tls encodes them, and of HTTPS (RFC 8446, section 4). */
 import { concat, type Part, readUint, u16 } from "../../util/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../util/utf8.ts";
+import { primitives } from "./primitives.ts";
 
 export const CLIENT_HELLO = 1;
 export const SERVER_HELLO = 2;
@@ -9,6 +10,7 @@ export const CERTIFICATE = 11;
 export const REQUEST_TYPE = 13;
 export const CERTIFICATE_VERIFY = 15;
 export const FINISHED = 20;
+const MESSAGE_HASH = 254;
 
 const AES_128_GCM_SHA256 = 0x1301;
 /** The cipher suites that a client offers. Swarm nodes always select TLS_AES_128_GCM_SHA256. */
@@ -143,9 +145,23 @@ export function serverHello({ random, sessionId, share }: Hello): Uint8Array {
     in8(sessionId),
     u16(AES_128_GCM_SHA256),
     0,
-    in16(extension(EXT.versions, u16(TLS_1_3)), extension(EXT.share, u16(X25519), in16(share))),
+    in16(
+      extension(EXT.versions, u16(TLS_1_3)),
+      extension(EXT.share, u16(X25519), share.length === 0 ? [] : in16(share)),
+    ),
   );
 }
+
+/** Encodes a HelloRetryRequest, which asks for an X25519 key share (RFC 8446, section 4.1.4). */
+export const helloRetryRequest = (sessionId: Uint8Array): Uint8Array =>
+  serverHello({
+    random: primitives.sha256(utf8Encode("HelloRetryRequest")),
+    sessionId,
+    share: new Uint8Array(0),
+  });
+
+/** Encodes the message that then replaces the first ClientHello in the transcript. */
+export const messageHash = (hash: Uint8Array): Uint8Array => handshake(MESSAGE_HASH, hash);
 
 /** Encodes EncryptedExtensions with the protocol that ALPN has selected, or "" for none. */
 export const encryptedExtensions = (protocol: string): Uint8Array =>
@@ -229,7 +245,7 @@ export interface ClientHello extends Hello {
   /** The protocols offered with ALPN. */
   readonly protocols: readonly string[];
   readonly offersTls13: boolean;
-  /** True if the client offers the implemented version, cipher suite, key share and signature scheme. */
+  /** True if the client offers the implemented version, cipher suite, group and signature scheme. */
   readonly isSupported: boolean;
 }
 
@@ -269,7 +285,7 @@ export function readClientHello(body: Uint8Array): ClientHello {
     offersTls13,
     isSupported:
       offersTls13 &&
-      share.length > 0 &&
+      offers(found.get(EXT.groups)?.vector(2), X25519) &&
       offers(suites, AES_128_GCM_SHA256) &&
       offers(found.get(EXT.schemes)?.vector(2), ECDSA_P256_SHA256),
   };
