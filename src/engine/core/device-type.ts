@@ -10,6 +10,7 @@ const ARPHRD_NONE = 65534;
 /** The types of devices without a link header, by driver. */
 const HEADERLESS_TYPES: Readonly<Record<string, number>> = {
   gre: ARPHRD_IPGRE,
+  opaque: ARPHRD_NONE,
   wireguard: ARPHRD_NONE,
   xfrm: ARPHRD_NONE,
 };

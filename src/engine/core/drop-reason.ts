@@ -71,6 +71,7 @@ const NAMES = [
   "NAT_FRAGMENT",
   "NAT_ICMP_ERROR",
   "NAT_ZERO_CSUM",
+  "NOT_MODELLED",
 ] as const;
 
 export type DropReasonName = (typeof NAMES)[number];

@@ -62,7 +62,8 @@ export class SysctlTable {
       this.kernel.noteNotModelled(`sysctl ${name}=${value.trim().replace(/\s+/g, " ")}`, instead);
   }
 
-  private write(name: string, value: string): void {
+  /** As {@link set}, without the note. */
+  write(name: string, value: string): void {
     this.kernel.invalidateFlows();
     for (const provider of this.providers) if (provider.set(name, value)) return;
     throw new SysError("ENOENT", name);

@@ -5,6 +5,7 @@
 import type { DropReason } from "./drop-reason.ts";
 import type { Dst } from "./dst.ts";
 import type { NetDevice } from "./net-device.ts";
+import type { Opaque } from "./opaque.ts";
 
 /** Record kinds. Each comment gives the meaning of `a`, `b` and `ref`. */
 export const TRACE_RULE = 1; // ref: the matching Rule, a: its 1-based number, b: verdict, -1 to continue, or TRACE_JUMP
@@ -83,6 +84,8 @@ export class PacketTrace {
   cleartext: Uint8Array | null = null;
   /** The iptables and nftables rules that Linux has evaluated, matching or not. Policies do not count. */
   rulesEvaluated = 0;
+  /** The object at which the packet was dropped because it is not modelled. */
+  opaque: Opaque | null = null;
   /** The {@link tick} at which this copy was made. */
   readonly madeAt: number;
   private ticks = 0;

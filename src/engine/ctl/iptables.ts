@@ -79,7 +79,7 @@ export function iptChains(ns: NetNs, table: TableKey): readonly Chain[] {
 /** Returns the names of the existing iptables or ip6tables tables, newest first. */
 export function iptTableNames(ns: NetNs, family: Family = "ip"): TableName[] {
   return xtOf(ns)
-    .tables.filter((table) => table.family === family)
+    .tables.filter((table) => table.family === family && !table.isOtherBackend)
     .map((table) => table.name);
 }
 

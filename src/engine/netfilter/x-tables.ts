@@ -171,6 +171,8 @@ export class Table {
   counters = new Float64Array(32);
   /** Null if the table must be recompiled. */
   compiled: CompiledTable | null = null;
+  /** The table belongs to an imported host's second backend. Packets pass it, but `iptables` does not see it. */
+  isOtherBackend = false;
   /** Whether changes are being batched into one commit. */
   inTransaction = false;
   private readonly freeSlots: number[] = [];
@@ -292,7 +294,9 @@ export class XtTables {
   }
 
   find(key: TableKey): Table | undefined {
-    return this.tables.find(({ name, family }) => tableKey(name, family) === key);
+    return this.tables.find(
+      ({ name, family, isOtherBackend }) => !isOtherBackend && tableKey(name, family) === key,
+    );
   }
 
   /** Returns a table, creating it on first use (xt_find_table_lock, which loads the module). */

@@ -78,6 +78,7 @@ export const DROP_DESCRIPTIONS: Readonly<Record<DropReasonName, string>> = {
   TUNNEL_NONE: "no tunnel that is up matches these endpoints and this key",
   TUNNEL_CSUM: "bad or unexpected checksum in the tunnel header (csum)",
   TUNNEL_SEQ: "tunnel sequence number is missing or out of order (seq)",
+  NOT_MODELLED: "its fate is unknown: it met a part of an imported host that is not modelled",
 };
 
 /** Drops that are not losses, such as the extra copies of a flooded frame. */

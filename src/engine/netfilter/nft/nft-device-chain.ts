@@ -8,42 +8,49 @@ import { rec } from "../../core/flow-cache/recorder.ts";
 import { type HookFn, NF_ACCEPT, NF_DROP } from "../../core/hooks.ts";
 import type { DeviceHook, NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
+import { type Opaque, opaqueDrop } from "../../core/opaque.ts";
 import type { Skb } from "../../core/skb.ts";
 import { ETH_P_IP } from "../../wire/ethernet.ts";
 import { NFT_INGRESS, type NftChain } from "./nft-table.ts";
 
 /** The chains on one hook of a device, in priority order. */
 class DeviceChains implements DeviceHook {
+  /** A filter that is not modelled, such as an XDP program. */
+  opaque: Opaque | null = null;
   private chains: readonly NftChain[] = [];
   private readonly dev: NetDevice;
-  private readonly walk: HookFn;
+  private walk: HookFn | null = null;
   private readonly incoming: boolean;
 
-  constructor(dev: NetDevice, walk: HookFn, incoming: boolean) {
+  constructor(dev: NetDevice, incoming: boolean) {
     this.dev = dev;
-    this.walk = walk;
     this.incoming = incoming;
   }
 
-  add(chain: NftChain): void {
+  add(chain: NftChain, walk: HookFn): void {
+    this.walk = walk;
     this.chains = [...this.chains, chain].sort((a, b) => a.base!.priority - b.base!.priority);
   }
 
   /** Removes a chain. Returns true if none is left. */
   remove(chain: NftChain): boolean {
     this.chains = this.chains.filter((one) => one !== chain);
-    return this.chains.length === 0;
+    return this.chains.length === 0 && this.opaque === null;
   }
 
   passes(skb: Skb, headerLen: number): boolean {
     if (skb.protocol !== ETH_P_IP) return true;
+    if (this.opaque !== null) {
+      opaqueDrop(this.dev.ns, skb, this.opaque);
+      return false;
+    }
     if (rec !== null) rec.abort("an ingress or egress chain");
     const inDev = this.incoming ? this.dev : null;
     const outDev = this.incoming ? null : this.dev;
     skb.data += headerLen;
     for (const chain of this.chains) {
       const { hook } = chain.base!;
-      const verdict = this.walk(this.dev.ns, skb, hook, inDev, outDev, chain);
+      const verdict = this.walk!(this.dev.ns, skb, hook, inDev, outDev, chain);
       if (verdict === NF_DROP) skb.drop(DROP.NETFILTER_DROP);
       if (verdict !== NF_ACCEPT) return false;
     }
@@ -52,15 +59,23 @@ class DeviceChains implements DeviceHook {
   }
 }
 
+export type DeviceSide = "ingressHook" | "egressHook";
+
+function chainsAt(dev: NetDevice, side: DeviceSide): DeviceChains {
+  dev[side] ??= new DeviceChains(dev, side === "ingressHook");
+  return dev[side] as DeviceChains;
+}
+
+/** Ends all IPv4 packets on one side of a device at an opaque object. */
+export function registerOpaqueFilter(dev: NetDevice, side: DeviceSide, opaque: Opaque): void {
+  chainsAt(dev, side).opaque ??= opaque;
+}
+
 /** Attaches a chain to its devices and returns a function that detaches it. */
 export function registerDeviceChain(ns: NetNs, chain: NftChain, walk: HookFn): () => void {
   const side = chain.base!.hook === (NFT_INGRESS as number) ? "ingressHook" : "egressHook";
   const devices = chain.base!.devices.map((name) => ns.device(name)).filter((dev) => dev !== undefined);
-  for (const dev of devices) {
-    const chains = (dev[side] as DeviceChains | null) ?? new DeviceChains(dev, walk, side === "ingressHook");
-    chains.add(chain);
-    dev[side] = chains;
-  }
+  for (const dev of devices) chainsAt(dev, side).add(chain, walk);
   return () => {
     for (const dev of devices)
       if ((dev[side] as DeviceChains | null)?.remove(chain) === true) dev[side] = null;

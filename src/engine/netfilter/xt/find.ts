@@ -3,16 +3,19 @@ import { NotModelledError } from "../../../util/errors.ts";
 import { type Family, programOf } from "../../libxtables/options.ts";
 import type { XtMatch, XtTarget } from "./extension.ts";
 import { MATCHES, type MatchSpec, UNMODELLED_MATCHES, UNMODELLED_MATCHES6 } from "./matches.ts";
+import { OPAQUE_MATCH, OPAQUE_TARGET } from "./opaque.ts";
 import { type ExtensionTarget, TARGETS, UNMODELLED_TARGETS, UNMODELLED_TARGETS6 } from "./targets.ts";
 
 const matches: ReadonlyMap<string, XtMatch<MatchSpec>> = new Map(
-  (MATCHES as readonly unknown[] as readonly XtMatch<MatchSpec>[]).map((match) => [match.name, match]),
+  ([...MATCHES, OPAQUE_MATCH] as readonly unknown[] as readonly XtMatch<MatchSpec>[]).map((match) => [
+    match.name,
+    match,
+  ]),
 );
 const targets: ReadonlyMap<string, XtTarget<ExtensionTarget>> = new Map(
-  (TARGETS as readonly unknown[] as readonly XtTarget<ExtensionTarget>[]).map((target) => [
-    target.name,
-    target,
-  ]),
+  ([...TARGETS, OPAQUE_TARGET] as readonly unknown[] as readonly XtTarget<ExtensionTarget>[]).map(
+    (target) => [target.name, target],
+  ),
 );
 
 const UNMODELLED = {

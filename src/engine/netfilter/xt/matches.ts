@@ -1,4 +1,5 @@
 /** The list of iptables matches. */
+
 import { ADDRTYPE } from "./match/addrtype.ts";
 import { BPF } from "./match/bpf.ts";
 import { CGROUP } from "./match/cgroup.ts";
@@ -50,6 +51,7 @@ import { DSCP_MATCH, TOS_MATCH } from "./match/tos.ts";
 import { HL_MATCH, TTL_MATCH } from "./match/ttl.ts";
 import { U32 } from "./match/u32.ts";
 import { UDP } from "./match/udp.ts";
+import type { OpaqueSpec } from "./opaque.ts";
 
 export const MATCHES = [
   ADDRTYPE,
@@ -111,7 +113,9 @@ export const MATCHES = [
 ] as const;
 
 /** A parsed match: plain data, discriminated by `name`. */
-export type MatchSpec = ReturnType<ReturnType<(typeof MATCHES)[number]["open"]>["finish"]>;
+export type MatchSpec =
+  | ReturnType<ReturnType<(typeof MATCHES)[number]["open"]>["finish"]>
+  | OpaqueSpec<"opaque">;
 
 /** Matches of iptables 1.8.9 that are not modelled. */
 export const UNMODELLED_MATCHES: ReadonlySet<string> = new Set(["unclean"]);

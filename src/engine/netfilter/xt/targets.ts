@@ -1,5 +1,6 @@
 /** The list of iptables target extensions. */
 
+import type { OpaqueSpec } from "./opaque.ts";
 import { CHECKSUM } from "./target/checksum.ts";
 import { CLASSIFY } from "./target/classify.ts";
 import { CLUSTERIP } from "./target/clusterip.ts";
@@ -66,7 +67,9 @@ export const TARGETS = [
 ] as const;
 
 /** A parsed target extension: plain data, discriminated by `name`. */
-export type ExtensionTarget = ReturnType<ReturnType<(typeof TARGETS)[number]["open"]>["finish"]>;
+export type ExtensionTarget =
+  | ReturnType<ReturnType<(typeof TARGETS)[number]["open"]>["finish"]>
+  | OpaqueSpec<"OPAQUE">;
 
 /** Targets of iptables 1.8.9 that are not modelled. */
 export const UNMODELLED_TARGETS: ReadonlySet<string> = new Set("QUEUE ULOG".split(" "));

@@ -1,0 +1,46 @@
+/** Stands for a part of a real host that is not modelled, so that only the packets that meet it are in doubt. */
+import { DROP } from "./drop-reason.ts";
+import { rec } from "./flow-cache/recorder.ts";
+import { NF_DROP } from "./hooks.ts";
+import type { NetNs } from "./net-ns.ts";
+import type { Skb } from "./skb.ts";
+import { TRACE_CAUSE } from "./trace.ts";
+
+export interface Opaque {
+  /** A short name for tables, such as `XDP` or `-j TARPIT`. */
+  readonly name: string;
+  /** A noun phrase that ends with the file and line. */
+  readonly what: string;
+  /** It is a device that hands its packets to a program, a guest or another host. */
+  readonly leaves?: true;
+}
+
+/** Notes that a packet's fate depends on `opaque`, which leaves the lab's verdicts undecided. */
+function note(ns: NetNs, opaque: Opaque, instead: string): void {
+  if (rec !== null) rec.abort(opaque.name);
+  ns.kernel.noteNotModelled(opaque.what, instead, "any");
+}
+
+/** Returns the result of an opaque condition. `reach` also tries the other one. */
+export function opaqueMatches(ns: NetNs, opaque: Opaque): false {
+  note(ns, opaque, "it matches no packet");
+  return false;
+}
+
+function mark(ns: NetNs, skb: Skb, opaque: Opaque): void {
+  note(ns, opaque, "packets that reach it are dropped");
+  if (skb.trace !== null) skb.trace.opaque = opaque;
+}
+
+/** Ends a packet at an opaque object. Consumes the packet. */
+export function opaqueDrop(ns: NetNs, skb: Skb, opaque: Opaque): void {
+  mark(ns, skb, opaque);
+  skb.drop(DROP.NOT_MODELLED);
+}
+
+/** As {@link opaqueDrop}, for a netfilter hook or target, whose caller frees the packet. */
+export function opaqueVerdict(ns: NetNs, skb: Skb, opaque: Opaque): typeof NF_DROP {
+  mark(ns, skb, opaque);
+  skb.trace?.add(TRACE_CAUSE, DROP.NOT_MODELLED, 0, null);
+  return NF_DROP;
+}
