@@ -22,9 +22,9 @@ const STAGES = ["before-logging", "before", "after", "after-logging", "reject", 
 /** The chains without a direction. Rule files that users add refer to them. */
 const NOT_LOCAL = "ufw-not-local";
 const LOG_ALLOWED = "ufw-logging-allow";
-const LOG_DENIED = "ufw-logging-deny";
+export const LOG_DENIED = "ufw-logging-deny";
 const OVER_LIMIT = "ufw-user-limit";
-const WITHIN_LIMIT = "ufw-user-limit-accept";
+export const WITHIN_LIMIT = "ufw-user-limit-accept";
 
 const INVALID = "-m conntrack --ctstate INVALID";
 const REPLIES = "-m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT";
@@ -68,7 +68,7 @@ const FIXED_RULES: Readonly<Record<Direction, readonly string[]>> = {
   fwd: [REPLIES, ...USEFUL_ICMP],
 };
 
-const chainOf = (stage: string, direction: Direction): string =>
+export const chainOf = (stage: string, direction: Direction): string =>
   `ufw-${stage}-${BUILT_IN_CHAINS[direction].toLowerCase()}`;
 
 function endMatch({ address, dev }: End, devFlag: string, addressFlag: string): string[] {
@@ -94,6 +94,7 @@ function verdicts({ action }: Rule, proto: string): string[] {
 }
 
 function iptablesRules(rule: Rule): string[][] {
+  if (rule.imported !== undefined) return rule.imported;
   const { from, to } = rule;
   const protocols = rule.proto === "" && from.ports + to.ports !== "" ? ["tcp", "udp"] : [rule.proto];
   const isMultiport = /[,:]/.test(from.ports + to.ports);
@@ -128,9 +129,9 @@ export function loadUserRules(ns: NetNs, { rules, logs }: Settings): void {
     fill(ns, OVER_LIMIT, [...(logs ? [logRule(LOG_RATE, "LIMIT BLOCK")] : []), "-j REJECT"]);
     fill(ns, WITHIN_LIMIT, ["-j ACCEPT"]);
     for (const direction of DIRECTIONS) {
+      fill(ns, chainOf("user-logging", direction), []);
       const own = rules.filter((rule) => rule.direction === direction);
       fill(ns, chainOf("user", direction), own.flatMap(iptablesRules));
-      fill(ns, chainOf("user-logging", direction), []);
     }
   });
 }

@@ -34,6 +34,10 @@ export interface Rule {
   comment: string;
   /** The application profile that names the destination ports, if any. */
   app?: string;
+  /** The arguments of the iptables rules from which it was adopted. They may hold more than the other fields. */
+  readonly imported?: string[][];
+  /** The TCP and UDP rules that it was adopted from, which may have been separate on the real host. */
+  readonly halves?: readonly Rule[];
 }
 
 /** The limit of the multiport match, in which a range counts as two. */

@@ -14,6 +14,7 @@ export interface Settings {
 }
 
 const DEFAULTS_FILE = "/etc/default/ufw";
+export const BEFORE_FILE = "/etc/ufw/before.rules";
 const CONF_FILE = "/etc/ufw/ufw.conf";
 /** One rule on each line, as JSON. */
 const RULES_FILE = "/etc/ufw/user.rules";

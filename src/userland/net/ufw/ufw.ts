@@ -7,6 +7,7 @@ import { formatUsage } from "../usage.ts";
 import { isLoaded, linkUserRules, loadChains, loadUserRules, unloadChains } from "./firewall.ts";
 import { ACTIONS, type Direction, parseRule, type Rule, ruleRow, sameMatch, ufwError } from "./rule.ts";
 import {
+  BEFORE_FILE,
   DIRECTIONS,
   defaultSettings,
   type Policy,
@@ -46,7 +47,7 @@ const TRAFFIC: ReadonlyMap<string, Direction> = new Map([
   ["routed", "fwd"],
 ]);
 /** Input for iptables-restore that the user may add. */
-const RULE_FILES = ["/etc/ufw/before.rules", "/etc/ufw/after.rules"];
+const RULE_FILES = [BEFORE_FILE, "/etc/ufw/after.rules"];
 
 /** The sysctls that each start sets, and the file in which the user may add more. */
 const SYSCTLS = Object.entries({
@@ -146,6 +147,8 @@ function changeRules(rules: Rule[], args: readonly string[]): string {
   if (action === undefined || words.length === 1) throw invalidSyntax();
   const rule = parseRule(action, words.slice(1), isRouted);
   if (verb !== "delete") return addRule(rules, rule, index);
+  const pair = rules.findIndex(({ halves }) => halves?.some((half) => sameMatch(half, rule)));
+  if (pair >= 0) rules.splice(pair, 1, ...rules[pair].halves!);
   const known = rules.findIndex((other) => other.action === action && sameMatch(other, rule));
   if (known < 0) return "Could not delete non-existent rule";
   rules.splice(known, 1);
