@@ -12,13 +12,14 @@ export interface CollectPart {
 /** Returns a POSIX shell script. It must run as root and writes the dump to standard output. */
 export const collectScript = (parts: readonly CollectPart[]): string => `#!/bin/sh
 # Prints this node's network state for import into a meshwire lab: namespaces, interfaces, addresses, routes,
-# policy rules, neighbours, FDB entries, iptables, nftables, IP sets, IPVS, WireGuard peers, sysctls, and the
-# names of containers and pods. It changes nothing, and copies no secret keys, tokens or environment variables.
+# policy rules, neighbours, FDB entries, iptables, nftables, IP sets, IPVS, WireGuard peers, tc filters,
+# attached BPF programs, sockets, sysctls, and the names of containers and pods.
+# It changes nothing, and copies no secret keys, tokens or environment variables.
 #   sudo sh collect.sh > node1.dump
 set -u
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/bin"
 [ "$(id -u)" = 0 ] || { echo "collect: must be run as root" >&2; exit 1; }
-for tool in ip bridge nsenter; do
+for tool in ip nsenter; do
   command -v "$tool" > /dev/null || { echo "collect: $tool not found; install iproute2 and util-linux" >&2; exit 1; }
 done
 
@@ -43,17 +44,67 @@ section() {
   fi
 }
 
-# The rules can be in either backend of iptables, and iptables-save lists only one.
+# firewall iptables|ip6tables TABLES: the rules can be in either backend, and iptables-save lists only one.
+# TABLES is the file in which the kernel names the tables of the legacy backend.
 firewall() {
-  case $(iptables-save -V 2> /dev/null) in
-    *nf_tables*) other=iptables-legacy-save ;;
-    *) other=iptables-nft-save ;;
+  case $("$1-save" -V 2> /dev/null) in
+    *nf_tables*) other=$1-legacy-save ;;
+    *) other=$1-nft-save ;;
   esac
-  if ! inside "$other" | grep -q '^-A'; then section iptables iptables-save -c
-  elif ! inside iptables-save | grep -q '^-A'; then section iptables "$other" -c
-  else
-    section iptables iptables-save -c
-    missing iptables "both backends have rules, and those of $other were left out"
+  legacy=$(inside cat "/proc/net/$2")
+  if has_rules "$other"; then
+    if has_rules "$1-save"; then section "$1" "$1-save" -c; section "$1-other" "$other" -c
+    else section "$1" "$other" -c
+    fi
+  elif has "$1-save" || [ -n "$legacy" ]; then section "$1" "$1-save" -c
+  else echo "@section $1"
+  fi
+  if [ -n "$legacy" ] && [ "$other" = "$1-legacy-save" ] && ! has "$other"
+  then missing "$1-other" "$other is not installed"
+  fi
+}
+
+has_rules() { inside "$1" | grep -qE '^(-A|:[^ ]* DROP)'; }
+
+# A kernel that has not loaded nf_tables has no such rules.
+nftables() {
+  if has nft; then section nft nft list tables; section nft-ruleset nft list ruleset
+  elif grep -q ' ip_rcv$' /proc/kallsyms 2> /dev/null && ! grep -q nft_do_chain /proc/kallsyms; then echo "@section nft"
+  else missing nft "nft is not installed"
+  fi
+}
+
+# Each line has a device, a direction and its filters. Devices with a default qdisc have none.
+filters() {
+  if ! has tc; then missing tc-filter "tc is not installed"; return; fi
+  section qdisc tc -j qdisc
+  if ! qdiscs=$(inside tc qdisc); then missing tc-filter "tc failed"; return; fi
+  echo "@section tc-filter"
+  printf '%s\\n' "$qdiscs" | while read -r _ kind handle _ device place _; do
+    case "$kind $handle $place" in
+      clsact*) directions="ingress egress" ;;
+      ingress*) directions=ingress ;;
+      *" 0: "*) continue ;;
+      *" root") directions=root ;;
+      *) continue ;;
+    esac
+    for direction in $directions; do
+      out=$(inside tc -j filter show dev "$device" $direction) || out=failed
+      printf '%s %s %s\\n' "$device" $direction "$(printf %s "$out" | tr '\\n' ' ')"
+    done
+  done
+}
+
+# Only bpftool lists the programs that are attached with tcx or to netfilter. A process or a file holds their links.
+programs() {
+  if out=$(inside bpftool -j net show); then printf '@section bpf\\n%s\\n' "$out"
+  elif [ "$ns" = ${HOST_NETNS} ] && {
+    find /sys/fs/bpf -type f -path '*link*'
+    find /proc/[0-9]*/fd -lname '*bpf?link' | while read -r fd; do
+      grep -E '^link_type:.(tcx|netkit|netfilter)' "\${fd%/fd/*}/fdinfo/\${fd##*/}"
+    done
+  } 2> /dev/null | grep -q .
+  then missing bpf "bpftool is not installed, or failed"
   fi
 }
 
@@ -61,6 +112,7 @@ firewall() {
 objects() {
   if has nfacct; then section nfacct nfacct list; fi
   if has ipset || inside iptables-save | grep -qE -e '--(match|add|del|map)-set '; then section ipset ipset save; fi
+  if out=$(inside grep -r . /proc/net/xt_recent); then printf '@section recent\\n%s\\n' "$out"; fi
 }
 
 # Only these fields are read, because the full listings of wg include private and preshared keys.
@@ -95,10 +147,10 @@ ipvs() {
   fi
 }
 
-# The key for TCP Fast Open cookies is a secret.
+# The key for TCP Fast Open cookies, IPv6's stable_secret and the multipath seed are secrets.
 parameters() {
   if ! has sysctl; then missing sysctl "sysctl is not installed"
-  elif out=$(inside sysctl -a | grep -E '^net\\.(ipv4|bridge|netfilter)\\.' | grep -vE '^[^ ]*(_key|secret) ')
+  elif out=$(inside sysctl -a | grep -E '^net\\.(ipv4|ipv6|bridge|netfilter)\\.' | grep -vE '^[^ ]*(_key|secret|_seed) ')
   then printf '@section sysctl\\n%s\\n' "$out"
   else missing sysctl "sysctl failed"
   fi
@@ -112,10 +164,19 @@ netns() {
   section rule ip -4 -j -d rule
   section neigh ip -4 -j neigh
   section fdb bridge -j fdb
-  firewall
+  section link ip -j link
+  section bridge-vlan bridge -j vlan
+  firewall iptables ip_tables_names
+  if [ -e /proc/net/if_inet6 ]; then
+    section route6 ip -6 -j -d route show table all
+    section rule6 ip -6 -j -d rule
+    section neigh6 ip -6 -j neigh
+    firewall ip6tables ip6_tables_names
+  fi
   objects
-  section nft nft list tables
-  if has nft; then section nft-ruleset nft list ruleset; fi
+  nftables
+  filters
+  programs
   ipvs
   wireguard
   section xfrm ip xfrm policy
@@ -136,6 +197,12 @@ for file in ${parts.flatMap(({ netnsFiles }) => netnsFiles ?? []).join(" ")} /va
   case $seen in *" $inode "*) continue ;; esac
   seen="$seen$inode "
   netns "$file"
+done
+# LXC, Podman and systemd-nspawn have namespaces without a file. Those of sandboxes have only a loopback device.
+stat -L -c '%i %n' /proc/[0-9]*/ns/net 2> /dev/null | while read -r inode ns; do
+  case $seen in *" $inode "*) continue ;; esac
+  seen="$seen$inode "
+  if inside ip -o link show up | grep -qv LOOPBACK; then netns "$ns" < /dev/null; fi
 done
 echo "@docker"
 ${parts.map(({ script }) => script).join("\n")}

@@ -20,12 +20,12 @@ export function rows(section: DumpSection | undefined): string[][] {
 
 export const basename = (path: string): string => path.replace(/^.*\//, "");
 
-/** Returns a unique name for each namespace of a dump. One that no namer knows keeps the name of its file. */
+/** Returns a unique name for each namespace of a dump. One that no namer knows keeps the name of its file, or is `pid-N`. */
 export function nameNamespaces(dump: NodeDump, namers: readonly NamespaceNamer[]): NamedNamespace[] {
   const lookups = namers.map((namer) => namer(dump));
   const taken = new Set<string>();
   return dump.namespaces.map(({ path }) => {
-    const file = path === HOST_NETNS ? "host" : basename(path);
+    const file = path === HOST_NETNS ? "host" : basename(path.replace(/^\/proc\/(\d+)\/ns\/net$/, "pid-$1"));
     const [known] = path === HOST_NETNS ? [] : lookups.flatMap((lookUp) => lookUp(file) ?? []);
     const wanted = known?.name ?? file;
     let name = wanted;
