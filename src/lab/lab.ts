@@ -22,8 +22,7 @@ import type { Process } from "../host/process.ts";
 import { Pki } from "../host/tls/pki.ts";
 import { type Errno, InvariantError, SysError, strerror, UsageError } from "../util/errors.ts";
 import { Pinned, type PinnedPart } from "../util/pinned.ts";
-import { type ImportSpec, importMachine } from "./import/import-machine.ts";
-import { writeTableNames } from "./import/route-tables.ts";
+import { type ImportSpec, importMachine, writeImportedFiles } from "./import/import-machine.ts";
 import type { OrchestratorSpec, PinProblem } from "./orchestrator.ts";
 import { Orchestrators, unusedPin } from "./orchestrator-set.ts";
 import { omissionDoubt } from "./setup-doubts.ts";
@@ -183,7 +182,7 @@ export class Lab extends EmulatedNetwork {
     if (filesOf !== undefined)
       for (const machine of this.machines.values()) machine.files = filesOf(this.sim);
     for (const { name, imported } of spec.machines)
-      if (imported !== undefined) writeTableNames(this.machine(name).files, imported.dump);
+      if (imported !== undefined) writeImportedFiles(this.machine(name), imported.dump);
     for (const { name, orchestrator } of spec.machines)
       try {
         this.orchestrators.byKey(orchestrator)?.start(this.machine(name), 0);

@@ -1,5 +1,6 @@
 /** Finds the state that a dump lacks, so that missing data is not mistaken for an empty table. */
 import type { DumpNetns, NodeDump } from "./dump.ts";
+import { isJson } from "./link-json.ts";
 
 /** The sections that affect packets, and what each holds. */
 export const SECTION_CONTENTS = {
@@ -11,6 +12,8 @@ export const SECTION_CONTENTS = {
   nft: "nftables rules",
   ipvs: "IPVS services",
   xfrm: "IPsec policies",
+  "tc-filter": "tc filters",
+  bpf: "BPF programs",
   sysctl: "kernel parameters",
 } as const;
 
@@ -30,6 +33,8 @@ function isAbsent(section: Section, namespaces: readonly DumpNetns[]): boolean {
   const lacks = ({ sections }: DumpNetns) => !sections.has(section);
   switch (section) {
     case "nft":
+    case "tc-filter":
+    case "bpf":
     case "xfrm":
       return false;
     case "iptables":
@@ -54,7 +59,11 @@ export function reasonOfGap({ sections, missing }: DumpNetns, section: Section):
   // Policies without their states would drop all that they match, so none are imported.
   if (section === "xfrm" && (sections.get("xfrm")?.text ?? "") !== "")
     return "their keys are secret, so the lab sends that traffic unencrypted, and `-m policy` rules may drop it";
-  return missing.get(section);
+  const own = sections.get(section);
+  if (section === "iptables" && own !== undefined && sections.has("iptables-other")) return undefined;
+  if (section === "neigh" && own !== undefined && !isJson(own) && own.text.includes("PERMANENT"))
+    return "ip is too old to print JSON";
+  return missing.get(section) ?? (section === "iptables" ? missing.get("iptables-other") : undefined);
 }
 
 /** Returns the sections that are missing from at least one namespace of the node. */

@@ -1,16 +1,20 @@
 /**
  * Recreates the interfaces of a dump with their original ifindexes and MAC addresses. VXLAN and WireGuard
  * devices are created in their underlay namespace and then moved, as on the real node. Bridge ports are added in
- * port number order.
+ * port number order. A device that cannot be created is opaque, and so are the packets of one with an unknown setting.
  */
 
+import type { Kernel } from "../../engine/core/kernel.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
+import { IFF_NOARP } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import {
   linkAdd,
   linkGet,
   linkSetAddress,
   linkSetAllmulti,
+  linkSetFlag,
+  linkSetGroup,
   linkSetMaster,
   linkSetMtu,
   linkSetNetns,
@@ -20,28 +24,40 @@ import {
 } from "../../engine/ctl/link.ts";
 import { linkSetBridge, linkSetBrport } from "../../engine/ctl/link-bridge.ts";
 import { netnsSetId } from "../../engine/ctl/netns.ts";
+import { greModuleInit } from "../../engine/drivers/ip-gre.ts";
 import { ipipModuleInit } from "../../engine/drivers/ipip.ts";
 import { nicCreate } from "../../engine/drivers/nic.ts";
+import { opaqueNewlink, opaqueOf } from "../../engine/drivers/opaque.ts";
+import { registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chain.ts";
+import { ETH_P_8021AD, ETH_P_8021Q } from "../../engine/wire/ethernet.ts";
 import type { Machine } from "../../host/machine.ts";
+import { NotModelledError } from "../../util/errors.ts";
 import { hasWireguardSettings, isBoundIn } from "./import-wireguard.ts";
 import { type ImportedNs, lacking, lineOf } from "./imported-ns.ts";
-import { isInUse, isUp, kindOf, type LinkJson, type LinkKind, macOf } from "./link-json.ts";
+import { isBondSlave, isInUse, isUp, kindOf, type LinkJson, macOf } from "./link-json.ts";
 import {
   bridgeSettings,
-  ipipSettings,
   portNumber,
   portSettings,
   type Reject,
+  tunnelSettings,
   vxlanSettings,
 } from "./link-settings.ts";
-import type { Problems } from "./problems.ts";
+import { type Problems, succeeds } from "./problems.ts";
 import { NetnsIds, pairVeths, type VethEnd } from "./veth-pairs.ts";
 
 /** Attaches a host NIC to the lab. Returns false if no segment matches it. */
 export type AttachNic = (dev: NetDevice) => boolean;
 
-const FALLBACK_TUNNEL = "tunl0";
-const WITHOUT_ARP: readonly (LinkKind | null)[] = ["dummy", "ipip", "wireguard"];
+/** The devices that a tunnel module creates by itself. */
+const FALLBACK_TUNNELS = ["tunl0", "gre0", "gretap0"];
+/** These devices hand a packet to a program, a guest or another host. Other kinds may deliver it on this one. */
+const LEAVING =
+  /^(?:tun|ppp|wireguard|ovpn.*|macvtap|ipoib|vti6?|xfrm|sit|ip6tnl|(?:ip6)?gre(?:tap)?|ipip|vxlan|geneve|none|void)$/;
+
+const refuse: Reject = (what) => {
+  throw new NotModelledError(what);
+};
 
 /** Returns the name of the device that a tunnel is bound to, or null. */
 const lowerOf = (link: LinkJson): string | null =>
@@ -63,21 +79,29 @@ export class LinkImporter {
   }
 
   run(): void {
-    this.skipUnmodelled();
     const pairs = this.veths();
     this.assignNetnsIds();
     // A device that moves comes first, while its ifindex is free in the underlay namespace.
     this.each("vxlan", (at, link) => lowerOf(link) === null && this.addVxlan(at, link));
     this.each("wireguard", (at, link) => this.addWireguard(at, link));
-    this.loadIpip();
+    this.loadTunnels("tunl0", ipipModuleInit, (link) => kindOf(link) === "ipip");
+    this.loadTunnels(
+      "gre0",
+      greModuleInit,
+      (link) => /^gre/.test(kindOf(link) ?? "") && !FALLBACK_TUNNELS.includes(link.ifname),
+    );
     this.each("nic", (at, link) => this.addNic(at, link));
     this.each("bridge", (at, link) => this.addBridge(at, link));
     this.each("dummy", ({ ns }, link) =>
       linkAdd(ns, { kind: "dummy", name: link.ifname, ifindex: link.ifindex }),
     );
-    for (const [a, b] of pairs) this.attempt(this.all[a.ns], a.link, () => this.addPair(a, b));
-    this.each("ipip", (at, link) => link.ifname !== FALLBACK_TUNNEL && this.addIpip(at, link));
-    this.each("vxlan", (at, link) => lowerOf(link) !== null && this.addVxlan(at, link));
+    for (const [a, b] of pairs) succeeds(() => this.addPair(a, b));
+    // A lower device usually has the lower ifindex.
+    for (const at of this.all)
+      for (const link of this.present(at))
+        if (at.ns.device(link.ifname) === undefined && !succeeds(() => this.addStacked(at, link)))
+          this.addOpaque(at, link);
+    this.problems.check();
     for (const at of this.all)
       for (const link of this.present(at)) this.attempt(at, link, () => this.configure(at, link));
     for (const at of this.all) this.enslave(at);
@@ -86,12 +110,15 @@ export class LinkImporter {
   }
 
   private attempt(at: ImportedNs, link: LinkJson, work: () => void): void {
-    this.problems.attempt(lineOf(at, "addr"), `${at.ns.name} ${link.ifname}`, work);
+    if (!succeeds(work)) this.rejecter(at, link)("a setting");
   }
 
-  private rejecter(at: ImportedNs, link: LinkJson): Reject {
-    return (what) =>
-      this.problems.error(lineOf(at, "addr"), `not modelled: ${at.ns.name} ${link.ifname}: ${what}`);
+  private rejecter(at: ImportedNs, { ifname }: LinkJson): Reject {
+    return (what) => {
+      const opaque = this.problems.opaque(lineOf(at, "addr"), what, `${what} of ${ifname}`);
+      for (const side of ["ingressHook", "egressHook"] as const)
+        registerOpaqueFilter(linkGet(at.ns, ifname), side, opaque);
+    };
   }
 
   private present({ links, skipped }: ImportedNs): LinkJson[] {
@@ -100,40 +127,70 @@ export class LinkImporter {
 
   private each(kind: string, work: (at: ImportedNs, link: LinkJson) => void): void {
     for (const at of this.all)
-      for (const link of this.present(at))
-        if (kindOf(link) === kind) this.attempt(at, link, () => work(at, link));
+      for (const link of this.present(at)) if (kindOf(link) === kind) succeeds(() => work(at, link));
   }
 
-  /** Skips the interfaces that cannot be imported. Reports an error for those that are in use. */
-  private skipUnmodelled(): void {
-    for (const at of this.all)
-      for (const link of at.links) {
-        const obstacle = this.obstacleOf(at, link);
-        if (obstacle === null) continue;
-        at.skipped.add(link.ifname);
-        if (!isInUse(link))
-          this.problems.note(
-            `${at.ns.name}: skipped unused interface ${link.ifname} (${obstacle} is not modelled)`,
-          );
-        else if (kindOf(link) !== "wireguard") this.rejecter(at, link)(obstacle);
-        else
-          this.problems.error(
-            lineOf(at, "addr"),
-            `${at.ns.name} ${link.ifname}: ${lacking(at, "wireguard", "its WireGuard peers")}`,
-          );
-      }
+  private addOpaque(at: ImportedNs, link: LinkJson): void {
+    const { ifname, ifindex, linkinfo, link_type } = link;
+    const kind = linkinfo?.info_kind ?? link_type;
+    const line = lineOf(at, "addr");
+    const opaque = this.problems.opaque(
+      line,
+      kind,
+      kind === "veth" ? `the peer of ${ifname}` : `the ${kind} device ${ifname}`,
+    );
+    this.problems.attempt(line, `${at.ns.name} ${ifname}`, () => {
+      opaqueNewlink(
+        at.ns,
+        ifname,
+        ifindex,
+        link_type === "ether",
+        LEAVING.test(kind) ? { ...opaque, leaves: true } : opaque,
+      );
+    });
+    if (!isInUse(link)) return;
+    if (kind === "wireguard")
+      this.problems.note(`${at.ns.name} ${ifname}: ${lacking(at, "wireguard", "its WireGuard peers")}`);
+    // Such a device takes packets from the host's NIC, where no probe would meet it.
+    if (at !== this.all[0] && /vlan$/.test(kind))
+      at.ns.kernel.noteNotModelled(opaque.what, "it receives nothing", "any");
   }
 
-  /** Returns what prevents the import of an interface, or null. */
-  private obstacleOf(at: ImportedNs, link: LinkJson): string | null {
+  /** Adds a device that may need a lower one. Returns false for other kinds. */
+  private addStacked(at: ImportedNs, link: LinkJson): boolean {
     const kind = kindOf(link);
-    if (kind === null) return `link type ${link.linkinfo?.info_kind ?? link.link_type}`;
-    if (kind === "wireguard" && !hasWireguardSettings(at, link.ifname)) return "WireGuard without its peers";
-    const unmodelled: string[] = [];
-    if (kind === "ipip") ipipSettings(link, (what) => unmodelled.push(what));
-    if (kind === "ipip" && link.link_netnsid !== undefined)
-      unmodelled.push("an underlay in another namespace");
-    return unmodelled.length === 0 ? null : `link type ipip with ${unmodelled[0]}`;
+    const common = { name: link.ifname, ifindex: link.ifindex };
+    const { id, protocol, mode } = link.linkinfo?.info_data ?? {};
+    if (kind === "vxlan") this.addVxlan(at, link);
+    else if (kind === "ipip" || kind === "gre" || kind === "gretap") {
+      const settings = tunnelSettings(link, refuse);
+      if (link.link_netnsid !== undefined || (kind !== "ipip" && settings.remote === 0)) return false;
+      const lower = lowerOf(link);
+      linkAdd(at.ns, {
+        kind,
+        ...common,
+        link: lower === null ? 0 : linkGet(at.ns, lower).ifindex,
+        ...settings,
+      });
+    } else if (kind === "vlan")
+      linkAdd(at.ns, {
+        kind,
+        ...common,
+        lower: this.parentOf(at, link),
+        id: Number(id),
+        protocol: protocol === "802.1ad" ? ETH_P_8021AD : ETH_P_8021Q,
+      });
+    else if (kind === "macvlan" && mode === "bridge")
+      linkAdd(at.ns, { kind, ...common, lower: this.parentOf(at, link) });
+    else return false;
+    return true;
+  }
+
+  /** Returns the lower device of a VLAN or macvlan device. One in another namespace is taken to be the host's. */
+  private parentOf(at: ImportedNs, { link, link_index = 0, link_netnsid }: LinkJson): NetDevice | null {
+    if (link_netnsid === undefined) return linkGet(at.ns, link ?? "");
+    const other = this.all[this.ids.get(this.all.indexOf(at), link_netnsid) ?? 0];
+    return other === at ? null : (other.ns.deviceByIndex(link_index) ?? null);
   }
 
   private veths(): readonly (readonly [VethEnd, VethEnd])[] {
@@ -141,12 +198,9 @@ export class LinkImporter {
       links.filter((link) => kindOf(link) === "veth").map((link) => ({ ns, link })),
     );
     const { pairs, unpaired, ambiguous } = pairVeths(ends, this.ids);
-    for (const { ns, link } of ambiguous)
-      this.problems.error(
-        lineOf(this.all[ns], "addr"),
-        `${this.all[ns].ns.name} ${link.ifname}: ambiguous veth peer: several interfaces match (ifindex ${link.link_index})`,
-      );
-    for (const { ns, link } of unpaired) {
+    // The others become opaque. ARP would never lead a packet to a bridge port, so `reach` looks for the missing ones.
+    for (const { ns, link } of [...unpaired, ...ambiguous]) {
+      if (link.master === undefined) continue;
       const at = this.all[ns];
       at.skipped.add(link.ifname);
       this.problems.note(`${at.ns.name}: skipped ${link.ifname}: its veth peer is not in the dump`);
@@ -177,7 +231,7 @@ export class LinkImporter {
     const other =
       link.link_netnsid === undefined ? undefined : this.ids.get(this.all.indexOf(at), link.link_netnsid);
     const underlay: NetNs = other === undefined ? ns : this.all[other].ns;
-    const settings = vxlanSettings(link, this.rejecter(at, link));
+    const settings = vxlanSettings(link, refuse);
     const lowerName = lowerOf(link);
     const lower = lowerName === null ? null : linkGet(underlay, lowerName);
     const dev = linkAdd(underlay, {
@@ -192,32 +246,27 @@ export class LinkImporter {
 
   /** The socket of a device stays in the namespace in which the device was created. */
   private addWireguard(at: ImportedNs, { ifname, ifindex }: LinkJson): void {
+    if (!hasWireguardSettings(at, ifname)) return;
     const { ns } = [at, this.all[0]].find((other) => isBoundIn(other, at, ifname)) ?? at;
     linkSetNetns(linkAdd(ns, { kind: "wireguard", name: ifname, ifindex }), at.ns);
   }
 
   /** Loads the module, which adds a fallback device to every namespace, even to one that had none. */
-  private loadIpip(): void {
-    if (!this.all.some((at) => this.present(at).some((link) => kindOf(link) === "ipip"))) return;
+  private loadTunnels(
+    fallback: string,
+    init: (kernel: Kernel) => void,
+    needsIt: (link: LinkJson) => boolean,
+  ): void {
+    if (!this.all.some((at) => this.present(at).some(needsIt))) return;
     for (const { ns, links } of this.all)
       ns.nextIfindex =
-        links.find(({ ifname }) => ifname === FALLBACK_TUNNEL)?.ifindex ?? (links.at(-1)?.ifindex ?? 1) + 1;
-    ipipModuleInit(this.machine.kernel);
-  }
-
-  private addIpip(at: ImportedNs, link: LinkJson): void {
-    const lower = lowerOf(link);
-    linkAdd(at.ns, {
-      kind: "ipip",
-      name: link.ifname,
-      ifindex: link.ifindex,
-      link: lower === null ? 0 : linkGet(at.ns, lower).ifindex,
-      ...ipipSettings(link, this.rejecter(at, link)),
-    });
+        links.find(({ ifname }) => ifname === fallback)?.ifindex ?? (links.at(-1)?.ifindex ?? 1) + 1;
+    init(this.machine.kernel);
   }
 
   private addNic(at: ImportedNs, link: LinkJson): void {
-    const mac = macOf(link)!;
+    const mac = macOf(link);
+    if (mac === null) return;
     const { mtu, qdisc, ifindex } = link;
     const maxMtu = Math.max(link.max_mtu ?? 0, mtu);
     const dev = nicCreate(at.ns, link.ifname, mac.hi, mac.lo, {
@@ -237,8 +286,9 @@ export class LinkImporter {
     linkSetBridge(dev, bridgeSettings(link, this.rejecter(at, link)));
     const ports = this.present(at).filter(({ master }) => master === link.ifname);
     // A bridge without an explicit MAC address inherits that of a port.
-    const mac = macOf(link)!;
-    if (!ports.some(({ address }) => address === link.address)) linkSetAddress(dev, mac.hi, mac.lo);
+    const mac = macOf(link);
+    if (mac !== null && !ports.some(({ address }) => address === link.address))
+      linkSetAddress(dev, mac.hi, mac.lo);
   }
 
   private addPair(a: VethEnd, b: VethEnd): void {
@@ -246,11 +296,11 @@ export class LinkImporter {
       kind: "veth",
       name: a.link.ifname,
       ifindex: a.link.ifindex,
-      address: macOf(a.link)!,
+      address: macOf(a.link) ?? undefined,
       peer: b.link.ifname,
       peerNs: this.all[b.ns].ns,
       peerIfindex: b.link.ifindex,
-      peerAddress: macOf(b.link)!,
+      peerAddress: macOf(b.link) ?? undefined,
     });
   }
 
@@ -258,27 +308,30 @@ export class LinkImporter {
     const kind = kindOf(link);
     const dev = linkGet(at.ns, link.ifname);
     const mac = macOf(link);
-    if (dev.ifindex !== link.ifindex)
-      this.problems.error(
-        lineOf(at, "addr"),
-        `${at.ns.name} ${link.ifname}: ifindex ${link.ifindex} is already in use`,
-      );
+    if (Number(link.group) > 0) linkSetGroup(dev, Number(link.group));
     linkSetTxQueueLen(dev, link.txqlen ?? 0);
     if (kind !== "bridge" && dev.mtu !== link.mtu) linkSetMtu(dev, link.mtu);
-    if ((kind === "vxlan" || kind === "dummy") && mac !== null) linkSetAddress(dev, mac.hi, mac.lo);
-    if (link.flags.includes("NOARP") && !WITHOUT_ARP.includes(kind)) this.rejecter(at, link)("arp off");
+    const isOther =
+      mac !== null && (mac.hi | mac.lo) !== 0 && (mac.hi !== dev.addrHi || mac.lo !== dev.addrLo);
+    if (isOther && kind !== "bridge") linkSetAddress(dev, mac.hi, mac.lo);
+    if (link.flags.includes("NOARP")) linkSetFlag(dev, IFF_NOARP, true);
   }
 
   /** Adds the bridge ports, then sets the bridge MTUs, which adding a port can change. */
   private enslave(at: ImportedNs): void {
     const links = this.present(at);
     const ports = links
-      .filter(({ master }) => master !== undefined)
+      .filter((link) => link.master !== undefined && !isBondSlave(link))
       .sort((a, b) => portNumber(a) - portNumber(b));
     for (const port of ports)
       this.attempt(at, port, () => {
         const dev = linkGet(at.ns, port.ifname);
-        linkSetMaster(dev, linkGet(at.ns, port.master!));
+        const master = linkGet(at.ns, port.master!);
+        const opaque = opaqueOf(master);
+        if (opaque !== null) return this.rejecter(at, port)(`the ${opaque.name} master`);
+        // STP does not run, so a port keeps the state that the dump shows.
+        if (port.linkinfo?.info_slave_data?.state === "blocking") return;
+        linkSetMaster(dev, master);
         linkSetBrport(dev, portSettings(port, this.rejecter(at, port)));
       });
     for (const link of links)

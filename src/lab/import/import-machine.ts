@@ -1,25 +1,29 @@
 /**
  * Recreates a real node's namespaces and network state from its dump, through `engine/ctl`. Unmodelled state
- * is reported in a single error, or in a note if it is harmless.
+ * becomes opaque (engine/core/opaque.ts), and malformed input is reported in a single error.
  */
 
 import { parseIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { udpEcho } from "../../host/udp-echo.ts";
 import { whoami } from "../../host/whoami.ts";
+import { adoptUfw } from "../../userland/net/ufw/adopt.ts";
 import type { NodeDump } from "./dump.ts";
 import { gapsOf, gapText } from "./gaps.ts";
+import { FibImporter } from "./import-fib.ts";
+import { importFilters } from "./import-filters.ts";
+import { importIptables } from "./import-iptables.ts";
 import { type AttachNic, LinkImporter } from "./import-links.ts";
-import { importIptables, importIpvs, importSysctls } from "./import-netfilter.ts";
+import { importIpvs, importSysctls } from "./import-netfilter.ts";
 import { importNftables } from "./import-nftables.ts";
-import { importAddresses, importFdb, importNeighbours, importRoutes, importRules } from "./import-routes.ts";
+import { importAddresses, importFdb, importNeighbours } from "./import-routes.ts";
 import { importWireguard, type Keepalive } from "./import-wireguard.ts";
 import type { ImportedNs } from "./imported-ns.ts";
 import { ip4Addresses, kindOf, macOf } from "./link-json.ts";
 import type { NamedNamespace } from "./names.ts";
 import { linksOfNode } from "./node-links.ts";
 import { Problems } from "./problems.ts";
-import { routeTablesOf } from "./route-tables.ts";
+import { routeTablesOf, writeTableNames } from "./route-tables.ts";
 import { dumpedListeners } from "./sockets.ts";
 
 /** Ports of the servers that replace a namespace's real processes. */
@@ -62,6 +66,12 @@ export function nicsOf(dump: NodeDump): DumpedNic[] {
   });
 }
 
+/** Writes the configuration files that follow from an imported machine's state. */
+export function writeImportedFiles({ files, hostNs }: Machine, dump: NodeDump): void {
+  writeTableNames(files, dump);
+  adoptUfw(hostNs, files);
+}
+
 export interface ImportResult {
   readonly notes: readonly string[];
   /** The WireGuard peers whose keepalives the caller must start. */
@@ -87,13 +97,13 @@ export function importMachine(machine: Machine, spec: ImportSpec, attachNic: Att
     importSysctls(all, problems);
     for (const at of all) {
       importAddresses(at, problems);
-      importRules(at, tables, problems);
-      importRoutes(at, tables, problems);
+      new FibImporter(at, tables, problems).run();
       importNeighbours(at, problems);
       importFdb(at, problems);
+      importIpvs(at, problems);
       importIptables(at, problems);
       importNftables(at, problems);
-      importIpvs(at, problems);
+      importFilters(at, problems);
       keepalives.push(...importWireguard(at, problems));
     }
   } finally {

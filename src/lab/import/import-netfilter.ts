@@ -1,67 +1,17 @@
-/** Imports the iptables rules, IPVS services and sysctls of a dump. */
+/** Imports the IPVS services and sysctls of a dump. */
 
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { iptAppend } from "../../engine/ctl/iptables.ts";
 import { destAdd, serviceAdd } from "../../engine/ctl/ipvs.ts";
-import { restoreText } from "../../engine/iptables-cli/restore.ts";
+import { splitArgs } from "../../engine/iptables-cli/restore.ts";
+import { opaqueOptions } from "../../engine/netfilter/xt/opaque.ts";
 import { CONGESTION_CONTROL, isCongestionControl } from "../../engine/tcp/tcp-cong-names.ts";
 import { parseIpvsadm } from "../../userland/net/ipvsadm/parse.ts";
-import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import type { DumpSection } from "./dump.ts";
-import { importCounters, importIpsets } from "./import-objects.ts";
+import { inOtherBackend } from "./import-iptables.ts";
 import type { ImportedNs } from "./imported-ns.ts";
-import type { Problems } from "./problems.ts";
+import { type Problems, succeeds } from "./problems.ts";
 import { commandsOfProcFile, type IpvsCommand, UNMODELLED_SERVICES } from "./proc-ip-vs.ts";
-
-interface TableText {
-  readonly name: string;
-  /** Line of `*NAME` in the dump. */
-  readonly line: number;
-  readonly lines: readonly string[];
-}
-
-function tablesOf({ text, line }: DumpSection): TableText[] {
-  const tables: { name: string; line: number; lines: string[] }[] = [];
-  text.split("\n").forEach((row, i) => {
-    if (row.startsWith("*")) tables.push({ name: row.slice(1), line: line + i, lines: [] });
-    tables.at(-1)?.lines.push(row);
-  });
-  return tables;
-}
-
-/** Reports whether a table has no rules and no DROP policy. */
-function isEmpty({ lines }: TableText): boolean {
-  return lines.every((line) => !/^(\[\d+:\d+\] )?-A/.test(line) && !/^:\S+ DROP/.test(line));
-}
-
-/** Imports the tables in reverse order, so that iptables-save lists them in their original order. */
-export function importIptables(at: ImportedNs, problems: Problems): void {
-  const section = at.dump.sections.get("iptables");
-  importCounters(at, problems);
-  if (!importIpsets(at, problems) || section === undefined) return;
-  for (const table of tablesOf(section).reverse()) {
-    if (table.name === "security" && isEmpty(table)) continue;
-    try {
-      restoreText(at.ns, `${table.lines.join("\n")}\n`, { counters: true });
-    } catch (error) {
-      if (!(error instanceof UsageError || error instanceof NotModelledError || error instanceof SysError))
-        throw error;
-      reportBadLines(at, table, problems);
-    }
-  }
-}
-
-/** Restores a table line by line, to report every line that is rejected. */
-function reportBadLines(at: ImportedNs, { name, line, lines }: TableText, problems: Problems): void {
-  const block = (body: readonly string[]) => [`*${name}`, ...body, "COMMIT", ""].join("\n");
-  problems.attempt(line, `table ${name}`, () => {
-    restoreText(at.ns, block(lines.filter((row) => row.startsWith(":"))), { counters: true });
-    lines.forEach((row, i) => {
-      if (!/^(\[\d+:\d+\] )?-/.test(row)) return;
-      problems.attempt(line + i, `${at.ns.name} ${name}: ${row}`, () =>
-        restoreText(at.ns, block([row]), { counters: true, noflush: true }),
-      );
-    });
-  });
-}
 
 /** Returns each service's destinations in kernel order, such as `FWM 256` -> [`10.0.0.6:0`, …]. */
 function kernelOrder(section: DumpSection | undefined): Map<string, string[]> {
@@ -110,7 +60,19 @@ function savedCommands(section: DumpSection, order: ReadonlyMap<string, readonly
   ];
 }
 
-/** Imports IPVS services and destinations, from the output of `ipvsadm` or else from /proc/net/ip_vs. */
+/** Ends the packets of a service in hidden rules, which come after the filter table, as IPVS does. */
+function addOpaqueService(ns: NetNs, { line, argv }: IpvsCommand, problems: Problems): void {
+  const [type, address, port] = namesOf(argv).service.split(/[ :]/);
+  const match =
+    type === "FWM"
+      ? `-m mark --mark ${address}`
+      : `-p ${type} -d ${address}${port === "0" ? "" : ` --dport ${port}`}`;
+  const opaque = problems.opaque(line, "IPVS service", `the IPVS setting \`${argv.join(" ")}\``);
+  for (const chain of ["INPUT", "OUTPUT"])
+    iptAppend(ns, "security", chain, splitArgs(`${match} -j OPAQUE${opaqueOptions(opaque)}`));
+}
+
+/** Imports IPVS services from the output of `ipvsadm`, or else from /proc/net/ip_vs. Call it before iptables has tables. */
 export function importIpvs({ ns, dump: { sections } }: ImportedNs, problems: Problems): void {
   const [saved, procFile] = [sections.get("ipvs"), sections.get("ipvs-proc")];
   const commands =
@@ -119,15 +81,19 @@ export function importIpvs({ ns, dump: { sections } }: ImportedNs, problems: Pro
       : procFile !== undefined
         ? commandsOfProcFile(procFile, problems)
         : [];
-  for (const { line, argv } of commands)
-    problems.attempt(line, argv.join(" "), () => {
+  const add = (argv: readonly string[]): boolean => {
+    const args = parseIpvsadm([...argv]);
+    if (args.kind === "service") serviceAdd(ns, args.key, args.options);
+    else if (args.kind === "dest") destAdd(ns, args.key, args.dest);
+    return args.kind === "service" || args.kind === "dest";
+  };
+  inOtherBackend(ns, () => {
+    for (const { line, argv } of commands)
       if (argv.some((arg) => arg === "--sctp-service" || arg === "-6" || arg.startsWith("[")))
-        return problems.note(UNMODELLED_SERVICES);
-      const args = parseIpvsadm([...argv]);
-      if (args.kind === "service") serviceAdd(ns, args.key, args.options);
-      else if (args.kind === "dest") destAdd(ns, args.key, args.dest);
-      else throw new UsageError("expected the output of `ipvsadm -Sn`");
-    });
+        problems.note(UNMODELLED_SERVICES);
+      else if (!succeeds(() => add(argv)) && !succeeds(() => addOpaqueService(ns, { line, argv }, problems)))
+        problems.error(line, "expected the output of `ipvsadm -Sn`");
+  });
 }
 
 const FORWARD = "net.ipv4.ip_forward";
@@ -139,7 +105,8 @@ function rank(name: string): number {
   return name.includes(".default.") ? 2 : 3;
 }
 
-const MAX_LISTED = 5;
+/** The sysctls that decide where a first packet goes. */
+const FORWARDING_SYSCTLS = /forward|rp_filter|localnet|accept_local|src_valid_mark|bridge-nf-call-iptables/;
 /**
  * Ignored sysctls: those derived from memory size, those that reflect loaded modules, those of the IPVS
  * sync daemon, which never runs, and a secret that earlier scripts copied.
@@ -147,9 +114,8 @@ const MAX_LISTED = 5;
 const IGNORED_SYSCTLS =
   /^net\.(ipv4\.(tcp_mem|udp_mem|tcp_fastopen_key|tcp_available_|vs\.(sync_|backup_only|debug_level|am_droprate|amemthresh))|netfilter\.nf_(log\.|conntrack_(count|buckets)))/;
 
-/** Sets each modelled sysctl that differs from the dump, and lists the unmodelled ones in one note. */
+/** Sets each sysctl that differs from the dump. Kernel releases differ in many, so only those that matter get a note. */
 export function importSysctls(all: readonly ImportedNs[], problems: Problems): void {
-  const unknown = new Set<string>();
   for (const { ns, dump } of all) {
     const section = dump.sections.get("sysctl");
     if (section === undefined) {
@@ -169,15 +135,15 @@ export function importSysctls(all: readonly ImportedNs[], problems: Problems): v
       for (const row of rows) if (row.name.endsWith(".forwarding")) row.value = "0";
     for (const { name, value, line } of rows.sort((a, b) => rank(a.name) - rank(b.name))) {
       if (!name.startsWith("net.") || name.startsWith("net.ipv6.") || IGNORED_SYSCTLS.test(name)) continue;
-      if (!known.has(name)) unknown.add(name.replace(/\.(conf|neigh)\.[^.]+\./, ".$1.*."));
-      else if (name === CONGESTION_CONTROL && !isCongestionControl(value))
+      if (!known.has(name) || ns.sysctl.get(name).replace(/\s+/g, "\t") === value) continue;
+      if (name === CONGESTION_CONTROL && !isCongestionControl(value))
         problems.note(`not modelled: TCP congestion control ${value}; connections use cubic`);
-      else if (ns.sysctl.get(name).replace(/\s+/g, "\t") !== value)
-        problems.attempt(line, `${ns.name} ${name}`, () => ns.sysctl.set(name, value));
+      else if (!succeeds(() => ns.sysctl.write(name, value)) && FORWARDING_SYSCTLS.test(name))
+        ns.kernel.noteNotModelled(
+          problems.opaque(line, "sysctl", `sysctl ${name}=${value}`).what,
+          "it keeps its default",
+          "any",
+        );
     }
   }
-  if (unknown.size === 0) return;
-  const names = [...unknown].sort();
-  const more = names.length > MAX_LISTED ? `, … (${names.length})` : "";
-  problems.note(`skipped sysctls that are not modelled: ${names.slice(0, MAX_LISTED).join(", ")}${more}`);
 }

@@ -2,127 +2,202 @@
  * Imports the nftables rules of a dump. Its listing also has the tables of iptables-nft, which are imported from the
  * output of iptables-save instead, because nft cannot print all their matches.
  */
+import type { Hook } from "../../engine/core/hooks.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chain.ts";
+import { NFT_EGRESS, NFT_INGRESS } from "../../engine/netfilter/nft/nft-table.ts";
 import { loadListing } from "../../userland/net/nft/nft.ts";
-import type { DumpSection } from "./dump.ts";
-import { type ImportedNs, lacking } from "./imported-ns.ts";
-import type { Problems } from "./problems.ts";
+import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
+import { CommandParser } from "../../userland/net/nft/parse/parser.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { SAVED_RULE, type TableText, tablesOf } from "./import-iptables.ts";
+import { type ImportedNs, IPTABLES_SECTIONS, lacking, lineOf } from "./imported-ns.ts";
+import {
+  type Block,
+  blocksOf,
+  hookOf,
+  isChain,
+  isClosed,
+  nameOf,
+  partsOf,
+  rulesOf,
+  withoutStrings,
+} from "./nft-blocks.ts";
+import { needsOpaque, opaqueRule, withOpaqueExpressions } from "./nft-opaque.ts";
+import { addOpaqueHooks } from "./opaque-hook.ts";
+import { type Problems, succeeds } from "./problems.ts";
 
-/** The names of the tables that iptables-nft and its sibling tools use. A native table can have such a name too. */
-const XTABLES = /^table (ip (filter|nat|mangle|raw|security)|arp \S+|bridge (filter|nat|broute))\b(?![-.\w])/;
-/** Marks what nft could not translate from iptables: a comment in older releases, `xt` in newer ones. */
-const UNTRANSLATED = /(^|\s)(#|xt (match|target) )/;
-
+/** The names of the tables that iptables-nft uses. A native table can have such a name too. */
+const XTABLES = /^table ip (filter|nat|mangle|raw|security)$/;
 const INCOMPATIBLE = /^# Table .* incompatible/m;
+/** The statements with which a bridge or arp table can do more than drop a frame. */
+const CHANGES_FRAMES = /\s(?:set|dnat|snat|redirect|queue|notrack|xt target)\s/;
 
-interface Block {
-  /** Its first line, without indentation and brace. */
-  readonly title: string;
-  readonly line: number;
-  readonly rows: readonly string[];
-}
-
-/** Returns the blocks that open with that indentation. `line` is the dump line of the first row. */
-function blocksOf(rows: readonly string[], line: number, indent: string): Block[] {
-  const blocks: Block[] = [];
-  let start = -1;
-  rows.forEach((row, i) => {
-    if (start < 0 && row.startsWith(indent) && /^\S.* \{( #.*)?$/.test(row.slice(indent.length))) start = i;
-    else if (start >= 0 && row === `${indent}}`) {
-      blocks.push({
-        title: rows[start].trim().replace(/ \{.*/, ""),
-        line: line + start,
-        rows: rows.slice(start, i + 1),
-      });
-      start = -1;
-    }
+/** Reports whether the chains have the policies and the numbers of rules of `saved`. iptables gives each rule a counter. */
+function isListingOf({ lines }: TableText, chains: readonly Block[]): boolean {
+  const chainOf = (row: string): string => SAVED_RULE.exec(row)?.[2] ?? "";
+  const saved = new Map(groupBy(lines, chainOf).map((rows) => [chainOf(rows[0]), rows]));
+  return chains.every((chain) => {
+    const [name, rules, hook] = [nameOf(chain), rulesOf(chain), hookOf(chain)];
+    return (
+      rules.length === (saved.get(name)?.length ?? 0) &&
+      rules.every(({ title }) => title.includes("counter")) &&
+      (hook === "" || hook.includes("policy drop") === lines.some((row) => row.startsWith(`:${name} DROP`)))
+    );
   });
-  return blocks;
 }
 
-const isBaseChain = ({ rows }: Block): boolean => rows.some((row) => /^\t\ttype \S+ hook /.test(row));
-const nameOf = ({ title }: Block): string => title.replace(/^.* /, "");
-const chainsOf = ({ rows, line }: Block): Block[] =>
-  blocksOf(rows, line, "\t").filter(({ title }) => title.startsWith("chain "));
-
-/** Returns the chains of a table that iptables-save listed, if it was the nf_tables variant. */
-function savedChains(saved: DumpSection | undefined, table: string): Set<string> {
-  const text = saved?.text.includes("(nf_tables)") ? saved.text : "";
-  const own = text.split(/^\*/m).find((part) => part.startsWith(`${table}\n`)) ?? "";
-  return new Set([...own.matchAll(/^:(\S+)/gm)].map(([, name]) => name));
+/** Returns the names of the chains that the nf_tables variant of iptables-save has listed. */
+function savedChains({ dump }: ImportedNs, table: string, chains: readonly Block[]): Set<string> {
+  for (const section of IPTABLES_SECTIONS.flatMap((name) => dump.sections.get(name) ?? [])) {
+    const saved = tablesOf(section).find(({ name }) => name === table);
+    if (saved === undefined) continue;
+    const names = new Set(saved.lines.flatMap((row) => /^:(\S+)/.exec(row)?.[1] ?? []));
+    if (/^# Generated by (?:xtables|\S+-nft-|.*\(nf_tables\))/m.test(section.text)) return names;
+    // These releases do not name their backend.
+    const isUnmarked = /^# Generated by \S+ v1\.8\.[0-8] /m.test(section.text);
+    const shared = chains.filter((chain) => names.has(nameOf(chain)));
+    if (isUnmarked && shared.length > 0 && isListingOf(saved, shared)) return names;
+  }
+  return new Set();
 }
 
-/** Returns the chains of a table with a name of iptables that only native base chains run. */
-function nativeChains(chains: readonly Block[], saved: ReadonlySet<string>): Set<Block> {
-  const native = new Set(chains.filter((chain) => isBaseChain(chain) && !saved.has(nameOf(chain))));
+/** Returns the parts of a table without the chains that only iptables runs, or null if no chain is left. */
+function nativeParts(at: ImportedNs, table: Block): Block[] | null {
+  const parts = partsOf(table);
+  if (!XTABLES.test(table.title)) return parts;
+  const chains = parts.filter(isChain);
+  const saved = savedChains(at, nameOf(table), chains);
+  const byName = new Map(chains.map((chain) => [nameOf(chain), chain]));
+  const native = new Set(
+    parts.filter((part) => !isChain(part) || (hookOf(part) !== "" && !saved.has(nameOf(part)))),
+  );
   for (const { rows } of native)
     for (const [, name] of rows.join("\n").matchAll(/\b(?:jump|goto) ([^\s,]+)/g))
-      for (const chain of chains) if (nameOf(chain) === name) native.add(chain);
-  return native;
-}
-
-const isUntranslated = ({ rows }: Block): boolean =>
-  rows.slice(1).some((row) => UNTRANSLATED.test(row.replace(/"[^"]*"/g, "")));
-
-/** Returns the rows of a table to load, with blank ones in place of iptables' chains, or null to skip the table. */
-function nativeRows(at: ImportedNs, table: Block, problems: Problems): readonly string[] | null {
-  if (!XTABLES.test(table.title)) return table.rows;
-  const chains = chainsOf(table);
-  const native = nativeChains(chains, savedChains(at.dump.sections.get("iptables"), nameOf(table)));
-  if (native.size === 0) return null;
-  if ([...native].some(isUntranslated)) {
-    problems.note(
-      `${at.ns.name}: skipped ${table.title}: neither nft nor iptables-save listed its rules completely`,
-    );
-    at.ns.kernel.notes.omit(`${table.title} on ${at.ns.kernel.name}`, "any");
-    return null;
-  }
-  const rows = [...table.rows];
-  for (const { line, rows: own } of chains.filter((chain) => !native.has(chain)))
-    rows.fill("", line - table.line, line - table.line + own.length);
-  return rows;
+      if (byName.has(name)) native.add(byName.get(name)!);
+  return [...native].some(isChain) ? parts.filter((part) => native.has(part)) : null;
 }
 
 /** Rewrites what releases after nft 1.0.6 print. An owner only locks its table, as firewalld does. */
-const inOlderSyntax = (row: string): string =>
-  row.replace(/^\tflags (?:owner|persist|owner,persist)$/, "").replace(/ check (?=missing|exists)/, " ");
+const textOf = ({ rows }: Block): string =>
+  rows
+    .join("\n")
+    .trim()
+    .replace(/^flags .*/, (flags) => (flags.includes("dormant") ? "flags dormant" : ""))
+    .replace(/ check (?=missing|exists)/g, " ");
+
+function addOpaqueChain(ns: NetNs, chain: Block, problems: Problems): void {
+  const opaque = problems.opaque(chain.line, "nftables chain", `the nftables ${chain.title}`);
+  const words = hookOf(chain).split(/[\s",]+/);
+  const hook = HOOK_NAMES.indexOf(words[3]);
+  if (hook !== NFT_INGRESS && hook !== NFT_EGRESS)
+    addOpaqueHooks(ns, opaque, hook < 0 ? undefined : [hook as Hook]);
+  else
+    for (const dev of ns.devices())
+      if (
+        words.some(
+          (word) => word === dev.name || (word.endsWith("*") && dev.name.startsWith(word.slice(0, -1))),
+        )
+      )
+        registerOpaqueFilter(dev, hook === NFT_INGRESS ? "ingressHook" : "egressHook", opaque);
+}
+
+/** Loads as much as possible at once: the table, or else each chain, or else each rule. */
+function loadTable(ns: NetNs, { title }: Block, parts: readonly Block[], problems: Problems): void {
+  const inBlock = (head: string, body: string): string => `${head} {\n${body}\n}`;
+  const load = (body: string): boolean => succeeds(() => loadListing(ns, inBlock(title, body)).length === 0);
+  const chains = parts.filter(isChain);
+  if (!chains.some(({ rows }) => rows.some(needsOpaque)) && load(parts.map(textOf).join("\n"))) return;
+  if (parts.some((part) => /^flags .*dormant/.test(part.title))) return;
+  const declared = chains.filter((chain) => {
+    const policy = partsOf(chain).find((part) => part.title.startsWith("policy "))?.title ?? "";
+    const hook = `${hookOf(chain).replace("flags offload;", "")}\n${policy}`;
+    if (load(chain.rows.length === 1 ? textOf(chain) : inBlock(chain.title, hook))) return true;
+    if (chain.rows.some((row) => row.includes(" hook "))) addOpaqueChain(ns, chain, problems);
+    return false;
+  });
+  // A set or object that fails is absent, which makes the expressions that use it opaque.
+  for (const part of parts) if (!isChain(part)) load(textOf(part));
+  for (const chain of declared) {
+    const add = (text: string): boolean => !needsOpaque(text) && load(inBlock(chain.title, text));
+    const parses = (text: string): boolean =>
+      succeeds(() => {
+        const parser = new CommandParser(ns, inBlock(title, inBlock(chain.title, text)), () => null);
+        parser.parse();
+        return parser.errors.length === 0;
+      });
+    const rules = rulesOf(chain).map((rule) => {
+      const text = textOf(rule);
+      return {
+        rule,
+        text:
+          !needsOpaque(text) && parses(text)
+            ? text
+            : withOpaqueExpressions(text, rule.line, parses, problems),
+      };
+    });
+    if (add(rules.map(({ text }) => text).join("\n"))) continue;
+    for (const { rule, text } of rules)
+      if (!add(text) && !add(opaqueRule(rule.title, rule.line, problems)))
+        addOpaqueChain(ns, chain, problems);
+  }
+}
+
+/** The engine has no hooks for the bridge and arp families. */
+function importLinkLayerTable({ ns }: ImportedNs, table: Block, problems: Problems): void {
+  const chains = partsOf(table).filter(isChain);
+  const rules = chains.flatMap(rulesOf);
+  const ports = ns.devices().filter(({ master }) => master !== null);
+  const changing = rules.find(({ title }) => CHANGES_FRAMES.test(` ${withoutStrings(title)} `));
+  if (changing !== undefined && table.title.startsWith("table bridge ")) {
+    const opaque = problems.opaque(changing.line, "bridge table", `the nftables ${table.title}`);
+    for (const port of ports) registerOpaqueFilter(port, "ingressHook", opaque);
+  } else if (rules.length > 0 || chains.some((chain) => hookOf(chain).includes("policy drop"))) {
+    problems.note(
+      `${ns.name}: skipped ${table.title}: the ${table.title.split(" ")[1]} family of nftables is not modelled`,
+    );
+    ns.kernel.notes.omit(`${table.title} on ${ns.kernel.name}`, "filters", {
+      definition: table.rows.join("\n"),
+    });
+  }
+}
 
 function importTable(at: ImportedNs, table: Block, problems: Problems): void {
-  const family = table.title.split(" ")[1];
-  if (family === "ip6") return;
-  if (family === "arp" || family === "bridge") {
-    const hasEffect = ({ rows }: Block) =>
-      rows.slice(1, -1).some((row) => !/hook .*policy accept;$/.test(row));
-    if (chainsOf(table).some(hasEffect)) {
-      problems.note(
-        `${at.ns.name}: skipped ${table.title}: the ${family} family of nftables is not modelled`,
-      );
-      at.ns.kernel.notes.omit(`${table.title} on ${at.ns.kernel.name}`, "filters", {
-        definition: table.rows.join("\n"),
-      });
-    }
-    return;
+  const [word, family] = table.title.split(" ");
+  if (word !== "table")
+    problems.error(
+      table.line,
+      `expected a table of \`nft list ruleset\`, found \`${table.title.slice(0, 40)}\``,
+    );
+  else if (!isClosed(table)) problems.error(table.line, `${table.title} is truncated: \`}\` is missing`);
+  else if (family === "arp" || family === "bridge") importLinkLayerTable(at, table, problems);
+  else if (family !== "ip6") {
+    const parts = nativeParts(at, table);
+    if (table.rows.length > 1) {
+      if (parts !== null) loadTable(at.ns, table, parts, problems);
+    } else if (needsOpaque(table.title) || !succeeds(() => loadListing(at.ns, table.title).length === 0))
+      addOpaqueHooks(at.ns, problems.opaque(table.line, "nftables table", `the nftables ${table.title}`));
   }
-  const rows = nativeRows(at, table, problems);
-  if (rows === null) return;
-  problems.attempt(table.line, table.title, () => {
-    for (const { message, location } of loadListing(at.ns, rows.map(inOlderSyntax).join("\n")))
-      problems.error(table.line + location.line, `${at.ns.name} ${table.title}: ${message}`);
-  });
 }
 
 export function importNftables(at: ImportedNs, problems: Problems): void {
-  const ruleset = at.dump.sections.get("nft-ruleset");
-  const tables = ruleset === undefined ? [] : blocksOf(ruleset.text.split("\n"), ruleset.line, "");
-  for (const table of tables) importTable(at, table, problems);
-  if (ruleset === undefined && INCOMPATIBLE.test(at.dump.sections.get("iptables")?.text ?? ""))
-    problems.note(
-      `${at.ns.name}: ${lacking(at, "nft-ruleset", "nftables chains that iptables-save cannot list")}`,
-    );
-  const names = at.dump.sections.get("nft");
+  const { sections } = at.dump;
+  const ruleset = sections.get("nft-ruleset");
+  const tables = ruleset === undefined ? [] : blocksOf(ruleset.text.split("\n"), ruleset.line);
+  // Some releases print their warnings among the tables.
+  for (const table of tables) if (!/^(?:#|XT |Warning)/.test(table.title)) importTable(at, table, problems);
+  const addMissing = (line: number, what: string): void => {
+    problems.note(`${at.ns.name}: ${lacking(at, "nft-ruleset", what)}`);
+    addOpaqueHooks(at.ns, problems.opaque(line, "missing nft", "a table that the dump lacks"));
+  };
+  for (const name of ruleset === undefined ? IPTABLES_SECTIONS : [])
+    if (INCOMPATIBLE.test(sections.get(name)?.text ?? ""))
+      addMissing(lineOf(at, name), "nftables chains that iptables-save cannot list");
+  const names = sections.get("nft");
   names?.text.split("\n").forEach((row, i) => {
     const title = row.trim();
-    const isNative = /^table (?!ip6 )/.test(title) && !XTABLES.test(title);
+    const isNative = /^table (?!ip6 |arp |bridge (?:filter|nat|broute)$)/.test(title) && !XTABLES.test(title);
     if (isNative && !tables.some((table) => table.title === title))
-      problems.error(names.line + i, lacking(at, "nft-ruleset", `the nftables rules of ${title}`));
+      addMissing(names.line + i, `the nftables rules of ${title}`);
   });
 }

@@ -1,13 +1,16 @@
 /** Imports the IP sets and nfacct counters that iptables rules refer to. */
+import { ipsetDestroy } from "../../engine/ctl/ipset.ts";
 import { nfacctAdd, nfacctObjects } from "../../engine/ctl/nfacct.ts";
 import { restoreSavedLine } from "../../userland/net/ipset/ipset.ts";
 import { UsageError } from "../../util/errors.ts";
-import { type ImportedNs, lacking, lineOf } from "./imported-ns.ts";
-import { Problems } from "./problems.ts";
+import { type ImportedNs, IPTABLES_SECTIONS, lacking } from "./imported-ns.ts";
+import { type Problems, succeeds } from "./problems.ts";
 
 /** Returns the arguments that the iptables rules give to an option, outside their comments. */
 function namesAfter({ dump }: ImportedNs, option: string): Set<string> {
-  const rules = (dump.sections.get("iptables")?.text ?? "").replace(/--comment "(?:[^"\\\n]|\\.)*"/g, "");
+  const rules = IPTABLES_SECTIONS.map((name) => dump.sections.get(name)?.text)
+    .join("\n")
+    .replace(/--comment "(?:[^"\\\n]|\\.)*"/g, "");
   const pattern = new RegExp(` ${option} +(?:"([^"\\n]*)"|(\\S+))`, "g");
   return new Set([...rules.matchAll(pattern)].map(([, quoted, plain]) => quoted ?? plain));
 }
@@ -28,17 +31,17 @@ export function importCounters(at: ImportedNs, problems: Problems): void {
   });
   for (const name of namesAfter(at, "--nfacct-name"))
     if (!nfacctObjects(at.ns).some((counter) => counter.name === name))
-      problems.attempt(lineOf(at, "iptables"), name, () => nfacctAdd(at.ns, name));
+      succeeds(() => nfacctAdd(at.ns, name));
 }
 
-/** Imports the IP sets, without IPv6 addresses. Returns false if the rules need sets and the dump has none. */
-export function importIpsets(at: ImportedNs, problems: Problems): boolean {
+/** Imports the IP sets, without IPv6 addresses. One that is not modelled is left out, so its matches become opaque. */
+export function importIpsets(at: ImportedNs, problems: Problems): void {
   const section = at.dump.sections.get("ipset");
   const used = namesAfter(at, "--(?:match|add|del|map)-set");
   if (section === undefined) {
     const what = `the IP sets that its iptables rules use, such as ${[...used][0]}`;
-    if (used.size > 0) problems.error(lineOf(at, "iptables"), lacking(at, "ipset", what));
-    return used.size === 0;
+    if (used.size > 0) problems.note(lacking(at, "ipset", what));
+    return;
   }
   const lines = section.text
     .split("\n")
@@ -48,13 +51,19 @@ export function importIpsets(at: ImportedNs, problems: Problems): boolean {
     new Set(creates.flatMap(({ words }) => (words.includes(word) ? words[1] : [])));
   const [ipv6, lists] = [namesWith("inet6"), namesWith("list:set")];
   const adds = lines.filter(({ row, words }) => row !== "" && words[0] !== "create" && !ipv6.has(words[1]));
-  for (const { words } of adds) if (lists.has(words[1]) && used.has(words[1])) used.add(words[2]);
-  // A list can precede its members.
-  for (const { row, line, words } of [...creates, ...adds]) {
-    const isUsed = used.has(words[1]);
-    const own = isUsed ? problems : new Problems("");
-    if (!own.attempt(line, row, () => restoreSavedLine(at.ns, row)) && !isUsed)
-      problems.note(`${at.ns.name}: the IP set ${words[1]}, which no rule uses, was not imported completely`);
+  const complete = new Set<string>();
+  // A list can precede its members, and is incomplete if one of them is.
+  const isInList = ({ words }: (typeof adds)[number]): number => Number(lists.has(words[1]));
+  for (const {
+    row,
+    line,
+    words: [verb, name],
+  } of [...creates, ...adds.sort((a, b) => isInList(a) - isInList(b))]) {
+    if (verb === "create" && succeeds(() => restoreSavedLine(at.ns, row))) complete.add(name);
+    else if (verb !== "create" && verb !== "add") problems.error(line, "expected the output of `ipset save`");
+    else if (complete.has(name) && !succeeds(() => restoreSavedLine(at.ns, row))) {
+      complete.delete(name);
+      ipsetDestroy(at.ns, name);
+    }
   }
-  return true;
 }

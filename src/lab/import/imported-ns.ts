@@ -3,6 +3,9 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { DumpNetns } from "./dump.ts";
 import type { LinkJson } from "./link-json.ts";
 
+/** The output of iptables-save, and that of its other backend. */
+export const IPTABLES_SECTIONS = ["iptables", "iptables-other"];
+
 export interface ImportedNs {
   readonly ns: NetNs;
   readonly dump: DumpNetns;
@@ -16,7 +19,7 @@ export function lineOf({ dump }: ImportedNs, section: string): number {
   return dump.sections.get(section)?.line ?? dump.line;
 }
 
-/** Words the error for a section without which the import would be wrong. Earlier scripts did not write it. */
+/** Words the note on a section without which some packets are in doubt. Earlier scripts did not write it. */
 export function lacking({ dump }: ImportedNs, section: string, what: string): string {
   const reason = dump.missing.get(section);
   return reason === undefined

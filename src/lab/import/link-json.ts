@@ -4,10 +4,11 @@
  */
 import * as z from "zod";
 import { parseMac } from "../../engine/wire/address.ts";
-import { type DumpNetns, type DumpSection, withoutControls } from "./dump.ts";
+import { type DumpNetns, type DumpSection, HOST_NETNS, withoutControls } from "./dump.ts";
 import type { Problems } from "./problems.ts";
 
-const values = z.record(z.string(), z.unknown());
+export const values = z.record(z.string(), z.unknown());
+export type Values = z.infer<typeof values>;
 
 const linkSchema = z.looseObject({
   ifindex: z.int().min(1),
@@ -22,7 +23,7 @@ const linkSchema = z.looseObject({
   master: z.string().optional(),
   txqlen: z.int().optional(),
   qdisc: z.string().optional(),
-  link_type: z.string(),
+  link_type: z.string().default("none"),
   address: z.string().optional(),
   max_mtu: z.int().optional(),
   linkinfo: z
@@ -41,7 +42,18 @@ const linkSchema = z.looseObject({
 export type LinkJson = z.infer<typeof linkSchema>;
 
 /** Link types that can be imported. */
-const VIRTUAL_KINDS = ["bridge", "veth", "vxlan", "dummy", "ipip", "wireguard"] as const;
+const VIRTUAL_KINDS = [
+  "bridge",
+  "veth",
+  "vxlan",
+  "dummy",
+  "ipip",
+  "wireguard",
+  "vlan",
+  "macvlan",
+  "gre",
+  "gretap",
+] as const;
 export type LinkKind = "loopback" | "nic" | (typeof VIRTUAL_KINDS)[number];
 
 /** Removes the control characters that JSON escapes produce, from strings and from keys. */
@@ -50,6 +62,9 @@ function withPlainText(_key: string, value: unknown): unknown {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, inner]) => [withoutControls(key), inner]));
 }
+
+/** Old releases of iproute2 ignore `-j` for some objects. */
+export const isJson = ({ text }: DumpSection): boolean => /^\s*(?:[[{]|$)/.test(text);
 
 /**
  * Parses a section as a JSON array and returns the entries that match `schema`. Reports the rest as errors.
@@ -81,6 +96,8 @@ export function linksOf(netns: DumpNetns, problems: Problems): LinkJson[] {
   const section = netns.sections.get("addr");
   if (section === undefined) {
     const reason = netns.missing.get("addr");
+    // A container can end while it is collected.
+    if (reason !== undefined && netns.path !== HOST_NETNS) return [];
     const advice = reason === undefined ? "" : ` (${reason}); collect the dump again`;
     problems.error(netns.line, `this namespace has no \`@section addr\`${advice}`);
     return [];
@@ -88,11 +105,18 @@ export function linksOf(netns: DumpNetns, problems: Problems): LinkJson[] {
   return jsonList(section, linkSchema, problems).sort((a, b) => a.ifindex - b.ifindex);
 }
 
-/** Returns the link type, or null if it is not modelled. */
+const BONDS: readonly unknown[] = ["bond", "team"];
+
+export const isBondSlave = (link: LinkJson): boolean =>
+  link.master !== undefined && BONDS.includes(link.linkinfo?.info_slave_kind);
+
+/** Returns the link type, or null if it is not modelled. A bond is one NIC, and its slaves carry nothing. */
 export function kindOf(link: LinkJson): LinkKind | null {
   const kind = link.linkinfo?.info_kind;
   if (link.link_type === "loopback") return "loopback";
-  if (kind === undefined) return link.link_type === "ether" ? "nic" : null;
+  if (isBondSlave(link)) return null;
+  if (kind === undefined || kind === "dsa" || BONDS.includes(kind))
+    return link.link_type === "ether" ? "nic" : null;
   return VIRTUAL_KINDS.find((known) => known === kind) ?? null;
 }
 

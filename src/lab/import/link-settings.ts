@@ -1,12 +1,12 @@
-/** Converts the bridge, bridge port and tunnel settings of `ip -j -d addr`. Unmodelled settings are errors. */
+/** Converts the bridge, bridge port and tunnel settings of `ip -j -d addr`. */
 import type { BridgeSettings, BrportSettings } from "../../engine/ctl/link-bridge.ts";
 import type { IpTunnelParms } from "../../engine/drivers/ip-tunnel.ts";
 import { VXLAN_DEFAULTS, type VxlanConfig } from "../../engine/vxlan/vxlan-private.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
+import { GRE_CSUM, GRE_KEY, GRE_SEQ } from "../../engine/wire/gre.ts";
 import { IPPROTO_IPIP } from "../../engine/wire/ipv4.ts";
-import type { LinkJson } from "./link-json.ts";
+import type { LinkJson, Values } from "./link-json.ts";
 
-type Values = Readonly<Record<string, unknown>>;
 /** Reports a setting that is not modelled. */
 export type Reject = (what: string) => void;
 
@@ -17,20 +17,11 @@ function requireValues(values: Values, fixed: Readonly<Record<string, unknown>>,
       reject(`${key} ${typeof values[key] === "object" ? JSON.stringify(values[key]) : String(values[key])}`);
 }
 
-const BRIDGE_FIXED = {
-  stp_state: 0,
-  vlan_filtering: 0,
-  nf_call_iptables: 0,
-  nf_call_arptables: 0,
-  no_linklocal_learn: 0,
-  mcast_vlan_snooping: 0,
-};
-
 const CENTISECONDS = 100;
 
 export function bridgeSettings(link: LinkJson, reject: Reject): BridgeSettings {
   const values = link.linkinfo?.info_data ?? {};
-  requireValues(values, BRIDGE_FIXED, reject);
+  requireValues(values, { nf_call_iptables: 0 }, reject);
   return {
     ageingSec: Number(values.ageing_time ?? 300 * CENTISECONDS) / CENTISECONDS,
     defaultPvid: Number(values.vlan_default_pvid ?? 1),
@@ -38,16 +29,7 @@ export function bridgeSettings(link: LinkJson, reject: Reject): BridgeSettings {
   };
 }
 
-const PORT_FIXED = {
-  guard: false,
-  root_block: false,
-  proxy_arp: false,
-  proxy_arp_wifi: false,
-  vlan_tunnel: false,
-  mcast_to_unicast: false,
-  locked: false,
-  group_fwd_mask: "0",
-};
+const PORT_FIXED = { vlan_tunnel: false, locked: false };
 
 /** Defaults of a new bridge port. */
 const PORT_DEFAULTS = {
@@ -81,19 +63,15 @@ export function portNumber(link: LinkJson): number {
 }
 
 const VXLAN_FIXED = {
-  df: "unset",
-  udp_zero_csum6_tx: false,
-  udp_zero_csum6_rx: false,
   rsc: false,
   external: false,
+  collect_metadata: false,
   vnifilter: false,
   gbp: false,
   gpe: false,
   remcsum_tx: false,
   remcsum_rx: false,
   ttl_inherit: false,
-  limit: 0,
-  label: 0,
 };
 
 /** Parses a setting that is either a number or one of the given keywords. */
@@ -143,15 +121,24 @@ export function vxlanSettings(link: LinkJson, reject: Reject): Omit<VxlanConfig,
   };
 }
 
-/** Returns the parameters of an IP-in-IP device, except for the lower device. */
-export function ipipSettings(link: LinkJson, reject: Reject): Partial<IpTunnelParms> {
+/** Returns the parameters of an IP-in-IP or GRE device, except for the lower device. */
+export function tunnelSettings(link: LinkJson, reject: Reject): Partial<IpTunnelParms> {
   const values = link.linkinfo?.info_data ?? {};
   requireValues(values, { external: false, encap: null, fwmark: null }, reject);
+  const greFlags = (side: "i" | "o"): number =>
+    (`${side}key` in values ? GRE_KEY : 0) |
+    (values[`${side}seq`] ? GRE_SEQ : 0) |
+    (values[`${side}csum`] ? GRE_CSUM : 0);
   return {
     local: address(values, "local", reject),
     remote: address(values, "remote", reject),
     ttl: numericSetting(values.ttl, {}, "ttl", reject),
     tos: numericSetting(values.tos, {}, "tos", reject),
+    iFlags: greFlags("i"),
+    oFlags: greFlags("o"),
+    iKey: address(values, "ikey", reject),
+    oKey: address(values, "okey", reject),
+    ignoreDf: values.ignore_df === true,
     pmtudisc: values.pmtudisc === true,
     protocol: numericSetting(values.proto, { any: 0, ipip: IPPROTO_IPIP }, "proto", reject),
   };

@@ -1,7 +1,24 @@
 /** Collects the errors of an import, to report them together, and notes about harmless omissions. */
+import type { Opaque } from "../../engine/core/opaque.ts";
 import { NotModelledError, ScenarioError, SysError, UsageError } from "../../util/errors.ts";
 
 const MAX_LISTED = 20;
+const MAX_NAME = 30;
+const MAX_TEXT = 160;
+
+const shortened = (text: string, max: number): string =>
+  (text.length > max ? `${text.slice(0, max)}...` : text).replace(/\s+/g, " ");
+
+/** Reports whether the kernel and the parsers accept `work`, and it does not return false. Input past a limit still throws. */
+export function succeeds(work: () => unknown): boolean {
+  try {
+    return work() !== false;
+  } catch (error) {
+    if (error instanceof NotModelledError || error instanceof SysError) return false;
+    if (error instanceof UsageError && !error.message.startsWith("meshwire: ")) return false;
+    throw error;
+  }
+}
 
 export class Problems {
   readonly notes: string[] = [];
@@ -12,9 +29,17 @@ export class Problems {
     this.file = file;
   }
 
-  /** Records state that cannot be imported, at a line of the dump. */
+  /** Records malformed input, at a line of the dump. */
   error(line: number, text: string): void {
     this.errors.push({ line, text });
+  }
+
+  /** Describes something at a line of the dump that is not modelled. `what` is a noun phrase. */
+  opaque(line: number, name: string, what: string): Opaque {
+    return {
+      name: shortened(name, MAX_NAME),
+      what: `${shortened(what, MAX_TEXT)} (${this.file.replace(/^.*\//, "")}:${line})`,
+    };
   }
 
   note(text: string): void {

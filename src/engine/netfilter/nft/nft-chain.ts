@@ -86,7 +86,7 @@ function evalTarget(
   const isMark = target.name === "MARK";
   if (!isMark && target.name !== "REJECT") nftTrace(trace, ns, chain, number, target, -1, false);
   const verdict = runTarget(target, ns, skb, hook, inDev, outDev);
-  if (isMark || verdict === NF_DROP)
+  if (isMark || (verdict === NF_DROP && trace.opaque === null))
     nftTrace(trace, ns, chain, number, isMark ? skb.mark : target, -1, !isMark);
   return verdict;
 }

@@ -7,6 +7,7 @@ import { RTN_LOCAL, RTN_UNICAST } from "../../core/dst.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
+import type { Opaque } from "../../core/opaque.ts";
 import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import { ipv4Of } from "../../ipv4/ipv4-net.ts";
@@ -26,6 +27,8 @@ export interface NftTest {
   readonly reads?: Reads;
   /** The name under which `reach` reports that a result depends on this expression. */
   readonly name?: string;
+  /** The expression of an imported host that this one stands for. */
+  readonly opaque?: Opaque;
   /** The result of a test that reads "history" if there were no earlier packets. */
   readonly whenQuiet?: boolean;
   matches(skb: Skb, ns: NetNs, inDev: NetDevice | null, outDev: NetDevice | null): boolean;

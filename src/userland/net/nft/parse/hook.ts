@@ -19,7 +19,7 @@ import {
 } from "../../../../engine/netfilter/nft/nft-table.ts";
 import { type Cursor, NftTextError, span, type Token } from "../tokens.ts";
 
-const HOOK_NAMES: readonly string[] = [
+export const HOOK_NAMES: readonly string[] = [
   "prerouting",
   "input",
   "forward",

@@ -17,6 +17,7 @@ import { moreKeys, type ParsedKeys, readKeys, readMatch, readSelector, startsSel
 import { readNamed } from "./named.ts";
 import { readNat } from "./nat.ts";
 import { readForeign } from "./non-ip.ts";
+import { readOpaque } from "./opaque.ts";
 import { type NamedUse, readUse } from "./set-use.ts";
 import { readState } from "./state.ts";
 
@@ -153,6 +154,8 @@ function readStatement(ns: NetNs, context: RuleContext, cursor: Cursor): ParsedS
       return readLog(cursor, first);
     case "reject":
       return readReject(context, cursor, first);
+    case "opaque":
+      return { statement: readOpaque(cursor), location: first };
     case "notrack":
       return { statement: { kind: "notrack" }, location: first };
     case "comment":

@@ -1,0 +1,133 @@
+/** Makes opaque what acts on a device's packets outside netfilter: tc filters, BPF programs and the VLANs of bridge ports. */
+import * as z from "zod";
+import { type DeviceSide, registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chain.ts";
+import { type ImportedNs, lineOf } from "./imported-ns.ts";
+import { isBondSlave, kindOf } from "./link-json.ts";
+import { addOpaqueHooks } from "./opaque-hook.ts";
+import type { Problems } from "./problems.ts";
+
+type AddFilter = (device: string, side: DeviceSide, line: number, name: string) => void;
+
+/** Returns null for anything else, because some releases of these tools print text or invalid JSON. */
+function listOf<T>(text: string | undefined, schema: z.ZodType<T>): T[] | null {
+  try {
+    return z.array(schema).parse(JSON.parse(text?.trim() || "[]"));
+  } catch {
+    return null;
+  }
+}
+
+const control = z.object({ type: z.string() }).optional();
+const action = z.object({
+  kind: z.string().optional(),
+  mirred_action: z.string().optional(),
+  to_dev: z.string().optional(),
+  control_action: control,
+});
+const filter = z.object({
+  protocol: z.string().optional(),
+  kind: z.string(),
+  options: z.object({ actions: z.array(action).optional() }).optional(),
+});
+
+/** Reports whether a filter does more to IPv4 packets than classify, copy or slow them. */
+function changesFate(at: ImportedNs, { protocol = "all", kind, options }: z.infer<typeof filter>): boolean {
+  if (/^(?:ipv6|arp|lldp)$/i.test(protocol)) return false;
+  // An ifb device gives a packet back to its first device.
+  const isIfb = (name?: string): boolean =>
+    at.links.some((link) => link.ifname === name && link.linkinfo?.info_kind === "ifb");
+  const isHarmless = ({ kind, mirred_action, to_dev, control_action }: z.infer<typeof action>): boolean =>
+    kind === "police" ||
+    isIfb(to_dev) ||
+    ((kind === "gact" ||
+      kind === "sample" ||
+      (mirred_action === "mirror" &&
+        at.links.some((link) => link.ifname === to_dev && kindOf(link) !== "veth"))) &&
+      /^(?:pass|pipe|continue)$/.test(control_action?.type ?? ""));
+  return kind === "bpf" || !(options?.actions ?? []).every(isHarmless);
+}
+
+function importTcFilters(at: ImportedNs, add: AddFilter): void {
+  const section = at.dump.sections.get("tc-filter");
+  const rows = section?.text.split("\n") ?? [];
+  rows.forEach((row, i) => {
+    const [, device, direction, json] = /^(\S+) (ingress|egress|root) (.*)/.exec(row) ?? [];
+    if (device === undefined || listOf(json, filter)?.some((one) => changesFate(at, one)) === false) return;
+    const isIfb = at.links.find(({ ifname }) => ifname === device)?.linkinfo?.info_kind === "ifb";
+    for (const source of isIfb ? rows.filter((other) => other.includes(`"to_dev":"${device}"`)) : [row])
+      add(
+        source.split(" ")[0],
+        isIfb || direction === "ingress" ? "ingressHook" : "egressHook",
+        section!.line + i,
+        "tc filter",
+      );
+  });
+  if (section !== undefined) return;
+  for (const { kind, dev } of listOf(
+    at.dump.sections.get("qdisc")?.text,
+    z.object({ kind: z.string(), dev: z.string() }),
+  ) ?? [])
+    if (kind === "clsact" || kind === "ingress") add(dev, "ingressHook", lineOf(at, "qdisc"), "tc filter");
+}
+
+const attached = z.array(z.object({ devname: z.string(), kind: z.string().optional() })).default([]);
+const bpfNet = z.object({ xdp: attached, tc: attached, netfilter: z.array(z.unknown()).default([]) });
+
+function importPrograms(at: ImportedNs, add: AddFilter, problems: Problems): void {
+  const { sections } = at.dump;
+  for (const name of ["addr", "link"])
+    for (const { ifname = "", xdp } of listOf(
+      sections.get(name)?.text,
+      z.looseObject({ ifname: z.string().optional() }),
+    ) ?? [])
+      if (xdp !== undefined) add(ifname, "ingressHook", lineOf(at, name), "XDP program");
+  const line = lineOf(at, "bpf");
+  const listing = listOf(sections.get("bpf")?.text, bpfNet);
+  if (listing?.some(({ netfilter }) => netfilter.length > 0) !== false)
+    addOpaqueHooks(at.ns, problems.opaque(line, "BPF program", "a BPF program"));
+  for (const { xdp, tc } of listing ?? [])
+    for (const { devname, kind = "" } of [...xdp, ...tc])
+      add(devname, kind.includes("egress") ? "egressHook" : "ingressHook", line, "BPF program");
+  // Since Linux 6.6, Cilium attaches its programs with tcx, which only bpftool lists.
+  if (!sections.has("bpf") && at.links.some(({ ifname }) => ifname === "cilium_host"))
+    for (const link of at.links)
+      if (kindOf(link) === "nic" || link.ifname.startsWith("lxc"))
+        add(link.ifname, "ingressHook", lineOf(at, "addr"), "Cilium program");
+}
+
+const portVlans = z.object({
+  ifname: z.string(),
+  vlans: z.array(z.object({ vlan: z.int(), flags: z.array(z.string()).default([]) })),
+});
+
+/** The engine's bridge passes tags unchanged. That differs if a port has another untagged VLAN than the bridge. */
+function importBridgeVlans(at: ImportedNs, add: AddFilter): void {
+  const listing = listOf(at.dump.sections.get("bridge-vlan")?.text, portVlans) ?? [];
+  const pvidOf = (name: string): number | undefined =>
+    listing.find(({ ifname }) => ifname === name)?.vlans.find(({ flags }) => flags.includes("PVID"))?.vlan;
+  const { kernel } = at.ns;
+  for (const { ifname: bridge, linkinfo } of at.links) {
+    if (!linkinfo?.info_data?.vlan_filtering) continue;
+    kernel.notes.omit(`the VLAN filter of ${bridge} on ${kernel.name}`, "filters");
+    for (const { ifname, master } of at.links)
+      if (master === bridge && (pvidOf(ifname) ?? pvidOf(bridge)) !== pvidOf(bridge))
+        for (const side of ["ingressHook", "egressHook"] as const)
+          add(ifname, side, lineOf(at, "bridge-vlan"), "port VLAN");
+  }
+}
+
+/** Call it after the nftables rules are loaded. */
+export function importFilters(at: ImportedNs, problems: Problems): void {
+  const add: AddFilter = (device, side, line, name) => {
+    const link = at.links.find(({ ifname }) => ifname === device);
+    const dev = at.ns.device(link !== undefined && isBondSlave(link) ? link.master! : device);
+    if (dev !== undefined)
+      registerOpaqueFilter(dev, side, problems.opaque(line, name, `the ${name} of ${device}`));
+  };
+  importTcFilters(at, add);
+  importPrograms(at, add, problems);
+  importBridgeVlans(at, add);
+  for (const { ifname } of at.links.filter(isBondSlave))
+    for (const side of ["ingressHook", "egressHook"] as const)
+      if (at.ns.device(ifname)?.[side]) add(ifname, side, lineOf(at, "nft-ruleset"), "nftables chain");
+}

@@ -1,0 +1,169 @@
+/** Imports the rules of both iptables backends. A match or target that cannot be loaded becomes opaque. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { iptAppend, iptDeleteIndex } from "../../engine/ctl/iptables.ts";
+import { restoreText, splitArgs } from "../../engine/iptables-cli/restore.ts";
+import { TABLE_HOOKS, TABLE_NAMES, type TableName, xtOf } from "../../engine/netfilter/x-tables.ts";
+import { opaqueOptions } from "../../engine/netfilter/xt/opaque.ts";
+import type { DumpSection } from "./dump.ts";
+import { importCounters, importIpsets } from "./import-objects.ts";
+import type { ImportedNs } from "./imported-ns.ts";
+import { addOpaqueHooks } from "./opaque-hook.ts";
+import { type Problems, succeeds } from "./problems.ts";
+
+export interface TableText {
+  readonly name: string;
+  /** Line of `*NAME` in the dump. */
+  readonly line: number;
+  readonly lines: readonly string[];
+}
+
+export function tablesOf(section: DumpSection | undefined): TableText[] {
+  const tables: { name: string; line: number; lines: string[] }[] = [];
+  section?.text.split("\n").forEach((text, i) => {
+    const row = text.trim();
+    if (row.startsWith("*")) tables.push({ name: row.slice(1), line: section.line + i, lines: [] });
+    tables.at(-1)?.lines.push(/^:\S+ \S+$/.test(row) ? `${row} [0:0]` : row);
+  });
+  return tables;
+}
+
+/** Captures the counters and command, the chain, and the rest of a rule. */
+export const SAVED_RULE = /^((?:\[\d+:\d+\] +)?-[AI] +(\S+)(?: +\d+(?= ))?)(.*)$/;
+/** The engine has these, but their real result depends on programs or data that a dump lacks. */
+const NEEDS_HOST = /(?:^| )(?:-j NFQUEUE|-j TPROXY|-m osf|-m cgroup)(?: |$)/;
+/** These clauses change no packet. A set that `SET` cannot change is opaque wherever it is read. */
+const HARMLESS =
+  /^(?:-m comment|-j (?:N?F?LOG|ULOG|LOGMARK|ACCOUNT|NETFLOW|FLOWOFFLOAD|SET(?!.*--map-set)))(?: |$)/;
+
+const isEmpty = ({ lines }: TableText): boolean =>
+  !lines.some((row) => SAVED_RULE.test(row) || /^:\S+ DROP/.test(row));
+
+/** Splits a rule into the options of the IP header, followed by each match and the target. */
+function clausesOf(rule: string): string[] {
+  const words: string[] = rule.match(/"(?:[^"\\]|\\.)*"|\S+/g) ?? [];
+  // iptables 1.3 put the `!` between an option and its value.
+  for (let i = 1; i + 1 < words.length; i++)
+    if (words[i] === "!" && !words[i + 1].startsWith("-")) words.splice(i - 1, 2, "!", words[i - 1]);
+  const [header, extensions]: string[][][] = [[], [[]]];
+  while (words.length > 0) {
+    const not = words[0] === "!" ? 1 : 0;
+    if (/^-[sdiop]$/.test(words[not])) header.push(words.splice(0, not + 2));
+    else if (/^(?:-[mjg]|--match|--jump|--goto)$/.test(words[0])) extensions.push(words.splice(0, 2));
+    else extensions.at(-1)!.push(...words.splice(0, words[0] === "--comment" ? 2 : 1));
+  }
+  return [...header, ...extensions].map((clause) => clause.join(" ")).filter((clause) => clause !== "");
+}
+
+/** Rewrites the clauses of a rule that `isValid` rejects. */
+function withOpaqueClauses(
+  rule: string,
+  line: number,
+  isValid: (rule: string) => boolean,
+  problems: Problems,
+): string {
+  if (!NEEDS_HOST.test(rule) && isValid(rule)) return rule;
+  let result = "";
+  for (const clause of clausesOf(rule)) {
+    if (clause.search(NEEDS_HOST) !== 0 && isValid(`${result} ${clause}`)) result += ` ${clause}`;
+    else if (!HARMLESS.test(clause)) {
+      const isTarget = /^(?:-[jg]|--jump|--goto) /.test(clause);
+      const name = clause.split(" ", 2).join(" ");
+      const opaque = problems.opaque(
+        line,
+        name,
+        `the iptables ${isTarget ? "target" : "match"} \`${clause}\``,
+      );
+      result += `${isTarget ? " -j OPAQUE" : " -m opaque"}${opaqueOptions(opaque)}`;
+    }
+  }
+  return result;
+}
+
+function importTable(ns: NetNs, name: TableName, { line, lines }: TableText, problems: Problems): void {
+  const restore = (rows: readonly string[]): void =>
+    void restoreText(ns, `${rows.join("\n")}\n`, { counters: true });
+  if (!lines.some((row) => NEEDS_HOST.test(row)) && succeeds(() => restore(lines))) return;
+  // Without its rules, the table is either valid or malformed. Each rule is then tried in the empty chains.
+  const skeleton = lines.map((row) => (SAVED_RULE.test(row) ? "" : row));
+  const stray = skeleton.findIndex((row) => !/^(?:[-*:#]|COMMIT$|$)/.test(row));
+  if (stray >= 0) {
+    problems.error(
+      line + stray,
+      `expected a line of \`iptables-save\`, found \`${lines[stray].slice(0, 40)}\``,
+    );
+    return;
+  }
+  if (!problems.attempt(line, `table ${name}`, () => restore(skeleton))) return;
+  const rewritten = lines.map((row, i) => {
+    const [, head, chain, rule] = SAVED_RULE.exec(row) ?? [];
+    if (head === undefined) return row;
+    if (xtOf(ns).table(name).chain(chain) === undefined)
+      problems.error(
+        line + i,
+        `table ${name} does not declare the chain ${chain}: add \`:${chain} - [0:0]\``,
+      );
+    const isValid = (text: string): boolean =>
+      succeeds(() => {
+        iptAppend(ns, name, chain, splitArgs(text));
+        iptDeleteIndex(ns, name, chain, 0);
+      });
+    return head + withOpaqueClauses(rule, line + i, isValid, problems);
+  });
+  if (!succeeds(() => restore(rewritten)))
+    addOpaqueHooks(
+      ns,
+      problems.opaque(line, `table ${name}`, `the iptables table ${name}`),
+      TABLE_HOOKS[name],
+    );
+}
+
+/** Imports the tables in reverse order, so that iptables-save lists them in their original order. */
+function importTables(ns: NetNs, tables: readonly TableText[], problems: Problems): void {
+  for (const table of tables.toReversed()) {
+    const name = TABLE_NAMES.find((known) => known === table.name);
+    if ((name === undefined || name === "security") && isEmpty(table)) continue;
+    if (name !== undefined) importTable(ns, name, table, problems);
+    else
+      addOpaqueHooks(
+        ns,
+        problems.opaque(table.line, `table ${table.name}`, `the iptables table ${table.name}`),
+      );
+  }
+}
+
+/** Runs `load`, and hides the tables that exist afterwards from `iptables`. */
+export function inOtherBackend(ns: NetNs, load: () => void): void {
+  load();
+  for (const table of xtOf(ns).tables) table.isOtherBackend = true;
+}
+
+/** Returns the port that each rule with destination NAT selects, or "" if it does not select a single one. */
+const translatedPorts = (tables: readonly TableText[]): string[] =>
+  tables
+    .flatMap(({ lines }) => lines.filter((row) => / -j (?:DNAT|REDIRECT|NETMAP)\b/.test(row)))
+    .map((row) => /[^!] --dport (\d+) /.exec(row)?.[1] ?? "");
+
+export function importIptables(at: ImportedNs, problems: Problems): void {
+  const { ns, dump } = at;
+  const own = tablesOf(dump.sections.get("iptables"));
+  const other = tablesOf(dump.sections.get("iptables-other")).filter((table) => !isEmpty(table));
+  importCounters(at, problems);
+  importIpsets(at, problems);
+  inOtherBackend(ns, () => importTables(ns, other, problems));
+  importTables(ns, own, problems);
+  if (other.length === 0) return;
+  problems.note(
+    `${ns.name}: both backends of iptables have rules; packets pass both, but \`iptables\` lists and changes only the first`,
+  );
+  // The first translation wins, and no listing shows which backend was loaded first.
+  const ports = new Set(translatedPorts(own));
+  if (
+    ports.size > 0 &&
+    translatedPorts(other).some((port) => port === "" || ports.has("") || ports.has(port))
+  )
+    ns.kernel.noteNotModelled(
+      "the order of the nat tables of both iptables backends",
+      "it is a guess",
+      "any",
+    );
+}

@@ -1,0 +1,97 @@
+/** Rewrites an nftables rule that cannot be loaded, so that only its unknown expressions become opaque. */
+import { opaqueStatement } from "../../userland/net/nft/parse/opaque.ts";
+import { withoutStrings } from "./nft-blocks.ts";
+import type { Problems } from "./problems.ts";
+
+const oneOf = (words: string): RegExp => new RegExp(`^(?:${words.split(/\s+/).join("|")})$`);
+
+/** The words that start a condition. Anything that starts otherwise may change the packet. */
+const CONDITION =
+  oneOf(`ip6? tcp udp udplite sctp dccp th icmp icmpv6 igmp ah esp comp gre gretap geneve vxlan ether vlan
+  arp meta ct fib rt socket osf ipsec tunnel exthdr frag hbh mh dst srh numgen [js]\\w*hash [io]if\\w* mark sk[ug]id
+  pkttype limit quota meter last @\\w\\w,.*`);
+const ACTION =
+  oneOf(`accept drop return continue jump goto reject [ds]nat masquerade redirect tproxy synproxy queue
+  dup fwd notrack counter log flow add update delete reset xt comment`);
+/** The words that continue an expression. */
+const CONNECTOR = oneOf("[^a-z@].* set v?map to and x?or mod offset seed name check");
+const VALUE = /^(?:[\d"{@]|exists$|missing$)/;
+
+/** The parser accepts these, but their real result depends on programs or data that a dump lacks. */
+const NEEDS_HOST = /(?:^|\s)(?:queue|tproxy|osf|cgroup|cgroupv2)(?:\s|$)/;
+/** Before version 1.0.6, nft printed the extensions of iptables that it could not translate as a comment. */
+const UNTRANSLATED = /#.*(?:counter packets \d|xt_)|counter packets \d+ bytes \d+ +#(?! handle)/;
+
+export function needsOpaque(row: string): boolean {
+  const code = withoutStrings(row);
+  return NEEDS_HOST.test(code.replace(/#.*/, "")) || UNTRANSLATED.test(code);
+}
+
+/** Expressions whose effect on the fate of an IPv4 packet is known without their details. */
+const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
+  [/^(?:ip6|icmpv6) /, "meta nfproto ipv6"],
+  [/^(?:counter|log|last|flow (?:add|offload)|xt match "?comment|xt target "?(?:NF)?LOG)\b/, "counter"],
+  [/^xt target "?REJECT\b/, "reject"],
+  [/^xt target "?MASQUERADE\b/, "masquerade"],
+];
+
+/** Splits a rule at spaces. A string, or anything in braces, is one word. */
+function wordsOf(rule: string): string[] {
+  const words: string[] = [];
+  let depth = 0;
+  for (const [word] of rule.matchAll(/#.*|\n|[{}]|(?:"[^"]*"|[^\s{}])+/g)) {
+    if (word.startsWith("#")) continue;
+    if (depth > 0) words[words.length - 1] += ` ${word}`;
+    else words.push(word);
+    depth += Number(word === "{") - Number(word === "}");
+  }
+  return words;
+}
+
+/** Returns the length of the unknown expression at the start. In doubt it is longer, because its tail may look valid. */
+function unknownLength(words: readonly string[]): number {
+  if (words[0] === "xt") return 3;
+  const next = words.findIndex(
+    (word, i) => i > 0 && (ACTION.test(word) || (CONDITION.test(word) && VALUE.test(words[i - 1]))),
+  );
+  return next < 0 ? words.length : next;
+}
+
+function substitute(words: readonly string[], line: number, problems: Problems): string {
+  const text = words.join(" ");
+  const known = EQUIVALENTS.find(([pattern]) => pattern.test(text));
+  if (known !== undefined) return known[1];
+  const isMatch =
+    text.startsWith("xt match ") ||
+    (CONDITION.test(words[0]) && !words.includes("set") && !words.includes("vmap"));
+  const kind = isMatch ? "match" : "statement";
+  const name = words.slice(0, words[0] === "xt" ? 3 : CONDITION.test(words[0]) ? 2 : 1).join(" ");
+  return opaqueStatement(kind, problems.opaque(line, name, `the nftables ${kind} \`${text}\``));
+}
+
+export const opaqueRule = (rule: string, line: number, problems: Problems): string =>
+  opaqueStatement("statement", problems.opaque(line, "nftables rule", `the nftables rule \`${rule}\``));
+
+/** Bounds the search, which takes quadratic time. */
+const MAX_WORDS = 100;
+
+export function withOpaqueExpressions(
+  rule: string,
+  line: number,
+  parses: (rule: string) => boolean,
+  problems: Problems,
+): string {
+  const words = wordsOf(rule);
+  if (words.length > MAX_WORDS) return opaqueRule(rule, line, problems);
+  const result: string[] = [];
+  const endsValidRun = (_: string, i: number): boolean => {
+    const run = words.slice(0, i + 1).join(" ");
+    return !CONNECTOR.test(words[i + 1] ?? "") && !needsOpaque(run) && parses([...result, run].join(" "));
+  };
+  while (words.length > 0) {
+    result.push(...words.splice(0, words.findLastIndex(endsValidRun) + 1));
+    if (words.length > 0) result.push(substitute(words.splice(0, unknownLength(words)), line, problems));
+  }
+  if (UNTRANSLATED.test(withoutStrings(rule))) result.push(opaqueRule(rule, line, problems));
+  return result.join(" ");
+}
