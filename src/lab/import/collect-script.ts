@@ -89,7 +89,8 @@ filters() {
       *) continue ;;
     esac
     for direction in $directions; do
-      out=$(inside tc -j filter show dev "$device" $direction) || out=failed
+      if [ $direction = root ]; then place="parent $handle"; else place=$direction; fi
+      out=$(inside tc -j filter show dev "$device" $place) || out=failed
       printf '%s %s %s\\n' "$device" $direction "$(printf %s "$out" | tr '\\n' ' ')"
     done
   done

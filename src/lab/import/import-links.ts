@@ -152,8 +152,7 @@ export class LinkImporter {
     if (kind === "wireguard")
       this.problems.note(`${at.ns.name} ${ifname}: ${lacking(at, "wireguard", "its WireGuard peers")}`);
     // Such a device takes packets from the host's NIC, where no probe would meet it.
-    if (at !== this.all[0] && /vlan$/.test(kind))
-      at.ns.kernel.noteNotModelled(opaque.what, "it receives nothing", "any");
+    if (/vlan$/.test(kind)) at.ns.kernel.noteNotModelled(opaque.what, "it receives nothing", "any");
   }
 
   /** Adds a device that may need a lower one. Returns false for other kinds. */

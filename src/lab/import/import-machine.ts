@@ -94,7 +94,8 @@ export function importMachine(machine: Machine, spec: ImportSpec, attachNic: Att
   machine.kernel.enter();
   try {
     new LinkImporter(machine, all, problems, attachNic).run();
-    importSysctls(all, problems);
+    // Stand-ins serve questions about reachability, in which speed plays no part.
+    importSysctls(all, problems, spec.standIns !== true);
     for (const at of all) {
       importAddresses(at, problems);
       new FibImporter(at, tables, problems).run();

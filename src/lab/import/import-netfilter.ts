@@ -115,7 +115,7 @@ const IGNORED_SYSCTLS =
   /^net\.(ipv4\.(tcp_mem|udp_mem|tcp_fastopen_key|tcp_available_|vs\.(sync_|backup_only|debug_level|am_droprate|amemthresh))|netfilter\.nf_(log\.|conntrack_(count|buckets)))/;
 
 /** Sets each sysctl that differs from the dump. Kernel releases differ in many, so only those that matter get a note. */
-export function importSysctls(all: readonly ImportedNs[], problems: Problems): void {
+export function importSysctls(all: readonly ImportedNs[], problems: Problems, notesSpeed: boolean): void {
   for (const { ns, dump } of all) {
     const section = dump.sections.get("sysctl");
     if (section === undefined) {
@@ -136,7 +136,7 @@ export function importSysctls(all: readonly ImportedNs[], problems: Problems): v
     for (const { name, value, line } of rows.sort((a, b) => rank(a.name) - rank(b.name))) {
       if (!name.startsWith("net.") || name.startsWith("net.ipv6.") || IGNORED_SYSCTLS.test(name)) continue;
       if (!known.has(name) || ns.sysctl.get(name).replace(/\s+/g, "\t") === value) continue;
-      if (name === CONGESTION_CONTROL && !isCongestionControl(value))
+      if (notesSpeed && name === CONGESTION_CONTROL && !isCongestionControl(value))
         problems.note(`not modelled: TCP congestion control ${value}; connections use cubic`);
       else if (!succeeds(() => ns.sysctl.write(name, value)) && FORWARDING_SYSCTLS.test(name))
         ns.kernel.noteNotModelled(

@@ -1,3 +1,5 @@
+/** Imports the addresses, neighbours and FDB entries of a dump. */
+
 import { addressAdd, addressesOf } from "../../engine/ctl/address.ts";
 import { fdbAdd, fdbAppend, fdbDump } from "../../engine/ctl/fdb.ts";
 import { linkGet } from "../../engine/ctl/link.ts";

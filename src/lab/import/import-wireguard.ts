@@ -10,7 +10,6 @@ import { parseIp4 } from "../../engine/wire/address.ts";
 import { UsageError } from "../../util/errors.ts";
 import { utf8Encode } from "../../util/utf8.ts";
 import { type ImportedNs, lineOf } from "./imported-ns.ts";
-import { kindOf } from "./link-json.ts";
 import { rows } from "./names.ts";
 import type { Problems } from "./problems.ts";
 import { dumpedListeners } from "./sockets.ts";
@@ -98,7 +97,7 @@ function importDevice(at: ImportedNs, name: string, problems: Problems): Keepali
 export function importWireguard(at: ImportedNs, problems: Problems): Keepalive[] {
   const keepalives: Keepalive[] = [];
   for (const link of at.links)
-    if (kindOf(link) === "wireguard" && at.ns.device(link.ifname) !== undefined)
+    if (at.ns.device(link.ifname)?.ops.kind === "wireguard")
       problems.attempt(lineOf(at, "wireguard"), `${at.ns.name} ${link.ifname}`, () => {
         keepalives.push(...importDevice(at, link.ifname, problems));
       });

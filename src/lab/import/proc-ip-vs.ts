@@ -1,6 +1,6 @@
 /** Reads /proc/net/ip_vs (ip_vs_info_seq_show), which a dump has if the node lacks `ipvsadm`. */
 import { formatIp4 } from "../../engine/wire/address.ts";
-import { NotModelledError, UsageError } from "../../util/errors.ts";
+import { UsageError } from "../../util/errors.ts";
 import type { DumpSection } from "./dump.ts";
 import type { Problems } from "./problems.ts";
 
@@ -43,9 +43,15 @@ export function commandsOfProcFile(section: DumpSection, problems: Problems): Ip
       if (service !== null) {
         const [, protocol, addr, port = "0", scheduler, onePacket, persistence] = service;
         key = [FLAGS[protocol], protocol === "FWM" ? String(hex(addr)) : endpoint(addr, port)];
-        services.push({ line, argv: ["-A", ...key, "-s", scheduler, ...(onePacket ? ["-o"] : [])] });
+        services.push({
+          line,
+          argv: ["-A", ...key, "-s", scheduler, ...(onePacket ? ["-o"] : []), ...(persistence ? ["-p"] : [])],
+        });
         // The timeout is in jiffies, whose length the dump does not give.
-        if (persistence) throw new NotModelledError("a persistent IPVS service without ipvsadm on the node");
+        if (persistence)
+          problems.note(
+            "persistent IPVS services get the default timeout and mask, because the node lacks ipvsadm",
+          );
       } else if (dest !== null) {
         const [, addr, port, method, weight] = dest;
         dests.push({ line, argv: ["-a", ...key, "-r", endpoint(addr, port), FLAGS[method], "-w", weight] });

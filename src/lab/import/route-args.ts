@@ -98,7 +98,9 @@ const effective = (options: Options): Options =>
 export function listedOptions(section: DumpSection, problems: Problems): Options[] {
   const rows = isJson(section) ? [] : section.text.trim().split(/\n(?=\S)/);
   const isText = rows.length > 0 && rows.every((row) => /^(?:\w+ )?(?:default|\d+[.:])/.test(row));
-  return (isText ? rows.map(textOptions) : jsonList(section, values, problems).map(jsonOptions)).map(
-    effective,
-  );
+  // Some releases print the fields of a tunnel among those of its route, so that `dst` appears twice.
+  const text = section.text.replace(/("encap":"\w+")[^{}]*?(?=,"(?:gateway|via|dev)":)/g, "$1");
+  return (
+    isText ? rows.map(textOptions) : jsonList({ ...section, text }, values, problems).map(jsonOptions)
+  ).map(effective);
 }

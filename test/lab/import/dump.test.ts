@@ -42,49 +42,14 @@ describe("an invalid dump", () => {
 });
 
 describe("unmodelled state", () => {
-  const kind = (info_kind: string, info_data = {}) => ({ linkinfo: { info_kind, info_data } });
-  it.each([
-    [[ETH0, device(3, "mv0", { ...kind("macvlan"), ...inet("10.9.0.1", 24) })], {}, "mv0: link type macvlan"],
-    [
-      [ETH0, device(3, "br0", kind("bridge", { vlan_filtering: 1 }))],
-      {},
-      "not modelled: host br0: vlan_filtering 1",
-    ],
-    [
-      [ETH0],
-      {
-        route:
-          '[{"dst":"10.0.0.0/8","gateway":"192.168.200.1","dev":"eth0","metrics":[{"initcwnd":500}],"flags":[]}]',
-      },
-      "ip route: initcwnd",
-    ],
-    [
-      [ETH0],
-      { rule: '[{"priority":5,"src":"all","l3mdev":null}]' },
-      "n.dump:7:1: not modelled: ip rule: l3mdev",
-    ],
-    [
-      [ETH0],
-      { nft: "table ip nat\ntable inet mine" },
-      "n.dump:8:1: the dump lacks the nftables rules of table inet mine: collect it again",
-    ],
-    [
-      [ETH0],
-      { iptables: "*filter\n:INPUT ACCEPT [0:0]\n[0:0] -A INPUT -m nosuch -j ACCEPT\nCOMMIT" },
-      "n.dump:9:1:",
-    ],
-    [[ETH0], { ipvs: "-A -f 1 -s mh" }, "n.dump:7:1: not modelled: IPVS scheduler mh"],
-  ])("is reported with its line", (devices, sections, message) => {
-    expect(() => load(dumpText(devices, sections))).toThrow(message);
-  });
-
-  it("is reported in a single error", () => {
+  it("is an error only if it is malformed", () => {
     const sections = {
-      iptables: "*filter\n:INPUT ACCEPT [0:0]\n-A INPUT -m nosuch\n-A INPUT -j NOSUCH\nCOMMIT",
-      ipvs: "-A -f 1 -s nosuch",
+      iptables: "*filter\n-A NOSUCH -j DROP\nCOMMIT\n*nat\nhello\nCOMMIT",
+      ipvs: "hello",
+      "nft-ruleset": "table inet t {",
     };
     expect(() => load(dumpText([ETH0], sections))).toThrow(
-      /^n\.dump:9:1: [^\n]*\nn\.dump:10:1: [^\n]*\nn\.dump:13:1: /,
+      /^n\.dump:8:1: .*\nn\.dump:11:1: .*\nn\.dump:14:1: .*\nn\.dump:16:1: .*truncated/,
     );
   });
 
@@ -98,11 +63,7 @@ describe("unmodelled state", () => {
     const lab = load(
       dumpText([ETH0, idle, device(4, "eth1", inet("10.1.1.1", 24))], { sysctl: "net.ipv4.nosuch = 1" }),
     );
-    expect(lab.notes).toEqual([
-      "n.dump: host: skipped unused interface sit0 (link type sit is not modelled)",
-      "n.dump: host: eth1 is not attached to any segment of the lab",
-      "n.dump: skipped sysctls that are not modelled: net.ipv4.nosuch",
-    ]);
+    expect(lab.notes).toEqual(["n.dump: host: eth1 is not attached to any segment of the lab"]);
   });
 });
 

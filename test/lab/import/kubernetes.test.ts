@@ -62,9 +62,9 @@ describe.each(MODES)("in %s mode", (mode) => {
 test.each([
   ["nftables", "the nftables rules of table ip kube-proxy"],
   ["ipvs", "the IP sets that its iptables rules use"],
-] as const)("a dump of %s mode from the first script is rejected with advice", (mode, what) => {
+] as const)("a dump of %s mode from the first script is imported with advice", (mode, what) => {
   const { dump } = recordingOf(mode).nodes.node1;
-  expect(() => new Lab(loadDumps([{ name: "n", text: dump }], 1).spec)).toThrow(
-    new RegExp(`^n:\\d+:1: the dump lacks ${what}.*: collect it again[^\\n]*$`),
+  expect(new Lab(loadDumps([{ name: "n", text: dump }], 1).spec).notes.lines.join("\n")).toMatch(
+    new RegExp(`the dump lacks ${what}.*: collect it again`),
   );
 });
