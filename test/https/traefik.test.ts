@@ -1,5 +1,6 @@
 /** TLS in Traefik, as its documentation describes it. */
 import { beforeAll, expect, test } from "vitest";
+import { threeMachines } from "../settings/lab.ts";
 import { type DockerLab, dockerLab } from "../userland/docker/lab.ts";
 
 const STACK = `version: "3.8"
@@ -93,4 +94,16 @@ test("ACME adds one note, and the other TLS options none", () => {
   expect(d.lab.notes.filter((note) => note.includes("of traefik"))).toEqual([
     expect.stringContaining("the lab's CA"),
   ]);
+});
+
+test.each([
+  ["--entrypoints='Name:s Address::443 TLS:a.crt,a.key'", ""],
+  ["--entrypoints.s.address=:443 --entrypoints.s.http.tls", "tls: { certificates: [{ certFile: a.crt }] }"],
+])("with %s, a missing file gets a trusted stand-in", (flags, tls) => {
+  const lab = threeMachines({
+    "d.yml": `http: { routers: { r: { rule: Path("/ping"), service: ping@internal } } }\n${tls}`,
+  });
+  lab.shell("lb", `traefik --providers.file.filename=d.yml ${flags} & sleep 1`);
+  expect(lab.shell("client", "curl -sS https://lb/ping").text).toBe("OK");
+  expect(lab.notes).toEqual([expect.stringContaining("missing certificate a.crt")]);
 });

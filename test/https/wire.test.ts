@@ -77,6 +77,16 @@ test("a server survives damaged hellos", () => {
   expect(lab.shell("client", "curl -sS https://lb:8000").text).toBe("ok");
 });
 
+test.each([
+  ["curl https://10.0.0.2:8000", "it is valid for b, not for 10.0.0.2"],
+  ["wget https://10.0.0.2:8000", 'a rejects the certificate "CN=b"'],
+  ["curl https://b:80", "80/tcp of b answers in plain text"],
+  ["curl -f http://b:8000", "8000/tcp of b expects TLS"],
+])("explain names the cause of `%s`", (command, text) => {
+  const { causes } = createLab({ source: SOURCE, run: false }).explain("a", command);
+  expect(causes).toMatchObject([{ code: "tls", machine: "b", message: expect.stringContaining(text) }]);
+});
+
 test("tshark decrypts a capture without settings", requires("tshark"), () => {
   meshwire(directory, ["run", "lab.md", "--captures", "out"]);
   const args = ["-r", join(directory, "out/web/all.pcapng"), "-Y", "http || _ws.malformed"];

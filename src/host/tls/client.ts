@@ -59,10 +59,13 @@ export function* startTls(
   session.connection.begin(sent);
   try {
     yield* session.handshake(deadlineNs);
-  } catch (error) {
-    throw error instanceof TlsError && verifies && peer.problem !== null ? new CertificateError(peer) : error;
+    if (verifies && !peer.hasName) throw new CertificateError(peer);
+  } catch (thrown) {
+    if (!(thrown instanceof TlsError)) throw thrown;
+    const error = verifies && peer.problem !== null ? new CertificateError(peer) : thrown;
+    pki.failures.add(sk, { error, host });
+    throw error;
   }
-  if (verifies && !peer.hasName) throw new CertificateError(peer);
   return peer;
 }
 

@@ -17,6 +17,7 @@ import {
   subjectOf,
 } from "./certificate.ts";
 import { der, objectId } from "./der.ts";
+import { HandshakeFailures } from "./failures.ts";
 import { type KeyPair, newKeyPair, newShare } from "./keys.ts";
 import type { Share } from "./primitives.ts";
 import { TlsSecrets } from "./secrets.ts";
@@ -49,6 +50,7 @@ const MAX_COMMON_NAME = 64;
 
 export class Pki {
   readonly secrets: TlsSecrets;
+  readonly failures = new HandshakeFailures();
   readonly cache = new MemoryCodecCache();
   readonly prng: Prng;
   private readonly identities = new Map<string, ServerIdentity>();

@@ -54,6 +54,7 @@ export function* acceptTls(
   answer: ServerCertificate | keyof typeof ALERTS,
   protocol: string,
 ): Coroutine<void> {
+  if (received !== "" && !startsWithTls(received)) machine.pki.failures.add(sk, "plain");
   if (hello === null) throw new TlsError("invalid");
   if (!hello.isSupported) {
     const offer = hello.offersTls13

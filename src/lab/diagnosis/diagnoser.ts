@@ -30,6 +30,7 @@ import { noListenerFault } from "./causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "./causes/node-address.ts";
 import { missingRouteFault, routingFault } from "./causes/routing.ts";
 import { sourceNatFault } from "./causes/source-nat.ts";
+import { tlsFault } from "./causes/tls.ts";
 import { wireguardFault } from "./causes/wireguard.ts";
 import { type Connection, connectionId, connectionsOf, hasFlag, isIcmpError } from "./connections.ts";
 import {
@@ -86,6 +87,7 @@ const DETECTORS: readonly Detector[] = [
   stage("backends"),
   routingFault,
   neighbourFault,
+  tlsFault,
   stage("listeners"),
   noListenerFault,
 ];

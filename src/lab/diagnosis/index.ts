@@ -16,6 +16,8 @@ import type { Cause } from "./types.ts";
 
 export type { Cause, CauseCode } from "./types.ts";
 
+import { tlsFault } from "./causes/tls.ts";
+
 /** The number of failed connections of one command that are examined. */
 const MAX_CONNECTIONS = 50;
 
@@ -78,6 +80,11 @@ function deliveredFault(
       (isUnanswered ? diagnoser.faultOfDelivered(one, clusterFault) : null) ??
       diagnoser.faultOfDelivered(one, isUnanswered ? staleEntryFault : proxyProtocolFault) ??
       (isUnanswered ? strayReplyFault(diagnoser, one) : null);
+    if (found !== null) return found;
+  }
+  // An unexpected PROXY header on a later connection also breaks a handshake, so TLS comes last.
+  for (const one of result.status === 0 ? [] : requests.slice(0, MAX_CONNECTIONS)) {
+    const found = diagnoser.faultOfDelivered(one, tlsFault);
     if (found !== null) return found;
   }
   return null;

@@ -23,6 +23,7 @@ export const CAUSE_CODES = [
   "subnet-overlap",
   "overlay-state",
   "dns",
+  "tls",
   "unknown",
 ] as const;
 

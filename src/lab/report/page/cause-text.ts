@@ -11,6 +11,7 @@ const HEADLINES: Readonly<Record<ReportCause["code"], string>> = {
   mtu: "MTU problem: large packets are dropped at {}",
   hairpin: "Hairpin NAT fails on {}",
   "bridge-netfilter": "Bridged packets bypass netfilter on {}",
+  tls: "The TLS handshake with {} fails",
   "no-listener": "Nothing listens on that port on {}",
   "no-backend": "{} has no backend to send the request to",
   "nat-no-mapping": "The NAT on {} has no mapping for the packets",

@@ -118,6 +118,7 @@ export function* poolOf(settings: ProxySettings, file: string, context: ToolCont
       servers.push(...(yield* serversOf(line, settings, file, context)));
   return {
     name: settings.section.name,
+    http: settings.value("mode") === "http",
     balance,
     servers,
     timeout: settings.timeout,

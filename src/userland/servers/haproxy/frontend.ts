@@ -15,6 +15,7 @@ import { bindTlsOf } from "./ssl.ts";
 import { isBindable } from "./support.ts";
 
 const NO_POOL: Omit<ServerPool, "name"> = {
+  http: false,
   balance: "roundrobin",
   servers: [],
   timeout: () => undefined,

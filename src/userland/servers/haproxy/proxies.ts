@@ -34,6 +34,7 @@ export type Timeouts = (name: string) => number | undefined;
 
 export interface ServerPool extends TcpRules {
   readonly name: string;
+  readonly http: boolean;
   readonly balance: "roundrobin" | "leastconn" | "source" | "first";
   readonly servers: readonly ProxiedServer[];
   readonly timeout: Timeouts;

@@ -59,6 +59,11 @@ function* proxyConnection(session: Session, start: string): Coroutine<void> {
   }
   if (!(yield* inspect(listener))) return;
   const pool = listener.route(traffic);
+  if (pool.http)
+    client.ns.kernel.noteNotModelled(
+      "an HTTP backend behind a TCP frontend of haproxy",
+      "requests pass unchanged",
+    );
   if (!(yield* inspect(pool))) return;
   const stream = new Stream(session, pool, "", traffic);
   yield* stream.guard(forward(session, stream, received));

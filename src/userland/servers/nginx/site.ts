@@ -106,7 +106,11 @@ class RequestPhases {
 
   *run(isSecure: boolean): Coroutine<HttpReply> {
     const { exchange, context } = this;
-    if (isSecure && tlsOf(exchange.request.sk) === null) return yield* this.fail(PLAIN_TO_HTTPS);
+    if (isSecure && tlsOf(exchange.request.sk) === null) {
+      const reply = yield* this.fail(PLAIN_TO_HTTPS);
+      if (exchange.status === 400) exchange.process.machine.pki.failures.add(exchange.request.sk, "plain");
+      return reply;
+    }
     if (isSecure && requiresClientCertificate(this.server.scope)) return yield* this.fail(NO_CERTIFICATE);
     const first = runRewrites(this.server.scope, exchange, context.files, true);
     return first.kind === "respond" ? returnReply(exchange, first.status, first.text) : yield* this.locate();

@@ -21,6 +21,12 @@ function oldEntryPoint(root: Record<string, Tree>, text: string): void {
   );
   const name = fields.get("name") ?? "http";
   put(root, `entrypoints.${name}.address`, fields.get("address") ?? ":80");
+  if (fields.has("tls")) put(root, `entrypoints.${name}.tls`, "true");
+  for (const [i, pair] of (fields.get("tls")?.match(/[^;]+/g) ?? []).entries()) {
+    const [certificate, key = ""] = pair.split(",");
+    put(root, `entrypoints.${name}.tls.certificates[${i}].certfile`, certificate);
+    put(root, `entrypoints.${name}.tls.certificates[${i}].keyfile`, key);
+  }
   const to = fields.get("redirect.entrypoint");
   if (to !== undefined) put(root, `entrypoints.${name}.http.redirections.entrypoint.to`, to);
 }

@@ -14,7 +14,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     *.exposedbydefault, *.network, *.refreshseconds, *.swarmmode, *.swarmmoderefreshseconds`),
   modelled(
     `docker, docker.constraints, docker.domain, docker.exposedbydefault, docker.swarmmode, file, file.directory,
-    file.filename, backend, frontend.entrypoints, frontend.priority, frontend.rule, port, tags`,
+    file.filename, backend, frontend.entrypoints, frontend.priority, frontend.rule, insecureskipverify, port, tags`,
     "options and labels of version 1",
   ),
   modelled("enable, docker.lbswarm, docker.network, swarm.lbswarm, swarm.network"),

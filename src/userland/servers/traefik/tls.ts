@@ -104,10 +104,14 @@ export class TlsManager {
     const store = dynamic.tlsSections.map((tls) => at(tls, "stores", "default")).find(Boolean);
     const pair = at(store, "defaultcertificate");
     const ordered = domainNames(at(store, "defaultgeneratedcert", "domain"));
-    const generated = ordered.length > 0 ? labCertificate(machine, ordered) : this.generated;
+    const loaded = declared.map((one) => loadCertificate(machine, one));
+    const generated =
+      ordered.length > 0
+        ? labCertificate(machine, ordered)
+        : (loaded.find(({ names }) => names.length === 0) ?? this.generated);
     return {
       certificates: [
-        ...declared.map((one) => loadCertificate(machine, one)),
+        ...loaded,
         ...secured
           .flatMap((router) => this.acmeOrders(router))
           .map((names) => labCertificate(machine, names)),
