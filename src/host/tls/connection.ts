@@ -415,6 +415,7 @@ export class TlsConnection {
       this.writing = new RecordCipher(secrets.client);
     } else this.reading = new RecordCipher(this.next!.client);
     this.isSecured = true;
+    this.transcriptMessages.length = 0;
     this.host.secured();
     for (const text of this.pending.splice(0)) this.write(text);
   }

@@ -53,7 +53,7 @@ export function* secure(
   const { sim } = sk.ns.kernel;
   const file =
     args.caFile || context.env?.get("CURL_CA_BUNDLE") || context.env?.get("SSL_CERT_FILE") || CA_BUNDLE;
-  const given = certificatesIn(context.files.get(file));
+  const given = file === CA_BUNDLE ? [] : certificatesIn(context.files.get(file));
   transfer.verifyResult = 1;
   info(`ALPN: offers ${HTTP_1_1}`);
   info(message("OUT", "Client hello (1)"));
