@@ -1,7 +1,38 @@
 /** Runs the commands of a lab file as the setup for another operation, such as a trace or the prompt. */
-import type { LabFileRun } from "../lab/file/run.ts";
+
+import type { ParameterValues } from "../lab/file/parameters.ts";
+import type { LabFileRun, LoadedLabFile } from "../lab/file/run.ts";
+import { OUTSIDE } from "../lab/import/outside.ts";
+import { UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
+import { readLabOrDumps } from "./io/lab-or-dumps.ts";
 import type { Terminal } from "./io/terminal.ts";
+
+/** Loads the input of a command with `--from`. Dumps get the machine `outside`, which is their default sender. */
+export function readWithSender(
+  command: string,
+  paths: readonly string[],
+  {
+    from,
+    seed,
+    set,
+  }: { readonly from?: string; readonly seed?: number | null; readonly set?: ParameterValues },
+): { loaded: LoadedLabFile; from: string } {
+  const loaded = readLabOrDumps(
+    command,
+    paths,
+    seed ?? null,
+    set,
+    from === undefined || from.split("/")[0] === OUTSIDE,
+  );
+  const { machines } = loaded.spec;
+  if (from === undefined && !machines.some(({ isOutside }) => isOutside))
+    throw new UsageError(
+      `required option '--from <machine[/netns]>' not specified (see meshwire ${command} --help)`,
+      2,
+    );
+  return { loaded, from: from ?? OUTSIDE };
+}
 
 export function printNote(note: string, terminal: Terminal): void {
   terminal.err(`${wrap(`note: ${note}`)}\n`);

@@ -3,6 +3,7 @@
  * payload.
  */
 
+import type { NetDevice } from "../engine/core/net-device.ts";
 import { formatIp4 } from "../engine/wire/address.ts";
 import { SysError } from "../util/errors.ts";
 import { asciiBytes, asciiText } from "./ascii.ts";
@@ -12,6 +13,8 @@ import { openUdp, recvUdp } from "./socket.ts";
 export interface UdpEchoOptions {
   readonly hostname: string;
   readonly port: number;
+  /** The int32 address and the device of the socket. The default is any. */
+  readonly bind?: { readonly addr: number; readonly dev: NetDevice | null };
 }
 
 /** Maximum payload, in bytes, that the reply quotes. */
@@ -19,7 +22,8 @@ const QUOTE_MAX = 200;
 
 export function udpEcho(options: UdpEchoOptions): Program {
   return function* (process: Process): Coroutine<number> {
-    const sk = openUdp(process, 0, options.port);
+    const sk = openUdp(process, options.bind?.addr ?? 0, options.port);
+    sk.boundDev = options.bind?.dev ?? null;
     for (;;) {
       const { data, saddr, sport } = yield* recvUdp(sk);
       const end = data.indexOf(0);

@@ -25,7 +25,7 @@ import {
 import { acceptTls, readGreeting, startsWithTls } from "./tls/server.ts";
 import { labCertificate } from "./tls/server-certificate.ts";
 import { HTTP_1_1, tlsOf } from "./tls/session.ts";
-import { udpEcho } from "./udp-echo.ts";
+import { type UdpEchoOptions, udpEcho } from "./udp-echo.ts";
 
 /** The log record of a request. */
 export interface ServedRequest {
@@ -39,7 +39,7 @@ export interface ServedRequest {
   readonly bytes: number;
 }
 
-export interface WhoamiOptions {
+export interface WhoamiOptions extends Pick<UdpEchoOptions, "bind"> {
   readonly hostname: string;
   /** The value of `-name`, which is printed first. */
   readonly name?: string;
@@ -97,7 +97,8 @@ export function whoami(options: WhoamiOptions): Program {
           machine.spawn("whoami", ns, whoami({ ...options, port, extraPorts: [], udpPorts: [] })),
         );
       const port = options.port ?? 80;
-      const listener = listenTcp(process, 0, port);
+      const listener = listenTcp(process, options.bind?.addr ?? 0, port);
+      listener.boundDev = options.bind?.dev ?? null;
       options.print?.(`Starting up on port ${port}\n`);
       for (;;) {
         const sk = yield* acceptTcp(process, listener);

@@ -22,7 +22,9 @@ import type { Process } from "../host/process.ts";
 import { Pki } from "../host/tls/pki.ts";
 import { type Errno, InvariantError, SysError, strerror, UsageError } from "../util/errors.ts";
 import { Pinned, type PinnedPart } from "../util/pinned.ts";
+import { ClientAddresses } from "./import/clients.ts";
 import { type ImportSpec, importMachine, writeImportedFiles } from "./import/import-machine.ts";
+import { connectOutside, ensureSegment } from "./import/outside.ts";
 import type { OrchestratorSpec, PinProblem } from "./orchestrator.ts";
 import { Orchestrators, unusedPin } from "./orchestrator-set.ts";
 import { omissionDoubt } from "./setup-doubts.ts";
@@ -75,6 +77,8 @@ export interface MachineSpec {
   readonly sysctl: readonly (readonly [string, string])[];
   /** The dump that the machine is imported from. `nics` then maps its NICs to segments. */
   readonly imported?: ImportSpec;
+  /** The machine stands for the world around the imported ones, and gets a NIC at each of their entrances. */
+  readonly isOutside?: boolean;
 }
 
 /** A release of an orchestrator, with the kernel and the programs that all machines of the lab then have. */
@@ -159,6 +163,8 @@ export class Lab extends EmulatedNetwork {
   readonly gateways = new Map<string, NatGateway>();
   readonly orchestrators: Orchestrators;
   readonly tunnels: Tunnels;
+  /** The addresses of the machine `outside`, in a lab of dumps that has it. */
+  readonly clients: ClientAddresses | null;
   /** The steps of the set-up that failed or were skipped. */
   readonly failedSteps: Doubt[] = [];
   /** Returns the errors of background jobs that no command has reported yet. */
@@ -171,6 +177,8 @@ export class Lab extends EmulatedNetwork {
   constructor(spec: LabSpec, filesOf?: (sim: Sim) => FileSystem) {
     super(spec.seed, { flowCache: spec.flowCache !== false, release: spec.profile?.kernel ?? null });
     this.spec = spec;
+    const dumps = spec.machines.flatMap(({ imported }) => imported?.dump ?? []);
+    this.clients = spec.machines.some(({ isOutside }) => isOutside) ? new ClientAddresses(dumps) : null;
     const { orchestrators = [] } = spec;
     this.pins = Object.assign({}, ...orchestrators.map(({ pins }) => pins));
     this.orchestrators = new Orchestrators(
@@ -297,6 +305,12 @@ export class Lab extends EmulatedNetwork {
       kernel.leave();
       this.addDefaultRoute(machine, spec);
     } else this.import(machine, spec, spec.imported);
+    if (spec.isOutside === true) {
+      const hosts = this.spec.machines
+        .filter(({ imported }) => imported !== undefined)
+        .map(({ name }) => name);
+      connectOutside(this, ns, hosts, this.clients!, spec.forward);
+    }
     this.tunnels.addDevices(spec.name);
     for (const [name, value] of spec.sysctl) setParameter(machine, name, value);
     if (spec.forward) ns.sysctl.set("net.ipv4.ip_forward", "1");
@@ -318,7 +332,8 @@ export class Lab extends EmulatedNetwork {
     const attach = (dev: NetDevice): boolean => {
       const nic = nics.find((one) => one.dev === dev.name);
       if (nic !== undefined) this.segments.get(nic.segment)!.attach(dev);
-      return nic !== undefined;
+      else if (this.clients !== null) ensureSegment(this, dev);
+      return nic !== undefined || this.clients !== null;
     };
     const { notes, keepalives } = importMachine(machine, imported, attach);
     for (const note of notes) this.notes.add(note);

@@ -118,6 +118,8 @@ export interface DumpSupport extends CollectPart {
   readonly nameNamespace: NamespaceNamer;
   /** Reports whether a dump comes from a node of a cluster. */
   isNode(dump: NodeDump): boolean;
+  /** Matches its programs that hold ports without serving them, or whose traffic `check` sends. They get no stand-in. */
+  readonly portHolders?: RegExp;
 }
 
 /** An orchestrator as a lab file configures it. */

@@ -18,7 +18,13 @@ function labOf(loaded: LoadedLabFile): Lab {
 
 test("the dump of a real node forwards its published port to the task", () => {
   const lab = labOf(loadDumps([{ name: "worker.dump", text: DUMP }], null, true));
-  const { rows } = reach(lab, { from: "outside", to: "192.168.200.11", protocol: "tcp", ports: "8080" });
+  const { rows } = reach(lab, {
+    from: "outside",
+    to: "192.168.200.11",
+    protocol: "tcp",
+    ports: "8080",
+    sourcePorts: "40000",
+  });
   expect(rows).toMatchObject([{ outcomes: [{ verdict: "open", at: "swarm-worker1/ctr-web.1", port: 80 }] }]);
 });
 

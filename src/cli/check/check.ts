@@ -1,8 +1,12 @@
 /** `meshwire check`: finds problems between the nodes of a lab, or of a real cluster given as node dumps. */
 import type { LabCheck } from "../../lab/check/check-lab.ts";
+import { checkExposure } from "../../lab/check/exposure.ts";
+import { addOutside } from "../../lab/file/dumps.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { byCause, printCheck } from "../../lab/prompt/check-text.ts";
+import { reachText } from "../../lab/reach/text.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import { readLabOrDumps } from "../io/lab-or-dumps.ts";
@@ -14,20 +18,35 @@ export interface CheckOptions {
   readonly set?: ParameterValues;
   /** The file to write the result to. */
   readonly json?: string;
+  readonly family?: "ipv4";
 }
 
 /** Returns the exit status of the verdict. */
 export function checkFiles(
   files: readonly string[],
-  { seed, set, json }: CheckOptions,
+  { seed, set, json, family }: CheckOptions,
   terminal: Terminal,
 ): number {
-  const run = new LabFileRun(readLabOrDumps("check", files, seed, set), { traces: true, recordRun: false });
+  const loaded = readLabOrDumps("check", files, seed, set);
+  const dumps = loaded.spec.machines.flatMap(({ imported }) => imported ?? []);
+  const hasOnlyHosts =
+    dumps.length > 0 && dumps.every(({ isNode, standIns }) => !isNode && standIns !== undefined);
+  const run = new LabFileRun(hasOnlyHosts ? addOutside(loaded) : loaded, { traces: true, recordRun: false });
   if (json !== undefined) assertWritableFile(json);
   runSetup(run, terminal);
-  const result = printCheck(run.live.lab, terminal);
-  if (json !== undefined) writeFile(json, `${JSON.stringify(documentOf(result), null, 2)}\n`);
+  const { lab } = run.live;
+  const result = hasOnlyHosts ? printExposure(lab, family, terminal) : documentOf(printCheck(lab, terminal));
+  if (json !== undefined) writeFile(json, `${JSON.stringify(result, null, 2)}\n`);
   return VERDICT_STATUS[result.verdict];
+}
+
+function printExposure(lab: Lab, family: CheckOptions["family"], terminal: Terminal) {
+  const exposure = checkExposure(lab, family);
+  terminal.out(reachText(exposure, { labs: [lab] }));
+  return {
+    ...documentOf({ ...exposure, nodes: [], findings: [], notes: [], warnings: exposure.notes }),
+    exposure,
+  };
 }
 
 function documentOf({ nodes, findings, notes, warnings, verdict, doubts }: LabCheck) {

@@ -96,3 +96,6 @@ export async function effectiveSeed(file: string, given: number | undefined): Pr
       .split(/^---\s*$/m)[1] ?? "";
   return given ?? Number(/^seed:\s*(\d+)/m.exec(frontMatter)?.[1] ?? 1);
 }
+
+export const familyOption = (): Option =>
+  new Option("--family <name>", "leave out the IPv6 listeners of dumped hosts").choices(["ipv4"]);

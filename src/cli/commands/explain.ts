@@ -5,7 +5,7 @@ import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { addLabCommand, type CommandContext, seedOption, setOption } from "./common.ts";
 
 interface ExplainFlags {
-  readonly from: string;
+  readonly from?: string;
   readonly seed?: number;
   readonly set?: ParameterValues;
   readonly json?: string;
@@ -17,14 +17,11 @@ export function addExplain(program: Command, context: CommandContext): void {
     .description(
       "Run a lab file and then one more command. If the command fails, print the root cause, and a fix that made it work in a fresh run of the lab. The exit status is 1 if the command fails.",
     )
-    .usage("[options] --from <machine> <files...> <command>")
-    .argument(
-      "<files-and-command...>",
-      "one lab file or the node dumps of a cluster, then the command in quotes",
-    )
-    .requiredOption(
+    .usage("[options] <files...> <command>")
+    .argument("<files-and-command...>", "one lab file or node dumps, then the command in quotes")
+    .option(
       "--from <machine[/netns]>",
-      "machine or namespace to run the command in; with dumps, `outside` adds a client",
+      "machine or namespace to run the command in (default: for dumps, the client `outside`)",
     )
     .addOption(seedOption())
     .addOption(setOption())

@@ -2,19 +2,22 @@
 
 import { type Command, Option } from "commander";
 import type { DiffFlags, ReachFlags } from "../reach/reach.ts";
-import { addLabCommand, type CommandContext, seedOption, setOption } from "./common.ts";
+import { addLabCommand, type CommandContext, familyOption, seedOption, setOption } from "./common.ts";
 
 function withQueryOptions(command: Command): Command {
   return command
-    .requiredOption(
-      "--from <machine[/netns]>",
-      "the sender; with dumps, `outside` adds a client on the nodes' segment",
-    )
+    .option("--from <machine[/netns]>", "the sender (default: for dumps, the clients `outside`)")
     .option("--to <addresses>", "destinations or machines (default: every other address in the lab)")
     .option("--ports <ports>", "destination ports, such as 22,8000-8010 (default: 1-65535)")
     .addOption(new Option("--protocol <name>", "examine only one protocol").choices(["tcp", "udp"]))
-    .option("--source <addresses>", "sources, such as 10.0.0.0/8 or any (default: the sender's address)")
-    .option("--source-ports <ports>", "source ports (default: 32768-60999)")
+    .option(
+      "--source <addresses>",
+      "sources, such as 10.0.0.0/8 or any (default: the sender's address; from outside, neighbours and a remote client)",
+    )
+    .option("--source-ports <ports>", "source ports (default: 32768-60999; from outside, all)")
+    .addOption(familyOption())
+    .option("--entrance <devices>", "from outside, also enter through these devices, such as wg0")
+    .option("--public-address <public[=private]>", "from outside, the addresses of 1:1 NAT")
     .option("--all", "also list the closed, dropped and rejected ports")
     .addOption(seedOption())
     .addOption(setOption())

@@ -2,17 +2,10 @@
 
 import type { Command } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
-import {
-  addLabCommand,
-  type CommandContext,
-  effectiveSeed,
-  LAB_FILE_HELP,
-  seedOption,
-  setOption,
-} from "./common.ts";
+import { addLabCommand, type CommandContext, effectiveSeed, seedOption, setOption } from "./common.ts";
 
 interface TraceFlags {
-  readonly from: string;
+  readonly from?: string;
   readonly seed?: number;
   readonly set?: ParameterValues;
   readonly verbose: boolean;
@@ -24,9 +17,12 @@ export function addTrace(program: Command, context: CommandContext): void {
   addLabCommand(program, "trace")
     .summary("trace a command's packets hop by hop")
     .description("Run a lab file, then run one more command and trace its packets hop by hop.")
-    .argument("<lab>", LAB_FILE_HELP)
+    .argument("<lab>", "a lab file, or the dump of a host")
     .argument("<command>", "command to trace, such as 'curl 192.168.200.10:8080'")
-    .requiredOption("--from <machine[/netns]>", "machine or namespace to run the command in")
+    .option(
+      "--from <machine[/netns]>",
+      "machine or namespace to run the command in (default: for dumps, the client `outside`)",
+    )
     .addOption(seedOption())
     .addOption(setOption())
     .option("-v, --verbose", "print every frame on every interface, with the rules that it matched", false)

@@ -12,16 +12,15 @@ import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
-import { readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { printNote } from "../setup.ts";
+import { printNote, readWithSender } from "../setup.ts";
 
 /** The number of lines at the end of the command's output that are shown. */
 const OUTPUT_LINES = 3;
 
 export interface ExplainOptions {
   /** `MACHINE` or `MACHINE/NETNS`. */
-  readonly from: string;
+  readonly from?: string;
   readonly seed: number | null;
   readonly set?: ParameterValues;
   /** The file to write the explanation to. */
@@ -33,14 +32,8 @@ export function explainFiles(words: readonly string[], options: ExplainOptions, 
   if (words.length < 2)
     throw new UsageError("explain: expected a lab file and a command, such as `lab.md 'curl n1:8080'`", 2);
   const command = words.at(-1)!;
-  const [machine, netns] = options.from.split("/");
-  const loaded = readLabOrDumps(
-    "explain",
-    words.slice(0, -1),
-    options.seed,
-    options.set,
-    machine === "outside",
-  );
+  const { loaded, from } = readWithSender("explain", words.slice(0, -1), options);
+  const [machine, netns] = from.split("/");
   if (options.json !== undefined) assertWritableFile(options.json);
   for (const { name, imported } of loaded.spec.machines)
     for (const gap of imported === undefined ? [] : gapsOf(imported.dump))

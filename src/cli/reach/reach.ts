@@ -5,6 +5,7 @@ import { CONVERGE_S } from "../../lab/diagnosis/failure.ts";
 import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
+import { OUTSIDE } from "../../lab/import/outside.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { diffReach } from "../../lab/reach/diff.ts";
 import { reach } from "../../lab/reach/reach.ts";
@@ -13,11 +14,10 @@ import type { ReachOptions, ReachQuery } from "../../lab/reach/types.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
-import { readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { runSetup } from "../setup.ts";
+import { readWithSender, runSetup } from "../setup.ts";
 
-interface CommonFlags extends ReachQuery {
+interface CommonFlags extends Partial<ReachQuery> {
   readonly all?: boolean;
   readonly seed?: number;
   readonly set?: ParameterValues;
@@ -33,7 +33,7 @@ const TIME_LIMIT_MS = 60_000;
 const PROGRESS_INTERVAL_MS = 250;
 
 function start(command: string, paths: readonly string[], flags: CommonFlags, terminal: Terminal): LiveLab {
-  const loaded = readLabOrDumps(command, paths, flags.seed ?? null, flags.set, flags.from === "outside");
+  const { loaded } = readWithSender(command, paths, flags);
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
   runSetup(run, terminal);
   run.live.lab.wait(STARTUP_NS);
@@ -64,7 +64,7 @@ function writeJson(file: string | undefined, document: object): void {
 export function reachFiles(files: readonly string[], flags: ReachFlags, terminal: Terminal): number {
   if (flags.json !== undefined) assertWritableFile(flags.json);
   const { lab } = start("reach", files, flags, terminal);
-  const result = reach(lab, { ...flags, onProgress: progressOf(terminal) });
+  const result = reach(lab, { from: OUTSIDE, ...flags, onProgress: progressOf(terminal) });
   terminal.out(reachText(result, { all: flags.all, labs: [lab] }));
   writeJson(flags.json, result);
   return VERDICT_STATUS[result.verdict];
@@ -109,7 +109,11 @@ export function diffFiles(
   // A cluster applies a change in the background. Both sides wait, so that the same entries expire.
   const isManaged = commands.some(({ command }) => second.lab.orchestrators.isCommand("management", command));
   for (const lab of labs) lab.wait(isManaged ? CONVERGE_S * SEC : STARTUP_NS);
-  const result = diffReach(first.lab, second.lab, { ...flags, onProgress: progressOf(terminal) });
+  const result = diffReach(first.lab, second.lab, {
+    from: OUTSIDE,
+    ...flags,
+    onProgress: progressOf(terminal),
+  });
   terminal.out(diffText(result, { all: flags.all, labs }));
   writeJson(flags.json, result);
   return VERDICT_STATUS[result.verdict];

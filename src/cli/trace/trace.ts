@@ -7,13 +7,13 @@ import { CommandTrace, type TraceFormat } from "../../lab/prompt/command-trace.t
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { BAD_INPUT } from "../failure.ts";
-import { assertWritableFile, readLabFile, writeFile } from "../io/files.ts";
+import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { runSetup } from "../setup.ts";
+import { readWithSender, runSetup } from "../setup.ts";
 
 export interface TraceOptions extends TraceFormat {
   /** `MACHINE` or `MACHINE/NETNS`. */
-  readonly from: string;
+  readonly from?: string;
   readonly seed: number | null;
   readonly set?: ParameterValues;
   /** The file to write the journeys to. */
@@ -28,8 +28,8 @@ export function traceCommand(
   terminal: Terminal,
 ): number {
   if (options.json !== undefined) assertWritableFile(options.json);
-  const loaded = readLabFile(file, options.seed, options.set);
-  const [machine, netns] = options.from.split("/");
+  const { loaded, from } = readWithSender("trace", [file], options);
+  const [machine, netns] = from.split("/");
   if (!loaded.spec.machines.some(({ name }) => name === machine))
     throw new UsageError(
       `unknown machine ${machine}; available: ${loaded.spec.machines.map(({ name }) => name).join(", ")}`,

@@ -10,6 +10,9 @@ const QUERY = {
   protocol: optional(oneOf(["tcp", "udp"])),
   source: optional(aString),
   sourcePorts: optional(aString),
+  family: optional(oneOf(["ipv4"])),
+  entrance: optional(aString),
+  publicAddress: optional(aString),
   onProgress: optional(aFunction),
 };
 const ASSERTIONS = { onlyOpen: optional(aString), open: optional(aString), shadowed: optional(aBoolean) };

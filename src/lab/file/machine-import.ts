@@ -62,12 +62,12 @@ export function importedMachine(
   const dumpNics = nicsOf(dump);
   const nics = dumpNics.flatMap(({ name, mac, addresses }): NicSpec[] => {
     for (const segment of segments)
-      for (const address of addresses)
+      for (const { addr: address } of addresses)
         if ((address & prefixToMask(segment.prefixLen)) === segment.network)
           return [{ segment: segment.name, address, mac, dev: name }];
     return [];
   });
-  if (nics.length === 0 && dumpNics.length > 0)
+  if (nics.length === 0 && dumpNics.some(({ addresses }) => addresses.length > 0))
     throw locations.errorAtValue(
       [...path, "import"],
       `no NIC in \`${file}\` has an address in any segment: add a segment with the subnet of one of its NICs`,

@@ -3,7 +3,7 @@
  * becomes opaque (engine/core/opaque.ts), and malformed input is reported in a single error.
  */
 
-import { parseIp4 } from "../../engine/wire/address.ts";
+import { type Cidr, parseIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { udpEcho } from "../../host/udp-echo.ts";
 import { whoami } from "../../host/whoami.ts";
@@ -19,12 +19,13 @@ import { importNftables } from "./import-nftables.ts";
 import { importAddresses, importFdb, importNeighbours } from "./import-routes.ts";
 import { importWireguard, type Keepalive } from "./import-wireguard.ts";
 import type { ImportedNs } from "./imported-ns.ts";
-import { ip4Addresses, kindOf, macOf } from "./link-json.ts";
+import { ip4Addresses, isUp, kindOf, macOf } from "./link-json.ts";
 import type { NamedNamespace } from "./names.ts";
-import { linksOfNode } from "./node-links.ts";
+import { linksOfNode, linksOver } from "./node-links.ts";
 import { Problems } from "./problems.ts";
 import { routeTablesOf, writeTableNames } from "./route-tables.ts";
 import { dumpedListeners } from "./sockets.ts";
+import { startStandIns } from "./stand-ins.ts";
 
 /** Ports of the servers that replace a namespace's real processes. */
 export interface ListenSpec {
@@ -40,16 +41,16 @@ export interface ImportSpec {
   readonly isNode: boolean;
   /** Servers by namespace name. */
   readonly listen: Readonly<Record<string, ListenSpec>>;
-  /** Starts a built-in server on every other port that a container listened on. */
-  readonly standIns?: boolean;
+  /** Starts a built-in server for every dumped socket, except those of the programs that match. */
+  readonly standIns?: { readonly except: readonly RegExp[] };
 }
 
 /** A NIC of the dumped host. */
 export interface DumpedNic {
   readonly name: string;
   readonly mac: { readonly hi: number; readonly lo: number };
-  /** IPv4 addresses, as int32. */
-  readonly addresses: readonly number[];
+  /** The IPv4 addresses of the NIC and of the devices over it. */
+  readonly addresses: readonly Cidr[];
 }
 
 /** Returns the host's NICs in ifindex order. Throws a ScenarioError for an invalid section. */
@@ -57,12 +58,17 @@ export function nicsOf(dump: NodeDump): DumpedNic[] {
   const problems = new Problems(dump.file);
   const [links] = linksOfNode(dump, problems);
   problems.check();
+  // Two ports of one bridge on the same segment would form a loop.
+  const claimed = new Set<string>();
   return links.flatMap((link) => {
     const mac = kindOf(link) === "nic" ? macOf(link) : null;
     if (mac === null) return [];
-    return [
-      { name: link.ifname, mac, addresses: ip4Addresses(link).map(({ local }) => parseIp4(local) ?? 0) },
-    ];
+    const stack = (isUp(link) ? linksOver(link, links) : [link]).filter(({ ifname }) => !claimed.has(ifname));
+    for (const { ifname } of stack) claimed.add(ifname);
+    const addresses = stack
+      .flatMap(ip4Addresses)
+      .map(({ local, prefixlen }) => ({ addr: parseIp4(local) ?? 0, prefixLen: prefixlen }));
+    return [{ name: link.ifname, mac, addresses }];
   });
 }
 
@@ -95,7 +101,7 @@ export function importMachine(machine: Machine, spec: ImportSpec, attachNic: Att
   try {
     new LinkImporter(machine, all, problems, attachNic).run();
     // Stand-ins serve questions about reachability, in which speed plays no part.
-    importSysctls(all, problems, spec.standIns !== true);
+    importSysctls(all, problems, spec.standIns === undefined);
     for (const at of all) {
       importAddresses(at, problems);
       new FibImporter(at, tables, problems).run();
@@ -131,17 +137,20 @@ function startServers(
     const udpPorts = echo === undefined ? [] : [echo];
     machine.spawn("whoami", ns, whoami({ hostname: host, port: http, udpPorts }));
   } else if (echo !== undefined) machine.spawn("udp-echo", ns, udpEcho({ hostname: host, port: echo }));
-  if (hostname === null) return;
-  const unserved = dumpedListeners(dump.sections.get("sockets")?.text ?? "")
+  const listeners = dumpedListeners(dump.sections.get("sockets")?.text ?? "");
+  const { standIns } = spec;
+  if (standIns !== undefined)
+    startStandIns(
+      machine,
+      ns,
+      host,
+      listeners.filter(({ program }) => !standIns.except.some((names) => names.test(program))),
+    );
+  if (hostname === null || standIns !== undefined) return;
+  const unserved = listeners
     .filter(({ protocol, addr, port }) => port !== (protocol === "tcp" ? http : echo) && addr >>> 24 !== 127)
     .map(({ protocol, port }) => `${protocol} ${port}`);
-  if (spec.standIns === true)
-    for (const [protocol, port] of [...new Set(unserved)].map((text) => text.split(" "))) {
-      const options = { hostname: host, port: Number(port) };
-      if (protocol === "tcp") machine.spawn("whoami", ns, whoami({ ...options, udpPorts: [] }));
-      else machine.spawn("udp-echo", ns, udpEcho(options));
-    }
-  else if (unserved.length > 0)
+  if (unserved.length > 0)
     problems.note(
       `${ns.name}: no server is listening on ${[...new Set(unserved)].join(", ")}; add one with \`listen:\``,
     );

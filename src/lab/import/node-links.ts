@@ -1,11 +1,47 @@
 /**
- * Lists a dump's interfaces by namespace. If the node is itself a container (LXC, docker:dind), its uplink
- * veth or macvlan interfaces are treated as NICs.
+ * Lists a dump's interfaces by namespace. An uplink whose other end is not in the dump is treated as a NIC: the veth or
+ * macvlan device of a node that is itself a container (LXC, docker:dind), or a device such as ppp0.
  */
+import { formatMac } from "../../engine/wire/address.ts";
 import type { NodeDump } from "./dump.ts";
-import { ip4Addresses, isUp, kindOf, type LinkJson, linksOf } from "./link-json.ts";
+import { ip4Addresses, isBondSlave, isUp, kindOf, type LinkJson, linksOf } from "./link-json.ts";
 import type { Problems } from "./problems.ts";
 import { NetnsIds, pairVeths } from "./veth-pairs.ts";
+
+/** The unmodelled devices that lead to a physical network, by kind or link type. */
+const PHYSICAL = /^(?:ipoib|infiniband|ipvlan|macvlan|void|rawip)$/;
+
+export interface DumpedHop {
+  readonly isDefault: boolean;
+  readonly dev: string;
+  readonly gateway: string | undefined;
+}
+
+/** Returns the next hops of the host's routes. The importer of routes reports a malformed section. */
+export function hopsOf({ namespaces }: NodeDump): DumpedHop[] {
+  const routes = (namespaces[0].sections.get("route")?.text ?? "").split(/"dst":\s*/).slice(1);
+  return routes.flatMap((route) =>
+    [...route.matchAll(/(?:"gateway":\s*"([0-9.]+)",\s*)?"dev":\s*"([^"]+)"/g)].map(([, gateway, dev]) => ({
+      isDefault: route.startsWith('"default"'),
+      dev,
+      gateway,
+    })),
+  );
+}
+
+/** Returns a link, and the bridges, VLANs and macvlan devices over it. */
+export function linksOver(link: LinkJson, links: readonly LinkJson[]): LinkJson[] {
+  const found = new Set([link]);
+  for (const { ifname, master } of found)
+    for (const other of links)
+      if (
+        kindOf(other) === "bridge"
+          ? other.ifname === master
+          : other.link === ifname && /vlan$/.test(kindOf(other) ?? "")
+      )
+        found.add(other);
+  return [...found];
+}
 
 /** Returns the interfaces of each namespace, starting with the host's. */
 export function linksOfNode(dump: NodeDump, problems: Problems): LinkJson[][] {
@@ -14,13 +50,44 @@ export function linksOfNode(dump: NodeDump, problems: Problems): LinkJson[][] {
     links.filter((link) => kindOf(link) === "veth").map((link) => ({ ns, link })),
   );
   const unpaired = new Set(pairVeths(ends, new NetnsIds(others.length + 1)).unpaired.map(({ link }) => link));
-  const isUplink = (link: LinkJson) =>
-    unpaired.has(link) || (link.linkinfo?.info_kind === "macvlan" && link.link_netnsid !== undefined);
-  const isNic = (link: LinkJson) =>
-    isUplink(link) && isUp(link) && link.master === undefined && ip4Addresses(link).length > 0;
-  return [host.map((link) => (isNic(link) ? asNic(link) : link)), ...others];
+  const hops = hopsOf(dump);
+  const hasDefault = ({ ifname }: LinkJson): boolean =>
+    hops.some(({ dev, isDefault }) => isDefault && dev === ifname);
+  const hasAddress = (link: LinkJson): boolean => ip4Addresses(link).length > 0;
+  const served = new Set(host.flatMap((link) => (kindOf(link) === "nic" ? linksOver(link, host) : [])));
+  const isUplink = (link: LinkJson, stack: readonly LinkJson[]): boolean => {
+    const kind = link.linkinfo?.info_kind ?? link.link_type;
+    if (unpaired.has(link)) {
+      if (link.master === undefined) return true;
+      // The other ports of a bridge lead to containers that were not collected.
+      const leadsOut = stack.some(hasDefault) || /^(?:eth|en)/.test(link.ifname);
+      return leadsOut && !stack.some((upper) => served.has(upper));
+    }
+    if (kind === "macvlan" || kind === "vlan") return link.link_netnsid !== undefined;
+    return kindOf(link) === null && (PHYSICAL.test(kind) || (kind !== "tun" && stack.some(hasDefault)));
+  };
+  const links = host.map((link) => {
+    const stack = linksOver(link, host);
+    if (!isUp(link) || isBondSlave(link) || !stack.some(hasAddress) || !isUplink(link, stack)) return link;
+    for (const upper of stack) served.add(upper);
+    return asNic(link);
+  });
+  return [links, ...others];
 }
 
-function asNic({ linkinfo, link_index: _index, link_netnsid: _netns, ...nic }: LinkJson): LinkJson {
-  return { ...nic, isVeth: linkinfo?.info_kind === "veth" };
+function asNic({
+  linkinfo,
+  link: _lower,
+  link_index: _index,
+  link_netnsid: _netns,
+  ...nic
+}: LinkJson): LinkJson {
+  const { info_kind: kind, info_data: _data, ...asPort } = linkinfo ?? {};
+  return {
+    ...nic,
+    ...(nic.link_type !== "ether" && { link_type: "ether", address: formatMac(0x0200, nic.ifindex) }),
+    flags: nic.flags.filter((flag) => flag !== "NOARP"),
+    linkinfo: asPort,
+    isVeth: kind === "veth",
+  };
 }

@@ -2,24 +2,41 @@
 
 import { parseIp4 } from "../../engine/wire/address.ts";
 
-export interface DumpedListener {
+export interface DumpedSocket {
   readonly protocol: "tcp" | "udp";
-  /** The bound address as an int32; 0 for any. */
-  readonly addr: number;
+  /** The bound address of either family. `*` is any address of both, and `::` any of IPv6. */
+  readonly address: string;
   readonly port: number;
   /** The name of the bound interface, or "". */
   readonly device: string;
+  /** The name of its process, or "". */
+  readonly program: string;
+}
+
+export interface DumpedListener extends DumpedSocket {
+  /** The bound address as an int32; 0 for any. */
+  readonly addr: number;
 }
 
 /** Matches a line of `ss`, and captures the protocol, the address, its interface and the port. */
-const SOCKET = /^(tcp|udp)\s+\S+\s+\d+\s+\d+\s+\[?(?:::ffff:)?([^\s%\]]+)\]?(?:%(\S+))?:(\d+)\s/;
+const SOCKET =
+  /^(?:mp)?(tcp|udp)\s+\S+\s+\d+\s+\d+\s+\[?(?:::ffff:)?([^\s%\]]+)\]?(?:%([^\s\]]+)\]?)?:(\d+)\s/;
 
-/** Returns the IPv4 listeners in the output of `ss`. */
-export function dumpedListeners(text: string): DumpedListener[] {
+/** Returns the sockets in the output of `ss`. */
+export function dumpedSockets(text: string): DumpedSocket[] {
   return text.split("\n").flatMap((line) => {
-    const [, protocol, address = "", device = "", port] = SOCKET.exec(`${line} `) ?? [];
-    // `ss` prints `*` for a socket of both families, and `[::]` for one of IPv6 only. Old releases print `::` for either.
-    const addr = address === "*" || line.includes(` :::${port} `) ? 0 : parseIp4(address);
-    return addr === null ? [] : [{ protocol: protocol as "tcp" | "udp", addr, port: Number(port), device }];
+    const [, protocol, shown, device = "", port] = SOCKET.exec(`${line} `) ?? [];
+    if (shown === undefined) return [];
+    // Old releases print `::` without brackets, also for a socket of both families.
+    const address = shown === "::" && !line.includes("[::") ? "*" : shown;
+    const program = /users:\(\("([^"]*)"/.exec(line)?.[1] ?? "";
+    return [{ protocol: protocol as "tcp" | "udp", address, port: Number(port), device, program }];
   });
 }
+
+/** Returns the IPv4 listeners in the output of `ss`. */
+export const dumpedListeners = (text: string): DumpedListener[] =>
+  dumpedSockets(text).flatMap((socket) => {
+    const addr = socket.address === "*" ? 0 : parseIp4(socket.address);
+    return addr === null ? [] : [{ ...socket, addr }];
+  });

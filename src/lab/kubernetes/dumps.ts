@@ -70,4 +70,5 @@ elif [ -d /var/lib/kubelet ]; then missing pods "crictl is not installed, or fai
 fi`,
   nameNamespace,
   isNode,
+  portHolders: /^kube-proxy$/,
 };

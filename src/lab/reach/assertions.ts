@@ -3,13 +3,16 @@
 import { UsageError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
+import { conditionText, coverageDoubts, coverageOf } from "./coverage.ts";
 import { causesOf, filterDoubts, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
+import { shared } from "./host-scope.ts";
+import { ipv6Doubts, ipv6Rows } from "./ipv6.ts";
 import { type Cause, type Facts, NO_TASK } from "./listeners.ts";
 import { PROTOCOLS, parseServices, publicAddresses, type Scope, senderOf, uplinkAddresses } from "./query.ts";
 import { DESTINATION, intersect, PORT, portTexts, type Ranges, rangesOf, subtract } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
-import type { ReachOptions } from "./types.ts";
-import { endText, isOpen, reachesSocket, serviceText, shortList } from "./wording.ts";
+import type { ReachCoverage, ReachOptions } from "./types.ts";
+import { endText, isOpen, isUnknown, reachesSocket, serviceText, shortList } from "./wording.ts";
 
 type Check = (rows: readonly Row<Facts>[]) => { failed: string[]; doubts: Doubt[] };
 
@@ -37,9 +40,14 @@ function lines(
   option: string,
   rows: readonly Row<Facts>[],
   messageOf: (row: Row<Facts>) => string | null,
+  coverage?: ReachCoverage,
 ): string[] {
   const found = rows.map((row) => ({ ...row, facts: messageOf(row) })).filter(({ facts }) => facts !== null);
-  return [...new Set(mergeRows(found).map((row) => `${option}: ${serviceText(row)} ${row.facts}`))];
+  const texts = mergeRows(found).map((row) => {
+    const condition = coverage === undefined ? "" : conditionText(row.box, coverage);
+    return `${option}: ${serviceText(row)} ${row.facts}${condition === "" ? "" : ` (${condition})`}`;
+  });
+  return [...new Set(texts)];
 }
 
 function failureOf(row: Row<Facts>, mustBeOpen: boolean): string | null {
@@ -53,27 +61,20 @@ function failureOf(row: Row<Facts>, mustBeOpen: boolean): string | null {
   if (wrong.length === 0 || excuses.length > 0) return null;
   const texts = wrong.map(
     (outcome) =>
-      `${outcome.verdict === "leaves" ? "leaves the lab" : `is ${outcome.verdict}`} at ${endText(outcome)}`,
+      `${outcome.verdict === "leaves" ? "leaves the lab" : isUnknown(outcome) ? "arrives" : `is ${outcome.verdict}`} at ${endText(outcome)}`,
   );
   return shortList([...new Set(texts)]);
 }
 
-/** Parses the assertions, and returns the function that checks them, or null if there are none. */
-export function assertionsOf(
+/** Returns the function that selects the packets of a row for which `--open` must hold. */
+function requiredParts(
   lab: Lab,
   scope: Scope,
-  { from, to, onlyOpen, open }: ReachOptions,
-): Check | null {
-  if (onlyOpen === undefined && open === undefined) return null;
-  const allowed = parseServices(onlyOpen ?? "any", "--only-open");
-  const required = parseServices(open ?? "none", "--open");
-  for (const protocol of PROTOCOLS) {
-    const [left] = portTexts(
-      subtract(required[protocol], scope.protocols.includes(protocol) ? scope.ports : []),
-    );
-    if (left !== undefined)
-      throw new UsageError(`--open: ${left}/${protocol} is not examined; change --ports or --protocol`, 2);
-  }
+  { from, to, open }: ReachOptions,
+): (row: Row<Facts>) => Row<Facts>[] {
+  const ordinary = scope.hosts?.ordinary;
+  if (ordinary !== undefined)
+    return (row) => ordinary.flatMap((box) => shared(row.box, box)).map((box) => ({ ...row, box }));
   const hosts =
     to === undefined ? intersect(scope.destinations, machineAddresses(lab, from)) : scope.destinations;
   if (open !== undefined && hosts.length === 0)
@@ -90,20 +91,36 @@ export function assertionsOf(
     facts.outcomes.every(({ verdict, at }) => verdict === "leaves" || (at === from && verdict === "dropped"))
       ? subtract(hosts, translated)
       : hosts;
+  return (row) => restricted(row, row.box[PORT], intersect(row.box[DESTINATION], hostsOf(row)));
+}
+
+/** Parses the assertions, and returns the function that checks them, or null if there are none. */
+export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Check | null {
+  const { onlyOpen, open } = options;
+  if (onlyOpen === undefined && open === undefined) return null;
+  const allowed = parseServices(onlyOpen ?? "any", "--only-open");
+  const required = parseServices(open ?? "none", "--open");
+  for (const protocol of PROTOCOLS) {
+    const [left] = portTexts(
+      subtract(required[protocol], scope.protocols.includes(protocol) ? scope.ports : []),
+    );
+    if (left !== undefined)
+      throw new UsageError(`--open: ${left}/${protocol} is not examined; change --ports or --protocol`, 2);
+  }
+  const { hosts } = scope;
+  const partsOf = requiredParts(lab, scope, options);
   return (rows) => {
     const others = rows.flatMap((row) =>
       restricted(row, subtract(row.box[PORT], allowed[row.protocol]), row.box[DESTINATION]),
     );
-    const listed = rows.flatMap((row) =>
-      restricted(
-        row,
-        intersect(row.box[PORT], required[row.protocol]),
-        intersect(row.box[DESTINATION], hostsOf(row)),
-      ),
-    );
+    const listed = rows
+      .flatMap(partsOf)
+      .flatMap((row) =>
+        restricted(row, intersect(row.box[PORT], required[row.protocol]), row.box[DESTINATION]),
+      );
     return {
       failed: [
-        ...lines("--only-open", others, (row) => failureOf(row, false)),
+        ...lines("--only-open", others, (row) => failureOf(row, false), coverageOf(scope, options).coverage),
         ...lines("--open", listed, (row) => failureOf(row, true)),
       ],
       doubts: [
@@ -116,7 +133,8 @@ export function assertionsOf(
           listed.map((row) => ({ ...row, facts: doubtsOf(row, true) })),
           "--open: ",
         ),
-        ...missedTargets(lab, { from, to }, others),
+        ...(hosts === null ? missedTargets(lab, options, others) : coverageDoubts(hosts, options)),
+        ...ipv6Doubts(ipv6Rows(lab, scope, options), allowed),
         ...forwardedAway(lab, others),
         ...(listed.length === 0 ? [] : filterDoubts(lab)),
       ],

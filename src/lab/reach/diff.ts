@@ -2,23 +2,21 @@
 
 import type { Lab } from "../lab.ts";
 import { type Doubt, judge } from "../verdict.ts";
+import { coverageDoubts, coverageOf } from "./coverage.ts";
 import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
+import { ipv6ChangeDoubts } from "./ipv6.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
 import { coverageNotes, INCOMPLETE_NOTE } from "./notes.ts";
 import { type Scope, scopeOf } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
-import { isOpen, RATE_LIMITS, reachesSocket } from "./wording.ts";
-
-/** Only these keys count, so a renumbered rule is no change. */
-const essenceOf = (outcomes: readonly ReachOutcome[]): string =>
-  [...new Set(outcomes.map(({ verdict, at, port }) => `${verdict} ${at} ${port}`))].sort().join();
+import { essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket } from "./wording.ts";
 
 function sideOf(lab: Lab, scope: Scope, options: DiffOptions) {
   const { classes, isComplete } = explore(lab, scope, options);
-  const explored = classes.filter(({ facts }) => facts.outcomes.length > 0);
+  const explored = classes.filter(({ facts }) => !facts.outcomes.every(isUnknown));
   const rows = mergeRows(explored.map((row) => ({ ...row, facts: row.facts.outcomes })));
   const causes = classes.flatMap(({ facts }) => facts.approximate);
   return {
@@ -34,7 +32,8 @@ type Side = ReturnType<typeof sideOf>;
 
 /** Returns the packets that two rows share, or null. By default the sender's address may differ between the sides. */
 function sharedBox(old: Row<unknown>, { protocol, box }: Row<unknown>, scope: Scope): Box | null {
-  const isFree = (variable: number): boolean => variable === SOURCE && scope.sources === null;
+  const isFree = (variable: number): boolean =>
+    variable === SOURCE && scope.sources === null && scope.hosts === null;
   if (protocol !== old.protocol || !box.every((set, i) => isFree(i) || overlaps(set, old.box[i])))
     return null;
   return box.map((set, i) => (isFree(i) ? set : intersect(set, old.box[i])));
@@ -120,7 +119,10 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
   const { verdict, doubts } = judge(changes.length > 0, [
     ...doubtsOf(sides[0], sides[1], scope),
     ...doubtsOf(sides[1], sides[0], scope),
-    ...missed[0].filter((doubt) => isShared(doubt, missed[1])),
+    ...(scope.hosts === null
+      ? missed[0].filter((doubt) => isShared(doubt, missed[1]))
+      : coverageDoubts(scope.hosts, options)),
+    ...ipv6ChangeDoubts([before, after], scope, options),
   ]);
   return {
     version: 1,
@@ -132,9 +134,10 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
       ...(causes.length === 0 || verdict === "true"
         ? []
         : [`Some outcomes are approximate (${causes.join(", ")}), so a change may be missing.`]),
-      ...new Set([before, after].flatMap(coverageNotes)),
+      ...new Set([before, after].flatMap((lab) => coverageNotes(lab, options.from))),
       ...(isComplete ? [] : [INCOMPLETE_NOTE]),
     ],
+    ...coverageOf(scope, options),
     changes: mergeRows(changes).map((row) => ({ ...rangeKeys(row), ...row.facts })),
   };
 }

@@ -7,7 +7,7 @@ import { UNEXPLORED } from "./explore.ts";
 import type { Cause, Facts } from "./listeners.ts";
 import { parseAddresses, twinsOf } from "./query.ts";
 import { DESTINATION, overlaps, rangesOf, single } from "./ranges.ts";
-import { mergeRows, type Row } from "./rows.ts";
+import { mergeServices, type Row } from "./rows.ts";
 import { namespacesOf } from "./sandbox.ts";
 import type { ReachOutcome, ReachQuery } from "./types.ts";
 import { ownAddresses } from "./watch/routes.ts";
@@ -41,7 +41,7 @@ export const causesOf = ({ approximate, causes = [] }: Facts): Cause[] => [
 
 /** Returns a doubt for each cause, which names its ports. */
 export function rowDoubts(rows: readonly Row<readonly Cause[]>[], prefix = ""): Doubt[] {
-  return mergeRows(rows.flatMap((row) => row.facts.map((facts) => ({ ...row, facts })))).map((row) => {
+  return mergeServices(rows.flatMap((row) => row.facts.map((facts) => ({ ...row, facts })))).map((row) => {
     const { name, kind, what, remedy } = row.facts;
     return { kind, what: `${prefix}${serviceText(row)} is approximate (${name}): ${what}`, remedy };
   });
@@ -113,15 +113,16 @@ export function missedTargets(
 /** Returns a doubt for each port that a machine of the lab forwards to one outside it. */
 export function forwardedAway(lab: Lab, rows: readonly Row<Facts>[]): Doubt[] {
   const found = rows.flatMap((row) =>
-    row.facts.outcomes.flatMap(({ verdict, at }) => {
+    row.facts.outcomes.flatMap(({ verdict, at, translated }) => {
       const machine = lab.machines.get(at);
       if (verdict !== "leaves" || machine === undefined || causesOf(row.facts).length > 0) return [];
-      return overlaps(row.box[DESTINATION], rangesOf(ownAddresses(machine.hostNs).map(single)))
+      return translated === true ||
+        overlaps(row.box[DESTINATION], rangesOf(ownAddresses(machine.hostNs).map(single)))
         ? [{ ...row, facts: at }]
         : [];
     }),
   );
-  return mergeRows(found).map((row) => ({
+  return mergeServices(found).map((row) => ({
     kind: "skipped",
     what: `${row.facts} forwards ${serviceText(row)} to a machine that is not in the lab`,
     remedy: "add that machine, or list the port in --only-open",

@@ -25,9 +25,14 @@ export class Dumps {
         this.namespaces.set(ns, own);
         this.gaps.set(ns, [
           ...missingSections(dump, own, isNode),
-          ...(lacksPeer(ns, own) ? ["namespace"] : []),
+          ...(skippedPeers(ns, own).length > 0 ? ["namespace"] : []),
         ]);
       }
+  }
+
+  /** Returns the names of the bridges that lead to a namespace which was not collected. */
+  partialBridges(ns: NetNs): string[] {
+    return skippedPeers(ns, this.namespaces.get(ns)!).flatMap(({ master }) => master ?? []);
   }
 
   /** Returns the missing sections that could change an outcome. `end` is the namespace in which the request ended. */
@@ -49,10 +54,14 @@ export class Dumps {
   }
 }
 
-/** Reports whether the import skipped a veth device, because the namespace of its peer was not collected. */
-function lacksPeer(ns: NetNs, { sections }: DumpNetns): boolean {
-  const links: LinkJson[] = [JSON.parse(sections.get("addr")!.text || "[]")].flat();
-  return links.some((link) => kindOf(link) === "veth" && isUp(link) && ns.device(link.ifname) === undefined);
+export const dumpedLinks = ({ sections }: DumpNetns): LinkJson[] =>
+  [JSON.parse(sections.get("addr")?.text || "[]")].flat().filter((link) => "ifname" in link);
+
+/** Returns the veth devices that the import skipped, because the namespaces of their peers were not collected. */
+function skippedPeers(ns: NetNs, netns: DumpNetns): LinkJson[] {
+  return dumpedLinks(netns).filter(
+    (link) => kindOf(link) === "veth" && isUp(link) && ns.device(link.ifname) === undefined,
+  );
 }
 
 function missingSections(dump: NodeDump, netns: DumpNetns, isNode: boolean): string[] {

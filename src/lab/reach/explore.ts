@@ -5,10 +5,21 @@ import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import type { Lab } from "../lab.ts";
+import { type Arrival, arrivalsOf } from "./host-scope.ts";
 import { PacketClass } from "./packet-class.ts";
 import { type Probed, Prober } from "./prober.ts";
 import { boxesOf, type Scope, senderOf } from "./query.ts";
-import { halves, PORT, type Ranges, rangesOf, remainder, single, sizeOf } from "./ranges.ts";
+import {
+  type Box,
+  DESTINATION,
+  halves,
+  PORT,
+  type Ranges,
+  rangesOf,
+  remainder,
+  single,
+  sizeOf,
+} from "./ranges.ts";
 import type { Row } from "./rows.ts";
 import { inSandbox, namespacesOf } from "./sandbox.ts";
 import type { ReachOptions, ReachRule } from "./types.ts";
@@ -39,6 +50,9 @@ function usedPorts(lab: Lab): Ranges {
   return rangesOf([...ports].map(single));
 }
 
+const asDialled = (box: Box, { dialled }: Arrival): Box =>
+  dialled === undefined ? box : box.with(DESTINATION, dialled);
+
 /** Leaves the lab as it was. */
 export function explore(
   lab: Lab,
@@ -47,11 +61,14 @@ export function explore(
 ): Exploration {
   const sender = senderOf(lab, from);
   return inSandbox(lab, () => {
-    const boxes = boxesOf(scope, sender);
+    const arrivals: Arrival[] =
+      scope.hosts === null ? boxesOf(scope, sender).map((box) => ({ box })) : arrivalsOf(scope.hosts, lab);
     const watcher = new Watcher(shadowed);
     const prober = new Prober(lab, sender, watcher);
     const used = usedPorts(lab);
-    const pending = scope.protocols.flatMap((protocol) => boxes.map((box) => ({ protocol, box }))).reverse();
+    const pending = scope.protocols
+      .flatMap((protocol) => arrivals.map((arrival) => ({ protocol, ...arrival })))
+      .reverse();
     const classes: Row<Probed>[] = [];
     while (pending.length > 0 && classes.length < MAX_CLASSES) {
       if (
@@ -59,19 +76,24 @@ export function explore(
         onProgress?.(classes.length) === false
       )
         break;
-      const { protocol, box } = pending.pop()!;
+      const next = pending.pop()!;
+      const { protocol, box, entrances } = next;
       const packets = new PacketClass(box, used);
-      const facts = prober.probe(protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP, packets);
-      classes.push({ protocol, box: packets.finish(), facts });
+      const facts = prober.probe(protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP, packets, entrances);
+      classes.push({ protocol, box: asDialled(packets.finish(), next), facts });
       watcher.end();
       const isCrowded = packets.failures > CROWDED && sizeOf(packets.box[PORT]) === 1;
       for (const rest of remainder(box, packets.box))
         for (const part of isCrowded && rest[PORT] !== packets.box[PORT] ? halves(rest) : [rest])
-          pending.push({ protocol, box: part });
+          pending.push({ ...next, box: part });
     }
     const isComplete = pending.length === 0;
     for (const row of pending)
-      classes.push({ ...row, facts: { outcomes: [], approximate: [UNEXPLORED], bypassed: null } });
+      classes.push({
+        protocol: row.protocol,
+        box: asDialled(row.box, row),
+        facts: { outcomes: [], approximate: [UNEXPLORED], bypassed: null },
+      });
     const unreached = watcher.rules?.filter(
       ({ isReached, couldMatch }) => isComplete && couldMatch && !isReached,
     );

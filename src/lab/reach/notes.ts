@@ -3,9 +3,10 @@
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { Lab } from "../lab.ts";
 import type { Exploration } from "./explore.ts";
+import { isFromOutside } from "./host-scope.ts";
 import type { Probed } from "./prober.ts";
 import { senderOf } from "./query.ts";
-import { mergeRows, type Row } from "./rows.ts";
+import { mergeServices, type Row } from "./rows.ts";
 import { endText, isOpen, reachesSocket, ruleName, serviceText, shortList } from "./wording.ts";
 
 type Describe = (row: Row<Probed>) => string | null;
@@ -47,7 +48,7 @@ const partlyAnswered =
     const hasDumps = lab.spec.machines.some(({ imported }) => imported !== undefined);
     const outcomes = facts.outcomes.filter(({ verdict }) => !hasDumps || verdict !== "leaves");
     const failing = outcomes.filter((outcome) => !isOpen(outcome));
-    if (failing.length === 0 || failing.length === outcomes.length) return null;
+    if (facts.isAmbiguous === true || failing.length === 0 || failing.length === outcomes.length) return null;
     const places = new Set(failing.map((outcome) => `${outcome.verdict} at ${endText(outcome)}`));
     return `is open for only some connections; others end as ${shortList([...places])}.`;
   };
@@ -72,7 +73,10 @@ const idleServiceNotes = (lab: Lab): string[] =>
     .map(({ name }) => `The service ${name} has no running task. Its ports may open when one starts.`);
 
 /** Returns the notes on what a result does not cover. */
-export const coverageNotes = (lab: Lab): string[] => [...idleServiceNotes(lab), ...ipv6Notes(lab)];
+export const coverageNotes = (lab: Lab, from: string): string[] => [
+  ...idleServiceNotes(lab),
+  ...(isFromOutside({ from }, [lab]) ? [] : ipv6Notes(lab)),
+];
 
 export const INCOMPLETE_NOTE =
   "The search stopped at its limit, and the rest is unexplored. Narrow it with --to, --source or --ports.";
@@ -83,8 +87,8 @@ export function notesOf(lab: Lab, from: string, { classes, isComplete }: Explora
       const found = classes
         .map((row) => ({ ...row, facts: describe(row) }))
         .filter(({ facts }) => facts !== null);
-      return mergeRows(found).map((row) => `${serviceText(row)} ${row.facts}`);
+      return mergeServices(found).map((row) => `${serviceText(row)} ${row.facts}`);
     },
   );
-  return [...new Set(dangers), ...coverageNotes(lab), ...(isComplete ? [] : [INCOMPLETE_NOTE])];
+  return [...new Set(dangers), ...coverageNotes(lab, from), ...(isComplete ? [] : [INCOMPLETE_NOTE])];
 }

@@ -1,15 +1,21 @@
 /** Builds the packets of a probe: a TCP handshake, or two small datagrams. */
 
+import { ethTypeTrans } from "../../engine/core/dev.ts";
 import { DROP } from "../../engine/core/drop-reason.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
+import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { Skb } from "../../engine/core/skb.ts";
+import { vlanPushInside } from "../../engine/core/vlan.ts";
 import { ipBuildHeader, ipLocalOut } from "../../engine/ipv4/ip-output.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { inetAddrType, ipRouteOutputKey, skbSetRoute } from "../../engine/ipv4/route/route.ts";
 import type { Sock } from "../../engine/ipv4/sock.ts";
+import { ETH_HLEN, ETH_P_IP, setEthDst, setEthSrc, setEthType } from "../../engine/wire/ethernet.ts";
 import { IP_HLEN, IPPROTO_TCP, ipProtocol, ipTotLen, l4ChecksumSet } from "../../engine/wire/ipv4.ts";
 import { TCP_ACK, TCP_HLEN, TCP_SYN, writeTcp } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN, writeUdp } from "../../engine/wire/udp.ts";
+import type { Inlet } from "../import/entrances.ts";
+import { OUTSIDE_MAC } from "../import/outside.ts";
 
 /** The option for an MSS of 1460 bytes. Some firewalls drop a SYN without one. */
 const MSS_OPTION = 0x020405b4;
@@ -35,17 +41,15 @@ export const isBareProbe = ({ view, data }: Skb): boolean =>
   ipProtocol(view, data) === IPPROTO_TCP ||
   ipTotLen(view, data) === IP_HLEN + transportBytes(ipProtocol(view, data));
 
-/** Fills an empty packet, and sends it as `sock` would. `header` has the source, destination, source port and port. */
-export function sendProbe(
+/** Fills an empty packet. `header` has the source, destination, source port and port. */
+export function buildProbe(
   skb: Skb,
-  sock: Sock,
   protocol: number,
   header: readonly number[],
   step: Step,
+  ttl: number,
 ): void {
   const [saddr, daddr, sport, dport] = header.map((value) => value | 0);
-  const { ns } = sock;
-  const net = ipv4Of(ns);
   const length = transportBytes(protocol);
   const off = skb.put(length);
   const { view } = skb;
@@ -53,8 +57,30 @@ export function sendProbe(
   if (protocol !== IPPROTO_TCP) writeUdp(view, off, sport, dport, length);
   else writeTcp(view, off, sport, dport, seq, ack, length, flags, WINDOW);
   view.setInt32(off + length - EXTRA_BYTES, protocol === IPPROTO_TCP ? option : 0);
-  ipBuildHeader(skb, saddr, daddr, protocol, 0, net.defaultTtl, true, 0);
+  ipBuildHeader(skb, saddr, daddr, protocol, 0, ttl, true, 0);
   l4ChecksumSet(view, skb.data);
+}
+
+/** Hands a probe to a host as a frame for its device `dev`, whatever the destination address is. */
+export function receiveProbe(skb: Skb, dev: NetDevice, { port, vlans }: Inlet): void {
+  const off = skb.push(ETH_HLEN);
+  setEthDst(skb.view, off, dev.addrHi, dev.addrLo);
+  setEthSrc(skb.view, off, OUTSIDE_MAC.hi, OUTSIDE_MAC.lo);
+  setEthType(skb.view, off, ETH_P_IP);
+  for (const { protocol, id } of vlans.toReversed()) {
+    skb.vlanProto = protocol;
+    skb.vlanTci = id;
+    vlanPushInside(skb);
+  }
+  ethTypeTrans(skb, port);
+  port.ns.kernel.netifRx(skb);
+}
+
+/** Sends a probe as `sock` would. */
+export function sendProbe(skb: Skb, sock: Sock, protocol: number, header: readonly number[]): void {
+  const [saddr, daddr, sport, dport] = header.map((value) => value | 0);
+  const { ns } = sock;
+  const net = ipv4Of(ns);
   skb.sk = sock;
   const source = inetAddrType(ns, saddr) === RTN_LOCAL ? saddr : 0;
   const flow = net.fl4.initOutput(daddr, source, sock.boundDev?.ifindex ?? 0, skb.mark, 0);

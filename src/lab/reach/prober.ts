@@ -2,12 +2,20 @@
 
 import { DROP, type DropReason, dropReasonName } from "../../engine/core/drop-reason.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
-import { type Hook, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
+import {
+  type Hook,
+  type HookFn,
+  NF_ACCEPT,
+  NF_DROP,
+  NF_INET_POST_ROUTING,
+  NF_INET_PRE_ROUTING,
+} from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { PACKET_HOST, PACKET_LOOPBACK, type Skb } from "../../engine/core/skb.ts";
 import type { PacketTrace } from "../../engine/core/trace.ts";
 import { nicOf } from "../../engine/drivers/nic.ts";
+import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { type Neighbour, neighDestroy, neighLookup } from "../../engine/ipv4/neighbour.ts";
 import type { Sock } from "../../engine/ipv4/sock.ts";
@@ -15,10 +23,13 @@ import { UdpSock } from "../../engine/ipv4/udp-sock.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import { eventOf, eventsOf, kindOf } from "../../engine/trace/events.ts";
 import { IPPROTO_ICMP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import type { Entrance, Inlet } from "../import/entrances.ts";
+import { OUTSIDE } from "../import/outside.ts";
 import type { Lab } from "../lab.ts";
 import { Dumps } from "./dumps.ts";
+import type { Cause } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
-import { isBareProbe, type Step, sendProbe } from "./probe-packet.ts";
+import { buildProbe, isBareProbe, receiveProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT } from "./ranges.ts";
 import { namespacesOf, settle } from "./sandbox.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
@@ -34,6 +45,10 @@ import { reachesSocket } from "./wording.ts";
 const STRAY: readonly DropReason[] = [DROP.OTHERHOST, DROP.BRIDGE_NO_EGRESS, DROP.BRIDGE_NO_PORT];
 
 const MISSING_NODE = "missing node";
+const LAST_PRIORITY = 2 ** 31;
+
+const headerOf = (skb: Skb): number[] =>
+  [SOURCE, DESTINATION, SOURCE_PORT, PORT].map((field) => fieldOf(skb, field));
 
 /** A copy of the packet that reached TCP or UDP. */
 interface Delivery {
@@ -62,6 +77,9 @@ class Flight {
   hop: { readonly dev: NetDevice; readonly address: number } | null = null;
   /** Whether it reached the sender with a destination that the sender only pretends to have. */
   isAtSender = false;
+  /** From `outside`: the header with which a host sent it, and whether it then arrived at a machine without a dump. */
+  sent: readonly number[] = [];
+  hasLeft = false;
 
   constructor(ns: NetNs) {
     this.ns = ns;
@@ -74,13 +92,17 @@ export interface Probed {
   /** The causes in `approximate` that do not change whether the request can reach a socket. */
   readonly harmless?: readonly string[];
   readonly branches?: Branches;
+  /** The opaque objects that the probe ended at. */
+  readonly causes?: readonly Cause[];
+  /** Several hosts have the destination, so the outcomes are not alternatives. */
+  readonly isAmbiguous?: boolean;
   /** The INPUT rule that denies the port, if the request reached a container in spite of it. */
   readonly bypassed: ReachRule | null;
 }
 
 /** Returns the NICs through which a device sends. */
 function nicsBelow(dev: NetDevice): NetDevice[] {
-  if (nicOf(dev) !== null) return [dev];
+  if (nicOf(dev) !== null || opaqueOf(dev) !== null) return [dev];
   if (dev.ops.kind === "bridge")
     return dev.ns.devices().flatMap((port) => (port.master === dev ? nicsBelow(port) : []));
   return dev.link !== null && ["vlan", "macvlan"].includes(dev.ops.kind) ? nicsBelow(dev.link) : [];
@@ -104,6 +126,9 @@ export class Prober {
   private readonly starting: ReadonlySet<NetNs>;
   private readonly client: Sock;
   private flight: Flight;
+  /** Where the current probe from `outside` arrives. */
+  private arrival: { readonly dev: NetDevice; readonly inlet: Inlet } | null = null;
+  private readonly causes = new Map<string, Cause>();
 
   constructor(lab: Lab, sender: NetNs, watcher: Watcher) {
     const namespaces = namespacesOf(lab);
@@ -112,11 +137,13 @@ export class Prober {
     this.sender = sender;
     this.watcher = watcher;
     this.dumps = new Dumps(lab);
-    this.owned = new Set(namespaces.flatMap(ownAddresses));
+    const isOutside = lab.clients !== null && sender.kernel.name === OUTSIDE;
+    this.owned = new Set(namespaces.filter((ns) => !isOutside || ns !== sender).flatMap(ownAddresses));
     this.clusterNodes = new Set(lab.orchestrators.nodes().map(({ name }) => name));
     this.starting = new Set(
       [...lab.machines.values()]
-        .flatMap(({ processes }) => processes)
+        // The dumps list the sockets of the stand-ins, which start with the lab.
+        .flatMap(({ processes }) => (lab.clients !== null && lab.sim.now === 0 ? [] : processes))
         .filter(
           ({ startedNs, isDispatched, workNs }) => startedNs === lab.sim.now && (isDispatched || workNs > 0),
         )
@@ -133,6 +160,7 @@ export class Prober {
         new NamespaceWatch(watcher, ns, neighbours, (skb, hook) => this.seen(ns, skb, hook)),
       );
     }
+    if (isOutside) for (const ns of namespaces) this.watchExits(ns);
     lab.pool.lossWatchers.push({ lost: (skb) => this.lost(skb) });
     // Frames that were on a link can complete an ARP exchange or a handshake.
     settle(lab);
@@ -140,9 +168,32 @@ export class Prober {
       for (const neighbour of ipv4Of(ns).neighbours.entries()) if (neighbour.isIncomplete) forget(neighbour);
   }
 
-  /** Probes a class once for each combination of choices. The class shrinks to the packets with these outcomes. */
-  probe(protocol: number, packets: PacketClass): Probed {
+  /** Probes a class, from the sender or at each of `entrances`. The class shrinks to the packets with these outcomes. */
+  probe(protocol: number, packets: PacketClass, entrances?: readonly Entrance[]): Probed {
+    if (entrances === undefined) return this.probeChoices(protocol, packets);
+    if (entrances.length === 0) {
+      const outcome = {
+        verdict: "dropped",
+        at: OUTSIDE,
+        port: null,
+        reason: dropReasonName(DROP.IP_NOROUTE),
+        rules: [],
+      } as const;
+      return { outcomes: [outcome], approximate: [], bypassed: null };
+    }
+    const results = entrances.flatMap(({ dev, inlets }) =>
+      inlets.map((inlet) => {
+        this.arrival = { dev, inlet };
+        return this.probeChoices(protocol, packets);
+      }),
+    );
+    return results.length === 1 ? results[0] : combined(results);
+  }
+
+  /** Probes a class once for each combination of choices. */
+  private probeChoices(protocol: number, packets: PacketClass): Probed {
     const { watcher } = this;
+    this.causes.clear();
     const variants: Variant[] = [];
     let bypassed: ReachRule | null = null;
     let attempts = 0;
@@ -169,7 +220,11 @@ export class Prober {
     if (outcomes.some(reachesSocket)) watcher.approximations.delete(MISSING_NODE);
     const byText = new Map(outcomes.map((outcome) => [JSON.stringify(outcome), outcome]));
     const keyOf = ([text, { verdict, at }]: [string, ReachOutcome]): string => `${verdict} ${at} ${text}`;
-    const unexplored = [...watcher.approximations, ...(byText.size > 1 ? watcher.hashes : [])];
+    const unexplored = [
+      ...watcher.approximations,
+      ...[...this.causes.values()].map(({ name }) => name),
+      ...(byText.size > 1 ? watcher.hashes : []),
+    ];
     return {
       outcomes: [...byText].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)).map(([, outcome]) => outcome),
       approximate: [...new Set([...unexplored, ...causes])].sort(),
@@ -179,6 +234,7 @@ export class Prober {
         causes.filter((cause) => !unexplored.includes(cause)),
       ),
       bypassed,
+      ...(this.causes.size > 0 && { causes: [...this.causes.values()] }),
     };
   }
 
@@ -196,6 +252,8 @@ export class Prober {
     const rules = acceptingRules(trace.records);
     const outcome = { at: placeOf(ns), port: null, reason: null, rules };
     const { approximations } = this.watcher;
+    const unknown = this.unknownEnd(request);
+    if (unknown !== null) return [[unknown, { verdict: "unknown", ...outcome, at: placeOf(unknown) }]];
     if (closed !== undefined) {
       if (this.starting.has(ns)) approximations.add("starting");
       return [[ns, { verdict: "closed", ...outcome }]];
@@ -204,12 +262,53 @@ export class Prober {
     if (exit !== null) {
       const isTunnelled = eventsOf(trace.records, "tunnel").at(-1)?.isEncap === true;
       if (isTunnelled && this.dumps.namespaces.has(exit.ns)) approximations.add(MISSING_NODE);
-      return [[exit.ns, { verdict: "leaves", ...outcome, at: placeOf(exit.ns), interface: exit.name }]];
+      const isTranslated =
+        this.arrival !== null &&
+        !isTunnelled &&
+        request.sent[DESTINATION] !== this.watcher.packets.point[DESTINATION];
+      return [
+        [
+          exit.ns,
+          {
+            verdict: "leaves",
+            ...outcome,
+            at: placeOf(exit.ns),
+            interface: exit.name,
+            ...(isTranslated && { translated: true }),
+          },
+        ],
+      ];
     }
     const verdict = this.watcher.attempt.rejected.has(trace) ? "rejected" : "dropped";
     return [
       [ns, { verdict, ...outcome, reason: dropReasonName(drop.reason), rules: [...rules, ...blamed(drop)] }],
     ];
+  }
+
+  /** Returns the namespace in which a packet met something that is not modelled, or null. Records the cause. */
+  private unknownEnd({ drops, ns }: Flight): NetNs | null {
+    const drop = drops.find(({ trace }) => trace.opaque !== null && trace.opaque.leaves !== true);
+    if (drop !== undefined) {
+      const { name, what } = drop.trace.opaque!;
+      this.causes.set(what, {
+        name,
+        kind: "not-modelled",
+        what: `${what} is not modelled`,
+        remedy: "scan these ports on the real host",
+      });
+      return drop.ns;
+    }
+    if (
+      this.arrival === null ||
+      ns !== this.sender ||
+      this.watcher.attempt.isReply ||
+      !drops.every(({ reason }) => STRAY.includes(reason))
+    )
+      return null;
+    const { dev, inlet } = this.arrival;
+    const what = `a frame from ${inlet.port.name} does not arrive at ${dev.name}`;
+    this.causes.set(what, { name: "not delivered", kind: "skipped", what, remedy: "scan the real host" });
+    return dev.ns;
   }
 
   private reply(protocol: number, { ns, trace, sock, header, mark }: Delivery): ReachOutcome[] {
@@ -226,7 +325,10 @@ export class Prober {
         (delivery) => delivery.ns === this.sender && delivery.header.join() === expected,
       ) ||
       flight.isAtSender ||
-      (exit !== null && this.isForeign() && this.facesSender(exit));
+      (this.arrival === null
+        ? exit !== null && this.isForeign() && this.facesSender(exit)
+        : flight.sent.join() === expected &&
+          (flight.hasLeft || (exit !== null && (this.facesSender(exit) || exit === this.arrival.dev))));
     const outcome = { at: placeOf(ns), port: header[PORT] };
     // A firewall may accept the SYN and drop the rest.
     const needsAck = isBack && protocol === IPPROTO_TCP;
@@ -236,6 +338,7 @@ export class Prober {
       : isBack;
     const open: ReachOutcome = { verdict: "open", ...outcome, reason: null, rules };
     if (isComplete) return [open];
+    if (this.unknownEnd(last) !== null) return [{ ...open, verdict: "unknown" }];
     const drop = last.deliveries.length > 0 ? null : this.dropOf(last);
     const unanswered: ReachOutcome = {
       verdict: "unanswered",
@@ -254,10 +357,13 @@ export class Prober {
     this.flight = flight;
     attempt.isReply = step === "reply";
     flight.trace = attempt.origin = skb.trace;
-    this.watches.get(sock.ns)!.enter();
+    const arrival = step === "reply" ? null : this.arrival;
+    this.watches.get(arrival?.dev.ns ?? sock.ns)!.enter();
     skb.mark = mark;
     const transmit = (): void => {
-      sendProbe(skb, sock, protocol, header, step);
+      buildProbe(skb, protocol, header, step, ipv4Of(sock.ns).defaultTtl);
+      if (arrival === null) sendProbe(skb, sock, protocol, header);
+      else receiveProbe(skb, arrival.dev, arrival.inlet);
       settle(this.lab);
     };
     // Only one packet of an attempt reverses conditions, so that their choices do not multiply.
@@ -283,9 +389,11 @@ export class Prober {
   }
 
   /** Returns the interface by which a packet was sent to a next hop outside the lab, or null. */
-  private exitOf({ hop, deliveries }: Flight, { reason }: Drop): NetDevice | null {
+  private exitOf({ hop, deliveries, hasLeft }: Flight, { reason, trace }: Drop): NetDevice | null {
+    if (hop !== null && deliveries.length === 0 && (hasLeft || trace.opaque?.leaves === true)) return hop.dev;
     const isUnclaimed = [DROP.NEIGH_FAILED, DROP.NOT_SPECIFIED, ...STRAY].includes(reason);
     if (hop === null || deliveries.length > 0 || !isUnclaimed || this.owned.has(hop.address)) return null;
+    if (hop.dev === this.arrival?.dev) return hop.dev;
     return nicsBelow(hop.dev).length > 0 ? hop.dev : null;
   }
 
@@ -311,6 +419,24 @@ export class Prober {
       flight.hop = { dev: skb.dst.dev, address: skb.nextHop };
     if (hook === NF_INET_PRE_ROUTING && ns === this.sender && watcher.attempt.isReply && this.isForeign())
       flight.isAtSender ||= watcher.packets.point.every((value, field) => fieldOf(skb, field ^ 1) === value);
+  }
+
+  /** Ends the packets that leave the dumped hosts: at the invented machines, and in a tunnel that is the entrance. */
+  private watchExits(ns: NetNs): void {
+    const isDumped = this.dumps.namespaces.has(ns.kernel.initNs);
+    const hook = isDumped ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING;
+    const fn: HookFn = (_, skb) => {
+      const { flight, arrival } = this;
+      if (!this.watcher.follows(skb)) return NF_ACCEPT;
+      if (isDumped) {
+        flight.sent = headerOf(skb);
+        flight.hasLeft = skb.dst?.dev === arrival!.inlet.port && nicOf(arrival!.inlet.port) === null;
+      } else
+        flight.hasLeft =
+          !this.owned.has(fieldOf(skb, DESTINATION) | 0) || ipv4Of(ns).confAll.forwarding === 0;
+      return flight.hasLeft ? NF_DROP : NF_ACCEPT;
+    };
+    ns.hooks.register({ name: "reach", hook, priority: LAST_PRIORITY, fn });
   }
 
   private lost(skb: Skb): void {
@@ -348,10 +474,36 @@ export class Prober {
       return;
     }
     if (!this.watcher.attempt.isReply) splitByListeners(this.watcher, ns, skb);
-    const header = [SOURCE, DESTINATION, SOURCE_PORT, PORT].map((field) => fieldOf(skb, field));
+    const header = headerOf(skb);
     this.flight.deliveries.push({ ns, trace: skb.trace!, sock, header, mark: skb.mark });
     skb.consume();
   }
+}
+
+/** Joins the results of one class at several entrances. */
+function combined(results: readonly Probed[]): Probed {
+  const distinct = <T>(of: (result: Probed) => readonly T[] | undefined): T[] => [
+    ...new Map(
+      results.flatMap((result) => of(result) ?? []).map((item) => [JSON.stringify(item), item]),
+    ).values(),
+  ];
+  const approximate = distinct((result) => result.approximate).sort();
+  const inAll = (of: (result: Probed) => readonly string[] | undefined): string[] =>
+    approximate.filter((cause) =>
+      results.every((result) => !result.approximate.includes(cause) || of(result)?.includes(cause)),
+    );
+  return {
+    outcomes: distinct(({ outcomes }) => outcomes),
+    approximate,
+    harmless: inAll(({ harmless }) => harmless),
+    branches: {
+      key: results.map(({ branches }) => branches?.key).join(),
+      causes: inAll(({ branches }) => branches?.causes),
+    },
+    causes: distinct(({ causes }) => causes),
+    bypassed: results.find(({ bypassed }) => bypassed !== null)?.bypassed ?? null,
+    isAmbiguous: true,
+  };
 }
 
 function blamed({ trace, reason }: Drop): ReachRule[] {

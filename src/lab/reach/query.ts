@@ -7,6 +7,7 @@ import { parseCidr, parseIp4 } from "../../engine/wire/address.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { Lab } from "../lab.ts";
+import { EPHEMERAL, type HostScope, hostScopeOf, isFromOutside } from "./host-scope.ts";
 import {
   type Box,
   intersect,
@@ -35,6 +36,8 @@ export interface Scope {
   readonly destinations: Ranges;
   readonly sourcePorts: Ranges;
   readonly ports: Ranges;
+  /** Set for a query from `outside`, whose default sources and destinations it replaces. */
+  readonly hosts: HostScope | null;
 }
 
 function fail(message: string): never {
@@ -175,19 +178,27 @@ function otherAddresses(lab: Lab, from: string): Ranges {
 
 /** The default destinations are those of all `labs`, so that two labs are compared on the same packets. */
 export function scopeOf(query: ReachQuery, labs: readonly Lab[]): Scope {
-  const { from, to, ports = "any", protocol, source, sourcePorts = "32768-60999" } = query;
+  const { from, to, ports = "any", protocol, source, sourcePorts } = query;
+  const isOutside = isFromOutside(query, labs);
+  if (!isOutside && (query.entrance ?? query.publicAddress) !== undefined)
+    fail("--entrance and --public-address need dumps, and the sender `outside`");
   const others = union(labs.map((lab) => otherAddresses(lab, from)));
   if (protocol !== undefined && !PROTOCOLS.includes(protocol))
     fail(`--protocol: expected tcp or udp, found \`${protocol}\``);
-  if (to === undefined && others.length === 0)
+  if (to === undefined && others.length === 0 && !isOutside)
     fail(`the lab has no address besides those of ${from}: use --to`);
-  return {
+  const scope = {
     protocols: protocol === undefined ? PROTOCOLS : [protocol],
     sources: source === undefined ? null : parseAddresses(source, "--source", labs),
     destinations: to === undefined ? others : parseAddresses(to, "--to", labs, from),
-    sourcePorts: parsePorts(sourcePorts, "--source-ports"),
+    sourcePorts:
+      sourcePorts === undefined && !isOutside
+        ? EPHEMERAL
+        : parsePorts(sourcePorts ?? "any", "--source-ports"),
     ports: parsePorts(ports, "--ports"),
   };
+  const given = { ...scope, to: to === undefined ? null : scope.destinations };
+  return { ...scope, hosts: isOutside ? hostScopeOf(query, labs, given) : null };
 }
 
 /** Returns the packets of a scope. By default, each destination has the source that its route selects. */

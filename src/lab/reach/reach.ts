@@ -3,7 +3,9 @@
 import type { Lab } from "../lab.ts";
 import { judge } from "../verdict.ts";
 import { assertionsOf } from "./assertions.ts";
+import { coverageOf } from "./coverage.ts";
 import { explore } from "./explore.ts";
+import { ipv6Rows } from "./ipv6.ts";
 import { markListeners, withoutDetails } from "./listeners.ts";
 import { notesOf } from "./notes.ts";
 import { scopeOf } from "./query.ts";
@@ -27,7 +29,11 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
     verdict,
     doubts,
     notes: [...notesOf(lab, options.from, exploration), ...warnings],
-    rows: mergeRows(rows.map(withoutDetails)).map((row) => ({ ...rangeKeys(row), ...row.facts })),
+    rows: [
+      ...mergeRows(rows.map(withoutDetails)).map((row) => ({ ...rangeKeys(row), ...row.facts })),
+      ...ipv6Rows(lab, scope, options),
+    ],
+    ...coverageOf(scope, options),
     ...(options.shadowed === true ? { shadowed: exploration.shadowed } : {}),
     ...(check === null ? {} : { assertions: { failed, undecided: doubts.map(({ what }) => what) } }),
   };

@@ -46,6 +46,10 @@ export function mergeRows<Facts>(rows: readonly Row<Facts>[]): Row<Facts>[] {
   return merged.map(({ row }) => row).sort(order);
 }
 
+/** Merges rows for a message that names only their destinations and ports. */
+export const mergeServices = <Facts>(rows: readonly Row<Facts>[]): Row<Facts>[] =>
+  mergeRows(rows.map((row) => ({ ...row, box: row.box.with(SOURCE, []).with(SOURCE_PORT, []) })));
+
 export const rangeKeys = ({ protocol, box }: Row<unknown>): ReachRanges => ({
   protocol,
   sources: addressTexts(box[SOURCE]),

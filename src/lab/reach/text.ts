@@ -6,11 +6,21 @@ import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { withoutControls } from "../import/dump.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, formatDoubts } from "../verdict.ts";
+import { conditionText } from "./coverage.ts";
+import { answerLines, boxOf, bySocket, coverageLines } from "./host-text.ts";
 import { parseAddresses, parsePorts, uplinkAddresses } from "./query.ts";
 import { addressTexts, intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "./ranges.ts";
 import { namespacesOf } from "./sandbox.ts";
 import { placeOf } from "./traced-rules.ts";
-import type { ReachChange, ReachDiff, ReachOutcome, ReachRanges, ReachResult, ReachRow } from "./types.ts";
+import type {
+  ReachChange,
+  ReachCoverage,
+  ReachDiff,
+  ReachOutcome,
+  ReachRanges,
+  ReachResult,
+  ReachRow,
+} from "./types.ts";
 import { ownAddresses } from "./watch/routes.ts";
 import { endText, isOpen, RATE_LIMITS, ruleName, shortList } from "./wording.ts";
 
@@ -38,11 +48,12 @@ const isBlocked = ({ verdict }: ReachOutcome): boolean => ["closed", "dropped", 
 /** Reports whether a row is listed without `--all`. */
 const isNotable = ({ outcomes }: ReachRow): boolean => !outcomes.every(isBlocked) || outcomes.length === 0;
 
-/** Groups the destinations that have the same listed rows. */
+/** Groups the IPv4 destinations that have the same listed rows. */
 export function groupsOf<Row extends ReachRanges>(
-  rows: readonly Row[],
+  all: readonly Row[],
   isListed: (row: Row) => boolean,
 ): Group<Row>[] {
+  const rows = all.filter(({ family }) => family === undefined);
   const sets = new Map(rows.map((row) => [row, addressesIn(row.destinations)]));
   let cells = [union([...sets.values()])];
   const listed = new Map(rows.filter(isListed).map((row) => [row.destinations.join(), sets.get(row)!]));
@@ -65,7 +76,9 @@ function destinationText(destinations: Ranges, labs: readonly Lab[]): string {
   let unnamed = destinations;
   for (const lab of labs)
     for (const ns of namespacesOf(lab)) {
-      const own = union(ns.id === 0 ? uplinkAddresses(lab, ns) : ownAddresses(ns).map(single));
+      const own = union(
+        ns.id === 0 && lab.clients === null ? uplinkAddresses(lab, ns) : ownAddresses(ns).map(single),
+      );
       if (overlaps(own, destinations)) names.add(placeOf(ns));
       unnamed = subtract(unnamed, own);
     }
@@ -91,12 +104,15 @@ function listCells(items: readonly string[], prefix = ""): string[] {
   return cells;
 }
 
+const serviceCells = ({ ports, protocol }: ReachRanges): string[] =>
+  listCells(ports.with(-1, `${ports.at(-1)}/${protocol}`));
+
 /** Returns the first column of a row: its ports, and the ranges in which it differs from other rows. */
 function portCells(row: ReachRanges, group: Group<ReachRanges>): string[] {
   const varies = (key: "sources" | "sourcePorts"): boolean =>
     group.rows.some((other) => `${other[key]}` !== `${row[key]}`);
   return [
-    ...listCells(row.ports.with(-1, `${row.ports.at(-1)}/${row.protocol}`)),
+    ...serviceCells(row),
     ...(varies("sources") ? listCells(row.sources, " from ") : []),
     ...(varies("sourcePorts") ? listCells(row.sourcePorts, " from port ") : []),
   ];
@@ -109,6 +125,7 @@ function table(lines: readonly (readonly string[])[]): string[] {
   );
   const indent = " ".repeat(widths[0] + 2);
   return lines.map((cells) => {
+    if (cells.length === 1) return wrap(cells[0], "    ");
     const alternative = cells[0] === "or" ? cells.with(0, "or".padStart(widths[0] + 1)) : cells;
     const padded = alternative.map((cell, i) => cell.padEnd(widths[i] + 2));
     const line = padded.join("").trimEnd();
@@ -127,6 +144,28 @@ function beside(
   const count = Math.max(first.length, others.length);
   return Array.from({ length: count }, (_, i) => [first[i] ?? filler, ...(others[i] ?? [])]);
 }
+
+/** Returns the lines of a row. From `outside`, a line of its own names the condition. */
+function rowLines(
+  row: ReachRanges,
+  group: Group<ReachRanges>,
+  others: readonly (readonly string[])[],
+  filler: string,
+  coverage?: ReachCoverage,
+): string[][] {
+  if (coverage === undefined) return beside(portCells(row, group), others, filler);
+  const condition = conditionText(boxOf(row), coverage);
+  return [...beside(serviceCells(row), others, filler), ...(condition === "" ? [] : [[`  ${condition}`]])];
+}
+
+const title = (
+  { from, coverage }: ReachResult | ReachDiff,
+  group: Group<ReachRanges>,
+  labs: readonly Lab[],
+): string =>
+  coverage === undefined
+    ? heading(from, group, labs)
+    : wrap(`To ${destinationText(group.destinations, labs)}`);
 
 /** Returns what decides an outcome: a rule, a drop reason or an interface. */
 export function decisionText({ verdict, at, reason, rules, interface: exit }: ReachOutcome): string {
@@ -149,10 +188,10 @@ export function approximationText(causes: readonly string[]): string {
 }
 
 export function summary(rows: readonly ReachRow[], all: boolean): string {
-  const counts = [0, 0, 0, 0, 0, 0];
+  const counts = [0, 0, 0, 0, 0, 0, 0];
   const tests: ((row: ReachRow) => boolean)[] = [
     ({ outcomes }) => outcomes.some(isOpen),
-    ...["unanswered", "leaves", "closed"].map(
+    ...["unanswered", "unknown", "leaves", "closed"].map(
       (wanted) => (row: ReachRow) => row.outcomes.some(({ verdict }) => verdict === wanted),
     ),
     ({ outcomes }) => outcomes.length === 0,
@@ -165,22 +204,33 @@ export function summary(rows: readonly ReachRow[], all: boolean): string {
       const ports = intersect(rest, portsIn(own.filter(test)));
       counts[i] += sizeOf(ports);
       // A port can be closed at one destination, and blocked at another.
-      if (i === 3 && overlaps(ports, portsIn(own.filter((row) => !test(row))))) closed = "closed or blocked";
+      if (i === 4 && overlaps(ports, portsIn(own.filter((row) => !test(row))))) closed = "closed or blocked";
       rest = subtract(rest, ports);
     }
   }
-  const parts = ["open", "unanswered", "routed out of the lab", closed, "unexplored", "blocked"].flatMap(
-    (word, i) =>
-      i > 0 && counts[i] === 0
-        ? []
-        : `${i === 0 ? plural(counts[i], "port") : counts[i]} ${counts[i] === 1 ? "is" : "are"} ${word}`,
+  const parts = [
+    "open",
+    "unanswered",
+    "unknown",
+    "routed out of the lab",
+    closed,
+    "unexplored",
+    "blocked",
+  ].flatMap((word, i) =>
+    i > 0 && counts[i] === 0
+      ? []
+      : `${i === 0 ? plural(counts[i], "port") : counts[i]} ${counts[i] === 1 ? "is" : "are"} ${word}`,
   );
   const sentence =
     parts.length <= 2 ? parts.join(" and ") : `${parts.slice(0, -1).join(", ")}, and ${parts.at(-1)}`;
   return wrap(`${sentence}.${all || rows.every(isNotable) ? "" : " --all lists them."}`);
 }
 
-function groupLines(from: string, group: Group<ReachRow>, { all = false, labs = [] }: TextOptions): string[] {
+function groupLines(
+  result: ReachResult,
+  group: Group<ReachRow>,
+  { all = false, labs = [] }: TextOptions,
+): string[] {
   const listed = group.rows.filter((row) => all || isNotable(row));
   const lines = listed.flatMap((row) => {
     const mark = row.approximate.length > 0 ? "*" : "";
@@ -189,7 +239,13 @@ function groupLines(from: string, group: Group<ReachRow>, { all = false, labs = 
       endText(outcome),
       decisionText(outcome),
     ]);
-    return beside(portCells(row, group), outcomes.length > 0 ? outcomes : [["unexplored", "", ""]], "or");
+    return rowLines(
+      row,
+      group,
+      outcomes.length > 0 ? outcomes : [["unexplored", "", ""]],
+      "or",
+      result.coverage,
+    );
   });
   const causesOf = (rows: readonly ReachRow[]): string[] => [
     ...new Set(rows.flatMap((row) => row.approximate)),
@@ -201,7 +257,7 @@ function groupLines(from: string, group: Group<ReachRow>, { all = false, labs = 
   );
   const services = hidden.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   return [
-    heading(from, group, labs),
+    title(result, group, labs),
     ...(lines.length === 0 ? [] : table([["PORTS", "RESULT", "AT", "RULE"], ...lines])),
     ...(causes.length === 0 ? [] : [wrap(`* ${approximationText(causes)}`)]),
     summary(group.rows, all),
@@ -227,14 +283,21 @@ const noteLines = (notes: readonly string[]): string[] => notes.map((note) => wr
 
 /** Returns the text that `meshwire reach` prints. */
 export function reachText(result: ReachResult, options: TextOptions = {}): string {
-  const { from, rows, notes, shadowed, assertions } = result;
+  const { notes, shadowed, assertions, coverage } = result;
+  const rows = coverage === undefined || options.all === true ? result.rows : bySocket(result.rows);
+  const verdict = [
+    ...(assertions?.failed ?? []).map((line) => wrap(`Failed: ${line}.`)),
+    ...doubtLines(result.doubts),
+    ...(assertions !== undefined && result.ok ? ["The assertions hold."] : []),
+  ];
   const groups = groupsOf(rows, (row) => options.all === true || isNotable(row));
   const isInteresting = (group: Group<ReachRow>): number =>
     Number(group.rows.some((row) => row.outcomes.some(({ port }) => port !== null)));
   return joined([
+    coverage === undefined ? [] : [...verdict, ...answerLines(rows)],
     ...groups
       .sort((a, b) => isInteresting(b) - isInteresting(a))
-      .map((group) => groupLines(from, group, options)),
+      .map((group) => groupLines(result, group, options)),
     noteLines(notes),
     shadowed === undefined
       ? []
@@ -244,17 +307,11 @@ export function reachText(result: ReachResult, options: TextOptions = {}): strin
             : "Rules that these packets could match, but never reach:",
           ...shadowed.map((rule) => wrap(`  ${rule.at}: ${ruleName(rule)}: ${rule.spec}`, "    ")),
         ],
-    assertions === undefined
-      ? []
-      : [
-          ...assertions.failed.map((line) => wrap(`Failed: ${line}.`)),
-          ...doubtLines(result.doubts),
-          ...(result.ok ? ["The assertions hold."] : []),
-        ],
+    coverage === undefined ? verdict : coverageLines(coverage),
   ]);
 }
 
-function changeLines(change: ReachChange, group: Group<ReachChange>): string[][] {
+function changeLines(change: ReachChange, group: Group<ReachChange>, coverage?: ReachCoverage): string[][] {
   const side = (label: string, outcomes: readonly ReachOutcome[]): string[][] =>
     outcomes.map((outcome, i) => [
       `${i === 0 ? label : "    or"} ${outcome.verdict}`,
@@ -262,27 +319,27 @@ function changeLines(change: ReachChange, group: Group<ReachChange>): string[][]
       decisionText(outcome),
     ]);
   const lines = [...side("before", change.before), ...side("after ", change.after)];
-  return beside(
-    portCells(change, group),
+  return rowLines(
+    change,
+    group,
     lines.map((cells, i) => [i === 0 ? change.change : "", ...cells]),
     "",
+    coverage,
   );
 }
 
 /** Returns the text that `meshwire diff` prints. */
-export function diffText(
-  { from, changes, notes, ok, doubts }: ReachDiff,
-  { all = false, labs = [] }: TextOptions = {},
-): string {
+export function diffText(result: ReachDiff, { all = false, labs = [] }: TextOptions = {}): string {
+  const { from, changes, notes, ok, doubts, coverage } = result;
   const listed = changes.filter(({ before, after }) => all || ![...before, ...after].every(isBlocked));
   const hidden = changes.filter((change) => !listed.includes(change));
   const services = hidden.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   return joined([
     ...groupsOf(listed, () => true).map((group) => [
-      heading(from, group, labs),
+      title(result, group, labs),
       ...table([
         ["PORTS", "CHANGE", "RESULT", "AT", "RULE"],
-        ...group.rows.flatMap((row) => changeLines(row, group)),
+        ...group.rows.flatMap((row) => changeLines(row, group, coverage)),
       ]),
     ]),
     changes.length === 0
@@ -297,5 +354,6 @@ export function diffText(
         ],
     noteLines(notes),
     doubtLines(doubts),
+    coverage === undefined ? [] : coverageLines(coverage),
   ]);
 }

@@ -14,10 +14,16 @@ export interface ReachQuery {
   readonly ports?: string;
   /** Default: both. */
   readonly protocol?: ReachProtocol;
-  /** Default: the sender's own address. */
+  /** Default: the sender's own address; from `outside`, a remote client and a neighbour at each entrance. */
   readonly source?: string;
-  /** Default: `32768-60999`. */
+  /** Default: `32768-60999`; from `outside`, all. */
   readonly sourcePorts?: string;
+  /** Leaves out the IPv6 listeners of dumped hosts, which are otherwise `unknown`. */
+  readonly family?: "ipv4";
+  /** From `outside`: further devices on which clients arrive, such as `wg0`. */
+  readonly entrance?: string;
+  /** From `outside`: the addresses of 1:1 NAT, each as `PUBLIC` or `PUBLIC=PRIVATE`. */
+  readonly publicAddress?: string;
 }
 
 export interface ReachOptions extends ReachQuery {
@@ -44,7 +50,7 @@ export interface ReachRule {
   readonly spec: string;
 }
 
-export type ReachVerdict = "open" | "unanswered" | "closed" | "rejected" | "dropped" | "leaves";
+export type ReachVerdict = "open" | "unanswered" | "closed" | "rejected" | "dropped" | "leaves" | "unknown";
 
 export interface ReachOutcome {
   readonly verdict: ReachVerdict;
@@ -56,12 +62,16 @@ export interface ReachOutcome {
   readonly reason: string | null;
   /** The interface by which the request leaves the lab. */
   readonly interface?: string;
+  /** A request from `outside` leaves the lab with another destination. */
+  readonly translated?: true;
   /** The filter rules that accepted the request, and then the rule or policy that dropped it or its reply. */
   readonly rules: readonly ReachRule[];
 }
 
 /** A set of connections. Each range is `A` or `A-B`. */
 export interface ReachRanges {
+  /** Absent for IPv4. */
+  readonly family?: "ipv6";
   readonly protocol: ReachProtocol;
   readonly sources: readonly string[];
   readonly sourcePorts: readonly string[];
@@ -76,6 +86,16 @@ export interface ReachRow extends ReachRanges {
   readonly outcomes: readonly ReachOutcome[];
 }
 
+/** What a query from `outside` covers. */
+export interface ReachCoverage {
+  /** The default clients, or none if the query names sources. `link` is a neighbour's entrance, and null for a remote client. */
+  readonly clients: readonly { readonly address: string; readonly link: string | null }[];
+  readonly sources: readonly string[];
+  readonly sourcePorts: readonly string[];
+  /** What was not examined, as phrases. */
+  readonly omitted: readonly string[];
+}
+
 /** The verdict is that of the assertions, and true if there are none. */
 export interface ReachResult extends Judgement {
   readonly version: 1;
@@ -85,6 +105,7 @@ export interface ReachResult extends Judgement {
   /** Dangers, and what was not examined. */
   readonly notes: readonly string[];
   readonly rows: readonly ReachRow[];
+  readonly coverage?: ReachCoverage;
   readonly shadowed?: readonly ReachRule[];
   /** Present if there are assertions. `undecided` has the `what` of each doubt. */
   readonly assertions?: { readonly failed: readonly string[]; readonly undecided: readonly string[] };
@@ -105,4 +126,5 @@ export interface ReachDiff extends Judgement {
   readonly ok: boolean;
   readonly notes: readonly string[];
   readonly changes: readonly ReachChange[];
+  readonly coverage?: ReachCoverage;
 }

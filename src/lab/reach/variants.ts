@@ -52,7 +52,7 @@ export function weigh(variants: readonly Variant[]): Weighed {
     const opens = reachesSocket(outcome) && !isExposed;
     const getsFurther = reachesSocket(outcome)
       ? !outcomes.some((other) => isOpen(other) && isSameEnd(other, outcome))
-      : !isExposed && (outcome.verdict === "closed" || outcome.verdict === "leaves");
+      : !isExposed && ["closed", "leaves", "unknown"].includes(outcome.verdict);
     if (getsFurther) outcomes.push(outcome);
     for (const { cause, reads } of reversed) {
       // A client that locks itself out says nothing about the lab's client.

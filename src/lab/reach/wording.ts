@@ -24,5 +24,11 @@ export const reachesSocket = ({ port }: ReachOutcome): boolean => port !== null;
 
 export const isOpen = ({ verdict }: ReachOutcome): boolean => verdict === "open";
 
+export const isUnknown = ({ verdict }: ReachOutcome): boolean => verdict === "unknown";
+
+/** Only these keys count, so a renumbered rule is no change. */
+export const essenceOf = (outcomes: readonly ReachOutcome[]): string =>
+  [...new Set(outcomes.map(({ verdict, at, port }) => `${verdict} ${at} ${port}`))].sort().join();
+
 /** The causes of approximation that change nothing for a client that has been quiet. */
 export const RATE_LIMITS: readonly string[] = ["limit", "hashlimit", "recent"];

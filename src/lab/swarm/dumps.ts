@@ -42,5 +42,6 @@ else
   done
 fi`,
   nameNamespace,
+  portHolders: /^dockerd$/,
   isNode: ({ namespaces }) => namespaces.some(({ path }) => basename(path) === "ingress_sbox"),
 };

@@ -25,7 +25,7 @@ export function noteBypass(watcher: Watcher, ns: NetNs, skb: Skb, inDev: NetDevi
       .filter(({ reads }) => reads === "rules")
       .some(({ fn, priv }) => fn(ns, copy, NF_INET_LOCAL_IN, inDev, null, priv) === NF_DROP),
   );
-  const rule = isDropped ? droppingRule(copy.trace!.records) : null;
+  const rule = isDropped && copy.trace!.opaque === null ? droppingRule(copy.trace!.records) : null;
   if (rule !== null) attempt.bypassed = { ns, rule };
   conn.mark = mark;
   attempt.recentHits.clear();

@@ -110,7 +110,7 @@ function setTerms({ set }: SetName, sources: number): Term[] {
   return [...groups.values()].map(({ first, term }) => [conditionOf(term[0].field, first), ...term.slice(1)]);
 }
 
-function termsOf(spec: MatchSpec, ns: NetNs): Term[] | null {
+export function termsOf(spec: MatchSpec, ns: NetNs): Term[] | null {
   if (spec.name === "conntrack") return conntrackTerms(spec);
   if (spec.name === "multiport") return [SOURCE_PORT, PORT].map((field) => [conditionOf(field, spec.ranges)]);
   return spec.name === "set" && readsOf(spec) === "tuple"
@@ -171,7 +171,10 @@ export function watchMatch(
   // Addresses and ports that form no terms are as opaque as a payload.
   const uncertainty: Uncertainty = isChanging
     ? DYNAMIC_SET
-    : { cause: spec.name, reads: reads === "tuple" ? "content" : reads };
+    : {
+        cause: spec.name === "opaque" ? spec.opaque.name : spec.name,
+        reads: reads === "tuple" ? "content" : reads,
+      };
   const isExact = (terms !== null && !isChanging) || spec.name === "socket";
   return (skb, _, inDev, outDev) => {
     if (terms !== null) watcher.splitAll(skb, terms);

@@ -15,11 +15,16 @@ import { fieldOf, type Watcher } from "./watcher.ts";
 /** Binds a socket without a program for each IPv4 listener in the output of `ss`. Only for the sandbox. */
 export function bindDumpedSockets(ns: NetNs, text: string): void {
   for (const { protocol, addr, port, device } of dumpedListeners(text)) {
-    if (protocol === "udp" && udpOf(ns).lookup(0, 0, addr, port, null) !== null) continue;
+    const dev = ns.device(device) ?? null;
+    const bound =
+      protocol === "udp"
+        ? udpOf(ns).lookup(0, 0, addr, port, dev)
+        : tcpOf(ns).lookupListener(0, 0, addr, port, dev);
+    if (bound !== null) continue;
     const sock = protocol === "tcp" ? new Sock(ns, IPPROTO_TCP) : new UdpSock(ns);
     sock.rcvSaddr = addr;
     sock.sport = port;
-    sock.boundDev = ns.device(device) ?? null;
+    sock.boundDev = dev;
     sockOf(ns).addBound(sock);
     if (sock instanceof UdpSock) udpOf(ns).hash(sock);
     else {

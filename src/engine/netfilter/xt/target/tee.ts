@@ -1,6 +1,7 @@
 /** The TEE target (libxt_TEE.c, xt_TEE.c, nf_dup_ipv4.c) sends a copy of the packet to a gateway. */
 
 import { DROP } from "../../../core/drop-reason.ts";
+import { RTN_LOCAL } from "../../../core/dst.ts";
 import { type Hook, NF_INET_LOCAL_IN, NF_INET_PRE_ROUTING } from "../../../core/hooks.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import { IP_CT_UNTRACKED, type Skb } from "../../../core/skb.ts";
@@ -44,6 +45,12 @@ function duplicate({ gateway, outIface }: TeeTarget, ns: NetNs, hook: Hook, orig
   const dst = ipRouteOutput(ns, gateway, 0, dev?.ifindex ?? 0, 0, ipTos(view, data) & 0x1c);
   if (dst === null) {
     skb.drop(DROP.IP_NOROUTE);
+    return;
+  }
+  // Virtual time would never pass while a copy for this host is copied again on each arrival.
+  if (dst.type === RTN_LOCAL && original.ctInfo === IP_CT_UNTRACKED && original.dev === dst.dev) {
+    ns.kernel.noteNotModelled("a loop of TEE copies to the host's own address", "a copy is not copied again");
+    skb.consume();
     return;
   }
   skbSetRoute(skb, dst, gateway);

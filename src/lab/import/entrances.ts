@@ -1,0 +1,60 @@
+/** Finds the devices through which clients reach an imported host. */
+
+import { RTN_UNICAST } from "../../engine/core/dst.ts";
+import type { Kernel } from "../../engine/core/kernel.ts";
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { VlanDev } from "../../engine/core/vlan.ts";
+import { addressesOf } from "../../engine/ctl/address.ts";
+import { nicOf } from "../../engine/drivers/nic.ts";
+import { vethPeer } from "../../engine/drivers/veth.ts";
+import { vlanDevOf } from "../../engine/drivers/vlan-dev.ts";
+import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
+import type { FibAlias } from "../../engine/ipv4/route/fib.ts";
+
+/** The path of a frame from the wire to a device. */
+export interface Inlet {
+  /** The NIC that receives the frame. A tunnel is its own inlet. */
+  readonly port: NetDevice;
+  /** The frame's VLAN tags, outermost first. */
+  readonly vlans: readonly VlanDev[];
+}
+
+/** A device with an address that leads out of the host: a NIC, or a bridge, VLAN, macvlan or veth device over one. */
+export interface Entrance {
+  readonly dev: NetDevice;
+  readonly inlets: readonly Inlet[];
+}
+
+function inletsOf(dev: NetDevice, seen: Set<NetDevice>): Inlet[] {
+  if (seen.has(dev)) return [];
+  seen.add(dev);
+  if (nicOf(dev) !== null) return [{ port: dev, vlans: [] }];
+  const vlan = vlanDevOf(dev);
+  if (vlan !== null)
+    return inletsOf(vlan.realDev, seen).map(({ port, vlans }) => ({ port, vlans: [...vlans, vlan] }));
+  if (dev.ops.kind === "bridge")
+    return dev.ns.devices().flatMap((port) => (port.master === dev ? inletsOf(port, seen) : []));
+  const lower = (dev.ops.kind === "macvlan" ? dev.link : vethPeer(dev)?.master) ?? null;
+  return lower === null ? [] : inletsOf(lower, seen);
+}
+
+/** Returns the entrances of a host and of its containers, including those that are down. */
+export const entrancesOf = ({ namespaces }: Kernel): Entrance[] =>
+  namespaces
+    .flatMap((ns) => ns.devices())
+    .filter((dev) => addressesOf(dev).length > 0)
+    .map((dev) => ({ dev, inlets: inletsOf(dev, new Set()) }))
+    .filter(({ inlets }) => inlets.length > 0);
+
+/** Returns the routes of all tables, with one entry for each next hop. */
+export const nextHopsOf = (ns: NetNs): FibAlias[] =>
+  [...ipv4Of(ns).rules.tables.values()]
+    .flatMap(({ routes }) => routes)
+    .flatMap((route) => (route.paths.length > 0 ? route.paths : [route]));
+
+export const routesThrough = (dev: NetDevice): FibAlias[] =>
+  nextHopsOf(dev.ns).filter((route) => route.dev === dev && route.type === RTN_UNICAST);
+
+/** A VPN client replaces the default route with two halves. */
+export const isDefault = ({ prefixLen }: FibAlias): boolean => prefixLen <= 1;

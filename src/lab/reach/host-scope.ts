@@ -1,0 +1,157 @@
+/** The defaults of a query from `outside`: everything that a client of dumped hosts can choose. */
+
+import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { UsageError } from "../../util/errors.ts";
+import { suggestion } from "../../util/suggestion.ts";
+import { OUTSIDE } from "../import/outside.ts";
+import type { Lab } from "../lab.ts";
+import {
+  type Box,
+  DESTINATION,
+  has,
+  intersect,
+  overlaps,
+  type Ranges,
+  remainder,
+  single,
+  subtract,
+  union,
+} from "./ranges.ts";
+import { type Approach, Surface, setOf } from "./surface.ts";
+import type { ReachQuery } from "./types.ts";
+
+/** Linux's default range of source ports. */
+export const EPHEMERAL: Ranges = [32768, 60999];
+
+export interface HostScope {
+  readonly surfaces: ReadonlyMap<Lab, Surface>;
+  /** The packets of the query. The boxes do not overlap. */
+  readonly boxes: readonly Box[];
+  /** The packets for which `--open` must hold: those of an ordinary client, unless the query names others. */
+  readonly ordinary: readonly Box[];
+  /** The host's address for each public address of 1:1 NAT. Both are unsigned. */
+  readonly privateOf: ReadonlyMap<number, number>;
+}
+
+/** The parsed options of a query. Null stands for the default. */
+interface Given {
+  readonly sources: Ranges | null;
+  readonly to: Ranges | null;
+  readonly sourcePorts: Ranges;
+  readonly ports: Ranges;
+}
+
+const listOf = (text: string | undefined): string[] => text?.split(",").map((word) => word.trim()) ?? [];
+
+export const isFromOutside = ({ from }: ReachQuery, labs: readonly Lab[]): boolean =>
+  from === OUTSIDE && labs.every(({ clients }) => clients !== null);
+
+/** Returns the packets that two boxes share, as a list of at most one box. */
+export const shared = (a: Box, b: Box): Box[] =>
+  a.every((set, i) => overlaps(set, b[i])) ? [a.map((set, i) => intersect(set, b[i]))] : [];
+
+function disjoint(boxes: readonly Box[]): Box[] {
+  const without = (box: Box, other: Box): Box[] =>
+    shared(box, other).map((part) => remainder(box, part))[0] ?? [box];
+  const found: Box[] = [];
+  for (const box of boxes.filter((sets) => sets.every(({ length }) => length > 0)))
+    found.push(
+      ...found.reduce<Box[]>((parts, other) => parts.flatMap((part) => without(part, other)), [box]),
+    );
+  return found;
+}
+
+function parsePublic(word: string, surfaces: readonly Surface[]): [number, number] {
+  const exposed = surfaces.flatMap((surface) => surface.exposed);
+  const uplinks = union(
+    exposed.flatMap((one) =>
+      (one.uplinks.length > 0 ? one.uplinks : one.entrances).map(({ addresses }) => addresses),
+    ),
+  );
+  const fail = (problem: string): never => {
+    throw new UsageError(
+      `--public-address: ${problem}; write PUBLIC=PRIVATE, such as 192.0.2.10=${formatIp4(uplinks[0] | 0)}`,
+      2,
+    );
+  };
+  const [outer, inner, extra] = word
+    .split("=")
+    .map((text) => (parseIp4(text) ?? fail(`\`${text}\` is not an IPv4 address`)) >>> 0);
+  if (extra !== undefined) fail(`\`${word}\` has too many parts`);
+  if (inner === undefined && uplinks[0] !== uplinks.at(-1)) fail("several addresses could be behind it");
+  if (inner !== undefined && !exposed.some(({ addresses }) => has(addresses, inner)))
+    fail(`no host has the address ${formatIp4(inner | 0)}`);
+  return [outer, inner ?? uplinks[0]];
+}
+
+/** Throws UsageError. The defaults are those of all `labs`, so that two labs are compared on the same packets. */
+export function hostScopeOf(
+  query: ReachQuery,
+  labs: readonly Lab[],
+  { sources, to, sourcePorts, ports }: Given,
+): HostScope {
+  const requested = listOf(query.entrance);
+  const all = labs.map((lab) => new Surface(lab, requested));
+  const devices = all
+    .flatMap((surface) => surface.hosts())
+    .flatMap((ns) => ns.devices().map(({ name }) => name))
+    .filter((name) => name !== "lo");
+  for (const name of requested)
+    if (!devices.includes(name))
+      throw new UsageError(
+        `--entrance: no host has a device \`${name}\` for clients${suggestion(name, devices)}`,
+        2,
+      );
+  const privateOf = new Map(listOf(query.publicAddress).map((word) => parsePublic(word, all)));
+  const outer = setOf([...privateOf.keys()]);
+  const remote = setOf(all.map((surface) => surface.remote));
+  const translated: [Ranges, Ranges] = [
+    remote,
+    setOf(
+      [...privateOf]
+        .filter((pair) => to === null || pair.some((addr) => has(to, addr)))
+        .map(([addr]) => addr),
+    ),
+  ];
+  const pairs = all.flatMap((surface) => surface.pairs(to && subtract(to, outer)));
+  const direct = all
+    .flatMap((surface) => surface.entrances())
+    .map(({ clients, addresses }): [Ranges, Ranges] => [
+      clients,
+      to === null ? addresses : intersect(to, addresses),
+    ]);
+  const indirect = subtract(to ?? [], union([outer, ...direct.map(([, addresses]) => addresses)]));
+  const firstClients = union(
+    all.flatMap(({ exposed }) =>
+      exposed.map(({ uplinks, entrances }) => (uplinks[0] ?? entrances[0]).clients),
+    ),
+  );
+  const boxesOf = (list: readonly (readonly Ranges[])[], from: Ranges): Box[] =>
+    disjoint([...list, translated].map(([own, destinations]) => [sources ?? own, destinations, from, ports]));
+  return {
+    surfaces: new Map(labs.map((lab, i) => [lab, all[i]])),
+    boxes: boxesOf(pairs, sourcePorts),
+    ordinary: boxesOf(
+      [...direct, [firstClients, indirect]],
+      query.sourcePorts === undefined ? EPHEMERAL : sourcePorts,
+    ),
+    privateOf,
+  };
+}
+
+/** An approach whose packets the client may have sent to the public address `dialled`. */
+export type Arrival = Approach & { readonly dialled?: Ranges };
+
+export function arrivalsOf({ surfaces, boxes, privateOf }: HostScope, lab: Lab): Arrival[] {
+  const surface = surfaces.get(lab)!;
+  return boxes.flatMap((box) => [
+    ...surface.approaches(box.with(DESTINATION, subtract(box[DESTINATION], setOf([...privateOf.keys()])))),
+    ...[...privateOf]
+      .filter(([outer]) => has(box[DESTINATION], outer))
+      .flatMap(([outer, inner]) =>
+        surface
+          .approaches(box.with(DESTINATION, single(inner)))
+          .map((approach) => ({ ...approach, dialled: single(outer) })),
+      ),
+  ]);
+}

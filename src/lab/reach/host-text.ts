@@ -1,0 +1,88 @@
+/** The parts of the text that only results from `outside` have. */
+
+import { groupBy } from "../../util/group-by.ts";
+import { wrap } from "../../util/wrap.ts";
+import { shared } from "./host-scope.ts";
+import { PROTOCOLS, parseAddresses, parsePorts } from "./query.ts";
+import { type Box, portTexts, SOURCE_PORT, sizeOf, subtract, union } from "./ranges.ts";
+import { mergeRows, rangeKeys } from "./rows.ts";
+import type { ReachCoverage, ReachRanges, ReachRow } from "./types.ts";
+import { essenceOf, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
+
+const MAX_SERVICES = 24;
+
+/** Returns the packets of an IPv4 row. */
+export const boxOf = ({ sources, destinations, sourcePorts, ports }: ReachRanges): Box => [
+  ...[sources, destinations].map((texts) => parseAddresses(texts.join(), "")),
+  ...[sourcePorts, ports].map((texts) => parsePorts(texts.join(), "")),
+];
+
+/** Merges the IPv4 rows that different rules lead to one socket, and keeps the rules that most source ports meet. */
+export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
+  const served = rows.filter(({ outcomes }) => outcomes.some(reachesSocket));
+  const merged = groupBy(served, (row) => `${row.protocol} ${essenceOf(row.outcomes)}`).flatMap((group) => {
+    if (group.length === 1) return group;
+    const parts = group
+      .map((row) => ({ row, box: boxOf(row) }))
+      .sort((a, b) => sizeOf(b.box[SOURCE_PORT]) - sizeOf(a.box[SOURCE_PORT]));
+    return mergeRows(parts.map(({ row, box }) => ({ protocol: row.protocol, box, facts: null }))).map(
+      (whole) => {
+        const own = parts.filter(({ box }) => shared(box, whole.box).length > 0).map(({ row }) => row);
+        return {
+          ...own[0],
+          ...rangeKeys(whole),
+          approximate: [...new Set(own.flatMap(({ approximate }) => approximate))],
+        };
+      },
+    );
+  });
+  const first = ({ ports }: ReachRow): number => Number.parseInt(ports[0], 10);
+  return [...merged, ...rows.filter(({ outcomes }) => !outcomes.some(reachesSocket))].sort(
+    (a, b) => PROTOCOLS.indexOf(a.protocol) - PROTOCOLS.indexOf(b.protocol) || first(a) - first(b),
+  );
+}
+
+/** Lists the ports that `rows` have and `except` lack. */
+function services(rows: readonly ReachRow[], except: readonly ReachRow[] = []): string {
+  const texts = PROTOCOLS.flatMap((protocol) => {
+    const [own, other] = [rows, except].map((list) =>
+      union(list.filter((row) => row.protocol === protocol).map(({ ports }) => parsePorts(ports.join(), ""))),
+    );
+    return portTexts(subtract(own, other)).map((range) => `${range}/${protocol}`);
+  });
+  return shortList(texts, MAX_SERVICES);
+}
+
+/** Returns the lines that sum up all rows. */
+export function answerLines(rows: readonly ReachRow[]): string[] {
+  const ipv4 = rows.filter(({ family }) => family === undefined);
+  const isDoubtful = ({ outcomes, approximate }: ReachRow): boolean =>
+    outcomes.some(isUnknown) || approximate.some((cause) => !RATE_LIMITS.includes(cause));
+  const open = ipv4.filter(
+    (row) => row.outcomes[isDoubtful(row) ? "every" : "some"](reachesSocket) && row.outcomes.length > 0,
+  );
+  return [
+    ["Open", services(open) || "no port"],
+    [
+      "Forwarded to other machines",
+      services(
+        ipv4.filter(({ outcomes }) => outcomes.some(({ translated }) => translated)),
+        open,
+      ),
+    ],
+    ["May be open", services(ipv4.filter(isDoubtful), open)],
+    ["May be open over IPv6", services(rows.filter(({ family }) => family === "ipv6"))],
+  ].flatMap(([label, list]) => (list === "" ? [] : [wrap(`${label}: ${list}.`)]));
+}
+
+/** Returns the closing lines: the clients that were tried, and what was not. */
+export function coverageLines({ clients, sources, sourcePorts, omitted }: ReachCoverage): string[] {
+  const names = clients.map(
+    ({ address, link }) => `${link === null ? "a remote client" : `a neighbour on ${link}`} (${address})`,
+  );
+  const tried = shortList(names.length > 0 ? names : sources, 6);
+  return [
+    ...(tried === "" ? [] : [wrap(`Tried: ${tried}, from source ports ${shortList(sourcePorts)}.`)]),
+    wrap(`Not covered: ${omitted.join("; ")}.`),
+  ];
+}

@@ -1,0 +1,230 @@
+/** What `outside` can address on dumped hosts, and through which entrance each packet arrives. */
+
+import { RTN_LOCAL, RTN_UNICAST } from "../../engine/core/dst.ts";
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { addressesOf } from "../../engine/ctl/address.ts";
+import { opaqueOf } from "../../engine/drivers/opaque.ts";
+import { inDevOf } from "../../engine/ipv4/in-device.ts";
+import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
+import type { FibAlias } from "../../engine/ipv4/route/fib.ts";
+import { groupBy } from "../../util/group-by.ts";
+import type { ClientAddresses } from "../import/clients.ts";
+import { type Entrance, entrancesOf, isDefault, nextHopsOf, routesThrough } from "../import/entrances.ts";
+import type { Lab } from "../lab.ts";
+import { Dumps } from "./dumps.ts";
+import {
+  type Box,
+  DESTINATION,
+  has,
+  intersect,
+  Partition,
+  pairsOf,
+  prefixRange,
+  type Ranges,
+  rangesOf,
+  SOURCE,
+  single,
+  sizeOf,
+  subtract,
+  union,
+} from "./ranges.ts";
+import { translatedAddresses } from "./translated.ts";
+import { ownAddresses } from "./watch/routes.ts";
+
+const LOOPBACK = prefixRange(0x7f000000, 8);
+const LOOPBACK_HOSTS = [LOOPBACK[0] + 1, LOOPBACK[1] - 1];
+/** The ranges that the internet does not route. */
+const PRIVATE = rangesOf([
+  prefixRange(0x0a000000, 8),
+  prefixRange(0x64400000, 10),
+  prefixRange(0xa9fe0000, 16),
+  prefixRange(0xac100000, 12),
+  prefixRange(0xc0a80000, 16),
+]);
+
+export const setOf = (values: readonly number[]): Ranges => rangesOf(values.map(single));
+const prefixesOf = (routes: readonly FibAlias[]): Ranges =>
+  rangesOf(routes.map(({ dst, prefixLen }) => prefixRange(dst, prefixLen)));
+const deviceAddresses = (dev: NetDevice): Ranges => setOf(addressesOf(dev).map(({ local }) => local));
+
+export interface ServedEntrance extends Entrance {
+  readonly addresses: Ranges;
+  /** The default clients on its link. */
+  readonly clients: Ranges;
+  readonly routes: readonly FibAlias[];
+}
+
+/** A namespace with entrances: a host, or a container that is directly on the host's network. */
+class Exposed {
+  readonly ns: NetNs;
+  readonly entrances: readonly ServedEntrance[];
+  /** The entrances of remote clients, best first. */
+  readonly uplinks: readonly ServedEntrance[];
+  /** The destinations of a remote client. */
+  readonly addresses: Ranges;
+  /** The destinations of a neighbour, which can also route through the host. */
+  readonly routed: Ranges;
+
+  /** `guests` are the addresses behind it. */
+  constructor(entrances: readonly Entrance[], addresses: ClientAddresses, guests: Ranges) {
+    const { ns } = entrances[0].dev;
+    const clients = addresses.onLinks(entrances.map(({ dev }) => dev));
+    this.ns = ns;
+    this.entrances = entrances.map(({ dev, inlets }, i) => ({
+      dev,
+      inlets,
+      addresses: deviceAddresses(dev),
+      clients: setOf(clients[i]),
+      routes: routesThrough(dev),
+    }));
+    const metricOf = ({ routes }: ServedEntrance): number =>
+      Math.min(2 ** 32, ...routes.filter(isDefault).map(({ metric }) => metric));
+    const uplinks = this.entrances.filter(
+      (one) => one.routes.some(isDefault) || subtract(one.addresses, PRIVATE).length > 0,
+    );
+    this.uplinks = uplinks.sort((a, b) => metricOf(a) - metricOf(b));
+    const local = prefixesOf(nextHopsOf(ns).filter((route) => route.type === RTN_LOCAL && !isDefault(route)));
+    const translated = subtract(translatedAddresses(ns), LOOPBACK);
+    const onLink = prefixesOf(uplinks.flatMap(({ routes }) => routes.filter((route) => !isDefault(route))));
+    const behind = union([translated, guests]);
+    const own = subtract(union([local, setOf(ownAddresses(ns))]), LOOPBACK);
+    this.addresses = union([own, subtract(behind, subtract(PRIVATE, onLink))]);
+    const confs = [ipv4Of(ns).confAll, ...entrances.flatMap(({ dev }) => inDevOf(dev)?.conf ?? [])];
+    this.routed = union([
+      own,
+      behind,
+      confs.some(({ routeLocalnet }) => routeLocalnet !== 0) ? LOOPBACK_HOSTS : [],
+    ]);
+  }
+
+  /** Returns the entrance that has the route back to the source, or else an uplink. Ties go to the destination's. */
+  entranceFor(source: number, destination: number, remote: number): ServedEntrance {
+    const closeness = ({ clients, routes, dev }: ServedEntrance): number => {
+      if (source !== remote && has(clients, source)) return 33;
+      const subnets = addressesOf(dev).map(({ address, mask, prefixLen }) => ({
+        dst: address,
+        mask,
+        prefixLen,
+      }));
+      const matching = [...routes, ...subnets].filter(({ dst, mask }) => ((dst ^ source) & mask) === 0);
+      return Math.max(1, ...matching.map(({ prefixLen }) => prefixLen));
+    };
+    const best = Math.max(...this.entrances.map(closeness));
+    const candidates =
+      best === 1 && this.uplinks.length > 0
+        ? this.uplinks
+        : this.entrances.filter((one) => closeness(one) === best);
+    return candidates.find(({ addresses }) => has(addresses, destination)) ?? candidates[0];
+  }
+}
+
+/** Returns the addresses of the containers that a host routes to, and the networks of those that were not collected. */
+function guestsOf(ns: NetNs, entrances: readonly Entrance[], dumps: Dumps): Ranges {
+  const routes = nextHopsOf(ns).filter(
+    (route) =>
+      route.type === RTN_UNICAST && !isDefault(route) && !entrances.some(({ dev }) => dev === route.dev),
+  );
+  const partial = dumps.partialBridges(ns);
+  const unseen = routes.filter(
+    ({ dev }) => dev !== null && (partial.includes(dev.name) || opaqueOf(dev)?.name === "veth"),
+  );
+  const known = setOf(ns.kernel.namespaces.flatMap(ownAddresses));
+  const hosts = pairsOf(prefixesOf(unseen)).map((range) =>
+    sizeOf(range) > 2 ? [range[0] + 1, range[1] - 1] : range,
+  );
+  return union([intersect(known, prefixesOf(routes)), ...hosts]);
+}
+
+function cellsOf(set: Ranges, partition: Partition): Ranges[] {
+  const cells: Ranges[] = [];
+  for (let rest = set; rest.length > 0; rest = subtract(rest, cells.at(-1)!))
+    cells.push(intersect(rest, partition.cellOf(rest[0])));
+  return cells;
+}
+
+/** Packets that arrive in the same way. They have several entrances if several hosts have their destination. */
+export interface Approach {
+  readonly box: Box;
+  readonly entrances?: readonly Entrance[];
+}
+
+export class Surface {
+  readonly exposed: readonly Exposed[];
+  readonly remote: number;
+  readonly dumps: Dumps;
+
+  /** `requested` names further devices of the hosts, such as those of VPNs. */
+  constructor(lab: Lab, requested: readonly string[]) {
+    const addresses = lab.clients!;
+    this.remote = addresses.remote;
+    this.dumps = new Dumps(lab);
+    this.exposed = this.hosts().flatMap((host) => {
+      const all = entrancesOf(host.kernel);
+      for (const dev of requested.flatMap((name) => host.device(name) ?? []))
+        if (!all.some((known) => known.dev === dev)) all.push({ dev, inlets: [{ port: dev, vlans: [] }] });
+      return groupBy(all, ({ dev }) => dev.ns.name).map(
+        (own) => new Exposed(own, addresses, own[0].dev.ns === host ? guestsOf(host, own, this.dumps) : []),
+      );
+    });
+  }
+
+  hosts(): NetNs[] {
+    return [...this.dumps.namespaces.keys()].filter(({ id }) => id === 0);
+  }
+
+  entrances(): ServedEntrance[] {
+    return this.exposed.flatMap(({ entrances }) => entrances);
+  }
+
+  /** Returns the default sources, each with its default destinations, or with those of `to` that it can send to. */
+  pairs(to: Ranges | null): [sources: Ranges, destinations: Ranges][] {
+    const known = union(this.exposed.map(({ routed }) => routed));
+    return this.exposed.flatMap(({ entrances, uplinks, addresses, routed }): [Ranges, Ranges][] => {
+      const own = to === null ? routed : subtract(to, subtract(known, routed));
+      return [
+        [union(entrances.map(({ clients }) => clients)), own],
+        [uplinks.length === 0 ? [] : single(this.remote), subtract(own, subtract(routed, addresses))],
+      ];
+    });
+  }
+
+  /** Divides a box by the entrances of its packets. */
+  approaches(box: Box): Approach[] {
+    const all = this.entrances();
+    const sources = new Partition([
+      ...all.flatMap(({ clients }) => pairsOf(clients)),
+      ...all.flatMap(({ routes }) => routes.map(({ dst, prefixLen }) => prefixRange(dst, prefixLen))),
+    ]);
+    const destinations = new Partition(
+      [...this.exposed.map(({ routed }) => routed), ...all.map(({ addresses }) => addresses)].flatMap(
+        pairsOf,
+      ),
+    );
+    const targets = cellsOf(box[DESTINATION], destinations).map((to) => ({
+      to,
+      owners: this.ownersOf(to[0]),
+    }));
+    return cellsOf(box[SOURCE], sources).flatMap((from) => {
+      const parts = targets.map(({ to, owners }) => ({
+        to,
+        entrances: owners.map((owner) => owner.entranceFor(from[0], to[0], this.remote)),
+      }));
+      return groupBy(parts, ({ entrances }) => entrances.map((one) => all.indexOf(one)).join()).map(
+        (group) => ({
+          box: box.with(SOURCE, from).with(DESTINATION, union(group.map(({ to }) => to))),
+          entrances: group[0].entrances,
+        }),
+      );
+    });
+  }
+
+  private ownersOf(address: number): readonly Exposed[] {
+    const tests: ((one: Exposed) => boolean)[] = [
+      ({ entrances }) => entrances.some(({ addresses }) => has(addresses, address)),
+      ({ routed }) => has(routed, address),
+      ({ ns }) => ns.id === 0,
+    ];
+    return tests.map((test) => this.exposed.filter(test)).find(({ length }) => length > 0) ?? [];
+  }
+}
