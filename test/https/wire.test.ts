@@ -87,13 +87,17 @@ test.each([
   expect(causes).toMatchObject([{ code: "tls", machine: "b", message: expect.stringContaining(text) }]);
 });
 
-test("tshark decrypts a capture without settings", requires("tshark"), () => {
-  meshwire(directory, ["run", "lab.md", "--captures", "out"]);
-  const args = ["-r", join(directory, "out/web/all.pcapng"), "-Y", "http || _ws.malformed"];
-  const text = execFileSync("tshark", args, { encoding: "utf8", stdio: "pipe" });
-  expect(text).toMatch(/GET \/path HTTP.*200 OK/s);
-  expect(text).not.toContain("Malformed");
-});
+test.each(["all.pcapng", "https.pcapng"])(
+  "tshark decrypts %s without settings",
+  requires("tshark"),
+  (file) => {
+    meshwire(directory, ["run", "lab.md", "--captures", "out"]);
+    const args = ["-r", join(directory, "out/web", file), "-Y", "http || _ws.malformed"];
+    const text = execFileSync("tshark", args, { encoding: "utf8", stdio: "pipe" });
+    expect(text).toMatch(/GET \/path HTTP.*200 OK/s);
+    expect(text).not.toContain("Malformed");
+  },
+);
 
 test(
   "real clients verify the chain through `meshwire live`",

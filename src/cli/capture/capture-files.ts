@@ -10,12 +10,15 @@ import type { MergedWriter } from "../../engine/trace/merge.ts";
 import { FileError } from "../failure.ts";
 import { fileNames } from "../io/file-name.ts";
 import { withFileErrors } from "../io/files.ts";
+import { HttpsFrames } from "./https-frames.ts";
 import { StagedDirectory, type StagedFile } from "./staged-directory.ts";
 
 /** The file with the frames of all interfaces. */
 export const MERGED_FILE = "all.pcapng";
 /** The file with the managers' control traffic. */
 export const MANAGERS_FILE = "managers.pcapng";
+/** The file with one copy of each HTTPS connection. */
+export const HTTPS_FILE = "https.pcapng";
 /** Wireshark's name for its table of ESP keys. */
 export const ESP_KEYS_FILE = "esp_sa";
 /** The frames of an interface are written in pieces of about this size. */
@@ -31,6 +34,7 @@ export interface WrittenCapture {
   readonly fileCount: number;
   readonly merged: string;
   readonly managers: string | null;
+  readonly https: string | null;
   /** The pcap files, by interface number. */
   readonly interfaces: ReadonlyMap<number, string>;
   /** Messages about files that could not have their usual names, and about frames that cannot be decrypted. */
@@ -49,6 +53,8 @@ export class CaptureFiles implements FrameSink {
   private readonly merged: MergedWriter;
   private mergedFile: StagedFile | null = null;
   private mergedBytes = 0;
+  private readonly httpsFrames = new HttpsFrames();
+  private https: { readonly writer: MergedWriter; readonly file: StagedFile } | null = null;
   /** By interface number. An interface without frames has no file. */
   private readonly interfaces: (InterfaceFile | undefined)[] = [];
   private lastFrames: readonly IndexedFrame[] = [];
@@ -108,12 +114,23 @@ export class CaptureFiles implements FrameSink {
         `${this.directory}: the capture is larger than ${MAX_CAPTURE_GIB} GiB; capture fewer interfaces or stop it earlier`,
       );
     staged.append(this.mergedFile, blocks);
+    this.appendHttps(frames);
     for (const { sighting } of frames) {
       const { timeNs, interfaceId, bytes } = sighting;
       const { writer, file } = this.interfaces[interfaceId] ?? this.addInterface(interfaceId);
       writer.add(wallSec(timeNs), wallNsec(timeNs), bytes, 0, bytes.length);
       if (writer.length >= PIECE_BYTES) staged.append(file, writer.drain());
     }
+  }
+
+  private appendHttps(frames: readonly IndexedFrame[]): void {
+    const { interfaces } = this.capture.recorder;
+    const selected = frames.filter(({ sighting }) =>
+      this.httpsFrames.selects(sighting, interfaces[sighting.interfaceId].linkType),
+    );
+    if (selected.length === 0) return;
+    this.https ??= { writer: this.capture.mergedWriter(), file: this.staged.create() };
+    this.staged.append(this.https.file, this.https.writer.write(selected));
   }
 
   private addInterface(interfaceId: number): InterfaceFile {
@@ -144,12 +161,14 @@ export class CaptureFiles implements FrameSink {
       staged.append(file, content);
       files.push([name, file]);
     }
+    if (this.https !== null) files.push([HTTPS_FILE, this.https.file]);
     const names = staged.commit(files);
     const paths = names.map((name) => join(this.directory, name));
     return {
       fileCount: files.length,
       merged: paths[pcaps.length],
       managers: managers === null ? null : paths[pcaps.length + 1],
+      https: this.https === null ? null : paths.at(-1)!,
       interfaces: new Map(pcaps.map(({ interfaceId }, i) => [interfaceId, paths[i]])),
       notes: files
         .flatMap(([name], i) =>

@@ -49,11 +49,15 @@ export class CaptureSet {
  * Returns the lines that tell how to open a capture. With its default settings, Wireshark takes a packet that it sees
  * on several interfaces for a retransmission, so the plain command opens only the interface of the first client.
  */
-export function viewingAdvice({ recorder }: NetworkCapture, { merged, interfaces }: WrittenCapture): string {
+export function viewingAdvice(
+  { recorder }: NetworkCapture,
+  { merged, interfaces, https }: WrittenCapture,
+): string {
   const isNotLoopback = (id: number) => recorder.interfaces[id].name !== "lo";
   const id = firstClient(recorder) ?? [...interfaces.keys()].find(isNotLoopback);
   const single = id === undefined ? "" : `  One interface:  wireshark ${interfaces.get(id)}\n`;
-  return `${single}  All interfaces: npx meshwire wireshark ${merged}\n`;
+  const decrypted = https === null ? "" : `  HTTPS:          wireshark ${https}\n`;
+  return `${single}${decrypted}  All interfaces: npx meshwire wireshark ${merged}\n`;
 }
 
 /** Returns the interface on which the first TCP connection starts that is not control traffic. */

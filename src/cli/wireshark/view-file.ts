@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { vxlanPortsInComment } from "../../engine/trace/merge.ts";
-import { ESP_KEYS_FILE, MANAGERS_FILE, MERGED_FILE } from "../capture/capture-files.ts";
+import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE, MERGED_FILE } from "../capture/capture-files.ts";
 import { readCaptureStart } from "../capture/capture-start.ts";
 import { readText } from "../io/files.ts";
 import { startViewer } from "./viewer.ts";
@@ -12,8 +12,8 @@ export function viewFile(file: string, program: string, args: readonly string[])
   const { interfaces, comment } = readCaptureStart(file);
   const [keys, merged] = [ESP_KEYS_FILE, MERGED_FILE].map((name) => join(dirname(file), name));
   const traits = {
-    // The file of the managers has several interfaces, but each connection on only one of them.
-    isMerged: interfaces.length > 1 && !file.endsWith(MANAGERS_FILE),
+    // These two files have several interfaces, but each connection on only one of them.
+    isMerged: interfaces.length > 1 && !file.endsWith(MANAGERS_FILE) && !file.endsWith(HTTPS_FILE),
     espKeys: existsSync(keys) ? readText(keys) : "",
     vxlanPorts: vxlanPortsInComment(
       comment === "" && existsSync(merged) ? readCaptureStart(merged).comment : comment,

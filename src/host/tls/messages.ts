@@ -112,7 +112,7 @@ export function clientHello(
 }
 
 /** OpenSSL and GnuTLS pad a ClientHello to this size (RFC 7685). */
-const PADDED_BYTES = 512;
+export const PADDED_BYTES = 512;
 const IMPLEMENTED = concat([
   extension(EXT.groups, in16(u16(X25519))),
   extension(EXT.schemes, in16(u16(ECDSA_P256_SHA256))),
