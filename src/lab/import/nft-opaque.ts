@@ -30,6 +30,7 @@ export function needsOpaque(row: string): boolean {
 /** Expressions whose effect on the fate of an IPv4 packet is known without their details. */
 const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
   [/^(?:ip6|icmpv6) /, "meta nfproto ipv6"],
+  [/^(?:[ds]nat|tproxy|(?:add|update|meter) [^{]*\{) ip6 /, "meta nfproto ipv6"],
   [/^(?:counter|log|last|flow (?:add|offload)|xt match "?comment|xt target "?(?:NF)?LOG)\b/, "counter"],
   [/^xt target "?REJECT\b/, "reject"],
   [/^xt target "?MASQUERADE\b/, "masquerade"],

@@ -3,7 +3,7 @@
 import { groupBy } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
 import { shared } from "./host-scope.ts";
-import { PROTOCOLS, parseAddresses, parsePorts } from "./query.ts";
+import { addressesIn, PROTOCOLS, parsePorts } from "./query.ts";
 import { type Box, portTexts, SOURCE_PORT, sizeOf, subtract, union } from "./ranges.ts";
 import { mergeRows, rangeKeys } from "./rows.ts";
 import type { ReachCoverage, ReachRanges, ReachRow } from "./types.ts";
@@ -13,7 +13,7 @@ const MAX_SERVICES = 24;
 
 /** Returns the packets of an IPv4 row. */
 export const boxOf = ({ sources, destinations, sourcePorts, ports }: ReachRanges): Box => [
-  ...[sources, destinations].map((texts) => parseAddresses(texts.join(), "")),
+  ...[sources, destinations].map(addressesIn),
   ...[sourcePorts, ports].map((texts) => parsePorts(texts.join(), "")),
 ];
 

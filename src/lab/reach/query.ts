@@ -18,6 +18,7 @@ import {
   type Range,
   type Ranges,
   rangesOf,
+  setsByTexts,
   single,
   subtract,
   union,
@@ -169,6 +170,10 @@ export function parseAddresses(text: string, option: string, labs: readonly Lab[
     }),
   );
 }
+
+/** Returns the set behind the `sources` or `destinations` of a row. */
+export const addressesIn = (texts: readonly string[]): Ranges =>
+  setsByTexts.get(texts) ?? parseAddresses(texts.join(), "");
 
 function otherAddresses(lab: Lab, from: string): Ranges {
   const virtual = lab.orchestrators.virtualAddresses();

@@ -1,5 +1,6 @@
 /** Sets of addresses or ports, and boxes of them. Addresses are unsigned here, so that they sort. */
 
+import { blake2s } from "@noble/hashes/blake2.js";
 import { formatIp4, prefixToMask } from "../../engine/wire/address.ts";
 
 /** The inclusive bounds of sorted ranges that do not touch: `[first, last, first, last, ...]`. */
@@ -48,7 +49,40 @@ export function rangesOf(pairs: readonly Range[]): Ranges {
   return set;
 }
 
-export const union = (sets: readonly Ranges[]): Ranges => rangesOf(sets.flatMap(pairsOf));
+/** A set with more bounds is a block list. Each class would repeat the same operations on it, and keep its own copies. */
+const LARGE = 8192;
+const results = new WeakMap<Ranges, Map<string, unknown>>();
+
+function remembered<T>(set: Ranges, key: string, compute: () => T): T {
+  const known = results.get(set) ?? new Map<string, unknown>();
+  results.set(set, known);
+  if (!known.has(key)) known.set(key, compute());
+  return known.get(key) as T;
+}
+
+/** Returns a short text that is equal for equal sets. */
+export const keyOf = (set: Ranges): string =>
+  set.length <= LARGE
+    ? set.join()
+    : remembered(set, "key", () => blake2s(new Uint8Array(Uint32Array.from(set).buffer)).join(":"));
+
+/** Returns the result of an operation with a large set, or the operand that equals it. */
+function shared(operator: string, sets: readonly Ranges[], compute: () => Ranges): Ranges {
+  const largest = sets.reduce((a, b) => (b.length > a.length ? b : a));
+  return remembered(largest, sets.map(keyOf).join(operator), () => {
+    const result = compute();
+    return (
+      sets.find((set) => set.length === result.length && set.every((bound, i) => bound === result[i])) ??
+      result
+    );
+  });
+}
+
+export function union(sets: readonly Ranges[]): Ranges {
+  if (sets.every(({ length }) => length <= LARGE)) return rangesOf(sets.flatMap(pairsOf));
+  const distinct = [...new Set(sets)];
+  return shared("+", distinct, () => rangesOf(distinct.flatMap(pairsOf)));
+}
 
 /** Returns the index of the first range that ends at or after `value`, or the length of the set. */
 function search(set: Ranges, value: number): number {
@@ -70,6 +104,7 @@ export function has(set: Ranges, value: number): boolean {
 
 export function overlaps(a: Ranges, b: Ranges): boolean {
   if (a.length > b.length) return overlaps(b, a);
+  if (a.length > LARGE) return intersect(a, b).length > 0;
   for (let i = 0; i < a.length; i += 2) {
     const at = search(b, a[i]);
     if (at < b.length && b[at] <= a[i + 1]) return true;
@@ -79,6 +114,10 @@ export function overlaps(a: Ranges, b: Ranges): boolean {
 
 export function intersect(a: Ranges, b: Ranges): Ranges {
   if (a.length > b.length) return intersect(b, a);
+  return b.length > LARGE && !isSingle(a) ? shared("&", [a, b], () => common(a, b)) : common(a, b);
+}
+
+function common(a: Ranges, b: Ranges): Ranges {
   const set: number[] = [];
   for (let i = 0; i < a.length; i += 2)
     for (let at = search(b, a[i]); at < b.length && b[at] <= a[i + 1]; at += 2)
@@ -87,6 +126,12 @@ export function intersect(a: Ranges, b: Ranges): Ranges {
 }
 
 export function subtract(a: Ranges, b: Ranges): Ranges {
+  return Math.max(a.length, b.length) > LARGE && !isSingle(a)
+    ? shared("-", [a, b], () => without(a, b))
+    : without(a, b);
+}
+
+function without(a: Ranges, b: Ranges): Ranges {
   const set: number[] = [];
   let at = a.length === 0 ? 0 : search(b, a[0]);
   for (let i = 0; i < a.length; i += 2) {
@@ -129,7 +174,16 @@ export function halves(box: Box): Box[] {
 const texts = (set: Ranges, format: (value: number) => string): string[] =>
   pairsOf(set).map(([first, last]) => (first === last ? format(first) : `${format(first)}-${format(last)}`));
 
-export const addressTexts = (set: Ranges): string[] => texts(set, (value) => formatIp4(value | 0));
+/** The set behind each result of {@link addressTexts}. */
+export const setsByTexts = new WeakMap<readonly string[], Ranges>();
+
+export function addressTexts(set: Ranges): string[] {
+  const format = (): string[] => texts(set, (value) => formatIp4(value | 0));
+  const result = set.length > LARGE ? remembered(set, "texts", format) : format();
+  setsByTexts.set(result, set);
+  return result;
+}
+
 export const portTexts = (set: Ranges): string[] => texts(set, String);
 
 /** Divides all values into cells. The values of a cell are in the same ones of the given ranges. */

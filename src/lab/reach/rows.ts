@@ -5,6 +5,7 @@ import {
   addressTexts,
   type Box,
   DESTINATION,
+  keyOf,
   PORT,
   portTexts,
   SOURCE,
@@ -31,7 +32,10 @@ export function mergeRows<Facts>(rows: readonly Row<Facts>[]): Row<Facts>[] {
   for (let before = Number.POSITIVE_INFINITY; merged.length < before; ) {
     before = merged.length;
     for (const variable of [PORT, SOURCE_PORT, SOURCE, DESTINATION]) {
-      const groups = groupBy(merged, ({ row, id }) => `${id} ${row.box.toSpliced(variable, 1).join(" ")}`);
+      const groups = groupBy(
+        merged,
+        ({ row, id }) => `${id} ${row.box.toSpliced(variable, 1).map(keyOf).join(" ")}`,
+      );
       merged = groups.map((group) => {
         const [{ row, id }] = group;
         if (group.length === 1) return group[0];

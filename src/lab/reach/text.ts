@@ -8,7 +8,7 @@ import type { Lab } from "../lab.ts";
 import { type Doubt, formatDoubts } from "../verdict.ts";
 import { conditionText } from "./coverage.ts";
 import { answerLines, boxOf, bySocket, coverageLines } from "./host-text.ts";
-import { parseAddresses, parsePorts, uplinkAddresses } from "./query.ts";
+import { addressesIn, parsePorts, uplinkAddresses } from "./query.ts";
 import { addressTexts, intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "./ranges.ts";
 import { namespacesOf } from "./sandbox.ts";
 import { placeOf } from "./traced-rules.ts";
@@ -38,8 +38,12 @@ interface Group<Row> {
 }
 
 const PORTS_WIDTH = 22;
+const MAX_SOURCES = 100;
 
-const addressesIn = (texts: readonly string[]): Ranges => parseAddresses(texts.join(), "");
+/** A block list divides the sources into thousands of ranges, which only the JSON lists. */
+const firstSources = (all: readonly string[]): readonly string[] =>
+  all.length > MAX_SOURCES ? [...all.slice(0, 3), `and ${all.length - 3} more`] : all;
+
 const portsIn = (rows: readonly ReachRanges[]): Ranges =>
   union(rows.map(({ ports }) => parsePorts(ports.join(), "")));
 
@@ -113,7 +117,7 @@ function portCells(row: ReachRanges, group: Group<ReachRanges>): string[] {
     group.rows.some((other) => `${other[key]}` !== `${row[key]}`);
   return [
     ...serviceCells(row),
-    ...(varies("sources") ? listCells(row.sources, " from ") : []),
+    ...(varies("sources") ? listCells(firstSources(row.sources), " from ") : []),
     ...(varies("sourcePorts") ? listCells(row.sourcePorts, " from port ") : []),
   ];
 }

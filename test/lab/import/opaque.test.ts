@@ -245,3 +245,23 @@ test("ufw on an imported host behaves as on the original", () => {
     expect(actual).toBe(expected);
   }
 });
+
+test("a block list with timeouts divides the sources into two classes", () => {
+  const addresses = Array.from({ length: 5000 }, (_, i) => `11.${i >> 8}.${i & 255}.1`);
+  const set = ` set s {\n type ipv4_addr\n flags timeout\n elements = { ${addresses.map((one) => `${one} timeout 1h`)} }\n }\n`;
+  const lab = hostWith({ ...nft("ip saddr @s drop", set), ...routes({ dst: "default", ...VIA }) });
+  // The search stops if it needs enough classes to report progress.
+  const { rows } = lab.reach({
+    from: "client",
+    to: "n",
+    source: "11.0.0.0/8",
+    ports: "80",
+    protocol: "tcp",
+    onProgress: () => false,
+  });
+  expect(rows.map(({ outcomes, sources }) => [outcomes[0].verdict, sources.length])).toEqual([
+    ["open", 5001],
+    ["dropped", 5000],
+  ]);
+  expect(rows[1].sources).toEqual(addresses);
+});

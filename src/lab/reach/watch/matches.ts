@@ -90,7 +90,9 @@ function conntrackTerms(spec: ConntrackMatch): Term[] | null {
 function setTerms({ set }: SetName, sources: number): Term[] {
   if (!(set instanceof IpSet)) return set.members.flatMap((member) => setTerms(member, sources));
   const groups = new Map<string, { readonly first: Range[]; readonly term: Condition[] }>();
-  for (const entry of set.entries()) {
+  const entries = set.entries();
+  const hasExceptions = entries.some(({ nomatch }) => nomatch);
+  for (const entry of entries) {
     const addresses = [
       prefixRange(entry.addr, Math.min(entry.length, set.options.netmask)),
       prefixRange(entry.addr2, entry.length2),
@@ -102,7 +104,7 @@ function setTerms({ set }: SetName, sources: number): Term[] {
     });
     // The longest prefix decides between an element and an exception to it.
     const { length, nomatch, port, iface, mark } = entry;
-    const key = JSON.stringify([length, nomatch, port >> 16, iface, mark, term.slice(1)]);
+    const key = JSON.stringify([hasExceptions && length, nomatch, port >> 16, iface, mark, term.slice(1)]);
     const group = groups.get(key) ?? { first: [], term };
     groups.set(key, group);
     group.first.push(term[0].set as Range);

@@ -5,6 +5,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
 import { nftEval } from "../../../engine/netfilter/nft/nft-chain.ts";
 import * as nft from "../../../engine/netfilter/nft/nft-compile.ts";
+import { isAlive } from "../../../engine/netfilter/nft/nft-dynamic-set.ts";
 import type { NftStatement } from "../../../engine/netfilter/nft/nft-rule.ts";
 import { type Selector, tupleIndexOf } from "../../../engine/netfilter/nft/nft-selector.ts";
 import { elementsOf, lookupOf, type NftSetLookup } from "../../../engine/netfilter/nft/nft-set.ts";
@@ -63,13 +64,19 @@ const reportExpr = (report: Report): nft.NftExpr =>
   });
 
 /** Returns the elements of a set as terms. Those that differ only in their first address or port form one term. */
-function elementTerms(table: NftTable, use: NftSetLookup): Term[] {
+function elementTerms(table: NftTable, use: NftSetLookup, now: number): Term[] {
   const varying = [...use.keys.keys()].filter((i) => use.keys[i].reads === "tuple");
   if (varying.length === 0) return [];
   const groups = new Map<string, { readonly first: Range[]; readonly rest: Condition[] }>();
   const fieldAt = (i: number): number => tupleIndexOf(use.keys[i])!;
-  for (const [n, { key, data, life }] of elementsOf(table, use).entries()) {
-    const id = JSON.stringify([key.toSpliced(varying[0], 1), data, life === undefined ? 0 : n]);
+  for (const element of elementsOf(table, use)) {
+    const { key, data, life } = element;
+    const id = JSON.stringify([
+      key.toSpliced(varying[0], 1),
+      data,
+      isAlive(element, now),
+      life?.tests.some(({ reads }) => reads !== "path"),
+    ]);
     const rest = varying.slice(1).map((i) => ({ field: fieldAt(i), set: key[i] as Range }));
     const group = groups.get(id) ?? { first: [], rest };
     groups.set(id, group);
@@ -170,7 +177,10 @@ class NftablesRule implements WatchedRule {
     const watcher = this.watcher;
     const reports: Report[] = [];
     const use = lookupOf(statement);
-    const terms = use === null || statement.kind === "dynamic" ? [] : elementTerms(this.table, use);
+    const terms =
+      use === null || statement.kind === "dynamic"
+        ? []
+        : elementTerms(this.table, use, this.ns.kernel.sim.now);
     const isCondition = nft.COMPARISONS.has(expr.kind) || expr.kind === nft.X_LOOKUP;
     const uncertain = isCondition ? selectorsOf(expr).filter(isUncertain) : [];
     const watchSelector = (selector: Selector): Selector =>
