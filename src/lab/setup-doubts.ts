@@ -46,10 +46,12 @@ export function onlyObserves(line: string, conventions: readonly Conventions[]):
     .every((command) => observes(command.trim().replace(/\s+/g, " ")));
 }
 
-export const omissionDoubt = ({ what }: Omission): Doubt => ({
+export const omissionDoubt = ({ what, isOpaque }: Omission): Doubt => ({
   kind: "not-modelled",
   what: `${what} is not modelled`,
-  remedy: "remove it, or replace it with rules or servers that have the same effect",
+  remedy: isOpaque
+    ? "try it on the real host"
+    : "remove it, or replace it with rules or servers that have the same effect",
 });
 
 /** The error messages of the shell and of the programs that configure a machine. */

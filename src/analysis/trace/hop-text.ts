@@ -1,5 +1,6 @@
 /** Describes a hop in a line or two. Details that do not fit are omitted; the frame comments have them all. */
 
+import { DROP } from "../../engine/core/drop-reason.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { TraceRecord } from "../../engine/core/trace.ts";
 import { routeText } from "../../engine/trace/comment.ts";
@@ -99,6 +100,8 @@ function serviceParts(event: TraceEvent): Part[] {
 function nextStep({ records, stops }: PathHop): Part {
   const out = stops.at(-1)!;
   const last = records.map(readEvent).findLast((event) => event.kind === "route" || event.kind === "bridge");
+  if (last === undefined && !out.outgoing && eventsOf(records, "drop").at(-1)?.reason === DROP.NOT_MODELLED)
+    return { text: `received on ${out.at.name}` };
   if (last === undefined) return { text: out.outgoing ? `sent on ${out.at.name}` : "local delivery" };
   if (last.kind === "bridge")
     return { text: last.port === null ? "bridge flood" : `bridge to ${last.port.name}` };

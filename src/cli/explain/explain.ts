@@ -58,7 +58,7 @@ export function explainFiles(words: readonly string[], options: ExplainOptions, 
 }
 
 function printExplanation(
-  { ok, doubts, facts, causes, fix, status, output: text, tries }: Explanation,
+  { ok, verdict, doubts, facts, causes, fix, status, output: text, tries }: Explanation,
   output: Output,
 ): void {
   const lines = text.split(/[\r\n]+/).filter((line) => line.trim() !== "");
@@ -66,6 +66,10 @@ function printExplanation(
   for (const line of lines.slice(-OUTPUT_LINES)) output.out(`${wrap(line.slice(0, 2 * COLUMNS))}\n`);
   if (ok) {
     output.out(`\n${output.green("The command works.")}\n${formatDoubts(doubts)}`);
+    return;
+  }
+  if (verdict === "undecided") {
+    output.out(`\nThe command fails in the lab, but may work on the real host.\n${formatDoubts(doubts)}`);
     return;
   }
   output.out(

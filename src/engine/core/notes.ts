@@ -7,6 +7,8 @@ export interface Omission {
   readonly machine?: string;
   /** Its content, if that can change under the same name. */
   readonly definition?: string;
+  /** It is an opaque object that a packet has met, so a failure in the lab proves nothing. */
+  readonly isOpaque?: true;
 }
 
 /**
@@ -29,10 +31,14 @@ export class Notes {
   omit(
     what: string,
     effect: Omission["effect"],
-    details: Pick<Omission, "machine" | "definition"> = {},
+    details: Pick<Omission, "machine" | "definition" | "isOpaque"> = {},
   ): void {
     if (!this.omissions.some((known) => known.what === what))
       this.omissions.push({ what, effect, ...details });
+  }
+
+  get hasMetOpaque(): boolean {
+    return this.omissions.some(({ isOpaque }) => isOpaque);
   }
 
   /** Calls `listener` with the notes so far, and with each later one. */

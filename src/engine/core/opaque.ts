@@ -16,9 +16,10 @@ export interface Opaque {
 }
 
 /** Notes that a packet's fate depends on `opaque`, which leaves the lab's verdicts undecided. */
-function note(ns: NetNs, opaque: Opaque, instead: string): void {
+function note({ kernel }: NetNs, opaque: Opaque, instead: string): void {
   if (rec !== null) rec.abort(opaque.name);
-  ns.kernel.noteNotModelled(opaque.what, instead, "any");
+  kernel.notes.omit(`${opaque.what} on ${kernel.name}`, "any", { machine: kernel.name, isOpaque: true });
+  kernel.noteNotModelled(opaque.what, instead);
 }
 
 /** Returns the result of an opaque condition. `reach` also tries the other one. */

@@ -33,7 +33,7 @@ export function checkLab(lab: Lab): LabCheck {
     findings,
     notes: [...new Set(doubts.map(({ what }) => what))],
     warnings: results.flatMap(({ warnings = [] }) => warnings),
-    ...judge(findings.length > 0, [
+    ...judge(findings.length > 0 && !lab.notes.hasMetOpaque, [
       ...deliveryDoubts(lab),
       ...idle,
       ...idleDoubts(lab),

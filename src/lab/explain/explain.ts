@@ -104,9 +104,19 @@ export function explainRequest(
   for (const note of trial.notes) onNote(note);
   const { status, text: output } = result;
   if (isMistyped(result)) throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
-  const judgement = judge(faults.length > 0, [...deliveryDoubts(trial.lab), ...firewallGaps(loaded)]);
-  if (faults.length === 0)
-    return { ok: true, ...judgement, facts: [], causes: [], fix: null, status, output, tries: 0 };
+  const isRefuted = faults.length > 0 && !trial.lab.notes.hasMetOpaque;
+  const judgement = judge(isRefuted, [...deliveryDoubts(trial.lab), ...firewallGaps(loaded)]);
+  if (!isRefuted)
+    return {
+      ok: faults.length === 0,
+      ...judgement,
+      facts: [],
+      causes: [],
+      fix: null,
+      status,
+      output,
+      tries: 0,
+    };
   // A check that records the failure itself is expected to change.
   const isSymptom = (check: Recheck) =>
     check.command.machine === request.machine &&

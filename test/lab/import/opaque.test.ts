@@ -250,6 +250,7 @@ test("a block list with timeouts divides the sources into two classes", () => {
   const addresses = Array.from({ length: 5000 }, (_, i) => `11.${i >> 8}.${i & 255}.1`);
   const set = ` set s {\n type ipv4_addr\n flags timeout\n elements = { ${addresses.map((one) => `${one} timeout 1h`)} }\n }\n`;
   const lab = hostWith({ ...nft("ip saddr @s drop", set), ...routes({ dst: "default", ...VIA }) });
+  statusAt(lab, 80);
   // The search stops if it needs enough classes to report progress.
   const { rows } = lab.reach({
     from: "client",
@@ -264,4 +265,12 @@ test("a block list with timeouts divides the sources into two classes", () => {
     ["dropped", 5000],
   ]);
   expect(rows[1].sources).toEqual(addresses);
+});
+
+test("explain names no cause for a request that met an opaque object", () => {
+  const lab = hostWith({}, [{ ...ETH0, xdp: {} }]);
+  expect(lab.explain("client", "curl -m 1 192.168.200.10")).toMatchObject({
+    verdict: "undecided",
+    causes: [],
+  });
 });
