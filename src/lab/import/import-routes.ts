@@ -45,6 +45,7 @@ export function importAddresses(at: ImportedNs, problems: Problems): void {
 /** Adds an address unless it exists. The loopback interface gets its address when it comes up. */
 function addAddress(at: ImportedNs, name: string, entry: AddressJson): void {
   const peer = entry.address ?? entry.peer;
+  const { scope = "global" } = entry;
   const dev = linkGet(at.ns, name);
   const local = ip4(entry.local);
   if (addressesOf(dev).some((ifa) => ifa.local === local && ifa.mask === prefixToMask(entry.prefixlen)))
@@ -52,7 +53,7 @@ function addAddress(at: ImportedNs, name: string, entry: AddressJson): void {
   addressAdd(dev, {
     local,
     prefixLen: entry.prefixlen,
-    scope: SCOPES.parse(entry.scope ?? "global"),
+    scope: SCOPES.parse(SCOPES.has(scope) || /^\d+$/.test(scope) ? scope : "global"),
     label: entry.label ?? name,
     ...(peer === undefined ? {} : { peer: ip4(peer) }),
     ...(entry.broadcast === undefined ? {} : { broadcast: ip4(entry.broadcast) }),
