@@ -38,9 +38,10 @@ export function traceCommand(
   const run = new LabFileRun(loaded, { traces: true, recordRun: false });
   runSetup(run, terminal);
   const { live } = run;
-  const { verdict, doubts } = judge(false, live.lab.doubts());
+  const setupDoubts = live.lab.doubts();
   const trace = new CommandTrace(live.lab);
   const result = live.shell(machine, command, netns ?? "host");
+  const { verdict, doubts } = judge(false, live.lab.notes.hasMetOpaque ? live.lab.doubts() : setupDoubts);
   const causes = trace.finish({ machine, netns, text: command, result });
   terminal.out(
     `${machine}$ ${command}\n${result.text}${result.text === "" || result.text.endsWith("\n") ? "" : "\n"}`,
