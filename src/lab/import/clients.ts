@@ -44,8 +44,7 @@ export class ClientAddresses {
     const taken: number[] = [];
     return devices.map((dev) => {
       const found = this.neighbours(dev, taken);
-      if (found.length === 0)
-        found.push(this.stranger(routesThrough(dev).some(isDefault) ? taken : [...taken, this.remote]));
+      if (found.length === 0) found.push(this.stranger([...taken, this.remote]));
       taken.push(...found);
       return found;
     });

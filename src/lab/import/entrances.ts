@@ -20,7 +20,7 @@ export interface Inlet {
   readonly vlans: readonly VlanDev[];
 }
 
-/** A device with an address that leads out of the host: a NIC, or a bridge, VLAN, macvlan or veth device over one. */
+/** A device with an address or a route that leads out of the host: a NIC, or a bridge, VLAN, macvlan or veth device over one. */
 export interface Entrance {
   readonly dev: NetDevice;
   readonly inlets: readonly Inlet[];
@@ -43,7 +43,7 @@ function inletsOf(dev: NetDevice, seen: Set<NetDevice>): Inlet[] {
 export const entrancesOf = ({ namespaces }: Kernel): Entrance[] =>
   namespaces
     .flatMap((ns) => ns.devices())
-    .filter((dev) => addressesOf(dev).length > 0)
+    .filter((dev) => addressesOf(dev).length > 0 || routesThrough(dev).length > 0)
     .map((dev) => ({ dev, inlets: inletsOf(dev, new Set()) }))
     .filter(({ inlets }) => inlets.length > 0);
 

@@ -11,6 +11,9 @@ import { NetnsIds, pairVeths } from "./veth-pairs.ts";
 /** The unmodelled devices that lead to a physical network, by kind or link type. */
 const PHYSICAL = /^(?:ipoib|infiniband|ipvlan|macvlan|void|rawip)$/;
 
+/** The names that runtimes give to the host's end of a guest's veth pair. */
+const GUEST_PORT = /^(?:v(?:e|b-|net)|cali|lxc|tap|fw|eni|gke|azv)/;
+
 export interface DumpedHop {
   readonly isDefault: boolean;
   readonly dev: string;
@@ -55,20 +58,25 @@ export function linksOfNode(dump: NodeDump, problems: Problems): LinkJson[][] {
     hops.some(({ dev, isDefault }) => isDefault && dev === ifname);
   const hasAddress = (link: LinkJson): boolean => ip4Addresses(link).length > 0;
   const served = new Set(host.flatMap((link) => (kindOf(link) === "nic" ? linksOver(link, host) : [])));
+  const outer = host.filter((link) => unpaired.has(link) && linksOver(link, host).some(hasDefault));
+  const leadsOut = ({ ifname, link_netnsid }: LinkJson): boolean =>
+    /^(?:eth|en|lan|wan)/.test(ifname) || outer[0]?.link_netnsid === link_netnsid;
   const isUplink = (link: LinkJson, stack: readonly LinkJson[]): boolean => {
     const kind = link.linkinfo?.info_kind ?? link.link_type;
     if (unpaired.has(link)) {
-      if (link.master === undefined) return true;
-      // The other ports of a bridge lead to containers that were not collected.
-      const leadsOut = stack.some(hasDefault) || /^(?:eth|en)/.test(link.ifname);
-      return leadsOut && !stack.some((upper) => served.has(upper));
+      if (link.master === undefined && stack.some((upper) => hasAddress(upper) || hasDefault(upper)))
+        return true;
+      // The others may lead to containers that were not collected.
+      if (stack.some(hasDefault) && !stack.some((upper) => served.has(upper))) return true;
+      return !GUEST_PORT.test(link.ifname) && !hops.some(({ dev }) => dev === link.ifname) && leadsOut(link);
     }
+    if (!stack.some(hasAddress)) return false;
     if (kind === "macvlan" || kind === "vlan") return link.link_netnsid !== undefined;
     return kindOf(link) === null && (PHYSICAL.test(kind) || (kind !== "tun" && stack.some(hasDefault)));
   };
   const links = host.map((link) => {
     const stack = linksOver(link, host);
-    if (!isUp(link) || isBondSlave(link) || !stack.some(hasAddress) || !isUplink(link, stack)) return link;
+    if (!isUp(link) || isBondSlave(link) || !isUplink(link, stack)) return link;
     for (const upper of stack) served.add(upper);
     return asNic(link);
   });

@@ -62,7 +62,11 @@ export function connectOutside(
   let metric = 0;
   const connect = ({ dev: entrance, inlets }: Entrance, clients: readonly number[]): void => {
     const [dev] = inlets.map((inlet) => deviceFacing(network, ns, inlet));
-    const own = addressesOf(entrance);
+    // An unnumbered device answers ARP for the host's other addresses.
+    const own = [entrance, ...entrance.ns.devices()]
+      .map((one) => addressesOf(one).filter(({ local }) => local >>> 24 !== 127))
+      .find(({ length }) => length > 0);
+    if (own === undefined) return;
     const subnetOf = (addr: number) => own.find(({ local, mask }) => ((local ^ addr) & mask) === 0);
     const routes = routesThrough(entrance);
     for (const client of clients) claim(dev, client | 0, subnetOf(client)?.prefixLen);

@@ -135,7 +135,7 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Che
         ),
         ...(hosts === null ? missedTargets(lab, options, others) : coverageDoubts(hosts, options)),
         ...ipv6Doubts(ipv6Rows(lab, scope, options), allowed),
-        ...forwardedAway(lab, others),
+        ...forwardedAway(lab, others, hosts?.beyond),
         ...(listed.length === 0 ? [] : filterDoubts(lab)),
       ],
     };

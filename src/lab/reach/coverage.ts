@@ -30,11 +30,9 @@ import {
   subtract,
   union,
 } from "./ranges.ts";
-import type { Surface } from "./surface.ts";
+import { type Surface, TUNNELS } from "./surface.ts";
 import type { ReachCoverage, ReachOptions, ReachQuery } from "./types.ts";
 import { shortList } from "./wording.ts";
-
-const TUNNELS = ["wireguard", "ipip", "gre", "gretap", "vxlan", "opaque"];
 
 /** Returns the devices that may receive packets from elsewhere, but are no entrances. */
 function otherDevices(surface: Surface): NetDevice[] {
@@ -97,6 +95,7 @@ export function coverageOf(
           ? clientsOf(surfaces).filter(({ address }) => overlaps(tried, parseAddresses(address, "")))
           : [],
       sources: addressTexts(tried),
+      martians: addressTexts(union(surfaces.map((surface) => surface.martians()))),
       sourcePorts: portTexts(sourcePorts),
       omitted,
     },
@@ -112,7 +111,7 @@ function partText(part: Ranges, whole: Ranges, noun: string, texts: (set: Ranges
 }
 
 /** Returns what sets some packets apart, such as `neighbours only` or `from source port 53`, or "" if nothing does. */
-export function conditionText(box: Box, { clients, sources, sourcePorts }: ReachCoverage): string {
+export function conditionText(box: Box, { clients, sources, martians, sourcePorts }: ReachCoverage): string {
   const own = clients.filter(({ address }) => overlaps(box[SOURCE], parseAddresses(address, "")));
   const others = clients.filter((client) => !own.includes(client));
   const links = own.flatMap(({ link, address }) =>
@@ -132,7 +131,12 @@ export function conditionText(box: Box, { clients, sources, sourcePorts }: Reach
     ...(others.length > 0 ? [`${kinds.join(" and ")} only`] : []),
     ...(clients.length > 0
       ? []
-      : partText(box[SOURCE], parseAddresses(sources.join(), ""), "", addressTexts)),
+      : partText(
+          box[SOURCE],
+          subtract(parseAddresses(sources.join(), ""), parseAddresses(martians.join(), "")),
+          "",
+          addressTexts,
+        )),
     ...partText(box[SOURCE_PORT], parsePorts(sourcePorts.join(), ""), "source port", portTexts),
   ].join(", ");
 }

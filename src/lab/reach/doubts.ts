@@ -6,7 +6,7 @@ import type { Doubt } from "../verdict.ts";
 import { UNEXPLORED } from "./explore.ts";
 import type { Cause, Facts } from "./listeners.ts";
 import { parseAddresses, twinsOf } from "./query.ts";
-import { DESTINATION, overlaps, rangesOf, single } from "./ranges.ts";
+import { DESTINATION, overlaps, type Ranges, rangesOf, single } from "./ranges.ts";
 import { mergeServices, type Row } from "./rows.ts";
 import { namespacesOf } from "./sandbox.ts";
 import type { ReachOutcome, ReachQuery } from "./types.ts";
@@ -32,18 +32,21 @@ function causeNamed(name: string): Cause {
 }
 
 /** Returns the reasons why a row's outcomes may be wrong. */
-export const causesOf = ({ approximate, causes = [] }: Facts): Cause[] => [
+export const causesOf = ({ approximate, causes = [], matches = [] }: Facts): Cause[] => [
   ...causes,
   ...approximate
     .filter((name) => !RATE_LIMITS.includes(name) && !causes.some((cause) => cause.name === name))
-    .map(causeNamed),
+    .map((name) => {
+      const match = matches.find((one) => one.name === name);
+      return { ...causeNamed(name), ...(match && { located: `${match.what} is not modelled` }) };
+    }),
 ];
 
 /** Returns a doubt for each cause, which names its ports. */
 export function rowDoubts(rows: readonly Row<readonly Cause[]>[], prefix = ""): Doubt[] {
   return mergeServices(rows.flatMap((row) => row.facts.map((facts) => ({ ...row, facts })))).map((row) => {
-    const { name, kind, what, remedy } = row.facts;
-    return { kind, what: `${prefix}${serviceText(row)} is approximate (${name}): ${what}`, remedy };
+    const { name, kind, what, located = what, remedy } = row.facts;
+    return { kind, what: `${prefix}${serviceText(row)} is approximate (${name}): ${located}`, remedy };
   });
 }
 
@@ -110,13 +113,14 @@ export function missedTargets(
   });
 }
 
-/** Returns a doubt for each port that a machine of the lab forwards to one outside it. */
-export function forwardedAway(lab: Lab, rows: readonly Row<Facts>[]): Doubt[] {
+/** Returns a doubt for each port that a machine of the lab forwards to one outside it, such as one in `named`. */
+export function forwardedAway(lab: Lab, rows: readonly Row<Facts>[], named: Ranges = []): Doubt[] {
   const found = rows.flatMap((row) =>
     row.facts.outcomes.flatMap(({ verdict, at, translated }) => {
       const machine = lab.machines.get(at);
       if (verdict !== "leaves" || machine === undefined || causesOf(row.facts).length > 0) return [];
       return translated === true ||
+        overlaps(row.box[DESTINATION], named) ||
         overlaps(row.box[DESTINATION], rangesOf(ownAddresses(machine.hostNs).map(single)))
         ? [{ ...row, facts: at }]
         : [];

@@ -29,6 +29,8 @@ export interface HostScope {
   readonly boxes: readonly Box[];
   /** The packets for which `--open` must hold: those of an ordinary client, unless the query names others. */
   readonly ordinary: readonly Box[];
+  /** The addresses of `--to` that belong to machines without a dump. */
+  readonly beyond: Ranges;
   /** The host's address for each public address of 1:1 NAT. Both are unsigned. */
   readonly privateOf: ReadonlyMap<number, number>;
 }
@@ -91,7 +93,7 @@ export function hostScopeOf(
   { sources, to, sourcePorts, ports }: Given,
 ): HostScope {
   const requested = listOf(query.entrance);
-  const all = labs.map((lab) => new Surface(lab, requested));
+  const all = labs.map((lab) => new Surface(lab, requested, sources));
   const devices = all
     .flatMap((surface) => surface.hosts())
     .flatMap((ns) => ns.devices().map(({ name }) => name))
@@ -116,6 +118,7 @@ export function hostScopeOf(
   const pairs = all.flatMap((surface) => surface.pairs(to && subtract(to, outer)));
   const direct = all
     .flatMap((surface) => surface.entrances())
+    .filter(({ dev }) => to !== null || dev.ns.id === 0)
     .map(({ clients, addresses }): [Ranges, Ranges] => [
       clients,
       to === null ? addresses : intersect(to, addresses),
@@ -126,15 +129,20 @@ export function hostScopeOf(
       exposed.map(({ uplinks, entrances }) => (uplinks[0] ?? entrances[0]).clients),
     ),
   );
+  const unnumbered = all
+    .flatMap(({ exposed }) => exposed)
+    .filter(({ entrances }) => to === null && entrances.every(({ addresses }) => addresses.length === 0))
+    .map(({ entrances, addresses }) => [entrances[0].clients, addresses]);
   const boxesOf = (list: readonly (readonly Ranges[])[], from: Ranges): Box[] =>
     disjoint([...list, translated].map(([own, destinations]) => [sources ?? own, destinations, from, ports]));
   return {
     surfaces: new Map(labs.map((lab, i) => [lab, all[i]])),
     boxes: boxesOf(pairs, sourcePorts),
     ordinary: boxesOf(
-      [...direct, [firstClients, indirect]],
+      [...direct, [firstClients, indirect], ...unnumbered],
       query.sourcePorts === undefined ? EPHEMERAL : sourcePorts,
     ),
+    beyond: subtract(to ?? [], union(all.flatMap(({ exposed }) => exposed.map(({ routed }) => routed)))),
     privateOf,
   };
 }

@@ -2,12 +2,22 @@
 
 import { groupBy } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
-import { shared } from "./host-scope.ts";
-import { addressesIn, PROTOCOLS, parsePorts } from "./query.ts";
-import { type Box, portTexts, SOURCE_PORT, sizeOf, subtract, union } from "./ranges.ts";
+import { EPHEMERAL, shared } from "./host-scope.ts";
+import { addressesIn, PROTOCOLS, parseAddresses, parsePorts } from "./query.ts";
+import {
+  type Box,
+  intersect,
+  overlaps,
+  portTexts,
+  SOURCE,
+  SOURCE_PORT,
+  sizeOf,
+  subtract,
+  union,
+} from "./ranges.ts";
 import { mergeRows, rangeKeys } from "./rows.ts";
-import type { ReachCoverage, ReachRanges, ReachRow } from "./types.ts";
-import { essenceOf, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
+import type { ReachCoverage, ReachOutcome, ReachRanges, ReachRow } from "./types.ts";
+import { essenceOf, isDoubtful, reachesSocket, shortList } from "./wording.ts";
 
 const MAX_SERVICES = 24;
 
@@ -31,6 +41,7 @@ export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
         return {
           ...own[0],
           ...rangeKeys(whole),
+          harmless: own.some(isDoubtful) ? undefined : own[0].harmless,
           approximate: [...new Set(own.flatMap(({ approximate }) => approximate))],
         };
       },
@@ -39,6 +50,24 @@ export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
   const first = ({ ports }: ReachRow): number => Number.parseInt(ports[0], 10);
   return [...merged, ...rows.filter(({ outcomes }) => !outcomes.some(reachesSocket))].sort(
     (a, b) => PROTOCOLS.indexOf(a.protocol) - PROTOCOLS.indexOf(b.protocol) || first(a) - first(b),
+  );
+}
+
+/** Returns the rows in which a host only routes onwards the unused ports of an address that it translates. */
+export function passingRows(rows: readonly ReachRow[]): Set<ReachRow> {
+  const isRouted = ({ verdict, translated }: ReachOutcome): boolean =>
+    verdict === "leaves" && translated !== true;
+  const isServed = (outcome: ReachOutcome): boolean => reachesSocket(outcome) || outcome.translated === true;
+  const served = union(
+    rows.filter(({ outcomes }) => outcomes.some(isServed)).map((row) => addressesIn(row.destinations)),
+  );
+  return new Set(
+    rows.filter(
+      (row) =>
+        row.approximate.length === 0 &&
+        row.outcomes.every(isRouted) &&
+        overlaps(addressesIn(row.destinations), served),
+    ),
   );
 }
 
@@ -54,15 +83,34 @@ function services(rows: readonly ReachRow[], except: readonly ReachRow[] = []): 
 }
 
 /** Returns the lines that sum up all rows. */
-export function answerLines(rows: readonly ReachRow[]): string[] {
+export function answerLines(rows: readonly ReachRow[], coverage?: ReachCoverage): string[] {
   const ipv4 = rows.filter(({ family }) => family === undefined);
-  const isDoubtful = ({ outcomes, approximate }: ReachRow): boolean =>
-    outcomes.some(isUnknown) || approximate.some((cause) => !RATE_LIMITS.includes(cause));
+
   const open = ipv4.filter(
     (row) => row.outcomes[isDoubtful(row) ? "every" : "some"](reachesSocket) && row.outcomes.length > 0,
   );
+  const remote = union(
+    (coverage?.clients ?? [])
+      .filter(({ link }) => link === null)
+      .map(({ address }) => parseAddresses(address, "")),
+  );
+  const ephemeral = intersect(EPHEMERAL, parsePorts(coverage?.sourcePorts.join() ?? "any", ""));
+  const usual = open.filter(
+    (row) =>
+      ephemeral.length === 0 ||
+      2 * sizeOf(intersect(parsePorts(row.sourcePorts.join(), ""), ephemeral)) > sizeOf(ephemeral),
+  );
+  const toAll = usual.filter((row) => remote.length === 0 || overlaps(boxOf(row)[SOURCE], remote));
   return [
-    ["Open", services(open) || "no port"],
+    ["Open", open.length === 0 && !ipv4.some(isDoubtful) ? "no IPv4 port" : services(toAll)],
+    ["Open to neighbours", services(usual, toAll)],
+    [
+      "Open from some source ports",
+      services(
+        open.filter((row) => !usual.includes(row)),
+        toAll,
+      ),
+    ],
     [
       "Forwarded to other machines",
       services(

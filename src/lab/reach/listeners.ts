@@ -1,5 +1,6 @@
 /** Marks the packets whose outcome depends on a server that the lab guessed, or that does not run. */
 
+import type { Opaque } from "../../engine/core/opaque.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
@@ -37,6 +38,8 @@ export const NO_TASK = "no task";
 /** A doubt, with the word that stands for it in `approximate`. */
 export type Cause = Doubt & {
   readonly name: string;
+  /** Replaces `what` in messages. It names a line of a dump, so it differs between equal rules. */
+  readonly located?: string;
   /** True if the real socket may be bound to the host's loopback, and so not be exposed. */
   readonly mayBeLocal?: boolean;
 };
@@ -45,6 +48,8 @@ export interface Facts extends Pick<ReachRow, "approximate" | "outcomes"> {
   /** The entries of `approximate` that do not change whether the request can reach a socket. */
   readonly harmless?: readonly string[];
   readonly branches?: Branches;
+  /** The opaque matches that change the outcome. */
+  readonly matches?: readonly Opaque[];
   /** The details of some entries of `approximate`. */
   readonly causes?: readonly Cause[];
 }
@@ -275,12 +280,11 @@ export function markListeners(lab: Lab, classes: readonly Row<Facts>[]): Row<Fac
 }
 
 /** Keeps the facts that a result lists, so that rows which differ only in others can merge. */
-export const withoutDetails = ({
-  protocol,
-  box,
-  facts: { approximate, outcomes },
-}: Row<Facts>): Row<Facts> => ({
-  protocol,
-  box,
-  facts: { approximate, outcomes },
-});
+export function withoutDetails(
+  { protocol, box, facts: { approximate, outcomes, harmless = [] } }: Row<Facts>,
+  marksHarmless: boolean,
+): Row<Pick<ReachRow, "approximate" | "outcomes" | "harmless">> {
+  const isHarmless =
+    marksHarmless && approximate.length > 0 && approximate.every((name) => harmless.includes(name));
+  return { protocol, box, facts: { approximate, outcomes, ...(isHarmless && { harmless: true }) } };
+}

@@ -27,7 +27,7 @@ import type { Entrance, Inlet } from "../import/entrances.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { Lab } from "../lab.ts";
 import { Dumps } from "./dumps.ts";
-import type { Cause } from "./listeners.ts";
+import type { Cause, Facts } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
 import { buildProbe, isBareProbe, receiveProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT } from "./ranges.ts";
@@ -92,6 +92,7 @@ export interface Probed {
   /** The causes in `approximate` that do not change whether the request can reach a socket. */
   readonly harmless?: readonly string[];
   readonly branches?: Branches;
+  readonly matches?: Facts["matches"];
   /** The opaque objects that the probe ended at. */
   readonly causes?: readonly Cause[];
   /** Several hosts have the destination, so the outcomes are not alternatives. */
@@ -234,6 +235,9 @@ export class Prober {
         causes.filter((cause) => !unexplored.includes(cause)),
       ),
       bypassed,
+      matches: [
+        ...new Set(variants.flatMap(({ reversed }) => reversed.flatMap(({ opaque }) => opaque ?? []))),
+      ],
       ...(this.causes.size > 0 && { causes: [...this.causes.values()] }),
     };
   }
@@ -502,6 +506,7 @@ function combined(results: readonly Probed[]): Probed {
     },
     causes: distinct(({ causes }) => causes),
     bypassed: results.find(({ bypassed }) => bypassed !== null)?.bypassed ?? null,
+    matches: distinct(({ matches }) => matches),
     isAmbiguous: true,
   };
 }

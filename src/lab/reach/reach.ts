@@ -30,7 +30,10 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
     doubts,
     notes: [...notesOf(lab, options.from, exploration), ...warnings],
     rows: [
-      ...mergeRows(rows.map(withoutDetails)).map((row) => ({ ...rangeKeys(row), ...row.facts })),
+      ...mergeRows(rows.map((row) => withoutDetails(row, scope.hosts !== null))).map((row) => ({
+        ...rangeKeys(row),
+        ...row.facts,
+      })),
       ...ipv6Rows(lab, scope, options),
     ],
     ...coverageOf(scope, options),

@@ -1,6 +1,6 @@
 /** What `outside` can address on dumped hosts, and through which entrance each packet arrives. */
 
-import { RTN_LOCAL, RTN_UNICAST } from "../../engine/core/dst.ts";
+import { RTN_BROADCAST, RTN_LOCAL, RTN_UNICAST } from "../../engine/core/dst.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
@@ -42,6 +42,10 @@ const PRIVATE = rangesOf([
   prefixRange(0xac100000, 12),
   prefixRange(0xc0a80000, 16),
 ]);
+
+/** The kinds of tunnels that providers use to deliver public addresses. */
+const PLAIN_TUNNELS = ["ipip", "gre", "gretap"];
+export const TUNNELS = [...PLAIN_TUNNELS, "wireguard", "vxlan", "opaque"];
 
 export const setOf = (values: readonly number[]): Ranges => rangesOf(values.map(single));
 const prefixesOf = (routes: readonly FibAlias[]): Ranges =>
@@ -99,9 +103,9 @@ class Exposed {
   }
 
   /** Returns the entrance that has the route back to the source, or else an uplink. Ties go to the destination's. */
-  entranceFor(source: number, destination: number, remote: number): ServedEntrance {
+  entranceFor(source: number, destination: number): ServedEntrance {
     const closeness = ({ clients, routes, dev }: ServedEntrance): number => {
-      if (source !== remote && has(clients, source)) return 33;
+      if (has(clients, source)) return 33;
       const subnets = addressesOf(dev).map(({ address, mask, prefixLen }) => ({
         dst: address,
         mask,
@@ -136,6 +140,14 @@ function guestsOf(ns: NetNs, entrances: readonly Entrance[], dumps: Dumps): Rang
   return union([intersect(known, prefixesOf(routes)), ...hosts]);
 }
 
+/** Reports whether a tunnel delivers a public address, or leads to all sources of the query. */
+function isNeededTunnel(dev: NetDevice, sources: Ranges | null): boolean {
+  if (!TUNNELS.includes(dev.ops.kind)) return false;
+  if (PLAIN_TUNNELS.includes(dev.ops.kind) && subtract(deviceAddresses(dev), PRIVATE).length > 0) return true;
+  const behind = prefixesOf(routesThrough(dev).filter((route) => !isDefault(route)));
+  return sources !== null && subtract(sources, behind).length === 0;
+}
+
 function cellsOf(set: Ranges, partition: Partition): Ranges[] {
   const cells: Ranges[] = [];
   for (let rest = set; rest.length > 0; rest = subtract(rest, cells.at(-1)!))
@@ -155,13 +167,15 @@ export class Surface {
   readonly dumps: Dumps;
 
   /** `requested` names further devices of the hosts, such as those of VPNs. */
-  constructor(lab: Lab, requested: readonly string[]) {
+  constructor(lab: Lab, requested: readonly string[], sources: Ranges | null) {
     const addresses = lab.clients!;
     this.remote = addresses.remote;
     this.dumps = new Dumps(lab);
     this.exposed = this.hosts().flatMap((host) => {
       const all = entrancesOf(host.kernel);
-      for (const dev of requested.flatMap((name) => host.device(name) ?? []))
+      for (const dev of host
+        .devices()
+        .filter((one) => requested.includes(one.name) || isNeededTunnel(one, sources)))
         if (!all.some((known) => known.dev === dev)) all.push({ dev, inlets: [{ port: dev, vlans: [] }] });
       return groupBy(all, ({ dev }) => dev.ns.name).map(
         (own) => new Exposed(own, addresses, own[0].dev.ns === host ? guestsOf(host, own, this.dumps) : []),
@@ -175,6 +189,14 @@ export class Surface {
 
   entrances(): ServedEntrance[] {
     return this.exposed.flatMap(({ entrances }) => entrances);
+  }
+
+  /** Returns the sources that no client has: reserved, broadcast and local addresses. */
+  martians(): Ranges {
+    const own = this.hosts()
+      .flatMap(nextHopsOf)
+      .filter((route) => [RTN_LOCAL, RTN_BROADCAST].includes(route.type) && !isDefault(route));
+    return union([single(0), LOOPBACK, prefixRange(0xe0000000, 3), prefixesOf(own)]);
   }
 
   /** Returns the default sources, each with its default destinations, or with those of `to` that it can send to. */
@@ -208,7 +230,7 @@ export class Surface {
     return cellsOf(box[SOURCE], sources).flatMap((from) => {
       const parts = targets.map(({ to, owners }) => ({
         to,
-        entrances: owners.map((owner) => owner.entranceFor(from[0], to[0], this.remote)),
+        entrances: owners.map((owner) => owner.entranceFor(from[0], to[0])),
       }));
       return groupBy(parts, ({ entrances }) => entrances.map((one) => all.indexOf(one)).join()).map(
         (group) => ({

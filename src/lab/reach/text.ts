@@ -7,7 +7,7 @@ import { withoutControls } from "../import/dump.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, formatDoubts } from "../verdict.ts";
 import { conditionText } from "./coverage.ts";
-import { answerLines, boxOf, bySocket, coverageLines } from "./host-text.ts";
+import { answerLines, boxOf, bySocket, coverageLines, passingRows } from "./host-text.ts";
 import { addressesIn, parsePorts, uplinkAddresses } from "./query.ts";
 import { addressTexts, intersect, overlaps, type Ranges, single, sizeOf, subtract, union } from "./ranges.ts";
 import { namespacesOf } from "./sandbox.ts";
@@ -22,7 +22,7 @@ import type {
   ReachRow,
 } from "./types.ts";
 import { ownAddresses } from "./watch/routes.ts";
-import { endText, isOpen, RATE_LIMITS, ruleName, shortList } from "./wording.ts";
+import { endText, essenceOf, isDoubtful, isOpen, RATE_LIMITS, ruleName, shortList } from "./wording.ts";
 
 export interface TextOptions {
   /** Also lists the rows that are only closed, dropped or rejected. */
@@ -149,16 +149,19 @@ function beside(
   return Array.from({ length: count }, (_, i) => [first[i] ?? filler, ...(others[i] ?? [])]);
 }
 
+const conditionOf = (row: ReachRanges, coverage?: ReachCoverage): string | null =>
+  coverage === undefined ? null : conditionText(boxOf(row), coverage);
+
 /** Returns the lines of a row. From `outside`, a line of its own names the condition. */
 function rowLines(
   row: ReachRanges,
   group: Group<ReachRanges>,
   others: readonly (readonly string[])[],
   filler: string,
-  coverage?: ReachCoverage,
+  condition: string | null,
 ): string[][] {
-  if (coverage === undefined) return beside(portCells(row, group), others, filler);
-  const condition = conditionText(boxOf(row), coverage);
+  if (condition === null) return beside(portCells(row, group), others, filler);
+
   return [...beside(serviceCells(row), others, filler), ...(condition === "" ? [] : [[`  ${condition}`]])];
 }
 
@@ -166,10 +169,11 @@ const title = (
   { from, coverage }: ReachResult | ReachDiff,
   group: Group<ReachRanges>,
   labs: readonly Lab[],
+  suffix = "",
 ): string =>
   coverage === undefined
     ? heading(from, group, labs)
-    : wrap(`To ${destinationText(group.destinations, labs)}`);
+    : wrap(`To ${destinationText(group.destinations, labs)}${suffix}`);
 
 /** Returns what decides an outcome: a rule, a drop reason or an interface. */
 export function decisionText({ verdict, at, reason, rules, interface: exit }: ReachOutcome): string {
@@ -233,12 +237,20 @@ export function summary(rows: readonly ReachRow[], all: boolean): string {
 function groupLines(
   result: ReachResult,
   group: Group<ReachRow>,
+  listed: readonly ReachRow[],
   { all = false, labs = [] }: TextOptions,
 ): string[] {
-  const listed = group.rows.filter((row) => all || isNotable(row));
-  const lines = listed.flatMap((row) => {
+  const { coverage } = result;
+  const conditions = listed.map((row) => conditionOf(row, coverage));
+  const common = new Set(conditions).size === 1 ? conditions[0] : null;
+  const lines = listed.flatMap((row, i) => {
     const mark = row.approximate.length > 0 ? "*" : "";
-    const outcomes = row.outcomes.map((outcome) => [
+    // Several entrances lead to one end by different rules.
+    const distinct =
+      coverage === undefined
+        ? row.outcomes
+        : groupBy(row.outcomes, (one) => essenceOf([one])).map(([one]) => one);
+    const outcomes = distinct.map((outcome) => [
       outcome.verdict + mark,
       endText(outcome),
       decisionText(outcome),
@@ -248,7 +260,7 @@ function groupLines(
       group,
       outcomes.length > 0 ? outcomes : [["unexplored", "", ""]],
       "or",
-      result.coverage,
+      common ? "" : conditions[i],
     );
   });
   const causesOf = (rows: readonly ReachRow[]): string[] => [
@@ -256,12 +268,10 @@ function groupLines(
   ];
   const causes = causesOf(listed);
   // A row that is not listed may hide an open port too.
-  const hidden = group.rows.filter(
-    (row) => !listed.includes(row) && row.approximate.some((cause) => !RATE_LIMITS.includes(cause)),
-  );
+  const hidden = group.rows.filter((row) => !listed.includes(row) && isDoubtful(row));
   const services = hidden.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   return [
-    title(result, group, labs),
+    title(result, group, labs, common ? `, ${common}` : ""),
     ...(lines.length === 0 ? [] : table([["PORTS", "RESULT", "AT", "RULE"], ...lines])),
     ...(causes.length === 0 ? [] : [wrap(`* ${approximationText(causes)}`)]),
     summary(group.rows, all),
@@ -294,14 +304,16 @@ export function reachText(result: ReachResult, options: TextOptions = {}): strin
     ...doubtLines(result.doubts),
     ...(assertions !== undefined && result.ok ? ["The assertions hold."] : []),
   ];
-  const groups = groupsOf(rows, (row) => options.all === true || isNotable(row));
+  const passing = passingRows(coverage === undefined ? [] : rows);
+  const isListed = (row: ReachRow): boolean => options.all === true || (isNotable(row) && !passing.has(row));
+  const groups = groupsOf(rows, isListed);
   const isInteresting = (group: Group<ReachRow>): number =>
     Number(group.rows.some((row) => row.outcomes.some(({ port }) => port !== null)));
   return joined([
-    coverage === undefined ? [] : [...verdict, ...answerLines(rows)],
+    coverage === undefined ? [] : [...verdict, ...answerLines(rows, coverage)],
     ...groups
       .sort((a, b) => isInteresting(b) - isInteresting(a))
-      .map((group) => groupLines(result, group, options)),
+      .map((group) => groupLines(result, group, group.rows.filter(isListed), options)),
     noteLines(notes),
     shadowed === undefined
       ? []
@@ -328,7 +340,7 @@ function changeLines(change: ReachChange, group: Group<ReachChange>, coverage?: 
     group,
     lines.map((cells, i) => [i === 0 ? change.change : "", ...cells]),
     "",
-    coverage,
+    conditionOf(change, coverage),
   );
 }
 

@@ -82,6 +82,8 @@ export interface ReachRanges {
 export interface ReachRow extends ReachRanges {
   /** What the outcomes depend on besides the addresses and ports. It is empty if they are exact. */
   readonly approximate: readonly string[];
+  /** From `outside`: nothing in `approximate` changes whether the request can reach a socket. */
+  readonly harmless?: true;
   /** Several if a load balancer or a random match decides, and none if the row is `unexplored`. */
   readonly outcomes: readonly ReachOutcome[];
 }
@@ -92,6 +94,8 @@ export interface ReachCoverage {
   readonly clients: readonly { readonly address: string; readonly link: string | null }[];
   readonly sources: readonly string[];
   readonly sourcePorts: readonly string[];
+  /** The sources that no real client has, such as multicast addresses. */
+  readonly martians: readonly string[];
   /** What was not examined, as phrases. */
   readonly omitted: readonly string[];
 }

@@ -2,7 +2,7 @@
 
 import { addressTexts, DESTINATION, PORT, portTexts } from "./ranges.ts";
 import type { Row } from "./rows.ts";
-import type { ReachOutcome, ReachRule } from "./types.ts";
+import type { ReachOutcome, ReachRow, ReachRule } from "./types.ts";
 
 /** Joins the first few items, and counts the others. */
 export const shortList = (items: readonly string[], max = 4): string =>
@@ -32,3 +32,7 @@ export const essenceOf = (outcomes: readonly ReachOutcome[]): string =>
 
 /** The causes of approximation that change nothing for a client that has been quiet. */
 export const RATE_LIMITS: readonly string[] = ["limit", "hashlimit", "recent"];
+
+/** Reports whether the outcomes of a row may be wrong about reaching a socket. */
+export const isDoubtful = ({ approximate, harmless }: ReachRow): boolean =>
+  harmless !== true && approximate.some((cause) => !RATE_LIMITS.includes(cause));

@@ -112,7 +112,7 @@ test.each([
   const result = ask(dump([ETH0, device(3, "eth1", inet("10.0.0.2", 24))], { iptables: only(match) }));
   expect(result.ok).toBe(condition === null);
   expect(reachText(result)).toContain(
-    condition === null ? "Not covered: sources that rules name" : `\n  ${condition}\n`,
+    condition === null ? "Not covered: sources that rules name" : `, ${condition}\nPORTS`,
   );
 });
 
@@ -181,6 +181,68 @@ test("a dump without routing rules does not pass", () => {
   expect(ask(dump([ETH0], { rule: "" })).verdict).toBe("undecided");
 });
 
+test.each([
+  ["an unnumbered uplink", [device(3, "lan")], via("lan", "169.254.0.1")],
+  [
+    "a bridge over the veth NIC of a container",
+    [
+      device(3, "eth1", { ...kind("veth"), master: "lan", link_index: 9, link_netnsid: 0 }),
+      device(4, "lan", { ...inet("10.0.0.2", 24), ...kind("bridge") }),
+    ],
+    [],
+  ],
+  [
+    "a GRE tunnel with a public address",
+    [
+      device(9, "lan", {
+        ...inet("192.0.2.2", 30),
+        ...kind("gre", { remote: "203.0.113.9", local: "203.0.113.10" }),
+        link_type: "gre",
+        address: undefined,
+      }),
+    ],
+    [],
+  ],
+])("%s is probed beside a NIC", (_, devices, route) => {
+  expect(failures(dump([ETH0, ...devices], { route, iptables: only("-i lan") }))).toContain(
+    "is open at n:80",
+  );
+});
+
+test("a machine behind a router is undecided unless the router protects it", () => {
+  const verdicts = ["ACCEPT", "DROP"].map((target) => {
+    const sections = { sysctl: "net.ipv4.ip_forward = 1", iptables: table("filter", `FORWARD -j ${target}`) };
+    return ask(dump([ETH0, device(3, "eth1", inet("10.0.0.2", 24))], sections), { to: "10.0.0.9" }).verdict;
+  });
+  expect(verdicts).toEqual(["undecided", "true"]);
+});
+
+test("the first lines say who reaches each port", () => {
+  const rules = ["--dport 80", "--dport 82 -s 203.0.113.0/24", "--dport 84 --sport 53"].map(
+    (match) => `INPUT -p tcp ${match} -j ACCEPT`,
+  );
+  const text = dump([ETH0], {
+    iptables: table("filter", ...rules, "INPUT -j DROP"),
+    sockets: sockets("*:80", "*:82", "*:84"),
+  });
+  expect(reachText(ask(text, { onlyOpen: undefined })).split("\n", 3)).toEqual([
+    "Open: 80/tcp.",
+    "Open to neighbours: 82/tcp.",
+    "Open from some source ports: 84/tcp.",
+  ]);
+});
+
+test("an unknown match is reported with its line, and only where something listens", () => {
+  const text = reachText(ask(dump([ETH0], { iptables: only("-m geoip --src-cc DE") })));
+  expect(text).toMatch(/^Undecided: .*0\.dump:\d+.*^May be open: 80\/tcp\.$/ms);
+  expect(text).not.toContain("may be open");
+});
+
+test("a condition leaves out the sources that every host rejects", () => {
+  const text = dump([ETH0], { iptables: only("! -s 192.0.2.9") });
+  expect(failures(text, { source: "any" })).toContain("(except from 192.0.2.9)");
+});
+
 test("a VPN is an entrance on request", () => {
   const tun = device(3, "tun0", {
     ...inet("10.8.0.1", 24),
@@ -191,6 +253,7 @@ test("a VPN is an entrance on request", () => {
   const text = dump([ETH0, tun], { iptables: only("-i tun0") });
   expect(reachText(ask(text))).toMatch(/^The assertions hold.*Not covered:.*tun0/s);
   expect(failures(text, { entrance: "tun0" })).toContain("is open at n:80 (neighbours on tun0 only)");
+  expect(failures(text, { source: "10.8.0.2" })).toContain("is open at n:80");
   expect(() => ask(text, { entrance: "tun1" })).toThrow("no host has a device `tun1`");
   expect(ask(dump([tun], { route: [] })).verdict).toBe("undecided");
 });

@@ -78,10 +78,8 @@ const connections = (source: string, destinations: string[]): string[] =>
 export function scanRandomHost(seed: number, rules = firewall(new Prng(seed, "firewall"))) {
   const prng = new Prng(seed, "host");
   const uplink = Object.values(UPLINKS)[seed % 3];
-  const wan =
-    uplink === UPLINKS.alone
-      ? connections(REMOTE, ROUTED)
-      : [...connections(REMOTE, OWN), ...connections("203.0.113.254", ROUTED)];
+  const neighbour = uplink === UPLINKS.alone ? "198.51.100.199" : "203.0.113.254";
+  const wan = [...connections(REMOTE, OWN), ...connections(neighbour, ROUTED)];
   const lan = connections("10.0.0.254", ROUTED);
   const listeners = PORTS.map(
     (port) => `${prng.pick(["0.0.0.0", "0.0.0.0", "0.0.0.0", "127.0.0.1", "10.0.0.2"])}:${port}`,
@@ -93,7 +91,7 @@ peer() {
   nsenter --net=/run/$1 sh -ec "for a in $4; do ip addr add \\$a dev eth0; done
     ip link set eth0 up; ip route add default via $3 dev eth0 onlink"
 }
-peer wan nic 203.0.113.10 "203.0.113.1 203.0.113.254 ${REMOTE}"
+peer wan nic 203.0.113.10 "203.0.113.1 ${neighbour} ${REMOTE}"
 peer lan lan0 10.0.0.2 10.0.0.254/24
 peer netns/app veth0 172.17.0.1 172.17.0.2/16
 ${uplink}; ip link set up0 up; ip route add default via 203.0.113.1 dev up0 onlink

@@ -174,7 +174,7 @@ export function watchMatch(
   const uncertainty: Uncertainty = isChanging
     ? DYNAMIC_SET
     : {
-        cause: spec.name === "opaque" ? spec.opaque.name : spec.name,
+        ...(spec.name === "opaque" ? { cause: spec.opaque.name, opaque: spec.opaque } : { cause: spec.name }),
         reads: reads === "tuple" ? "content" : reads,
       };
   const isExact = (terms !== null && !isChanging) || spec.name === "socket";

@@ -258,7 +258,7 @@ class NftablesRule implements WatchedRule {
       };
     }
     if (statement?.kind !== "dynamic" && statement?.kind !== "lookup")
-      return uncertain({ cause: test.name ?? "nftables", reads: test.reads });
+      return uncertain({ cause: test.name ?? "nftables", reads: test.reads, opaque: test.opaque });
     const { set: named } = statement.use;
     const set = typeof named === "string" ? this.table.set(named)! : named;
     const own = statement.kind === "dynamic" ? statement.change.states : [];

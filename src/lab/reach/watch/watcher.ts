@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import type { Opaque } from "../../../engine/core/opaque.ts";
 import type { Reads } from "../../../engine/core/reads.ts";
 import type { Skb } from "../../../engine/core/skb.ts";
 import type { PacketTrace } from "../../../engine/core/trace.ts";
@@ -43,6 +44,7 @@ export interface WatchedRule {
 export interface Uncertainty {
   readonly cause: string;
   readonly reads: Reads | undefined;
+  readonly opaque?: Opaque;
 }
 
 export interface Decision {
@@ -201,7 +203,7 @@ export class Watcher {
     const { at, table, chain, spec } = this.rule!.describe();
     this.attempt.decisions.push({
       rule: `${at} ${table} ${chain} ${spec}`,
-      conditions: supposed.map(([uncertainty]) => uncertainty),
+      conditions: supposed.map(([{ cause, reads }]) => ({ cause, reads })),
       matches: usual === isUsual,
     });
     if (isUsual) return usual;
