@@ -9,6 +9,7 @@ import { formatCidr, parseIp4 } from "../engine/wire/address.ts";
 import type { ImageTable } from "../host/images/images.ts";
 import type { Machine } from "../host/machine.ts";
 import { after, Debounce } from "../host/timers.ts";
+import { addToGroup, indexBy } from "../util/group-by.ts";
 import type { Prng } from "../util/prng.ts";
 import { KINDS, kindOf, WORKLOAD_KINDS } from "./api/kinds.ts";
 import { FieldError, sortedJson } from "./api/manifest.ts";
@@ -16,7 +17,7 @@ import { Pod } from "./api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
 import type { ClusterSettings } from "./api/settings.ts";
 import { Store } from "./api/store.ts";
-import { slicesOf } from "./control/endpoints.ts";
+import { candidatePods, slicesOf } from "./control/endpoints.ts";
 import { notesOf } from "./control/notes.ts";
 import { completeService } from "./control/services.ts";
 import { systemObjects } from "./control/system-objects.ts";
@@ -174,10 +175,8 @@ export class Cluster implements NodeContext {
     return isCore(object, "Pod") ? this.podOf(object)?.object : this.store.find(object);
   }
 
-  podOf({ metadata }: Pick<KubeObject, "metadata">): Pod | undefined {
-    return this.pods.find(
-      ({ name, namespace }) => name === metadata.name && namespace === metadata.namespace,
-    );
+  podOf({ metadata: { name, namespace } }: Pick<KubeObject, "metadata">): Pod | undefined {
+    return this.pods.find((pod) => pod.name === name && pod.namespace === namespace);
   }
 
   /** Manifests from a cluster without kube-dns, or with another, may use its address or its name. */
@@ -248,19 +247,24 @@ export class Cluster implements NodeContext {
   sync(): void {
     const running = this.nodes.filter(({ isUp, machine }) => isUp && !machine.isFrozen);
     this.runControllers();
-    const ended = running.flatMap((node) =>
-      node.syncPods(this.pods.filter(({ nodeName }) => nodeName === node.name)),
-    );
-    this.pods = this.pods.filter((pod) => !ended.includes(pod));
+    const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
+    const ended = new Set(running.flatMap((node) => node.syncPods(byNode.get(node.name) ?? [])));
+    this.pods = this.pods.filter((pod) => !ended.has(pod));
     // Some pods are replaced only after they have ended.
-    if (ended.length > 0) this.changed();
-    this.services = this.store
-      .list("Service")
-      .map((service) => ({ service, slices: slicesOf(service, this.store, this.pods) }));
+    if (ended.size > 0) this.changed();
+    this.syncServices();
     const leases = this.nodes.map(({ lease }) => lease);
     for (const node of running) node.syncNetwork(leases);
     for (const { machine } of this.nodes) if (machine.isFrozen) this.syncAfterPause(machine);
     this.synced.wake();
+  }
+
+  private syncServices(): void {
+    const candidatesOf = candidatePods(this.pods);
+    this.services = this.store.list("Service").map((service) => {
+      const slices = slicesOf(service, this.store, candidatesOf(service));
+      return { service, slices };
+    });
   }
 
   /** A process on a paused machine runs when the machine resumes. */
@@ -279,15 +283,21 @@ export class Cluster implements NodeContext {
       isReady,
       labels: this.store.get("Node", undefined, name)?.metadata.labels ?? {},
     }));
+    const byOwner = indexBy(this.pods, ({ owner }) => owner);
     for (const workload of this.store.list().filter(isWorkload)) {
-      const { create, remove } = podChanges(workload, podsOf(workload, this.pods), nodes, this.prng);
+      const own = podsOf(workload, byOwner.get(ownerName(workload)) ?? []);
+      const { create, remove } = podChanges(workload, own, nodes, this.prng);
       for (const pod of remove) this.deletePod(pod);
       for (const { object, nodeName = null } of create)
         if (this.podOf(object) === undefined)
           this.pods.push(Object.assign(new Pod(object, ownerName(workload)), { nodeName }));
     }
+    const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
     for (const pod of this.pods) {
-      pod.nodeName ??= pod.spec.nodeName || schedule(pod, nodes, this.pods);
+      if (pod.nodeName === null) {
+        pod.nodeName = pod.spec.nodeName || schedule(pod, nodes, byNode);
+        addToGroup(byNode, pod.nodeName, pod);
+      }
       if (!nodes.some((node) => allowsNode(pod.spec, node)))
         this.notes.add(
           `no node matches the nodeName and nodeSelector of ${pod.owner || `Pod/${pod.name}`}, so it stays Pending`,

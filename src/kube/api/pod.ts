@@ -26,6 +26,8 @@ export const hostPortsOf = (spec: PodSpec): HostPort[] =>
 
 export class Pod {
   object: Objects["Pod"];
+  readonly name: string;
+  readonly namespace: string;
   /** The workload that created it, such as `Deployment/web`, or "". */
   readonly owner: string;
   /** Null until it is scheduled. */
@@ -42,15 +44,9 @@ export class Pod {
 
   constructor(object: Objects["Pod"], owner: string) {
     this.object = object;
+    this.name = object.metadata.name;
+    this.namespace = object.metadata.namespace!;
     this.owner = owner;
-  }
-
-  get name(): string {
-    return this.object.metadata.name;
-  }
-
-  get namespace(): string {
-    return this.object.metadata.namespace!;
   }
 
   get labName(): string {

@@ -16,8 +16,8 @@ export class Store {
 
   /** Returns the objects of a kind, or of all kinds. */
   list<Kind extends keyof Objects>(kind?: Kind): Objects[Kind][] {
-    const tables = kind === undefined ? [...this.tables.values()] : [this.tables.get(kind) ?? []];
-    return tables.flatMap((table) => [...table.values()] as Objects[Kind][]);
+    if (kind !== undefined) return [...(this.tables.get(kind)?.values() ?? [])] as Objects[Kind][];
+    return [...this.tables.values()].flatMap((table) => [...table.values()] as Objects[Kind][]);
   }
 
   get<Kind extends keyof Objects>(

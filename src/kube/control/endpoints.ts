@@ -1,7 +1,7 @@
 /** Derives the EndpointSlices of a Service from its pods or its Endpoints (k8s.io/endpointslice). */
 
 import { formatIp4 } from "../../engine/wire/address.ts";
-import { groupBy } from "../../util/group-by.ts";
+import { addToGroup, groupBy } from "../../util/group-by.ts";
 import { containersOf, type Pod } from "../api/pod.ts";
 import type { Service, Slice } from "../api/schema.ts";
 import { matches } from "../api/selector.ts";
@@ -11,12 +11,12 @@ const SERVICE_LABEL = "kubernetes.io/service-name";
 
 /** Returns the ports of a Service that a pod has. A named target port can differ between pods. */
 function portsOf({ spec }: Service, pod: Pod): Slice["ports"] {
-  const declared = containersOf(pod.spec).flatMap(({ ports = [] }) => ports);
+  const declared = () => containersOf(pod.spec).flatMap(({ ports = [] }) => ports);
   return (spec.ports ?? []).flatMap(({ name = "", protocol, targetPort }) => {
     const port =
       typeof targetPort === "number"
         ? targetPort
-        : declared.find((other) => other.name === targetPort && other.protocol === protocol)?.containerPort;
+        : declared().find((other) => other.name === targetPort && other.protocol === protocol)?.containerPort;
     return port === undefined ? [] : [{ name, port, protocol }];
   });
 }
@@ -46,6 +46,22 @@ function selected(service: Service, pods: readonly Pod[]): Slice[] {
       }),
     ),
   }));
+}
+
+/** Indexes pods by label. The result returns those that have the rarest label of a Service's selector. */
+export function candidatePods(pods: readonly Pod[]): (service: Service) => readonly Pod[] {
+  const byLabel = new Map<string, Map<string, Pod[]>>();
+  for (const pod of pods) {
+    const { labels = {} } = pod.object.metadata;
+    for (const key of Object.keys(labels)) {
+      if (!byLabel.has(key)) byLabel.set(key, new Map());
+      addToGroup(byLabel.get(key)!, labels[key], pod);
+    }
+  }
+  return ({ spec: { selector = {} } }) =>
+    Object.keys(selector)
+      .map((key): readonly Pod[] => byLabel.get(key)?.get(selector[key]) ?? [])
+      .reduce((fewest, group) => (group.length < fewest.length ? group : fewest), pods);
 }
 
 /** Addresses that are not ready get no traffic, so they are left out. */

@@ -84,18 +84,16 @@ function clusterIpOf(spec: Spec, previous: Spec | undefined, { range, others, pr
   return formatIp4(free);
 }
 
-const nodePortsOf = ({ ports = [], healthCheckNodePort }: Spec) => [
-  ...ports.map(({ nodePort }) => nodePort),
-  healthCheckNodePort,
-];
+const hasNodePort = ({ ports = [], healthCheckNodePort }: Spec, port: number | undefined): boolean =>
+  healthCheckNodePort === port || ports.some(({ nodePort }) => nodePort === port);
 
 /** Fills in the node ports of `spec`. It keeps those of the Service's previous version. */
 function allocateNodePorts(spec: Spec, old: Spec | undefined, { others, prng }: Allocation): void {
-  const ownerOf = (port: number) => others.find((other) => nodePortsOf(other.spec).includes(port));
+  const ownerOf = (port: number) => others.find((other) => hasNodePort(other.spec, port));
   const allocate = (field: string, wanted: number | undefined): number => {
     if (!wanted) {
       const first = FIRST_NODE_PORT + STATIC_NODE_PORTS;
-      const isTaken = (port: number) => ownerOf(port) !== undefined || nodePortsOf(spec).includes(port);
+      const isTaken = (port: number) => ownerOf(port) !== undefined || hasNodePort(spec, port);
       const free = pickFree(first, LAST_NODE_PORT + 1 - first, isTaken, prng);
       if (free === null) throw new FieldError(field, "no node port is free");
       return free;
@@ -113,7 +111,7 @@ function allocateNodePorts(spec: Spec, old: Spec | undefined, { others, prng }: 
   const { ports = [] } = spec;
   for (const [i, port] of ports.entries()) {
     const kept = old?.ports?.find(({ name }) => name === port.name)?.nodePort;
-    const wanted = port.nodePort || (nodePortsOf(spec).includes(kept) ? undefined : kept);
+    const wanted = port.nodePort || (hasNodePort(spec, kept) ? undefined : kept);
     if (!wanted && spec.allocateLoadBalancerNodePorts === false) continue;
     // TCP and UDP on one port share a node port.
     const shared = ports.find((other) => other.port === port.port && other.nodePort)?.nodePort;
@@ -142,8 +140,7 @@ export function completeService(service: Service, old: Service | undefined, allo
   spec.clusterIP ||= spec.clusterIPs?.[0];
   // A Service that changes its type gives up the node ports that it had.
   if (old !== undefined && !hasNodePorts(spec))
-    for (const port of spec.ports ?? [])
-      if (nodePortsOf(old.spec).includes(port.nodePort)) port.nodePort = undefined;
+    for (const port of spec.ports ?? []) if (hasNodePort(old.spec, port.nodePort)) port.nodePort = undefined;
   if (spec.type !== "LoadBalancer") spec.allocateLoadBalancerNodePorts = undefined;
   if (!hasHealthCheck(spec)) spec.healthCheckNodePort = undefined;
   checkType(spec);

@@ -29,10 +29,10 @@ export interface PodChanges {
 
 export const ownerName = ({ kind, metadata }: Workload): string => `${kind}/${metadata.name}`;
 
-export const podsOf = (workload: Workload, pods: readonly Pod[]): Pod[] =>
-  pods.filter(
-    ({ owner, namespace }) => owner === ownerName(workload) && namespace === workload.metadata.namespace,
-  );
+export function podsOf(workload: Workload, pods: readonly Pod[]): Pod[] {
+  const owner = ownerName(workload);
+  return pods.filter((pod) => pod.owner === owner && pod.namespace === workload.metadata.namespace);
+}
 
 /** Completes a workload in place. `old` is its stored version. Throws FieldError. */
 export function completeWorkload({ kind, spec }: Workload, old: Workload | undefined): void {
@@ -47,7 +47,17 @@ export function completeWorkload({ kind, spec }: Workload, old: Workload | undef
 
 /** Reports whether a pod's node name and node selector allow a node. */
 export const allowsNode = ({ nodeName, nodeSelector }: PodSpec, { name, labels }: NodeView): boolean =>
-  (nodeName || name) === name && matches({ matchLabels: nodeSelector }, labels);
+  (nodeName || name) === name &&
+  (nodeSelector === undefined || matches({ matchLabels: nodeSelector }, labels));
+
+/** A stored template is replaced, and never changed in place. */
+const templateHashes = new WeakMap<object, string>();
+
+function templateHash(template: Workload["spec"]["template"]): string {
+  if (!templateHashes.has(template))
+    templateHashes.set(template, new Prng(0, sortedJson(template)).text(10, NAME_ALPHABET));
+  return templateHashes.get(template)!;
+}
 
 /** Compares the pods of a workload with its specification. `own` has those pods, terminating ones included. */
 export function podChanges(
@@ -58,7 +68,7 @@ export function podChanges(
 ): PodChanges {
   const { kind, metadata, spec } = workload;
   const { template, replicas = 0 } = spec;
-  const hash = new Prng(0, sortedJson(template)).text(10, NAME_ALPHABET);
+  const hash = templateHash(template);
   const hashLabel = kind === "Deployment" ? "pod-template-hash" : "controller-revision-hash";
   const newPod = (name: string, more: Partial<PodSpec> = {}, labels: Labels = {}): Objects["Pod"] => ({
     apiVersion: "v1",
@@ -107,23 +117,30 @@ export function podChanges(
 const collides = (a: HostPort, b: HostPort): boolean =>
   a.hostPort === b.hostPort && a.protocol === b.protocol && (a.hostIP ?? b.hostIP) === (b.hostIP ?? a.hostIP);
 
-const hasPortConflict = (pod: Pod, others: readonly Pod[]): boolean =>
-  hostPortsOf(pod.spec).some((a) => others.some(({ spec }) => hostPortsOf(spec).some((b) => collides(a, b))));
+const hasPortConflict = (ports: readonly HostPort[], others: readonly Pod[]): boolean =>
+  ports.some((a) => others.some(({ spec }) => hostPortsOf(spec).some((b) => collides(a, b))));
 
 /**
  * Returns the node for a pod: of those that fit, the first with the fewest pods of its workload, and then of its
  * namespace. Returns null if none fits.
  */
-export function schedule(pod: Pod, nodes: readonly NodeView[], pods: readonly Pod[]): string | null {
-  const candidates = nodes.flatMap((node) => {
-    if (!node.isReady || !allowsNode(pod.spec, node)) return [];
-    const there = pods.filter(({ nodeName }) => nodeName === node.name);
-    if (there.length >= MAX_PODS_PER_NODE || hasPortConflict(pod, there)) return [];
-    const related = there.filter(
-      ({ namespace, isTerminating }) => namespace === pod.namespace && !isTerminating,
-    );
-    const siblings = related.filter(({ owner }) => owner === pod.owner && owner !== "");
-    return [{ name: node.name, load: siblings.length * MAX_PODS_PER_NODE + related.length }];
-  });
-  return candidates.sort((a, b) => a.load - b.load).at(0)?.name ?? null;
+export function schedule(
+  pod: Pod,
+  nodes: readonly NodeView[],
+  podsByNode: ReadonlyMap<string | null, readonly Pod[]>,
+): string | null {
+  const { spec, namespace, owner } = pod;
+  const ports = hostPortsOf(spec);
+  let best: { name: string; load: number } | undefined;
+  for (const node of nodes) {
+    if (!node.isReady || !allowsNode(spec, node)) continue;
+    const there = podsByNode.get(node.name) ?? [];
+    if (there.length >= MAX_PODS_PER_NODE || hasPortConflict(ports, there)) continue;
+    let load = 0;
+    for (const other of there)
+      if (other.namespace === namespace && !other.isTerminating)
+        load += other.owner === owner && owner !== "" ? MAX_PODS_PER_NODE + 1 : 1;
+    if (best === undefined || load < best.load) best = { name: node.name, load };
+  }
+  return best?.name ?? null;
 }
