@@ -15,20 +15,14 @@ import { KINDS, kindOf, WORKLOAD_KINDS } from "./api/kinds.ts";
 import { FieldError, sortedJson } from "./api/manifest.ts";
 import { Pod } from "./api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
-import type { ClusterSettings } from "./api/settings.ts";
+import { type ClusterSettings, GRACE_SEC } from "./api/settings.ts";
 import { Store } from "./api/store.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
 import { notesOf } from "./control/notes.ts";
+import { type PodControl, Rollout } from "./control/rollout.ts";
 import { completeService } from "./control/services.ts";
 import { systemObjects } from "./control/system-objects.ts";
-import {
-  allowsNode,
-  completeWorkload,
-  ownerName,
-  podChanges,
-  podsOf,
-  schedule,
-} from "./control/workloads.ts";
+import { allowsNode, completeWorkload, ownerName, podsOf, schedule } from "./control/workloads.ts";
 import type { PodShell } from "./node/container.ts";
 import { NODE_PREFIX_LEN } from "./node/flannel.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
@@ -40,7 +34,9 @@ const NOT_READY_NS = 50 * SEC;
 const EVICTION_NS = 300 * SEC;
 /** The changes that pods report within this time share one synchronization. */
 const BATCH_NS = 20 * MS;
-const GRACE_SEC = 30;
+/** Assumed for rollouts: the time to start a pod whose image is present, and for a deletion to reach kube-proxy. */
+const POD_START_NS = SEC;
+const ENDPOINT_LAG_NS = 500 * MS;
 /** flanneld reads this annotation of its Node when it starts. */
 export const PUBLIC_IP_ANNOTATION = "flannel.alpha.coreos.com/public-ip-overwrite";
 
@@ -81,11 +77,16 @@ export class Cluster implements NodeContext {
   lastExec: { readonly pod: Pod; readonly timeNs: number } | null = null;
   /** Woken after each synchronization. */
   readonly synced = new WaitQueue();
+  /** The manifest that kubectl last applied to each stored object. */
+  readonly lastApplied = new WeakMap<KubeObject, unknown>();
+  /** The controller of each stored workload. */
+  readonly rollouts = new WeakMap<KubeObject, Rollout>();
   private readonly prng: Prng;
   private readonly notes: ClusterOptions["notes"];
   /** The built-in Service kube-dns, until the user changes it. */
   private builtInDns: Service | undefined;
   private readonly batch: Debounce;
+  private hasRolledOut = false;
 
   constructor({ settings, sim, prng, images, notes, runNft }: ClusterOptions) {
     this.settings = settings;
@@ -166,7 +167,10 @@ export class Cluster implements NodeContext {
     if (isCore(object, "Pod")) this.applyPod(object);
     else this.store.put(object);
     for (const note of notesOf(object)) this.notes.add(note);
+    if (isWorkload(object))
+      this.rollouts.set(object, old === undefined ? new Rollout(this.podControl()) : this.rollouts.get(old)!);
     if (old === undefined) return "created";
+    this.lastApplied.set(object, this.lastApplied.get(old));
     return sortedJson(old) === sortedJson(object) ? "unchanged" : "configured";
   }
 
@@ -239,6 +243,56 @@ export class Cluster implements NodeContext {
     else after(this.sim, graceSec * SEC, () => this.pods.includes(pod) && this.changed());
   }
 
+  private podControl(): PodControl {
+    return {
+      sim: this.sim,
+      prng: this.prng,
+      syncAfter: (delayNs) => void after(this.sim, delayNs, () => this.changed()),
+      create: (pod, isRollout) => {
+        if (this.podOf(pod.object) !== undefined) return;
+        this.pods.push(pod);
+        pod.isCreating = isRollout;
+        this.hasRolledOut ||= isRollout;
+        this.startLater(pod);
+      },
+      remove: (pod, isRollout) => {
+        pod.isReplaced = isRollout;
+        pod.isStaleEndpoint = isRollout && pod.isReady;
+        this.deletePod(pod);
+        if (!isRollout) return;
+        this.changed();
+        after(this.sim, ENDPOINT_LAG_NS, () => {
+          pod.isStaleEndpoint = false;
+          this.changed();
+        });
+      },
+    };
+  }
+
+  private startLater(pod: Pod): void {
+    if (pod.isCreating && pod.nodeName !== null)
+      after(this.sim, POD_START_NS, () => {
+        pod.isCreating = false;
+        this.changed();
+      });
+  }
+
+  /** Returns the workloads and single pods that are starting or rolling out, and have not stalled. */
+  inProgress(): string[] {
+    const pods = this.pods.filter(({ isCreating, isReplaced, containers, nodeName }) => {
+      const isBusy = isCreating || isReplaced || containers.some(({ isStarting }) => isStarting);
+      const node = isBusy ? this.nodeOf(nodeName) : undefined;
+      return node?.isUp && !node.machine.isFrozen;
+    });
+    const waiting = WORKLOAD_KINDS.flatMap((kind) => this.store.list(kind)).filter(
+      (one) => this.rollouts.get(one)!.isWaiting,
+    );
+    return [
+      ...pods.map(({ namespace, owner, name }) => `${namespace}/${owner || name}`),
+      ...waiting.map((workload) => `${workload.metadata.namespace}/${ownerName(workload)}`),
+    ];
+  }
+
   changed(): void {
     this.batch.trigger();
   }
@@ -248,10 +302,13 @@ export class Cluster implements NodeContext {
     const running = this.nodes.filter(({ isUp, machine }) => isUp && !machine.isFrozen);
     this.runControllers();
     const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
+    const starting = this.pods.filter(({ ns, owner }) => ns === null && owner !== "");
     const ended = new Set(running.flatMap((node) => node.syncPods(byNode.get(node.name) ?? [])));
     this.pods = this.pods.filter((pod) => !ended.has(pod));
     // Some pods are replaced only after they have ended.
     if (ended.size > 0) this.changed();
+    // A controller may be waiting for a pod that is ready at once.
+    if (this.hasRolledOut && starting.some(({ ns }) => ns !== null)) this.changed();
     this.syncServices();
     const leases = this.nodes.map(({ lease }) => lease);
     for (const node of running) node.syncNetwork(leases);
@@ -286,17 +343,14 @@ export class Cluster implements NodeContext {
     const byOwner = indexBy(this.pods, ({ owner }) => owner);
     for (const workload of this.store.list().filter(isWorkload)) {
       const own = podsOf(workload, byOwner.get(ownerName(workload)) ?? []);
-      const { create, remove } = podChanges(workload, own, nodes, this.prng);
-      for (const pod of remove) this.deletePod(pod);
-      for (const { object, nodeName = null } of create)
-        if (this.podOf(object) === undefined)
-          this.pods.push(Object.assign(new Pod(object, ownerName(workload)), { nodeName }));
+      this.rollouts.get(workload)!.run(workload, own, nodes);
     }
     const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
     for (const pod of this.pods) {
       if (pod.nodeName === null) {
         pod.nodeName = pod.spec.nodeName || schedule(pod, nodes, byNode);
         addToGroup(byNode, pod.nodeName, pod);
+        this.startLater(pod);
       }
       if (!nodes.some((node) => allowsNode(pod.spec, node)))
         this.notes.add(

@@ -55,6 +55,14 @@ describe("a wrong manifest", () => {
       "apiVersion: v1\nkind: List\nitems:\n  - { apiVersion: v1, kind: Pod, metadata: { name: a } }",
       "4: spec is missing",
     ],
+    [
+      `${SERVICE}  externalTrafficPolicy: Local`,
+      "8: spec.externalTrafficPolicy: needs `type: NodePort`, `type: LoadBalancer` or `externalIPs`",
+    ],
+    [
+      workload("Deployment", "web", "strategy: { rollingUpdate: { maxSurge: 0, maxUnavailable: 0% } }"),
+      "2: spec.strategy.rollingUpdate.maxUnavailable: cannot be 0 while maxSurge is 0",
+    ],
     ["kind: Pod\n\tspec: 1", "2: invalid YAML: Tabs are not allowed as indentation"],
     ["just text", '1: expected an object with apiVersion and kind, found "just text"'],
   ])("%#: is reported with its line", (manifest, message) =>
@@ -149,10 +157,9 @@ describe("kubectl", () => {
   });
 
   test.each([
-    "logs cli",
-    "create namespace shop",
-    "get endpointslices",
-    "get pods -o yaml",
+    "logs -f cli",
+    "create job shop",
+    "run a --image=app --overrides={}",
     "get pods -l 'app in (web)'",
     "get pods -o jsonpath='{range .items[*]}{end}'",
     "get pod cli -o jsonpath='{.status.hostIP}'",
@@ -186,6 +193,65 @@ describe("kubectl", () => {
     expect(lines("delete pod cli")).toEqual(['pod "cli" deleted from default namespace']);
     expect(Math.floor((cluster.lab.nowNs - startNs) / 1e9)).toBe(30);
   });
+});
+
+test("apply keeps the fields that no manifest has set, and removes those that the last one had", () => {
+  const cluster = new ClusterLab();
+  const state = () =>
+    cluster.run(
+      "kubectl get svc web -o jsonpath='{.spec.type} {.spec.sessionAffinity} {.spec.ports[*].port}'",
+    );
+  cluster.apply(service("web", "sessionAffinity: ClientIP", "{ name: a, port: 80 }"));
+  cluster.run("kubectl patch svc web -p '{ spec: { type: NodePort, ports: [{ name: b, port: 90 }] } }'");
+  cluster.apply(service("web", "", "{ name: a, port: 81 }"));
+  expect(state()).toBe("NodePort None 81 90");
+  cluster.apply(service("web", 'type: ""', "{ name: a, port: 81 }"));
+  expect(state()).toBe("ClusterIP None 81 90");
+  const manifest = workload("Deployment", "web", "", "hostNetwork: yes").replace(
+    "name: web",
+    'name: web, namespace: ""',
+  );
+  cluster.apply(manifest);
+  cluster.run("kubectl scale deploy/web --replicas=2");
+  expect(cluster.apply(manifest)).toBe("deployment.apps/web unchanged");
+  expect(cluster.apply(manifest.replaceAll("app: web", "app: new"))).toContain(
+    "spec.selector: cannot change",
+  );
+});
+
+test("a cluster can be set up and examined without manifests", () => {
+  const cluster = new ClusterLab();
+  const once = "kubectl run box -it --rm --restart=Never --image=registry.k8s.io/busybox";
+  const steps = [
+    [
+      "kubectl create deploy echo --image=registry.k8s.io/echoserver:1.4 --port 8080",
+      "deployment.apps/echo created",
+    ],
+    ["kubectl expose deploy echo --type NodePort", "service/echo exposed"],
+    ["kubectl expose deploy echo", 'Error from server (AlreadyExists): services "echo" already exists'],
+    ["kubectl get svc -l app=echo -o yaml | grep targetPort", "targetPort: 8080"],
+    [
+      `echo 'wget -qO - echo:8080' | ${once} | grep -e client -e pod`,
+      'client_address=10.244.1.2\npod "box" deleted from default namespace',
+    ],
+    [`${once} -q -- sh -c 'exit 3'; echo $?`, "pod default/box terminated (Error)\n3"],
+    ["kubectl get pods -o go-template='{{range .items}}{{.status.podIP}} {{end}}'", "10.244.0.2"],
+    [
+      `kubectl get no -o jsonpath='{ $.items[*].status.addresses[?(@.type!="Hostname")].address }'`,
+      "10.1.0.11 10.1.0.12",
+    ],
+    [
+      "kubectl get endpointslices -l kubernetes.io/service-name=echo --no-headers",
+      "echo-00000   IPv4   8080   10.244.0.2",
+    ],
+    [`${once} -- nslookup echo.default | grep Name`, "Name:\techo.default.svc.cluster.local"],
+    ["curl -s localhost:10249/proxyMode", "iptables"],
+    ["kubectl create ns a; kubectl label ns/a team=x", "namespace/a created\nnamespace/a labeled"],
+    ["kubectl run web -n a -l x=y --image whoami --port 80 --expose", "service/web created\npod/web created"],
+    ["kubectl get svc web -n a -o jsonpath={.spec.selector}", '{"x":"y"}'],
+    ["kubectl logs -n a web", "Starting up on port 80"],
+  ];
+  expect(steps.map(([command]) => [command, cluster.run(command)])).toEqual(steps);
 });
 
 describe("the lab file", () => {

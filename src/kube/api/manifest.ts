@@ -32,6 +32,8 @@ export class FieldError extends Error {
 
 /** An object in a file. */
 export interface Manifest {
+  /** The object as it is written. */
+  readonly given: unknown;
   /** Returns the object with its defaults. Throws FieldError. */
   read(): KubeObject;
   /** Returns the message of an error with the file, the line and the field. */
@@ -151,6 +153,7 @@ export function parseManifests(file: string, text: string): Manifest[] | string 
         for (const [i, item] of value["items"].entries()) add(item, [...root, "items", i]);
       else if (value !== null)
         manifests.push({
+          given: value,
           read: () => readObject(value),
           describe: ({ path, text }) => `${place(offsetOf(document, [...root, ...path]))}: ${text}`,
         });

@@ -1,12 +1,37 @@
 /** A pod: its manifest, and the status that the scheduler and its node report. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { Program } from "../../host/process.ts";
 import { labName } from "./kinds.ts";
 import type { ContainerSpec, Objects, PodSpec } from "./schema.ts";
 
 export interface ContainerStatus {
   /** `Running`, or why it is not, such as `CrashLoopBackOff`. */
   readonly state: string;
+  /** The time since which it has run and passed its probes, or null. */
+  readonly readySinceNs: number | null;
+  /** A clause such as `its readinessProbe fails on port 81: connection refused`. */
+  readonly probeFailure?: string | undefined;
+  /** True until the probes of its first run have a result. */
+  readonly isStarting?: boolean;
+}
+
+/** Returns how long a container's preStop hook sleeps, and whether it does nothing else. */
+export function preStopOf({ lifecycle }: ContainerSpec): { seconds: number; isExact: boolean } {
+  const hook = lifecycle?.preStop;
+  if (hook === undefined || hook.sleep !== undefined)
+    return { seconds: hook?.sleep?.seconds ?? 0, isExact: true };
+  const script = (hook.exec?.command ?? [])
+    .join(" ")
+    .replace(/^\S*sh -e?c /, "")
+    .trim();
+  const sleeps = script
+    .split(/;|&&|\n/)
+    .map((step) => /^(?:\S*\/)?sleep (\d+(?:\.\d+)?)([sm]?)$/.exec(step.trim()));
+  return {
+    seconds: sleeps.reduce((sum, found) => sum + Number(found?.[1] ?? 0) * (found?.[2] === "m" ? 60 : 1), 0),
+    isExact: !sleeps.includes(null),
+  };
 }
 
 /** Returns the containers that run as long as the pod: its sidecars and its main containers. */
@@ -41,6 +66,14 @@ export class Pod {
   deadlineNs: number | null = null;
   /** True once its node counts as unreachable. */
   isLost = false;
+  /** True while a pod of a rollout waits for its containers. */
+  isCreating = false;
+  /** True once a rollout has deleted it. */
+  isReplaced = false;
+  /** True from then until kube-proxy has learnt of it. */
+  isStaleEndpoint = false;
+  /** Stands in for the main program while `kubectl run -i` runs that with the user's streams. */
+  attached: Program | null = null;
 
   constructor(object: Objects["Pod"], owner: string) {
     this.object = object;
@@ -63,14 +96,29 @@ export class Pod {
 
   get isReady(): boolean {
     return (
-      !this.isLost && this.containers.length > 0 && this.containers.every(({ state }) => state === "Running")
+      !this.isLost &&
+      this.containers.length > 0 &&
+      this.containers.every(({ readySinceNs }) => readySinceNs !== null)
     );
+  }
+
+  /** The time at which a ready pod became so. */
+  get readySinceNs(): number {
+    return Math.max(...this.containers.map(({ readySinceNs }) => readySinceNs ?? Infinity));
+  }
+
+  /** The status, with the reason if it runs without being ready. */
+  get condition(): string {
+    if (this.status !== "Running" || this.isReady || this.isLost) return this.status;
+    const failure = this.containers.find(({ probeFailure }) => probeFailure)?.probeFailure;
+    return `Running, but ${failure ?? "its probes have not passed yet"}`;
   }
 
   /** The column STATUS of `kubectl get pods`. */
   get status(): string {
     if (this.isTerminating) return "Terminating";
-    if (this.containers.length === 0) return "Pending";
+    if (this.containers.length === 0)
+      return this.isCreating && this.nodeName !== null ? "ContainerCreating" : "Pending";
     return this.containers.find(({ state }) => state !== "Running")?.state ?? "Running";
   }
 

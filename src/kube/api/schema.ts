@@ -25,12 +25,22 @@ function fields<Shape extends z.ZodRawShape>(shape: Shape, others = ""): z.ZodOb
 }
 
 const text = () => z.string().optional();
-const flag = () => z.boolean().optional();
+/** kubectl reads YAML 1.1, which has more words for the two values. */
+const oldBoolean = (given: unknown): unknown =>
+  /^(?:y|yes|on)$/i.test(String(given)) || (/^(?:n|no|off)$/i.test(String(given)) ? false : given);
+const flag = () => z.preprocess(oldBoolean, z.boolean()).optional();
+/** The API server treats an empty string as an absent field. */
+const orBlank = <T extends z.ZodType>(schema: T) =>
+  z.preprocess((given) => (given === "" ? undefined : given), schema.optional()).optional();
+/** The first value is the default. */
+const choice = <const T extends string>(...values: [T, ...T[]]) =>
+  z.preprocess((given) => (given === "" ? values[0] : given), z.enum(values)).prefault(values[0]);
+const count = () => z.int32().min(0).optional();
 const labels = () => z.record(z.string(), z.string()).optional();
 const list = <T extends z.ZodType>(item: T) => z.array(item).optional();
 const port = () => z.int().min(1).max(65535);
 const portOrZero = () => z.int().min(0).max(65535);
-const protocol = () => z.enum(["TCP", "UDP", "SCTP"]).default("TCP");
+const protocol = () => choice("TCP", "UDP", "SCTP");
 const address = () => z.string().refine((given) => parseIp4(given) !== null, "expected an IPv4 address");
 
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -42,7 +52,7 @@ const subdomain = () =>
 
 const metadata = <Name extends z.ZodType>(name: Name) =>
   fields(
-    { name, namespace: label().optional(), labels: labels(), annotations: labels() },
+    { name, namespace: orBlank(label()), labels: labels(), annotations: labels() },
     `generateName selfLink uid resourceVersion generation creationTimestamp deletionTimestamp
      deletionGracePeriodSeconds ownerReferences finalizers managedFields`,
   );
@@ -53,7 +63,41 @@ const head = (name: z.ZodString = subdomain()) => ({
   metadata: metadata(name),
 });
 
+function probe() {
+  const target = {
+    port: z.union([port(), z.string()], "expected a port from 1 to 65535, or a port's name"),
+    host: text(),
+  };
+  const httpHeaders = list(fields({ name: z.string(), value: z.string() }));
+  return fields(
+    {
+      httpGet: fields({
+        ...target,
+        path: text(),
+        scheme: orBlank(z.enum(["HTTP", "HTTPS"])),
+        httpHeaders,
+      }).optional(),
+      tcpSocket: fields(target).optional(),
+      grpc: fields({ port: port() }, "service").optional(),
+      initialDelaySeconds: count(),
+      periodSeconds: count(),
+      timeoutSeconds: count(),
+      successThreshold: count(),
+      failureThreshold: count(),
+      terminationGracePeriodSeconds: count(),
+    },
+    "exec",
+  ).optional();
+}
+
 function container() {
+  const preStop = fields(
+    {
+      sleep: fields({ seconds: count() }).optional(),
+      exec: fields({ command: list(z.unknown()) }).optional(),
+    },
+    "httpGet tcpSocket",
+  );
   const word = z.union([z.string(), z.number()], { error: "expected a string" }).transform(String);
   return fields(
     {
@@ -65,20 +109,24 @@ function container() {
       stdin: flag(),
       tty: flag(),
       restartPolicy: text(),
+      startupProbe: probe(),
+      readinessProbe: probe(),
+      livenessProbe: probe(),
+      lifecycle: fields({ preStop: preStop.optional() }, "postStart stopSignal").optional(),
       ports: list(
         fields({
           name: text(),
           containerPort: port(),
           hostPort: portOrZero().optional(),
-          hostIP: address().optional(),
+          hostIP: orBlank(address()),
           protocol: protocol(),
         }),
       ),
       env: list(fields({ name: z.string(), value: text() }, "valueFrom")),
       volumeMounts: list(z.looseObject({ name: z.string(), mountPath: z.string(), subPath: text() })),
     },
-    `resources resizePolicy restartPolicyRules volumeDevices livenessProbe readinessProbe startupProbe
-     terminationMessagePath terminationMessagePolicy imagePullPolicy securityContext stdinOnce envFrom lifecycle`,
+    `resources resizePolicy restartPolicyRules volumeDevices
+     terminationMessagePath terminationMessagePolicy imagePullPolicy securityContext stdinOnce envFrom`,
   );
 }
 
@@ -91,16 +139,16 @@ function podSpec() {
       nodeName: text(),
       nodeSelector: labels(),
       hostNetwork: flag(),
-      hostname: label().optional(),
-      subdomain: label().optional(),
+      hostname: orBlank(label()),
+      subdomain: orBlank(label()),
       hostAliases: list(fields({ ip: z.string(), hostnames: list(z.string()) })),
-      dnsPolicy: z.enum(["ClusterFirst", "ClusterFirstWithHostNet", "Default", "None"]).optional(),
+      dnsPolicy: orBlank(z.enum(["ClusterFirst", "ClusterFirstWithHostNet", "Default", "None"])),
       dnsConfig: fields({
         nameservers: list(address()),
         searches: list(z.string()),
         options: list(fields({ name: z.string(), value: text() })),
       }).optional(),
-      restartPolicy: z.enum(["Always", "OnFailure", "Never"]).optional(),
+      restartPolicy: orBlank(z.enum(["Always", "OnFailure", "Never"])),
       terminationGracePeriodSeconds: z.int().min(0).optional(),
       volumes: list(
         z.looseObject({
@@ -117,6 +165,13 @@ function podSpec() {
   );
 }
 
+function strategy(other: "Recreate" | "OnDelete") {
+  const expected = "expected a number of pods, or a percentage such as 25%";
+  const amount = z.union([z.int().min(0), z.string().regex(/^\d{1,9}%$/, expected)], expected).optional();
+  const rollingUpdate = fields({ maxSurge: amount, maxUnavailable: amount, partition: count() }).optional();
+  return fields({ type: orBlank(z.enum(["RollingUpdate", other])), rollingUpdate }).optional();
+}
+
 function workloadSpec() {
   const operator = z.enum(["In", "NotIn", "Exists", "DoesNotExist"]);
   const requirement = fields({ key: z.string(), operator, values: list(z.string()) });
@@ -125,15 +180,21 @@ function workloadSpec() {
       replicas: z.int().min(0).optional(),
       selector: fields({ matchLabels: labels(), matchExpressions: list(requirement) }),
       serviceName: text(),
+      strategy: strategy("Recreate"),
+      updateStrategy: strategy("OnDelete"),
+      minReadySeconds: count(),
+      progressDeadlineSeconds: count(),
+      paused: flag(),
+      podManagementPolicy: orBlank(z.enum(["OrderedReady", "Parallel"])),
+      ordinals: fields({ start: count() }).optional(),
       template: fields({ metadata: metadata(text()).optional(), spec: podSpec() }),
     },
-    `strategy updateStrategy minReadySeconds revisionHistoryLimit paused progressDeadlineSeconds volumeClaimTemplates
-     podManagementPolicy persistentVolumeClaimRetentionPolicy ordinals`,
+    "revisionHistoryLimit volumeClaimTemplates persistentVolumeClaimRetentionPolicy",
   );
 }
 
 function service() {
-  const policy = z.enum(["Cluster", "Local"]).optional();
+  const policy = orBlank(z.enum(["Cluster", "Local"]));
   const nodePort = portOrZero().optional();
   const range = z
     .string()
@@ -145,7 +206,7 @@ function service() {
   const targetPort = z.union([portOrZero(), portName], "expected a port from 1 to 65535, or a port's name");
   const spec = fields(
     {
-      type: z.enum(["ClusterIP", "NodePort", "LoadBalancer", "ExternalName"]).default("ClusterIP"),
+      type: choice("ClusterIP", "NodePort", "LoadBalancer", "ExternalName"),
       selector: labels(),
       ports: list(
         fields(
@@ -169,13 +230,13 @@ function service() {
       externalTrafficPolicy: policy,
       internalTrafficPolicy: policy,
       healthCheckNodePort: nodePort,
-      sessionAffinity: z.enum(["None", "ClientIP"]).default("None"),
+      sessionAffinity: choice("None", "ClientIP"),
       sessionAffinityConfig: fields({
         clientIP: fields({ timeoutSeconds: z.int().min(1).max(86400).optional() }).optional(),
       }).optional(),
       publishNotReadyAddresses: flag(),
       ipFamilies: list(z.enum(["IPv4"])),
-      ipFamilyPolicy: z.enum(["SingleStack", "PreferDualStack"]).optional(),
+      ipFamilyPolicy: orBlank(z.enum(["SingleStack", "PreferDualStack"])),
     },
     "loadBalancerClass trafficDistribution",
   );
@@ -229,6 +290,7 @@ export type Slice = Pick<Objects["EndpointSlice"], "ports" | "endpoints">;
 export type Workload = Objects["Deployment"];
 export type PodSpec = Objects["Pod"]["spec"];
 export type ContainerSpec = PodSpec["containers"][number];
+export type Probe = NonNullable<ContainerSpec["readinessProbe"]>;
 
 let schemas: Schemas | undefined;
 

@@ -13,6 +13,8 @@ export const DOMAIN = "cluster.local";
 /** The offset of the cluster's name server in the range of the Services. */
 export const DNS_OFFSET = 10;
 export const DNS_IMAGE = "coredns/coredns:1.12.1";
+/** The default of terminationGracePeriodSeconds. */
+export const GRACE_SEC = 30;
 export const MAX_REPLICAS = 1000;
 /** The default of kubelet's maxPods. */
 export const MAX_PODS_PER_NODE = 110;

@@ -7,7 +7,7 @@ import type { Service, Slice } from "../api/schema.ts";
 import { matches } from "../api/selector.ts";
 import type { Store } from "../api/store.ts";
 
-const SERVICE_LABEL = "kubernetes.io/service-name";
+export const SERVICE_LABEL = "kubernetes.io/service-name";
 
 /** Returns the ports of a Service that a pod has. A named target port can differ between pods. */
 function portsOf({ spec }: Service, pod: Pod): Slice["ports"] {
@@ -28,17 +28,26 @@ function selected(service: Service, pods: readonly Pod[]): Slice[] {
       pod.namespace === metadata.namespace &&
       pod.address !== null &&
       matches({ matchLabels: spec.selector }, pod.object.metadata.labels) &&
-      (pod.phase === "Running" || pod.phase === "Pending"),
+      (pod.isStaleEndpoint || pod.phase === "Running" || pod.phase === "Pending"),
   );
   return groupBy(members, (pod) => JSON.stringify(portsOf(service, pod))).map((group) => ({
     ports: portsOf(service, group[0]),
     endpoints: group.map(
-      ({ address, isReady, isTerminating, nodeName, name, namespace, spec: { hostname, subdomain } }) => ({
+      ({
+        address,
+        isReady,
+        isTerminating,
+        isStaleEndpoint,
+        nodeName,
+        name,
+        namespace,
+        spec: { hostname, subdomain },
+      }) => ({
         addresses: [formatIp4(address!)],
         conditions: {
-          ready: spec.publishNotReadyAddresses === true || (isReady && !isTerminating),
-          serving: isReady,
-          terminating: isTerminating,
+          ready: spec.publishNotReadyAddresses === true || isStaleEndpoint || (isReady && !isTerminating),
+          serving: isReady || isStaleEndpoint,
+          terminating: isTerminating && !isStaleEndpoint,
         },
         hostname: subdomain === metadata.name ? hostname : undefined,
         nodeName: nodeName!,

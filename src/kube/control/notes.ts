@@ -2,7 +2,8 @@
 
 import type { Omission } from "../../engine/core/notes.ts";
 import { KINDS, kindOf, WORKLOAD_KINDS } from "../api/kinds.ts";
-import type { KubeObject, Objects, PodSpec, Service, Workload } from "../api/schema.ts";
+import { containersOf, preStopOf } from "../api/pod.ts";
+import type { KubeObject, Objects, Service, Workload } from "../api/schema.ts";
 
 /** What is not modelled, and what happens instead. */
 type Note = readonly [what: string, instead: string];
@@ -19,15 +20,35 @@ const KIND_EFFECTS: Readonly<Record<string, string>> = {
 
 /** The fields of a pod that are not modelled, as patterns for its JSON. */
 const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
-  [/"(?:readiness|liveness|startup)Probe":/, "the probes", "a pod is ready while its containers run"],
-  [/"(?:postStart|preStop)":/, "the lifecycle hooks", "they are skipped"],
+  [/Probe":\{"exec":/, "the exec probes", "they pass"],
+  [/"grpc":\{|"scheme":"HTTPS"/, "the gRPC and HTTPS probes", "they only connect"],
+  [/"(?:readiness|scheduling)Gates":\[\{/, "the gates", "they count as passed"],
+  [
+    /"(?:topologySpreadConstraints|preferredDuringScheduling\w+)":\[\{|"schedulerName":"(?!default-)/,
+    "the placement preferences",
+    "pods are spread evenly",
+  ],
+  [
+    /"(?:activeDeadlineSeconds|restartPolicyRules|stopSignal)":/,
+    "the deadline, restart rules and stop signal",
+    "the defaults apply",
+  ],
+  [/"setHostnameAsFQDN":true|"hostnameOverride":/, "the host name", "set `hostname`"],
+  [
+    /"projected":\{|"subPathExpr":/,
+    "the projected volumes and path expressions",
+    "mount a ConfigMap or a Secret directly",
+  ],
+  [/"kubernetes.io\/(?:in|e)gress-bandwidth":/, "the bandwidth limits", "flannel alone applies none"],
   [/"(?:valueFrom|envFrom)":|_SERVICE_(?:HOST|PORT)\b/, "the variables from other objects", "they are unset"],
   [/"requiredDuringScheduling\w+":/, "the affinity", "set `nodeName` or `nodeSelector`"],
   [/"sysctls":\[\{/, "the sysctls", "set them with `kubectl exec`"],
 ];
 
-function* podNotes(spec: PodSpec): Generator<Note> {
-  const json = JSON.stringify(spec);
+function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<Note> {
+  const json = JSON.stringify([metadata?.annotations, spec]);
+  if (json.includes('"postStart":') || containersOf(spec).some((container) => !preStopOf(container).isExact))
+    yield ["the lifecycle hooks", "only the `sleep` of a preStop hook runs"];
   for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield note;
   if (spec.initContainers?.some(({ restartPolicy }) => restartPolicy !== "Always"))
     yield ["the init containers", "they are skipped"];
@@ -35,6 +56,8 @@ function* podNotes(spec: PodSpec): Generator<Note> {
 
 function* serviceNotes({ spec, metadata: { annotations = {} } }: Service): Generator<Note> {
   if (spec.ports?.some(({ protocol }) => protocol === "SCTP")) yield ["the SCTP ports", "they get no rules"];
+  if (Object.keys(annotations).some((key) => /load-?balancer|metallb/.test(key)))
+    yield ["the load balancer annotations", "only `loadBalancerIP` and `loadBalancerSourceRanges` apply"];
   if ("trafficDistribution" in spec || "service.kubernetes.io/topology-mode" in annotations)
     yield ["the traffic distribution", "all endpoints are used"];
 }
@@ -44,9 +67,9 @@ function* notes(object: KubeObject): Generator<Note> {
   if (!KINDS.includes(kindOf(object))) yield ["the controller", "the object is only stored"];
   else if (kind in KIND_EFFECTS) yield ["", KIND_EFFECTS[kind]];
   else if (kind === "Service") yield* serviceNotes(object as Service);
-  else if (kind === "Pod") yield* podNotes((object as Objects["Pod"]).spec);
+  else if (kind === "Pod") yield* podNotes(object as Objects["Pod"]);
   else if (WORKLOAD_KINDS.some((other) => other === kind))
-    yield* podNotes((object as Workload).spec.template.spec);
+    yield* podNotes((object as Workload).spec.template);
   else if (kind === "Node" && /"taints":|"unschedulable":true/.test(JSON.stringify(object)))
     yield ["the taints", "every node accepts pods"];
 }

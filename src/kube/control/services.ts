@@ -143,6 +143,14 @@ export function completeService(service: Service, old: Service | undefined, allo
     for (const port of spec.ports ?? []) if (hasNodePort(old.spec, port.nodePort)) port.nodePort = undefined;
   if (spec.type !== "LoadBalancer") spec.allocateLoadBalancerNodePorts = undefined;
   if (!hasHealthCheck(spec)) spec.healthCheckNodePort = undefined;
+  if (!hasNodePorts(spec) && !spec.externalIPs?.length && spec.externalTrafficPolicy !== undefined) {
+    if (spec.externalTrafficPolicy !== old?.spec.externalTrafficPolicy)
+      throw new FieldError(
+        "spec.externalTrafficPolicy",
+        "needs `type: NodePort`, `type: LoadBalancer` or `externalIPs`",
+      );
+    spec.externalTrafficPolicy = undefined;
+  }
   checkType(spec);
   checkPorts(spec);
   for (const port of spec.ports ?? []) port.targetPort ||= port.port;

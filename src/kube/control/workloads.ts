@@ -1,30 +1,16 @@
-/**
- * The controllers of workloads, and the scheduler. There are no rollouts: a changed template replaces all pods at
- * once.
- */
+/** The validation of workloads, and the scheduler. */
 
-import { Prng } from "../../util/prng.ts";
 import { FieldError, sortedJson } from "../api/manifest.ts";
 import { type HostPort, hostPortsOf, type Pod } from "../api/pod.ts";
-import type { Objects, PodSpec, Workload } from "../api/schema.ts";
+import type { PodSpec, Workload } from "../api/schema.ts";
 import { type Labels, matches } from "../api/selector.ts";
 import { MAX_PODS_PER_NODE, MAX_REPLICAS } from "../api/settings.ts";
-
-/** The characters of generated names, which cannot spell words. */
-const NAME_ALPHABET = "bcdfghjklmnpqrstvwxz2456789";
-const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 
 /** A node, as the controllers see it. */
 export interface NodeView {
   readonly name: string;
   readonly labels: Labels;
   readonly isReady: boolean;
-}
-
-/** The pods that a workload needs changed. */
-export interface PodChanges {
-  readonly create: { readonly object: Objects["Pod"]; readonly nodeName?: string }[];
-  readonly remove: Pod[];
 }
 
 export const ownerName = ({ kind, metadata }: Workload): string => `${kind}/${metadata.name}`;
@@ -36,7 +22,21 @@ export function podsOf(workload: Workload, pods: readonly Pod[]): Pod[] {
 
 /** Completes a workload in place. `old` is its stored version. Throws FieldError. */
 export function completeWorkload({ kind, spec }: Workload, old: Workload | undefined): void {
-  if (kind !== "DaemonSet") spec.replicas ??= old?.spec.replicas ?? 1;
+  if (kind !== "DaemonSet") spec.replicas ??= 1;
+  if (old !== undefined && sortedJson(old.spec.selector) !== sortedJson(spec.selector))
+    throw new FieldError("spec.selector", `cannot change: delete the ${kind} first`);
+  const [key, other] =
+    kind === "Deployment"
+      ? (["strategy", "updateStrategy"] as const)
+      : (["updateStrategy", "strategy"] as const);
+  if (spec[other] !== undefined)
+    throw new FieldError(`spec.${other}`, `unknown field in a ${kind}; did you mean \`${key}\`?`);
+  const { type, rollingUpdate } = spec[key] ?? {};
+  if (type === "Recreate" && rollingUpdate !== undefined)
+    throw new FieldError(`spec.${key}.rollingUpdate`, "needs `type: RollingUpdate`");
+  const { maxUnavailable, maxSurge = kind === "Deployment" ? 1 : 0 } = rollingUpdate ?? {};
+  if ([maxUnavailable, maxSurge].every((amount) => amount === 0 || amount === "0%"))
+    throw new FieldError(`spec.${key}.rollingUpdate.maxUnavailable`, "cannot be 0 while maxSurge is 0");
   if ((spec.replicas ?? 0) > MAX_REPLICAS)
     throw new FieldError("spec.replicas", `must be at most ${MAX_REPLICAS} in a lab`);
   if (!matches(spec.selector, spec.template.metadata?.labels))
@@ -49,70 +49,6 @@ export function completeWorkload({ kind, spec }: Workload, old: Workload | undef
 export const allowsNode = ({ nodeName, nodeSelector }: PodSpec, { name, labels }: NodeView): boolean =>
   (nodeName || name) === name &&
   (nodeSelector === undefined || matches({ matchLabels: nodeSelector }, labels));
-
-/** A stored template is replaced, and never changed in place. */
-const templateHashes = new WeakMap<object, string>();
-
-function templateHash(template: Workload["spec"]["template"]): string {
-  if (!templateHashes.has(template))
-    templateHashes.set(template, new Prng(0, sortedJson(template)).text(10, NAME_ALPHABET));
-  return templateHashes.get(template)!;
-}
-
-/** Compares the pods of a workload with its specification. `own` has those pods, terminating ones included. */
-export function podChanges(
-  workload: Workload,
-  own: readonly Pod[],
-  nodes: readonly NodeView[],
-  prng: Prng,
-): PodChanges {
-  const { kind, metadata, spec } = workload;
-  const { template, replicas = 0 } = spec;
-  const hash = templateHash(template);
-  const hashLabel = kind === "Deployment" ? "pod-template-hash" : "controller-revision-hash";
-  const newPod = (name: string, more: Partial<PodSpec> = {}, labels: Labels = {}): Objects["Pod"] => ({
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: {
-      ...template.metadata,
-      name,
-      namespace: metadata.namespace,
-      labels: { ...template.metadata?.labels, [hashLabel]: hash, ...labels },
-    },
-    spec: { ...template.spec, ...more },
-  });
-  const randomName = (): string =>
-    `${metadata.name}-${kind === "Deployment" ? `${hash}-` : ""}`.slice(0, 58) + prng.text(5, NAME_ALPHABET);
-  const live = own.filter(({ isTerminating }) => !isTerminating);
-  const current = live.filter(({ object }) => object.metadata.labels?.[hashLabel] === hash);
-  const keeping = (kept: readonly Pod[]): Pod[] => live.filter((pod) => !kept.includes(pod));
-  if (kind === "DaemonSet") {
-    const names = nodes.filter((node) => allowsNode(template.spec, node)).map(({ name }) => name);
-    return {
-      create: names
-        .filter((name) => !own.some(({ nodeName }) => nodeName === name))
-        .map((nodeName) => ({ object: newPod(randomName()), nodeName })),
-      remove: keeping(current.filter(({ nodeName }) => names.includes(nodeName!))),
-    };
-  }
-  if (kind === "StatefulSet") {
-    const names = Array.from({ length: replicas }, (_, i) => `${metadata.name}-${i}`);
-    const member = (name: string) =>
-      newPod(name, { hostname: name, subdomain: spec.serviceName }, { [POD_NAME_LABEL]: name });
-    return {
-      create: names
-        .filter((name) => !own.some((pod) => pod.name === name))
-        .map((name) => ({ object: member(name) })),
-      remove: keeping(current.filter(({ name }) => names.includes(name))),
-    };
-  }
-  // Scaling down removes the pods that are not ready first, and then the newest.
-  const kept = current.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).slice(0, replicas);
-  return {
-    create: Array.from({ length: replicas - kept.length }, () => ({ object: newPod(randomName()) })),
-    remove: keeping(kept),
-  };
-}
 
 const collides = (a: HostPort, b: HostPort): boolean =>
   a.hostPort === b.hostPort && a.protocol === b.protocol && (a.hostIP ?? b.hostIP) === (b.hostIP ?? a.hostIP);

@@ -22,9 +22,11 @@ import { PidNs } from "../../host/pid-ns.ts";
 import type { Process, Program } from "../../host/process.ts";
 import { parseSignal, SIGNALS } from "../../host/signals.ts";
 import { after, type Pending } from "../../host/timers.ts";
-import type { ContainerStatus } from "../api/pod.ts";
+import { type ContainerStatus, preStopOf } from "../api/pod.ts";
 import type { ContainerSpec } from "../api/schema.ts";
+import { GRACE_SEC } from "../api/settings.ts";
 import { expand, filesOf, hostnameOf, type Placement, variablesOf } from "./environment.ts";
+import { Prober } from "./prober.ts";
 
 const FIRST_RESTART_NS = SEC;
 const BACKOFF_NS = 10 * SEC;
@@ -53,6 +55,7 @@ export class PodContainer implements ContainerStatus {
   options!: MainOptions;
   files!: FileSystem;
   pids = new PidNs();
+  prober: Prober | null = null;
   private readonly image: ImageSpec | null;
   private readonly builtIn: Program | null;
   private main: Process | null = null;
@@ -75,6 +78,18 @@ export class PodContainer implements ContainerStatus {
 
   get isRunning(): boolean {
     return this.main !== null;
+  }
+
+  get readySinceNs(): number | null {
+    return this.prober?.readySinceNs ?? null;
+  }
+
+  get probeFailure(): string | undefined {
+    return this.prober?.failures.values().next().value;
+  }
+
+  get isStarting(): boolean {
+    return this.restarts === 0 && this.prober?.isStarting === true;
   }
 
   start(): void {
@@ -124,7 +139,11 @@ export class PodContainer implements ContainerStatus {
       isConfigured: isConfigured(options, this.files),
     };
     const name = programName(spec, cmdline);
-    const main = host.machine.spawn(name, host.pod.ns!, this.builtIn ?? mainProgram(container, run));
+    const main = host.machine.spawn(
+      name,
+      host.pod.ns!,
+      this.builtIn ?? host.pod.attached ?? mainProgram(container, run),
+    );
     const signals = new MainSignals(main, {
       server: isServer || isMissing ? name : null,
       hasInit: false,
@@ -133,16 +152,31 @@ export class PodContainer implements ContainerStatus {
     this.pids.join(main);
     this.main = main;
     this.state = "Running";
+    this.prober = new Prober({
+      pod: host.pod,
+      spec: this.spec,
+      main,
+      hasOnlyIndex: isServer && spec.runs === "nginx" && !container.isConfigured,
+      onChange: () => host.onChange(),
+      onDead: ({
+        terminationGracePeriodSeconds = host.pod.spec.terminationGracePeriodSeconds ?? GRACE_SEC,
+      }) => {
+        if (this.isStopping) return;
+        after(host.machine.kernel.sim, terminationGracePeriodSeconds * SEC, () => main.kill(SIGNALS.KILL));
+        this.terminate(main);
+      },
+    });
     main.exited.add({ onWake: () => this.exited(signals.exitCode) });
   }
 
   private exited(status: number): void {
     const { host } = this;
     this.main = null;
+    this.prober?.stop();
     this.pids.killAll();
     this.log.finish();
     this.state = status === 0 ? "Completed" : "Error";
-    if (status !== 0 && !this.isStopping && this.restarts === 0)
+    if (status !== 0 && !this.isStopping && this.restarts === 0 && host.pod.attached === null)
       host.machine.kernel.notes.add(
         `the pod ${host.pod.labName} failed with status ${status}: ${this.log.lines.at(-1)?.text.trim() ?? "no output"}`,
       );
@@ -162,11 +196,19 @@ export class PodContainer implements ContainerStatus {
     host.onChange();
   }
 
-  /** Sends the image's stop signal, once. */
+  /** Starts the graceful shutdown, once. */
   stop(): void {
     if (this.isStopping) return;
     this.endRestarts();
-    this.main?.kill(parseSignal(stopSignalOf(this.image!) ?? "TERM")!);
+    if (this.main !== null) this.terminate(this.main);
+  }
+
+  /** Sends the image's stop signal after the preStop hook. */
+  private terminate(main: Process): void {
+    const signal = () => main.kill(parseSignal(stopSignalOf(this.image!) ?? "TERM")!);
+    const { seconds } = preStopOf(this.spec);
+    if (seconds === 0) signal();
+    else after(main.machine.kernel.sim, Math.round(seconds * SEC), signal);
   }
 
   kill(): void {

@@ -6,6 +6,8 @@ import { moduleLoad } from "../../engine/ctl/module.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import type { ImageTable } from "../../host/images/images.ts";
 import type { Machine } from "../../host/machine.ts";
+import type { Process } from "../../host/process.ts";
+import { SIGNALS } from "../../host/signals.ts";
 import type { Prng } from "../../util/prng.ts";
 import { containersOf, hostPortsOf, type Pod } from "../api/pod.ts";
 import { type ClusterSettings, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts";
@@ -17,6 +19,7 @@ import { PodContainer, type PodShell } from "./container.ts";
 import { clusterDns } from "./dns.ts";
 import { addPeer, type Lease, startFlannel } from "./flannel.ts";
 import { imageOf } from "./image.ts";
+import { serveProxyMode } from "./proxy-mode.ts";
 
 /** The cluster, as its nodes see it. */
 export interface NodeContext {
@@ -72,6 +75,7 @@ export class KubeNode {
   private readonly context: NodeContext;
   private readonly options: NodeOptions;
   private readonly prng: Prng;
+  private modeServer: Process | null = null;
   private network!: PodNetwork;
   /** The leases that flanneld has applied, by subnet. */
   private readonly peers = new Map<number, Lease>();
@@ -99,6 +103,7 @@ export class KubeNode {
     this.proxy = new KubeProxy(machine, this, settings, context.runNft);
     this.isReady = true;
     this.isUp = true;
+    this.modeServer = null;
     this.startFlannel();
     this.network.bridge();
   }
@@ -118,7 +123,7 @@ export class KubeNode {
   powerOff(): void {
     this.isUp = false;
     for (const [pod, containers] of this.sandboxes) {
-      pod.containers = containers.map(({ state }) => ({ state }));
+      pod.containers = containers.map(({ state, readySinceNs }) => ({ state, readySinceNs }));
       pod.ns = null;
       for (const container of containers) container.kill();
     }
@@ -133,7 +138,15 @@ export class KubeNode {
         addPeer(machine.hostNs, lease);
         peers.set(lease.subnet, lease);
       }
-    if (machine.activeUnits.get("kube-proxy") !== false) this.proxy.sync(this.context.services);
+    if (machine.activeUnits.get("kube-proxy") === false) return;
+    this.proxy.sync(this.context.services);
+    if (this.modeServer?.exitStatus !== null)
+      this.modeServer = serveProxyMode(machine, this.context.settings.proxy);
+  }
+
+  stopProxy(): void {
+    this.proxy.stop();
+    this.modeServer?.kill(SIGNALS.KILL);
   }
 
   /** Starts and stops the containers of the node's pods. Returns the terminating pods that have ended. */
@@ -143,12 +156,18 @@ export class KubeNode {
     return pods.filter((pod) => {
       const containers = this.sandboxes.get(pod);
       if (pod.deadlineNs === null) {
-        if (containers === undefined && pod.phase !== "Succeeded" && pod.phase !== "Failed")
+        if (
+          containers === undefined &&
+          !pod.isCreating &&
+          pod.phase !== "Succeeded" &&
+          pod.phase !== "Failed"
+        )
           this.addSandbox(pod);
         return false;
       }
       for (const container of containers ?? []) container.stop();
-      if (now < pod.deadlineNs && containers?.some(({ isRunning }) => isRunning)) return false;
+      if (now < pod.deadlineNs && (pod.isStaleEndpoint || containers?.some(({ isRunning }) => isRunning)))
+        return false;
       this.removeSandbox(pod);
       return true;
     });

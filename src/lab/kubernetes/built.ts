@@ -15,7 +15,6 @@ import { podUserland } from "../../userland/kubectl/userland.ts";
 import { loadListing } from "../../userland/net/nft/nft.ts";
 import type { Prng } from "../../util/prng.ts";
 import { on, remedy } from "../diagnosis/failure.ts";
-import { listenersOf } from "../diagnosis/listeners.ts";
 import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { containerCommand, hasProgram } from "../live/container-shell.ts";
@@ -75,7 +74,7 @@ function serviceOf({ service, slices }: ServiceState, pods: readonly Pod[]): Map
     tasks: members.map(({ ip, endpoint, pod }) => ({
       name: pod?.labName ?? ip,
       node: endpoint.nodeName ?? "",
-      state: pod?.status.toLowerCase() ?? "running",
+      state: pod?.condition !== pod?.status ? "not ready" : (pod?.status.toLowerCase() ?? "running"),
       error: "",
     })),
   };
@@ -95,23 +94,18 @@ function selects({ service: { metadata, spec } }: ServiceState, pod: Pod): boole
   );
 }
 
-/** Probes do not run. One whose port has no listener would keep its pod out of every Service. */
-function failingProbes(lab: Lab, { ns, spec, status, labName: name }: Pod): Omission[] {
-  if (ns === null || status !== "Running") return [];
-  return spec.containers.flatMap((container) =>
-    ["readinessProbe", "startupProbe", "livenessProbe"].flatMap((key): Omission[] => {
-      const probe = Object(container)[key];
-      const wanted: unknown = (probe?.httpGet ?? probe?.tcpSocket ?? probe?.grpc)?.port;
-      const port = container.ports?.find((one) => one.name === wanted)?.containerPort ?? wanted;
-      if (
-        wanted === undefined ||
-        listenersOf(lab, ns).some((one) => one.protocol === "tcp" && one.port === port)
-      )
-        return [];
-      return [{ what: `the ${key} of ${name}, whose port ${port} has no listener,`, effect: "filters" }];
-    }),
+/** A probe that was assumed to pass, or that has begun to fail, could take its pod out of every Service. */
+const doubtfulProbes = ({ sandboxes }: KubeNode): Omission[] =>
+  [...sandboxes].flatMap(([pod, containers]) =>
+    containers
+      .flatMap(({ prober, probeFailure }) => [
+        ...(prober?.assumed ?? []),
+        ...(pod.isReady && probeFailure !== undefined
+          ? [`the later state of ${pod.labName} (${probeFailure})`]
+          : []),
+      ])
+      .map((what): Omission => ({ what, effect: "filters" })),
   );
-}
 
 export function omissionsOf(lab: Lab): Omission[] {
   const cluster = builtCluster(lab);
@@ -119,7 +113,7 @@ export function omissionsOf(lab: Lab): Omission[] {
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
   return [
     ...[...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object) ?? []),
-    ...cluster.pods.flatMap((pod) => failingProbes(lab, pod)),
+    ...cluster.nodes.flatMap(doubtfulProbes),
   ];
 }
 
@@ -127,9 +121,9 @@ export function idlePods(lab: Lab): IdleWorkload[] {
   const cluster = builtCluster(lab);
   if (cluster === null) return [];
   return cluster.pods
-    .filter(({ status }) => !["Running", "Completed", "Terminating"].includes(status))
+    .filter(({ condition }) => !["Running", "Completed", "Terminating"].includes(condition))
     .map((pod) => ({
-      what: `the pod ${pod.labName} has the status ${pod.status}`,
+      what: `the pod ${pod.labName} has the status ${pod.condition}`,
       machines: pod.nodeName === null ? cluster.nodes.map(({ name }) => name) : [pod.nodeName],
       published: publishedBy(pod.spec),
       usesHostNetwork: pod.spec.hostNetwork === true,

@@ -18,7 +18,7 @@ export function completeKubectl({ store, pods }: Cluster, args: readonly string[
   const objects = [...new Set([...store.list(), ...pods.map(({ object }) => object)])].filter(
     ({ metadata }) => (metadata.namespace ?? namespace) === namespace,
   );
-  const isForPod = verb === "exec";
+  const isForPod = verb === "exec" || verb === "logs";
   if (isForPod && type !== undefined) return ["--"];
   if (!isForPod && type === undefined) return objects.map((object) => kindOf(object).plural);
   return objects.flatMap((object) => {

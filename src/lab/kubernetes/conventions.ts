@@ -16,11 +16,11 @@ export const CONVENTIONS: Conventions = {
   internalDevices: /^(flannel\.\d+|kube-ipvs0)$/,
   chains: ["KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-FORWARD", "KUBE-POSTROUTING"],
   commands: {
-    management: /^(?:sudo )?kubectl (?!(?:.* )?exec )/,
-    query: /^(?:sudo )?kubectl (?:(?:-n|--namespace)[ =]\S+ )?get\b/,
-    exec: /\bkubectl (?:.* )?exec\b/,
+    management: /^(?:sudo )?kubectl (?!(?:.* )?(?:exec |run .*(?:-i|-it|-ti|--stdin) ))/,
+    query: /^(?:sudo )?kubectl (?:(?:-n|--namespace)[ =]\S+ )?(?:get|logs)\b/,
+    exec: /\bkubectl (?:.* )?(?:exec|run)\b/,
     isExecRemote: true,
-    execPrefix: /^kubectl (?:\S+ )*?exec .*? -- /,
+    execPrefix: /^kubectl (?:\S+ )*?(?:exec|run(?=.* --rm )) .*? -- /,
     shell: "kubectl exec -it POD -- sh",
   },
 };

@@ -12,8 +12,10 @@ import { objectsOf } from "./objects.ts";
 
 /** `NAME[,SHORT][=]`. With `=`, the flag needs a value. The last line has those that change nothing in a lab. */
 const FLAGS = `namespace,n= all-namespaces,A filename,f= recursive,R selector,l= output,o= no-headers all
-  grace-period= force wait ignore-not-found replicas= container,c= stdin,i patch,p= type=
-  tty,t quiet,q validate server-side force-conflicts save-config timeout= request-timeout= kubeconfig= context=`
+  grace-period= force wait ignore-not-found replicas= container,c= stdin,i patch,p= type= overwrite
+  image= port= target-port= name= protocol= labels= env= restart= rm command expose external-ip= load-balancer-ip=
+  cluster-ip= session-affinity= tail=
+  image-pull-policy= tty,t quiet,q validate server-side force-conflicts save-config timeout= request-timeout= kubeconfig= context=`
   .split(/\s+/)
   .map((spec) => {
     const [name, short] = spec.replace("=", "").split(",");
@@ -26,7 +28,10 @@ export class CommandLine {
   command: readonly string[] = [];
   private readonly flags: (readonly [string, string])[] = [];
 
-  /** Throws UsageError, and NotModelledError for an unknown flag. */
+  /** The flags that are not modelled. They are reported after an unknown command. */
+  readonly unknown: string[] = [];
+
+  /** Throws UsageError. */
   constructor(argv: readonly string[]) {
     const rest = [...argv];
     for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
@@ -39,12 +44,15 @@ export class CommandLine {
   private addFlag(word: string, rest: string[]): void {
     const [, long, letter, tail] = /^(?:--([^=]*)|-(.))(.*)$/s.exec(word)!;
     const flag = FLAGS.find(({ name, short }) => (long === undefined ? short === letter : name === long));
-    if (flag === undefined)
-      throw new NotModelledError(["kubectl", ...this.words.slice(0, 1), word].join(" "));
+    if (flag === undefined) {
+      this.unknown.push(word);
+      return;
+    }
     const isAttached = tail.startsWith("=") || (flag.hasValue && tail !== "");
     const value = isAttached ? tail.replace(/^=/, "") : flag.hasValue ? rest.shift() : "true";
     if (value === undefined) throw new UsageError(`error: flag needs an argument: ${word}`);
-    this.flags.push([flag.name, value]);
+    const isLabels = letter === "l" && ["run", "expose"].includes(this.words[0]);
+    this.flags.push([isLabels ? "labels" : flag.name, value]);
     if (!isAttached && tail !== "") rest.unshift(`-${tail}`);
   }
 
@@ -109,7 +117,10 @@ function inNamespace(manifest: Manifest, line: CommandLine): KubeObject {
 }
 
 /** Calls `use` for each object of the flags `-f`. A FieldError is reported with its file and line. */
-export function forEachManifest(invocation: Invocation, use: (object: KubeObject) => void): void {
+export function forEachManifest(
+  invocation: Invocation,
+  use: (object: KubeObject, given: unknown) => void,
+): void {
   const { line, errors } = invocation;
   const parsed = line
     .values("filename")
@@ -120,12 +131,22 @@ export function forEachManifest(invocation: Invocation, use: (object: KubeObject
     if (typeof manifest === "string") errors.push(`error: ${manifest}`);
     else
       try {
-        use(inNamespace(manifest, line));
+        use(inNamespace(manifest, line), manifest.given);
       } catch (error) {
         if (!(error instanceof FieldError)) throw error;
         errors.push(`error: ${manifest.describe(error)}`);
       }
 }
+
+/** Parses words of the form `KEY=VALUE`. Throws UsageError. */
+export const pairsOf = (words: readonly string[]): Record<string, string> =>
+  Object.fromEntries(
+    words.map((word) => {
+      const pair = /^([^=]+)=(.*)$/s.exec(word);
+      if (pair === null) throw new UsageError(`error: expected KEY=VALUE, found "${word}"`);
+      return pair.slice(1);
+    }),
+  );
 
 const ALL = "pods,services,daemonsets,deployments,replicasets,statefulsets";
 
@@ -147,7 +168,11 @@ export interface Targets {
 }
 
 /** Returns the objects of `TYPE[,TYPE] [NAME...]`, `TYPE/NAME...` or `-f`. A missing one is reported. */
-export function targetsOf(invocation: Invocation, words: readonly string[]): Targets {
+export function targetsOf(
+  invocation: Invocation,
+  words: readonly string[],
+  filter = invocation.line.value("selector") ?? "",
+): Targets {
   const { line, cluster, errors } = invocation;
   const wanted: [Kind, string | undefined, string | null][] = [];
   if (line.value("filename") !== undefined)
@@ -167,7 +192,7 @@ export function targetsOf(invocation: Invocation, words: readonly string[]): Tar
     for (const [type, name = null] of pairs)
       wanted.push([kindNamed(type, cluster), line.isOn("all-namespaces") ? undefined : line.namespace, name]);
   }
-  const selector = parseSelector(line.value("selector") ?? "");
+  const selector = parseSelector(filter);
   if (selector === null)
     throw new NotModelledError(`the selector "${line.value("selector")}"; use one such as app=web,tier!=db`);
   const objects = wanted.flatMap(([kind, namespace, name]) => {

@@ -1,47 +1,42 @@
 /** kubectl 1.34 on a node of a cluster. It changes the cluster's objects directly, and sends no packets. */
 
-import { parseDocument } from "yaml";
-import { MS, SEC } from "../../engine/sim/sim.ts";
-import { type Coroutine, sleep, waitFor } from "../../host/process.ts";
+import { parseDocument, stringify } from "yaml";
+import { SEC } from "../../engine/sim/sim.ts";
+import { type Coroutine, waitFor } from "../../host/process.ts";
 import { kindOf, qualified, referenceOf } from "../../kube/api/kinds.ts";
-import { FieldError, isMapping, readObject, sortedJson } from "../../kube/api/manifest.ts";
+import { FieldError, isMapping, sortedJson } from "../../kube/api/manifest.ts";
 import { MAX_REPLICAS } from "../../kube/api/settings.ts";
 import { clusterOf, isWorkload } from "../../kube/cluster.ts";
 import { SYSTEM_NAMESPACES } from "../../kube/control/system-objects.ts";
-import { podsOf } from "../../kube/control/workloads.ts";
-import type { PodContainer } from "../../kube/node/container.ts";
+import { TemplateError } from "../../swarm/go-template/errors.ts";
+import { executeTemplate } from "../../swarm/go-template/template.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Tool, ToolOutput } from "../command/tool.ts";
-import { CommandLine, forEachManifest, type Invocation, targetsOf } from "./arguments.ts";
+import { CommandLine, forEachManifest, type Invocation, pairsOf, targetsOf } from "./arguments.ts";
+import { applyObject, patchObject, settle } from "./change.ts";
+import { exec, logs } from "./containers.ts";
+import { create, expose, run } from "./create.ts";
 import { jsonPath } from "./json-path.ts";
 import { withStatus } from "./objects.ts";
-import { merged } from "./patch.ts";
+import { rollout, set } from "./rollout.ts";
 import { tableOf } from "./tables.ts";
-import { podUserland } from "./userland.ts";
 
 /** A verb returns its output. */
 type Verb = (invocation: Invocation, words: readonly string[]) => string | Coroutine<string | ToolOutput>;
 
-/** The time that a change takes, in which the servers of new pods start to listen. */
-const SETTLE_NS = 100 * MS;
 /** How long `delete` waits beyond the grace period for a pod whose node is off. */
 const PATIENCE_NS = 5 * SEC;
 
 export const NO_SERVER = "The connection to the server localhost:8080 was refused";
-
-function* settle({ cluster }: Invocation): Coroutine<void> {
-  cluster.sync();
-  yield* sleep(SETTLE_NS);
-}
 
 function* apply(invocation: Invocation, words: readonly string[]): Coroutine<string> {
   const { line, cluster } = invocation;
   if (words.length > 0 || line.value("filename") === undefined)
     throw new UsageError("error: name each manifest with -f");
   let text = "";
-  forEachManifest(invocation, (object) => {
-    text += `${referenceOf(object)} ${cluster.apply(object)}\n`;
+  forEachManifest(invocation, (object, given) => {
+    text += `${referenceOf(object)} ${applyObject(cluster, object, given)}\n`;
   });
   yield* settle(invocation);
   return text;
@@ -108,31 +103,67 @@ function* patch(invocation: Invocation, words: readonly string[]): Coroutine<str
     throw new UsageError(`error: give a mapping with -p, such as '{"spec":{"type":"NodePort"}}'`);
   let text = "";
   for (const object of targetsOf(invocation, words).objects) {
-    const patched = readObject(merged(JSON.parse(JSON.stringify(object)), change, type === "strategic"));
-    text += `${referenceOf(object)} patched${cluster.apply(patched) === "unchanged" ? " (no change)" : ""}\n`;
+    const isChanged = patchObject(cluster, object, change, type === "strategic");
+    text += `${referenceOf(object)} patched${isChanged ? "" : " (no change)"}\n`;
   }
   yield* settle(invocation);
   return text;
 }
 
+function* label(invocation: Invocation, words: readonly string[]): Coroutine<string> {
+  const { line, cluster, errors } = invocation;
+  const added = pairsOf(words.filter((word) => word.includes("=")));
+  const removed = words.filter((word) => /^[^=]+-$/.test(word)).map((word) => [word.slice(0, -1), null]);
+  const labels = { ...added, ...Object.fromEntries(removed) };
+  const { objects, named } = targetsOf(
+    invocation,
+    words.filter((word) => !/=|-$/.test(word)),
+  );
+  if (Object.keys(labels).length === 0 || (named === 0 && !line.isOn("all") && !line.isOn("selector")))
+    throw new UsageError("error: use kubectl label TYPE NAME KEY=VALUE");
+  let text = "";
+  for (const object of objects) {
+    const taken = Object.entries(object.metadata.labels ?? {}).find(
+      ([key, value]) => (added[key] ?? value) !== value,
+    );
+    if (taken !== undefined && !line.isOn("overwrite"))
+      errors.push(`error: '${taken[0]}' already has a value (${taken[1]}), and --overwrite is false`);
+    else {
+      const isChanged = patchObject(cluster, object, { metadata: { labels } });
+      text += `${referenceOf(object)} ${isChanged ? (removed.length > 0 ? "un" : "") : "not "}labeled\n`;
+    }
+  }
+  yield* settle(invocation);
+  return text;
+}
+
+/** The formats of `-o` that print an object's fields. */
+const PRINTERS = new Map<string, (json: string, template: string) => string>([
+  ["json", (json) => `${json}\n`],
+  ["yaml", (json) => stringify(JSON.parse(json), { indentSeq: false, lineWidth: 0, version: "1.1" })],
+  ["jsonpath", (json, template) => jsonPath(template, JSON.parse(json))],
+  ["go-template", (json, template) => executeTemplate(template, JSON.parse(json))],
+]);
+
 function get(invocation: Invocation, words: readonly string[]): string {
   const { line, cluster, context, errors } = invocation;
   const { kinds, objects, named } = targetsOf(invocation, words);
-  if (kinds.some(({ kind }) => kind === "EndpointSlice"))
-    throw new NotModelledError("kubectl get endpointslices; use `kubectl get endpoints`");
   const [, format, template] = /^([^=]*)=?(.*)$/s.exec(line.value("output") ?? "")!;
   if (format === "name") return objects.map((object) => `${referenceOf(object)}\n`).join("");
-  if (format === "json" || format === "jsonpath") {
+  const print = PRINTERS.get(format);
+  if (print !== undefined) {
     const items = objects.map((object) => withStatus(cluster, object));
     if (named === 1 && items.length === 0) return "";
     const json = sortedJson(
       named === 1 ? items[0] : { apiVersion: "v1", items, kind: "List", metadata: { resourceVersion: "" } },
       4,
     );
-    return format === "json" ? `${json}\n` : jsonPath(template, JSON.parse(json));
+    return print(json, template);
   }
   if (format !== "" && format !== "wide")
-    throw new NotModelledError(`kubectl get -o ${format}; available: wide, name, json, jsonpath`);
+    throw new NotModelledError(
+      `kubectl get -o ${format}; available: wide, name, ${[...PRINTERS.keys()].join(", ")}`,
+    );
   const showsNamespace = line.isOn("all-namespaces");
   if (objects.length + errors.length === 0 && !line.isOn("ignore-not-found"))
     (context.printError ?? context.print)(
@@ -144,46 +175,21 @@ function get(invocation: Invocation, words: readonly string[]): string {
     .join(line.isOn("no-headers") ? "" : "\n");
 }
 
-/** Returns the container that `POD` or `TYPE/NAME` and the flag `-c` select. A ready pod is preferred. */
-function containerOf(invocation: Invocation, [target]: readonly string[]): PodContainer {
-  const { line, cluster, errors } = invocation;
-  if (target === undefined) throw new UsageError("error: name a pod, or a workload such as deploy/web");
-  const [object] = targetsOf(invocation, [target.includes("/") ? target : `pod/${target}`]).objects;
-  if (object === undefined) throw new UsageError(errors.join("\n"));
-  if (object.kind === "Service") throw new NotModelledError("kubectl exec in a Service; name a pod");
-  const pods = isWorkload(object)
-    ? podsOf(object, cluster.pods)
-    : cluster.pods.filter((pod) => pod.object === object);
-  const pod = pods.find(({ isReady, isTerminating }) => isReady && !isTerminating) ?? pods.at(0);
-  if (pod === undefined) throw new UsageError(`error: ${target} has no pods`);
-  const name = line.value("container") ?? pod.spec.containers[0].name;
-  const node = cluster.nodeOf(pod.nodeName);
-  if (node === undefined) throw new UsageError(`error: the pod ${pod.name} is Pending`);
-  if (!node.machine.isOn || node.machine.isFrozen)
-    throw new UsageError(`error: the node ${node.name} is down`);
-  const container = node.sandboxes.get(pod)?.find(({ spec }) => spec.name === name);
-  if (container === undefined) throw new UsageError(`error: the pod ${pod.name} has no container ${name}`);
-  return container;
-}
-
-function* exec(invocation: Invocation, words: readonly string[]): Coroutine<ToolOutput> {
-  const { line, cluster, context } = invocation;
-  if (line.command.length === 0)
-    throw new UsageError("error: put the command after two dashes: kubectl exec POD -- COMMAND");
-  const container = containerOf(invocation, words);
-  if (!container.isRunning)
-    throw new UsageError(`error: the container ${container.spec.name} is not running (${container.state})`);
-  cluster.lastExec = { pod: container.host.pod, timeNs: cluster.sim.now };
-  const output = yield* context.exec(line.command, container.host.pod.ns!, podUserland(container), {
-    noStdin: !line.isOn("stdin"),
-  });
-  return output.status === 0
-    ? output
-    : { ...output, stderr: `${output.stderr}command terminated with exit code ${output.status}\n` };
-}
-
-/** The fixes that `explain` offers need `patch`. */
-const VERBS: Readonly<Record<string, Verb>> = { apply, delete: remove, get, scale, exec, patch };
+const VERBS: Readonly<Record<string, Verb>> = {
+  apply,
+  delete: remove,
+  get,
+  scale,
+  exec,
+  patch,
+  create,
+  expose,
+  run,
+  label,
+  logs,
+  set,
+  rollout,
+};
 
 export const VERB_NAMES: readonly string[] = Object.keys(VERBS);
 
@@ -194,6 +200,10 @@ export const kubectl: Tool<CommandLine, ToolOutput> = {
   *run(line, context) {
     const [name, ...words] = line.words;
     const available = VERB_NAMES.join(", ");
+    if (line.unknown.length > 0 && (name === undefined || VERB_NAMES.includes(name)))
+      throw new NotModelledError(
+        ["kubectl", ...line.words.slice(0, name === "create" ? 2 : 1), line.unknown[0]].join(" "),
+      );
     if (name === undefined) throw new UsageError(`error: name a command: ${available}`);
     const cluster = clusterOf(context.machine);
     if (cluster === null) throw new UsageError(`${NO_SERVER} - did you specify the right host or port?`);
@@ -209,6 +219,7 @@ export const kubectl: Tool<CommandLine, ToolOutput> = {
         status: errors.length > 0 ? 1 : 0,
       };
     } catch (error) {
+      if (error instanceof TemplateError) throw new UsageError(`error: ${error.message}`);
       throw error instanceof FieldError ? new UsageError(`error: ${error.text}`) : error;
     }
   },

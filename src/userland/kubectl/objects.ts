@@ -4,6 +4,7 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import { type Kind, kindOf, qualified } from "../../kube/api/kinds.ts";
 import type { KubeObject, Objects, Workload } from "../../kube/api/schema.ts";
 import { type Cluster, isWorkload } from "../../kube/cluster.ts";
+import { SERVICE_LABEL } from "../../kube/control/endpoints.ts";
 import { podsOf } from "../../kube/control/workloads.ts";
 import type { ServiceState } from "../../kube/proxy/service-ports.ts";
 
@@ -18,13 +19,36 @@ function endpointsOf({ service: { metadata, spec }, slices }: ServiceState): Obj
   return { apiVersion: "v1", kind: "Endpoints", metadata, subsets };
 }
 
+/** The slices that the user applied are objects already. */
+function derivedSlices({ service: { metadata }, slices }: ServiceState): Objects["EndpointSlice"][] {
+  const { name, namespace, labels } = metadata;
+  return (slices.length === 0 ? [{}] : slices)
+    .filter((slice) => !("kind" in slice))
+    .map((slice, i) => ({
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: {
+        name: `${name}-${String(i).padStart(5, "0")}`,
+        namespace,
+        labels: { ...labels, [SERVICE_LABEL]: name },
+      },
+      addressType: "IPv4",
+      ...slice,
+    }));
+}
+
 /** Returns the objects of a kind, sorted by namespace and name. */
 export function objectsOf(cluster: Cluster, kind: Kind): KubeObject[] {
   const id = qualified(kind.kind, kind);
   const stored = cluster.store.list().filter((object) => qualified(object.kind, kindOf(object)) === id);
   const services = cluster.services.filter(({ service }) => service.spec.type !== "ExternalName");
   if (id === "pod") stored.push(...cluster.pods.map(({ object }) => object));
-  const derived = id === "endpoints" ? services.map(endpointsOf) : [];
+  const derived =
+    id === "endpoints"
+      ? services.map(endpointsOf)
+      : kind.kind === "EndpointSlice"
+        ? services.flatMap(derivedSlices)
+        : [];
   const keyOf = ({ metadata }: KubeObject): string => `${metadata.namespace} ${metadata.name}`;
   const unique = new Map([...derived, ...stored].map((object) => [keyOf(object), object]));
   return [...unique.keys()].sort().map((key) => unique.get(key)!);
@@ -41,6 +65,14 @@ export function replicaCounts(
 
 export function withStatus(cluster: Cluster, object: KubeObject): object {
   if (isWorkload(object)) return { ...object, status: replicaCounts(cluster, object) };
+  const node = object.kind === "Node" ? cluster.nodeOf(object.metadata.name) : undefined;
+  if (node !== undefined) {
+    const addresses = [
+      { type: "InternalIP", address: formatIp4(node.address) },
+      { type: "Hostname", address: node.name },
+    ];
+    return { ...object, status: { addresses } };
+  }
   if (object.kind !== "Pod") return object;
   const { spec, nodeName, phase, address, isReady } = cluster.podOf(object)!;
   const status = {

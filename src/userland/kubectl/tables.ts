@@ -38,9 +38,9 @@ function serviceRow({ spec, status }: Service): Row {
 
 function podRow(cluster: Cluster, object: KubeObject): Row {
   const { containers, spec, status, address, nodeName } = cluster.podOf(object)!;
-  const running = containers.filter(({ state }) => state === "Running");
+  const ready = containers.filter(({ readySinceNs }) => readySinceNs !== null);
   return {
-    cells: { READY: `${running.length}/${containersOf(spec).length}`, STATUS: status },
+    cells: { READY: `${ready.length}/${containersOf(spec).length}`, STATUS: status },
     wide: { IP: address === null ? NONE : formatIp4(address), NODE: nodeName ?? NONE },
   };
 }
@@ -52,15 +52,26 @@ function endpointsRow({ subsets = [] }: Objects["Endpoints"]): Row {
   return { cells: { ENDPOINTS: all.join() || NONE } };
 }
 
+function sliceRow({ addressType, ports = [], endpoints = [] }: Objects["EndpointSlice"]): Row {
+  return {
+    cells: {
+      ADDRESSTYPE: addressType,
+      PORTS: ports.map(({ port }) => port).join() || "<unset>",
+      ENDPOINTS: endpoints.flatMap(({ addresses }) => addresses).join() || "<unset>",
+    },
+  };
+}
+
 function rowOf(cluster: Cluster, object: KubeObject): Row {
   if (isWorkload(object)) {
     const { readyReplicas, replicas } = replicaCounts(cluster, object);
-    return { cells: { READY: `${readyReplicas}/${replicas}` } };
+    return { cells: { READY: `${readyReplicas}/${object.spec.replicas ?? replicas}` } };
   }
   const [type] = referenceOf(object).split("/");
   if (type === "pod") return podRow(cluster, object);
   if (type === "service") return serviceRow(object as Service);
   if (type === "endpoints") return endpointsRow(object);
+  if (type === "endpointslice.discovery.k8s.io") return sliceRow(object as Objects["EndpointSlice"]);
   if (type !== "node") return { cells: {} };
   const { isReady, address } = cluster.nodeOf(object.metadata.name)!;
   return { cells: { STATUS: isReady ? "Ready" : "NotReady" }, wide: { "INTERNAL-IP": formatIp4(address) } };

@@ -20,7 +20,7 @@ export function nodeUnit(given: string, machine: Machine): Unit | undefined {
     onChange(isActive) {
       if (name === "flanneld" && isActive) cluster.restartFlannel(node);
       else if (isActive) cluster.sync();
-      else if (name === "kube-proxy") node.proxy.stop();
+      else if (name === "kube-proxy") node.stopProxy();
     },
   };
 }

@@ -7,6 +7,10 @@ import { APPLETS } from "./busybox/applets.ts";
 
 const NO_TOOLS: Userland["tools"] = new Map();
 
+/** Up to BusyBox 1.28, nslookup tries the search domains for every name, as the machine's does. Kubernetes' guides rely on it. */
+const OLD_BUSYBOX = /busybox:1\.2[0-8]\b|(?:k8s\.io|k8s\.gcr\.io|google[-_]containers)\/busybox/;
+const OLD_APPLETS: Userland["tools"] = new Map([...APPLETS].filter(([name]) => name !== "nslookup"));
+
 /** Default PATH of an image (oci.DefaultPathEnv). */
 const SEARCH_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
@@ -30,7 +34,7 @@ export function environmentOf(hostname: string, given: readonly string[], home: 
 
 /** Returns the commands of an image that differ from the machine's. */
 export function toolsOf(image: string, { busybox, languages }: ImageSpec): Userland["tools"] {
-  const own = busybox ? APPLETS : NO_TOOLS;
+  const own = OLD_BUSYBOX.test(image) ? OLD_APPLETS : busybox ? APPLETS : NO_TOOLS;
   return languages === undefined
     ? own
     : new Map([...own, ...languages.map((name) => unmodelledInterpreter(name, image))]);

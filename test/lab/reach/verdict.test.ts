@@ -332,7 +332,7 @@ describe("reach", () => {
     ["a server on all addresses", ["docker run -d -p 80:6379 redis --bind 0.0.0.0"], WEB, true],
     ["a proxy without a server", [PROXIED, "docker run -d -p 80:81 whoami"], WEB, "proxy"],
     ["a proxy with a server", [PROXIED, "docker run -d -p 80:80 whoami"], WEB, true],
-    ["a probe of a closed port", [probed(81), NODE_PORT], { ...WEB, open: "30080/tcp" }, "readinessProbe"],
+    ["a probe of a closed port", [probed(81), NODE_PORT], { ...WEB, open: "30080/tcp" }, "not started"],
     ["a probe of a named port", [probed("web"), NODE_PORT], { ...WEB, open: "30080/tcp" }, true],
     ["a privileged init container", [init({ capabilities: { add: ["NET_ADMIN"] } })], CLUSTER, "privileged"],
     ["an ordinary init container", [init({})], CLUSTER, true],

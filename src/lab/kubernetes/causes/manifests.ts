@@ -82,10 +82,10 @@ export class ServiceManifest {
       };
     if (pods.length === 0) return this.whyUnmatched(`${subject} no pod`);
     const ready = pods.filter(({ isReady }) => isReady);
-    const [{ name: first, status, isLost }] = pods;
+    const [{ name: first, condition, isLost }] = pods;
     if (ready.length === 0)
       return {
-        reason: `none of its pods is ready; ${first} is ${isLost ? "lost" : status}`,
+        reason: `none of its pods is ready; ${first} is ${isLost ? "lost" : condition}`,
         isMistake: true,
       };
     const { targetPort, protocol } = this.portOf(frontend) ?? {};
@@ -156,7 +156,7 @@ export class ServiceManifest {
   private kubectl(command: string): Remedy[] {
     const { namespace } = this.service.metadata;
     const line = `kubectl ${namespace === "default" ? "" : `-n ${namespace} `}${command}`;
-    const persistence = "Make the same change in the manifest, or the next `kubectl apply` undoes it.";
+    const persistence = "Make the same change in the manifest, or the next `kubectl apply` may undo it.";
     return [{ commands: on(this.machine, line), persistence }];
   }
 }

@@ -1,0 +1,162 @@
+/** The probes of one run of a container, which kubelet sends from the node (pkg/kubelet/prober, pkg/probe). */
+
+import { MS, SEC } from "../../engine/sim/sim.ts";
+import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { asciiBytes } from "../../host/ascii.ts";
+import { readResponse } from "../../host/http/client.ts";
+import { portGuesses } from "../../host/images/guessed-ports.ts";
+import { type Coroutine, type Process, sleep } from "../../host/process.ts";
+import { SIGNALS } from "../../host/signals.ts";
+import { closeSocket, connectTcp, sendTcp } from "../../host/socket.ts";
+import { SysError, strerror } from "../../util/errors.ts";
+import type { Pod } from "../api/pod.ts";
+import type { ContainerSpec, Probe } from "../api/schema.ts";
+
+type ProbeKind = "startupProbe" | "readinessProbe" | "livenessProbe";
+
+/** The time in which a server starts to listen. */
+const FIRST_PROBE_NS = 20 * MS;
+/** The CPU time for each part of a response. */
+const READ_NS = 20_000;
+
+export interface Probed {
+  readonly pod: Pod;
+  readonly spec: ContainerSpec;
+  readonly main: Process;
+  /** True if the server answers every path, although the real one has only a welcome page. */
+  readonly hasOnlyIndex: boolean;
+  onChange(): void;
+  /** Called when a startup or liveness probe has failed too often. */
+  onDead(probe: Probe): void;
+}
+
+/** Returns why the probe fails, or null. Throws SysError. */
+function* request(
+  process: Process,
+  address: number,
+  port: number,
+  { httpGet, timeoutSeconds }: Probe,
+): Coroutine<string | null> {
+  const timeoutNs = (timeoutSeconds || 1) * SEC;
+  const deadlineNs = process.machine.kernel.sim.now + timeoutNs;
+  const sk = yield* connectTcp(process, address, port, { timeoutNs, noDelay: true, usesPins: false });
+  try {
+    if (httpGet === undefined || httpGet.scheme === "HTTPS") return null;
+    const { path = "", httpHeaders = [] } = httpGet;
+    const defaults = {
+      Host: `${formatIp4(address)}:${port}`,
+      "User-Agent": "kube-probe/1.34",
+      Accept: "*/*",
+      Connection: "close",
+    };
+    const headers = [...Object.entries(defaults), ...httpHeaders.map(({ name, value }) => [name, value])];
+    const lines = new Map(headers.map(([name, value]) => [name.toLowerCase(), `${name}: ${value}\r\n`]));
+    yield* sendTcp(
+      sk,
+      asciiBytes(`GET ${path.replace(/^\/?/, "/")} HTTP/1.1\r\n${[...lines.values()].join("")}\r\n`),
+    );
+    const response = yield* readResponse(
+      { sk, deadlineNs, headNs: READ_NS, readNs: READ_NS, interim: "", pending: "" },
+      false,
+    );
+    if (typeof response === "string") return "no response";
+    return response.status >= 200 && response.status < 400 ? null : `status ${response.status}`;
+  } finally {
+    closeSocket(process, sk);
+  }
+}
+
+export class Prober {
+  readySinceNs: number | null = null;
+  /** True until the container is ready, or a probe has reached its failure threshold. */
+  isStarting = true;
+  /** The latest result of each probe that fails now. */
+  readonly failures = new Map<ProbeKind, string>();
+  /** The probes that count as passed because the lab cannot tell, as noun phrases. */
+  readonly assumed = new Set<string>();
+  private readonly target: Probed;
+  private readonly workers: Process[] = [];
+
+  constructor(target: Probed) {
+    this.target = target;
+    if (target.spec.startupProbe === undefined) this.onStarted();
+    else this.spawn("startupProbe");
+  }
+
+  stop(): void {
+    this.setReady(false);
+    for (const worker of this.workers) worker.kill(SIGNALS.KILL);
+  }
+
+  private onStarted(): void {
+    const { readinessProbe, livenessProbe } = this.target.spec;
+    if (readinessProbe === undefined) this.setReady(true);
+    else this.spawn("readinessProbe");
+    if (livenessProbe !== undefined) this.spawn("livenessProbe");
+  }
+
+  private setReady(isReady: boolean): void {
+    this.isStarting = false;
+    this.readySinceNs = isReady ? (this.readySinceNs ?? this.target.main.machine.kernel.sim.now) : null;
+  }
+
+  private spawn(kind: ProbeKind): void {
+    const { machine } = this.target.main;
+    this.workers.push(machine.spawn("kubelet", machine.hostNs, (process) => this.work(process, kind)));
+  }
+
+  private *work(process: Process, kind: ProbeKind): Coroutine<number> {
+    const { pod, spec, main, onChange, onDead } = this.target;
+    const { sim, notes } = main.machine.kernel;
+    const probe = spec[kind]!;
+    let dueNs = main.startedNs + FIRST_PROBE_NS + (probe.initialDelaySeconds ?? 0) * SEC;
+    for (let streak = 0; ; ) {
+      yield* sleep(Math.max(0, dueNs - sim.now));
+      dueNs = sim.now + (probe.periodSeconds || 10) * SEC;
+      const failure = yield* this.attempt(process, kind, probe);
+      const passes = failure === null;
+      streak = passes === this.failures.has(kind) ? 1 : streak + 1;
+      if (passes) this.failures.delete(kind);
+      else this.failures.set(kind, `its ${kind} fails ${failure}`);
+      if (streak !== (passes ? probe.successThreshold || 1 : probe.failureThreshold || 3)) continue;
+      if (!passes) notes.add(`the ${kind} of ${pod.owner || `Pod/${pod.name}`} failed ${failure}`);
+      if (kind === "readinessProbe") this.setReady(passes);
+      else if (!passes) onDead(probe);
+      else if (kind === "startupProbe") this.onStarted();
+      else continue;
+      onChange();
+      if (kind !== "readinessProbe") return 0;
+    }
+  }
+
+  /** Returns where and why the probe fails, or null. */
+  private *attempt(process: Process, kind: ProbeKind, probe: Probe): Coroutine<string | null> {
+    const { pod, spec, main, hasOnlyIndex } = this.target;
+    const action: Probe["httpGet"] = probe.httpGet ?? probe.tcpSocket ?? probe.grpc;
+    if (action === undefined) return null;
+    const assume = (which: string): null => {
+      const what = `the ${kind} of ${pod.owner || `Pod/${pod.name}`} ${which}`;
+      this.assumed.add(what);
+      main.machine.kernel.notes.add(`not modelled: ${what}; it passes`);
+      return null;
+    };
+    const port = spec.ports?.find(({ name }) => name === action.port)?.containerPort ?? Number(action.port);
+    if (!Number.isInteger(port) || port < 1 || port > 65535)
+      return `on port ${action.port}: the container declares no such port`;
+    const address = action.host ? parseIp4(action.host.replace(/^localhost$/, "127.0.0.1")) : pod.address;
+    if (address === null) return assume(`for the host name ${action.host}`);
+    try {
+      const failure = yield* request(process, address, port, probe);
+      if (failure !== null) return `on port ${port}: ${failure}`;
+      const isIndex = /^\/?(?:index\.html)?(?:\?|$)/.test(action.path ?? "");
+      return hasOnlyIndex && !isIndex
+        ? assume(`for a path that the real server may lack (${action.path})`)
+        : null;
+    } catch (error) {
+      if (!(error instanceof SysError)) throw error;
+      if (error.code === "ECONNREFUSED" && portGuesses.has(main))
+        return assume(`on a port that its image is not known to have (${port})`);
+      return `on port ${port}: ${strerror(error.code).toLowerCase()}`;
+    }
+  }
+}
