@@ -42,6 +42,8 @@ export interface KeepAlive {
 }
 
 export interface ConnectOptions {
+  /** Receives the source port when the SYN has been sent. */
+  readonly onSent?: (sport: number) => void;
   /** Time after which the attempt fails with ETIMEDOUT. */
   readonly timeoutNs?: number;
   /** Source port. If 0 or omitted, an ephemeral port is used. */
@@ -166,6 +168,7 @@ export function* connectTcp(
     if (options.sport || options.saddr) tcpBind(sk, options.saddr ?? 0, options.sport ?? 0);
     const deadline = options.timeoutNs === undefined ? undefined : sim.now + options.timeoutNs;
     tcpConnect(sk, addr, port);
+    options.onSent?.(sk.sport);
     while (sk.state === TCP_SYN_SENT || sk.state === TCP_SYN_RECV) {
       const left = deadline === undefined ? undefined : deadline - sim.now;
       if (left !== undefined && left <= 0) throw new SysError("ETIMEDOUT");

@@ -15,6 +15,7 @@ import { KINDS, kindOf, WORKLOAD_KINDS } from "./api/kinds.ts";
 import { FieldError, sortedJson } from "./api/manifest.ts";
 import { Pod } from "./api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
+import { matches } from "./api/selector.ts";
 import { type ClusterSettings, GRACE_SEC } from "./api/settings.ts";
 import { Store } from "./api/store.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
@@ -26,6 +27,7 @@ import { allowsNode, completeWorkload, ownerName, podsOf, schedule } from "./con
 import type { PodShell } from "./node/container.ts";
 import { NODE_PREFIX_LEN } from "./node/flannel.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
+import type { ProbePorts } from "./node/prober.ts";
 import type { NftRunner } from "./proxy/proxy.ts";
 import type { ServiceState } from "./proxy/service-ports.ts";
 
@@ -73,6 +75,7 @@ export class Cluster implements NodeContext {
   /** The Services with their endpoints, as of the last synchronization. */
   services: readonly ServiceState[] = [];
   shell: PodShell | null = null;
+  readonly probePorts: ProbePorts = new Map();
   /** The latest `kubectl exec`, whose connections can start on another machine than the command. */
   lastExec: { readonly pod: Pod; readonly timeNs: number } | null = null;
   /** Woken after each synchronization. */
@@ -223,6 +226,11 @@ export class Cluster implements NodeContext {
     if (pod === undefined) this.pods.push(new Pod(object, ""));
     else if (scheduled(object) === scheduled(pod.object)) pod.object = object;
     else throw new FieldError("spec", "a pod cannot change in a lab: delete it first");
+    if (!pod?.owner) return;
+    // A workload releases a pod that its selector no longer matches.
+    const [kind, name] = pod.owner.split("/");
+    const workload = this.store.get(kind as (typeof WORKLOAD_KINDS)[number], pod.namespace, name);
+    if (workload !== undefined && !matches(workload.spec.selector, object.metadata.labels)) pod.owner = "";
   }
 
   /** Deletes an object and what it owns. `graceSec` overrides a pod's own grace period. Call `sync` next. */

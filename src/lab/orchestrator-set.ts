@@ -86,6 +86,10 @@ export class Orchestrators {
     return this.first(({ captures }) => captures?.recordControlPlane?.()) ?? { pcapng: () => null };
   }
 
+  isHealthCheck(sport: number, target: string): boolean {
+    return this.all.some((orchestrator) => orchestrator.isHealthCheck?.(sport, target));
+  }
+
   /** Reports whether a port belongs to a control plane. Its connections are captured but not listed as requests. */
   isControlPort(port: number): boolean {
     return this.controlPortNumbers.has(port);

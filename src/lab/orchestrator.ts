@@ -162,6 +162,8 @@ export interface Orchestrator {
 
   /** Runs the checks of `meshwire check` on its nodes. Virtual time passes. */
   check(nodes: readonly ClusterNode[]): CheckResult;
+  /** Reports whether a connection to a target such as `10.244.0.2:80` is one of its health checks. */
+  isHealthCheck?(sport: number, target: string): boolean;
   /** Probes the control ports of its nodes, for a capture that the caller has started. Virtual time passes. */
   probeControlPorts?(nodes: readonly ClusterNode[]): void;
 }

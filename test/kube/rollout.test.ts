@@ -89,6 +89,22 @@ describe("a rollout", () => {
   });
 });
 
+test("a pod that loses its label is released and replaced", () => {
+  const cluster = deployed("Deployment", "");
+  cluster.run("kubectl label pods --all app=debug --overwrite");
+  expect(cluster.pods("metadata.labels.app").split(" ").sort()).toEqual(["debug", "web"]);
+});
+
+test("a paused Deployment keeps its pods until it is resumed", () => {
+  const cluster = deployed("Deployment", "");
+  cluster.run(
+    "kubectl patch deploy web -p '{ spec: { paused: true } }'; kubectl set image deploy/web main=app:2",
+  );
+  expect(cluster.pods("spec.containers[0].image")).toBe("app");
+  cluster.run("kubectl patch deploy web -p '{ spec: { paused: false } }'");
+  expect(cluster.pods("spec.containers[0].image")).toBe("app:2");
+});
+
 describe("a probe", () => {
   const ready = (cluster: ClusterLab) => cluster.pods("status.conditions[0].status");
 

@@ -175,7 +175,7 @@ class SockNet {
   readonly ns: NetNs;
   /** Pinned source ports, used in order before any ephemeral port is selected. */
   pinnedPorts = new Pinned<number>();
-  readonly prng: Prng;
+  prng: Prng;
   /** Hash key of this namespace. */
   readonly key: number;
   /** Bound sockets, keyed by protocol * 65536 + port. A busy server has thousands on one port. */

@@ -54,7 +54,7 @@ export class Pod {
   readonly name: string;
   readonly namespace: string;
   /** The workload that created it, such as `Deployment/web`, or "". */
-  readonly owner: string;
+  owner: string;
   /** Null until it is scheduled. */
   nodeName: string | null = null;
   /** An int32, or null until its network is set up. */

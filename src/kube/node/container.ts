@@ -26,7 +26,7 @@ import { type ContainerStatus, preStopOf } from "../api/pod.ts";
 import type { ContainerSpec } from "../api/schema.ts";
 import { GRACE_SEC } from "../api/settings.ts";
 import { expand, filesOf, hostnameOf, type Placement, variablesOf } from "./environment.ts";
-import { Prober } from "./prober.ts";
+import { type ProbePorts, Prober } from "./prober.ts";
 
 const FIRST_RESTART_NS = SEC;
 const BACKOFF_NS = 10 * SEC;
@@ -42,6 +42,7 @@ export interface PodShell {
 
 export interface ContainerHost extends Placement {
   readonly shell: PodShell | null;
+  readonly probePorts: ProbePorts;
   /** Called when the state of a container changes by itself. */
   onChange(): void;
 }
@@ -154,6 +155,7 @@ export class PodContainer implements ContainerStatus {
     this.state = "Running";
     this.prober = new Prober({
       pod: host.pod,
+      probePorts: host.probePorts,
       spec: this.spec,
       main,
       hasOnlyIndex: isServer && spec.runs === "nginx" && !container.isConfigured,

@@ -19,12 +19,14 @@ import { PodContainer, type PodShell } from "./container.ts";
 import { clusterDns } from "./dns.ts";
 import { addPeer, type Lease, startFlannel } from "./flannel.ts";
 import { imageOf } from "./image.ts";
+import type { ProbePorts } from "./prober.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
 
 /** The cluster, as its nodes see it. */
 export interface NodeContext {
   readonly settings: ClusterSettings;
   readonly store: Store;
+  readonly probePorts: ProbePorts;
   readonly images: ImageTable;
   readonly shell: PodShell | null;
   readonly runNft: NftRunner;
@@ -206,6 +208,7 @@ export class KubeNode {
       pod,
       machine,
       store: context.store,
+      probePorts: context.probePorts,
       clusterDns: context.settings.services.addr + DNS_OFFSET,
       get shell() {
         return context.shell;

@@ -1,5 +1,6 @@
 /** The page /proxyMode on kube-proxy's metrics port, which listens on loopback. */
 
+import { sockOf } from "../../engine/ipv4/sock.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { asciiBytes, asciiText } from "../../host/ascii.ts";
@@ -12,6 +13,18 @@ const LOOPBACK = 0x7f000001;
 const METRICS_PORT = 10249;
 /** A PID from the time of the boot, so that those of the lab's commands do not depend on this process. */
 const PID = 1400;
+
+/** Uses a random stream of its own, so that the node's ports and IP IDs do not depend on this socket. */
+function listen(process: Process): TcpSock {
+  const sockets = sockOf(process.ns);
+  const { prng } = sockets;
+  sockets.prng = prng.stream("kube-proxy");
+  try {
+    return listenTcp(process, LOOPBACK, METRICS_PORT, GO_BACKLOG);
+  } finally {
+    sockets.prng = prng;
+  }
+}
 
 function* respond(sk: TcpSock, mode: string): Coroutine<void> {
   try {
@@ -34,7 +47,7 @@ export function serveProxyMode(machine: Machine, mode: string): Process {
   machine.processes.push(process);
   process.start(function* () {
     try {
-      const listener = listenTcp(process, LOOPBACK, METRICS_PORT, GO_BACKLOG);
+      const listener = listen(process);
       for (;;) {
         const sk = yield* acceptTcp(process, listener);
         yield* respond(sk, mode);

@@ -105,8 +105,10 @@ export function observe(lab: Lab, recorder: Recorder, connection: Connection): O
 }
 
 /** Reports whether a connection belongs to an orchestrator's control plane. */
-export const isControlTraffic = ({ orchestrators }: Lab, { sport, dport }: Connection): boolean =>
-  orchestrators.isControlPort(sport) || orchestrators.isControlPort(dport);
+export const isControlTraffic = ({ orchestrators }: Lab, { sport, dport, target }: Connection): boolean =>
+  orchestrators.isControlPort(sport) ||
+  orchestrators.isControlPort(dport) ||
+  orchestrators.isHealthCheck(sport, target);
 
 /** Diagnoses the connections of a traced capture. The lab must still be in the state in which they failed. */
 export class Diagnoser implements DiagnosisContext {

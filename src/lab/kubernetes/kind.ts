@@ -5,7 +5,7 @@ import { clusterOf } from "../../kube/cluster.ts";
 import type { MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { Orchestrator, OrchestratorKind } from "../orchestrator.ts";
-import { type Built, buildCluster, idlePods, omissionsOf } from "./built.ts";
+import { type Built, buildCluster, builtCluster, idlePods, omissionsOf } from "./built.ts";
 import { checkCluster } from "./check.ts";
 import { completeKubectl } from "./completion.ts";
 import { CONVENTIONS } from "./conventions.ts";
@@ -49,6 +49,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     nodes: () => inventories.flatMap(({ nodes }) => nodes()),
     services,
     omissions: () => omissionsOf(lab),
+    isHealthCheck: (sport, target) => builtCluster(lab)?.probePorts.get(target)?.includes(sport) === true,
     idleWorkloads: () => idlePods(lab),
     containers: (machine) => inventories.flatMap(({ containers }) => containers(machine)),
     complete(machine, [command, ...args]) {

@@ -201,6 +201,7 @@ function isBackground(
   const { protocol, sport, dport, packets } = conversation;
   if (protocol === "arp") return outcome !== "unanswered" || command === undefined;
   if (protocol.startsWith("proto ") || packets.every(({ summary }) => isIcmpError(summary))) return true;
+  if (orchestrators.isHealthCheck(sport, conversation.target)) return true;
   // A failed join is a finding, although it is management traffic.
   const usedBy = orchestrators.controlPorts.find(({ port }) => port === dport)?.usedBy;
   if (NO_REPLY.includes(outcome) && usedBy?.test(command?.command.text ?? "")) return false;

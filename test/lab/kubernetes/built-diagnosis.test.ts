@@ -154,3 +154,20 @@ test("the prompt completes kubectl's commands, kinds and names", () => {
     ["kube-dns "],
   ]);
 });
+
+test("a failing probe is the cause for its Service, and is no request of a command on its node", () => {
+  const probed = pod(
+    "sick",
+    "n3",
+    "image: whoami, readinessProbe: { tcpSocket: { port: 81 }, periodSeconds: 1 }",
+  );
+  const source = sourceOf(
+    "iptables",
+    apply(probed),
+    ...web("selector: { app: sick }, ports: [{ port: 80 }]"),
+  );
+  expect(JSON.stringify(explain(source))).toContain("its readinessProbe fails on port 81");
+  const other = JSON.stringify(createLab({ source, run: false }).explain("n3", "sleep 2; curl -sS n1:82"));
+  expect(other).toContain("192.168.50.11:82");
+  expect(other).not.toContain("10.244.2.2:81");
+});
