@@ -30,7 +30,7 @@ import {
   subtract,
   union,
 } from "./ranges.ts";
-import { type Surface, TUNNELS } from "./surface.ts";
+import { LOOPBACK, type Surface, TUNNELS } from "./surface.ts";
 import type { ReachCoverage, ReachOptions, ReachQuery } from "./types.ts";
 import { shortList } from "./wording.ts";
 
@@ -84,6 +84,9 @@ export function coverageOf(
       ? forwards && "forwarding to other machines (--to)"
       : query.to !== "any" && "other destinations",
     (sizeOf(ports) < MAX_PORT || protocols.length === 1) && "other ports",
+    query.to === undefined &&
+      surfaces.some(({ exposed }) => exposed.some((one) => one.translatesLoopback)) &&
+      "ports published on loopback, which a neighbour may reach (--to 127.0.0.1)",
     devices.length > 0 && `clients on ${shortList(devices)} (--entrance)`,
     "IPv6 rules",
     "firewalls outside the host",
@@ -187,7 +190,7 @@ export function coverageDoubts({ surfaces, privateOf }: HostScope, { to = "any" 
       const inward = nextHopsOf(ns).filter(
         (route) => !isDefault(route) && route.dev !== (uplinks[0] ?? entrances[0]).dev,
       );
-      return [routed, rangesOf(inward.map(({ dst, prefixLen }) => prefixRange(dst, prefixLen)))];
+      return [routed, LOOPBACK, rangesOf(inward.map(({ dst, prefixLen }) => prefixRange(dst, prefixLen)))];
     }),
   );
   const missed = to.split(",").filter((word) => {

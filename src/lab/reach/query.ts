@@ -24,10 +24,10 @@ import {
   union,
 } from "./ranges.ts";
 import { namespacesOf } from "./sandbox.ts";
+import { LOOPBACK } from "./surface.ts";
 import type { ReachProtocol, ReachQuery } from "./types.ts";
 import { ownAddresses, routedAddresses } from "./watch/routes.ts";
 
-const LOOPBACK = prefixRange(0x7f000000, 8);
 export const PROTOCOLS: readonly ReachProtocol[] = ["tcp", "udp"];
 
 /** A query whose defaults are filled in, except that null `sources` stand for the sender's own address. */

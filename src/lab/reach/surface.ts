@@ -32,7 +32,7 @@ import {
 import { translatedAddresses } from "./translated.ts";
 import { ownAddresses } from "./watch/routes.ts";
 
-const LOOPBACK = prefixRange(0x7f000000, 8);
+export const LOOPBACK = prefixRange(0x7f000000, 8);
 const LOOPBACK_HOSTS = [LOOPBACK[0] + 1, LOOPBACK[1] - 1];
 /** The ranges that the internet does not route. */
 const PRIVATE = rangesOf([
@@ -69,6 +69,8 @@ class Exposed {
   readonly addresses: Ranges;
   /** The destinations of a neighbour, which can also route through the host. */
   readonly routed: Ranges;
+  /** Its DNAT rules name loopback addresses that are not in `routed`. */
+  readonly translatesLoopback: boolean;
 
   /** `guests` are the addresses behind it. */
   constructor(entrances: readonly Entrance[], addresses: ClientAddresses, guests: Ranges) {
@@ -89,7 +91,8 @@ class Exposed {
     );
     this.uplinks = uplinks.sort((a, b) => metricOf(a) - metricOf(b));
     const local = prefixesOf(nextHopsOf(ns).filter((route) => route.type === RTN_LOCAL && !isDefault(route)));
-    const translated = subtract(translatedAddresses(ns), LOOPBACK);
+    const named = translatedAddresses(ns);
+    const translated = subtract(named, LOOPBACK);
     const onLink = prefixesOf(uplinks.flatMap(({ routes }) => routes.filter((route) => !isDefault(route))));
     const behind = union([translated, guests]);
     const own = subtract(union([local, setOf(ownAddresses(ns))]), LOOPBACK);
@@ -100,6 +103,7 @@ class Exposed {
       behind,
       confs.some(({ routeLocalnet }) => routeLocalnet !== 0) ? LOOPBACK_HOSTS : [],
     ]);
+    this.translatesLoopback = subtract(intersect(named, LOOPBACK_HOSTS), this.routed).length > 0;
   }
 
   /** Returns the entrance that has the route back to the source, or else an uplink. Ties go to the destination's. */

@@ -307,12 +307,16 @@ export function reachText(result: ReachResult, options: TextOptions = {}): strin
   const passing = passingRows(coverage === undefined ? [] : rows);
   const isListed = (row: ReachRow): boolean => options.all === true || (isNotable(row) && !passing.has(row));
   const groups = groupsOf(rows, isListed);
-  const isInteresting = (group: Group<ReachRow>): number =>
-    Number(group.rows.some((row) => row.outcomes.some(({ port }) => port !== null)));
+  // The addresses of a dumped host have more ports than those of its containers, and come first.
+  const weightOf = (group: Group<ReachRow>): number =>
+    Math.min(
+      coverage === undefined ? 1 : Number.POSITIVE_INFINITY,
+      group.rows.filter((row) => row.outcomes.some(({ port }) => port !== null)).length,
+    );
   return joined([
     coverage === undefined ? [] : [...verdict, ...answerLines(rows, coverage)],
     ...groups
-      .sort((a, b) => isInteresting(b) - isInteresting(a))
+      .sort((a, b) => weightOf(b) - weightOf(a))
       .map((group) => groupLines(result, group, group.rows.filter(isListed), options)),
     noteLines(notes),
     shadowed === undefined

@@ -243,6 +243,14 @@ test("a condition leaves out the sources that every host rejects", () => {
   expect(failures(text, { source: "any" })).toContain("(except from 192.0.2.9)");
 });
 
+test("a port that is published on loopback is named as not covered", () => {
+  const text = dump([ETH0], {
+    iptables: table("nat", "PREROUTING -d 127.0.0.1 -p tcp --dport 81 -j DNAT --to 203.0.113.10:80"),
+  });
+  expect(ask(text).coverage!.omitted.join()).toContain("--to 127.0.0.1");
+  expect(failures(text, { to: "127.0.0.1" })).toContain("81/tcp of 127.0.0.1");
+});
+
 test("a VPN is an entrance on request", () => {
   const tun = device(3, "tun0", {
     ...inet("10.8.0.1", 24),
