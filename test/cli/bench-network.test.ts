@@ -153,6 +153,20 @@ describe("a baseline", () => {
     expect(changesOf(host, result("host", 20, null), 5)).toMatchObject([{ isWorse: true }]);
   });
 
+  test("fails if fewer flows or backends work, but not if fewer flows were requested", () => {
+    const run = (flows: number, flowsWanted: number, names: string[]) => ({
+      ...host,
+      flows,
+      flowsWanted,
+      network: { ...host.network, backends: names.map((name) => ({ name, requests: 1 })) },
+    });
+    expect(changesOf(run(8, 8, ["a", "b"]), run(2, 8, ["a"]), 5)).toEqual([
+      { isWorse: true, text: "Parallel flows that work: 8 of 8 -> 2 of 8" },
+      { isWorse: true, text: "Backends that answer: 2 -> 1" },
+    ]);
+    expect(changesOf(run(8, 8, ["a"]), run(2, 2, ["b"]), 5)).toEqual([]);
+  });
+
   test("matches set-ups by their parameters, and notes what differs", () => {
     const both = JSON.stringify({ version: 1, runs: [host, mesh] });
     expect(readBaseline(both, "b.json", [mesh, host])).toEqual({ runs: [mesh, host], notes: [], doubts: [] });

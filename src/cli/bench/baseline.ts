@@ -123,5 +123,11 @@ export function changesOf(before: SetUpFigures, now: SetUpFigures, percent: numb
   );
   if (now.path.fragmented && !before.path.fragmented)
     changes.push({ isWorse: true, text: "Full packets are now fragmented" });
+  // A refused connection or a lost backend is a fault, so the tolerance does not apply.
+  const works = ({ flows, flowsWanted }: SetUpFigures): string => `${flows} of ${flowsWanted}`;
+  if ((now.flows ?? 0) < Math.min(before.flows ?? 0, now.flowsWanted ?? 0))
+    changes.push({ isWorse: true, text: `Parallel flows that work: ${works(before)} -> ${works(now)}` });
+  const [had, has] = [before, now].map(({ network }) => network.backends?.length ?? 0);
+  if (has < had) changes.push({ isWorse: true, text: `Backends that answer: ${had} -> ${has}` });
   return changes;
 }

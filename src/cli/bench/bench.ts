@@ -16,7 +16,7 @@ import { kernelLauncher, measureKernel } from "./kernel/kernel.ts";
 import { measure, openTraffic } from "./measure.ts";
 import { measureNetwork } from "./network.ts";
 import { reportText } from "./report.ts";
-import type { BenchRun } from "./run.ts";
+import { type BenchRun, isTimed } from "./run.ts";
 import { type SetUp, type SetUpFlags, setUpsOf } from "./set-up.ts";
 import { namespaceName } from "./stopwatch.ts";
 import { failUsage } from "./target.ts";
@@ -38,17 +38,26 @@ export interface BenchFlags extends SetUpFlags {
   readonly json?: string;
 }
 
-/** Each measurement gets a new lab, because it fills tables and replaces servers. */
+/** Each measurement gets a new lab, because it fills tables and replaces servers. A null `roundNs` skips the timing. */
 async function measureSetUp(
   setUp: SetUp,
   flags: BenchFlags,
-  roundNs: number,
+  roundNs: number | null,
   progress: (text: string) => void,
 ): Promise<BenchRun> {
   const { flows, bytes = null, captures } = flags;
   const started = setUp.start(progress);
-  const emulator = measure(started.live, started, { flows, bytes, captures, roundNs }, progress);
-  const exact = measureNetwork(setUp.start(progress), progress);
+  const emulator =
+    roundNs === null ? null : measure(started.live, started, { flows, bytes, captures, roundNs }, progress);
+  let exact: ReturnType<typeof measureNetwork>;
+  try {
+    exact = measureNetwork(emulator === null ? started : setUp.start(progress), progress);
+  } catch (error) {
+    // If no packet arrives, this throws a better error, which names the drop.
+    if (error instanceof UsageError && emulator === null)
+      openTraffic(setUp.start(progress), { flows, bytes });
+    throw error;
+  }
   const run = {
     parameters: setUp.parameters,
     from: namespaceName(started.from),
@@ -70,13 +79,15 @@ async function measureAll(
 ): Promise<BenchRun[]> {
   if (setUps.length === 1)
     return [await measureSetUp(setUps[0], flags, ROUND_NS, (text) => terminal.progress(text))];
+  const needsEmulator =
+    flags.captures || [flags.json, flags.baseline, flags.bytes].some((flag) => flag !== undefined);
   const runs: BenchRun[] = [];
   for (const setUp of setUps) {
     const name = setUpText(setUp.parameters, variedNames(setUps));
     const progress = (text: string): void =>
       terminal.progress(`[${runs.length + 1}/${setUps.length}] ${name}: ${text}`);
     try {
-      runs.push(await measureSetUp(setUp, flags, COMPARISON_ROUND_NS, progress));
+      runs.push(await measureSetUp(setUp, flags, needsEmulator ? COMPARISON_ROUND_NS : null, progress));
     } catch (error) {
       if (error instanceof UsageError) failUsage(`${name}: ${error.message}`);
       throw error;
@@ -88,8 +99,8 @@ async function measureAll(
 function jsonText(runs: readonly BenchRun[]): string {
   const objects = runs.map((run) => ({
     ...run,
-    losses: run.losses.map(dropCountJson),
-    refusals: run.refusals.map(dropCountJson),
+    losses: run.losses?.map(dropCountJson),
+    refusals: run.refusals?.map(dropCountJson),
   }));
   const json = { version: FORMAT_VERSION, ...(runs.length === 1 ? objects[0] : { runs: objects }) };
   return `${JSON.stringify(json, null, 1)}\n`;
@@ -108,7 +119,7 @@ export async function benchLabFile(file: string, flags: BenchFlags, terminal: Te
   for (const path of [json, report]) if (path !== undefined) prepareOutputFile(path);
   const runs = await measureAll(setUps, flags, terminal);
   const notes = notesOf(runs);
-  terminal.out(runs.length === 1 ? reportText(runs[0]) : comparisonText(runs));
+  terminal.out(runs.length === 1 && isTimed(runs[0]) ? reportText(runs[0]) : comparisonText(runs));
   for (const note of [...notes, ...(baseline?.notes ?? [])]) printNote(note, terminal);
   if (json !== undefined) writeFile(json, jsonText(runs));
   if (report !== undefined)

@@ -81,7 +81,7 @@ export function notesOf(runs: readonly BenchRun[]): string[] {
       "goodput has no value, because no link limits it and CPU time is not modelled",
     ),
     ...note(
-      ({ noisy }) => noisy,
+      ({ noisy }) => noisy === true,
       "this computer is too noisy for the emulator's times; the path and the network are not affected",
     ),
   ];

@@ -112,7 +112,7 @@ function kernelLines(run: BenchRun): string[] {
   ];
 }
 
-export function reportText(run: BenchRun): string {
+export function reportText(run: BenchRun & BenchResult): string {
   const { backends, requests } = run.network;
   const lines = [
     wrap(`${run.from} -> ${run.to}`),

@@ -40,8 +40,11 @@ export interface SetUpFigures {
   readonly to: string;
   readonly path: PathFigures;
   readonly network: NetworkFigures;
-  /** The emulator's CPU time. */
-  readonly nsPerPacket: number;
+  /** The emulator's CPU time, if it was measured. */
+  readonly nsPerPacket?: number;
+  /** The parallel flows that worked, out of `flowsWanted`. They are counted when the emulator is timed. */
+  readonly flows?: number;
+  readonly flowsWanted?: number;
 }
 
 /** The kinds of figure and what they mean. Exact ones are the same on every machine, so a baseline can hold them. */
