@@ -71,6 +71,7 @@ b$ for i in $(seq 1 40); do nft add rule ip t in ip saddr 198.18.0.$i drop; done
     // A segment of 1448 bytes occupies 1538 on the wire.
     const limit = (1e6 * 1448) / 1538;
     expect(network.goodputBitsPerSecond! / limit).toBeCloseTo(1, 2);
+    expect(network.responseBitsPerSecond! / limit).toBeCloseTo(1, 2);
     // Two round trips, and the serialisation of the handshake, the request and the response.
     expect(network.requestMs.p50).toBeGreaterThan(44);
     expect(network.requestMs.p99).toBeLessThan(48);
@@ -95,6 +96,15 @@ lab$ set left loss=10%`,
     const { network } = routed("", "10.2.0.1:80", "bandwidth: 100kbit");
     expect(network.failedRequests).toBe(0);
     expect(network.requestMs.p99).toBeLessThan(200);
+  });
+
+  test("notices a black hole for responses only", () => {
+    const { network } = routed(
+      "r$ iptables -A FORWARD -i eth1 -m length --length 1000:1500 -j DROP",
+      "10.2.0.1:80",
+    );
+    expect(network.goodputBitsPerSecond).toBeGreaterThan(9e5);
+    expect(network.responseBitsPerSecond).toBe(0);
   });
 
   test("fills a long, fast link", () => {
@@ -131,13 +141,18 @@ function result(mode: string, rulesFirst: number, goodputBitsPerSecond: number |
     to: "10.0.0.2:80",
     nsPerPacket: 1000,
     path: { ...counts, rulesFirst, overheadBytes: 0, mssBytes: 1448, fragmented: false },
-    network: { goodputBitsPerSecond, requestMs: { p50: 1, p95: 1, p99: 2 }, failedRequests: 0 },
+    network: {
+      goodputBitsPerSecond,
+      responseBitsPerSecond: 5e6,
+      requestMs: { p50: 1, p95: 1, p99: 2 },
+      failedRequests: 0,
+    },
   } as unknown as BenchRun;
 }
 
 test("the table shows each set-up relative to the first", () => {
   const text = comparisonText([result("host", 20, 900e6), result("mesh", 50, 450e6)]);
-  expect(text).toMatch(/\nmesh +50 +0 +0 +450 +1 +2 +1,000\n +2\.50x += += +0\.50x += += +=\n/);
+  expect(text).toMatch(/\nmesh +50 +0 +0 +450 +5 +1 +2 +1,000\n +2\.50x += += +0\.50x += += += +=\n/);
 });
 
 describe("a baseline", () => {

@@ -47,7 +47,7 @@ function parseRuns(text: string, file: string): SetUpFigures[] {
   if (!Array.isArray(runs) || runs.length === 0)
     throw badArgument(file, `\`runs\` lists no results; ${REMEDY}`);
   return runs.map((run, i) => {
-    const missing = COMPARED.find((figure) => figureOf(run, figure) === undefined);
+    const missing = COMPARED.find((figure) => !figure.isOptional && figureOf(run, figure) === undefined);
     if (missing === undefined) return { ...run, parameters: run.parameters ?? {} };
     throw badArgument(
       file,
@@ -77,7 +77,9 @@ export function readBaseline(
     );
   });
   const others = variedNames([runs[0], setUps[0]]);
-  const notes = [];
+  const notes = COMPARED.filter((figure) => runs.some((run) => figureOf(run, figure) === undefined)).map(
+    ({ key }) => `${file} lacks \`${key}\`, so it is not compared; ${REMEDY}`,
+  );
   if (others.length > 0)
     notes.push(
       `${file} has ${setUpText(runs[0].parameters, others)}, and this run has ${setUpText(setUps[0].parameters, others)}`,
@@ -118,7 +120,7 @@ function changeOf(figure: Figure, before: number | null, now: number | null, per
 
 /** Returns the figures that have changed by more than `percent`. */
 export function changesOf(before: SetUpFigures, now: SetUpFigures, percent: number): Change[] {
-  const changes = COMPARED.flatMap((figure) =>
+  const changes = COMPARED.filter((figure) => figureOf(before, figure) !== undefined).flatMap((figure) =>
     changeOf(figure, figureOf(before, figure) ?? null, figureOf(now, figure) ?? null, percent),
   );
   if (now.path.fragmented && !before.path.fragmented)

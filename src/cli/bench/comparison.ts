@@ -73,7 +73,7 @@ export function notesOf(runs: readonly BenchRun[]): string[] {
       "full packets are fragmented on the way; lower the MTU of the inner network",
     ),
     ...note(
-      ({ network }) => network.goodputBitsPerSecond === 0,
+      ({ network }) => network.goodputBitsPerSecond === 0 || network.responseBitsPerSecond === 0,
       "a bulk transfer stalls although small packets arrive; `meshwire explain` finds the cause",
     ),
     ...note(

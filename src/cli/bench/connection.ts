@@ -27,10 +27,12 @@ export abstract class Connection {
   serverBytes = 0;
   clientBytes = 0;
   hasFailed = false;
+  /** Makes the server the sender of {@link send}. For TCP only, once the server has read something. */
+  isReversed = false;
 
   /** The payload of a full packet, in bytes. */
   abstract get packetBytes(): number;
-  /** Whether the server holds data that it cannot read yet, because earlier data is missing. */
+  /** Whether the receiver holds data that it cannot read yet, because earlier data is missing. */
   abstract get hasGap(): boolean;
   /** Whether {@link poll} has something to do. */
   abstract get isReady(): boolean;
@@ -68,7 +70,7 @@ class TcpConnection extends Connection {
   private readonly listeners: readonly TcpSock[];
   private server: TcpSock | null = null;
   private unsent = 0;
-  /** The client's `sndUna` when its send buffer was last found full. */
+  /** The sender's `sndUna` when its send buffer was last found full. */
   private fullAt: number | null = null;
 
   constructor({ from, target }: Endpoints, listeners: readonly TcpSock[]) {
@@ -85,7 +87,7 @@ class TcpConnection extends Connection {
   }
 
   get hasGap(): boolean {
-    return this.server?.ofoHead != null;
+    return (this.isReversed ? this.client : this.server)?.ofoHead != null;
   }
 
   get isReady(): boolean {
@@ -102,8 +104,12 @@ class TcpConnection extends Connection {
     }
   }
 
+  private get sender(): TcpSock {
+    return this.isReversed ? this.server! : this.client;
+  }
+
   private get canSend(): boolean {
-    return this.unsent > 0 && this.client.state === TCP_ESTABLISHED && this.client.sndUna !== this.fullAt;
+    return this.unsent > 0 && this.sender.state === TCP_ESTABLISHED && this.sender.sndUna !== this.fullAt;
   }
 
   /** NAT changes the addresses and ports of a connection, but not the client's sequence numbers. */
@@ -134,9 +140,9 @@ class TcpConnection extends Connection {
     else this.unsent += bytes;
     while (this.canSend) {
       const data = buffer.subarray(0, Math.min(this.unsent, buffer.length));
-      const queued = tcpSendmsg(this.client, data, 0);
+      const queued = tcpSendmsg(this.sender, data, 0);
       this.unsent -= queued;
-      if (queued < data.length) this.fullAt = this.client.sndUna;
+      if (queued < data.length) this.fullAt = this.sender.sndUna;
     }
   }
 }

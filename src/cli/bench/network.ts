@@ -24,18 +24,19 @@ const DATAGRAM_FRAMING_BYTES = 66;
 /** The number of connections, for each backend, in which a load balancer is expected to choose a given one. */
 const TRIES_PER_BACKEND = 16;
 
-/** Returns the rate at which the server reads an endless stream, in bit/s. */
+/** Returns the rate at which the receiver reads an endless stream, in bit/s. */
 function tcpGoodput(lab: Lab, connection: Connection, rttNs: number): number {
   const { sim } = lab;
   // Data behind a gap is read in a burst, which would count towards the wrong interval.
   const runUntil = (done: () => boolean): boolean =>
     pollUntil(lab, connection, () => done() && !connection.hasGap, 2 * TRANSFER_NS);
+  const received = (): number => (connection.isReversed ? connection.clientBytes : connection.serverBytes);
   connection.send(Infinity);
-  const [warmNs, requested] = [sim.now + WARM_UP_RTTS * rttNs, connection.serverBytes];
+  const [warmNs, requested] = [sim.now + WARM_UP_RTTS * rttNs, received()];
   let [bytes, readNs] = [requested, sim.now];
-  /** Reports whether the server has just read more. An interval starts and ends at such a moment. */
+  /** Reports whether the receiver has just read more. An interval starts and ends at such a moment. */
   const hasRead = (): boolean => {
-    if (connection.serverBytes > bytes) [bytes, readNs] = [connection.serverBytes, sim.now];
+    if (received() > bytes) [bytes, readNs] = [received(), sim.now];
     return readNs === sim.now;
   };
   if (!runUntil(() => hasRead() && sim.now >= warmNs) && bytes === requested) return 0;
@@ -88,16 +89,18 @@ function measureGoodput(
   { lab, target }: Endpoints,
   connect: () => Connection,
   paths: BackendPath[],
+  isReversed = false,
 ): number | null {
   const path = paths.reduce((far, other) => (other.requestNs > far.requestNs ? other : far));
   const isUdp = target.protocol === "udp";
-  if (isUdp ? path.bitsPerSecond === Infinity : path.requestNs === 0) return null;
+  if (isUdp ? isReversed || path.bitsPerSecond === Infinity : path.requestNs === 0) return null;
   for (let left = TRIES_PER_BACKEND * paths.length; left > 0; left--) {
     const connection = connect();
     try {
       connection.send(REQUEST_BYTES);
       pollUntil(lab, connection, () => connection.serverBytes > 0, REPLY_TIMEOUT_NS);
       if (connection.backend !== path.backend) continue;
+      connection.isReversed = isReversed;
       // A request takes two round trips.
       const rttNs = Math.min(path.requestNs, REPLY_TIMEOUT_NS) / 2;
       if (!isUdp) growQueues(lab, path.bitsPerSecond, rttNs);
@@ -164,7 +167,9 @@ function sendRequests(lab: Lab, connect: () => Connection, patienceNs: number): 
   return requests;
 }
 
-function requestFigures(requests: readonly Request[]): Omit<NetworkFigures, "goodputBitsPerSecond"> {
+function requestFigures(
+  requests: readonly Request[],
+): Omit<NetworkFigures, "goodputBitsPerSecond" | "responseBitsPerSecond"> {
   const answered = requests.filter(({ tookNs }) => tookNs !== null);
   const times = answered.map(({ tookNs }) => tookNs! / MS).sort((a, b) => a - b);
   const percentile = (rank: number): number | null =>
@@ -202,5 +207,10 @@ export function measureNetwork(
   progress("measuring the request latency");
   const slowestNs = Math.max(...paths.map(({ requestNs }) => requestNs).filter(Number.isFinite), 10 * MS);
   const requests = sendRequests(lab, connect, 2 * slowestNs);
-  return { path: worstFigures(paths), network: { goodputBitsPerSecond, ...requestFigures(requests) } };
+  progress("measuring the goodput of responses");
+  const responseBitsPerSecond = measureGoodput(endpoints, connect, paths, true);
+  return {
+    path: worstFigures(paths),
+    network: { goodputBitsPerSecond, responseBitsPerSecond, ...requestFigures(requests) },
+  };
 }

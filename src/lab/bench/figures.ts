@@ -25,6 +25,8 @@ export interface PathFigures {
 export interface NetworkFigures {
   /** Null if nothing limits it, as inside one machine. */
   readonly goodputBitsPerSecond: number | null;
+  /** The same from server to client; null for UDP. */
+  readonly responseBitsPerSecond: number | null;
   /** Percentiles of the requests that were answered; null if none was. */
   readonly requestMs: Readonly<Record<"p50" | "p95" | "p99", number | null>>;
   readonly requests: number;
@@ -66,6 +68,8 @@ export interface Figure {
   /** The number of the JSON's units in one `unit`. */
   readonly scale?: number;
   readonly isMoreBetter?: boolean;
+  /** Whether the baselines of earlier releases lack it. */
+  readonly isOptional?: boolean;
   /** The two lines of its heading, if the comparison table has it. */
   readonly column?: readonly [string, string];
 }
@@ -98,6 +102,16 @@ export const FIGURES: readonly Figure[] = [
     scale: 1e6,
     isMoreBetter: true,
     column: ["goodput", "Mbit/s"],
+  },
+  {
+    kind: "Network",
+    key: "network.responseBitsPerSecond",
+    label: "Goodput of responses",
+    unit: "Mbit/s",
+    scale: 1e6,
+    isMoreBetter: true,
+    isOptional: true,
+    column: ["reverse", "Mbit/s"],
   },
   {
     kind: "Network",
