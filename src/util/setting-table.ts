@@ -27,20 +27,23 @@ export const notModelled = groupOf("not modelled");
 export class SettingTable {
   readonly groups: readonly SettingGroup[];
   private readonly exact = new Map<string, SettingGroup>();
-  private readonly patterns: (readonly [pattern: string, SettingGroup])[] = [];
+  private readonly patterns: (readonly [pattern: string, SettingGroup, suffix: string])[] = [];
 
   constructor(groups: readonly SettingGroup[]) {
     this.groups = groups;
     for (const group of groups)
       for (const key of group.keys)
-        if (key.includes("*")) this.patterns.push([key, group]);
+        if (key.includes("*")) this.patterns.push([key, group, /[\w.-]*$/.exec(key)![0]]);
         else this.exact.set(key, group);
     this.patterns.sort(([a], [b]) => b.length - a.length);
   }
 
   /** Returns the group that lists `key`, or else the one with the longest pattern that matches it. */
   find(key: string): SettingGroup | undefined {
-    return this.exact.get(key) ?? this.patterns.find(([pattern]) => fnmatch(pattern, key))?.[1];
+    return (
+      this.exact.get(key) ??
+      this.patterns.find(([pattern, , suffix]) => key.endsWith(suffix) && fnmatch(pattern, key))?.[1]
+    );
   }
 
   /** Returns what happens instead if `key` is not modelled, or null if it needs no note. An unlisted key is ignored. */

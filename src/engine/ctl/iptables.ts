@@ -166,9 +166,33 @@ export function iptDeleteChain(ns: NetNs, table: TableKey, name: string): void {
   if (chain.hook !== -1) throw new IptcError("EINVAL", "Invalid argument");
   if (chain.references > 0) throw new IptcError("EBUSY", "Too many links");
   if (chain.rules.length > 0) throw new IptcError("EBUSY", "Directory not empty");
-  const { chains } = chain.table;
-  chains.splice(chains.indexOf(chain), 1);
+  chain.table.removeChain(chain);
   chain.table.replaced();
+}
+
+/** Deletes those of the named empty chains that no rule jumps to. It reads the table once for all of them. */
+export function iptDeleteUnusedChains(table: Table, names: readonly string[]): void {
+  if (names.length === 0) return;
+  const unused = new Set(names);
+  for (const { rules } of table.chains)
+    for (const { spec } of rules) if (spec.target?.name === "chain") unused.delete(spec.target.chain);
+  for (const name of unused) table.removeChain(table.chain(name)!);
+  table.replaced();
+}
+
+/** Replaces the rules of chains, and creates those that are missing. Call it in a transaction. */
+export function iptSetRules(
+  table: Table,
+  chains: readonly { readonly name: string; readonly rules: readonly RuleSpec[] }[],
+): void {
+  for (const { name, rules } of chains) {
+    const chain = table.chain(name) ?? table.insertChain(new Chain(table, name, -1));
+    for (const { slot } of chain.rules) table.freeSlot(slot);
+    chain.rules = rules.map((spec) => new Rule(chain, spec));
+    chain.isEdited = false;
+    chain.rules.forEach(enableDependencies);
+    table.replaced();
+  }
 }
 
 /** Flushes one chain, or all chains if `name` is null (-F). */
@@ -213,7 +237,7 @@ export function iptRenameChain(ns: NetNs, table: TableKey, from: string, to: str
     throw new IptcError("EEXIST", "File exists");
   const chain = iptChain(ns, table, from);
   if (chain.hook !== -1) throw new IptcError("ENOENT", NO_NAME);
-  at.chains.splice(at.chains.indexOf(chain), 1);
+  at.removeChain(chain);
   chain.name = to;
   at.insertChain(chain);
   for (const user of at.chains)
@@ -232,6 +256,7 @@ function insertRule(chain: Chain, index: number, spec: RuleSpec): Rule {
     throw new IptcError("ENOENT", NO_NAME);
   const rule = new Rule(chain, spec);
   chain.rules.splice(index, 0, rule);
+  chain.isEdited = true;
   // In a transaction, the kernel validates the whole table at commit.
   if (chain.table.inTransaction) return rule;
   try {
@@ -269,6 +294,17 @@ function remove(chain: Chain, index: number): void {
 function findRule(chain: Chain, spec: RuleSpec): number {
   const text = saveRule(spec);
   return chain.rules.findIndex((rule) => rule.text === text);
+}
+
+/** Like {@link iptTransaction}, for a change that is known to be valid. It neither copies nor validates the table. */
+export function iptTrustedTransaction(ns: NetNs, name: TableKey, change: () => void): void {
+  const table = xtOf(ns).table(name);
+  table.inTransaction = true;
+  change();
+  table.inTransaction = false;
+  table.compiled = null;
+  table.zeroPolicies();
+  xtOf(ns).dropUnusedState();
 }
 
 /** Applies `change` to a table atomically, like one COMMIT of iptables-restore. Rolls back if it throws. */

@@ -41,7 +41,7 @@ export function nftAddSet(
     throw new NftError("EEXIST", "set");
   if (existing === undefined) {
     const created = new NftSet(name, table.allocHandle(), spec, [], elements.length);
-    table.sets = [...table.sets, created];
+    table.addSet(created);
   }
   nftAddElements(ns, ref, name, elements);
 }

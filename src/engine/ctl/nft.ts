@@ -182,7 +182,7 @@ export function nftAddChain(
   if (base !== null) checkBase(base);
   const chain = new NftChain(table, name, table.allocHandle(), base, comment);
   chain.drops = drops ?? false;
-  table.chains = [...table.chains, chain];
+  table.addChain(chain);
 }
 
 function sameBase(a: NftBase | null, b: NftBase): boolean {
@@ -198,22 +198,25 @@ function checkBase({ type, hook, priority }: NftBase): void {
     throw new NftError("EOPNOTSUPP", "command");
 }
 
-/** Deletes a chain and its rules. Throws EBUSY if a rule or map jumps to it. */
-export function nftDeleteChain(ns: NetNs, ref: NftTableRef, name: string): void {
-  const chain = nftChain(ns, ref, name);
-  const { table } = chain;
-  const used = (one: NftStatement) => jumpsOf(table, one).includes(name);
-  const mapped = table.sets.some(({ elements }) => elements.some((one) => chainOf(one.data) === name));
-  if (mapped || anyStatement(table, used, chain)) throw new NftError("EBUSY", "chain");
-  flush(chain);
-  table.chains = table.chains.filter((one) => one !== chain);
+/** Deletes chains and their rules. Throws EBUSY if another chain or a map jumps to one. */
+export function nftDeleteChain(ns: NetNs, ref: NftTableRef, ...names: string[]): void {
+  const table = nftTable(ns, ref);
+  const deleted = new Set(names.map((name) => nftChain(ns, ref, name).name));
+  const rest = table.chains.filter(({ name }) => !deleted.has(name));
+  const used = (one: NftStatement) => jumpsOf(table, one).some((name) => deleted.has(name));
+  const mapped = table.sets.some(({ elements }) => elements.some((one) => deleted.has(chainOf(one.data))));
+  if (mapped || rest.some(({ rules }) => rules.some(({ statements }) => statements.some(used))))
+    throw new NftError("EBUSY", "chain");
+  const rules = names.flatMap((name) => table.chain(name)!.rules);
+  table.chains = rest;
+  unbindChains(table, rules);
 }
 
 /** Renames a chain and updates the rules that jump to it. */
 export function nftRenameChain(ns: NetNs, ref: NftTableRef, name: string, to: string): void {
   const chain = nftChain(ns, ref, name);
   if (chain.table.chain(to) !== undefined) throw new NftError("EEXIST", "command");
-  chain.name = to;
+  chain.table.renameChain(chain, to);
   for (const user of chain.table.chains)
     user.rules = user.rules.map((rule) => ({
       ...rule,
@@ -241,14 +244,8 @@ function jumpsOf(table: NftTable, statement: NftStatement): readonly string[] {
     .filter((name) => name !== "");
 }
 
-export function anyStatement(
-  table: NftTable,
-  used: (one: NftStatement) => boolean,
-  except?: NftChain,
-): boolean {
-  return table.chains.some(
-    (chain) => chain !== except && chain.rules.some((rule) => rule.statements.some(used)),
-  );
+export function anyStatement(table: NftTable, used: (one: NftStatement) => boolean): boolean {
+  return table.chains.some((chain) => chain.rules.some((rule) => rule.statements.some(used)));
 }
 
 /** The position of a new rule: before or after the rule with the given handle or zero-based index. */
@@ -274,16 +271,42 @@ export function nftAddRule(
   const at = insertionIndex(rules, place);
   for (let i = 0; i < sets; i++) table.allocHandle();
   const handle = place.replaces ? place.handle! : table.allocHandle();
-  rule.statements.forEach((statement, i) => {
+  table.isEdited = true;
+  const added = initRule(ns, table, rule, handle);
+  if (place.replaces) unbindChains(table, [rules[at - 1]]);
+  chain.rules = place.replaces ? rules.with(at - 1, added) : rules.toSpliced(at, 0, added);
+  nftValidate(table);
+}
+
+/** A rule that is in no chain yet. `sets` is the number of its anonymous sets. */
+export type NftNewRule = Omit<NftRule, "handle"> & { readonly sets: number };
+
+/** Fills an empty chain with rules. They get the handles that adding them one by one would give. */
+export function nftSetRules(ns: NetNs, chain: NftChain, rules: readonly NftNewRule[]): void {
+  const { table } = chain;
+  chain.rules = rules.map((rule) => {
+    for (let i = 0; i < rule.sets; i++) table.allocHandle();
+    return initRule(ns, table, rule, table.allocHandle());
+  });
+  nftValidate(table);
+}
+
+/** Checks the names in a new rule, and enables the facilities that it needs. */
+function initRule(
+  ns: NetNs,
+  table: NftTable,
+  { statements, text, comment }: Omit<NftRule, "handle">,
+  handle: number,
+): NftRule {
+  for (let i = 0; i < statements.length; i++) {
+    const statement = statements[i];
     checkStatement(table, statement, i);
     if (needsConntrack(statement)) conntrackEnable(ns);
     if (statement.kind === "log") ns.kernel.nfLogSyslog = true;
     if (usesSynproxy(statement)) synproxyEnable(ns);
     if (statement.kind === "dynamic") markDynamic(table, statement.use);
-  });
-  if (place.replaces) unbindChains(table, [rules[at - 1]]);
-  chain.rules = [...rules.slice(0, place.replaces ? at - 1 : at), { ...rule, handle }, ...rules.slice(at)];
-  nftValidate(table);
+  }
+  return { statements, text, comment, handle };
 }
 
 /** Marks a set as updated from the packet path (nft_dynset_init). */
@@ -296,7 +319,7 @@ function markDynamic(table: NftTable, { set }: NftSetLookup): void {
 /** Checks that every statement is valid in each base chain that can reach it. */
 export function nftValidate({ chains, isValidatedLater }: NftTable): void {
   if (isValidatedLater) return;
-  for (const chain of chains) if (chain.base !== null) validate(chain, chain.base, 0);
+  for (const chain of chains) if (chain.base !== null) validate(chain, chain.base, 0, new Map());
 }
 
 function insertionIndex(rules: readonly NftRule[], { before, handle, index }: NftRulePosition): number {
@@ -347,13 +370,18 @@ function needsConntrack(statement: NftStatement): boolean {
   return statement.selector.text === "ct mark" || statement.from?.text === "ct mark";
 }
 
-/** Checks a chain and its jump targets against the type and hook of `base` (nft_chain_validate). */
-function validate(chain: NftChain, base: NftBase, level: number): void {
+/**
+ * Checks a chain and its jump targets against the type and hook of `base` (nft_chain_validate).
+ * `deepest` has the greatest level at which each chain was checked.
+ */
+function validate(chain: NftChain, base: NftBase, level: number, deepest: Map<NftChain, number>): void {
+  if ((deepest.get(chain) ?? -1) >= level) return;
+  deepest.set(chain, level);
   if (level === NFT_JUMP_STACK_SIZE) throw new NftError("EMLINK", "command");
   const { table } = chain;
   for (const { statements } of chain.rules)
     for (const statement of statements) {
-      for (const name of jumpsOf(table, statement)) validate(table.chain(name)!, base, level + 1);
+      for (const name of jumpsOf(table, statement)) validate(table.chain(name)!, base, level + 1, deepest);
       if (!isValidAt(statement, base)) throw new NftError("EOPNOTSUPP", "command");
     }
 }

@@ -240,12 +240,16 @@ function splitCounters(line: string, number: number): { counters: [string, strin
 }
 
 const MAX_ARG_LENGTH = 1024;
+/** Matches a line that has no escapes or tabs, and quotes only at the start of an argument. */
+const PLAIN_LINE = /^[^"\t\n]*(?:(?<= )"[^"\\]*"[^"\t\n]*)*$/;
 
 /**
  * Splits a line at whitespace (add_param_to_argv). A closing quote also ends an argument, and a backslash
  * inside quotes escapes the next character.
  */
 export function splitArgs(line: string): string[] {
+  if (line.length < MAX_ARG_LENGTH && PLAIN_LINE.test(line))
+    return line.match(/"[^"]*"|[^ ]+/g)?.map((arg) => (arg[0] === '"' ? arg.slice(1, -1) : arg)) ?? [];
   const args: string[] = [];
   let arg = "";
   let quoted = false;

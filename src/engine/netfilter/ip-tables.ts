@@ -43,8 +43,7 @@ import { TABLE_HOOKS, TABLE_PRIORITY, type Table, XtTables } from "./x-tables.ts
 import { MATCH_HOTDROP, MATCH_NO, XT_CONTINUE } from "./xt/extension.ts";
 import { runMatches, runTarget } from "./xt/run.ts";
 import {
-  type CompiledTable,
-  compileTable,
+  CompiledTable,
   R_DPORTS,
   R_DST,
   R_DST_MASK,
@@ -88,7 +87,7 @@ export function iptDoTable(
   priv: unknown,
 ): Verdict {
   const table = priv as Table;
-  const program = table.compiled ?? compileTable(table);
+  const program = (table.compiled ??= new CompiledTable(table));
   const policy = program.policies[hook];
   if (policy >= 0 && skb.trace === null && !skb.nfTrace) {
     countHit(table, policy >> 1, skb.tail - skb.data);
@@ -113,7 +112,7 @@ export function iptDoTable(
     if ((flags & indexed) !== 0) {
       const index = program.indexes[r / R_STRIDE]!;
       if (candidate < r)
-        candidate = R_STRIDE * index.nextIndexed(r / R_STRIDE, src, dst, proto, sport, dport);
+        candidate = R_STRIDE * index.nextIndexed(r / R_STRIDE, src, dst, proto, sport, dport, skb);
       r = Math.min(candidate, R_STRIDE * index.nextUnindexed(r / R_STRIDE));
       flags = rules[r + R_FLAGS];
     }
@@ -138,6 +137,7 @@ export function iptDoTable(
     if (kind === T_DROP) return NF_DROP;
     if (kind === T_JUMP || kind === T_GOTO) {
       if (kind === T_JUMP) stack[depth++] = r;
+      if (rules[r + R_OPERAND] < 0) program.link(r);
       r = rules[r + R_OPERAND] - R_STRIDE;
       candidate = -1;
     } else if (kind === T_RETURN) {

@@ -22,7 +22,7 @@ export function prefixMask(from: number, to: number): number {
 }
 
 /** Below these sizes, a linear scan is as fast as a lookup. */
-const MIN_RULES = 16;
+export const MIN_RULES = 16;
 const MIN_RULES_PER_TABLE = 4;
 const MAX_TABLES = 12;
 
@@ -34,16 +34,16 @@ class IndexTable {
   private readonly starts: Int32Array;
   private readonly rules: Int32Array;
 
-  constructor({ field, mask }: RuleCondition, entries: readonly (readonly [value: number, rule: number])[]) {
+  constructor({ field, mask }: RuleCondition, entries: Candidate["entries"]) {
     this.field = field;
     this.mask = mask;
     this.starts = new Int32Array(2 ** Math.ceil(Math.log2(entries.length)) + 1);
-    const buckets = entries.map(([value]) => this.bucketOf(value));
+    const buckets = entries.map(({ value }) => this.bucketOf(value));
     for (const bucket of buckets) this.starts[bucket + 1]++;
     for (let i = 1; i < this.starts.length; i++) this.starts[i] += this.starts[i - 1];
     const ends = this.starts.slice();
     this.rules = new Int32Array(entries.length);
-    entries.forEach(([, rule], i) => {
+    entries.forEach(({ rule }, i) => {
       this.rules[ends[buckets[i]]++] = rule;
     });
   }
@@ -80,11 +80,13 @@ class Candidate {
   readonly counts = new Map<number, number>();
   /** The number of rules for which this table is the most selective. */
   votes = 0;
-  readonly entries: [value: number, rule: number][] = [];
+  readonly entries: { readonly value: number; readonly rule: number }[] = [];
 
   /** Returns the size of the largest bucket that a rule with this condition would be in. */
   bucketSize({ values }: RuleCondition): number {
-    return Math.max(...values.map((value) => this.counts.get(value)!));
+    let size = 0;
+    for (let i = 0; i < values.length; i++) size = Math.max(size, this.counts.get(values[i])!);
+    return size;
   }
 }
 
@@ -119,7 +121,8 @@ class Candidates {
     let least = Number.POSITIVE_INFINITY;
     for (const condition of conditions) {
       const bucketSize = this.of(condition)?.bucketSize(condition) ?? Number.POSITIVE_INFINITY;
-      if (bucketSize < least) [best, least] = [condition, bucketSize];
+      if (bucketSize < least) best = condition;
+      least = Math.min(least, bucketSize);
     }
     return best;
   }
@@ -153,7 +156,7 @@ export class RuleIndex {
       nextUnindexed[rule] = -1;
       const candidate = candidates.of(condition)!;
       chosen.set(candidate, condition);
-      for (const value of condition.values) candidate.entries.push([value, rule]);
+      for (const value of condition.values) candidate.entries.push({ value, rule });
     });
     if (indexed < MIN_RULES) return null;
     for (let i = rules.length - 1; i >= 0; i--)

@@ -110,7 +110,11 @@ export class Chain {
   readonly hook: Hook | -1;
   /** Null for a user-defined chain. */
   policy: Policy | null;
-  readonly rules: Rule[] = [];
+  rules: Rule[] = [];
+  /** A bit mask of the hooks that reach it, which each validation computes again (`comefrom`). */
+  comeFrom = 0;
+  /** Whether single rules were added since a program last wrote the whole chain. */
+  isEdited = false;
   /** Index of the policy's counters in the table, or -1 for a user-defined chain. */
   readonly slot: number;
 
@@ -153,6 +157,7 @@ export interface TableState {
     readonly chain: Chain;
     readonly name: string;
     readonly policy: Policy | null;
+    readonly isEdited: boolean;
     readonly rules: readonly { readonly rule: Rule; readonly spec: RuleSpec }[];
   }[];
   readonly counters: Float64Array;
@@ -177,6 +182,7 @@ export class Table {
   inTransaction = false;
   private readonly freeSlots: number[] = [];
   private nextSlot = 0;
+  private readonly byName = new Map<string, Chain>();
 
   constructor(ns: NetNs, key: TableKey) {
     this.ns = ns;
@@ -185,19 +191,30 @@ export class Table {
     this.name = (ip6 ? key.slice(4) : key) as TableName;
     for (const hook of TABLE_HOOKS[this.name])
       this.chains.push(new Chain(this, HOOK_CHAIN_NAMES[hook], hook));
+    for (const chain of this.chains) this.byName.set(chain.name, chain);
   }
 
   chain(name: string): Chain | undefined {
-    const { chains } = this;
-    for (let i = 0; i < chains.length; i++) if (chains[i].name === name) return chains[i];
-    return undefined;
+    return this.byName.get(name);
   }
 
   /** Inserts a user-defined chain after the built-in ones, in byte order of its name. */
-  insertChain(chain: Chain): void {
-    let i = TABLE_HOOKS[this.name].length;
-    while (i < this.chains.length && this.chains[i].name < chain.name) i++;
-    this.chains.splice(i, 0, chain);
+  insertChain(chain: Chain): Chain {
+    const { chains } = this;
+    let at = TABLE_HOOKS[this.name].length;
+    for (let end = chains.length; at < end; ) {
+      const middle = (at + end) >> 1;
+      if (chains[middle].name < chain.name) at = middle + 1;
+      else end = middle;
+    }
+    chains.splice(at, 0, chain);
+    this.byName.set(chain.name, chain);
+    return chain;
+  }
+
+  removeChain(chain: Chain): void {
+    this.chains.splice(this.chains.indexOf(chain), 1);
+    this.byName.delete(chain.name);
   }
 
   /**
@@ -215,7 +232,7 @@ export class Table {
   /** Resets all policy counters, as any change to a table does before iptables 1.8.13. */
   zeroPolicies(): void {
     if (xtOf(this.ns).keepsPolicyCounters) return;
-    for (const chain of this.chains) chain.setCounters(0, 0);
+    for (const i of TABLE_HOOKS[this.name].keys()) this.chains[i].setCounters(0, 0);
   }
 
   allocSlot(): number {
@@ -241,6 +258,7 @@ export class Table {
         chain,
         name: chain.name,
         policy: chain.policy,
+        isEdited: chain.isEdited,
         rules: chain.rules.map((rule) => ({ rule, spec: rule.spec })),
       })),
       counters: this.counters.slice(),
@@ -252,15 +270,18 @@ export class Table {
   restore(state: TableState): void {
     this.ns.kernel.invalidateFlows();
     this.chains.length = 0;
-    for (const { chain, name, policy, rules } of state.chains) {
+    this.byName.clear();
+    for (const { chain, name, policy, isEdited, rules } of state.chains) {
       chain.name = name;
       chain.policy = policy;
+      chain.isEdited = isEdited;
       chain.rules.length = 0;
       for (const { rule, spec } of rules) {
         rule.spec = spec;
         chain.rules.push(rule);
       }
       this.chains.push(chain);
+      this.byName.set(name, chain);
     }
     this.counters = state.counters.slice();
     this.freeSlots.length = 0;
@@ -315,18 +336,20 @@ export class XtTables {
     if (this.shared.isEmpty) return;
     const keys = new Set<string>();
     for (const table of this.tables)
-      for (const chain of table.chains)
-        for (const { spec } of chain.rules) for (const key of sharedKeys(spec)) keys.add(key);
+      for (const chain of table.chains) for (const { spec } of chain.rules) addSharedKeys(spec, keys);
     this.shared.keepOnly(keys);
   }
 }
 
-function sharedKeys(rule: RuleSpec): string[] {
+function addSharedKeys(rule: RuleSpec, keys: Set<string>): void {
   const { matches, target } = rule;
-  const keys = matches.map((match) => matchOf(match).sharedKeys?.(match, rule));
+  const add = (own: string | readonly string[] | undefined): void => {
+    if (typeof own === "string") keys.add(own);
+    else if (own !== undefined) for (const key of own) keys.add(key);
+  };
+  for (const match of matches) add(matchOf(match).sharedKeys?.(match, rule));
   if (target !== null && target.name !== "chain" && !isVerdict(target))
-    keys.push(targetOf(target).sharedKeys?.(target, rule));
-  return keys.flat().filter((key) => key !== undefined);
+    add(targetOf(target).sharedKeys?.(target, rule));
 }
 
 /** Returns a namespace's tables. Requires `netfilterInit` (ip-tables.ts). */

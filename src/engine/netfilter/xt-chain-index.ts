@@ -1,6 +1,7 @@
 /** Indexes a long iptables chain by the addresses and ports in its rules. */
+import type { Skb } from "../core/skb.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
-import { type RuleCondition, RuleIndex } from "./rule-index.ts";
+import { MIN_RULES, type RuleCondition, RuleIndex } from "./rule-index.ts";
 import { IPT_INV_DSTIP, IPT_INV_PROTO, IPT_INV_SRCIP, type RuleSpec } from "./rule-spec.ts";
 import type { Rule } from "./x-tables.ts";
 import { matchOf } from "./xt/find.ts";
@@ -15,7 +16,21 @@ const BY_DPORT = 3;
 
 const EXACT = -1;
 
-export class ChainIndex {
+/** Skips the records of a chain that cannot match a packet. `reach` has its own, which reads `skb`. */
+export interface RecordIndex {
+  nextUnindexed(n: number): number;
+  nextIndexed(
+    n: number,
+    src: number,
+    dst: number,
+    proto: number,
+    sport: number,
+    dport: number,
+    skb: Skb,
+  ): number;
+}
+
+export class ChainIndex implements RecordIndex {
   private readonly index: RuleIndex;
   /** Index of the chain's first record. */
   private readonly start: number;
@@ -26,6 +41,7 @@ export class ChainIndex {
   }
 
   static of(rules: readonly Rule[], start: number): ChainIndex | null {
+    if (rules.length < MIN_RULES) return null;
     const index = RuleIndex.of(rules.map(({ spec }) => conditionsOf(spec)));
     return index === null ? null : new ChainIndex(index, start);
   }
@@ -80,17 +96,18 @@ function comparesPorts({ name }: MatchSpec): boolean {
 
 /** Returns the port conditions of a match that lists single ports. */
 function portConditions(match: MatchSpec, proto: number): RuleCondition[] {
-  const condition = (field: number, ranges: readonly (readonly [number, number])[]): RuleCondition[] =>
-    ranges.every(([low, high]) => low === high)
-      ? [{ field, mask: EXACT, values: [...new Set(ranges.map(([port]) => portValue(proto, port)))] }]
-      : [];
   if (match.name === "multiport") {
-    if (match.invert || match.which === "ports") return [];
-    return condition(match.which === "sports" ? BY_SPORT : BY_DPORT, match.ranges);
+    if (match.invert || match.which === "ports" || match.ranges.some(([low, high]) => low !== high))
+      return [];
+    const values = [...new Set(match.ranges.map(([port]) => portValue(proto, port)))];
+    return [{ field: match.which === "sports" ? BY_SPORT : BY_DPORT, mask: EXACT, values }];
   }
   if (match.name !== "tcp" && match.name !== "udp") return [];
-  return [
-    ...((match.invert & INV_SPORT) === 0 ? condition(BY_SPORT, [match.sports]) : []),
-    ...((match.invert & INV_DPORT) === 0 ? condition(BY_DPORT, [match.dports]) : []),
-  ];
+  const { invert, sports, dports } = match;
+  const conditions: RuleCondition[] = [];
+  if ((invert & INV_SPORT) === 0 && sports[0] === sports[1])
+    conditions.push({ field: BY_SPORT, mask: EXACT, values: [portValue(proto, sports[0])] });
+  if ((invert & INV_DPORT) === 0 && dports[0] === dports[1])
+    conditions.push({ field: BY_DPORT, mask: EXACT, values: [portValue(proto, dports[0])] });
+  return conditions;
 }

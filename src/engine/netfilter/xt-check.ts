@@ -3,6 +3,7 @@
  * protocol (`checkentry`, xt_check_match, xt_check_target), and loops between chains (mark_source_chains).
  */
 import { SysError } from "../../util/errors.ts";
+import { NF_INET_NUMHOOKS } from "../core/hooks.ts";
 import { IPT_INV_PROTO, isVerdict, type RuleSpec } from "./rule-spec.ts";
 import type { Chain, Rule, Table } from "./x-tables.ts";
 import { forbidHooks, rejectRule, requireTable } from "./xt/checks.ts";
@@ -13,29 +14,28 @@ import { matchOf, targetOf } from "./xt/find.ts";
 export function checkRule({ chain, spec }: Rule): void {
   // Only a jump can close a loop. Otherwise the chain's own rules are skipped, because there can be thousands.
   const skipped = spec.target?.name === "chain" ? null : chain;
-  const hooks = chain.hook === -1 ? (hookMasks(chain.table, skipped).get(chain.name) ?? 0) : 1 << chain.hook;
-  checkSpec(spec, chain.table, hooks);
+  if (chain.hook === -1) markSourceChains(chain.table, skipped);
+  checkSpec(spec, chain.table, chain.hook === -1 ? chain.comeFrom : 1 << chain.hook);
 }
 
 /** Validates all rules and the jumps between chains. Throws EINVAL or ELOOP. */
 export function checkTable(table: Table): void {
-  const masks = hookMasks(table);
+  markSourceChains(table);
   for (const chain of table.chains)
-    for (const rule of chain.rules) checkSpec(rule.spec, table, masks.get(chain.name) ?? 0);
+    for (const rule of chain.rules) checkSpec(rule.spec, table, chain.comeFrom);
 }
 
-/**
- * Returns a bit mask of the hooks that reach each chain, without following the jumps in `skipped`. Throws ELOOP if the
- * jumps form a cycle.
- */
-function hookMasks(table: Table, skipped: Chain | null = null): Map<string, number> {
-  const masks = new Map<string, number>();
-  const path = new Set<string>();
+/** The bit of `comeFrom` that marks the chains on the current path. */
+const ON_PATH = 1 << NF_INET_NUMHOOKS;
+
+/** Sets `comeFrom` of each chain, without following the jumps in `skipped`. Throws ELOOP if the jumps form a cycle. */
+function markSourceChains(table: Table, skipped: Chain | null = null): void {
+  for (const chain of table.chains) chain.comeFrom = 0;
   const mark = (chain: Chain, hook: number): void => {
-    if (path.has(chain.name)) throw new SysError("ELOOP", chain.name);
-    const known = masks.get(chain.name) ?? 0;
+    const known = chain.comeFrom;
+    if ((known & ON_PATH) !== 0) throw new SysError("ELOOP", chain.name);
     if ((known & hook) !== 0) return;
-    path.add(chain.name);
+    chain.comeFrom |= ON_PATH;
     for (const { spec } of chain === skipped ? [] : chain.rules) {
       if (spec.target?.name !== "chain") continue;
       const next = table.chain(spec.target.chain);
@@ -44,11 +44,9 @@ function hookMasks(table: Table, skipped: Chain | null = null): Map<string, numb
       if (next.hook !== -1) throw new SysError("EINVAL", next.name);
       mark(next, hook);
     }
-    path.delete(chain.name);
-    masks.set(chain.name, known | hook);
+    chain.comeFrom = known | hook;
   };
   for (const chain of table.chains) if (chain.hook !== -1) mark(chain, 1 << chain.hook);
-  return masks;
 }
 
 function checkSpec(spec: RuleSpec, table: Table, hooks: number): void {

@@ -3,12 +3,12 @@
  * Match and target functions are kept in two lists, but simple TCP and UDP ports are stored in the record.
  *
  * Every change recompiles the table, which resets per-rule state such as `limit` and `statistic`. The same
- * happens when the kernel replaces a table.
+ * happens when the kernel replaces a table. A user-defined chain is compiled when the first packet jumps to it, because
+ * most of kube-proxy's thousands never see one.
  */
 import type { Prng } from "../../util/prng.ts";
 import { NF_INET_NUMHOOKS } from "../core/hooks.ts";
 import type { NetDevice } from "../core/net-device.ts";
-import type { NetNs } from "../core/net-ns.ts";
 import { interfaceMatches } from "./interface-pattern.ts";
 import { IPT_INV_DSTIP, IPT_INV_SRCIP, isVerdict, type RuleSpec } from "./rule-spec.ts";
 import type { Chain, Rule, Table } from "./x-tables.ts";
@@ -17,7 +17,7 @@ import type { TcpMatch } from "./xt/match/tcp.ts";
 import type { UdpMatch } from "./xt/match/udp.ts";
 import type { MatchSpec } from "./xt/matches.ts";
 import { type CompiledMatch, type CompiledTarget, compileXtMatch, compileXtTarget } from "./xt/run.ts";
-import { ChainIndex } from "./xt-chain-index.ts";
+import { ChainIndex, type RecordIndex } from "./xt-chain-index.ts";
 
 export const R_FLAGS = 0;
 export const R_SRC = 1;
@@ -76,45 +76,71 @@ class InterfaceRow {
 }
 
 export class CompiledTable {
+  /** It has room for every chain. The operand of a jump is -1 until {@link link} resolves it. */
   readonly rules: Int32Array;
-  readonly matches: readonly CompiledMatch[];
-  readonly targets: readonly CompiledTarget[];
+  readonly matches: CompiledMatch[] = [];
+  readonly targets: CompiledTarget[] = [];
   /** By hook: the offset of the chain's first record, and that of its policy record. */
-  readonly hookEntry: Int32Array;
-  readonly underflow: Int32Array;
+  readonly hookEntry = new Int32Array(NF_INET_NUMHOOKS).fill(-1);
+  readonly underflow = new Int32Array(NF_INET_NUMHOOKS).fill(-1);
   /** By hook: for an empty chain, `slot << 1` with the low bit set for ACCEPT. Otherwise -1. */
-  readonly policies: Int32Array;
+  readonly policies = new Int32Array(NF_INET_NUMHOOKS).fill(-1);
   /** The jump stack of record offsets, with room for every chain. */
   readonly stack: Int32Array;
   /** The source of each record. `rule` is null at the end of a chain, and `number` starts at 1. */
-  readonly origins: readonly { readonly chain: Chain; readonly rule: Rule | null; readonly number: number }[];
+  readonly origins: { readonly chain: Chain; readonly rule: Rule | null; readonly number: number }[] = [];
   /** By record: the index of its chain, if it has one. */
-  readonly indexes: readonly (ChainIndex | null)[];
-  readonly patterns: readonly string[];
+  readonly indexes: (RecordIndex | null)[] = [];
+  private readonly patterns: string[] = [];
   private readonly rows: InterfaceRow[] = [];
-  private readonly noDevice: InterfaceRow;
+  private noDevice: InterfaceRow | null = null;
+  private readonly starts = new Map<Chain, number>();
+  /** Returns the PRNG that all rules of the table share. */
+  readonly getPrng: () => Prng;
 
-  constructor(parts: CompiledParts) {
-    this.rules = new Int32Array(parts.records);
-    this.matches = parts.matches;
-    this.targets = parts.targets;
-    this.hookEntry = parts.hookEntry;
-    this.underflow = parts.underflow;
-    this.policies = this.hookEntry.map((r, hook) =>
-      r < 0 || r !== this.underflow[hook]
-        ? -1
-        : (this.rules[r + R_SLOT] << 1) | (this.rules[r + R_KIND] === T_ACCEPT ? 1 : 0),
-    );
-    this.stack = new Int32Array(parts.chainCount + 1);
-    this.origins = parts.origins;
-    this.indexes = parts.indexes;
-    this.patterns = parts.patterns;
-    this.noDevice = new InterfaceRow("", parts.patterns);
+  constructor({ chains, ns }: Table) {
+    let prng: Prng | undefined;
+    this.getPrng = () => (prng ??= ns.kernel.prng.stream("xt-statistic"));
+    this.rules = new Int32Array(R_STRIDE * chains.reduce((sum, { rules }) => sum + rules.length + 1, 0));
+    this.stack = new Int32Array(chains.length + 1);
+    for (const chain of chains) {
+      const { hook, rules, slot, policy } = chain;
+      if (hook === -1) break;
+      this.hookEntry[hook] = this.startOf(chain);
+      this.underflow[hook] = this.hookEntry[hook] + rules.length * R_STRIDE;
+      if (rules.length === 0) this.policies[hook] = (slot << 1) | (policy === "DROP" ? 0 : 1);
+    }
+  }
+
+  /** Returns the offset of a chain's first record. Compiles the chain if necessary. */
+  startOf(chain: Chain): number {
+    if (!this.starts.has(chain)) {
+      this.starts.set(chain, this.origins.length * R_STRIDE);
+      emitChain(this, chain);
+    }
+    return this.starts.get(chain)!;
+  }
+
+  /** Resolves the jump of the record at offset `r`. */
+  link(r: number): void {
+    const { chain, rule } = this.origins[r / R_STRIDE];
+    const { target } = rule!.spec;
+    if (target?.name === "chain") this.rules[r + R_OPERAND] = this.startOf(chain.table.chain(target.chain)!);
+  }
+
+  /** Returns the number of an interface pattern, or -1 for "". */
+  patternIndex(pattern: string): number {
+    if (pattern !== "" && !this.patterns.includes(pattern)) {
+      this.patterns.push(pattern);
+      this.rows.length = 0;
+      this.noDevice = null;
+    }
+    return this.patterns.indexOf(pattern);
   }
 
   /** Returns one flag per pattern, which is 1 if the device's name matches it. */
   patternMatches(dev: NetDevice | null): Uint8Array {
-    if (dev === null) return this.noDevice.matches;
+    if (dev === null) return (this.noDevice ??= new InterfaceRow("", this.patterns)).matches;
     const row = this.rows[dev.ifindex];
     if (row !== undefined && row.name === dev.name) return row.matches;
     const created = new InterfaceRow(dev.name, this.patterns);
@@ -123,105 +149,59 @@ export class CompiledTable {
   }
 }
 
-interface CompiledParts {
-  readonly records: number[];
-  readonly ns: NetNs;
-  readonly matches: CompiledMatch[];
-  readonly targets: CompiledTarget[];
-  /** Returns the PRNG that all rules of the table share. */
-  readonly getPrng: () => Prng;
-  readonly hookEntry: Int32Array;
-  readonly underflow: Int32Array;
-  readonly chainCount: number;
-  readonly origins: { chain: Chain; rule: Rule | null; number: number }[];
-  readonly indexes: (ChainIndex | null)[];
-  readonly patterns: string[];
-}
-
-/** Compiles a table and stores the result in `table.compiled`. */
+/** Compiles all chains of a table, in their order, and stores the result in `table.compiled`. */
 export function compileTable(table: Table): CompiledTable {
-  let prng: Prng | null = null;
-  const parts: CompiledParts = {
-    records: [],
-    ns: table.ns,
-    matches: [],
-    targets: [],
-    getPrng: () => {
-      prng ??= table.ns.kernel.prng.stream("xt-statistic");
-      return prng;
-    },
-    hookEntry: new Int32Array(NF_INET_NUMHOOKS).fill(-1),
-    underflow: new Int32Array(NF_INET_NUMHOOKS).fill(-1),
-    chainCount: table.chains.length,
-    origins: [],
-    indexes: [],
-    patterns: [],
-  };
-  const starts = chainStarts(table);
-  for (const chain of table.chains) emitChain(parts, chain, starts);
-  const compiled = new CompiledTable(parts);
-  table.compiled = compiled;
-  return compiled;
+  table.compiled = new CompiledTable(table);
+  for (const chain of table.chains) table.compiled.startOf(chain);
+  return table.compiled;
 }
 
-/** Returns the offset of each chain's first record. */
-function chainStarts(table: Table): Map<string, number> {
-  const starts = new Map<string, number>();
-  let offset = 0;
-  for (const chain of table.chains) {
-    starts.set(chain.name, offset);
-    offset += (chain.rules.length + 1) * R_STRIDE;
-  }
-  return starts;
+/** Writes the fields of the next record, from field `first` on. */
+function emit({ rules, origins }: CompiledTable, first: number, fields: readonly number[]): void {
+  const at = origins.length * R_STRIDE + first;
+  for (let i = 0; i < fields.length; i++) rules[at + i] = fields[i];
 }
 
-function emitChain(parts: CompiledParts, chain: Chain, starts: ReadonlyMap<string, number>): void {
-  if (chain.hook !== -1) parts.hookEntry[chain.hook] = parts.records.length;
-  const index = ChainIndex.of(chain.rules, parts.origins.length);
-  for (let i = 0; i <= chain.rules.length; i++) parts.indexes.push(index);
+function emitChain(program: CompiledTable, chain: Chain): void {
+  const index = ChainIndex.of(chain.rules, program.origins.length);
+  for (let i = 0; i <= chain.rules.length; i++) program.indexes.push(index);
   let number = 1;
   for (const rule of chain.rules) {
-    emitRule(parts, rule, starts, index === null ? 0 : RF_INDEXED);
-    parts.origins.push({ chain, rule, number: number++ });
+    emitRule(program, rule, index === null ? 0 : RF_INDEXED);
+    program.origins.push({ chain, rule, number: number++ });
   }
-  if (chain.hook !== -1) parts.underflow[chain.hook] = parts.records.length;
   const kind = chain.hook === -1 ? T_RETURN : chain.policy === "DROP" ? T_DROP : T_ACCEPT;
-  const noMatch = parts.matches.length;
-  parts.records.push(RF_ANY, 0, 0, 0, 0, 0, noMatch, 0);
-  parts.records.push(noMatch, noMatch, kind, 0, chain.slot, noMatch, ALL_PORTS, ALL_PORTS);
-  parts.origins.push({ chain, rule: null, number });
+  const noMatch = program.matches.length;
+  emit(program, R_FLAGS, [RF_ANY, 0, 0, 0, 0, 0, noMatch, 0]);
+  emit(program, R_MATCH, [noMatch, noMatch, kind, 0, chain.slot, noMatch, ALL_PORTS, ALL_PORTS]);
+  program.origins.push({ chain, rule: null, number });
 }
 
-function emitRule(
-  parts: CompiledParts,
-  rule: Rule,
-  starts: ReadonlyMap<string, number>,
-  indexed: number,
-): void {
+function emitRule(program: CompiledTable, rule: Rule, indexed: number): void {
   const { ip, matches } = rule.spec;
   const ported = portMatch(matches);
-  const allFrom = parts.matches.length;
+  const allFrom = program.matches.length;
   const others: CompiledMatch[] = [];
   for (const match of matches) {
-    const running = compileXtMatch(match, parts.ns, parts.getPrng);
+    const running = compileXtMatch(match, rule.chain.table.ns, program.getPrng);
     if (running === null) continue;
-    parts.matches.push(running);
+    program.matches.push(running);
     if (match !== ported) others.push(running);
   }
-  const allEnd = parts.matches.length;
-  if (ported !== null) parts.matches.push(...others);
+  const allEnd = program.matches.length;
+  if (ported !== null) program.matches.push(...others);
   const from = ported === null ? allFrom : allEnd;
-  const end = parts.matches.length;
-  const interfaces = ((patternIndex(parts, ip.inIface) + 1) << 16) | (patternIndex(parts, ip.outIface) + 1);
+  const end = program.matches.length;
+  const interfaces = ((program.patternIndex(ip.inIface) + 1) << 16) | (program.patternIndex(ip.outIface) + 1);
   const rare = interfaces !== 0 || ip.fragment;
   const any = ip.srcMask === 0 && ip.dstMask === 0 && ip.proto === 0 && ip.invert === 0 && !rare;
   const kinds = (ip.fragment ? RF_FRAGMENT : 0) | (any ? RF_ANY : 0) | (rare ? RF_RARE : 0);
   const flags = ip.invert | kinds | indexed;
-  const [kind, operand] = emitTarget(parts, rule.spec, starts);
+  const [kind, operand] = emitTarget(program, rule.spec);
   const sports = ported === null ? ALL_PORTS : packPorts(ported.sports);
   const dports = ported === null ? ALL_PORTS : packPorts(ported.dports);
-  parts.records.push(flags, ip.src, ip.srcMask, ip.dst, ip.dstMask, interfaces, allEnd, ip.proto);
-  parts.records.push(from, end, kind, operand, rule.slot, allFrom, sports, dports);
+  emit(program, R_FLAGS, [flags, ip.src, ip.srcMask, ip.dst, ip.dstMask, interfaces, allEnd, ip.proto]);
+  emit(program, R_MATCH, [from, end, kind, operand, rule.slot, allFrom, sports, dports]);
 }
 
 function packPorts(range: readonly [number, number]): number {
@@ -238,28 +218,25 @@ function portMatch(matches: readonly MatchSpec[]): TcpMatch | UdpMatch | null {
   return null;
 }
 
-function patternIndex(parts: CompiledParts, pattern: string): number {
-  if (pattern === "") return -1;
-  const known = parts.patterns.indexOf(pattern);
-  return known >= 0 ? known : parts.patterns.push(pattern) - 1;
-}
-
-function emitTarget(
-  parts: CompiledParts,
-  spec: RuleSpec,
-  starts: ReadonlyMap<string, number>,
-): [number, number] {
+function emitTarget(program: CompiledTable, spec: RuleSpec): [number, number] {
   const { target } = spec;
   if (target === null) return [T_CONTINUE, 0];
   if (isVerdict(target)) return [VERDICT_KINDS[target.name], 0];
-  if (target.name === "chain") return [target.goto ? T_GOTO : T_JUMP, starts.get(target.chain)!];
-  return [T_OTHER, parts.targets.push(compileXtTarget(target)) - 1];
+  if (target.name === "chain") return [target.goto ? T_GOTO : T_JUMP, -1];
+  return [T_OTHER, program.targets.push(compileXtTarget(target)) - 1];
 }
 
-/** Makes match number `match` decide on a rule, in place of its addresses, ports and own matches. */
-export function replaceConditions({ rules }: CompiledTable, record: number, match: number): void {
+/** Makes match number `match` decide on a rule, in place of its addresses, ports and own matches. `index` finds the rule. */
+export function replaceConditions(
+  { rules, indexes }: CompiledTable,
+  record: number,
+  match: number,
+  index: RecordIndex,
+): void {
   const r = record * R_STRIDE;
-  rules[r + R_FLAGS] &= ~(IPT_INV_SRCIP | IPT_INV_DSTIP | RF_INDEXED);
+  rules[r + R_FLAGS] &= ~(IPT_INV_SRCIP | IPT_INV_DSTIP);
+  rules[r + R_FLAGS] |= RF_INDEXED;
+  indexes[record] = index;
   for (const word of [R_SRC, R_SRC_MASK, R_DST, R_DST_MASK]) rules[r + word] = 0;
   for (const word of [R_SPORTS, R_DPORTS]) rules[r + word] = ALL_PORTS;
   for (const word of [R_MATCH, R_MATCH_ALL]) rules[r + word] = match;

@@ -35,6 +35,8 @@ export interface TextOptions {
 interface Group<Row> {
   readonly destinations: Ranges;
   readonly rows: readonly Row[];
+  /** The keys in which its rows differ. */
+  readonly varying: readonly ("sources" | "sourcePorts")[];
 }
 
 const PORTS_WIDTH = 22;
@@ -68,10 +70,13 @@ export function groupsOf<Row extends ReachRanges>(
   return cells
     .filter(({ length }) => length > 0)
     .sort((a, b) => a[0] - b[0])
-    .map((destinations) => ({
-      destinations,
-      rows: rows.filter((row) => overlaps(sets.get(row)!, destinations)),
-    }));
+    .map((destinations) => {
+      const own = rows.filter((row) => overlaps(sets.get(row)!, destinations));
+      const varying = (["sources", "sourcePorts"] as const).filter((key) =>
+        own.some((row) => `${row[key]}` !== `${own[0][key]}`),
+      );
+      return { destinations, rows: own, varying };
+    });
 }
 
 function destinationText(destinations: Ranges, labs: readonly Lab[]): string {
@@ -113,12 +118,10 @@ const serviceCells = ({ ports, protocol }: ReachRanges): string[] =>
 
 /** Returns the first column of a row: its ports, and the ranges in which it differs from other rows. */
 function portCells(row: ReachRanges, group: Group<ReachRanges>): string[] {
-  const varies = (key: "sources" | "sourcePorts"): boolean =>
-    group.rows.some((other) => `${other[key]}` !== `${row[key]}`);
   return [
     ...serviceCells(row),
-    ...(varies("sources") ? listCells(firstSources(row.sources), " from ") : []),
-    ...(varies("sourcePorts") ? listCells(row.sourcePorts, " from port ") : []),
+    ...(group.varying.includes("sources") ? listCells(firstSources(row.sources), " from ") : []),
+    ...(group.varying.includes("sourcePorts") ? listCells(row.sourcePorts, " from port ") : []),
   ];
 }
 

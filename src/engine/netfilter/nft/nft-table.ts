@@ -76,6 +76,23 @@ export class NftChain {
   }
 }
 
+/** Finds the items of a list by name, because kube-proxy has thousands of chains and sets. A new list is indexed again. */
+class NameIndex<T extends { readonly name: string }> {
+  private list: readonly T[] = [];
+  private byName = new Map<string, T>();
+
+  of(list: readonly T[]): Map<string, T> {
+    if (this.list !== list) this.byName = new Map(list.map((item) => [item.name, item]));
+    this.list = list;
+    return this.byName;
+  }
+
+  append(list: readonly T[], item: T): void {
+    this.of(list).set(item.name, item);
+    (list as T[]).push(item);
+  }
+}
+
 export class NftTable {
   readonly family: NftFamily;
   readonly name: string;
@@ -90,9 +107,11 @@ export class NftTable {
   readonly nameIds = new NftNameIds();
   /** True while a transaction validates only at its end (NFT_VALIDATE_NEED). */
   isValidatedLater = false;
+  /** Whether single rules were ever added. Otherwise one program wrote all its chains. */
+  isEdited = false;
   private lastHandle = 0;
-  /** The results of {@link chain}. A table of kube-proxy has thousands of chains. */
-  private found = { among: this.chains, byName: new Map<string, NftChain | undefined>() };
+  private readonly chainNames = new NameIndex<NftChain>();
+  private readonly setNames = new NameIndex<NftSet>();
 
   constructor(family: NftFamily, name: string, handle: number, comment = "") {
     this.comment = comment;
@@ -102,15 +121,20 @@ export class NftTable {
   }
 
   chain(name: string): NftChain | undefined {
-    if (this.found.among !== this.chains) this.found = { among: this.chains, byName: new Map() };
-    const { byName } = this.found;
-    // A chain can have been renamed since it was found.
-    if (byName.get(name)?.name !== name)
-      byName.set(
-        name,
-        this.chains.find((chain) => chain.name === name),
-      );
-    return byName.get(name);
+    return this.chainNames.of(this.chains).get(name);
+  }
+
+  addChain(chain: NftChain): void {
+    this.chainNames.append(this.chains, chain);
+  }
+
+  renameChain(chain: NftChain, name: string): void {
+    this.chainNames.of(this.chains).set(name, chain).delete(chain.name);
+    chain.name = name;
+  }
+
+  addSet(set: NftSet): void {
+    this.setNames.append(this.sets, set);
   }
 
   counter(name: string): NftCounter | undefined {
@@ -122,7 +146,7 @@ export class NftTable {
   }
 
   set(name: string): NftSet | undefined {
-    return this.sets.find((set) => set.name === name);
+    return this.setNames.of(this.sets).get(name);
   }
 
   /** Adds an empty anonymous chain. It has no effect until a rule jumps to it. */
@@ -193,7 +217,15 @@ export class NftTables {
   snapshot(): NftSnapshot {
     const parts = this.tables.map(({ chains, counters, objects, flags, sets }) => {
       const contents = chains.map(({ name, rules, drops }) => ({ name, rules, drops }));
-      return { chains, counters, objects, flags, contents, sets, elements: sets.map((set) => set.elements) };
+      return {
+        chains: [...chains],
+        counters,
+        objects,
+        flags,
+        contents,
+        sets: [...sets],
+        elements: sets.map((set) => set.elements),
+      };
     });
     return { tables: this.tables, parts };
   }
@@ -222,16 +254,16 @@ export class NftTables {
   /** Activates all changes (nf_tables_commit). */
   commit(): void {
     this.ns.kernel.invalidateFlows();
-    const chains = this.tables.flatMap((table) => (table.flags.includes("dormant") ? [] : table.chains));
-    for (const chain of chains) chain.program = null;
+    const active = this.tables.filter(({ flags }) => !flags.includes("dormant"));
+    for (const table of active) for (const chain of table.chains) chain.program = null;
+    const chains = active.flatMap((table) => table.chains.filter(({ base }) => base !== null));
     for (const [chain, stop] of this.running) {
       if (chains.includes(chain)) continue;
       stop();
       this.running.delete(chain);
     }
     for (const chain of chains)
-      if (chain.base !== null && !this.running.has(chain))
-        this.running.set(chain, this.start(this.ns, chain));
+      if (!this.running.has(chain)) this.running.set(chain, this.start(this.ns, chain));
   }
 }
 

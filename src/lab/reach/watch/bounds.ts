@@ -21,7 +21,8 @@ export class RuleBounds {
 
   constructor(watcher: Watcher, count: number) {
     this.watcher = watcher;
-    this.rules = Uint32Array.from({ length: 2 * FIELDS * count }, (_, i) => (i % 2) * MAX_ADDRESS);
+    this.rules = new Uint32Array(2 * FIELDS * count);
+    for (let i = 1; i < this.rules.length; i += 2) this.rules[i] = MAX_ADDRESS;
   }
 
   set(rule: number, term: Term): void {

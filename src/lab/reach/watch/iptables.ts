@@ -18,6 +18,7 @@ import {
 } from "../../../engine/netfilter/xt/extension.ts";
 import type { MatchSpec } from "../../../engine/netfilter/xt/matches.ts";
 import type { CompiledMatch } from "../../../engine/netfilter/xt/run.ts";
+import type { RecordIndex } from "../../../engine/netfilter/xt-chain-index.ts";
 import * as xt from "../../../engine/netfilter/xt-compile.ts";
 import { ipProtocol } from "../../../engine/wire/ipv4.ts";
 import { type Condition, isPortField, type Term } from "../packet-class.ts";
@@ -159,6 +160,11 @@ export function watchTable(watcher: Watcher, table: Table): void {
   const { rules: records } = program;
   const tests: CompiledMatch[] = [];
   const bounds = new RuleBounds(watcher, program.origins.length);
+  // The last record of a chain has no bounds, so the search ends there.
+  const candidates: RecordIndex = {
+    nextIndexed: (from, _src, _dst, _proto, _sport, _dport, skb) => bounds.nextCandidate(from, skb),
+    nextUnindexed: () => program.origins.length,
+  };
   const loggingChains = new Map<string, boolean>();
   let chain: IptablesRule[] = [];
   for (const [i, { rule }] of program.origins.entries()) {
@@ -182,7 +188,7 @@ export function watchTable(watcher: Watcher, table: Table): void {
       if (result === MATCH_YES) watcher.matched(siblings, index, skb, inDev, outDev);
       return result;
     };
-    xt.replaceConditions(program, i, tests.length);
+    xt.replaceConditions(program, i, tests.length, candidates);
     tests.push({ name: "reach", spec: { name: "comment", text: "" }, test, cacheable: false });
   }
   override(program, {

@@ -12,6 +12,7 @@ import { elementsOf, lookupOf, type NftSetLookup } from "../../../engine/netfilt
 import * as sources from "../../../engine/netfilter/nft/nft-source.ts";
 import type { NftChain, NftTable } from "../../../engine/netfilter/nft/nft-table.ts";
 import * as tests from "../../../engine/netfilter/nft/nft-test.ts";
+import { MIN_RULES } from "../../../engine/netfilter/rule-index.ts";
 import { type Condition, CT_ORIGINAL, type Term } from "../packet-class.ts";
 import { maskedRange, pairsOf, type Range, single } from "../ranges.ts";
 import { nftablesRule } from "../traced-rules.ts";
@@ -85,6 +86,18 @@ function elementTerms(table: NftTable, use: NftSetLookup, now: number): Term[] {
   return [...groups.values()].map(({ first, rest }) =>
     termOf([conditionOf(fieldAt(varying[0]), first), ...rest]),
   );
+}
+
+/** Returns the report that splits a class by each term. It skips the elements of a large map that are out of bounds. */
+function splitter(watcher: Watcher, terms: readonly Term[]): Report {
+  if (terms.length < MIN_RULES || terms.flat().some(({ field }) => field >= CT_ORIGINAL))
+    return (skb) => watcher.splitAll(skb, terms);
+  const bounds = new RuleBounds(watcher, terms.length);
+  for (const [i, term] of terms.entries()) bounds.set(i, term);
+  return (skb) => {
+    for (let i = bounds.nextCandidate(0, skb); i < terms.length; i = bounds.nextCandidate(i + 1, skb))
+      watcher.split(skb, terms[i]);
+  };
 }
 
 class NftablesRule implements WatchedRule {
@@ -197,7 +210,7 @@ class NftablesRule implements WatchedRule {
     }
     expr.selector &&= watchSelector(expr.selector);
     expr.keys = (use?.keys ?? []).map(watchSelector);
-    if (terms.length > 0) reports.push((skb) => watcher.splitAll(skb, terms));
+    if (terms.length > 0) reports.push(splitter(watcher, terms));
     if (expr.test !== null) expr.test = this.watchTest(expr.test, statement);
     expr.target &&= watchTarget(watcher, expr.target);
     if (expr.index !== null)
