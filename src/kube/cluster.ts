@@ -11,7 +11,7 @@ import type { Machine } from "../host/machine.ts";
 import { after, Debounce } from "../host/timers.ts";
 import { addToGroup, indexBy } from "../util/group-by.ts";
 import type { Prng } from "../util/prng.ts";
-import { KINDS, kindOf, WORKLOAD_KINDS } from "./api/kinds.ts";
+import { KINDS, kindOf, labName, WORKLOAD_KINDS } from "./api/kinds.ts";
 import { FieldError, sortedJson } from "./api/manifest.ts";
 import { Pod } from "./api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
@@ -28,7 +28,8 @@ import type { PodShell } from "./node/container.ts";
 import { NODE_PREFIX_LEN } from "./node/flannel.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
 import type { ProbePorts } from "./node/prober.ts";
-import type { NftRunner } from "./proxy/proxy.ts";
+import { ProxyCache } from "./proxy/cache.ts";
+import type { NftParser } from "./proxy/nftables.ts";
 import type { ServiceState } from "./proxy/service-ports.ts";
 
 /** The default node-monitor-grace-period, and the default toleration of an unreachable node. */
@@ -49,7 +50,7 @@ export interface ClusterOptions {
   readonly images: ImageTable;
   /** Receives the notes about what is not modelled. */
   readonly notes: { add(note: string): void };
-  readonly runNft: NftRunner;
+  readonly nftParser: NftParser;
 }
 
 const clusters = new WeakMap<Machine, Cluster>();
@@ -66,7 +67,7 @@ const isCore = <Kind extends keyof Objects>(object: KubeObject, kind: Kind): obj
 export class Cluster implements NodeContext {
   readonly settings: ClusterSettings;
   readonly images: ImageTable;
-  readonly runNft: NftRunner;
+  readonly nftParser: NftParser;
   readonly sim: Sim;
   /** All objects except the pods. */
   readonly store = new Store();
@@ -91,13 +92,13 @@ export class Cluster implements NodeContext {
   private readonly batch: Debounce;
   private hasRolledOut = false;
 
-  constructor({ settings, sim, prng, images, notes, runNft }: ClusterOptions) {
+  constructor({ settings, sim, prng, images, notes, nftParser }: ClusterOptions) {
     this.settings = settings;
     this.sim = sim;
     this.prng = prng;
     this.images = images;
     this.notes = notes;
-    this.runNft = runNft;
+    this.nftParser = nftParser;
     this.batch = new Debounce(sim, BATCH_NS, () => this.sync());
   }
 
@@ -324,11 +325,15 @@ export class Cluster implements NodeContext {
     this.synced.wake();
   }
 
+  /** A Service keeps its cache until it or its endpoints change. */
   private syncServices(): void {
     const candidatesOf = candidatePods(this.pods);
+    const caches = new Map(this.services.map(({ service, cache }) => [labName(service), cache]));
     this.services = this.store.list("Service").map((service) => {
       const slices = slicesOf(service, this.store, candidatesOf(service));
-      return { service, slices };
+      const version = JSON.stringify([service, slices]);
+      const old = caches.get(labName(service));
+      return { service, slices, cache: old?.version === version ? old : new ProxyCache(version) };
     });
   }
 

@@ -12,7 +12,8 @@ import type { Prng } from "../../util/prng.ts";
 import { containersOf, hostPortsOf, type Pod } from "../api/pod.ts";
 import { type ClusterSettings, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts";
 import type { Store } from "../api/store.ts";
-import { KubeProxy, type NftRunner } from "../proxy/proxy.ts";
+import type { NftParser } from "../proxy/nftables.ts";
+import { KubeProxy } from "../proxy/proxy.ts";
 import type { ServiceState } from "../proxy/service-ports.ts";
 import { PodNetwork, randomMac } from "./cni.ts";
 import { PodContainer, type PodShell } from "./container.ts";
@@ -29,7 +30,7 @@ export interface NodeContext {
   readonly probePorts: ProbePorts;
   readonly images: ImageTable;
   readonly shell: PodShell | null;
-  readonly runNft: NftRunner;
+  readonly nftParser: NftParser;
   readonly services: readonly ServiceState[];
   /** Asks for a synchronization of the cluster. */
   changed(): void;
@@ -102,7 +103,7 @@ export class KubeNode {
     for (const [name, value] of Object.entries({ ...SYSCTLS, ...loopback }))
       if (!options.ownSysctls.includes(name)) machine.hostNs.sysctl.set(name, value);
     this.network = new PodNetwork(machine.hostNs, this.lease.subnet, settings.pods, this.prng);
-    this.proxy = new KubeProxy(machine, this, settings, context.runNft);
+    this.proxy = new KubeProxy(machine, this, settings, context.nftParser);
     this.isReady = true;
     this.isUp = true;
     this.modeServer = null;

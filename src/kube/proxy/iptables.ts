@@ -2,7 +2,18 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { nfacctAdd, nfacctObjects } from "../../engine/ctl/nfacct.ts";
-import { type Chains, comment, type Jump, OwnedChains } from "./chains.ts";
+import { parseRuleArgs } from "../../engine/iptables/parse-rule.ts";
+import { splitArgs } from "../../engine/iptables-cli/restore.ts";
+import type { RuleSpec } from "../../engine/netfilter/rule-spec.ts";
+import {
+  type Chains,
+  comment,
+  type Jump,
+  OwnedChains,
+  type ParsedChain,
+  parseChains,
+  parseTable,
+} from "./chains.ts";
 import { chainHash, type Endpoint, type Refusal, reachable, type ServicePort } from "./service-ports.ts";
 
 const MARK = "0x4000/0x4000";
@@ -37,15 +48,14 @@ const NAT_JUMPS = [
 const chainsOf = (chains: Record<string, string[]>): Chains =>
   new Map(Object.entries({ "KUBE-PROXY-CANARY": [], ...chains }));
 
-const chainOf = (prefix: string, { name, protocol }: ServicePort, endpoint = ""): string =>
-  `KUBE-${prefix}-${chainHash(name + protocol + endpoint, 16)}`;
+const chainOf = (prefix: string, port: ServicePort, endpoint = ""): string =>
+  `KUBE-${prefix}-${chainHash(port, port.name + port.protocol + endpoint)}`;
 
 const match = ({ protocol }: ServicePort, text: string, port: number, more = ""): string =>
   `-p ${protocol} ${comment(text)} ${more} -m ${protocol} --dport ${port}`;
 
-/** The tables of one synchronization. */
-class Rules {
-  readonly filter = chainsOf({
+const fixedFilter = (): Chains =>
+  chainsOf({
     "KUBE-EXTERNAL-SERVICES": [],
     "KUBE-NODEPORTS": [],
     "KUBE-PROXY-FIREWALL": [],
@@ -59,7 +69,9 @@ class Rules {
       `${comment("kubernetes forwarding conntrack rule")} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`,
     ],
   });
-  readonly nat = chainsOf({
+
+const fixedNat = (): Chains =>
+  chainsOf({
     "KUBE-SERVICES": [],
     "KUBE-NODEPORTS": [],
     "KUBE-MARK-MASQ": ["-j MARK --or-mark 0x4000"],
@@ -69,22 +81,35 @@ class Rules {
       `${comment("kubernetes service traffic requiring SNAT")} -j MASQUERADE --random-fully`,
     ],
   });
+
+const TO_NODE_PORTS = `${comment("kubernetes service nodeports; NOTE: this must be the last rule in this chain")} ${TO_LOCAL} -j KUBE-NODEPORTS`;
+
+function append(chains: Chains, name: string, ...rules: string[]): void {
+  chains.set(name, chains.get(name)?.concat(rules) ?? rules);
+}
+
+interface PortInput {
+  readonly ns: NetNs;
+  readonly port: ServicePort;
+  readonly pods: string;
+  readonly isLarge: boolean;
+}
+
+/** The chains of one port, and its rules in the fixed chains. */
+class PortRules {
+  readonly filter: Chains = new Map();
+  readonly nat: Chains = new Map();
   private readonly pods: string;
   private readonly endpointComment: (text: string) => string;
 
-  constructor(ports: readonly ServicePort[], pods: string) {
+  constructor({ port, pods, isLarge }: PortInput) {
     this.pods = pods;
-    this.endpointComment =
-      ports.flatMap(({ endpoints }) => endpoints).length > LARGE_CLUSTER ? () => "" : comment;
-    for (const port of ports) {
-      this.addEndpoints(port);
-      this.addClusterIp(port);
-      this.addOutsideAddresses(port);
-      this.addNodePorts(port);
-      if (port.hasExternalChain) this.nat.set(chainOf("EXT", port), this.externalRules(port));
-    }
-    const last = "kubernetes service nodeports; NOTE: this must be the last rule in this chain";
-    this.nat.get("KUBE-SERVICES")!.push(`${comment(last)} ${TO_LOCAL} -j KUBE-NODEPORTS`);
+    this.endpointComment = isLarge ? () => "" : comment;
+    this.addEndpoints(port);
+    this.addClusterIp(port);
+    this.addOutsideAddresses(port);
+    this.addNodePorts(port);
+    if (port.hasExternalChain) this.nat.set(chainOf("EXT", port), this.externalRules(port));
   }
 
   private refuse(chain: string, port: ServicePort, refusal: Refusal, address: string | null): void {
@@ -94,7 +119,7 @@ class Rules {
       address === null
         ? match(port, text, port.nodePort, TO_LOCAL)
         : `-d ${address} ${match(port, text, port.port)}`;
-    this.filter.get(chain)!.push(`${rule} -j ${refusal.toUpperCase()}`);
+    append(this.filter, chain, `${rule} -j ${refusal.toUpperCase()}`);
   }
 
   private addEndpoints(port: ServicePort): void {
@@ -132,7 +157,7 @@ class Rules {
     if (port.internalRefusal !== null) return;
     const chain = chainOf(port.isInternalLocal ? "SVL" : "SVC", port);
     const rule = `-d ${port.clusterIp} ${match(port, `${port.name} cluster IP`, port.port)}`;
-    this.nat.get("KUBE-SERVICES")!.push(`${rule} -j ${chain}`);
+    append(this.nat, "KUBE-SERVICES", `${rule} -j ${chain}`);
     this.nat.get(chain)!.unshift(`! -s ${this.pods} ${rule} ${MASQUERADE}`);
   }
 
@@ -144,16 +169,18 @@ class Rules {
     const to = (ips: readonly string[], text: string, target: string) =>
       ips.map((ip) => `-d ${ip} ${match(port, `${name} ${text}`, port.port)} -j ${target}`);
     const [external, firewall] = [chainOf("EXT", port), chainOf("FW", port)];
-    this.nat
-      .get("KUBE-SERVICES")!
-      .push(
-        ...to(externalIps, "external IP", external),
-        ...to(balancerIps, "loadbalancer IP", allowedSources.length > 0 ? firewall : external),
-      );
+    append(
+      this.nat,
+      "KUBE-SERVICES",
+      ...to(externalIps, "external IP", external),
+      ...to(balancerIps, "loadbalancer IP", allowedSources.length > 0 ? firewall : external),
+    );
     if (allowedSources.length === 0) return;
-    this.filter
-      .get("KUBE-PROXY-FIREWALL")!
-      .push(...to(balancerIps, `traffic not accepted by ${firewall}`, "DROP"));
+    append(
+      this.filter,
+      "KUBE-PROXY-FIREWALL",
+      ...to(balancerIps, `traffic not accepted by ${firewall}`, "DROP"),
+    );
     this.nat.set(firewall, [
       ...allowedSources.map((source) => `-s ${source} ${comment(`${name} loadbalancer IP`)} -j ${external}`),
       comment(`other traffic to ${name} will be dropped by KUBE-PROXY-FIREWALL`),
@@ -164,18 +191,21 @@ class Rules {
     const { name, nodePort } = port;
     const { healthCheckNodePort } = port.service.spec;
     if (healthCheckNodePort)
-      this.filter
-        .get("KUBE-NODEPORTS")!
-        .push(
-          `-p tcp ${comment(`${name} health check node port`)} -m tcp --dport ${healthCheckNodePort} -j ACCEPT`,
-        );
+      append(
+        this.filter,
+        "KUBE-NODEPORTS",
+        `-p tcp ${comment(`${name} health check node port`)} -m tcp --dport ${healthCheckNodePort} -j ACCEPT`,
+      );
     if (nodePort === 0) return;
     this.refuse("KUBE-EXTERNAL-SERVICES", port, port.externalRefusal, null);
     if (!port.hasExternalChain) return;
     const [rule, jump] = [match(port, name, nodePort), `-j ${chainOf("EXT", port)}`];
-    this.nat
-      .get("KUBE-NODEPORTS")!
-      .push(`-d 127.0.0.0/8 ${rule} -m nfacct --nfacct-name ${LOOPBACK_COUNTER} ${jump}`, `${rule} ${jump}`);
+    append(
+      this.nat,
+      "KUBE-NODEPORTS",
+      `-d 127.0.0.0/8 ${rule} -m nfacct --nfacct-name ${LOOPBACK_COUNTER} ${jump}`,
+      `${rule} ${jump}`,
+    );
   }
 
   /** The policy Local does not apply to the cluster's own pods and to the node itself. */
@@ -192,6 +222,24 @@ class Rules {
   }
 }
 
+const parseRule = (text: string, ns: NetNs): RuleSpec => parseRuleArgs(ns, splitArgs(text));
+
+function parsePort(_: string, input: PortInput): Record<"filter" | "nat", ParsedChain<RuleSpec>[]> {
+  const { filter, nat } = new PortRules(input);
+  const parse = (text: string): RuleSpec => input.port.cache.once(parseRule, text, input.ns);
+  return { filter: parseChains(filter, parse), nat: parseChains(nat, parse) };
+}
+
+/** Adds the chains of a port to a table. Only the fixed chains, which no other node shares, exist already. */
+function merge(table: Map<string, ParsedChain<RuleSpec>>, chains: Iterable<ParsedChain<RuleSpec>>): void {
+  for (const chain of chains) {
+    const fixed = table.get(chain.name);
+    if (fixed === undefined) table.set(chain.name, chain);
+    fixed?.texts.push(...chain.texts);
+    fixed?.rules.push(...chain.rules);
+  }
+}
+
 /** Returns the function that programs a node. `pods` is the prefix of all pods. */
 export function iptablesProxy(
   ns: NetNs,
@@ -203,9 +251,17 @@ export function iptablesProxy(
   return (ports, isFull) => {
     for (const name of [INVALID_COUNTER, LOOPBACK_COUNTER])
       if (!nfacctObjects(ns).some((counter) => counter.name === name)) nfacctAdd(ns, name);
-    const rules = new Rules(ports, pods);
-    nat.write(rules.nat, NAT_JUMPS, isFull);
-    filter.write(rules.filter, FILTER_JUMPS, isFull);
+    const isLarge = ports.reduce((sum, { endpoints }) => sum + endpoints.length, 0) > LARGE_CLUSTER;
+    const [natChains, filterChains] = [parseTable(ns, fixedNat()), parseTable(ns, fixedFilter())];
+    for (const port of ports) {
+      const key = isLarge ? `${port.variant} large` : port.variant;
+      const own = port.cache.once(parsePort, key, { ns, port, pods, isLarge });
+      merge(natChains, own.nat);
+      merge(filterChains, own.filter);
+    }
+    merge(natChains, parseTable(ns, new Map([["KUBE-SERVICES", [TO_NODE_PORTS]]])).values());
+    nat.writeParsed(natChains, NAT_JUMPS, isFull);
+    filter.writeParsed(filterChains, FILTER_JUMPS, isFull);
     if (isFull) mangle.write(chainsOf({}), [], true);
   };
 }

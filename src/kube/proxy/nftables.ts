@@ -1,14 +1,27 @@
-/** The rules of kube-proxy 1.34 in nftables mode (pkg/proxy/nftables/proxier.go), as input for `nft -f`. */
+/** The rules of kube-proxy 1.34 in nftables mode (pkg/proxy/nftables/proxier.go). */
 
+import * as nf from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { nftTables } from "../../engine/ctl/nft.ts";
+import * as nft from "../../engine/ctl/nft.ts";
+import { nftAddElements, nftAddSet, nftDeleteSet, nftFlushSet } from "../../engine/ctl/nft-set.ts";
+import type { NftElement, NftSetSpec } from "../../engine/netfilter/nft/nft-set.ts";
+import type { NftBase, NftChainType, NftTable } from "../../engine/netfilter/nft/nft-table.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
+import { strerror } from "../../util/errors.ts";
 import { type ClusterSettings, cidrText } from "../api/settings.ts";
-import type { Chains } from "./chains.ts";
+import { type Chains, isCurrent, type ParsedChain, parseChains } from "./chains.ts";
 import { chainHash, type Endpoint, type Refusal, reachable, type ServicePort } from "./service-ports.ts";
 
-const TABLE = "ip kube-proxy";
+/** Parses the syntax of nft(8) in the family `ip`. */
+export interface NftParser {
+  parseRule(text: string, ns: NetNs): nft.NftNewRule;
+  /** `text` is the inside of a set's or map's block. */
+  parseSet(text: string, ns: NetNs): NftSetSpec;
+  parseElement(text: string, set: { ns: NetNs; spec: NftSetSpec }): NftElement;
+}
+
+const TABLE: nft.NftTableRef = { family: "ip", table: "kube-proxy" };
 const MASQUERADE = "jump mark-for-masquerade";
 const BY_PORT = "meta l4proto . th dport vmap";
 const ADDRESS_MAP = "ipv4_addr . inet_proto . inet_service : verdict";
@@ -29,12 +42,29 @@ const SETS = {
   "service-nodeports": [PORT_MAP, "NodePort traffic"],
 } as const;
 
-const hook = (type: string, name: string, priority: number): string =>
-  `type ${type} hook ${name} priority ${priority}`;
+type SetName = keyof typeof SETS;
+const SET_NAMES = Object.keys(SETS) as SetName[];
+
+const HOOKS = {
+  prerouting: nf.NF_INET_PRE_ROUTING,
+  input: nf.NF_INET_LOCAL_IN,
+  forward: nf.NF_INET_FORWARD,
+  output: nf.NF_INET_LOCAL_OUT,
+  postrouting: nf.NF_INET_POST_ROUTING,
+} as const;
+
+const hook = (type: NftChainType, name: keyof typeof HOOKS, priority: number): NftBase => ({
+  type,
+  hook: HOOKS[name],
+  priority,
+  devices: [],
+});
 const forNew = (...chains: string[]): string[] => chains.map((chain) => `ct state new jump ${chain}`);
 
-/** Returns the chains that no Service owns, each with its properties and its rules. */
-const fixedChains = (services: string): [name: string, properties: string, rules: string[]][] => [
+/** Returns the chains that no Service owns. */
+const fixedChains = (
+  services: string,
+): [name: string, base: NftBase | null, rules: string[], comment?: string][] => [
   ["filter-prerouting-pre-dnat", hook("filter", "prerouting", -110), forNew("firewall-check")],
   ["filter-output-pre-dnat", hook("filter", "output", -110), forNew("firewall-check")],
   ["filter-input", hook("filter", "input", 0), forNew("nodeport-endpoints-check", "service-endpoints-check")],
@@ -43,64 +73,60 @@ const fixedChains = (services: string): [name: string, properties: string, rules
   ["nat-prerouting", hook("nat", "prerouting", -100), ["jump services"]],
   ["nat-output", hook("nat", "output", -100), ["jump services"]],
   ["nat-postrouting", hook("nat", "postrouting", 100), ["jump masquerading"]],
-  ["nodeport-endpoints-check", "", [`ip daddr @nodeport-ips ${BY_PORT} @no-endpoint-nodeports`]],
-  ["service-endpoints-check", "", [`ip daddr . ${BY_PORT} @no-endpoint-services`]],
-  ["firewall-check", "", [`ip daddr . ${BY_PORT} @firewall-ips`]],
+  ["nodeport-endpoints-check", null, [`ip daddr @nodeport-ips ${BY_PORT} @no-endpoint-nodeports`]],
+  ["service-endpoints-check", null, [`ip daddr . ${BY_PORT} @no-endpoint-services`]],
+  ["firewall-check", null, [`ip daddr . ${BY_PORT} @firewall-ips`]],
   [
     "services",
-    "",
+    null,
     [`ip daddr . ${BY_PORT} @service-ips`, `ip daddr @nodeport-ips ${BY_PORT} @service-nodeports`],
   ],
   [
     "masquerading",
-    "",
+    null,
     ["mark and 0x4000 == 0 return", "mark set mark xor 0x4000", "masquerade fully-random"],
   ],
   [
     "cluster-ips-check",
-    "",
+    null,
     [
       'ip daddr @cluster-ips reject comment "Reject traffic to invalid ports of ClusterIPs"',
       `ip daddr ${services} drop comment "Drop traffic to unallocated ClusterIPs"`,
     ],
   ],
-  ["mark-for-masquerade", "", ["mark set mark or 0x4000"]],
-  ["reject-chain", 'comment "helper for @no-endpoint-services / @no-endpoint-nodeports"', ["reject"]],
+  ["mark-for-masquerade", null, ["mark set mark or 0x4000"]],
+  ["reject-chain", null, ["reject"], "helper for @no-endpoint-services / @no-endpoint-nodeports"],
 ];
 
-function nameOf(prefix: string, { service, protocol, portName }: ServicePort, endpoint?: Endpoint): string {
+function nameOf(prefix: string, port: ServicePort, endpoint?: Endpoint): string {
+  const { service, protocol, portName } = port;
   const { namespace, name } = service.metadata;
   const base = `${namespace}/${name}/${protocol}/${portName}${endpoint === undefined ? "" : `__${endpoint.ip}/${endpoint.port}`}`;
-  return `${prefix}-${chainHash(base, 8)}-${base}`;
+  return `${prefix}-${chainHash(port, base).slice(0, 8)}-${base}`;
 }
 
-/** What the Services add to the table. */
-class Rules {
+/** The chains, affinity sets and elements of one port. */
+class PortRules {
   readonly chains: Chains = new Map();
-  /** The timeout of each affinity set, in seconds. */
-  readonly affinities = new Map<string, number>();
-  /** The text that follows each key, by set. Of two Services with the same key, the later one gets it. */
-  readonly elements = new Map(Object.keys(SETS).map((name) => [name, new Map<string, string>()]));
+  readonly affinities: string[] = [];
+  readonly elements: { set: SetName; key: string; rest: string }[] = [];
   private readonly pods: string;
 
-  constructor(ports: readonly ServicePort[], pods: string, nodeAddress: number) {
+  constructor(port: ServicePort, pods: string) {
     this.pods = pods;
-    this.add("nodeport-ips", formatIp4(nodeAddress));
-    for (const port of ports) {
-      this.addChains(port);
-      this.addElements(port);
-    }
+    this.addChains(port);
+    this.addElements(port);
   }
 
-  private add(set: keyof typeof SETS, key: string, rest = ""): void {
-    this.elements.get(set)!.set(key, rest);
+  private add(set: SetName, key: string, rest = ""): void {
+    this.elements.push({ set, key, rest });
   }
 
   private addChains(port: ServicePort): void {
     const { chains } = this;
     for (const endpoint of reachable(port)) {
       const affinity = nameOf("affinity", port, endpoint);
-      if (port.affinitySec > 0) this.affinities.set(affinity, port.affinitySec);
+      if (port.affinitySec > 0) this.affinities.push(affinity);
       chains.set(nameOf("endpoint", port, endpoint), [
         `ip saddr ${endpoint.ip} ${MASQUERADE}`,
         ...(port.affinitySec > 0 ? [`update @${affinity} { ip saddr }`] : []),
@@ -131,7 +157,7 @@ class Rules {
 
   private addElements(port: ServicePort): void {
     const keyOf = (ip: string): string => `${ip} . ${port.protocol} . ${port.port}`;
-    const refuse = (set: keyof typeof SETS, key: string, refusal: Refusal): void => {
+    const refuse = (set: SetName, key: string, refusal: Refusal): void => {
       if (refusal !== null)
         this.add(
           set,
@@ -169,72 +195,175 @@ function balancingRules(port: ServicePort, endpoints: readonly Endpoint[]): stri
   ];
 }
 
-const addAffinity = (name: string, timeoutSec: number): string =>
-  `add set ${TABLE} ${name} { type ipv4_addr ; flags dynamic,timeout ; timeout ${timeoutSec}s ; size 65535 ; }`;
+interface ParsedPort {
+  readonly chains: readonly ParsedChain<nft.NftNewRule>[];
+  readonly affinities: readonly string[];
+  readonly elements: readonly { set: SetName; key: string; element: NftElement }[];
+}
 
-/** Writes the table of one node. Each script also works if the user has deleted any part of it. */
+function parsePort(_: string, { port, proxy }: { port: ServicePort; proxy: NftablesProxy }): ParsedPort {
+  const { ns, parser, specs, pods } = proxy;
+  const { chains, affinities, elements } = new PortRules(port, pods);
+  return {
+    chains: parseChains(chains, (text) => port.cache.once(parser.parseRule, text, ns)),
+    affinities,
+    elements: elements.map(({ set, key, rest }) => ({
+      set,
+      key,
+      element: port.cache.once(parser.parseElement, `${key} ${rest}`, { ns, spec: specs.get(set)! }),
+    })),
+  };
+}
+
+/** The parts of the table that depend on the Services. */
+class Contents {
+  readonly chains = new Map<string, ParsedChain<nft.NftNewRule>>();
+  /** The timeout of each affinity set, in seconds. */
+  readonly affinities = new Map<string, number>();
+  /** By set and key. Of two Services with the same key, the later one gets it. */
+  readonly elements = new Map(SET_NAMES.map((name) => [name, new Map<string, NftElement>()]));
+
+  add({ chains, affinities, elements }: ParsedPort, affinitySec: number): void {
+    for (const chain of chains) this.chains.set(chain.name, chain);
+    for (const name of affinities) this.affinities.set(name, affinitySec);
+    for (const { set, key, element } of elements) this.elements.get(set)!.set(key, element);
+  }
+}
+
+/** Writes the table of one node. That also works if the user has deleted any part of it. */
 export class NftablesProxy {
-  private readonly settings: ClusterSettings;
-  private readonly nodeAddress: number;
-  private last: Rules | null = null;
+  readonly ns: NetNs;
+  readonly parser: NftParser;
+  /** The prefix of all pods. */
+  readonly pods: string;
+  readonly specs: ReadonlyMap<SetName, NftSetSpec>;
+  private readonly fixed: readonly {
+    name: string;
+    base: NftBase | null;
+    rules: nft.NftNewRule[];
+    comment?: string | undefined;
+  }[];
+  private readonly nodeAddress: NftElement;
+  private last = new Contents();
   /** When each chain fell out of use. It stays, empty, until a synchronization more than a second later. */
   private readonly staleSince = new Map<string, number>();
 
-  constructor(settings: ClusterSettings, nodeAddress: number) {
-    this.settings = settings;
-    this.nodeAddress = nodeAddress;
+  constructor(ns: NetNs, settings: ClusterSettings, nodeAddress: number, parser: NftParser) {
+    this.ns = ns;
+    this.parser = parser;
+    this.pods = cidrText(settings.pods);
+    this.specs = new Map(
+      SET_NAMES.map((name) => [
+        name,
+        parser.parseSet(`type ${SETS[name][0]} ; comment "${SETS[name][1]}"`, ns),
+      ]),
+    );
+    this.fixed = fixedChains(cidrText(settings.services)).map(([name, base, texts, comment]) => ({
+      name,
+      base,
+      rules: texts.map((text) => parser.parseRule(text, ns)),
+      comment,
+    }));
+    this.nodeAddress = parser.parseElement(formatIp4(nodeAddress), {
+      ns,
+      spec: this.specs.get("nodeport-ips")!,
+    });
   }
 
-  /** Unless `isFull` is set, the script leaves out the chains of Services that have not changed. */
-  script(ns: NetNs, ports: readonly ServicePort[], isFull: boolean): string {
-    const nowNs = ns.kernel.sim.now;
-    const [staleSince, last] = [this.staleSince, this.last];
-    const rules = new Rules(ports, cidrText(this.settings.pods), this.nodeAddress);
-    for (const name of last?.chains.keys() ?? []) staleSince.set(name, nowNs);
-    for (const name of rules.chains.keys()) staleSince.delete(name);
-    const chains = [
-      ...fixedChains(cidrText(this.settings.services)),
-      ...(isFull ? [...rules.chains] : this.changedChains(ns, rules)).map(
-        ([name, own]) => [name, "", own] as const,
-      ),
-      ...[...staleSince.keys()].map((name) => [name, "", []] as const),
-    ];
-    const lines = [`add table ${TABLE} { comment "rules for kube-proxy" ; }`];
-    for (const [name, properties] of chains)
-      lines.push(
-        `add chain ${TABLE} ${name}${properties === "" ? "" : ` { ${properties} ; }`}`,
-        `flush chain ${TABLE} ${name}`,
+  /**
+   * Unless `isFull` is set, the chains of unchanged Services keep their rules. The user's rules can make the transaction
+   * fail. As on a real node, it then changes nothing.
+   */
+  program(ports: readonly ServicePort[], isFull: boolean): void {
+    const { ns } = this;
+    const contents = new Contents();
+    contents.elements.get("nodeport-ips")!.set("", this.nodeAddress);
+    for (const port of ports)
+      contents.add(port.cache.once(parsePort, port.variant, { port, proxy: this }), port.affinitySec);
+    try {
+      nft.nftTransaction(ns, () => {
+        nft.nftAddTable(ns, TABLE, false, "rules for kube-proxy");
+        const table = nft.nftTable(ns, TABLE);
+        table.isValidatedLater = true;
+        try {
+          this.write(table, contents, isFull);
+        } finally {
+          table.isValidatedLater = false;
+        }
+        // Only a rule of the user's can make the table invalid.
+        if (table.isEdited) nft.nftValidate(table);
+      });
+    } catch (error) {
+      if (!(error instanceof nft.NftError)) throw error;
+      ns.kernel.notes.add(
+        `kube-proxy could not update its table on ${ns.kernel.name}: Could not process rule: ${strerror(error.code)}`,
       );
-    for (const [name, [type, text]] of Object.entries(SETS)) {
-      const set = `${type.includes(":") ? "map" : "set"} ${TABLE} ${name}`;
-      lines.push(`add ${set} { type ${type} ; comment "${text}" ; }`, `flush ${set}`);
-      const elements = [...rules.elements.get(name)!].map((element) => element.join(" "));
-      if (elements.length > 0) lines.push(`add element ${TABLE} ${name} { ${elements.join(", ")} }`);
     }
-    for (const [name, timeoutSec] of last?.affinities ?? [])
-      if (rules.affinities.get(name) !== timeoutSec)
-        lines.push(addAffinity(name, timeoutSec), `delete set ${TABLE} ${name}`);
-    for (const [name, timeoutSec] of rules.affinities) lines.push(addAffinity(name, timeoutSec));
-    // The base chains get their rules last, because each new rule validates all that they lead to.
-    for (const [name, , own] of chains.toReversed())
-      for (const rule of own) lines.push(`add rule ${TABLE} ${name} ${rule}`);
-    for (const [name, sinceNs] of staleSince)
-      if (nowNs - sinceNs > SEC && staleSince.delete(name)) lines.push(`delete chain ${TABLE} ${name}`);
-    this.last = rules;
-    return `${lines.join("\n")}\n`;
+    this.last = contents;
   }
 
-  private changedChains(ns: NetNs, { chains, affinities }: Rules): [string, string[]][] {
-    const last = this.last!;
+  /** The order of the steps determines the handles. */
+  private write(table: NftTable, contents: Contents, isFull: boolean): void {
+    const [ns, staleSince, fixed] = [this.ns, this.staleSince, this.fixed];
+    const nowNs = ns.kernel.sim.now;
+    for (const name of staleSince.keys()) if (contents.chains.has(name)) staleSince.delete(name);
+    for (const name of this.last.chains.keys()) if (!contents.chains.has(name)) staleSince.set(name, nowNs);
+    const stale = [...staleSince.keys()];
+    const expired = stale.filter((name) => nowNs - staleSince.get(name)! > SEC);
+    for (const name of expired) staleSince.delete(name);
+    const changed = isFull ? [...contents.chains.values()] : this.changedChains(table, contents);
+    const addEmpty = (name: string, base: NftBase | null = null, comment = ""): void => {
+      nft.nftAddChain(ns, TABLE, name, base, null, false, comment);
+      nft.nftFlushChain(ns, TABLE, name);
+    };
+    for (const { name, base, comment } of fixed) addEmpty(name, base, comment);
+    for (const { name } of changed) addEmpty(name);
+    for (const name of stale) addEmpty(name);
+    this.writeSets(table, contents);
+    for (const { name, rules } of [...fixed, ...changed].reverse())
+      nft.nftSetRules(ns, table.chain(name)!, rules);
+    if (expired.length > 0) nft.nftDeleteChain(ns, TABLE, ...expired);
+  }
+
+  private writeSets(table: NftTable, { elements, affinities }: Contents): void {
+    const { ns } = this;
+    for (const [name, spec] of this.specs) {
+      if (table.set(name)?.spec !== spec) nftAddSet(ns, TABLE, name, spec, []);
+      const [set, wanted] = [table.set(name)!, [...elements.get(name)!.values()]];
+      nftFlushSet(ns, TABLE, name);
+      // The keys are distinct and their chains exist, so only a set that the user declared needs the checks.
+      if (set.spec === spec) set.elements = wanted;
+      else nftAddElements(ns, TABLE, name, wanted);
+    }
+    const specs = new Map<number, NftSetSpec>();
+    const addAffinity = (name: string, timeoutSec: number): void => {
+      if (!specs.has(timeoutSec))
+        specs.set(
+          timeoutSec,
+          this.parser.parseSet(
+            `type ipv4_addr ; flags dynamic,timeout ; timeout ${timeoutSec}s ; size 65535`,
+            ns,
+          ),
+        );
+      nftAddSet(ns, TABLE, name, specs.get(timeoutSec)!, []);
+    };
+    for (const [name, timeoutSec] of this.last.affinities) {
+      if (affinities.get(name) === timeoutSec) continue;
+      addAffinity(name, timeoutSec);
+      nftDeleteSet(ns, TABLE, name);
+    }
+    for (const [name, timeoutSec] of affinities) addAffinity(name, timeoutSec);
+  }
+
+  private changedChains(table: NftTable, { chains, affinities }: Contents): ParsedChain<nft.NftNewRule>[] {
+    const { last } = this;
     // A set with a new timeout is replaced, which no rule may refer to.
-    if (
-      [...affinities].some(([name, timeoutSec]) => (last.affinities.get(name) ?? timeoutSec) !== timeoutSec)
-    )
-      return [...chains];
-    const table = nftTables(ns).find(({ family, name }) => `${family} ${name}` === TABLE);
-    const lengths = new Map(table?.chains.map(({ name, rules }) => [name, rules.length]));
-    return [...chains].filter(
-      ([name, rules]) => lengths.get(name) !== rules.length || last.chains.get(name)?.join() !== rules.join(),
+    const replacesSet = [...affinities].some(
+      ([name, timeoutSec]) => (last.affinities.get(name) ?? timeoutSec) !== timeoutSec,
+    );
+    return [...chains.values()].filter(
+      (chain) =>
+        replacesSet || !isCurrent(chain, last.chains.get(chain.name), table.chain(chain.name)?.rules.length),
     );
   }
 }

@@ -9,11 +9,14 @@ import { SIGNALS } from "../../host/signals.ts";
 import { type ClusterSettings, cidrText } from "../api/settings.ts";
 import { healthCheckServer } from "./health-check.ts";
 import { iptablesProxy } from "./iptables.ts";
-import { NftablesProxy } from "./nftables.ts";
-import { type ProxyNode, type ServicePort, type ServiceState, servicePorts } from "./service-ports.ts";
-
-/** Runs `nft -f` on a machine. */
-export type NftRunner = (machine: Machine, script: string) => void;
+import { NftablesProxy, type NftParser } from "./nftables.ts";
+import {
+  isSamePort,
+  type ProxyNode,
+  type ServicePort,
+  type ServiceState,
+  servicePorts,
+} from "./service-ports.ts";
 
 export class KubeProxy {
   private readonly machine: Machine;
@@ -24,21 +27,23 @@ export class KubeProxy {
   /** Null until the first synchronization after a start. */
   private ports: readonly ServicePort[] | null = null;
 
-  constructor(machine: Machine, node: ProxyNode, settings: ClusterSettings, runNft: NftRunner) {
+  constructor(machine: Machine, node: ProxyNode, settings: ClusterSettings, nftParser: NftParser) {
     this.machine = machine;
     this.node = node;
     if (settings.proxy === "iptables") this.program = iptablesProxy(machine.hostNs, cidrText(settings.pods));
     else {
-      const proxy = new NftablesProxy(settings, node.address);
-      this.program = (ports, isFull) => runNft(machine, proxy.script(machine.hostNs, ports, isFull));
+      const proxy = new NftablesProxy(machine.hostNs, settings, node.address, nftParser);
+      this.program = (ports, isFull) => proxy.program(ports, isFull);
     }
     this.healthAddress = settings.proxy === "iptables" ? 0 : node.address;
   }
 
   /** Programs the node, unless nothing has changed since the last call. */
   sync(services: readonly ServiceState[]): void {
-    const ports = services.flatMap((service) => servicePorts(service, this.node));
-    if (JSON.stringify(ports) === JSON.stringify(this.ports)) return;
+    const ports: ServicePort[] = [];
+    for (const service of services) ports.push(...servicePorts(service, this.node));
+    if (this.ports?.length === ports.length && this.ports.every((port, i) => isSamePort(port, ports[i])))
+      return;
     this.program(ports, this.ports === null);
     this.ports = ports;
     this.serveHealthChecks(ports);
@@ -74,8 +79,9 @@ export class KubeProxy {
     const exactly = (value: number) => ({ value, mask: -1 });
     const flows = conntrackList(ns, { proto: IPPROTO_UDP });
     for (const { protocol, port, nodePort, clusterIp, externalIps, balancerIps, endpoints } of ports) {
+      if (protocol !== "udp") continue;
       const serving = endpoints.filter(({ isServing }) => isServing).map(({ text }) => text);
-      if (protocol !== "udp" || serving.length === 0) continue;
+      if (serving.length === 0) continue;
       const addresses = [clusterIp, ...externalIps, ...balancerIps];
       for (const { conn } of flows) {
         const { origDst, origDport, replSrc, replSport } = conn;

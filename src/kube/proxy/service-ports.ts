@@ -5,6 +5,7 @@ import { parseCidr } from "../../engine/wire/address.ts";
 import { asciiBytes } from "../../host/ascii.ts";
 import type { Service, Slice } from "../api/schema.ts";
 import { cidrHas, cidrText } from "../api/settings.ts";
+import type { ProxyCache } from "./cache.ts";
 
 export interface Endpoint {
   readonly ip: string;
@@ -21,6 +22,7 @@ export interface Endpoint {
 export interface ServiceState {
   readonly service: Service;
   readonly slices: readonly Slice[];
+  readonly cache: ProxyCache;
 }
 
 export interface ProxyNode {
@@ -34,6 +36,9 @@ export type Refusal = "reject" | "drop" | null;
 
 export interface ServicePort {
   readonly service: Service;
+  readonly cache: ProxyCache;
+  /** The port's key in `cache`. It is equal on the nodes that need the same rules. */
+  readonly variant: string;
   /** `default/web:http`, or `default/web` for a port without a name. */
   readonly name: string;
   readonly portName: string;
@@ -60,15 +65,18 @@ export interface ServicePort {
   readonly local: readonly Endpoint[];
 }
 
-/** Returns the first characters of the SHA-256 digest in base32, from which the names of chains are made. */
-export function chainHash(text: string, length: number): string {
-  const bits = [...sha256(asciiBytes(text)).subarray(0, 10)]
-    .map((byte) => byte.toString(2).padStart(8, "0"))
-    .join("");
-  const letter = (i: number) =>
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[Number.parseInt(bits.slice(5 * i, 5 * i + 5), 2)];
-  return Array.from({ length }, (_, i) => letter(i)).join("");
+function hashOf(text: string): string {
+  const digest = sha256(asciiBytes(text));
+  const letters: string[] = [];
+  for (let bit = 0; bit < 80; bit += 5) {
+    const pair = (digest[bit >> 3] << 8) | digest[(bit >> 3) + 1];
+    letters.push("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[(pair >> (11 - (bit & 7))) & 31]);
+  }
+  return letters.join("");
 }
+
+/** Returns the first 16 characters of the SHA-256 digest in base32, from which the names of a port's chains are made. */
+export const chainHash = ({ cache }: ServicePort, text: string): string => cache.once(hashOf, text, null);
 
 /** Returns the endpoints of a port in kube-proxy's order, which is that of their text. */
 function endpointsOf(slices: readonly Slice[], name: string, protocol: string, node: string): Endpoint[] {
@@ -114,7 +122,22 @@ function allowedSourcesOf({ spec }: Service, balancerIps: readonly string[], nod
   ];
 }
 
-export function servicePorts({ service, slices }: ServiceState, node: ProxyNode): ServicePort[] {
+/** Returns the same objects while the Service is unchanged. The nodes that have none of its endpoints share them. */
+export function servicePorts(state: ServiceState, node: ProxyNode): readonly ServicePort[] {
+  const dependsOnNode =
+    state.service.spec.loadBalancerSourceRanges !== undefined ||
+    state.slices.some(({ endpoints }) => endpoints?.some(({ nodeName }) => nodeName === node.name));
+  return state.cache.once(derivePorts, dependsOnNode ? node.name : "", { state, node });
+}
+
+/** Reports whether kube-proxy sees no change between two ports. */
+export const isSamePort = (a: ServicePort, b: ServicePort): boolean =>
+  a === b || JSON.stringify({ ...a, cache: null }) === JSON.stringify({ ...b, cache: null });
+
+const textOf = (endpoints: readonly Endpoint[]): string => endpoints.map(({ text }) => text).join();
+
+function derivePorts(_: string, { state, node }: { state: ServiceState; node: ProxyNode }): ServicePort[] {
+  const { service, slices, cache } = state;
   const { metadata, spec, status } = service;
   const { clusterIP = "None", externalIPs = [], ports = [] } = spec;
   if (clusterIP === "None" || metadata.labels?.["service.kubernetes.io/service-proxy-name"] !== undefined)
@@ -124,16 +147,19 @@ export function servicePorts({ service, slices }: ServiceState, node: ProxyNode)
   );
   const isInternalLocal = spec.internalTrafficPolicy === "Local";
   const isExternalLocal = spec.externalTrafficPolicy === "Local";
+  const allowedSources = allowedSourcesOf(service, balancerIps, node);
   const modelled = ports.filter(({ protocol }) => protocol !== "SCTP");
   return modelled.map(({ name = "", protocol, port, nodePort = 0 }) => {
     const endpoints = endpointsOf(slices, name, protocol, node.name);
     const isExternal = nodePort !== 0 || externalIPs.length + balancerIps.length > 0;
     const anywhere = usable(endpoints);
-    const here = usable(endpoints.filter(({ isLocal }) => isLocal));
+    const here = isInternalLocal || isExternalLocal ? usable(endpoints.filter(({ isLocal }) => isLocal)) : [];
     const refusal = (isLocal: boolean): Refusal =>
       anywhere.length === 0 ? "reject" : isLocal && here.length === 0 ? "drop" : null;
     return {
       service,
+      cache,
+      variant: `${name} ${textOf(anywhere)} ${textOf(here)} ${allowedSources.length}`,
       name: `${metadata.namespace}/${metadata.name}${name === "" ? "" : `:${name}`}`,
       portName: name,
       protocol: protocol.toLowerCase(),
@@ -142,7 +168,7 @@ export function servicePorts({ service, slices }: ServiceState, node: ProxyNode)
       clusterIp: clusterIP,
       externalIps: externalIPs,
       balancerIps,
-      allowedSources: allowedSourcesOf(service, balancerIps, node),
+      allowedSources,
       affinitySec: spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 0,
       isInternalLocal,
       isExternalLocal,

@@ -3,7 +3,6 @@
 import type { Omission } from "../../engine/core/notes.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { type ImageDecl, imageTable } from "../../host/images/images.ts";
-import type { Machine } from "../../host/machine.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
@@ -12,7 +11,8 @@ import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import type { ServiceState } from "../../kube/proxy/service-ports.ts";
 import { podUserland } from "../../userland/kubectl/userland.ts";
-import { loadListing } from "../../userland/net/nft/nft.ts";
+import * as nftParser from "../../userland/net/nft/fragments.ts";
+import { indexBy } from "../../util/group-by.ts";
 import type { Prng } from "../../util/prng.ts";
 import { on, remedy } from "../diagnosis/failure.ts";
 import type { IdleWorkload, MapService } from "../inventory.ts";
@@ -45,16 +45,17 @@ function nodeOf({ name, machine, address, lease }: KubeNode): ClusterNode {
   };
 }
 
-function serviceOf({ service, slices }: ServiceState, pods: readonly Pod[]): MapService {
+function serviceOf(
+  { service, slices }: ServiceState,
+  podsByName: ReadonlyMap<string, readonly Pod[]>,
+): MapService {
   const { clusterIP = "None", externalIPs = [], ports = [] } = service.spec;
   const balancers = (service.status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
   const endpoints = new Map(
     slices.flatMap(({ endpoints = [] }) => endpoints).map((endpoint) => [endpoint.addresses[0], endpoint]),
   );
   const podOf = (target: unknown) =>
-    pods.find(
-      ({ name, namespace }) => name === Object(target).name && namespace === service.metadata.namespace,
-    );
+    podsByName.get(Object(target).name)?.find(({ namespace }) => namespace === service.metadata.namespace);
   const members = [...endpoints].map(([ip, endpoint]) => ({
     ip,
     endpoint,
@@ -146,13 +147,6 @@ function containersOf(node: KubeNode | undefined): LabContainer[] {
   }));
 }
 
-/** The table can be missing parts, or have the user's rules in it. As in a real node, a failed script changes nothing. */
-function runNft(machine: Machine, script: string): void {
-  const [error] = loadListing(machine.hostNs, script);
-  if (error !== undefined)
-    machine.kernel.notes.add(`kube-proxy could not update its table on ${machine.name}: ${error.message}`);
-}
-
 export interface Built extends Inventory, Pick<Orchestrator, "start" | "powerOff" | "connectShell"> {
   /** Returns the address and name of each pod. A capture asks at its start, so it also names pods that end during it. */
   podNames(): (readonly [addr: number, name: string])[];
@@ -171,7 +165,7 @@ export function buildCluster(
     prng: prng.stream("kubernetes"),
     images: imageTable(images),
     notes,
-    runNft,
+    nftParser,
   });
   return {
     start(machine, restarts) {
@@ -191,10 +185,12 @@ export function buildCluster(
       };
     },
     nodes: () => cluster.nodes.filter(({ machine }) => machine.isOn).map(nodeOf),
-    services: () =>
-      cluster.services
-        .map((service) => serviceOf(service, cluster.pods))
-        .sort((a, b) => (a.name < b.name ? -1 : 1)),
+    services() {
+      const pods = indexBy(cluster.pods, ({ name }) => name);
+      return cluster.services
+        .map((service) => serviceOf(service, pods))
+        .sort((a, b) => (a.name < b.name ? -1 : 1));
+    },
     containers: ({ name }) => containersOf(cluster.nodeOf(name)),
     podNames: () =>
       cluster.pods.flatMap(({ ns, spec, address, labName }) =>

@@ -1,0 +1,21 @@
+/**
+ * Holds what the nodes derive from one version of a Service and its endpoints: ports, chain names and parsed rules. The
+ * first node computes each value and the others share it, so none may change it. The cache ends with that version.
+ */
+export class ProxyCache {
+  readonly version: string;
+  private readonly results = new Map<unknown, Map<string, unknown>>();
+
+  constructor(version: string) {
+    this.version = version;
+  }
+
+  /** Calls `derive` once for each key. The key must cover all in `input` that changes the result. */
+  once<Input, Result>(derive: (key: string, input: Input) => Result, key: string, input: Input): Result {
+    let results = this.results.get(derive) as Map<string, Result> | undefined;
+    if (results === undefined) this.results.set(derive, (results = new Map()));
+    let result = results.get(key);
+    if (result === undefined) results.set(key, (result = derive(key, input)));
+    return result;
+  }
+}
