@@ -27,7 +27,7 @@ import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
 import { addProbePod, type Probe, type ProbeFailure, removeProbePod, runProbes } from "./probes.ts";
-import { type Endpoint, type Frontend, proxyModeOf } from "./proxy-rules.ts";
+import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 
 /** The port of probes that need no server. */
 const DISCARD_PORT = 9;
@@ -42,8 +42,7 @@ interface Check extends Probe {
   readonly what: string;
 }
 
-const placeOf = ({ protocol, address, port }: Pick<Probe, "protocol" | "address" | "port">): string =>
-  `${protocol} ${address} ${port}`;
+const isProbed = ({ protocol }: Frontend): boolean => protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
 
 /** Returns the reason why a node cannot be probed, or null. */
 function obstacleOf(
@@ -85,9 +84,7 @@ class ClusterCheck {
       if (obstacle !== null) this.doubts.push(obstacle);
       return obstacle === null;
     });
-    this.frontends = this.nodes.flatMap(({ frontends }) =>
-      frontends.filter(({ protocol }) => protocol === IPPROTO_TCP || protocol === IPPROTO_UDP),
-    );
+    this.frontends = this.nodes.flatMap(({ frontends }) => frontends.filter(isProbed));
     if (this.frontends.length === 0)
       this.skip(
         "no node has rules of kube-proxy, so no Service was checked",
@@ -111,8 +108,9 @@ class ClusterCheck {
     const isBroken =
       !this.probe(this.nodeChecks(false), false) ||
       this.findings.some(({ cause }) => cause.code === "link-down");
+    const distinct = groupBy(this.frontends, placeOf).map(([first]) => first);
     this.probe(
-      [...this.endpointChecks(), ...this.nodes.flatMap((node) => this.serviceChecks(node))],
+      [...this.endpointChecks(), ...this.nodes.flatMap((node) => this.serviceChecks(node, distinct))],
       isBroken,
     );
     // A full-size probe makes the nodes learn a path MTU, so those come last.
@@ -134,7 +132,7 @@ class ClusterCheck {
     // The API server is not modelled. IPVS does not show the name of its Service.
     const isApi =
       frontend.service === "default/kubernetes" || (frontend.service === "" && frontend.port === 443);
-    if (owner === undefined || isApi || !this.frontends.includes(frontend)) return found;
+    if (owner === undefined || isApi || !isProbed(frontend)) return found;
     const protocol = frontend.protocol === IPPROTO_TCP ? "tcp" : "udp";
     const listens = listensOn(cluster.lab, owner.dev.ns, protocol, endpoint.port);
     if (listens === true) return found;
@@ -198,8 +196,10 @@ class ClusterCheck {
     const { protocol, address, port, service } = frontend;
     if (protocol !== IPPROTO_UDP || frontend.endpoints.length === 0 || proxyModeOf(node.ns) === "ipvs")
       return;
+    const flows = conntrackList(node.ns, { proto: protocol, origDport: port });
+    if (flows.length === 0) return;
     const current = node.frontends.flatMap((other) => (other.service === service ? other.endpoints : []));
-    for (const { conn } of conntrackList(node.ns, { proto: protocol, origDport: port })) {
+    for (const { conn } of flows) {
       const isCalled = address === 0 ? node.owns(conn.origDst) : conn.origDst === address;
       if (!isCalled || current.some((endpoint) => endpoint.address === conn.replSrc)) continue;
       const [client, target] = [formatIp4(conn.origSrc), `${formatIp4(conn.replSrc)}:${conn.replSport}`];
@@ -248,15 +248,14 @@ class ClusterCheck {
   }
 
   /** Probes each cluster IP from a node's pod, the node and an endpoint (hairpin), and each node port from its link. */
-  private serviceChecks(node: NodeState): Check[] {
-    const own = new Map(node.frontends.map((frontend) => [placeOf(frontend), frontend]));
+  private serviceChecks(node: NodeState, distinct: readonly Frontend[]): Check[] {
     const client = this.clients.get(node)?.dev.ns ?? node.ns;
     // A firewall further away may be intended.
     const neighbour = underlayOf(this.cluster.lab).find(
       (other) => other.machine !== node.name && contains(other, node.address),
     );
-    return groupBy(this.frontends, placeOf).flatMap(([any]) => {
-      const frontend = own.get(placeOf(any));
+    return distinct.flatMap((any) => {
+      const frontend = node.frontendAt.get(placeOf(any));
       const { kind, protocol, address, port, service, endpoints } = frontend ?? any;
       if (kind === "external" || frontend?.endpoints.length === 0) return [];
       const what = service === "" ? frontendText(any) : `Service ${service} at ${frontendText(any)}`;
@@ -289,11 +288,12 @@ class ClusterCheck {
     const { cluster } = this;
     const involved = [cluster.node(fault.machine), cluster.nodeWith(endpoint)];
     if (involved.some((node) => node !== undefined && !this.nodes.includes(node))) return true;
-    const isAbsent =
+    const isAbsent = (): boolean =>
       cluster.nodeWith(endpoint) === undefined && interfacesWith(cluster.lab, endpoint).length === 0;
     // The API server is not modelled, so a lab need not provide a path to it.
-    const isOutside = (isAbsent && fault.code !== "link-down") || check.service === "default/kubernetes";
-    if (endpoint !== check.address && isOutside)
+    const isOutside = (): boolean =>
+      (isAbsent() && fault.code !== "link-down") || check.service === "default/kubernetes";
+    if (endpoint !== check.address && isOutside())
       this.warnings.add(
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
       );

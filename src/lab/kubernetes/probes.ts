@@ -52,6 +52,9 @@ export interface ProbeFailure {
 const FIRST_PORT = 1024;
 const PORTS = 28_000;
 const BATCH = 2000;
+/** More probes at once could overflow the queue of a neighbour whose address is being resolved. */
+const BURST = 128;
+const BURST_GAP_NS = SEC / 4;
 /** Time to wait for replies and for ARP resolution to fail. */
 const WAIT_NS = 4 * SEC;
 
@@ -148,7 +151,10 @@ function failureOf(diagnoser: Diagnoser, probe: Probe, observed: Observed): Prob
 function runBatch(lab: Lab, probes: readonly Probe[]): (ProbeFailure | null)[] {
   const first = FIRST_PORT + ((Math.floor(lab.sim.now / WAIT_NS) * BATCH) % PORTS);
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
-  const sent = probes.map((probe, i) => send(probe, first + i));
+  const sent = probes.map((probe, i) => {
+    if (i > 0 && i % BURST === 0) lab.wait(BURST_GAP_NS);
+    return send(probe, first + i);
+  });
   lab.wait(WAIT_NS);
   capture.stop();
   const diagnoser = new Diagnoser(lab, capture.recorder);

@@ -37,6 +37,13 @@ export interface Frontend {
   readonly lacks: "endpoints" | "local-endpoints" | null;
 }
 
+/** Returns the key that identifies a frontend on every node. */
+export const placeOf = ({
+  protocol,
+  address,
+  port,
+}: Pick<Frontend, "protocol" | "address" | "port">): string => `${protocol} ${address} ${port}`;
+
 const IPVS_DEVICE = "kube-ipvs0";
 const nftTableOf = (ns: NetNs): NftTable | undefined => nftOf(ns).find("ip", "kube-proxy");
 
@@ -55,7 +62,7 @@ export function frontendsOf(ns: NetNs): Frontend[] {
   const byPlace = new Map<string, Frontend>();
   // The rule for a lack of endpoints comes last, and overrides the one that only internal clients can use.
   for (const frontend of all) {
-    const place = `${frontend.protocol} ${frontend.address} ${frontend.port}`;
+    const place = placeOf(frontend);
     byPlace.set(place, { ...frontend, portName: frontend.portName || (byPlace.get(place)?.portName ?? "") });
   }
   return [...byPlace.values()];

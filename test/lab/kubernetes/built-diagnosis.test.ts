@@ -114,6 +114,14 @@ test("explain names the namespace of a Service whose short name does not resolve
   ]);
 });
 
+test("the probes of check do not overflow the queue of an unresolved neighbour", () => {
+  const ports = Array.from({ length: 400 }, (_, i) => `{ name: p${i}, port: ${i + 1}, targetPort: 80 }`);
+  const { lab } = liveOf(
+    sourceOf("iptables", ...web(`type: NodePort, selector: { app: frontend }, ports: [${ports}]`)),
+  );
+  expect(checkLab(lab).findings).toEqual([]);
+});
+
 test("check examines a node without pods", () => {
   const { lab } = liveOf(sourceOf("iptables", "n3$ sysctl -w net.ipv4.ip_forward=0"));
   expect(checkLab(lab).findings[0].cause).toMatchObject({ code: "forwarding-off", machine: "n3" });

@@ -8,6 +8,7 @@ import { transitOf } from "../../../engine/trace/hops.ts";
 import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
+import { indexBy } from "../../../util/group-by.ts";
 import { on, placeText } from "../../diagnosis/failure.ts";
 import type { Remedy } from "../../diagnosis/types.ts";
 import { type Attachment, attachmentsIn, contains, subnetText } from "../../diagnosis/underlay.ts";
@@ -15,7 +16,7 @@ import type { NodeDump } from "../../import/dump.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { CONVENTIONS } from "../conventions.ts";
-import { type Frontend, frontendsOf } from "../proxy-rules.ts";
+import { type Frontend, frontendsOf, placeOf } from "../proxy-rules.ts";
 
 /** The length of a node's pod subnet, unless its bridge tells otherwise. */
 const NODE_PREFIX_LEN = 24;
@@ -35,6 +36,8 @@ export class NodeState {
   /** Its own address on the network between the nodes, as an int32. A NAT may hide it behind `member.dataPath`. */
   readonly address: number;
   readonly frontends: readonly Frontend[];
+  /** The same, by {@link placeOf}. */
+  readonly frontendAt: ReadonlyMap<string, Frontend>;
 
   constructor(lab: Lab, member: ClusterNode) {
     const { name, machine } = member;
@@ -52,6 +55,7 @@ export class NodeState {
     this.pods = [...namespaces].flatMap((ns) => (ns && ns !== this.ns ? attachmentsIn(ns).slice(0, 1) : []));
     this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || (spec.nics[0]?.address ?? 0);
     this.frontends = frontendsOf(this.ns);
+    this.frontendAt = new Map(this.frontends.map((frontend) => [placeOf(frontend), frontend]));
   }
 
   /** Reports whether an int32 address is the node's. In IPVS mode, those of Services are on a dummy device. */
@@ -72,10 +76,15 @@ export class NodeState {
 export class ClusterState {
   readonly lab: Lab;
   readonly nodes: readonly NodeState[];
+  private readonly podsByAddress: ReadonlyMap<number, readonly Attachment[]>;
 
   constructor(lab: Lab, members: readonly ClusterNode[]) {
     this.lab = lab;
     this.nodes = members.map((member) => new NodeState(lab, member));
+    this.podsByAddress = indexBy(
+      this.nodes.flatMap(({ pods }) => pods),
+      ({ addr }) => addr,
+    );
   }
 
   node(name: string): NodeState | undefined {
@@ -88,7 +97,7 @@ export class ClusterState {
   }
 
   podWith(address: number): Attachment | undefined {
-    return this.nodes.flatMap(({ pods }) => pods).find(({ addr }) => addr === address);
+    return this.podsByAddress.get(address)?.[0];
   }
 
   /** Returns the hops at which a node handled the packet itself, not only a tunnel's packet around it. */

@@ -15,7 +15,7 @@ import {
 } from "../../diagnosis/underlay.ts";
 import { dumpedListeners } from "../../import/sockets.ts";
 import { builtCluster } from "../built.ts";
-import { type Endpoint, type Frontend, proxyModeOf } from "../proxy-rules.ts";
+import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "../proxy-rules.ts";
 import { type ClusterState, frontendText, type NodeState, podText, serviceText } from "./cluster-state.ts";
 import { type Emptiness, ServiceManifest } from "./manifests.ts";
 
@@ -44,12 +44,10 @@ function manifestOf({ lab }: ClusterState, node: NodeState, frontend: Frontend):
 /** Explains a frontend for which a node has no endpoints. */
 export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Frontend): ServiceFault {
   const subject = `The ${serviceText(frontend)}`;
-  const serves = ({ protocol, address, port, lacks }: Frontend) =>
-    lacks === null &&
-    protocol === frontend.protocol &&
-    address === frontend.address &&
-    port === frontend.port;
-  const serving = cluster.nodes.filter(({ frontends }) => frontends.some(serves)).map(({ name }) => name);
+  const place = placeOf(frontend);
+  const serving = cluster.nodes
+    .filter(({ frontendAt }) => frontendAt.get(place)?.lacks === null)
+    .map(({ name }) => name);
   const manifest = manifestOf(cluster, node, frontend);
   // The rules of IPVS mode do not tell the two apart.
   const isLocal =
@@ -183,8 +181,8 @@ function unknownServiceFault(
 ): Fault | null {
   const { dst, dport } = hop.before;
   const address = parseIp4(dst)!;
-  const all = cluster.nodes.flatMap(({ frontends }) => frontends);
-  const here = all.filter((frontend) => frontend.address === (node.owns(address) ? 0 : address));
+  const wanted = node.owns(address) ? 0 : address;
+  const here = cluster.nodes.flatMap(({ frontends }) => frontends.filter((one) => one.address === wanted));
   const ports = [...new Set(here.map((frontend) => `${frontend.port}/${protoName(frontend.protocol)}`))];
   const isDeclared = here.length === 0 && cluster.lab.orchestrators.virtualAddresses().includes(address);
   if (isDeclared || ports.includes(`${dport}/${protocol}`))
@@ -197,8 +195,8 @@ function unknownServiceFault(
     return fault("no-listener", node.name, message);
   }
   const near = { addr: address, prefixLen: SERVICE_PREFIX_LEN };
-  const isInRange = all.some(
-    (frontend) => frontend.kind === "cluster-ip" && contains(near, frontend.address),
+  const isInRange = cluster.nodes.some(({ frontends }) =>
+    frontends.some((frontend) => frontend.kind === "cluster-ip" && contains(near, frontend.address)),
   );
   return isInRange && interfacesWith(cluster.lab, address).length === 0
     ? fault("no-backend", node.name, `No Service has the cluster IP ${dst} in the rules of ${node.name}`)
@@ -269,11 +267,12 @@ export function managedRuleFault(cluster: ClusterState, { lab, journey, machine 
 /** Finds that no route leads the address of a Service to a node, so that the general detectors blame no gateway. */
 export function unroutedServiceFault(cluster: ClusterState, { lab, request, reason }: Failure): Fault | null {
   const { dst } = request.hops.at(-1)!.after;
-  const serves = ({ address, lacks }: Frontend) => lacks === null && formatIp4(address) === dst;
-  const node = cluster.nodes.find(({ frontends }) => frontends.some(serves));
   const isRouted = cluster.visits(request).length > 0 || (request.fate.nextHop ?? dst) !== dst;
-  if (node === undefined || isRouted || !/^(IP_NO|NEIGH_)/.test(reason) || ownerOf(lab, parseIp4(dst)!))
-    return null;
+  if (isRouted || !/^(IP_NO|NEIGH_)/.test(reason)) return null;
+  const called = parseIp4(dst)!;
+  const serves = ({ address, lacks }: Frontend) => lacks === null && address === called;
+  const node = cluster.nodes.find(({ frontends }) => frontends.some(serves));
+  if (node === undefined || ownerOf(lab, called)) return null;
   const frontend = node.frontends.find(serves)!;
   const isNeighbour = ({ machine }: Hop) =>
     attachmentsIn(lab.machine(machine).hostNs).some((subnet) => contains(subnet, node.address));
