@@ -26,6 +26,7 @@ import { systemObjects } from "./control/system-objects.ts";
 import { allowsNode, completeWorkload, ownerName, podsOf, schedule } from "./control/workloads.ts";
 import type { PodShell } from "./node/container.ts";
 import { NODE_PREFIX_LEN } from "./node/flannel.ts";
+import { ingressControllerObjects } from "./node/ingress-controller.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
 import type { ProbePorts } from "./node/prober.ts";
 import { ProxyCache } from "./proxy/cache.ts";
@@ -119,6 +120,14 @@ export class Cluster implements NodeContext {
     this.builtInDns = this.store.get("Service", "kube-system", "kube-dns");
   }
 
+  /** Starts the ingress controller, if the settings have one. It needs all nodes, and the shell. */
+  startIngress(): void {
+    if (this.settings.ingress === undefined) return;
+    for (const object of ingressControllerObjects(this.nodes.map(({ address }) => address)))
+      this.apply(object);
+    this.sync();
+  }
+
   /** Called when a node's machine has booted again. */
   rejoin(node: KubeNode): void {
     node.boot();
@@ -170,9 +179,9 @@ export class Cluster implements NodeContext {
     else if (isWorkload(object)) completeWorkload(object, old as Workload);
     if (isCore(object, "Pod")) this.applyPod(object);
     else this.store.put(object);
-    for (const note of notesOf(object)) this.notes.add(note);
     if (isWorkload(object))
       this.rollouts.set(object, old === undefined ? new Rollout(this.podControl()) : this.rollouts.get(old)!);
+    for (const note of notesOf(object, this.settings)) this.notes.add(note);
     if (old === undefined) return "created";
     this.lastApplied.set(object, this.lastApplied.get(old));
     return sortedJson(old) === sortedJson(object) ? "unchanged" : "configured";

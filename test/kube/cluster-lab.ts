@@ -6,12 +6,12 @@ export const MODES = ["iptables", "nftables"] as const;
 export class ClusterLab {
   readonly lab: LabHandle;
 
-  constructor(proxy: (typeof MODES)[number] = "iptables", files: Record<string, string> = {}) {
+  constructor(proxy: (typeof MODES)[number] = "iptables", files: Record<string, string> = {}, settings = {}) {
     this.lab = createLab({
       files,
       topology: {
         segments: { lan: { subnet: "10.1.0.0/24" } },
-        kubernetes: { proxy },
+        kubernetes: { proxy, ...settings },
         images: { app: { http: 8080, "udp-echo": 5353 } },
         machines: {
           client: { lan: "10.1.0.1" },

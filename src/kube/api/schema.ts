@@ -260,6 +260,38 @@ function endpointKinds() {
   };
 }
 
+function ingress() {
+  const servicePort = fields({ name: text(), number: portOrZero().optional() }).refine(
+    ({ name, number }) => !name !== !number,
+    "expected either `name` or `number`",
+  );
+  const backend = fields(
+    { service: fields({ name: label(), port: servicePort }).optional() },
+    "resource",
+  ).refine((given) => Object.keys(given).length === 1, "expected either `service` or `resource`");
+  const path = fields({
+    path: text(),
+    pathType: z.enum(["Exact", "Prefix", "ImplementationSpecific"]),
+    backend,
+  }).refine(
+    (given) => (given.path ? given.path.startsWith("/") : given.pathType === "ImplementationSpecific"),
+    { path: ["path"], error: "expected a path that starts with /" },
+  );
+  const host = z
+    .string()
+    .refine(
+      (given) => given === "" || (DNS_NAME.test(given.replace(/^\*\./, "")) && parseIp4(given) === null),
+      "expected a DNS name in lower case, such as app.example.com or *.example.com",
+    );
+  const spec = fields({
+    ingressClassName: text(),
+    defaultBackend: backend.optional(),
+    tls: list(fields({ hosts: list(host), secretName: text() })),
+    rules: list(fields({ host: host.optional(), http: fields({ paths: z.array(path).min(1) }).optional() })),
+  });
+  return fields({ ...head(), spec: spec.default({}) }, "status");
+}
+
 function build() {
   const workload = fields({ ...head(), spec: workloadSpec() }, "status");
   const data = z.looseObject({ ...head(), data: labels(), stringData: labels() });
@@ -271,6 +303,7 @@ function build() {
     ReplicaSet: workload,
     Service: service(),
     ...endpointKinds(),
+    Ingress: ingress(),
     ConfigMap: data,
     Secret: data,
     Namespace: z.looseObject(head(label())),

@@ -7,6 +7,8 @@ export interface ClusterSettings {
   /** Each node gets a /24 of it. */
   readonly pods: Cidr;
   readonly services: Cidr;
+  /** The ingress controller that the cluster starts with. */
+  readonly ingress?: "traefik" | undefined;
 }
 
 export const DOMAIN = "cluster.local";

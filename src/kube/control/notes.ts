@@ -4,13 +4,14 @@ import type { Omission } from "../../engine/core/notes.ts";
 import { KINDS, kindOf, WORKLOAD_KINDS } from "../api/kinds.ts";
 import { containersOf, preStopOf } from "../api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "../api/schema.ts";
+import type { ClusterSettings } from "../api/settings.ts";
 
 /** What is not modelled, and what happens instead. */
 type Note = readonly [what: string, instead: string];
 
 const KIND_EFFECTS: Readonly<Record<string, string>> = {
   NetworkPolicy: "no traffic is filtered, as with flannel alone",
-  Ingress: "no controller routes its requests",
+  Ingress: "no controller is built in without `kubernetes: { ingress: traefik }`",
   Job: "its pods are not started",
   ReplicationController: "its pods are not started; use a Deployment",
   CronJob: "its pods are not started",
@@ -62,9 +63,27 @@ function* serviceNotes({ spec, metadata: { annotations = {} } }: Service): Gener
     yield ["the traffic distribution", "all endpoints are used"];
 }
 
-function* notes(object: KubeObject): Generator<Note> {
+/** Matches the annotations with which ingress controllers change, restrict or redirect requests. */
+const CONTROLLER_ANNOTATION =
+  /ingress[^/]*\/|\/ingress\.allow-http|nginx|traefik|haproxy|konghq|contour|frontendconfig/i;
+
+const controllerAnnotations = ({ metadata }: KubeObject): string[] =>
+  Object.keys(metadata.annotations ?? {}).filter((key) => CONTROLLER_ANNOTATION.test(key));
+
+function* ingressNotes({ spec, metadata: { annotations = {} } }: Objects["Ingress"]): Generator<Note> {
+  const name = spec.ingressClassName || annotations["kubernetes.io/ingress.class"] || "traefik";
+  if (name !== "traefik") yield [`the class ${name}`, "Traefik serves it"];
+  if (Object.keys(annotations).some((key) => /cert-manager|tls-acme/.test(key)))
+    yield ["the certificate issuer", "without the Secret, Traefik sends its default certificate"];
+}
+
+function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> {
   const { kind } = object;
+  if (settings.ingress !== undefined && (kind === "Ingress" || kind === "Service"))
+    for (const key of controllerAnnotations(object)) yield [`the annotation ${key}`, "it is ignored"];
   if (!KINDS.includes(kindOf(object))) yield ["the controller", "the object is only stored"];
+  else if (kind === "Ingress" && settings.ingress !== undefined)
+    yield* ingressNotes(object as Objects["Ingress"]);
   else if (kind in KIND_EFFECTS) yield ["", KIND_EFFECTS[kind]];
   else if (kind === "Service") yield* serviceNotes(object as Service);
   else if (kind === "Pod") yield* podNotes(object as Objects["Pod"]);
@@ -74,8 +93,8 @@ function* notes(object: KubeObject): Generator<Note> {
     yield ["the taints", "every node accepts pods"];
 }
 
-export const notesOf = (object: KubeObject): string[] =>
-  [...notes(object)].map(
+export const notesOf = (object: KubeObject, settings: ClusterSettings): string[] =>
+  [...notes(object, settings)].map(
     ([what, instead]) =>
       `not modelled: ${what === "" ? "" : `${what} of `}the ${object.kind} ${object.metadata.name}; ${instead}`,
   );

@@ -11,7 +11,7 @@ import {
 import type { Machine } from "../../host/machine.ts";
 import { fromBase64 } from "../../util/base64.ts";
 import type { Pod } from "../api/pod.ts";
-import type { ContainerSpec } from "../api/schema.ts";
+import type { ContainerSpec, Objects } from "../api/schema.ts";
 import { DOMAIN } from "../api/settings.ts";
 import type { Store } from "../api/store.ts";
 
@@ -25,8 +25,12 @@ export interface Placement {
 
 /** Returns the entries of a ConfigMap or a Secret. One that is missing counts as empty. */
 function dataOf({ store, pod }: Placement, kind: "ConfigMap" | "Secret", name = ""): Record<string, string> {
-  const { data = {}, stringData = {} } = store.get(kind, pod.namespace, name) ?? {};
-  if (kind === "ConfigMap") return data;
+  const object = store.get(kind, pod.namespace, name);
+  return object === undefined || kind === "ConfigMap" ? (object?.data ?? {}) : secretData(object);
+}
+
+/** Returns the decoded entries of a Secret. */
+export function secretData({ data = {}, stringData = {} }: Objects["Secret"]): Record<string, string> {
   const decoded = Object.entries(data).map(([key, text]) => [
     key,
     asciiText(fromBase64(text) ?? new Uint8Array()),

@@ -20,6 +20,7 @@ import { PodContainer, type PodShell } from "./container.ts";
 import { clusterDns } from "./dns.ts";
 import { addPeer, type Lease, startFlannel } from "./flannel.ts";
 import { imageOf } from "./image.ts";
+import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
 import type { ProbePorts } from "./prober.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
 
@@ -135,6 +136,7 @@ export class KubeNode {
 
   syncNetwork(leases: readonly Lease[]): void {
     const { machine, peers } = this;
+    if (this.context.settings.ingress !== undefined) syncServiceLb(this.sandboxes.keys(), this.context.store);
     if (machine.activeUnits.get("flanneld") !== false)
       for (const lease of leases) {
         if (lease === this.lease || peers.get(lease.subnet) === lease) continue;
@@ -177,16 +179,17 @@ export class KubeNode {
   }
 
   /**
-   * Like the plugin host-local, continues after the last address. The name server takes the highest one, so that the
+   * Like the plugin host-local, continues after the last address. The built-in pods take the highest ones, so that the
    * addresses of the user's pods start at .2.
    */
   private allocate(pod: Pod): number | null {
     const used = new Set([...this.sandboxes.keys()].map(({ address }) => address));
+    const isBuiltIn = isDnsPod(pod) || (this.context.settings.ingress !== undefined && isIngressPod(pod));
     const count = LAST_POD - FIRST_POD + 1;
     for (let i = 0; i < count; i++) {
-      const last = isDnsPod(pod) ? LAST_POD - i : FIRST_POD + ((this.lastPod + 1 - FIRST_POD + i) % count);
+      const last = isBuiltIn ? LAST_POD - i : FIRST_POD + ((this.lastPod + 1 - FIRST_POD + i) % count);
       if (used.has(this.lease.subnet + last)) continue;
-      if (!isDnsPod(pod)) this.lastPod = last;
+      if (!isBuiltIn) this.lastPod = last;
       return this.lease.subnet + last;
     }
     return null;

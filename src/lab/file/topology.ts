@@ -80,6 +80,8 @@ export interface Topology {
     readonly proxy?: "iptables" | "nftables";
     readonly pods?: string;
     readonly services?: string;
+    /** Serves Ingress objects on ports 80 and 443 of every node. */
+    readonly ingress?: "traefik";
   };
   readonly seed?: number;
   /** The Docker release, such as `docker-29`. */

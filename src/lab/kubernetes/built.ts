@@ -183,6 +183,7 @@ export function buildCluster(
           supervise(containerCommand(process, podUserland(container), argv, container.log)),
         hasProgram: (container, word) => hasProgram(container.host.machine, podUserland(container), word),
       };
+      cluster.startIngress();
     },
     nodes: () => cluster.nodes.filter(({ machine }) => machine.isOn).map(nodeOf),
     services() {

@@ -18,6 +18,7 @@ const schema = z.strictObject({
   proxy: z.enum(["iptables", "nftables"]).optional(),
   pods: z.string().optional(),
   services: z.string().optional(),
+  ingress: z.enum(["traefik"]).optional(),
 });
 
 /** The default of each range, and the longest prefix that it can have. */
@@ -96,7 +97,7 @@ export function readCluster(
     ownSysctls: sysctl.map(([key]) => key),
   });
   return {
-    settings: { proxy: given.proxy ?? "iptables", pods, services },
+    settings: { proxy: given.proxy ?? "iptables", pods, services, ingress: given.ingress },
     nodes: new Map(nodes.map((node) => [node.name, optionsOf(node)])),
   };
 }

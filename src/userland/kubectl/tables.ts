@@ -62,6 +62,18 @@ function sliceRow({ addressType, ports = [], endpoints = [] }: Objects["Endpoint
   };
 }
 
+function ingressRow({ store }: Cluster, { spec }: Objects["Ingress"]): Row {
+  const addresses = store.get("Service", "kube-system", "traefik")?.status?.loadBalancer?.ingress ?? [];
+  return {
+    cells: {
+      CLASS: spec.ingressClassName ?? NONE,
+      HOSTS: spec.rules?.flatMap(({ host }) => host || []).join() || "*",
+      ADDRESS: addresses.map(({ ip }) => ip).join(),
+      PORTS: spec.tls?.length ? "80, 443" : "80",
+    },
+  };
+}
+
 function rowOf(cluster: Cluster, object: KubeObject): Row {
   if (isWorkload(object)) {
     const { readyReplicas, replicas } = replicaCounts(cluster, object);
@@ -72,6 +84,7 @@ function rowOf(cluster: Cluster, object: KubeObject): Row {
   if (type === "service") return serviceRow(object as Service);
   if (type === "endpoints") return endpointsRow(object);
   if (type === "endpointslice.discovery.k8s.io") return sliceRow(object as Objects["EndpointSlice"]);
+  if (type === "ingress.networking.k8s.io") return ingressRow(cluster, object as Objects["Ingress"]);
   if (type !== "node") return { cells: {} };
   const { isReady, address } = cluster.nodeOf(object.metadata.name)!;
   return { cells: { STATUS: isReady ? "Ready" : "NotReady" }, wide: { "INTERNAL-IP": formatIp4(address) } };

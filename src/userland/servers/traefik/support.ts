@@ -10,7 +10,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     http.redirections.entrypoint.*, proxyprotocol, proxyprotocol.insecure, proxyprotocol.trustedips,
     redirect.entrypoint, transport.respondingtimeouts.idletimeout, transport.respondingtimeouts.readtimeout`),
   modelled("serverstransport.forwardingtimeouts.: dialtimeout, responseheadertimeout"),
-  modelled(`providers.: docker, file, swarm, file.directory, file.filename, *.constraints, *.defaultrule,
+  modelled(`providers.: docker, file, kubernetesingress, swarm, file.directory, file.filename, *.constraints, *.defaultrule,
     *.exposedbydefault, *.network, *.refreshseconds, *.swarmmode, *.swarmmoderefreshseconds`),
   modelled(
     `docker, docker.constraints, docker.domain, docker.exposedbydefault, docker.swarmmode, file, file.directory,

@@ -1,15 +1,17 @@
-/** Traefik: routes requests to services according to their Docker labels and to configuration files. */
+/** Traefik: routes requests to services according to Docker labels, Ingress objects and configuration files. */
 
 import { formatRfc3339, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { ResolveError, resolveHost } from "../../../host/dns/resolver.ts";
 import { Workers } from "../../../host/http/workers.ts";
-import { type Coroutine, type Process, sleep } from "../../../host/process.ts";
+import { type Coroutine, type Process, sleep, waitFor } from "../../../host/process.ts";
 import { GO_BACKLOG, listenTcp } from "../../../host/socket.ts";
+import { type Cluster, clusterOf } from "../../../kube/cluster.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
 import { addDocker, type DockerOptions, dockerOptions } from "./docker-provider.ts";
 import { addTree, type Dynamic, emptyConfig } from "./dynamic.ts";
 import { type EntryPoint, Routing } from "./entry-point.ts";
+import { addIngresses } from "./ingress-provider.ts";
 import type { PlainAnswer } from "./middlewares.ts";
 import { readTree, staticOptions } from "./options.ts";
 import { clientText, ruleOf } from "./rule.ts";
@@ -87,14 +89,14 @@ function dockerProvider(
 
 /** Providers that are not modelled. */
 const UNSUPPORTED_PROVIDERS =
-  "consulcatalog consul etcd zookeeper redis http kubernetescrd kubernetesingress nomad ecs rancher marathon".split(
-    " ",
-  );
+  "consulcatalog consul etcd zookeeper redis http kubernetescrd nomad ecs rancher marathon".split(" ");
 
 class Traefik {
   private readonly options: Tree;
   private readonly context: ToolContext;
   private readonly docker: DockerOptions | null;
+  /** The cluster whose Ingress objects it serves. */
+  private readonly cluster: Cluster | null;
   /** Errors that have been logged. Each is logged only once. */
   private readonly logged = new Set<string>();
   private readonly workers = new Workers();
@@ -109,6 +111,13 @@ class Traefik {
       audit: (tree) => noteUnsupported(tree, context.machine.kernel),
       random: (below) => prng.below(Math.max(below, 1)),
     });
+    const servesIngress = (at(options, "providers", "kubernetesingress") ?? "false") !== "false";
+    this.cluster = servesIngress ? clusterOf(context.machine) : null;
+    if (servesIngress && this.cluster === null)
+      context.machine.kernel.noteNotModelled(
+        "the provider kubernetesingress outside a cluster",
+        "it finds no Ingress",
+      );
     const hostname = hostnameIn(context);
     const logs = at(options, "accesslog") !== undefined;
     this.routing = new Routing(
@@ -180,6 +189,8 @@ class Traefik {
     const dynamic = emptyConfig();
     const log = (text: string): void => this.logError(text);
     if (this.docker !== null) yield* addDocker(dynamic, this.docker, this.context);
+    if (this.cluster !== null)
+      addIngresses(dynamic, this.cluster, (text) => this.context.machine.kernel.notes.add(text));
     const file = at(this.options, "providers", "file") ?? at(this.options, "file");
     const { files } = this.context;
     const dir = textAt(file, "directory").replace(/\/$/, "");
@@ -223,7 +234,8 @@ class Traefik {
       }
       for (;;) {
         this.routing.dynamic = yield* this.collect();
-        yield* sleep(this.docker?.isSwarm === true ? this.docker.refreshNs : EVENTS_NS);
+        if (this.cluster !== null) yield* waitFor(this.cluster.synced, EVENTS_NS);
+        else yield* sleep(this.docker?.isSwarm === true ? this.docker.refreshNs : EVENTS_NS);
       }
     } finally {
       workers.killAll();
