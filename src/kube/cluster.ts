@@ -19,6 +19,7 @@ import { matches } from "./api/selector.ts";
 import { type ClusterSettings, GRACE_SEC } from "./api/settings.ts";
 import { Store } from "./api/store.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
+import { isSelectable, resolvePolicies } from "./control/network-policy.ts";
 import { notesOf } from "./control/notes.ts";
 import { type PodControl, Rollout } from "./control/rollout.ts";
 import { completeService } from "./control/services.ts";
@@ -328,8 +329,14 @@ export class Cluster implements NodeContext {
     // A controller may be waiting for a pod that is ready at once.
     if (this.hasRolledOut && starting.some(({ ns }) => ns !== null)) this.changed();
     this.syncServices();
+    const policies = this.settings.networkPolicy
+      ? resolvePolicies(this.store, this.pods.filter(isSelectable))
+      : [];
     const leases = this.nodes.map(({ lease }) => lease);
-    for (const node of running) node.syncNetwork(leases);
+    for (const node of running) {
+      node.syncNetwork(leases);
+      node.firewall?.sync([...node.sandboxes.keys()], policies);
+    }
     for (const { machine } of this.nodes) if (machine.isFrozen) this.syncAfterPause(machine);
     this.synced.wake();
   }

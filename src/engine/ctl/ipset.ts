@@ -6,6 +6,23 @@ import { ipSetsOf, ListSet, type SetName } from "../netfilter/ipset/ip-sets.ts";
 import { IpsetError, type SetOptions, type SetType } from "../netfilter/ipset/set-type.ts";
 import { xtOf } from "../netfilter/x-tables.ts";
 
+export const DEFAULT_SET_OPTIONS: SetOptions = {
+  family: "inet",
+  timeout: null,
+  counters: false,
+  comment: false,
+  skbinfo: false,
+  forceadd: false,
+  hashSize: 1024,
+  maxElements: 65536,
+  netmask: 32,
+  markMask: -1,
+  range: [0, 0],
+  size: 8,
+  bucketSize: 12,
+  initval: 0,
+};
+
 /** Returns the number of rules and list sets that refer to a set. */
 export function ipsetReferences(ns: NetNs, name: SetName): number {
   let count = ipSetsOf(ns).listsWith(name);

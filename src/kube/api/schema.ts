@@ -4,8 +4,9 @@
  */
 
 import * as z from "zod";
-import { parseCidr, parseIp4 } from "../../engine/wire/address.ts";
+import { type Cidr, parseCidr, parseIp4 } from "../../engine/wire/address.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import { cidrHas } from "./settings.ts";
 
 /** Returns the schema of a mapping with the fields of `shape`, and any value for the names in `others`. */
 function fields<Shape extends z.ZodRawShape>(shape: Shape, others = ""): z.ZodObject<Shape, z.core.$strict> {
@@ -39,6 +40,7 @@ const count = () => z.int32().min(0).optional();
 const labels = () => z.record(z.string(), z.string()).optional();
 const list = <T extends z.ZodType>(item: T) => z.array(item).optional();
 const port = () => z.int().min(1).max(65535);
+const portName = () => z.string().regex(/[a-z]/, "a port number must not be quoted");
 const portOrZero = () => z.int().min(0).max(65535);
 const protocol = () => choice("TCP", "UDP", "SCTP");
 const address = () => z.string().refine((given) => parseIp4(given) !== null, "expected an IPv4 address");
@@ -172,13 +174,20 @@ function strategy(other: "Recreate" | "OnDelete") {
   return fields({ type: orBlank(z.enum(["RollingUpdate", other])), rollingUpdate }).optional();
 }
 
-function workloadSpec() {
+function selector() {
   const operator = z.enum(["In", "NotIn", "Exists", "DoesNotExist"]);
-  const requirement = fields({ key: z.string(), operator, values: list(z.string()) });
+  const requirement = fields({ key: z.string(), operator, values: list(z.string()) }).refine(
+    (given) => given.operator.endsWith("In") === (given.values ?? []).length > 0,
+    "In and NotIn need `values`, and the other operators accept none",
+  );
+  return fields({ matchLabels: labels(), matchExpressions: list(requirement) });
+}
+
+function workloadSpec() {
   return fields(
     {
       replicas: z.int().min(0).optional(),
-      selector: fields({ matchLabels: labels(), matchExpressions: list(requirement) }),
+      selector: selector(),
       serviceName: text(),
       strategy: strategy("Recreate"),
       updateStrategy: strategy("OnDelete"),
@@ -202,8 +211,7 @@ function service() {
       (given) => given.includes("/") && parseCidr(given.trim()) !== null,
       "expected an IPv4 prefix such as 192.0.2.0/24",
     );
-  const portName = z.string().regex(/[a-z]/, "a port number must not be quoted");
-  const targetPort = z.union([portOrZero(), portName], "expected a port from 1 to 65535, or a port's name");
+  const targetPort = z.union([portOrZero(), portName()], "expected a port from 1 to 65535, or a port's name");
   const spec = fields(
     {
       type: choice("ClusterIP", "NodePort", "LoadBalancer", "ExternalName"),
@@ -292,6 +300,42 @@ function ingress() {
   return fields({ ...head(), spec: spec.default({}) }, "status");
 }
 
+function ipBlock() {
+  const prefix = z.union([z.cidrv4(), z.cidrv6()], "expected a prefix such as 192.0.2.0/24");
+  const isInside = (outer: Cidr | null, inner: Cidr | null): boolean =>
+    outer && inner ? inner.prefixLen > outer.prefixLen && cidrHas(outer, inner.addr) : outer === inner;
+  return fields({ cidr: prefix, except: list(prefix) }).refine(
+    ({ cidr, except = [] }) => except.every((one) => isInside(parseCidr(cidr), parseCidr(one))),
+    { path: ["except"], error: "expected longer prefixes inside `cidr`" },
+  );
+}
+
+function networkPolicy() {
+  /** The API server reads an item without a value as an empty mapping. */
+  const items = <T extends z.ZodType>(item: T) => list(z.preprocess((given) => given ?? {}, item));
+  const podSelector = selector().optional();
+  const peers = items(
+    fields({ podSelector, namespaceSelector: podSelector, ipBlock: ipBlock().optional() }).refine(
+      (peer) => !peer.ipBlock !== !(peer.podSelector ?? peer.namespaceSelector),
+      "expected either `ipBlock` or selectors; `podSelector: {}` selects all pods",
+    ),
+  );
+  const target = z.union([port(), portName()], "expected a port from 1 to 65535, or a port's name");
+  const ports = items(
+    fields({ protocol: protocol(), port: target.optional(), endPort: port().optional() }).refine(
+      ({ port: first, endPort }) => endPort === undefined || (typeof first === "number" && first <= endPort),
+      { path: ["endPort"], error: "needs a numeric `port` that is not greater" },
+    ),
+  );
+  const spec = fields({
+    podSelector,
+    policyTypes: list(z.enum(["Ingress", "Egress"])),
+    ingress: items(fields({ from: peers, ports })),
+    egress: items(fields({ to: peers, ports })),
+  });
+  return fields({ ...head(), spec: spec.default({}) }, "status");
+}
+
 function build() {
   const workload = fields({ ...head(), spec: workloadSpec() }, "status");
   const data = z.looseObject({ ...head(), data: labels(), stringData: labels() });
@@ -304,6 +348,7 @@ function build() {
     Service: service(),
     ...endpointKinds(),
     Ingress: ingress(),
+    NetworkPolicy: networkPolicy(),
     ConfigMap: data,
     Secret: data,
     Namespace: z.looseObject(head(label())),

@@ -9,6 +9,8 @@ export interface ClusterSettings {
   readonly services: Cidr;
   /** The ingress controller that the cluster starts with. */
   readonly ingress?: "traefik" | undefined;
+  /** True if the nodes enforce NetworkPolicy objects. */
+  readonly networkPolicy?: boolean | undefined;
 }
 
 export const DOMAIN = "cluster.local";

@@ -10,7 +10,8 @@ import type { ClusterSettings } from "../api/settings.ts";
 type Note = readonly [what: string, instead: string];
 
 const KIND_EFFECTS: Readonly<Record<string, string>> = {
-  NetworkPolicy: "no traffic is filtered, as with flannel alone",
+  NetworkPolicy:
+    "no traffic is filtered, as with flannel alone, without `kubernetes: { network-policy: true }`",
   Ingress: "no controller is built in without `kubernetes: { ingress: traefik }`",
   Job: "its pods are not started",
   ReplicationController: "its pods are not started; use a Deployment",
@@ -77,8 +78,12 @@ function* ingressNotes({ spec, metadata: { annotations = {} } }: Objects["Ingres
     yield ["the certificate issuer", "without the Secret, Traefik sends its default certificate"];
 }
 
+const isEnforced = ({ kind, apiVersion }: KubeObject, { networkPolicy }: ClusterSettings): boolean =>
+  networkPolicy === true && kind === "NetworkPolicy" && apiVersion === "networking.k8s.io/v1";
+
 function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> {
   const { kind } = object;
+  if (isEnforced(object, settings)) return;
   if (settings.ingress !== undefined && (kind === "Ingress" || kind === "Service"))
     for (const key of controllerAnnotations(object)) yield [`the annotation ${key}`, "it is ignored"];
   if (!KINDS.includes(kindOf(object))) yield ["the controller", "the object is only stored"];
@@ -100,7 +105,8 @@ export const notesOf = (object: KubeObject, settings: ClusterSettings): string[]
   );
 
 /** Returns the part of an object that is not modelled and could change which connections succeed, or null. */
-export function omissionOf(object: KubeObject): Omission | null {
+export function omissionOf(object: KubeObject, settings: ClusterSettings): Omission | null {
+  if (isEnforced(object, settings)) return null;
   const what = `the ${object.kind} ${object.metadata.name}`;
   const json = JSON.stringify(object);
   if (object.kind.endsWith("NetworkPolicy"))

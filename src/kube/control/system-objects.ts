@@ -7,8 +7,19 @@ import { type ClusterSettings, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts"
 export const SYSTEM_NAMESPACES = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
 /** The Service `kubernetes` leads to `apiAddress`, an int32, although nothing listens there. */
-export function systemObjects({ services }: ClusterSettings, apiAddress: number): KubeObject[] {
+export function systemObjects(
+  { services, networkPolicy }: ClusterSettings,
+  apiAddress: number,
+): KubeObject[] {
   const labels = { "k8s-app": "kube-dns" };
+  const ports = [
+    { name: "dns", port: 53, protocol: "UDP" },
+    { name: "dns-tcp", port: 53 },
+  ];
+  // Only policies use the pod's port names. They change its template's hash, and so its name in other labs.
+  const named = networkPolicy
+    ? { ports: ports.map(({ port, ...rest }) => ({ ...rest, containerPort: port })) }
+    : {};
   const objects = [
     ...SYSTEM_NAMESPACES.map((name) => ({ kind: "Namespace", metadata: { name } })),
     {
@@ -30,10 +41,7 @@ export function systemObjects({ services }: ClusterSettings, apiAddress: number)
       spec: {
         clusterIP: formatIp4(services.addr + DNS_OFFSET),
         selector: labels,
-        ports: [
-          { name: "dns", port: 53, protocol: "UDP" },
-          { name: "dns-tcp", port: 53 },
-        ],
+        ports,
       },
     },
     {
@@ -44,7 +52,7 @@ export function systemObjects({ services }: ClusterSettings, apiAddress: number)
         selector: { matchLabels: labels },
         template: {
           metadata: { labels },
-          spec: { dnsPolicy: "Default", containers: [{ name: "coredns", image: DNS_IMAGE }] },
+          spec: { dnsPolicy: "Default", containers: [{ name: "coredns", image: DNS_IMAGE, ...named }] },
         },
       },
     },

@@ -21,6 +21,7 @@ import { clusterDns } from "./dns.ts";
 import { addPeer, type Lease, startFlannel } from "./flannel.ts";
 import { imageOf } from "./image.ts";
 import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
+import { PolicyFirewall } from "./policy-firewall.ts";
 import type { ProbePorts } from "./prober.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
 
@@ -75,6 +76,8 @@ export class KubeNode {
   /** False from a power failure until the node has been set up again. */
   isUp = false;
   proxy!: KubeProxy;
+  /** Null unless the cluster enforces network policies. */
+  firewall: PolicyFirewall | null = null;
   readonly sandboxes = new Map<Pod, readonly PodContainer[]>();
   private readonly context: NodeContext;
   private readonly options: NodeOptions;
@@ -105,6 +108,7 @@ export class KubeNode {
       if (!options.ownSysctls.includes(name)) machine.hostNs.sysctl.set(name, value);
     this.network = new PodNetwork(machine.hostNs, this.lease.subnet, settings.pods, this.prng);
     this.proxy = new KubeProxy(machine, this, settings, context.nftParser);
+    if (settings.networkPolicy) this.firewall = new PolicyFirewall(machine.hostNs);
     this.isReady = true;
     this.isUp = true;
     this.modeServer = null;

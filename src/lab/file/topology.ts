@@ -82,6 +82,8 @@ export interface Topology {
     readonly services?: string;
     /** Serves Ingress objects on ports 80 and 443 of every node. */
     readonly ingress?: "traefik";
+    /** Enforces NetworkPolicy objects. */
+    readonly "network-policy"?: boolean;
   };
   readonly seed?: number;
   /** The Docker release, such as `docker-29`. */

@@ -113,7 +113,7 @@ export function omissionsOf(lab: Lab): Omission[] {
   if (cluster === null) return [];
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
   return [
-    ...[...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object) ?? []),
+    ...[...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object, cluster.settings) ?? []),
     ...cluster.nodes.flatMap(doubtfulProbes),
   ];
 }

@@ -293,11 +293,17 @@ class ClusterCheck {
     // The API server is not modelled, so a lab need not provide a path to it.
     const isOutside = (): boolean =>
       (isAbsent() && fault.code !== "link-down") || check.service === "default/kubernetes";
+    const isPolicy = NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? "");
     if (endpoint !== check.address && isOutside())
       this.warnings.add(
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
       );
-    else if (NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? ""))
+    // The rules of a built node come from the user's manifests, so they are intended.
+    else if (isPolicy && cluster.node(fault.machine)?.dump === undefined)
+      this.warnings.add(
+        "network policies reject some probes; `meshwire reach` from a pod lists what they allow",
+      );
+    else if (isPolicy)
       this.skip(
         "network policies drop some probes, so the paths behind them were not checked",
         "test them with `meshwire reach` from a pod that is admitted",

@@ -8,6 +8,7 @@ import { bridgeFault } from "./causes/bridge.ts";
 import { ClusterState } from "./causes/cluster-state.ts";
 import { fitFlannel, flannelFault, forwardPolicyFault, masqueradeFault } from "./causes/flannel.ts";
 import { serviceNameFault } from "./causes/names.ts";
+import { networkPolicyFault } from "./causes/network-policy.ts";
 import { managedRuleFault, serviceFault, unroutedServiceFault } from "./causes/services.ts";
 import { MACHINE_KEY } from "./conventions.ts";
 
@@ -27,7 +28,14 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
     };
   return {
     detectors: {
-      cluster: [serviceFault, unroutedServiceFault, flannelFault, bridgeFault, masqueradeFault].map(detector),
+      cluster: [
+        serviceFault,
+        networkPolicyFault,
+        unroutedServiceFault,
+        flannelFault,
+        bridgeFault,
+        masqueradeFault,
+      ].map(detector),
       rules: [managedRuleFault, forwardPolicyFault].map(detector),
     },
     lookupFault: serviceNameFault,

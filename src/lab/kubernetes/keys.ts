@@ -19,6 +19,7 @@ const schema = z.strictObject({
   pods: z.string().optional(),
   services: z.string().optional(),
   ingress: z.enum(["traefik"]).optional(),
+  "network-policy": z.boolean().optional(),
 });
 
 /** The default of each range, and the longest prefix that it can have. */
@@ -97,7 +98,13 @@ export function readCluster(
     ownSysctls: sysctl.map(([key]) => key),
   });
   return {
-    settings: { proxy: given.proxy ?? "iptables", pods, services, ingress: given.ingress },
+    settings: {
+      proxy: given.proxy ?? "iptables",
+      pods,
+      services,
+      ingress: given.ingress,
+      networkPolicy: given["network-policy"],
+    },
     nodes: new Map(nodes.map((node) => [node.name, optionsOf(node)])),
   };
 }

@@ -22,12 +22,12 @@ export interface Emptiness {
   readonly isMistake?: boolean;
 }
 
-const labelText = (labels: Labels): string =>
+export const labelText = (labels: Labels): string =>
   Object.entries(labels)
     .map(([key, value]) => `${key}=${value}`)
     .join(",");
 
-const labelsOf = ({ object }: Pod): Labels =>
+export const labelsOf = ({ object }: Pod): Labels =>
   Object.fromEntries(
     Object.entries(object.metadata.labels ?? {}).filter(([key]) => !GENERATED_LABEL.test(key)),
   );

@@ -1,4 +1,5 @@
 /** Parses the type and options of `ipset create`, and formats a set's header. */
+import { DEFAULT_SET_OPTIONS } from "../../../engine/ctl/ipset.ts";
 import { IpSet } from "../../../engine/netfilter/ipset/ip-set.ts";
 import type { SetName } from "../../../engine/netfilter/ipset/ip-sets.ts";
 import { SET_TYPES, type SetOptions, type SetType } from "../../../engine/netfilter/ipset/set-type.ts";
@@ -33,23 +34,6 @@ export function setType(name: string): SetType {
   if (type === undefined) throw syntaxError(`typename '${name}' is unknown`);
   return type;
 }
-
-const DEFAULTS: SetOptions = {
-  family: "inet",
-  timeout: null,
-  counters: false,
-  comment: false,
-  skbinfo: false,
-  forceadd: false,
-  hashSize: 1024,
-  maxElements: 65536,
-  netmask: 32,
-  markMask: -1,
-  range: [0, 0],
-  size: 8,
-  bucketSize: 12,
-  initval: 0,
-};
 
 const FLAGS: ReadonlySet<string> = new Set(["counters", "comment", "skbinfo", "forceadd"]);
 /** Obsolete options, which are accepted and ignored. */
@@ -103,7 +87,11 @@ function acceptsOption(type: SetType, name: string): boolean {
 
 /** Parses the options that follow the type name. */
 export function createOptions(type: SetType, args: readonly string[], initval: number): SetOptions {
-  let options: SetOptions = { ...DEFAULTS, initval, family: type.kind === "hash" ? "inet" : "unspec" };
+  let options: SetOptions = {
+    ...DEFAULT_SET_OPTIONS,
+    initval,
+    family: type.kind === "hash" ? "inet" : "unspec",
+  };
   if (type.name === "bitmap:ip") options = { ...options, family: "inet" };
   const seen = new Set<string>();
   for (let i = 0; i < args.length; i++) {
