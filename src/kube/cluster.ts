@@ -349,7 +349,7 @@ export class Cluster implements NodeContext {
       const slices = slicesOf(service, this.store, candidatesOf(service));
       const version = JSON.stringify([service, slices]);
       const old = caches.get(labName(service));
-      return { service, slices, cache: old?.version === version ? old : new ProxyCache(version) };
+      return { service, slices, cache: old?.covers(version) ? old : new ProxyCache(version) };
     });
   }
 

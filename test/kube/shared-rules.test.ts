@@ -56,3 +56,12 @@ test("kube-proxy's update is validated once the user has a rule in its table", (
   expect(cluster.run("nft list ruleset")).not.toContain("default/web");
   expect(cluster.run("nft list ruleset", "n2")).toContain("default/web");
 });
+
+test("applying an unchanged Service rewrites no rule", () => {
+  const cluster = new ClusterLab("nftables");
+  const manifest = service("web", "type: NodePort");
+  cluster.apply(pod("web"), manifest);
+  const before = cluster.run("nft -a list ruleset");
+  expect(cluster.apply(manifest)).toBe("service/web unchanged");
+  expect(cluster.run("nft -a list ruleset")).toBe(before);
+});
