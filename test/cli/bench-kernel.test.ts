@@ -108,6 +108,19 @@ describe("untrusted text", () => {
   });
 });
 
+test("the copy replaces the routing rules only where they differ from the defaults", () => {
+  const rulesAfter = (command: string) =>
+    planLab(routed(command).live).namespaces.flatMap(({ ip }) =>
+      ip.filter((line) => line.startsWith("rule ")),
+    );
+  expect(rulesAfter("")).toEqual([]);
+  expect(
+    rulesAfter("r$ ip rule del priority 32767")
+      .map((line) => line.split(" ")[1])
+      .join(),
+  ).toBe("del,del,del,add,add");
+});
+
 test("other systems get one error", () => {
   expect(() => kernelLauncher("darwin")).toThrow("--kernel: needs Linux, and this system is darwin");
 });

@@ -72,6 +72,17 @@ function routeCommands(ask: Ask): string[] {
   return [
     ...entriesOf(ask("ip nexthop show")).map((hop) => `nexthop add ${hop.replace(/ scope \S+/, "")}`),
     ...routes.sort((a, b) => hasGateway(a) - hasGateway(b)).map((route) => `route append ${route}`),
+    ...ruleCommands(rules),
+  ];
+}
+
+const DEFAULT_RULES =
+  /^0\s+from all lookup (local|255) *,32766\s+from all lookup (main|254) *,32767\s+from all lookup (default|253) *$/;
+
+/** Leaves the default rules alone, because any change turns off Linux's fast route lookup (fib_has_custom_rules). */
+function ruleCommands(rules: readonly string[]): string[] {
+  if (DEFAULT_RULES.test(rules.join())) return [];
+  return [
     ...[0, 32_766, 32_767].map((priority) => `rule del priority ${priority}`),
     ...rules.map((rule) => `rule add priority ${rule}`),
   ];
