@@ -231,9 +231,11 @@ export class TcpWriteQueue {
     let size = Math.max(this.bytes.length, INITIAL_BYTES);
     while (size < needed) size *= 2;
     const bytes = (size === INITIAL_BYTES ? spareRings.pop() : undefined) ?? new Uint8Array(size);
-    for (let i = 0; i < used; i++) {
-      const position = una + i - this.origin;
-      bytes[position & (size - 1)] = this.bytes[position & (this.bytes.length - 1)];
+    if (used > 0) {
+      const start = (una - this.origin) & (size - 1);
+      const first = Math.min(used, size - start);
+      this.copy(una, first, bytes, start);
+      this.copy(una + first, used - first, bytes, 0);
     }
     this.bytes = bytes;
   }
