@@ -5,6 +5,7 @@
 
 import * as crypto from "node:crypto";
 import {
+  type CipherGCMTypes,
   createCipheriv,
   createDecipheriv,
   createECDH,
@@ -17,7 +18,8 @@ import {
   type KeyObject,
   verify,
 } from "node:crypto";
-import type { AeadFactory } from "../engine/xfrm/aead.ts";
+import { usePlatformChaCha } from "../engine/drivers/wireguard/cipher.ts";
+import type { AeadCipher } from "../engine/xfrm/aead.ts";
 import { usePlatformCiphers } from "../engine/xfrm/aes-gcm.ts";
 import { type Primitives, usePrimitives } from "../host/tls/primitives.ts";
 
@@ -132,8 +134,9 @@ function publicP256(key: Uint8Array): KeyObject {
 
 const NAMES = { 16: "aes-128-gcm", 24: "aes-192-gcm", 32: "aes-256-gcm" } as const;
 
-const aesGcm: AeadFactory = (bytes) => {
-  const name = NAMES[bytes.length as keyof typeof NAMES];
+function aead(algorithm: CipherGCMTypes | "chacha20-poly1305", bytes: Uint8Array): AeadCipher {
+  // Both kinds have the same methods, but Node.js declares no overload for their union.
+  const name = algorithm as CipherGCMTypes;
   const key = createSecretKey(bytes);
   return {
     seal: (nonce, aad, text, tag) => {
@@ -158,7 +161,7 @@ const aesGcm: AeadFactory = (bytes) => {
       return true;
     },
   };
-};
+}
 
 /** Reused for all keys, because creating it costs more than computing a public key. */
 let curve: ECDH | undefined;
@@ -185,5 +188,8 @@ const PRIMITIVES: Primitives = {
 
 export function useNativeCrypto(): void {
   usePrimitives(PRIMITIVES);
-  usePlatformCiphers(aesGcm);
+  usePlatformCiphers((key) => aead(NAMES[key.length as keyof typeof NAMES], key));
+  // Builds with BoringSSL or in FIPS mode lack this cipher.
+  if (crypto.getCipherInfo("chacha20-poly1305") !== undefined)
+    usePlatformChaCha((key) => aead("chacha20-poly1305", key));
 }

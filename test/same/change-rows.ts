@@ -14,6 +14,7 @@ import {
   encrypted,
   firewall,
   HTB,
+  hub,
   nft,
   overlay,
   queue,
@@ -23,6 +24,8 @@ import {
   SERVICE,
   sa,
   sets,
+  wgKey,
+  wgPeer,
 } from "./change-topologies.ts";
 
 const OTHER_MAC = "02:00:00:00:00:99";
@@ -69,7 +72,7 @@ export const OPERATIONS: Readonly<Record<string, Row>> = {
 
   ipsetCreate: sets("ipset create more hash:ip"),
   ipsetDestroy: sets("ipset destroy spare"),
-  ipsetFlush: sets("ipset flush peers"),
+  ipsetFlush: sets("ipset flush all"),
   ipsetRename: sets("ipset rename spare more"),
   ipsetSwap: sets("ipset swap peers spare"),
   ipsetAdd: sets("ipset add peers 10.0.5.5"),
@@ -192,7 +195,7 @@ export const OPERATIONS: Readonly<Record<string, Row>> = {
   ruleAdd: router(`ip rule add ${RULE}`),
   ruleDel: router("ip rule del pref 10", `ip route add ${VIA_C} table 5; ip rule add pref 10 table 5`),
 
-  wgSet: router("wg set wg0 listen-port 5009", "ip link add wg0 type wireguard; ip link set wg0 up"),
+  wgSet: hub(`${wgPeer(3)} allowed-ips 10.8.0.2/31,10.8.0.2/32`),
 
   xfrmInit: overlay("ip xfrm state"),
   xfrmStateAdd: encrypted(`ip xfrm state add ${sa(257)}`),
@@ -289,6 +292,13 @@ export const CALLERS: Readonly<Record<string, string | Readonly<Record<string, R
   },
   "engine/ipvs/ip-vs-ctl.ts": "destDel",
   "engine/ipvs/ip-vs-xmit.ts": "destEdit",
+  "engine/netfilter/ipset/ip-set.ts": {
+    "a set is flushed": sets("ipset flush peers"),
+    "a packet adds an element": sets(
+      "a$ ping -c 1 10.0.5.5",
+      "iptables -A FORWARD -p icmp -j SET --add-set peers src",
+    ),
+  },
   "engine/netfilter/nft/nft-table.ts": "nftAddRule",
   "engine/netfilter/x-tables.ts": "iptAppend",
   "engine/vxlan/vxlan-snoop.ts": {
@@ -308,8 +318,40 @@ export const CALLERS: Readonly<Record<string, string | Readonly<Record<string, R
   },
 };
 
+/** Returns a change that keeps the flows alive for a number of seconds. */
+const trickle =
+  (seconds: number): Row["change"] =>
+  (run) => {
+    for (let step = 0; step < 10; step++) {
+      run.net.wait(seconds * 100 * MS);
+      run.send(2);
+    }
+  };
+
+/** Further changes to tunnels, sets and limits. Most need no invalidation, because a replay checks for them. */
+const EVENTS: Readonly<Record<string, Row>> = {
+  "a WireGuard peer roams": hub("b$ wg set wg0 listen-port 4000; ping -c 1 10.8.0.1"),
+  "a WireGuard session is renewed": hub(trickle(200)),
+  "a WireGuard peer is removed": hub(`${wgPeer(2)} remove`),
+  "a WireGuard key changes": hub(wgKey(9)),
+  "a WireGuard mark changes": hub("wg set wg0 fwmark 7", "iptables -A OUTPUT -m mark --mark 7 -j DROP"),
+  "WireGuard messages are fragmented": hub("ip link set eth1 mtu 576"),
+  "WireGuard messages reach a program": hub(`${wgPeer(2)} endpoint 10.0.2.3:7`),
+  "WireGuard messages loop": hub("iptables -t nat -A OUTPUT -p udp --dport 51820 -j DNAT --to 10.8.0.2"),
+  "an element of a set expires": sets("", "ipset add peers 10.0.5.5 timeout 1"),
+  "the counter of an element passes a threshold": sets(
+    "",
+    "iptables -A FORWARD -m set --match-set peers src --packets-gt 26",
+  ),
+  "an empty limit gains tokens": firewall(trickle(3), "iptables -A user -m limit --limit 1/s"),
+  "a limit runs empty": firewall("", "iptables -A user -m limit --limit 1/s --limit-burst 25"),
+  "an empty nftables limit gains tokens": nft(trickle(3), "nft add rule t f limit rate 1/second counter"),
+  "an nftables byte limit runs empty": nft("", "nft add rule t f limit rate over 14 kbytes/second counter"),
+};
+
 /** All rows, by name. */
 export const ROWS: readonly (readonly [name: string, row: Row])[] = [
   ...Object.entries(OPERATIONS),
+  ...Object.entries(EVENTS),
   ...Object.values(CALLERS).flatMap((rows) => (typeof rows === "string" ? [] : Object.entries(rows))),
 ];

@@ -37,7 +37,7 @@ export const firewall = rowsOf({
 export const sets = rowsOf({
   ...ROUTER,
   setup: `${ROUTER.setup}
-    ipset create peers hash:ip; ipset create spare hash:ip; ipset create all list:set; ipset add all peers
+    ipset create peers hash:ip counters timeout 0; ipset create spare hash:ip; ipset create all list:set; ipset add all peers
     ipset add peers 10.0.1.2; ipset add spare 10.0.5.5; iptables -A FORWARD -m set --match-set all src`,
   status: "iptables-save -c; ipset save",
 });
@@ -116,4 +116,27 @@ export const encrypted = rowsOf({
     b$ ip xfrm state add ${sa(256)}; ip xfrm state add ${sa(257)}
     ip xfrm state add ${sa(256)}; ip xfrm policy add ${POLICY}`,
   status: `${COUNTERS}; ip -s xfrm state; ip -s xfrm policy; cat /proc/net/xfrm_stat`,
+});
+
+const privateKey = (id: number): string => Buffer.alloc(32, id).toString("base64");
+export const wgPeer = (id: number): string => `wg set wg0 peer $(echo ${privateKey(id)} | wg pubkey)`;
+export const wgKey = (id: number): string => `echo ${privateKey(id)} > key; wg set wg0 private-key key`;
+
+const wgDevice = (id: number): string =>
+  `ip link add wg0 type wireguard; ${wgKey(id)} listen-port 51820; ip addr add 10.8.0.${id}/24 dev wg0; ip link set wg0 up`;
+const spoke = (id: number): string =>
+  `${wgDevice(id)}; ${wgPeer(1)} endpoint 10.0.2.1:51820 allowed-ips 0.0.0.0/0; ip route add 10.0.1.0/24 dev wg0`;
+
+/** A WireGuard hub (peer 1) with the spokes `b` (2) and `c` (3). */
+export const hub = rowsOf({
+  setup: `${wgDevice(1)}; ${wgPeer(2)} allowed-ips 10.8.0.2/32; ${wgPeer(3)} allowed-ips 10.8.0.3/32
+    b$ ${spoke(2)}; ping -c 1 10.8.0.1
+    c$ ${spoke(3)}; ping -c 1 10.8.0.2`,
+  flows: [
+    ["a", "10.8.0.2"],
+    ["r", "10.8.0.2"],
+    ["c", "10.8.0.2"],
+  ],
+  servers: ["b", "c"],
+  status: `${COUNTERS}; wg show all dump; iptables-save -c`,
 });

@@ -22,6 +22,10 @@ export interface Site {
     readonly port: number;
   }[];
   readonly places: Readonly<Record<Role, readonly Place[]>>;
+  /** Replaces {@link CHANGES}. */
+  readonly changes?: readonly Change[];
+  /** A further command that prints counters. */
+  readonly status?: string;
 }
 
 export type Change = readonly [where: Role, command: string];

@@ -25,6 +25,7 @@ import { FrameLog } from "./frame-log.ts";
 import { rekey } from "./rekey.ts";
 import { CONNECTION_CHANGES, ShortConnections, watchLinks } from "./short-connections.ts";
 import { CHANGES, type Change, importedSite, OFFLOAD_CHANGES, type Site, swarmSite } from "./sites.ts";
+import { tunnelSite } from "./tunnel-site.ts";
 
 const STATUS_COMMANDS = [
   "iptables-save -c",
@@ -49,6 +50,9 @@ interface Conversation {
 /** Reports whether a seed adds short connections to the traffic. */
 export const hasShortConnections = (seed: number): boolean => seed % 10 === 4;
 
+/** Reports whether a seed has WireGuard sites instead of a swarm. */
+export const hasTunnels = (seed: number): boolean => seed % 10 === 3;
+
 export class SwarmWorld {
   readonly log: string[] = [];
   private readonly site: Site;
@@ -67,13 +71,14 @@ export class SwarmWorld {
     this.rounds = rounds;
     this.prng = new Prng(seed, "same swarm");
     const { prng } = this;
-    this.site = seed % 10 === 0 || seed % 20 === 14 ? importedSite() : swarmSite(seed, prng);
+    if (hasTunnels(seed)) this.site = tunnelSite(seed, prng);
+    else this.site = seed % 10 === 0 || seed % 20 === 14 ? importedSite() : swarmSite(seed, prng);
     const { page, files } = this.site;
     const loaded = loadLabFile("same.md", page, seed, (name) => files[name] ?? null);
     this.run = new LabFileRun(loaded, { traces: false, recordRun: false, flowCache });
     const { lab } = this.run.live;
     for (const { kernel } of lab.machines.values()) kernel.flowCache.warmupPackets = 0;
-    this.hasOffloads = seed % 20 === 15 || seed % 40 === 20 || seed % 30 === 24;
+    this.hasOffloads = seed % 20 === 15 || seed % 40 === 20 || seed % 30 === 24 || seed % 30 === 13;
     if (this.hasOffloads)
       for (const { kernel } of lab.machines.values()) if (prng.below(5) > 0) enableOffloads(kernel);
     this.run.run();
@@ -82,6 +87,7 @@ export class SwarmWorld {
     this.frames =
       captureMode < 2 ? null : new FrameLog(new NetworkCapture(lab, "w", options).recorder, this.log);
     this.openSockets();
+    if (seed % 40 === 23) watchLinks(lab, prng.stream("links"), this.log);
     if (!hasShortConnections(seed)) return;
     this.short = new ShortConnections(prng, this.log, this.listeners);
     watchLinks(lab, prng.stream("links"), this.log);
@@ -185,7 +191,11 @@ export class SwarmWorld {
       this.log.push(`${from.name} -> ${to.name}: ${what}`);
       return;
     }
-    this.apply(this.prng.pick(this.hasOffloads && this.prng.below(2) === 0 ? OFFLOAD_CHANGES : CHANGES));
+    this.apply(
+      this.prng.pick(
+        this.hasOffloads && this.prng.below(2) === 0 ? OFFLOAD_CHANGES : (this.site.changes ?? CHANGES),
+      ),
+    );
   }
 
   private apply([role, command]: Change): void {
@@ -197,6 +207,8 @@ export class SwarmWorld {
     for (const [name, { kernel }] of lab.machines)
       for (const ns of kernel.namespaces)
         if (ns.name !== "") for (const command of STATUS_COMMANDS) this.shell(name, ns.name, command);
+    const { status, places } = this.site;
+    if (status !== undefined) for (const place of places.host) this.shell(...place, status);
     this.log.push(`drops ${lab.pool.drops.join(" ")}`);
   }
 

@@ -34,7 +34,12 @@ const TRANSPARENT_KINDS: ReadonlySet<string> = new Set(["nic", "veth", "bridge",
 
 /** Reports whether a driver handles offloaded packets. The others encrypt or encapsulate single frames. */
 export function passesOffloads({ ops }: NetDevice): boolean {
-  return TRANSPARENT_KINDS.has(ops.kind) || ops.kind === "vxlan" || ops.kind === "loopback";
+  return (
+    TRANSPARENT_KINDS.has(ops.kind) ||
+    ops.kind === "vxlan" ||
+    ops.kind === "loopback" ||
+    ops.kind === "wireguard"
+  );
 }
 
 /** Returns the features that Linux gives a device by default. */

@@ -157,6 +157,7 @@ export class SkbPool {
     skb.next = null;
     skb.lazyEncap = null;
     skb.lazyCipher = null;
+    skb.innerFlow = FLOW_NONE;
     skb.scrubObjects();
     (skb.bytes.length === SMALL_BYTES ? this.small : this.large).push(skb);
   }

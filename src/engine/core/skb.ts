@@ -157,6 +157,9 @@ export class Skb {
   /** The cipher that has yet to encrypt the packet, or null, and the offset of the header that it starts at. */
   lazyCipher: LazyCipher | null = null;
   lazyCipherOff = 0;
+  /** The {@link flow} and {@link csumLevel} of the packet inside the WireGuard message at {@link lazyCipherOff}. */
+  innerFlow = FLOW_NONE;
+  innerCsumLevel = 0;
   /** 1 while the buffer is in use. Guards against double frees. */
   live = 0;
   readonly pool: SkbPool;

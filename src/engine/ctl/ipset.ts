@@ -76,6 +76,7 @@ export function ipsetFlush(ns: NetNs, name: string | null): void {
     if (set instanceof IpSet) set.flush();
     else set.members.length = 0;
   }
+  ns.kernel.invalidateFlows();
 }
 
 export function ipsetRename(ns: NetNs, from: string, to: string): void {
@@ -95,6 +96,7 @@ export function ipsetSwap(ns: NetNs, from: string, to: string): void {
   const { set } = first;
   first.set = second.set;
   second.set = set;
+  ns.kernel.invalidateFlows();
 }
 
 export function ipsetAdd(
@@ -152,6 +154,7 @@ export function ipsetAddMember(
     at = place.how === "before" ? reference : reference + 1;
   }
   list.members.splice(at, 0, set);
+  ns.kernel.invalidateFlows();
 }
 
 export function ipsetDelMember(ns: NetNs, name: string, member: string): void {
@@ -159,6 +162,7 @@ export function ipsetDelMember(ns: NetNs, name: string, member: string): void {
   const at = list.members.indexOf(set);
   if (at < 0) throw new IpsetError("missing");
   list.members.splice(at, 1);
+  ns.kernel.invalidateFlows();
 }
 
 export function ipsetHasMember(ns: NetNs, name: string, member: string): boolean {

@@ -46,6 +46,7 @@ export const wgAllowedIps = (peer: WgPeer): readonly AllowedIp<WgPeer>[] => peer
 export function wgSet(dev: NetDevice, change: WgChange): void {
   const wg = wgGet(dev);
   const { kernel } = dev.ns;
+  kernel.invalidateFlows();
   kernel.enter();
   try {
     if (change.fwmark !== undefined) {

@@ -85,13 +85,13 @@ export function ipFinishHeader(skb: Skb): void {
 /**
  * Sends a locally generated packet whose `dst` and `nextHop` are set (ip_local_out). `data` is at a header
  * made by {@link ipBuildHeader} or {@link ipFinishHeader}. Consumes the packet. Returns false if a netfilter
- * rule dropped it (EPERM).
+ * rule dropped it (EPERM). An encrypted tunnel passes a non-zero `routeHash` for `FlowCache.sendTunnel`.
  */
-export function ipLocalOut(ns: NetNs, skb: Skb): boolean {
+export function ipLocalOut(ns: NetNs, skb: Skb, routeHash = 0): boolean {
   const { kernel } = ns;
   const { flowCache } = kernel;
   kernel.enter();
-  const flow = flowCache.send(ns, skb);
+  const flow = routeHash === 0 ? flowCache.send(ns, skb) : flowCache.sendTunnel(ns, skb, routeHash);
   let passed = true;
   if (flow !== FLOW_REPLAYED) {
     const verdict = nfHook(ns, NF_INET_LOCAL_OUT, skb, null, skb.dst!.dev);

@@ -2,6 +2,7 @@
 
 import { DROP } from "../core/drop-reason.ts";
 import { RTN_BROADCAST, RTN_MULTICAST } from "../core/dst.ts";
+import { applyLazyCipher } from "../core/flow-cache/lazy-encap.ts";
 import { rec } from "../core/flow-cache/recorder.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { IP_CT_NEW, type Skb } from "../core/skb.ts";
@@ -38,6 +39,8 @@ function udpQueueRcvSkb(sk: UdpSock, skb: Skb): void {
 
 /** Queues a packet on a socket, or drops it if the receive buffer is full. */
 function udpEnqueue(skb: Skb, sk: UdpSock): void {
+  // A program may receive the messages of a tunnel, for example to relay them.
+  applyLazyCipher(skb);
   const truesize = skbTruesize(skb.tail - skb.transOff);
   if (sk.rmemAlloc + truesize > sk.rcvBuf && sk.rmemAlloc > 0) {
     snmpInc(sk.ns, MIB.UdpRcvbufErrors);

@@ -1,9 +1,9 @@
 /**
- * The interface to authenticated encryption, for ESP (RFC 4106) and the swarm's connections. aes-gcm.ts
- * implements it.
+ * The interface to authenticated encryption, for ESP (RFC 4106), WireGuard and the swarm's connections.
+ * aes-gcm.ts and drivers/wireguard/cipher.ts implement it.
  */
 
-/** AES-GCM under one key. `nonce` has 12 bytes, and `text` is modified in place. */
+/** A cipher under one key. `nonce` has 12 bytes, and `text` is modified in place. */
 export interface AeadCipher {
   /** Encrypts `text` and writes the first `tag.length` bytes of the tag. */
   seal(nonce: Uint8Array, aad: Uint8Array, text: Uint8Array, tag: Uint8Array): void;

@@ -140,6 +140,23 @@ export interface TrackedConn {
   readonly dir: number;
 }
 
+/** The state of a rate limit, which every replayed packet consults. */
+export interface TokenBucket {
+  /** Whether the cost of a packet depends on its length. */
+  readonly countsBytes: boolean;
+  /** Adds the tokens that are due, and reports whether they suffice for a packet. */
+  conforms(nowNs: number, lenBytes: number): boolean;
+  /** Takes the tokens for a packet that conforms. */
+  take(lenBytes: number): void;
+}
+
+/** A rate limit on the path, and its recorded result. `off` is the buffer offset of the IP header at its rule. */
+interface PathLimit {
+  readonly bucket: TokenBucket;
+  readonly off: number;
+  readonly conforms: boolean;
+}
+
 /** Everything that a replay does, apart from the per-flow values in the flow table. */
 export class FlowActions {
   /** Effects on objects that all flows of the path share: devices, rules and tables. */
@@ -150,6 +167,7 @@ export class FlowActions {
   owners: OwnerTable[] = [];
   hops: Hop[] = [];
   trackers: TrackedConn[] = [];
+  limits: PathLimit[] = [];
   taps: TapPoint[] = [];
   shape = new FrameShape();
   state = new EndState();
@@ -181,7 +199,7 @@ export class FlowActions {
   isObserved = false;
   /** The receiver for all taps of the path, or null if each tap must be called separately. */
   batchTap: BatchTap | null = null;
-  /** Whether the path has a {@link SegmentTracker}. */
+  /** Whether the path has a {@link SegmentTracker} or a {@link TokenBucket}. */
   isTracked = false;
   /** The number of flows that share these actions. */
   flowCount = 0;
@@ -215,6 +233,7 @@ export class FlowActions {
       sameItems(this.owners, other.owners, (a, b) => a === b) &&
       sameItems(this.hops, other.hops, (a, b) => a === b) &&
       sameItems(this.trackers, other.trackers, sameTracked) &&
+      sameItems(this.limits, other.limits, sameLimit) &&
       sameItems(this.taps, other.taps, sameTap)
     );
   }
@@ -226,6 +245,7 @@ export class FlowActions {
     copy.owners = this.owners.slice();
     copy.hops = this.hops.slice();
     copy.trackers = this.trackers.slice();
+    copy.limits = this.limits.slice();
     copy.taps = this.taps.slice();
     copy.shape = this.shape.copy();
     copy.state.copyFrom(this.state);
@@ -242,7 +262,7 @@ export class FlowActions {
     copy.isTraced = this.isTraced;
     copy.isObserved = this.taps.length > 0 || this.isTraced;
     copy.batchTap = this.isTraced ? null : commonBatchTap(this.taps);
-    copy.isTracked = this.trackers.length > 0;
+    copy.isTracked = this.trackers.length > 0 || this.limits.length > 0;
     return copy;
   }
 
@@ -252,6 +272,7 @@ export class FlowActions {
     this.owners.length = 0;
     this.hops.length = 0;
     this.trackers.length = 0;
+    this.limits.length = 0;
     this.taps.length = 0;
     this.end = null;
     this.target = null;
@@ -337,6 +358,10 @@ function commonBatchTap(taps: readonly TapPoint[]): BatchTap | null {
 
 function sameTracked(a: TrackedConn, b: TrackedConn): boolean {
   return a.tracker === b.tracker && a.context === b.context && a.owner === b.owner && a.dir === b.dir;
+}
+
+function sameLimit(a: PathLimit, b: PathLimit): boolean {
+  return a.bucket === b.bucket && a.off === b.off && a.conforms === b.conforms;
 }
 
 function sameTap(a: TapPoint, b: TapPoint): boolean {

@@ -29,7 +29,9 @@ import {
   type FlowPlace,
   type FlowResult,
   flowChecksumOk,
+  KEY_HASHED,
   KEY_LOCAL,
+  KEY_TUNNEL,
   PLACE_WITHIN,
 } from "./key.ts";
 import { applyLazyCipher, applyLazyEncap, deferHeaders, replayHeaders, setOuterIdent } from "./lazy-encap.ts";
@@ -58,7 +60,7 @@ import { isExpected, updateTrackers } from "./trackers.ts";
 const DEFAULT_IDLE_TIMEOUT_NS = 60 * SEC;
 
 /** The number of packets that a machine handles on the slow path before it uses the cache. */
-const WARMUP_PACKETS = 2000;
+const WARMUP_PACKETS = 250;
 
 /** The fields of a sending socket that the cache reads. */
 interface SendingSock {
@@ -131,7 +133,7 @@ export class FlowCache implements RecordingSink {
       return false;
     }
     if (upstreamFlowId <= 0 && !flowChecksumOk(skb, ip)) return false;
-    if (actions.isTracked && !isExpected(store.table, e, actions, skb)) return false;
+    if (actions.isTracked && !isExpected(store.table, e, actions, skb, this.kernel.sim.now)) return false;
     skb.data = ip;
     this.key.frame = null;
     this.replay(e, actions, skb, false);
@@ -190,6 +192,24 @@ export class FlowCache implements RecordingSink {
   }
 
   /**
+   * Like {@link send}, for a datagram of an encrypted tunnel. All datagrams to a peer are one flow, whatever they
+   * carry. `routeHash` stands for everything besides the headers that selects their path.
+   */
+  sendTunnel(ns: NetNs, skb: Skb, routeHash: number): FlowResult {
+    const { key } = this;
+    if (this.warmupPackets > 0) this.warmupPackets--;
+    if (rec !== null || !this.isActiveFor(skb)) return this.miss(skb, MISS.OFF);
+    const kind = KEY_LOCAL | KEY_TUNNEL | (skb.hash === 0 ? 0 : KEY_HASHED);
+    if (!key.read(skb, skb.data, kind, ns.id)) return this.miss(skb, MISS.NOT_PLAIN);
+    return this.replayOrRecord(this.store.table.find(key), skb, false, routeHash);
+  }
+
+  /** Prepares the slow path for a packet that leaves an encrypted tunnel without a flow ID. */
+  missUpstream(skb: Skb): void {
+    this.miss(skb, this.isActiveFor(skb) ? MISS.UPSTREAM : MISS.OFF);
+  }
+
+  /**
    * A lookup point inside the machine, with `data` at the IP header. It only matches packets that carry a
    * flow ID from the previous path. Consumes the packet if the result is FLOW_REPLAYED.
    */
@@ -222,7 +242,7 @@ export class FlowCache implements RecordingSink {
       if (isValid) {
         if (
           this.preservesOrder(actions) &&
-          (!actions.isTracked || isExpected(store.table, e, actions, skb))
+          (!actions.isTracked || isExpected(store.table, e, actions, skb, kernel.sim.now))
         ) {
           this.replay(e, actions, skb, true);
           if (!kernel.sim.isArriving) this.store.flushCounters();
@@ -403,7 +423,7 @@ export class FlowCache implements RecordingSink {
     times[at + T_BYTES] += lenBytes;
     times[at + T_LAST] = sim.now;
     this.replayed++;
-    if (actions.isTracked) updateTrackers(store.table, e, actions);
+    if (actions.isTracked) updateTrackers(store.table, e, actions, skb);
     pending.lastNs = sim.now;
     const { ct } = actions;
     if (ct !== null || !actions.startsClean)

@@ -14,10 +14,14 @@ import { flowIdSerial, offloadClass } from "./flow-id.ts";
 
 /** Flags in the low byte of `FlowKey.kind`, below TTL and TOS. 0x40 is the DF bit. */
 export const KEY_TCP = 1;
+/** The packet is a tunnel's own datagram, which has no socket. */
+export const KEY_TUNNEL = 2;
 /** The packet comes from a local socket. */
 export const KEY_LOCAL = 4;
 /** The key is an upstream flow ID instead of header fields. */
 export const KEY_BY_ID = 8;
+/** A tunnel's datagram has inherited the flow hash of its payload. */
+export const KEY_HASHED = 0x80;
 /** The position of the two bits of {@link offloadClass}. */
 const KEY_OFFLOAD_SHIFT = 4;
 

@@ -4,6 +4,7 @@
  * `Skb.lazyEncap` and in the first words of its buffer. Encryption is deferred in the same way, in
  * `Skb.lazyCipher`. Code that reads such a frame must call {@link applyLazyEncap} first.
  */
+import { ETH_HLEN } from "../../wire/ethernet.ts";
 import { ipCheck } from "../../wire/ipv4.ts";
 import type { Skb } from "../skb.ts";
 import {
@@ -18,6 +19,8 @@ import {
 
 /** The index of the buffer word that holds the outer IP ID. It follows the flow's H_* words. */
 const IDENT_WORD = H_WORDS;
+/** The lowest offset of an outer IP header that leaves room for those words. Nested tunnels can go below it. */
+export const LAZY_OUTER_MIN = 4 * (IDENT_WORD + 1) + ETH_HLEN;
 
 /** Attaches a pending {@link writeHeaders} call to the packet. */
 export function deferHeaders(shape: FrameShape, flow: Int32Array, f: number, skb: Skb, id: number): void {

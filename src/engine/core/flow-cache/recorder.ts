@@ -8,6 +8,7 @@
  * effects are detected without a report: buffer allocations (errors, copies, fragments), scheduled events,
  * kernel log lines and configuration changes.
  */
+
 import { IP_HLEN, IPPROTO_ESP, IPPROTO_TCP, ipCheck, ipId, ipProtocol } from "../../wire/ipv4.ts";
 import { tcpCheck } from "../../wire/tcp.ts";
 import { udpCheck } from "../../wire/udp.ts";
@@ -23,6 +24,7 @@ import {
   type IdentSource,
   type Periodic,
   type SegmentTracker,
+  type TokenBucket,
 } from "./actions.ts";
 import type { TraceNote } from "./capture-template.ts";
 import { FLOW_WAITS_RECORDED } from "./flow-id.ts";
@@ -35,7 +37,8 @@ import {
   isConstantByte,
   writeHeaders,
 } from "./headers.ts";
-import { FlowKey, PLACE_BEFORE_QUEUE } from "./key.ts";
+import { FlowKey, KEY_TUNNEL, PLACE_BEFORE_QUEUE } from "./key.ts";
+import { LAZY_OUTER_MIN } from "./lazy-encap.ts";
 import { MISS } from "./miss-log.ts";
 import { ENTRY_OWNERS, type FlowOwner, SHARED_OWNER } from "./table.ts";
 
@@ -153,7 +156,7 @@ export class FlowRecorder {
     this.gsoExcess = skb.gsoExcess;
     this.maxLen = 0x7fffffff;
     this.flowId = 0;
-    this.actions.startsClean = key.place >= 0;
+    this.actions.startsClean = key.place >= 0 && (key.kind & KEY_TUNNEL) === 0;
     this.tail = skb.tail;
     this.view = skb.view;
     this.outer = -1;
@@ -209,6 +212,19 @@ export class FlowRecorder {
     this.actions.trackers.push({ tracker, context, owner: this.ownerIndex(conn), dir });
   }
 
+  /**
+   * Reports that a rate limit examined the packet at `off`, and whether it had the tokens. Only packets with the same
+   * result are replayed.
+   */
+  limited(bucket: TokenBucket, off: number, conforms: boolean): void {
+    const { limits, backlogWaits } = this.actions;
+    // A replay consults all buckets at its start. Only one that refuses every packet is independent of the order.
+    if (backlogWaits > 0 && (conforms || bucket.countsBytes)) this.abort("a rate limit in a later namespace");
+    if (limits.some((limit) => limit.bucket === bucket && limit.conforms))
+      this.abort("a rate limit that applies twice");
+    limits.push({ bucket, off, conforms });
+  }
+
   /** Expires the flow after `ns` without packets. */
   idleTimeout(ns: number): void {
     if (ns < this.idleTimeoutNs) this.idleTimeoutNs = ns;
@@ -255,7 +271,7 @@ export class FlowRecorder {
 
   /** Reports that the packet was encapsulated. The outer IP header is at `off`. */
   encap(off: number): void {
-    if (this.outer >= 0) this.abort("nested tunnel");
+    if (this.outer >= 0 || off < LAZY_OUTER_MIN) this.abort("nested tunnel");
     this.outer = off;
   }
 

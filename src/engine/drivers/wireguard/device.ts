@@ -5,7 +5,9 @@
 
 import type { Prng } from "../../../util/prng.ts";
 import { DROP } from "../../core/drop-reason.ts";
+import { MISS } from "../../core/flow-cache/miss-log.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
+import { skbFinishOffloads } from "../../core/gso.ts";
 import { type DeviceOps, IFF_NOARP, IFF_POINTOPOINT, type NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
 import type { Skb } from "../../core/skb.ts";
@@ -161,23 +163,38 @@ function wgStop(dev: NetDevice): void {
 
 /** Transmits a packet with `data` at the IP header (ndo_start_xmit). Consumes it. */
 function wgXmit(skb: Skb, dev: NetDevice): void {
-  if (rec !== null) rec.abort("WireGuard");
   const wg = dev.priv as WgDevice;
   if (skb.protocol !== ETH_P_IP || skb.length < IP_HLEN) {
     wg.txErrors++;
     skb.drop(DROP.UNHANDLED_PROTO);
     return;
   }
-  const daddr = ipDaddr(skb.view, skb.data);
-  const peer = wg.allowedIps.find(daddr);
-  if (peer === null || peer.endpoint.addr === 0) {
+  const peer = wg.allowedIps.find(ipDaddr(skb.view, skb.data));
+  if (peer !== null && peer.endpoint.addr !== 0) {
+    const { drops } = skb.pool;
+    const loops = drops[DROP.LOOP];
+    if (rec === null) xmitToPeer(skb, peer);
+    else rec.replace(xmitToPeer, peer, skb);
+    // A replay does not count towards the recursion limit, which ends a loop.
+    if (rec !== null && drops[DROP.LOOP] !== loops) rec.abort("a routing loop");
+  } else if (skb.csumStart !== 0) skbFinishOffloads(skb, skb.data, dev, wgXmit);
+  else {
+    if (rec !== null) rec.abort(MISS.NOT_DELIVERED);
     dev.ns.kernel.xmitError = peer === null ? "ENOKEY" : "EDESTADDRREQ";
     icmpNdoSend(skb, ICMP_HOST_UNREACH, 0);
     wg.txErrors++;
     skb.drop(DROP.WIREGUARD_NO_PEER);
+  }
+}
+
+/** The end of a cached path. Sessions, counters and timers see every packet. */
+function xmitToPeer(skb: Skb, peer: WgPeer): void {
+  if (skb.csumStart !== 0) {
+    skbFinishOffloads(skb, skb.data, peer, xmitToPeer);
     return;
   }
-  skb.wgMtu = skb.dst === null ? dev.mtu : dstMtu(dev.ns, skb.dst, daddr);
+  const { dev } = peer.wg;
+  skb.wgMtu = skb.dst === null ? dev.mtu : dstMtu(dev.ns, skb.dst, ipDaddr(skb.view, skb.data));
   skb.dst = null;
   skb.sk = null;
   peer.transmit(skb);

@@ -2,10 +2,17 @@
  * A WireGuard session: one key per direction and the replay window (drivers/net/wireguard/noise.c,
  * receive.c).
  */
-import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
-import { REJECT_AFTER_NS } from "./messages.ts";
+import { equalBytes } from "@noble/ciphers/utils.js";
+import { applyLazyCipher, type LazyCipher } from "../../core/flow-cache/lazy-encap.ts";
+import type { Skb } from "../../core/skb.ts";
+import { inetChecksum } from "../../wire/checksum.ts";
+import { setUdpCheck, UDP_HLEN, udpCheck } from "../../wire/udp.ts";
+import type { AeadCipher } from "../../xfrm/aead.ts";
+import { chaCha } from "./cipher.ts";
+import { AUTHTAG_LEN, DATA_HLEN, dataCounter, REJECT_AFTER_NS } from "./messages.ts";
 import type { SessionKeys } from "./noise.ts";
 
+const NO_AAD = new Uint8Array(0);
 const WINDOW_WORDS = 256;
 /** How far a counter may lag behind the highest one received (COUNTER_WINDOW_SIZE). */
 const WINDOW = WINDOW_WORDS * 32 - 64;
@@ -33,7 +40,7 @@ class ReplayWindow {
   }
 }
 
-export class Keypair<P> {
+export class Keypair<P> implements LazyCipher {
   readonly peer: P;
   readonly isInitiator: boolean;
   readonly createdNs: number;
@@ -44,12 +51,18 @@ export class Keypair<P> {
   private readonly keys: SessionKeys;
   private readonly received = new ReplayWindow();
   private sent = 0;
+  private readonly sealer: AeadCipher;
+  private readonly opener: AeadCipher;
+  /** The peer's keypair, once its sending key is known to be the receiving key of this one. */
+  private partner: LazyCipher | null = null;
   private readonly nonce = new Uint8Array(12);
   private readonly nonceView = new DataView(this.nonce.buffer);
 
   constructor(peer: P, keys: SessionKeys, isInitiator: boolean, createdNs: number) {
     this.peer = peer;
     this.keys = keys;
+    this.sealer = chaCha(keys.sending);
+    this.opener = chaCha(keys.receiving);
     this.remoteIndex = keys.remoteIndex;
     this.isInitiator = isInitiator;
     this.createdNs = createdNs;
@@ -64,21 +77,41 @@ export class Keypair<P> {
     return this.sent++;
   }
 
-  /** Encrypts `text` in place. Its last 16 bytes receive the tag. */
-  seal(counter: number, text: Uint8Array): void {
-    this.setNonce(counter);
-    chacha20poly1305(this.keys.sending, this.nonce).encrypt(text.subarray(0, -16), text);
+  /** Encrypts the data message at `off` in place, and adds the result to the UDP checksum, which covers only headers. */
+  encrypt({ view, bytes, tail }: Skb, off: number): void {
+    const udp = off - UDP_HLEN;
+    const text = off + DATA_HLEN;
+    const tag = tail - AUTHTAG_LEN;
+    this.setNonce(dataCounter(view, off));
+    this.sealer.seal(this.nonce, NO_AAD, bytes.subarray(text, tag), bytes.subarray(tag, tail));
+    setUdpCheck(view, udp, inetChecksum(view, text, tail - text, ~udpCheck(view, udp) & 0xffff));
   }
 
-  /** Decrypts a message in place. Returns false if authentication fails or the message is a replay. */
-  open(counter: number, sealed: Uint8Array): boolean {
-    this.setNonce(counter);
-    try {
-      chacha20poly1305(this.keys.receiving, this.nonce).decrypt(sealed, sealed.subarray(0, -16));
-    } catch {
-      return false;
+  /** Decrypts the data message at `off` in place. Returns false if authentication fails or the message is a replay. */
+  open(skb: Skb, off: number): boolean {
+    const { view, bytes, tail, lazyCipher } = skb;
+    const counter = dataCounter(view, off);
+    if (lazyCipher !== null && skb.lazyCipherOff === off && this.isPartner(lazyCipher)) skb.lazyCipher = null;
+    else {
+      applyLazyCipher(skb);
+      const tag = tail - AUTHTAG_LEN;
+      this.setNonce(counter);
+      if (
+        !this.opener.open(this.nonce, NO_AAD, bytes.subarray(off + DATA_HLEN, tag), bytes.subarray(tag, tail))
+      )
+        return false;
     }
     return this.received.accept(counter);
+  }
+
+  private isPartner(cipher: LazyCipher): boolean {
+    if (
+      cipher !== this.partner &&
+      cipher instanceof Keypair &&
+      equalBytes(cipher.keys.sending, this.keys.receiving)
+    )
+      this.partner = cipher;
+    return cipher === this.partner;
   }
 
   private setNonce(counter: number): void {

@@ -1,6 +1,7 @@
 /** A WireGuard peer: its keys, staged packets and timers (drivers/net/wireguard/peer.c, send.c, timers.c). */
 
 import { DROP } from "../../core/drop-reason.ts";
+import { applyLazyCipher, type LazyCipher } from "../../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../../core/skb.ts";
 import { TRACE_WIREGUARD_OUT } from "../../core/trace.ts";
 import { HANDSHAKE_WORK, SEC } from "../../sim/sim.ts";
@@ -42,6 +43,8 @@ import { type Endpoint, sendTo } from "./socket.ts";
 const TIMESTAMP_GRAIN = 1 << 24;
 /** The lower 32 bits of the Unix epoch in TAI64. The upper 32 bits are 0x40000000. */
 const TAI64_EPOCH = 10;
+/** Room for the WireGuard, UDP, IP and Ethernet headers, and for VXLAN around them. */
+const OUTER_HEADROOM = 108;
 
 export class WgPeer {
   readonly wg: WgDevice;
@@ -98,6 +101,11 @@ export class WgPeer {
 
   /** Sends a packet with `data` at its IP header, or stages it until a handshake completes. Consumes it. */
   transmit(skb: Skb): void {
+    const keypair = this.sendingKeypair();
+    if (keypair !== null && this.staged.length === 0) {
+      this.onSent(keypair, this.sendData(keypair, skb));
+      return;
+    }
     while (this.staged.length > MAX_STAGED_PACKETS) {
       this.staged.shift()!.drop(DROP.WIREGUARD_NO_SESSION);
       this.wg.dev.txDropped++;
@@ -109,10 +117,9 @@ export class WgPeer {
   /** Sends the staged packets, or starts a handshake if there is no usable keypair. */
   sendStaged(): void {
     if (this.staged.length === 0) return;
-    const keypair = this.current;
-    const { now } = this.wg.sim;
-    if (keypair === null || keypair.isSendDisabled || !keypair.isFresh(now)) {
-      if (keypair !== null) keypair.isSendDisabled = true;
+    const keypair = this.sendingKeypair();
+    if (keypair === null) {
+      if (this.current !== null) this.current.isSendDisabled = true;
       this.initiate();
       return;
     }
@@ -123,6 +130,18 @@ export class WgPeer {
       const isData = skb.length > 0;
       if (this.sendData(keypair, skb) && isData) hasData = true;
     }
+    this.onSent(keypair, hasData);
+  }
+
+  /** Returns the current keypair if it may send, or null. */
+  private sendingKeypair(): Keypair<WgPeer> | null {
+    const { current } = this;
+    return current !== null && !current.isSendDisabled && current.isFresh(this.wg.sim.now) ? current : null;
+  }
+
+  /** Updates the timers after a batch of messages, and renews an old session. */
+  private onSent(keypair: Keypair<WgPeer>, hasData: boolean): void {
+    const { now } = this.wg.sim;
     this.restartPersistentKeepalive();
     this.keepalive.cancel();
     if (hasData && !this.newHandshake.armed)
@@ -245,6 +264,7 @@ export class WgPeer {
 
   /** Pads, encrypts and sends a packet. The outer header carries its ECN bits. */
   private sendData(keypair: Keypair<WgPeer>, skb: Skb): boolean {
+    applyLazyCipher(skb);
     const length = skb.length;
     const tos = length === 0 ? 0 : ipTunnelEcnEncap(0, ipTos(skb.view, skb.data));
     const padded = Math.min(
@@ -252,26 +272,25 @@ export class WgPeer {
       Math.max(skb.wgMtu, length),
     );
     skb.wgMtu = 0;
+    skb.pool.cowHead(skb, OUTER_HEADROOM);
     skb.pool.expand(skb, padded + AUTHTAG_LEN);
     const end = skb.put(padded - length + AUTHTAG_LEN);
-    skb.bytes.fill(0, end, skb.tail);
-    const counter = keypair.nextCounter();
-    keypair.seal(counter, skb.bytes.subarray(skb.data, skb.tail));
-    writeDataHeader(skb.view, skb.push(DATA_HLEN), keypair.remoteIndex, counter);
-    return this.send(skb, tos);
+    for (let i = end; i < skb.tail - AUTHTAG_LEN; i++) skb.bytes[i] = 0;
+    writeDataHeader(skb.view, skb.push(DATA_HLEN), keypair.remoteIndex, keypair.nextCounter());
+    return this.send(skb, tos, keypair, null);
   }
 
   private sendHandshake(message: Uint8Array, keys: InitiatorKeys | null = null): void {
     this.restartPersistentKeepalive();
     this.keepalive.cancel();
-    this.send(this.wg.dev.ns.kernel.pool.from(message), HANDSHAKE_TOS, keys);
+    this.send(this.wg.dev.ns.kernel.pool.from(message), HANDSHAKE_TOS, null, keys);
   }
 
-  private send(skb: Skb, tos: number, keys: InitiatorKeys | null = null): boolean {
+  private send(skb: Skb, tos: number, cipher: LazyCipher | null, keys: InitiatorKeys | null): boolean {
     const { length } = skb;
     const { addr, port } = this.endpoint;
     if (skb.trace !== null) skb.trace.add(TRACE_WIREGUARD_OUT, addr, port, keys);
-    const isSent = sendTo(this.wg, this.endpoint, skb, tos);
+    const isSent = sendTo(this.wg, this.endpoint, skb, tos, cipher);
     if (isSent) this.txBytes += length;
     return isSent;
   }

@@ -2,9 +2,11 @@
 
 import { countRx } from "../../core/dev.ts";
 import { DROP, type DropReason } from "../../core/drop-reason.ts";
+import { FLOW_NONE } from "../../core/flow-cache/flow-id.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { Skb } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
+import { MIB, snmpInc } from "../../core/snmp.ts";
 import { TRACE_WIREGUARD_IN } from "../../core/trace.ts";
 import type { UdpSock } from "../../ipv4/udp-sock.ts";
 import { ipEcnDecapsulate } from "../../wire/ecn.ts";
@@ -15,7 +17,6 @@ import type { WgDevice } from "./device.ts";
 import {
   AUTHTAG_LEN,
   DATA_HLEN,
-  dataCounter,
   dataReceiverIndex,
   INITIATION_LEN,
   INITIATION_PAUSE_NS,
@@ -31,7 +32,7 @@ import type { WgPeer } from "./peer.ts";
 
 /** The socket's encap_rcv handler. Always consumes the packet. */
 export function wgReceive(sk: UdpSock, skb: Skb): boolean {
-  if (rec !== null) rec.abort("WireGuard");
+  if (rec !== null) rec.deliver(receiveReplayed, sk, skb);
   const wg = sk.userData as WgDevice;
   const { view } = skb;
   const off = skb.transOff + UDP_HLEN;
@@ -47,6 +48,12 @@ export function wgReceive(sk: UdpSock, skb: Skb): boolean {
   if (isValid) skb.consume();
   else skb.drop(DROP.WIREGUARD_BAD_MESSAGE);
   return true;
+}
+
+/** The end of a cached path. */
+function receiveReplayed(skb: Skb, sk: UdpSock): void {
+  wgReceive(sk, skb);
+  snmpInc(sk.ns, MIB.UdpInDatagrams);
 }
 
 /** Handles a handshake message. Returns false if it is for other keys, replayed or rate-limited. */
@@ -105,10 +112,7 @@ function roam({ endpoint }: WgPeer, { view, netOff, transOff, iif }: Skb): void 
 function receiveData(wg: WgDevice, skb: Skb, off: number): void {
   const { view } = skb;
   const keypair = wg.byIndex.get(dataReceiverIndex(view, off))?.keypair ?? null;
-  const counter = dataCounter(view, off);
-  const isOpen =
-    keypair?.isFresh(wg.sim.now) === true &&
-    keypair.open(counter, skb.bytes.subarray(off + DATA_HLEN, skb.tail));
+  const isOpen = keypair?.isFresh(wg.sim.now) === true && keypair.open(skb, off);
   if (keypair === null || !isOpen) {
     skb.drop(DROP.WIREGUARD_BAD_MESSAGE);
     return;
@@ -131,7 +135,11 @@ function receiveData(wg: WgDevice, skb: Skb, off: number): void {
   countRx(wg.dev, lenBytes);
   peer.rxBytes += lenBytes;
   if (lenBytes === MINIMUM_LEN) skb.consume();
-  else wg.dev.ns.kernel.netifRx(skb);
+  else {
+    const { kernel } = wg.net;
+    if (!skb.hasFlowId) kernel.flowCache.missUpstream(skb);
+    kernel.netifRx(skb);
+  }
 }
 
 /**
@@ -146,14 +154,18 @@ function decapsulate(wg: WgDevice, peer: WgPeer, skb: Skb, off: number, outerTos
   const inner = ipTotLen(view, data);
   if (inner < IP_HLEN || inner > lenBytes) return DROP.PKT_TOO_SMALL;
   if (wg.allowedIps.find(ipSaddr(view, data)) !== peer) return DROP.WIREGUARD_WRONG_SOURCE;
+  const tos = ipTos(view, data);
   ipEcnDecapsulate(view, data, outerTos);
+  // A flow ID stands for the headers and their offset. A congestion mark changes the one, and reassembly the other.
+  skb.flow = ipTos(view, data) === tos && skb.lazyCipherOff === off ? skb.innerFlow : FLOW_NONE;
+  skb.innerFlow = FLOW_NONE;
   skbScrubPacket(skb, true);
   skb.data = data;
   skb.tail = data + inner;
   skb.macOff = data;
   skb.netOff = data;
   skb.hash = 0;
-  skb.csumLevel = 0;
+  skb.csumLevel = skb.hasFlowId ? skb.innerCsumLevel : 0;
   skb.protocol = ETH_P_IP;
   skb.dev = wg.dev;
   return null;

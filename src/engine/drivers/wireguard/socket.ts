@@ -3,9 +3,12 @@
  * udp_tunnel_xmit_skb).
  */
 
+import { hash4 } from "../../../util/hash.ts";
 import { countTx } from "../../core/dev.ts";
 import { DROP } from "../../core/drop-reason.ts";
 import { RTN_LOCAL } from "../../core/dst.ts";
+import { FLOW_NONE } from "../../core/flow-cache/flow-id.ts";
+import type { LazyCipher } from "../../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
 import { ipSelectIdent } from "../../ipv4/ip-ident.ts";
@@ -16,6 +19,7 @@ import { csumFold, csumPartial, pseudoHeaderSum } from "../../wire/checksum.ts";
 import { IPPROTO_UDP } from "../../wire/ipv4.ts";
 import { setUdpCheck, UDP_HLEN, writeUdp } from "../../wire/udp.ts";
 import type { WgDevice } from "./device.ts";
+import { DATA_HLEN } from "./messages.ts";
 
 /** A peer's configured or most recently seen address. */
 export interface Endpoint {
@@ -28,8 +32,17 @@ export interface Endpoint {
   sourceIf: number;
 }
 
-/** Sends and consumes the message at `data`. Returns false if there is no socket, endpoint or route. */
-export function sendTo(wg: WgDevice, endpoint: Endpoint, skb: Skb, tos: number): boolean {
+/**
+ * Sends and consumes the message at `data`. Returns false if there is no socket, endpoint or route. A data message is
+ * still clear text, which `cipher` encrypts when something reads it.
+ */
+export function sendTo(
+  wg: WgDevice,
+  endpoint: Endpoint,
+  skb: Skb,
+  tos: number,
+  cipher: LazyCipher | null,
+): boolean {
   const { addr, port, source } = endpoint;
   const { net, dev, sock, fwmark } = wg;
   if (sock === null || addr === 0) {
@@ -45,7 +58,7 @@ export function sendTo(wg: WgDevice, endpoint: Endpoint, skb: Skb, tos: number):
       dst === null ? inetAddrType(net, source) !== RTN_LOCAL : dst.dev.ifindex !== endpoint.sourceIf;
     if (isStale) {
       endpoint.source = 0;
-      return sendTo(wg, endpoint, skb, tos);
+      return sendTo(wg, endpoint, skb, tos, cipher);
     }
   }
   if (dst === null || dst.dev === dev) {
@@ -55,18 +68,27 @@ export function sendTo(wg: WgDevice, endpoint: Endpoint, skb: Skb, tos: number):
   const saddr = source !== 0 ? source : routeSource(dst, addr);
   const length = skb.length;
   skbScrubPacket(skb, true);
+  skb.innerCsumLevel = skb.csumLevel;
   skb.csumLevel = 1;
   skb.mark = fwmark;
   const udp = skb.push(UDP_HLEN);
   writeUdp(skb.view, udp, sock.sport, port, skb.length);
   const sum = pseudoHeaderSum(saddr, addr, IPPROTO_UDP, skb.length);
-  setUdpCheck(skb.view, udp, csumFold(csumPartial(skb.view, udp, skb.length, sum)));
+  const summed = cipher === null ? skb.length : UDP_HLEN + DATA_HLEN;
+  setUdpCheck(skb.view, udp, csumFold(csumPartial(skb.view, udp, summed, sum)));
   const id = ipSelectIdent(net, saddr, addr, IPPROTO_UDP);
   ipBuildHeader(skb, saddr, addr, IPPROTO_UDP, tos, underlay.defaultTtl, false, id);
   skb.macOff = -1;
   skb.dev = dst.dev;
   skbSetRoute(skb, dst, addr);
-  if (ipLocalOut(net, skb)) countTx(dev, length);
+  skb.lazyCipher = cipher;
+  skb.lazyCipherOff = udp + UDP_HLEN;
+  skb.innerFlow = skb.flow;
+  skb.flow = FLOW_NONE;
+  // Behind a virtual device, the inherited flow hash may select a VXLAN source port or a next hop.
+  const flowHash = dst.dev.ops.kind === "nic" ? 0 : skb.hash;
+  const routeHash = hash4(skb.nextHop, dst.dev.ifindex, source, flowHash, fwmark) | 1;
+  if (ipLocalOut(net, skb, routeHash)) countTx(dev, length);
   else dev.txDropped++;
   return true;
 }

@@ -4,6 +4,8 @@
  */
 
 import { hash4, hashString } from "../../../util/hash.ts";
+import type { PendingCounters } from "../../core/flow-cache/actions.ts";
+import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
 import type { Skb } from "../../core/skb.ts";
@@ -74,6 +76,10 @@ export class IpSet {
   private size = 0;
   /** The number of buckets that the kernel's table would have. It never shrinks. */
   private bucketCount: number;
+  /** Whether a cached flow may depend on the elements. */
+  private hasFlows = false;
+  /** Whether packets add or delete elements (`-j SET`). Such a set changes too often for the flow cache. */
+  private isDynamic = false;
   /** Scratch element for the current packet. */
   private readonly packetElement = { ...NO_ELEMENT };
 
@@ -119,6 +125,7 @@ export class IpSet {
     };
     this.buckets.set(hash, entry);
     this.size++;
+    this.changed();
     while (this.size > this.bucketCount * usualLoad(this.bucketCount)) this.bucketCount *= 2;
     this.countPrefix(element, 1);
   }
@@ -138,6 +145,7 @@ export class IpSet {
   }
 
   flush(): void {
+    this.changed();
     this.buckets.clear();
     this.prefixes = [];
     this.size = 0;
@@ -150,6 +158,8 @@ export class IpSet {
     inDev: NetDevice | null,
     outDev: NetDevice | null,
   ): SetLookupResult {
+    if (rec !== null && this.isDynamic) rec.abort("a set that packets update");
+    if (rec !== null) this.hasFlows = true;
     return this.loadElement(skb, query.sources, inDev, outDev)
       ? this.lookup(this.packetElement, query, skb.tail - skb.data)
       : SET_NO;
@@ -160,6 +170,7 @@ export class IpSet {
    * the packet lacks a field.
    */
   elementOf(skb: Skb, sources: number, inDev: NetDevice | null, outDev: NetDevice | null): SetElement | null {
+    this.isDynamic = true;
     if (!this.loadElement(skb, sources, inDev, outDev)) return null;
     const { length, length2 } = this.prefixes[0] ?? NO_ELEMENT;
     const { addr, addr2 } = this.packetElement;
@@ -206,9 +217,12 @@ export class IpSet {
       const entry = this.findMasked(element, length, length2);
       if (entry === null || !this.isLive(entry)) continue;
       if (query !== null) {
+        if (rec !== null && query.counters !== null) rec.abort("a match on the counters of a set");
+        if (rec !== null && entry.expires !== 0) rec.expireAt(entry.expires);
         if (query.counts) {
           entry.packets++;
           entry.bytes += bytes;
+          if (rec !== null) rec.countShared(countCached, entry, bytes);
         }
         if (query.counters !== null && !query.counters(entry.packets, entry.bytes)) continue;
         query.skbinfo = entry.skbinfo;
@@ -257,6 +271,7 @@ export class IpSet {
     if (kept === null) this.buckets.delete(hash);
     else this.buckets.set(hash, kept);
     this.size--;
+    this.changed();
     this.countPrefix(entry, -1);
   }
 
@@ -272,6 +287,11 @@ export class IpSet {
     if (this.size < old) return;
     if (!this.options.forceadd) throw new IpsetError("full");
     this.remove(this.buckets.values().next().value!);
+  }
+
+  private changed(): void {
+    if (this.hasFlows) this.ns.kernel.invalidateFlows();
+    this.hasFlows = false;
   }
 
   private countPrefix({ length, length2 }: SetElement, change: number): void {
@@ -300,6 +320,11 @@ export class IpSet {
   private isLive({ expires }: SetEntry): boolean {
     return expires === 0 || expires > this.ns.kernel.sim.now;
   }
+}
+
+function countCached(entry: SetEntry, { packets, bytes }: PendingCounters): void {
+  entry.packets += packets;
+  entry.bytes += bytes;
 }
 
 function hashOf({ addr, port, addr2, mark, text6 }: SetElement): number {

@@ -4,6 +4,7 @@
  */
 
 import { RTN_LOCAL, RTN_UNICAST } from "../../core/dst.ts";
+import type { TokenBucket } from "../../core/flow-cache/actions.ts";
 import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
@@ -73,13 +74,13 @@ export class NftMacMatch implements NftTest {
 }
 
 /** `limit`: a token bucket whose tokens are nanoseconds. */
-export class NftLimit implements NftTest {
+export class NftLimit implements NftTest, TokenBucket {
   readonly reads = "history";
   readonly name = "limit";
   readonly whenQuiet: boolean;
   private readonly cost: number;
   private readonly maxTokens: number;
-  private readonly bytes: boolean;
+  readonly countsBytes: boolean;
   readonly over: boolean;
   private tokens: number;
   private last = 0;
@@ -88,20 +89,31 @@ export class NftLimit implements NftTest {
   constructor(rate: number, unitNs: number, burst: number, bytes: boolean, over: boolean) {
     this.cost = unitNs / rate;
     this.maxTokens = Math.floor(bytes ? (unitNs * (rate + burst)) / rate : (unitNs * burst) / rate);
-    this.bytes = bytes;
+    this.countsBytes = bytes;
     this.whenQuiet = !over;
     this.over = over;
     this.tokens = this.maxTokens;
   }
 
   matches({ data, tail }: Skb, { kernel: { sim } }: NetNs): boolean {
-    if (rec !== null) rec.abort("a limit");
-    const cost = Math.floor(this.bytes ? this.cost * (tail - data) : this.cost);
-    const tokens = Math.min(this.tokens + sim.now - this.last, this.maxTokens);
-    this.last = sim.now;
-    const enough = tokens >= cost;
-    this.tokens = enough ? tokens - cost : tokens;
-    return enough !== this.over;
+    const conforms = this.conforms(sim.now, tail - data);
+    if (conforms) this.take(tail - data);
+    if (rec !== null) rec.limited(this, data, conforms);
+    return conforms !== this.over;
+  }
+
+  conforms(nowNs: number, lenBytes: number): boolean {
+    this.tokens = Math.min(this.tokens + nowNs - this.last, this.maxTokens);
+    this.last = nowNs;
+    return this.tokens >= this.costOf(lenBytes);
+  }
+
+  take(lenBytes: number): void {
+    this.tokens -= this.costOf(lenBytes);
+  }
+
+  private costOf(lenBytes: number): number {
+    return Math.floor(this.countsBytes ? this.cost * lenBytes : this.cost);
   }
 }
 

@@ -66,8 +66,9 @@ interface XtExtension<S> extends Extension<S> {
   /** Returns the keys of the state that the rule shares with other rules (shared-state.ts). */
   sharedKeys?(spec: S, rule: RuleSpec): string | readonly string[];
   /**
-   * Whether the result is the same for every packet of a flow until the flow cache is invalidated (see
-   * core/flow-cache/README.md). Flows that reach an extension without this flag are not cached.
+   * Whether the result is the same for every packet of a flow until the flow cache is invalidated, or the extension
+   * reports what else it depends on (core/flow-cache/README.md).
+   * Flows that reach an extension without this flag are not cached.
    */
   readonly cacheable?: boolean;
   /** Returns the input on which the result depends, or undefined if no single kind describes it. */

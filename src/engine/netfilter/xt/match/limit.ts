@@ -4,6 +4,8 @@
  */
 
 import { SysError } from "../../../../util/errors.ts";
+import type { TokenBucket } from "../../../core/flow-cache/actions.ts";
+import { rec } from "../../../core/flow-cache/recorder.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import { parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
@@ -78,20 +80,42 @@ function creditCap({ avg, burst }: LimitMatch): number {
   return userToCredits(Math.imul(avg, burst) >>> 0);
 }
 
-function bucket(spec: LimitMatch, { kernel }: NetNs): MatchFn {
-  const { sim } = kernel;
-  const cost = userToCredits(spec.avg);
-  const cap = creditCap(spec);
-  let credit = cap;
-  let lastTick = Math.floor(sim.now / JIFFY_NS);
-  return () => {
-    const tick = Math.floor(sim.now / JIFFY_NS);
-    credit = (credit + (Math.imul(tick - lastTick, CREDITS_PER_JIFFY) >>> 0)) % 2 ** 32;
-    if (credit > cap) credit = cap;
-    lastTick = tick;
-    const enough = credit >= cost;
-    if (enough) credit -= cost;
-    return matchIf(enough);
+class CreditBucket implements TokenBucket {
+  readonly countsBytes = false;
+  private readonly cost: number;
+  private readonly cap: number;
+  private credit: number;
+  private lastTick: number;
+
+  constructor(spec: LimitMatch, nowNs: number) {
+    this.cost = userToCredits(spec.avg);
+    this.cap = creditCap(spec);
+    this.credit = this.cap;
+    this.lastTick = Math.floor(nowNs / JIFFY_NS);
+  }
+
+  conforms(nowNs: number): boolean {
+    const tick = Math.floor(nowNs / JIFFY_NS);
+    this.credit = Math.min(
+      (this.credit + Math.imul(tick - this.lastTick, CREDITS_PER_JIFFY)) >>> 0,
+      this.cap,
+    );
+    this.lastTick = tick;
+    return this.credit >= this.cost;
+  }
+
+  take(): void {
+    this.credit -= this.cost;
+  }
+}
+
+function limitMatch(spec: LimitMatch, { kernel: { sim } }: NetNs): MatchFn {
+  const bucket = new CreditBucket(spec, sim.now);
+  return (skb) => {
+    const conforms = bucket.conforms(sim.now);
+    if (conforms) bucket.take();
+    if (rec !== null) rec.limited(bucket, skb.data, conforms);
+    return matchIf(conforms);
   };
 }
 
@@ -122,5 +146,6 @@ export const LIMIT: XtMatch<LimitMatch> = {
     // Reject a zero burst, and one whose cost overflows 32 bits.
     if (spec.burst === 0 || creditCap(spec) < userToCredits(spec.avg)) throw new SysError("ERANGE", "limit");
   },
-  run: bucket,
+  cacheable: true,
+  run: limitMatch,
 };

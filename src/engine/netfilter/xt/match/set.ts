@@ -113,6 +113,7 @@ export const SET_MATCH: XtMatch<SetMatch> = {
   reads: ({ packets, bytes }) => (packets === null && bytes === null ? "tuple" : undefined),
   save: (spec) => formatOptions(spec, "--"),
   print: (spec) => formatOptions(spec, ""),
+  cacheable: true,
   run: (spec, ns) => {
     const { set, parts, sources, invert, packets, bytes } = spec;
     const name = ipSetsOf(ns).get(set);
