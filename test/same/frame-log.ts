@@ -24,8 +24,9 @@ export class FrameLog {
       const place = interfaceLabel(recorder.interfaces[recorder.frameInterface(i)]);
       const records = recorder.frameTrace(i)?.records.slice(0, recorder.frameTraceCount(i)) ?? [];
       const notes = records.map(({ kind, a, b }) => `${kind}:${a}:${b}`).join(" ");
+      const rules = recorder.frameTrace(i)?.rulesEvaluated ?? 0;
       const head = `${recorder.frameTimeNs(i)} ${place} ${recorder.framePacketType(i)}`;
-      this.log.push(`${head} ${hexOf(recorder.frameBytes(i).slice())} ${notes}`);
+      this.log.push(`${head} ${hexOf(recorder.frameBytes(i).slice())} ${notes} ${rules}`);
       seen(i);
     }
   }

@@ -195,6 +195,8 @@ export class FlowActions {
   tapsBeforeWait: number[] = [];
   /** Whether the packets carry a trace. */
   isTraced = false;
+  /** What the path adds to `PacketTrace.rulesEvaluated`. */
+  rulesEvaluated = 0;
   /** Whether the packets are captured or traced. If so, each flow has a `CaptureTemplate`. */
   isObserved = false;
   /** The receiver for all taps of the path, or null if each tap must be called separately. */
@@ -225,6 +227,7 @@ export class FlowActions {
       this.identLeg === other.identLeg &&
       this.backlogWaits === other.backlogWaits &&
       this.isTraced === other.isTraced &&
+      this.rulesEvaluated === other.rulesEvaluated &&
       this.state.equals(other.state) &&
       this.shape.equals(other.shape) &&
       this.effects.equals(other.effects) &&
@@ -260,6 +263,7 @@ export class FlowActions {
     copy.effectsBeforeWait = this.effectsBeforeWait.slice();
     copy.tapsBeforeWait = this.tapsBeforeWait.slice();
     copy.isTraced = this.isTraced;
+    copy.rulesEvaluated = this.rulesEvaluated;
     copy.isObserved = this.taps.length > 0 || this.isTraced;
     copy.batchTap = this.isTraced ? null : commonBatchTap(this.taps);
     copy.isTracked = this.trackers.length > 0 || this.limits.length > 0;

@@ -428,8 +428,10 @@ export class FlowCache implements RecordingSink {
     const { ct } = actions;
     if (ct !== null || !actions.startsClean)
       skb.ct = typeof ct === "number" ? store.table.ownerOf(e, ct, actions.owners) : ct;
-    if (actions.isTraced) this.store.flushCounters();
-    else {
+    if (actions.isTraced) {
+      this.store.flushCounters();
+      skb.trace!.rulesEvaluated += actions.rulesEvaluated;
+    } else {
       pending.packets++;
       pending.bytes += lenBytes;
       if (skb.gsoSize !== 0) pending.extraSegs += skb.gsoSegs - 1;

@@ -124,6 +124,7 @@ export class FlowRecorder {
   private sideEffects = 0;
   private trace: PacketTrace | null = null;
   private tracePosition = 0;
+  private rulesBefore = 0;
 
   constructor(sink: RecordingSink) {
     this.sink = sink;
@@ -143,6 +144,7 @@ export class FlowRecorder {
     this.notes.length = 0;
     this.trace = skb.trace;
     this.tracePosition = skb.trace === null ? 0 : skb.trace.records.length;
+    this.rulesBefore = skb.trace?.rulesEvaluated ?? 0;
     this.actions.isTraced = skb.trace !== null;
     this.skb = skb;
     this.abortReason = "";
@@ -400,6 +402,7 @@ export class FlowRecorder {
     actions.target = target;
     actions.shape = this.shape;
     actions.state.read(skb);
+    actions.rulesEvaluated = (skb.trace?.rulesEvaluated ?? 0) - this.rulesBefore;
     this.ended = true;
     return true;
   }
