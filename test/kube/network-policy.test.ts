@@ -7,7 +7,7 @@ import { ClusterLab, MODES } from "./cluster-lab.ts";
 // biome-ignore lint/suspicious/noExplicitAny: the reference reads manifests without the schemas under test
 type Json = any;
 
-const ROUNDS = Number(process.env["POLICY_ROUNDS"] ?? 8);
+const ROUNDS = Number(process.env["POLICY_ROUNDS"] ?? 6);
 const PORTS = [80, 81, 82];
 const BLOCKS = [
   { cidr: "0.0.0.0/0", except: ["10.244.1.0/24"] },

@@ -62,9 +62,12 @@ export function ingressControllerObjects(addresses: readonly number[]): KubeObje
   ].map((object) => schemaOf(object.kind).parse(object));
 }
 
+export const isServiceLb = ({ namespace, owner }: Pod): boolean =>
+  namespace === NAMESPACE && owner === `DaemonSet/${BALANCER}`;
+
 /** Reports whether a pod is Traefik's or ServiceLB's. */
-export const isIngressPod = ({ namespace, owner }: Pod): boolean =>
-  namespace === NAMESPACE && [`Deployment/${NAME}`, `DaemonSet/${BALANCER}`].includes(owner);
+export const isIngressPod = (pod: Pod): boolean =>
+  isServiceLb(pod) || (pod.namespace === NAMESPACE && pod.owner === `Deployment/${NAME}`);
 
 /** Writes the rules in the pods of ServiceLB, after the script of k3s-io/klipper-lb. */
 export function syncServiceLb(pods: Iterable<Pod>, store: Store): void {
@@ -80,8 +83,8 @@ export function syncServiceLb(pods: Iterable<Pod>, store: Store): void {
     { from: "PREROUTING", rule: "-j KUBE-SVCLB" },
     { from: "POSTROUTING", rule: "-p tcp -j MASQUERADE" },
   ];
-  for (const { ns, namespace, owner } of pods) {
-    if (ns === null || namespace !== NAMESPACE || owner !== `DaemonSet/${BALANCER}`) continue;
+  for (const { ns } of [...pods].filter(isServiceLb)) {
+    if (ns === null) continue;
     ns.sysctl.set("net.ipv4.ip_forward", "1");
     new OwnedChains(ns, "nat").write(new Map([["KUBE-SVCLB", rules]]), jumps, true);
   }

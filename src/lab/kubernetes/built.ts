@@ -8,6 +8,7 @@ import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
 import { omissionOf } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
+import { isServiceLb } from "../../kube/node/ingress-controller.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import type { ServiceState } from "../../kube/proxy/service-ports.ts";
 import { podUserland } from "../../userland/kubectl/userland.ts";
@@ -135,11 +136,12 @@ export function idlePods(lab: Lab): IdleWorkload[] {
 }
 
 function containersOf(node: KubeNode | undefined): LabContainer[] {
-  return [...(node?.sandboxes ?? [])].map(([{ labName: name, ns, spec }, containers]) => ({
-    name,
-    image: spec.containers[0].image,
-    ns: spec.hostNetwork ? null : ns,
-    published: publishedBy(spec),
+  return [...(node?.sandboxes ?? [])].map(([pod, containers]) => ({
+    name: pod.labName,
+    image: pod.spec.containers[0].image,
+    ns: pod.spec.hostNetwork ? null : pod.ns,
+    // ServiceLB forwards its ports to a Service, and needs no listener.
+    published: isServiceLb(pod) ? [] : publishedBy(pod.spec),
     resolver() {
       const running = containers.find(({ isRunning }) => isRunning);
       return running && podUserland(running).resolver;
