@@ -53,8 +53,8 @@ const FIRST_PORT = 1024;
 const PORTS = 28_000;
 const BATCH = 2000;
 /** More probes at once could overflow the queue of a neighbour whose address is being resolved. */
-const BURST = 128;
-const BURST_GAP_NS = SEC / 4;
+const BURST = 64;
+const BURST_GAP_NS = SEC / 8;
 /** Time to wait for replies and for ARP resolution to fail. */
 const WAIT_NS = 4 * SEC;
 
