@@ -5,7 +5,7 @@ import type { LabFileRun, LoadedLabFile } from "../lab/file/run.ts";
 import { OUTSIDE } from "../lab/import/outside.ts";
 import { UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
-import { readLabOrDumps } from "./io/lab-or-dumps.ts";
+import { readInputs, readLabOrDumps } from "./io/lab-or-dumps.ts";
 import type { Terminal } from "./io/terminal.ts";
 
 /** Loads the input of a command with `--from`. Dumps get the machine `outside`, which is their default sender. */
@@ -17,6 +17,7 @@ export function readWithSender(
     seed,
     set,
   }: { readonly from?: string; readonly seed?: number | null; readonly set?: ParameterValues },
+  inputs = readInputs(paths),
 ): { loaded: LoadedLabFile; from: string } {
   const loaded = readLabOrDumps(
     command,
@@ -24,6 +25,7 @@ export function readWithSender(
     seed ?? null,
     set,
     from === undefined || from.split("/")[0] === OUTSIDE,
+    inputs,
   );
   const { machines } = loaded.spec;
   if (from === undefined && !machines.some(({ isOutside }) => isOutside))

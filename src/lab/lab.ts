@@ -25,6 +25,8 @@ import { Pinned, type PinnedPart } from "../util/pinned.ts";
 import { ClientAddresses } from "./import/clients.ts";
 import { type ImportSpec, importMachine, writeImportedFiles } from "./import/import-machine.ts";
 import { connectOutside, ensureSegment } from "./import/outside.ts";
+import { importRuleFile } from "./import/rule-file/rule-file.ts";
+import type { RuleHost } from "./import/rule-file/types.ts";
 import type { OrchestratorSpec, PinProblem } from "./orchestrator.ts";
 import { Orchestrators, unusedPin } from "./orchestrator-set.ts";
 import { omissionDoubt } from "./setup-doubts.ts";
@@ -77,6 +79,8 @@ export interface MachineSpec {
   readonly sysctl: readonly (readonly [string, string])[];
   /** The dump that the machine is imported from. `nics` then maps its NICs to segments. */
   readonly imported?: ImportSpec;
+  /** The rule file for which `imported` was invented. */
+  readonly rules?: RuleHost;
   /** The machine stands for the world around the imported ones, and gets a NIC at each of their entrances. */
   readonly isOutside?: boolean;
 }
@@ -328,7 +332,7 @@ export class Lab extends EmulatedNetwork {
     this.gateways.set(name, new NatGateway(nic, this.gateways.get(name)?.settings ?? settings));
   }
 
-  private import(machine: Machine, { nics }: MachineSpec, imported: ImportSpec): void {
+  private import(machine: Machine, { nics, rules }: MachineSpec, imported: ImportSpec): void {
     const attach = (dev: NetDevice): boolean => {
       const nic = nics.find((one) => one.dev === dev.name);
       if (nic !== undefined) this.segments.get(nic.segment)!.attach(dev);
@@ -338,6 +342,9 @@ export class Lab extends EmulatedNetwork {
     const { notes, keepalives } = importMachine(machine, imported, attach);
     for (const note of notes) this.notes.add(note);
     this.tunnels.imported.set(machine.name, keepalives);
+    if (rules === undefined) return;
+    for (const note of importRuleFile(machine.hostNs, rules)) this.notes.add(note);
+    this.failedSteps.push(...rules.doubts);
   }
 
   private attachNic(machine: Machine, name: string, nic: NicSpec): void {

@@ -16,7 +16,10 @@ function withQueryOptions(command: Command): Command {
     )
     .option("--source-ports <ports>", "source ports (default: 32768-60999; from outside, all)")
     .addOption(familyOption())
-    .option("--entrance <devices>", "from outside, also enter through these devices, such as wg0")
+    .option(
+      "--entrance <devices>",
+      "from outside, also enter through these devices, such as wg0; for a rule file, only these",
+    )
     .option("--public-address <public[=private]>", "from outside, the addresses of 1:1 NAT")
     .option("--all", "also list the closed, dropped and rejected ports")
     .addOption(seedOption())
@@ -30,7 +33,10 @@ export function addReach(program: Command, context: CommandContext): void {
     .description(
       "List what happens to every new TCP and UDP connection from one place, and which rule decides. The exit status is 1 if an assertion fails, and 2 if it is undecided.",
     )
-    .argument("<files...>", "one lab file, or node dumps made with `meshwire collect`")
+    .argument(
+      "<files...>",
+      "a lab file, a rule file, or dumps made with `meshwire collect`; - is standard input",
+    )
     .option("--only-open <ports>", "assert that no other port is open, such as 22/tcp,443/tcp or none")
     .option("--open <ports>", "assert that these ports are open")
     .option("--shadowed", "list the rules that these packets could match, but never reach")
@@ -46,7 +52,7 @@ export function addDiff(program: Command, context: CommandContext): void {
     .description(
       "Compare what happens to every new TCP and UDP connection in two labs, or in one lab before and after some commands. The exit status is 1 if anything changes, and 2 if that is undecided.",
     )
-    .argument("<before>", "a lab file, a dump, or a directory of dumps")
+    .argument("<before>", "a lab file, a rule file, a dump, or a directory of dumps")
     .argument("[after]", "the same, for the other side")
     .option(
       "--run <command>",

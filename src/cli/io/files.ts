@@ -8,6 +8,7 @@ import {
   closeSync,
   constants,
   existsSync,
+  fstatSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -45,18 +46,39 @@ export const MAX_INPUT_MIB = 64;
 /** The results of a sweep may be larger. V8's longest string has almost 512 MiB. */
 const MAX_RESULT_MIB = 500;
 
-function readBytes(path: string, maxMib = MAX_INPUT_MIB): Uint8Array {
+/** The name of standard input on a command line. */
+export const STDIN = "-";
+const STDIN_POLL_MS = 10;
+
+/** Waits if the descriptor is a non-blocking pipe or terminal without data. */
+function readBlocking(fd: number, chunk: Uint8Array): number {
+  for (;;)
+    try {
+      return readSync(fd, chunk);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STDIN_POLL_MS);
+    }
+}
+
+export function readStdin(): string {
+  // The shell may have redirected a file, which no output may replace.
+  if (fstatSync(0).isFile()) addInput("/dev/stdin");
+  return decodeText(readBytes("standard input", MAX_INPUT_MIB, 0)).text;
+}
+
+function readBytes(path: string, maxMib = MAX_INPUT_MIB, openFd?: number): Uint8Array {
   const checkSize = (sizeBytes: number): void => {
     if (sizeBytes > maxMib * 2 ** 20)
       throw new FileError(
         `${path}: the file exceeds the limit of ${maxMib} MiB; remove what the lab does not need`,
       );
   };
-  checkSize(withFileErrors(path, () => statSync(path).size));
+  if (openFd === undefined) checkSize(withFileErrors(path, () => statSync(path).size));
   // A pipe or a device reports no size.
   const chunks: Uint8Array[] = [];
   let totalBytes = 0;
-  for (const chunk of chunksOf(path)) {
+  for (const chunk of chunksOf(path, openFd)) {
     totalBytes += chunk.length;
     checkSize(totalBytes);
     chunks.push(chunk.length < CHUNK_BYTES ? chunk.slice() : chunk);
@@ -95,17 +117,17 @@ export function* readChunks(path: string): Generator<Uint8Array> {
   yield* chunksOf(path);
 }
 
-function* chunksOf(path: string): Generator<Uint8Array> {
-  const fd = withFileErrors(path, () => openSync(path, "r"));
+function* chunksOf(path: string, openFd?: number): Generator<Uint8Array> {
+  const fd = openFd ?? withFileErrors(path, () => openSync(path, "r"));
   try {
     for (;;) {
       const chunk = new Uint8Array(CHUNK_BYTES);
-      const lenBytes = withFileErrors(path, () => readSync(fd, chunk));
+      const lenBytes = withFileErrors(path, () => readBlocking(fd, chunk));
       if (lenBytes === 0) return;
       yield chunk.subarray(0, lenBytes);
     }
   } finally {
-    closeSync(fd);
+    if (openFd === undefined) closeSync(fd);
   }
 }
 

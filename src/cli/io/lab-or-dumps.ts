@@ -2,14 +2,13 @@
 
 import { readdirSync, statSync } from "node:fs";
 import { basename, extname, join } from "node:path";
-import { loadDumps } from "../../lab/file/dumps.ts";
+import { type DumpFile, loadDumps } from "../../lab/file/dumps.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
-import type { LoadedLabFile } from "../../lab/file/run.ts";
+import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
+import { pastedDump } from "../../lab/import/rule-file/pasted.ts";
+import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import { UsageError } from "../../util/errors.ts";
-import { plainText } from "../../util/plain-text.ts";
-import { readLabFile, readLabText, readStart, withFileErrors } from "./files.ts";
-
-const isDump = (text: string) => text.startsWith("@meshwire-dump");
+import { labReaders, readLabText, readStart, readStdin, STDIN, withFileErrors } from "./files.ts";
 
 /** A failed `collect` leaves an empty file, or a prompt before the dump. Such a file must be an error, and not skipped. */
 function isMeantAsDump(file: string): boolean {
@@ -35,6 +34,34 @@ function expand(path: string): string[] {
   return files.filter((file) => dumps.includes(file) || isEmptyPeer(file));
 }
 
+interface Input extends DumpFile {
+  readonly isDump: boolean;
+  /** It comes from a directory or from standard input, so it cannot be a lab file. */
+  readonly isUnnamed: boolean;
+}
+
+/** Reads each file once, because it may be a pipe. */
+export function readInputs(paths: readonly string[]): Input[] {
+  return paths
+    .flatMap((path) => (path === STDIN ? [path] : expand(path)))
+    .map((path) => {
+      const isStdin = path === STDIN;
+      const text = isStdin ? readStdin() : readLabText(path);
+      if (isStdin && text.trim() === "")
+        throw new UsageError(
+          "standard input is empty; check the command before the pipe, and give `-` only once",
+          2,
+        );
+      const dump = pastedDump(text);
+      return {
+        name: isStdin ? "stdin" : path,
+        text: dump ?? text,
+        isDump: dump !== null,
+        isUnnamed: isStdin || !paths.includes(path),
+      };
+    });
+}
+
 /** `command` names the caller in the UsageError for a mix of both kinds. `withOutside` adds a client to dumps. */
 export function readLabOrDumps(
   command: string,
@@ -42,13 +69,13 @@ export function readLabOrDumps(
   seed: number | null,
   parameters?: ParameterValues,
   withOutside = false,
+  inputs = readInputs(paths),
 ): LoadedLabFile {
-  const files = paths.flatMap(expand);
-  const texts = files.map((name) => ({ name, text: plainText(readLabText(name)) }));
-  const dumps = texts.filter(({ text }) => isDump(text));
-  if (dumps.length === 0 && files.length === 1 && files[0] === paths[0])
-    return readLabFile(files[0], seed, parameters);
-  const other = texts.find(({ text }) => !isDump(text));
+  const other = inputs.find(({ isDump }) => !isDump);
+  if (other !== undefined && inputs.length === 1 && (!other.isUnnamed || isRuleFile(other.text))) {
+    const { readImport, readAdjacent } = labReaders(other.name);
+    return loadLabFile(other.name, other.text, seed, readImport, readAdjacent, parameters);
+  }
   if (other !== undefined)
     throw new UsageError(
       `${command}: expected one lab file, or the node dumps of one cluster; ${other.name} does not start with @meshwire-dump`,
@@ -56,5 +83,5 @@ export function readLabOrDumps(
     );
   if (parameters !== undefined)
     throw new UsageError(`${command}: --set needs a lab file; dumps have no parameters`, 2);
-  return loadDumps(dumps, seed, withOutside);
+  return loadDumps(inputs, seed, withOutside);
 }

@@ -4,8 +4,10 @@ import { MS, SEC } from "../../engine/sim/sim.ts";
 import { CONVERGE_S } from "../../lab/diagnosis/failure.ts";
 import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
-import { LabFileRun } from "../../lab/file/run.ts";
+import { loadRuleFiles } from "../../lab/file/rule-host.ts";
+import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
+import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { diffReach } from "../../lab/reach/diff.ts";
 import { reach } from "../../lab/reach/reach.ts";
@@ -14,6 +16,7 @@ import type { ReachOptions, ReachQuery } from "../../lab/reach/types.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
+import { readInputs } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { readWithSender, runSetup } from "../setup.ts";
 
@@ -32,8 +35,24 @@ const STARTUP_NS = 100 * MS;
 const TIME_LIMIT_MS = 60_000;
 const PROGRESS_INTERVAL_MS = 250;
 
-function start(command: string, paths: readonly string[], flags: CommonFlags, terminal: Terminal): LiveLab {
-  const { loaded } = readWithSender(command, paths, flags);
+/** Returns a lab for each list of paths. */
+function load(command: string, sides: readonly (readonly string[])[], flags: DiffFlags): LoadedLabFile[] {
+  const inputs = sides.map(readInputs);
+  const rules = inputs.flat().filter(({ text }) => isRuleFile(text));
+  if (rules.length === 0)
+    return sides.map((paths, i) => readWithSender(command, paths, flags, inputs[i]).loaded);
+  const fail = (advice: string): never => {
+    throw new UsageError(`${command}: ${rules[0].name} is a rule file; ${advice}`, 2);
+  };
+  if (inputs.flat().length > sides.length) fail("give it alone, with all tables in that file");
+  if (rules.length < sides.length) fail("compare it with another rule file");
+  if ((flags.from ?? OUTSIDE) !== OUTSIDE) fail("leave out --from, and select interfaces with --entrance");
+  if (flags.set !== undefined) fail("--set needs a lab file");
+  if (flags.publicAddress !== undefined) fail("--public-address needs a dump");
+  return loadRuleFiles(rules, flags.seed ?? null, flags.run);
+}
+
+function start(loaded: LoadedLabFile, terminal: Terminal): LiveLab {
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
   runSetup(run, terminal);
   run.live.lab.wait(STARTUP_NS);
@@ -63,7 +82,7 @@ function writeJson(file: string | undefined, document: object): void {
 /** Returns the exit status. */
 export function reachFiles(files: readonly string[], flags: ReachFlags, terminal: Terminal): number {
   if (flags.json !== undefined) assertWritableFile(flags.json);
-  const { lab } = start("reach", files, flags, terminal);
+  const { lab } = start(load("reach", [files], flags)[0], terminal);
   const result = reach(lab, { from: OUTSIDE, ...flags, onProgress: progressOf(terminal) });
   terminal.out(reachText(result, { all: flags.all, labs: [lab] }));
   writeJson(flags.json, result);
@@ -87,14 +106,10 @@ export function diffFiles(
   if (after === undefined && commands.length === 0)
     throw new UsageError("diff: expected a second lab, or --run 'MACHINE$ COMMAND'", 2);
   if (flags.json !== undefined) assertWritableFile(flags.json);
-  const first = start("diff", [before], flags, terminal);
+  const [old, changed = old] = load("diff", after === undefined ? [[before]] : [[before], [after]], flags);
+  const first = start(old, terminal);
   // The second run of one file would repeat its notes.
-  const second = start(
-    "diff",
-    [after ?? before],
-    flags,
-    after === undefined ? { ...terminal, err() {} } : terminal,
-  );
+  const second = start(changed, after === undefined ? { ...terminal, err() {} } : terminal);
   for (const { machine, netns, command } of commands) {
     const result = second.shell(machine, command, netns);
     const { status, text } = result;

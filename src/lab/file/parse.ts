@@ -4,6 +4,7 @@
  */
 
 import { plainText } from "../../util/plain-text.ts";
+import { isRuleFile } from "../import/rule-file/rule-file.ts";
 import { blockCommands } from "./block.ts";
 import { isToolInvocation, type Prompt } from "./prompt.ts";
 import type { SourceText } from "./source-text.ts";
@@ -95,6 +96,9 @@ export function parseLabFile(source: SourceText): LabFile {
   };
 }
 
+const RULES_ONLY =
+  "a rule file has no addresses, routes or sockets, so only `meshwire reach` and `meshwire diff` accept it; `meshwire collect` saves a whole host";
+
 /** Returns the index of the line that closes the front matter. */
 function frontMatterEnd(source: SourceText): number {
   const { lines } = source;
@@ -102,7 +106,9 @@ function frontMatterEnd(source: SourceText): number {
     throw source.error(
       1,
       1,
-      "no front matter: a lab file must start with `segments:` and `machines:` between two `---` lines",
+      isRuleFile(lines.join("\n"))
+        ? RULES_ONLY
+        : "no front matter: a lab file must start with `segments:` and `machines:` between two `---` lines",
     );
   const end = lines.findIndex((line, i) => i > 0 && line.trimEnd() === "---");
   if (end < 0) throw source.error(1, 1, "unterminated front matter: add a closing `---` line");

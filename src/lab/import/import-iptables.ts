@@ -118,7 +118,7 @@ function importTable(ns: NetNs, name: TableName, { line, lines }: TableText, pro
 }
 
 /** Imports the tables in reverse order, so that iptables-save lists them in their original order. */
-function importTables(ns: NetNs, tables: readonly TableText[], problems: Problems): void {
+export function importTables(ns: NetNs, tables: readonly TableText[], problems: Problems): void {
   for (const table of tables.toReversed()) {
     const name = TABLE_NAMES.find((known) => known === table.name);
     if ((name === undefined || name === "security") && isEmpty(table)) continue;

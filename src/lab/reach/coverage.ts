@@ -30,6 +30,7 @@ import {
   subtract,
   union,
 } from "./ranges.ts";
+import { assumptionsOf } from "./rule-host.ts";
 import { LOOPBACK, type Surface, TUNNELS } from "./surface.ts";
 import type { ReachCoverage, ReachOptions, ReachQuery } from "./types.ts";
 import { shortList } from "./wording.ts";
@@ -74,10 +75,14 @@ export function coverageOf(
     surface.hosts().some((ns) => ipv4Of(ns).confAll.forwarding !== 0),
   );
   const tried = union(hosts.boxes.map((box) => box[SOURCE]));
+  const assumptions = [
+    ...new Set(surfaces.flatMap(({ rules }) => (rules === undefined ? [] : assumptionsOf(rules)))),
+  ];
   const omitted = [
     sources === null ? "sources that rules name (--source any)" : query.source !== "any" && "other sources",
     sources === null &&
       query.open !== undefined &&
+      assumptions.length === 0 &&
       `--open for remote clients (--source ${formatIp4(surfaces[0].remote | 0)})`,
     sizeOf(sourcePorts) < MAX_PORT && "other source ports",
     query.to === undefined
@@ -101,6 +106,7 @@ export function coverageOf(
       martians: addressTexts(union(surfaces.map((surface) => surface.martians()))),
       sourcePorts: portTexts(sourcePorts),
       omitted,
+      ...(assumptions.length > 0 && { assumptions }),
     },
   };
 }
@@ -114,7 +120,10 @@ function partText(part: Ranges, whole: Ranges, noun: string, texts: (set: Ranges
 }
 
 /** Returns what sets some packets apart, such as `neighbours only` or `from source port 53`, or "" if nothing does. */
-export function conditionText(box: Box, { clients, sources, martians, sourcePorts }: ReachCoverage): string {
+export function conditionText(
+  box: Box,
+  { clients, sources, martians, sourcePorts, assumptions }: ReachCoverage,
+): string {
   const own = clients.filter(({ address }) => overlaps(box[SOURCE], parseAddresses(address, "")));
   const others = clients.filter((client) => !own.includes(client));
   const links = own.flatMap(({ link, address }) =>
@@ -131,7 +140,9 @@ export function conditionText(box: Box, { clients, sources, martians, sourcePort
         ]),
   ];
   return [
-    ...(others.length > 0 ? [`${kinds.join(" and ")} only`] : []),
+    ...(others.length > 0
+      ? [`${assumptions === undefined ? kinds.join(" and ") : `on ${shortList(links, 8)}`} only`]
+      : []),
     ...(clients.length > 0
       ? []
       : partText(

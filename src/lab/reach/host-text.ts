@@ -82,6 +82,19 @@ function services(rows: readonly ReachRow[], except: readonly ReachRow[] = []): 
   return shortList(texts, MAX_SERVICES);
 }
 
+/** For a rule file, returns a label and the open ports for each group of interfaces that have the same ones. */
+function interfaceAnswers(open: readonly ReachRow[], coverage?: ReachCoverage): string[][] {
+  if (coverage?.assumptions === undefined) return [];
+  const answers = coverage.clients.map(({ address, link }) => ({
+    link,
+    list: services(open.filter((row) => overlaps(addressesIn(row.sources), addressesIn([address])))),
+  }));
+  return groupBy(answers, ({ list }) => list).map((group) => [
+    `Open on ${group.map(({ link }) => link).join(", ")}`,
+    group[0].list,
+  ]);
+}
+
 /** Returns the lines that sum up all rows. */
 export function answerLines(rows: readonly ReachRow[], coverage?: ReachCoverage): string[] {
   const ipv4 = rows.filter(({ family }) => family === undefined);
@@ -101,14 +114,17 @@ export function answerLines(rows: readonly ReachRow[], coverage?: ReachCoverage)
       2 * sizeOf(intersect(parsePorts(row.sourcePorts.join(), ""), ephemeral)) > sizeOf(ephemeral),
   );
   const toAll = usual.filter((row) => remote.length === 0 || overlaps(boxOf(row)[SOURCE], remote));
+  const byInterface = interfaceAnswers(usual, coverage);
   return [
-    ["Open", open.length === 0 && !ipv4.some(isDoubtful) ? "no IPv4 port" : services(toAll)],
+    ...(byInterface.length > 1
+      ? byInterface
+      : [["Open", open.length === 0 && !ipv4.some(isDoubtful) ? "no IPv4 port" : services(toAll)]]),
     ["Open to neighbours", services(usual, toAll)],
     [
       "Open from some source ports",
       services(
         open.filter((row) => !usual.includes(row)),
-        toAll,
+        byInterface.length > 1 ? [] : toAll,
       ),
     ],
     [
@@ -124,12 +140,20 @@ export function answerLines(rows: readonly ReachRow[], coverage?: ReachCoverage)
 }
 
 /** Returns the closing lines: the clients that were tried, and what was not. */
-export function coverageLines({ clients, sources, sourcePorts, omitted }: ReachCoverage): string[] {
+export function coverageLines({
+  clients,
+  sources,
+  sourcePorts,
+  omitted,
+  assumptions,
+}: ReachCoverage): string[] {
   const names = clients.map(
-    ({ address, link }) => `${link === null ? "a remote client" : `a neighbour on ${link}`} (${address})`,
+    ({ address, link }) =>
+      `${link === null ? "a remote client" : `a ${assumptions === undefined ? "neighbour" : "client"} on ${link}`} (${address})`,
   );
   const tried = shortList(names.length > 0 ? names : sources, 6);
   return [
+    ...(assumptions === undefined ? [] : [wrap(`Assumed: ${assumptions.join("; ")}.`)]),
     ...(tried === "" ? [] : [wrap(`Tried: ${tried}, from source ports ${shortList(sourcePorts)}.`)]),
     wrap(`Not covered: ${omitted.join("; ")}.`),
   ];

@@ -22,6 +22,7 @@ import type { Sock } from "../../engine/ipv4/sock.ts";
 import { UdpSock } from "../../engine/ipv4/udp-sock.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import { eventOf, eventsOf, kindOf } from "../../engine/trace/events.ts";
+import { formatIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_ICMP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Entrance, Inlet } from "../import/entrances.ts";
 import { OUTSIDE } from "../import/outside.ts";
@@ -31,6 +32,7 @@ import type { Cause, Facts } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
 import { buildProbe, isBareProbe, receiveProbe, type Step, sendProbe } from "./probe-packet.ts";
 import { DESTINATION, Partition, PORT, SOURCE, SOURCE_PORT } from "./ranges.ts";
+import { routeCause, ruleHostOf } from "./rule-host.ts";
 import { namespacesOf, settle } from "./sandbox.ts";
 import { acceptingRules, droppingRule, placeOf } from "./traced-rules.ts";
 import type { ReachOutcome, ReachRule } from "./types.ts";
@@ -39,7 +41,7 @@ import { NamespaceWatch } from "./watch/namespace.ts";
 import { ownAddresses, resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
 import { fieldOf, MAX_ALTERNATIVES, type Watcher } from "./watch/watcher.ts";
-import { reachesSocket } from "./wording.ts";
+import { DIALLED_PORT, reachesSocket } from "./wording.ts";
 
 /** The drops of the spare copies of a flooded frame. */
 const STRAY: readonly DropReason[] = [DROP.OTHERHOST, DROP.BRIDGE_NO_EGRESS, DROP.BRIDGE_NO_PORT];
@@ -80,6 +82,8 @@ class Flight {
   /** From `outside`: the header with which a host sent it, and whether it then arrived at a machine without a dump. */
   sent: readonly number[] = [];
   hasLeft = false;
+  /** The header with which the host of a rule file routed it. */
+  routed: readonly number[] | null = null;
 
   constructor(ns: NetNs) {
     this.ns = ns;
@@ -162,6 +166,8 @@ export class Prober {
       );
     }
     if (isOutside) for (const ns of namespaces) this.watchExits(ns);
+    if (isOutside && ruleHostOf(lab) !== undefined)
+      for (const ns of this.dumps.namespaces.keys()) this.watchRouting(ns);
     lab.pool.lossWatchers.push({ lost: (skb) => this.lost(skb) });
     // Frames that were on a link can complete an ARP exchange or a handshake.
     settle(lab);
@@ -263,6 +269,25 @@ export class Prober {
       return [[ns, { verdict: "closed", ...outcome }]];
     }
     const exit = this.exitOf(request, drop);
+    if (request.routed !== null) {
+      const { routed } = request;
+      const { point } = this.watcher.packets;
+      const isTranslated = routed.join() !== point.join();
+      if (isTranslated && exit !== null)
+        return [
+          [
+            exit.ns,
+            {
+              verdict: "open",
+              ...outcome,
+              at: formatIp4(routed[DESTINATION] | 0),
+              port: this.portOf(routed),
+            },
+          ],
+        ];
+      const cause = routeCause(ruleHostOf(this.lab)!, point[DESTINATION], routed[DESTINATION], isTranslated);
+      if (cause !== null) this.causes.set(cause.what, cause);
+    }
     if (exit !== null) {
       const isTunnelled = eventsOf(trace.records, "tunnel").at(-1)?.isEncap === true;
       if (isTunnelled && this.dumps.namespaces.has(exit.ns)) approximations.add(MISSING_NODE);
@@ -333,7 +358,7 @@ export class Prober {
         ? exit !== null && this.isForeign() && this.facesSender(exit)
         : flight.sent.join() === expected &&
           (flight.hasLeft || (exit !== null && (this.facesSender(exit) || exit === this.arrival.dev))));
-    const outcome = { at: placeOf(ns), port: header[PORT] };
+    const outcome = { at: placeOf(ns), port: this.portOf(header) };
     // A firewall may accept the SYN and drop the rest.
     const needsAck = isBack && protocol === IPPROTO_TCP;
     const last = needsAck ? this.send("ack", this.client, protocol, packets.point, 0) : flight;
@@ -443,6 +468,27 @@ export class Prober {
     ns.hooks.register({ name: "reach", hook, priority: LAST_PRIORITY, fn });
   }
 
+  private watchRouting(ns: NetNs): void {
+    const fn: HookFn = (_, skb) => {
+      if (this.watcher.follows(skb)) this.flight.routed = headerOf(skb);
+      return NF_ACCEPT;
+    };
+    ns.hooks.register({ name: "reach", hook: NF_INET_PRE_ROUTING, priority: LAST_PRIORITY, fn });
+  }
+
+  /** Returns the socket that listens on every port of a rule file's host. It replies through the entrance. */
+  private assumedListener(ns: NetNs): Sock | null {
+    if (ruleHostOf(this.lab) === undefined || ns !== this.arrival?.dev.ns) return null;
+    const sock = new UdpSock(ns);
+    sock.boundDev = this.arrival.dev;
+    return sock;
+  }
+
+  private portOf(header: readonly number[]): number {
+    const isDialled = ruleHostOf(this.lab) !== undefined && header[PORT] === this.watcher.packets.point[PORT];
+    return isDialled ? DIALLED_PORT : header[PORT];
+  }
+
   private lost(skb: Skb): void {
     if (!this.watcher.follows(skb)) return;
     const trace = skb.trace!;
@@ -459,7 +505,7 @@ export class Prober {
     const rcv = (skb: Skb, protocol: number): void => {
       const { data } = skb;
       skb.data = skb.netOff;
-      const sock = protocol === IPPROTO_ICMP ? null : listenerFor(ns, skb);
+      const sock = protocol === IPPROTO_ICMP ? null : (this.assumedListener(ns) ?? listenerFor(ns, skb));
       if (this.watcher.follows(skb) && isBareProbe(skb)) this.deliver(ns, skb, sock, protocol);
       else if (sock instanceof UdpSock && sock.encapRcv !== null) {
         skb.data = data;

@@ -11,6 +11,7 @@ import type { FibAlias } from "../../engine/ipv4/route/fib.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { ClientAddresses } from "../import/clients.ts";
 import { type Entrance, entrancesOf, isDefault, nextHopsOf, routesThrough } from "../import/entrances.ts";
+import type { RuleHost } from "../import/rule-file/types.ts";
 import type { Lab } from "../lab.ts";
 import { Dumps } from "./dumps.ts";
 import {
@@ -29,6 +30,7 @@ import {
   subtract,
   union,
 } from "./ranges.ts";
+import { ruleHostOf } from "./rule-host.ts";
 import { translatedAddresses } from "./translated.ts";
 import { ownAddresses } from "./watch/routes.ts";
 
@@ -169,14 +171,18 @@ export class Surface {
   readonly exposed: readonly Exposed[];
   readonly remote: number;
   readonly dumps: Dumps;
+  readonly rules: RuleHost | undefined;
+  private readonly hasDefaultSources: boolean;
 
-  /** `requested` names further devices of the hosts, such as those of VPNs. */
+  /** `requested` names further devices of the hosts, such as those of VPNs. For a rule file, it names the only ones. */
   constructor(lab: Lab, requested: readonly string[], sources: Ranges | null) {
     const addresses = lab.clients!;
     this.remote = addresses.remote;
     this.dumps = new Dumps(lab);
+    this.hasDefaultSources = sources === null;
+    this.rules = ruleHostOf(lab);
     this.exposed = this.hosts().flatMap((host) => {
-      const all = entrancesOf(host.kernel);
+      const all = this.rules !== undefined && requested.length > 0 ? [] : entrancesOf(host.kernel);
       for (const dev of host
         .devices()
         .filter((one) => requested.includes(one.name) || isNeededTunnel(one, sources)))
@@ -205,6 +211,8 @@ export class Surface {
 
   /** Returns the default sources, each with its default destinations, or with those of `to` that it can send to. */
   pairs(to: Ranges | null): [sources: Ranges, destinations: Ranges][] {
+    if (this.rules !== undefined)
+      return [[union(this.entrances().map(({ clients }) => clients)), to ?? setOf(this.rules.addresses)]];
     const known = union(this.exposed.map(({ routed }) => routed));
     return this.exposed.flatMap(({ entrances, uplinks, addresses, routed }): [Ranges, Ranges][] => {
       const own = to === null ? routed : subtract(to, subtract(known, routed));
@@ -232,6 +240,12 @@ export class Surface {
       owners: this.ownersOf(to[0]),
     }));
     return cellsOf(box[SOURCE], sources).flatMap((from) => {
+      // A rule file does not say behind which interface a source is.
+      if (
+        this.rules !== undefined &&
+        !(this.hasDefaultSources && all.some(({ clients }) => has(clients, from[0])))
+      )
+        return [{ box: box.with(SOURCE, from), entrances: all }];
       const parts = targets.map(({ to, owners }) => ({
         to,
         entrances: owners.map((owner) => owner.entranceFor(from[0], to[0])),

@@ -56,7 +56,7 @@ export interface ReachOutcome {
   readonly verdict: ReachVerdict;
   /** The namespace of the socket, or the one in which the request ends. */
   readonly at: string;
-  /** The port of the socket. */
+  /** The port of the socket. For a rule file, 0 stands for the port that the client dials. */
   readonly port: number | null;
   /** The drop reason of the request, or of the reply if the verdict is `unanswered`. */
   readonly reason: string | null;
@@ -98,6 +98,8 @@ export interface ReachCoverage {
   readonly martians: readonly string[];
   /** What was not examined, as phrases. */
   readonly omitted: readonly string[];
+  /** For a rule file: what was assumed about its host, as clauses. */
+  readonly assumptions?: readonly string[];
 }
 
 /** The verdict is that of the assertions, and true if there are none. */

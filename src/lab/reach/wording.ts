@@ -17,7 +17,11 @@ export const serviceText = ({ protocol, box }: Row<unknown>): string =>
 export const ruleName = ({ table, chain, rule }: ReachRule): string =>
   `${table} ${chain} ${rule === null ? "policy" : `#${rule}`}`;
 
-export const endText = ({ at, port }: ReachOutcome): string => (port === null ? at : `${at}:${port}`);
+/** The port of an outcome whose socket is assumed to listen on whichever port the client dials. */
+export const DIALLED_PORT = 0;
+
+export const endText = ({ at, port }: ReachOutcome): string =>
+  port === null || port === DIALLED_PORT ? at : `${at}:${port}`;
 
 /** Reports whether a socket gets the request, whether or not the reply gets back. */
 export const reachesSocket = ({ port }: ReachOutcome): boolean => port !== null;

@@ -1,0 +1,270 @@
+/**
+ * Invents the host around a rule file. It has each interface that the rules name, and one more. Every interface has a
+ * client as its peer, a default route, and all the addresses that could be the host's.
+ */
+
+import { formatIp4, formatMac, parseIp4 } from "../../engine/wire/address.ts";
+import { ScenarioError } from "../../util/errors.ts";
+import { HOST_NETNS, type NodeDump } from "../import/dump.ts";
+import { incomplete } from "../import/rule-file/pasted.ts";
+import { parseRuleFile } from "../import/rule-file/rule-file.ts";
+import { OTHER_INTERFACE, type RuleClue, type RuleFile } from "../import/rule-file/types.ts";
+import {
+  maskedRange,
+  pairsOf,
+  prefixRange,
+  type Range,
+  rangesOf,
+  single,
+  sizeOf,
+  subtract,
+} from "../reach/ranges.ts";
+import type { Doubt } from "../verdict.ts";
+import { addOutside, type DumpFile } from "./dumps.ts";
+import { type LoadedLabFile, loadLabFile } from "./run.ts";
+
+const COLLECT = "meshwire collect | sudo sh";
+const MAX_INTERFACES = 250;
+const MAX_ADDRESSES = 256;
+const ADDRESS = /(?<![\d.])(\d+\.\d+\.\d+\.\d+)(?:\/([\d.]+)| ?- ?(\d+\.\d+\.\d+\.\d+))?/g;
+const NOT_UNICAST = [prefixRange(0, 8), prefixRange(0x7f000000, 8), prefixRange(0xe0000000, 3)];
+/** A range for documentation, and then public addresses, because many firewalls drop the former. */
+const POOLS: readonly Range[] = [
+  [0xcb007101, 0xcb0071fe],
+  [0x0b000001, 0x63fffffe],
+];
+/** These conditions read properties of an interface other than its name. */
+const DEVICE_PROPERTY =
+  /-m (?:physdev|devgroup)|\b(?:iif(?:group|type|kind)|ibrname|sdif\w*|iif (?:!= )?\d+)\b/;
+
+const distinct = <T>(items: readonly T[]): T[] => [...new Set(items)];
+
+const rangesIn = (text: string): Range[] =>
+  [...text.matchAll(ADDRESS)].flatMap(([, first, mask = "32", last]): Range[] => {
+    const addr = parseIp4(first);
+    if (addr === null) return [];
+    if (last !== undefined) return [[addr >>> 0, (parseIp4(last) ?? addr) >>> 0]];
+    return mask.includes(".")
+      ? pairsOf(maskedRange(addr, parseIp4(mask) ?? -1) ?? single(addr))
+      : [prefixRange(addr, Math.min(32, Number(mask)))];
+  });
+
+/** Returns the rules that packets for the host, or forwarded packets, can meet. */
+function cluesAt({ clues, roots }: RuleFile, path: keyof RuleFile["roots"]): RuleClue[] {
+  const chains = new Set(roots[path]);
+  for (let size = 0; size < chains.size; ) {
+    size = chains.size;
+    for (const { chain, jumps } of clues) if (chains.has(chain)) for (const jump of jumps) chains.add(jump);
+  }
+  return clues.filter(({ chain }) => chains.has(chain));
+}
+
+/** Returns one address for each combination of `ranges` that an address can be in. It stops past the limit. */
+function representatives(ranges: readonly Range[], excluded: readonly Range[]): number[] {
+  const edges = distinct([...ranges, ...excluded].flatMap(([first, last]) => [first, last + 1])).sort(
+    (a, b) => a - b,
+  );
+  const found = new Map<string, number>();
+  for (let i = 0; i + 1 < edges.length && found.size <= MAX_ADDRESSES; i++) {
+    const addr = Math.min(edges[i] + 1, edges[i + 1] - 1);
+    const contains = ([first, last]: Range): boolean => first <= addr && addr <= last;
+    const key = excluded.some(contains) ? "" : ranges.filter(contains).join();
+    if (key !== "" && !found.has(key)) found.set(key, addr);
+  }
+  return [...found.values()];
+}
+
+/** Returns addresses that no rule names, or else that only the widest ranges contain. */
+function unnamedAddresses(files: readonly RuleFile[], count: number, taken: readonly number[]): number[] {
+  const named = files.flatMap(({ sections }) => sections.flatMap(({ text }) => rangesIn(text)));
+  const free = [2 ** 30, 2].flatMap((limit) => {
+    const used = rangesOf([...named.filter((range) => sizeOf(range) < limit), ...taken.map(single)]);
+    return POOLS.flatMap((pool) => pairsOf(subtract(pool, used)).slice(0, count));
+  });
+  return distinct(
+    free.flatMap((range) => Array.from({ length: Math.min(count, sizeOf(range)) }, (_, i) => range[0] + i)),
+  ).slice(0, count);
+}
+
+interface Plan {
+  readonly interfaces: readonly string[];
+  /** One for each interface. */
+  readonly clients: readonly number[];
+  readonly addresses: readonly number[];
+}
+
+/** Returns the interface of each machine that the rules forward to, unless they name several. */
+function guestsOf(rules: RuleFile): Map<number, string> {
+  const routes = cluesAt(rules, "forward").flatMap(({ route }) => route ?? []);
+  return new Map(
+    routes
+      .filter(
+        ({ address, device }) =>
+          isDeviceName(device) &&
+          parseIp4(address) !== null &&
+          routes.every((other) => other.address !== address || other.device === device),
+      )
+      .map(({ address, device }) => [parseIp4(address)! >>> 0, device]),
+  );
+}
+
+const isDeviceName = (name: string): boolean =>
+  /^[^\s/:]{1,15}$/.test(name) && !/^(?:lo|\+|\.+|all|default)$/.test(name);
+
+function dumpOf(
+  file: string,
+  { interfaces, clients, addresses }: Plan,
+  guests: ReadonlyMap<number, string>,
+): NodeDump {
+  const text = (addr: number): string => formatIp4(addr | 0);
+  const inet = (local: string, prefixlen = 32, scope = "global") => ({
+    family: "inet",
+    local,
+    prefixlen,
+    scope,
+  });
+  const link = { mtu: 1500, txqlen: 1000 };
+  const links = interfaces.map((ifname, i) => ({
+    ...link,
+    ifindex: i + 2,
+    ifname,
+    flags: ["BROADCAST", "MULTICAST", "UP", "LOWER_UP"],
+    link_type: "ether",
+    address: formatMac(0x0200, i + 2),
+    addr_info: addresses.map((addr, n) => ({
+      ...inet(text(addr)),
+      ...(n === 0 && { address: text(clients[i]) }),
+    })),
+  }));
+  const lo = {
+    ...link,
+    ifindex: 1,
+    ifname: "lo",
+    flags: ["LOOPBACK", "UP"],
+    link_type: "loopback",
+    addr_info: [inet("127.0.0.1", 8, "host")],
+  };
+  const local = (dst: string, dev: string) => ({ type: "local", dst, dev, table: "local", scope: "host" });
+  const routes = [
+    local("127.0.0.0/8", "lo"),
+    ...interfaces.flatMap((dev, i) => [
+      ...addresses.map((addr) => local(text(addr), dev)),
+      { dst: text(clients[i]), dev, scope: "link" },
+      { dst: "default", dev, gateway: text(clients[i]), metric: interfaces.length - i },
+    ]),
+    ...[...guests].map(([addr, dev]) => ({
+      dst: text(addr),
+      dev,
+      gateway: text(clients[interfaces.indexOf(dev)]),
+    })),
+  ];
+  const texts = {
+    addr: JSON.stringify([lo, ...links]),
+    route: JSON.stringify(routes.map((route) => ({ ...route, flags: [] }))),
+    rule: JSON.stringify(["local", "main"].map((table, i) => ({ priority: 32766 * i, src: "all", table }))),
+    // An address that is taken for the host's may really be a client's.
+    sysctl: "net.ipv4.ip_forward = 1\nnet.ipv4.conf.all.accept_local = 1",
+    neigh: "",
+    fdb: "",
+    iptables: "",
+    sockets: "",
+  };
+  const sections = new Map(Object.entries(texts).map(([name, body]) => [name, { text: body, line: 1 }]));
+  return {
+    file,
+    machine: "host",
+    runtime: new Map(),
+    namespaces: [{ path: HOST_NETNS, line: 1, sections, missing: new Map() }],
+  };
+}
+
+function doubtsOf(rules: RuleFile, all: readonly RuleFile[], addressCount: number): Doubt[] {
+  const unknown = cluesAt(rules, "input").find(({ text }) => DEVICE_PROPERTY.test(text));
+  const forwarding = distinct(
+    all.map((one) =>
+      cluesAt(one, "forward")
+        .map(({ text }) => text)
+        .sort()
+        .join(),
+    ),
+  );
+  return [
+    unknown !== undefined && `${rules.file}:${unknown.line} depends on how the interfaces are configured`,
+    addressCount > MAX_ADDRESSES &&
+      `only ${MAX_ADDRESSES} of the destinations that the rules name were tried`,
+    forwarding.length > 1 && "the rules for forwarding differ, and the networks behind the host are unknown",
+  ].flatMap((what) => (what === false ? [] : incomplete(what, COLLECT)));
+}
+
+/**
+ * Returns a lab for each rule file. All have the same interfaces and addresses, so that they can be compared. `commands`
+ * will change the rules, and may name further ones. Throws ScenarioError.
+ */
+export function loadRuleFiles(
+  files: readonly DumpFile[],
+  seed: number | null,
+  commands: readonly string[] = [],
+): LoadedLabFile[] {
+  const all = files.map(({ name, text }) => parseRuleFile(name, text));
+  const later = commands.join("\n");
+  const interfaces = distinct([
+    ...all.flatMap(({ clues }) => clues.flatMap((clue) => clue.interfaces)),
+    ...[...later.matchAll(/ (?:-i|--in-interface|iifname|iif|on) \W*([\w.+-]+)/g)].map(([, name]) => name),
+  ])
+    .filter(isDeviceName)
+    .sort();
+  const isNamed = (name: string): boolean =>
+    interfaces.some((one) => name.startsWith(one.replace(/\+$/, "")));
+  interfaces.push(isNamed(OTHER_INTERFACE) ? `_${OTHER_INTERFACE}` : OTHER_INTERFACE);
+  if (interfaces.length > MAX_INTERFACES)
+    throw new ScenarioError(
+      files[0].name,
+      1,
+      1,
+      `the rules name ${MAX_INTERFACES} or more interfaces; use the output of \`${COLLECT}\``,
+    );
+  const guests = all.map(guestsOf);
+  const isGuest = ([first, last]: Range): boolean => first === last && guests.some((own) => own.has(first));
+  // Docker drops direct packets for its containers in PREROUTING, which does not make their addresses the host's.
+  const destinations = all
+    .flatMap((rules) => cluesAt(rules, "input"))
+    .flatMap((clue) =>
+      rangesIn(clue.destinations).filter((range) => !isGuest(range) || !/\bdrop\b/i.test(clue.text)),
+    );
+  const behind = guests
+    .flatMap((own) => [...own.keys()])
+    .filter((addr) => !destinations.some(([first, last]) => first === addr && last === addr));
+  const named = representatives(
+    [...destinations, ...rangesIn(later)].filter((range) => sizeOf(range) < 2 ** 32),
+    [...NOT_UNICAST, ...behind.map(single)],
+  );
+  const [own, ...clients] = unnamedAddresses(all, interfaces.length + 1, named);
+  const addresses = [own, ...named.slice(0, MAX_ADDRESSES)];
+  return all.map((rules, i) => {
+    const loaded = loadLabFile(
+      rules.file,
+      "---\nsegments: { net: { subnet: 10.0.0.0/24 } }\nmachines: { host: { net: 10.0.0.1 } }\n---\n",
+      seed,
+      () => null,
+    );
+    const dump = dumpOf(rules.file, { interfaces, clients, addresses }, guests[i]);
+    const host = {
+      ...loaded.spec.machines[0],
+      nics: [],
+      imported: {
+        dump,
+        namespaces: [{ name: "host", hostname: null }],
+        isNode: false,
+        listen: {},
+        standIns: { except: [] },
+      },
+      rules: {
+        ...rules,
+        addresses,
+        guests: new Set(behind.filter((addr) => guests[i].has(addr))),
+        doubts: [...rules.doubts, ...doubtsOf(rules, all, named.length)],
+      },
+    };
+    return addOutside({ ...loaded, spec: { ...loaded.spec, segments: [], machines: [host] } });
+  });
+}

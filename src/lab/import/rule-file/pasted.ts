@@ -1,0 +1,56 @@
+/** Separates the output of a command from what people copy along with it. */
+
+import { plainText } from "../../../util/plain-text.ts";
+import type { Doubt } from "../../verdict.ts";
+import { withoutControls } from "../dump.ts";
+
+const PROMPT = /^(?:\[?[\w.-]+@[^#$%>]{0,100}[#$%>]|[\w.:~/-]{0,60} ?[$%❯➜](?: |$)|[\w.:~/-]{1,60}#(?: |$))/;
+const LIST_COMMAND = /^(?:sudo )?(?:ip6?tables\S*-save|ip6?tables\S* .*(?:-S|--list-rules)|nft .*list)\b/;
+const CHATTER = /^(?:#|$|```|~~~|\[sudo\]|sudo:|Password:|Warning:|Connection to |<\/?(?:pre|code)>$)/;
+
+/** Reports whether a line is empty, or a comment, prompt, warning or code fence. */
+export const isNoise = (row: string): boolean =>
+  [CHATTER, PROMPT, LIST_COMMAND].some((form) => form.test(row));
+
+/** Returns the lines without indentation, quoting marks and typographic characters. */
+export const pastedRows = (text: string): string[] =>
+  plainText(text)
+    .replace(/[“”]/g, '"')
+    .replace(/(?<=\s)[–—](?=[a-z]{2})/g, "--")
+    .replace(/(?<=^|\s)–(?=\w)/g, "-")
+    .replace(/\p{Cf}/gu, "")
+    .split("\n")
+    .map((row) =>
+      withoutControls(
+        row
+          .replace(/^[\s>]+/, "")
+          .replace(/\s+/g, " ")
+          .trimEnd(),
+      ),
+    );
+
+/** Returns the dump in a text without the lines and indentation around it, or null if the text does not start with one. */
+export function pastedDump(text: string): string | null {
+  const plain = plainText(text);
+  const start = /^([ \t]*)@meshwire-dump\b/m.exec(plain);
+  if (start === null) return null;
+  const before = plain.slice(0, start.index);
+  if (!pastedRows(before).every(isNoise)) return null;
+  const [first, ...rows] = plain
+    .slice(start.index)
+    .replace(new RegExp(`^${start[1]}`, "gm"), "")
+    .split("\n");
+  const end = rows.indexOf("@end");
+  const kept = rows.map((row, i) => (end >= 0 && i > end && isNoise(row.trim()) ? "" : row));
+  // Empty lines after the marker keep the line numbers.
+  return [first + before.replace(/[^\n]/g, ""), ...kept].join("\n");
+}
+
+export const incomplete = (what: string, command: string): Doubt => ({
+  kind: "skipped",
+  what,
+  remedy: `use the complete output of \`${command}\``,
+});
+
+export const skippedLine = (file: string, index: number, row: string, command: string): Doubt =>
+  incomplete(`${file}:${index + 1} was skipped (\`${row.slice(0, 40)}\`)`, command);

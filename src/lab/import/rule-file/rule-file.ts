@@ -1,0 +1,78 @@
+/** Recognizes, parses and imports a rule file. */
+
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { ScenarioError } from "../../../util/errors.ts";
+import { HOST_NETNS } from "../dump.ts";
+import { importTables, tablesOf } from "../import-iptables.ts";
+import { importNftables } from "../import-nftables.ts";
+import { Problems } from "../problems.ts";
+import { isIptablesRow, readIptables } from "./iptables.ts";
+import { isNftablesRow, readNftables } from "./nftables.ts";
+import { incomplete, pastedRows } from "./pasted.ts";
+import type { RuleFile } from "./types.ts";
+
+/** Texts about a firewall from which its rules do not follow. */
+const UNUSABLE: readonly (readonly [form: RegExp, problem: string, command: string])[] = [
+  [/^Chain \S+ \((?:policy|\d+ references)/, "`iptables -L` omits parts of the rules", "iptables-save"],
+  [/^To Action From$/, "`ufw status` omits most rules", "iptables-save"],
+  [/^\{ ?"nftables":|^"nftables": \[/, "the JSON format of nft is not supported", "nft list ruleset"],
+  [
+    /^(?:sudo )?(?:[\w/]*iptables|"?\$\{?\w+\}?"?) (?:-t \w+ )?-[AIP] /,
+    "this is a script, and not the rules that it creates",
+    "iptables-save",
+  ],
+];
+
+/** Reports whether a text is meant as a rule file. A lab file may contain rules too. */
+export function isRuleFile(text: string): boolean {
+  if (
+    /^[ "{]*(?:machines|segments)"?:|^ *@(?:meshwire-dump|section) /m.test(text) ||
+    /^\ufeff?---/.test(text)
+  )
+    return false;
+  return pastedRows(text).some(
+    (row) => isIptablesRow(row) || isNftablesRow(row) || UNUSABLE.some(([form]) => form.test(row)),
+  );
+}
+
+/** Throws ScenarioError. */
+export function parseRuleFile(file: string, text: string): RuleFile {
+  const rows = pastedRows(text);
+  const [hasIptables, hasNftables] = [rows.some(isIptablesRow), rows.some(isNftablesRow)];
+  for (const [form, problem, command] of hasIptables || hasNftables ? [] : UNUSABLE) {
+    const index = rows.findIndex((row) => form.test(row));
+    if (index >= 0)
+      throw new ScenarioError(file, index + 1, 1, `${problem}; use the output of \`sudo ${command}\``);
+  }
+  const rules = hasIptables ? readIptables(file, rows) : readNftables(file, rows);
+  if (rules.sections.length === 0)
+    throw new ScenarioError(
+      file,
+      1,
+      1,
+      "found no IPv4 rules; use the output of `sudo iptables-save` or `sudo nft list ruleset`",
+    );
+  if (!hasIptables || !hasNftables) return rules;
+  const skipped = incomplete(
+    `${file} has iptables rules, so its nftables rules were skipped`,
+    "meshwire collect | sudo sh",
+  );
+  return { ...rules, doubts: [skipped, ...rules.doubts] };
+}
+
+/** Loads the rules into a namespace, and returns notes. Throws ScenarioError. */
+export function importRuleFile(ns: NetNs, { file, sections }: RuleFile): string[] {
+  const problems = new Problems(file);
+  for (const section of sections) {
+    const dump = {
+      path: HOST_NETNS,
+      line: 1,
+      sections: new Map([[section.name, section]]),
+      missing: new Map(),
+    };
+    if (section.name === "iptables") importTables(ns, tablesOf(section), problems);
+    else importNftables({ ns, dump, links: [], skipped: new Set() }, problems);
+  }
+  problems.check();
+  return problems.notes;
+}
