@@ -52,11 +52,37 @@ export interface PortRow {
   /** Why the row is approximate, or "". */
   readonly note: string;
   readonly command: string;
+  readonly probe?: HostProbe;
+}
+
+/** A dump or a rule file. */
+export interface HostFile {
+  readonly name: string;
+  readonly text: string;
+}
+
+/** The packet that the command of a row sends from `outside`. Addresses are unsigned. */
+export interface HostProbe {
+  readonly protocol: "tcp" | "udp";
+  readonly source: number;
+  readonly destination: number;
+  /** The port after NAT. */
+  readonly socketPort: number;
+  /** Why its path may differ from the row, or "". */
+  readonly note: string;
+}
+
+export interface HostWalk {
+  readonly row: PortRow;
+  readonly capture: ReportCapture;
 }
 
 /** What a machine can reach, grouped by destination. */
 export interface PortTable {
   readonly from: string;
+  /** From `outside`: the lines before and after the table. */
+  readonly answer?: readonly string[];
+  readonly coverage?: readonly string[];
   readonly notes: readonly string[];
   readonly groups: readonly {
     readonly heading: string;
@@ -78,6 +104,8 @@ export type PageMessage =
   | { readonly kind: "select"; readonly request: number }
   | { readonly kind: "query-fix"; readonly request: number }
   | { readonly kind: "reach"; readonly from: string }
+  | { readonly kind: "host-ports"; readonly file: HostFile }
+  | { readonly kind: "host-walk"; readonly file: HostFile; readonly row: PortRow }
   | { readonly kind: "validate"; readonly lab: LabSource }
   | { readonly kind: "save-capture"; readonly name: string }
   | { readonly kind: "save-commands" }
@@ -112,6 +140,7 @@ export type WorkerMessage =
       readonly journal: readonly JournalEntry[];
       readonly running: readonly JournalEntry[];
     }
+  | ({ readonly kind: "walk" } & HostWalk)
   | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "file"; readonly name: string; readonly content: Uint8Array | string }
   | { readonly kind: "fix-query"; readonly request: number; readonly query: FixQuery }

@@ -8,7 +8,7 @@ import type { RecordedInterface } from "../../engine/pcap/recorder.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import { formatCidr, formatIp4, formatMac } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
-import type { Lab, SegmentSpec } from "../lab.ts";
+import type { Lab } from "../lab.ts";
 import { listingsOf } from "./listings.ts";
 import { tunnelsOf } from "./map-tunnels.ts";
 import type {
@@ -53,7 +53,7 @@ export class MapBuilder {
   constructor(lab: Lab, hasListings = true) {
     this.lab = lab;
     this.hasListings = hasListings;
-    this.segments = lab.spec.segments.map((spec) => segmentOf(spec, lab));
+    this.segments = [...lab.segments.keys()].map((name) => segmentOf(name, lab));
     const found: NetDevice[] = [];
     for (const machine of lab.machines.values()) this.addMachine(machine, found);
     const indexes = new Map(found.map((dev, i) => [dev, i]));
@@ -152,16 +152,18 @@ export class MapBuilder {
   }
 }
 
-function segmentOf(spec: SegmentSpec, lab: Lab): MapSegment {
-  const { latencyNs, bitsPerSecond, mtu, loss, jitterNs } = lab.segments.get(spec.name)!.options;
+function segmentOf(name: string, lab: Lab): MapSegment {
+  // The links of `outside` have no spec.
+  const spec = lab.spec.segments.find((one) => one.name === name);
+  const { latencyNs, bitsPerSecond, mtu, loss, jitterNs } = lab.segments.get(name)!.options;
   const properties = [latencyNs < MS ? `${latencyNs / 1000} us` : `${latencyNs / MS} ms`];
   if (bitsPerSecond > 0) properties.push(`${bitsPerSecond / 1e6} Mbit/s`);
   properties.push(`MTU ${mtu}`);
   if (jitterNs > 0) properties.push(`jitter ${jitterNs / 1000} us`);
   if (loss > 0) properties.push(`loss ${Number((loss * 100).toPrecision(3))} %`);
   return {
-    name: spec.name,
-    subnet: formatCidr(spec.network, spec.prefixLen),
+    name,
+    subnet: spec === undefined ? "" : formatCidr(spec.network, spec.prefixLen),
     properties: properties.join(", "),
   };
 }

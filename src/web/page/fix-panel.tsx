@@ -1,7 +1,9 @@
 /** Searches for the fix of a failed request, shows it, and applies it. */
+
 import { useEffect } from "preact/hooks";
 import { openedText } from "../../lab/explain/opened-text.ts";
 import type { Explanation, Fix } from "../../lab/explain/types.ts";
+import { formatDoubts } from "../../lab/verdict.ts";
 import type { RequestSummary } from "../messages.ts";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";
@@ -18,7 +20,17 @@ export function FixPanel({ client, summary }: FixPanelProps) {
   const isIdle = progress === null && stopped === "";
   useEffect(() => void (isIdle && client.findFix(summary.id)), [client, summary.id, isIdle]);
   if (search === undefined) return null;
-  if (search.kind === "done") return <Result client={client} summary={summary} {...search.explanation} />;
+  if (search.kind === "done")
+    return (
+      <>
+        {search.explanation.doubts.map((doubt) => (
+          <p class="fix" key={doubt.what}>
+            {formatDoubts([doubt])}
+          </p>
+        ))}
+        <Result client={client} summary={summary} {...search.explanation} />
+      </>
+    );
   if (search.kind === "failed") return <p class="fix">The search for a fix failed: {search.text}</p>;
   return (
     <p class="fix">

@@ -1,13 +1,24 @@
 /** The start page: the labs of the site, and the work that this browser has stored. */
+
 import { useState } from "preact/hooks";
 import { countText } from "../../lab/report/page/view.ts";
+import type { HostFile } from "../messages.ts";
 import { type GalleryLab, matchingLabs, type Site } from "../site.ts";
 import { titleOf } from "../work.ts";
+import { HostInput } from "./host-input.tsx";
 import { discardWork, draftAsWork, storedIds, storedWork } from "./storage.ts";
 
 const hrefOf = (id: string) => `#${new URLSearchParams({ lab: id })}`;
 
-export function Gallery({ site: { labs }, error }: { site: Site; error: string }) {
+export function Gallery({
+  site: { labs },
+  error,
+  onHost,
+}: {
+  site: Site;
+  error: string;
+  onHost: (file: HostFile) => void;
+}) {
   const [first, ...others] = labs;
   const [search, setSearch] = useState("");
   const isSearching = search.trim() !== "";
@@ -35,6 +46,7 @@ export function Gallery({ site: { labs }, error }: { site: Site; error: string }
           </a>
         </div>
       </div>
+      <HostInput onHost={onHost} />
       <input
         type="search"
         aria-label="Search the labs"

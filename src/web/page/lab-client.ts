@@ -21,7 +21,7 @@ export interface LabState extends LabStatus {
   readonly stopped: string;
 }
 
-function startWorker(receive: (message: WorkerMessage) => void): Worker {
+export function startWorker(receive: (message: WorkerMessage) => void): Worker {
   const worker = new Worker("web/worker.js");
   worker.onmessage = ({ data }: MessageEvent<WorkerMessage>) => receive(data);
   worker.onerror = ({ message }) => receive({ kind: "failed", text: message ?? "its script did not load" });

@@ -25,7 +25,7 @@ export function LiveMap({ client }: { client: LabClient }) {
 }
 
 /** Selects a connection at the end of the path of its first packet, or of the packet that explains its failure. */
-function wholePath(view: CaptureView, connection: number): Selection {
+export function wholePath(view: CaptureView, connection: number): Selection {
   const selection = selectionOf([view], 0, connection);
   const packet = view.data.packets[selection.packet];
   return packet === undefined ? selection : { ...selection, step: lastStep(packet) };

@@ -1,6 +1,6 @@
 /** The table of the ports that a machine can reach. A row sends its packet, and the map then shows the path. */
 import { useEffect, useState } from "preact/hooks";
-import type { PortRow } from "../messages.ts";
+import type { PortRow, PortTable } from "../messages.ts";
 import type { LabClient } from "./lab-client.ts";
 
 function Row({ row, onOpen }: { row: PortRow; onOpen: () => void }) {
@@ -22,6 +22,41 @@ function Row({ row, onOpen }: { row: PortRow; onOpen: () => void }) {
         {row.note !== "" && <small>{row.note}</small>}
       </td>
     </tr>
+  );
+}
+
+export function PortGroups({ ports, onOpen }: { ports: PortTable; onOpen: (row: PortRow) => void }) {
+  return (
+    <>
+      {ports.answer?.map((line) => (
+        <p key={line}>
+          <strong>{line}</strong>
+        </p>
+      ))}
+      <ul>
+        {ports.notes.map((note) => (
+          <li key={note}>{note}</li>
+        ))}
+      </ul>
+      {ports.groups.map(({ heading, summary, rows }) => (
+        <table key={heading}>
+          <caption>
+            <strong>{heading}</strong>
+            <small>{summary}</small>
+          </caption>
+          <tbody>
+            {rows.map((row) => (
+              <Row key={row.command} row={row} onOpen={() => onOpen(row)} />
+            ))}
+          </tbody>
+        </table>
+      ))}
+      {ports.coverage?.map((line) => (
+        <p class="hint" key={line}>
+          {line}
+        </p>
+      ))}
+    </>
   );
 }
 
@@ -47,28 +82,7 @@ export function PortPanel({ client }: { client: LabClient }) {
         </select>
       </label>
       <p>Select a port to send a packet to it and follow its path.</p>
-      {ports !== null && ports.from === from && (
-        <>
-          <ul>
-            {ports.notes.map((note) => (
-              <li key={note}>{note}</li>
-            ))}
-          </ul>
-          {ports.groups.map(({ heading, summary, rows }) => (
-            <table key={heading}>
-              <caption>
-                <strong>{heading}</strong>
-                <small>{summary}</small>
-              </caption>
-              <tbody>
-                {rows.map((row) => (
-                  <Row key={row.ports} row={row} onOpen={() => open(row)} />
-                ))}
-              </tbody>
-            </table>
-          ))}
-        </>
-      )}
+      {ports !== null && ports.from === from && <PortGroups ports={ports} onOpen={open} />}
     </div>
   );
 }

@@ -1,7 +1,9 @@
 /** The entry point of the Web Worker. One worker runs the lab, and another searches for a fix. */
+
 import { explainRequest } from "../../lab/explain/explain.ts";
 import type { WallClock } from "../../lab/live/paced-clock.ts";
 import type { PageMessage, Send } from "../messages.ts";
+import { hostPorts, hostWalk } from "./host.ts";
 import { loadSource, problemOf } from "./lab-source.ts";
 import { Session } from "./session.ts";
 
@@ -26,6 +28,14 @@ function handle(message: PageMessage): void {
     session?.start();
   } else if (message.kind === "validate")
     send({ kind: "status", status: { problem: problemOf(() => loadSource(message.lab)) } });
+  else if (message.kind === "host-ports")
+    send({ kind: "status", status: { ports: hostPorts(message.file, WALL_CLOCK.nowMs) } });
+  else if (message.kind === "host-walk")
+    send({
+      kind: "walk",
+      row: message.row,
+      capture: hostWalk(message.file, message.row.command, message.row.probe!),
+    });
   else if (message.kind === "find-fix") {
     const { lab, request } = message.query;
     const explanation = explainRequest(loadSource(lab), request, (progress) =>

@@ -1,10 +1,14 @@
 /** Builds the table of the ports that a machine can reach. */
 
+import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { addressTexts } from "../../lab/reach/ranges.ts";
+import { conditionText } from "../../lab/reach/coverage.ts";
+import { EPHEMERAL } from "../../lab/reach/host-scope.ts";
+import { answerLines, boxOf, coverageLines, bySocket as mergedBySocket } from "../../lab/reach/host-text.ts";
+import { addressTexts, intersect } from "../../lab/reach/ranges.ts";
 import { reach } from "../../lab/reach/reach.ts";
 import { approximationText, decisionText, groupsOf, heading, summary } from "../../lab/reach/text.ts";
-import type { ReachRow } from "../../lab/reach/types.ts";
+import type { ReachCoverage, ReachRow } from "../../lab/reach/types.ts";
 import { endText, shortList } from "../../lab/reach/wording.ts";
 import type { PortRow, PortTable } from "../messages.ts";
 
@@ -12,6 +16,9 @@ import type { PortRow, PortTable } from "../messages.ts";
 const TIME_LIMIT_MS = 15_000;
 
 const firstOf = ([range]: readonly string[]): string => range.split("-")[0];
+
+const ncCommand = (protocol: string, target: string): string =>
+  protocol === "tcp" ? `nc -zv -w 1 ${target}` : `echo probe | nc -u -w 1 ${target}`;
 
 function rowOf(
   { protocol, ports, sourcePorts, outcomes, approximate }: ReachRow,
@@ -27,14 +34,43 @@ function rowOf(
       rule: decisionText(outcome),
     })),
     note: approximate.length === 0 ? "" : approximationText(approximate),
-    command: protocol === "tcp" ? `nc -zv -w 1 ${target}` : `echo probe | nc -u -w 1 ${target}`,
+    command: ncCommand(protocol, target),
+  };
+}
+
+/** A row from `outside` names its clients, and its command sends as one of them. */
+function hostRowOf(row: ReachRow, destination: number, coverage: ReachCoverage): PortRow {
+  const { protocol, outcomes } = row;
+  const box = boxOf(row);
+  const [[source], , sourcePorts, [port]] = box;
+  const [sourcePort = sourcePorts[0]] = intersect(sourcePorts, EPHEMERAL);
+  const address = formatIp4(destination | 0);
+  const plain = rowOf(row, address, false);
+  const isForwarded = outcomes.some(({ at, verdict }) => verdict === "leaves" || parseIp4(at) !== null);
+  const note = isForwarded
+    ? "The machine behind the host is not in the lab, so the packet gets no reply here."
+    : outcomes.length > 1
+      ? "This is one of several possible paths."
+      : "";
+  return {
+    ...plain,
+    note: [conditionText(box, coverage), plain.note].filter((text) => text !== "").join(". "),
+    command: ncCommand(protocol, `-s ${formatIp4(source | 0)} -p ${sourcePort} ${address} ${port}`),
+    probe: {
+      protocol,
+      source,
+      destination,
+      socketPort: outcomes.find((outcome) => outcome.port !== null)?.port || port,
+      note,
+    },
   };
 }
 
 /** Throws UsageError. */
 export function portTable(lab: Lab, from: string, nowMs: () => number): PortTable {
   const endMs = nowMs() + TIME_LIMIT_MS;
-  const { rows, notes } = reach(lab, { from, onProgress: () => nowMs() < endMs });
+  const { rows: all, notes, coverage } = reach(lab, { from, onProgress: () => nowMs() < endMs });
+  const rows = coverage === undefined ? all : mergedBySocket(all);
   const reachesSocket = (row: ReachRow): number => Number(row.outcomes.some(({ port }) => port !== null));
   const bySocket = (a: readonly ReachRow[], b: readonly ReachRow[]): number =>
     Math.max(...b.map(reachesSocket)) - Math.max(...a.map(reachesSocket));
@@ -46,8 +82,19 @@ export function portTable(lab: Lab, from: string, nowMs: () => number): PortTabl
       return {
         heading: heading(from, group, [lab]),
         summary: summary(group.rows, true),
-        rows: group.rows.toSorted((a, b) => bySocket([a], [b])).map((row) => rowOf(row, address, isSplit)),
+        rows: group.rows
+          .toSorted((a, b) => bySocket([a], [b]))
+          .map((row) =>
+            coverage === undefined
+              ? rowOf(row, address, isSplit)
+              : hostRowOf(row, group.destinations[0], coverage),
+          ),
       };
     });
-  return { from, notes, groups };
+  return {
+    from,
+    notes,
+    groups,
+    ...(coverage !== undefined && { answer: answerLines(rows, coverage), coverage: coverageLines(coverage) }),
+  };
 }

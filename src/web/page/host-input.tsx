@@ -1,0 +1,53 @@
+/** Takes a dump or a rule file that the user drops, pastes or chooses on the start page. */
+import { useLayoutEffect, useState } from "preact/hooks";
+import type { HostFile } from "../messages.ts";
+
+const MAX_MIB = 64;
+
+async function read(file: File): Promise<HostFile> {
+  if (file.size > MAX_MIB * 2 ** 20) throw new Error(`it exceeds the limit of ${MAX_MIB} MiB`);
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  // PowerShell's `>` writes UTF-16.
+  return { name: file.name, text: new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes) };
+}
+
+export function HostInput({ onHost }: { onHost: (file: HostFile) => void }) {
+  const [error, setError] = useState("");
+  const take = (files: FileList | null, text = "") => {
+    const [file, extra] = Array.from(files ?? []);
+    if (extra !== undefined) setError("Choose one file. `meshwire reach` takes the dumps of a cluster.");
+    else if (file !== undefined)
+      read(file).then(onHost, ({ message }: Error) => setError(`Cannot read ${file.name}: ${message}`));
+    else if (text.trim() !== "") onHost({ name: "pasted text", text });
+  };
+  useLayoutEffect(() => {
+    const listeners = new AbortController();
+    const { signal } = listeners;
+    const receive = (event: Event, data: DataTransfer | null) => {
+      if (data === null || (data.files.length === 0 && (event.target as HTMLInputElement).type === "search"))
+        return;
+      event.preventDefault();
+      take(data.files, data.getData("text/plain"));
+    };
+    document.addEventListener("dragover", (event) => event.preventDefault(), { signal });
+    document.addEventListener("drop", (event) => receive(event, event.dataTransfer), { signal });
+    document.addEventListener("paste", (event) => receive(event, event.clipboardData), { signal });
+    return () => listeners.abort();
+  });
+  return (
+    <div class="host-input">
+      <h2>Find the open ports of your server</h2>
+      <p>
+        Drop or paste the output of <code>iptables-save</code> or <code>nft list ruleset</code>, or a dump
+        from <code>meshwire collect</code>. Nothing leaves your browser.
+      </p>
+      <textarea rows={1} aria-label="Paste a rule file or dump" placeholder="Paste here" />
+      <input
+        type="file"
+        aria-label="Choose a rule file or dump"
+        onChange={({ currentTarget }) => take(currentTarget.files)}
+      />
+      {error !== "" && <p role="alert">{error}</p>}
+    </div>
+  );
+}

@@ -1,0 +1,81 @@
+/** Examines a dump or a rule file: its table of ports, and the path of one packet. Each answer uses a fresh lab. */
+
+import { addressesOf } from "../../engine/ctl/address.ts";
+import { MS } from "../../engine/sim/sim.ts";
+import { formatIp4 } from "../../engine/wire/address.ts";
+import { loadDumps } from "../../lab/file/dumps.ts";
+import { loadRuleFiles } from "../../lab/file/rule-host.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
+import { typedResult } from "../../lab/file/typed-result.ts";
+import { ensureSegment, OUTSIDE } from "../../lab/import/outside.ts";
+import { pastedDump } from "../../lab/import/rule-file/pasted.ts";
+import { startStandIns } from "../../lab/import/stand-ins.ts";
+import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { boundedCapture } from "../../lab/prompt/bounded-capture.ts";
+import { arrivalsOf } from "../../lab/reach/host-scope.ts";
+import { scopeOf } from "../../lab/reach/query.ts";
+import { DESTINATION, has, SOURCE } from "../../lab/reach/ranges.ts";
+import { ruleHostOf } from "../../lab/reach/rule-host.ts";
+import { reportCapture } from "../../lab/report/capture.ts";
+import type { ReportCapture } from "../../lab/report/model.ts";
+import { MapBuilder } from "../../lab/report/network-map.ts";
+import type { HostFile, HostProbe, PortTable } from "../messages.ts";
+import { portTable } from "./port-table.ts";
+
+const MAX_FRAMES = 2000;
+
+/** Throws ScenarioError. */
+function start(file: HostFile, traces: boolean): LiveLab {
+  const loaded = /^\W*@(?:meshwire-dump|section) /m.test(file.text.slice(0, 10_000))
+    ? loadDumps([{ ...file, text: pastedDump(file.text) ?? file.text }], null, true)
+    : loadRuleFiles([file], null)[0];
+  const { live } = new LabFileRun(loaded, { traces, recordRun: false });
+  live.lab.wait(100 * MS);
+  return live;
+}
+
+export function hostPorts(file: HostFile, nowMs: () => number): PortTable {
+  const { lab } = start(file, false);
+  const table = portTable(lab, OUTSIDE, nowMs);
+  const notes = [...table.notes];
+  lab.notes.watch((note) => notes.push(note));
+  return { ...table, notes };
+}
+
+/** Routes the probe through the entrance that `reach` used for it. */
+function steer(live: LiveLab, { source, destination }: HostProbe): void {
+  const { lab } = live;
+  const arrivals = arrivalsOf(scopeOf({ from: OUTSIDE }, [lab]).hosts!, lab);
+  const entrance = arrivals.find(({ box }) => has(box[SOURCE], source) && has(box[DESTINATION], destination))
+    ?.entrances?.[0];
+  const [gateway] = entrance === undefined ? [] : addressesOf(entrance.dev);
+  if (entrance === undefined || gateway === undefined) return;
+  const [{ port, vlans }] = entrance.inlets;
+  // The interfaces of a rule file's host share their addresses, so the gateway alone does not select one.
+  const nic = vlans.length > 0 ? null : lab.nicOn(ensureSegment(lab, port).name, OUTSIDE);
+  live.shell(
+    OUTSIDE,
+    `ip route replace ${formatIp4(destination | 0)} via ${formatIp4(gateway.local)}${nic === null ? "" : ` dev ${nic.name} onlink`}`,
+  );
+}
+
+export function hostWalk(file: HostFile, command: string, probe: HostProbe): ReportCapture {
+  const live = start(file, true);
+  const { lab } = live;
+  const [host] = lab.machines.values();
+  if (ruleHostOf(lab) !== undefined)
+    startStandIns(host, host.hostNs, host.name, [
+      { protocol: probe.protocol, port: probe.socketPort, addr: 0, address: "*", device: "", program: "" },
+    ]);
+  steer(live, probe);
+  const capture = boundedCapture(lab, "request", MAX_FRAMES);
+  const result = live.shell(OUTSIDE, command);
+  capture.stop();
+  return reportCapture(
+    lab,
+    capture,
+    new MapBuilder(lab),
+    [typedResult(OUTSIDE, command, result, capture.startedNs, lab.sim.now)],
+    null,
+  );
+}
