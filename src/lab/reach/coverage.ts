@@ -86,7 +86,7 @@ export function coverageOf(
       `--open for remote clients (--source ${formatIp4(surfaces[0].remote | 0)})`,
     sizeOf(sourcePorts) < MAX_PORT && "other source ports",
     query.to === undefined
-      ? forwards && "forwarding to other machines (--to)"
+      ? forwards && `forwarding to other machines (${assumptions.length === 0 ? "--to" : "needs a dump"})`
       : query.to !== "any" && "other destinations",
     (sizeOf(ports) < MAX_PORT || protocols.length === 1) && "other ports",
     query.to === undefined &&

@@ -191,7 +191,12 @@ export class Prober {
     const results = entrances.flatMap(({ dev, inlets }) =>
       inlets.map((inlet) => {
         this.arrival = { dev, inlet };
-        return this.probeChoices(protocol, packets);
+        const result = this.probeChoices(protocol, packets);
+        if (entrances.length === 1 || ruleHostOf(this.lab) === undefined) return result;
+        const outcomes = result.outcomes.map((one) =>
+          reachesSocket(one) ? { ...one, entrance: dev.name } : one,
+        );
+        return { ...result, outcomes };
       }),
     );
     return results.length === 1 ? results[0] : combined(results);
@@ -269,25 +274,8 @@ export class Prober {
       return [[ns, { verdict: "closed", ...outcome }]];
     }
     const exit = this.exitOf(request, drop);
-    if (request.routed !== null) {
-      const { routed } = request;
-      const { point } = this.watcher.packets;
-      const isTranslated = routed.join() !== point.join();
-      if (isTranslated && exit !== null)
-        return [
-          [
-            exit.ns,
-            {
-              verdict: "open",
-              ...outcome,
-              at: formatIp4(routed[DESTINATION] | 0),
-              port: this.portOf(routed),
-            },
-          ],
-        ];
-      const cause = routeCause(ruleHostOf(this.lab)!, point[DESTINATION], routed[DESTINATION], isTranslated);
-      if (cause !== null) this.causes.set(cause.what, cause);
-    }
+    const target = this.assumedTarget(request, exit !== null);
+    if (target !== null) return [[exit!.ns, { verdict: "open", ...outcome, ...target }]];
     if (exit !== null) {
       const isTunnelled = eventsOf(trace.records, "tunnel").at(-1)?.isEncap === true;
       if (isTunnelled && this.dumps.namespaces.has(exit.ns)) approximations.add(MISSING_NODE);
@@ -482,6 +470,17 @@ export class Prober {
     const sock = new UdpSock(ns);
     sock.boundDev = this.arrival.dev;
     return sock;
+  }
+
+  /** Returns the socket behind the DNAT rule of a rule file, or null. Records the cause if the route was a guess. */
+  private assumedTarget({ routed }: Flight, hasLeft: boolean): Pick<ReachOutcome, "at" | "port"> | null {
+    if (routed === null) return null;
+    const { point } = this.watcher.packets;
+    const isTranslated = routed.join() !== point.join();
+    if (isTranslated && hasLeft) return { at: formatIp4(routed[DESTINATION] | 0), port: this.portOf(routed) };
+    const cause = routeCause(ruleHostOf(this.lab)!, point[DESTINATION], routed[DESTINATION], isTranslated);
+    if (cause !== null) this.causes.set(cause.what, cause);
+    return null;
   }
 
   private portOf(header: readonly number[]): number {

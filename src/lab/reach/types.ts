@@ -62,6 +62,8 @@ export interface ReachOutcome {
   readonly reason: string | null;
   /** The interface by which the request leaves the lab. */
   readonly interface?: string;
+  /** For a rule file: the input interface, if the source was tried on several. */
+  readonly entrance?: string;
   /** A request from `outside` leaves the lab with another destination. */
   readonly translated?: true;
   /** The filter rules that accepted the request, and then the rule or policy that dropped it or its reply. */

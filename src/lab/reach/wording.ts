@@ -20,8 +20,9 @@ export const ruleName = ({ table, chain, rule }: ReachRule): string =>
 /** The port of an outcome whose socket is assumed to listen on whichever port the client dials. */
 export const DIALLED_PORT = 0;
 
-export const endText = ({ at, port }: ReachOutcome): string =>
-  port === null || port === DIALLED_PORT ? at : `${at}:${port}`;
+export const endText = ({ at, port, entrance }: ReachOutcome): string =>
+  (port === null || port === DIALLED_PORT ? at : `${at}:${port}`) +
+  (entrance === undefined ? "" : ` via ${entrance}`);
 
 /** Reports whether a socket gets the request, whether or not the reply gets back. */
 export const reachesSocket = ({ port }: ReachOutcome): boolean => port !== null;
@@ -32,7 +33,9 @@ export const isUnknown = ({ verdict }: ReachOutcome): boolean => verdict === "un
 
 /** Only these keys count, so a renumbered rule is no change. */
 export const essenceOf = (outcomes: readonly ReachOutcome[]): string =>
-  [...new Set(outcomes.map(({ verdict, at, port }) => `${verdict} ${at} ${port}`))].sort().join();
+  [...new Set(outcomes.map(({ entrance, verdict, at, port }) => `${verdict} ${at} ${port} ${entrance}`))]
+    .sort()
+    .join();
 
 /** The causes of approximation that change nothing for a client that has been quiet. */
 export const RATE_LIMITS: readonly string[] = ["limit", "hashlimit", "recent"];

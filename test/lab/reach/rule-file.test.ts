@@ -94,6 +94,7 @@ test.each([
 ])("diff gives %s", (verdict, ...texts) => {
   const [before, after] = labs(...texts);
   expect(diffReach(before, after, { from }).verdict).toBe(verdict);
+  expect(diffReach(before, after, { from, source: "any" }).verdict).toBe(verdict);
 });
 
 test("errors name the command to run", () => {
