@@ -22,7 +22,7 @@ test("a file that PowerShell has written is read as a dump", () => {
 });
 
 test("the error for a mix of files names the one that is not a dump", () => {
-  const files = [write("good.dump", START), write("bad.dump", `Password:\n${START}`)];
+  const files = [write("good.dump", START), write("bad.dump", `Permission denied\n${START}`)];
   expect(() => readLabOrDumps("check", files, null)).toThrow("bad.dump does not start with @meshwire-dump");
 });
 

@@ -5,7 +5,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { conditionText } from "../../lab/reach/coverage.ts";
 import { EPHEMERAL } from "../../lab/reach/host-scope.ts";
 import { answerLines, boxOf, coverageLines, bySocket as mergedBySocket } from "../../lab/reach/host-text.ts";
-import { addressTexts, intersect } from "../../lab/reach/ranges.ts";
+import { addressTexts, intersect, rangesOf, single } from "../../lab/reach/ranges.ts";
 import { reach } from "../../lab/reach/reach.ts";
 import { approximationText, decisionText, groupsOf, heading, summary } from "../../lab/reach/text.ts";
 import type { ReachCoverage, ReachRow } from "../../lab/reach/types.ts";
@@ -74,6 +74,9 @@ export function portTable(lab: Lab, from: string, nowMs: () => number): PortTabl
   const reachesSocket = (row: ReachRow): number => Number(row.outcomes.some(({ port }) => port !== null));
   const bySocket = (a: readonly ReachRow[], b: readonly ReachRow[]): number =>
     Math.max(...b.map(reachesSocket)) - Math.max(...a.map(reachesSocket));
+  const uplinks = rangesOf(
+    lab.spec.machines.flatMap(({ nics }) => nics.map(({ address }) => single(address))),
+  );
   const groups = groupsOf(rows, () => true)
     .sort((a, b) => bySocket(a.rows, b.rows))
     .map((group) => {
@@ -87,7 +90,7 @@ export function portTable(lab: Lab, from: string, nowMs: () => number): PortTabl
           .map((row) =>
             coverage === undefined
               ? rowOf(row, address, isSplit)
-              : hostRowOf(row, group.destinations[0], coverage),
+              : hostRowOf(row, intersect(group.destinations, uplinks)[0] ?? group.destinations[0], coverage),
           ),
       };
     });
