@@ -12,9 +12,13 @@ const CHATTER = /^(?:#|$|```|~~~|\[sudo\]|sudo:|Password:|Warning:|Connection to
 export const isNoise = (row: string): boolean =>
   [CHATTER, PROMPT, LIST_COMMAND].some((form) => form.test(row));
 
+/** Removes a terminal's colour codes and a web page's no-break spaces. */
+const undecorated = (text: string): string =>
+  plainText(text.replace(/[^\P{Cc}\s]\[[\d;?]*[mKhl]/gu, "").replaceAll("\u00a0", " "));
+
 /** Returns the lines without indentation, quoting marks and typographic characters. */
 export const pastedRows = (text: string): string[] =>
-  plainText(text)
+  undecorated(text)
     .replace(/[“”]/g, '"')
     .replace(/(?<=\s)[–—](?=[a-z]{2})/g, "--")
     .replace(/(?<=^|\s)–(?=\w)/g, "-")
@@ -31,7 +35,7 @@ export const pastedRows = (text: string): string[] =>
 
 /** Returns the dump in a text without the lines and indentation around it, or null if the text does not start with one. */
 export function pastedDump(text: string): string | null {
-  const plain = plainText(text);
+  const plain = undecorated(text);
   const start = /^([ \t]*)@meshwire-dump\b/m.exec(plain);
   if (start === null) return null;
   const before = plain.slice(0, start.index);
