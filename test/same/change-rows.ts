@@ -1,9 +1,18 @@
 /** The invalidation table: a change to a machine with cached flows, for each way of making such a change. */
 
 import { conntrackListen } from "../../src/engine/ctl/conntrack.ts";
+import {
+  iptDeleteUnusedChains,
+  iptSetRules,
+  iptSpec,
+  iptTransaction,
+  iptTrustedTransaction,
+} from "../../src/engine/ctl/iptables.ts";
+import { nftChain, nftSetRules, nftTransaction } from "../../src/engine/ctl/nft.ts";
 import { ipv4Of } from "../../src/engine/ipv4/ipv4-net.ts";
 import { RawSock } from "../../src/engine/ipv4/raw-sock.ts";
 import { udpOf } from "../../src/engine/ipv4/udp-sock.ts";
+import { xtOf } from "../../src/engine/netfilter/x-tables.ts";
 import { Recorder } from "../../src/engine/pcap/recorder.ts";
 import { MS } from "../../src/engine/sim/sim.ts";
 import { IPPROTO_UDP } from "../../src/engine/wire/ipv4.ts";
@@ -91,6 +100,20 @@ export const OPERATIONS: Readonly<Record<string, Row>> = {
   iptZero: firewall("iptables -Z"),
   iptPolicy: firewall("iptables -P FORWARD DROP"),
   iptRenameChain: firewall("iptables -E user renamed"),
+  iptSetRules: firewall(({ host }) =>
+    iptTransaction(host, "filter", (table) =>
+      iptSetRules(table, [{ name: "user", rules: [iptSpec(host, "-j DROP")] }]),
+    ),
+  ),
+  iptDeleteUnusedChains: firewall(
+    ({ host }) => iptTransaction(host, "filter", (table) => iptDeleteUnusedChains(table, ["more"])),
+    "iptables -N more",
+  ),
+  iptTrustedTransaction: firewall(({ host }) =>
+    iptTrustedTransaction(host, "filter", () =>
+      iptSetRules(xtOf(host).table("filter"), [{ name: "user", rules: [iptSpec(host, "-j DROP")] }]),
+    ),
+  ),
   iptTransaction: firewall(
     "printf '*filter\\n-A nowhere\\n-A user -j DROP\\nCOMMIT\\n' | iptables-restore || true",
   ),
@@ -165,6 +188,10 @@ export const OPERATIONS: Readonly<Record<string, Row>> = {
   nftRenameChain: nft("nft rename chain t user renamed"),
   nftFlushChain: nft("nft flush chain t f"),
   nftAddRule: nft("nft add rule t f drop"),
+  nftSetRules: nft(({ host }) => {
+    const [from, to] = ["user", "more"].map((name) => nftChain(host, { family: "ip", table: "t" }, name));
+    nftTransaction(host, () => nftSetRules(host, to, [{ ...from.rules[0], sets: 0 }]));
+  }, "nft 'add chain t more; add rule t f jump more'"),
   nftDeleteRule: nft("nft delete rule t f handle 5"),
   nftAddCounter: nft("nft add counter t more"),
   nftDeleteCounter: nft("nft delete counter t more", "nft add counter t more"),
