@@ -355,8 +355,11 @@ const trickle =
     }
   };
 
-/** Further changes to tunnels, sets and limits. Most need no invalidation, because a replay checks for them. */
+/** Further changes to rules, tunnels, sets and limits. Most need no invalidation, because a replay checks for them. */
 const EVENTS: Readonly<Record<string, Row>> = {
+  "a transaction only appends a rule": firewall(
+    "printf '*filter\\n-A user -j DROP\\nCOMMIT\\n' | iptables-restore -n",
+  ),
   "a WireGuard peer roams": hub("b$ wg set wg0 listen-port 4000; ping -c 1 10.8.0.1"),
   "a WireGuard session is renewed": hub(trickle(200)),
   "a WireGuard peer is removed": hub(`${wgPeer(2)} remove`),

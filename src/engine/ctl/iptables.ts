@@ -303,6 +303,7 @@ export function iptTrustedTransaction(ns: NetNs, name: TableKey, change: () => v
   change();
   table.inTransaction = false;
   table.compiled = null;
+  ns.kernel.invalidateFlows();
   table.zeroPolicies();
   xtOf(ns).dropUnusedState();
 }
@@ -318,6 +319,7 @@ export function iptTransaction<T>(ns: NetNs, name: TableKey, change: (table: Tab
     runKernelCheck(() => checkTable(table));
     for (const chain of table.chains) for (const rule of chain.rules) enableDependencies(rule);
     table.compiled = null;
+    ns.kernel.invalidateFlows();
     xtOf(ns).dropUnusedState();
     return result;
   } catch (error) {
