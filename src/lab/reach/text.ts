@@ -22,7 +22,16 @@ import type {
   ReachRow,
 } from "./types.ts";
 import { ownAddresses } from "./watch/routes.ts";
-import { endText, essenceOf, isDoubtful, isOpen, RATE_LIMITS, ruleName, shortList } from "./wording.ts";
+import {
+  endText,
+  essenceOf,
+  isDoubtful,
+  isOpen,
+  policyName,
+  RATE_LIMITS,
+  ruleName,
+  shortList,
+} from "./wording.ts";
 
 export interface TextOptions {
   /** Also lists the rows that are only closed, dropped or rejected. */
@@ -183,11 +192,12 @@ export function decisionText({ verdict, at, reason, rules, interface: exit }: Re
   if (verdict === "leaves") return `by ${exit}`;
   const prefix = verdict === "unanswered" ? "reply: " : "";
   // The rules inside a container are not the ones that its owner wrote.
-  const accepting = rules.findLast((rule) => !rule.at.includes("/"));
+  const accepting =
+    rules.findLast(({ spec }) => policyName(spec)) ?? rules.findLast((rule) => !rule.at.includes("/"));
   const rule = (reason === null ? accepting : undefined) ?? rules.at(-1);
   if (rule === undefined || (reason !== null && reason !== "NETFILTER_DROP")) return prefix + (reason ?? "");
   const isThere = rule.at === at || at.startsWith(`${rule.at}/`);
-  return prefix + ruleName(rule) + (isThere ? "" : ` on ${rule.at}`);
+  return prefix + (policyName(rule.spec) ?? ruleName(rule)) + (isThere ? "" : ` on ${rule.at}`);
 }
 
 /** Returns the sentence that explains the mark of approximate rows. */

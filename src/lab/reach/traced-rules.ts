@@ -7,6 +7,7 @@ import { type Chain, Rule } from "../../engine/netfilter/x-tables.ts";
 import { eventOf, kindOf, type TraceEvent } from "../../engine/trace/events.ts";
 import { placeText } from "../../engine/trace/journey-text.ts";
 import type { ReachRule } from "./types.ts";
+import { policyName } from "./wording.ts";
 
 export const placeOf = ({ kernel, name }: NetNs): string => placeText({ machine: kernel.name, netns: name });
 
@@ -30,9 +31,10 @@ function acceptingRule(event: TraceEvent): ReachRule[] {
   }
   if (event.kind !== "rule" || !(event.rule instanceof Rule)) return [];
   const { chain, spec } = event.rule;
-  return chain.table.name === "filter" && spec.target?.name === "ACCEPT"
-    ? [iptablesRule(chain, event.number)]
-    : [];
+  if (chain.table.name !== "filter") return [];
+  // A network policy allows a packet by marking it.
+  const isAllowed = spec.target?.name === "MARK" && policyName(event.rule.text) !== undefined;
+  return isAllowed || spec.target?.name === "ACCEPT" ? [iptablesRule(chain, event.number)] : [];
 }
 
 /** Returns the filter rules that accepted a packet outside tunnels. */

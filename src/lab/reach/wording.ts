@@ -24,6 +24,12 @@ export const endText = ({ at, port, entrance }: ReachOutcome): string =>
   (port === null || port === DIALLED_PORT ? at : `${at}:${port}`) +
   (entrance === undefined ? "" : ` via ${entrance}`);
 
+/** Returns the network policies that the comment of a rule names, such as `NetworkPolicy shop/db (ingress)`. */
+export function policyName(spec: string): string | undefined {
+  const found = /"(ingress|egress) (?:allowed|denied) by (NetworkPolicy [^"]+)"/.exec(spec);
+  return found === null ? undefined : `${found[2]} (${found[1]})`;
+}
+
 /** Reports whether a socket gets the request, whether or not the reply gets back. */
 export const reachesSocket = ({ port }: ReachOutcome): boolean => port !== null;
 

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { decisionText } from "../../../src/lab/reach/text.ts";
 
 const apply = (kind: string, name: string, spec: string) =>
   `n1$ echo '{ apiVersion: networking.k8s.io/v1, kind: ${kind}, metadata: { name: ${name} }, spec: { ${spec} } }' | kubectl apply -f -`;
@@ -53,4 +54,14 @@ test("the rules return after a flush, and admit the pod's node and what an ipBlo
   expect([status("n1", "10.244.0.2"), status("n2", "10.244.0.2")]).toEqual([0, 7]);
   // The other node masquerades the client.
   expect([status("client", "n1:30080"), status("client", "n2:30080")]).toEqual([0, 7]);
+});
+
+test("reach names the policy that allows or denies a port", () => {
+  const http = apply("NetworkPolicy", "http", "ingress: [{ ports: [{ port: 80 }] }]");
+  const lab = createLab({ source: sourceOf("iptables", http) });
+  const { rows } = lab.reach({ from: "n2", to: "10.244.0.2", ports: "80-81", protocol: "tcp" });
+  expect(rows.map(({ outcomes }) => decisionText(outcomes[0]))).toEqual([
+    "NetworkPolicy default/http (ingress)",
+    "NetworkPolicy default/deny, default/http (ingress)",
+  ]);
 });
