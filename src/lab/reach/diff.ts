@@ -8,11 +8,12 @@ import { explore, UNEXPLORED } from "./explore.ts";
 import { ipv6ChangeDoubts } from "./ipv6.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
 import { coverageNotes, INCOMPLETE_NOTE } from "./notes.ts";
+import { privateSources } from "./private-sources.ts";
 import { type Scope, scopeOf } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
-import { essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket } from "./wording.ts";
+import { essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
 
 function sideOf(lab: Lab, scope: Scope, options: DiffOptions) {
   const { classes, isComplete } = explore(lab, scope, options);
@@ -92,6 +93,24 @@ function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[
   return after.some(isOpen) ? "opened" : "lost";
 }
 
+/** Returns the doubts about rule files that may differ only for private sources. */
+function privateDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOptions): readonly Doubt[] {
+  const source = privateSources(scope);
+  if (source === null) return [];
+  const { changes, doubts } = diffReach(before, after, { ...options, source });
+  if (changes.length === 0) return doubts;
+  const services = new Set(
+    changes.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`)),
+  );
+  return [
+    {
+      kind: "guessed",
+      what: `${shortList([...services])} changed for private sources, which may be the host's neighbours`,
+      remedy: "add --source any",
+    },
+  ];
+}
+
 /**
  * Compares two running labs from one place, and leaves both as they were. By default it covers the addresses of both.
  * Throws UsageError for a bad query.
@@ -123,6 +142,7 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
       ? missed[0].filter((doubt) => isShared(doubt, missed[1]))
       : coverageDoubts(scope.hosts, options)),
     ...ipv6ChangeDoubts([before, after], scope, options),
+    ...(changes.length === 0 ? privateDoubts(before, after, scope, options) : []),
   ]);
   return {
     version: 1,

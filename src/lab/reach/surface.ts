@@ -37,7 +37,7 @@ import { ownAddresses } from "./watch/routes.ts";
 export const LOOPBACK = prefixRange(0x7f000000, 8);
 const LOOPBACK_HOSTS = [LOOPBACK[0] + 1, LOOPBACK[1] - 1];
 /** The ranges that the internet does not route. */
-const PRIVATE = rangesOf([
+export const PRIVATE = rangesOf([
   prefixRange(0x0a000000, 8),
   prefixRange(0x64400000, 10),
   prefixRange(0xa9fe0000, 16),

@@ -57,6 +57,12 @@ test.each([
 
 test.each([
   ["r.txt:4", web("-m set --match-set friends src")],
+  ["80/tcp is open to 192.168.", web("-s 192.168.0.0/16")],
+  ["80/tcp is open to 10.1.", nft("iifname lan ip saddr 10.1.0.0/24 tcp dport 80 accept")],
+  [
+    "80/tcp may be open to 10.",
+    filter("INPUT -s 10.0.0.0/8 -p tcp --dport 80 -m set --match-set s src -j ACCEPT"),
+  ],
   ["x.x.x.x", web("-d x.x.x.x/32")],
   ["r.txt:5", nft("ip saddr @friends accept")],
   ["how the interfaces", nft("iifgroup 2 accept")],
@@ -80,6 +86,15 @@ test("a source is tried on every interface, unless --entrance selects some", () 
   const text = web("-i lan -s 10.0.0.0/8");
   expect(ask(text, { source: "10.0.0.5" }).verdict).toBe("false");
   expect(ask(text, { source: "10.0.0.5", entrance: "other" }).verdict).toBe("true");
+});
+
+test("a port for private sources passes if it is listed, or open to one machine", () => {
+  const lan = web("-s 192.168.0.0/16");
+  expect(ask(lan, { onlyOpen: "80/tcp" }).verdict).toBe("true");
+  expect(ask(lan, { source: "203.0.113.2" }).verdict).toBe("true");
+  expect(ask(web("-s 10.0.0.5"))).toMatchObject({ verdict: "true", notes: ["80/tcp is open to 10.0.0.5."] });
+  const [before, after] = labs(filter(), lan);
+  expect(diffReach(before, after, { from }).verdict).toBe("undecided");
 });
 
 test("the text names the interface and the assumptions", () => {

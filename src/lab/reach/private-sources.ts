@@ -1,0 +1,87 @@
+/** A rule file does not name its host's subnet, so any private subnet that it admits may be that of the neighbours. */
+
+import { formatIp4 } from "../../engine/wire/address.ts";
+import type { Lab } from "../lab.ts";
+import type { Doubt } from "../verdict.ts";
+import { causesOf } from "./doubts.ts";
+import { explore } from "./explore.ts";
+import { type Facts, markListeners } from "./listeners.ts";
+import { parseServices, type Scope, scopeOf } from "./query.ts";
+import {
+  addressTexts,
+  PORT,
+  pairsOf,
+  portTexts,
+  type Ranges,
+  SOURCE,
+  sizeOf,
+  subtract,
+  union,
+} from "./ranges.ts";
+import { mergeRows, type Row } from "./rows.ts";
+import { PRIVATE } from "./surface.ts";
+import type { ReachOptions } from "./types.ts";
+import { reachesSocket, shortList } from "./wording.ts";
+
+/** The addresses of a /29. A smaller range stands for chosen machines. */
+const MIN_SUBNET = 8;
+
+/** Returns the private addresses as a value of `source`, or null unless the query is about a rule file's default clients. */
+export function privateSources({ hosts, sources }: Scope): string | null {
+  const surfaces = [...(hosts?.surfaces.values() ?? [])];
+  return sources === null && surfaces.some(({ rules }) => rules !== undefined)
+    ? addressTexts(PRIVATE).join()
+    : null;
+}
+
+const mayBeOpen = ({ facts }: Row<Facts>): boolean =>
+  facts.outcomes.some(reachesSocket) || causesOf(facts).some(({ name }) => !facts.harmless?.includes(name));
+
+const withPorts = <T>(row: Row<T>, ports: Ranges): Row<T>[] =>
+  ports.length === 0 ? [] : [{ ...row, box: row.box.with(PORT, ports) }];
+
+const textOf = ({ protocol, box, facts }: Row<string>): string =>
+  `${shortList(
+    portTexts(box[PORT]).map((ports) => `${ports}/${protocol}`),
+    12,
+  )} ${facts} open to ${shortList(addressTexts(box[SOURCE]))}`;
+
+/** Reports the ports that only private sources reach. `rows` are those of the default clients. */
+export function privatePorts(
+  lab: Lab,
+  scope: Scope,
+  options: ReachOptions,
+  rows: readonly Row<Facts>[],
+): { notes: string[]; doubts: Doubt[] } {
+  const source = privateSources(scope);
+  if (source === null) return { notes: [], doubts: [] };
+  const query = { ...options, source, shadowed: false };
+  const { classes } = explore(lab, scopeOf(query, [lab]), query);
+  const known = rows.filter(mayBeOpen);
+  const own = scope.hosts!.surfaces.get(lab)!.martians();
+  const found = mergeRows(
+    mergeRows(markListeners(lab, classes))
+      .filter((row) => mayBeOpen(row) && subtract(row.box[SOURCE], own).length > 0)
+      .flatMap(({ protocol, box, facts }) => {
+        const reported = union(known.filter((row) => row.protocol === protocol).map((row) => row.box[PORT]));
+        const verb = causesOf(facts).length === 0 ? "is" : "may be";
+        return withPorts({ protocol, box, facts: verb }, subtract(box[PORT], reported));
+      }),
+  );
+  const allowed = parseServices(options.onlyOpen ?? "any", "--only-open");
+  const unlisted = found
+    .filter(({ box }) => pairsOf(box[SOURCE]).some((range) => sizeOf(range) >= MIN_SUBNET))
+    .flatMap((row) => withPorts(row, subtract(row.box[PORT], allowed[row.protocol])))
+    .map(textOf);
+  const client = formatIp4(scope.hosts!.boxes[0][SOURCE][0] | 0);
+  return {
+    notes: [...new Set(found.map(textOf))]
+      .filter((text) => !unlisted.includes(text))
+      .map((text) => `${text}.`),
+    doubts: [...new Set(unlisted)].map((text) => ({
+      kind: "guessed",
+      what: `--only-open: ${text}, which may be the host's neighbours`,
+      remedy: `list the port, use a dump, or test only a remote client with --source ${client}`,
+    })),
+  };
+}
