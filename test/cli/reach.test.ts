@@ -92,3 +92,18 @@ test("the prompt examines the running lab", () => {
   );
   expect(stdout).toMatch(/80\/tcp +open +b:80/);
 }, 120_000);
+
+test.each([
+  ["a rule file", "-P INPUT DROP\n-A INPUT -p tcp --dport 22 -j ACCEPT\n", 1, "is open at host"],
+  [
+    "a dump",
+    convertDumps(join(import.meta.dirname, "../lab/import/fixtures/S01"), NODES[0]),
+    1,
+    "is open at swarm-manager",
+  ],
+  ["nothing", "\n", 2, "standard input is empty"],
+])("`reach -` with %s on standard input", (_, input, expected, text) => {
+  const { status, stdout, stderr } = meshwire(directory, ["reach", "-", "--only-open", "none"], input);
+  expect((stdout + stderr).replace(/\s+/g, " ")).toContain(text);
+  expect(status).toBe(expected);
+});
