@@ -111,3 +111,15 @@ test("a filter that is not modelled leaves the check undecided", () => {
   live.lab.notes.omit("a table", "filters");
   expect(checkLab(live.lab).verdict).toBe("undecided");
 });
+
+test.each([
+  "-m geoip --src-cc DE -j DROP",
+  "-j NFQUEUE",
+])("a swarm whose probes meet `%s` is undecided", (rule) => {
+  const directory = new URL("../import/fixtures/S01", import.meta.url).pathname;
+  const dumps = ["swarm-manager", "swarm-worker1", "swarm-worker2"].map((name) => ({
+    name,
+    text: convertDumps(directory, name).replace(/^(?=.*-A FORWARD )/m, `-A INPUT -p udp ${rule}\n`),
+  }));
+  expect(check(loadDumps(dumps, null))).toMatch(/^undecided .*\(swarm-\w+:\d+\)/);
+});

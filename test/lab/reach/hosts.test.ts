@@ -336,3 +336,18 @@ test("a stand-in has the address and the device of its socket", () => {
     [0, 0, 0],
   ]);
 });
+
+test.each([
+  { iptables: only("-p tcp -m geoip --src-cc DE") },
+  { iptables: table("filter", "INPUT -p tcp --dport 80 -m geoip --src-cc DE -j DROP") },
+  { iptables: table("filter", "INPUT -p tcp --dport 80 -j NFQUEUE") },
+  { iptables: table("filter", "OUTPUT -p tcp --sport 80 -j NFQUEUE") },
+  {
+    "nft-ruleset":
+      "table inet t {\nchain c {\ntype filter hook input priority 0;\nipsec in reqid 1 drop\n}\n}",
+  },
+])("check is undecided, and names the line of the opaque object in %j", (sections) => {
+  const { verdict, doubts } = checkExposure(start(dump([ETH0], sections)).lab, undefined);
+  expect(verdict).toBe("undecided");
+  expect(doubts[0].what).toMatch(/\(0\.dump:\d+\)/);
+});
