@@ -7,8 +7,8 @@ import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
 import { ipv6ChangeDoubts } from "./ipv6.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
+import { omitsNamedSources } from "./named-sources.ts";
 import { coverageNotes, INCOMPLETE_NOTE } from "./notes.ts";
-import { privateSources } from "./private-sources.ts";
 import { type Scope, scopeOf } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
@@ -93,11 +93,10 @@ function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[
   return after.some(isOpen) ? "opened" : "lost";
 }
 
-/** Returns the doubts about rule files that may differ only for private sources. */
-function privateDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOptions): readonly Doubt[] {
-  const source = privateSources(scope);
-  if (source === null) return [];
-  const { changes, doubts } = diffReach(before, after, { ...options, source });
+/** Returns the doubts about rule files that may differ only for sources that the rules name. */
+function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOptions): readonly Doubt[] {
+  if (!omitsNamedSources(scope)) return [];
+  const { changes, doubts } = diffReach(before, after, { ...options, source: "any" });
   if (changes.length === 0) return doubts;
   const services = new Set(
     changes.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`)),
@@ -105,7 +104,7 @@ function privateDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOptio
   return [
     {
       kind: "guessed",
-      what: `${shortList([...services])} changed for private sources, which may be the host's neighbours`,
+      what: `${shortList([...services])} changed for sources that the rules name`,
       remedy: "add --source any",
     },
   ];
@@ -142,7 +141,7 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
       ? missed[0].filter((doubt) => isShared(doubt, missed[1]))
       : coverageDoubts(scope.hosts, options)),
     ...ipv6ChangeDoubts([before, after], scope, options),
-    ...(changes.length === 0 ? privateDoubts(before, after, scope, options) : []),
+    ...(changes.length === 0 ? sourceDoubts(before, after, scope, options) : []),
   ]);
   return {
     version: 1,

@@ -7,8 +7,8 @@ import { coverageOf } from "./coverage.ts";
 import { explore } from "./explore.ts";
 import { ipv6Rows } from "./ipv6.ts";
 import { markListeners, withoutDetails } from "./listeners.ts";
+import { restrictedPorts } from "./named-sources.ts";
 import { notesOf } from "./notes.ts";
-import { privatePorts } from "./private-sources.ts";
 import { scopeOf } from "./query.ts";
 import { mergeRows, rangeKeys } from "./rows.ts";
 import type { ReachOptions, ReachResult } from "./types.ts";
@@ -20,8 +20,8 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
   const exploration = explore(lab, scope, options);
   const rows = mergeRows(markListeners(lab, exploration.classes));
   const { failed = [], doubts: found = [] } = check?.(rows) ?? {};
-  const nearby = privatePorts(lab, scope, options, rows);
-  const { verdict, doubts } = judge(failed.length > 0, [...found, ...nearby.doubts]);
+  const named = restrictedPorts(lab, scope, options, rows);
+  const { verdict, doubts } = judge(failed.length > 0, [...found, ...named.doubts]);
   // A listing asserts nothing, but its reader must still learn that the lab is not the intended one.
   const warnings = check === null ? lab.doubts().map(({ what }) => `${what}.`) : [];
   return {
@@ -30,7 +30,7 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
     ok: verdict === "true",
     verdict,
     doubts,
-    notes: [...notesOf(lab, options.from, exploration), ...nearby.notes, ...warnings],
+    notes: [...notesOf(lab, options.from, exploration), ...named.notes, ...warnings],
     rows: [
       ...mergeRows(rows.map((row) => withoutDetails(row, scope.hosts !== null))).map((row) => ({
         ...rangeKeys(row),

@@ -93,7 +93,8 @@ test("a port for private sources passes if it is listed, or open to one machine"
   expect(ask(lan, { onlyOpen: "80/tcp" }).verdict).toBe("true");
   expect(ask(lan, { source: "203.0.113.2" }).verdict).toBe("true");
   expect(ask(web("-s 10.0.0.5"))).toMatchObject({ verdict: "true", notes: ["80/tcp is open to 10.0.0.5."] });
-  const [before, after] = labs(filter(), lan);
+  const [before, after] = labs(filter(), web("-s 198.51.100.0/24"));
+  expect(reach(after, { from }).notes).toEqual(["80/tcp is open to 198.51.100.0-198.51.100.255."]);
   expect(diffReach(before, after, { from }).verdict).toBe("undecided");
 });
 

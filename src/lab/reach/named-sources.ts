@@ -1,4 +1,4 @@
-/** A rule file does not name its host's subnet, so any private subnet that it admits may be that of the neighbours. */
+/** The sources that a rule file names. Its host's subnet is unknown, so a private subnet may be that of the neighbours. */
 
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Lab } from "../lab.ts";
@@ -9,6 +9,7 @@ import { type Facts, markListeners } from "./listeners.ts";
 import { parseServices, type Scope, scopeOf } from "./query.ts";
 import {
   addressTexts,
+  intersect,
   PORT,
   pairsOf,
   portTexts,
@@ -26,13 +27,9 @@ import { reachesSocket, shortList } from "./wording.ts";
 /** The addresses of a /29. A smaller range stands for chosen machines. */
 const MIN_SUBNET = 8;
 
-/** Returns the private addresses as a value of `source`, or null unless the query is about a rule file's default clients. */
-export function privateSources({ hosts, sources }: Scope): string | null {
-  const surfaces = [...(hosts?.surfaces.values() ?? [])];
-  return sources === null && surfaces.some(({ rules }) => rules !== undefined)
-    ? addressTexts(PRIVATE).join()
-    : null;
-}
+/** Reports whether a query is about the default clients of rule files. */
+export const omitsNamedSources = ({ hosts, sources }: Scope): boolean =>
+  sources === null && [...(hosts?.surfaces.values() ?? [])].some(({ rules }) => rules !== undefined);
 
 const mayBeOpen = ({ facts }: Row<Facts>): boolean =>
   facts.outcomes.some(reachesSocket) || causesOf(facts).some(({ name }) => !facts.harmless?.includes(name));
@@ -46,16 +43,15 @@ const textOf = ({ protocol, box, facts }: Row<string>): string =>
     12,
   )} ${facts} open to ${shortList(addressTexts(box[SOURCE]))}`;
 
-/** Reports the ports that only private sources reach. `rows` are those of the default clients. */
-export function privatePorts(
+/** Reports the ports that only named sources reach. `rows` are those of the default clients. */
+export function restrictedPorts(
   lab: Lab,
   scope: Scope,
   options: ReachOptions,
   rows: readonly Row<Facts>[],
 ): { notes: string[]; doubts: Doubt[] } {
-  const source = privateSources(scope);
-  if (source === null) return { notes: [], doubts: [] };
-  const query = { ...options, source, shadowed: false };
+  if (!omitsNamedSources(scope)) return { notes: [], doubts: [] };
+  const query = { ...options, source: "any", shadowed: false };
   const { classes } = explore(lab, scopeOf(query, [lab]), query);
   const known = rows.filter(mayBeOpen);
   const own = scope.hosts!.surfaces.get(lab)!.martians();
@@ -70,7 +66,9 @@ export function privatePorts(
   );
   const allowed = parseServices(options.onlyOpen ?? "any", "--only-open");
   const unlisted = found
-    .filter(({ box }) => pairsOf(box[SOURCE]).some((range) => sizeOf(range) >= MIN_SUBNET))
+    .filter(({ box }) =>
+      pairsOf(intersect(box[SOURCE], PRIVATE)).some((range) => sizeOf(range) >= MIN_SUBNET),
+    )
     .flatMap((row) => withPorts(row, subtract(row.box[PORT], allowed[row.protocol])))
     .map(textOf);
   const client = formatIp4(scope.hosts!.boxes[0][SOURCE][0] | 0);
