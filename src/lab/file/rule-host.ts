@@ -36,6 +36,8 @@ const POOLS: readonly Range[] = [
 /** These conditions read properties of an interface other than its name. */
 const DEVICE_PROPERTY =
   /-m (?:physdev|devgroup)|\b(?:iif(?:group|type|kind)|ibrname|sdif\w*|iif (?:!= )?\d+)\b/;
+/** These conditions read the address or options of a listener. */
+const SOCKET_PROPERTY = /(?:-m|--match) socket\b|\bsocket (?:wildcard|transparent|mark)\b/;
 
 const distinct = <T>(items: readonly T[]): T[] => [...new Set(items)];
 
@@ -179,7 +181,10 @@ function dumpOf(
 }
 
 function doubtsOf(rules: RuleFile, all: readonly RuleFile[], addressCount: number): Doubt[] {
-  const unknown = cluesAt(rules, "input").find(({ text }) => DEVICE_PROPERTY.test(text));
+  const input = cluesAt(rules, "input");
+  const [unknown, socket] = [DEVICE_PROPERTY, SOCKET_PROPERTY].map((form) =>
+    input.find(({ text }) => form.test(text)),
+  );
   const forwarding = distinct(
     all.map((one) =>
       cluesAt(one, "forward")
@@ -190,6 +195,7 @@ function doubtsOf(rules: RuleFile, all: readonly RuleFile[], addressCount: numbe
   );
   return [
     unknown !== undefined && `${rules.file}:${unknown.line} depends on how the interfaces are configured`,
+    socket !== undefined && `${rules.file}:${socket.line} depends on how the sockets are bound`,
     addressCount > MAX_ADDRESSES &&
       `only ${MAX_ADDRESSES} of the destinations that the rules name were tried`,
     forwarding.length > 1 && "the rules for forwarding differ, and the networks behind the host are unknown",

@@ -63,6 +63,8 @@ test.each([
     "80/tcp may be open to 10.",
     filter("INPUT -s 10.0.0.0/8 -p tcp --dport 80 -m set --match-set s src -j ACCEPT"),
   ],
+  ["how the sockets", filter("INPUT -m socket --nowildcard -j ACCEPT")],
+  ["how the sockets", nft("socket wildcard 1 accept")],
   ["x.x.x.x", web("-d x.x.x.x/32")],
   ["r.txt:5", nft("ip saddr @friends accept")],
   ["how the interfaces", nft("iifgroup 2 accept")],
