@@ -8,7 +8,7 @@ import { importNftables } from "../import-nftables.ts";
 import { Problems } from "../problems.ts";
 import { isIptablesRow, readIptables } from "./iptables.ts";
 import { isNftablesRow, readNftables } from "./nftables.ts";
-import { incomplete, pastedRows } from "./pasted.ts";
+import { changesRules, incomplete, pastedRows } from "./pasted.ts";
 import type { RuleFile } from "./types.ts";
 
 /** Texts about a firewall from which its rules do not follow. */
@@ -52,12 +52,13 @@ export function parseRuleFile(file: string, text: string): RuleFile {
       1,
       "found no IPv4 rules; use the output of `sudo iptables-save` or `sudo nft list ruleset`",
     );
-  if (!hasIptables || !hasNftables) return rules;
-  const skipped = incomplete(
-    `${file} has iptables rules, so its nftables rules were skipped`,
-    "meshwire collect | sudo sh",
-  );
-  return { ...rules, doubts: [skipped, ...rules.doubts] };
+  const start = rows.findIndex(hasIptables ? isIptablesRow : isNftablesRow);
+  const change = rows.findIndex((row, i) => i > start && changesRules(row));
+  const skipped = [
+    hasIptables && hasNftables && `${file} has iptables rules, so its nftables rules were skipped`,
+    change >= 0 && `${file}:${change + 1} changes the rules after they were listed`,
+  ].flatMap((what) => (what === false ? [] : incomplete(what, "meshwire collect | sudo sh")));
+  return { ...rules, doubts: [...skipped, ...rules.doubts] };
 }
 
 /** Loads the rules into a namespace, and returns notes. Throws ScenarioError. */
