@@ -8,6 +8,7 @@ import {
   type Box,
   intersect,
   overlaps,
+  PORT,
   portTexts,
   SOURCE,
   SOURCE_PORT,
@@ -35,15 +36,26 @@ export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
     const parts = group
       .map((row) => ({ row, box: boxOf(row) }))
       .sort((a, b) => sizeOf(b.box[SOURCE_PORT]) - sizeOf(a.box[SOURCE_PORT]));
-    return mergeRows(parts.map(({ row, box }) => ({ protocol: row.protocol, box, facts: null }))).map(
+    return mergeRows(parts.map(({ row, box }) => ({ protocol: row.protocol, box, facts: null }))).flatMap(
       (whole) => {
-        const own = parts.filter(({ box }) => shared(box, whole.box).length > 0).map(({ row }) => row);
-        return {
-          ...own[0],
-          ...rangeKeys(whole),
-          harmless: own.some(isDoubtful) ? undefined : own[0].harmless,
-          approximate: [...new Set(own.flatMap(({ approximate }) => approximate))],
-        };
+        const inside = parts.filter(({ box }) => shared(box, whole.box).length > 0);
+        let rest = whole.box[PORT];
+        const byRules = inside.flatMap(({ row, box }) => {
+          const ports = intersect(rest, box[PORT]);
+          rest = subtract(rest, ports);
+          return ports.length === 0
+            ? []
+            : [{ ...whole, box: whole.box.with(PORT, ports), facts: row.outcomes }];
+        });
+        return mergeRows(byRules).map((part) => {
+          const own = inside.filter(({ box }) => overlaps(box[PORT], part.box[PORT])).map(({ row }) => row);
+          return {
+            ...rangeKeys(part),
+            outcomes: part.facts,
+            harmless: own.some(isDoubtful) ? undefined : own[0].harmless,
+            approximate: [...new Set(own.flatMap(({ approximate }) => approximate))],
+          };
+        });
       },
     );
   });
