@@ -23,6 +23,13 @@ function causeNamed(name: string): Cause {
     return skipped("the request goes to a node without a dump", "add that node's dump");
   if (name.startsWith("missing "))
     return skipped("the dump is incomplete", "collect it again as root, with all tools installed");
+  if (name === "-m set")
+    return {
+      name,
+      kind: "not-modelled",
+      what: "the members of an ipset are unknown",
+      remedy: "use a dump that includes the set, or leave these ports out with --ports",
+    };
   return {
     name,
     kind: "not-modelled",

@@ -67,6 +67,7 @@ test.each([
   ["how the sockets", nft("socket wildcard 1 accept")],
   ["r.txt:2 changes", "-P INPUT DROP\nroot@h:~# iptables -A INPUT -j ACCEPT"],
   ["changes the rules", `${nft("")}$ sudo nft flush ruleset`],
+  ["a dump that includes the set", web("-m set --match-set friends src")],
   ["x.x.x.x", web("-d x.x.x.x/32")],
   ["r.txt:5", nft("ip saddr @friends accept")],
   ["how the interfaces", nft("iifgroup 2 accept")],
