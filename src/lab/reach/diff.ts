@@ -7,11 +7,11 @@ import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
 import { ipv6ChangeDoubts } from "./ipv6.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
-import { omitsNamedSources } from "./named-sources.ts";
 import { coverageNotes, INCOMPLETE_NOTE } from "./notes.ts";
 import { type Scope, scopeOf } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
+import { ruleHostOf } from "./rule-host.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
 import { essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
 
@@ -93,11 +93,17 @@ function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[
   return after.some(isOpen) ? "opened" : "lost";
 }
 
-/** Returns the doubts about rule files that may differ only for sources that the rules name. */
+/** Returns the doubts about a host that may differ only for sources that the rules name. */
 function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOptions): readonly Doubt[] {
-  if (!omitsNamedSources(scope)) return [];
-  const { changes, doubts } = diffReach(before, after, { ...options, source: "any" });
-  if (changes.length === 0) return doubts;
+  // In a cluster, every pod is a named source.
+  const isCluster = after.spec.machines.some(({ imported }) => imported?.isNode);
+  if (scope.hosts === null || scope.sources !== null || isCluster) return [];
+  const wide = diffReach(before, after, { ...options, source: "any" });
+  const changes = wide.changes.filter((change) =>
+    [...change.before, ...change.after].some((outcome) => reachesSocket(outcome) || outcome.translated),
+  );
+  if (changes.length === 0)
+    return ruleHostOf(after) !== undefined || wide.notes.includes(INCOMPLETE_NOTE) ? wide.doubts : [];
   const services = new Set(
     changes.flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`)),
   );

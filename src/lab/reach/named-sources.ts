@@ -28,7 +28,7 @@ import { reachesSocket, shortList } from "./wording.ts";
 const MIN_SUBNET = 8;
 
 /** Reports whether a query is about the default clients of rule files. */
-export const omitsNamedSources = ({ hosts, sources }: Scope): boolean =>
+const omitsNamedSources = ({ hosts, sources }: Scope): boolean =>
   sources === null && [...(hosts?.surfaces.values() ?? [])].some(({ rules }) => rules !== undefined);
 
 const mayBeOpen = ({ facts }: Row<Facts>): boolean =>

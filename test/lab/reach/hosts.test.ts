@@ -351,3 +351,10 @@ test.each([
   expect(verdict).toBe("undecided");
   expect(doubts[0].what).toMatch(/\(0\.dump:\d+\)/);
 });
+
+test("diff does not pass an edit that locks out a named source", () => {
+  const [before, after] = [7, 8].map((n) => start(dump([ETH0], { iptables: only(`-s 192.0.2.${n}`) })).lab);
+  expect(diffReach(before, after, { from }).doubts).toMatchObject([
+    { what: "80/tcp changed for sources that the rules name" },
+  ]);
+});
