@@ -107,3 +107,9 @@ test.each([
   expect((stdout + stderr).replace(/\s+/g, " ")).toContain(text);
   expect(status).toBe(expected);
 });
+
+test("an empty rule file is reported as such", () => {
+  writeFileSync(join(directory, "empty.rules"), "");
+  const { status, stderr } = meshwire(directory, ["reach", "empty.rules"]);
+  expect([status, stderr]).toEqual([2, expect.stringContaining("empty.rules is empty")]);
+});

@@ -38,6 +38,12 @@ const PROGRESS_INTERVAL_MS = 250;
 /** Returns a lab for each list of paths. */
 function load(command: string, sides: readonly (readonly string[])[], flags: DiffFlags): LoadedLabFile[] {
   const inputs = sides.map(readInputs);
+  const empty = inputs.flat().find(({ text, isUnnamed }) => !isUnnamed && text.trim() === "");
+  if (empty !== undefined)
+    throw new UsageError(
+      `${command}: ${empty.name} is empty. If iptables-save wrote it, the host may have no firewall; use the output of \`meshwire collect | sudo sh\``,
+      2,
+    );
   const rules = inputs.flat().filter(({ text }) => isRuleFile(text));
   if (rules.length === 0)
     return sides.map((paths, i) => readWithSender(command, paths, flags, inputs[i]).loaded);
