@@ -37,12 +37,13 @@ function reachable(root: object, borders: ReadonlySet<object>): Map<object, stri
   return found;
 }
 
-/** Returns the objects that all machines share by design: the clock, the fabric, links and buffers. */
+/** Returns the objects that all machines share by design: the clock, the fabric, links, buffers and the CA for HTTPS. */
 function bordersOf(lab: Lab): Set<object> {
   const { sim, pool } = lab;
   const { fabric } = dockerdOf(lab.machine(MACHINES.at(-1)!))!;
   const ports = [...lab.segments.values()].flatMap((segment) => [segment, ...segment.ports]);
   const given = [
+    lab.machine(MACHINES[0]).pki,
     ...reachable(fabric.profile, new Set()).keys(),
     ...reachable(fabric.images, new Set()).keys(),
   ];
