@@ -1,6 +1,7 @@
 /** The sources that a rule file names. Its host's subnet is unknown, so a private subnet may be that of the neighbours. */
 
 import { formatIpNumber } from "../../engine/wire/ip-number.ts";
+import { indexBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { causesOf } from "./doubts.ts";
@@ -36,6 +37,8 @@ const omitsNamedSources = ({ hosts, sources }: Scope): boolean =>
 const mayBeOpen = ({ facts }: Row<Facts>): boolean =>
   facts.outcomes.some(reachesSocket) || causesOf(facts).some(({ name }) => !facts.harmless?.includes(name));
 
+const kindOf = ({ protocol, box }: Omit<Row<unknown>, "facts">): string => `${protocol}${familyOf(box)}`;
+
 const withPorts = <T>(row: Row<T>, ports: Ranges): Row<T>[] =>
   ports.length === 0 ? [] : [{ ...row, box: row.box.with(PORT, ports) }];
 
@@ -55,17 +58,15 @@ export function restrictedPorts(
   if (!omitsNamedSources(scope)) return { notes: [], doubts: [] };
   const query = { ...options, source: "any", shadowed: false };
   const { classes } = explore(lab, scopeOf(query, [lab]), query);
-  const known = rows.filter(mayBeOpen);
+  const reportedPorts = new Map<string, Ranges>();
+  for (const [kind, known] of indexBy(rows.filter(mayBeOpen), kindOf))
+    reportedPorts.set(kind, union(known.map(({ box }) => box[PORT])));
   const own = scope.hosts!.surfaces.get(lab)!.martians();
   const found = mergeRows(
     mergeRows(markListeners(lab, classes))
       .filter((row) => mayBeOpen(row) && subtract(row.box[SOURCE], own).length > 0)
       .flatMap(({ protocol, box, facts }) => {
-        const reported = union(
-          known
-            .filter((row) => row.protocol === protocol && familyOf(row.box) === familyOf(box))
-            .map((row) => row.box[PORT]),
-        );
+        const reported = reportedPorts.get(kindOf({ protocol, box })) ?? [];
         const verb = causesOf(facts).length === 0 ? "is" : "may be";
         return withPorts({ protocol, box, facts: verb }, subtract(box[PORT], reported));
       }),

@@ -5,7 +5,7 @@ import { isIp6Header } from "../../../engine/wire/inet.ts";
 import { IP6_SADDR } from "../../../engine/wire/ipv6.ts";
 import type { PacketClass, Term } from "../packet-class.ts";
 import { isBareProbe } from "../probe-packet.ts";
-import { type Ranges, SOURCE_PORT } from "../ranges.ts";
+import { PORT, type Ranges, SOURCE_PORT } from "../ranges.ts";
 import { fieldOf, type Watcher } from "./watcher.ts";
 
 const FIELDS = 4;
@@ -66,8 +66,12 @@ export class RuleBounds {
 
   private isOutside(rule: number): boolean {
     const { rules, bounds } = this;
-    for (let i = 0, at = 2 * FIELDS * rule; i < 2 * FIELDS; i += 2, at += 2)
-      if (rules[at] > bounds[i + 1] || rules[at + 1] < bounds[i]) return true;
+    const at = 2 * FIELDS * rule;
+    // The destination port is the last field, but excludes the most rules.
+    if (rules[at + 2 * PORT] > bounds[2 * PORT + 1] || rules[at + 2 * PORT + 1] < bounds[2 * PORT])
+      return true;
+    for (let i = 0; i < 2 * PORT; i += 2)
+      if (rules[at + i] > bounds[i + 1] || rules[at + i + 1] < bounds[i]) return true;
     return false;
   }
 
