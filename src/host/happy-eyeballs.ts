@@ -12,16 +12,24 @@ import { type ConnectOptions, connectTcp } from "./socket.ts";
  * Runs `connect` for the addresses of the first one's family and, after `delayNs` or its failure, also for the others
  * (RFC 8305). Returns the first connection, or throws the last SysError. `connect` may block only in `connectTcp`.
  */
-export function* raceFamilies(
+export function raceFamilies(
   sim: Sim,
   addrs: readonly IpAddr[],
   delayNs: number,
   connect: (addrs: readonly IpAddr[]) => Coroutine<TcpSock>,
 ): Coroutine<TcpSock> {
   const others = addrs.filter((addr) => isIp6(addr) !== isIp6(addrs[0]));
-  if (others.length === 0) return yield* connect(addrs);
-  const fallback = connect(others);
-  const attempts = new Set([connect(addrs.filter((addr) => !others.includes(addr))), fallback]);
+  if (others.length === 0) return connect(addrs);
+  return race(sim, connect(addrs.filter((addr) => !others.includes(addr))), connect(others), delayNs);
+}
+
+function* race(
+  sim: Sim,
+  first: Coroutine<TcpSock>,
+  fallback: Coroutine<TcpSock>,
+  delayNs: number,
+): Coroutine<TcpSock> {
+  const attempts = new Set([first, fallback]);
   const fallbackNs = sim.now + delayNs;
   try {
     for (;;) {

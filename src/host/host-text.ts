@@ -16,7 +16,8 @@ import {
 } from "../engine/wire/ip-address.ts";
 
 /** Removes the brackets that an IPv6 address has in a URL. */
-export const bareHost = (host: string): string => host.replace(/^\[(.*)\]$/, "$1");
+export const bareHost = (host: string): string =>
+  host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host;
 
 /** Parses an address of either family, ignoring its zone. Returns null for a name. */
 export const literalOf = (host: string): IpAddr | null =>

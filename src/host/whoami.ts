@@ -223,9 +223,10 @@ export function describe(
     return `CLIENT VALUES:\nclient_address=${formatIp(sk.daddr)}\ncommand=${method}\nreal path=${path}\n\nHEADERS RECEIVED:\n${received.sort().join("")}`;
   }
   let text = `${name === undefined ? "" : `Name: ${name}\n`}Hostname: ${hostname}\n`;
-  for (const dev of process.ns.devices())
-    for (const { local } of [...addressesOf(dev), ...(in6DevOf(dev)?.addresses ?? [])])
-      text += `IP: ${formatIp(local)}\n`;
+  for (const dev of process.ns.devices()) {
+    for (const { local } of addressesOf(dev)) text += `IP: ${formatIp(local)}\n`;
+    for (const { local } of in6DevOf(dev)?.addresses ?? []) text += `IP: ${formatIp(local)}\n`;
+  }
   text += `RemoteAddr: ${formatIpPort(sk.daddr, sk.dport)}\n`;
   const end = request.indexOf("\r\n\r\n");
   return `${text}${end < 0 ? request : request.slice(0, end + 2)}\r\n`;

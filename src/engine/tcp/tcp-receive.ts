@@ -209,8 +209,10 @@ function dataQueueOfo(sk: TcpSock, skb: Skb, seg: TcpSegment): void {
   if (tcpOf(sk.ns).measuredWindows) tcpMeasureRcvMss(sk, seg, skb.truesize);
   sk.ackPending |= ACK_SCHED;
   snmpInc(sk.ns, MIB.TcpExtTCPOFOQueue);
-  let prev: Skb | null = null;
-  let at = sk.ofoHead;
+  // After a loss, most segments follow the last one (ooo_last_skb).
+  const last = sk.ofoHead === null ? null : sk.ofoLast;
+  let prev = last !== null && !after(last.tcpEndSeq, seg.seq) ? last : null;
+  let at = prev === null ? sk.ofoHead : null;
   while (at !== null && !after(at.tcpSeq, seg.seq)) {
     if (!after(seg.endSeq, at.tcpEndSeq)) {
       snmpInc(sk.ns, MIB.TcpExtTCPOFOMerge);
@@ -230,6 +232,7 @@ function dataQueueOfo(sk: TcpSock, skb: Skb, seg: TcpSegment): void {
     at = next;
   }
   skb.next = at;
+  if (at === null) sk.ofoLast = skb;
   if (prev === null) sk.ofoHead = skb;
   else prev.next = skb;
   sk.rmemAlloc += skb.truesize;

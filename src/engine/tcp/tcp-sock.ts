@@ -114,6 +114,8 @@ export class TcpSock extends Sock implements Tasklet {
   readonly backlogQueue = new SkbQueue();
   /** Out-of-order segments in sequence order. `tcpSeq` and `tcpEndSeq` hold their start and end sequence numbers. */
   ofoHead: Skb | null = null;
+  /** The last segment of that queue. It has no meaning while `ofoHead` is null. */
+  ofoLast: Skb | null = null;
   /** Number of SACK blocks to send, newest first. A D-SACK is stored separately. */
   sackNum = 0;
   readonly sackLeft = new Int32Array(4);

@@ -10,12 +10,11 @@ import { cedeToIp4 } from "./ip6-table.ts";
  * invalid.
  */
 export function parseIp4(text: string): number | null {
-  const parts = text.split(".");
-  if (parts.length !== 4) return null;
+  const parts = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/.exec(text);
+  if (parts === null) return null;
   let value = 0;
-  for (const part of parts) {
-    if (!/^(0|[1-9][0-9]{0,2})$/.test(part)) return null;
-    const byte = Number(part);
+  for (let i = 1; i <= 4; i++) {
+    const byte = Number(parts[i]);
     if (byte > 255) return null;
     value = (value << 8) | byte;
   }
@@ -108,6 +107,7 @@ export function formatIp6Words(words: readonly number[]): string {
 
 /** Parses an IPv6 address into eight words (RFC 4291 section 2.2). Returns null if it is invalid. */
 export function parseIp6Words(text: string): number[] | null {
+  if (!text.includes(":")) return null;
   const dotted = /^(.*:)([0-9.]+)$/.exec(text);
   const tail = dotted === null ? null : parseIp4(dotted[2]);
   const plain =

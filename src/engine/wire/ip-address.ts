@@ -19,7 +19,7 @@
 import { NotModelledError } from "../../util/errors.ts";
 import { hash4 } from "../../util/hash.ts";
 import { type Cidr, formatIp4, formatIp6Words, parseIp4, parseIp6Words, prefixToMask } from "./address.ts";
-import { entries, entryOf, IP6_OVERFLOW, intern, isHandle } from "./ip6-table.ts";
+import { entries, entryOf, IP6_OVERFLOW, intern, isHandle as isIp6 } from "./ip6-table.ts";
 
 /** An IPv4 address, the handle of an IPv6 address, or 0. */
 export type IpAddr = number;
@@ -42,7 +42,7 @@ export const IP6_SCOPE_SITE = 5;
 export const IP6_SCOPE_GLOBAL = 14;
 
 /** Reports whether an address is IPv6. It is false for 0. */
-export const isIp6: (addr: IpAddr) => boolean = isHandle;
+export { isIp6 };
 
 /** Returns 4 for the unspecified address. */
 export function ipFamily(addr: IpAddr): IpFamily {

@@ -139,7 +139,7 @@ function listedAddresses(process: Process, name: string, family: FamilyHint): Ip
 export function* getAddrInfo(process: Process, name: string, family: FamilyHint = 0): Coroutine<IpAddr[]> {
   const { ns } = process;
   if (ns.ipv6 === null) rejectIp6(name, KEY_HINT);
-  const literal = inetAton(name) ?? literalOf(name);
+  const literal = literalOf(name) ?? inetAton(name);
   if (literal !== null) {
     if (family === (name.includes(":") ? 4 : 6)) throw new ResolveError("EAI_ADDRFAMILY", name);
     if (name.includes("%") && zoneOf(ns, name) === undefined) throw new ResolveError("EAI_NONAME", name);

@@ -269,10 +269,10 @@ export class Connections {
         return yield* connectTcp(context.process, addr, port, {
           timeoutNs,
           noDelay: true,
-          ...(sec > 0 ? { keepAlive: { idleSec: sec, intervalSec: sec } } : {}),
           saddr: saddr ?? 0,
           device,
           sport,
+          ...(sec > 0 ? { keepAlive: { idleSec: sec, intervalSec: sec } } : {}),
         });
       } catch (error) {
         if (!(error instanceof SysError) || (error.code !== "EADDRINUSE" && error.code !== "EADDRNOTAVAIL"))

@@ -9,6 +9,7 @@ interface Expansion {
 
 /** Expands a URL pattern. Throws CurlError with the position of a syntax error. */
 export function expandGlobs(pattern: string): Expansion[] {
+  if (!/[[\]{}]/.test(pattern)) return [{ url: pattern, parts: [] }];
   let all: Expansion[] = [{ url: "", parts: [] }];
   const times = (texts: readonly string[], isPart: boolean): void => {
     all = all.flatMap(({ url, parts }) =>

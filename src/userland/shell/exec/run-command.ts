@@ -209,12 +209,13 @@ function toolContext(shell: RunningShell, process: Process, io: Io, whole: Whole
     },
     input: io.input,
     isTerminal: isTerminal(io.out),
-    ...(io.out.columns === undefined ? {} : { columns: io.out.columns }),
     buffering: requestedBuffering(shell),
     print: (text) => io.out.write(text),
     printError: (text) => io.err.write(text),
     exec: (argv, inNs, userland, streams = {}) =>
       execWords(shell, argv, inNs, overrideStreams(io, streams), userland),
+    // V8 adds the properties after a spread one by one.
+    ...(io.out.columns === undefined ? {} : { columns: io.out.columns }),
   };
 }
 

@@ -162,11 +162,12 @@ export class ShellState {
 
   /** Returns the environment for other programs. */
   environment(): Map<string, string> {
-    const texts = [...this.exported].flatMap((name): [string, string][] => {
+    const texts = new Map<string, string>();
+    for (const name of this.exported) {
       const value = this.variables.get(name);
-      return typeof value === "string" ? [[name, value]] : [];
-    });
-    return new Map(texts);
+      if (typeof value === "string") texts.set(name, value);
+    }
+    return texts;
   }
 
   get shownJobs(): readonly Process[] {
