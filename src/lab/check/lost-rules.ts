@@ -6,13 +6,14 @@
 import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
-import { formatIp4 } from "../../engine/wire/address.ts";
+import { formatIp, type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type Detector, type Failure, type Fault, fault, placeText } from "../diagnosis/failure.ts";
 import { type Remedy, restoration, step } from "../diagnosis/remedy.ts";
 import {
   type Attachment,
-  attachmentsIn,
+  addressesIn,
+  attachmentsLike,
   contains,
   isPrivate,
   namespaceOf,
@@ -28,6 +29,7 @@ import { dropRule, type RuleView, specText } from "../rules/view.ts";
 import type { Finding } from "./finding.ts";
 import { DISCARD_PORT, REMOTE } from "./probe.ts";
 import { attachClient, spareAddress } from "./probe-client.ts";
+import { REMOTE6 } from "./tunnel-leaks.ts";
 
 /** The rules that a program would have written on a machine. */
 export interface Reference {
@@ -60,8 +62,10 @@ const MAX_TRIALS = 12;
 
 const machineOf = ({ rule }: MissingRule): string => rule.ns.kernel.name;
 
-const bridgesOf = (lab: Lab, machine: string): Attachment[] =>
-  attachmentsIn(lab.machine(machine).hostNs).filter(({ dev }) => lab.orchestrators.isContainerBridge(dev));
+const bridgesOf = (lab: Lab, machine: string, like: IpAddr): Attachment[] =>
+  attachmentsLike(lab.machine(machine).hostNs, like).filter(({ dev }) =>
+    lab.orchestrators.isContainerBridge(dev),
+  );
 
 /** How far a connection gets. Dumps cannot show more than that it leaves them. */
 const PROGRESS = ["leaves", "closed", "open"];
@@ -70,7 +74,7 @@ const PROGRESS = ["leaves", "closed", "open"];
 function progressOf({ address }: Request, lost: readonly LostRule[], trial: RuleTrial | null): number {
   const ratings = (trial?.outcomes ?? []).map(({ verdict, at, port }) => {
     const host = lost.find((one) => machineOf(one) === at);
-    const isCalled = host !== undefined && attachmentsIn(host.rule.ns).some(({ addr }) => addr === address);
+    const isCalled = host !== undefined && addressesIn(host.rule.ns).some(({ addr }) => addr === address);
     const isUnforwarded = verdict === "closed" ? isCalled : host?.reference.heldPorts?.includes(port ?? 0);
     return isUnforwarded ? -1 : PROGRESS.indexOf(verdict);
   });
@@ -85,8 +89,9 @@ function faultOf(lost: readonly LostRule[], needed: readonly LostRule[], { edits
     .filter((one) => machineOf(one) === machine && one.reference.program === program)
     .map(({ rule }) => rule);
   const chains = [...new Set(own.map(chainText))];
+  const tool = chains[0].startsWith("ip6tables") ? "ip6tables " : "";
   const places =
-    chains.length > MAX_LISTED ? [...new Set(own.map(({ table }) => `the ${table} table`))] : chains;
+    chains.length > MAX_LISTED ? [...new Set(own.map(({ table }) => `the ${tool}${table} table`))] : chains;
   const message =
     own.length === 1
       ? `${machine} lacks a rule that ${program} writes in ${chains[0]}: ${specText(own[0])}`
@@ -111,14 +116,16 @@ function faultOf(lost: readonly LostRule[], needed: readonly LostRule[], { edits
   return { ...fault("firewall", machine, message, remedies), evidence, doubt, isFromCluster: true };
 }
 
-/** The comparison for one state of a lab. */
+/** The comparison for one state of a lab, and one family. */
 class Comparison {
   private readonly lab: Lab;
   private readonly referencesOf: References;
+  private readonly family: IpFamily;
   private readonly lost = new Map<string, LostRule[]>();
   private readonly results = new Map<string, Fault | null>();
 
-  constructor(lab: Lab, referencesOf: References) {
+  constructor(lab: Lab, referencesOf: References, family: IpFamily) {
+    this.family = family;
     this.lab = lab;
     this.referencesOf = referencesOf;
   }
@@ -130,10 +137,11 @@ class Comparison {
 
   private compare(machine: string): LostRule[] {
     const host = namespaceOf(this.lab, machine, "host");
+    if (this.family === 6 && !host?.ipv6) return [];
     const dump = this.lab.spec.machines.find(({ name }) => name === machine)?.imported?.dump;
     if (host === undefined || (dump && gapsOf(dump).some(({ section }) => section === "iptables"))) return [];
     const all = this.referencesOf(machine).flatMap((reference) =>
-      missingRules(host, reference.ns)
+      missingRules(host, reference.ns, this.family)
         .filter(({ rule }) => reference.applies?.(rule) ?? true)
         .map((missing) => ({ ...missing, reference, isInferred: dump !== undefined })),
     );
@@ -220,7 +228,7 @@ function requestOf({ lab, connection: { at, protocol }, packets }: Failure): Req
   const ns = namespaceOf(lab, at.machine, at.netns);
   if (ns !== undefined) return { ...target, source: before.saddr, from: () => ns };
   // The client's container has ended with its command.
-  const bridge = bridgesOf(lab, at.machine).find((one) => contains(one, before.saddr));
+  const bridge = bridgesOf(lab, at.machine, before.saddr).find((one) => contains(one, before.saddr));
   return bridge
     ? { ...target, source: spareAddress(bridge), from: () => attachClient(bridge, at.netns).dev.ns }
     : null;
@@ -228,29 +236,44 @@ function requestOf({ lab, connection: { at, protocol }, packets }: Failure): Req
 
 export function lostRuleDetector(referencesOf: (failure: Failure, machine: string) => Reference[]): Detector {
   // One diagnosis has one list of nodes.
-  const comparisons = new WeakMap<readonly ClusterNode[], Comparison>();
+  const known = {
+    4: new WeakMap<readonly ClusterNode[], Comparison>(),
+    6: new WeakMap<readonly ClusterNode[], Comparison>(),
+  };
   return (failure) => {
-    const { lab, nodes } = failure;
+    const { lab, nodes, connection } = failure;
+    const family = ipFamily(connection.address);
+    const comparisons = known[family];
     if (!comparisons.has(nodes))
-      comparisons.set(nodes, new Comparison(lab, (machine) => referencesOf(failure, machine)));
+      comparisons.set(nodes, new Comparison(lab, (machine) => referencesOf(failure, machine), family));
     return comparisons.get(nodes)!.explain(failure);
   };
 }
 
 /** Tries what no probe covers on the nodes that lack rules: from a container of each bridge to the next, and outwards. */
 export function checkLostRules(lab: Lab, nodes: readonly ClusterNode[], referencesOf: References): Finding[] {
-  const comparison = new Comparison(lab, referencesOf);
+  return [REMOTE, REMOTE6].flatMap((remote) => checkFamily(lab, nodes, referencesOf, remote));
+}
+
+/** `remote` is a public address, which selects the family. */
+function checkFamily(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  referencesOf: References,
+  remote: IpAddr,
+): Finding[] {
+  const comparison = new Comparison(lab, referencesOf, ipFamily(remote));
   const names = nodes.map(({ name }) => name);
   return nodes.flatMap(({ name, machine: { kernel, hostNs } }): Finding | [] => {
     if (comparison.lostOn(name).length === 0) return [];
-    const others = underlayOf(lab)
+    const others = underlayOf(lab, remote)
       .filter(({ machine }) => machine !== name)
       .map(({ addr }) => addr);
-    const outside = [others.find(isPrivate), others.findLast((addr) => !isPrivate(addr)) ?? REMOTE];
+    const outside = [others.find(isPrivate), others.findLast((addr) => !isPrivate(addr)) ?? remote];
     const containers = kernel.namespaces
       .filter((ns) => ns !== hostNs && lab.orchestrators.roleOf(ns.name) === "container")
-      .flatMap(attachmentsIn);
-    for (const bridge of bridgesOf(lab, name)) {
+      .flatMap(addressesIn);
+    for (const bridge of bridgesOf(lab, name, remote)) {
       const [client, peer] = containers.filter(({ addr }) => contains(bridge, addr));
       for (const address of client === undefined ? [] : [peer?.addr, ...outside]) {
         if (address === undefined) continue;
@@ -262,7 +285,7 @@ export function checkLostRules(lab: Lab, nodes: readonly ClusterNode[], referenc
           name,
           ...names,
         ]);
-        const problem = `${placeText({ machine: name, netns: ns.name })} does not reach ${formatIp4(address)}`;
+        const problem = `${placeText({ machine: name, netns: ns.name })} does not reach ${formatIp(address)}`;
         if (cause !== null) return { where: name, problem, cause };
       }
     }

@@ -3,14 +3,16 @@
 import { addressAdd } from "../../engine/ctl/address.ts";
 import { linkAdd, linkGet, linkSetMaster, linkSetUp } from "../../engine/ctl/link.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
-import { prefixToMask } from "../../engine/wire/address.ts";
-import { type Attachment, attachmentsIn } from "../diagnosis/underlay.ts";
+import { IFA_F_NODAD } from "../../engine/ipv6/inet6-device.ts";
+import { ipAdd, ipFamily, ipNetwork, isIp6 } from "../../engine/wire/ip-address.ts";
+import { type Attachment, addressesIn } from "../diagnosis/underlay.ts";
 
-/** Returns the highest int32 address of a bridge's subnet that its machine does not use. */
+/** Returns a high int32 address of a bridge's subnet that its machine does not use. */
 export function spareAddress(bridge: Attachment): number {
-  const used = new Set(bridge.dev.ns.kernel.namespaces.flatMap(attachmentsIn).map(({ addr }) => addr));
-  let addr = (bridge.addr | ~prefixToMask(bridge.prefixLen)) - 1;
-  while (used.has(addr)) addr--;
+  const used = new Set(bridge.dev.ns.kernel.namespaces.flatMap(addressesIn).map(({ addr }) => addr));
+  const hostBits = isIp6(bridge.addr) ? Math.min(16, 128 - bridge.prefixLen) : 32 - bridge.prefixLen;
+  let addr = ipAdd(ipNetwork(bridge.addr, bridge.prefixLen), 2 ** hostBits - 2);
+  while (used.has(addr)) addr = ipAdd(addr, -1);
   return addr;
 }
 
@@ -36,8 +38,8 @@ export function attachClient(bridge: Attachment, name: string, mtu = bridge.dev.
     const dev = linkGet(ns, "eth0");
     linkSetMaster(port, bridge.dev);
     for (const end of [port, dev]) linkSetUp(end);
-    addressAdd(dev, { local: addr, prefixLen: bridge.prefixLen });
-    routeAdd(ns, { dst: 0, dstLen: 0, gateway: bridge.addr });
+    addressAdd(dev, { local: addr, prefixLen: bridge.prefixLen, ...(isIp6(addr) && { flags: IFA_F_NODAD }) });
+    routeAdd(ns, { family: ipFamily(addr), dst: 0, dstLen: 0, gateway: bridge.addr });
     return { ...bridge, dev, addr };
   } finally {
     kernel.leave();

@@ -23,7 +23,7 @@ import { namespacesOf } from "../reach/sandbox.ts";
 import { REMOTE } from "./probe.ts";
 
 /** An address on the internet, from a documentation range (RFC 9637). */
-const REMOTE6 = ip6Constant("3fff::1");
+export const REMOTE6 = ip6Constant("3fff::1");
 
 /** Returns the output device of a new connection of the namespace itself, or of one that it forwards for a neighbour. */
 function exitOf(ns: NetNs, daddr: number, from: Attachment | null): NetDevice | undefined {

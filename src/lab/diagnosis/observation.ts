@@ -6,14 +6,20 @@
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
+import { ip6IsLinkLocal, parseIp } from "../../engine/wire/ip-address.ts";
+import { IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
 import { DumpEvidence } from "../import/evidence.ts";
+import type { Surroundings } from "../import/surroundings.ts";
 import type { Lab } from "../lab.ts";
+import { mayMatch, tests } from "../rules/conditions.ts";
+import { type RuleView, rulesOf } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Connection } from "./connections.ts";
 import { Diagnoser, isControlTraffic, unroutedFault } from "./diagnoser.ts";
 import type { Fault, FinishedCommand } from "./failure.ts";
 import { commandFaults, serverErrorFaults } from "./index.ts";
 import type { Trail } from "./trail.ts";
+import { namespaceOf } from "./underlay.ts";
 
 /**
  * Small probes pass a path that loses only large packets. That loss shows when an agent reconnects or retransmits, and
@@ -48,14 +54,44 @@ export interface Diagnosis {
 
 type Client = Pick<FinishedCommand, "machine" | "netns"> & { readonly text?: string };
 
-const evidenceIn = (lab: Lab): DumpEvidence | null =>
-  lab.spec.machines.some(({ imported }) => imported) ? new DumpEvidence(lab, lab.spec.surroundings) : null;
+/** Docker leaves link-local clients to its proxy, but they do not call a routable address, so they prove nothing. */
+const withoutLinkLocal = (all: Surroundings): Surroundings => ({
+  ...all,
+  otherClients: (...request) =>
+    all
+      .otherClients(...request)
+      .filter((range) => !range.split("-").every((one) => ip6IsLinkLocal(parseIp(one)!))),
+});
+
+function evidenceIn(lab: Lab): DumpEvidence | null {
+  const { machines, surroundings } = lab.spec;
+  if (!machines.some(({ imported }) => imported)) return null;
+  return new DumpEvidence(lab, surroundings && withoutLinkLocal(surroundings));
+}
+
+/** A packet that waits for neighbour discovery is lost where a firewall drops that, and not on the link. */
+function claimOf(lab: Lab, fault: Fault): Fault {
+  const [waiting, discovery] = fault.trails ?? [];
+  const lost = discovery?.connection.protocol === "ndp" ? discovery.lost : null;
+  if (lost?.fate.reason !== "NETFILTER_DROP") return fault;
+  // A router solicits from its link-local address, so only a known source decides if a rule accepts such senders.
+  const ns = namespaceOf(lab, lost.fate.machine, lost.fate.netns);
+  const isBySource = (rule: RuleView) =>
+    rule.action === "ACCEPT" && tests(rule, "src") && mayMatch(rule, { protocol: IPPROTO_ICMPV6 });
+  const isGuessed =
+    lab.spec.surroundings?.source === undefined &&
+    lab.spec.machines.some(({ name, isInvented }) => isInvented && name === lost.hops[0].machine);
+  if (isGuessed && ns && rulesOf(ns, "filter", 6).some(isBySource)) return fault;
+  return { ...fault, trails: [{ ...waiting, lost }] };
+}
 
 /** Returns the faults that the lab's dumps show or, if there are none, the others as undecided. */
 export function vetted(lab: Lab, faults: Fault[], client: Client): Fault[] {
   const { machine, netns = "host", text = "" } = client;
   const evidence = evidenceIn(lab);
-  const doubts = faults.map((fault) => evidence?.ofCommand(fault, { machine, netns }, text) ?? null);
+  const doubts = faults.map(
+    (fault) => evidence?.ofCommand(claimOf(lab, fault), { machine, netns }, text) ?? null,
+  );
   if (doubts.includes(null)) return faults.filter((_, i) => doubts[i] === null);
   return faults.map((fault, i) => {
     const trails = (fault.trails ?? []).map((trail) => evidence!.withinDumps(trail));

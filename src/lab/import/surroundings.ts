@@ -5,13 +5,25 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { addressAdd, addressesOf } from "../../engine/ctl/address.ts";
 import { iptAppend } from "../../engine/ctl/iptables.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
-import { formatIp4, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
+import { IFA_F_NODAD } from "../../engine/ipv6/inet6-device.ts";
+import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import {
+  formatIp,
+  type IpFamily,
+  ip6Word,
+  ipFamily,
+  ipInPrefix,
+  ipNetwork,
+  isIp6,
+  parseIp,
+} from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { NodeDump } from "./dump.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
 import { type Entrance, isDefault, routesThrough } from "./entrances.ts";
+import { familiesOf, routableAddresses } from "./families.ts";
 import { deviceFacing } from "./outside.ts";
 import { succeeds } from "./problems.ts";
 import { startStandIns } from "./stand-ins.ts";
@@ -38,15 +50,18 @@ export interface Surroundings extends SurroundingOptions {
 const MAX_SERVED = 16;
 const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
-const addressesInText = (text: string): number[] =>
-  [...new Set(text.match(/\b\d+\.\d+\.\d+\.\d+\b/g))].flatMap((word) => parseIp4(word) ?? []);
+const ADDRESS = { 4: /\b\d+\.\d+\.\d+\.\d+\b/g, 6: /(?<![\w:])[\da-f]+:[\da-f]*:[\da-f:]*/gi };
+const HOST_BITS = { 4: 32, 6: 128 };
+
+const addressesInText = (text: string, family: IpFamily): number[] =>
+  [...new Set(text.match(ADDRESS[family]))].flatMap((word) => parseIp(word) ?? []);
 
 /** Guesses the port that a command calls at an address. After a wrong guess, the request is refused and undecided. */
 function serviceAt(address: string, command: string): { protocol: "tcp" | "udp"; port: number } {
   const isDns = /(?:^|[\s;&|(])(?:dig|nslookup|host)\s/.test(command);
-  const usual = isDns ? 53 : command.includes(`https://${address}`) ? 443 : 80;
+  const usual = isDns ? 53 : command.replaceAll("[", "").includes(`https://${address}`) ? 443 : 80;
   const named = Number(
-    new RegExp(`\\b${address.replaceAll(".", "\\.")}[: ]+(\\d+)\\b(?![.>])`).exec(command)?.[1],
+    new RegExp(`\\b${address.replaceAll(".", "\\.")}\\]?[: ]+(\\d+)\\b(?![.>])`).exec(command)?.[1],
   );
   return {
     protocol: isDns || /\bnc\s(?:[^|;&]*\s)?-\w*u|\bUDP/.test(command) ? "udp" : "tcp",
@@ -54,7 +69,11 @@ function serviceAt(address: string, command: string): { protocol: "tcp" | "udp";
   };
 }
 
-const isUnicast = (address: number): boolean => ![0, 127].includes(address >>> 24) && address >>> 24 < 224;
+/** Excludes loopback, mapped and link-local addresses too, because they are not routed. */
+const isUnicast = (address: number): boolean =>
+  isIp6(address)
+    ? ![0, 0xfe, 0xff].includes(ip6Word(address, 0) >>> 24)
+    : ![0, 127].includes(address >>> 24) && address >>> 24 < 224;
 
 /** Parses `PUBLIC[=PRIVATE]` to unsigned addresses. `uplinks` are the candidates for PRIVATE. Throws UsageError. */
 export function parsePublicAddress(
@@ -78,7 +97,7 @@ export function parsePublicAddress(
 }
 
 const routesTo = (dev: NetDevice, address: number) =>
-  routesThrough(dev).filter(({ dst, prefixLen }) => ((dst ^ address) & prefixToMask(prefixLen)) === 0);
+  routesThrough(dev, ipFamily(address)).filter(({ dst, prefixLen }) => ipInPrefix(address, dst, prefixLen));
 
 class Builder {
   private readonly lab: ImportedLab;
@@ -92,7 +111,7 @@ class Builder {
     this.dumped = new DumpedNetwork(lab);
     this.outside = outside;
     this.entrances = this.dumped.entrances.filter(
-      ({ dev }) => dev.ns.id === 0 && addressesOf(dev).length > 0,
+      ({ dev }) => dev.ns.id === 0 && routableAddresses(dev, 4, 6).length > 0,
     );
   }
 
@@ -125,21 +144,40 @@ class Builder {
     if (this.dumped.has(addr) || this.dumped.isInternal(addr)) return;
     this.claim(addr);
     // Like most real servers, it has no route to containers.
-    for (const { local, mask, prefixLen } of this.dumped.internalBridges().flatMap((dev) => addressesOf(dev)))
+    const family = ipFamily(addr);
+    for (const { local, prefixLen } of this.dumped
+      .internalBridges()
+      .flatMap((dev) => routableAddresses(dev, family)))
       succeeds(() =>
-        routeAdd(this.outside.hostNs, { dst: local & mask, dstLen: prefixLen, type: RTN_BLACKHOLE }),
+        routeAdd(this.outside.hostNs, {
+          family,
+          dst: ipNetwork(local, prefixLen),
+          dstLen: prefixLen,
+          type: RTN_BLACKHOLE,
+        }),
       );
-    const address = formatIp4(addr);
-    const listeners = [
-      { addr, address, family: 4 as const, device: "", program: "", ...serviceAt(address, command) },
-    ];
+    const address = formatIp(addr);
+    const listeners = [{ addr, address, family, device: "", program: "", ...serviceAt(address, command) }];
     startStandIns(this.outside, this.outside.hostNs, "stand-in", listeners);
   }
 
-  parseSource(text: string): number {
-    const address = parseIp4(text);
+  /** `targets` are the addresses in the command. */
+  parseSource(text: string, targets: readonly number[]): number {
+    const address = parseIp(text);
     if (address === null || !isUnicast(address))
-      throw new UsageError(`--source: expected one unicast IPv4 address, found \`${text}\``, 2);
+      throw new UsageError(`--source: expected one unicast address, found \`${text}\``, 2);
+    const family = ipFamily(address);
+    if (!familiesOf(this.outside.hostNs).includes(family))
+      throw new UsageError(
+        `--source: the dumps have no IPv6 state; use an IPv4 address, or run the script of \`meshwire collect\` again`,
+        2,
+      );
+    const other = targets.find((one) => ipFamily(one) !== family);
+    if (other !== undefined && !targets.some((one) => ipFamily(one) === family))
+      throw new UsageError(
+        `--source: ${text} cannot call ${formatIp(other)}; use addresses of one family`,
+        2,
+      );
     const owner = this.dumped.ownersOf(address).find((dev) => this.dumped.entranceOf(dev))?.ns.kernel.name;
     if (owner !== undefined) throw new UsageError(`--source: ${owner} has ${text}; use --from ${owner}`, 2);
     return address;
@@ -157,18 +195,26 @@ class Builder {
 
   /** Sends the client's packets for `target` to the entrance that has it, or else to one that leads back to `source`. */
   steer(dialled: number, target: number, source: number | undefined, allowed: readonly Entrance[]): void {
+    const family = ipFamily(target);
     const owners = this.dumped.ownersOf(target);
     const rank = ({ dev }: Entrance): number =>
       4 * Number(owners.some(({ ns }) => ns.kernel === dev.ns.kernel)) +
       2 * Number(owners.includes(dev)) +
       Number(routesTo(dev, source ?? target).length > 0);
-    const [entrance] = allowed.toSorted((a, b) => rank(b) - rank(a));
+    const [entrance] = allowed
+      .filter(({ dev }) => routableAddresses(dev, family).length > 0)
+      .sort((a, b) => rank(b) - rank(a));
+    if (entrance === undefined && allowed.length < this.entrances.length)
+      throw new UsageError(
+        `--entrance: ${allowed[0].dev.name} has no IPv${family} address; choose another device`,
+        2,
+      );
     if (entrance === undefined) return;
     if (source !== undefined) this.claim(source);
     const { hostNs } = this.outside;
     const dev = deviceFacing(this.lab, hostNs, entrance.inlets[0]);
-    const hop = { dev, gateway: addressesOf(entrance.dev)[0].local, onlink: true };
-    const prefSrc = source ?? addressesOf(dev)[0]?.local ?? 0;
+    const hop = { dev, gateway: routableAddresses(entrance.dev, family)[0].local, onlink: true };
+    const prefSrc = source ?? routableAddresses(dev, family)[0]?.local ?? 0;
     // A public address can be the client's own, which makes it the source too.
     if (dialled !== target)
       iptAppend(
@@ -178,7 +224,7 @@ class Builder {
         `-s ${formatIp4(dialled)} -j SNAT --to-source ${formatIp4(prefSrc)}`,
       );
     for (const dst of [dialled, target])
-      succeeds(() => routeAdd(hostNs, { dst, dstLen: 32, prefSrc, ...hop }));
+      succeeds(() => routeAdd(hostNs, { family, dst, dstLen: HOST_BITS[family], prefSrc, ...hop }));
   }
 
   /** Lets the router between the nodes send everything else to `outside`. */
@@ -192,11 +238,20 @@ class Builder {
 
   /** Takes an address, and the next hops towards it that no machine has. */
   private claim(address: number): void {
+    const family = ipFamily(address);
     const isFree = (one: number): boolean =>
-      one !== 0 && !this.lab.devices().some((dev) => addressesOf(dev).some(({ local }) => local === one));
+      isUnicast(one) &&
+      !this.lab.devices().some((dev) => routableAddresses(dev, family).some(({ local }) => local === one));
     const hops = this.dumped.entrances.flatMap(({ dev }) => routesTo(dev, address).map((one) => one.gateway));
+    const { hostNs } = this.outside;
+    // Unlike ARP, neighbour discovery answers only for the addresses of the link's own device.
+    const deviceFor = (local: number): NetDevice => {
+      const near = family === 6 && this.dumped.entrances.find(({ dev }) => isOnLink(dev, local));
+      return near ? deviceFacing(this.lab, hostNs, near.inlets[0]) : hostNs.device("lo")!;
+    };
+    const options = { prefixLen: HOST_BITS[family], ...(family === 6 && { flags: IFA_F_NODAD }) };
     for (const local of [address, ...hops.filter(isFree)])
-      succeeds(() => addressAdd(this.outside.hostNs.device("lo")!, { local, prefixLen: 32 }));
+      succeeds(() => addressAdd(deviceFor(local), { local, ...options }));
   }
 }
 
@@ -214,9 +269,13 @@ export function buildSurroundings(
       hostNs.sysctl.set(name, "0");
   if (router !== outside) builder.linkRouter(router);
   const privateOf = builder.translate(publicAddress, router);
-  const client = source === undefined ? undefined : builder.parseSource(source);
+  const targets = familiesOf(outside.hostNs)
+    .flatMap((family) => addressesInText(command, family))
+    .filter(isUnicast);
+  const parsed = source === undefined ? undefined : builder.parseSource(source, targets);
   const allowed = builder.entrancesNamed(entrance);
-  for (const address of addressesInText(command).filter(isUnicast).slice(0, MAX_SERVED)) {
+  for (const address of targets.slice(0, MAX_SERVED)) {
+    const client = parsed !== undefined && ipFamily(parsed) === ipFamily(address) ? parsed : undefined;
     const inner = privateOf.get(address);
     if (!isFromOutside) {
       if (inner === undefined) builder.serve(address, command);

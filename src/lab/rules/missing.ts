@@ -4,9 +4,10 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { iptAppend, iptChains, iptInsert, iptNewChain } from "../../engine/ctl/iptables.ts";
 import { nftAddRule, nftTransaction } from "../../engine/ctl/nft.ts";
 import { type NftChain, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { type TableName, xtOf } from "../../engine/netfilter/x-tables.ts";
+import { type TableKey, type TableName, tableKey, xtOf } from "../../engine/netfilter/x-tables.ts";
 import { saveRule } from "../../engine/netfilter/xt/save-rule.ts";
 import { EmulatedNetwork } from "../../engine/network.ts";
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { tests } from "./conditions.ts";
 import { copy, newChain, type RuleEdit } from "./edits.ts";
@@ -25,18 +26,21 @@ const PLACEHOLDER = "rules-of-the-user";
 /** Returns the namespace of a new machine outside any lab, after `write` has put a program's rules into it. */
 export function writtenAfresh(write: (ns: NetNs) => void): NetNs {
   const ns = new EmulatedNetwork(0, { flowCache: false, release: null }).addKernel("reference").initNs;
-  for (const table of ["filter", "nat"] as const)
+  for (const table of ["filter", "nat", "ip6 filter", "ip6 nat"] as const)
     for (const { name } of iptChains(ns, table))
       iptAppend(ns, table, name, `-m comment --comment ${PLACEHOLDER}`);
   write(ns);
   return ns;
 }
 
-const allRules = (ns: NetNs): RuleView[] =>
-  (["mangle", "nat", "filter"] as const).flatMap((stage) => rulesOf(ns, stage));
+const allRules = (ns: NetNs, family: IpFamily): RuleView[] =>
+  (["mangle", "nat", "filter"] as const).flatMap((stage) => rulesOf(ns, stage, family));
 
 export const chainText = ({ origin, table, chain }: RuleView): string =>
-  `${origin.tool === "nft" ? "nft " : ""}${table} ${chain}`;
+  `${origin.tool === "nft" ? "nft " : origin.family === "ip6" ? "ip6tables " : ""}${table} ${chain}`;
+
+const tableOf = ({ table, origin }: RuleView): TableKey =>
+  tableKey(table as TableName, (origin.tool === "iptables" && origin.family) || "ip");
 
 /** Releases differ in comments, counters and the order of matches. */
 function keyOf({ origin }: Pick<RuleView, "origin">): string {
@@ -52,11 +56,12 @@ const nftChainOf = (ns: NetNs, { table }: NftChain, name: string): NftChain | un
   nftOf(ns).find(table.family, table.name)?.chain(name);
 
 /** Returns the keys of the host's rules in a chain of the same table; undefined if it has no such chain. */
-export function keysIn({ ns, table, origin }: RuleView, name: string): string[] | undefined {
+export function keysIn(view: RuleView, name: string): string[] | undefined {
+  const { ns, origin } = view;
   return origin.tool === "nft"
     ? nftChainOf(ns, origin.chain, name)?.rules.map((rule) => rule.text())
     : xtOf(ns)
-        .find(table as TableName)
+        .find(tableOf(view))
         ?.chain(name)
         ?.rules.map((rule) => keyOf({ origin: { tool: "iptables", rule } }));
 }
@@ -71,11 +76,11 @@ export const hasChains = (rule: RuleView): boolean =>
   chainsOf(rule).every((name) => keysIn(rule, name) !== undefined);
 
 /** Returns the rules of `reference` that `host` lacks, except those of an nftables chain that is gone. */
-export function missingRules(host: NetNs, reference: NetNs): MissingRule[] {
-  const present = new Set(allRules(host).map(identityOf));
+export function missingRules(host: NetNs, reference: NetNs, family: IpFamily): MissingRule[] {
+  const present = new Set(allRules(host, family).map(identityOf));
   const isIdle = ({ comment, action, conditions }: RuleView): boolean =>
     comment === PLACEHOLDER || (action === "RETURN" && conditions.length === 0);
-  return [...indexBy(allRules(reference), chainText).values()].flatMap((siblings) =>
+  return [...indexBy(allRules(reference, family), chainText).values()].flatMap((siblings) =>
     siblings
       .filter((rule) => !isIdle(rule) && !tests(rule, "opaque") && !present.has(identityOf(rule)))
       .map((rule) => ({ rule: { ...rule, ns: host }, siblings }))
@@ -110,10 +115,10 @@ export function restore(missing: MissingRule): { edits: RuleEdit[]; isUsed(): bo
     nftTransaction(ns, () => nftAddRule(ns, table, chain, position, origin.rule!, 0));
     return { edits: [copy(rule, before)], isUsed: () => true };
   }
-  const table = xtOf(ns).table(rule.table as TableName);
-  const absent = chainsOf(rule).filter((name) => table.chain(name) === undefined);
-  for (const name of absent) iptNewChain(ns, table.name, name);
-  const added = iptInsert(ns, table.name, chain, origin.rule!.spec, index);
+  const table = tableOf(rule);
+  const absent = chainsOf(rule).filter((name) => xtOf(ns).table(table).chain(name) === undefined);
+  for (const name of absent) iptNewChain(ns, table, name);
+  const added = iptInsert(ns, table, chain, origin.rule!.spec, index);
   return {
     edits: [...absent.map((name) => newChain(rule, name)), copy(rule, before)],
     isUsed: () => added.packets > 0,

@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
+import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
@@ -46,7 +47,9 @@ export function tryWith(
     return inSandbox(lab, () => {
       const restored = rules.map(restore);
       const [proto, port] = service ?? ECHO;
-      if (service === null) for (const ns of namespacesOf(lab)) new UdpSock(ns).bind(0, port);
+      if (service === null)
+        for (const ns of namespacesOf(lab))
+          Object.assign(new UdpSock(ns), { dualStack: isIp6(address) }).bind(0, port);
       const box = [single(source), single(address), EPHEMERAL_PORTS, single(port)];
       const prober = new Prober(lab, from(), new Watcher(false));
       const { outcomes } = prober.probe(proto, new PacketClass(box, usedPorts(lab)));

@@ -148,7 +148,7 @@ function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
     };
   return {
     detectors: {
-      cluster: [ip4Only(lostRuleDetector((_, machine) => dockerReferences(lab, machine)))],
+      cluster: [lostRuleDetector((_, machine) => dockerReferences(lab, machine))],
       networks: [mixedEnginesFault, ip4Only(overlapFault), otherNetworkFault].map(own),
       rules: [cleartextFault, ip4Only(isolationFault)],
       backends: [meshIp6Fault, ip4Only(backendFault), ip4Only(overlayStateFault)].map(own),

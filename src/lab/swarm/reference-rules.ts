@@ -4,9 +4,18 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { linkAdd } from "../../engine/ctl/link.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { protoName } from "../../engine/trace/comment.ts";
-import { formatIp4, prefixToMask } from "../../engine/wire/address.ts";
+import { formatIp, ipFamily, ipNetwork, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { PortConfig } from "../../swarm/api/objects.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
+import {
+  BRIDGE_ICC,
+  BRIDGE_MASQUERADE,
+  GATEWAY_MODE_6,
+  gatewayModeOf,
+  HOST_ADDRESS_6,
+  isOn,
+} from "../../swarm/network/bridge-options.ts";
+import type { NetworkController } from "../../swarm/network/controller.ts";
 import { withoutIptables } from "../../swarm/network/host-firewall.ts";
 import { GW_BRIDGE, writeIngressRules } from "../../swarm/network/ingress.ts";
 import { FIREWALL_20_10 } from "../../swarm/profile/firewall-20-10.ts";
@@ -15,7 +24,7 @@ import { FIREWALL_29 } from "../../swarm/profile/firewall-29.ts";
 import { chainExists, DOCKER, ISOLATION_1 } from "../../swarm/profile/iptables-ops.ts";
 import type { BridgeRules, HostFirewall } from "../../swarm/profile/profile.ts";
 import type { Reference } from "../check/lost-rules.ts";
-import { type Attachment, attachmentsIn, contains } from "../diagnosis/underlay.ts";
+import { type Attachment, addressesIn, attachmentsIn, contains } from "../diagnosis/underlay.ts";
 import type { Lab } from "../lab.ts";
 import { lists, onlyValue, tests } from "../rules/conditions.ts";
 import { chainsOf, writtenAfresh } from "../rules/missing.ts";
@@ -56,9 +65,11 @@ function optionsOf(
   const bridge = dev.name;
   const drops = filter.filter((rule) => rule.action === "DROP" && lists(rule, { in: bridge }));
   const members = dev.ns.kernel.namespaces.filter(
-    (ns) => ns !== dev.ns && attachmentsIn(ns).some((one) => contains(subnet, one.addr)),
+    (ns) => ns !== dev.ns && addressesIn(ns).some((one) => contains(subnet, one.addr)),
   );
-  const isGateway = members.some((ns) => routeDump(ns).some(({ gateway }) => gateway === addr));
+  const isGateway = members.some((ns) =>
+    routeDump(ns, ipFamily(addr)).some(({ gateway }) => gateway === addr),
+  );
   const isOpened = filter.some(
     (rule) => rule.action !== "DROP" && lists(rule, { out: bridge }) && !tests(rule, "in"),
   );
@@ -82,10 +93,14 @@ function optionsOf(
     (rule) =>
       rule.action === "ACCEPT" && ["FORWARD", FORWARD].includes(rule.chain) && lists(rule, { in: bridge }),
   );
+  // IPv6 is often routed, and then the nat table has only that rule.
+  const isRouted =
+    tests(wide, "protocol") ||
+    (isIp6(addr) && skipsDnat && snat === undefined && !filter.some((rule) => rule.chain === DOCKER));
   return {
     bridge,
-    family: 4,
-    subnet: addr & prefixToMask(prefixLen),
+    family: ipFamily(addr),
+    subnet: ipNetwork(addr, prefixLen),
     prefixLen,
     internal: !isOpened && (isIsolated || !isGateway),
     icc:
@@ -97,11 +112,76 @@ function optionsOf(
       skipsDnat ||
       (isFlushed && assumed === "enable_ip_masquerade") ||
       bridge === GW_BRIDGE,
-    hostAddress: snat?.nat?.minAddr ? formatIp4(snat.nat.minAddr) : undefined,
-    gatewayMode: wide === undefined ? "nat" : tests(wide, "protocol") ? "routed" : "nat-unprotected",
+    hostAddress: snat?.nat?.minAddr ? formatIp(snat.nat.minAddr) : undefined,
+    gatewayMode: isRouted ? "routed" : wide === undefined ? "nat" : "nat-unprotected",
     trusted: [],
     hairpin,
   };
+}
+
+/** Writes the ip6tables rules of a bridge, whose IPv4 rules show the options that the families share. */
+function writeInferred6(
+  { dev }: Attachment,
+  ip4: BridgeRules,
+  firewall: HostFirewall,
+  ns: NetNs,
+  assumed?: HiddenOption,
+): void {
+  const host = dev.ns;
+  const subnet = addressesIn(host).find((one) => one.dev === dev && isIp6(one.addr));
+  if (subnet === undefined) return;
+  const [nat, filter] = [rulesOf(host, "nat", 6), rulesOf(host, "filter", 6)];
+  const own = optionsOf(subnet, nat, filter, ip4.hairpin, assumed);
+  const options = {
+    ...own,
+    internal: ip4.internal,
+    icc: ip4.icc,
+    masquerade: own.masquerade && ip4.masquerade,
+  };
+  firewall.addBridge(ns, options);
+  const isFlushed = !nat.some((rule) => chainsOf(rule).includes(DOCKER));
+  const addresses = host.kernel.namespaces.flatMap(addressesIn);
+  for (const rule of isFlushed ? rulesOf(host, "nat") : nat) {
+    const target = addresses.find(({ addr }) => rule.chain === DOCKER && addr === rule.nat?.minAddr);
+    const dst = addresses.find((one) => one.dev === target?.dev && contains(subnet, one.addr))?.addr;
+    // A port may be published over IPv4 only, so an IPv4 rule counts only if ip6tables still accepts its target.
+    const isAccepted = (dport: number) =>
+      filter.some((one) => one.chain === DOCKER && lists(one, { dst, dport }));
+    for (const port of portOf(rule))
+      if (dst !== undefined && port.hostIp === 0 && (!isFlushed || isAccepted(port.targetPort)))
+        firewall.programPort(ns, options, port, dst, true);
+  }
+}
+
+/** Writes the ip6tables rules of a running daemon. */
+function writeKnown6(
+  { bridge: driver, networks, subnets6, profile }: NetworkController,
+  hairpin: boolean,
+  ns: NetNs,
+): void {
+  if (subnets6 === null) return;
+  const firewall = driver.firewalls[6];
+  firewall.start(ns, hairpin, 6);
+  for (const { driver: kind, bridge, ip6, internal, options, endpoints } of networks) {
+    if (kind !== "bridge" || ip6 === undefined) continue;
+    const rules: BridgeRules = {
+      family: 6,
+      bridge,
+      subnet: ip6.subnet,
+      prefixLen: ip6.prefixLen,
+      internal,
+      icc: isOn(options.get(BRIDGE_ICC)),
+      masquerade: isOn(options.get(BRIDGE_MASQUERADE)),
+      hostAddress: options.get(HOST_ADDRESS_6),
+      gatewayMode: gatewayModeOf(options.get(GATEWAY_MODE_6), profile.firewall),
+      trusted: [],
+      hairpin,
+    };
+    firewall.addBridge(ns, rules);
+    for (const { addr6, portMappings } of endpoints)
+      for (const port of portMappings)
+        if (addr6 !== 0 && port.hostIp === undefined) firewall.programPort(ns, rules, port, addr6, true);
+  }
 }
 
 function writeInferred(host: NetNs, bridges: readonly Attachment[], ns: NetNs, assumed?: HiddenOption): void {
@@ -109,11 +189,17 @@ function writeInferred(host: NetNs, bridges: readonly Attachment[], ns: NetNs, a
   const [nat, filter] = [rulesOf(host, "nat"), rulesOf(host, "filter")];
   const hairpin = nat.some((rule) => tests(rule, "src-type") && lists(rule, { out: "docker0" }));
   firewall.start(ns, hairpin);
+  // Older releases, and `"ip6tables": false`, create no chains there.
+  const hasIp6 =
+    [FIREWALL_28, FIREWALL_29].includes(firewall) &&
+    (chainExists(host, "ip6 filter", FORWARD) || chainExists(host, "ip6 nat", DOCKER));
+  if (hasIp6) firewall.start(ns, hairpin, 6);
   for (const bridge of bridges) {
     const options = optionsOf(bridge, nat, filter, hairpin, assumed);
     // An idle network that has lost all its rules may or may not be internal.
     if (options.internal && !filter.some((rule) => lists(rule, { in: options.bridge }))) continue;
     firewall.addBridge(ns, options);
+    if (hasIp6) writeInferred6(bridge, options, firewall, ns, assumed);
     for (const rule of nat)
       if (rule.chain === DOCKER && rule.nat !== null && contains(bridge, rule.nat.minAddr))
         for (const port of portOf(rule)) firewall.programPort(ns, options, port, rule.nat.minAddr, true);
@@ -133,7 +219,10 @@ export function dockerReferences(lab: Lab, name: string): Reference[] {
     writtenAfresh((fresh) => {
       linkAdd(fresh, { kind: "bridge", name: GW_BRIDGE });
       if (dockerd === null) writeInferred(machine.hostNs, bridges, fresh, assumed);
-      else dockerd.controller.writeRules(fresh);
+      else {
+        dockerd.controller.writeRules(fresh);
+        writeKnown6(dockerd.controller, !dockerd.daemon.config["userland-proxy"], fresh);
+      }
     });
   const ns = write();
   // Where docker-proxy serves a port, the DNAT rule leaves the bridge to it.
