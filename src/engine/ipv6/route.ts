@@ -12,7 +12,7 @@ import { fibLookup } from "../inet/fib-rules.ts";
 import { isRouterDown } from "../inet/fib-table.ts";
 import { dissectFlow, flowHash } from "../ipv4/route/fib-multipath.ts";
 import { ipDaddr, ipSaddr, ipTos } from "../wire/inet.ts";
-import { type IpAddr, ipHash, ipIsMulticast, ipNeedsZone } from "../wire/ip-address.ts";
+import { IP6_LOOPBACK, type IpAddr, ipHash, ipIsMulticast, ipNeedsZone } from "../wire/ip-address.ts";
 import { ip6FlowLabel } from "../wire/ipv6.ts";
 import { in6DevOf } from "./inet6-device.ts";
 import { type Ipv6Net, ipv6Of } from "./ipv6-net.ts";
@@ -54,7 +54,8 @@ export function ip6Lookup(net: Ipv6Net, fl: Flowi, label = 0): FibAlias | null {
 export function ip6RouteInput(net: Ipv6Net, skb: Skb, dev: NetDevice): Dst | null {
   const { view, netOff } = skb;
   const daddr = ipDaddr(view, netOff);
-  const oif = ipNeedsZone(daddr) ? dev.ifindex : 0;
+  // DNAT to ::1 fails too (rt6_need_strict): IPv6 has no route_localnet.
+  const oif = ipNeedsZone(daddr) || daddr === IP6_LOOPBACK ? dev.ifindex : 0;
   const fl = net.fl.initOutput(daddr, ipSaddr(view, netOff), oif, skb.mark, ipTos(view, netOff));
   fl.iif = dev.ifindex;
   dissectFlow(skb, netOff, fl);
