@@ -1,7 +1,8 @@
 /** Keeps the values that the import made up out of advice for real machines. */
 
 import { addressesOf } from "../../engine/ctl/address.ts";
-import { formatIp4 } from "../../engine/wire/address.ts";
+import { in6DevOf } from "../../engine/ipv6/inet6-device.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import { keyText } from "../../userland/net/wg/keys.ts";
 import { DumpedNetwork, type ImportedLab } from "./dumped-network.ts";
 import { substituteKey } from "./import-wireguard.ts";
@@ -9,7 +10,7 @@ import { substituteKey } from "./import-wireguard.ts";
 const WIREGUARD_KEY = /[A-Za-z\d+/]{43}=/g;
 /** Matches IPsec keys, MAC addresses and the files of namespaces. */
 const OPAQUE_VALUE = /\b0x[\da-f]{16,}|\b(?:[\da-f]{2}:){5}[\da-f]{2}\b|(?<=--net=)\S+/g;
-const ADDRESS = /\b\d+\.\d+\.\d+\.\d+\b/g;
+const ADDRESS = /\b\d+\.\d+\.\d+\.\d+\b|(?:[\da-f]{0,4}:){2,7}[\da-f]{0,4}/g;
 
 const matches = (text: string, pattern: RegExp): string[] => text.match(pattern) ?? [];
 const namespacesOf = ({ spec }: ImportedLab) =>
@@ -44,8 +45,12 @@ export function inventedValue(
   const real = new Set(matches(known, ADDRESS));
   const standIns = lab
     .devices()
-    .flatMap((dev) => (dumped.isInvented(dev.ns.kernel.name) ? addressesOf(dev) : []))
-    .flatMap(({ local, mask }) => [local, local & mask].map((one) => formatIp4(one)));
+    .filter((dev) => dumped.isInvented(dev.ns.kernel.name))
+    .flatMap((dev) => [
+      ...addressesOf(dev).flatMap(({ local, mask }) => [local, local & mask]),
+      ...(in6DevOf(dev)?.addresses ?? []).map(({ local }) => local),
+    ])
+    .map((one) => formatIp(one));
   const text = withRealKeys(lab, command);
   return (
     matches(text, ADDRESS).find((address) => standIns.includes(address) && !real.has(address)) ??

@@ -51,6 +51,12 @@ describe("--source", () => {
   });
 });
 
+it("keeps the invented client's address out of a fix", () => {
+  const result = onDump(host("ip6tables -A INPUT -p tcp --dport 80 -j DROP"), CURL);
+  expect(commandsOf(result)).toMatch(/^ip6tables /);
+  expect(commandsOf(result)).not.toContain(" -s ");
+});
+
 it("gives a command on the host a stand-in for its IPv6 server", () => {
   const result = onDump(
     host("ip6tables -A INPUT -p tcp --sport 81 -j DROP"),
