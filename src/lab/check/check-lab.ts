@@ -1,5 +1,6 @@
 /** Runs all checks of `meshwire check` on a lab whose commands have finished. */
 
+import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
@@ -33,6 +34,7 @@ function withinDumps(lab: Lab, result: CheckResult): CheckResult {
 export function checkLab(lab: Lab): LabCheck {
   for (let i = 0; i < STARTUP_SEC && idleDoubts(lab).length > 0; i++) lab.wait(SEC);
   const idle = idleDoubts(lab);
+  for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);
   const results = lab.orchestrators
     .clusters()
     .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes)));

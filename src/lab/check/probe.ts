@@ -173,12 +173,14 @@ function fragmentation(probe: Probe, { packets: [{ path }] }: Observed): Deviati
   const vni = probe.vni ?? lastVni(path);
   if (event === undefined || vni === undefined) return null;
   const { dev, mtu } = event;
+  // The probe's socket fragments a packet that a VXLAN device with an IPv6 underlay would drop.
+  const isLost = isIp6(probe.address) && (probe.lengthBytes ?? 0) > mtu && dev.ns === probe.from;
   return {
     place: placeOf(dev),
     reason: `it exceeds ${dev.mtu > mtu ? "the path MTU" : "MTU"} ${mtu}`,
-    cause: "FRAGMENTED",
+    cause: isLost ? "PKT_TOO_BIG" : "FRAGMENTED",
     keyPacket: 0,
-    detector: (failure) => fragmentationFault({ ...failure, vni }),
+    detector: (failure) => fragmentationFault({ ...failure, vni }, isLost ? probe.lengthBytes : undefined),
   };
 }
 

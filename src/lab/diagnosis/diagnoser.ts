@@ -7,6 +7,7 @@ import type { Recorder } from "../../engine/pcap/recorder.ts";
 import type { Journey } from "../../engine/trace/journey.ts";
 import { journeyOf, liveTraces } from "../../engine/trace/journey-of.ts";
 import { interfaceLabel } from "../../engine/trace/merge.ts";
+import type { Place } from "../../engine/trace/packet-fate.ts";
 import { waitingPaths } from "../../engine/trace/packet-paths.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode, DetectorStage } from "../orchestrator.ts";
@@ -166,10 +167,14 @@ export class Diagnoser implements DiagnosisContext {
 
   /** Returns the ARP exchange that a packet waited for in vain, or null. */
   private arpOf({ journey: { fate } }: Failure): { observed: Observed; failure: Failure } | null {
-    const observed = this.arp.findLast(
-      ({ connection: { at, target } }) =>
-        target === fate.nextHop && at.machine === fate.machine && at.netns === fate.netns,
-    );
+    const isHere = (at?: Place | null): boolean => at?.machine === fate.machine && at.netns === fate.netns;
+    const observed =
+      this.arp.findLast(({ connection: { at, target } }) => target === fate.nextHop && isHere(at)) ??
+      // The solicitations of two neighbours for each other form one conversation, which either may have started.
+      this.arp.findLast(
+        ({ connection: { protocol, source }, packets, keyPacket }) =>
+          protocol === "ndp" && source === fate.nextHop && isHere(packets[keyPacket]?.path.end?.place),
+      );
     if (observed === undefined) return null;
     return { observed, failure: this.failureOf({ ...observed, keyPacket: Math.max(0, observed.keyPacket) }) };
   }

@@ -6,6 +6,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { Notes } from "../../engine/core/notes.ts";
+import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
 import { inetDevOf } from "../../engine/inet/inet-net.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { settleAddresses } from "../../engine/ipv6/device-events.ts";
@@ -57,6 +58,7 @@ function isolate(lab: Lab): void {
       override(conntrackOf(ns), { events: new ConntrackEvents() });
       override(ipv4Of(ns), { rawDeliver: null, rawErr: null });
       ns.devices().forEach(isolateDevice);
+      forgetLearnedNeighbours6(ns);
     }
   }
   // No timer runs here, so a new IPv6 address would stay tentative, and its ports would look blocked.

@@ -26,6 +26,7 @@ const KINDS = {
   "packet-too-big": ["-p icmpv6 --icmpv6-type packet-too-big", "icmpv6 type packet-too-big"],
   solicitation: ["-p icmpv6 --icmpv6-type neighbour-solicitation", "icmpv6 type nd-neighbor-solicit"],
   advertisement: ["-p icmpv6 --icmpv6-type neighbour-advertisement", "icmpv6 type nd-neighbor-advert"],
+  router: ["-p icmpv6 --icmpv6-type router-advertisement", "icmpv6 type nd-router-advert"],
   routed: ["-m addrtype ! --dst-type LOCAL", "fib daddr type != local"],
   local: ["-m addrtype --dst-type LOCAL", "fib daddr type local"],
 } as const;

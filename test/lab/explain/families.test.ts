@@ -3,6 +3,7 @@
 import { describe, expect, it } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
+import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
 import { explainRequest } from "../../../src/lab/explain/explain.ts";
 import { withSurroundings } from "../../../src/lab/file/dump-request.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
@@ -178,6 +179,12 @@ const IPV6_ONLY: Record<string, Row> = {
     "neighbour-solicitation",
     { ra: true },
   ],
+  "a firewall that would let the advertised route expire": [
+    ["c$ ip6tables -A INPUT -p icmpv6 -j DROP", "c$ ip -6 neigh flush all"],
+    "firewall c",
+    "router-advertisement",
+    { ra: true },
+  ],
   disable_ipv6: [["gw$ sysctl -qw net.ipv6.conf.eth1.disable_ipv6=1"], "link-down gw", "disable_ipv6=0"],
   "an MTU below 1280": [["gw$ ip link set eth1 mtu 1200"], "mtu gw", "eth1 mtu"],
   "a gateway's firewall": [
@@ -252,8 +259,17 @@ describe("check on nodes that advertise IPv6", () => {
     return checkLab(run.live.lab);
   }
 
-  it("passes a healthy swarm", () => {
-    expect(check()).toMatchObject({ verdict: "true", findings: [], notes: [] });
+  it("finds that the default MTU leaves no room for IPv6, and passes after its fix", () => {
+    const [{ problem, cause }] = check().findings;
+    expect(problem).toContain("(MTU 1450, 1520 bytes with VXLAN) is dropped");
+    expect(cause.message).toContain("An overlay MTU of 1430 fits");
+    const fix = commandsOf(cause.remedies[0]).map(({ machine, command }) => `${machine}$ ${command}`);
+    expect(check(...fix, "lab$ wait 10s")).toMatchObject({ verdict: "true", findings: [], notes: [] });
+  });
+
+  it("finds blocked neighbour discovery while the caches still hide it", () => {
+    const { findings } = check("b$ ip6tables -A INPUT -p icmpv6 -j DROP");
+    expect(findings.map(({ cause }) => cause.message).join()).toContain("drops neighbour discovery");
   });
 
   it("finds blocked VXLAN", () => {

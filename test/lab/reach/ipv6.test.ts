@@ -112,3 +112,21 @@ test("the ports of a tentative address are open, and its duplicate detection con
   expect(lab.shell("server", "ip -6 addr").stdout).toContain("tentative");
   expect(lab.shell("server", "sleep 3; ip -6 addr").stdout).not.toContain("tentative");
 });
+
+test("a warm neighbour cache does not hide a firewall that drops neighbour discovery", () => {
+  const lab = labWith("ping -c 1 2001:db8::1; ip6tables -A INPUT -p icmpv6 -j DROP");
+  const cache = () => lab.shell("client", "ip -6 neigh").stdout;
+  const before = cache();
+  expect(before).toContain("2001:db8::2");
+  const { rows } = lab.reach({ ...query, family: "ipv6" });
+  expect(rows.map(({ approximate }) => approximate)).toEqual([["neighbour discovery"]]);
+  expect(cache()).toBe(before);
+});
+
+// Linux answers "no route", and has no route_localnet for IPv6.
+test("DNAT to ::1 works only for the host's own connections", () => {
+  const dnat = "-p tcp --dport 81 -j DNAT --to [::1]:80";
+  const lab = labWith(`ip6tables -t nat -A PREROUTING ${dnat}; ip6tables -t nat -A OUTPUT ${dnat}`);
+  const connect = (machine: string) => lab.shell(machine, "nc -z -w 2 2001:db8::2 81").status;
+  expect([connect("client"), connect("server")]).toEqual([1, 0]);
+});

@@ -11,6 +11,7 @@ import { type Failure, type Fault, fault, placeText } from "../failure.ts";
 import { type Remedy, step } from "../remedy.ts";
 import { bridgesFor, routeTo, segmentOf, subnetText } from "../underlay.ts";
 import { hasPorts, portText, protocolOf } from "../wire-packet.ts";
+import { advertisedDevice } from "./routing.ts";
 
 /** Returns the remedy that accepts `traffic` just before the rule or policy that dropped `path`. */
 export function acceptBeforeDrop(path: PacketPath, ...traffic: Traffic[]): Remedy[] {
@@ -126,6 +127,12 @@ function doubtOf({ lab, ns, machine, packet, request, journey, wire }: Failure):
   return undefined;
 }
 
+/** Returns the messages that discovery needs. Without router advertisements, a default route from them expires later. */
+function discoveryTraffic({ lab, ns }: Failure): Traffic[] {
+  const neighbours: Traffic[] = [{ kind: "solicitation" }, { kind: "advertisement" }];
+  return ns && advertisedDevice(lab, ns) ? [...neighbours, { kind: "router" }] : neighbours;
+}
+
 export function firewallFault(failure: Failure): Fault | null {
   const { reason, machine, packet, wire, journey } = failure;
   if (reason !== "NETFILTER_DROP") return null;
@@ -137,7 +144,7 @@ export function firewallFault(failure: Failure): Fault | null {
   const verb = rule?.action === "REJECT" ? "rejects" : "drops";
   const message = `The ${isIp6(wire.daddr) ? "IPv6 " : ""}firewall of ${placeText(journey.fate)} ${verb} ${traffic}${use === "" ? "" : ` (${use})`}: ${packet.path.end!.reason}`;
   const accepts = isDiscovery
-    ? acceptBeforeDrop(packet.path, { kind: "solicitation" }, { kind: "advertisement" })
+    ? acceptBeforeDrop(packet.path, ...discoveryTraffic(failure))
     : matchesOf(failure).flatMap((match) => acceptBeforeDrop(packet.path, match));
   const found = fault("firewall", machine, message, [...ufwRemedies(failure), ...accepts, ...removal(rule)]);
   const place = [journey.fate.netns, rule?.table, rule?.chain, rule?.origin.rule && specText(rule)];

@@ -153,13 +153,19 @@ function innerPart(
   ];
 }
 
-/** Describes a packet that arrived only because it was fragmented; returns null if it was not. */
-export function fragmentationFault(failure: Failure): Fault | null {
+/**
+ * Describes a probe that arrived only because it was fragmented; returns null if it was not. `lostBytes` is the length
+ * of the packet that it stands for, if that would have been dropped instead.
+ */
+export function fragmentationFault(failure: Failure, lostBytes?: number): Fault | null {
   const fragmented = fragmentationOf(failure);
   if (fragmented === undefined) return null;
   const bottleneck = bottleneckOf(failure, fragmented.dev, fragmented.mtu);
   const [advice, smaller] = innerPart(failure, bottleneck, false);
-  const message = `Packets of ${fragmented.lengthBytes} bytes exceed ${linkText(failure, bottleneck)}. They are fragmented and still arrive, which costs throughput and fails if a firewall drops fragments`;
+  const effect = lostBytes
+    ? "VXLAN over IPv6 does not fragment them. TCP on a plain overlay adapts, but large datagrams without DF are lost"
+    : "They are fragmented and still arrive, which costs throughput and fails if a firewall drops fragments";
+  const message = `Packets of ${lostBytes ?? fragmented.lengthBytes} bytes exceed ${linkText(failure, bottleneck)}. ${effect}`;
   return fault("mtu", bottleneck.dev.ns.kernel.name, message + advice, smaller);
 }
 

@@ -1,5 +1,6 @@
 /** The packet has no route, takes a wrong one, is not forwarded, or fails the reverse path filter. */
 
+import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { routeDump } from "../../../engine/ctl/route.ts";
 import { ruleDump } from "../../../engine/ctl/rule.ts";
@@ -66,7 +67,7 @@ export function routeRemedies({ lab }: DiagnosisContext, machine: string, addres
 }
 
 /** Returns the interface on which another machine advertises a default route. */
-const advertisedDevice = (lab: Lab, ns: NetNs) =>
+export const advertisedDevice = (lab: Lab, ns: NetNs): NetDevice | undefined =>
   ns.devices().find((dev) => {
     const { ra, subnet6 } = lab.spec.segments.find(({ name }) => name === segmentOf(lab, dev)?.name) ?? {};
     return ra && in6DevOf(dev) && ownerOf(lab, subnet6!.gateway)?.dev !== dev;

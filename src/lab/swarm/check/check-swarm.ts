@@ -42,7 +42,7 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[]): CheckResult
   if (ip6Only !== undefined)
     unprobed.push(
       skipped(
-        `${ip6Only.name} has no IPv4 address, so published ports were not checked`,
+        `${ip6Only.name} has no IPv4 address on the interface that it advertises, so published ports were not checked`,
         "send a request to each port",
       ),
     );

@@ -8,15 +8,13 @@ import { conntrackDelete } from "../../../engine/ctl/conntrack.ts";
 import { xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
 import { interfaceLabel } from "../../../engine/trace/merge.ts";
 import { vxlanHeadroom } from "../../../engine/vxlan/vxlan-private.ts";
-import { isIp6 } from "../../../engine/wire/ip-address.ts";
+import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Finding } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
-import { VXLAN_OVERHEAD } from "../../diagnosis/causes/mtu.ts";
-import { routeTo } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Overlay } from "./overlays.ts";
@@ -156,11 +154,7 @@ export function checkMtu(lab: Lab, nodes: readonly ClusterNode[], overlays: read
   const pairs = pairsOf(nodes);
   // Probe the gossip port at the data path address: it is open and takes the same path as VXLAN.
   const short = pairs.map(([from, to]) => portCheck(from, to, { ...GOSSIP[1], data: true }).probe);
-  const lengths = short.map(({ from, address }) => {
-    if (!isIp6(address)) return mtu + VXLAN_OVERHEAD;
-    // Docker leaves no room for an IPv6 header, but the VXLAN device tells the container what fits the NIC.
-    return Math.min(mtu + vxlanHeadroom(6), routeTo(from.machine.hostNs, address)?.dst.dev.mtu ?? mtu);
-  });
+  const lengths = short.map(({ address }) => mtu + vxlanHeadroom(ipFamily(address)));
   const losses = probeNodes(lab, [
     ...short,
     ...short.map((probe, i) => ({ ...probe, lengthBytes: lengths[i], vni: largest.vni })),
