@@ -147,6 +147,7 @@ export const OPERATIONS: Readonly<Record<string, Row>> = {
   linkSetMaster: overlay("ip link set vx nomaster"),
   linkSetAddress: router(`ip link set eth1 address ${OTHER_MAC}`),
   linkSetMtu: router("ip link set eth1 mtu 576"),
+  linkRestoreMtu: router("ip link set eth1 mtu 600"),
   linkSetName: router("ip link set eth1 down; ip link set eth1 name wan; ip link set wan up"),
   linkSetNetns: overlay("ip link set vx netns box"),
   linkSetFlag: router("ip link set eth1 arp off"),
@@ -241,7 +242,7 @@ export const QUERIES: readonly string[] = `
   fdbDump ipsetReferences ipsetAll ipsetGet ipsetTest ipsetHasMember
   iptSpec iptChain iptChains iptTableNames iptCheck iptHas
   fwmarkService defaultServiceOptions serviceList totals connList getTimeouts
-  linkGet proxyDump neighbourDump neighbourHasAddress nexthopDump nfacctObjects
+  linkGet proxyDump neighbourDump neighbourHasAddress forgetLearnedNeighbours6 nexthopDump nfacctObjects
   nftObject nftSet nftGetElements nftTables nftTable nftChain nftCounter anyStatement nftValidate checkNames
   qdiscsOf qdiscByHandle classful learntOf routeGet routeMatch routeHasTable routeDump routeCacheDump ruleDump
   wgGet wgAllowedIps xfrmStateGet xfrmStateDump xfrmPolicyGet xfrmPolicyDump`

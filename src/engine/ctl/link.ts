@@ -31,7 +31,7 @@ import { type VlanParms, vlanCheckMtu, vlanNewlink, vlanSetAddress } from "../dr
 import { wgNewlink } from "../drivers/wireguard/device.ts";
 import { xfrmiNewlink } from "../drivers/xfrm-interface.ts";
 import { in6DevOf } from "../ipv6/inet6-device.ts";
-import { vxlanChangelink, vxlanNewlink } from "../vxlan/vxlan.ts";
+import { vxlanChangelink, vxlanMaxMtu, vxlanNewlink } from "../vxlan/vxlan.ts";
 import { VXLAN_DEFAULTS, type VxlanConfig, vxlanOf } from "../vxlan/vxlan-private.ts";
 import { IPPROTO_GRE } from "../wire/ipv4.ts";
 
@@ -84,7 +84,7 @@ const NET_ADDR_SET = 3;
 export const IFNAMSIZ = 16;
 const MAX_VNI = 0xffffff;
 /** Kinds whose newlink function sets the MTU itself. */
-const SETS_OWN_MTU: ReadonlySet<string> = new Set(["ipip", "gre", "gretap", "vlan", "macvlan"]);
+const SETS_OWN_MTU: ReadonlySet<string> = new Set(["ipip", "gre", "gretap", "vlan", "macvlan", "vxlan"]);
 
 /**
  * Creates a device in the down state and returns it. For a veth pair, returns the end called `name`. Throws
@@ -132,7 +132,7 @@ function newlink(ns: NetNs, spec: LinkSpec): NetDevice {
   const dev =
     spec.kind === "dummy"
       ? dummyNewlink(ns, spec.name, ifindex)
-      : vxlanNewlink(ns, spec.name, { ...VXLAN_DEFAULTS, ...spec }, ifindex);
+      : vxlanNewlink(ns, spec.name, { ...VXLAN_DEFAULTS, ...spec }, spec.mtu ?? 0, ifindex);
   setRandomAddress(dev);
   return dev;
 }
@@ -263,6 +263,14 @@ export function linkSetAddress(dev: NetDevice, hi: number, lo: number): void {
 
 /** Sets the MTU. Throws EINVAL if it is outside the device's range. */
 export function linkSetMtu(dev: NetDevice, mtu: number): void {
+  const vxlan = vxlanOf(dev);
+  if (vxlan !== null && mtu !== dev.mtu && mtu > vxlanMaxMtu(vxlan.cfg) && mtu <= dev.maxMtu)
+    throw new SysError("EINVAL", dev.name);
+  linkRestoreMtu(dev, mtu);
+}
+
+/** Sets an MTU that a real device had. That of a VXLAN device may date from before its lower device's was reduced. */
+export function linkRestoreMtu(dev: NetDevice, mtu: number): void {
   if (mtu < 0 || mtu < dev.minMtu) throw new SysError("EINVAL", "Error: mtu less than device minimum.");
   if (dev.maxMtu > 0 && mtu > dev.maxMtu)
     throw new SysError("EINVAL", "Error: mtu greater than device maximum.");
@@ -356,8 +364,11 @@ export function linkSetAlias(dev: NetDevice, alias: string): void {
 
 /** Changes a VXLAN device's settings. Throws EOPNOTSUPP for an immutable setting or another device kind. */
 export function linkSetVxlan(dev: NetDevice, changes: Partial<VxlanConfig>): void {
-  if (vxlanOf(dev) === null) throw new SysError("EOPNOTSUPP", dev.name);
+  const vxlan = vxlanOf(dev);
+  if (vxlan === null) throw new SysError("EOPNOTSUPP", dev.name);
+  const { lower } = vxlan.cfg;
   changeAndNotify(dev, () => vxlanChangelink(dev, changes));
+  if (vxlan.cfg.lower !== lower) linkSetMtu(dev, Math.min(dev.mtu, vxlanMaxMtu(vxlan.cfg)));
 }
 
 /**

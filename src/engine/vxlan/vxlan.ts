@@ -32,18 +32,35 @@ const vxlanOps: DeviceOps = {
   uninit: vxlanUninit,
 };
 
+const MIN_MTU = 68;
+const MAX_MTU = 65535;
+
+/** Returns the largest MTU that fits the lower device. A later change of that device leaves the MTU as it is. */
+export function vxlanMaxMtu({ lower, family }: VxlanConfig): number {
+  return lower === null ? MAX_MTU : Math.max(MIN_MTU, lower.mtu - vxlanHeadroom(family));
+}
+
 /**
  * Creates a device in the down state, with `ns` as its permanent underlay. The caller sets its address.
- * Throws EEXIST if the name, or the VNI on that port, is in use, and EINVAL for unsuitable addresses.
+ * An `mtu` of 0 selects the default, and one that the lower device cannot carry is reduced (vxlan_config_apply).
+ * Throws EEXIST if the name, or the VNI on that port, is in use, and EINVAL for an unsuitable address or MTU.
  */
-export function vxlanNewlink(ns: NetNs, name: string, cfg: VxlanConfig, ifindex = 0): NetDevice {
+export function vxlanNewlink(
+  ns: NetNs,
+  name: string,
+  cfg: VxlanConfig,
+  mtu: number,
+  ifindex: number,
+): NetDevice {
+  if (mtu !== 0 && (mtu < MIN_MTU || mtu > MAX_MTU))
+    throw new SysError("EINVAL", `Error: MTU must be between ${MIN_MTU} and ${MAX_MTU}.`);
   checkAddresses(cfg);
   const net = vxlanNetOf(ns);
   for (const { cfg: other } of net.devs)
     if (other.vni === cfg.vni && vxlanSockKey(other) === vxlanSockKey(cfg))
       throw new SysError("EEXIST", "Error: A VXLAN device with the specified VNI already exists.");
-  const mtu = cfg.lower === null ? 1500 : cfg.lower.mtu - vxlanHeadroom(cfg.family);
-  const dev = ns.addDevice(name, vxlanOps, IFF_BROADCAST | IFF_MULTICAST, mtu, ifindex);
+  const fitting = Math.min(mtu || (cfg.lower?.mtu ?? 1500), vxlanMaxMtu(cfg));
+  const dev = ns.addDevice(name, vxlanOps, IFF_BROADCAST | IFF_MULTICAST, fitting, ifindex);
   dev.operState = "UNKNOWN";
   dev.linkNs = ns;
   const vxlan = new VxlanDev(dev, cfg);

@@ -72,6 +72,14 @@ test("ip -s link shows the device counters", () => {
   world.done();
 });
 
+test("the MTU of a VXLAN device must fit its lower device", () => {
+  const { sh } = shell();
+  sh("ip link add d0 type dummy");
+  sh("ip link add v0 mtu 9000 type vxlan id 1 dstport 4789 dev d0");
+  expect(sh("ip link set v0 mtu 1451")).toBe("RTNETLINK answers: Invalid argument\n2");
+  expect(sh("ip link show v0")).toContain(" mtu 1450 ");
+});
+
 test("ip and bridge configure bridges and VXLAN devices", () => {
   const { world, sh } = shell();
   sh("ip link add br0 type bridge");
