@@ -9,6 +9,7 @@ import { join } from "node:path";
 import type { Case } from "./case.ts";
 import { isTag } from "./masks.ts";
 import { ETH_HLEN, ETH_P_IP, fromHex, get16, IPPROTO_ICMP, IPPROTO_UDPLITE } from "./packet.ts";
+import { ETH_P_IPV6, ipLayout } from "./packet6.ts";
 import { RealSide } from "./real-side.ts";
 import { drive } from "./run-case.ts";
 import type { ObservedFrame } from "./side.ts";
@@ -37,21 +38,23 @@ function observe(testCase: Case, command = "true"): { frames: ObservedFrame[]; o
   }
 }
 
-const PROTOCOL = ETH_HLEN + 9;
-const SOURCE_LAST_BYTE = ETH_HLEN + 15;
+const SOURCE_LAST_BYTE = 15;
 
-/** Reports whether a frame is IPv4 and has this byte at this offset, which does not count VLAN tags. */
-function hasIpByte(frame: Uint8Array, offset: number, value: number): boolean {
+/** Returns the packet in a frame, after any VLAN tags. It is empty unless it has one of these EtherTypes. */
+function packetOf(frame: Uint8Array, ...etherTypes: number[]): Uint8Array {
   let rest = frame;
-  while (rest.length > offset && isTag(get16(rest, 12))) rest = rest.subarray(4);
-  return rest.length > offset && get16(rest, 12) === ETH_P_IP && rest[offset] === value;
+  while (rest.length > ETH_HLEN && isTag(get16(rest, 12))) rest = rest.subarray(4);
+  return rest.subarray(etherTypes.includes(get16(rest, 12)) ? ETH_HLEN : rest.length);
 }
 
+export const hasProtocol = (frame: Uint8Array, protocol: number): boolean =>
+  ipLayout(packetOf(frame, ETH_P_IP, ETH_P_IPV6)).protocol === protocol;
+
 const withoutFrames =
-  (offset: number, value: number) =>
+  (isLeftOut: (frame: Uint8Array) => boolean) =>
   (testCase: Case): Case => ({
     ...testCase,
-    steps: testCase.steps.filter(({ frame }) => !hasIpByte(fromHex(frame ?? ""), offset, value)),
+    steps: testCase.steps.filter(({ frame }) => !isLeftOut(fromHex(frame ?? ""))),
   });
 
 const UDP_LITE = "udp-lite-is-checked-before-it-is-tracked.json";
@@ -65,15 +68,15 @@ const DIFFERENCES: readonly HostDifference[] = [
     file: UDP_LITE,
     // Without the protocol, conntrack accepts the packet's wrong checksum.
     isPresent: () => /^\[1:\d+\] -A/m.test(observe(readCase(UDP_LITE), "iptables-save -c").output),
-    without: withoutFrames(PROTOCOL, IPPROTO_UDPLITE),
+    without: withoutFrames((frame) => hasProtocol(frame, IPPROTO_UDPLITE)),
   },
   {
     text: "packets from a broadcast address, because this kernel sends no ICMP errors to one",
     file: BROADCAST,
     isPresent: () =>
-      !observe(readCase(BROADCAST)).frames.some(({ bytes }) => hasIpByte(bytes, PROTOCOL, IPPROTO_ICMP)),
+      !observe(readCase(BROADCAST)).frames.some(({ bytes }) => hasProtocol(bytes, IPPROTO_ICMP)),
     // All generated subnets are /24.
-    without: withoutFrames(SOURCE_LAST_BYTE, 255),
+    without: withoutFrames((frame) => packetOf(frame, ETH_P_IP)[SOURCE_LAST_BYTE] === 255),
   },
   {
     text: "the conntrack timeout after a RST with an inexact sequence number, which is `unacknowledged` here and `close` in 6.1",
