@@ -17,13 +17,7 @@ import type { PacketTrace } from "../../engine/core/trace.ts";
 import { nicOf } from "../../engine/drivers/nic.ts";
 import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { inetInputDev, inetOf } from "../../engine/inet/inet-net.ts";
-import {
-  type Neighbour,
-  neighCreate,
-  neighDestroy,
-  neighEventSend,
-  neighLookup,
-} from "../../engine/inet/neighbour.ts";
+import { neighLookup } from "../../engine/inet/neighbour.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { ipv6Of } from "../../engine/ipv6/ipv6-net.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
@@ -33,15 +27,15 @@ import { eventOf, eventsOf, kindOf } from "../../engine/trace/events.ts";
 import { ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import { icmpType } from "../../engine/wire/icmp.ts";
 import { isNdiscType } from "../../engine/wire/icmpv6.ts";
-import { ipHeaderLen, ipProtocol } from "../../engine/wire/inet.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { familyOfNumber, formatIpNumber, type IpNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Entrance, Inlet } from "../import/entrances.ts";
-import { familiesOf, hooksOf, routableAddresses } from "../import/families.ts";
+import { familiesOf, hooksOf } from "../import/families.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { Lab } from "../lab.ts";
+import { discoveryCause, discoveryRuleOf, forget, solicit } from "./discovery.ts";
 import { Dumps } from "./dumps.ts";
 import type { Cause, Facts } from "./listeners.ts";
 import type { PacketClass } from "./packet-class.ts";
@@ -56,7 +50,7 @@ import { NamespaceWatch } from "./watch/namespace.ts";
 import { ownAddresses, resolvedAddresses } from "./watch/routes.ts";
 import { bindDumpedSockets, listenerFor, splitByListeners } from "./watch/sockets.ts";
 import { fieldOf, MAX_ALTERNATIVES, type Watcher } from "./watch/watcher.ts";
-import { DIALLED_PORT, DISCOVERY, discoveryText, reachesSocket } from "./wording.ts";
+import { DIALLED_PORT, reachesSocket } from "./wording.ts";
 
 /** The drops of the spare copies of a flooded frame. */
 const STRAY: readonly DropReason[] = [DROP.OTHERHOST, DROP.BRIDGE_NO_EGRESS, DROP.BRIDGE_NO_PORT];
@@ -66,11 +60,6 @@ const LAST_PRIORITY = 2 ** 31;
 
 const headerOf = (skb: Skb): IpNumber[] =>
   [SOURCE, DESTINATION, SOURCE_PORT, PORT].map((field) => fieldOf(skb, field));
-
-const isDiscovery = ({ protocol, view, netOff }: Skb): boolean =>
-  protocol === ETH_P_IPV6 &&
-  ipProtocol(view, netOff) === IPPROTO_ICMPV6 &&
-  isNdiscType(icmpType(view, netOff + ipHeaderLen(view, netOff)));
 
 /** A copy of the packet that reached TCP or UDP. */
 interface Delivery {
@@ -139,12 +128,6 @@ function nicsBelow(dev: NetDevice): NetDevice[] {
   if (dev.ops.kind === "bridge")
     return dev.ns.devices().flatMap((port) => (port.master === dev ? nicsBelow(port) : []));
   return dev.link !== null && ["vlan", "macvlan"].includes(dev.ops.kind) ? nicsBelow(dev.link) : [];
-}
-
-/** Removes a neighbour that has not answered, so that the next packet asks again without waiting for a timer. */
-function forget(neighbour: Neighbour): void {
-  neighbour.table.remove(neighbour);
-  neighDestroy(neighbour);
 }
 
 export class Prober {
@@ -415,44 +398,32 @@ export class Prober {
 
   private doubtDiscovery(rule: ReachRule | null): void {
     if (rule === null) return;
-    const what = `the firewall of ${rule.at} drops neighbour discovery`;
+    const cause = discoveryCause(rule);
     this.discovery.push(rule);
-    this.causes.set(what, {
-      name: DISCOVERY,
-      kind: "guessed",
-      what,
-      located: discoveryText(rule),
-      remedy: "accept ICMPv6 types 135 and 136 in both directions",
-    });
+    this.causes.set(cause.what, cause);
   }
 
   /** Returns the rule that keeps a router from resolving the entrance, which a probe from `outside` does not have to do. */
   private solicitationRule(): ReachRule | null {
     if (this.arrival === null || familyOf(this.watcher.packets.box) === 4) return null;
     const { dev } = this.arrival;
-    if (!this.solicited.has(dev)) this.solicited.set(dev, this.solicit(dev));
+    if (!this.solicited.has(dev)) {
+      const peer = this.senderPort(dev);
+      const rule = peer?.ns === this.sender ? solicit(peer, dev, (transmit) => this.aside(transmit)) : null;
+      this.solicited.set(dev, rule);
+    }
     return this.solicited.get(dev)!;
   }
 
-  /** Resolves a device from the sender, and removes the entries that this creates. Returns the rule that prevents it. */
-  private solicit(dev: NetDevice): ReachRule | null {
-    const { sender, flight } = this;
-    const peer = this.senderPort(dev);
-    const [target] = routableAddresses(dev, 6);
-    if (peer?.ns !== sender || target === undefined) return null;
-    const entries = (): Neighbour[] => [sender, dev.ns].flatMap((ns) => [...ipv6Of(ns).neighbours.entries()]);
-    const cached = neighLookup(sender, peer, target.local);
-    if (cached !== null) forget(cached);
-    const known = new Set(entries());
-    const neighbour = neighCreate(sender, peer, target.local);
-    if (neighbour === null) return null;
-    this.flight = new Flight(sender);
-    neighEventSend(neighbour, null);
+  /** Runs a transmission that is not part of the probe. Returns the rule that dropped its neighbour discovery. */
+  private aside(transmit: () => void): ReachRule | null {
+    const { flight } = this;
+    this.flight = new Flight(this.sender);
+    transmit();
     settle(this.lab);
-    const rule = neighbour.isIncomplete ? this.flight.discoveryRule : null;
-    for (const entry of entries()) if (!known.has(entry)) forget(entry);
+    const { discoveryRule } = this.flight;
     this.flight = flight;
-    return rule?.at === placeOf(dev.ns) ? rule : null;
+    return discoveryRule;
   }
 
   private send(step: Step, sock: Sock, protocol: number, header: readonly IpNumber[], mark: number): Flight {
@@ -609,12 +580,7 @@ export class Prober {
     if (!this.watcher.follows(skb)) {
       if (skb.protocol === ETH_P_IPV6 && skb.trace?.opaque)
         this.flight.opaqueDiscovery.push({ ns, trace, reason: DROP.NOT_MODELLED });
-      else if (
-        skb.trace !== null &&
-        isDiscovery(skb) &&
-        eventOf(trace.records.at(-1), "drop")?.reason === DROP.NETFILTER_DROP
-      )
-        this.flight.discoveryRule ??= droppingRule(trace.records);
+      else this.flight.discoveryRule ??= discoveryRuleOf(skb);
       return;
     }
     const { records } = trace;
