@@ -1,11 +1,14 @@
 /**
  * Builds a lab file from dumps of real nodes: one machine per dump and one segment per NIC subnet. If the
- * nodes use gateways on several segments, a router with those addresses connects the segments.
+ * nodes use gateways on several segments, a router with those addresses connects the segments. An IPv6 subnet
+ * matters where it joins NICs that no IPv4 subnet joins.
  */
 
 import { formatIp4, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
+import { formatIpPrefix, ipNetwork } from "../../engine/wire/ip-address.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { type NodeDump, parseDump } from "../import/dump.ts";
-import { nicsOf } from "../import/import-machine.ts";
+import { type DumpedNic, nicsOf } from "../import/import-machine.ts";
 import { hopsOf } from "../import/node-links.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { MachineSpec, NicSpec } from "../lab.ts";
@@ -28,10 +31,26 @@ const machineName = (text: string) =>
 
 const textOf = ({ network, prefixLen }: Subnet) => `${formatIp4(network)}/${prefixLen}`;
 
-const subnetsOf = (dump: NodeDump): Subnet[] =>
-  nicsOf(dump)
-    .flatMap(({ addresses }) => addresses)
-    .map(({ addr, prefixLen }) => ({ network: addr & prefixToMask(prefixLen), prefixLen }));
+const subnetsOf = ({ addresses }: DumpedNic): Subnet[] =>
+  addresses.map(({ addr, prefixLen }) => ({ network: addr & prefixToMask(prefixLen), prefixLen }));
+
+const subnets6Of = ({ addresses6 }: DumpedNic): string[] =>
+  addresses6.map(({ addr, prefixLen }) => formatIpPrefix(ipNetwork(addr, prefixLen), prefixLen, 6));
+
+/** Returns the IPv6 subnets that several nodes share without a common IPv4 subnet, and the IPv4 subnets on each. */
+function ipv6Links(dumps: readonly NodeDump[]): { subnet6: string; subnets: string[] }[] {
+  const members = dumps.flatMap((dump) =>
+    nicsOf(dump).flatMap((nic) =>
+      subnets6Of(nic).map((subnet6) => ({ dump, subnet6, subnets: subnetsOf(nic).map(textOf) })),
+    ),
+  );
+  return groupBy(members, ({ subnet6 }) => subnet6).flatMap((group) => {
+    const [{ dump, subnets, subnet6 }] = group;
+    const isShared = !subnet6.endsWith("/128") && group.some((other) => other.dump !== dump);
+    const isJoined = subnets.some((text) => group.every((other) => other.subnets.includes(text)));
+    return isShared && !isJoined ? { subnet6, subnets: group.flatMap((other) => other.subnets) } : [];
+  });
+}
 
 const contains = ({ network, prefixLen }: Subnet, addr: number): boolean =>
   (addr & prefixToMask(prefixLen)) === network;
@@ -43,12 +62,20 @@ const gatewaysOf = (dump: NodeDump): number[] =>
 /** Returns a lab file without commands. Throws a ScenarioError for an invalid dump. */
 export function labFileOfDumps(files: readonly DumpFile[]): string {
   const dumps = files.map(({ name, text }) => parseDump(name, text));
-  const all = dumps.flatMap(subnetsOf);
+  const all = dumps.flatMap(nicsOf).flatMap(subnetsOf);
   const subnets = all.filter((one, i) => all.findIndex((other) => textOf(other) === textOf(one)) === i);
 
   const gateways = dumps.flatMap(gatewaysOf);
   const own = dumps.flatMap(nicsOf).flatMap(({ addresses }) => addresses.map(({ addr }) => addr));
-  const segments = subnets.map((subnet, i) => `  net${i + 1}: { subnet: ${textOf(subnet)} }`);
+  const links6 = ipv6Links(dumps);
+  const free = new Set(subnets.map(textOf));
+  // These segments come first, because a NIC joins the first one that it has an address in.
+  const segments = links6.map(({ subnet6, subnets: shared }, i) => {
+    const subnet = shared.find((text) => free.delete(text));
+    return `  link${i + 1}: { ${subnet === undefined ? "" : `subnet: ${subnet}, `}subnet6: "${subnet6}" }`;
+  });
+  for (const [i, subnet] of subnets.entries())
+    if (free.has(textOf(subnet))) segments.push(`  net${i + 1}: { subnet: ${textOf(subnet)} }`);
   const machines = dumps.map(({ file, machine }, i) => {
     const isTaken = dumps.slice(0, i).some((other) => other.machine === machine);
     return `  ${machineName(machine)}${isTaken ? `-${i + 1}` : ""}: { import: ${JSON.stringify(file)} }`;
@@ -61,14 +88,15 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
     );
     return hop === undefined || isWider ? [] : [`net${i + 1}: ${formatIp4(hop)}`];
   });
-  if (dumps.length > 1 && routerNics.length > 1)
+  if (dumps.length > 1 && routerNics.length > 1 && links6.length === 0)
     machines.push(`  between-the-nodes: { ${routerNics.join(", ")}, forward: true }`);
   return `---\nsegments:\n${segments.join("\n") || "  {}"}\nmachines:\n${machines.join("\n")}\n---\n`;
 }
 
 /**
  * Loads the lab of {@link labFileOfDumps}. Built-in servers stand in for the dumped sockets. `withOutside` adds the
- * machine `outside`. Several nodes always get it, as their router, if one has only addresses without a subnet.
+ * machine `outside`. Several nodes always get it, as their router, if one has only addresses without a subnet,
+ * or if IPv6 needs a router between them.
  */
 export function loadDumps(
   files: readonly DumpFile[],
@@ -90,7 +118,14 @@ export function loadDumps(
   );
   const isAlone = ({ segment }: NicSpec): boolean =>
     loaded.spec.segments.some(({ name, prefixLen }) => name === segment && prefixLen === 32);
-  const forward = files.length > 1 && machines.some(({ nics }) => nics.every(isAlone));
+  const prefixes = machines
+    .map(({ imported }) => (imported === undefined ? "" : nicsOf(imported.dump).flatMap(subnets6Of).join()))
+    .filter((text) => text !== "");
+  const forward =
+    files.length > 1 &&
+    (machines.some(({ nics }) => nics.every(isAlone)) ||
+      new Set(prefixes).size > 1 ||
+      loaded.spec.segments.some(({ subnet6 }) => subnet6 !== undefined));
   const bare = { ...loaded, spec: { ...loaded.spec, machines } };
   return withOutside || forward ? addOutside(bare, forward) : bare;
 }

@@ -3,7 +3,8 @@
  * node1.dump, listen: { ctr-web.1: { http: 80 } } }`.
  */
 
-import { prefixToMask } from "../../engine/wire/address.ts";
+import type { Cidr } from "../../engine/wire/address.ts";
+import { type IpAddr, ipInPrefix } from "../../engine/wire/ip-address.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { parseDump } from "../import/dump.ts";
@@ -17,6 +18,11 @@ import type { FrontMatterLocations } from "./front-matter.ts";
 const DUMP_KEYS = [...ORCHESTRATORS.map(({ syntax }) => syntax.machineKey), "forward", "gateway"];
 const SERVERS = ["http", "udp-echo"];
 const MAX_PORT = 65535;
+
+const firstIn = (
+  addresses: readonly Cidr[],
+  { network, prefixLen }: Pick<SegmentSpec, "network" | "prefixLen">,
+): IpAddr | undefined => addresses.find(({ addr }) => ipInPrefix(addr, network, prefixLen))?.addr;
 
 /**
  * Returns the parts of a machine specification that come from its dump. Throws ScenarioError for an error in
@@ -60,11 +66,13 @@ export function importedMachine(
   const isNode = ORCHESTRATORS.some(({ dumps }) => dumps.isNode(dump));
   const listen = listenOf(keys.listen, names, [...path, "listen"], locations);
   const dumpNics = nicsOf(dump);
-  const nics = dumpNics.flatMap(({ name, mac, addresses }): NicSpec[] => {
-    for (const segment of segments)
-      for (const { addr: address } of addresses)
-        if ((address & prefixToMask(segment.prefixLen)) === segment.network)
-          return [{ segment: segment.name, address, mac, dev: name }];
+  const nics = dumpNics.flatMap(({ name, mac, addresses, addresses6 }): NicSpec[] => {
+    for (const segment of segments) {
+      const address = firstIn(addresses, segment);
+      if (address !== undefined) return [{ segment: segment.name, address, mac, dev: name }];
+      const address6 = segment.subnet6 && firstIn(addresses6, segment.subnet6);
+      if (address6 !== undefined) return [{ segment: segment.name, address: 0, address6, mac, dev: name }];
+    }
     return [];
   });
   if (nics.length === 0 && dumpNics.some(({ addresses }) => addresses.length > 0))

@@ -7,10 +7,10 @@
 import type { Kernel } from "../../engine/core/kernel.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { IFF_NOARP } from "../../engine/core/net-device.ts";
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import {
   linkAdd,
   linkGet,
+  linkRestoreMtu,
   linkSetAddress,
   linkSetAllmulti,
   linkSetFlag,
@@ -45,6 +45,7 @@ import {
 } from "./link-settings.ts";
 import { type Problems, succeeds } from "./problems.ts";
 import { NetnsIds, pairVeths, type VethEnd } from "./veth-pairs.ts";
+import { vxlanFamilies } from "./vxlan-family.ts";
 
 /** Attaches a host NIC to the lab. Returns false if no segment matches it. */
 export type AttachNic = (dev: NetDevice) => boolean;
@@ -229,8 +230,11 @@ export class LinkImporter {
     const { ns } = at;
     const other =
       link.link_netnsid === undefined ? undefined : this.ids.get(this.all.indexOf(at), link.link_netnsid);
-    const underlay: NetNs = other === undefined ? ns : this.all[other].ns;
-    const settings = vxlanSettings(link, refuse);
+    const outer = other === undefined ? at : this.all[other];
+    const underlay = outer.ns;
+    const families = vxlanFamilies(at, outer, link);
+    if (families[0] === 6 && !outer.hasIpv6) refuse("an IPv6 underlay");
+    const settings = vxlanSettings(link, families[0], refuse);
     const lowerName = lowerOf(link);
     const lower = lowerName === null ? null : linkGet(underlay, lowerName);
     const dev = linkAdd(underlay, {
@@ -241,6 +245,12 @@ export class LinkImporter {
       lower,
     });
     linkSetNetns(dev, ns);
+    if (families.length > 1 && isUp(link))
+      ns.kernel.noteNotModelled(
+        `the underlay family of ${link.ifname} in ${ns.name}`,
+        "the dump does not show it, so IPv4 is assumed",
+        "any",
+      );
   }
 
   /** The socket of a device stays in the namespace in which the device was created. */
@@ -309,7 +319,7 @@ export class LinkImporter {
     const mac = macOf(link);
     if (Number(link.group) > 0) linkSetGroup(dev, Number(link.group));
     linkSetTxQueueLen(dev, link.txqlen ?? 0);
-    if (kind !== "bridge" && dev.mtu !== link.mtu) linkSetMtu(dev, link.mtu);
+    if (kind !== "bridge" && dev.mtu !== link.mtu) linkRestoreMtu(dev, link.mtu);
     const isOther =
       mac !== null && (mac.hi | mac.lo) !== 0 && (mac.hi !== dev.addrHi || mac.lo !== dev.addrLo);
     if (isOther && kind !== "bridge") linkSetAddress(dev, mac.hi, mac.lo);

@@ -4,7 +4,7 @@
  */
 
 import { type Cidr, parseIp4 } from "../../engine/wire/address.ts";
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { type IpFamily, parseIp6 } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { udpEcho } from "../../host/udp-echo.ts";
 import { whoami } from "../../host/whoami.ts";
@@ -21,7 +21,7 @@ import { importNftables } from "./import-nftables.ts";
 import { importAddresses, importFdb, importNeighbours } from "./import-routes.ts";
 import { importWireguard, type Keepalive } from "./import-wireguard.ts";
 import type { ImportedNs } from "./imported-ns.ts";
-import { ip4Addresses, isUp, kindOf, macOf } from "./link-json.ts";
+import { ip4Addresses, ip6Addresses, isUp, kindOf, macOf } from "./link-json.ts";
 import type { NamedNamespace } from "./names.ts";
 import { linksOfNode, linksOver } from "./node-links.ts";
 import { tolerateIpv6 } from "./opaque-hook.ts";
@@ -56,6 +56,8 @@ export interface DumpedNic {
   readonly mac: { readonly hi: number; readonly lo: number };
   /** The IPv4 addresses of the NIC and of the devices over it. */
   readonly addresses: readonly Cidr[];
+  /** Their global IPv6 addresses, if the dump's IPv6 state is imported. */
+  readonly addresses6: readonly Cidr[];
 }
 
 /** Returns the host's NICs in ifindex order. Throws a ScenarioError for an invalid section. */
@@ -73,7 +75,13 @@ export function nicsOf(dump: NodeDump): DumpedNic[] {
     const addresses = stack
       .flatMap(ip4Addresses)
       .map(({ local, prefixlen }) => ({ addr: parseIp4(local) ?? 0, prefixLen: prefixlen }));
-    return [{ name: link.ifname, mac, addresses }];
+    const addresses6 = (importsIpv6(dump) ? stack.flatMap(ip6Addresses) : []).flatMap(
+      ({ local, prefixlen, scope }) => {
+        const addr = scope === "global" ? parseIp6(local) : null;
+        return addr === null ? [] : { addr, prefixLen: prefixlen };
+      },
+    );
+    return [{ name: link.ifname, mac, addresses, addresses6 }];
   });
 }
 

@@ -8,6 +8,7 @@ import { opaqueOf } from "../../engine/drivers/opaque.ts";
 import { NUD_NOARP, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { IFA_F_NODAD } from "../../engine/ipv6/inet6-device.ts";
 import { registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chain.ts";
+import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { parseIp4, parseMac } from "../../engine/wire/address.ts";
 import { type IpFamily, parseIp6 } from "../../engine/wire/ip-address.ts";
 import { SCOPES } from "../../userland/net/ip/args.ts";
@@ -19,7 +20,6 @@ import {
   ip6Addresses,
   isJson,
   jsonList,
-  kindOf,
   type Values,
   values,
 } from "./link-json.ts";
@@ -134,13 +134,13 @@ function addFdbEntry(at: ImportedNs, name: string, state: "permanent" | "static"
     if (!exists) succeeds(() => fdbAdd(dev, { ...base, vlan, master: dev.name !== entry.master }));
     return;
   }
-  const link = at.links.find(({ ifname }) => ifname === name)!;
-  if (kindOf(link) !== "vxlan") return;
+  const vxlan = vxlanOf(dev);
+  if (vxlan === null) return;
   for (const key of ["viaIf", "nhid", "src_vni"])
     if (key in entry) throw new NotModelledError(`${at.ns.name} ${name}: an FDB entry with ${key}`);
   fdbAppend(dev, {
     ...base,
-    ...(entry.dst === undefined ? {} : { dst: ip(String(entry.dst)) }),
+    ...(entry.dst === undefined ? {} : { dst: ip(String(entry.dst), vxlan.cfg.family) }),
     ...(entry.port === undefined ? {} : { port: Number(entry.port) }),
     ...(entry.vni === undefined ? {} : { vni: Number(entry.vni) }),
   });

@@ -4,6 +4,7 @@ import type { IpTunnelParms } from "../../engine/drivers/ip-tunnel.ts";
 import { VXLAN_DEFAULTS, type VxlanConfig } from "../../engine/vxlan/vxlan-private.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { GRE_CSUM, GRE_KEY, GRE_SEQ } from "../../engine/wire/gre.ts";
+import { type IpFamily, parseIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_IPIP } from "../../engine/wire/ipv4.ts";
 import type { LinkJson, Values } from "./link-json.ts";
 
@@ -88,26 +89,26 @@ function numericSetting(
   return 0;
 }
 
-function address(values: Values, key: string, reject: Reject): number {
+function address(values: Values, key: string, reject: Reject, family: IpFamily = 4): number {
   if (values[key] === undefined || values[key] === "any") return 0;
-  const addr = parseIp4(String(values[key]));
+  const addr = (family === 6 ? parseIp6 : parseIp4)(String(values[key]));
   if (addr === null) reject(`${key} ${String(values[key])}`);
   return addr ?? 0;
 }
 
 /** Returns the VXLAN configuration, except for the lower device. */
-export function vxlanSettings(link: LinkJson, reject: Reject): Omit<VxlanConfig, "lower"> {
+export function vxlanSettings(link: LinkJson, family: IpFamily, reject: Reject): Omit<VxlanConfig, "lower"> {
   const values = link.linkinfo?.info_data ?? {};
   requireValues(values, VXLAN_FIXED, reject);
-  for (const key of ["local6", "remote6", "group6"])
-    if (key in values) reject(`${key} ${String(values[key])}`);
+  if (Number(values.label ?? 0) !== 0) reject(`flowlabel ${String(values.label)}`);
+  const endpoint = (key: string): number => address(values, family === 6 ? `${key}6` : key, reject, family);
   const range = (values.port_range ?? {}) as { low?: number; high?: number };
   return {
     vni: Number(values.id),
     dstPort: Number(values.port ?? VXLAN_DEFAULTS.dstPort),
-    family: 4,
-    local: address(values, "local", reject),
-    remote: address(values, "remote" in values ? "remote" : "group", reject),
+    family,
+    local: endpoint("local"),
+    remote: endpoint("remote") || endpoint("group"),
     portMin: range.low ?? 0,
     portMax: range.high ?? 0,
     learning: values.learning !== false,

@@ -2,8 +2,6 @@
  * Finds the swarm nodes of a lab. Imported nodes run no dockerd, so they are identified from kernel state.
  */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { addressesOf } from "../../engine/ctl/address.ts";
 import { fdbDump } from "../../engine/ctl/fdb.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
@@ -13,6 +11,7 @@ import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import { VXLAN_PORT } from "../diagnosis/wire-packet.ts";
 import type { NodeDump } from "../import/dump.ts";
+import { routableAddresses } from "../import/families.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import { readvertise } from "./readvertise.ts";
@@ -61,7 +60,7 @@ const attachedTo = (machine: Machine): Set<string> =>
  * the address that most FDB entries give for its endpoints.
  */
 function addressOfDump(machine: Machine, entries: readonly FdbEntry[]): number | undefined {
-  const own = hostAddresses(machine.hostNs);
+  const own = hostAddresses(machine);
   const named = own.find((addr) => entries.some(({ dst }) => dst === addr));
   if (named !== undefined || tunnelsOf(machine).length === 0) return named;
   const attached = attachedTo(machine);
@@ -82,11 +81,13 @@ function isDumpedManager({ namespaces }: NodeDump): boolean | null {
   return sockets === "" ? null : new RegExp(`:${MANAGER_PORT}\\s`).test(sockets);
 }
 
-const hostAddresses = (ns: NetNs) =>
-  ns
+/** Returns the host's addresses in the family of its tunnels. */
+const hostAddresses = (machine: Machine): number[] =>
+  machine.hostNs
     .devices()
     .filter((dev) => dev.name !== "lo")
-    .flatMap((dev) => addressesOf(dev).map(({ local }) => local));
+    .flatMap((dev) => routableAddresses(dev, tunnelsOf(machine)[0]?.config.family ?? 4))
+    .map(({ local }) => local);
 
 function nodeOf(facts: Omit<ClusterNode, "controlPorts" | "readvertise">): ClusterNode {
   const node: ClusterNode = {
@@ -130,7 +131,7 @@ export function swarmNodes(lab: Lab): ClusterNode[] {
     if (dump === undefined) return [];
     const address = addressOfDump(machine, entries);
     if (address === undefined) return [];
-    const isTranslated = !hostAddresses(machine.hostNs).includes(address);
+    const isTranslated = !hostAddresses(machine).includes(address);
     const isManager = isDumpedManager(dump);
     return [nodeOf({ name, machine, address, dataPath: address, isTranslated, isManager, dataPort })];
   });
