@@ -17,3 +17,17 @@ test.each(
       .filter((line) => line.length > 80),
   ).toEqual([]);
 });
+
+test("every command that runs a lab file has --seed and --set", () => {
+  const without = program.commands.filter(
+    ({ options }) => !["--seed", "--set"].every((name) => options.some(({ long }) => long === name)),
+  );
+  expect(without.map((command) => command.name())).toEqual([
+    "new",
+    "web",
+    "collect",
+    "worker",
+    "extcap",
+    "pcap",
+  ]);
+});

@@ -13,3 +13,17 @@ test.each([
   program.parse(["run", "lab.md", ...args], { from: "user" });
   expect(run.opts()["flowCache"]).toBe(expected);
 });
+
+test.each([
+  ["bench lab.md --captures", { captureCost: true }],
+  ["bench lab.md --capture-cost", { captureCost: true }],
+  ["sweep lab.md --timeout 90", { timeout: 90 }],
+  ["sweep lab.md --timeout 2m", { timeout: 120 }],
+])("%s sets %j", (line, expected) => {
+  const program = buildProgram();
+  const args = line.split(" ");
+  const command = program.commands.find((one) => one.name() === args[0])!;
+  command.action(() => {});
+  program.parse(args, { from: "user" });
+  expect(command.opts()).toMatchObject(expected);
+});

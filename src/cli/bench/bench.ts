@@ -36,7 +36,7 @@ export interface BenchFlags extends SetUpFlags {
   readonly jobs: number;
   readonly flows: number;
   readonly bytes?: number;
-  readonly captures: boolean;
+  readonly captureCost: boolean;
   readonly kernel?: boolean;
   readonly baseline?: string;
   /** Percent. */
@@ -51,7 +51,7 @@ async function measureAll(
   flags: BenchFlags,
   terminal: Terminal,
 ): Promise<{ runs: BenchRun[]; doubts: Doubt[] }> {
-  const { flows, bytes = null, captures } = flags;
+  const { flows, bytes = null, captureCost: captures } = flags;
   // Only the first pass prints the labs' notes.
   const quiet: TaskTerminal = { ...terminal, err() {} };
   const inTurn = <T>(measurement: Measurement<T>): T[] =>

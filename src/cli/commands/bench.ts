@@ -1,5 +1,5 @@
 /** Defines `meshwire bench`. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { BenchFlags } from "../bench/bench.ts";
 import {
   addLabCommand,
@@ -9,6 +9,7 @@ import {
   LAB_FILE_HELP,
   parseAssignment,
   parsePercent,
+  seedOption,
 } from "./common.ts";
 
 const MAX_FLOWS = 50_000;
@@ -19,7 +20,7 @@ export function addBench(program: Command, context: CommandContext): void {
   addLabCommand(program, "bench")
     .summary("measure and compare what a network path costs")
     .description(
-      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency, and the emulator's CPU time (in a comparison, only with --json, --bytes or --captures). The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
+      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency, and the emulator's CPU time (in a comparison, only with --json, --bytes or --capture-cost). The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
     )
     .argument("<lab>", LAB_FILE_HELP)
     .option("--from <machine[/netns]>", "sending machine or namespace (default: the only client)")
@@ -32,6 +33,7 @@ export function addBench(program: Command, context: CommandContext): void {
       "compare values of a parameter, `profile` or `seed`: A,B,C or FROM..TO[:STEP] (repeatable)",
       parseAssignment,
     )
+    .addOption(seedOption())
     .addOption(jobsOption())
     .option("--kernel", "also measure a copy of the lab in this computer's Linux kernel")
     .option("--baseline <file>", "fail if the path or the network is worse than in an earlier --json")
@@ -43,10 +45,14 @@ export function addBench(program: Command, context: CommandContext): void {
       "payload per packet, for CPU times (default: 18 for UDP, the MSS for TCP)",
       integerUpTo(MAX_BYTES),
     )
-    .option("--captures", "capture on all interfaces while measuring", false)
+    .option("--capture-cost", "capture on all interfaces while measuring CPU times", false)
+    .addOption(
+      new Option("--captures", "the first name of --capture-cost").hideHelp().implies({ captureCost: true }),
+    )
     .option("--json <file>", "write the results as JSON")
-    .action(async (file: string, flags: BenchFlags) => {
+    .action(async (file: string, { seed, ...flags }: BenchFlags & { readonly seed?: number }) => {
       const { benchLabFile } = await import("../bench/bench.ts");
-      context.status = await benchLabFile(file, flags, context.terminal);
+      const set = seed === undefined ? flags.set : { seed: String(seed), ...flags.set };
+      context.status = await benchLabFile(file, { ...flags, set }, context.terminal);
     });
 }

@@ -26,34 +26,23 @@ import { addTrace } from "./trace.ts";
 import { addWeb } from "./web.ts";
 import { addWireshark } from "./wireshark.ts";
 
-/** The commands, in the order in which `--help` lists them. */
-const COMMANDS: readonly ((program: Command, context: CommandContext) => void)[] = [
-  addNew,
-  addRun,
-  addShell,
-  addWeb,
-  addLive,
-  addExplain,
-  addTrace,
-  addCheck,
-  addReach,
-  addDiff,
-  addSweep,
-  addWorker,
-  addBench,
-  addLoad,
-  addWireshark,
-  addExtcap,
-  addPcap,
-  addCollect,
-];
+/** The commands by job, in the order in which `--help` lists them. */
+const COMMANDS: Readonly<Record<string, readonly ((program: Command, context: CommandContext) => void)[]>> = {
+  "Build and run labs:": [addNew, addRun, addShell, addWeb, addLive],
+  "Find out why a request fails:": [addExplain, addTrace, addCheck],
+  "Examine your own servers:": [addCollect, addReach, addDiff],
+  "Measure and compare:": [addBench, addLoad, addSweep, addWorker],
+  "Read captures:": [addWireshark, addExtcap, addPcap],
+};
 
 /** Returns the program with all commands. A caller that only reads their definitions needs no context. */
 export function buildProgram(
   context: CommandContext = { terminal: processTerminal(), status: OK, seed: null },
 ): Command {
   const program = new Command("meshwire")
-    .description("A packet-level emulator of Docker Swarm's ingress and overlay networks.")
+    .description(
+      "A packet-level emulator of Docker Swarm, Kubernetes and Linux networking. To start, run `meshwire new my-lab.md` and then `meshwire run my-lab.md`.",
+    )
     .version(packageVersion())
     .exitOverride()
     .configureHelp({
@@ -63,7 +52,11 @@ export function buildProgram(
       optionDescription: (option) => new Help().optionDescription(option).replace(" (default: false)", ""),
     })
     .configureOutput({ outputError: usageErrorWriter("meshwire") });
-  for (const add of COMMANDS) add(program, context);
+  for (const [heading, commands] of Object.entries(COMMANDS)) {
+    program.commandsGroup(heading);
+    for (const add of commands) add(program, context);
+  }
+  program.commandsGroup("Help:").helpCommand("help [command]", "show the options of a command");
   for (const command of program.commands) {
     handleRepeats(command, context.terminal);
     command.configureOutput({ outputError: usageErrorWriter(`meshwire ${command.name()}`) });

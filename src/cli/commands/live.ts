@@ -1,17 +1,20 @@
 /** Defines `meshwire live`. */
 import type { Command } from "commander";
+import type { ParameterValues } from "../../lab/file/parameters.ts";
 import {
   addLabCommand,
   type CommandContext,
   effectiveSeed,
   LAB_FILE_HELP,
   seedOption,
+  setOption,
   streamOption,
   streamOutput,
 } from "./common.ts";
 
 interface LiveFlags {
   readonly seed?: number;
+  readonly set?: ParameterValues;
   readonly stream?: string;
   readonly tap?: readonly string[];
 }
@@ -42,6 +45,7 @@ export function addLive(program: Command, context: CommandContext): void {
     )
     .addOption(streamOption())
     .addOption(seedOption())
+    .addOption(setOption())
     .action(async (file: string, command: string[], flags: LiveFlags) => {
       const { runLive } = await import("../live/live.ts");
       context.seed = await effectiveSeed(file, flags.seed);

@@ -1,5 +1,7 @@
 /** Defines `meshwire sweep` and `meshwire worker`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { SEC } from "../../engine/sim/sim.ts";
+import { parseDuration } from "../../engine/sim/time-units.ts";
 import type { Shard } from "../../lab/sweep/plan.ts";
 import type { SweepFlags } from "../sweep/sweep.ts";
 import {
@@ -31,10 +33,22 @@ function parseMemory(text: string): number {
   return megabytes;
 }
 
+/** Returns seconds, which is also the unit of a bare number. */
+function parseTimeout(text: string): number {
+  const seconds = (parseDuration(/^\d+$/.test(text) ? `${text}s` : text) ?? 0) / SEC;
+  if (seconds <= 0 || seconds > MAX_TIMEOUT_SEC)
+    throw new InvalidArgumentError("Expected a time of at most 24 days, such as 90s or 5m.");
+  return seconds;
+}
+
 function addThreadOptions(command: Command, timeoutSec: number): Command {
   return command
     .addOption(jobsOption())
-    .option("--timeout <seconds>", "time limit of one run", integerUpTo(MAX_TIMEOUT_SEC), timeoutSec)
+    .addOption(
+      new Option("--timeout <time>", "time limit of one run")
+        .argParser(parseTimeout)
+        .default(timeoutSec, `${timeoutSec}s`),
+    )
     .option("--memory <mb>", "heap limit of one run", parseMemory, 512);
 }
 

@@ -1,9 +1,11 @@
 /** Defines `meshwire wireshark`. */
 import type { Command } from "commander";
-import { addLabCommand, type CommandContext, effectiveSeed, seedOption } from "./common.ts";
+import type { ParameterValues } from "../../lab/file/parameters.ts";
+import { addLabCommand, type CommandContext, effectiveSeed, seedOption, setOption } from "./common.ts";
 
 interface WiresharkFlags {
   readonly seed?: number;
+  readonly set?: ParameterValues;
   readonly tshark: boolean;
 }
 
@@ -17,7 +19,8 @@ export function addWireshark(program: Command, context: CommandContext): void {
     .argument("[arguments...]", "further arguments for Wireshark or tshark, after `--`")
     .option("--tshark", "run tshark instead of Wireshark", false)
     .addOption(seedOption())
-    .action(async (file: string, args: string[], { seed, tshark }: WiresharkFlags) => {
+    .addOption(setOption())
+    .action(async (file: string, args: string[], { seed, set, tshark }: WiresharkFlags) => {
       const { findViewer } = await import("../wireshark/viewer.ts");
       const viewer = findViewer(tshark ? "tshark" : "wireshark");
       if (!/\.(md|markdown)$/i.test(file)) {
@@ -26,7 +29,7 @@ export function addWireshark(program: Command, context: CommandContext): void {
       }
       const { viewLab } = await import("../wireshark/view-lab.ts");
       context.seed = await effectiveSeed(file, seed);
-      const options = { seed: seed ?? null, program: viewer, args, isTshark: tshark };
+      const options = { seed: seed ?? null, set, program: viewer, args, isTshark: tshark };
       context.status = await viewLab(file, options, context.terminal);
     });
 }

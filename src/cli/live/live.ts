@@ -3,6 +3,7 @@
  * error, because standard output belongs to the real program.
  */
 import { formatIp4 } from "../../engine/wire/address.ts";
+import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { PacedClock } from "../../lab/live/paced-clock.ts";
 import { plural } from "../../util/plural.ts";
@@ -23,6 +24,7 @@ import { parseTapLinks } from "./tap-link.ts";
 
 export interface LiveOptions {
   readonly seed: number | null;
+  readonly set?: ParameterValues;
   readonly forwards: readonly ForwardOption[];
   /** The values of `--tap`. */
   readonly taps: readonly string[];
@@ -34,7 +36,7 @@ export interface LiveOptions {
 
 /** Returns the exit status. Throws ScenarioError, FileError and UsageError. */
 export async function runLive(file: string, options: LiveOptions, terminal: Terminal): Promise<number> {
-  const loaded = readLabFile(file, options.seed);
+  const loaded = readLabFile(file, options.seed, options.set);
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
   return await whileStreaming(run.live.lab, options.stream, terminal, () =>
     serve(file, run, options, terminal),

@@ -22,15 +22,13 @@ export interface TraceOptions extends TraceFormat, SurroundingOptions {
   readonly json?: string;
 }
 
-/** Returns the exit status. */
-export function traceCommand(
-  file: string,
-  command: string,
-  options: TraceOptions,
-  terminal: Terminal,
-): number {
+/** `words` are the files, followed by the command. Returns the exit status. */
+export function traceCommand(words: readonly string[], options: TraceOptions, terminal: Terminal): number {
+  if (words.length < 2)
+    throw new UsageError("trace: expected a lab file and a command, such as `lab.md 'curl n1:8080'`", 2);
+  const command = words.at(-1)!;
   if (options.json !== undefined) assertWritableFile(options.json);
-  const { loaded, from } = readWithSender("trace", [file], options);
+  const { loaded, from } = readWithSender("trace", words.slice(0, -1), options);
   const [machine, netns] = from.split("/");
   if (!loaded.spec.machines.some(({ name }) => name === machine))
     throw new UsageError(

@@ -1,6 +1,7 @@
 /** `meshwire wireshark LAB.md`: streams a running lab to Wireshark or tshark. */
 
 import { vxlanPortsInComment } from "../../engine/trace/merge.ts";
+import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import { PipeOutput } from "../capture/pipe-output.ts";
@@ -15,6 +16,7 @@ import { startViewer } from "./viewer.ts";
 
 export interface ViewLabOptions {
   readonly seed: number | null;
+  readonly set?: ParameterValues;
   /** The path of the viewer, and further arguments for it. */
   readonly program: string;
   readonly args: readonly string[];
@@ -26,7 +28,7 @@ export interface ViewLabOptions {
  * it reads ESP keys and VXLAN ports only at its start.
  */
 export async function viewLab(file: string, options: ViewLabOptions, terminal: Terminal): Promise<number> {
-  const { seed, program, args, isTshark } = options;
+  const { seed, set, program, args, isTshark } = options;
   let status = Promise.resolve(OK);
   const stream = new PipeOutput((writer) => {
     const traits = {
@@ -39,20 +41,20 @@ export async function viewLab(file: string, options: ViewLabOptions, terminal: T
     status = viewer.status;
     return viewer.child.stdin!;
   });
-  if (isTshark) await runOnce(file, seed, stream, terminal);
+  if (isTshark) await runOnce(file, options, stream, terminal);
   else if (process.stdin.isTTY === true)
-    await openShell(file, { seed, run: true, freeze: false, captures: "out", stream }, terminal);
-  else await runLive(file, { seed, stream, forwards: [], taps: [], command: [] }, terminal);
+    await openShell(file, { seed, set, run: true, freeze: false, captures: "out", stream }, terminal);
+  else await runLive(file, { seed, set, stream, forwards: [], taps: [], command: [] }, terminal);
   return await status;
 }
 
 /** Runs the commands of the lab file, and ends. */
 async function runOnce(
   file: string,
-  seed: number | null,
+  { seed, set }: ViewLabOptions,
   stream: StreamOutput,
   terminal: Terminal,
 ): Promise<void> {
-  const run = new LabFileRun(readLabFile(file, seed), { traces: false, recordRun: false });
+  const run = new LabFileRun(readLabFile(file, seed, set), { traces: false, recordRun: false });
   await whileStreaming(run.live.lab, stream, terminal, () => runSetup(run, terminal));
 }

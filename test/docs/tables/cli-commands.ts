@@ -4,7 +4,7 @@ import { buildProgram } from "../../../src/cli/commands/index.ts";
 import { code, sentence, table } from "../markdown.ts";
 
 /** The number of commands from which an option is described only once. */
-const MIN_SHARED = 3;
+const MIN_SHARED = 2;
 
 function argumentUsage(argument: Argument): string {
   const name = `${argument.name()}${argument.variadic ? "..." : ""}`;
@@ -41,7 +41,7 @@ function section(command: Command, shared: ReadonlyMap<string, Option>): string 
   const usage = [
     command.name(),
     ...command.registeredArguments.map(argumentUsage),
-    ...common.map(({ mandatory, flags }) => (mandatory ? flags : `[${flags}]`)),
+    ...common.map(({ long }) => `[${long}]`),
     ...(own.length > 0 ? ["[options]"] : []),
   ];
   const rows = [
