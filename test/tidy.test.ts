@@ -50,6 +50,7 @@ function sources(dir: string): Source[] {
 
 const SRC = sources("src").filter(({ path }) => !path.startsWith("src/docs/"));
 const TEST = sources("test");
+const BENCH = sources("bench");
 
 /** The entry of `LAYERS[directory]` that holds a file, and its row; the row is -1 if no entry does. */
 function layerOf(directory: string, path: string): { entry: string; row: number } {
@@ -162,28 +163,40 @@ describe("the lab outside lab/swarm", () => {
   });
 });
 
+function cyclesOf(graph: ReadonlyMap<string, Iterable<string>>): string[] {
+  const visited = new Set<string>();
+  const cycles = (entry: string, chain: readonly string[]): string[] => {
+    if (chain.includes(entry)) return [[...chain.slice(chain.indexOf(entry)), entry].join(" -> ")];
+    if (visited.has(entry)) return [];
+    visited.add(entry);
+    return [...(graph.get(entry) ?? [])].flatMap((next) => cycles(next, [...chain, entry]));
+  };
+  return [...graph.keys()].flatMap((entry) => cycles(entry, []));
+}
+
 describe("imports of values", () => {
   /** The cycles that src/engine/README.md explains. */
   const ALLOWED = ["src/engine/core/flow-cache", "src/engine/ipv4/route"];
+  const valueImports = (source: Source) =>
+    imports({ ...source, text: source.text.replace(/^\w+ type\b[^;]*;/gm, "") });
+
+  // Biome's rule noImportCycles searches the graph again for each import, which takes over a minute.
+  it("form no cycle among files", () => {
+    const files = [...SRC, ...TEST, ...BENCH];
+    expect(cyclesOf(new Map(files.map((source) => [source.path, valueImports(source)])))).toEqual([]);
+  });
 
   it("form no cycle among the files and subdirectories of any directory", () => {
     // An import counts between the two entries of the closest directory that holds both files.
     const graph = new Map<string, Set<string>>();
     for (const source of SRC)
-      for (const target of imports({ ...source, text: source.text.replace(/^\w+ type\b[^;]*;/gm, "") })) {
+      for (const target of valueImports(source)) {
         const paths = [source.path.split("/"), target.split("/")];
         const depth = paths[0].findIndex((part, i) => part !== paths[1][i]) + 1;
         const [from, to] = paths.map((parts) => parts.slice(0, depth).join("/"));
         if (!ALLOWED.includes(from)) graph.set(from, (graph.get(from) ?? new Set()).add(to));
       }
-    const visited = new Set<string>();
-    const cycles = (entry: string, chain: readonly string[]): string[] => {
-      if (chain.includes(entry)) return [[...chain.slice(chain.indexOf(entry)), entry].join(" -> ")];
-      if (visited.has(entry)) return [];
-      visited.add(entry);
-      return [...(graph.get(entry) ?? [])].flatMap((next) => cycles(next, [...chain, entry]));
-    };
-    expect([...graph.keys()].flatMap((entry) => cycles(entry, []))).toEqual([]);
+    expect(cyclesOf(graph)).toEqual([]);
   });
 });
 
@@ -223,7 +236,7 @@ describe("the library", () => {
   });
 
   it("exports no function or class that is unused outside its file", () => {
-    const files = [...SRC, ...TEST, ...sources("bench")].map(({ path, text }) => ({
+    const files = [...SRC, ...TEST, ...BENCH].map(({ path, text }) => ({
       path,
       names: new Set(bare(text).match(/[\w$]+/g)),
     }));
