@@ -1,0 +1,181 @@
+/** The rows of `cross.test.ts`: each kind of input, with a request and a fault that breaks it. */
+
+export interface Example {
+  /** The front matter. It has a machine `client`. */
+  readonly topology: string;
+  readonly files?: Readonly<Record<string, string>>;
+  readonly setUp: string;
+  /** `MACHINE$ COMMAND` */
+  readonly fault: string;
+  /** The words that every diagnosis of the fault has. */
+  readonly cause: RegExp;
+  readonly url: string;
+  /** Where the request's connection goes. */
+  readonly address: string;
+  readonly port: number;
+  /** Gives the commands the dumps of these machines, in place of the lab file. */
+  readonly dumps?: readonly string[];
+  /** Gives the commands the output of this command on n1, in place of the lab file. */
+  readonly rules?: string;
+}
+
+const LAN = "segments: { lan: { subnet: 10.1.0.0/24 } }";
+const DUAL_LAN = `segments: { lan: { subnet: 10.1.0.0/24, subnet6: "2001:db8::/64" } }`;
+const dualNic = (host: number) => `lan: { address: 10.1.0.${host}, address6: "2001:db8::${host}" }`;
+
+const swarmOn = (manager: string, worker: string, afterInit = "") => `
+n1$ docker swarm init --advertise-addr ${manager}${afterInit}
+n1$ docker swarm join-token -q worker
+<token>
+n2$ docker swarm join --token <token> --advertise-addr ${worker} ${manager}:2377
+n1$ docker service create -d --name web --constraint node.hostname==n2 -p 8080:80 whoami
+lab$ wait 10s`;
+
+const SWARM: Example = {
+  topology: `${LAN}
+machines:
+  client: { lan: 10.1.0.9 }
+  n1: { lan: 10.1.0.1, docker: true }
+  n2: { lan: 10.1.0.2, docker: true }`,
+  setUp: swarmOn("10.1.0.1", "10.1.0.2"),
+  fault: "n2$ iptables -I INPUT -p udp --dport 4789 -j DROP",
+  cause: /firewall of n2 drops 4789\/udp/,
+  url: "http://10.1.0.1:8080/",
+  address: "10.1.0.1",
+  port: 8080,
+};
+
+const policy = (app: string) => `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: web }
+spec:
+  podSelector: { matchLabels: { app: web } }
+  ingress: [{ from: [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: ${app} } } }] }]`;
+
+const KUBERNETES: Example = {
+  topology: `${LAN}
+kubernetes: { ingress: traefik, network-policy: true }
+machines:
+  client: { lan: 10.1.0.9 }
+  n1: { lan: 10.1.0.1, kubernetes: true }
+  n2: { lan: 10.1.0.2, kubernetes: true }`,
+  files: {
+    "web.yaml": `apiVersion: v1
+kind: Pod
+metadata: { name: web, labels: { app: web } }
+spec: { nodeName: n2, containers: [{ name: web, image: traefik/whoami }] }
+---
+apiVersion: v1
+kind: Service
+metadata: { name: web }
+spec: { selector: { app: web }, ports: [{ port: 80 }] }
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: { name: web }
+spec: { defaultBackend: { service: { name: web, port: { number: 80 } } } }`,
+    "allow.yaml": policy("kube-system"),
+    "deny.yaml": policy("monitoring"),
+  },
+  setUp: "n1$ kubectl apply -f web.yaml -f allow.yaml",
+  fault: "n1$ kubectl apply -f deny.yaml",
+  cause: /NetworkPolicy default\/web isolates/,
+  url: "http://10.1.0.1/",
+  address: "10.1.0.1",
+  port: 80,
+};
+
+const SITES: Example = {
+  topology: `segments:
+  cloud: { subnet: 172.31.0.0/24 }
+  home: { subnet: 192.168.1.0/24 }
+  net: { subnet: 203.0.113.0/24 }
+machines:
+  client: { net: 203.0.113.99 }
+  vpc:
+    cloud: 172.31.0.1
+    net: 203.0.113.2
+    nat: { like: aws-sg, public: { n1: 203.0.113.11 }, open: { 51820/udp: n1, 8080/tcp: n1 } }
+  router: { home: 192.168.1.1, net: 203.0.113.3, nat: home }
+  n1: { cloud: 172.31.0.11, docker: true }
+  n2: { home: 192.168.1.20, docker: true }
+tunnels:
+  wg0:
+    type: wireguard
+    peers: { n1: 10.99.0.1/24, n2: 10.99.0.2/24 }
+    endpoints: { n1: "203.0.113.11:51820" }`,
+  setUp: swarmOn(
+    "10.99.0.1",
+    "10.99.0.2",
+    `
+n1$ yes | docker network rm ingress; sleep 5
+n1$ docker network create -d overlay --ingress --opt com.docker.network.driver.mtu=1420 ingress`,
+  ),
+  fault: "n1$ iptables -I INPUT -p udp --dport 51820 -j DROP",
+  cause: /firewall of n1 drops 51820\/udp/,
+  url: "http://203.0.113.11:8080/",
+  address: "203.0.113.11",
+  port: 8080,
+};
+
+const DUAL_STACK: Example = {
+  topology: `profile: docker-28
+${DUAL_LAN}
+machines:
+  client: { ${dualNic(9)} }
+  n1: { ${dualNic(1)}, docker: true }`,
+  setUp: `n1$ docker swarm init --advertise-addr 10.1.0.1
+n1$ docker network create --ipv6 six
+n1$ docker run -d --name web --network six -p 8080:80 whoami`,
+  fault: "n1$ ip6tables -I DOCKER-USER -p tcp --dport 80 -j DROP",
+  cause: /IPv6 firewall of n1 drops 80\/tcp/,
+  url: "http://[2001:db8::1]:8080/",
+  address: "2001:db8::1",
+  port: 8080,
+};
+
+const HTTPS: Example = {
+  ...SWARM,
+  files: {
+    "nginx.conf": `events {}
+http {
+  server {
+    listen 443 ssl;
+    server_name n1;
+    ssl_certificate /etc/ssl/n1.crt;
+    ssl_certificate_key /etc/ssl/n1.key;
+    location / { proxy_pass http://127.0.0.1:8080; }
+  }
+}`,
+  },
+  setUp: `${SWARM.setUp}\nn1$ nginx -c nginx.conf`,
+  fault: "n1$ iptables -I INPUT -p tcp --dport 443 -j DROP",
+  cause: /firewall of n1 drops 443\/tcp/,
+  url: "https://n1/",
+  port: 443,
+};
+
+const HOST: Example = {
+  topology: `${DUAL_LAN}
+machines:
+  client: { ${dualNic(9)} }
+  n1: { ${dualNic(1)}, docker: true }`,
+  setUp: `n1$ docker run -d --network host whoami
+n1$ iptables -A INPUT -p tcp --dport 80 -j ACCEPT; iptables -P INPUT DROP`,
+  fault: "n1$ iptables -D INPUT 1",
+  cause: /firewall of n1 drops 80\/tcp/,
+  url: "http://10.1.0.1/",
+  address: "10.1.0.1",
+  port: 80,
+};
+
+export const EXAMPLES = {
+  Swarm: SWARM,
+  Kubernetes: KUBERNETES,
+  sites: SITES,
+  "dual stack": DUAL_STACK,
+  HTTPS,
+  "dump of a host": { ...HOST, dumps: ["n1"] },
+  "dumps of a swarm": { ...SWARM, dumps: ["n1", "n2"] },
+  "rule file": { ...HOST, rules: "iptables-save" },
+} satisfies Record<string, Example>;
