@@ -1,10 +1,10 @@
 /** Validates capture files with tshark and tcpdump. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { pcapText } from "../../src/analysis/dissect/dissect.ts";
 import { requires } from "../support/requires.ts";
 import { CAPTURES_DIR, LABS, runShipped, shippedFiles } from "./shipped.ts";
@@ -15,10 +15,13 @@ afterAll(() => rmSync(tempDir, { recursive: true }));
 const CHECKS = ["ip", "tcp", "udp"].flatMap((protocol) => ["-o", `${protocol}.check_checksum:TRUE`]);
 /** A merged file contains each packet once per interface, which TCP analysis would report as retransmissions. */
 const MERGED = ["-o", "tcp.analyze_sequence_numbers:FALSE"];
-const ERROR_FILTERS = [
+const FIELDS = [
+  "frame.interface_name",
+  "frame.comment",
   "_ws.malformed",
-  ...["ip", "tcp", "udp", "icmp"].map((p) => `${p}.checksum.status == "Bad"`),
-];
+  ...["ip", "tcp", "udp", "icmp"].map((protocol) => `${protocol}.checksum.status`),
+].flatMap((field) => ["-e", field]);
+const BAD_CHECKSUM = /\b(0|Bad)\b/;
 
 function tool(name: string, args: readonly string[]): string {
   const { status, stdout, stderr } = spawnSync(name, args, {
@@ -33,65 +36,79 @@ function tool(name: string, args: readonly string[]): string {
 /** A warning that is expected, because some labs refuse connections on purpose. */
 const EXPECTED_RESET = /Connection reset \(RST\)$/;
 
-/** Returns the warnings and errors of tshark's expert report, without their counts. */
-function warnings(file: string, options: readonly string[]): string[] {
-  return tool("tshark", ["-r", file, ...CHECKS, ...options, "-q", "-z", "expert,warn"])
-    .split("\n")
-    .filter((line) => /^\s+\d+\s+\S/.test(line) && !EXPECTED_RESET.test(line))
-    .map((line) => line.trim().replace(/^\d+\s+/, ""));
+/**
+ * Returns the {@link FIELDS} of each frame, and the warnings and errors of the expert report without their counts. One
+ * run yields both, because tshark starts slowly.
+ */
+function dissect(file: string, options: readonly string[]): { frames: string[][]; warnings: string[] } {
+  const args = ["-r", file, ...CHECKS, ...options, "-T", "fields", ...FIELDS, "-z", "expert,warn"];
+  const lines = tool("tshark", args).split("\n");
+  return {
+    frames: lines.filter((line) => line.includes("\t")).map((line) => line.split("\t")),
+    warnings: lines
+      .filter((line) => /^ +\d+ +\S/.test(line) && !EXPECTED_RESET.test(line))
+      .map((line) => line.trim().replace(/^\d+\s+/, "")),
+  };
 }
 
 describe("tshark", requires("tshark"), () => {
   describe.each(shippedFiles())("reading %s", (name) => {
-    const file = fileURLToPath(new URL(name, CAPTURES_DIR));
+    let report: ReturnType<typeof dissect>;
+    beforeAll(() => {
+      report = dissect(fileURLToPath(new URL(name, CAPTURES_DIR)), MERGED);
+    });
 
     test("reports no malformed packets, bad checksums or warnings", () => {
-      expect(tool("tshark", ["-r", file, ...CHECKS, ...MERGED, "-Y", ERROR_FILTERS.join(" || ")])).toBe("");
-      expect(warnings(file, MERGED)).toEqual([]);
+      const isBad = ([, , malformed, ...checksums]: string[]) =>
+        malformed !== "" || BAD_CHECKSUM.test(checksums.join());
+      expect(report.frames.filter(isBad)).toEqual([]);
+      expect(report.warnings).toEqual([]);
     });
 
     test("shows interface names and trace comments", () => {
-      const fields = ["-T", "fields", "-e", "frame.interface_name", "-e", "frame.comment"];
-      const lines = tool("tshark", ["-r", file, ...fields])
-        .trimEnd()
-        .split("\n");
-      expect(lines.filter((line) => !/^[\w-]+\/[\w.-]+\/[\w.-]+\t/.test(line))).toEqual([]);
+      expect(report.frames.filter(([place]) => !/^[\w-]+\/[\w.-]+\/[\w.-]+$/.test(place))).toEqual([]);
       expect(
-        lines.filter((line) => /\t(route|conntrack|nat|bridge|fdb|forward|filter|mangle)/.test(line)),
+        report.frames.filter(([, comment]) =>
+          /^(route|conntrack|nat|bridge|fdb|forward|filter|mangle)/.test(comment),
+        ),
       ).not.toEqual([]);
     });
   });
 });
 
 describe.each(LABS)("the per-interface files of captures/%s.md", (labName) => {
-  const { captures: windows } = runShipped(labName).live;
-  const write = (capture: (typeof windows)[number], name: string): string => {
-    const path = join(tempDir, `${labName}-${capture.name}-${name}`);
-    writeFileSync(path, capture.pcap(name));
-    return path;
-  };
+  let written: { name: string; path: string }[] | undefined;
+  /** Runs the lab on first use, so that it does not run if both tests are skipped. */
+  const files = () =>
+    (written ??= runShipped(labName).live.captures.flatMap((capture) =>
+      capture.files().map(({ name }) => {
+        const path = join(tempDir, `${labName}-${capture.name}-${name}`);
+        writeFileSync(path, capture.pcap(name));
+        return { name, path };
+      }),
+    ));
 
   test(
     "raise no tshark warnings on the client's interface, with TCP analysis enabled",
     requires("tshark"),
     () => {
-      for (const capture of windows)
-        for (const { name } of capture.files().filter((file) => file.name.startsWith("client__")))
-          expect(warnings(write(capture, name), []), name).toEqual([]);
+      for (const { path } of files().filter(({ name }) => name.startsWith("client__")))
+        expect(dissect(path, []).warnings, path).toEqual([]);
     },
   );
 
   test("are printed identically by tcpdump and meshwire, without errors", requires("tcpdump"), () => {
-    for (const capture of windows)
-      for (const { name } of capture.files()) {
-        const file = write(capture, name);
-        const text = tool("tcpdump", ["-nn", "-e", "-r", file]);
-        expect(text, name).toBe(
-          pcapText(capture.pcap(name), file)
-            .map((line) => `${line}\n`)
-            .join(""),
-        );
-        expect(text, name).not.toMatch(/bad.cksum|\[\||invalid|truncated/);
-      }
+    const paths = files().map(({ path }) => path);
+    // A shell starts a program much faster than this large process does.
+    tool("sh", ["-ec", 'for file; do tcpdump -nn -e -r "$file" >"$file.txt"; done', "sh", ...paths]);
+    for (const path of paths) {
+      const text = readFileSync(`${path}.txt`, "utf8");
+      expect(text, path).toBe(
+        pcapText(readFileSync(path), path)
+          .map((line) => `${line}\n`)
+          .join(""),
+      );
+      expect(text, path).not.toMatch(/bad.cksum|\[\||invalid|truncated/);
+    }
   });
 });

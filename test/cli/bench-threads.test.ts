@@ -10,7 +10,7 @@ writeFileSync(
   join(directory, "lab.md"),
   `---
 parameters: { port: 9 }
-segments: { lan: { subnet: 10.1.0.0/24 } }
+segments: { lan: { subnet: 10.1.0.0/24, bandwidth: 100kbit } }
 machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
 ---
 ~~~

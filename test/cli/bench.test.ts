@@ -12,6 +12,8 @@ import { importedSite } from "../same/sites.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
 const NS = 1_000_000;
+/** Goodput is measured for a limited virtual time, so a slow link carries few packets. */
+const SLOW_LINK = "bandwidth: 100kbit, queue: 16k";
 
 /** Runs a benchmark in a lab with a router between a and b. b listens on 53/udp and 80/tcp. */
 function bench(
@@ -72,7 +74,7 @@ describe("bench", () => {
     const commands = "b$ nc -k -l -u -p 53 > /dev/null &\nb$ iptables -A INPUT -p udp --sport 10001 -j DROP";
     writeFileSync(
       join(directory, "lab.md"),
-      `---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n\`\`\`console\n${commands}\n\`\`\`\n`,
+      `---\nsegments: { lan: { subnet: 10.1.0.0/24, ${SLOW_LINK} } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n\`\`\`console\n${commands}\n\`\`\`\n`,
     );
     meshwire(directory, [
       "bench",
@@ -127,7 +129,7 @@ describe("bench", () => {
     const commands = "b$ nc -k -l -p 80 &\nb$ iptables -A OUTPUT -m length --length <size>: -j DROP";
     writeFileSync(
       join(directory, "lab.md"),
-      `---\nparameters: { size: 2000 }\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n~~~console\n${commands}\n~~~\n`,
+      `---\nparameters: { size: 2000 }\nsegments: { lan: { subnet: 10.1.0.0/24, ${SLOW_LINK} } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n~~~console\n${commands}\n~~~\n`,
     );
     const run = (...args: string[]) =>
       meshwire(directory, ["bench", "lab.md", "--from", "a", "--to", "b:80", ...args]);

@@ -8,7 +8,7 @@ import { meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const labAfter = (setUp: string) => `---
-segments: { lan: { subnet: 10.1.0.0/24, bandwidth: 1Mbit } }
+segments: { lan: { subnet: 10.1.0.0/24, bandwidth: 100kbit, queue: 16k } }
 machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2, docker: true } }
 ---
 ~~~console
@@ -57,7 +57,8 @@ test("a bisection is undecided after a failed set-up", () => {
 });
 
 test("bench is undecided after a failed set-up, and with the baseline of another path", () => {
-  const flags = ["--from", "a", "--flows", "1", "--to"];
+  // A comparison spends far less time on the emulator's speed than a single set-up.
+  const flags = ["--set", "seed=1,2", "--jobs", "1", "--from", "a", "--flows", "1", "--to"];
   expect(
     meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9", "--json", "base.json"]).status,
   ).toBe(0);

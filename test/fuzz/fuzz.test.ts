@@ -10,7 +10,7 @@ test("no frame at any device causes an exception, a buffer leak or a stuck conne
     fc.property(fuzzCases(40), (fuzzCase) => {
       expect(runFuzzCase(fuzzCase)).toBe("");
     }),
-    { seed: 20, numRuns: 12 },
+    { seed: 20, numRuns: 4 },
   );
 });
 

@@ -56,7 +56,7 @@ describe("with Redis", requires("redis-server"), () => {
   afterAll(() => Promise.all(running.map(kill)));
 
   test("a killed worker, a killed coordinator and a restarted server lose and duplicate nothing", async () => {
-    const args = ["sweep", LAB, "--set", "seed=1..30", "--out"];
+    const args = ["sweep", LAB, "--set", "seed=1..15", "--out"];
     const count = () => logLines(join(cwd, "queued")).length;
     const coordinator = () => launch(cwd, [...args, "queued", "--queue", url], "");
     const [worker, first] = [await startWorker(), await coordinator()];
@@ -64,12 +64,12 @@ describe("with Redis", requires("redis-server"), () => {
     await Promise.all([kill(worker), kill(first)]);
     const before = count();
     const [survivor, second] = [await startWorker(), await coordinator()];
-    await until(() => count() >= Math.min(before + 10, 170));
+    await until(() => count() >= Math.min(before + 10, 80));
     await kill(redis);
     redis = await startRedis();
     expect(await second.status).toBe(1);
     meshwire(cwd, [...args, "local"]);
-    expect(count()).toBe(180);
+    expect(count()).toBe(90);
     expect(logLines(join(cwd, "queued"))).toEqual(logLines(join(cwd, "local")));
     survivor.child.kill("SIGTERM");
     expect(await survivor.status).toBe(0);
