@@ -3,8 +3,13 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { pcapText } from "../../src/analysis/dissect/dissect.ts";
-import { createLab } from "../../src/index.ts";
-import { readCapture } from "../../src/pcap.ts";
+import { buildProgram } from "../../src/cli/commands/index.ts";
+import * as engine from "../../src/engine/index.ts";
+import * as main from "../../src/index.ts";
+import * as pcap from "../../src/pcap.ts";
+
+const { createLab } = main;
+const { readCapture } = pcap;
 
 const read = (path: string): Buffer => readFileSync(new URL(path, import.meta.url));
 
@@ -66,5 +71,36 @@ describe("a node dump collected by the first release", () => {
     expect(addresses(run("ip -j addr"))).toEqual(addresses(section("addr")));
     expect(rules(run("iptables-save"))).toEqual(rules(section("iptables")));
     expect(run("ipvsadm -Sn").trim()).toBe(section("ipvs").trim());
+  });
+});
+
+describe("commit 3af2f6dd", () => {
+  const text = (name: string): string => read(`release-3af2f6dd/${name}`).toString();
+  const names = JSON.parse(text("names.json"));
+  const lab = createLab({
+    source: `---
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines:
+  client: { lan: 10.1.0.1 }
+  n1: { import: n1.dump }
+  n2: { import: n2.dump, listen: { ctr-web.1: { http: 80 } } }
+---
+`,
+    files: { "n1.dump": text("n1.dump"), "n2.dump": text("n2.dump") },
+  });
+
+  test.each(Object.entries({ main, engine, pcap, lab }))("%s keeps all its members", (name, members) => {
+    expect(names.exports[name].split(" ").filter((key: string) => !(key in members))).toEqual([]);
+  });
+
+  test.each(Object.entries<string>(names.options))("%s keeps all its options", (name, options) => {
+    const command = buildProgram().commands.find((one) => one.name() === name)!;
+    expect(command.options.map(({ long }) => long)).toEqual(
+      expect.arrayContaining(options.match(/\S+/g) ?? []),
+    );
+  });
+
+  test("its dumps of a swarm carry a request through the routing mesh", () => {
+    expect(lab.shell("client", "curl -s 10.1.0.10:8080").stdout).toContain("Hostname: ");
   });
 });
