@@ -155,17 +155,20 @@ function loadTable(ns: NetNs, { title }: Block, parts: readonly Block[], problem
 /** The engine has no hooks for the bridge and arp families. */
 function importLinkLayerTable({ ns }: ImportedNs, table: Block, problems: Problems): void {
   const chains = partsOf(table).filter(isChain);
-  const rules = chains.flatMap(rulesOf);
+  // A table on one line has no parts, so the whole line counts as a rule.
+  const isScript = table.rows.length === 1 && /\b(?:chain|rule) /.test(table.title);
+  const name = table.title.replace(/ ?[{;].*/, "");
+  const rules = isScript ? [table] : chains.flatMap(rulesOf);
   const ports = ns.devices().filter(({ master }) => master !== null);
   const changing = rules.find(({ title }) => CHANGES_FRAMES.test(` ${withoutStrings(title)} `));
   if (changing !== undefined && table.title.startsWith("table bridge ")) {
-    const opaque = problems.opaque(changing.line, "bridge table", `the nftables ${table.title}`);
+    const opaque = problems.opaque(changing.line, "bridge table", `the nftables ${name}`);
     for (const port of ports) registerOpaqueFilter(port, "ingressHook", opaque);
   } else if (rules.length > 0 || chains.some((chain) => hookOf(chain).includes("policy drop"))) {
     problems.note(
-      `${ns.name}: skipped ${table.title}: the ${table.title.split(" ")[1]} family of nftables is not modelled`,
+      `${ns.name}: skipped ${name}: the ${table.title.split(" ")[1]} family of nftables is not modelled`,
     );
-    ns.kernel.notes.omit(`${table.title} on ${ns.kernel.name}`, "filters", {
+    ns.kernel.notes.omit(`${name} on ${ns.kernel.name}`, "filters", {
       definition: table.rows.join("\n"),
     });
   }

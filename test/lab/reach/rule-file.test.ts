@@ -206,3 +206,18 @@ test.each([
 test("a masked original destination is undecided", () => {
   expect(ask(web("-m conntrack --ctorigdst 0.0.0.10/0.0.0.255")).verdict).toBe("undecided");
 });
+
+test.each([
+  "table inet f { chain c {\nBODY\n}\n}\n",
+  "table inet f { chain c {\nBODY\n} }\n",
+  "table inet f {\nchain c {\nBODY } }\n",
+])("finds the interfaces that a table names in the layout %j", (layout) => {
+  const body = 'type filter hook input priority 0; policy drop;\niifname "eth0" tcp dport 22 accept;';
+  const { rows } = ask(layout.replace("BODY", body));
+  expect(rows.filter(({ outcomes }) => outcomes[0].verdict === "open")).not.toEqual([]);
+});
+
+test("an arp table on one line leaves the answer in doubt", () => {
+  const text = "table arp a { chain c { type filter hook input priority 0; policy drop; } }\n";
+  expect(JSON.stringify(ask(text, { onlyOpen: undefined, open: "22/tcp" }))).toContain("table arp a on host");
+});

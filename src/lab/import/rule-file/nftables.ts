@@ -87,6 +87,10 @@ interface Item {
   readonly text: string;
 }
 
+/** Reports whether a table has its own braces on lines of their own, as nft prints it. */
+const isListing = ({ rows }: Block): boolean =>
+  rows[0].indexOf("{") === rows[0].length - 1 && /^\};?$/.test(rows.at(-1)!);
+
 function itemsOf(block: Block): Item[] {
   const item = ({ line, rows }: Block, owner: string, isRule: boolean): Item => ({
     line,
@@ -97,7 +101,8 @@ function itemsOf(block: Block): Item[] {
   const [, object, , name] = COMMAND.exec(block.title) ?? [];
   if (object !== undefined && object !== "table")
     return [item(block, name, object === "rule" || object === "chain")];
-  if (block.rows.length === 1) return [item(block, ANY_CHAIN, true)];
+  // In any other layout, lines do not tell which chain a rule is in.
+  if (!isListing(block)) return [item(block, ANY_CHAIN, true)];
   return partsOf(block).flatMap((part) => {
     const owner = part.title.split(/[ {]/)[1];
     if (!isChain(part)) return [item(part, owner, false)];
@@ -176,8 +181,7 @@ export function readNftables(file: string, pasted: readonly string[]): RuleFile 
 function listingOf(block: Block): string {
   const { title, rows } = block;
   const table = COMMAND.exec(title)?.[2];
-  const isListing = rows[0].indexOf("{") === rows[0].length - 1 && /^\};?$/.test(rows.at(-1)!);
-  if (table === undefined && (isListing || !isClosed(block))) return rows.join("\n");
+  if (table === undefined && (isListing(block) || !isClosed(block))) return rows.join("\n");
   const line = rows
     .filter((row) => row !== "")
     .join("\n")
