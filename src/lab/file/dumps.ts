@@ -6,6 +6,7 @@
 
 import { formatIp4, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
 import { formatIpPrefix, ipNetwork } from "../../engine/wire/ip-address.ts";
+import { UsageError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type NodeDump, parseDump } from "../import/dump.ts";
 import { type DumpedNic, nicsOf } from "../import/import-machine.ts";
@@ -37,7 +38,10 @@ const subnetsOf = ({ addresses }: DumpedNic): Subnet[] =>
 const subnets6Of = ({ addresses6 }: DumpedNic): string[] =>
   addresses6.map(({ addr, prefixLen }) => formatIpPrefix(ipNetwork(addr, prefixLen), prefixLen, 6));
 
-/** Returns the IPv6 subnets that several nodes share without a common IPv4 subnet, and the IPv4 subnets on each. */
+/**
+ * Returns the IPv6 subnets that several nodes share without a common IPv4 subnet, and the IPv4 subnets on each.
+ * A segment has one IPv4 subnet, so one that leads to further NICs is first. Throws UsageError if there are several.
+ */
 function ipv6Links(dumps: readonly NodeDump[]): { subnet6: string; subnets: string[] }[] {
   const members = dumps.flatMap((dump) =>
     nicsOf(dump).flatMap((nic) =>
@@ -48,7 +52,16 @@ function ipv6Links(dumps: readonly NodeDump[]): { subnet6: string; subnets: stri
     const [{ dump, subnets, subnet6 }] = group;
     const isShared = !subnet6.endsWith("/128") && group.some((other) => other.dump !== dump);
     const isJoined = subnets.some((text) => group.every((other) => other.subnets.includes(text)));
-    return isShared && !isJoined ? { subnet6, subnets: group.flatMap((other) => other.subnets) } : [];
+    if (!isShared || isJoined) return [];
+    const own = [...new Set(group.flatMap((other) => other.subnets))];
+    const others = dumps.flatMap(nicsOf).filter((nic) => !subnets6Of(nic).includes(subnet6));
+    const needed = own.filter((text) => others.flatMap(subnetsOf).map(textOf).includes(text));
+    if (needed.length > 1)
+      throw new UsageError(
+        `${subnet6} joins the subnets ${needed.join(" and ")}, which both have further nodes; one link with several such subnets is not modelled, so give fewer dumps`,
+        2,
+      );
+    return { subnet6, subnets: [...needed, ...own] };
   });
 }
 

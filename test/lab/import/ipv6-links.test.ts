@@ -19,8 +19,8 @@ machines: { n1: { a: ${nic(1, 10)} }, n2: { b: ${nic(2, 11)} }, r: { a: ${nic(1,
 const labOf = (frontMatter: string) =>
   createLab({ source: `---\nprofile: docker-28\n${frontMatter}\n---\n` });
 
-function statusOnDumps(lab: ReturnType<typeof labOf>, command: string) {
-  const files = ["n1", "n2"].map((name) => ({ name: `${name}.dump`, text: lab.shell(name, COLLECT).stdout }));
+function statusOnDumps(lab: ReturnType<typeof labOf>, command: string, names = ["n1", "n2"]) {
+  const files = names.map((name) => ({ name: `${name}.dump`, text: lab.shell(name, COLLECT).stdout }));
   const run = new LabFileRun(loadDumps(files, null), { traces: false, recordRun: false });
   return run.live.shell("n1", command).status;
 }
@@ -56,4 +56,14 @@ test("the routing mesh crosses an IPv6 underlay", () => {
   expect(statusOnDumps(lab, curl)).toBe(0);
   lab.shell("n2", "ip6tables -I INPUT -p udp --dport 4789 -j DROP");
   expect(statusOnDumps(lab, curl)).toBe(28);
+});
+
+test("a node without IPv6 keeps its IPv4 neighbour on a link that IPv6 joins", () => {
+  const lab = labOf(`segments: { a: ${A} }
+machines: { n1: { a: ${dual(1, 10)} }, n2: { a: ${dual(1, 11)} }, n3: { a: 10.1.0.12 }, n4: { a: 10.1.0.13 } }`);
+  for (const host of [2, 4])
+    lab.shell(`n${host}`, `ip -4 addr flush eth0; ip addr add 10.9.0.${host}/24 dev eth0`);
+  const ping = "ping -c 1 10.1.0.12";
+  expect(statusOnDumps(lab, ping, ["n2", "n1", "n3"])).toBe(0);
+  expect(() => statusOnDumps(lab, ping, ["n1", "n2", "n3", "n4"])).toThrow("not modelled");
 });
