@@ -202,6 +202,14 @@ describe("the command line", () => {
     ],
     ["trace ok.md --from z true", "meshwire: unknown machine z; available: a, m"],
     ["trace ok.md --from a/box true", "meshwire: a has no namespace box; available: host"],
+    [
+      "bench ok.md --seed 1 --set seed=2",
+      "meshwire: --seed contradicts --set seed; give only one of them (see meshwire bench --help)",
+    ],
+    [
+      "wireshark cut.pcap --set a=1",
+      "meshwire: --set needs a lab file; a capture has no parameters (see meshwire wireshark --help)",
+    ],
     ["pcap nosuch.pcap", "meshwire: nosuch.pcap: No such file or directory"],
     ["pcap cut.pcap", "cut.pcap: byte 24: truncated: the file ends inside the header of frame 1"],
     ["pcap empty.pcap", "empty.pcap: byte 0: the file is empty"],

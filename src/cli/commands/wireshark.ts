@@ -20,10 +20,12 @@ export function addWireshark(program: Command, context: CommandContext): void {
     .option("--tshark", "run tshark instead of Wireshark", false)
     .addOption(seedOption())
     .addOption(setOption())
-    .action(async (file: string, args: string[], { seed, set, tshark }: WiresharkFlags) => {
+    .action(async (file: string, args: string[], { seed, set, tshark }: WiresharkFlags, command: Command) => {
+      const isLab = /\.(md|markdown)$/i.test(file);
+      if (!isLab && set !== undefined) command.error("--set needs a lab file; a capture has no parameters");
       const { findViewer } = await import("../wireshark/viewer.ts");
       const viewer = findViewer(tshark ? "tshark" : "wireshark");
-      if (!/\.(md|markdown)$/i.test(file)) {
+      if (!isLab) {
         context.status = await (await import("../wireshark/view-file.ts")).viewFile(file, viewer, args);
         return;
       }
