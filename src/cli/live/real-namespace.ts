@@ -13,7 +13,7 @@ const TUN = "/dev/net/tun";
 const TUN_FD = 3;
 /**
  * For each line of input, opens the TUN driver and prints a line. The device will belong to the namespace that opened
- * the driver. IPv6 is off because labs do not model it.
+ * the driver. IPv6 is off because `--tap` gives the namespace only IPv4 addresses.
  */
 const HOLDER_SCRIPT = `echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; while read -r _; do exec ${TUN_FD}<>${TUN}; echo; done`;
 
