@@ -96,10 +96,11 @@ function checkShellCommand(
     if (name === "." || name === "source" || name === "eval") known.add("*");
     if (
       name === null ||
-      isKnown(name) ||
+      isKnownCommand(name) ||
       known.has(name) ||
       known.has("*") ||
-      labFile.files.has(plainPath(name))
+      labFile.files.has(plainPath(name)) ||
+      isMentionedBefore(labFile, command, word.offset, name)
     )
       continue;
     const typographic = describeTypography(name);
@@ -112,7 +113,20 @@ function checkShellCommand(
 
 const plainPath = (name: string) => name.replace(/^\.\//, "");
 
-function isKnown(name: string): boolean {
+/** Reports whether `name` is a path whose file an earlier command, or an earlier part of this one, may have created. */
+function isMentionedBefore(
+  { commands }: LabFile,
+  command: LabFileCommand,
+  offset: number,
+  name: string,
+): boolean {
+  if (!name.includes("/")) return false;
+  const base = name.slice(name.lastIndexOf("/") + 1);
+  const earlier = commands.slice(0, commands.indexOf(command)).map(({ text }) => text);
+  return [...earlier, command.text.slice(0, offset)].some((text) => text.includes(base));
+}
+
+export function isKnownCommand(name: string): boolean {
   const base = name.replace(/^.*\/(?=[^/]+$)/, "");
   return TOOLS.has(base) || UTILITIES.has(base) || BUILTINS.has(base) || UNMODELLED.has(base);
 }
