@@ -41,6 +41,11 @@ export interface IperfArgs {
 }
 
 const MODELLED = "6scpvD1tP4iuRJblnkOwfC";
+const UNMODELLED_LONGS =
+  `affinity authorized-users-path bidir bind bind-dev connect-timeout cport debug dont-fragment dscp extra-data file
+  flowlabel forceflush fq-rate get-server-output help idle-timeout logfile no-delay nstreams pacing-timer pidfile
+  rcv-timeout repeating-payload rsa-private-key-path rsa-public-key-path sctp server-bitrate-limit set-mss snd-timeout
+  time-skew-threshold timestamps title tos udp-counters-64bit username verbose xbind zerocopy`.split(/\s+/);
 const CLIENT_OPTIONS = ["u", "R", "b", "t", "P", "l", "n", "k", "O", "w", "C"];
 const MAX_WINDOW = 512 * 1024 * 1024;
 const MAX_OMIT = 60;
@@ -85,10 +90,12 @@ function optionsOf(argv: readonly string[]): ReadonlyMap<string, string> {
     json: "J",
     reverse: "R",
     congestion: "C:",
+    ...Object.fromEntries(UNMODELLED_LONGS.map((name) => [name, name])),
   });
   const found = new Map<string, string>();
   for (const { option, value } of reader.options()) {
     const letter = option.replace(":", "");
+    if (letter.length > 1) throw new NotModelledError(`iperf3 --${letter}`);
     if (!MODELLED.includes(letter)) throw new NotModelledError(`iperf3 -${letter}`);
     found.set(letter, value);
   }

@@ -3,7 +3,7 @@
  * expansion and quote removal.
  */
 import type { Coroutine } from "../../../host/process.ts";
-import { UsageError } from "../../../util/errors.ts";
+import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import { hasFeature } from "../../command/dialect.ts";
 import { LimitError } from "../../command/limits.ts";
 import { escapePattern } from "../../text/pattern.ts";
@@ -185,6 +185,8 @@ export class Expander {
       case "arithmetic":
         return String(this.number(yield* this.text(part.text)));
       case "bad":
+        if (/^\$\{![A-Za-z_]\w*[*@]\}$/.test(part.text) && this.state.dialect === "bash")
+          throw new NotModelledError(`the expansion ${part.text}`);
         throw new ExpansionError(`bash: ${part.text}: bad substitution`, false);
       case "process":
         return yield* this.host.processFile(part);
