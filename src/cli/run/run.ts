@@ -91,6 +91,7 @@ export function runLabFile(
       throwIfInterrupted();
       progress();
     });
+    run.checkLastStarts();
   } catch (error) {
     // Write the captures and the report anyway, because they show what led to the error.
     for (const capture of run.live.captures) capture.stop();
@@ -106,7 +107,8 @@ export function runLabFile(
     writeFile(options.json, `${JSON.stringify(resultDocument(file, run), null, 2)}\n`);
   // This may run the lab again, so the files are written first.
   printCauses(loaded, run, connections, terminal);
-  if (loaded.undecided.length > 0) terminal.out(`\n${formatDoubts(loaded.undecided)}`);
+  const { doubts } = run.judgement;
+  if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   const rewritten = options.update ? run.failures - run.problems : 0;
   if (rewritten > 0) {
     updateLabFile(run, options.parameters, terminal);
@@ -114,7 +116,7 @@ export function runLabFile(
   } else if (!options.quiet) printSummary(file, run, loaded.skipped, terminal);
   if (run.problems > 0) return BAD_INPUT;
   if (run.failures === rewritten) run.checkPins();
-  return VERDICT_STATUS[judge(run.failures > rewritten, loaded.undecided).verdict];
+  return VERDICT_STATUS[judge(run.failures > rewritten, doubts).verdict];
 }
 
 /** Fails before the run if an output file cannot be written. */

@@ -20,6 +20,8 @@ export class Notes {
   readonly lines: string[] = [];
   /** The subjects of the notes that verdicts must take into account. */
   readonly omissions: Omission[] = [];
+  /** The features for which a command failed while its script continued. A lab file's run takes them after each command. */
+  readonly skippedFeatures = new Set<string>();
   private readonly listeners: ((line: string) => void)[] = [];
 
   add(line: string): void {

@@ -5,6 +5,7 @@ import type { ShellResult } from "../live/results.ts";
 import { errorIn, onlyObserves } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CommandResult } from "./command-result.ts";
+import type { LabFileCommand } from "./parse.ts";
 
 /** The statuses of a command that `timeout` or Ctrl-C has ended. */
 const STOPPED: readonly number[] = [124, 130];
@@ -14,6 +15,20 @@ export const skippedBlockDoubt = (file: string, line: number): Doubt => ({
   what: `${file}:${line}: the block did not run, because its commands name no machine`,
   remedy: "start each command with `MACHINE$ `, or mark the block as `text`",
 });
+
+/** Returns a doubt for each feature that a command continued without, unless its expected output says so. */
+export function skippedFeatureDoubts(
+  file: string,
+  { line, text, expected }: LabFileCommand,
+  features: readonly string[],
+): Doubt[] {
+  if (expected.some((row) => row.includes("not modelled"))) return [];
+  return features.map((feature) => ({
+    kind: "not-modelled",
+    what: `${file}:${line}: \`${text.split("\n")[0]}\` continued after something that is not modelled (${feature})`,
+    remedy: "remove that part, or add its message to the lab file as expected output",
+  }));
+}
 
 export function commandDoubts(
   lab: Lab,

@@ -18,7 +18,7 @@ import { applyParameters } from "./apply-parameters.ts";
 import { trimBlank, withoutLeadingBlanks } from "./block.ts";
 import { checkCommands, commandError, isPasted } from "./check-commands.ts";
 import type { CommandResult } from "./command-result.ts";
-import { commandDoubts, skippedBlockDoubt } from "./doubts.ts";
+import { commandDoubts, skippedBlockDoubt, skippedFeatureDoubts } from "./doubts.ts";
 import { type Bindings, fillWildcards, matchLines } from "./expectation.ts";
 import { type FrontMatterLocations, parseFrontMatter } from "./front-matter.ts";
 import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
@@ -142,6 +142,8 @@ export class LabFileRun {
   private bindings: Bindings;
   /** NotModelledErrors from background commands that have not been reported yet. */
   private readonly notModelled: ScenarioError[] = [];
+  /** The doubts that leave the run itself undecided, and not only the questions about its lab. */
+  private readonly doubts: Doubt[];
   /** Whether a command of the lab file, or the pause before it, is running. */
   private isInCommand = false;
   private areTunnelsConnected = false;
@@ -155,6 +157,7 @@ export class LabFileRun {
     this.loaded = loaded;
     this.labFile = labFile;
     this.bindings = loaded.parameters;
+    this.doubts = [...loaded.undecided];
     this.live = build(loaded, options);
     this.live.lab.failedSteps.push(...loaded.undecided);
     for (const line of loaded.skipped)
@@ -181,9 +184,9 @@ export class LabFileRun {
     return this.results.filter(({ ok }) => ok === false).length;
   }
 
-  /** Whether the commands so far gave the expected results, in a lab file that declares no doubt. */
+  /** Whether the commands so far gave the expected results, with nothing left in doubt. */
   get judgement(): Judgement {
-    return judge(this.failures > 0, this.loaded.undecided);
+    return judge(this.failures > 0, this.doubts);
   }
 
   /** The number of failures that are pasted commands which could not run. */
@@ -223,7 +226,11 @@ export class LabFileRun {
       const { lab } = this.live;
       const conflict = lab.tunnels.daemonConflict(() => lab.orchestrators.daemons());
       if (conflict !== null) throw this.loaded.locations.errorAtKey(conflict.path, conflict.message);
-      lab.failedSteps.push(...commandDoubts(lab, this.labFile.source.file, result));
+      const { file } = this.labFile.source;
+      const skipped = skippedFeatureDoubts(file, command, [...lab.notes.skippedFeatures]);
+      lab.notes.skippedFeatures.clear();
+      this.doubts.push(...skipped);
+      lab.failedSteps.push(...(skipped.length > 0 ? skipped : commandDoubts(lab, file, result)));
       return result;
     } finally {
       this.isInCommand = false;
@@ -243,6 +250,19 @@ export class LabFileRun {
     this.connectTunnels();
     for (const { name } of this.live.lab.spec.machines) while (this.live.endShell(name) !== null);
     for (const capture of this.live.captures) capture.stop();
+  }
+
+  /**
+   * Lets the jobs and containers of the last commands start, and throws ScenarioError if one is not modelled. Call it
+   * after `finish` if nothing else runs in the lab.
+   */
+  checkLastStarts(): void {
+    const last = this.results.at(-1);
+    this.isInCommand = last !== undefined && !isPasted(last.command);
+    this.live.awaitStarts();
+    this.isInCommand = false;
+    const notModelled = this.notModelled.shift();
+    if (notModelled !== undefined) throw notModelled;
   }
 
   /** Throws ScenarioError for the first pin that could not be applied or was never used. */

@@ -6,7 +6,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { inetAddrType } from "../../engine/ipv4/route/route.ts";
 import { changedSettings } from "../../engine/nat-gateway/settings.ts";
 import { type InterfaceName, NetworkCapture } from "../../engine/network-capture.ts";
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import type { ResolverConfig } from "../../host/dns/resolver.ts";
 import { DEBIAN_ACCOUNTS } from "../../host/fs/accounts.ts";
@@ -37,6 +37,9 @@ import { type Console, RunningCommand, Terminal } from "./terminal.ts";
 const SILENCE_NS = 5 * SEC;
 
 const terminalIo = ({ out, err }: Terminal, tty: Tty): Io => ({ input: new TerminalInput(tty), out, err });
+
+/** Long enough for a program to start, even through a few wrappers such as `sh -c`. */
+const START_NS = 10 * MS;
 
 function newConsole(state: Console["state"], files: FileSystem): Console {
   const terminal = new Terminal();
@@ -136,6 +139,15 @@ export class LiveLab {
   noteBackgroundError({ what }: NotModelledError): void {
     this.lab.notes.add(`not modelled: ${what}, in a background job or a container`);
     this.lab.notes.omit(what, "any");
+  }
+
+  /** Advances until the programs that have only just started have read their arguments. */
+  awaitStarts(): void {
+    const { sim, machines } = this.lab;
+    const starts = [...machines.values()]
+      .flatMap(({ processes }) => processes)
+      .filter(({ exitStatus }) => exitStatus === null);
+    sim.runUntil(starts.reduce((endNs, { startedNs }) => Math.max(endNs, startedNs + START_NS), sim.now));
   }
 
   /**

@@ -96,6 +96,7 @@ function runCommands(run: LabFileRun): Outcome {
     };
   }
   run.finish();
+  run.checkLastStarts();
   run.checkPins();
   const doubts = deliveryDoubts(run.live.lab);
   return { verdict: "pass", ...(doubts.length > 0 && { doubts }) };

@@ -50,6 +50,7 @@ export function reportError(
   const missing = error instanceof NotModelledError && state.continuesIfNotModelled;
   if (!(error instanceof UsageError || missing)) throw error;
   if (missing && state.isJob) context.onNotModelled?.(error);
+  else if (missing) context.machine.kernel.notes.skippedFeatures.add(error.what);
   context.onUsageError?.(error.message);
   io.err.write(`${formatError(error.message, state)}\n`);
   // In dash, an error in a POSIX special builtin ends the script.

@@ -1,0 +1,53 @@
+/** A lab file does not pass if one of its commands met something that is not modelled. */
+import { expect, test } from "vitest";
+import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+
+function ran(commands: string): LabFileRun {
+  const source = `---
+segments: { lan: { subnet: 192.0.2.0/24 } }
+machines: { a: { lan: 192.0.2.1, docker: true } }
+---
+~~~console
+${commands}
+~~~
+`;
+  const run = new LabFileRun(loadLabFile("x.md", source), { traces: false, recordRun: false });
+  run.run();
+  run.checkLastStarts();
+  return run;
+}
+
+const SCRIPT = "printf 'ls -Z\\necho after\\n' > s.sh; chmod +x s.sh";
+
+test.each([
+  "sh s.sh",
+  "./s.sh",
+  "source s.sh 2>/dev/null",
+  "f() { ls -Z; echo after; }; f",
+])("`%s` continues, and leaves the run undecided", (command) => {
+  const { judgement, results } = ran(`a$ ${SCRIPT}; ${command}\na$ true`);
+  expect(results[0].result.stdout).toBe("after\n");
+  expect(judgement).toMatchObject({
+    verdict: "undecided",
+    doubts: [{ kind: "not-modelled", what: expect.stringMatching(/^x.md:6: .*\(ls -Z\)$/) }],
+  });
+});
+
+test("a lab file can expect the message of a script", () => {
+  const run = ran(`a$ ${SCRIPT}\na$ ./s.sh\nmeshwire: not modelled: ls -Z\nafter`);
+  expect(run.judgement.verdict).toBe("true");
+});
+
+test("a script that no earlier command names is unknown", () => {
+  expect(() => ran(`a$ ./s.sh; ${SCRIPT}`)).toThrow("unknown command `./s.sh`");
+});
+
+test.each([
+  ["docker run -d node:22 node app.js", "node in node:22"],
+  ["ls -Z &", "ls -Z"],
+  ["iperf3 --bidir -c 127.0.0.1", "iperf3 --bidir"],
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: shell syntax
+  ["echo ${!X*}", "the expansion"],
+])("`%s` ends the lab file, also as its last command", (command, what) => {
+  expect(() => ran(`a$ ${command}`)).toThrow(`x.md:6:4: meshwire: not modelled: ${what}`);
+});
