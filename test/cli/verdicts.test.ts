@@ -34,6 +34,7 @@ test.each([
   ["explain", ["--from", "a", "ping -c 1 b"]],
   ["trace", ["--from", "a", "ping -c 1 b"]],
   ["sweep", ["--jobs", "1"]],
+  ["load", ["--from", "a", "--duration", "1s", "--rate", "2", "http://10.1.0.2:9/"]],
 ])("%s is undecided after a failed set-up", (command, args) => {
   expect(meshwire(directory, [command, "good.md", ...args]).status).toBe(0);
   expectUndecided([command, "broken.md", ...args], /MISSING.*To decide/);
@@ -62,6 +63,7 @@ test("bench is undecided after a failed set-up, and with the baseline of another
   expect(
     meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9", "--json", "base.json"]).status,
   ).toBe(0);
+  expectUndecided(["bench", "broken.md", ...flags, "10.1.0.2:9"], /MISSING/);
   expectUndecided(["bench", "broken.md", ...flags, "10.1.0.2:9", "--baseline", "base.json"], /MISSING/);
   expectUndecided(["bench", "good.md", ...flags, "10.1.0.2:7", "--baseline", "base.json"], /was measured/);
 });

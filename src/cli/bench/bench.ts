@@ -143,8 +143,11 @@ export async function benchLabFile(file: string, flags: BenchFlags, terminal: Te
   const isBroken = runs.some((run) => faultOf(run) !== null);
   const mismatches = baseline === null ? [] : mismatchDoubts(baseline, runs, flags.baseline!);
   if (baseline === null || mismatches.length > 0) {
-    terminal.err(formatDoubts(mismatches));
-    return VERDICT_STATUS[judge(isBroken, mismatches).verdict];
+    // Without a comparison, what is not modelled stays a note. A failed set-up means that another lab was measured.
+    const failed = labDoubts.filter(({ kind }) => kind === "failed");
+    const { verdict, doubts } = judge(isBroken, [...failed, ...mismatches]);
+    terminal.err(formatDoubts(doubts));
+    return VERDICT_STATUS[verdict];
   }
   const changes = comparableRuns(runs, setUps, baseline, terminal).map((run, i) =>
     changesOf(baseline.runs[i], run, tolerance),

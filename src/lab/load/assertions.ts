@@ -99,6 +99,7 @@ export function judgeLoad(
   }
   if (violations.length === 0) doubts.push(...splitDoubts(outages, plan));
   const judgement = judge(violations.length > 0, doubts);
-  const { verdict } = (maxOutageNs ?? maxFailed) === undefined ? judge(false, schedule.failed) : judgement;
+  const failedSteps = [...earlier.filter(({ kind }) => kind === "failed"), ...schedule.failed];
+  const { verdict } = (maxOutageNs ?? maxFailed) === undefined ? judge(false, failedSteps) : judgement;
   return { ok: verdict === "true", verdict, violations, doubts: judgement.doubts };
 }
