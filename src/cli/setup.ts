@@ -1,12 +1,29 @@
 /** Runs the commands of a lab file as the setup for another operation, such as a trace or the prompt. */
 
+import { existsSync } from "node:fs";
+import { isKnownCommand } from "../lab/file/check-commands.ts";
 import type { ParameterValues } from "../lab/file/parameters.ts";
 import type { LabFileRun, LoadedLabFile } from "../lab/file/run.ts";
 import { OUTSIDE } from "../lab/import/outside.ts";
+import { quotedWord } from "../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
 import { readInputs, readLabOrDumps } from "./io/lab-or-dumps.ts";
 import type { Terminal } from "./io/terminal.ts";
+
+/** Splits the arguments of `trace` or `explain`. Throws UsageError if the command is missing or not in quotes. */
+export function filesAndCommand(
+  name: string,
+  words: readonly string[],
+): { paths: string[]; command: string } {
+  if (words.length < 2)
+    throw new UsageError(`${name}: expected a lab file and a command, such as \`lab.md 'curl n1:8080'\``, 2);
+  const paths = words.slice(0, -1);
+  const start = paths.findIndex((word, i) => i > 0 && isKnownCommand(word) && !existsSync(word));
+  if (start < 0) return { paths, command: words.at(-1)! };
+  const quoted = [...words.slice(0, start), words.slice(start).map(quotedWord).join(" ")].map(quotedWord);
+  throw new UsageError(`${name}: put the command in quotes: ${quoted.join(" ")}`, 2);
+}
 
 /** Loads the input of a command with `--from`. Dumps get the machine `outside`, which is their default sender. */
 export function readWithSender(

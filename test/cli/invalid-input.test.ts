@@ -202,10 +202,11 @@ describe("the command line", () => {
     ],
     ["trace ok.md --from z true", "meshwire: unknown machine z; available: a, m"],
     ["trace ok.md --from a/box true", "meshwire: a has no namespace box; available: host"],
-    [
-      "bench ok.md --seed 1 --set seed=2",
-      "meshwire: --seed contradicts --set seed; give only one of them (see meshwire bench --help)",
-    ],
+    ["trace ok.md --from a curl m", "meshwire: trace: put the command in quotes: ok.md 'curl m'"],
+    ...["bench", "load", "sweep"].map((name): [string, string] => [
+      `${name} ok.md --seed 1 --set seed=2`,
+      `meshwire: --seed contradicts --set seed; give only one of them (see meshwire ${name} --help)`,
+    ]),
     [
       "wireshark cut.pcap --set a=1",
       "meshwire: --set needs a lab file; a capture has no parameters (see meshwire wireshark --help)",

@@ -9,6 +9,7 @@ import {
   LAB_FILE_HELP,
   parseAssignment,
   parsePercent,
+  rejectSecondSeed,
   seedOption,
 } from "./common.ts";
 
@@ -34,6 +35,7 @@ export function addBench(program: Command, context: CommandContext): void {
       parseAssignment,
     )
     .addOption(seedOption())
+    .hook("preAction", rejectSecondSeed)
     .addOption(jobsOption())
     .option("--kernel", "also measure a copy of the lab in this computer's Linux kernel")
     .option("--baseline <file>", "fail if the path or the network is worse than in an earlier --json")
@@ -50,13 +52,9 @@ export function addBench(program: Command, context: CommandContext): void {
       new Option("--captures", "the first name of --capture-cost").hideHelp().implies({ captureCost: true }),
     )
     .option("--json <file>", "write the results as JSON")
-    .action(
-      async (file: string, { seed, ...flags }: BenchFlags & { readonly seed?: number }, command: Command) => {
-        if (seed !== undefined && flags.set?.["seed"] !== undefined)
-          command.error("--seed contradicts --set seed; give only one of them");
-        const { benchLabFile } = await import("../bench/bench.ts");
-        const set = seed === undefined ? flags.set : { seed: String(seed), ...flags.set };
-        context.status = await benchLabFile(file, { ...flags, set }, context.terminal);
-      },
-    );
+    .action(async (file: string, { seed, ...flags }: BenchFlags & { readonly seed?: number }) => {
+      const { benchLabFile } = await import("../bench/bench.ts");
+      const set = seed === undefined ? flags.set : { seed: String(seed), ...flags.set };
+      context.status = await benchLabFile(file, { ...flags, set }, context.terminal);
+    });
 }

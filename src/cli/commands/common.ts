@@ -25,6 +25,13 @@ export function addLabCommand(program: Command, name: string): Command {
   });
 }
 
+/** A `preAction` hook for the commands whose `--set` accepts `seed`. */
+export function rejectSecondSeed(command: Command): void {
+  const { seed, set } = command.opts<{ seed?: number; set?: Record<string, string> }>();
+  if (seed !== undefined && set?.["seed"] !== undefined)
+    command.error("--seed contradicts --set seed; give only one of them");
+}
+
 /** Returns the `--stream` option. */
 export function streamOption(): Option {
   return new Option(

@@ -1,7 +1,14 @@
 /** Defines `meshwire load`. */
 import { type Command, InvalidArgumentError } from "commander";
 import type { LoadFlags } from "../load/job.ts";
-import { addLabCommand, type CommandContext, jobsOption, parseAssignment, seedOption } from "./common.ts";
+import {
+  addLabCommand,
+  type CommandContext,
+  jobsOption,
+  parseAssignment,
+  rejectSecondSeed,
+  seedOption,
+} from "./common.ts";
 import { withSenderOptions } from "./sender.ts";
 
 function parseNumber(text: string): number {
@@ -37,6 +44,7 @@ export function addLoad(program: Command, context: CommandContext): void {
       parseAssignment,
     )
     .addOption(seedOption())
+    .hook("preAction", rejectSecondSeed)
     .addOption(jobsOption())
     .option("--report <file>", "write an HTML page with plots")
     .option("--captures <dir>", "write capture files, in one subdirectory per run")

@@ -11,6 +11,7 @@ import {
   LAB_FILE_HELP,
   parseAssignment,
   parsePercent,
+  rejectSecondSeed,
   seedOption,
 } from "./common.ts";
 
@@ -70,6 +71,7 @@ export function addSweep(program: Command, context: CommandContext): void {
       parseAssignment,
     )
     .addOption(seedOption())
+    .hook("preAction", rejectSecondSeed)
     .addOption(
       new Option("--bisect <name>", "find the value of a parameter at which the verdict changes").conflicts([
         ...GRID_OPTIONS,

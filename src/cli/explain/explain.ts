@@ -9,12 +9,11 @@ import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
 import { commandText, printCause } from "../../lab/prompt/cause-text.ts";
 import type { Output } from "../../lab/prompt/output.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { printNote, readWithSender } from "../setup.ts";
+import { filesAndCommand, printNote, readWithSender } from "../setup.ts";
 
 /** The number of lines at the end of the command's output that are shown. */
 const OUTPUT_LINES = 3;
@@ -33,10 +32,8 @@ export interface ExplainOptions extends SurroundingOptions {
 
 /** `words` are the files, followed by the command. Returns the exit status, which is 1 if the command fails. */
 export function explainFiles(words: readonly string[], options: ExplainOptions, terminal: Terminal): number {
-  if (words.length < 2)
-    throw new UsageError("explain: expected a lab file and a command, such as `lab.md 'curl n1:8080'`", 2);
-  const command = words.at(-1)!;
-  const { loaded, from } = readWithSender("explain", words.slice(0, -1), options);
+  const { paths, command } = filesAndCommand("explain", words);
+  const { loaded, from } = readWithSender("explain", paths, options);
   const [machine, netns] = from.split("/");
   if (options.json !== undefined) assertWritableFile(options.json);
   terminal.progress("running the lab");

@@ -11,7 +11,7 @@ import { UsageError } from "../../util/errors.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { readWithSender, runSetup } from "../setup.ts";
+import { filesAndCommand, readWithSender, runSetup } from "../setup.ts";
 
 export interface TraceOptions extends TraceFormat, SurroundingOptions {
   /** `MACHINE` or `MACHINE/NETNS`. */
@@ -24,11 +24,9 @@ export interface TraceOptions extends TraceFormat, SurroundingOptions {
 
 /** `words` are the files, followed by the command. Returns the exit status. */
 export function traceCommand(words: readonly string[], options: TraceOptions, terminal: Terminal): number {
-  if (words.length < 2)
-    throw new UsageError("trace: expected a lab file and a command, such as `lab.md 'curl n1:8080'`", 2);
-  const command = words.at(-1)!;
+  const { paths, command } = filesAndCommand("trace", words);
   if (options.json !== undefined) assertWritableFile(options.json);
-  const { loaded, from } = readWithSender("trace", words.slice(0, -1), options);
+  const { loaded, from } = readWithSender("trace", paths, options);
   const [machine, netns] = from.split("/");
   if (!loaded.spec.machines.some(({ name }) => name === machine))
     throw new UsageError(
