@@ -74,6 +74,10 @@ describe("a file with an error changes nothing", () => {
       "table ip x {\n\tchain c {\n\t\ttcp dport 22 acept\n\t}\n}\n",
       "/dev/stdin:3:21-21: Error: syntax error, unexpected newline\n\t\ttcp dport 22 acept\n\t\t                  ^\n",
     ],
+    [
+      "table ip x {\r\n}\n",
+      "/dev/stdin:1:13-13: Error: syntax error, unexpected junk\ntable ip x {\r\n            ^\n",
+    ],
   ])("%s", (text, error) => {
     expect(run(`nft -f - <<'E'\n${text}E`)).toMatchObject({ stderr: error, status: 1 });
     expect(run("nft list tables").stdout).toBe("");

@@ -221,3 +221,9 @@ test("an arp table on one line leaves the answer in doubt", () => {
   const text = "table arp a { chain c { type filter hook input priority 0; policy drop; } }\n";
   expect(JSON.stringify(ask(text, { onlyOpen: undefined, open: "22/tcp" }))).toContain("table arp a on host");
 });
+
+test("the result says that nft rejects carriage returns", () => {
+  const assumed = (text: string) => ask(text).coverage?.assumptions?.join();
+  expect(assumed(nft("").replaceAll("\n", "\r\n"))).toContain("carriage returns");
+  expect(assumed(nft(""))).not.toContain("carriage returns");
+});

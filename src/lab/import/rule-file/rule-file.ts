@@ -58,7 +58,16 @@ export function parseRuleFile(file: string, text: string): RuleFile {
     hasIptables && hasNftables && `${file} has iptables rules, so its nftables rules were skipped`,
     change >= 0 && `${file}:${change + 1} changes the rules after they were listed`,
   ].flatMap((what) => (what === false ? [] : incomplete(what, "meshwire collect | sudo sh")));
-  return { ...rules, doubts: [...skipped, ...rules.doubts] };
+  // A listing may have passed through Windows, but a configuration file with these line endings does not load.
+  const lineEndings =
+    !hasIptables && text.includes("\r")
+      ? [`${file} loses its carriage returns, which \`nft -f\` rejects`]
+      : [];
+  return {
+    ...rules,
+    assumptions: [...rules.assumptions, ...lineEndings],
+    doubts: [...skipped, ...rules.doubts],
+  };
 }
 
 /** Loads the rules into a namespace, and returns notes. Throws ScenarioError. */

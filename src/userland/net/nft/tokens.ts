@@ -27,7 +27,7 @@ export class NftTextError extends UsageError {
 }
 
 const PATTERN =
-  /[ \t\r]+|#[^\n]*|\\\n|(?<newline>\n)|"(?<quoted>[^"\n]*)"|(?<address>[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+|(?:[0-9a-fA-F]{0,4}:){2,}[0-9a-fA-F.]*)|(?<number>0x[0-9a-fA-F]+|[0-9]+)(?![A-Za-z0-9_])|(?<word>(?:[0-9]+(?:ms|[dhms]))+(?=-[0-9])|[A-Za-z0-9_\\][A-Za-z0-9_/\-.\\]*\*?|\*)|(?<sign>==|!=|<=|>=|<<|>>|[^\s])/y;
+  /[ \t]+|#[^\n]*|\\\n|(?<newline>\n)|"(?<quoted>[^"\n]*)"|(?<address>[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+|(?:[0-9a-fA-F]{0,4}:){2,}[0-9a-fA-F.]*)|(?<number>0x[0-9a-fA-F]+|[0-9]+)(?![A-Za-z0-9_])|(?<word>(?:[0-9]+(?:ms|[dhms]))+(?=-[0-9])|[A-Za-z0-9_\\][A-Za-z0-9_/\-.\\]*\*?|\*)|(?<sign>==|!=|<=|>=|<<|>>|[^ \t\n])/y;
 
 export function tokenize(text: string): Token[] {
   const tokens: Token[] = [];
@@ -209,7 +209,9 @@ export class Cursor {
               : "string"
             : kind === "number"
               ? "number"
-              : `'${text}'`;
+              : /\s/.test(text)
+                ? "junk"
+                : `'${text}'`;
     throw new NftTextError(
       `syntax error, unexpected ${shown}${wanted === "" ? "" : `, expecting ${wanted}`}`,
       this.token,
