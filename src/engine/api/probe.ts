@@ -204,7 +204,7 @@ export class Probe {
       if (request === undefined)
         throw badArgument(
           this.call,
-          "the frame has no complete IPv4 or ARP header to follow; transmit() sends any bytes",
+          "the frame has no complete IP or ARP header to follow; transmit() sends any bytes",
         );
       return [request, ...replies];
     });

@@ -270,7 +270,14 @@ export function replay(
     Object.entries(rewrite).map(([from, to]) => [anAddress(from, "replay: rewrite"), to]),
   );
   const file = readCapture(someBytes(capture, "replay: capture"), "replay: capture");
-  const packets = clientPackets(packetsOf(file, framesOf(file, wanted), dev, addresses), dev);
+  const frames = framesOf(file, wanted);
+  const recorded = packetsOf(file, frames, dev, addresses);
+  if (recorded.length === 0 && frames.length > 0)
+    throw badArgument(
+      "replay: capture",
+      "the file has no IPv4 packets; inject() sends single IPv6 or ARP frames",
+    );
+  const packets = clientPackets(recorded, dev);
   const namespaces = [...network.kernels.values()].flatMap((kernel) => kernel.namespaces);
   return Probe.run(network, "replay", limits, (probe) => {
     const shifter = new AckShifter(probe, network);

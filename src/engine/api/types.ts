@@ -119,7 +119,7 @@ export interface Capture {
   pcapng(): Uint8Array;
   /** Returns the keys of its ESP packets as Wireshark's `esp_sa` file, or "" if it has no ESP. */
   espKeys(): string;
-  /** Returns the journeys of the captured IPv4 packets. Throws UsageError if the capture has no comments. */
+  /** Returns the journeys of the captured IP packets. Throws UsageError if the capture has no comments. */
   journeys(): Journey[];
   stop(): void;
 }
@@ -336,7 +336,7 @@ export interface Interface {
   counters(): InterfaceCounters;
 
   /**
-   * Makes the interface receive a frame with IPv4 or ARP, and advances time as `send` does. An IP or ARP packet
+   * Makes the interface receive a frame with IP or ARP, and advances time as `send` does. An IP or ARP packet
    * gets an Ethernet header that is addressed to the interface.
    */
   inject(frame: Packet | Uint8Array, options?: SendOptions): Journey;
@@ -344,7 +344,7 @@ export interface Interface {
    * Injects the IPv4 packets of a pcap or pcapng file with their recorded gaps, and returns a journey for each.
    * Packets from the server side of a conversation, or from this namespace, are left out: the network produces
    * those itself. TCP acknowledgements are shifted to the sequence numbers that it chooses, and the clients'
-   * kernels do not answer replies. Throws CaptureError for a damaged file.
+   * kernels do not answer replies. Throws CaptureError for a damaged file, and UsageError if no frame is IPv4.
    */
   replay(capture: Uint8Array, options?: ReplayOptions): Journey[];
   /**

@@ -10,7 +10,8 @@ export interface IpvsCommand {
   readonly argv: readonly string[];
 }
 
-export const UNMODELLED_SERVICES = "skipped IPVS services for SCTP and IPv6, which are not modelled";
+export const UNMODELLED_SERVICES =
+  "skipped IPVS services for SCTP and IPv6: SCTP is not modelled, and IPv6 needs a dump with ipvsadm and IPv6 addresses";
 
 const HEADER = /^(?:IP Virtual Server|Prot |\s*-> RemoteAddress|\s*$)/;
 const SERVICE = /^(FWM|TCP|UDP)\s+([0-9A-F]{8})(?::([0-9A-F]{4}))?\s+(\S+)\s*(ops)?\s*(persistent.*)?$/;

@@ -6,12 +6,14 @@ import {
   fragment,
   icmp,
   ip,
+  ip6,
   MS,
   SEC,
   tcp,
   udp,
   vxlan,
 } from "../../../src/engine/index.ts";
+import { writePcap } from "../../../src/pcap.ts";
 import "../../../src/vitest.ts";
 import { routed, text } from "./router.ts";
 
@@ -269,6 +271,12 @@ describe("replay", () => {
     expect(journeys.map(({ packet }) => packet.tcp!.flags).join()).toBe("S,A,PA,A,FA,A");
     for (const journey of journeys) expect(journey).toArriveAt("server", { dst: address });
     expect(request).toBe("ping");
+  });
+
+  test("rejects a file with only IPv6", () => {
+    const bytes = encode(ethernet({}, ip6({ src: "fd00::1", dst: "fd00::2" }, udp({ dport: 53 }))));
+    const file = writePcap({ frames: [{ bytes }] });
+    expect(() => routed().net.at("router/host/eth0").replay(file)).toThrow("has no IPv4 packets");
   });
 
   test("asks which interface of a pcapng file to read", () => {

@@ -225,7 +225,7 @@ describe("a wrong argument", () => {
     [({ client }) => client.send(tcp({ dport: 1 }) as never), "send: packet: expected the result of ip()"],
     [
       ({ client }) => client.interface("eth0").inject(new Uint8Array(60)),
-      "inject: the frame has no complete IPv4 or ARP header",
+      "inject: the frame has no complete IP or ARP header",
     ],
     [
       ({ client }) => client.interface("eth0").transmit([new Uint8Array(3)]),
