@@ -19,6 +19,7 @@ import {
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
+import { dumpsOnly } from "../../lab/file/parse.ts";
 import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
 import { SysError } from "../../util/errors.ts";
 import { byteText } from "../../util/utf8.ts";
@@ -92,6 +93,13 @@ export function readStart(path: string): string {
   return decodeText(chunk).text;
 }
 
+/** A failed `collect` leaves an empty file, or a prompt before the dump. Such a file must be an error, and not skipped. */
+export function isMeantAsDump(file: string): boolean {
+  const isFile = withFileErrors(file, () => statSync(file, { throwIfNoEntry: false })?.isFile());
+  if (/\.dump(\.(gz|xz|bz2|zst|zip))?$/i.test(file)) return true;
+  return isFile === true && /@meshwire-dump \d+\s*$|^@(machine|netns|section) /m.test(readStart(file));
+}
+
 /** Protects a file from the outputs of the command. Throws if it is already reserved as one. */
 function addInput(path: string): void {
   withFileErrors(path, () => guard.assertNotOutput(path));
@@ -149,6 +157,10 @@ export function readLabText(file: string): string {
     throw new FileError(
       `${file}: No such file or directory; the copy that ships with meshwire is ${relative("", own)}`,
     );
+  const hasDumps = (): boolean =>
+    statSync(file).isDirectory() && readdirSync(file).some((name) => isMeantAsDump(join(file, name)));
+  if (withFileErrors(file, hasDumps))
+    throw new FileError(`${file}: ${dumpsOnly("this is a directory of node dumps")}`);
   return readText(file);
 }
 

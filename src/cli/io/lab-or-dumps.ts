@@ -8,14 +8,15 @@ import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
 import { pastedDump } from "../../lab/import/rule-file/pasted.ts";
 import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import { UsageError } from "../../util/errors.ts";
-import { labReaders, readLabText, readStart, readStdin, STDIN, withFileErrors } from "./files.ts";
-
-/** A failed `collect` leaves an empty file, or a prompt before the dump. Such a file must be an error, and not skipped. */
-function isMeantAsDump(file: string): boolean {
-  const isFile = withFileErrors(file, () => statSync(file, { throwIfNoEntry: false })?.isFile());
-  if (/\.dump(\.(gz|xz|bz2|zst|zip))?$/i.test(file)) return true;
-  return isFile === true && /@meshwire-dump \d+\s*$|^@(machine|netns|section) /m.test(readStart(file));
-}
+import {
+  isMeantAsDump,
+  labReaders,
+  readLabText,
+  readStart,
+  readStdin,
+  STDIN,
+  withFileErrors,
+} from "./files.ts";
 
 /** Returns the dumps in a directory, or any other path itself. */
 function expand(path: string): string[] {

@@ -4,6 +4,7 @@
  */
 
 import { plainText } from "../../util/plain-text.ts";
+import { pastedDump } from "../import/rule-file/pasted.ts";
 import { isRuleFile } from "../import/rule-file/rule-file.ts";
 import { blockCommands } from "./block.ts";
 import { isToolInvocation, type Prompt } from "./prompt.ts";
@@ -99,17 +100,21 @@ export function parseLabFile(source: SourceText): LabFile {
 const RULES_ONLY =
   "a rule file has no addresses, routes or sockets, so only `meshwire reach` and `meshwire diff` accept it; `meshwire collect` saves a whole host";
 
+/** The error for dumps in the place of a lab file. `subject` says what was given. */
+export const dumpsOnly = (subject: string): string =>
+  `${subject}, not a lab file. Only check, explain, trace, reach, diff and load accept dumps. For other commands, write a lab file with \`segments:\` and a machine such as \`node1: { import: node1.dump }\` for each dump`;
+
+function whyNoFrontMatter(text: string): string {
+  if (pastedDump(text) !== null) return dumpsOnly("this is a node dump");
+  return isRuleFile(text)
+    ? RULES_ONLY
+    : "no front matter: a lab file must start with `segments:` and `machines:` between two `---` lines";
+}
+
 /** Returns the index of the line that closes the front matter. */
 function frontMatterEnd(source: SourceText): number {
   const { lines } = source;
-  if (lines[0]?.trimEnd() !== "---")
-    throw source.error(
-      1,
-      1,
-      isRuleFile(lines.join("\n"))
-        ? RULES_ONLY
-        : "no front matter: a lab file must start with `segments:` and `machines:` between two `---` lines",
-    );
+  if (lines[0]?.trimEnd() !== "---") throw source.error(1, 1, whyNoFrontMatter(lines.join("\n")));
   const end = lines.findIndex((line, i) => i > 0 && line.trimEnd() === "---");
   if (end < 0) throw source.error(1, 1, "unterminated front matter: add a closing `---` line");
   return end;
