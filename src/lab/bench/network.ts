@@ -1,6 +1,7 @@
 /** Measures goodput and request latency in virtual time, under the lab's bandwidth, latency and loss. */
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
+import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Lab } from "../lab.ts";
 import { type Connection, connector } from "./connection.ts";
 import { measureGoodput } from "./goodput.ts";
@@ -9,8 +10,6 @@ import { failUsage, namespaceName } from "./target.ts";
 import type { Endpoints } from "./traffic.ts";
 import type { BenchFigures, NetworkFigures } from "./types.ts";
 
-/** The built-in programs that can pass an HTTP request on. */
-const PROXIES = ["haproxy", "nginx", "traefik"];
 const REQUESTS = 1000;
 /** Long enough for three lost SYNs. */
 const REQUEST_TIMEOUT_NS = 10 * SEC;
@@ -91,7 +90,7 @@ function requestFigures(
 
 function noteProxies({ notes }: Lab, requests: readonly Request[]): void {
   for (const backend of new Set(requests.map(({ connection }) => connection.backend)))
-    if (backend?.owner && PROXIES.includes(backend.owner.comm))
+    if (backend?.owner && mayBeProxy(backend.owner.comm))
       notes.add(
         `the path ends at ${backend.owner.comm}; if it is a proxy, use \`load\` to include its backends`,
       );

@@ -10,6 +10,7 @@ import { vethPeer } from "../../engine/drivers/veth.ts";
 import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
+import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Doubt } from "../verdict.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
 import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
@@ -42,8 +43,6 @@ const OF_PROGRAMS = ["tls", "nat-expired"];
 const OF_ADDRESSES = ["node-address", "overlay-state"];
 /** Matches the rules for the user or cgroup of a socket. */
 const OWNER_MATCH = /-m (?:owner|cgroup) |\bsk[ug]id\b|\bcgroupv2\b/;
-/** Matches the programs that usually pass a request on to another server. */
-const PROXY = /^(?:haproxy|nginx|traefik|envoy|caddy|squid|socat)\b/;
 const FIRST_EPHEMERAL_PORT = 32768;
 const DNS_PORT = 53;
 
@@ -363,7 +362,7 @@ export class DumpEvidence {
     const socket = dumpedListeners(
       this.dumped.dumpAt(end)?.sections.get("sockets")?.text ?? "",
       ipFamily(parseIp(end.after.dst)!),
-    ).find(({ port, program }) => port === end.after.dport && PROXY.test(program));
+    ).find(({ port, program }) => port === end.after.dport && mayBeProxy(program));
     if (socket === undefined || !/\b(?:curl|wget)\s/.test(this.surroundings?.command ?? "")) return null;
     return guessed(
       `the request reaches ${socket.program} in ${placeText(end)}, and dumps do not show whether it passes requests on`,

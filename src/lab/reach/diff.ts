@@ -7,7 +7,7 @@ import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
 import { ipv6ChangeDoubts } from "./ipv6.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
-import { coverageNotes, INCOMPLETE_NOTE } from "./notes.ts";
+import { coverageNotes, ftpDataNotes, INCOMPLETE_NOTE, proxyNotes } from "./notes.ts";
 import { type Scope, scopeOf } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
@@ -136,6 +136,7 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
         facts: { before: old.facts, after: facts, change: changeOf(old.facts, facts) },
       });
     }
+  const merged = mergeRows(changes);
   const isComplete = sides.every((side) => side.isComplete);
   const causes = [...new Set(sides.flatMap((side) => side.causes))].filter(
     (cause) => cause !== UNEXPLORED && !RATE_LIMITS.includes(cause),
@@ -161,9 +162,11 @@ export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachD
         ? []
         : [`Some outcomes are approximate (${causes.join(", ")}), so a change may be missing.`]),
       ...new Set([before, after].flatMap((lab) => coverageNotes(lab, options.from))),
+      ...proxyNotes(sides.map(({ lab, marked }) => ({ lab, rows: marked }))),
+      ...ftpDataNotes([before, after], merged),
       ...(isComplete ? [] : [INCOMPLETE_NOTE]),
     ],
     ...coverageOf(scope, options),
-    changes: mergeRows(changes).map((row) => ({ ...rangeKeys(row), ...row.facts })),
+    changes: merged.map((row) => ({ ...rangeKeys(row), ...row.facts })),
   };
 }

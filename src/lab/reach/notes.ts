@@ -1,6 +1,11 @@
 /** Points out what is dangerous in a result, and what it does not cover. */
 
+import { serviceList } from "../../engine/ctl/ipvs.ts";
+import { FTP_DATA_PORT } from "../../engine/ipvs/service.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
+import { TCP_LISTEN } from "../../engine/socket/sock.ts";
+import { mayBeProxy } from "../../host/proxy-programs.ts";
+import { tcpSockets } from "../../userland/net/socket-table.ts";
 import type { Lab } from "../lab.ts";
 import { causesOf } from "./doubts.ts";
 import { hostsWithoutIpv6State } from "./dumps.ts";
@@ -13,6 +18,7 @@ import { senderOf } from "./query.ts";
 import {
   DESTINATION,
   familyOf,
+  has,
   intersect,
   overlaps,
   PORT,
@@ -25,6 +31,7 @@ import {
 } from "./ranges.ts";
 import { mergeServices, type Row } from "./rows.ts";
 import { namespacesOf } from "./sandbox.ts";
+import { placeOf } from "./traced-rules.ts";
 import { ownAddresses } from "./watch/routes.ts";
 import {
   discoveryText,
@@ -131,6 +138,38 @@ const idleServiceNotes = (lab: Lab): string[] =>
     .filter(({ ports, hostPorts }) => ports.length + hostPorts.length > 0)
     .filter(({ tasks }) => !tasks.some(({ state }) => /^running/i.test(state)))
     .map(({ name }) => `The service ${name} has no running task. Its ports may open when one starts.`);
+
+/** Returns a note if connections end at programs that may pass requests on. */
+export function proxyNotes(sides: readonly { lab: Lab; rows: readonly Row<Facts>[] }[]): string[] {
+  const proxies = sides.flatMap(({ lab, rows }) => {
+    const outcomes = rows.flatMap(({ protocol, facts }) => (protocol === "tcp" ? facts.outcomes : []));
+    const ends = new Set(outcomes.filter(isOpen).map(({ at, port }) => `${at} ${port}`));
+    return namespacesOf(lab).flatMap((ns) =>
+      tcpSockets(ns).flatMap(({ state, sport, owner }) =>
+        state === TCP_LISTEN &&
+        owner !== null &&
+        mayBeProxy(owner.comm) &&
+        ends.has(`${placeOf(ns)} ${sport}`)
+          ? owner.comm
+          : [],
+      ),
+    );
+  });
+  return proxies.length === 0
+    ? []
+    : [
+        `The path ends at ${[...new Set(proxies)].join(" or ")}. If that is a proxy, run this with --from its namespace to examine its backends.`,
+      ];
+}
+
+/** Explains the gap that IPVS leaves in the source ports of some rows. */
+export function ftpDataNotes(labs: readonly Lab[], rows: readonly Row<unknown>[]): string[] {
+  const hasGap = ({ box: { [SOURCE_PORT]: ports } }: Row<unknown>): boolean =>
+    !has(ports, FTP_DATA_PORT) && has(ports, FTP_DATA_PORT - 1) && has(ports, FTP_DATA_PORT + 1);
+  return rows.some(hasGap) && labs.flatMap(namespacesOf).some((ns) => serviceList(ns).length > 0)
+    ? [`IPVS never balances connections from source port ${FTP_DATA_PORT}, which it takes for FTP data.`]
+    : [];
+}
 
 /** Returns the notes on what a result does not cover. */
 export const coverageNotes = (lab: Lab, from: string): string[] => [

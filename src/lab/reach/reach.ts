@@ -8,10 +8,11 @@ import { explore } from "./explore.ts";
 import { ipv6Rows } from "./ipv6.ts";
 import { markListeners, withoutDetails } from "./listeners.ts";
 import { restrictedPorts } from "./named-sources.ts";
-import { notesOf, unfilteredIpv6Notes } from "./notes.ts";
+import { ftpDataNotes, notesOf, proxyNotes, unfilteredIpv6Notes } from "./notes.ts";
 import { scopeOf } from "./query.ts";
 import { mergeRows, rangeKeys } from "./rows.ts";
 import type { ReachOptions, ReachResult } from "./types.ts";
+import { reachesSocket } from "./wording.ts";
 
 /** Examines a running lab, and leaves it as it was. Throws UsageError for a bad option. */
 export function reach(lab: Lab, options: ReachOptions): ReachResult {
@@ -33,6 +34,11 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
     notes: [
       ...unfilteredIpv6Notes(lab, scope, rows),
       ...notesOf(lab, options.from, exploration),
+      ...proxyNotes([{ lab, rows }]),
+      ...ftpDataNotes(
+        [lab],
+        rows.filter(({ facts }) => facts.outcomes.some(reachesSocket)),
+      ),
       ...named.notes,
       ...warnings,
     ],
