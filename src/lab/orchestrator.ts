@@ -13,6 +13,7 @@ import type { NetNs } from "../engine/core/net-ns.ts";
 import type { Omission } from "../engine/core/notes.ts";
 import type { NetworkCapture } from "../engine/network-capture.ts";
 import type { FrameReader } from "../engine/trace/merge.ts";
+import type { IpFamily } from "../engine/wire/ip-address.ts";
 import type { ResolverConfig } from "../host/dns/resolver.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Coroutine } from "../host/process.ts";
@@ -87,6 +88,8 @@ export interface Conventions {
   readonly dataPort: number;
   /** Matches the names of the bridges in the host namespace that containers are attached to. */
   readonly bridges: RegExp;
+  /** Matches its own programs that listen on a host. */
+  readonly programs?: RegExp;
   /** Matches its other devices in the host namespace, whose addresses are not the machine's on any network. */
   readonly internalDevices?: RegExp;
   /** The iptables chains that completion offers. */
@@ -172,8 +175,10 @@ export interface Orchestrator {
   /** Returns the candidates for `word`, which follows `words`; null if the command is not its own. */
   complete?(machine: Machine, words: readonly string[], word: string): readonly string[] | null;
 
-  /** Runs the checks of `meshwire check` on its nodes. Virtual time passes. */
-  check(nodes: readonly ClusterNode[]): CheckResult;
+  /** Runs the checks of `meshwire check` on its nodes. `family` limits those of workloads. Virtual time passes. */
+  check(nodes: readonly ClusterNode[], family?: IpFamily): CheckResult;
+  /** Checks dumped hosts that are in no cluster, but may run its containers. */
+  checkHosts?(machines: readonly Machine[], family?: IpFamily): Pick<CheckResult, "findings" | "doubts">;
   /** Reports whether a connection to a target such as `10.244.0.2:80` is one of its health checks. */
   isHealthCheck?(sport: number, target: string): boolean;
   /** Probes the control ports of its nodes, for a capture that the caller has started. Virtual time passes. */

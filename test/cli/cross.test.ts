@@ -10,6 +10,7 @@ import { reportFailure } from "../../src/cli/failure.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { colours } from "../../src/lab/prompt/output.ts";
 import type { Report } from "../../src/lab/report/model.ts";
+import { sweep, sweepCsv } from "../../src/lab/sweep/library.ts";
 import type { LabStatus } from "../../src/web/messages.ts";
 import { newWork } from "../../src/web/work.ts";
 import { hostPorts, hostWalk } from "../../src/web/worker/host.ts";
@@ -46,16 +47,16 @@ function write(name: string, text: string, parent = newDirectory()): string {
 
 function labText({ topology, files = {}, setUp, fault }: Example, isBroken: boolean): string {
   const embedded = Object.entries(files).map(([name, text]) => `~~~text ${name}\n${text}\n~~~\n`);
-  const commands = block([setUp, fault.replace("$ ", "$ ! <broken> || "), "lab$ wait 2s"]);
-  return `---\nparameters: { broken: [${isBroken}, ${!isBroken}] }\n${topology}\n---\n${embedded.join("")}${commands}`;
+  const commands = block([setUp, ...(isBroken ? [fault] : []), "lab$ wait 2s"]);
+  return `---\n${topology}\n---\n${embedded.join("")}${commands}`;
 }
 
 function prepare(example: Example, healthy?: Input): Input {
   const { dumps, rules, url } = example;
   const text = labText(example, healthy !== undefined);
-  const run = new LabFileRun(loadLabFile("lab.md", text), { traces: false, recordRun: false });
-  run.run();
-  const { live } = run;
+  const setUp = new LabFileRun(loadLabFile("lab.md", text), { traces: false, recordRun: false });
+  setUp.run();
+  const { live } = setUp;
   const own = newDirectory();
   const saved = [
     ...(dumps ?? []).map((name) => write(`${name}.dump`, live.shell(name, COLLECT).stdout, own)),
@@ -101,25 +102,27 @@ async function trace({ path, from, curl }: Input): Promise<Answer> {
   return { status: status || Number(/^\[\d+\]$/m.test(text)), text };
 }
 
-async function report({ withRequest }: Input): Promise<Answer> {
-  const file = join(newDirectory(), "report.html");
-  const answer = await meshwire("run", withRequest, "--quiet", "--report", file);
+const runs = new Map<string, Promise<Answer>>();
+
+/** One run serves `run` and `report`. */
+function run({ withRequest }: Input): Promise<Answer> {
+  if (!runs.has(withRequest))
+    runs.set(withRequest, meshwire("run", withRequest, "--report", `${withRequest}.html`));
+  return runs.get(withRequest)!;
+}
+
+async function report(input: Input): Promise<Answer> {
+  const answer = await run(input);
   if (answer.status > 1) return answer;
-  const { findings }: Report = JSON.parse(/id="report">(.*?)<\/script>/.exec(readFileSync(file, "utf8"))![1]);
+  const page = readFileSync(`${input.withRequest}.html`, "utf8");
+  const { findings }: Report = JSON.parse(/id="report">(.*?)<\/script>/.exec(page)![1]);
   return { status: Math.min(findings.length, 1), text: findings.map(({ cause }) => cause?.message).join() };
 }
 
-/** A thread is slow to start, so one sweep has both examples. */
-const sweeps = new Map<string, Promise<Answer>>();
-
-async function sweep({ withRequest, healthy, truth }: Input): Promise<Answer> {
-  const out = `${healthy}-sweep`;
-  if (!sweeps.has(out)) sweeps.set(out, meshwire("sweep", withRequest, "--jobs", "1", "--out", out));
-  const answer = await sweeps.get(out)!;
-  if (answer.status !== 1) return answer;
-  const rows = readFileSync(join(out, "results.csv"), "utf8").split("\n");
-  const text = rows.find((row) => row.startsWith(`${truth === 1},`))!;
-  return { status: Number(!text.includes(",pass,")), text };
+/** The command gives the same job to a thread, which takes seconds to start. */
+function sweepLab({ withRequest }: Input): Answer {
+  const [result] = sweep({ source: readFileSync(withRequest, "utf8") });
+  return { status: ["pass", "fail"].indexOf(result.verdict), text: sweepCsv([result]) };
 }
 
 function browseHost({ path, port }: Input): Answer {
@@ -154,7 +157,7 @@ function browseLab({ path, curl }: Input): Answer {
 }
 
 const COMMANDS = {
-  run: ({ withRequest }) => meshwire("run", withRequest),
+  run,
   trace,
   explain: ({ path, from, curl }) => meshwire("explain", path, ...from, curl),
   check: ({ path }) => meshwire("check", path),
@@ -168,7 +171,7 @@ const COMMANDS = {
     ),
   load: ({ path, from, url }) =>
     meshwire("load", path, ...from, url, "--duration", "1s", "--max-failed", "0"),
-  sweep,
+  sweep: (input) => (input.from.length > 0 ? sweepLab(input) : meshwire("sweep", input.path)),
   report,
   browser: (input) => (input.from.length > 0 ? browseLab(input) : browseHost(input)),
 } satisfies Record<string, (input: Input) => Answer | Promise<Answer>>;
@@ -197,20 +200,22 @@ const DROPPED_BY_POLICY: Cell = { broken: [1, /dropped.*INPUT policy/] };
 const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
   // The fault is behind the Ingress controller, where a connection from the client ends.
   Kubernetes: {
-    check: { broken: [0, /network policies reject some probes/] },
-    reach: { broken: [0, /open n2\/pod-traefik/] },
-    diff: { broken: [0, /Nothing changes for connections from client/] },
+    reach: { both: [0, /open n2\/pod-traefik.* The path ends at traefik/] },
+    diff: { both: [0, /Nothing changes for connections from client.* The path ends at traefik/] },
     bench: { both: [0, /the path ends at traefik; .* use `load`/] },
   },
-  "dual stack": { check: { broken: [0, /No problems/] } },
   // The port belongs to a program of the host, and not to the cluster.
-  HTTPS: { check: { broken: [0, /No problems found between n1, n2/] } },
+  HTTPS: { check: { both: [0, /ports of host programs were not checked \(443\/tcp on n1\)/] } },
   "dump of a host": {
-    ...refuses(/no front matter/, ...NEEDS_LAB),
+    ...refuses(/is a node dump, not a lab file.* import: /, ...NEEDS_LAB),
     check: { broken: [0, /the firewall denies it over IPv4/] },
     browser: DROPPED_BY_POLICY,
   },
-  "dumps of a swarm": { ...refuses(/Is a directory/, ...NEEDS_LAB), browser: null },
+  "dumps of a swarm": {
+    ...refuses(/is a directory of node dumps, not a lab file.* import: /, ...NEEDS_LAB),
+    diff: { broken: [1, /8080\/tcp lost before open.* IPVS never balances connections from source port 20/] },
+    browser: null,
+  },
   "rule file": {
     ...refuses(
       /only `meshwire reach` and `meshwire diff` accept it/,

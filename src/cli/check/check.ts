@@ -1,13 +1,13 @@
 /** `meshwire check`: finds problems between the nodes of a lab, or of a real cluster given as node dumps. */
 
 import type { LabCheck } from "../../lab/check/check-lab.ts";
-import { checkExposure } from "../../lab/check/exposure.ts";
+import { checkExposure, familyOf } from "../../lab/check/exposure.ts";
 import { commandsOf } from "../../lab/diagnosis/remedy.ts";
 import { addOutside } from "../../lab/file/dumps.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { byCause, printCheck } from "../../lab/prompt/check-text.ts";
+import { byCause, printCheck, printProblems } from "../../lab/prompt/check-text.ts";
 import { reachText } from "../../lab/reach/text.ts";
 import type { ReachQuery } from "../../lab/reach/types.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
@@ -45,16 +45,19 @@ export function checkFiles(
   if (json !== undefined) assertWritableFile(json);
   runSetup(run, terminal);
   const { lab } = run.live;
-  const result = hasOnlyHosts ? printExposure(lab, host, terminal) : documentOf(printCheck(lab, terminal));
+  const result = hasOnlyHosts
+    ? printExposure(lab, host, terminal)
+    : documentOf(printCheck(lab, terminal, familyOf(host)));
   if (json !== undefined) writeFile(json, `${JSON.stringify(result, null, 2)}\n`);
   return VERDICT_STATUS[result.verdict];
 }
 
 function printExposure(lab: Lab, host: HostOptions, terminal: Terminal) {
-  const exposure = checkExposure(lab, host);
+  const { findings, ...exposure } = checkExposure(lab, host);
+  printProblems(findings, terminal);
   terminal.out(reachText(exposure, { labs: [lab] }));
   return {
-    ...documentOf({ ...exposure, nodes: [], findings: [], notes: [], warnings: exposure.notes }),
+    ...documentOf({ ...exposure, nodes: [], findings, notes: [], warnings: exposure.notes }),
     exposure,
   };
 }

@@ -12,7 +12,7 @@ export function addCheck(program: Command, context: CommandContext): void {
     .argument("<files...>", "one lab file, or node dumps made with `meshwire collect`")
     .option("--entrance <devices>", "for a host, as in `reach`")
     .option("--public-address <public[=private]>", "for a host, as in `reach`")
-    .addOption(familyOption())
+    .addOption(familyOption("probe published or exposed ports in one IP family (default: both)"))
     .addOption(seedOption())
     .addOption(setOption())
     .option("--json <file>", "also write the problems as JSON")

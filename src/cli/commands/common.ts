@@ -114,8 +114,5 @@ export async function effectiveSeed(file: string, given: number | undefined): Pr
   return given ?? Number(/^seed:\s*(\d+)/m.exec(frontMatter)?.[1] ?? 1);
 }
 
-export const familyOption = (): Option =>
-  new Option("--family <name>", "examine one IP family (default: those of the sender)").choices([
-    "ipv4",
-    "ipv6",
-  ]);
+export const familyOption = (help = "examine one IP family (default: those of the sender)"): Option =>
+  new Option("--family <name>", help).choices(["ipv4", "ipv6"]);

@@ -2,12 +2,13 @@
 
 import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
 import { SEC } from "../../engine/sim/sim.ts";
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
 import { type Judgement, judge } from "../verdict.ts";
 import { deliveryDoubts } from "./delivery-doubts.ts";
 import type { CheckResult, Finding } from "./finding.ts";
-import { checkHostPorts, idleDoubts } from "./servers.ts";
+import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { tunnelDoubts } from "./tunnels.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
@@ -31,13 +32,13 @@ function withinDumps(lab: Lab, result: CheckResult): CheckResult {
 }
 
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
-export function checkLab(lab: Lab): LabCheck {
+export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   for (let i = 0; i < STARTUP_SEC && idleDoubts(lab).length > 0; i++) lab.wait(SEC);
   const idle = idleDoubts(lab);
   for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);
   const results = lab.orchestrators
     .clusters()
-    .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes)));
+    .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes, family)));
   const probed = results.flatMap((result) => result.findings);
   const hostPorts = checkHostPorts(lab);
   const isNew = ({ cause }: Finding): boolean =>
@@ -49,7 +50,7 @@ export function checkLab(lab: Lab): LabCheck {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
     notes: [...new Set(doubts.map(({ what }) => what))],
-    warnings: results.flatMap(({ warnings = [] }) => warnings),
+    warnings: [...results.flatMap(({ warnings = [] }) => warnings), ...hostProgramWarnings(lab)],
     ...judge(findings.length > 0 && !lab.notes.hasMetOpaque, [
       ...deliveryDoubts(lab),
       ...idle,

@@ -1,23 +1,41 @@
 /** `meshwire check` on dumped hosts that form no cluster: which ports they expose. */
 
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { Lab } from "../lab.ts";
 import { reach } from "../reach/reach.ts";
 import type { ReachQuery, ReachResult } from "../reach/types.ts";
 import { isDoubtful, reachesSocket } from "../reach/wording.ts";
 import { judge } from "../verdict.ts";
+import type { Finding } from "./finding.ts";
 
-/** Lists the exposed ports of a lab with `outside`. The verdict is undecided if the list may be wrong. */
-export function checkExposure(lab: Lab, query: Omit<ReachQuery, "from">): ReachResult {
+export const familyOf = ({ family }: Pick<ReachQuery, "family">): IpFamily | undefined =>
+  family && (family === "ipv6" ? 6 : 4);
+
+/**
+ * Lists the exposed ports of a lab with `outside`. The verdict is undecided if the list may be wrong, and false if a
+ * host has lost rules that its containers need.
+ */
+export function checkExposure(
+  lab: Lab,
+  query: Omit<ReachQuery, "from">,
+): ReachResult & { readonly findings: readonly Finding[] } {
   const listing = reach(lab, { from: OUTSIDE, ...query });
   const listed = listing.rows
     .filter((row) => !isDoubtful(row))
     .filter(({ outcomes }) => outcomes.some((outcome) => reachesSocket(outcome) || outcome.translated))
     .flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   const asserted = reach(lab, { from: OUTSIDE, ...query, onlyOpen: listed.join() || "none" });
-  const { verdict, doubts } = judge(false, asserted.doubts);
+  const hosts = lab.spec.machines.flatMap(({ name, imported }) => (imported ? lab.machine(name) : []));
+  const rules = lab.orchestrators.all.flatMap((one) => one.checkHosts?.(hosts, familyOf(query)) ?? []);
+  const findings = rules.flatMap((result) => result.findings);
+  const { verdict, doubts } = judge(
+    findings.length > 0 && !lab.notes.hasMetOpaque,
+    [asserted, ...rules].flatMap((one) => one.doubts),
+  );
   return {
     ...listing,
+    findings,
     ok: verdict === "true",
     verdict,
     doubts: doubts.map((doubt) => ({ ...doubt, what: doubt.what.replace("--only-open: ", "") })),

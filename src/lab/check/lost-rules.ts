@@ -7,6 +7,7 @@ import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { formatIp, type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
+import type { Machine } from "../../host/machine.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type Detector, type Failure, type Fault, fault, placeText } from "../diagnosis/failure.ts";
 import { type Remedy, restoration, step } from "../diagnosis/remedy.ts";
@@ -26,7 +27,8 @@ import type { ClusterNode } from "../orchestrator.ts";
 import { chainText, identityOf, keysIn, type MissingRule, missingRules } from "../rules/missing.ts";
 import { type Request, type RuleTrial, tryWith } from "../rules/trial.ts";
 import { dropRule, type RuleView, specText } from "../rules/view.ts";
-import type { Finding } from "./finding.ts";
+import type { Doubt } from "../verdict.ts";
+import type { CheckResult, Finding } from "./finding.ts";
 import { DISCARD_PORT, REMOTE } from "./probe.ts";
 import { attachClient, spareAddress } from "./probe-client.ts";
 import { REMOTE6 } from "./tunnel-leaks.ts";
@@ -47,6 +49,7 @@ export interface Reference {
 }
 
 type References = (machine: string) => Reference[];
+type Host = Pick<ClusterNode, "name" | "machine">;
 
 interface LostRule extends MissingRule {
   readonly reference: Reference;
@@ -250,18 +253,51 @@ export function lostRuleDetector(referencesOf: (failure: Failure, machine: strin
   };
 }
 
+const remotesOf = (family?: IpFamily): IpAddr[] =>
+  [REMOTE, REMOTE6].filter((remote) => family === undefined || ipFamily(remote) === family);
+
 /** Tries what no probe covers on the nodes that lack rules: from a container of each bridge to the next, and outwards. */
-export function checkLostRules(lab: Lab, nodes: readonly ClusterNode[], referencesOf: References): Finding[] {
-  return [REMOTE, REMOTE6].flatMap((remote) => checkFamily(lab, nodes, referencesOf, remote));
+export function checkLostRules(
+  lab: Lab,
+  nodes: readonly Host[],
+  referencesOf: References,
+  family?: IpFamily,
+): Finding[] {
+  return remotesOf(family).flatMap((remote) => checkFamily(lab, nodes, referencesOf, remote));
+}
+
+/**
+ * The same for dumped hosts without a cluster. A dump lacks the peers whose replies would show the loss of NAT, so a
+ * chain that has lost all its rules is at least a doubt.
+ */
+export function checkHostRules(
+  lab: Lab,
+  machines: readonly Machine[],
+  referencesOf: References,
+  family?: IpFamily,
+): Pick<CheckResult, "findings" | "doubts"> {
+  const hosts = machines.map((machine) => ({ name: machine.name, machine }));
+  const findings = checkLostRules(lab, hosts, referencesOf, family);
+  const comparisons = remotesOf(family).map((remote) => new Comparison(lab, referencesOf, ipFamily(remote)));
+  const doubts = hosts.flatMap(({ name }): Doubt | [] => {
+    const flushed = comparisons
+      .flatMap((comparison) => comparison.lostOn(name))
+      .filter(({ rule, reference }) => !reference.assumption && !keysIn(rule, rule.chain)?.length)
+      .filter(({ rule }) => rule.table === "nat" && rule.action !== "RETURN");
+    if (flushed.length === 0 || findings.some(({ where }) => where === name)) return [];
+    const { program } = flushed[0].reference;
+    const chains = [...new Set(flushed.map(({ rule }) => chainText(rule)))];
+    return {
+      kind: "guessed",
+      what: `${name} lacks the rules that ${program} writes in ${chains.join(", ")}, as after a flush, so its containers may not reach other machines, and its open ports may change`,
+      remedy: `restart ${program}, and collect the dump again`,
+    };
+  });
+  return { findings, doubts };
 }
 
 /** `remote` is a public address, which selects the family. */
-function checkFamily(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  referencesOf: References,
-  remote: IpAddr,
-): Finding[] {
+function checkFamily(lab: Lab, nodes: readonly Host[], referencesOf: References, remote: IpAddr): Finding[] {
   const comparison = new Comparison(lab, referencesOf, ipFamily(remote));
   const names = nodes.map(({ name }) => name);
   return nodes.flatMap(({ name, machine: { kernel, hostNs } }): Finding | [] => {

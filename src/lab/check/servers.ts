@@ -1,19 +1,32 @@
 /** Checks that a server stands behind each published port, or finds why the lab cannot tell. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { IP6_LOOPBACK, type IpFamily } from "../../engine/wire/ip-address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { fault } from "../diagnosis/failure.ts";
-import { listenersOf, realListenersOf } from "../diagnosis/listeners.ts";
+import { type Listener, listenersOf, realListenersOf } from "../diagnosis/listeners.ts";
 import type { Lab } from "../lab.ts";
 import { placeOf } from "../reach/traced-rules.ts";
+import { shortList } from "../reach/wording.ts";
 import type { Doubt } from "../verdict.ts";
 import { type Finding, RECOLLECT, skipped } from "./finding.ts";
 
-/** Reports whether a namespace accepts connections from others on a port, or returns why that is unknown. */
-export function listensOn(lab: Lab, ns: NetNs, protocol: string, port: number): boolean | Doubt {
-  const listens = [...listenersOf(lab, ns), ...realListenersOf(lab, ns)].some(
-    (one) => one.protocol === protocol && one.port === port && one.addr >>> 24 !== 127,
+/** Returns the listeners that other machines can call. */
+export const listenersFor = (lab: Lab, ns: NetNs, family: IpFamily): Listener[] =>
+  [...listenersOf(lab, ns, family), ...realListenersOf(lab, ns, family)].filter(
+    ({ addr }) => addr >>> 24 !== 127 && addr !== IP6_LOOPBACK,
   );
+
+/** Reports whether a namespace accepts connections from others on a port, or returns why that is unknown. */
+export function listensOn(
+  lab: Lab,
+  ns: NetNs,
+  protocol: string,
+  port: number,
+  family: IpFamily = 4,
+): boolean | Doubt {
+  const listens = listenersFor(lab, ns, family).some((one) => one.protocol === protocol && one.port === port);
   const question = `whether ${placeOf(ns)} listens on ${port}/${protocol}`;
   const isGuessed = lab.machine(ns.kernel.name).processes.some((process) => {
     const guess = process.ns === ns ? portGuesses.get(process) : undefined;
@@ -53,6 +66,28 @@ export function checkHostPorts(lab: Lab): { findings: Finding[]; doubts: Doubt[]
       else if (listens !== true) doubts.push(listens);
     }
   return { findings, doubts };
+}
+
+/** Names the ports of nodes that belong to neither the cluster nor its workloads, because no probe calls them. */
+export function hostProgramWarnings(lab: Lab): string[] {
+  const { orchestrators } = lab;
+  const isClusters = ({ program, port }: Listener): boolean =>
+    orchestrators.isControlPort(port) ||
+    orchestrators.conventions.some(({ programs }) => programs?.test(program));
+  const label = ({ port, protocol }: Listener): string => `${port}/${protocol}`;
+  const ports = orchestrators.nodes().flatMap(({ name, machine: { hostNs } }) => {
+    // The kernel's sockets, such as those of tunnels, have no program.
+    const all = [...listenersFor(lab, hostNs, 4), ...listenersFor(lab, hostNs, 6)].filter(
+      ({ program }) => program !== "",
+    );
+    // A dumped socket also has a stand-in with another name.
+    return groupBy(all, label).flatMap((group) =>
+      group.some(isClusters) ? [] : `${label(group[0])} on ${name}`,
+    );
+  });
+  return ports.length === 0
+    ? []
+    : [`ports of host programs were not checked (${shortList(ports)}); use \`meshwire reach\``];
 }
 
 /** Returns a doubt for each task or container that should serve a port, and does not run. */

@@ -8,7 +8,7 @@ import { type DumpedListener, dumpedListeners } from "../import/sockets.ts";
 import type { Lab } from "../lab.ts";
 import type { Attachment } from "./underlay.ts";
 
-export type Listener = Pick<DumpedListener, "protocol" | "addr" | "port">;
+export type Listener = Pick<DumpedListener, "protocol" | "addr" | "port" | "program">;
 
 const serves = ({ rcvSaddr, dualStack, ip6Only }: Sock, family: IpFamily) =>
   rcvSaddr !== 0 ? ipFamily(rcvSaddr) === family : family === 6 ? dualStack || ip6Only : !ip6Only;
@@ -18,7 +18,12 @@ export function listenersOf(lab: Lab, ns: NetNs, family: IpFamily = 4): Listener
     sockets
       .filter((sk) => sk.state === wanted && serves(sk, family))
       .filter((sk) => !lab.orchestrators.isEmbeddedDns(sk.rcvSaddr))
-      .map(({ rcvSaddr, sport }) => ({ protocol, addr: rcvSaddr, port: sport }));
+      .map(({ rcvSaddr, sport, owner }) => ({
+        protocol,
+        addr: rcvSaddr,
+        port: sport,
+        program: owner?.comm ?? "",
+      }));
   return [...of("tcp", tcpSockets(ns), TCP_LISTEN), ...of("udp", udpSockets(ns), TCP_CLOSE)];
 }
 
@@ -33,5 +38,5 @@ export function realListenersOf({ spec }: Lab, ns: NetNs, family: IpFamily = 4):
 }
 
 /** Formats a listener, such as `80/tcp` or `127.0.0.1:53/udp`. */
-export const listenerText = ({ protocol, addr, port }: Listener): string =>
+export const listenerText = ({ protocol, addr, port }: Omit<Listener, "program">): string =>
   `${addr === 0 ? port : formatIpPort(addr, port)}/${protocol}`;

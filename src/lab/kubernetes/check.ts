@@ -5,6 +5,7 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { interfaceLabel } from "../../engine/trace/merge.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type CheckResult, type Finding, MODEL_NAT, RECOLLECT, skipped } from "../check/finding.ts";
@@ -29,6 +30,7 @@ import type { ClusterNode } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
 import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
+import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
 import { addProbePod, deviationOf, removeProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
@@ -45,6 +47,8 @@ interface Check extends Probe {
   readonly what: string;
   /** The Service that it calls, or "" if that has no name. */
   readonly service?: string;
+  /** True if a manifest asks for this path, so that no network policy may close it. */
+  readonly isDeclared?: boolean;
 }
 
 const isProbed = ({ protocol }: Frontend): boolean => protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
@@ -121,7 +125,11 @@ class ClusterCheck {
       this.findings.some(({ cause }) => cause.code === "link-down");
     const distinct = groupBy(this.frontends, placeOf).map(([first]) => first);
     this.probe(
-      [...this.endpointChecks(), ...this.nodes.flatMap((node) => this.serviceChecks(node, distinct))],
+      [
+        ...this.endpointChecks(),
+        ...this.ingressChecks(),
+        ...this.nodes.flatMap((node) => this.serviceChecks(node, distinct)),
+      ],
       isBroken,
     );
     // A full-size probe makes the nodes learn a path MTU, so those come last.
@@ -258,6 +266,22 @@ class ClusterCheck {
     return groupBy(checks, (check) => placeOf({ ...check, protocol: check.proto })).map(([check]) => check);
   }
 
+  /** Probes the backends of each Ingress from the controller's pod. */
+  private ingressChecks(): Check[] {
+    return ingressPaths(this.cluster).flatMap(({ from, ingress, servers }) => {
+      if (typeof servers === "string") {
+        this.warnings.add(`Traefik skips a rule of the Ingress ${ingress}: ${servers}`);
+        return [];
+      }
+      return servers.flatMap((server) => {
+        const pod = this.cluster.podWith(server.address);
+        if (pod === undefined) return [];
+        const what = `Ingress ${ingress} to ${podText(pod)}`;
+        return { from, to: pod.machine, proto: IPPROTO_TCP, ...server, what, isDeclared: true };
+      });
+    });
+  }
+
   /** Probes each cluster IP from a node's pod, the node and an endpoint (hairpin), and each node port from its link. */
   private serviceChecks(node: NodeState, distinct: readonly Frontend[]): Check[] {
     const client = this.clients.get(node)?.dev.ns ?? node.ns;
@@ -315,7 +339,8 @@ class ClusterCheck {
     // The API server is not modelled, so a lab need not provide a path to it.
     const isOutside = (): boolean =>
       (isAbsent() && fault.code !== "link-down") || check.service === "default/kubernetes";
-    const isPolicy = NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? "");
+    const isPolicy =
+      check.isDeclared !== true && NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? "");
     if (endpoint !== check.address && isOutside())
       this.warnings.add(
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
@@ -356,10 +381,12 @@ class ClusterCheck {
   }
 }
 
-export function checkCluster(lab: Lab, members: readonly ClusterNode[]): CheckResult {
+export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?: IpFamily): CheckResult {
   const check = new ClusterCheck(new ClusterState(lab, members));
   check.run();
   const { doubts, warnings } = check;
+  if (family === 6)
+    doubts.push(skipped("pods and Services were checked over IPv4 only", "leave out --family"));
   // A loss without a cause usually follows from one of the others.
   const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
   const findings = known.length > 0 ? known : check.findings;

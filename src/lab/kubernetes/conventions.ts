@@ -14,6 +14,7 @@ export const CONVENTIONS: Conventions = {
   managedRules: /^(KUBE-|FLANNEL-|kube-proxy$|flannel-ipv4$)/,
   bridges: /^cni0$/,
   internalDevices: /^(flannel\.\d+|kube-ipvs0)$/,
+  programs: /^kube-proxy$/,
   chains: ["KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-FORWARD", "KUBE-POSTROUTING"],
   commands: {
     management: /^(?:sudo )?kubectl (?!(?:.* )?(?:exec |run .*(?:-i|-it|-ti|--stdin) ))/,

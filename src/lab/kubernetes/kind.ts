@@ -80,6 +80,6 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       const cluster = command === "kubectl" ? clusterOf(machine) : null;
       return cluster && completeKubectl(cluster, args);
     },
-    check: (nodes) => checkCluster(lab, nodes),
+    check: (nodes, family) => checkCluster(lab, nodes, family),
   };
 }

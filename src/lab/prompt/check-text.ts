@@ -1,5 +1,6 @@
 /** Prints the result of a check, for `meshwire check` and the prompt's `check`. */
 
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
@@ -33,14 +34,20 @@ function printProblem(group: readonly Finding[], earlier: Finding | undefined, o
   output.out("\n");
 }
 
+/** Prints each cause with its findings and its fix. */
+export function printProblems(findings: readonly Finding[], output: Output): void {
+  const problems = byCause(findings);
+  for (const [i, group] of problems.entries()) printProblem(group, problems[i - 1]?.[0], output);
+}
+
 /** Checks the clusters of a lab, and prints and returns the result. Virtual time passes. */
-export function printCheck(lab: Lab, output: Output): LabCheck {
-  const result = checkLab(lab);
+export function printCheck(lab: Lab, output: Output, family?: IpFamily): LabCheck {
+  const result = checkLab(lab, family);
   const { nodes, findings, verdict, doubts, warnings } = result;
   if (nodes.length === 0)
     throw new UsageError("check: no machine is part of a swarm or a Kubernetes cluster", 2);
   const problems = byCause(findings);
-  for (const [i, group] of problems.entries()) printProblem(group, problems[i - 1]?.[0], output);
+  printProblems(findings, output);
   for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
   output.out(formatDoubts(doubts));
   const count = problems.length === 0 ? "No problems" : plural(problems.length, "problem");

@@ -18,6 +18,7 @@ export const CONVENTIONS: Conventions = {
   ],
   dataPort: VXLAN_PORT,
   bridges: /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/,
+  programs: /^(dockerd|docker-proxy)$/,
   chains: ["DOCKER-USER", "DOCKER-INGRESS"],
   embeddedDns: parseIp4("127.0.0.11")!,
   registryDomain: "docker.io",

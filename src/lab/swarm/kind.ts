@@ -12,7 +12,7 @@ import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import type { Profile } from "../../swarm/profile/profile.ts";
 import { PROFILE_NAMES, profileByName } from "../../swarm/profile/profiles.ts";
 import type { Prng } from "../../util/prng.ts";
-import { lostRuleDetector } from "../check/lost-rules.ts";
+import { checkHostRules, lostRuleDetector } from "../check/lost-rules.ts";
 import type { Detector } from "../diagnosis/failure.ts";
 import { ip4Only } from "../diagnosis/failure.ts";
 import type { Lab, MachineSpec } from "../lab.ts";
@@ -129,7 +129,9 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     updatingWorkloads: () => updatingServicesOf(lab),
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,
-    check: (nodes) => checkSwarm(lab, nodes),
+    check: (nodes, family) => checkSwarm(lab, nodes, family),
+    checkHosts: (machines, family) =>
+      checkHostRules(lab, machines, (name) => dockerReferences(lab, name), family),
     probeControlPorts: (nodes) => probeControlPorts(lab, nodes),
   };
 }

@@ -1,15 +1,18 @@
 /** `check` passes only what it has examined. */
 import { expect, test } from "vitest";
+import type { IpFamily } from "../../../src/engine/wire/ip-address.ts";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
+import { checkExposure } from "../../../src/lab/check/exposure.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../src/lab/file/run.ts";
 import { convertDumps } from "../import/convert.ts";
+import { block, COLLECT } from "../import/round-trip/collect.ts";
 
 /** Returns the verdict, followed by its reasons. */
-function check(loaded: LoadedLabFile): string {
+function check(loaded: LoadedLabFile, family?: IpFamily): string {
   const run = new LabFileRun(loaded, { traces: true, recordRun: false });
   run.run();
-  const { verdict, findings, doubts } = checkLab(run.live.lab);
+  const { verdict, findings, doubts } = checkLab(run.live.lab, family);
   return [verdict, ...findings.map(({ cause }) => cause.code), ...doubts.map(({ what }) => what)].join(" ");
 }
 
@@ -122,4 +125,46 @@ test.each([
     text: convertDumps(directory, name).replace(/^(?=.*-A FORWARD )/m, `-A INPUT -p udp ${rule}\n`),
   }));
   expect(check(loadDumps(dumps, null))).toMatch(/^undecided .*\(swarm-\w+:\d+\)/);
+});
+
+function dualStack(profile: string, commands: string): LoadedLabFile {
+  const nic = (host: number) => `lan: { address: 192.0.2.${host}, address6: "2001:db8::${host}" }`;
+  const topology = `profile: ${profile}
+segments: { lan: { subnet: 192.0.2.0/24, subnet6: "2001:db8::/64" } }
+machines: { client: { ${nic(1)} }, n1: { ${nic(11)}, docker: true } }`;
+  return loadLabFile("lab.md", `---\n${topology}\n---\n${block([`n1$ ${commands}`])}`);
+}
+
+const DROP_8080 = "ip6tables -A INPUT -p tcp --dport 8080 -j DROP";
+const RELAYED = "docker run -d -p 8080:80 whoami";
+
+test.each([
+  [RELAYED, undefined, /^true$/],
+  [`${RELAYED}; ${DROP_8080}`, undefined, /^false firewall$/],
+  [`${RELAYED}; ${DROP_8080}`, 4, /^true$/],
+  [`${RELAYED}; iptables -I DOCKER-USER -i eth0 -j DROP`, 6, /^true$/],
+  [`docker run -d -p 0.0.0.0:8080:80 whoami; ${DROP_8080}`, undefined, /^true$/],
+  [`${SERVICE} -p 8080:80 whoami; ${DROP_8080}`, undefined, /^true$/],
+  [`${SERVICE} -p 8080:80 whoami`, 6, /^undecided no node publishes/],
+] as const)("a dual-stack node after %s, family %s", (commands, family, result) => {
+  const loaded = dualStack("docker-28", `docker swarm init --advertise-addr 192.0.2.11; ${commands}`);
+  expect(check(loaded, family)).toMatch(result);
+});
+
+test.each([
+  ["docker-20.10", "undecided"],
+  ["docker-28", "false"],
+])("the dump of a host with %s and a flushed nat table is %s", (profile, verdict) => {
+  const start = (loaded: LoadedLabFile) => {
+    const run = new LabFileRun(loaded, { traces: true, recordRun: false });
+    run.run();
+    return run.live;
+  };
+  const live = start(dualStack(profile, RELAYED));
+  const verdicts = ["true", "iptables -t nat -F"].map((command) => {
+    live.shell("n1", command);
+    const text = live.shell("n1", COLLECT).stdout;
+    return checkExposure(start(loadDumps([{ name: "n1.dump", text }], null, true)).lab, {}).verdict;
+  });
+  expect(verdicts).toEqual(["true", verdict]);
 });

@@ -25,10 +25,18 @@ ${commands.join("\n")}
 \`\`\`
 `;
 
-test.each(["iptables", "nftables"])("check finds no fault (%s)", (proxy) => {
+test.each(["iptables", "nftables"])("check finds only the path that the Ingress needs (%s)", (proxy) => {
   const run = new LabFileRun(loadLabFile("lab.md", sourceOf(proxy)), { traces: true, recordRun: false });
   run.run();
-  expect(checkLab(run.live.lab)).toMatchObject({ findings: [], doubts: [] });
+  expect(checkLab(run.live.lab)).toMatchObject({
+    findings: [
+      {
+        problem: expect.stringMatching(/^Ingress web /),
+        cause: { message: expect.stringContaining("default/deny") },
+      },
+    ],
+    doubts: [],
+  });
 });
 
 test.each([

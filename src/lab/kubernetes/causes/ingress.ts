@@ -1,12 +1,15 @@
 /** A request reaches the ingress controller, which has no rule or no working endpoint for it. */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { parseIp4 } from "../../../engine/wire/address.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import type { Store } from "../../../kube/api/store.ts";
-import { type IngressRoute, ingressRoutes, refusals } from "../../../kube/control/ingress.ts";
-import { isIngressPod } from "../../../kube/node/ingress-controller.ts";
+import { type IngressRoute, ingressRoutes, refusals, serversOf } from "../../../kube/control/ingress.ts";
+import { isIngressPod, isServiceLb } from "../../../kube/node/ingress-controller.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { builtCluster } from "../built.ts";
-import type { Frontend } from "../proxy-rules.ts";
+import type { Endpoint, Frontend } from "../proxy-rules.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 import { endpointFault, manifestOf } from "./services.ts";
 
@@ -21,6 +24,41 @@ function frontendOf(store: Store, node: NodeState, { ingress, backend }: Ingress
   return node.frontends.find(
     (one) => one.kind === "cluster-ip" && one.service === `${namespace}/${name}` && one.port === port,
   );
+}
+
+interface IngressPath {
+  /** The namespace of a controller's pod. */
+  readonly from: NetNs;
+  readonly ingress: string;
+  /** The ready endpoints of one backend, or the reason why Traefik skips it. */
+  readonly servers: readonly Pick<Endpoint, "address" | "port">[] | string;
+}
+
+/** Returns the connections that the Ingress objects of a built cluster ask its controller to make. */
+export function ingressPaths({ lab }: ClusterState): IngressPath[] {
+  const built = builtCluster(lab);
+  if (!built) return [];
+  const { store, pods, services } = built;
+  const controllers = pods.flatMap((pod) => (isIngressPod(pod) && !isServiceLb(pod) && pod.ns) || []);
+  const routes = groupBy(ingressRoutes(store.list("Ingress")), ({ ingress, backend }) =>
+    JSON.stringify([labName(ingress), backend]),
+  );
+  return routes.flatMap(([{ ingress, backend }]) => {
+    const service = store.get("Service", ingress.metadata.namespace, backend.service?.name ?? "");
+    const urls = serversOf(
+      backend,
+      services.find((state) => state.service === service),
+    );
+    const servers =
+      typeof urls === "string"
+        ? urls
+        : urls.flatMap((url) => {
+            const [, host = "", port] = /\/\/(.*):(\d+)$/.exec(url) ?? [];
+            const address = parseIp4(host);
+            return address === null ? [] : { address, port: Number(port) };
+          });
+    return controllers.map((from) => ({ from, ingress: labName(ingress), servers }));
+  });
 }
 
 function rulesText(store: Store, wanted: string): string {

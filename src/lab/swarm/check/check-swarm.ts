@@ -1,6 +1,6 @@
 /** Runs the checks of `meshwire check` on the nodes of a swarm. */
 
-import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { formatIp, type IpFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { type CheckResult, MODEL_NAT, skipped } from "../../check/finding.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
 import type { Lab } from "../../lab.ts";
@@ -12,7 +12,7 @@ import { checkPublished, ip4Of } from "./published.ts";
 import { checkMtu, checkReach, hasIpsec } from "./reach.ts";
 import { checkSubnets } from "./subnets.ts";
 
-export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[]): CheckResult {
+export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpFamily): CheckResult {
   // Inspect the tables first, because probes can change them.
   const overlays = overlaysOf(nodes);
   const coverage = new Coverage(lab, nodes);
@@ -27,7 +27,12 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[]): CheckResult
       "add its dump, or start it",
     ),
   );
-  const lost = checkLostRules(lab, coverage.nodesFor("forwarding"), (name) => dockerReferences(lab, name));
+  const lost = checkLostRules(
+    lab,
+    coverage.nodesFor("forwarding"),
+    (name) => dockerReferences(lab, name),
+    family,
+  );
   const onIp6 = nodes.filter((node) => isIp6(node.dataPath) && hasIpsec(node));
   const unprobed = onIp6.map(({ name }) =>
     skipped(
@@ -50,7 +55,7 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[]): CheckResult
     ip6Only === undefined && coverage.nodesFor("forwarding").length === nodes.length
       ? coverage.nodesFor("publishing")
       : [];
-  const published = checkPublished(lab, nodes, targets, overlays, known);
+  const published = checkPublished(lab, nodes, targets, overlays, known, family);
   const translated = nodes
     .filter(({ isTranslated }) => isTranslated)
     .map(({ name, address }) =>

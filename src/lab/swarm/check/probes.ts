@@ -1,7 +1,7 @@
 /** The probes between the nodes of a swarm, and what is expected of them. */
 
 import { hopsOf } from "../../../engine/trace/hops.ts";
-import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { type Deviation, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listensOn } from "../../check/servers.ts";
@@ -17,6 +17,8 @@ export interface NodeProbe extends Omit<Probe, "from"> {
   readonly to: ClusterNode;
   /** True for a published port, where the probe should reach a task on any node. */
   readonly isPublished: boolean;
+  /** True if docker-proxy serves the published port, so that the probe may end in the host's namespace. */
+  readonly isRelayed?: boolean;
 }
 
 /** Detects a packet of a published port that ended in a VXLAN device, or in a third node's host namespace. */
@@ -40,6 +42,7 @@ function misdelivery(lab: Lab, probe: NodeProbe, { packets }: Observed): Deviati
       const reason = "this node has no overlay network for the packet";
       return { place, reason, cause: "VXLAN_UNKNOWN_VNI", keyPacket: 0 };
     }
+    if (probe.isRelayed === true && place.netns === "host") return null;
     const missing = place.netns === "host" ? "no DNAT rule" : "no IPVS service";
     return {
       place,
@@ -74,15 +77,17 @@ function refusalOf(
 ): Deviation | null {
   const place = path.stops.at(-1)!.at;
   const ns = probe.isPublished ? lab.machine(place.machine).kernel.findNs(place.netns) : null;
-  if (!ns) return null;
+  if (!ns || (probe.isRelayed === true && place.netns === "host")) return null;
+  const family = ipFamily(probe.address);
   const port = hopsOf(path).at(-1)!.after.dport;
-  const listens = listensOn(lab, ns, probe.proto === IPPROTO_TCP ? "tcp" : "udp", port);
+  const listens = listensOn(lab, ns, probe.proto === IPPROTO_TCP ? "tcp" : "udp", port, family);
   if (typeof listens !== "boolean") {
     doubts.push(listens);
     return null;
   }
   // The servers of a dump do not run, so only its list of sockets counts.
-  if (path.end?.cause !== "NO_SOCKET" || (listens && realListenersOf(lab, ns).length > 0)) return null;
+  if (path.end?.cause !== "NO_SOCKET" || (listens && realListenersOf(lab, ns, family).length > 0))
+    return null;
   return {
     place,
     reason: `port ${port} refuses connections`,

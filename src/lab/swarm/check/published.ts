@@ -5,13 +5,16 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { serviceList } from "../../../engine/ctl/ipvs.ts";
-import { isIp6 } from "../../../engine/wire/ip-address.ts";
+import { type IpFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { familyOfNumber, ipOfNumber } from "../../../engine/wire/ip-number.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
+import { COMM as PROXY } from "../../../swarm/network/docker-proxy.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
-import { addressesIn, attachmentsIn } from "../../diagnosis/underlay.ts";
+import { listenersFor } from "../../check/servers.ts";
+import { addressesIn, attachmentsIn, contains, underlayOf } from "../../diagnosis/underlay.ts";
 import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -39,8 +42,8 @@ const HOST_CHAIN = "DOCKER";
 /** Limit on the probes per port and node. The first node tries every task. */
 const MAX_PROBES = 8;
 
-function portsOf(ns: NetNs, name: string): PublishedPort[] {
-  return rulesOf(ns, "nat").flatMap((rule): PublishedPort | [] => {
+function portsOf(ns: NetNs, name: string, family: IpFamily = 4): PublishedPort[] {
+  return rulesOf(ns, "nat", family).flatMap((rule): PublishedPort | [] => {
     const [address = null, proto, port] = (["dst", "protocol", "dport"] as const).map((field) =>
       onlyValue(rule, field),
     );
@@ -118,6 +121,42 @@ function portChecks(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly 
   });
 }
 
+/**
+ * Returns the checks of a node's IPv6 address on the interface that it advertises. Docker publishes host-mode ports
+ * there, by DNAT or through docker-proxy, and none of the routing mesh.
+ */
+function portChecks6(lab: Lab, to: ClusterNode): PortCheck[] {
+  const { hostNs } = to.machine;
+  const own = addressesIn(hostNs);
+  const advertised = own.find(({ addr }) => addr === to.address);
+  const target = own.find(({ dev, addr }) => dev === advertised?.dev && isIp6(addr));
+  if (target === undefined) return [];
+  // A firewall further away may be intended.
+  const { machine: name } =
+    underlayOf(lab, target.addr).find((one) => one.machine !== to.name && contains(one, target.addr)) ??
+    target;
+  const from = name === to.name ? to : { ...to, name, machine: lab.machine(name) };
+  const relayed: PublishedPort[] = listenersFor(lab, hostNs, 6)
+    .filter(({ program, addr }) => program === PROXY && [0, target.addr].includes(addr))
+    .map(({ protocol, port }) => ({
+      proto: protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP,
+      port,
+      address: null,
+    }));
+  const translated = portsOf(hostNs, HOST_CHAIN, 6).filter(({ address }) =>
+    [null, target.addr].includes(address),
+  );
+  return groupBy([...relayed, ...translated], ({ proto, port }) => `${proto} ${port}`).map(([first]) => {
+    const { proto, port } = first;
+    const isRelayed = relayed.includes(first);
+    return {
+      probe: { from, to, address: target.addr, proto, port, vni: 0, isPublished: true, isRelayed },
+      port: `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`,
+      use: "host-mode port over IPv6",
+    };
+  });
+}
+
 /** Repeats the checks from a client outside, for each node that has a public address besides the advertised one. */
 function publicChecks(lab: Lab, nodes: readonly ClusterNode[], checks: readonly PortCheck[]): PortCheck[] {
   const outside = [...lab.segments.values()].filter(({ ports }) =>
@@ -170,6 +209,7 @@ export function checkPublished(
   targets: readonly ClusterNode[],
   overlays: readonly Overlay[],
   known: readonly Finding[],
+  family?: IpFamily,
 ): Omit<CheckResult, "nodes"> {
   const doubts: Doubt[] = servicesOf(lab)
     .filter((service) => service.ports.length + service.hostPorts.length > 0 && !hasTask(service))
@@ -181,7 +221,12 @@ export function checkPublished(
     );
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
   if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts };
-  const inner = portChecks(lab, nodes, overlays).filter(({ probe }) => targets.includes(probe.to));
+  const inner = [
+    ...(family === 6 ? [] : portChecks(lab, nodes, overlays)),
+    ...(family === 4 ? [] : nodes.flatMap((node) => portChecks6(lab, node))),
+  ].filter(({ probe }) => targets.includes(probe.to));
+  if (family === 6 && inner.length === 0)
+    doubts.push(skipped("no node publishes a port at an IPv6 address", "leave out --family"));
   const checks = [...inner, ...publicChecks(lab, nodes, inner)];
   const warnings = new Set<string>();
   const losses = probeNodes(
@@ -215,7 +260,12 @@ export function checkPublished(
     const finding = findingOf(check, loss);
     found.set(`${finding.where} ${finding.problem}`, finding);
   }
-  if (checks.some(({ probe }) => probe.from === probe.to))
-    warnings.add("the lab has no other machine, so the node called its own published ports");
+  const self = checks.find(({ probe }) => probe.from === probe.to)?.probe;
+  if (self !== undefined)
+    warnings.add(
+      isIp6(self.address)
+        ? `${self.to.name} has no IPv6 neighbour, so it called its own published ports over IPv6`
+        : "the lab has no other machine, so the node called its own published ports",
+    );
   return { findings: [...found.values()], doubts, warnings: [...warnings] };
 }
