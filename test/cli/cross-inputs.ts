@@ -19,8 +19,10 @@ export interface Example {
   readonly rules?: string;
 }
 
-const LAN = "segments: { lan: { subnet: 10.1.0.0/24 } }";
-const DUAL_LAN = `segments: { lan: { subnet: 10.1.0.0/24, subnet6: "2001:db8::/64" } }`;
+/** `bench` stops a transfer when its rate is steady, which is soon on a slow link that loses nothing. */
+const LINK = "bandwidth: 2Mbit, queue: 100000000";
+const LAN = `segments: { lan: { subnet: 10.1.0.0/24, ${LINK} } }`;
+const DUAL_LAN = `segments: { lan: { subnet: 10.1.0.0/24, subnet6: "2001:db8::/64", ${LINK} } }`;
 const dualNic = (host: number) => `lan: { address: 10.1.0.${host}, address6: "2001:db8::${host}" }`;
 
 const swarmOn = (manager: string, worker: string, afterInit = "") => `
@@ -87,9 +89,9 @@ spec: { defaultBackend: { service: { name: web, port: { number: 80 } } } }`,
 
 const SITES: Example = {
   topology: `segments:
-  cloud: { subnet: 172.31.0.0/24 }
-  home: { subnet: 192.168.1.0/24 }
-  net: { subnet: 203.0.113.0/24 }
+  cloud: { subnet: 172.31.0.0/24, ${LINK} }
+  home: { subnet: 192.168.1.0/24, ${LINK} }
+  net: { subnet: 203.0.113.0/24, ${LINK} }
 machines:
   client: { net: 203.0.113.99 }
   vpc:

@@ -5,8 +5,12 @@
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
+import { setUpsOf } from "../../src/cli/bench/set-up.ts";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { reportFailure } from "../../src/cli/failure.ts";
+import type { Terminal } from "../../src/cli/io/terminal.ts";
+import { faultOf } from "../../src/lab/bench/figures.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { colours } from "../../src/lab/prompt/output.ts";
 import type { Report } from "../../src/lab/report/model.ts";
@@ -76,19 +80,25 @@ function prepare(example: Example, healthy?: Input): Input {
   };
 }
 
-async function meshwire(...args: string[]): Promise<Answer> {
+/** Collects the output of an action that returns an exit status, and reports its error as the program does. */
+async function answerOf(action: (terminal: Terminal) => number | Promise<number>): Promise<Answer> {
   let text = "";
   const out = (more: string) => void (text += more);
   const outAndDrain = async (more: string) => out(more);
   const terminal = { out, err: out, outAndDrain, progress() {}, ...colours(false) };
-  const context = { terminal, status: 0, seed: null };
   try {
-    await buildProgram(context).parseAsync(args, { from: "user" });
+    return { status: await action(terminal), text };
   } catch (error) {
-    context.status = reportFailure(error, terminal, args);
+    return { status: reportFailure(error, terminal, []), text };
   }
-  return { status: context.status, text };
 }
+
+const meshwire = (...args: string[]): Promise<Answer> =>
+  answerOf(async (terminal) => {
+    const context = { terminal, status: 0, seed: null };
+    await buildProgram(context).parseAsync(args, { from: "user" });
+    return context.status;
+  });
 
 const query = ({ from, rules, address, port }: Input) => [
   ...from,
@@ -123,6 +133,17 @@ async function report(input: Input): Promise<Answer> {
 function sweepLab({ withRequest }: Input): Answer {
   const [result] = sweep({ source: readFileSync(withRequest, "utf8") });
   return { status: ["pass", "fail"].indexOf(result.verdict), text: sweepCsv([result]) };
+}
+
+/** Runs the job that decides the command's status. The command would also time the emulator, or need a second set-up. */
+function bench({ path, from, address, port }: Input): Promise<Answer> {
+  const to = `${address.includes(":") ? `[${address}]` : address}:${port}`;
+  if (from.length === 0) return meshwire("bench", path, "--to", to);
+  return answerOf((terminal) => {
+    const [setUp] = setUpsOf(path, { from: "client", to });
+    const { figures } = EXACT_FIGURES.run({ setUp, flows: 1, bytes: null, countsFlows: false }, terminal);
+    return Number(faultOf(figures) !== null);
+  });
 }
 
 function browseHost({ path, port }: Input): Answer {
@@ -163,12 +184,7 @@ const COMMANDS = {
   check: ({ path }) => meshwire("check", path),
   reach: (input) => meshwire("reach", input.path, ...query(input), "--open", `${input.port}/tcp`),
   diff: (input) => meshwire("diff", input.healthy, input.path, ...query(input)),
-  // A comparison leaves out the CPU times.
-  bench: ({ path, from, address, port }) =>
-    meshwire(
-      ...["bench", path, ...from, "--set", "seed=1,2", "--jobs", "1"],
-      ...["--to", `${address.includes(":") ? `[${address}]` : address}:${port}`],
-    ),
+  bench,
   load: ({ path, from, url }) =>
     meshwire("load", path, ...from, url, "--duration", "1s", "--max-failed", "0"),
   sweep: (input) => (input.from.length > 0 ? sweepLab(input) : meshwire("sweep", input.path)),
