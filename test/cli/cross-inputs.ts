@@ -19,8 +19,8 @@ export interface Example {
   readonly rules?: string;
 }
 
-/** `bench` stops a transfer when its rate is steady, which is soon on a slow link that loses nothing. */
-const LINK = "bandwidth: 2Mbit, queue: 100000000";
+/** `bench` limits a transfer in virtual time, so on a slow link it sends few packets. */
+const LINK = "bandwidth: 200kbit, queue: 30000";
 const LAN = `segments: { lan: { subnet: 10.1.0.0/24, ${LINK} } }`;
 const DUAL_LAN = `segments: { lan: { subnet: 10.1.0.0/24, subnet6: "2001:db8::/64", ${LINK} } }`;
 const dualNic = (host: number) => `lan: { address: 10.1.0.${host}, address6: "2001:db8::${host}" }`;
@@ -87,11 +87,14 @@ spec: { defaultBackend: { service: { name: web, port: { number: 80 } } } }`,
   port: 80,
 };
 
+/** On the slow link, a transfer between the sites stalls. This one loses nothing, so the rate is soon steady. */
+const SITE_LINK = "bandwidth: 2Mbit, queue: 100000000";
+
 const SITES: Example = {
   topology: `segments:
-  cloud: { subnet: 172.31.0.0/24, ${LINK} }
-  home: { subnet: 192.168.1.0/24, ${LINK} }
-  net: { subnet: 203.0.113.0/24, ${LINK} }
+  cloud: { subnet: 172.31.0.0/24, ${SITE_LINK} }
+  home: { subnet: 192.168.1.0/24, ${SITE_LINK} }
+  net: { subnet: 203.0.113.0/24, ${SITE_LINK} }
 machines:
   client: { net: 203.0.113.99 }
   vpc:
