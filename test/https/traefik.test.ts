@@ -103,7 +103,7 @@ test.each([
   const lab = threeMachines({
     "d.yml": `http: { routers: { r: { rule: Path("/ping"), service: ping@internal } } }\n${tls}`,
   });
-  lab.shell("lb", `traefik --providers.file.filename=d.yml ${flags} & sleep 1`);
+  lab.shell("lb", `traefik --ping --providers.file.filename=d.yml ${flags} & sleep 1`);
   expect(lab.shell("client", "curl -sS https://lb/ping").text).toBe("OK");
   expect(lab.notes).toEqual([expect.stringContaining("missing certificate a.crt")]);
 });

@@ -22,11 +22,15 @@ export interface Opaque {
   readonly leaves?: true;
 }
 
-/** Notes that a packet's fate depends on `opaque`, which leaves the lab's verdicts undecided. */
-function note({ kernel }: NetNs, opaque: Opaque, instead: string): void {
+/** Notes that the fate of a packet or a request depends on `what`, which leaves the lab's verdicts undecided. */
+export function noteOpaque({ kernel }: NetNs, what: string, instead: string): void {
+  kernel.notes.omit(`${what} on ${kernel.name}`, "any", { machine: kernel.name, isOpaque: true });
+  kernel.noteNotModelled(what, instead);
+}
+
+function note(ns: NetNs, opaque: Opaque, instead: string): void {
   if (rec !== null) rec.abort(opaque.name);
-  kernel.notes.omit(`${opaque.what} on ${kernel.name}`, "any", { machine: kernel.name, isOpaque: true });
-  kernel.noteNotModelled(opaque.what, instead);
+  noteOpaque(ns, opaque.what, instead);
 }
 
 /** Returns the result of an opaque condition. `reach` also tries the other one. */

@@ -57,6 +57,9 @@ tape:32 www-data:33 operator:37 utmp:43 plugdev:46 staff:50 lock:54 netdev:82 us
 export const imageDirectories = ({ files, busybox }: ImageSpec): ReadonlySet<string> =>
   IMAGE_DIRECTORIES[files === BUSYBOX_ACCOUNTS ? "busybox" : busybox ? "alpine" : "debian"];
 
+/** Holds the version from the tag of a Traefik image, in place of the program. */
+export const TRAEFIK_VERSION_FILE = "/etc/traefik-version";
+
 /** Returns the files of an image by absolute path. */
 export function imageFiles(spec: ImageSpec): Files {
   const files = new Map([...(spec.busybox ? ALPINE : DEBIAN_ACCOUNTS), ...(spec.files ?? [])]);

@@ -1,6 +1,6 @@
 /** Image lookup: the images that every machine in a lab has, and those that the public registry provides. */
 import { Prng } from "../../util/prng.ts";
-import { BUSYBOX_ACCOUNTS } from "./image-files.ts";
+import { BUSYBOX_ACCOUNTS, TRAEFIK_VERSION_FILE } from "./image-files.ts";
 import type { ImageSpec } from "./image-spec.ts";
 import { NGINX_USER, nginxFiles } from "./nginx-files.ts";
 import { WELL_KNOWN } from "./well-known.ts";
@@ -98,9 +98,16 @@ export const repositoryOf = (reference: string): string =>
 const withoutHub = (name: string): string =>
   name.replace(/^(?:(?:docker\.io|mirror\.gcr\.io|public\.ecr\.aws\/docker|lscr\.io)\/)?(?:library\/)?/, "");
 
-/** Adjusts an image for its tag: `alpine` tags have the BusyBox commands. */
-const forTag = (spec: ImageSpec, reference: string): ImageSpec =>
-  !spec.busybox && /:[^/]*alpine/.test(reference) ? { ...spec, busybox: true } : spec;
+/** Returns the version in the tag of a Traefik image, if it has one. The tag `alpine` ended with version 1.7. */
+export const traefikVersion = (reference: string): string | undefined =>
+  /:v?([1-9](?:\.\d+)*)(?:$|[-@])/.exec(reference.replace(/:alpine$/, ":1.7"))?.[1];
+
+/** Adjusts an image for its tag: `alpine` tags have the BusyBox commands, and Traefik knows its version. */
+function forTag(spec: ImageSpec, reference: string): ImageSpec {
+  const version = spec.runs === "traefik" ? traefikVersion(reference) : undefined;
+  const own = version === undefined ? spec : { ...spec, files: new Map([[TRAEFIK_VERSION_FILE, version]]) };
+  return !own.busybox && /:[^/]*alpine/.test(reference) ? { ...own, busybox: true } : own;
+}
 
 /**
  * Finds an image by reference, with or without tag and digest, or by ID prefix. Returns null if there is

@@ -5,6 +5,7 @@ import { concat, type Part } from "../../util/bytes.ts";
 import { MemoryCodecCache } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
 import { asciiBytes } from "../ascii.ts";
+import { SocketRecords } from "../socket-records.ts";
 import {
   authorityKey,
   type Credentials,
@@ -17,7 +18,7 @@ import {
   subjectOf,
 } from "./certificate.ts";
 import { der, objectId } from "./der.ts";
-import { HandshakeFailures } from "./failures.ts";
+import type { HandshakeFailure } from "./failures.ts";
 import { type KeyPair, newKeyPair, newShare } from "./keys.ts";
 import type { Share } from "./primitives.ts";
 import { TlsSecrets } from "./secrets.ts";
@@ -50,7 +51,7 @@ const MAX_COMMON_NAME = 64;
 
 export class Pki {
   readonly secrets: TlsSecrets;
-  readonly failures = new HandshakeFailures();
+  readonly failures = new SocketRecords<HandshakeFailure>();
   readonly cache = new MemoryCodecCache();
   readonly prng: Prng;
   private readonly identities = new Map<string, ServerIdentity>();

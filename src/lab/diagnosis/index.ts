@@ -7,6 +7,7 @@ import type { Lab } from "../lab.ts";
 import { staleEntryFault } from "./causes/conntrack.ts";
 import { isFragmentationNeeded } from "./causes/mtu.ts";
 import { proxyProtocolFault } from "./causes/proxy-protocol.ts";
+import { unroutedRequestFault } from "./causes/proxy-refusal.ts";
 import { tlsFault } from "./causes/tls.ts";
 import { hidesFailure, NETWORK_CLIENT } from "./command-line.ts";
 import { isSyn } from "./connections.ts";
@@ -91,7 +92,8 @@ function deliveredFault(
   for (const one of result.status === 0 ? [] : requests.slice(0, MAX_CONNECTIONS)) {
     const found =
       diagnoser.faultOfDelivered(one, tlsFault) ??
-      (isOwn(one) ? diagnoser.faultOfDelivered(one, stage("delivered")) : null);
+      (isOwn(one) ? diagnoser.faultOfDelivered(one, stage("delivered")) : null) ??
+      diagnoser.faultOfDelivered(one, unroutedRequestFault);
     if (found !== null) return found;
   }
   return null;

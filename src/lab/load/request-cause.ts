@@ -2,6 +2,7 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
+import { unroutedRequestFault } from "../diagnosis/causes/proxy-refusal.ts";
 import { tlsFault } from "../diagnosis/causes/tls.ts";
 import { Diagnoser, isControlTraffic, type Observed, stage } from "../diagnosis/diagnoser.ts";
 import { type Fault, fault, placeText } from "../diagnosis/failure.ts";
@@ -60,10 +61,9 @@ export function requestCause(
     hop = candidates.filter(({ connection }) => receivers.has(placeText(connection.at)));
   }
   if (isOpen) return null;
-  const rejection = diagnoser.faultOfDelivered(
-    own,
-    request.failure === "tls" ? tlsFault : stage("delivered"),
-  );
+  const rejection =
+    diagnoser.faultOfDelivered(own, request.failure === "tls" ? tlsFault : stage("delivered")) ??
+    diagnoser.faultOfDelivered(own, unroutedRequestFault);
   if (rejection !== null) return shown(rejection, own);
   const revised = { ...own, ...verdictOfFailed(own.packets, own) };
   if (revised.keyPacket >= 0) return shown(faultOf(revised), own);

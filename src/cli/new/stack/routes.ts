@@ -1,4 +1,6 @@
 /** Finds the host names and paths that a stack's proxies serve. */
+
+import { traefikVersion } from "../../../host/images/images.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { dictOf, labelsOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import {
@@ -9,9 +11,11 @@ import {
   qualified,
 } from "../../../userland/servers/traefik/dynamic.ts";
 import { readTree, staticOptions } from "../../../userland/servers/traefik/options.ts";
+import { isV2Rule } from "../../../userland/servers/traefik/rule.ts";
 import { listensOn } from "../../../userland/servers/traefik/tls.ts";
 import { entryPoints, UNSUPPORTED_PROVIDERS } from "../../../userland/servers/traefik/traefik.ts";
 import { at, listAt, type Tree, textAt } from "../../../userland/servers/traefik/tree.ts";
+import { foreignOptions } from "../../../userland/servers/traefik/version.ts";
 import type { Request } from "../plan.ts";
 import type { Service } from "./load.ts";
 
@@ -41,9 +45,12 @@ export function traefikConfig(services: readonly Service[], doubts: Doubt[]): Dy
   const dynamic = emptyConfig();
   const log = (text: string) =>
     doubts.push({ kind: "failed", what: `Traefik reports: ${text}`, remedy: "correct the router" });
+  // The version is not known yet, so each rule has the syntax that suits it, and `@swarm` stands for `@docker`.
+  const syntaxOf = (router: Tree) => (isV2Rule(textAt(router, "rule")) ? "v2" : "v3");
+  const merged = (text: string) => text.replaceAll("@swarm", "@docker");
   for (const service of services) {
     const { name, proxy, files } = service;
-    const labels = new Map(traefikLabels(service));
+    const labels = new Map(traefikLabels(service).map(([key, value]) => [key, merged(value)]));
     for (const label of labels.keys())
       if (/frontend\.(?:auth|whitelist)|^traefik\.[^.]+\.frontend\.rule/i.test(label))
         doubts.push({
@@ -55,11 +62,11 @@ export function traefikConfig(services: readonly Service[], doubts: Doubt[]): Dy
       addInstance(
         dynamic,
         { name, labels, addr: name, port: "80" },
-        { provider: "docker", defaultRule: DEFAULT_RULE, log, audit() {} },
+        { provider: "docker", defaultRule: DEFAULT_RULE, log, syntaxOf, audit() {} },
       );
     for (const { target, text } of proxy === "traefik" ? files : [])
       if (/\.(?:toml|ya?ml)$/.test(target))
-        addTree(dynamic, readTree(target, text), { provider: "file", log });
+        addTree(dynamic, readTree(target, merged(text)), { provider: "file", log, syntaxOf });
   }
   for (const [name, { ruleText }] of dynamic.routers)
     if (ruleText === DEFAULT_RULE) dynamic.routers.delete(name);
@@ -82,29 +89,12 @@ function traefikOptions({ keys, env, files }: Service, doubts: Doubt[]): Tree {
   return options;
 }
 
-/** The lab's Traefik accepts the syntax of every version, and its client accepts any certificate. */
+/** Without a tag, the lab's Traefik has the version that suits its options. Its client accepts any certificate. */
 function hiddenFaults({ keys }: Service, options: Tree, { routers }: Dynamic): Doubt[] {
   if (keys.image === undefined) return [];
-  const version = Number(/traefik:v?(\d)/.exec(String(keys.image).replace(":alpine", ":1"))?.[1] ?? 3);
-  const versions = {
-    docker: [1],
-    providers: [2, 3],
-    "providers.docker.swarmmode": [2],
-    "providers.swarm": [3],
-  };
-  const rejected = [
-    ...Object.entries(versions)
-      .filter(([path, own]) => !own.includes(version) && at(options, ...path.split(".")) !== undefined)
-      .map(([path]) => `the option ${path}`),
-    ...[...routers.values()]
-      .filter(
-        ({ ruleText = "" }) =>
-          version === 3 &&
-          at(options, "core") === undefined &&
-          /(?:Host|Path|PathPrefix)\(`[^`]*`\s*,/.test(ruleText),
-      )
-      .map(({ name }) => `a list of values in the rule of ${name}`),
-  ];
+  const tagged = traefikVersion(String(keys.image));
+  const version = Number.parseInt(tagged ?? "3", 10);
+  const rejected = foreignOptions(options, version).map((path) => `the option ${path}`);
   const resolvers = [...routers.values(), ...entryPoints(options)]
     .map(({ tls }) => textAt(tls, "certresolver"))
     .filter((name) => name !== "" && at(options, "certificatesresolvers", name.toLowerCase()) === undefined);
@@ -112,7 +102,7 @@ function hiddenFaults({ keys }: Service, options: Tree, { routers }: Dynamic): D
     ...rejected.map(
       (what): Doubt => ({
         kind: "not-modelled",
-        what: `Traefik ${version} rejects ${what}, which the lab accepts`,
+        what: `Traefik ${version} rejects ${what}${tagged === undefined ? ", which the lab accepts" : ""}`,
         remedy: "use the syntax of that version, or another image tag",
       }),
     ),

@@ -4,6 +4,7 @@ import { networkNames, portsOf } from "../../../userland/docker/stack/convert.ts
 import { externalName } from "../../../userland/docker/stack/networks.ts";
 import { dictOf, labelsOf } from "../../../userland/docker/stack/normalise.ts";
 import type { Dynamic } from "../../../userland/servers/traefik/dynamic.ts";
+import { isV2Rule } from "../../../userland/servers/traefik/rule.ts";
 import { treeOf } from "../../../userland/servers/traefik/tree.ts";
 import { sh } from "../plan.ts";
 import type { Service } from "./load.ts";
@@ -13,14 +14,14 @@ import { traefikLabels } from "./routes.ts";
 const FILE = "assumed.yml";
 
 /** Defines the middlewares that the routers expect from Traefik, and returns them. */
-function addMiddlewares(dynamic: Dynamic, doubts: Draft["doubts"]): Record<string, object> {
+function addMiddlewares(dynamic: Dynamic, provider: string, doubts: Draft["doubts"]): Record<string, object> {
   const middlewares: Record<string, object> = {};
   for (const full of [...dynamic.routers.values()].flatMap((router) => router.middlewares)) {
     if (dynamic.middlewares.has(full)) continue;
     const isRedirect = /https/.test(full);
     const middleware = isRedirect ? { redirectscheme: { scheme: "https" } } : { addprefix: { prefix: "" } };
     dynamic.middlewares.set(full, treeOf(middleware));
-    middlewares[full] = middleware;
+    middlewares[full.replace(/@docker$/, `@${provider}`)] = middleware;
     if (!isRedirect)
       doubts.push({
         kind: "guessed",
@@ -45,6 +46,9 @@ function entryPorts(dynamic: Dynamic): Map<string, number> {
   return entries;
 }
 
+const needsVersion2 = ([key, value]: readonly [string, string]): boolean =>
+  value.includes("@docker") || (/routers\..*\.rule$/i.test(key) && isV2Rule(value));
+
 /** Adds the commands that start it, and returns it as a service. */
 export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, dynamic: Dynamic): Service {
   const entries = entryPorts(dynamic);
@@ -63,9 +67,12 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
       remedy: "attach the services to Traefik's network",
     });
   const labels = routed.flatMap(({ keys }) => labelsOf(dictOf(keys.deploy).labels));
+  const isV2 = labels.some(needsVersion2);
+  const provider = isV2 ? "docker" : "swarm";
   const command = [
-    `--providers.swarm.network=${networks[0]}`,
-    `--providers.swarm.exposedbydefault=${!labels.some(([key]) => key === "traefik.enable")}`,
+    ...(isV2 ? ["--providers.docker.swarmmode"] : []),
+    `--providers.${provider}.network=${networks[0]}`,
+    `--providers.${provider}.exposedbydefault=${!labels.some(([key]) => key === "traefik.enable")}`,
     ...[...entries].flatMap(([entry, port]) => [
       `--entrypoints.${entry}.address=:${port}`,
       ...(port === 443 ? [`--entrypoints.${entry}.http.tls`] : []),
@@ -77,13 +84,15 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
     ...networks.map((network) => `--network=${network}`),
     ...[...entries.values()].map((port) => `--publish=published=${port},target=${port},mode=ingress`),
   ];
-  const middlewares = addMiddlewares(dynamic, doubts);
+  const middlewares = addMiddlewares(dynamic, provider, doubts);
   if (Object.keys(middlewares).length > 0) {
     files.set(FILE, stringify({ http: { middlewares } }));
     options.push(`--mount=type=bind,src=/root/${FILE},dst=/${FILE}`);
     command.push(`--providers.file.filename=/${FILE}`);
   }
-  const lines = [...options, "traefik:v3", ...command].map((word) => sh` \\\n    ${word}`);
+  const lines = [...options, isV2 ? "traefik:v2.11" : "traefik:v3", ...command].map(
+    (word) => sh` \\\n    ${word}`,
+  );
   setup.push({
     text: "The labels expect a separate Traefik, which is assumed to be as follows. With mode=host, it would see the client's address.",
     steps: [{ machine: nodes[0], command: `docker service create -d --name traefik${lines.join("")}` }],

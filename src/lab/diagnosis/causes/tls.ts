@@ -5,6 +5,7 @@ import { ALERTS } from "../../../host/tls/connection.ts";
 import type { HandshakeFailure } from "../../../host/tls/failures.ts";
 import { CHAIN_PROBLEMS } from "../../../host/tls/trust.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
+import { refusalOf, refusalText } from "./proxy-refusal.ts";
 
 /** Returns null if the server has only closed the connection, which has other causes. */
 function messageOf(failure: HandshakeFailure, client: string, listener: string): string | null {
@@ -27,7 +28,8 @@ function messageOf(failure: HandshakeFailure, client: string, listener: string):
     : null;
 }
 
-export function tlsFault({ lab, request, connection }: Failure): Fault | null {
+export function tlsFault(observed: Failure): Fault | null {
+  const { lab, request, connection } = observed;
   if (request.fate.kind !== "arrived") return null;
   const [client, server] = [request.hops[0], request.hops.at(-1)!];
   const { src, sport, dst, dport } = server.after;
@@ -36,5 +38,8 @@ export function tlsFault({ lab, request, connection }: Failure): Fault | null {
     failures.find(client.machine, connection.source, connection.target) ??
     failures.find(server.machine, `${dst}:${dport}`, `${src}:${sport}`);
   const message = failure && messageOf(failure, placeText(client), `${dport}/tcp of ${placeText(server)}`);
-  return message ? fault("tls", server.machine, message) : null;
+  const refusal = refusalOf(observed);
+  const isRelated = refusal?.kind === "handshake" || (refusal?.kind === "certificate" && message);
+  const text = [message, isRelated && refusalText(refusal)].filter(Boolean).join(". ");
+  return text === "" ? null : fault("tls", server.machine, text);
 }

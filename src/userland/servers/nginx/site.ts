@@ -3,6 +3,7 @@
  * (ngx_http_core_run_phases).
  */
 
+import { noteOpaque } from "../../../engine/core/opaque.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import type { HttpHandler, HttpReply } from "../../../host/http/http-server.ts";
@@ -149,8 +150,9 @@ class RequestPhases {
         : yield* this.fail(outcome.status);
     const unsupported = this.unsupportedDirective();
     if (unsupported !== undefined) {
-      const text = `meshwire: not modelled: ${unsupported.name} of nginx (${unsupported.at})\n`;
-      return textReply(exchange, 501, text, "text/plain");
+      const what = `${unsupported.name} of nginx (${unsupported.at})`;
+      noteOpaque(exchange.request.sk.ns, what, "the request is answered with 501");
+      return textReply(exchange, 501, `meshwire: not modelled: ${what}\n`, "text/plain");
     }
     if (isAllowed(exchange.scope, exchange.request.client.daddr)) return yield* this.content();
     this.context.log("error", `access forbidden by rule, ${requestDetails(exchange, "")}`);

@@ -11,7 +11,7 @@ import { type Dockerd, dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { RpcError } from "../../../swarm/errors/rpc-error.ts";
 import type { ToolContext } from "../../command/tool.ts";
-import { addInstance, type BuildOptions, type Dynamic, type Instance } from "./dynamic.ts";
+import { addInstance, type BuildOptions, type Dynamic, type Instance, skipInstance } from "./dynamic.ts";
 import { durationAt } from "./transport.ts";
 import { isOn, type Tree, textAt } from "./tree.ts";
 
@@ -31,13 +31,11 @@ export interface DockerOptions extends BuildOptions {
   random(below: number): number;
 }
 
-export const dockerOptions = (
-  given: Tree,
-  isSwarm: boolean,
-  tools: Pick<DockerOptions, "log" | "audit" | "random">,
-): DockerOptions => ({
+export type ProviderTools = Pick<DockerOptions, "log" | "audit" | "random" | "syntaxOf">;
+
+export const dockerOptions = (given: Tree, isSwarm: boolean, tools: ProviderTools): DockerOptions => ({
   ...tools,
-  provider: "docker",
+  provider: isSwarm ? "swarm" : "docker",
   defaultRule:
     textAt(given, "defaultrule") ||
     // Version 1 has one default domain for all instances.
@@ -129,8 +127,12 @@ function containerInstance(
 /** Adds the routers and services that dockerd currently reports. */
 export function* addDocker(dynamic: Dynamic, options: DockerOptions, context: ToolContext): Coroutine<void> {
   const dockerd = dockerdFor(context);
+  const fail = (reason: string): void => {
+    options.log(`${reason} providerName=${options.provider}`);
+    dynamic.skipped.push({ subject: `the provider ${options.provider}`, reason, hosts: [] });
+  };
   if (dockerd === null || (dockerd.halted && !dockerd.socketActive)) {
-    options.log(`${NO_DAEMON} providerName=docker`);
+    fail(NO_DAEMON);
     return;
   }
   try {
@@ -141,16 +143,14 @@ export function* addDocker(dynamic: Dynamic, options: DockerOptions, context: To
           .flatMap((one) => containerInstance(one, options));
     for (const instance of instances) {
       const enabled = instance.labels.get("traefik.enable");
-      if (
-        (enabled === undefined ? options.exposesAll : isOn(enabled)) &&
-        matchesConstraints(options.constraints, instance.labels)
-      )
-        addInstance(dynamic, instance, options);
+      if (!(enabled === undefined ? options.exposesAll : isOn(enabled)))
+        skipInstance(dynamic, instance, "they lack traefik.enable=true");
+      else if (!matchesConstraints(options.constraints, instance.labels))
+        skipInstance(dynamic, instance, `they do not meet the constraint ${options.constraints}`);
+      else addInstance(dynamic, instance, options);
     }
   } catch (error) {
     if (!(error instanceof RpcError || error instanceof DockerError)) throw error;
-    options.log(
-      `Failed to list services for docker swarm mode: Error response from daemon: ${error.message} providerName=docker`,
-    );
+    fail(`Failed to list services for docker swarm mode: Error response from daemon: ${error.message}`);
   }
 }

@@ -5,7 +5,17 @@
 import type { ProxyVersion } from "../../../host/http/proxy-protocol.ts";
 import type { DeclaredCertificate } from "../../../host/tls/server-certificate.ts";
 import { fieldErrors, LABEL_FIELDS } from "./fields.ts";
-import { hostsIn, oldRuleOf, RuleError, ruleOf, type TcpClient, type Test, tcpRuleOf } from "./rule.ts";
+import {
+  hostsIn,
+  isInvalid,
+  oldRuleOf,
+  RuleError,
+  type RuleSyntax,
+  ruleOf,
+  type TcpClient,
+  type Test,
+  tcpRuleOf,
+} from "./rule.ts";
 import { at, entriesAt, listAt, put, type Tree, textAt, treeOf } from "./tree.ts";
 
 export interface Router {
@@ -39,12 +49,23 @@ export interface Service {
   readonly sendProxy: ProxyVersion | null;
   /** Weighted child services, used instead of servers. */
   readonly weighted: readonly (readonly [name: string, weight: number])[];
+  /** Its kind, such as `mirroring`, if that is not modelled. */
+  readonly unsupported?: string | undefined;
 }
 
 export interface TcpRouter extends Omit<Router, "rule" | "middlewares"> {
   readonly rule: Test<TcpClient>;
   /** True for the catch-all rule `HostSNI(`*`)`. */
   readonly isCatchAll: boolean;
+}
+
+/** A router, service or container that a provider has left out. */
+export interface Skipped {
+  /** A noun phrase, such as `the router web@file`. */
+  readonly subject: string;
+  readonly reason: string;
+  /** The host names in its rules. */
+  readonly hosts: readonly string[];
 }
 
 export interface Dynamic {
@@ -57,6 +78,11 @@ export interface Dynamic {
   readonly tlsSections: Tree[];
   /** Certificates whose contents a provider supplies. */
   readonly certificates: DeclaredCertificate[];
+  /** Why a host name lacks the certificate that a provider should have supplied. */
+  readonly missingCertificates: Map<string, string>;
+  readonly skipped: Skipped[];
+  /** The routers that take no requests, each with Traefik's error. */
+  readonly disabled: Map<Router | TcpRouter, string>;
 }
 
 export const emptyConfig = (): Dynamic => ({
@@ -67,6 +93,9 @@ export const emptyConfig = (): Dynamic => ({
   transports: new Map(),
   tlsSections: [],
   certificates: [],
+  missingCertificates: new Map(),
+  skipped: [],
+  disabled: new Map(),
 });
 
 /** A task or container that can receive requests. */
@@ -83,14 +112,16 @@ export interface Instance {
 export interface BuildOptions {
   readonly provider: string;
   readonly defaultRule: string;
+  /** Returns the syntax of a router's rule. */
+  syntaxOf(router: Tree): RuleSyntax;
   log(text: string): void;
   /** Sees the configuration as the user wrote it, to note what is not modelled. */
   audit(tree: Tree): void;
 }
 
-/** Qualifies a name with its provider unless it has one. `@swarm` is an alias of `@docker`. */
+/** Qualifies a name with its provider unless it has one. */
 export const qualified = (name: string, provider: string): string =>
-  (name.includes("@") ? name : `${name}@${provider}`).toLowerCase().replace(/@swarm$/, "@docker");
+  (name.includes("@") ? name : `${name}@${provider}`).toLowerCase();
 
 export const normalized = (name: string): string =>
   name
@@ -102,16 +133,19 @@ export const normalized = (name: string): string =>
 export function addTree(
   dynamic: Dynamic,
   tree: Tree,
-  { provider, log }: Pick<BuildOptions, "provider" | "log">,
+  { provider, log, syntaxOf }: Pick<BuildOptions, "provider" | "log" | "syntaxOf">,
 ): void {
   const full = (name: string): string => qualified(name, provider);
   for (const kind of ["http", "tcp"] as const)
     for (const [name, router] of entriesAt(tree, kind, "routers"))
       try {
-        addRouter(dynamic, kind, full(name), router, full);
+        addRouter(dynamic, kind, full(name), router, full, syntaxOf(router));
       } catch (error) {
-        if (!(error instanceof RuleError || error instanceof SyntaxError)) throw error;
-        log(`error while adding rule ${textAt(router, "rule")}: ${error.message} routerName=${full(name)}`);
+        if (!isInvalid(error)) throw error;
+        const rule = textAt(router, "rule");
+        const reason = `error while parsing rule ${rule}: ${error.message}`;
+        log(`${reason} routerName=${full(name)}`);
+        dynamic.skipped.push({ subject: `the router ${full(name)}`, reason, hosts: hostsIn(rule) });
       }
   for (const [name, middleware] of entriesAt(tree, "http", "middlewares"))
     dynamic.middlewares.set(full(name), middleware);
@@ -136,6 +170,7 @@ function addRouter(
   name: string,
   router: Tree,
   full: (name: string) => string,
+  syntax: RuleSyntax,
 ): void {
   const text = textAt(router, "rule");
   const tls = tlsSection(router);
@@ -151,14 +186,14 @@ function addRouter(
     hosts: hostsIn(text),
   };
   if (kind === "http") {
-    const rule = textAt(router, "isold") === "" ? ruleOf(text) : oldRuleOf(text);
+    const rule = textAt(router, "isold") === "" ? ruleOf(text, syntax) : oldRuleOf(text);
     dynamic.routers.set(name, { ...common, rule, middlewares: listAt(router, "middlewares").map(full) });
   } else if (tls === undefined && common.hosts.length > 0)
     throw new RuleError("has HostSNI matcher, but no TLS on router");
   else
     dynamic.tcpRouters.set(name, {
       ...common,
-      rule: tcpRuleOf(text),
+      rule: tcpRuleOf(text, syntax),
       service: `tcp:${common.service}`,
       isCatchAll,
     });
@@ -181,6 +216,9 @@ function addService(dynamic: Dynamic, name: string, service: Tree, full: (name: 
     servers: [...new Set([...before, ...own])],
     cookie: sticky === undefined ? "" : textAt(sticky, "name") || "_traefik",
     transport: listAt(balancer, "serverstransport").map(full)[0],
+    unsupported: entriesAt(service).find(([kind]) =>
+      /^(?:mirroring|failover|highestrandomweight)$/.test(kind),
+    )?.[0],
     passesHost: textAt(balancer, "passhostheader") !== "false",
     sendProxy:
       at(balancer, "proxyprotocol") === undefined
@@ -270,8 +308,16 @@ function treeOfLabels(labels: Iterable<readonly [string, string]>): Record<strin
 const ruleFor = (template: string, name: string): string =>
   template.replace(/\{\{[^}]*\}\}/g, name) || `Host(\`${name}\`)`;
 
+/** Records why the labels of an instance have no effect. */
+export function skipInstance(dynamic: Dynamic, { name, labels }: Instance, reason: string): void {
+  const hosts = [...labels].flatMap(([key, value]) => (/^traefik\./i.test(key) ? hostsIn(value) : []));
+  dynamic.skipped.push({ subject: `the labels of ${name}`, reason, hosts });
+}
+
 export function addInstance(dynamic: Dynamic, instance: Instance, options: BuildOptions): void {
   const tree = treeFor(instance, options);
-  if (typeof tree === "string") options.log(`${tree} container=${normalized(instance.name)}`);
-  else addTree(dynamic, treeOf(tree), options);
+  if (typeof tree === "string") {
+    options.log(`${tree} container=${normalized(instance.name)}`);
+    skipInstance(dynamic, instance, tree);
+  } else addTree(dynamic, treeOf(tree), options);
 }

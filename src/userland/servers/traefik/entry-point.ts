@@ -3,6 +3,7 @@
  * pkg/server/service).
  */
 
+import { noteOpaque } from "../../../engine/core/opaque.ts";
 import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
@@ -21,13 +22,15 @@ import { type Dynamic, qualified, type Service } from "./dynamic.ts";
 import {
   applyMiddleware,
   canonical,
+  notModelled,
   type PlainAnswer,
   type RequestState,
   setHeader,
   toScheme,
 } from "./middlewares.ts";
 import { cookieOf, WeightedRoundRobin } from "./round-robin.ts";
-import { clientText } from "./rule.ts";
+import { whyUnrouted } from "./router-errors.ts";
+import { clientText, hostOf } from "./rule.ts";
 import { listensOn, type TlsManager } from "./tls.ts";
 import type { Transport } from "./transport.ts";
 import type { Tree } from "./tree.ts";
@@ -89,6 +92,8 @@ export interface EntryPoint {
 /** Routing state shared by all entry points. `dynamic` is replaced while they run. */
 export class Routing {
   dynamic: Dynamic;
+  /** The configured providers that are not modelled. */
+  unsupportedProviders: readonly string[] = [];
   readonly hostname: string;
   readonly tls: TlsManager;
   private readonly schedulers = new Map<
@@ -156,11 +161,8 @@ export class Routing {
     };
   }
 
-  private *answer(
-    request: HttpRequest,
-    process: Process,
-    { name, redirection, tls }: EntryPoint,
-  ): Coroutine<HttpReply> {
+  private *answer(request: HttpRequest, process: Process, entry: EntryPoint): Coroutine<HttpReply> {
+    const { name, redirection, tls } = entry;
     yield* work(REQUEST_NS);
     const state: RequestState = {
       request,
@@ -178,22 +180,26 @@ export class Routing {
         ? toScheme(state, redirection.scheme, redirection.port, redirection.isPermanent)
         : null;
     if (redirect !== null) return own(redirect);
-    const { routers, services, middlewares } = this.dynamic;
+    const { routers, services, middlewares, disabled } = this.dynamic;
     const router = [...routers.values()]
       .filter((one) => (one.isSecure || tls !== undefined) === isSecure && listensOn(one, name))
-      .filter((one) => one.service.endsWith("@internal") || services.has(one.service))
-      .filter((one) => one.middlewares.every((middleware) => middlewares.has(middleware)))
+      .filter((one) => !disabled.has(one))
       .sort((a, b) => b.priority - a.priority)
       .find(({ rule }) => rule(request));
-    if (router === undefined) return own(NOT_FOUND);
+    if (router === undefined) {
+      this.recordUnrouted(request, process, whyUnrouted(this.dynamic, request, entry, isSecure));
+      return own(NOT_FOUND);
+    }
     for (const middleware of router.middlewares) {
       const answer = applyMiddleware(state, middlewares.get(middleware)!, (one) =>
         middlewares.get(qualified(one, middleware.split("@")[1])),
       );
       if (answer !== null) return own(answer, router.name);
     }
+    if (router.service === "noop@internal") return own({ status: 418, body: "", headers: [] }, router.name);
     if (router.service.endsWith("@internal")) return own(this.internal(state.target), router.name);
     const service = services.get(router.service)!;
+    if (service.unsupported) return own(notModelled(state, service.unsupported), router.name);
     const server = this.choose(service, request);
     if (server === null) return own(plainError(503, "no available server"), router.name);
     const reply = yield* this.forward(state, service, server, process);
@@ -202,6 +208,14 @@ export class Routing {
     const cookie: Header[] =
       service.cookie === "" ? [] : [["Set-Cookie", `${service.cookie}=${cookieOf(server)}; Path=/`]];
     return clientResponse(process, request, reply, [...state.responseHeaders, ...cookie]);
+  }
+
+  private recordUnrouted(request: HttpRequest, { machine }: Process, reason: string): void {
+    const target = hostOf(request) + request.startLine[1];
+    machine.refusals.add(request.sk, { program: "Traefik", kind: "unrouted", target, reason });
+    // The router may come from one of them.
+    for (const provider of this.unsupportedProviders)
+      noteOpaque(request.sk.ns, `the provider ${provider} of traefik`, "it has no routers");
   }
 
   private *forward(

@@ -20,7 +20,11 @@ function addCertificates(dynamic: Dynamic, { store }: Cluster): void {
   for (const { metadata, spec } of store.list("Ingress"))
     for (const { secretName = "", hosts: names = [] } of spec.tls ?? []) {
       const secret = store.get("Secret", metadata.namespace, secretName);
-      if (secret === undefined) continue;
+      if (secret === undefined) {
+        const reason = `the Secret ${metadata.namespace}/${secretName} of the Ingress ${metadata.name} does not exist`;
+        for (const name of secretName === "" ? [] : names) dynamic.missingCertificates.set(name, reason);
+        continue;
+      }
       const { "tls.crt": chain, "tls.key": key } = secretData(secret);
       dynamic.certificates.push({ source: `Secret ${metadata.namespace}/${secretName}`, chain, key, names });
     }

@@ -1,10 +1,11 @@
 /** Traefik's middlewares, which process a request between its router and its service (pkg/middlewares). */
+import { noteOpaque } from "../../../engine/core/opaque.ts";
 import { asciiText } from "../../../host/ascii.ts";
 import { type Header, headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
 import { fromBase64 } from "../../../util/base64.ts";
-import { comesFrom } from "./rule.ts";
+import { comesFrom, goRegExp } from "./rule.ts";
 import { entriesAt, isOn, listAt, type Tree, textAt } from "./tree.ts";
 
 /** A request as the middlewares modify it. */
@@ -86,8 +87,8 @@ const STEPS: Readonly<Record<string, Step>> = {
     strip(
       state,
       listAt(config, "regex")
-        .map((text) => new RegExp(`^(?:${text.replace(/^\^/, "")})`).exec(state.target)?.[0])
-        .find((found) => found !== undefined),
+        .map((text) => goRegExp(text).exec(state.target))
+        .find((found) => found?.index === 0)?.[0],
     ),
   replacepath: (state, config) => {
     const [path, ...query] = state.target.split("?");
@@ -97,10 +98,7 @@ const STEPS: Readonly<Record<string, Step>> = {
   },
   replacepathregex: (state, config) => {
     const [path, ...query] = state.target.split("?");
-    const changed = path.replace(
-      new RegExp(textAt(config, "regex")),
-      template(textAt(config, "replacement")),
-    );
+    const changed = path.replace(goRegExp(textAt(config, "regex")), template(textAt(config, "replacement")));
     if (changed !== path) state.headers = setHeader(state.headers, "X-Replaced-Path", path);
     state.target = [changed, ...query].join("?");
     return null;
@@ -109,10 +107,7 @@ const STEPS: Readonly<Record<string, Step>> = {
     toScheme(state, textAt(config, "scheme"), textAt(config, "port"), isOn(textAt(config, "permanent"))),
   redirectregex: (state, config) => {
     const url = `${schemeOf(state.request.sk)}://${hostWithPort(state)}${state.request.startLine[1]}`;
-    const location = url.replace(
-      new RegExp(textAt(config, "regex")),
-      template(textAt(config, "replacement")),
-    );
+    const location = url.replace(goRegExp(textAt(config, "regex")), template(textAt(config, "replacement")));
     return location === url ? null : redirect(state, location, isOn(textAt(config, "permanent")));
   },
   headers: (state, config) => {
@@ -130,7 +125,7 @@ const STEPS: Readonly<Record<string, Step>> = {
     const given = /^Basic (.+)$/i.exec(headerOf(state.request.headers, "authorization") ?? "")?.[1];
     const user = asciiText(fromBase64(given ?? "") ?? new Uint8Array()).split(":")[0];
     if (listAt(config, "users").some((one) => one.startsWith(`${user}:`) && user !== ""))
-      return notModelled("basicAuth with a password");
+      return notModelled(state, "basicAuth with a password");
     const realm = textAt(config, "realm") || "traefik";
     return {
       status: 401,
@@ -158,11 +153,15 @@ const INERT = new Set([
   "passtlsclientcert",
 ]);
 
-const notModelled = (what: string): PlainAnswer => ({
-  status: 501,
-  body: `meshwire: not modelled: ${what} of traefik\n`,
-  headers: [["Content-Type", "text/plain"]],
-});
+/** Answers a request whose real answer is unknown, which leaves the lab's verdicts undecided. */
+export function notModelled({ request }: RequestState, what: string): PlainAnswer {
+  noteOpaque(request.sk.ns, `${what} of traefik`, "the request is answered with 501");
+  return {
+    status: 501,
+    body: `meshwire: not modelled: ${what} of traefik\n`,
+    headers: [["Content-Type", "text/plain"]],
+  };
+}
 
 /** Returns Go's canonical form of a header name. */
 export const canonical = (name: string): string =>
@@ -189,7 +188,7 @@ export function applyMiddleware(
       continue;
     }
     const step = STEPS[ALIASES[kind] ?? kind];
-    if (step === undefined && !INERT.has(kind)) return notModelled(kind);
+    if (step === undefined && !INERT.has(kind)) return notModelled(state, kind);
     const answer = step?.(state, config) ?? null;
     if (answer !== null) return answer;
   }

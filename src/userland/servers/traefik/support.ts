@@ -1,7 +1,7 @@
 /** The support for each option of Traefik, and the notes for those that are not modelled. */
 import type { Kernel } from "../../../engine/core/kernel.ts";
 import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
-import type { Tree } from "./tree.ts";
+import { at, entriesAt, type Tree } from "./tree.ts";
 
 /** Keys are in lower case, because Traefik ignores case. Labels have the prefix `traefik.` in addition. */
 export const TRAEFIK_SUPPORT = new SettingTable([
@@ -18,14 +18,15 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     "options and labels of version 1",
   ),
   modelled("enable, docker.lbswarm, docker.network, swarm.lbswarm, swarm.network"),
-  modelled("http.routers.*.: entrypoints, middlewares, priority, rule, service"),
+  modelled("core.defaultrulesyntax"),
+  modelled("http.routers.*.: entrypoints, middlewares, priority, rule, rulesyntax, service"),
   modelled(`http.services.*.: loadbalancer.passhostheader, loadbalancer.server.port, loadbalancer.servers.url,
     loadbalancer.sticky.cookie, loadbalancer.sticky.cookie.name, weighted.services.name, weighted.services.weight`),
   modelled(`http.middlewares.*.: addprefix.prefix, basicauth.realm, chain.middlewares,
     headers.customrequestheaders.*, headers.customresponseheaders.*, ipallowlist.sourcerange,
     ipwhitelist.sourcerange, redirectregex.*, redirectscheme.*, replacepath.path, replacepathregex.*,
     stripprefix.prefixes, stripprefixregex.regex`),
-  modelled("tcp.routers.*.: entrypoints, priority, rule, service"),
+  modelled("tcp.routers.*.: entrypoints, priority, rule, rulesyntax, service"),
   modelled(`*.tls, *.tls.certresolver, *.tls.domains.*, *.tls.options, *.tls.passthrough, *tls.certificates.*,
     tls.options.*.snistrict, tls.stores.default.*`),
   modelled("*.insecureskipverify, *.rootcas, *.servername, http.*.serverstransport", "for HTTPS servers"),
@@ -52,6 +53,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
   notModelled("tcp.services.*.tls", "the connection is not encrypted"),
   notModelled("udp.*, a UDP entry point", "UDP ports stay closed"),
   notModelled("an endpoint on the network", "Traefik needs the Docker socket of its own machine"),
+  notModelled("a wildcard in Host or HostSNI", "it matches no name"),
   notModelled("watch turned off", "changes of files and containers take effect"),
   notModelled("a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
   notModelled("http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
@@ -59,7 +61,10 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     `http.middlewares.*.: buffering*, circuitbreaker*, compress*, contenttype*, grpcweb*, headers.*,
     ipallowlist.*, ipwhitelist.*, passtlsclientcert*, ratelimit*, inflightreq*, retry*, stripprefix.*`,
   ),
-  notModelled("http.middlewares.*", "requests that need it are answered with 501"),
+  notModelled(
+    "http.middlewares.*, http.services.*.failover.*, http.services.*.mirroring.*",
+    "requests that need it are answered with 501",
+  ),
   notModelled("*"),
 ]);
 
@@ -80,11 +85,29 @@ function leavesOf(node: Tree, path: string): [path: string, value: string][] {
 function keyOf(path: string, value: string): string | null {
   if (path.endsWith(".endpoint") && !value.startsWith("unix://")) return "an endpoint on the network";
   if (path.endsWith(".watch") && value === "false") return "watch turned off";
+  if (path.endsWith(".rule") && /\bHost(?:SNI)?\([^)]*\*\./i.test(value))
+    return "a wildcard in Host or HostSNI";
   if (path === "" || value === "false") return null;
   if (/^entrypoints\..*\.address$/.test(path) && value.endsWith("/udp")) return "a UDP entry point";
   if (/\.loadbalancer\.(?:server\.scheme|servers\.url)$/.test(path))
     return /^https?(?::|$)/.test(value) ? null : "a scheme other than http or https";
   return path;
+}
+
+/** The sections of labels that Traefik reads. Other labels, such as `traefik.constraint-label`, are for constraints. */
+const LABEL_SECTIONS = /^(?:enable|docker|swarm|http|tcp|udp|tls)$/;
+
+/** As {@link noteUnsupported}, for the labels of an instance under a major version. */
+export function noteUnsupportedLabels(labels: Tree, version: number, kernel: Kernel): void {
+  const isOld = (at(labels, "port") ?? at(labels, "frontend", "rule")) !== undefined;
+  if (isOld && version > 1)
+    kernel.noteNotModelled(
+      `the use of version 1 labels with Traefik ${version}`,
+      "they take effect, but the real program ignores them",
+      "any",
+    );
+  const read = entriesAt(labels).filter(([name]) => isOld || version === 1 || LABEL_SECTIONS.test(name));
+  noteUnsupported(Object.fromEntries(read), kernel);
 }
 
 /** Adds a note for each option in `tree` that is not modelled. */

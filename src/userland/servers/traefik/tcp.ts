@@ -23,9 +23,11 @@ import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, GO_KEEP_ALIVE, sendTcp, setKeepAlive } from "../../../host/socket.ts";
 import { acceptTls, type Greeting, readGreeting } from "../../../host/tls/server.ts";
 import { HTTP_1_1 } from "../../../host/tls/session.ts";
-import type { Service } from "./dynamic.ts";
+import type { Router, Service } from "./dynamic.ts";
 import type { EntryPoint, Routing } from "./entry-point.ts";
+import { skippedText } from "./router-errors.ts";
 import { listensOn } from "./tls.ts";
+import { DEFAULT_OPTIONS, optionsName, optionsProblem } from "./tls-options.ts";
 import { isOn, textAt } from "./tree.ts";
 
 /** The keepalive of accepted connections (tcpKeepAliveListener). */
@@ -55,7 +57,7 @@ export const tcpServer = (entry: EntryPoint, routing: Routing): Serve =>
     const ends = proxyProtocol?.(client.daddr) === true ? read.ends : null;
     const { dynamic } = routing;
     const tcp = [...dynamic.tcpRouters.values()]
-      .filter((one) => listensOn(one, entry.name) && dynamic.services.has(one.service))
+      .filter((one) => listensOn(one, entry.name) && !dynamic.disabled.has(one))
       .sort((a, b) => b.priority - a.priority);
     const https = [...dynamic.routers.values()].filter(
       (one) => listensOn(one, entry.name) && (one.isSecure || entry.tls !== undefined),
@@ -76,19 +78,51 @@ export const tcpServer = (entry: EntryPoint, routing: Routing): Serve =>
       rest = greeting.received;
       if (rest === "") return;
       // An HTTPS router wins if it names the host, or if both kinds accept any host.
-      const named = https.find(({ hosts }) => hosts?.includes(serverName));
-      router = named === undefined ? match(greeting) : undefined;
+      const named = https.filter(({ hosts }) => hosts?.includes(serverName));
+      router = named.length === 0 ? match(greeting) : undefined;
       if (hello !== null && router?.isCatchAll && https.some(({ hosts }) => !hosts?.length))
         router = undefined;
       if (hello !== null && !isOn(textAt(router?.tls, "passthrough"))) {
-        const answer = routing.tls.answer(dynamic, serverName, (router ?? named)?.tls ?? entry.tls);
-        yield* acceptTls(process, client, greeting, answer, HTTP_1_1);
+        const owners = router === undefined ? named : [router];
+        if (!(yield* terminateTls(routing, entry, owners, process, client, greeting))) return;
         rest = "";
       }
     }
     if (router === undefined) yield* serveHttp(routing.site(entry), process, client, { ends, rest });
     else yield* proxy(routing, dynamic.services.get(router.service)!, process, client, { ends, rest });
   };
+
+/** Completes the handshake with the TLS options of the routers that name the host. Returns false if they are invalid. */
+function* terminateTls(
+  { dynamic, tls }: Routing,
+  entry: EntryPoint,
+  routers: readonly Pick<Router, "name" | "tls">[],
+  process: Process,
+  client: TcpSock,
+  greeting: Greeting,
+): Coroutine<boolean> {
+  const { serverName } = greeting;
+  const names = new Set(routers.map((one) => optionsName(one.tls ?? entry.tls, one.name)));
+  // Routers that disagree get the default options.
+  const [name] = names.size === 1 ? names : [DEFAULT_OPTIONS];
+  const refuse = (kind: "handshake" | "certificate", reason: string): void =>
+    process.machine.refusals.add(client, { program: "Traefik", kind, target: serverName, reason });
+  const problem = optionsProblem(dynamic, name);
+  if (problem !== undefined) {
+    refuse("handshake", `of its configuration: ${problem}`);
+    return false;
+  }
+  const answer = tls.answer(dynamic, serverName, name);
+  if (answer === tls.generated || answer === "unrecognizedName")
+    refuse(
+      "certificate",
+      dynamic.missingCertificates.get(serverName) ??
+        skippedText(dynamic, serverName) ??
+        "no certificate file, Secret or resolver covers that name",
+    );
+  yield* acceptTls(process, client, greeting, answer, HTTP_1_1);
+  return true;
+}
 
 function* proxy(
   routing: Routing,

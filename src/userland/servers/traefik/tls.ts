@@ -11,6 +11,7 @@ import {
 import { certificatesIn } from "../../../host/tls/trust.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { type Dynamic, type Router, tlsSection } from "./dynamic.ts";
+import { requiresClientCertificate, tlsOptions } from "./tls-options.ts";
 import { at, entriesAt, isOn, itemsAt, listAt, type Tree, textAt } from "./tree.ts";
 
 /** Returns the `tls` section of an entry point. Version 1 has it outside `http`. */
@@ -35,7 +36,8 @@ export class TlsManager {
   private readonly context: ToolContext;
   private readonly log: (text: string) => void;
   private readonly stores = new WeakMap<Dynamic, Store>();
-  private readonly generated: ServerCertificate;
+  /** The self-signed certificate for names that have no other. */
+  readonly generated: ServerCertificate;
 
   /** `options` is the static configuration. */
   constructor(options: Tree, context: ToolContext, log: (text: string) => void) {
@@ -48,17 +50,12 @@ export class TlsManager {
     this.generated = { names: [name], identityFor: () => pki.selfSigned("TRAEFIK DEFAULT CERT", name) };
   }
 
-  /** Returns the certificate for a server name, or the alert that refuses it. `tls` is the section of its router. */
-  answer(
-    dynamic: Dynamic,
-    serverName: string,
-    tls: Tree | undefined,
-  ): ServerCertificate | keyof typeof ALERTS {
+  /** Returns the certificate for a server name, or the alert that refuses it under the named TLS options. */
+  answer(dynamic: Dynamic, serverName: string, optionsName: string): ServerCertificate | keyof typeof ALERTS {
     const store = this.stores.get(dynamic) ?? this.load(dynamic);
     this.stores.set(dynamic, store);
-    const name = textAt(tls, "options").split("@")[0].toLowerCase() || "default";
-    const options = dynamic.tlsSections.map((section) => at(section, "options", name)).find(Boolean);
-    if (/^require/i.test(textAt(options, "clientauth", "clientauthtype"))) return "certificateRequired";
+    const options = tlsOptions(dynamic, optionsName);
+    if (requiresClientCertificate(options)) return "certificateRequired";
     return (
       certificateFor(store.certificates, serverName) ??
       (isOn(textAt(options, "snistrict")) ? "unrecognizedName" : store.fallback)
@@ -113,7 +110,7 @@ export class TlsManager {
       certificates: [
         ...loaded,
         ...secured
-          .flatMap((router) => this.acmeOrders(router))
+          .flatMap((router) => this.acmeOrders(dynamic, router))
           .map((names) => labCertificate(machine, names)),
       ],
       fallback: pair === undefined ? generated : loadCertificate(machine, this.declared(pair, [])),
@@ -121,11 +118,10 @@ export class TlsManager {
   }
 
   /** Returns the names of each certificate that a router's resolver would order. */
-  private acmeOrders({
-    name,
-    tls,
-    hosts = [],
-  }: Pick<Router, "name" | "tls" | "hosts">): (readonly string[])[] {
+  private acmeOrders(
+    dynamic: Dynamic,
+    { name, tls, hosts = [] }: Pick<Router, "name" | "tls" | "hosts">,
+  ): (readonly string[])[] {
     if (at(this.options, "acme") !== undefined) return [hosts];
     const resolver = textAt(tls, "certresolver");
     if (resolver === "") return [];
@@ -133,6 +129,11 @@ export class TlsManager {
       this.log(
         `Router uses a nonexistent certificate resolver certificateResolver=${resolver} routerName=${name}`,
       );
+      for (const host of hosts)
+        dynamic.missingCertificates.set(
+          host,
+          `the router ${name} uses the nonexistent certificate resolver ${resolver}`,
+        );
       return [];
     }
     const domains = itemsAt(tls, "domains").map(domainNames);

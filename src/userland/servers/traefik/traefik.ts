@@ -5,23 +5,26 @@ import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
 import { Workers } from "../../../host/http/workers.ts";
+import { TRAEFIK_VERSION_FILE } from "../../../host/images/image-files.ts";
 import { type Coroutine, type Process, sleep, waitFor } from "../../../host/process.ts";
 import { type BindAddress, GO_BACKLOG, listenTcp } from "../../../host/socket.ts";
 import { type Cluster, clusterOf } from "../../../kube/cluster.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
-import { addDocker, type DockerOptions, dockerOptions } from "./docker-provider.ts";
+import { addDocker, type DockerOptions, dockerOptions, type ProviderTools } from "./docker-provider.ts";
 import { addTree, type Dynamic, emptyConfig } from "./dynamic.ts";
 import { type EntryPoint, Routing } from "./entry-point.ts";
 import { addIngresses } from "./ingress-provider.ts";
 import type { PlainAnswer } from "./middlewares.ts";
 import { readTree, staticOptions } from "./options.ts";
+import { disableInvalidRouters } from "./router-errors.ts";
 import { clientText, ruleOf } from "./rule.ts";
-import { noteUnsupported } from "./support.ts";
+import { noteUnsupported, noteUnsupportedLabels } from "./support.ts";
 import { tcpServer } from "./tcp.ts";
 import { entryPointTls, TlsManager } from "./tls.ts";
 import { transportOf, upstreamOptions } from "./transport.ts";
 import { at, entriesAt, isOn, type Tree, textAt } from "./tree.ts";
+import { majorVersion, ruleSyntaxes } from "./version.ts";
 
 const SEC = 1e9;
 /** The throttle interval for Docker events. */
@@ -81,14 +84,12 @@ function* listenAddress(entry: Port, process: Process): Coroutine<BindAddress> {
   }
 }
 
-/** Returns the options of the Docker provider. Version 1 has them at the top level. */
-function dockerProvider(
-  options: Tree,
-  tools: Pick<DockerOptions, "log" | "audit" | "random">,
-): DockerOptions | null {
-  const swarm = at(options, "providers", "swarm");
-  const docker = swarm ?? at(options, "providers", "docker") ?? at(options, "docker");
-  return docker === undefined ? null : dockerOptions(docker, swarm !== undefined, tools);
+/** Returns the options of the Docker and Swarm providers. Version 1 has them at the top level. */
+function dockerProviders(options: Tree, tools: ProviderTools): DockerOptions[] {
+  const docker = at(options, "providers", "docker") ?? at(options, "docker");
+  return [at(options, "providers", "swarm"), docker].flatMap((given, i) =>
+    given === undefined || given === "false" ? [] : dockerOptions(given, i === 0, tools),
+  );
 }
 
 /** Providers that are not modelled. */
@@ -98,7 +99,8 @@ export const UNSUPPORTED_PROVIDERS =
 class Traefik {
   private readonly options: Tree;
   private readonly context: ToolContext;
-  private readonly docker: DockerOptions | null;
+  private readonly tools: ProviderTools;
+  private readonly docker: readonly DockerOptions[];
   /** The cluster whose Ingress objects it serves. */
   private readonly cluster: Cluster | null;
   /** Errors that have been logged. Each is logged only once. */
@@ -109,12 +111,16 @@ class Traefik {
   constructor(options: Tree, context: ToolContext) {
     this.options = options;
     this.context = context;
-    const prng = context.machine.kernel.prng.stream("traefik");
-    this.docker = dockerProvider(options, {
+    const { kernel } = context.machine;
+    const prng = kernel.prng.stream("traefik");
+    const version = majorVersion(context.files.get(TRAEFIK_VERSION_FILE), options, kernel);
+    this.tools = {
       log: (text) => this.logError(text),
-      audit: (tree) => noteUnsupported(tree, context.machine.kernel),
+      audit: (labels) => noteUnsupportedLabels(labels, version, kernel),
       random: (below) => prng.below(Math.max(below, 1)),
-    });
+      syntaxOf: ruleSyntaxes(version, options),
+    };
+    this.docker = dockerProviders(options, this.tools);
     const servesIngress = (at(options, "providers", "kubernetesingress") ?? "false") !== "false";
     this.cluster = servesIngress ? clusterOf(context.machine) : null;
     if (servesIngress && this.cluster === null)
@@ -155,17 +161,20 @@ class Traefik {
       body: JSON.stringify(value),
       headers: [["Content-Type", "application/json"]],
     });
-    const { routers, services } = this.routing.dynamic;
+    const { routers, services, disabled } = this.routing.dynamic;
     if (path === "/ping") return { status: 200, body: "OK", headers: [] };
     if (path.startsWith("/api/http/routers"))
       return json(
-        [...routers.values()].map(({ name, service, entryPoints, priority }) => ({
-          entryPoints,
-          service,
-          priority,
-          status: "enabled",
-          name,
-        })),
+        [...routers.values()].map((router) => {
+          const { name, service, entryPoints, priority } = router;
+          return {
+            entryPoints,
+            service,
+            priority,
+            status: disabled.has(router) ? "disabled" : "enabled",
+            name,
+          };
+        }),
       );
     if (path.startsWith("/api/http/services"))
       return json(
@@ -191,8 +200,7 @@ class Traefik {
   /** Collects the current configuration from all providers. */
   private *collect(): Coroutine<Dynamic> {
     const dynamic = emptyConfig();
-    const log = (text: string): void => this.logError(text);
-    if (this.docker !== null) yield* addDocker(dynamic, this.docker, this.context);
+    for (const provider of this.docker) yield* addDocker(dynamic, provider, this.context);
     if (this.cluster !== null)
       addIngresses(dynamic, this.cluster, (text) => this.context.machine.kernel.notes.add(text));
     const file = at(this.options, "providers", "file") ?? at(this.options, "file");
@@ -207,15 +215,17 @@ class Traefik {
       if (text === undefined || !/\.(?:toml|ya?ml)$/.test(name)) continue;
       const tree = readTree(name, text);
       noteUnsupported(tree, this.context.machine.kernel);
-      addTree(dynamic, tree, { provider: "file", log });
+      addTree(dynamic, tree, { ...this.tools, provider: "file" });
     }
+    disableInvalidRouters(dynamic, this.options, entryPoints(this.options));
+    for (const [{ name }, error] of dynamic.disabled) this.logError(`${error} routerName=${name}`);
     if (
       isOn(textAt(this.options, "api", "insecure")) ||
       entryPoints(this.options).some(({ name }) => name === "traefik")
     )
       dynamic.routers.set("api@internal", {
         name: "api@internal",
-        rule: ruleOf("PathPrefix(`/`)"),
+        rule: ruleOf("PathPrefix(`/`)", "v3"),
         priority: 1,
         entryPoints: ["traefik"],
         service: "api@internal",
@@ -228,9 +238,11 @@ class Traefik {
   *run(process: Process): Coroutine<number> {
     const { workers } = this;
     noteUnsupported(this.options, process.machine.kernel);
-    for (const kind of UNSUPPORTED_PROVIDERS)
-      if (at(this.options, "providers", kind) !== undefined)
-        this.logError(`meshwire: not modelled: the provider ${kind} of traefik`);
+    const unsupported = UNSUPPORTED_PROVIDERS.filter(
+      (kind) => at(this.options, "providers", kind) !== undefined,
+    );
+    this.routing.unsupportedProviders = unsupported;
+    for (const kind of unsupported) this.logError(`meshwire: not modelled: the provider ${kind} of traefik`);
     try {
       for (const entry of entryPoints(this.options)) {
         const socket = listenTcp(process, yield* listenAddress(entry, process), entry.port, GO_BACKLOG);
@@ -239,7 +251,7 @@ class Traefik {
       for (;;) {
         this.routing.dynamic = yield* this.collect();
         if (this.cluster !== null) yield* waitFor(this.cluster.synced, EVENTS_NS);
-        else yield* sleep(this.docker?.isSwarm === true ? this.docker.refreshNs : EVENTS_NS);
+        else yield* sleep(this.docker.find(({ isSwarm }) => isSwarm)?.refreshNs ?? EVENTS_NS);
       }
     } finally {
       workers.killAll();
@@ -252,7 +264,11 @@ export const traefik: Tool<readonly string[], ToolOutput> = {
   parse: (argv) => argv,
   *run(argv, context) {
     if (argv[0] === "version" || argv[0] === "--version")
-      return { stdout: "Version:      3.1.0\n", stderr: "", status: 0 };
+      return {
+        stdout: `Version:      ${context.files.get(TRAEFIK_VERSION_FILE) ?? "3.1.0"}\n`,
+        stderr: "",
+        status: 0,
+      };
     if (argv[0] === "healthcheck") return { stdout: "OK: http://:8080/ping\n", stderr: "", status: 0 };
     const options = staticOptions(argv, context.env ?? new Map(), context.files);
     try {
