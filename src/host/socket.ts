@@ -27,6 +27,7 @@ import {
   tcpRecvmsg,
   tcpShutdown,
 } from "../engine/tcp/tcp.ts";
+import { tcpOf } from "../engine/tcp/tcp-net.ts";
 import { tcpSendmsg } from "../engine/tcp/tcp-sendmsg.ts";
 import { RCV_SHUTDOWN, SEND_SHUTDOWN, TcpSock } from "../engine/tcp/tcp-sock.ts";
 import { tcpSetKeepalive } from "../engine/tcp/tcp-timer.ts";
@@ -88,8 +89,8 @@ export interface UpperLayer {
 
 export const upperLayers = new WeakMap<object, UpperLayer>();
 
-/** The listen backlog of Go servers, which is net.core.somaxconn (net/sock_linux.go). */
-export const GO_BACKLOG = 4096;
+/** The listen backlog of Go servers, which the kernel lowers to net.core.somaxconn (net/sock_linux.go). */
+export const GO_BACKLOG = 2 ** 31 - 1;
 /** Go's default for dialed and accepted connections (net/dial.go defaultTCPKeepAlive). */
 export const GO_KEEP_ALIVE: KeepAlive = { idleSec: 15, intervalSec: 15 };
 
@@ -137,7 +138,7 @@ export function listIp6Only(process: Process, protocol: "tcp" | "udp", port: num
   const sk = protocol === "tcp" ? tcpNewSock(process.ns) : new UdpSock(process.ns);
   if (sk instanceof TcpSock) {
     sk.state = TCP_LISTEN;
-    sk.backlog = GO_BACKLOG;
+    sk.backlog = tcpOf(process.ns).somaxconn;
   }
   sk.sport = port;
   sk.ip6Only = true;

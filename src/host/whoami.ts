@@ -54,6 +54,8 @@ export interface WhoamiOptions extends Pick<UdpEchoOptions, "bind"> {
   readonly udpPorts?: readonly number[];
   /** The keepalive of accepted connections. The default is none. */
   readonly keepAlive?: KeepAlive | undefined;
+  /** The default is 128, as in the recorded server. */
+  readonly backlog?: number;
   /** Called after each response. */
   readonly onServed?: (served: ServedRequest) => void;
   /** Writes to standard error. */
@@ -99,7 +101,7 @@ export function whoami(options: WhoamiOptions): Program {
         children.push(
           machine.spawn("whoami", ns, whoami({ ...options, port: extra, extraPorts: [], udpPorts: [] })),
         );
-      const listener = listenTcp(process, options.bind?.addr ?? "dual-stack", port);
+      const listener = listenTcp(process, options.bind?.addr ?? "dual-stack", port, options.backlog);
       listener.boundDev = options.bind?.dev ?? null;
       options.print?.(`Starting up on port ${port}\n`);
       for (;;) {

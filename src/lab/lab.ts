@@ -253,6 +253,11 @@ export class Lab extends EmulatedNetwork {
     return [...this.failedSteps, ...this.failedJobs(), ...omissions.map(omissionDoubt)];
   }
 
+  /** Returns the doubts about the opaque objects that traffic has met. With any, a failure in the lab proves nothing. */
+  opaqueDoubts(): Doubt[] {
+    return this.notes.omissions.filter(({ isOpaque }) => isOpaque).map(omissionDoubt);
+  }
+
   /** Returns a machine by name. It must exist. */
   machine(name: string): Machine {
     const machine = this.machines.get(name);

@@ -192,6 +192,14 @@ describe("nginx", () => {
   });
 });
 
+test.each([
+  ["bind :80", 4096],
+  ["bind :80; maxconn 50", 50],
+  ["bind :80; maxconn 50; backlog 70", 70],
+])("HAProxy with %s has the backlog %i", (lines, backlog) => {
+  expect(haproxy(lines).on("lb", "ss -ltn")).toMatch(new RegExp(`LISTEN 0 +${backlog} +0.0.0.0:80 `));
+});
+
 describe("Traefik", () => {
   const web = (more = ""): string => `http:
   routers: { r: { rule: "PathPrefix(\`/\`)", service: s } }

@@ -13,7 +13,7 @@ import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { resultDocument } from "../../lab/file/result-document.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { printCause, printUntriedFix } from "../../lab/prompt/cause-text.ts";
-import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
@@ -107,16 +107,16 @@ export function runLabFile(
     writeFile(options.json, `${JSON.stringify(resultDocument(file, run), null, 2)}\n`);
   // This may run the lab again, so the files are written first.
   printCauses(loaded, run, connections, terminal);
-  const { doubts } = run.judgement;
-  if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   const rewritten = options.update ? run.failures - run.problems : 0;
+  const { verdict, doubts } = run.judgeFailures(run.failures - rewritten);
+  if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   if (rewritten > 0) {
     updateLabFile(run, options.parameters, terminal);
     terminal.out(`${file}: updated the expected output of ${plural(rewritten, "command")}\n`);
   } else if (!options.quiet) printSummary(file, run, loaded.skipped, terminal);
   if (run.problems > 0) return BAD_INPUT;
   if (run.failures === rewritten) run.checkPins();
-  return VERDICT_STATUS[judge(run.failures > rewritten, doubts).verdict];
+  return VERDICT_STATUS[verdict];
 }
 
 /** Fails before the run if an output file cannot be written. */

@@ -6,6 +6,7 @@ import { TIME_UNITS } from "../../engine/sim/time-units.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import { NotModelledError, SysError, strerror } from "../../util/errors.ts";
 import type { Files } from "../fs/file-system.ts";
+import { backlogOf } from "../images/backlog.ts";
 import { wildcardOf } from "../images/families.ts";
 import { guessPorts, portGuesses } from "../images/guessed-ports.ts";
 import { imageFiles } from "../images/image-files.ts";
@@ -145,6 +146,7 @@ function serverProgram(container: MainContainer): Program {
     whoami({
       ...options,
       extraPorts,
+      backlog: backlogOf(programName(spec, cmdline)),
       bind: { addr: wildcardOf(programName(spec, cmdline), process.ns.kernel), dev: null },
       keepAlive: keepAliveOf(programName(spec, cmdline), argv, process.ns),
     })(process);

@@ -30,7 +30,7 @@ import { frameDns, readDnsFrame } from "../../host/dns/dns-stream.ts";
 import { dnsQuery } from "../../host/dns/resolver.ts";
 import { Workers } from "../../host/http/workers.ts";
 import type { Coroutine, Process, Program } from "../../host/process.ts";
-import { listenTcp, openUdp, recvUdp, sendTcp } from "../../host/socket.ts";
+import { GO_BACKLOG, listenTcp, openUdp, recvUdp, sendTcp } from "../../host/socket.ts";
 import { SysError } from "../../util/errors.ts";
 import { DOMAIN } from "../api/settings.ts";
 import type { ServiceState } from "../proxy/service-ports.ts";
@@ -150,7 +150,7 @@ export function clusterDns(services: () => readonly ServiceState[]): Program {
   return function* (process) {
     const workers = new Workers();
     try {
-      workers.accept(process, listenTcp(process, 0, PORT), function* (self, sk) {
+      workers.accept(process, listenTcp(process, 0, PORT, GO_BACKLOG), function* (self, sk) {
         for (;;) {
           const query = yield* readDnsFrame(sk, IDLE_NS);
           if (query === null) return;

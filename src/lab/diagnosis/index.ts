@@ -52,6 +52,24 @@ function failedConnections(requests: readonly Observed[], { machine, result }: F
   return ranks.find((rank) => rank.length > 0) ?? [];
 }
 
+/** Finds why a proxy has not answered a stalled connection, among the connections that the proxy opened. */
+export function upstreamFault(
+  diagnoser: Diagnoser,
+  requests: readonly Observed[],
+  failed: readonly Observed[],
+): Fault | undefined {
+  const proxies = failed
+    .filter(({ outcome }) => outcome === "stalled")
+    .map(({ packets }) => placeText(packets[0].path.stops.at(-1)!.at));
+  return requests
+    .filter(({ connection }) => proxies.includes(placeText(connection.at)))
+    .map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }))
+    .filter((one) => hasFailed(one) && one.outcome !== "lossy")
+    .slice(0, MAX_CONNECTIONS)
+    .map((one) => diagnoser.faultOf(one))
+    .find(isKnown);
+}
+
 /** Finds a datagram for the client's port that came from another address than the client called, and was discarded. */
 function strayReplyFault(diagnoser: Diagnoser, request: Observed): Fault | null {
   const { protocol, sport, dport, target, at } = request.connection;
@@ -165,9 +183,8 @@ export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCom
   // The command's own connection comes first, and later ones that failed may be those of a job in the background.
   if (result.status === 0 && (first === "answered" || first === "lossy") && hasBackgroundClient(lab, command))
     return [];
-  const faults = failedConnections(requests, command)
-    .slice(0, MAX_CONNECTIONS)
-    .map((one) => diagnoser.faultOf(one));
+  const failed = failedConnections(requests, command).slice(0, MAX_CONNECTIONS);
+  const faults = failed.map((one) => diagnoser.faultOf(one));
   // A reply from another address finds no socket, and looks like a request of its own.
   if (faults.every(({ code }) => code === "no-listener"))
     for (const request of requests.slice(0, MAX_CONNECTIONS).filter(isOwn)) {
@@ -180,6 +197,7 @@ export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCom
   const other =
     nameFault(diagnoser, own, command) ??
     deliveredFault(diagnoser, requests, command) ??
+    upstreamFault(diagnoser, requests, failed) ??
     faults[0] ??
     unsentFault(diagnoser, own, command);
   if (other !== null || result.status === 0) return other ? [other] : [];

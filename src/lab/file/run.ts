@@ -186,7 +186,13 @@ export class LabFileRun {
 
   /** Whether the commands so far gave the expected results, with nothing left in doubt. */
   get judgement(): Judgement {
-    return judge(this.failures > 0, this.doubts);
+    return this.judgeFailures(this.failures);
+  }
+
+  /** Judges the run as if it had this number of failures. They prove nothing once traffic has met an opaque object. */
+  judgeFailures(count: number): Judgement {
+    const opaque = count > 0 ? this.live.lab.opaqueDoubts() : [];
+    return judge(count > 0 && opaque.length === 0, [...this.doubts, ...opaque]);
   }
 
   /** The number of failures that are pasted commands which could not run. */

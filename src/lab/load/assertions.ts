@@ -77,7 +77,10 @@ export function judgeLoad(
   const isPartlyModelled = ofLab.some(
     ({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what),
   );
-  const certain = outages.filter((outage) => !(isPartlyModelled && lacksOnlyServer(outage)));
+  const opaque = lab.opaqueDoubts();
+  const certain = outages.filter(
+    (outage) => opaque.length === 0 && !(isPartlyModelled && lacksOnlyServer(outage)),
+  );
   const unfinished = schedule.unfinished.length > 0 ? schedule.unfinished : updateDoubts(lab);
   const doubts = [...schedule.failed, ...unfinished, ...ofLab];
   const violations: string[] = [];
@@ -100,6 +103,7 @@ export function judgeLoad(
   if (violations.length === 0) doubts.push(...splitDoubts(outages, plan));
   const judgement = judge(violations.length > 0, doubts);
   const failedSteps = [...earlier.filter(({ kind }) => kind === "failed"), ...schedule.failed];
-  const { verdict } = (maxOutageNs ?? maxFailed) === undefined ? judge(false, failedSteps) : judgement;
+  const { verdict } =
+    (maxOutageNs ?? maxFailed) === undefined ? judge(false, [...failedSteps, ...opaque]) : judgement;
   return { ok: verdict === "true", verdict, violations, doubts: judgement.doubts };
 }

@@ -5,8 +5,8 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { unroutedRequestFault } from "../diagnosis/causes/proxy-refusal.ts";
 import { tlsFault } from "../diagnosis/causes/tls.ts";
 import { Diagnoser, isControlTraffic, type Observed, stage } from "../diagnosis/diagnoser.ts";
-import { type Fault, fault, placeText } from "../diagnosis/failure.ts";
-import { causeOf } from "../diagnosis/index.ts";
+import { type Fault, fault, isKnown, placeText } from "../diagnosis/failure.ts";
+import { causeOf, upstreamFault } from "../diagnosis/index.ts";
 import { vetted } from "../diagnosis/observation.ts";
 import { verdictOfFailed } from "../diagnosis/outcome.ts";
 import type { Cause } from "../diagnosis/types.ts";
@@ -66,7 +66,13 @@ export function requestCause(
     diagnoser.faultOfDelivered(own, unroutedRequestFault);
   if (rejection !== null) return shown(rejection, own);
   const revised = { ...own, ...verdictOfFailed(own.packets, own) };
-  if (revised.keyPacket >= 0) return shown(faultOf(revised), own);
+  if (revised.keyPacket >= 0) {
+    const found = faultOf(revised);
+    const upstream = isKnown(found)
+      ? found
+      : upstreamFault(diagnoser, candidates.filter(isDuring), [revised]);
+    return shown(upstream ?? found, own);
+  }
   const at = receiverOf(own);
   const message =
     request.failure === "closed"

@@ -84,7 +84,10 @@ function runCommands(run: LabFileRun): Outcome {
     const { result, diagnosis } = runNext(run);
     if (result.ok !== false) continue;
     const place = { line: command.line, command: `${command.machine}$ ${command.text}` };
-    const problem = result.problem ?? /meshwire: not modelled: .*/.exec(result.result.text)?.[0];
+    const problem =
+      result.problem ??
+      /meshwire: not modelled: .*/.exec(result.result.text)?.[0] ??
+      run.live.lab.opaqueDoubts()[0]?.what;
     if (problem !== undefined) return { verdict: "error", ...place, message: problem };
     const cause = causeOfLast(run, diagnosis);
     const message = shorten(result.diff.filter((line) => /^[-+]/.test(line)));

@@ -3,6 +3,7 @@
 import { serviceList } from "../../../engine/ctl/ipvs.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import type { ServiceObject } from "../../../swarm/api/objects.ts";
+import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { stoppedMachineFault } from "../../diagnosis/causes/link.ts";
 import {
@@ -204,9 +205,25 @@ function stoppedTaskFault({ lab, machine, journey: { fate, hops } }: Failure): F
   );
 }
 
+/** Finds that a request went to a paused container. Its kernel accepts connections until the backlog is full. */
+function pausedContainerFault({ lab, request, reason }: Failure): Fault | null {
+  const { machine, netns } = request.fate;
+  if (netns === "host" || (reason !== "" && reason !== "SOCKET_BACKLOG_FULL")) return null;
+  const container = dockerdOf(lab.machine(machine))?.containers.find(({ ns }) => ns?.name === netns);
+  if (container?.isPaused !== true) return null;
+  const { name } = container;
+  return fault(
+    "no-backend",
+    machine,
+    `The container ${name} on ${machine} is paused, so it answers no request`,
+    [remedy(step("workload", machine, name, `docker unpause ${name}`))],
+  );
+}
+
 export function backendFault(failure: Failure): Fault | null {
   const { reason, packet, wire } = failure;
-  if (packet.isReply) return null;
+  const paused = pausedContainerFault(failure);
+  if (paused !== null || packet.isReply) return paused;
   if (reason === "" && failure.outcome === "stalled")
     return stoppedTaskFault(failure) ?? unbalancedFault(failure);
   if (reason === "IPVS_DEST_GONE" || /^(NEIGH_|VXLAN_NO_REMOTE)/.test(reason))

@@ -15,8 +15,6 @@ import type { HealthCheck, Listener, ProxiedServer, ServerPool } from "./proxies
 import { ServerState } from "./server-state.ts";
 import { runSession } from "./session.ts";
 
-const BACKLOG = 128;
-
 export class Balancer {
   private readonly states = new Map<ProxiedServer, ServerState>();
   private readonly listeners: readonly Listener[];
@@ -50,8 +48,8 @@ export class Balancer {
 
   /** Opens the listening sockets, which a successor can share (SO_REUSEPORT). Throws SysError. */
   listen(process: Process): TcpSock[] {
-    return this.listeners.map(({ addr, port, mss, keepAlive }) => {
-      const sk = listenTcp(process, addr, port, BACKLOG, true);
+    return this.listeners.map(({ addr, port, backlog, mss, keepAlive }) => {
+      const sk = listenTcp(process, addr, port, backlog, true);
       sk.userMss = mss;
       if (keepAlive !== undefined) setKeepAlive(sk, keepAlive);
       return sk;

@@ -42,6 +42,18 @@ function routerOf(settings: ProxySettings, pools: readonly ServerPool[], kernel:
     named(firstAction(rules, traffic)?.(traffic)) ?? named(otherwise) ?? { ...NO_POOL, name: otherwise };
 }
 
+/** Without any limit, `maxconn` follows from the limit of open files, and exceeds net.core.somaxconn. */
+const backlogOf = (bind: ReadonlyMap<string, string>, settings: ProxySettings): number =>
+  [
+    bind.get("backlog"),
+    settings.value("backlog"),
+    bind.get("maxconn"),
+    settings.value("maxconn"),
+    settings.global("maxconn"),
+  ]
+    .map(Number)
+    .find((limit) => limit > 0) ?? Infinity;
+
 /** Throws NotModelledError for an ACL that is not modelled, and for a relative `mss`. */
 export function* listenersOf(
   settings: ProxySettings,
@@ -71,7 +83,14 @@ export function* listenersOf(
     const tls = given.has("ssl") ? bindTlsOf(words, settings, context) : null;
     for (const text of addresses.split(",").filter((one) => isBindable(one, kernel.hasIpv6))) {
       const bound = yield* bindAddress(text, given, process);
-      listeners.push({ ...common, ...bound, tls, mss: Number(mss), acceptsProxy: given.has("accept-proxy") });
+      listeners.push({
+        ...common,
+        ...bound,
+        backlog: backlogOf(given, settings),
+        tls,
+        mss: Number(mss),
+        acceptsProxy: given.has("accept-proxy"),
+      });
     }
   }
   return listeners;

@@ -57,6 +57,7 @@ export interface ServerPool extends TcpRules {
 export interface Listener extends TcpRules {
   readonly addr: BindAddress;
   readonly port: number;
+  readonly backlog: number;
   /** If true, the proxy reads the request head before it picks a server. */
   readonly http: boolean;
   /** True if each connection must start with a PROXY header. */

@@ -19,7 +19,7 @@ export const HAPROXY_SUPPORT = new SettingTable([
     timeout server-fin, timeout tunnel`),
   modelled(`option clitcpka, option srvtcpka, option tcpka, clitcpka-cnt, clitcpka-idle, clitcpka-intvl,
     srvtcpka-cnt, srvtcpka-idle, srvtcpka-intvl`),
-  modelled("bind accept-proxy, bind mss"),
+  modelled("backlog, bind accept-proxy, bind backlog, bind mss"),
   modelled(`ca-base, crt-base, ssl-server-verify, bind crt, bind ssl, bind strict-sni, server ca-file, server check-sni,
     server check-ssl, server sni, server ssl, server verify, server verifyhost`),
   modelled(
