@@ -32,7 +32,7 @@ const { live } = runOf(
     app("list", '~rule=Host("list.test","b.test")'),
     app("acme", "~tls.certresolver=le"),
     app("options", "~tls.options=modern"),
-    app("paused"),
+    app("paused", "http.services.myApp.loadbalancer.server.port=80"),
     TRAEFIK,
     "m$ docker pause paused",
     "lab$ wait 3s",

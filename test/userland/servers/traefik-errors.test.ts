@@ -27,6 +27,10 @@ const secure = (options: string) => ({ entryPoints: ["s"], tls: { options } });
 /** Settings of a router, its status, and Traefik's error. Status 0 is a failed handshake. */
 const ROUTERS: readonly (readonly [object, number, string])[] = [
   [{ middlewares: ["open@docker"] }, 404, 'middleware "open@docker" does not exist'],
+  [{ middlewares: ["Open"] }, 404, 'middleware "Open@file" does not exist'],
+  [{ service: "myApp" }, 200, ""],
+  [{ service: "myapp" }, 404, '"myapp@file" does not exist'],
+  [{ entryPoints: ["W"] }, 404, "no valid entryPoint"],
   [{ middlewares: ["chain"] }, 404, 'middleware "nosuch@file" does not exist'],
   [{ middlewares: ["loop"] }, 404, "recursion detected"],
   [{ middlewares: ["range"] }, 404, "invalid CIDR address: nope"],
@@ -63,6 +67,7 @@ const DYNAMIC = {
       range: { ipAllowList: { sourceRange: ["nope"] } },
     },
     services: {
+      myApp: { loadBalancer: { servers } },
       s: { loadBalancer: { servers } },
       transport: { loadBalancer: { servers, serversTransport: "nosuch" } },
       weighted: { weighted: { services: [{ name: "s" }, { name: "nosuch" }] } },

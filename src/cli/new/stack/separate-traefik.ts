@@ -3,9 +3,9 @@ import { stringify } from "yaml";
 import { networkNames, portsOf } from "../../../userland/docker/stack/convert.ts";
 import { externalName } from "../../../userland/docker/stack/networks.ts";
 import { dictOf, labelsOf } from "../../../userland/docker/stack/normalise.ts";
-import type { Dynamic } from "../../../userland/servers/traefik/dynamic.ts";
+import { type Dynamic, withProvider } from "../../../userland/servers/traefik/dynamic.ts";
 import { isV2Rule } from "../../../userland/servers/traefik/rule.ts";
-import { treeOf } from "../../../userland/servers/traefik/tree.ts";
+import { listAt, treeOf } from "../../../userland/servers/traefik/tree.ts";
 import { sh } from "../plan.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
@@ -16,11 +16,16 @@ const FILE = "assumed.yml";
 /** Defines the middlewares that the routers expect from Traefik, and returns them. */
 function addMiddlewares(dynamic: Dynamic, provider: string, doubts: Draft["doubts"]): Record<string, object> {
   const middlewares: Record<string, object> = {};
-  for (const full of [...dynamic.routers.values()].flatMap((router) => router.middlewares)) {
-    if (dynamic.middlewares.has(full)) continue;
-    const isRedirect = /https/.test(full);
-    const middleware = isRedirect ? { redirectscheme: { scheme: "https" } } : { addprefix: { prefix: "" } };
-    dynamic.middlewares.set(full, treeOf(middleware));
+  const references = [...dynamic.routers.values()].flatMap(({ name, written }) =>
+    listAt(written, "middlewares").map((one) => withProvider(one, name.split("@")[1])),
+  );
+  for (const full of references) {
+    if (dynamic.middlewares.has(full.toLowerCase())) continue;
+    const isRedirect = /https/i.test(full);
+    const middleware = isRedirect
+      ? { redirectscheme: { scheme: "https" } }
+      : { headers: { customrequestheaders: { "X-Assumed": "" } } };
+    dynamic.middlewares.set(full.toLowerCase(), treeOf(middleware));
     middlewares[full.replace(/@docker$/, `@${provider}`)] = middleware;
     if (!isRedirect)
       doubts.push({
@@ -36,10 +41,14 @@ function addMiddlewares(dynamic: Dynamic, provider: string, doubts: Draft["doubt
 function entryPorts(dynamic: Dynamic): Map<string, number> {
   const routers = [...dynamic.routers.values(), ...dynamic.tcpRouters.values()];
   const entries = new Map<string, number>();
-  for (const { entryPoints, isSecure } of routers.sort((a, b) => b.entryPoints.length - a.entryPoints.length))
-    for (const entry of entryPoints.length > 0 ? entryPoints : [isSecure ? "websecure" : "web"]) {
+  for (const { entryPoints, isSecure, written } of routers.sort(
+    (a, b) => b.entryPoints.length - a.entryPoints.length,
+  ))
+    for (const entry of entryPoints.length > 0
+      ? listAt(written, "entrypoints")
+      : [isSecure ? "websecure" : "web"]) {
       const usual =
-        /(?<!in)secure|https/.test(entry) || (isSecure && !/^(?:web|http)$/.test(entry)) ? 443 : 80;
+        /(?<!in)secure|https/i.test(entry) || (isSecure && !/^(?:web|http)$/i.test(entry)) ? 443 : 80;
       if (!entries.has(entry))
         entries.set(entry, [...entries.values()].includes(usual) ? 10000 + entries.size : usual);
     }

@@ -16,7 +16,7 @@ import {
   type Test,
   tcpRuleOf,
 } from "./rule.ts";
-import { at, entriesAt, listAt, put, type Tree, textAt, treeOf } from "./tree.ts";
+import { at, entriesAt, listAt, namesAt, put, type Tree, textAt } from "./tree.ts";
 
 export interface Router {
   /** `NAME@PROVIDER`, like all names in this file. */
@@ -34,6 +34,8 @@ export interface Router {
   readonly tls?: Tree | undefined;
   /** The host names in the rule. */
   readonly hosts?: readonly string[];
+  /** Its configuration, which has the references in their own case. */
+  readonly written?: Tree;
 }
 
 export interface Service {
@@ -81,6 +83,8 @@ export interface Dynamic {
   /** Why a host name lacks the certificate that a provider should have supplied. */
   readonly missingCertificates: Map<string, string>;
   readonly skipped: Skipped[];
+  /** The defined objects in their own case, as `http.middlewares NAME@PROVIDER`. */
+  readonly defined: Set<string>;
   /** The routers that take no requests, each with Traefik's error. */
   readonly disabled: Map<Router | TcpRouter, string>;
 }
@@ -95,6 +99,7 @@ export const emptyConfig = (): Dynamic => ({
   certificates: [],
   missingCertificates: new Map(),
   skipped: [],
+  defined: new Set(),
   disabled: new Map(),
 });
 
@@ -120,8 +125,12 @@ export interface BuildOptions {
 }
 
 /** Qualifies a name with its provider unless it has one. */
+export const withProvider = (name: string, provider: string): string =>
+  name.includes("@") ? name : `${name}@${provider}`;
+
+/** Returns the key of a name in the maps of {@link Dynamic}. */
 export const qualified = (name: string, provider: string): string =>
-  (name.includes("@") ? name : `${name}@${provider}`).toLowerCase();
+  withProvider(name, provider).toLowerCase();
 
 export const normalized = (name: string): string =>
   name
@@ -155,6 +164,9 @@ export function addTree(
     addService(dynamic, `tcp:${full(name)}`, service, full);
   for (const [name, transport] of entriesAt(tree, "http", "serverstransports"))
     dynamic.transports.set(full(name), transport);
+  for (const section of ["http.middlewares", "http.services", "tcp.middlewares", "tcp.services"])
+    for (const name of namesAt(tree, ...section.split(".")))
+      dynamic.defined.add(`${section} ${withProvider(name, provider)}`);
   const tls = tlsSection(tree);
   if (tls !== undefined) dynamic.tlsSections.push(tls);
 }
@@ -183,6 +195,7 @@ function addRouter(
     isSecure: tls !== undefined,
     tls,
     ruleText: text,
+    written: router,
     hosts: hostsIn(text),
   };
   if (kind === "http") {
@@ -290,7 +303,7 @@ function treeFor({ name, labels, addr, port }: Instance, options: BuildOptions):
       if (textAt(router, "rule") === "") put(tree, `${path}.rule`, ruleFor(options.defaultRule, service));
       if (textAt(router, "service") !== "") continue;
       if (services.length > 1) return "Could not define the service name for the router: too many services";
-      put(tree, `${path}.service`, services[0][0]);
+      put(tree, `${path}.service`, namesAt(tree, kind, "services")[0]);
     }
   }
   return tree;
@@ -319,5 +332,5 @@ export function addInstance(dynamic: Dynamic, instance: Instance, options: Build
   if (typeof tree === "string") {
     options.log(`${tree} container=${normalized(instance.name)}`);
     skipInstance(dynamic, instance, tree);
-  } else addTree(dynamic, treeOf(tree), options);
+  } else addTree(dynamic, tree, options);
 }

@@ -78,6 +78,7 @@ export function staticOptions(
   if (argv.length > 0) return fields;
   const root: Record<string, Tree> = {};
   for (const [name, value] of env)
-    if (name.startsWith("TRAEFIK_")) put(root, name.slice("TRAEFIK_".length).replaceAll("_", "."), value);
+    if (name.startsWith("TRAEFIK_"))
+      put(root, name.slice("TRAEFIK_".length).replaceAll("_", ".").toLowerCase(), value);
   return root;
 }

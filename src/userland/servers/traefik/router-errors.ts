@@ -1,11 +1,11 @@
 /** Disables the routers that Traefik cannot build, and says why a request finds none (pkg/server/router). */
 import type { HttpRequest } from "../../../host/http/http-server.ts";
-import { type Dynamic, qualified, type Router, type TcpRouter } from "./dynamic.ts";
+import { type Dynamic, qualified, type Router, type TcpRouter, withProvider } from "./dynamic.ts";
 import type { EntryPoint } from "./entry-point.ts";
 import { checkedRanges, goRegExp, hostOf, isInvalid, RuleError } from "./rule.ts";
 import { listensOn } from "./tls.ts";
 import { optionsName, optionsProblem } from "./tls-options.ts";
-import { at, entriesAt, listAt, type Tree, textAt } from "./tree.ts";
+import { at, entriesAt, listAt, namesAt, type Tree, textAt } from "./tree.ts";
 
 const MAX_LISTED = 6;
 
@@ -29,6 +29,8 @@ function checkSettings(kind: string, config: Tree): void {
   else if (kind === "stripprefixregex") listAt(config, "regex").forEach(goRegExp);
   else if (kind === "redirectscheme" && textAt(config, "scheme") === "")
     throw new RuleError("you must provide a target scheme");
+  else if (kind === "addprefix" && textAt(config, "prefix") === "")
+    throw new RuleError("prefix cannot be empty");
   else if (kind === "basicauth" && listAt(config, "users").some((user) => user.split(":").length !== 2))
     throw new RuleError("error parsing BasicUser");
 }
@@ -60,6 +62,23 @@ function checkService(dynamic: Dynamic, options: Tree, name: string, parents: re
   for (const [child] of weighted) checkService(dynamic, options, child, [...parents, name]);
 }
 
+/** Checks the references of a router in the case in which they are written. */
+function checkNames({ defined }: Dynamic, options: Tree, router: Router | TcpRouter): void {
+  const [kind, provider] = ["middlewares" in router ? "http" : "tcp", router.name.split("@")[1]];
+  const [given, named] = [namesAt(options, "entrypoints"), listAt(router.written, "entrypoints")];
+  const isMisspelt = (name: string) =>
+    !given.includes(name) && given.some((one) => one.toLowerCase() === name.toLowerCase());
+  if (named.length > 0 && named.every(isMisspelt))
+    throw new RuleError(`no valid entryPoint for this router: ${named.join(", ")}`);
+  for (const [field, noun] of [
+    ["middlewares", "middleware"],
+    ["service", "service"],
+  ])
+    for (const name of listAt(router.written, field).map((one) => withProvider(one, provider)))
+      if (!INTERNAL_SERVICES.has(name) && !defined.has(`${kind}.${noun}s ${name}`))
+        throw new RuleError(`${noun} "${name}" does not exist`);
+}
+
 function checkRouter(
   dynamic: Dynamic,
   options: Tree,
@@ -69,6 +88,7 @@ function checkRouter(
   if (!entries.some(({ name }) => listensOn(router, name)))
     throw new RuleError(`no valid entryPoint for this router: ${router.entryPoints.join(", ")}`);
   checkService(dynamic, options, router.service, []);
+  checkNames(dynamic, options, router);
   if (!("middlewares" in router)) return;
   for (const name of router.middlewares) checkMiddleware(dynamic, name, []);
   const problem = optionsProblem(dynamic, optionsName(router.tls, router.name));

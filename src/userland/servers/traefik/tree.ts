@@ -9,22 +9,27 @@ type Branch = Record<string, Tree>;
 const isBranch = (node: Tree | undefined): node is Branch =>
   typeof node === "object" && node !== null && !Array.isArray(node);
 
-/** Splits a path: `a.b[0].c` becomes a, b, 0, c. */
-const stepsOf = (path: string): string[] =>
-  path
-    .replace(/\[(\d+)\]/g, ".$1")
-    .split(".")
-    .map((step) => step.toLowerCase());
+/** The keys of each branch as they were first written. Field names ignore case, but the names of objects do not. */
+const spellings = new WeakMap<object, Map<string, string>>();
 
-/** Sets the value at a path. Numbers are list indexes. */
+/** Returns the key of a branch for a name as it was written. */
+function keyIn(branch: Branch, name: string): string {
+  const key = name.toLowerCase();
+  if (name !== key && !Object.hasOwn(branch, key))
+    spellings.set(branch, (spellings.get(branch) ?? new Map()).set(key, name));
+  return key;
+}
+
+/** Sets the value at a path such as `a.b[0].c`. Numbers are list indexes. */
 export function put(root: Branch, path: string, value: string): void {
-  const steps = stepsOf(path);
+  const steps = path.replace(/\[(\d+)\]/g, ".$1").split(".");
   let at = root;
   for (const step of steps.slice(0, -1)) {
-    if (!isBranch(at[step])) at[step] = {};
-    at = at[step] as Branch;
+    const key = keyIn(at, step);
+    if (!isBranch(at[key])) at[key] = {};
+    at = at[key] as Branch;
   }
-  const last = steps.at(-1)!;
+  const last = keyIn(at, steps.at(-1)!);
   // With both `--api` and `--api.insecure`, the bare name only enables the section.
   if (!isBranch(at[last])) at[last] = value;
 }
@@ -32,9 +37,16 @@ export function put(root: Branch, path: string, value: string): void {
 /** Converts a parsed YAML or TOML value. */
 export function treeOf(value: unknown): Tree {
   if (Array.isArray(value)) return value.map(treeOf);
-  if (typeof value === "object" && value !== null)
-    return Object.fromEntries(Object.entries(value).map(([name, one]) => [name.toLowerCase(), treeOf(one)]));
-  return value === null || value === undefined ? "" : String(value);
+  if (typeof value !== "object" || value === null) return String(value ?? "");
+  const branch: Branch = {};
+  for (const [name, one] of Object.entries(value)) branch[keyIn(branch, name)] = treeOf(one);
+  return branch;
+}
+
+/** Returns the child names at a path as they were written. */
+export function namesAt(node: Tree | undefined, ...path: readonly string[]): string[] {
+  const found = at(node, ...path);
+  return isBranch(found) ? Object.keys(found).map((key) => spellings.get(found)?.get(key) ?? key) : [];
 }
 
 export function at(node: Tree | undefined, ...path: readonly string[]): Tree | undefined {
