@@ -28,7 +28,7 @@ machines: { pc: { lan: 10.1.0.50 }, server: { lan: 10.1.0.10, docker: true } }
 ---
 `,
   });
-  shell("server", "docker run -d -p 8080:80 whoami");
+  shell("server", "docker run -d --sysctl net.core.somaxconn=128 -p 8080:80 whoami");
   shell("pc", "iptables -A OUTPUT -p tcp --tcp-flags RST RST -j DROP");
   shell("pc", "hping3 -q -S -p 8080 -i u100 -c 400 10.1.0.10");
   const ask = "curl -sS -m 3 10.1.0.10:8080 | grep -c Hostname";
