@@ -107,7 +107,8 @@ function requests(family: IpFamily) {
 /** Returns a reply to a forwarded UDP datagram or echo request, and an ICMP error about any whole packet. */
 function answers(family: IpFamily, bytes: Uint8Array) {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (ipIsFragment(view, 14)) return [];
+  // An answer without a route would draw an ICMP error whose rate limit depends on real time.
+  if (ipIsFragment(view, 14) || formatIp(ipSaddr(view, 14)) === expand(family, "<9.9>")) return [];
   const l4 = family === 4 ? 34 : 54;
   const proto = ipProtocol(view, 14);
   const quote = bytes.slice(14, 200);
