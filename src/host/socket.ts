@@ -53,6 +53,8 @@ export interface ConnectOptions {
   readonly onSent?: (sport: number) => void;
   /** Time after which the attempt fails with ETIMEDOUT. */
   readonly timeoutNs?: number;
+  /** The attempt fails with ECONNABORTED when the peer of this socket closes it. */
+  readonly client?: TcpSock;
   /** Source port. If 0 or omitted, an ephemeral port is used. */
   readonly sport?: number;
   /** Source address as int32. */
@@ -191,10 +193,13 @@ export function* connectTcp(
     const deadline = options.timeoutNs === undefined ? undefined : sim.now + options.timeoutNs;
     tcpConnect(sk, addr, port);
     options.onSent?.(sk.sport);
+    const { client } = options;
+    const queues = client === undefined ? [sk.wq] : [sk.wq, client.wq];
     while (sk.state === TCP_SYN_SENT || sk.state === TCP_SYN_RECV) {
       const left = deadline === undefined ? undefined : deadline - sim.now;
       if (left !== undefined && left <= 0) throw new SysError("ETIMEDOUT");
-      yield* waitFor(sk.wq, left);
+      if (client !== undefined && hasPeerClosed(client)) throw new SysError("ECONNABORTED");
+      yield { queues, timeoutNs: left };
     }
     sk.throwError();
     return sk;

@@ -10,6 +10,8 @@ export interface SettingGroup {
   readonly keys: readonly string[];
   /** For settings that are not modelled, what happens instead. Otherwise a remark for the manual, or "". */
   readonly remark: string;
+  /** They are not modelled, and they decide when a proxy gives up on a server or uses it again. */
+  readonly effect?: "failover";
 }
 
 const groupOf =
@@ -23,6 +25,10 @@ const groupOf =
 export const modelled = groupOf("modelled");
 export const noEffect = groupOf("without effect on packets");
 export const notModelled = groupOf("not modelled");
+export const failoverNotModelled = (keys: string, remark = ""): SettingGroup => ({
+  ...notModelled(keys, remark),
+  effect: "failover",
+});
 
 export class SettingTable {
   readonly groups: readonly SettingGroup[];

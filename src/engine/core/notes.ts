@@ -1,8 +1,11 @@
 /** Something that is not modelled, and that could change which connections succeed. */
 export interface Omission {
   readonly what: string;
-  /** `listens`: it could only open sockets on a host. `filters`: it could only drop packets. */
-  readonly effect: "listens" | "filters" | "any";
+  /**
+   * `listens`: it could only open sockets on a host. `filters`: it could only drop packets. `failover`: it could only
+   * change when a proxy gives up on a server, or uses it again.
+   */
+  readonly effect: "listens" | "filters" | "failover" | "any";
   /** The machine that it concerns, if it is a setting of one. */
   readonly machine?: string;
   /** Its content, if that can change under the same name. */

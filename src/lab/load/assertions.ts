@@ -3,6 +3,7 @@ import { MS } from "../../engine/sim/sim.ts";
 import { plural } from "../../util/plural.ts";
 import { deliveryDoubts } from "../check/delivery-doubts.ts";
 import type { Lab } from "../lab.ts";
+import { omissionDoubt } from "../setup-doubts.ts";
 import { type Doubt, judge } from "../verdict.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import type { LoadPlan } from "./plan.ts";
@@ -78,11 +79,16 @@ export function judgeLoad(
     ({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what),
   );
   const opaque = lab.opaqueDoubts();
+  // The real proxy's outage could be longer or shorter.
+  const failover = lab
+    .omissions()
+    .filter(({ effect }) => effect === "failover")
+    .map(omissionDoubt);
   const certain = outages.filter(
-    (outage) => opaque.length === 0 && !(isPartlyModelled && lacksOnlyServer(outage)),
+    (outage) => opaque.length + failover.length === 0 && !(isPartlyModelled && lacksOnlyServer(outage)),
   );
   const unfinished = schedule.unfinished.length > 0 ? schedule.unfinished : updateDoubts(lab);
-  const doubts = [...schedule.failed, ...unfinished, ...ofLab];
+  const doubts = [...schedule.failed, ...unfinished, ...ofLab, ...failover];
   const violations: string[] = [];
   if (maxFailed !== undefined && certain.reduce((sum, one) => sum + one.failed, 0) > maxFailed)
     violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);

@@ -319,3 +319,50 @@ a$ docker service create -d --name web --replicas 2 -p 80:80 whoami`;
     expect(outages[0].causes[0].message).toContain("is terminating");
   });
 });
+
+// The figures are those of HAProxy 2.6 and nginx 1.22.
+describe("failover", () => {
+  const through = (command: string, config: string, options: Partial<LoadOptions>) =>
+    labOf(`${SERVERS}\nlb$ ${command} /root/lb.conf`, { files: { "lb.conf": config } })({
+      url: "http://lb/",
+      duration: "30s",
+      ...options,
+    });
+  const haproxy = (before: string, after: string, options: Partial<LoadOptions> = {}) =>
+    through(
+      "haproxy -D -f",
+      `listen web\n mode http\n bind :80\n timeout connect 5s\n ${before}\n server a a:80 check\n server b b:80 check backup\n ${after}\n`,
+      { at: ["3s a$ pkill whoami"], ...options },
+    );
+  const nginx = (upstream: string) =>
+    through(
+      "nginx -c",
+      `events {} http { upstream u { ${upstream} } server { listen 80; location / { proxy_pass http://u; } } }`,
+      { at: ["3s a$ iptables -A INPUT -j DROP"] },
+    );
+
+  it("default-server applies only to later servers", () => {
+    const slow = "default-server inter 5s";
+    expect(haproxy("", slow).failed).toBe(haproxy("", "").failed);
+    expect(haproxy(slow, "").failed).toBeGreaterThan(haproxy("", "").failed);
+  });
+
+  it.each([
+    "1s",
+    "20s",
+  ])("a health check that is not modelled leaves a limit of %s undecided", (maxOutage) => {
+    expect(haproxy("", "", { maxOutage }).verdict).not.toBe("undecided");
+    expect(haproxy("option httpchk", "", { maxOutage })).toMatchObject({
+      verdict: "undecided",
+      doubts: [{ what: "`option httpchk` of haproxy on lb is not modelled" }],
+    });
+  });
+
+  it("nginx stops connecting when the client gives up, which frees a slot of max_conns", () => {
+    expect(Math.abs(nginx("server a max_conns=1; server b backup;").failed - 14)).toBeLessThanOrEqual(1);
+  });
+
+  it("nginx rejects a backup server after ip_hash", () => {
+    expect(() => nginx("ip_hash; server a; server b backup;")).toThrow(/does not support parameter "backup"/);
+  });
+});

@@ -91,7 +91,7 @@ function* serversOf(
   const [, name, ...rest] = line.tokens;
   const count = isTemplate ? Number(rest.shift()!.split("-").at(-1)) : 1;
   const [address = "", ...own] = rest;
-  const given = parametersOf([...settings.lines("default-server").flat(), ...own]);
+  const given = parametersOf([...settings.serverDefaults(line), ...own]);
   if (context.process.ns.ipv6 === null) rejectIp6(address, KEY_HINT);
   const [, host, port = settings.lines("bind")[0]?.[0].split(":").at(-1) ?? 0] = /^(.*?)(?::(\d*))?$/.exec(
     address,

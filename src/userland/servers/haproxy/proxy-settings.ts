@@ -1,7 +1,7 @@
 /** The settings of a frontend or backend: those of its section, and else those of the `defaults` before it. */
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { KeepAlive } from "../../../host/socket.ts";
-import { type Section, timeOf } from "./config.ts";
+import { type ConfigLine, type Section, timeOf } from "./config.ts";
 import type { Timeouts } from "./proxies.ts";
 
 export class ProxySettings {
@@ -23,6 +23,13 @@ export class ProxySettings {
     return this.tokens
       .filter((tokens) => keywords.every((keyword, i) => tokens[i] === keyword))
       .map((tokens) => tokens.slice(keywords.length));
+  }
+
+  /** Returns the parameters of the `default-server` lines that precede a server's line. Later ones do not apply to it. */
+  serverDefaults(server: ConfigLine): string[] {
+    return this.tokens
+      .slice(0, this.tokens.indexOf(server.tokens))
+      .flatMap(([keyword, ...parameters]) => (keyword === "default-server" ? parameters : []));
   }
 
   /** Returns the first argument of the last line that starts with `keywords`. */

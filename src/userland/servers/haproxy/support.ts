@@ -1,6 +1,12 @@
 /** The support for each keyword of haproxy.cfg, and the notes for those that are not modelled. */
 import type { Kernel } from "../../../engine/core/kernel.ts";
-import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
+import {
+  failoverNotModelled,
+  modelled,
+  noEffect,
+  notModelled,
+  SettingTable,
+} from "../../../util/setting-table.ts";
 import { parametersOf, type Section } from "./config.ts";
 
 /** `bind X` and `server X` are the parameters of those lines. */
@@ -49,12 +55,14 @@ export const HAPROXY_SUPPORT = new SettingTable([
   notModelled("balance random", "servers take turns"),
   notModelled("balance *", "HAProxy does not start"),
   notModelled("maxconn, fullconn, timeout queue, bind maxconn, server maxconn", "connections have no limit"),
-  notModelled("retry-on", "only failed connections are tried again"),
-  notModelled(
+  failoverNotModelled("retry-on", "only failed connections are tried again"),
+  failoverNotModelled(
     "option httpchk, option tcp-check, option *-check, http-check, tcp-check, timeout check",
     "checks only open a TCP connection, with the interval as their timeout",
   ),
-  notModelled("server resolvers", "names are resolved only at the start"),
+  failoverNotModelled(`external-check, option allbackups, option persist, option redispatch *, server addr,
+    server agent-check, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`),
+  failoverNotModelled("server resolvers", "names are resolved only at the start"),
   notModelled(
     "option http-server-close, option httpclose, no option http-keep-alive, http-reuse",
     "connections stay open, and later requests of a client reuse them",
@@ -133,5 +141,6 @@ export function noteUnsupported(sections: readonly Section[], kernel: Kernel): v
 /** Adds a note if a key of the table is not modelled. */
 function noteKey(key: string, kernel: Kernel): void {
   const instead = HAPROXY_SUPPORT.shortfall(key);
-  if (instead !== null) kernel.noteNotModelled(`\`${key}\` of haproxy`, instead);
+  if (instead !== null)
+    kernel.noteNotModelled(`\`${key}\` of haproxy`, instead, HAPROXY_SUPPORT.find(key)?.effect);
 }

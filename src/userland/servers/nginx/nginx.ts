@@ -12,6 +12,7 @@ import { configFiles, renderTemplates } from "./files.ts";
 import { Logs } from "./logs.ts";
 import { Master, VERSION } from "./master.ts";
 import { settingOf } from "./scope.ts";
+import { NGINX_SUPPORT } from "./support.ts";
 import type { ConfigFiles } from "./syntax.ts";
 
 interface NginxArgs {
@@ -75,7 +76,7 @@ function warnUnsupported(
   { machine, print, printError = print }: ToolContext,
 ): void {
   for (const { key, at, instead, warns } of unsupported) {
-    machine.kernel.noteNotModelled(`\`${key}\` of nginx`, instead);
+    machine.kernel.noteNotModelled(`\`${key}\` of nginx`, instead, NGINX_SUPPORT.find(key)?.effect);
     if (warns) printError(`meshwire: not modelled: ${key} of nginx (${at}): ${instead}\n`);
   }
 }

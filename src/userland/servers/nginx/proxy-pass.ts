@@ -183,7 +183,7 @@ function* tryServers(
   const { sim } = process.machine.kernel;
   const readNs = timeOf(scope, "proxy_read_timeout", "60");
   const options = {
-    connect: connectOptions(scope),
+    connect: { ...connectOptions(scope), client: request.sk },
     headNs: readNs,
     readNs,
     pool: upstream.pool ?? null,

@@ -1,5 +1,11 @@
 /** The support for each directive of nginx. */
-import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
+import {
+  failoverNotModelled,
+  modelled,
+  noEffect,
+  notModelled,
+  SettingTable,
+} from "../../../util/setting-table.ts";
 import type { Directive } from "./syntax.ts";
 
 /** Directives that determine routing or access control. */
@@ -65,6 +71,7 @@ export const NGINX_SUPPORT = new SettingTable([
     "listen on an IPv6 address or a Unix socket",
     "the socket is not opened; IPv6 needs the lab key `ipv6`",
   ),
+  failoverNotModelled("proxy_ignore_client_abort, proxy_next_upstream_timeout"),
   notModelled("worker_connections", "connections have no limit"),
   notModelled("gzip, gzip_static", "responses are not compressed"),
   notModelled("proxy_bind transparent, proxy_bind with a variable", "the kernel chooses the source address"),

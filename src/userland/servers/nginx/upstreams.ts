@@ -101,14 +101,18 @@ export class Upstreams {
         throw emerg(`duplicate upstream "${directive.args[0]}"`, directive.at);
       const scope = { up: section, directives: directive.block ?? [] };
       const specs: PeerSpec[] = [];
+      const method = scope.directives.find(({ name }) => Object.hasOwn(METHODS, name));
       for (const server of own(scope, "server")) {
+        // nginx checks a server only against a method that precedes it.
+        const isAfterMethod = method && scope.directives.indexOf(method) < scope.directives.indexOf(server);
+        if (isAfterMethod && method.name !== "least_conn" && server.args.includes("backup"))
+          throw emerg('balancing method does not support parameter "backup"', server.at);
         const [host, port] = hostAndPort(server.args[0], 80);
         if (host.startsWith("unix")) throw new NotModelledError(`server unix: of nginx (${server.at})`);
         for (const addr of yield* addressesOf(this.process, host, server.args[0], server.at))
           specs.push({ ...parametersOf(server), name: server.args[0], addr, port });
       }
       if (specs.length === 0) throw emerg("no servers are inside upstream", directive.at);
-      const method = scope.directives.find(({ name }) => Object.hasOwn(METHODS, name));
       this.blocks.add(directive.args[0]);
       const isRing = method?.args[1] === "consistent";
       this.named.set(directive.args[0], {

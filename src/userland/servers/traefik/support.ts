@@ -1,6 +1,12 @@
 /** The support for each option of Traefik, and the notes for those that are not modelled. */
 import type { Kernel } from "../../../engine/core/kernel.ts";
-import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
+import {
+  failoverNotModelled,
+  modelled,
+  noEffect,
+  notModelled,
+  SettingTable,
+} from "../../../util/setting-table.ts";
 import { at, entriesAt, type Tree } from "./tree.ts";
 
 /** Keys are in lower case, because Traefik ignores case. Labels have the prefix `traefik.` in addition. */
@@ -56,10 +62,11 @@ export const TRAEFIK_SUPPORT = new SettingTable([
   notModelled("a wildcard in Host or HostSNI", "it matches no name"),
   notModelled("watch turned off", "changes of files and containers take effect"),
   notModelled("a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
-  notModelled("http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
+  failoverNotModelled("http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
+  failoverNotModelled("http.middlewares.*.: circuitbreaker*, retry*"),
   notModelled(
-    `http.middlewares.*.: buffering*, circuitbreaker*, compress*, contenttype*, grpcweb*, headers.*,
-    ipallowlist.*, ipwhitelist.*, passtlsclientcert*, ratelimit*, inflightreq*, retry*, stripprefix.*`,
+    `http.middlewares.*.: buffering*, compress*, contenttype*, grpcweb*, headers.*,
+    ipallowlist.*, ipwhitelist.*, passtlsclientcert*, ratelimit*, inflightreq*, stripprefix.*`,
   ),
   notModelled(
     "http.middlewares.*, http.services.*.failover.*, http.services.*.mirroring.*",
@@ -114,7 +121,9 @@ export function noteUnsupportedLabels(labels: Tree, version: number, kernel: Ker
 export function noteUnsupported(tree: Tree, kernel: Kernel): void {
   for (const [path, value] of leavesOf(tree, "")) {
     const key = keyOf(path, value);
-    const instead = key === null ? null : TRAEFIK_SUPPORT.shortfall(key);
-    if (instead !== null) kernel.noteNotModelled(`\`${path}\` of traefik`, instead);
+    if (key === null) continue;
+    const instead = TRAEFIK_SUPPORT.shortfall(key);
+    if (instead !== null)
+      kernel.noteNotModelled(`\`${path}\` of traefik`, instead, TRAEFIK_SUPPORT.find(key)?.effect);
   }
 }
