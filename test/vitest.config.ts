@@ -5,6 +5,16 @@ import { SkipSummary } from "./support/skip-summary.ts";
 /** What `npm run test:unit` runs. These tests need neither the bundle nor an outside program. */
 const UNIT_DIRECTORIES = "util,engine,host,analysis,userland";
 
+/** What `npm run test:long` runs, and `npm test` leaves out. */
+const LONG_RUNS = [
+  "test/simulate/simulate.test.ts",
+  "test/same/same.test.ts",
+  "test/lab/explain/{explain,families}.test.ts",
+  "test/lab/kubernetes/imported-diagnosis.test.ts",
+  "test/cli/sweep/queue.test.ts",
+  "test/package/package.test.ts",
+];
+
 export default defineConfig(({ mode }) => ({
   test: {
     root: ".",
@@ -14,7 +24,8 @@ export default defineConfig(({ mode }) => ({
           env: { UNIT_TESTS: "1" },
         }
       : {
-          include: ["test/**/*.test.ts", "src/docs/examples/*.test.ts"],
+          include: mode === "long" ? LONG_RUNS : ["test/**/*.test.ts", "src/docs/examples/*.test.ts"],
+          exclude: [...configDefaults.exclude, ...(mode === "short" ? LONG_RUNS : [])],
           globalSetup: ["test/support/global-setup.ts"],
         }),
     setupFiles: ["test/support/compile-cache.ts", "test/support/native-crypto.ts"],
@@ -23,9 +34,10 @@ export default defineConfig(({ mode }) => ({
     hookTimeout: 120_000,
     // The default of one second is too short for a browser on a busy machine.
     expect: { poll: { timeout: 60_000 } },
-    pool: "threads",
-    // The default leaves one core free, which runs the files one after the other on two cores.
-    maxWorkers: availableParallelism(),
+    // Starting a program copies the page tables of its parent, which threads would share and make larger.
+    pool: "forks",
+    // The default leaves one core free. The extra worker fills the time that others wait for programs.
+    maxWorkers: availableParallelism() + 1,
     // Test files share a worker's modules: labs are independent, and reloading the library doubles the run time.
     isolate: false,
     // Node.js imports the sources itself. Vite's runner turns each use of an import into a getter call, which

@@ -32,7 +32,7 @@ test("the bundle runs in strict mode, like its sources", () => {
 });
 
 test("the bundle is ASCII, because the loader decodes it as Latin-1", () => {
-  expect(readBundle().match(/.*[\x80-\xff].*/g)).toBeNull();
+  expect(readBundle().match(/[\x80-\xff].{0,80}/g)).toBeNull();
 });
 
 /** The Node.js that runs the tests and the one that runs npm, which may be older. */

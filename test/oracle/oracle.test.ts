@@ -10,7 +10,8 @@ import { namespacePool, REQUIREMENTS } from "./real-side.ts";
 import { runCase } from "./run-case.ts";
 import { NotComparedError } from "./side.ts";
 
-const SEEDS = [9000, 9001, 9002];
+/** `npm run oracle` runs more seeds. */
+const SEED = 9000;
 
 /** The pauses before further attempts at a case. A burst of load from another test file ends within seconds. */
 const RETRY_PAUSES_MS = IS_CI ? [500, 2000, 5000] : [];
@@ -52,13 +53,11 @@ describe("the real kernel and meshwire agree", requires(...REQUIREMENTS, "ipset"
     return expectAgreement(context, readCase(file));
   });
 
-  describe.each(TOPOLOGY_NAMES)("on random frames and rules: %s", (topology) => {
-    it.for(SEEDS)("seed %i", (seed, context) => expectAgreement(context, generateCase(seed, topology)));
-  });
+  it.for(TOPOLOGY_NAMES)("on random frames and rules: %s", (topology, context) =>
+    expectAgreement(context, generateCase(SEED, topology)));
 
-  describe.each(IPV6_TOPOLOGY_NAMES)("on random IPv6 frames and rules: %s", (topology) => {
-    it.for(SEEDS)("seed %i", (seed, context) => expectAgreement(context, generateCase(seed, topology, true)));
-  });
+  it.for(IPV6_TOPOLOGY_NAMES)("on random IPv6 frames and rules: %s", (topology, context) =>
+    expectAgreement(context, generateCase(SEED, topology, true)));
 
   it.for([
     ["no next header", 17],

@@ -14,13 +14,12 @@ export async function evaluateInPage(
   try {
     const page = await instance.newPage();
     await page.addScriptTag({ content: code });
-    const captures = await page.evaluate((text) => {
+    return await page.evaluate((text) => {
       const { page } = globalThis as unknown as {
         page: { captures(source: string): [string, Uint8Array][] };
       };
-      return page.captures(text).map(([name, bytes]) => [name, Array.from(bytes)] as const);
+      return page.captures(text);
     }, source);
-    return captures.map(([name, bytes]) => [name, Uint8Array.from(bytes)]);
   } finally {
     await instance.close();
   }

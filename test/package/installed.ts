@@ -3,9 +3,7 @@ import { execSync, spawnSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+import { DIST, isStale, ROOT } from "../../src/cli/build/stale.js";
 
 /** The oldest available Node.js. CI sets OLDEST_NODE to the first release that `engines` allows. */
 const NODE = process.env["OLDEST_NODE"] ?? process.env["npm_node_execpath"] ?? process.execPath;
@@ -17,8 +15,10 @@ export class InstalledPackage {
   private readonly tarball: string;
 
   constructor() {
+    // Only a complete build writes the declarations, so the build need not run again if they are current.
+    const scripts = isStale(join(DIST, "index.d.ts")) ? "" : "--ignore-scripts";
     // npm runs through the shell, because it is a batch file on Windows.
-    execSync(`npm pack --pack-destination "${this.directory}"`, { cwd: ROOT, stdio: "pipe" });
+    execSync(`npm pack ${scripts} --pack-destination "${this.directory}"`, { cwd: ROOT, stdio: "pipe" });
     this.tarball = readdirSync(this.directory).find((name) => name.endsWith(".tgz"))!;
     this.write("package.json", '{ "private": true, "type": "module" }\n');
     this.install();

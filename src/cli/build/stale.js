@@ -11,11 +11,11 @@ export const CLI_BUNDLE = join(DIST, "cli", "main.cjs");
 const IF_PRESENT = { throwIfNoEntry: false };
 
 /**
- * Reports whether the sources or the dependencies have changed since the last build started. Directories count too, so
- * that a deleted or renamed file is noticed.
+ * Reports whether the sources or the dependencies are newer than a file of the build. Directories count too, so that a
+ * deleted or renamed file is noticed.
  */
-export function isStale() {
-  const builtMs = lstatSync(CLI_BUNDLE, IF_PRESENT)?.mtimeMs ?? 0;
+export function isStale(built = CLI_BUNDLE) {
+  const builtMs = lstatSync(built, IF_PRESENT)?.mtimeMs ?? 0;
   const paths = [join(ROOT, "src"), join(ROOT, "package-lock.json")];
   // The results are kept until the end. If little survives the first garbage collections, V8 lowers its heap limit, and
   // loading the bundle then triggers a full collection.
