@@ -5,9 +5,11 @@ import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { createLabFrom } from "../../src/cli/new/from.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 
+const terminal = { ...processTerminal(), out() {} };
+
 /** `failed` has the commands that failed, and then the doubts. */
 export function runLabFrom(lab: string, path: string) {
-  createLabFrom(lab, path, { ...processTerminal(), out() {} });
+  createLabFrom(lab, path, terminal);
   const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
   run.run();
   return {
