@@ -36,6 +36,8 @@ export default defineConfig(({ mode }) => ({
     expect: { poll: { timeout: 60_000 } },
     // Starting a program copies the page tables of its parent, which threads would share and make larger.
     pool: "forks",
+    // The stack of a thread. The sources need more than the bundle to reach the shell's limits on nesting.
+    execArgv: ["--stack-size=3900"],
     // The default leaves one core free. The extra worker fills the time that others wait for programs.
     maxWorkers: availableParallelism() + 1,
     // Test files share a worker's modules: labs are independent, and reloading the library doubles the run time.
