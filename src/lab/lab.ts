@@ -390,8 +390,9 @@ export class Lab extends EmulatedNetwork {
     for (const note of notes) this.notes.add(note);
     this.tunnels.imported.set(machine.name, keepalives);
     if (rules === undefined) return;
-    for (const note of importRuleFile(machine.hostNs, rules)) this.notes.add(note);
-    this.failedSteps.push(...rules.doubts);
+    const loaded = importRuleFile(machine.hostNs, rules);
+    for (const note of loaded.notes) this.notes.add(note);
+    this.failedSteps.push(...rules.doubts, ...loaded.doubts);
   }
 
   private attachNic(machine: Machine, name: string, nic: NicSpec): void {

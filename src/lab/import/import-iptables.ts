@@ -32,6 +32,8 @@ export function tablesOf(section: DumpSection | undefined): TableText[] {
 export const SAVED_RULE = /^((?:\[\d+:\d+\] +)?-[AI] +(\S+)(?: +\d+(?= ))?)(.*)$/;
 /** The engine has these, but their real result depends on programs or data that a dump lacks. */
 const NEEDS_HOST = /(?:^| )(?:-j NFQUEUE|-j TPROXY|-m osf|-m cgroup)(?: |$)/;
+/** The name of an extension has only capitals, digits and underscores. */
+const JUMP_TO_CHAIN = /^-[jg] (?![A-Z\d_]+$)(\S+)$/;
 /** These clauses change no packet. A set that `SET` cannot change is opaque wherever it is read. */
 const HARMLESS =
   /^(?:-m comment|-j (?:N?F?LOG|ULOG|LOGMARK|ACCOUNT|NETFLOW|FLOWOFFLOAD|SET(?!.*--map-set)))(?: |$)/;
@@ -110,17 +112,24 @@ function importTable(
         line + i,
         `table ${name} does not declare the chain ${chain}: add \`:${chain} - [0:0]\``,
       );
-    const isValid = (text: string): boolean =>
-      succeeds(() => {
-        iptAppend(ns, key, chain, splitArgs(text));
-        iptDeleteIndex(ns, key, chain, 0);
-      });
+    const tryOut = (text: string): undefined => {
+      iptAppend(ns, key, chain, splitArgs(text));
+      iptDeleteIndex(ns, key, chain, 0);
+    };
+    const isValid = (text: string): boolean => succeeds(() => tryOut(text));
+    if (!isValid(rule)) {
+      const clauses = clausesOf(rule);
+      const [, target] = JUMP_TO_CHAIN.exec(clauses.at(-1) ?? "") ?? [];
+      if (target !== undefined && xtOf(ns).table(key).chain(target) === undefined)
+        problems.mistakes.set(line + i, `the chain ${target} is not declared`);
+      else problems.examine(line + i, () => tryOut(clauses.join(" ")));
+    }
     return head + withOpaqueClauses(rule, line + i, isValid, problems);
   });
   if (!succeeds(() => restore(rewritten)))
     addOpaqueHooks(
       ns,
-      problems.opaque(line, `table ${name}`, `the iptables table ${name}`),
+      problems.opaque(Math.max(line, 1), `table ${name}`, `the iptables table ${name}`),
       [family],
       TABLE_HOOKS[name],
     );

@@ -126,7 +126,9 @@ function loadTable(ns: NetNs, { title }: Block, parts: readonly Block[], problem
     return false;
   });
   // A set or object that fails is absent, which makes the expressions that use it opaque.
-  for (const part of parts) if (!isChain(part)) load(textOf(part));
+  const examine = ({ line }: Block, body: string): void =>
+    problems.examine(line, () => loadListing(ns, inBlock(title, body))[0]);
+  for (const part of parts) if (!isChain(part) && !load(textOf(part))) examine(part, textOf(part));
   for (const chain of declared) {
     const add = (text: string): boolean => !needsOpaque(text) && load(inBlock(chain.title, text));
     const parses = (text: string): boolean =>
@@ -137,13 +139,11 @@ function loadTable(ns: NetNs, { title }: Block, parts: readonly Block[], problem
       });
     const rules = rulesOf(chain).map((rule) => {
       const text = textOf(rule);
-      return {
-        rule,
-        text:
-          !needsOpaque(text) && parses(text)
-            ? text
-            : withOpaqueExpressions(text, rule.line, parses, problems),
-      };
+      if (!needsOpaque(text)) {
+        if (parses(text)) return { rule, text };
+        examine(rule, inBlock(chain.title, text));
+      }
+      return { rule, text: withOpaqueExpressions(text, rule.line, parses, problems) };
     });
     if (add(rules.map(({ text }) => text).join("\n"))) continue;
     for (const { rule, text } of rules)

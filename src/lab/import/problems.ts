@@ -20,8 +20,14 @@ export function succeeds(work: () => unknown): boolean {
   }
 }
 
+/** The errors of iptables and nft that mean a mistake in a rule, and not an extension or a set that meshwire lacks. */
+const MISTAKE =
+  /(?:too many ports|Bad argument|Unknown ICMP|Can't use -[io]|invalid port|syntax error|You must add|conflicting protocols).*/;
+
 export class Problems {
   readonly notes: string[] = [];
+  /** The lines that the real loader would probably refuse too. They matter only if no kernel has listed the rules. */
+  readonly mistakes = new Map<number, string>();
   private readonly file: string;
   private readonly errors: { readonly line: number; readonly text: string }[] = [];
 
@@ -40,6 +46,19 @@ export class Problems {
       name: shortened(name, MAX_NAME),
       what: `${shortened(what, MAX_TEXT)} (${this.file.replace(/^.*\//, "")}:${line})`,
     };
+  }
+
+  /** Repeats work that has failed, to find out why. It returns or throws its error. */
+  examine(line: number, work: () => Error | undefined): void {
+    let error: unknown;
+    try {
+      error = work();
+    } catch (thrown) {
+      error = thrown;
+    }
+    if (!(error instanceof Error) || error instanceof NotModelledError) return;
+    const [text] = MISTAKE.exec(error.message) ?? [];
+    if (text !== undefined) this.mistakes.set(line, shortened(text, MAX_TEXT));
   }
 
   note(text: string): void {

@@ -227,3 +227,37 @@ test("the result says that nft rejects carriage returns", () => {
   expect(assumed(nft("").replaceAll("\n", "\r\n"))).toContain("carriage returns");
   expect(assumed(nft(""))).not.toContain("carriage returns");
 });
+
+test.each([
+  filter("FORWARD -j DOCKER-USER"),
+  filter("FORWARD -p icmp --icmp-type echo-reqest -j ACCEPT"),
+  filter("FORWARD -j LOG --log-prefix dropped packet"),
+  filter(`FORWARD -p tcp -m multiport --dports ${Array.from({ length: 16 }, (_, i) => i + 1)} -j ACCEPT`),
+  nft("drop\ntcp dport 80 acept"),
+  nft("drop\nip saddr 10.0.0.1 ip6 daddr ::1 accept"),
+  nft("drop", "set s {\ntype ipv4_addr\nelements = { 10.0.0.0/8 }\n}"),
+])("a mistake that no packet meets may still keep the file from loading: %j", (text) => {
+  expect(ask(text)).toMatchObject({
+    verdict: "undecided",
+    doubts: [{ what: expect.stringMatching(/^r\.txt:\d+ may keep the whole file from loading/) }],
+  });
+});
+
+test("an unknown extension that no packet meets is no mistake", () => {
+  expect(ask(filter("FORWARD -m geoip --src-cc XX -j TARPIT")).verdict).toBe("true");
+});
+
+test.each([
+  filter().replaceAll("\n", "\r\n"),
+  filter("INPUT -j DROP # all"),
+])("only a listing may have other line endings or comments: %j", (text) => {
+  const [loaded] = loadRuleFiles([{ name: "rules.v4", text }], null);
+  const { lab } = new LabFileRun(loaded, { traces: false, recordRun: false }).live;
+  expect(reach(lab, { from, onlyOpen: "none" }).verdict).toBe("undecided");
+  expect(ask(text).verdict).toBe("true");
+});
+
+test("diff sees a change in DOCKER-USER before Docker jumps to it", () => {
+  const [before, after] = labs(filter("DOCKER-USER -j DROP"), filter("DOCKER-USER -j RETURN"));
+  expect(diffReach(before, after, { from }).verdict).toBe("undecided");
+});

@@ -265,7 +265,8 @@ function readFamily(
   return {
     sections: [...tables].map(([name, table]) => sectionOf(name, table, family)),
     clues: policy.text === "DROP" ? [policy, ...clues] : clues,
-    roots: { input: inTables("PREROUTING", "INPUT"), forward: inTables("FORWARD") },
+    // Docker adds its jump to DOCKER-USER after such a file has been loaded.
+    roots: { input: inTables("PREROUTING", "INPUT"), forward: inTables("FORWARD", "DOCKER-USER") },
     assumptions: [
       ...(filter?.policies.has("INPUT") === true ? [] : ["the policy of INPUT is ACCEPT"]),
       ...(tables.has("nat") ? [] : ["the nat table is empty"]),

@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { ScenarioError } from "../../../util/errors.ts";
+import type { Doubt } from "../../verdict.ts";
 import { HOST_NETNS } from "../dump.ts";
 import { importTables, tablesOf } from "../import-iptables.ts";
 import { importNftables } from "../import-nftables.ts";
@@ -22,6 +23,21 @@ const UNUSABLE: readonly (readonly [form: RegExp, problem: string, command: stri
     "iptables-save",
   ],
 ];
+
+const mayNotLoad = (place: string, reason: string, isNft: boolean): Doubt => ({
+  kind: "guessed",
+  what: `${place} may keep the whole file from loading, which can leave every port open (${reason})`,
+  remedy: `correct it until \`${isNft ? "nft -c -f" : "iptables-restore --test"}\` accepts the file, or use \`meshwire collect | sudo sh\``,
+});
+
+/** A listing may have been annotated or have passed through Windows, but iptables-persistent loads these files as they are. */
+function restoreDoubts(file: string, text: string): Doubt[] {
+  if (!/\.(?:ip)?v[46]$/.test(file)) return [];
+  const index = text.split("\n").findIndex((row) => /^[*:-].*\r$|^-[AI] [^"]* #[^"]*$/.test(row));
+  return index < 0
+    ? []
+    : [mayNotLoad(`${file}:${index + 1}`, "a carriage return or a trailing comment", false)];
+}
 
 /** Reports whether a text is meant as a rule file. A lab file may contain rules too. */
 export function isRuleFile(text: string): boolean {
@@ -66,12 +82,15 @@ export function parseRuleFile(file: string, text: string): RuleFile {
   return {
     ...rules,
     assumptions: [...rules.assumptions, ...lineEndings],
-    doubts: [...skipped, ...rules.doubts],
+    doubts: [...skipped, ...rules.doubts, ...restoreDoubts(file, text)],
   };
 }
 
-/** Loads the rules into a namespace, and returns notes. Throws ScenarioError. */
-export function importRuleFile(ns: NetNs, { file, sections }: RuleFile): string[] {
+/** Loads the rules into a namespace, and returns notes and doubts. Throws ScenarioError. */
+export function importRuleFile(
+  ns: NetNs,
+  { file, sections }: RuleFile,
+): { notes: string[]; doubts: Doubt[] } {
   const problems = new Problems(file);
   for (const section of sections) {
     const dump = {
@@ -85,5 +104,9 @@ export function importRuleFile(ns: NetNs, { file, sections }: RuleFile): string[
     else importNftables({ ns, dump, links: [], hasIpv6: ns.ipv6 !== null, skipped: new Set() }, problems);
   }
   problems.check();
-  return problems.notes;
+  const isNft = sections[0].name === "nft-ruleset";
+  return {
+    notes: problems.notes,
+    doubts: [...problems.mistakes].map(([line, text]) => mayNotLoad(`${file}:${line}`, text, isNft)),
+  };
 }
