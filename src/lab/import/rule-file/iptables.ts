@@ -254,6 +254,9 @@ function readFamily(
     doubts.push(incomplete(`${file} accepts forwarded connections, but lacks the nat table`, save));
   const inTables = (...chains: string[]): string[] =>
     [...tables.keys()].flatMap((name) => chains.map((chain) => `${name} ${chain}`));
+  // A program may add the jump later, as Docker does for DOCKER-USER.
+  const targets = new Set([...inTables(...BUILT_IN), ...clues.flatMap(({ jumps }) => jumps)]);
+  const unattached = clues.map(({ chain }) => chain).filter((chain) => !targets.has(chain));
   const policy = {
     line: 1,
     text: filter?.policies.get("FORWARD") ?? "ACCEPT",
@@ -265,8 +268,7 @@ function readFamily(
   return {
     sections: [...tables].map(([name, table]) => sectionOf(name, table, family)),
     clues: policy.text === "DROP" ? [policy, ...clues] : clues,
-    // Docker adds its jump to DOCKER-USER after such a file has been loaded.
-    roots: { input: inTables("PREROUTING", "INPUT"), forward: inTables("FORWARD", "DOCKER-USER") },
+    roots: { input: inTables("PREROUTING", "INPUT"), forward: [...inTables("FORWARD"), ...unattached] },
     assumptions: [
       ...(filter?.policies.has("INPUT") === true ? [] : ["the policy of INPUT is ACCEPT"]),
       ...(tables.has("nat") ? [] : ["the nat table is empty"]),
