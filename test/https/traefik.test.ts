@@ -97,13 +97,16 @@ test("ACME adds one note, and the other TLS options none", () => {
 });
 
 test.each([
-  ["--entrypoints='Name:s Address::443 TLS:a.crt,a.key'", ""],
-  ["--entrypoints.s.address=:443 --entrypoints.s.http.tls", "tls: { certificates: [{ certFile: a.crt }] }"],
+  ["--file.filename=d.yml --entrypoints='Name:s Address::443 TLS:a.crt,a.key'", ""],
+  [
+    "--providers.file.filename=d.yml --entrypoints.s.address=:443 --entrypoints.s.http.tls",
+    "tls: { certificates: [{ certFile: a.crt }] }",
+  ],
 ])("with %s, a missing file gets a trusted stand-in", (flags, tls) => {
   const lab = threeMachines({
     "d.yml": `http: { routers: { r: { rule: Path("/ping"), service: ping@internal } } }\n${tls}`,
   });
-  lab.shell("lb", `traefik --ping --providers.file.filename=d.yml ${flags} & sleep 1`);
+  lab.shell("lb", `traefik --ping ${flags} & sleep 1`);
   expect(lab.shell("client", "curl -sS https://lb/ping").text).toBe("OK");
   expect(lab.notes).toEqual([expect.stringContaining("missing certificate a.crt")]);
 });

@@ -1,6 +1,7 @@
 /** Configurations that Traefik rejects. The statuses are those of Traefik 3.7.1 with the same routers. */
 import { beforeAll, expect, test } from "vitest";
 import type { LabHandle } from "../../../src/index.ts";
+import { valueErrors } from "../../../src/userland/servers/traefik/fields.ts";
 import { threeMachines } from "../../settings/lab.ts";
 
 /** A matcher, and the status under the syntax of version 3 and of version 2. */
@@ -59,11 +60,14 @@ const DYNAMIC = {
         router(`o${i}`, { ruleSyntax: "v2" }, matcher),
       ]),
       ...ROUTERS.map(([more], i) => router(`r${i}`, more)),
+      router("any", { entryPoints: [] }),
+      router("all", { entryPoints: ["w", "lan", "broken", "lost"] }),
     ]),
     middlewares: {
       open: { addPrefix: { prefix: "/x" } },
       chain: { chain: { middlewares: ["nosuch"] } },
       loop: { chain: { middlewares: ["loop"] } },
+      lan: { ipAllowList: { sourceRange: ["192.168.0.0/16"] } },
       range: { ipAllowList: { sourceRange: ["nope"] } },
     },
     services: {
@@ -87,6 +91,11 @@ const DYNAMIC = {
 };
 
 const FLAGS = "--providers.file.filename=/d.yml --entrypoints.w.address=:80 --entrypoints.s.address=:443";
+const ENTRY_POINTS = `w.asDefault lan.address=:81 lan.http.middlewares=lan@file broken.address=:82
+  broken.http.middlewares=nosuch@file lost.address=:83 lost.http.redirections.entrypoint.to=https s.http.tls.certresolvr=le`
+  .split(/\s+/)
+  .map((flag) => `--entrypoints.${flag}`)
+  .join(" ");
 let lab: LabHandle;
 let log: string;
 beforeAll(() => {
@@ -96,6 +105,8 @@ beforeAll(() => {
   lab.shell(
     "server",
     `whoami 8000 & ${run("v3", "-p 80:80 -p 443:443", "v3.1")}; ${run("v2", "-p 82:80", "2.11")}
+    ${run("entries", "-p 90:80 -p 91:81 -p 92:82 -p 93:83", `v3 ${ENTRY_POINTS}`)}
+    ${run("twice", "", "v3 --entrypoints.a.address=:81 --entrypoints.b.address=:443")}
     ${run("core", "-p 83:80", "v3 --core.defaultRuleSyntax=v2")}; ${run("old", "", "v3 --providers.docker.swarmMode")}; sleep 1`,
   );
   log = lab.shell("server", "docker logs v3").text;
@@ -118,6 +129,32 @@ test.each([82, 83])("the image's tag or the default syntax selects version 2 on 
 test.each(ROUTERS.map((row, i) => [...row, i] as const))("a router with %j", (more, expected, error, i) => {
   expect(status(`r${i}`, "tls" in more ? 443 : 80)).toBe(expected);
   expect(log.split("\n").find((line) => line.endsWith(`=r${i}@file`)) ?? "").toContain(error);
+});
+
+test("the middlewares of an entry point apply to its routers, and a redirection needs its target", () => {
+  expect([90, 91, 92, 93].map((port) => status("all", port))).toEqual([200, 403, 404, 200]);
+  expect(lab.shell("server", "docker logs entries").text).toContain("non-existing entry point: https");
+});
+
+test("a router without entry points is only on the default ones", () => {
+  expect([status("any", 90), status("any", 93)]).toEqual([200, 404]);
+});
+
+test("the error names the entry point whose port is in use", () => {
+  expect(lab.shell("server", "docker logs twice").text).toContain(":443: bind: address already in use");
+});
+
+test("a label's value must have the type of its field", () => {
+  const errors = (headers: Record<string, string>) =>
+    valueErrors({ http: { middlewares: { h: { headers } } } });
+  expect(errors({ stsseconds: "1y", stspreload: "yes" })).toHaveLength(2);
+  expect(errors({ stsseconds: "300", stspreload: "True" })).toEqual([]);
+});
+
+test("only a misspelt option is noted as unknown", () => {
+  expect(lab.notes.filter((note) => note.includes("unknown option"))).toEqual([
+    expect.stringContaining("certresolvr"),
+  ]);
 });
 
 test("a TCP router of version 3 takes one name", () => {

@@ -4,7 +4,7 @@
  */
 import type { ProxyVersion } from "../../../host/http/proxy-protocol.ts";
 import type { DeclaredCertificate } from "../../../host/tls/server-certificate.ts";
-import { fieldErrors, LABEL_FIELDS } from "./fields.ts";
+import { fieldErrors, LABEL_FIELDS, valueErrors } from "./fields.ts";
 import {
   hostsIn,
   isInvalid,
@@ -277,7 +277,9 @@ function treeFor({ name, labels, addr, port }: Instance, options: BuildOptions):
   const service = normalized(name);
   const written = treeOfLabels(labels);
   // In version 1, `http` can be the name of a segment.
-  const [error] = fromOldLabels(labels, service) ? [] : fieldErrors(written, LABEL_FIELDS);
+  const [error] = fromOldLabels(labels, service)
+    ? []
+    : [...fieldErrors(written, LABEL_FIELDS), ...valueErrors(written)];
   if (error !== undefined) return error;
   options.audit(written);
   const tree = treeOfLabels(Object.entries(fromOldLabels(labels, service) ?? Object.fromEntries(labels)));

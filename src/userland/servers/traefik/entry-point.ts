@@ -18,7 +18,7 @@ import {
 } from "../../../host/http/upstream.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
-import { type Dynamic, qualified, type Service } from "./dynamic.ts";
+import { type Dynamic, qualified, type Router, type Service } from "./dynamic.ts";
 import {
   applyMiddleware,
   canonical,
@@ -29,7 +29,7 @@ import {
   toScheme,
 } from "./middlewares.ts";
 import { cookieOf, WeightedRoundRobin } from "./round-robin.ts";
-import { whyUnrouted } from "./router-errors.ts";
+import { entryPointError, whyUnrouted } from "./router-errors.ts";
 import { clientText, hostOf } from "./rule.ts";
 import { listensOn, type TlsManager } from "./tls.ts";
 import type { Transport } from "./transport.ts";
@@ -75,12 +75,16 @@ function statusOf({ reason, isTimeout, tls }: UpstreamError): number {
   return isTimeout ? 504 : 502;
 }
 const NOT_FOUND = plainError(404, "404 page not found");
+/** The router behind the redirection of an entry point. */
+const REDIRECTOR = { name: "redirect@internal", middlewares: [] };
 
 export interface EntryPoint {
   readonly name: string;
   readonly transport: Transport;
   /** The `tls` section for routers that have none. With it, they all require TLS on this entry point. */
   readonly tls?: Tree | undefined;
+  /** They run before those of each router. A name without a provider has that of the router. */
+  readonly middlewares: readonly string[];
   /** Redirection for all requests, or null. */
   readonly redirection: {
     readonly scheme: string;
@@ -175,27 +179,23 @@ export class Routing {
       return ownReply(process, request, answer);
     };
     const isSecure = schemeOf(request.sk) === "https";
-    const redirect =
-      redirection !== null && isSecure === (tls !== undefined)
-        ? toScheme(state, redirection.scheme, redirection.port, redirection.isPermanent)
-        : null;
-    if (redirect !== null) return own(redirect);
-    const { routers, services, middlewares, disabled } = this.dynamic;
+    const redirects = redirection !== null && isSecure === (tls !== undefined);
+    if (redirects && entryPointError(this.dynamic, entry, REDIRECTOR) === undefined) {
+      const redirect = toScheme(state, redirection.scheme, redirection.port, redirection.isPermanent);
+      if (redirect !== null) return own(this.applyMiddlewares(state, entry, REDIRECTOR) ?? redirect);
+    }
+    const { routers, services, disabled } = this.dynamic;
     const router = [...routers.values()]
       .filter((one) => (one.isSecure || tls !== undefined) === isSecure && listensOn(one, name))
       .filter((one) => !disabled.has(one))
       .sort((a, b) => b.priority - a.priority)
-      .find(({ rule }) => rule(request));
+      .find((one) => one.rule(request) && entryPointError(this.dynamic, entry, one) === undefined);
     if (router === undefined) {
       this.recordUnrouted(request, process, whyUnrouted(this.dynamic, request, entry, isSecure));
       return own(NOT_FOUND);
     }
-    for (const middleware of router.middlewares) {
-      const answer = applyMiddleware(state, middlewares.get(middleware)!, (one) =>
-        middlewares.get(qualified(one, middleware.split("@")[1])),
-      );
-      if (answer !== null) return own(answer, router.name);
-    }
+    const early = this.applyMiddlewares(state, entry, router);
+    if (early !== null) return own(early, router.name);
     if (router.service === "noop@internal") return own({ status: 418, body: "", headers: [] }, router.name);
     if (router.service.endsWith("@internal")) return own(this.internal(state.target), router.name);
     const service = services.get(router.service)!;
@@ -208,6 +208,23 @@ export class Routing {
     const cookie: Header[] =
       service.cookie === "" ? [] : [["Set-Cookie", `${service.cookie}=${cookieOf(server)}; Path=/`]];
     return clientResponse(process, request, reply, [...state.responseHeaders, ...cookie]);
+  }
+
+  /** Returns the response of the first middleware that ends the request, or null. */
+  private applyMiddlewares(
+    state: RequestState,
+    entry: EntryPoint,
+    router: Pick<Router, "name" | "middlewares">,
+  ): PlainAnswer | null {
+    const { middlewares } = this.dynamic;
+    const shared = entry.middlewares.map((one) => qualified(one, router.name.split("@")[1]));
+    for (const middleware of [...shared, ...router.middlewares]) {
+      const answer = applyMiddleware(state, middlewares.get(middleware)!, (one) =>
+        middlewares.get(qualified(one, middleware.split("@")[1])),
+      );
+      if (answer !== null) return answer;
+    }
+    return null;
   }
 
   private recordUnrouted(request: HttpRequest, { machine }: Process, reason: string): void {

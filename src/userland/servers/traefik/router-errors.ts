@@ -95,6 +95,21 @@ function checkRouter(
   if (router.isSecure && problem !== undefined) throw new RuleError(problem);
 }
 
+/** Returns the error in the middlewares of an entry point, which disables a router only there. */
+export function entryPointError(
+  dynamic: Dynamic,
+  entry: EntryPoint,
+  { name }: Pick<Router, "name">,
+): string | undefined {
+  try {
+    for (const one of entry.middlewares) checkMiddleware(dynamic, qualified(one, name.split("@")[1]), []);
+    return undefined;
+  } catch (error) {
+    if (!isInvalid(error)) throw error;
+    return error.message;
+  }
+}
+
 /** Fills `dynamic.disabled`. `options` is the static configuration. */
 export function disableInvalidRouters(dynamic: Dynamic, options: Tree, entries: readonly EntryPoint[]): void {
   for (const router of [...dynamic.routers.values(), ...dynamic.tcpRouters.values()])
@@ -129,6 +144,8 @@ export function whyUnrouted(
   const skipped = skippedText(dynamic, host);
   if (skipped !== undefined) return skipped;
   const here = matching.find((one) => listensOn(one, entry.name));
+  const error = here && entryPointError(dynamic, entry, here);
+  if (error !== undefined) return `the routers of the entry point ${entry.name} are disabled: ${error}`;
   if (here !== undefined)
     return `the router ${here.name} takes only requests ${isSecure ? "without" : "with"} TLS`;
   const rules = routers

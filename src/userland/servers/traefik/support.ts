@@ -1,5 +1,7 @@
 /** The support for each option of Traefik, and the notes for those that are not modelled. */
 import type { Kernel } from "../../../engine/core/kernel.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { noteOpaque } from "../../../engine/core/opaque.ts";
 import {
   failoverNotModelled,
   modelled,
@@ -7,12 +9,13 @@ import {
   notModelled,
   SettingTable,
 } from "../../../util/setting-table.ts";
+import { fieldErrors, OPTION_FIELDS } from "./fields.ts";
 import { at, entriesAt, type Tree } from "./tree.ts";
 
 /** Keys are in lower case, because Traefik ignores case. Labels have the prefix `traefik.` in addition. */
 export const TRAEFIK_SUPPORT = new SettingTable([
   modelled("accesslog, api, api.insecure, configfile, ping, web", "the API lists only routers and services"),
-  modelled(`entrypoints.*.: address, forwardedheaders.insecure, forwardedheaders.trustedips,
+  modelled(`entrypoints.*.: address, asdefault, forwardedheaders.insecure, forwardedheaders.trustedips, http.middlewares,
     http.redirections.entrypoint.*, proxyprotocol, proxyprotocol.insecure, proxyprotocol.trustedips,
     redirect.entrypoint, transport.respondingtimeouts.idletimeout, transport.respondingtimeouts.readtimeout`),
   modelled("serverstransport.forwardingtimeouts.: dialtimeout, responseheadertimeout"),
@@ -69,6 +72,10 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     ipallowlist.*, ipwhitelist.*, passtlsclientcert*, ratelimit*, inflightreq*, stripprefix.*`,
   ),
   notModelled(
+    "http.middlewares.*.basicauth.users",
+    "a request that names a listed user gets 501, and any other 401",
+  ),
+  notModelled(
     "http.middlewares.*, http.services.*.failover.*, http.services.*.mirroring.*",
     "requests that need it are answered with 501",
   ),
@@ -115,6 +122,18 @@ export function noteUnsupportedLabels(labels: Tree, version: number, kernel: Ker
     );
   const read = entriesAt(labels).filter(([name]) => isOld || version === 1 || LABEL_SECTIONS.test(name));
   noteUnsupported(Object.fromEntries(read), kernel);
+}
+
+/** Leaves the verdicts undecided if a static option is unknown, because Traefik then exits. */
+export function noteUnknownOptions(options: Tree, ns: NetNs): void {
+  // Version 1 has no `providers`, and other fields.
+  if (at(options, "providers") === undefined) return;
+  for (const error of fieldErrors(options, OPTION_FIELDS))
+    noteOpaque(
+      ns,
+      `an unknown option of traefik (${error})`,
+      "it is ignored, but the real program exits if the name is misspelt",
+    );
 }
 
 /** Adds a note for each option in `tree` that is not modelled. */

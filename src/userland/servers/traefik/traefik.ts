@@ -12,18 +12,18 @@ import { type Cluster, clusterOf } from "../../../kube/cluster.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
 import { addDocker, type DockerOptions, dockerOptions, type ProviderTools } from "./docker-provider.ts";
-import { addTree, type Dynamic, emptyConfig } from "./dynamic.ts";
+import { addTree, type Dynamic, emptyConfig, type Router } from "./dynamic.ts";
 import { type EntryPoint, Routing } from "./entry-point.ts";
 import { addIngresses } from "./ingress-provider.ts";
 import type { PlainAnswer } from "./middlewares.ts";
 import { readTree, staticOptions } from "./options.ts";
-import { disableInvalidRouters } from "./router-errors.ts";
+import { disableInvalidRouters, entryPointError } from "./router-errors.ts";
 import { clientText, ruleOf } from "./rule.ts";
-import { noteUnsupported, noteUnsupportedLabels } from "./support.ts";
+import { noteUnknownOptions, noteUnsupported, noteUnsupportedLabels } from "./support.ts";
 import { tcpServer } from "./tcp.ts";
-import { entryPointTls, TlsManager } from "./tls.ts";
+import { entryPointTls, listensOn, TlsManager } from "./tls.ts";
 import { transportOf, upstreamOptions } from "./transport.ts";
-import { at, entriesAt, isOn, type Tree, textAt } from "./tree.ts";
+import { at, entriesAt, isOn, listAt, type Tree, textAt } from "./tree.ts";
 import { majorVersion, ruleSyntaxes } from "./version.ts";
 
 const SEC = 1e9;
@@ -33,6 +33,8 @@ const EVENTS_NS = 2 * SEC;
 interface Port extends EntryPoint {
   readonly host: string;
   readonly port: number;
+  /** The target of its redirection, if that is neither an entry point nor a port. */
+  readonly unknownTarget?: string | undefined;
 }
 
 /** Returns the configured entry points, or a default one on port 80. */
@@ -44,13 +46,25 @@ export function entryPoints(options: Tree): Port[] {
       if (port === undefined || udp !== undefined) return [];
       const to = at(one, "http", "redirections", "entrypoint");
       const target = textAt(to, "to") || textAt(one, "redirect", "entrypoint");
-      const targetPort =
-        /:(\d+)/.exec(textAt(options, "entrypoints", target.toLowerCase(), "address") || target)?.[1] ?? "";
+      const targetPort = /:(\d+)/.exec(
+        textAt(options, "entrypoints", target.toLowerCase(), "address") || target,
+      )?.[1];
       const scheme = textAt(to, "scheme") || "https";
       const redirection =
-        target === "" ? null : { scheme, port: targetPort, isPermanent: textAt(to, "permanent") !== "false" };
+        targetPort === undefined
+          ? null
+          : { scheme, port: targetPort, isPermanent: textAt(to, "permanent") !== "false" };
       return [
-        { name, host, port: Number(port), redirection, transport: transportOf(one), tls: entryPointTls(one) },
+        {
+          name,
+          host,
+          port: Number(port),
+          redirection,
+          unknownTarget: redirection === null && target !== "" ? target : undefined,
+          middlewares: listAt(one, "http", "middlewares"),
+          transport: transportOf(one),
+          tls: entryPointTls(one),
+        },
       ];
     },
   );
@@ -62,7 +76,29 @@ export function entryPoints(options: Tree): Port[] {
   const needed = isOpen || at(options, "ping") !== undefined;
   return !needed || ports.some(({ name }) => name === "traefik")
     ? ports
-    : [...ports, { name: "traefik", host: "", port: 8080, redirection: null, transport: transportOf({}) }];
+    : [
+        ...ports,
+        {
+          name: "traefik",
+          host: "",
+          port: 8080,
+          redirection: null,
+          middlewares: [],
+          transport: transportOf({}),
+        },
+      ];
+}
+
+/** Puts the routers that name no entry point on those with `asDefault`, if there are any. */
+function useDefaultEntryPoints<T extends Pick<Router, "entryPoints">>(
+  routers: Map<string, T>,
+  options: Tree,
+): void {
+  const defaults = entriesAt(options, "entrypoints").flatMap(([name, one]) =>
+    isOn(textAt(one, "asdefault")) ? name : [],
+  );
+  for (const [name, router] of routers)
+    if (router.entryPoints.length === 0) routers.set(name, { ...router, entryPoints: defaults });
 }
 
 const listenError = ({ name }: Port, detail: string): UsageError =>
@@ -81,6 +117,19 @@ function* listenAddress(entry: Port, process: Process): Coroutine<BindAddress> {
   } catch (error) {
     if (!(error instanceof ResolveError)) throw error;
     throw listenError(entry, `: lookup ${entry.host}: no such host`);
+  }
+}
+
+/** Opens the socket of an entry point. Throws UsageError. */
+function* listen(entry: Port, process: Process): Coroutine<ReturnType<typeof listenTcp>> {
+  try {
+    return listenTcp(process, yield* listenAddress(entry, process), entry.port, GO_BACKLOG);
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+    throw listenError(
+      entry,
+      ` ${entry.host || "0.0.0.0"}:${entry.port}: bind: ${strerror(error.code).toLowerCase()}`,
+    );
   }
 }
 
@@ -217,12 +266,18 @@ class Traefik {
       noteUnsupported(tree, this.context.machine.kernel);
       addTree(dynamic, tree, { ...this.tools, provider: "file" });
     }
-    disableInvalidRouters(dynamic, this.options, entryPoints(this.options));
+    useDefaultEntryPoints(dynamic.routers, this.options);
+    useDefaultEntryPoints(dynamic.tcpRouters, this.options);
+    const entries = entryPoints(this.options);
+    disableInvalidRouters(dynamic, this.options, entries);
+    for (const entry of entries)
+      for (const router of dynamic.routers.values()) {
+        const error = listensOn(router, entry.name) ? entryPointError(dynamic, entry, router) : undefined;
+        if (error !== undefined)
+          this.logError(`${error} entryPointName=${entry.name} routerName=${router.name}`);
+      }
     for (const [{ name }, error] of dynamic.disabled) this.logError(`${error} routerName=${name}`);
-    if (
-      isOn(textAt(this.options, "api", "insecure")) ||
-      entryPoints(this.options).some(({ name }) => name === "traefik")
-    )
+    if (isOn(textAt(this.options, "api", "insecure")) || entries.some(({ name }) => name === "traefik"))
       dynamic.routers.set("api@internal", {
         name: "api@internal",
         rule: ruleOf("PathPrefix(`/`)", "v3"),
@@ -238,6 +293,7 @@ class Traefik {
   *run(process: Process): Coroutine<number> {
     const { workers } = this;
     noteUnsupported(this.options, process.machine.kernel);
+    noteUnknownOptions(this.options, process.ns);
     const unsupported = UNSUPPORTED_PROVIDERS.filter(
       (kind) => at(this.options, "providers", kind) !== undefined,
     );
@@ -245,8 +301,11 @@ class Traefik {
     for (const kind of unsupported) this.logError(`meshwire: not modelled: the provider ${kind} of traefik`);
     try {
       for (const entry of entryPoints(this.options)) {
-        const socket = listenTcp(process, yield* listenAddress(entry, process), entry.port, GO_BACKLOG);
-        workers.accept(process, socket, tcpServer(entry, this.routing));
+        workers.accept(process, yield* listen(entry, process), tcpServer(entry, this.routing));
+        if (entry.unknownTarget !== undefined)
+          this.logError(
+            `'to' entry point field references a non-existing entry point: ${entry.unknownTarget} entryPointName=${entry.name}`,
+          );
       }
       for (;;) {
         this.routing.dynamic = yield* this.collect();
@@ -271,16 +330,7 @@ export const traefik: Tool<readonly string[], ToolOutput> = {
       };
     if (argv[0] === "healthcheck") return { stdout: "OK: http://:8080/ping\n", stderr: "", status: 0 };
     const options = staticOptions(argv, context.env ?? new Map(), context.files);
-    try {
-      return { stdout: "", stderr: "", status: yield* new Traefik(options, context).run(context.process) };
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      const [entry] = entryPoints(options);
-      throw listenError(
-        entry,
-        ` ${entry.host || "0.0.0.0"}:${entry.port}: bind: ${strerror(error.code).toLowerCase()}`,
-      );
-    }
+    return { stdout: "", stderr: "", status: yield* new Traefik(options, context).run(context.process) };
   },
   render: (result) => result,
 };
