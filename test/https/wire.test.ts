@@ -15,7 +15,7 @@ import { threeMachines } from "../settings/lab.ts";
 import { requires } from "../support/requires.ts";
 
 const NGINX =
-  "events {} http { server { listen 80; listen 8000 ssl; server_name b; ssl_certificate b.pem; return 200 ok; } }";
+  "events {} http { server { listen 80; listen 8000 ssl; server_name b; ssl_certificate b.pem; ssl_certificate_key b.pem; return 200 ok; } }";
 const SOURCE = `---
 segments:
   lan: { subnet: 10.0.0.0/24 }

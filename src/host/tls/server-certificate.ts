@@ -1,9 +1,11 @@
 /** Loads the certificate that a server's configuration names, or a stand-in if the lab cannot use it. */
 import type { Machine } from "../machine.ts";
+import { allFromPem } from "./certificate.ts";
+import { derValues, INTEGER, SEQUENCE, valueAt } from "./der.ts";
 import { parsePrivateKey } from "./given-root.ts";
 import { type KeyPair, keyPairOf, newKeyPair } from "./keys.ts";
 import type { ServerIdentity } from "./pki.ts";
-import { certificatesIn, matchingName, withKey } from "./trust.ts";
+import { certificatesIn, matchingName, type WebCertificate, withKey } from "./trust.ts";
 
 export interface DeclaredCertificate {
   /** Names the certificate in notes, such as its path. */
@@ -35,6 +37,25 @@ function keyIn(text = ""): KeyPair | null {
     // The libraries have no error class for a key that is out of range.
     return null;
   }
+}
+
+/** Returns the modulus in an RSA certificate. */
+function modulusOf({ bytes }: WebCertificate): Uint8Array | undefined {
+  // Version 1 certificates lack the first field.
+  const bits = valueAt(bytes, 0, valueAt(bytes, 0, 0)?.tag === INTEGER ? 5 : 6, 1)?.body.subarray(1);
+  return bits?.[0] === SEQUENCE ? valueAt(bits, 0)?.body : undefined;
+}
+
+/** True if a PEM text is certain to hold the key of another certificate. It knows unencrypted RSA and P-256 keys. */
+export function isOtherKey(leaf: WebCertificate, text: string): boolean {
+  const [key = new Uint8Array(0)] = allFromPem(
+    /-----BEGIN (?:RSA )?PRIVATE KEY-----[^-]*-----END[^-]*-----/.exec(text)?.[0] ?? "",
+  );
+  const rsa = valueAt(key, 1)?.tag === SEQUENCE ? derValues(valueAt(key, 2)?.body ?? key)[0]?.whole : key;
+  const modulus = rsa && valueAt(rsa, 1);
+  const wanted = leaf.publicKey ?? modulusOf(leaf);
+  const found = modulus?.tag === INTEGER ? modulus.body : keyIn(text)?.public;
+  return wanted !== undefined && found !== undefined && wanted.join() !== found.join();
 }
 
 /** Adds a note if the certificate or its key is replaced. */

@@ -33,6 +33,8 @@ const INNER_CONTEXT: Readonly<Record<string, string>> = {
   "limit_except l": "x",
 };
 
+const PROTOCOL = /^(?:SSLv[23]|TLSv1(?:\.[123])?)$/i;
+
 function checkArguments({ name, args, block, at }: Directive, { arity: words }: Rule): void {
   if (block !== null && !words.includes("b")) throw emerg(`directive "${name}" is not terminated by ";"`, at);
   if (block === null && words.includes("b") && name !== "server")
@@ -45,6 +47,8 @@ function checkArguments({ name, args, block, at }: Directive, { arity: words }: 
   if (!fits) throw emerg(`invalid number of arguments in "${name}" directive`, at);
   if (words === "f" && !/^(?:on|off)$/i.test(args[0]))
     throw emerg(`invalid value "${args[0]}" in "${name}" directive, it must be "on" or "off"`, at);
+  const protocol = name.endsWith("ssl_protocols") ? args.find((one) => !PROTOCOL.test(one)) : undefined;
+  if (protocol !== undefined) throw emerg(`invalid value "${protocol}"`, at);
 }
 
 /**

@@ -10,7 +10,7 @@ import { addressText, DEFAULT_LISTEN, type Listen, mergeListens, parseListen } f
 import { type ServerBlock, serverOf } from "./locations.ts";
 import { inner, own, type Scope, settingOf } from "./scope.ts";
 import type { Site } from "./site.ts";
-import { checkCertificate } from "./ssl.ts";
+import { checkCertificate, checkKeys } from "./ssl.ts";
 import { type Unsupported, unsupportedIn } from "./support.ts";
 import { type ConfigFiles, type Directive, emerg, readConfig } from "./syntax.ts";
 import { Upstreams } from "./upstreams.ts";
@@ -135,6 +135,8 @@ export function* loadConfig(
     yield* resolveProxyHosts(stream.directives, streamUpstreams, true);
   }
   const streams = stream === null ? [] : own(stream, "server").map((one) => inner(stream, one));
+  const servers = http === null ? [] : own(http, "server").map((one) => inner(http, one));
+  for (const server of [...servers, ...streams]) checkKeys(server, files);
   return {
     directives,
     unsupported,

@@ -32,7 +32,8 @@ const PACKAGED: Readonly<Record<string, string>> = {
   "/etc/nginx/fastcgi.conf": "",
   "/etc/nginx/uwsgi_params": "",
   "/etc/nginx/scgi_params": "",
-  "/etc/nginx/snippets/snakeoil.conf": "ssl_certificate /etc/ssl/certs/ssl-cert-snakeoil.pem;",
+  "/etc/nginx/snippets/snakeoil.conf":
+    "ssl_certificate /etc/ssl/certs/ssl-cert-snakeoil.pem; ssl_certificate_key /etc/ssl/private/ssl-cert-snakeoil.key;",
   // Certbot installs this file with the certificate. It only tunes ciphers and sessions.
   "/etc/letsencrypt/options-ssl-nginx.conf": "",
 };

@@ -1,7 +1,7 @@
 /** TLS towards clients and towards upstream servers (ngx_http_ssl_module.c, ngx_stream_ssl_module.c). */
 import type { Machine } from "../../../host/machine.ts";
 import type { TlsOptions } from "../../../host/tls/client.ts";
-import { loadCertificate, type ServerCertificate } from "../../../host/tls/server-certificate.ts";
+import { isOtherKey, loadCertificate, type ServerCertificate } from "../../../host/tls/server-certificate.ts";
 import { certificatesIn } from "../../../host/tls/trust.ts";
 import { nearest, own, type Scope, settingOf } from "./scope.ts";
 import { type ConfigFiles, emerg } from "./syntax.ts";
@@ -17,6 +17,33 @@ export function checkCertificate(server: Scope): void {
       'no "ssl_certificate" is defined for the "listen ... ssl" directive',
       own(server, "listen")[0].at,
     );
+}
+
+/**
+ * Throws nginx's error if it could not load a certificate of a server with its key. A missing certificate is no error,
+ * because it gets a stand-in.
+ */
+export function checkKeys(server: Scope, files: ConfigFiles): void {
+  const keys = nearest(server, "ssl_certificate_key");
+  for (const [i, { args, at }] of nearest(server, "ssl_certificate").entries()) {
+    const [path, keyPath] = [args[0], keys.at(i)?.args[0]];
+    if (keyPath === undefined)
+      throw emerg(`no "ssl_certificate_key" is defined for certificate "${path}"`, at);
+    // These are loaded for each handshake, or not from a file.
+    if (/\$|^(?:data|engine|store):/.test(keyPath)) continue;
+    const [chain = "", key] = [read(files, path), read(files, keyPath)];
+    const [leaf] = certificatesIn(chain);
+    if (chain.includes("PRIVATE KEY-----") && !chain.includes("CERTIFICATE-----"))
+      throw emerg(`cannot load certificate "${path}": the file holds only a key`, at);
+    if (leaf === undefined) continue;
+    if (key === undefined || (key.includes("CERTIFICATE-----") && !key.includes("PRIVATE KEY-----")))
+      throw emerg(
+        `cannot load certificate key "${keyPath}": ${key === undefined ? "No such file or directory" : "the file holds only a certificate"}`,
+        keys[i].at,
+      );
+    if (isOtherKey(leaf, key))
+      throw emerg(`SSL_CTX_use_PrivateKey("${keyPath}") failed: key values mismatch`, keys[i].at);
+  }
 }
 
 /** No client in a lab has a certificate. */
@@ -42,7 +69,7 @@ export function certificateOf(
   return loadCertificate(machine, {
     source,
     chain: read(files, source),
-    key: read(files, settingOf(server, "ssl_certificate_key", source)),
+    key: read(files, settingOf(server, "ssl_certificate_key", "")),
     names: names.every((name) => /^(?:\*\.)?[a-z\d.-]+$/i.test(name)) ? [...new Set(names)] : [],
   });
 }
