@@ -92,7 +92,7 @@ const DYNAMIC = {
 
 const FLAGS = "--providers.file.filename=/d.yml --entrypoints.w.address=:80 --entrypoints.s.address=:443";
 const ENTRY_POINTS = `w.asDefault lan.address=:81 lan.http.middlewares=lan@file broken.address=:82
-  broken.http.middlewares=nosuch@file lost.address=:83 lost.http.redirections.entrypoint.to=https s.http.tls.certresolvr=le`
+  broken.http.middlewares=nosuch@file lost.address=:83 lost.http.redirections.entrypoint.to=https`
   .split(/\s+/)
   .map((flag) => `--entrypoints.${flag}`)
   .join(" ");
@@ -107,6 +107,7 @@ beforeAll(() => {
     `whoami 8000 & ${run("v3", "-p 80:80 -p 443:443", "v3.1")}; ${run("v2", "-p 82:80", "2.11")}
     ${run("entries", "-p 90:80 -p 91:81 -p 92:82 -p 93:83", `v3 ${ENTRY_POINTS}`)}
     ${run("twice", "", "v3 --entrypoints.a.address=:81 --entrypoints.b.address=:443")}
+    ${run("typo", "-p 94:80", "v3 --entrypoints.s.http.tls.certresolvr=le")}
     ${run("core", "-p 83:80", "v3 --core.defaultRuleSyntax=v2")}; ${run("old", "", "v3 --providers.docker.swarmMode")}; sleep 1`,
   );
   log = lab.shell("server", "docker logs v3").text;
@@ -151,10 +152,11 @@ test("a label's value must have the type of its field", () => {
   expect(errors({ stsseconds: "300", stspreload: "True" })).toEqual([]);
 });
 
-test("only a misspelt option is noted as unknown", () => {
+test("only a misspelt option is noted as unknown, and requests then get 501", () => {
   expect(lab.notes.filter((note) => note.includes("unknown option"))).toEqual([
     expect.stringContaining("certresolvr"),
   ]);
+  expect(status("all", 94)).toBe(501);
 });
 
 test("a TCP router of version 3 takes one name", () => {

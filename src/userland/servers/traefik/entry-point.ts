@@ -98,6 +98,8 @@ export class Routing {
   dynamic: Dynamic;
   /** The configured providers that are not modelled. */
   unsupportedProviders: readonly string[] = [];
+  /** True if the real program might not have started. */
+  hasUnknownOption = false;
   readonly hostname: string;
   readonly tls: TlsManager;
   private readonly schedulers = new Map<
@@ -178,6 +180,7 @@ export class Routing {
       this.logAccess(request, answer.status, router, "-");
       return ownReply(process, request, answer);
     };
+    if (this.hasUnknownOption) return own(notModelled(state, "an unknown option"));
     const isSecure = schemeOf(request.sk) === "https";
     const redirects = redirection !== null && isSecure === (tls !== undefined);
     if (redirects && entryPointError(this.dynamic, entry, REDIRECTOR) === undefined) {

@@ -124,16 +124,18 @@ export function noteUnsupportedLabels(labels: Tree, version: number, kernel: Ker
   noteUnsupported(Object.fromEntries(read), kernel);
 }
 
-/** Leaves the verdicts undecided if a static option is unknown, because Traefik then exits. */
-export function noteUnknownOptions(options: Tree, ns: NetNs): void {
+/** Notes the unknown static options, on which Traefik probably exits. Returns true if there are any. */
+export function noteUnknownOptions(options: Tree, ns: NetNs): boolean {
   // Version 1 has no `providers`, and other fields.
-  if (at(options, "providers") === undefined) return;
-  for (const error of fieldErrors(options, OPTION_FIELDS))
+  if (at(options, "providers") === undefined) return false;
+  const errors = fieldErrors(options, OPTION_FIELDS);
+  for (const error of errors)
     noteOpaque(
       ns,
       `an unknown option of traefik (${error})`,
-      "it is ignored, but the real program exits if the name is misspelt",
+      "requests get 501, because the real program exits if the name is misspelt",
     );
+  return errors.length > 0;
 }
 
 /** Adds a note for each option in `tree` that is not modelled. */

@@ -293,7 +293,7 @@ class Traefik {
   *run(process: Process): Coroutine<number> {
     const { workers } = this;
     noteUnsupported(this.options, process.machine.kernel);
-    noteUnknownOptions(this.options, process.ns);
+    this.routing.hasUnknownOption = noteUnknownOptions(this.options, process.ns);
     const unsupported = UNSUPPORTED_PROVIDERS.filter(
       (kind) => at(this.options, "providers", kind) !== undefined,
     );
