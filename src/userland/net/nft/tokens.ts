@@ -187,6 +187,8 @@ export class Cursor {
   recover(from: number): void {
     const braceOf = ({ kind, text }: Token): number =>
       kind !== "sign" ? 0 : text === "{" ? 1 : text === "}" ? -1 : 0;
+    // A stray closing brace would otherwise be met again.
+    if (this.at === from) this.next();
     let depth = this.tokens.slice(from, this.at).reduce((sum, token) => sum + braceOf(token), 0);
     while (this.token.kind !== "end") {
       if (depth <= 0 && (this.atEnd || braceOf(this.token) < 0)) return;
