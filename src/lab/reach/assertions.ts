@@ -3,10 +3,10 @@
 import { UsageError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
-import { conditionText, coverageDoubts, coverageOf } from "./coverage.ts";
 import { causesOf, filterDoubts, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
-import { shared } from "./host-scope.ts";
-import { ipv6Doubts, ipv6Rows } from "./ipv6.ts";
+import { conditionText, coverageDoubts, coverageOf } from "./hosts/coverage.ts";
+import { shared } from "./hosts/host-scope.ts";
+import { ipv6Doubts, ipv6Rows } from "./hosts/ipv6.ts";
 import { type Cause, type Facts, NO_TASK } from "./listeners.ts";
 import { PROTOCOLS, parseServices, publicAddresses, type Scope, senderOf, uplinkAddresses } from "./query.ts";
 import { DESTINATION, intersect, PORT, portTexts, type Ranges, rangesOf, subtract } from "./ranges.ts";

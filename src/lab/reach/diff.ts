@@ -2,16 +2,17 @@
 
 import type { Lab } from "../lab.ts";
 import { type Doubt, judge } from "../verdict.ts";
-import { coverageDoubts, coverageOf } from "./coverage.ts";
 import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
-import { ipv6ChangeDoubts } from "./ipv6.ts";
+import { coverageDoubts, coverageOf } from "./hosts/coverage.ts";
+import { ipv6ChangeDoubts } from "./hosts/ipv6.ts";
+import { ruleHostOf } from "./hosts/rule-host.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
 import { coverageNotes, ftpDataNotes, INCOMPLETE_NOTE, proxyNotes } from "./notes.ts";
-import { type Scope, scopeOf } from "./query.ts";
+import type { Scope } from "./query.ts";
 import { type Box, intersect, overlaps, SOURCE } from "./ranges.ts";
 import { mergeRows, type Row, rangeKeys } from "./rows.ts";
-import { ruleHostOf } from "./rule-host.ts";
+import { scopeOf } from "./scope.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
 import { DISCOVERY, essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
 

@@ -6,7 +6,7 @@ import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
-import { type Arrival, arrivalsOf } from "./host-scope.ts";
+import { type Arrival, arrivalsOf } from "./hosts/host-scope.ts";
 import { PacketClass } from "./packet-class.ts";
 import { type Probed, Prober } from "./prober.ts";
 import { boxesOf, type Scope, senderOf } from "./query.ts";

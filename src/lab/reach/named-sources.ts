@@ -6,8 +6,9 @@ import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { causesOf } from "./doubts.ts";
 import { explore } from "./explore.ts";
+import { PRIVATE } from "./hosts/surface.ts";
 import { type Facts, markListeners } from "./listeners.ts";
-import { parseServices, type Scope, scopeOf } from "./query.ts";
+import { parseServices, type Scope } from "./query.ts";
 import {
   addressTexts,
   familyOf,
@@ -23,7 +24,7 @@ import {
   union,
 } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
-import { PRIVATE } from "./surface.ts";
+import { scopeOf } from "./scope.ts";
 import type { ReachOptions } from "./types.ts";
 import { reachesSocket, shortList } from "./wording.ts";
 

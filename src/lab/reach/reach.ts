@@ -3,14 +3,14 @@
 import type { Lab } from "../lab.ts";
 import { judge } from "../verdict.ts";
 import { assertionsOf } from "./assertions.ts";
-import { coverageOf } from "./coverage.ts";
 import { explore } from "./explore.ts";
-import { ipv6Rows } from "./ipv6.ts";
+import { coverageOf } from "./hosts/coverage.ts";
+import { ipv6Rows } from "./hosts/ipv6.ts";
 import { markListeners, withoutDetails } from "./listeners.ts";
 import { restrictedPorts } from "./named-sources.ts";
 import { ftpDataNotes, notesOf, proxyNotes, unfilteredIpv6Notes } from "./notes.ts";
-import { scopeOf } from "./query.ts";
 import { mergeRows, rangeKeys } from "./rows.ts";
+import { scopeOf } from "./scope.ts";
 import type { ReachOptions, ReachResult } from "./types.ts";
 import { reachesSocket } from "./wording.ts";
 

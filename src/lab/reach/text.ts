@@ -7,9 +7,9 @@ import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { withoutControls } from "../import/dump.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, formatDoubts } from "../verdict.ts";
-import { conditionText } from "./coverage.ts";
-import { answerLines, boxOf, bySocket, coverageLines, passingRows } from "./host-text.ts";
-import { UNPROBED } from "./ipv6.ts";
+import { conditionText } from "./hosts/coverage.ts";
+import { answerLines, boxOf, bySocket, coverageLines, passingRows } from "./hosts/host-text.ts";
+import { UNPROBED } from "./hosts/ipv6.ts";
 import { addressesIn, parsePorts, uplinkAddresses } from "./query.ts";
 import {
   addressTexts,

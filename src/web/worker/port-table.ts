@@ -2,9 +2,14 @@
 
 import { formatIpNumber, type IpNumber, parseIpNumber } from "../../engine/wire/ip-number.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { conditionText } from "../../lab/reach/coverage.ts";
-import { EPHEMERAL } from "../../lab/reach/host-scope.ts";
-import { answerLines, boxOf, coverageLines, bySocket as mergedBySocket } from "../../lab/reach/host-text.ts";
+import { conditionText } from "../../lab/reach/hosts/coverage.ts";
+import { EPHEMERAL } from "../../lab/reach/hosts/host-scope.ts";
+import {
+  answerLines,
+  boxOf,
+  coverageLines,
+  bySocket as mergedBySocket,
+} from "../../lab/reach/hosts/host-text.ts";
 import { addressTexts, intersect, rangesOf, single } from "../../lab/reach/ranges.ts";
 import { reach } from "../../lab/reach/reach.ts";
 import { approximationText, decisionText, groupsOf, heading, summary } from "../../lab/reach/text.ts";

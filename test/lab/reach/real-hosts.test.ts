@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseIpNumber } from "../../../src/engine/wire/ip-number.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { Lab } from "../../../src/lab/lab.ts";
-import { boxOf } from "../../../src/lab/reach/host-text.ts";
+import { boxOf } from "../../../src/lab/reach/hosts/host-text.ts";
 import { has } from "../../../src/lab/reach/ranges.ts";
 import { reach } from "../../../src/lab/reach/reach.ts";
 import { isOpen } from "../../../src/lab/reach/wording.ts";

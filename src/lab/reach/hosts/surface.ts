@@ -1,17 +1,17 @@
 /** What `outside` can address on dumped hosts, and through which entrance each packet arrives. */
 
-import { RTN_BROADCAST, RTN_LOCAL, RTN_UNICAST } from "../../engine/core/dst.ts";
-import type { NetDevice } from "../../engine/core/net-device.ts";
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { opaqueOf } from "../../engine/drivers/opaque.ts";
-import type { FibAlias } from "../../engine/inet/fib.ts";
-import { inDevOf } from "../../engine/ipv4/in-device.ts";
-import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
-import { in6DevOf } from "../../engine/ipv6/inet6-device.ts";
-import { type IpFamily, ipNeedsZone } from "../../engine/wire/ip-address.ts";
-import { familyOfNumber, type IpNumber, plus } from "../../engine/wire/ip-number.ts";
-import { groupBy } from "../../util/group-by.ts";
-import type { ClientAddresses } from "../import/clients.ts";
+import { RTN_BROADCAST, RTN_LOCAL, RTN_UNICAST } from "../../../engine/core/dst.ts";
+import type { NetDevice } from "../../../engine/core/net-device.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { opaqueOf } from "../../../engine/drivers/opaque.ts";
+import type { FibAlias } from "../../../engine/inet/fib.ts";
+import { inDevOf } from "../../../engine/ipv4/in-device.ts";
+import { ipv4Of } from "../../../engine/ipv4/ipv4-net.ts";
+import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
+import { type IpFamily, ipNeedsZone } from "../../../engine/wire/ip-address.ts";
+import { familyOfNumber, type IpNumber, plus } from "../../../engine/wire/ip-number.ts";
+import { groupBy } from "../../../util/group-by.ts";
+import type { ClientAddresses } from "../../import/clients.ts";
 import {
   carries,
   type Entrance,
@@ -19,11 +19,10 @@ import {
   isDefault,
   nextHopsOf,
   routesThrough,
-} from "../import/entrances.ts";
-import { routableAddresses } from "../import/families.ts";
-import type { RuleHost } from "../import/rule-file/types.ts";
-import type { Lab } from "../lab.ts";
-import { Dumps } from "./dumps.ts";
+} from "../../import/entrances.ts";
+import { routableAddresses } from "../../import/families.ts";
+import type { RuleHost } from "../../import/rule-file/types.ts";
+import type { Lab } from "../../lab.ts";
 import {
   type Box,
   DESTINATION,
@@ -44,10 +43,11 @@ import {
   subtract,
   UNROUTED,
   union,
-} from "./ranges.ts";
+} from "../ranges.ts";
+import { ownAddresses } from "../watch/routes.ts";
+import { Dumps } from "./dumps.ts";
 import { ruleHostOf } from "./rule-host.ts";
 import { translatedAddresses } from "./translated.ts";
-import { ownAddresses } from "./watch/routes.ts";
 
 export const LOOPBACK = prefixRange(0x7f000000, 8);
 const LOOPBACK_HOSTS = [plus(LOOPBACK[0], 1), plus(LOOPBACK[1], -1)];

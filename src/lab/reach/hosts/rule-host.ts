@@ -1,10 +1,10 @@
 /** What differs for the host of a rule file, whose sockets, addresses and routes are unknown. */
 
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import { familyOfNumber, formatIpNumber, type IpNumber } from "../../engine/wire/ip-number.ts";
-import { OTHER_INTERFACE, type RuleHost } from "../import/rule-file/types.ts";
-import type { Lab } from "../lab.ts";
-import type { Cause } from "./listeners.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import { familyOfNumber, formatIpNumber, type IpNumber } from "../../../engine/wire/ip-number.ts";
+import { OTHER_INTERFACE, type RuleHost } from "../../import/rule-file/types.ts";
+import type { Lab } from "../../lab.ts";
+import type { Cause } from "../listeners.ts";
 
 export const ruleHostOf = ({ spec }: Lab): RuleHost | undefined => spec.machines[0]?.rules;
 

@@ -1,19 +1,19 @@
 /** Finds the addresses that a host's rules translate or divert, although it may not own them. */
 
-import { NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import * as nft from "../../engine/netfilter/nft/nft-compile.ts";
-import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
-import { type Selector, tupleIndexOf } from "../../engine/netfilter/nft/nft-selector.ts";
-import { elementsOf, lookupOf } from "../../engine/netfilter/nft/nft-set.ts";
-import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { NftAddressMatch } from "../../engine/netfilter/nft/nft-test.ts";
-import { type Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import { DESTINATION, ofFamilies, pairsOf, type Ranges, rangesOf, single, sizeOf, union } from "./ranges.ts";
-import { headerAddresses } from "./watch/iptables.ts";
-import { conditionsOf, termsOf } from "./watch/matches.ts";
-import { programOf, rangeOfPart } from "./watch/nftables.ts";
+import { NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import * as nft from "../../../engine/netfilter/nft/nft-compile.ts";
+import type { NftStatement } from "../../../engine/netfilter/nft/nft-rule.ts";
+import { type Selector, tupleIndexOf } from "../../../engine/netfilter/nft/nft-selector.ts";
+import { elementsOf, lookupOf } from "../../../engine/netfilter/nft/nft-set.ts";
+import { type NftTable, nftOf } from "../../../engine/netfilter/nft/nft-table.ts";
+import { NftAddressMatch } from "../../../engine/netfilter/nft/nft-test.ts";
+import { type Rule, xtOf } from "../../../engine/netfilter/x-tables.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import { DESTINATION, ofFamilies, pairsOf, type Ranges, rangesOf, single, sizeOf, union } from "../ranges.ts";
+import { headerAddresses } from "../watch/iptables.ts";
+import { conditionsOf, termsOf } from "../watch/matches.ts";
+import { programOf, rangeOfPart } from "../watch/nftables.ts";
 
 const TRANSLATES = /^(?:DNAT|REDIRECT|NETMAP)$/;
 /** A larger set is a negation or a wildcard, which the host's own addresses stand for. */

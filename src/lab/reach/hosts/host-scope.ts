@@ -1,11 +1,11 @@
 /** The defaults of a query from `outside`: everything that a client of dumped hosts can choose. */
 
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import { UsageError } from "../../util/errors.ts";
-import { suggestion } from "../../util/suggestion.ts";
-import { OUTSIDE } from "../import/outside.ts";
-import { parsePublicAddress } from "../import/surroundings.ts";
-import type { Lab } from "../lab.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import { UsageError } from "../../../util/errors.ts";
+import { suggestion } from "../../../util/suggestion.ts";
+import { OUTSIDE } from "../../import/outside.ts";
+import { parsePublicAddress } from "../../import/surroundings.ts";
+import type { Lab } from "../../lab.ts";
 import {
   type Box,
   byFamily,
@@ -19,10 +19,10 @@ import {
   single,
   subtract,
   union,
-} from "./ranges.ts";
+} from "../ranges.ts";
+import type { ReachQuery } from "../types.ts";
 import { onlyImpliesIpv6 } from "./rule-host.ts";
 import { type Approach, Surface, setOf } from "./surface.ts";
-import type { ReachQuery } from "./types.ts";
 
 /** Linux's default range of source ports. */
 export const EPHEMERAL: Ranges = [32768, 60999];

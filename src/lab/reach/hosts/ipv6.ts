@@ -1,19 +1,19 @@
 /** Lists as `unknown` the IPv6 ports of the hosts that no IPv6 probe enters, usually because their dumps are old. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { groupBy } from "../../util/group-by.ts";
-import type { DumpNetns } from "../import/dump.ts";
-import { isUp } from "../import/link-json.ts";
-import { dumpedSockets } from "../import/sockets.ts";
-import type { Lab } from "../lab.ts";
-import type { Doubt } from "../verdict.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { groupBy } from "../../../util/group-by.ts";
+import type { DumpNetns } from "../../import/dump.ts";
+import { isUp } from "../../import/link-json.ts";
+import { dumpedSockets } from "../../import/sockets.ts";
+import type { Lab } from "../../lab.ts";
+import type { Doubt } from "../../verdict.ts";
+import { PROTOCOLS, parsePorts, type Scope } from "../query.ts";
+import { intersect, MAX_PORT, portTexts, type Ranges, single, subtract, union } from "../ranges.ts";
+import { placeOf } from "../traced-rules.ts";
+import type { ReachProtocol, ReachQuery, ReachRow } from "../types.ts";
+import { shortList } from "../wording.ts";
 import { dumpedLinks, hostsWithoutIpv6State } from "./dumps.ts";
-import { PROTOCOLS, parsePorts, type Scope } from "./query.ts";
-import { intersect, MAX_PORT, portTexts, type Ranges, single, subtract, union } from "./ranges.ts";
 import type { Surface } from "./surface.ts";
-import { placeOf } from "./traced-rules.ts";
-import type { ReachProtocol, ReachQuery, ReachRow } from "./types.ts";
-import { shortList } from "./wording.ts";
 
 const EVERY_SOURCE = "::-ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff";
 const RULE_SECTIONS = ["ip6tables", "ip6tables-other", "nft-ruleset"];

@@ -1,11 +1,10 @@
 /** The parts of the text that only results from `outside` have. */
 
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import { FAMILIES } from "../../engine/wire/ip-number.ts";
-import { groupBy } from "../../util/group-by.ts";
-import { wrap } from "../../util/wrap.ts";
-import { EPHEMERAL, shared } from "./host-scope.ts";
-import { addressesIn, PROTOCOLS, parseAddresses, parsePorts } from "./query.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import { FAMILIES } from "../../../engine/wire/ip-number.ts";
+import { groupBy } from "../../../util/group-by.ts";
+import { wrap } from "../../../util/wrap.ts";
+import { addressesIn, PROTOCOLS, parseAddresses, parsePorts } from "../query.ts";
 import {
   type Box,
   intersect,
@@ -17,10 +16,11 @@ import {
   sizeOf,
   subtract,
   union,
-} from "./ranges.ts";
-import { mergeRows, rangeKeys } from "./rows.ts";
-import type { ReachCoverage, ReachOutcome, ReachRanges, ReachRow } from "./types.ts";
-import { DISCOVERY, essenceOf, isDoubtful, reachesSocket, shortList } from "./wording.ts";
+} from "../ranges.ts";
+import { mergeRows, rangeKeys } from "../rows.ts";
+import type { ReachCoverage, ReachOutcome, ReachRanges, ReachRow } from "../types.ts";
+import { DISCOVERY, essenceOf, isDoubtful, reachesSocket, shortList } from "../wording.ts";
+import { EPHEMERAL, shared } from "./host-scope.ts";
 
 const MAX_SERVICES = 24;
 

@@ -1,21 +1,19 @@
 /** States which clients a query from `outside` covers, and what it leaves out. */
 
-import { RTN_LOCAL } from "../../engine/core/dst.ts";
-import type { NetDevice } from "../../engine/core/net-device.ts";
-import { addressesOf } from "../../engine/ctl/address.ts";
-import { nicOf } from "../../engine/drivers/nic.ts";
-import { opaqueOf } from "../../engine/drivers/opaque.ts";
-import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
-import { ipRouteOutput } from "../../engine/ipv4/route/route.ts";
-import { ipv6Of } from "../../engine/ipv6/ipv6-net.ts";
-import { ipNeedsZone } from "../../engine/wire/ip-address.ts";
-import { ALL_ADDRESSES } from "../../engine/wire/ip-number.ts";
-import { isDefault, nextHopsOf } from "../import/entrances.ts";
-import { routableAddresses } from "../import/families.ts";
-import type { Doubt } from "../verdict.ts";
-import { dumpedLinks } from "./dumps.ts";
-import type { HostScope } from "./host-scope.ts";
-import { parseAddresses, parsePorts, type Scope } from "./query.ts";
+import { RTN_LOCAL } from "../../../engine/core/dst.ts";
+import type { NetDevice } from "../../../engine/core/net-device.ts";
+import { addressesOf } from "../../../engine/ctl/address.ts";
+import { nicOf } from "../../../engine/drivers/nic.ts";
+import { opaqueOf } from "../../../engine/drivers/opaque.ts";
+import { ipv4Of } from "../../../engine/ipv4/ipv4-net.ts";
+import { ipRouteOutput } from "../../../engine/ipv4/route/route.ts";
+import { ipv6Of } from "../../../engine/ipv6/ipv6-net.ts";
+import { ipNeedsZone } from "../../../engine/wire/ip-address.ts";
+import { ALL_ADDRESSES } from "../../../engine/wire/ip-number.ts";
+import { isDefault, nextHopsOf } from "../../import/entrances.ts";
+import { routableAddresses } from "../../import/families.ts";
+import type { Doubt } from "../../verdict.ts";
+import { parseAddresses, parsePorts, type Scope } from "../query.ts";
 import {
   addressTexts,
   type Box,
@@ -34,12 +32,14 @@ import {
   sizeOf,
   subtract,
   union,
-} from "./ranges.ts";
+} from "../ranges.ts";
+import type { ReachCoverage, ReachOptions, ReachQuery } from "../types.ts";
+import { ownAddresses } from "../watch/routes.ts";
+import { shortList } from "../wording.ts";
+import { dumpedLinks } from "./dumps.ts";
+import type { HostScope } from "./host-scope.ts";
 import { assumptionsOf, onlyImpliesIpv6 } from "./rule-host.ts";
 import { LOOPBACK, type Surface, TUNNELS } from "./surface.ts";
-import type { ReachCoverage, ReachOptions, ReachQuery } from "./types.ts";
-import { ownAddresses } from "./watch/routes.ts";
-import { shortList } from "./wording.ts";
 
 /** Returns the devices that may receive packets from elsewhere, but are no entrances. */
 function otherDevices(surface: Surface): NetDevice[] {

@@ -1,13 +1,13 @@
 /** What the dump of a real node adds to a probe, and what it leaves open. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import type { DumpNetns, NodeDump } from "../import/dump.ts";
-import { importsIpv6 } from "../import/families.ts";
-import { gapsOf, ipv6Gaps, reasonOfGap } from "../import/gaps.ts";
-import { hasGlobalIp6, isUp, kindOf, type LinkJson } from "../import/link-json.ts";
-import type { Lab } from "../lab.ts";
-import type { ReachOutcome } from "./types.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
+import type { DumpNetns, NodeDump } from "../../import/dump.ts";
+import { importsIpv6 } from "../../import/families.ts";
+import { gapsOf, ipv6Gaps, reasonOfGap } from "../../import/gaps.ts";
+import { hasGlobalIp6, isUp, kindOf, type LinkJson } from "../../import/link-json.ts";
+import type { Lab } from "../../lab.ts";
+import type { ReachOutcome } from "../types.ts";
 
 /** The drop reasons of a packet for a neighbour that does not exist. */
 const UNCLAIMED = /^(NEIGH_FAILED|BRIDGE_|OTHERHOST|NOT_SPECIFIED)/;
