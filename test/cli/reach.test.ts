@@ -52,7 +52,7 @@ test("listeners come from the dump, and diff compares directories", () => {
 }, 120_000);
 
 test("explain has the same client outside", () => {
-  const dump = join(import.meta.dirname, "../truth29/worker.dump");
+  const dump = join(import.meta.dirname, "../truth/docker-29/worker.dump");
   const result = meshwire(directory, ["explain", dump, "--from", "outside", "curl 192.168.200.11:8080"]);
   expect(result).toMatchObject({
     status: 0,

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { createLab, type LabHandle } from "../../src/index.ts";
-import { testRecording } from "../truth-kubernetes/recorded-tests.ts";
+import { testRecording } from "../truth/kubernetes/recorded-tests.ts";
 import {
   type RecordedCase,
   type RecordedChange,
   type Recording,
   readRecording,
-} from "../truth-kubernetes/recording.ts";
-import { Replay } from "../truth-kubernetes/replay.ts";
+} from "../truth/kubernetes/recording.ts";
+import { Replay } from "../truth/kubernetes/replay.ts";
 import { iptablesRules, nftRules } from "./rule-text.ts";
 
 function apply(lab: LabHandle, ...items: object[]): void {
@@ -84,7 +84,7 @@ function change(lab: LabHandle, recording: Recording, { service, endpoints, port
   lab.wait(3e9);
 }
 
-const RECORDINGS = ["../truth-kubernetes/", "policies-"].flatMap((start) =>
+const RECORDINGS = ["../truth/kubernetes/", "policies-"].flatMap((start) =>
   (["iptables", "nftables"] as const).map((mode) => [`${start}${mode}.json.br`, mode] as const),
 );
 

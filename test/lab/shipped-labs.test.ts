@@ -48,8 +48,8 @@ describe("captures/ingress.md", () => {
 });
 
 test.each([
-  "test/truth/S01-ingress.md",
-  "test/truth/S02-udp.md",
+  "test/truth/docker-20.10/S01-ingress.md",
+  "test/truth/docker-20.10/S02-udp.md",
 ])("%s matches the output of real machines", (path) => {
   expect(differences(runLabFile(path))).toEqual([]);
 });

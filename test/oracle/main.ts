@@ -1,7 +1,7 @@
 /** `npm run oracle -- [ipvs | tcp | iptables] [OPTION...]` starts a long comparison with a real system. */
 const ORACLES = new Map([
-  ["ipvs", "../oracle-ipvs/main.ts"],
-  ["tcp", "../oracle-tcp/main.ts"],
+  ["ipvs", "./ipvs/main.ts"],
+  ["tcp", "./tcp/main.ts"],
   ["iptables", "../engine/netfilter/cli-oracle/main.ts"],
 ]);
 

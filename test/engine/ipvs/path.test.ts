@@ -1,12 +1,12 @@
 /**
  * Tests the IPVS packet path by sending frames through a director between clients and backends. The expected
- * results were observed on a real kernel with test/oracle-ipvs.
+ * results were observed on a real kernel with test/oracle/ipvs.
  */
 import { afterEach, describe, expect, it } from "vitest";
+import { type StationPacket, stationFrames } from "../../oracle/ipvs/frames.ts";
+import { MeshSide } from "../../oracle/ipvs/mesh-side.ts";
+import { network, VIP } from "../../oracle/ipvs/topologies.ts";
 import { fromHex, get16, ipText, tcpFlagBits } from "../../oracle/packet.ts";
-import { type StationPacket, stationFrames } from "../../oracle-ipvs/frames.ts";
-import { MeshSide } from "../../oracle-ipvs/mesh-side.ts";
-import { network, VIP } from "../../oracle-ipvs/topologies.ts";
 
 const TCP = 6;
 const UDP = 17;

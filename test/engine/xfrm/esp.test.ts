@@ -15,7 +15,7 @@ import { buildSpi } from "../../../src/swarm/network/encryption.ts";
 import { ip } from "../ipv4/topology.ts";
 import { readStates, type Sa } from "./xfrm-text.ts";
 
-const WINDOW = join(import.meta.dirname, "../../truth/S08-encrypted/11-ping-curl-sizes");
+const WINDOW = join(import.meta.dirname, "../../truth/docker-20.10/S08-encrypted/11-ping-curl-sizes");
 const ETH = 14;
 const IP = 20;
 

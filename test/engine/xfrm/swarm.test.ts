@@ -18,7 +18,7 @@ import { ipText } from "../../userland/net/ip/ip-command.ts";
 import { addr, ip, World } from "../ipv4/topology.ts";
 import { masked, readStates } from "./xfrm-text.ts";
 
-const LAB_FILE = join(import.meta.dirname, "../../truth/S08-encrypted.md");
+const LAB_FILE = join(import.meta.dirname, "../../truth/docker-20.10/S08-encrypted.md");
 const HOURS = 3600 * 1e9;
 const VXLAN = (): number => 4789;
 

@@ -10,7 +10,7 @@ import { convertDumps } from "./convert.ts";
 
 const HERE = import.meta.dirname;
 const FIXTURES = join(HERE, "fixtures/S01");
-const TRUTH = join(HERE, "../../truth/S01-ingress");
+const TRUTH = join(HERE, "../../truth/docker-20.10/S01-ingress");
 const MACHINES = ["swarm-manager", "swarm-worker1", "swarm-worker2"];
 const DUMPS = Object.fromEntries(MACHINES.map((name) => [`${name}.dump`, convertDumps(FIXTURES, name)]));
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { Lab } from "../../../src/lab/lab.ts";
-import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth-kubernetes/recording.ts";
+import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth/kubernetes/recording.ts";
 
 /** Returns the recorded dumps with the list of pods that `crictl` adds. `back` is in the namespace `shop`. */
 function namedDumps(mode: Mode): Record<string, string> {

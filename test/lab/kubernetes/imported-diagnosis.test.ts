@@ -5,7 +5,7 @@ import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import type { Lab } from "../../../src/lab/lab.ts";
-import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth-kubernetes/recording.ts";
+import { dumpsOf, labFileOf, MODES, type Mode, recordingOf } from "../../truth/kubernetes/recording.ts";
 
 /** The cause of each recorded fault, a part of its message, and the start of its fix. */
 const RECORDED: Readonly<Record<string, readonly [cause: string, message: string, fix: string]>> = {

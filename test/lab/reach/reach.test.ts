@@ -192,7 +192,7 @@ docker service create -d --name web --network app -p 80:80 whoami`,
     ["namespace", /^@netns \/var.*?(?=^@docker)/ms, ""],
     ["iptables", /^(@netns \S*ingress_sbox.*?)@section iptables\n[^@]*/ms, "$1"],
   ])("a published port of a dump is not safe with a missing %s", (name, pattern, replacement) => {
-    const dump = readFileSync(new URL("../../truth29/worker.dump", import.meta.url), "utf8");
+    const dump = readFileSync(new URL("../../truth/docker-29/worker.dump", import.meta.url), "utf8");
     const lab = createLab({
       files: { dump: dump.replace(pattern, replacement) },
       topology: {

@@ -550,7 +550,7 @@ test.each([{ protocol: "udp" }, { ports: "22" }] as const)("--open rejects a por
 });
 
 describe("a dump", () => {
-  const DUMP = readFileSync(new URL("../../truth29/worker.dump", import.meta.url), "utf8");
+  const DUMP = readFileSync(new URL("../../truth/docker-29/worker.dump", import.meta.url), "utf8");
   const QUERY = { from: "client", to: "server", ports: "81" };
   const imported = (dump: string) =>
     createLab({

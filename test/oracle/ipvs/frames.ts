@@ -11,7 +11,7 @@ import {
   sum16,
   tcp,
   udp,
-} from "../oracle/packet.ts";
+} from "../packet.ts";
 import type { IcmpError, Reply } from "./case.ts";
 
 const MF = 0x2000;

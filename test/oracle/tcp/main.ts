@@ -6,9 +6,9 @@
 import { release } from "node:os";
 import { type Histogram, monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { createLab } from "../../src/index.ts";
-import { RealLab } from "../support/real-lab.ts";
-import { findMissing, missingText } from "../support/requires.ts";
+import { createLab } from "../../../src/index.ts";
+import { RealLab } from "../../support/real-lab.ts";
+import { findMissing, missingText } from "../../support/requires.ts";
 
 const BANDWIDTH = "5Mbit";
 const ROUND_TRIPS_MS = [50, 200];

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
-import { createLab, type LabHandle } from "../../src/index.ts";
+import { createLab, type LabHandle } from "../../../src/index.ts";
 
 export const MODES = ["iptables", "nftables", "ipvs"] as const;
 export type Mode = (typeof MODES)[number];

@@ -2,7 +2,7 @@
  * Compares the results of both sides, ignoring elapsed time and random values such as the director's own IP
  * IDs.
  */
-import { fromHex, hexOf } from "../oracle/packet.ts";
+import { fromHex, hexOf } from "../packet.ts";
 import type { StepResult } from "./case.ts";
 
 const ICMP = 1;

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { brotliCompressSync } from "node:zlib";
 import { parse } from "yaml";
-import { readCapture } from "../../src/engine/pcap/read-capture.ts";
+import { readCapture } from "../../../src/engine/pcap/read-capture.ts";
 import type { RecordedCase, RecordedChange, Recording } from "./recording.ts";
 
 const [directory, specFile, output] = process.argv.slice(2);

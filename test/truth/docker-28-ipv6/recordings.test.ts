@@ -2,8 +2,8 @@
  * The lab files in this directory reproduce three dual-stack swarms of Docker 28. Their seeds give the random
  * addresses as many digits as the recorded ones, because responses quote them.
  */
-import { testCaptures, testDumps } from "../truth/lab-file-tests.ts";
-import { maskIp6 } from "../truth/normalise.ts";
+import { testCaptures, testDumps } from "../lab-file-tests.ts";
+import { maskIp6 } from "../normalise.ts";
 
 /** The parts of each command's output that are compared. Counters and interface numbers depend on earlier swarms. */
 const PARTS: Record<string, RegExp> = {

@@ -1,7 +1,7 @@
 /** Repeats the requests and faults of a recording in a lab, and describes their outcomes and frames. */
-import { readCapture } from "../../src/engine/pcap/read-capture.ts";
-import type { LabHandle } from "../../src/index.ts";
-import { conversationsOfFrames } from "../truth/normalise.ts";
+import { readCapture } from "../../../src/engine/pcap/read-capture.ts";
+import type { LabHandle } from "../../../src/index.ts";
+import { conversationsOfFrames } from "../normalise.ts";
 import type { RecordedCase, Recording } from "./recording.ts";
 
 /** Normalised frames by `MACHINE__INTERFACE` or `POD__eth0`. */

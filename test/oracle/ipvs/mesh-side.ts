@@ -1,19 +1,19 @@
 /** meshwire's side of the IPVS oracle. The director is a namespace whose NICs are connected to the test. */
 
-import { devQueueXmit } from "../../src/engine/core/dev.ts";
-import type { NetDevice, Tap } from "../../src/engine/core/net-device.ts";
-import type { NetNs } from "../../src/engine/core/net-ns.ts";
-import type { Skb } from "../../src/engine/core/skb.ts";
-import { linkAdd, linkSetUp } from "../../src/engine/ctl/link.ts";
-import { restoreText } from "../../src/engine/iptables-cli/restore.ts";
-import { MS } from "../../src/engine/sim/sim.ts";
-import { UdpSock } from "../../src/engine/socket/udp-sock.ts";
-import type { Lab } from "../../src/lab/lab.ts";
-import { LiveLab } from "../../src/lab/live/live-lab.ts";
-import { procNetIpvs } from "../../src/userland/net/ipvsadm/proc.ts";
-import { SysError } from "../../src/util/errors.ts";
-import { BARE_MACHINE, MACHINE } from "../oracle/bare-machine.ts";
-import { fromHex, hexOf, pattern } from "../oracle/packet.ts";
+import { devQueueXmit } from "../../../src/engine/core/dev.ts";
+import type { NetDevice, Tap } from "../../../src/engine/core/net-device.ts";
+import type { NetNs } from "../../../src/engine/core/net-ns.ts";
+import type { Skb } from "../../../src/engine/core/skb.ts";
+import { linkAdd, linkSetUp } from "../../../src/engine/ctl/link.ts";
+import { restoreText } from "../../../src/engine/iptables-cli/restore.ts";
+import { MS } from "../../../src/engine/sim/sim.ts";
+import { UdpSock } from "../../../src/engine/socket/udp-sock.ts";
+import type { Lab } from "../../../src/lab/lab.ts";
+import { LiveLab } from "../../../src/lab/live/live-lab.ts";
+import { procNetIpvs } from "../../../src/userland/net/ipvsadm/proc.ts";
+import { SysError } from "../../../src/util/errors.ts";
+import { BARE_MACHINE, MACHINE } from "../bare-machine.ts";
+import { fromHex, hexOf, pattern } from "../packet.ts";
 import type { Case, Step, StepResult } from "./case.ts";
 import { addressNumber, icmpFrame, receiverOf, replyFrames } from "./frames.ts";
 

@@ -1,6 +1,6 @@
 /** Generates random cases: services, configuration changes, flows and error conditions. */
-import { Prng } from "../../src/util/prng.ts";
-import { IPPROTO_TCP, IPPROTO_UDP, tcpFlagBits } from "../oracle/packet.ts";
+import { Prng } from "../../../src/util/prng.ts";
+import { IPPROTO_TCP, IPPROTO_UDP, tcpFlagBits } from "../packet.ts";
 import type { Case, Step } from "./case.ts";
 import { stationFrames } from "./frames.ts";
 import { type Station, TOPOLOGIES, type Topology } from "./topologies.ts";

@@ -1,6 +1,6 @@
 /** Imported nodes of Kubernetes must answer as the real ones did, with the same frames on every recorded interface. */
 import { describe } from "vitest";
-import { createLab } from "../../src/index.ts";
+import { createLab } from "../../../src/index.ts";
 import { testRecording } from "./recorded-tests.ts";
 import { dumpsOf, labFileOf, MODES, recordingOf } from "./recording.ts";
 import { Replay } from "./replay.ts";

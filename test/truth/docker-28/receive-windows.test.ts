@@ -1,10 +1,10 @@
 /** The receive window during a download must match the one recorded on Linux 6.12. */
 import { expect, test } from "vitest";
-import { readCapture } from "../../src/engine/pcap/read-capture.ts";
-import { ETH_HLEN } from "../../src/engine/wire/ethernet.ts";
-import { IP_HLEN } from "../../src/engine/wire/ipv4.ts";
-import { tcpAckSeq, tcpSeq, tcpWindow } from "../../src/engine/wire/tcp.ts";
-import { createLab } from "../../src/index.ts";
+import { readCapture } from "../../../src/engine/pcap/read-capture.ts";
+import { ETH_HLEN } from "../../../src/engine/wire/ethernet.ts";
+import { IP_HLEN } from "../../../src/engine/wire/ipv4.ts";
+import { tcpAckSeq, tcpSeq, tcpWindow } from "../../../src/engine/wire/tcp.ts";
+import { createLab } from "../../../src/index.ts";
 
 const SOURCE = `---
 seed: 1
