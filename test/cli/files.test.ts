@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { readLabFile, writeLabFile } from "../../src/cli/io/files.ts";
-import { decodeText, encodeText } from "../../src/cli/io/text-encoding.ts";
+import { decodeText, encodeText } from "../../src/util/text-encoding.ts";
 import { DEFAULT_SNAPLEN } from "../../src/engine/pcap/frame.ts";
 import { LINKTYPE_ETHERNET } from "../../src/engine/pcap/link-type.ts";
 import { PcapWriter } from "../../src/engine/pcap/pcap.ts";

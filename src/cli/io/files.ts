@@ -27,7 +27,7 @@ import { FileError, systemErrorText } from "../failure.ts";
 import { PACKAGE_ROOT } from "../package-root.ts";
 import { appendWhole, type Content, replaceFile, writeNewFile, writeTarget } from "./atomic-write.ts";
 import { FileGuard } from "./file-guard.ts";
-import { decodeText, encodeText } from "./text-encoding.ts";
+import { decodeText, encodeText } from "../../util/text-encoding.ts";
 
 const guard = new FileGuard();
 
