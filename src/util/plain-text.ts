@@ -2,15 +2,17 @@
 
 export const BYTE_ORDER_MARK = "\ufeff";
 
+/** Converts line endings to line feeds, and removes byte order marks, including those of concatenated files. */
+export function unixText(text: string): string {
+  // In a file with line feeds, a lone carriage return is data.
+  return text.replace(text.includes("\n") ? /\r\n/g : /\r/g, "\n").replace(/^\ufeff+/gm, "");
+}
+
 /**
- * Removes a byte-order mark, carriage returns and trailing blanks, and adds a final newline. Editors leave
- * these artefacts, and real programs fail on them.
+ * Also removes trailing blanks, and adds a final newline. Editors leave these artefacts, and real programs fail on
+ * them.
  */
 export function plainText(text: string): string {
-  const plain = text
-    .slice(text.startsWith(BYTE_ORDER_MARK) ? 1 : 0)
-    // In a file with line feeds, a lone carriage return is data.
-    .replace(text.includes("\n") ? /\r\n/g : /\r/g, "\n")
-    .replace(/(?<![ \t])[ \t]+$/gm, "");
+  const plain = unixText(text).replace(/(?<![ \t])[ \t]+$/gm, "");
   return plain === "" || plain.endsWith("\n") ? plain : `${plain}\n`;
 }

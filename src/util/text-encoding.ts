@@ -5,32 +5,54 @@
  */
 export type Encoding = "utf8" | "utf16le" | "utf16be" | "latin1";
 
+declare const TextDecoder: new (
+  label: string,
+  options: { fatal: boolean; ignoreBOM: boolean },
+) => { decode(bytes: Uint8Array): string };
+declare const TextEncoder: new () => { encode(text: string): Uint8Array };
+
+const MAX_ARGUMENTS = 8192;
+
 export function decodeText(bytes: Uint8Array): { text: string; encoding: Encoding } {
-  const encoding = encodingOf(bytes);
-  const buffer = Buffer.from(bytes);
-  if (encoding === "utf16be") return { text: swapped(buffer).toString("utf16le"), encoding };
-  return { text: buffer.toString(encoding), encoding };
+  const encoding = utf16Of(bytes);
+  if (encoding !== null) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    const units = new Uint16Array(bytes.length >> 1).map((_, i) =>
+      view.getUint16(2 * i, encoding === "utf16le"),
+    );
+    return { text: textOf(units), encoding };
+  }
+  try {
+    return {
+      text: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes),
+      encoding: "utf8",
+    };
+  } catch {
+    return { text: textOf(bytes), encoding: "latin1" };
+  }
 }
 
 /** Encodes text. It falls back to UTF-8 if Latin-1 cannot represent the text. */
 export function encodeText(text: string, encoding: Encoding): Uint8Array {
-  if (encoding === "latin1" && /[^\0-\xff]/.test(text)) return Buffer.from(text, "utf8");
-  return encoding === "utf16be" ? swapped(Buffer.from(text, "utf16le")) : Buffer.from(text, encoding);
+  if (encoding === "latin1" && !/[^\0-\xff]/.test(text))
+    return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+  if (encoding === "latin1" || encoding === "utf8") return new TextEncoder().encode(text);
+  const view = new DataView(new ArrayBuffer(2 * text.length));
+  for (let i = 0; i < text.length; i++) view.setUint16(2 * i, text.charCodeAt(i), encoding === "utf16le");
+  return new Uint8Array(view.buffer);
 }
 
-/** Swaps the bytes of each 16-bit unit, and drops a trailing odd byte. */
-const swapped = (buffer: Buffer): Buffer => Buffer.from(buffer.subarray(0, buffer.length & ~1)).swap16();
+/** `TextDecoder` would change some code units: it reads Latin-1 as Windows-1252, and replaces lone surrogates. */
+function textOf(units: Uint8Array | Uint16Array): string {
+  let text = "";
+  for (let i = 0; i < units.length; i += MAX_ARGUMENTS)
+    text += Reflect.apply(String.fromCharCode, null, units.subarray(i, i + MAX_ARGUMENTS));
+  return text;
+}
 
 /** Detects UTF-16 by its byte order mark, or by the zero byte in a leading ASCII character. */
-function encodingOf(bytes: Uint8Array): Encoding {
-  const [first, second] = bytes;
+function utf16Of([first, second]: Uint8Array): Encoding | null {
   if ((first === 0xff && second === 0xfe) || (second === 0 && first !== 0)) return "utf16le";
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0 && bytes.length > 1))
-    return "utf16be";
-  try {
-    new TextDecoder("utf-8", { fatal: true }).decode(bytes);
-    return "utf8";
-  } catch {
-    return "latin1";
-  }
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second > 0)) return "utf16be";
+  return null;
 }

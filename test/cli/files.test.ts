@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { readLabFile, writeLabFile } from "../../src/cli/io/files.ts";
-import { decodeText, encodeText } from "../../src/util/text-encoding.ts";
 import { DEFAULT_SNAPLEN } from "../../src/engine/pcap/frame.ts";
 import { LINKTYPE_ETHERNET } from "../../src/engine/pcap/link-type.ts";
 import { PcapWriter } from "../../src/engine/pcap/pcap.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
+import { decodeText, encodeText } from "../../src/util/text-encoding.ts";
 
 const root = mkdtempSync(join(tmpdir(), "meshwire-files-"));
 const directory = join(root, "lab");

@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { parseValue } from "../../lab/file/value-range.ts";
+import { unixText } from "../../util/plain-text.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import type { Terminal } from "../io/terminal.ts";
 
@@ -107,10 +108,7 @@ export function parsePercent(text: string): number {
 /** Returns the seed that a run will use: the value of `--seed`, or else the one in the lab file. */
 export async function effectiveSeed(file: string, given: number | undefined): Promise<number> {
   const { readLabText } = await import("../io/files.ts");
-  const frontMatter =
-    readLabText(file)
-      .replace(/^\ufeff/, "")
-      .split(/^---\s*$/m)[1] ?? "";
+  const frontMatter = unixText(readLabText(file)).split(/^---\s*$/m)[1] ?? "";
   return given ?? Number(/^seed:\s*(\d+)/m.exec(frontMatter)?.[1] ?? 1);
 }
 

@@ -20,9 +20,10 @@ export function addNew(program: Command, context: CommandContext): void {
         .default("swarm"),
     )
     .addOption(
-      new Option("--from <path>", "a stack file, or a file or directory of Kubernetes manifests").conflicts(
-        "template",
-      ),
+      new Option(
+        "--from <path>",
+        "a stack file, or a file or directory of Kubernetes manifests; - for standard input",
+      ).conflicts("template"),
     )
     .action(async (file: string, { template, from }: { template: TemplateName; from?: string }) => {
       if (from !== undefined) {

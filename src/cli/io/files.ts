@@ -22,12 +22,13 @@ import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { dumpsOnly } from "../../lab/file/parse.ts";
 import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
 import { SysError } from "../../util/errors.ts";
+import { unixText } from "../../util/plain-text.ts";
+import { decodeText, encodeText } from "../../util/text-encoding.ts";
 import { byteText } from "../../util/utf8.ts";
 import { FileError, systemErrorText } from "../failure.ts";
 import { PACKAGE_ROOT } from "../package-root.ts";
 import { appendWhole, type Content, replaceFile, writeNewFile, writeTarget } from "./atomic-write.ts";
 import { FileGuard } from "./file-guard.ts";
-import { decodeText, encodeText } from "../../util/text-encoding.ts";
 
 const guard = new FileGuard();
 
@@ -65,7 +66,7 @@ function readBlocking(fd: number, chunk: Uint8Array): number {
 export function readStdin(): string {
   // The shell may have redirected a file, which no output may replace.
   if (fstatSync(0).isFile()) addInput("/dev/stdin");
-  return decodeText(readBytes("standard input", MAX_INPUT_MIB, 0)).text;
+  return unixText(decodeText(readBytes("standard input", MAX_INPUT_MIB, 0)).text);
 }
 
 function readBytes(path: string, maxMib = MAX_INPUT_MIB, openFd?: number): Uint8Array {
@@ -90,7 +91,7 @@ function readBytes(path: string, maxMib = MAX_INPUT_MIB, openFd?: number): Uint8
 /** Returns the first lines of a file of any size. */
 export function readStart(path: string): string {
   const [chunk = new Uint8Array()] = chunksOf(path);
-  return decodeText(chunk).text;
+  return unixText(decodeText(chunk).text);
 }
 
 /** A failed `collect` leaves an empty file, or a prompt before the dump. Such a file must be an error, and not skipped. */
@@ -114,8 +115,11 @@ export function protectInputs(names: readonly string[]): void {
   for (const name of names) guard.addInput(name);
 }
 
-/** Reads an input, which no output may replace afterwards. */
-export function readText(path: string): string {
+/** Reads an input in any encoding and with any line endings. No output may replace it afterwards. */
+export const readText = (path: string): string => unixText(readAsSaved(path));
+
+/** Keeps the byte order mark and the line endings, for a file that may be written back. */
+function readAsSaved(path: string): string {
   const { text } = decodeText(readBytes(path));
   addInput(path);
   return text;
@@ -161,7 +165,7 @@ export function readLabText(file: string): string {
     statSync(file).isDirectory() && readdirSync(file).some((name) => isMeantAsDump(join(file, name)));
   if (withFileErrors(file, hasDumps))
     throw new FileError(`${file}: ${dumpsOnly("this is a directory of node dumps")}`);
-  return readText(file);
+  return readAsSaved(file);
 }
 
 /** Reads and validates a lab file. Paths in it are relative to its directory. */

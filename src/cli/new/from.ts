@@ -1,9 +1,9 @@
 /** `meshwire new --from`: writes a lab around a user's files. */
-import { existsSync, realpathSync } from "node:fs";
+import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, relative, sep } from "node:path";
 import { formatDoubts, judge } from "../../lab/verdict.ts";
 import { FileError, OK } from "../failure.ts";
-import { createFile, withFileErrors } from "../io/files.ts";
+import { createFile, readStdin, readText, STDIN, withFileErrors } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { readManifests } from "./manifests/read.ts";
 import { type Input, type LabPlan, sh } from "./plan.ts";
@@ -13,16 +13,29 @@ import { readStack } from "./stack/read.ts";
 /** A reader returns null if the input is not of its kind. */
 const READERS: readonly ((input: Input) => LabPlan | null)[] = [readStack, readManifests];
 
+const PIPE_NAME = "standard input";
+
+/** Reads the input once, because a pipe cannot be read again. */
+function readSource(path: string): Pick<Input, "path" | "text"> {
+  if (path === STDIN || path === "/dev/stdin") return { path: PIPE_NAME, text: readStdin() };
+  const found = withFileErrors(path, () => statSync(path));
+  if (found.isDirectory()) return { path, text: null };
+  return { path: found.isFile() ? path : PIPE_NAME, text: readText(path) };
+}
+
 /** Returns the exit status. Throws FileError if the input is invalid, or if the lab file exists or cannot be written. */
-export function createLabFrom(file: string, path: string, terminal: Terminal): number {
-  withFileErrors(path, () => realpathSync(path));
+export function createLabFrom(file: string, from: string, terminal: Terminal): number {
+  const { path, text } = readSource(from);
   const directory = withFileErrors(file, () => realpathSync(dirname(file)));
   const nameInLab = (other: string): string | null => {
-    if (!existsSync(other)) return null;
+    if (other === PIPE_NAME || !existsSync(other)) return null;
     const name = relative(directory, realpathSync(other));
     return name.split(sep)[0] === ".." || isAbsolute(name) ? null : name.replaceAll(sep, "/") || ".";
   };
-  const plan = READERS.reduce<LabPlan | null>((found, read) => found ?? read({ path, nameInLab }), null);
+  const plan = READERS.reduce<LabPlan | null>(
+    (found, read) => found ?? read({ path, text, nameInLab }),
+    null,
+  );
   if (plan === null)
     throw new FileError(
       `${path}: expected one stack file with \`services\`, or a file or directory of Kubernetes manifests`,

@@ -62,8 +62,10 @@ export interface LabPlan {
 
 /** The files that `--from` names. */
 export interface Input {
-  /** The file or directory, as typed. */
+  /** The file or directory, as typed, or a name in the working directory for a pipe. */
   readonly path: string;
+  /** Null for a directory. */
+  readonly text: string | null;
   /** Returns the name by which the lab's commands can read a file in place, or null if it must be embedded. */
   nameInLab(path: string): string | null;
 }

@@ -13,6 +13,7 @@ export interface ClusterSettings {
   readonly networkPolicy?: boolean | undefined;
 }
 
+export const DEFAULT_RANGES = { pods: "10.244.0.0/16", services: "10.96.0.0/16" } as const;
 export const DOMAIN = "cluster.local";
 /** The offset of the cluster's name server in the range of the Services. */
 export const DNS_OFFSET = 10;

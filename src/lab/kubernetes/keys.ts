@@ -2,7 +2,7 @@
 
 import * as z from "zod";
 import { type Cidr, parseCidr, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
-import { type ClusterSettings, cidrHas, cidrText } from "../../kube/api/settings.ts";
+import { type ClusterSettings, cidrHas, cidrText, DEFAULT_RANGES } from "../../kube/api/settings.ts";
 import { NODE_PREFIX_LEN } from "../../kube/node/flannel.ts";
 import type { NodeOptions } from "../../kube/node/node.ts";
 import { NO_SERVER } from "../../userland/kubectl/kubectl.ts";
@@ -23,7 +23,10 @@ const schema = z.strictObject({
 });
 
 /** The default of each range, and the longest prefix that it can have. */
-const RANGES = { pods: ["10.244.0.0/16", NODE_PREFIX_LEN], services: ["10.96.0.0/16", 27] } as const;
+const RANGES = {
+  pods: [DEFAULT_RANGES.pods, NODE_PREFIX_LEN],
+  services: [DEFAULT_RANGES.services, 27],
+} as const;
 
 const publicIpOf = (value: unknown): number | null => parseIp4(String(Object(value)[PUBLIC_IP]));
 

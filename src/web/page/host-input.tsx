@@ -1,5 +1,7 @@
 /** Takes a dump or a rule file that the user drops, pastes or chooses on the start page. */
 import { useLayoutEffect, useState } from "preact/hooks";
+import { unixText } from "../../util/plain-text.ts";
+import { decodeText } from "../../util/text-encoding.ts";
 import type { HostFile } from "../messages.ts";
 
 const MAX_MIB = 64;
@@ -7,8 +9,7 @@ const MAX_MIB = 64;
 async function read(file: File): Promise<HostFile> {
   if (file.size > MAX_MIB * 2 ** 20) throw new Error(`it exceeds the limit of ${MAX_MIB} MiB`);
   const bytes = new Uint8Array(await file.arrayBuffer());
-  // PowerShell's `>` writes UTF-16.
-  return { name: file.name, text: new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes) };
+  return { name: file.name, text: unixText(decodeText(bytes).text) };
 }
 
 export function HostInput({ onHost }: { onHost: (file: HostFile) => void }) {

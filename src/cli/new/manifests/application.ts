@@ -1,5 +1,5 @@
 /** Reads the Kubernetes objects of a file or a directory tree, and names what it leaves out. */
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
 import { kindOf, WORKLOAD_KINDS } from "../../../kube/api/kinds.ts";
@@ -18,6 +18,7 @@ import { FileError } from "../../failure.ts";
 import { readText, withFileErrors } from "../../io/files.ts";
 import type { Input } from "../plan.ts";
 import { redactManifest } from "../redact.ts";
+import { createdByCluster } from "./exported.ts";
 
 const MAX_FILES = 1000;
 const RENDER = "pass the output of `helm template` or `kubectl kustomize` to --from";
@@ -27,6 +28,13 @@ export interface Template {
   readonly owner: KubeObject;
   readonly labels: Labels;
   readonly spec: PodSpec;
+}
+
+interface ManifestFile {
+  readonly path: string;
+  readonly manifests: readonly Manifest[];
+  /** The advice if kubectl rejects one of them. */
+  readonly remedy: string;
 }
 
 export const titleOf = ({ kind, metadata: { name, namespace = "default" } }: KubeObject): string =>
@@ -45,10 +53,19 @@ export class Application {
 
   /** Throws FileError. */
   constructor(input: Input) {
-    withFileErrors(input.path, () =>
-      statSync(input.path).isDirectory() ? this.walk(input.path) : this.paths.push(input.path),
-    );
-    for (const path of this.paths) this.read(path, input.nameInLab(path));
+    if (input.text === null) withFileErrors(input.path, () => this.walk(input.path));
+    else this.paths.push(input.path);
+    const files = this.paths.flatMap((path) => this.parse(path, input.text ?? readText(path)) ?? []);
+    const omitted = createdByCluster(files.flatMap(({ manifests }) => manifests));
+    if (omitted.size > 0)
+      this.assumptions.add(
+        "The lab's cluster creates its own nodes, system components, replicas and endpoints, so the exported ones are left out.",
+      );
+    for (const file of files) {
+      const manifests = file.manifests.filter((one) => !omitted.has(one));
+      const isWhole = manifests.length === file.manifests.length;
+      this.addFile({ ...file, manifests }, isWhole ? input.nameInLab(file.path) : null);
+    }
     this.templates = [
       ...this.store.list("Pod").map((pod) => ({ ...pod, owner: pod })),
       ...WORKLOAD_KINDS.flatMap((kind) => this.store.list(kind)).map((owner) => ({
@@ -87,8 +104,7 @@ export class Application {
       }
   }
 
-  private read(path: string, name: string | null): void {
-    const text = readText(path);
+  private parse(path: string, text: string): ManifestFile | null {
     if (/kustomization\.ya?ml$/.test(path)) {
       this.assumptions.add(`Kustomize does not run: all manifests are applied, whichever ${path} lists.`);
       const keys = text.match(/^(?!apiVersion|kind|metadata|resources)\w+(?=:)/gm);
@@ -98,24 +114,27 @@ export class Application {
           `Kustomize does not run, so ${path} has no effect (${keys.join(", ")})`,
           RENDER,
         );
-      return;
+      return null;
     }
-    if (!/\b(?:apiVersion|kind)"?:/.test(text)) return;
+    if (!/\b(?:apiVersion|kind)["']? *:/.test(text)) return null;
+    const remedy = /\{\{|\$\{/.test(text)
+      ? `fill in its placeholders, or ${RENDER}`
+      : "correct or remove the file";
     const parsed = parseManifests(path, text);
-    const manifests =
-      typeof parsed === "string"
-        ? []
-        : parsed.filter(({ given }) => isMapping(given) && ("kind" in given || "apiVersion" in given));
-    const [problem] =
-      typeof parsed === "string"
-        ? [parsed]
-        : manifests.flatMap((one) => this.add(one, path, name === null) ?? []);
-    if (problem !== undefined)
-      this.doubt(
-        "failed",
-        `kubectl rejects ${problem}`,
-        /\{\{|\$\{/.test(text) ? `fill in its placeholders, or ${RENDER}` : "correct or remove the file",
-      );
+    if (typeof parsed === "string") {
+      this.doubt("failed", `kubectl rejects ${parsed}`, remedy);
+      return null;
+    }
+    const manifests = parsed.filter(
+      ({ given }) => isMapping(given) && ("kind" in given || "apiVersion" in given),
+    );
+    return { path, manifests, remedy };
+  }
+
+  /** `name` is null if the lab needs a copy of the objects. */
+  private addFile({ path, manifests, remedy }: ManifestFile, name: string | null): void {
+    const [problem] = manifests.flatMap((one) => this.add(one, path, name === null) ?? []);
+    if (problem !== undefined) this.doubt("failed", `kubectl rejects ${problem}`, remedy);
     if (name !== null && manifests.length > 0) this.names.push(name);
   }
 

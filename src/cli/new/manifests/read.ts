@@ -7,34 +7,14 @@ import { FileError } from "../../failure.ts";
 import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
 import { Application, titleOf } from "./application.ts";
 import { callSections } from "./calls.ts";
-import { Entrances, kubectl, NODE } from "./entrances.ts";
+import { addressRanges, placeNodes } from "./cluster.ts";
+import { Entrances, kubectl } from "./entrances.ts";
 import { declareImages, isProxy } from "./images.ts";
 
 const COPY = "copied-manifests.yaml";
-const HOSTNAME = "kubernetes.io/hostname";
 /** The API groups of custom resources that neither route nor filter requests. */
 const PASSIVE =
   /^(?:monitoring\.coreos\.com|cert-manager\.io|external-secrets\.io|bitnami\.com|metallb\.io|\w+\.gatekeeper\.sh|keda\.sh|autoscaling\.k8s\.io)\//;
-
-/** Returns the labels of each node. A selector gets every node that it can, or else a new one. */
-function placeNodes(app: Application): Map<string, Record<string, string>> {
-  const names = [NODE, "n2", ...app.templates.flatMap(({ spec }) => spec.nodeName || [])];
-  const nodes = new Map<string, Record<string, string>>(names.map((name) => [name, {}]));
-  for (const { owner, spec } of app.templates) {
-    const { nodeSelector: wanted = {}, nodeName } = spec;
-    const fitting = [...nodes].filter(
-      ([name, labels]) =>
-        (nodeName || name) === name &&
-        Object.entries(wanted).every(([key, value]) => (labels[key] ?? value) === value),
-    );
-    if (fitting.length === 0) nodes.set(`n${nodes.size + 1}`, { ...wanted });
-    for (const [, labels] of HOSTNAME in wanted ? fitting.slice(0, 1) : fitting)
-      Object.assign(labels, wanted);
-    if (JSON.stringify(spec).includes('"requiredDuringScheduling'))
-      app.assumptions.add(`Every node satisfies the affinity of ${titleOf(owner)}.`);
-  }
-  return nodes;
-}
 
 /** Finds the Secrets and ConfigMaps without which a pod cannot start. */
 function* referencesIn(
@@ -139,7 +119,7 @@ export function readManifests(input: Input): LabPlan | null {
   );
   if (copies.length > 0)
     assumptions.add(
-      "Manifests outside this file's directory are copied below, without the data of Secrets and recognizable passwords.",
+      "Manifests that the lab cannot apply in place are copied below, without the data of Secrets and recognizable passwords.",
     );
   const nodes = placeNodes(app);
   const images = declareImages(app);
@@ -153,6 +133,7 @@ export function readManifests(input: Input): LabPlan | null {
     );
   const kubernetes = {
     proxy: "iptables",
+    ...addressRanges(app),
     ...(store.list("Ingress").length > 0 && ({ ingress: "traefik" } as const)),
     ...(hasPolicies && { "network-policy": true }),
   } as const;

@@ -1,7 +1,6 @@
 /** Loads a stack file from disk, with values for its variables and the configuration of its proxies. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, posix, resolve } from "node:path";
-import { parseEnv } from "node:util";
 import type { ImageSpec } from "../../../host/images/image-spec.ts";
 import type { PortConfig } from "../../../swarm/api/objects.ts";
 import { TEXTS_29 } from "../../../swarm/profile/command-texts.ts";
@@ -14,6 +13,7 @@ import { variablesIn } from "../../../userland/docker/stack/variables.ts";
 import { readText } from "../../io/files.ts";
 import { builtInImage, type ProxyName, proxyIn } from "../images.ts";
 import { isSecretName, redactText } from "../redact.ts";
+import { parseEnvFile } from "./env-file.ts";
 
 export interface Service {
   readonly name: string;
@@ -55,7 +55,7 @@ function guess(name: string, use: string, index: number): string {
 }
 
 const readEnv = (path: string): Dict =>
-  existsSync(path) && statSync(path).isFile() ? parseEnv(readText(path)) : {};
+  existsSync(path) && statSync(path).isFile() ? parseEnvFile(readText(path)) : {};
 
 function variablesOf(written: Dict, directory: string): Map<string, string> {
   const given = readEnv(join(directory, ".env"));
@@ -117,8 +117,8 @@ function proxyFiles(keys: Dict, compose: ComposeFile): Pick<Service, "files" | "
 }
 
 /** Throws UsageError with the message of `docker stack deploy`. */
-export function loadStack(path: string): Stack {
-  const written = composeYaml(readText(path), TEXTS_29.compose);
+export function loadStack(path: string, text: string): Stack {
+  const written = composeYaml(text, TEXTS_29.compose);
   const variables = variablesOf(written, dirname(path));
   const compose = loadCompose([written], TEXTS_29.compose, variables, `${dirname(path)}/`);
   const services = [...compose.services].map(([name, keys]): Service => {

@@ -1,5 +1,4 @@
 /** Plans a lab around a Swarm stack file. */
-import { statSync } from "node:fs";
 import { basename, dirname, relative, resolve, sep } from "node:path";
 import { stringify } from "yaml";
 import { repositoryOf } from "../../../host/images/images.ts";
@@ -10,7 +9,7 @@ import { dictOf, durationOf, textsOf } from "../../../userland/docker/stack/norm
 import { UsageError } from "../../../util/errors.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
 import { FileError } from "../../failure.ts";
-import { readText, withFileErrors } from "../../io/files.ts";
+import { withFileErrors } from "../../io/files.ts";
 import { type Input, type LabPlan, nodeAddress, type Section, sh } from "../plan.ts";
 import { isSecretName, redactStack, redactText } from "../redact.ts";
 import { declareImages } from "./images.ts";
@@ -165,8 +164,7 @@ function deployWithStandIns(draft: Draft, input: Input, images: Record<string, I
   });
 }
 
-function planStack(input: Input): LabPlan {
-  const stack = loadStack(input.path);
+function planStack(input: Input, stack: Stack): LabPlan {
   const assumptions = [
     "Only nginx, HAProxy and Traefik follow their configuration. Other programs, including databases, answer HTTP and echo UDP on their usual ports or on those under images.",
   ];
@@ -217,13 +215,14 @@ function planStack(input: Input): LabPlan {
   return { ...draft, orchestrator: "docker", settings: { profile: "docker-29", images }, requests };
 }
 
+const SERVICES_KEY = /^(?:["']?|[ \t{]*")services["']?\s*:/m;
+
 /** Returns null unless the input is a stack file. Throws FileError if it is invalid. */
 export function readStack(input: Input): LabPlan | null {
-  const { path } = input;
-  if (statSync(path).isDirectory() || !/^(?:["']?|\s*\{?\s*")services["']?\s*:/m.test(readText(path)))
-    return null;
+  const { path, text } = input;
+  if (text === null || !SERVICES_KEY.test(text)) return null;
   try {
-    return withFileErrors(path, () => planStack(input));
+    return withFileErrors(path, () => planStack(input, loadStack(path, text)));
   } catch (error) {
     throw error instanceof UsageError ? new FileError(`${path}: ${error.message.trim()}`) : error;
   }
