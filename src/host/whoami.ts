@@ -189,6 +189,7 @@ function* answerHello(process: Process, sk: TcpSock, received: string): Coroutin
   machine.kernel.noteNotModelled(
     `the TLS settings of the server on port ${sk.sport}`,
     "it accepts TLS with a certificate from the lab's CA",
+    "none",
   );
   yield* acceptTls(process, sk, yield* readGreeting(sk, received), labCertificate(machine, []), HTTP_1_1);
   return true;

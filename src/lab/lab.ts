@@ -27,6 +27,7 @@ import type { Process } from "../host/process.ts";
 import { Pki } from "../host/tls/pki.ts";
 import { type Errno, InvariantError, SysError, strerror, UsageError } from "../util/errors.ts";
 import { Pinned, type PinnedPart } from "../util/pinned.ts";
+import { type Claim, isAssumedHarmless, omissionDoubt, threatens } from "./claims.ts";
 import { ClientAddresses } from "./import/clients.ts";
 import { type ImportSpec, importMachine, writeImportedFiles } from "./import/import-machine.ts";
 import { connectOutside, ensureSegment } from "./import/outside.ts";
@@ -35,7 +36,6 @@ import type { RuleHost } from "./import/rule-file/types.ts";
 import { buildSurroundings, type Surroundings } from "./import/surroundings.ts";
 import type { OrchestratorSpec, PinProblem } from "./orchestrator.ts";
 import { Orchestrators, unusedPin } from "./orchestrator-set.ts";
-import { omissionDoubt } from "./setup-doubts.ts";
 import { type TunnelSpec, Tunnels } from "./tunnels.ts";
 import type { Doubt } from "./verdict.ts";
 
@@ -132,6 +132,8 @@ export interface LabSpec {
   readonly orchestrators?: readonly OrchestratorSpec[];
   /** false turns the flow cache (engine/core/flow-cache) off, so every packet passes through the full stack. */
   readonly flowCache?: boolean;
+  /** The names of the omissions that no verdict doubts. */
+  readonly assumedHarmless?: readonly string[];
   readonly profile?: LabProfile;
   /** The CPU time that a machine needs for one ESP packet in transport mode. Default: that of `Kthreads`. */
   readonly encryptionNs?: number;
@@ -197,10 +199,6 @@ export class Lab extends EmulatedNetwork {
   readonly tunnels: Tunnels;
   /** The addresses of the machine `outside`, in a lab of dumps that has it. */
   readonly clients: ClientAddresses | null;
-  /** The steps of the set-up that failed or were skipped. */
-  readonly failedSteps: Doubt[] = [];
-  /** Returns the errors of background jobs that no command has reported yet. */
-  failedJobs: () => Doubt[] = () => [];
   private readonly pins: LabPins;
   /** The pinned source ports by machine, with one list per boot. */
   private readonly portPins = new Map<string, Pinned<number>[]>();
@@ -221,6 +219,8 @@ export class Lab extends EmulatedNetwork {
       orchestrators.map((orchestrator) => orchestrator.create(this, this.prng)),
     );
     this.tunnels = new Tunnels(this, spec.tunnels ?? [], this.prng);
+    this.notes.derive(() => this.tunnels.staleSessions());
+    this.notes.derive(() => this.orchestrators.collect((orchestrator) => orchestrator.omissions?.()));
     for (const { name, options } of spec.segments) this.addSegment(name, options);
     for (const machine of spec.machines) this.machines.set(machine.name, this.build(machine));
     if (spec.segments.some(({ ra }) => ra)) this.sim.runUntil(AUTOCONFIGURATION_NS);
@@ -239,23 +239,17 @@ export class Lab extends EmulatedNetwork {
     buildSurroundings(this, invented, this.clients!.remote | 0, spec.surroundings);
   }
 
-  omissions(): Omission[] {
-    return [
-      ...this.notes.omissions,
-      ...this.tunnels.staleSessions(),
-      ...this.orchestrators.collect((orchestrator) => orchestrator.omissions?.()),
-    ];
+  /** Returns what was not examined and is not assumed to be harmless. `since` is a mark of `notes`. */
+  omissions(since = 0): Omission[] {
+    const { assumedHarmless = [] } = this.spec;
+    return this.notes.omissions(since).filter((omission) => !isAssumedHarmless(omission, assumedHarmless));
   }
 
-  /** Returns the doubts about the set-up that could change any verdict on this lab. */
-  doubts(): Doubt[] {
-    const omissions = this.omissions().filter(({ effect }) => effect === "any");
-    return [...this.failedSteps, ...this.failedJobs(), ...omissions.map(omissionDoubt)];
-  }
-
-  /** Returns the doubts about the opaque objects that traffic has met. With any, a failure in the lab proves nothing. */
-  opaqueDoubts(): Doubt[] {
-    return this.notes.omissions.filter(({ isOpaque }) => isOpaque).map(omissionDoubt);
+  /** Returns the doubts about a claim on the traffic since a mark of `notes`, or on all traffic. */
+  doubts(claim: Claim, since = 0): Doubt[] {
+    return this.omissions(since)
+      .filter((omission) => threatens(omission, claim))
+      .map(omissionDoubt);
   }
 
   /** Returns a machine by name. It must exist. */
@@ -392,7 +386,7 @@ export class Lab extends EmulatedNetwork {
     if (rules === undefined) return;
     const loaded = importRuleFile(machine.hostNs, rules);
     for (const note of loaded.notes) this.notes.add(note);
-    this.failedSteps.push(...rules.doubts, ...loaded.doubts);
+    this.notes.failSteps([...rules.doubts, ...loaded.doubts]);
   }
 
   private attachNic(machine: Machine, name: string, nic: NicSpec): void {

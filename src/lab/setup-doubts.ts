@@ -1,6 +1,5 @@
 /** The reasons why a lab may not be the one that its author meant. */
 
-import type { Omission } from "../engine/core/notes.ts";
 import type { Conventions } from "./orchestrator.ts";
 import type { Doubt } from "./verdict.ts";
 
@@ -45,14 +44,6 @@ export function onlyObserves(line: string, conventions: readonly Conventions[]):
     .split(/[;&|()\n]/)
     .every((command) => observes(command.trim().replace(/\s+/g, " ")));
 }
-
-export const omissionDoubt = ({ what, isOpaque }: Omission): Doubt => ({
-  kind: "not-modelled",
-  what: `${what} is not modelled`,
-  remedy: isOpaque
-    ? "try it on the real host"
-    : "remove it, or replace it with rules or servers that have the same effect",
-});
 
 /** The error messages of the shell and of the programs that configure a machine. */
 const ERROR =

@@ -2,22 +2,10 @@
  * The rule behind every verdict: it is true only if it was checked. Whatever was not examined is recorded as a `Doubt`,
  * and leaves the verdict undecided if it could change it.
  */
+import type { Doubt } from "../util/doubt.ts";
 import { wrap } from "../util/wrap.ts";
 
-/** Something that meshwire did not examine. */
-export interface Doubt {
-  /**
-   * - `failed`: a step that the answer relies on failed, such as a command of the lab file.
-   * - `skipped`: a part of the question or of the input was left out.
-   * - `guessed`: meshwire assumed a fact, such as the ports of an image.
-   * - `not-modelled`: the answer depends on something that meshwire does not simulate.
-   */
-  readonly kind: "failed" | "skipped" | "guessed" | "not-modelled";
-  /** What was not examined, and where. It is a clause without a full stop. */
-  readonly what: string;
-  /** What would decide it. It is an imperative without a full stop, such as `declare the image`. */
-  readonly remedy: string;
-}
+export type { Doubt };
 
 export type Verdict = "true" | "false" | "undecided";
 

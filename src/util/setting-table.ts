@@ -3,6 +3,23 @@ import { fnmatch } from "./fnmatch.ts";
 
 export type Support = "modelled" | "without effect on packets" | "not modelled";
 
+/**
+ * What a setting that is not modelled could change in reality.
+ * - `none`: neither whether nor where a packet or a request arrives.
+ * - `listens`: it could only open sockets on a host.
+ * - `filters`: it could only drop packets or reject requests.
+ * - `failover`: it could only change how long an outage lasts.
+ * - `any`: anything.
+ */
+export type Effect = "none" | "listens" | "filters" | "failover" | "any";
+
+/** How the model differs from a setting. */
+export interface Shortfall {
+  /** What happens in its place. */
+  readonly instead: string;
+  readonly effect: Effect;
+}
+
 /** Settings that are supported in the same way. */
 export interface SettingGroup {
   readonly support: Support;
@@ -10,25 +27,21 @@ export interface SettingGroup {
   readonly keys: readonly string[];
   /** For settings that are not modelled, what happens instead. Otherwise a remark for the manual, or "". */
   readonly remark: string;
-  /** They are not modelled, and they decide when a proxy gives up on a server or uses it again. */
-  readonly effect?: "failover";
+  readonly effect: Effect;
 }
 
 const groupOf =
-  (support: Support) =>
+  (support: Support, effect: Effect) =>
   /** `keys` are separated by commas. In `net.core.: a, b`, the text before the colon prefixes each key. */
   (keys: string, remark = ""): SettingGroup => {
     const [, prefix = "", names] = /^\s*(?:(\S+):\s)?(.*)$/s.exec(keys)!;
-    return { support, keys: names.split(",").map((name) => prefix + name.trim()), remark };
+    return { support, effect, keys: names.split(",").map((name) => prefix + name.trim()), remark };
   };
 
-export const modelled = groupOf("modelled");
-export const noEffect = groupOf("without effect on packets");
-export const notModelled = groupOf("not modelled");
-export const failoverNotModelled = (keys: string, remark = ""): SettingGroup => ({
-  ...notModelled(keys, remark),
-  effect: "failover",
-});
+export const modelled = groupOf("modelled", "none");
+export const noEffect = groupOf("without effect on packets", "none");
+export const notModelled = (effect: Effect, keys: string, remark = ""): SettingGroup =>
+  groupOf("not modelled", effect)(keys, remark);
 
 export class SettingTable {
   readonly groups: readonly SettingGroup[];
@@ -52,11 +65,13 @@ export class SettingTable {
     );
   }
 
-  /** Returns what happens instead if `key` is not modelled, or null if it needs no note. An unlisted key is ignored. */
-  shortfall(key: string): string | null {
+  /** Returns null if `key` needs no note. An unlisted key is ignored, and could have any effect. */
+  shortfall(key: string): Shortfall | null {
     const group = this.find(key);
-    if (group === undefined) return IGNORED;
-    return group.support === "not modelled" ? group.remark || IGNORED : null;
+    if (group === undefined) return { instead: IGNORED, effect: "any" };
+    return group.support === "not modelled"
+      ? { instead: group.remark || IGNORED, effect: group.effect }
+      : null;
   }
 }
 

@@ -3,7 +3,6 @@ import { basename } from "node:path";
 import type { SetUpFigures } from "../../lab/bench/figures.ts";
 import { measureNetwork } from "../../lab/bench/network.ts";
 import { namespaceName, targetText } from "../../lab/bench/target.ts";
-import { deliveryDoubts } from "../../lab/check/delivery-doubts.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { Task } from "../launch/task.ts";
@@ -25,7 +24,7 @@ export const EXACT_FIGURES: Task<ExactJob, { figures: SetUpFigures; doubts: read
       const started = start();
       for (const { kthreads } of started.lab.kernels.values())
         kthreads.frameNs = job.encryptionNs ?? kthreads.frameNs;
-      const doubts = deliveryDoubts(started.lab);
+      const since = started.lab.notes.mark();
       const openFlows = (): number => openTraffic(start(), job).traffic.flows;
       try {
         const figures = {
@@ -37,7 +36,7 @@ export const EXACT_FIGURES: Task<ExactJob, { figures: SetUpFigures; doubts: read
           ...measureNetwork(started, progress),
           ...(job.countsFlows ? { flows: openFlows(), flowsWanted: job.flows } : {}),
         };
-        return { figures, doubts };
+        return { figures, doubts: started.lab.doubts("delivered", since) };
       } catch (error) {
         // If no packet arrives, this throws a better error, which names the drop.
         if (error instanceof UsageError) openFlows();

@@ -119,7 +119,7 @@ export function diffFiles(
   for (const { machine, netns, command } of commands) {
     const result = second.shell(machine, command, netns);
     const { status, text } = result;
-    second.lab.failedSteps.push(...ignoredErrorDoubts("--run", command, result));
+    second.lab.notes.failSteps(ignoredErrorDoubts("--run", command, result));
     if (status !== 0)
       throw new UsageError(
         `--run: \`${command}\` failed on ${machine} with status ${status}\n${text}`.trimEnd(),

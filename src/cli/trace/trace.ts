@@ -1,5 +1,6 @@
 /** `meshwire trace`: runs a lab file and one more command, and prints the paths of that command's packets. */
 
+import { NO_TRAFFIC } from "../../lab/claims.ts";
 import { isMistyped } from "../../lab/diagnosis/command-line.ts";
 import { withSurroundings } from "../../lab/file/dump-request.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
@@ -39,10 +40,10 @@ export function traceCommand(words: readonly string[], options: TraceOptions, te
   });
   runSetup(run, terminal);
   const { live } = run;
-  const setupDoubts = live.lab.doubts();
+  const setupDoubts = live.lab.doubts("closed", NO_TRAFFIC);
   const trace = new CommandTrace(live.lab);
   const result = live.shell(machine, command, netns ?? "host");
-  const { verdict, doubts } = judge(false, live.lab.notes.hasMetOpaque ? live.lab.doubts() : setupDoubts);
+  const { verdict, doubts } = judge(false, [...setupDoubts, ...live.lab.doubts("failed", trace.since)]);
   const causes = trace.finish({ machine, netns, text: command, result });
   terminal.out(
     `${machine}$ ${command}\n${result.text}${result.text === "" || result.text.endsWith("\n") ? "" : "\n"}`,

@@ -10,6 +10,7 @@ import type { Errno } from "../../util/errors.ts";
 import { Pinned } from "../../util/pinned.ts";
 import type { Prng } from "../../util/prng.ts";
 import { Ring } from "../../util/ring.ts";
+import type { Effect } from "../../util/setting-table.ts";
 import type { Sim } from "../sim/sim.ts";
 import { TimerWheel } from "../sim/timer-wheel.ts";
 import { netifReceiveSkb } from "./dev.ts";
@@ -19,7 +20,7 @@ import { abandonRecording, rec } from "./flow-cache/recorder.ts";
 import { KernelParameters } from "./kernel-parameters.ts";
 import { Kthreads } from "./kthread.ts";
 import { NetNs } from "./net-ns.ts";
-import { Notes, type Omission } from "./notes.ts";
+import { type Meetings, Notes, type Omission } from "./notes.ts";
 import type { Pauses } from "./pauses.ts";
 import type { Skb } from "./skb.ts";
 import type { SkbPool } from "./skb-pool.ts";
@@ -250,13 +251,25 @@ export class Kernel {
     this.configGeneration++;
   }
 
-  /**
-   * Notes that a setting on this machine is not modelled. `instead` says what happens in its place. Give `effect` if
-   * it could change which connections succeed.
-   */
-  noteNotModelled(setting: string, instead: string, effect?: Omission["effect"]): void {
-    if (effect !== undefined) this.notes.omit(`${setting} on ${this.name}`, effect, { machine: this.name });
-    this.notes.add(`not modelled: ${setting} on ${this.name}; ${instead}`);
+  /** Notes that a setting on this machine is not modelled. `instead` says what happens in its place. */
+  noteNotModelled(setting: string, instead: string, effect: Effect): void {
+    this.notes.omit({ ...this.announce(setting, instead), effect });
+  }
+
+  /** As {@link noteNotModelled}, for a setting that counts only for the traffic that meets it. */
+  noteIfMet(setting: string, instead: string, effect: Effect, remedy?: string): Meetings {
+    return this.notes.omitIfMet({ ...this.announce(setting, instead), effect, remedy });
+  }
+
+  /** As {@link noteIfMet}, for a setting that traffic meets now. */
+  noteMet(setting: string, instead: string, effect: Effect): void {
+    this.noteIfMet(setting, instead, effect).meet();
+  }
+
+  private announce(setting: string, instead: string): Pick<Omission, "what" | "machine"> {
+    const what = `${setting} on ${this.name}`;
+    this.notes.add(`not modelled: ${what}; ${instead}`);
+    return { what, machine: this.name };
   }
 
   /** Appends a line to the kernel log. */

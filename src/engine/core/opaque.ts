@@ -24,8 +24,13 @@ export interface Opaque {
 
 /** Notes that the fate of a packet or a request depends on `what`, which leaves the lab's verdicts undecided. */
 export function noteOpaque({ kernel }: NetNs, what: string, instead: string): void {
-  kernel.notes.omit(`${what} on ${kernel.name}`, "any", { machine: kernel.name, isOpaque: true });
-  kernel.noteNotModelled(what, instead);
+  kernel.notes.omit({
+    what: `${what} on ${kernel.name}`,
+    effect: "any",
+    machine: kernel.name,
+    isOpaque: true,
+  });
+  kernel.noteNotModelled(what, instead, "none");
 }
 
 function note(ns: NetNs, opaque: Opaque, instead: string): void {

@@ -66,36 +66,49 @@ export const SYSCTL_SUPPORT = new SettingTable([
   noEffect(`net.ipv6.: conf.*.accept_redirects, conf.*.accept_source_route, ip6frag_low_thresh, route.gc_*,
     route.max_size, route.skip_notify_on_dev_down, xfrm6_gc_thresh`),
 
-  notModelled(`net.ipv6.: *anycast*, conf.*.accept_ra_rt_info_max_plen, conf.*.optimistic_dad, conf.*.use_tempaddr,
-    fib_multipath_hash_fields, flowlabel_reflect, neigh.*_qlen`),
-  notModelled("net.core.default_qdisc", "new interfaces keep their default qdisc; use tc"),
-  notModelled("net.core.netdev_max_backlog", "the backlog has no limit"),
-  notModelled("net.core.: devconf_inherit_init_net, fb_tunnels_only_for_init_net"),
   notModelled(
+    "none",
+    `net.ipv6.: *anycast*, conf.*.accept_ra_rt_info_max_plen, conf.*.optimistic_dad, conf.*.use_tempaddr,
+    fib_multipath_hash_fields, flowlabel_reflect, neigh.*_qlen`,
+  ),
+  notModelled("none", "net.core.default_qdisc", "new interfaces keep their default qdisc; use tc"),
+  notModelled("none", "net.core.netdev_max_backlog", "the backlog has no limit"),
+  notModelled("none", "net.core.: devconf_inherit_init_net, fb_tunnels_only_for_init_net"),
+  notModelled(
+    "none",
     "net.: core.wmem_default, ipv4.tcp_mem, ipv4.udp_mem, ipv4.udp_rmem_min, ipv4.udp_wmem_min",
     "sockets never come under memory pressure, and UDP has no send buffer",
   ),
   notModelled(
+    "none",
     "net.ipv4.: igmp_*, conf.*.force_igmp_version, conf.*.igmpv*, conf.*.mc_forwarding",
     "there is no IGMP or multicast routing",
   ),
-  notModelled(`net.ipv4.: conf.*.medium_id, conf.*.secure_redirects, icmp_echo_enable_probe, ip_autobind_reuse,
+  notModelled(
+    "none",
+    `net.ipv4.: conf.*.medium_id, conf.*.secure_redirects, icmp_echo_enable_probe, ip_autobind_reuse,
     ip_dynaddr, ip_forward_update_priority, ipfrag_max_dist, neigh.*.proxy_qlen, route.error_*,
-    route.min_adv_mss, route.redirect_*`),
-  notModelled("net.ipv4.neigh.*.unres_qlen", "only unres_qlen_bytes limits the queue"),
-  notModelled("net.ipv4.tcp_fastopen*", "connections do not use Fast Open"),
-  notModelled("net.ipv4.tcp_: max_orphans, max_tw_buckets", "there is no such limit"),
-  notModelled(`net.ipv4.tcp_: adv_win_scale, app_win, autocorking, challenge_ack_limit, comp_sack_*,
+    route.min_adv_mss, route.redirect_*`,
+  ),
+  notModelled("none", "net.ipv4.neigh.*.unres_qlen", "only unres_qlen_bytes limits the queue"),
+  notModelled("none", "net.ipv4.tcp_fastopen*", "connections do not use Fast Open"),
+  notModelled("none", "net.ipv4.tcp_: max_orphans, max_tw_buckets", "there is no such limit"),
+  notModelled(
+    "none",
+    `net.ipv4.tcp_: adv_win_scale, app_win, autocorking, challenge_ack_limit, comp_sack_*,
     early_retrans, frto, invalid_ratelimit, limit_output_bytes, max_reordering, migrate_req, min_rtt_wlen,
     min_snd_mss, min_tso_segs, no_metrics_save, no_ssthresh_metrics_save, notsent_lowat, pacing_*, recovery,
     reflect_tos, reordering, retrans_collapse, rfc1337, shrink_window, stdurg, thin_linear_timeouts, tso_*,
-    workaround_signed_windows`),
-  notModelled("net.netfilter.nf_conntrack_dccp_loose"),
+    workaround_signed_windows`,
+  ),
+  notModelled("none", "net.netfilter.nf_conntrack_dccp_loose"),
   notModelled(
+    "none",
     "net.ipv4.vs.: amemthresh, backup_only, cache_bypass, debug_level, ignore_tunneled, sloppy_sctp, sync_*",
     REJECTED,
   ),
   notModelled(
+    "none",
     `net.netfilter.: nf_conntrack_events, nf_conntrack_frag6_*, nf_conntrack_gre_*, nf_conntrack_icmpv6_timeout,
     nf_flowtable_*, nf_hooks_lwtunnel, nf_log.*`,
     REJECTED,
@@ -104,6 +117,6 @@ export const SYSCTL_SUPPORT = new SettingTable([
 
 /** Returns what happens instead if a sysctl is not modelled, or null. */
 export function sysctlShortfall(name: string, hasIpv6: boolean): string | null {
-  if (hasIpv6 || !name.startsWith("net.ipv6.")) return SYSCTL_SUPPORT.shortfall(name);
+  if (hasIpv6 || !name.startsWith("net.ipv6.")) return SYSCTL_SUPPORT.shortfall(name)?.instead ?? null;
   return name.endsWith(".disable_ipv6") ? "IPv6 stays disabled" : null;
 }

@@ -61,7 +61,7 @@ export class SysctlTable {
     if (instead !== null && !this.initial.has(name)) this.initial.set(name, this.get(name));
     this.write(name, value);
     if (instead !== null && this.get(name) !== this.initial.get(name))
-      this.kernel.noteNotModelled(`sysctl ${name}=${value.trim().replace(/\s+/g, " ")}`, instead);
+      this.kernel.noteNotModelled(`sysctl ${name}=${value.trim().replace(/\s+/g, " ")}`, instead, "none");
   }
 
   /** As {@link set}, without the note. */

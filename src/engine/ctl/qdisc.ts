@@ -88,7 +88,7 @@ function createQdisc(dev: NetDevice, spec: QdiscSpec): Qdisc {
       const fair = new Fair(spec.kind, dev.mtu + 14, kernel.hashKey, sim);
       fair.perturbSec = spec.perturbSec ?? 0;
       if (fair.perturbSec > 0)
-        kernel.noteNotModelled("tc sfq perturb", "flows that share a queue keep sharing it");
+        kernel.noteNotModelled("tc sfq perturb", "flows that share a queue keep sharing it", "none");
       return fair;
     }
   }

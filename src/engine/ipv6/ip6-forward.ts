@@ -44,7 +44,7 @@ export function ip6Forward(net: Ipv6Net, skb: Skb): void {
     return;
   }
   if (dst.dev === skb.dev && skb.secPath === null && (dst.dev.flags & (IFF_NOARP | IFF_LOOPBACK)) === 0)
-    ns.kernel.noteNotModelled("ICMPv6 redirects", "packets keep passing through the router");
+    ns.kernel.noteNotModelled("ICMPv6 redirects", "packets keep passing through the router", "none");
   skb.ipcb |= IPSKB_FORWARDED;
   const hops = ipDecreaseTtl(view, netOff);
   if (skb.trace !== null) skb.trace.add(TRACE_FORWARD, hops, 0, null);

@@ -109,7 +109,11 @@ function confSysctls(net: Ipv6Net): SysctlProvider {
       const [min, max] = ranges[field] ?? [value, value];
       if (value < min || value > max) throw new SysError("EINVAL", `${name} = ${text}`);
       if (field === "acceptDad" && value > 1)
-        net.ns.kernel.noteNotModelled(`sysctl ${name}=${value}`, "a duplicate address does not disable IPv6");
+        net.ns.kernel.noteNotModelled(
+          `sysctl ${name}=${value}`,
+          "a duplicate address does not disable IPv6",
+          "none",
+        );
       if (in6 === undefined) conf[field] = value;
       else setOnDevice(in6, field, value);
       if (conf === net.confAll && SPREADING.includes(field)) {

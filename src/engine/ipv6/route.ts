@@ -21,7 +21,8 @@ import { ip6SelectSource } from "./source-address.ts";
 /** Selects a next hop by the flow's addresses and its label or ports (rt6_multipath_hash, fib6_select_path). */
 function selectPath({ ns, sysctls }: Ipv6Net, fl: Flowi, found: FibAlias, label: number): FibAlias {
   const policy = sysctls.fibMultipathHashPolicy;
-  if (policy > 1) ns.kernel.noteNotModelled("IPv6 multipath hash policies 2 and 3", "policy 0 applies");
+  if (policy > 1)
+    ns.kernel.noteNotModelled("IPv6 multipath hash policies 2 and 3", "policy 0 applies", "none");
   const sport = policy === 1 ? fl.sport : label >>> 16;
   const dport = policy === 1 ? fl.dport : label & 0xffff;
   const hash = flowHash(ipHash(fl.saddr), ipHash(fl.daddr), sport, dport, fl.proto, ns.kernel.hashKey);

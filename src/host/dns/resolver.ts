@@ -115,7 +115,7 @@ export function* resolveHost(process: Process, name: string, family: 0 | 4 = 0):
   const addrs = all.filter((addr) => !isIp6(addr));
   const what = `the IPv6 address of ${name} in ${process.comm}`;
   if (addrs.length === 0) throw new Ip6Error(what);
-  if (isIp6(all[0])) process.ns.kernel.noteNotModelled(what, "it uses IPv4");
+  if (isIp6(all[0])) process.ns.kernel.noteNotModelled(what, "it uses IPv4", "none");
   return addrs;
 }
 

@@ -11,6 +11,6 @@ const IP4_ONLY = /^(?:mongod|rails|gunicorn)$/;
 export function wildcardOf(program: string, kernel: Kernel): BindAddress {
   if (!kernel.hasIpv6 || IP4_ONLY.test(program)) return 0;
   if (!DUAL_STACK.test(program))
-    kernel.noteNotModelled(`the address families of ${program}`, "it listens on IPv4 and IPv6");
+    kernel.noteNotModelled(`the address families of ${program}`, "it listens on IPv4 and IPv6", "none");
   return "dual-stack";
 }

@@ -69,6 +69,7 @@ export function loadCertificate(
     machine.kernel.noteNotModelled(
       `the ${chain === undefined ? "missing" : "unreadable"} certificate ${source}`,
       `the lab's CA issues one for ${hosts}`,
+      "none",
     );
     return labCertificate(machine, names);
   }
@@ -79,6 +80,7 @@ export function loadCertificate(
     machine.kernel.noteNotModelled(
       `the key of ${source}`,
       `it ${problem}, so the certificate gets a new key, which only the lab's clients accept`,
+      "none",
     );
     pair = newKeyPair(machine.pki.prng.stream(`key/${source}`));
     certificate = withKey(leaf, pair.public);

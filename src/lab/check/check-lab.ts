@@ -6,7 +6,6 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
 import { type Judgement, judge } from "../verdict.ts";
-import { deliveryDoubts } from "./delivery-doubts.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { tunnelDoubts } from "./tunnels.ts";
@@ -35,6 +34,7 @@ function withinDumps(lab: Lab, result: CheckResult): CheckResult {
 export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   for (let i = 0; i < STARTUP_SEC && idleDoubts(lab).length > 0; i++) lab.wait(SEC);
   const idle = idleDoubts(lab);
+  const since = lab.notes.mark();
   for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);
   const results = lab.orchestrators
     .clusters()
@@ -51,8 +51,8 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
     findings,
     notes: [...new Set(doubts.map(({ what }) => what))],
     warnings: [...results.flatMap(({ warnings = [] }) => warnings), ...hostProgramWarnings(lab)],
-    ...judge(findings.length > 0 && !lab.notes.hasMetOpaque, [
-      ...deliveryDoubts(lab),
+    ...judge(findings.length > 0 && lab.doubts("failed", since).length === 0, [
+      ...lab.doubts("delivered", since),
       ...idle,
       ...idleDoubts(lab),
       ...doubts,

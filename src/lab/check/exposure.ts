@@ -1,6 +1,7 @@
 /** `meshwire check` on dumped hosts that form no cluster: which ports they expose. */
 
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { NO_TRAFFIC } from "../claims.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { Lab } from "../lab.ts";
 import { reach } from "../reach/reach.ts";
@@ -30,7 +31,7 @@ export function checkExposure(
   const rules = lab.orchestrators.all.flatMap((one) => one.checkHosts?.(hosts, familyOf(query)) ?? []);
   const findings = rules.flatMap((result) => result.findings);
   const { verdict, doubts } = judge(
-    findings.length > 0 && !lab.notes.hasMetOpaque,
+    findings.length > 0 && lab.doubts("failed", NO_TRAFFIC).length === 0,
     [asserted, ...rules].flatMap((one) => one.doubts),
   );
   return {

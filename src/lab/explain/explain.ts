@@ -1,7 +1,6 @@
 /** Explains why a command fails: what was observed, the causes and how sure they are, and a fix. */
 
 import { UsageError } from "../../util/errors.ts";
-import { deliveryDoubts } from "../check/delivery-doubts.ts";
 import { RECOLLECT, skipped } from "../check/finding.ts";
 import { isMistyped } from "../diagnosis/command-line.ts";
 import { commandsOf } from "../diagnosis/remedy.ts";
@@ -59,9 +58,13 @@ export function explainRequest(
   for (const note of trial.notes) onNote(note);
   const { status, text: output } = result;
   if (isMistyped(result)) throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
-  const isObserved = faults.length > 0 && !trial.lab.notes.hasMetOpaque;
+  const isObserved = faults.length > 0 && trial.lab.doubts("failed", trial.since).length === 0;
   const isRefuted = isObserved && faults[0].undecided === undefined;
-  const judgement = judge(isRefuted, [...doubts, ...deliveryDoubts(trial.lab), ...firewallGaps(loaded)]);
+  const judgement = judge(isRefuted, [
+    ...doubts,
+    ...trial.lab.doubts("delivered", trial.since),
+    ...firewallGaps(loaded),
+  ]);
   const trails = isObserved ? faults[0].trails?.filter((trail) => !isBroadcast(trail)) : [];
   const observed = { ok: faults.length === 0, ...judgement, facts: [...new Set(trails?.flatMap(factsOf))] };
   if (!isRefuted) return { ...observed, causes: [], fix: null, status, output, tries: 0 };

@@ -38,6 +38,8 @@ export interface Recheck extends CommandResult, Pick<Diagnosis, "faults"> {}
 export class Trial {
   private readonly run: LabFileRun;
   readonly request: Request;
+  /** Marks the end of the lab file's own traffic. */
+  readonly since: number;
   private readonly paceNs: number;
 
   /** Runs the commands of the lab file, and records them in `history`. Throws ScenarioError if one of them cannot run. */
@@ -57,6 +59,7 @@ export class Trial {
       if (history === null) this.run.runNext();
       else history.record(this.lab, command, () => this.run.runNext());
     this.run.finish();
+    this.since = this.lab.notes.mark();
   }
 
   get lab(): Lab {

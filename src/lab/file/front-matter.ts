@@ -69,6 +69,7 @@ const schema = z.strictObject({
   prompt: z.string().optional(),
   pace: text.optional(),
   undecided: z.array(z.strictObject({ what: z.string(), remedy: z.string() })).optional(),
+  "assume-harmless": z.array(z.string()).optional(),
   "encryption-cost": text.optional(),
   parameters: parametersSchema.optional(),
   sweep: sweepSchema.optional(),

@@ -159,9 +159,8 @@ export class LabFileRun {
     this.bindings = loaded.parameters;
     this.doubts = [...loaded.undecided];
     this.live = build(loaded, options);
-    this.live.lab.failedSteps.push(...loaded.undecided);
-    for (const line of loaded.skipped)
-      this.live.lab.failedSteps.push(skippedBlockDoubt(labFile.source.file, line));
+    this.live.lab.notes.failSteps(loaded.undecided);
+    this.live.lab.notes.failSteps(loaded.skipped.map((line) => skippedBlockDoubt(labFile.source.file, line)));
     this.transcripts = this.live.lab.orchestrators.all.flatMap(({ transcript }) => transcript ?? []);
     this.controlCapture = options.recordRun ? this.live.lab.orchestrators.recordControlPlane() : null;
     const startsCapture = labFile.commands.some(
@@ -189,10 +188,10 @@ export class LabFileRun {
     return this.judgeFailures(this.failures);
   }
 
-  /** Judges the run as if it had this number of failures. They prove nothing once traffic has met an opaque object. */
+  /** Judges the run as if it had this number of failures. */
   judgeFailures(count: number): Judgement {
-    const opaque = count > 0 ? this.live.lab.opaqueDoubts() : [];
-    return judge(count > 0 && opaque.length === 0, [...this.doubts, ...opaque]);
+    const doubts = this.live.lab.doubts(count > 0 ? "failed" : "expected");
+    return judge(count > 0 && doubts.length === 0, [...this.doubts, ...doubts]);
   }
 
   /** The number of failures that are pasted commands which could not run. */
@@ -236,7 +235,7 @@ export class LabFileRun {
       const skipped = skippedFeatureDoubts(file, command, [...lab.notes.skippedFeatures]);
       lab.notes.skippedFeatures.clear();
       this.doubts.push(...skipped);
-      lab.failedSteps.push(...(skipped.length > 0 ? skipped : commandDoubts(lab, file, result)));
+      lab.notes.failSteps(skipped.length > 0 ? skipped : commandDoubts(lab, file, result));
       return result;
     } finally {
       this.isInCommand = false;

@@ -95,6 +95,8 @@ export interface Topology {
   };
   /** The CPU time for one packet of an encrypted overlay, from 0 to `1ms`. Default: `25us`. */
   readonly "encryption-cost"?: string | 0;
+  /** Settings that are not modelled and that verdicts may ignore, named as in the remedy of their doubt. */
+  readonly "assume-harmless"?: readonly string[];
   readonly seed?: number;
   /** The Docker release, such as `docker-29`. */
   readonly profile?: string;

@@ -123,7 +123,7 @@ function importBridgeVlans(at: ImportedNs, add: AddFilter): void {
   const { kernel } = at.ns;
   for (const { ifname: bridge, linkinfo } of at.links) {
     if (!linkinfo?.info_data?.vlan_filtering) continue;
-    kernel.notes.omit(`the VLAN filter of ${bridge} on ${kernel.name}`, "filters");
+    kernel.notes.omit({ what: `the VLAN filter of ${bridge} on ${kernel.name}`, effect: "filters" });
     for (const { ifname, master } of at.links)
       if (master === bridge && (pvidOf(ifname) ?? pvidOf(bridge)) !== pvidOf(bridge))
         for (const side of ["ingressHook", "egressHook"] as const)

@@ -168,7 +168,9 @@ function importLinkLayerTable({ ns }: ImportedNs, table: Block, problems: Proble
     problems.note(
       `${ns.name}: skipped ${name}: the ${table.title.split(" ")[1]} family of nftables is not modelled`,
     );
-    ns.kernel.notes.omit(`${name} on ${ns.kernel.name}`, "filters", {
+    ns.kernel.notes.omit({
+      what: `${name} on ${ns.kernel.name}`,
+      effect: "filters",
       definition: table.rows.join("\n"),
     });
   }

@@ -42,16 +42,18 @@ function startAtBoot(lab: Lab, machine: Machine, argv: readonly string[]): Proce
       note(`exit status ${status}`);
       // A higher status means that a signal stopped the service.
       if (status < 128)
-        lab.failedSteps.push({
-          kind: "failed",
-          what: `\`${argv.join(" ")}\` failed with status ${status} at the boot of ${machine.name}`,
-          remedy: "run it by hand, and correct the error",
-        });
+        lab.notes.failSteps([
+          {
+            kind: "failed",
+            what: `\`${argv.join(" ")}\` failed with status ${status} at the boot of ${machine.name}`,
+            remedy: "run it by hand, and correct the error",
+          },
+        ]);
       return status;
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
       note(error.message);
-      machine.kernel.notes.omit(`${error.what} at the boot of ${machine.name}`, "any");
+      machine.kernel.notes.omit({ what: `${error.what} at the boot of ${machine.name}`, effect: "any" });
       return 1;
     }
   }).process;

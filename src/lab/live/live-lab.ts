@@ -3,6 +3,7 @@
 import { match } from "ts-pattern";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { stepOmission } from "../../engine/core/notes.ts";
 import { inetAddrType } from "../../engine/ipv4/route/route.ts";
 import { changedSettings } from "../../engine/nat-gateway/settings.ts";
 import { type InterfaceName, NetworkCapture } from "../../engine/network-capture.ts";
@@ -88,8 +89,9 @@ export class LiveLab {
       return own;
     });
     this.traces = traces;
-    this.lab.failedJobs = () =>
-      [...this.consoles].flatMap(([name, { terminal }]) => jobDoubts(name, terminal.text));
+    this.lab.notes.derive(() =>
+      [...this.consoles].flatMap(([name, { terminal }]) => jobDoubts(name, terminal.text)).map(stepOmission),
+    );
     for (const orchestrator of this.lab.orchestrators.all)
       orchestrator.connectShell((program) => this.mainProgram(program));
     for (const { name } of spec.machines) {
@@ -138,7 +140,7 @@ export class LiveLab {
   /** Adds a note for a background job or a container whose program is not modelled. */
   noteBackgroundError({ what }: NotModelledError): void {
     this.lab.notes.add(`not modelled: ${what}, in a background job or a container`);
-    this.lab.notes.omit(what, "any");
+    this.lab.notes.omit({ what, effect: "any" });
   }
 
   /** Advances until the programs that have only just started have read their arguments. */

@@ -1,9 +1,9 @@
 /** Judges the figures of a load by `maxOutage` and `maxFailed`. */
+
 import { MS } from "../../engine/sim/sim.ts";
 import { plural } from "../../util/plural.ts";
-import { deliveryDoubts } from "../check/delivery-doubts.ts";
+import { NO_TRAFFIC } from "../claims.ts";
 import type { Lab } from "../lab.ts";
-import { omissionDoubt } from "../setup-doubts.ts";
 import { type Doubt, judge } from "../verdict.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import type { LoadPlan } from "./plan.ts";
@@ -63,32 +63,30 @@ function splitDoubts(
 const lacksOnlyServer = ({ causes }: Outage): boolean =>
   causes.length > 0 && causes.every(({ code }) => code === "no-listener" || code === "no-backend");
 
-/** `earlier` are the lab's doubts before the load. */
+/** `earlier` are the lab's doubts before the load, and `since` marks its start. */
 export function judgeLoad(
   lab: Lab,
   plan: LoadPlan,
   figures: Figures,
   schedule: ReturnType<Schedule["finish"]>,
   earlier: readonly Doubt[],
+  since: number,
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const { maxOutageNs, maxFailed, commands } = plan;
   const { outages, failed } = figures;
-  const ofLab = deliveryDoubts(lab);
+  const ofLab = lab.doubts("timely", since);
   // What an update brought and the lab ignores, such as a probe, might have kept requests from a broken server.
-  const isPartlyModelled = ofLab.some(
-    ({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what),
-  );
-  const opaque = lab.opaqueDoubts();
+  const isPartlyModelled = lab
+    .doubts("delivered", NO_TRAFFIC)
+    .some(({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what));
+  const unproven = lab.doubts("failed", since);
   // The real proxy's outage could be longer or shorter.
-  const failover = lab
-    .omissions()
-    .filter(({ effect }) => effect === "failover")
-    .map(omissionDoubt);
+  const isLengthKnown = ofLab.length === lab.doubts("delivered", since).length;
   const certain = outages.filter(
-    (outage) => opaque.length + failover.length === 0 && !(isPartlyModelled && lacksOnlyServer(outage)),
+    (outage) => unproven.length === 0 && isLengthKnown && !(isPartlyModelled && lacksOnlyServer(outage)),
   );
   const unfinished = schedule.unfinished.length > 0 ? schedule.unfinished : updateDoubts(lab);
-  const doubts = [...schedule.failed, ...unfinished, ...ofLab, ...failover];
+  const doubts = [...schedule.failed, ...unfinished, ...ofLab];
   const violations: string[] = [];
   if (maxFailed !== undefined && certain.reduce((sum, one) => sum + one.failed, 0) > maxFailed)
     violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);
@@ -110,6 +108,6 @@ export function judgeLoad(
   const judgement = judge(violations.length > 0, doubts);
   const failedSteps = [...earlier.filter(({ kind }) => kind === "failed"), ...schedule.failed];
   const { verdict } =
-    (maxOutageNs ?? maxFailed) === undefined ? judge(false, [...failedSteps, ...opaque]) : judgement;
+    (maxOutageNs ?? maxFailed) === undefined ? judge(false, [...failedSteps, ...unproven]) : judgement;
   return { ok: verdict === "true", verdict, violations, doubts: judgement.doubts };
 }

@@ -5,7 +5,6 @@ import type { Machine } from "../../host/machine.ts";
 import type { MachineObserver } from "../../host/observer.ts";
 import { urlText } from "../../userland/net/curl/request.ts";
 import { UsageError } from "../../util/errors.ts";
-import { deliveryDoubts } from "../check/delivery-doubts.ts";
 import { placeText } from "../diagnosis/failure.ts";
 import type { Lab } from "../lab.ts";
 import { checkedWait } from "../limits.ts";
@@ -73,7 +72,8 @@ class Load {
 
   run(onProgress: (sent: number) => void): LoadResult {
     const { lab, plan } = this;
-    const earlier = deliveryDoubts(lab);
+    const since = lab.notes.mark();
+    const earlier = lab.doubts("delivered", since);
     for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
     try {
       while (this.counted < this.plan.requests) this.step(onProgress);
@@ -85,7 +85,7 @@ class Load {
     }
     const figures = this.tally.figures();
     return {
-      ...judgeLoad(lab, plan, figures, this.schedule.finish(), earlier),
+      ...judgeLoad(lab, plan, figures, this.schedule.finish(), earlier, since),
       connections: this.client.connections,
       events: this.log.events,
       ...figures,

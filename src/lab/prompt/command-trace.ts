@@ -42,6 +42,8 @@ function hasTcpData({ stops, bytes }: PacketPath): boolean {
 export class CommandTrace {
   /** What dumps cannot decide about the finished command. */
   doubts: readonly Doubt[] = [];
+  /** Marks the start of the command's traffic. */
+  readonly since: number;
   private readonly lab: Lab;
   /** Holds every frame, because all are printed. */
   private readonly capture: NetworkCapture;
@@ -56,6 +58,7 @@ export class CommandTrace {
   constructor(lab: Lab) {
     this.lab = lab;
     lab.wait(SETTLE_NS);
+    this.since = lab.notes.mark();
     lab.pool.eachLive((skb) => {
       skb.trace ??= new PacketTrace();
       this.earlier.add(skb.trace.origin);
@@ -80,7 +83,9 @@ export class CommandTrace {
     });
     observation.stop();
     this.doubts = diagnosis.doubts;
-    return this.doubts.length > 0 || this.lab.notes.hasMetOpaque ? [] : diagnosis.faults.map(causeOf);
+    return this.doubts.length > 0 || this.lab.doubts("failed", this.since).length > 0
+      ? []
+      : diagnosis.faults.map(causeOf);
   }
 
   /** Stops capturing at once. */

@@ -1,9 +1,10 @@
 /** Checks `--only-open` and `--open`. */
 
 import { UsageError } from "../../util/errors.ts";
+import { NO_TRAFFIC } from "../claims.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
-import { causesOf, filterDoubts, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
+import { causesOf, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
 import { conditionText, coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { shared } from "./hosts/host-scope.ts";
 import { ipv6Doubts, ipv6Rows } from "./hosts/ipv6.ts";
@@ -124,7 +125,7 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Che
         ...lines("--open", listed, (row) => failureOf(row, true)),
       ],
       doubts: [
-        ...lab.doubts(),
+        ...lab.doubts(listed.length === 0 ? "closed" : "delivered", NO_TRAFFIC),
         ...rowDoubts(
           others.map((row) => ({ ...row, facts: doubtsOf(row, false) })),
           "--only-open: ",
@@ -136,7 +137,6 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Che
         ...(hosts === null ? missedTargets(lab, options, others) : coverageDoubts(hosts, options)),
         ...ipv6Doubts(ipv6Rows(lab, scope, options), allowed),
         ...forwardedAway(lab, others, hosts?.beyond),
-        ...(listed.length === 0 ? [] : filterDoubts(lab)),
       ],
     };
   };

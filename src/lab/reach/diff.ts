@@ -1,8 +1,9 @@
 /** `diff`: the connections whose outcome differs between two labs. */
 
+import { NO_TRAFFIC, omissionDoubt, threatens } from "../claims.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, judge } from "../verdict.ts";
-import { causesOf, filterDoubts, missedTargets, rowDoubts } from "./doubts.ts";
+import { causesOf, missedTargets, rowDoubts } from "./doubts.ts";
 import { explore, UNEXPLORED } from "./explore.ts";
 import { coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { ipv6ChangeDoubts } from "./hosts/ipv6.ts";
@@ -87,7 +88,12 @@ function doubtsOf(side: Side, other: Side, scope: Scope): Doubt[] {
         : [{ ...row, box, facts: hidingCauses(row.facts, counterpart.facts, isSameDump) }];
     }),
   );
-  return [...side.lab.doubts(), ...filterDoubts(side.lab, other.lab), ...rowDoubts(hiding)];
+  // A filter that both sides have hides no difference.
+  const shared = new Set(other.lab.omissions(NO_TRAFFIC).map((omission) => JSON.stringify(omission)));
+  const omissions = side.lab
+    .omissions(NO_TRAFFIC)
+    .filter((omission) => threatens(omission, shared.has(JSON.stringify(omission)) ? "closed" : "delivered"));
+  return [...omissions.map(omissionDoubt), ...rowDoubts(hiding)];
 }
 
 function changeOf(before: readonly ReachOutcome[], after: readonly ReachOutcome[]): ReachChange["change"] {

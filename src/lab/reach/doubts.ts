@@ -1,7 +1,6 @@
 /** Turns what an exploration left open into the doubts of a verdict. */
 
 import type { Lab } from "../lab.ts";
-import { omissionDoubt } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import { UNEXPLORED } from "./explore.ts";
 import type { Cause, Facts } from "./listeners.ts";
@@ -55,15 +54,6 @@ export function rowDoubts(rows: readonly Row<readonly Cause[]>[], prefix = ""): 
     const { name, kind, what, located = what, remedy } = row.facts;
     return { kind, what: `${prefix}${serviceText(row)} is approximate (${name}): ${located}`, remedy };
   });
-}
-
-/** Returns the doubts about filters that are not modelled, except those that `other` has too. They never open a port. */
-export function filterDoubts(lab: Lab, other?: Lab): Doubt[] {
-  const shared = new Set(other?.omissions().map((omission) => JSON.stringify(omission)));
-  return lab
-    .omissions()
-    .filter((omission) => omission.effect === "filters" && !shared.has(JSON.stringify(omission)))
-    .map(omissionDoubt);
 }
 
 /** Returns a doubt for each entry of `--to` that the probes missed, such as a mistyped address. */

@@ -5,9 +5,10 @@ import { parseIp4 } from "../../engine/wire/address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import { delayedCommands } from "../../userland/shell/runtime/upcoming.ts";
+import { omissionDoubt } from "../claims.ts";
 import type { IdleWorkload } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
-import { omissionDoubt, onlyObserves } from "../setup-doubts.ts";
+import { onlyObserves } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import {
   DESTINATION,

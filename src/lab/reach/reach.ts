@@ -1,5 +1,6 @@
 /** `reach`: what happens to every new TCP or UDP connection from one place. README.md describes the method. */
 
+import { NO_TRAFFIC } from "../claims.ts";
 import type { Lab } from "../lab.ts";
 import { judge } from "../verdict.ts";
 import { assertionsOf } from "./assertions.ts";
@@ -24,7 +25,7 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
   const named = restrictedPorts(lab, scope, options, rows);
   const { verdict, doubts } = judge(failed.length > 0, [...found, ...named.doubts]);
   // A listing asserts nothing, but its reader must still learn that the lab is not the intended one.
-  const warnings = check === null ? lab.doubts().map(({ what }) => `${what}.`) : [];
+  const warnings = check === null ? lab.doubts("closed", NO_TRAFFIC).map(({ what }) => `${what}.`) : [];
   return {
     version: 1,
     from: options.from,

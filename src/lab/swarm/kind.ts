@@ -115,7 +115,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
       else
         for (const what of startDocker(machine, view).daemon.unsupported) {
           lab.notes.add(`not modelled: ${what}`);
-          lab.notes.omit(`Docker's configuration (${what})`, "any");
+          lab.notes.omit({ what: `Docker's configuration (${what})`, effect: "any" });
         }
     },
     powerOff: powerOffDocker,

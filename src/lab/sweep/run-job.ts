@@ -1,7 +1,6 @@
 /** Runs one combination of a sweep. A job carries all its input, so it gives the same result on any thread or machine. */
 
 import { NotModelledError, ScenarioError, SysError, UsageError } from "../../util/errors.ts";
-import { deliveryDoubts } from "../check/delivery-doubts.ts";
 import { NETWORK_CLIENT } from "../diagnosis/command-line.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { type Diagnosis, Observation } from "../diagnosis/observation.ts";
@@ -87,7 +86,7 @@ function runCommands(run: LabFileRun): Outcome {
     const problem =
       result.problem ??
       /meshwire: not modelled: .*/.exec(result.result.text)?.[0] ??
-      run.live.lab.opaqueDoubts()[0]?.what;
+      run.live.lab.doubts("failed")[0]?.what;
     if (problem !== undefined) return { verdict: "error", ...place, message: problem };
     const cause = causeOfLast(run, diagnosis);
     const message = shorten(result.diff.filter((line) => /^[-+]/.test(line)));
@@ -101,7 +100,7 @@ function runCommands(run: LabFileRun): Outcome {
   run.finish();
   run.checkLastStarts();
   run.checkPins();
-  const doubts = deliveryDoubts(run.live.lab);
+  const doubts = run.live.lab.doubts("delivered");
   return { verdict: "pass", ...(doubts.length > 0 && { doubts }) };
 }
 

@@ -44,7 +44,7 @@ export class Subnets6 {
     const mtu = (Number(options.get(NETWORK_MTU)) || Infinity) - (driver === "overlay" ? MAX_OVERHEAD : 0);
     const isUsable = [...(extras.pools6?.keys() ?? [])].every(isSubnet6);
     if (!isUsable || ingress || driver === "macvlan" || mtu < IPV6_MIN_MTU) {
-      kernel.noteNotModelled(`IPv6 in network ${name}`, ONLY_IP4, kernel.hasIpv6 ? "any" : undefined);
+      kernel.noteNotModelled(`IPv6 in network ${name}`, ONLY_IP4, kernel.hasIpv6 ? "any" : "none");
       return network;
     }
     const ip6 = this.select(extras, others);

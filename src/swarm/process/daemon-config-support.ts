@@ -23,13 +23,17 @@ export const DAEMON_SUPPORT = new SettingTable([
     "images have no layers",
   ),
   modelled("ipv6, fixed-cidr-v6, ip6tables", "in labs with IPv6, from Docker 28"),
-  notModelled("bip6, default-gateway-v6"),
-  notModelled("live-restore", "containers stop with the daemon"),
+  notModelled("none", "bip6, default-gateway-v6"),
+  notModelled("none", "live-restore", "containers stop with the daemon"),
   notModelled(
+    "none",
     "hosts, metrics-addr, tls, tlscacert, tlscert, tlskey, tlsverify",
     "dockerd opens no port for it",
   ),
-  notModelled("insecure-registries, proxies, registry-mirrors", "pulls do not use it"),
-  notModelled(`allow-direct-routing, bridge, bridge-accept-fwmark, default-gateway, fixed-cidr, host-gateway-ip,
-    host-gateway-ips, init, network-control-plane-mtu, node-generic-resources, shutdown-timeout, swarm-default-advertise-addr`),
+  notModelled("none", "insecure-registries, proxies, registry-mirrors", "pulls do not use it"),
+  notModelled(
+    "none",
+    `allow-direct-routing, bridge, bridge-accept-fwmark, default-gateway, fixed-cidr, host-gateway-ip,
+    host-gateway-ips, init, network-control-plane-mtu, node-generic-resources, shutdown-timeout, swarm-default-advertise-addr`,
+  ),
 ]);

@@ -208,7 +208,7 @@ export function readDaemonConfig(
     if (support === "not modelled" && !OFF.includes(JSON.stringify(value)))
       kernel.noteNotModelled(
         `"${key}" in ${CONFIG_FILE}`,
-        lacksIp6 ? ONLY_IP4 : DAEMON_SUPPORT.shortfall(key)!,
+        lacksIp6 ? ONLY_IP4 : DAEMON_SUPPORT.shortfall(key)!.instead,
         effectOf(key, value),
       );
     if (support !== undefined && support !== "modelled") continue;
@@ -264,10 +264,9 @@ export const labelsOf = ({ labels }: DaemonConfig): Map<string, string> =>
   new Map(labels.map((label) => [label.slice(0, label.indexOf("=")), label.slice(label.indexOf("=") + 1)]));
 
 /** Returns how a key that is not modelled could change which connections succeed. */
-function effectOf(key: string, value: unknown): Omission["effect"] | undefined {
+function effectOf(key: string, value: unknown): Omission["effect"] {
   const isExposed = (address: unknown): boolean =>
     !/^(?:unix:|fd:|(?:tcp:\/\/)?(?:127\.|localhost))/.test(`${address}`);
-  if (key === "hosts" || key === "metrics-addr")
-    return [value].flat().some(isExposed) ? "listens" : undefined;
-  return ["allow-direct-routing", "bridge", "bridge-accept-fwmark"].includes(key) ? "any" : undefined;
+  if (key === "hosts" || key === "metrics-addr") return [value].flat().some(isExposed) ? "listens" : "none";
+  return ["allow-direct-routing", "bridge", "bridge-accept-fwmark"].includes(key) ? "any" : "none";
 }

@@ -9,12 +9,12 @@ export const ETHTOOL_SUPPORT = new SettingTable([
   ),
   modelled("generic-receive-offload", "only a NIC merges segments"),
   noEffect("rx-vlan-offload, tx-vlan-offload", "the tag on the wire is the same"),
-  notModelled("rx-checksumming", "checksums are always verified"),
-  notModelled("large-receive-offload", "only GRO merges segments"),
+  notModelled("none", "rx-checksumming", "checksums are always verified"),
+  notModelled("none", "large-receive-offload", "only GRO merges segments"),
 ]);
 
 /** Returns what happens instead if turning a feature of `dev` on or off is not modelled, or null. */
 export function ethtoolShortfall(dev: NetDevice, feature: string, on: boolean): string | null {
   const isVirtualGro = feature === "generic-receive-offload" && on && dev.ops.kind !== "nic";
-  return isVirtualGro ? "only a NIC merges segments" : ETHTOOL_SUPPORT.shortfall(feature);
+  return isVirtualGro ? "only a NIC merges segments" : (ETHTOOL_SUPPORT.shortfall(feature)?.instead ?? null);
 }

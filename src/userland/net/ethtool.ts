@@ -55,7 +55,7 @@ function setFeatures(dev: NetDevice, args: readonly string[]): void {
     const [name, , bit] = feature;
     const on = args[i + 1] === "on";
     const instead = ethtoolShortfall(dev, name, on);
-    if (instead !== null && on !== isOn(dev, bit)) dev.ns.kernel.noteNotModelled(setting, instead);
+    if (instead !== null && on !== isOn(dev, bit)) dev.ns.kernel.noteNotModelled(setting, instead, "none");
     dev.requestedOn = on ? dev.requestedOn | bit : dev.requestedOn & ~bit;
     dev.requestedOff = on ? dev.requestedOff & ~bit : dev.requestedOff | bit;
     netif.netdevUpdateFeatures(dev);

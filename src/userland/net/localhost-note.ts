@@ -12,5 +12,6 @@ export function noteLocalhost({ machine, ns }: ToolContext, host: string, port: 
   machine.kernel.noteNotModelled(
     "IPv6",
     `on a host with IPv6 enabled, a request to localhost:${port} hangs, because the routing mesh does not serve ::1; use 127.0.0.1`,
+    "none",
   );
 }

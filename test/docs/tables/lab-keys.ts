@@ -23,6 +23,11 @@ const TOP: Descriptions = {
   pins: ["map", "None", "[Overrides](pins.md) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
   undecided: ["list", "None", "Gaps, each with `what` and `remedy`. They turn exit status 0 into 2."],
+  "assume-harmless": [
+    "list",
+    "None",
+    "Settings that are not modelled and that verdicts may ignore. Copy each name from its `Undecided` message.",
+  ],
   pace: ["duration", "0", "The delay between commands, such as `2s`. Gives tasks time to start."],
   "encryption-cost": [
     "duration",

@@ -96,7 +96,7 @@ test("a lone first fragment is reported after a minute", () => {
 test("an extension header is not modelled", () => {
   const { network, receive } = router(true);
   receive(Buffer.from(CASES[0].received[0], "hex").fill(60, 20, 21));
-  expect(network.notes.hasMetOpaque).toBe(true);
+  expect(network.notes.omissions().some(({ isOpaque }) => isOpaque)).toBe(true);
 });
 
 test("damaged frames neither throw nor leak, in the kernel or in its traces", () => {

@@ -90,7 +90,7 @@ test("a statement that lacks IPv6 leaves the verdict undecided", () => {
     shell("nft 'table inet t { chain c { type filter hook input priority 0; synproxy mss 1460; }; }'"),
   ).toBe("");
   IPV6.forEach(receive);
-  expect(ns.kernel.notes.hasMetOpaque).toBe(true);
+  expect(ns.kernel.notes.omissions().some(({ isOpaque }) => isOpaque)).toBe(true);
 });
 
 test("sets hold more prefixes with one checksum than the table of addresses", () => {

@@ -111,7 +111,7 @@ test("a filter that is not modelled leaves the check undecided", () => {
   );
   live.shell("n1", "docker swarm init");
   expect(checkLab(live.lab).verdict).toBe("true");
-  live.lab.notes.omit("a table", "filters");
+  live.lab.notes.omit({ what: "a table", effect: "filters" });
   expect(checkLab(live.lab).verdict).toBe("undecided");
 });
 

@@ -22,10 +22,14 @@ export function dnsOf({ dns }: ContainerSettings, { config }: Daemon): Dns {
 /** Notes the IPv6 name servers and extra hosts of a container, which are left out of its files. */
 export function noteIp6Settings({ hosts = [] }: ContainerSettings, dns: Dns, { kernel }: Machine): void {
   for (const server of dns.nameservers.filter(isIp6))
-    kernel.noteNotModelled(`the IPv6 name server ${server} of a container`, "it is ignored");
+    kernel.noteNotModelled(`the IPv6 name server ${server} of a container`, "it is ignored", "none");
   for (const [address, name] of hosts.map((line) => line.split(" ")))
     if (isIp6(address))
-      kernel.noteNotModelled(`the IPv6 address ${address} of the extra host ${name}`, "it is ignored");
+      kernel.noteNotModelled(
+        `the IPv6 address ${address} of the extra host ${name}`,
+        "it is ignored",
+        "none",
+      );
 }
 
 /** Returns the resolver options, such as `ndots:2`. Falls back to those in the host's resolv.conf. */

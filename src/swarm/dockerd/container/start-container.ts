@@ -123,7 +123,7 @@ function setSysctls({ fabric, machine }: Dockerd, { options, sandbox }: Containe
     if (sysctl.has(name)) {
       if (!trySyscall(() => sysctl.set(name, value))) return runtime.badSysctl(name, value);
     } else if (machine.hostNs.sysctl.names().includes(name)) return runtime.hostOnlySysctl(name);
-    else machine.kernel.noteNotModelled(`sysctl ${name}=${value}`, "it is ignored");
+    else machine.kernel.noteNotModelled(`sysctl ${name}=${value}`, "it is ignored", "none");
   return null;
 }
 

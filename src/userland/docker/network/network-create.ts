@@ -82,7 +82,7 @@ function checkIp6(name: string, flags: Flags, isSwarm: boolean, { dockerd, tool 
       tool.machine.kernel.noteNotModelled(
         `IPv6 in network ${name}`,
         ONLY_IP4,
-        tool.machine.kernel.hasIpv6 ? "any" : undefined,
+        tool.machine.kernel.hasIpv6 ? "any" : "none",
       );
     return;
   }

@@ -175,7 +175,7 @@ export const ipset: Tool<IpsetArgs, ToolOutput> = {
   name: "ipset",
   parse: (argv, { machine }) => {
     if (argv.some((arg) => /^--?r(?:esolve)?$/.test(arg)))
-      machine.kernel.noteNotModelled("ipset -resolve", "addresses are listed as numbers");
+      machine.kernel.noteNotModelled("ipset -resolve", "addresses are listed as numbers", "none");
     if (argv.length === 0) throw usageError("No command specified.");
     return parseIpset(argv);
   },

@@ -137,7 +137,7 @@ class Daemon implements InstanceHost {
         .status;
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
-      ns.kernel.noteNotModelled(`the keepalived script \`${command}\``, "it counts as failed");
+      ns.kernel.noteNotModelled(`the keepalived script \`${command}\``, "it counts as failed", "none");
       return 1;
     }
   }

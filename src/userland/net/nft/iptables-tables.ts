@@ -51,7 +51,11 @@ export class IptablesTables {
       const others = selected.filter(({ family, name }) => nftOf(this.ns).find(family, name) === undefined);
       return others.map(({ family, name }) => `table ${family} ${name}\n`).join("") + native();
     } else if (selected.length > 0)
-      this.ns.kernel.noteNotModelled(`the tables of iptables in nft ${verb} ${noun}`, "use iptables-save");
+      this.ns.kernel.noteNotModelled(
+        `the tables of iptables in nft ${verb} ${noun}`,
+        "use iptables-save",
+        "none",
+      );
     return native();
   }
 

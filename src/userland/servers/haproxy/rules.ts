@@ -27,7 +27,7 @@ export function rulesOf<T>(
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
     }
-    kernel.noteNotModelled(`\`${keyword} ${words.join(" ")}\` of haproxy`, "the rule is skipped");
+    kernel.noteNotModelled(`\`${keyword} ${words.join(" ")}\` of haproxy`, "the rule is skipped", "none");
     return [];
   });
 }

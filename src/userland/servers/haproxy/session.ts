@@ -63,6 +63,7 @@ function* proxyConnection(session: Session, start: string): Coroutine<void> {
     client.ns.kernel.noteNotModelled(
       "an HTTP backend behind a TCP frontend of haproxy",
       "requests pass unchanged",
+      "none",
     );
   if (!(yield* inspect(pool))) return;
   const stream = new Stream(session, pool, "", traffic);

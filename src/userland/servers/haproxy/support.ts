@@ -1,12 +1,6 @@
 /** The support for each keyword of haproxy.cfg, and the notes for those that are not modelled. */
 import type { Kernel } from "../../../engine/core/kernel.ts";
-import {
-  failoverNotModelled,
-  modelled,
-  noEffect,
-  notModelled,
-  SettingTable,
-} from "../../../util/setting-table.ts";
+import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
 import { parametersOf, type Section } from "./config.ts";
 
 /** `bind X` and `server X` are the parameters of those lines. */
@@ -50,31 +44,41 @@ export const HAPROXY_SUPPORT = new SettingTable([
   ),
   noEffect("ssl-*, tune.ssl.*, * ciphers, * ssl-min-ver, bind ca-file", "all handshakes are alike"),
 
-  notModelled("bind alpn, server alpn", "connections use HTTP/1.1"),
-  notModelled("bind verify, server crt", "no client sends a certificate"),
-  notModelled("balance random", "servers take turns"),
-  notModelled("balance *", "HAProxy does not start"),
-  notModelled("maxconn, fullconn, timeout queue, bind maxconn, server maxconn", "connections have no limit"),
-  failoverNotModelled("retry-on", "only failed connections are tried again"),
-  failoverNotModelled(
+  notModelled("none", "bind alpn, server alpn", "connections use HTTP/1.1"),
+  notModelled("none", "bind verify, server crt", "no client sends a certificate"),
+  notModelled("none", "balance random", "servers take turns"),
+  notModelled("none", "balance *", "HAProxy does not start"),
+  notModelled(
+    "none",
+    "maxconn, fullconn, timeout queue, bind maxconn, server maxconn",
+    "connections have no limit",
+  ),
+  notModelled("failover", "retry-on", "only failed connections are tried again"),
+  notModelled(
+    "failover",
     "option httpchk, option tcp-check, option *-check, http-check, tcp-check, timeout check",
     "checks only open a TCP connection, with the interval as their timeout",
   ),
-  failoverNotModelled(`external-check, option allbackups, option persist, option redispatch *, server addr,
-    server agent-check, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`),
-  failoverNotModelled("server resolvers", "names are resolved only at the start"),
   notModelled(
+    "failover",
+    `external-check, option allbackups, option persist, option redispatch *, server addr,
+    server agent-check, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
+  ),
+  notModelled("failover", "server resolvers", "names are resolved only at the start"),
+  notModelled(
+    "none",
     "option http-server-close, option httpclose, no option http-keep-alive, http-reuse",
     "connections stay open, and later requests of a client reuse them",
   ),
-  notModelled("a range of source ports", "the kernel chooses the port"),
-  notModelled("stats socket on a TCP port", "the port stays closed"),
-  notModelled("log over the network", "nothing is sent"),
+  notModelled("none", "a range of source ports", "the kernel chooses the port"),
+  notModelled("none", "stats socket on a TCP port", "the port stays closed"),
+  notModelled("none", "log over the network", "nothing is sent"),
   notModelled(
+    "none",
     "bind to an IPv6 address or a port range",
     "the port stays closed; IPv6 needs the lab key `ipv6`",
   ),
-  notModelled("*"),
+  notModelled("none", "*"),
 ]);
 
 /** Keywords whose first argument is part of the key. */
@@ -140,7 +144,7 @@ export function noteUnsupported(sections: readonly Section[], kernel: Kernel): v
 
 /** Adds a note if a key of the table is not modelled. */
 function noteKey(key: string, kernel: Kernel): void {
-  const instead = HAPROXY_SUPPORT.shortfall(key);
+  const instead = HAPROXY_SUPPORT.shortfall(key)?.instead ?? null;
   if (instead !== null)
-    kernel.noteNotModelled(`\`${key}\` of haproxy`, instead, HAPROXY_SUPPORT.find(key)?.effect);
+    kernel.noteNotModelled(`\`${key}\` of haproxy`, instead, HAPROXY_SUPPORT.find(key)?.effect ?? "none");
 }

@@ -76,7 +76,7 @@ function warnUnsupported(
   { machine, print, printError = print }: ToolContext,
 ): void {
   for (const { key, at, instead, warns } of unsupported) {
-    machine.kernel.noteNotModelled(`\`${key}\` of nginx`, instead, NGINX_SUPPORT.find(key)?.effect);
+    machine.kernel.noteNotModelled(`\`${key}\` of nginx`, instead, NGINX_SUPPORT.find(key)?.effect ?? "none");
     if (warns) printError(`meshwire: not modelled: ${key} of nginx (${at}): ${instead}\n`);
   }
 }

@@ -39,7 +39,7 @@ export interface StreamContext {
 function upstreamOf(server: Scope, { upstreams }: StreamContext, kernel: Kernel): Upstream | null {
   const target = own(server, "proxy_pass")[0]?.args[0] ?? "";
   if (target.includes("$"))
-    kernel.noteNotModelled("a variable in `proxy_pass` of nginx over UDP", "no server is reached");
+    kernel.noteNotModelled("a variable in `proxy_pass` of nginx over UDP", "no server is reached", "none");
   return upstreams.find(target);
 }
 
@@ -75,7 +75,8 @@ function expander(server: Scope, values: Map<string, string>, kernel: Kernel): (
   const expand = (text: string): string =>
     text.replace(/\$(?:\{(\w+)\}|(\w+))/g, (whole, braced, bare) => {
       const value = values.get(braced ?? bare) ?? mapped(braced ?? bare);
-      if (value === undefined) kernel.noteNotModelled(`\`${whole}\` in an nginx stream`, "it is empty");
+      if (value === undefined)
+        kernel.noteNotModelled(`\`${whole}\` in an nginx stream`, "it is empty", "none");
       return value ?? "";
     });
   return expand;
@@ -187,9 +188,13 @@ export const datagramServer = (
     const idleNs = timeOf(server, "proxy_timeout", "600");
     for (const name of ["proxy_protocol", "proxy_bind"])
       if (settingOf(server, name, "off") !== "off")
-        kernel.noteNotModelled(`\`${name}\` of nginx over UDP`, "it is ignored");
+        kernel.noteNotModelled(`\`${name}\` of nginx over UDP`, "it is ignored", "none");
     if (upstream?.key && upstream.key !== "$remote_addr")
-      kernel.noteNotModelled(`\`hash ${upstream.key}\` of nginx over UDP`, "the key is the client's address");
+      kernel.noteNotModelled(
+        `\`hash ${upstream.key}\` of nginx over UDP`,
+        "the key is the client's address",
+        "none",
+      );
     return yield* relayDatagrams(process, openUdp(process, addr, port), idleNs, (client) => {
       if (!isAllowed(server, client)) return null;
       const peer = upstream?.group.next(new Set(), formatIp(client), client, sim.now) ?? null;

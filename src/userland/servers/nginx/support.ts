@@ -1,15 +1,10 @@
 /** The support for each directive of nginx. */
-import {
-  failoverNotModelled,
-  modelled,
-  noEffect,
-  notModelled,
-  SettingTable,
-} from "../../../util/setting-table.ts";
+import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
 import type { Directive } from "./syntax.ts";
 
 /** Directives that determine routing or access control. */
 const BLOCKING = notModelled(
+  "none",
   `auth_basic, auth_request, dav_methods, fastcgi_pass, grpc_pass, memcached_pass, mirror, pass, proxy_method,
   proxy_set_body, proxy_store, random_index, scgi_pass, secure_link, secure_link_secret, slice, sticky,
   tunnel_pass, uwsgi_pass`,
@@ -17,6 +12,7 @@ const BLOCKING = notModelled(
 );
 /** Directives that turn on a feature which is missing. */
 const MISSING = notModelled(
+  "none",
   `add_after_body, add_before_body, add_trailer, autoindex, expires, least_time, limit_conn, limit_except,
   limit_rate, limit_req, post_action, proxy_cache, proxy_cookie_domain, proxy_cookie_flags, proxy_cookie_path,
   proxy_download_rate, proxy_limit_rate, proxy_upload_rate, satisfy, ssi, sub_filter, userid`,
@@ -64,20 +60,25 @@ export const NGINX_SUPPORT = new SettingTable([
 
   BLOCKING,
   MISSING,
-  notModelled("http2, http3, listen http2, listen quic", "clients use HTTP/1.1"),
-  notModelled("ssl_verify_client, proxy_ssl_certificate", "no client sends a certificate"),
-  notModelled("ssl_protocols without TLSv1.3", "TLS 1.3 is used"),
+  notModelled("none", "http2, http3, listen http2, listen quic", "clients use HTTP/1.1"),
+  notModelled("none", "ssl_verify_client, proxy_ssl_certificate", "no client sends a certificate"),
+  notModelled("none", "ssl_protocols without TLSv1.3", "TLS 1.3 is used"),
   notModelled(
+    "none",
     "listen on an IPv6 address or a Unix socket",
     "the socket is not opened; IPv6 needs the lab key `ipv6`",
   ),
-  failoverNotModelled("proxy_ignore_client_abort, proxy_next_upstream_timeout"),
-  notModelled("worker_connections", "connections have no limit"),
-  notModelled("gzip, gzip_static", "responses are not compressed"),
-  notModelled("proxy_bind transparent, proxy_bind with a variable", "the kernel chooses the source address"),
-  notModelled("random two", "one server is picked at random"),
-  notModelled("access_log to syslog, error_log to syslog", "nothing is sent"),
-  notModelled("*"),
+  notModelled("failover", "proxy_ignore_client_abort, proxy_next_upstream_timeout"),
+  notModelled("none", "worker_connections", "connections have no limit"),
+  notModelled("none", "gzip, gzip_static", "responses are not compressed"),
+  notModelled(
+    "none",
+    "proxy_bind transparent, proxy_bind with a variable",
+    "the kernel chooses the source address",
+  ),
+  notModelled("none", "random two", "one server is picked at random"),
+  notModelled("none", "access_log to syslog, error_log to syslog", "nothing is sent"),
+  notModelled("none", "*"),
 ]);
 
 /** Directives that are on by default, so that `off` needs a note. */
@@ -117,7 +118,7 @@ export interface Unsupported {
 export const unsupportedIn = (directives: readonly Directive[], hasIpv6: boolean): Unsupported[] =>
   directives.flatMap((directive) =>
     keysOf(directive, hasIpv6).flatMap((key) => {
-      const instead = NGINX_SUPPORT.shortfall(key);
+      const instead = NGINX_SUPPORT.shortfall(key)?.instead ?? null;
       const warns = isBlocking(key) || MISSING.keys.includes(key);
       return instead === null ? [] : [{ key, at: directive.at, instead, warns }];
     }),

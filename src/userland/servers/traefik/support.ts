@@ -2,13 +2,7 @@
 import type { Kernel } from "../../../engine/core/kernel.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { noteOpaque } from "../../../engine/core/opaque.ts";
-import {
-  failoverNotModelled,
-  modelled,
-  noEffect,
-  notModelled,
-  SettingTable,
-} from "../../../util/setting-table.ts";
+import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
 import { fieldErrors, OPTION_FIELDS } from "./fields.ts";
 import { at, entriesAt, type Tree } from "./tree.ts";
 
@@ -55,31 +49,35 @@ export const TRAEFIK_SUPPORT = new SettingTable([
   noEffect("tls.options.*.: ciphersuites, minversion", "they do not affect TLS 1.3"),
 
   notModelled(
+    "none",
     "acme, certificatesresolvers",
     "the lab's CA issues the certificates, as if every challenge succeeded",
   ),
-  notModelled("tls.options.*.clientauth.*", "a handshake that requires a client certificate fails"),
-  notModelled("tcp.services.*.tls", "the connection is not encrypted"),
-  notModelled("udp.*, a UDP entry point", "UDP ports stay closed"),
-  notModelled("an endpoint on the network", "Traefik needs the Docker socket of its own machine"),
-  notModelled("a wildcard in Host or HostSNI", "it matches no name"),
-  notModelled("watch turned off", "changes of files and containers take effect"),
-  notModelled("a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
-  failoverNotModelled("http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
-  failoverNotModelled("http.middlewares.*.: circuitbreaker*, retry*"),
+  notModelled("none", "tls.options.*.clientauth.*", "a handshake that requires a client certificate fails"),
+  notModelled("none", "tcp.services.*.tls", "the connection is not encrypted"),
+  notModelled("none", "udp.*, a UDP entry point", "UDP ports stay closed"),
+  notModelled("none", "an endpoint on the network", "Traefik needs the Docker socket of its own machine"),
+  notModelled("none", "a wildcard in Host or HostSNI", "it matches no name"),
+  notModelled("none", "watch turned off", "changes of files and containers take effect"),
+  notModelled("none", "a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
+  notModelled("failover", "http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
+  notModelled("failover", "http.middlewares.*.: circuitbreaker*, retry*"),
   notModelled(
+    "none",
     `http.middlewares.*.: buffering*, compress*, contenttype*, grpcweb*, headers.*,
     ipallowlist.*, ipwhitelist.*, passtlsclientcert*, ratelimit*, inflightreq*, stripprefix.*`,
   ),
   notModelled(
+    "none",
     "http.middlewares.*.basicauth.users",
     "a request that names a listed user gets 501, and any other 401",
   ),
   notModelled(
+    "none",
     "http.middlewares.*, http.services.*.failover.*, http.services.*.mirroring.*",
     "requests that need it are answered with 501",
   ),
-  notModelled("*"),
+  notModelled("none", "*"),
 ]);
 
 /** Returns the path and the value of each leaf. List indexes are not part of a path. */
@@ -143,8 +141,8 @@ export function noteUnsupported(tree: Tree, kernel: Kernel): void {
   for (const [path, value] of leavesOf(tree, "")) {
     const key = keyOf(path, value);
     if (key === null) continue;
-    const instead = TRAEFIK_SUPPORT.shortfall(key);
+    const instead = TRAEFIK_SUPPORT.shortfall(key)?.instead ?? null;
     if (instead !== null)
-      kernel.noteNotModelled(`\`${path}\` of traefik`, instead, TRAEFIK_SUPPORT.find(key)?.effect);
+      kernel.noteNotModelled(`\`${path}\` of traefik`, instead, TRAEFIK_SUPPORT.find(key)?.effect ?? "none");
   }
 }

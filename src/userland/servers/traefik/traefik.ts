@@ -176,6 +176,7 @@ class Traefik {
       context.machine.kernel.noteNotModelled(
         "the provider kubernetesingress outside a cluster",
         "it finds no Ingress",
+        "none",
       );
     const hostname = hostnameIn(context);
     const logs = at(options, "accesslog") !== undefined;

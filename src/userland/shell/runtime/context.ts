@@ -148,7 +148,7 @@ function joinContext(
   const base = userland?.resolver ?? machineConfig(machine);
   const config = configFromFiles(files, base, machine.kernel.hasIpv6);
   for (const server of config.ip6Nameservers ?? [])
-    machine.kernel.noteNotModelled(`the IPv6 name server ${server}`, "it is ignored");
+    machine.kernel.noteNotModelled(`the IPv6 name server ${server}`, "it is ignored", "none");
   if (userland !== undefined || config !== base) process.resolver = config;
   // Dockerd configures containers from the machine's resolv.conf.
   if (userland === undefined) machine.nameservers = [...config.nameservers];

@@ -66,7 +66,7 @@ export function reportError(
 
 /** Fails a command that is not modelled with status 2. Its message may be discarded, so it also adds a note. */
 export function reportAndNote({ machine }: ShellContext, error: NotModelledError, io: Io): number {
-  machine.kernel.noteNotModelled(error.what, "the command failed with status 2");
+  machine.kernel.noteNotModelled(error.what, "the command failed with status 2", "none");
   io.err.write(`${error.message}\n`);
   return 2;
 }

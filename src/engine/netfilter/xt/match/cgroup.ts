@@ -55,6 +55,7 @@ export const CGROUP: XtMatch<CgroupMatch> = {
       ns.kernel.noteNotModelled(
         `the cgroup ${path} in an iptables rule`,
         "every socket is in the root cgroup",
+        "none",
       );
   },
   run: ({ classId, path, invert }) => {

@@ -175,7 +175,7 @@ export const CT: XtTarget<CtTarget> = {
     if (notrack) return;
     conntrackEnable(ns, family);
     if (isPassiveHelper(helper))
-      ns.kernel.noteNotModelled(`the conntrack helper ${helper}`, "it creates no expectations");
+      ns.kernel.noteNotModelled(`the conntrack helper ${helper}`, "it creates no expectations", "none");
   },
   run: runner,
 };

@@ -49,7 +49,11 @@ function duplicate({ gateway, outIface }: TeeTarget, ns: NetNs, hook: Hook, orig
   }
   // Virtual time would never pass while a copy for this host is copied again on each arrival.
   if (dst.type === RTN_LOCAL && original.ctInfo === IP_CT_UNTRACKED && original.dev === dst.dev) {
-    ns.kernel.noteNotModelled("a loop of TEE copies to the host's own address", "a copy is not copied again");
+    ns.kernel.noteNotModelled(
+      "a loop of TEE copies to the host's own address",
+      "a copy is not copied again",
+      "none",
+    );
     skb.consume();
     return;
   }

@@ -1,0 +1,66 @@
+/** Decides which entries of the record of omissions could change what a command claims. */
+
+import type { Omission } from "../engine/core/notes.ts";
+import type { Effect } from "../util/setting-table.ts";
+import type { Doubt } from "./verdict.ts";
+
+/**
+ * - `closed`: no packet gets through, or the packets take the path shown.
+ * - `delivered`: the packets or requests arrive.
+ * - `timely`: they also arrive in time while servers come and go.
+ * - `expected`: the commands of a lab file print what it expects.
+ * - `failed`: what failed in the lab would also fail in reality.
+ */
+export type Claim = "closed" | "delivered" | "timely" | "expected" | "failed";
+
+interface Threats {
+  /** The effects that count wherever the traffic went. */
+  readonly anywhere: readonly Effect[];
+  /** The effects that count if the examined traffic met the setting. */
+  readonly met: readonly Effect[];
+  readonly opaque: boolean;
+}
+
+/** `reach` applies `listens` to the closed ports of the machine concerned. */
+const THREATS: Readonly<Record<Claim, Threats>> = {
+  closed: { anywhere: ["any"], met: ["any"], opaque: true },
+  delivered: { anywhere: ["any", "filters"], met: ["any", "filters"], opaque: true },
+  timely: { anywhere: ["any", "filters", "failover"], met: ["any", "filters", "failover"], opaque: true },
+  // A lab file may show on purpose what the emulator does with an opaque object.
+  expected: { anywhere: [], met: ["any", "filters"], opaque: false },
+  failed: { anywhere: [], met: ["any"], opaque: true },
+};
+
+/** The mark of a claim that sends no traffic through programs. */
+export const NO_TRAFFIC = Infinity;
+
+export function threatens({ effect, isOpaque, meetings }: Omission, claim: Claim): boolean {
+  const { anywhere, met, opaque } = THREATS[claim];
+  if (isOpaque) return opaque;
+  return (meetings === undefined ? anywhere : met).includes(effect);
+}
+
+/** Drops the characters that would need escapes in YAML, and the line breaks of a wrapped message. */
+const plainName = (what: string): string =>
+  what
+    .replace(/[`"\\]/g, "")
+    .replace(/\s+/g, " ")
+    .trim();
+
+/** Reports whether `assume-harmless` names an omission. A name without ` on MACHINE` applies to every machine. */
+export function isAssumedHarmless(omission: Omission, names: readonly string[]): boolean {
+  // The lab does not merely ignore these: it drops the packets, or lacks a part.
+  if (omission.isOpaque || omission.step !== undefined) return false;
+  const own = plainName(omission.what);
+  return names.map(plainName).some((name) => own === name || own === `${name} on ${omission.machine}`);
+}
+
+export function omissionDoubt({ what, remedy = "remove it", isOpaque, step }: Omission): Doubt {
+  if (step !== undefined) return step;
+  const key = `assume-harmless: ["${plainName(what)}"]`;
+  return {
+    kind: "not-modelled",
+    what: `${what} is not modelled`,
+    remedy: isOpaque ? "try it on the real host" : `${remedy}, or add \`${key}\` to the lab's front matter`,
+  };
+}
