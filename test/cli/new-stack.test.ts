@@ -216,3 +216,27 @@ test("the service behind a password is tested too", () => {
   const wrongPort = labFor({ services: { a: { ...a, image: "nginx" } }, networks });
   expect(wrongPort.failed).toEqual([expect.stringContaining("502")]);
 });
+
+test.each([
+  [
+    "nginx",
+    "/etc/nginx/conf.d/site.conf",
+    `server { listen 8444
+      ssl; server_name "shop.example"; ssl_certificate a.pem; ssl_certificate_key a.key;
+      location "/api" { proxy_pass http://app; } }`,
+  ],
+  [
+    "haproxy",
+    "/usr/local/etc/haproxy/haproxy.cfg",
+    `listen site\n mode http\n bind :81,:8444 ssl crt a.pem\n server app app:80
+      http-request deny unless { hdr(host) -i shop.example:8444 } { path_beg "/api" }`,
+  ],
+])("%s gets an HTTPS request on any port with `ssl`", (image, target, text) => {
+  const edge = { image, ports: ["8444:8444"], configs: [{ source: "site", target }] };
+  const { failed, output } = labFor(
+    { services: { app: { image: "traefik/whoami" }, edge }, configs: { site: { file: "site.conf" } } },
+    { "site.conf": text },
+  );
+  expect(failed).toEqual([]);
+  expect(output).toContain("RemoteAddr: ");
+});

@@ -1,11 +1,13 @@
 /** Plans the requests to the published ports of a service. */
+
 import { dictOf, labelsOf } from "../../../userland/docker/stack/normalise.ts";
 import type { Dynamic } from "../../../userland/servers/traefik/dynamic.ts";
 import { at } from "../../../userland/servers/traefik/tree.ts";
 import { type Request, sh } from "../plan.ts";
+import { configRoutes } from "./config-routes.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
-import { configRoutes, type Route, traefikRoutes } from "./routes.ts";
+import { type Route, traefikRoutes } from "./routes.ts";
 
 /** `docker service ls` would join adjacent ports into ranges. */
 const PORTS_FORMAT = "{{range .Endpoint.Ports}}{{.PublishedPort}}->{{.TargetPort}}/{{.Protocol}} {{end}}";

@@ -1,4 +1,4 @@
-/** Finds the host names and paths that a stack's proxies serve. */
+/** Finds the host names and paths that a stack's Traefik serves. */
 
 import { traefikVersion } from "../../../host/images/images.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
@@ -181,38 +181,4 @@ export function traefikRoutes(traefik: Service, dynamic: Dynamic, doubts: Doubt[
       },
     ];
   });
-}
-
-/** Reads nginx's servers or HAProxy's frontends loosely. The proxy itself parses them when the lab runs. */
-export function configRoutes(service: Service): Route[] {
-  const all = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, word]) => word);
-  const isNginx = service.proxy === "nginx";
-  return configText(service)
-    .split(isNginx ? /\bserver\s*\{/ : /^\s*(?:frontend|listen)\s/m)
-    .slice(1)
-    .flatMap((block) => {
-      const hosts = all(block, /(?:\bserver_name|hdr\(host\)(?: -i)?)\s+([a-z\d][\w.-]*)/gi).filter(
-        (host) => !/^(?:localhost|[\d.]+)$/.test(host),
-      );
-      const paths = all(
-        block,
-        isNginx
-          ? /\blocation\s+(?:=|\^~)?\s*(\/[^\s{]*)\s*\{(?:(?!\blocation\s)[\s\S])*?_pass\s/g
-          : /(?:path_beg(?: -i)?|stats uri)\s+(\/\S*)/g,
-      );
-      const listens = [...block.matchAll(/\b(?:listen|bind)\s+(?:[\d.*]*:)?(\d+)([^;\n]*)/g)];
-      return (listens.length === 0 && isNginx ? [["", "80", ""]] : listens).flatMap(([, port, flags]) =>
-        (hosts.length === 0 ? [{}] : hosts.map((host) => ({ host }))).flatMap((host) =>
-          (paths.length === 0 ? ["/"] : paths).map(
-            (path): Route => ({
-              text: `The service ${service.name}, path ${path}`,
-              scheme: /\bssl\b/.test(flags) || port === "443" ? "https" : "http",
-              port: Number(port),
-              path,
-              ...host,
-            }),
-          ),
-        ),
-      );
-    });
 }

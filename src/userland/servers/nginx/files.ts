@@ -86,11 +86,10 @@ export function renderTemplates({ files, env = new Map() }: ToolContext): void {
   for (const name of [...files.keys()]) {
     const target = TEMPLATE.exec(name)?.[1];
     if (target === undefined) continue;
-    const text = files
-      .get(name)!
-      .replace(/\$(?:\{(\w+)\}|(\w+))/g, (whole, braced?: string, bare?: string) => {
-        return env.get(braced ?? bare!) ?? whole;
-      });
-    files.set(`/etc/nginx/conf.d/${target}`, text);
+    files.set(`/etc/nginx/conf.d/${target}`, substituted(files.get(name)!, env));
   }
 }
+
+/** Replaces `$NAME` and `${NAME}` for the variables that are set. */
+export const substituted = (text: string, env: ReadonlyMap<string, string>): string =>
+  text.replace(/\$(?:\{(\w+)\}|(\w+))/g, (whole, braced, bare) => env.get(braced ?? bare) ?? whole);
