@@ -24,14 +24,14 @@ function start(mode: (typeof MODES)[number] = "iptables") {
   return { cluster, curl, get };
 }
 
-test("hosts, paths and the default backend follow the API", () => {
+test("hosts, paths and the default backend of another class follow the API", () => {
   const { cluster, get } = start();
   const rules = [
     rule("*.shop.test", "Prefix / a", "Prefix /long a"),
     rule("www.shop.test", "Prefix / b"),
     rule("paths", "Prefix /v1 a", "Prefix /v1/users/ b", "Exact /v1 c", "Exact /dir/ c", "Exact /one c"),
   ];
-  cluster.apply(ingress(`rules: [${rules}]`));
+  cluster.apply(ingress(`ingressClassName: nginx, rules: [${rules}]`));
   const expected =
     `x.shop.test=a WWW.shop.test:80/long=b x.y.shop.test=404 shop.test=404 paths/v1?q=c paths/v1/=a
     paths/v10=404 paths/V1=404 paths/v1/users=b paths/v1/users/7=b paths/v1/user=a paths/dir=404 paths/one/=404`.split(
@@ -40,6 +40,19 @@ test("hosts, paths and the default backend follow the API", () => {
   expect(expected.map((pair) => pair.split("=")[0]).map((url) => `${url}=${get(url)}`)).toEqual(expected);
   cluster.apply(ingress(`defaultBackend: ${backend("c", "name: http")}`, "name: rest"));
   expect(["other", "paths/v10", "x.shop.test"].map(get)).toEqual(["c", "c", "a"]);
+});
+
+// Traefik 3.7.1 routes these paths in the same way.
+test("Traefik compares characters, prefers the longer rule, and follows the router's annotations", () => {
+  const { cluster, get, curl } = start();
+  const paths = rule("x", "Prefix / a", "Prefix /api b", "Prefix /docs/ b", "Exact /me b");
+  cluster.apply(ingress(`rules: [${paths}]`));
+  expect(["x/api-docs", "x/docs", "x/me", "x/api/1"].map(get).join("")).toBe("baab");
+  const prefix = "traefik.ingress.kubernetes.io/router";
+  const annotations = `${prefix}.priority: "99", ${prefix}.entrypoints: websecure`;
+  cluster.apply(ingress(`rules: [${rule("", "Prefix / c")}]`, `name: top, annotations: { ${annotations} }`));
+  expect(get("x/api")).toBe("b");
+  expect(curl("-k -H 'Host: x' https://n1/api")).toContain("Hostname: c");
 });
 
 test.each(MODES)("every node serves both ports, and hides the client (%s)", (mode) => {

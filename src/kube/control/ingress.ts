@@ -1,4 +1,4 @@
-/** Turns Ingress objects into routes, with the matching rules of the API (networking.k8s.io/v1). */
+/** Turns Ingress objects into rules for Traefik's router. Those of other controllers match as the API defines. */
 
 import type { Objects, Service, Slice } from "../api/schema.ts";
 import type { Store } from "../api/store.ts";
@@ -9,6 +9,29 @@ type Backend = NonNullable<Ingress["spec"]["defaultBackend"]>;
 /** Returns the class that an Ingress names, or the default of k3s. */
 export const ingressClassOf = ({ spec, metadata }: Ingress): string =>
   spec.ingressClassName || metadata.annotations?.["kubernetes.io/ingress.class"] || "traefik";
+
+export const NGINX_PREFIX = "nginx.ingress.kubernetes.io/";
+export const TRAEFIK_PREFIX = "traefik.ingress.kubernetes.io/";
+
+/** An Ingress without a class is meant for ingress-nginx if it has annotations only for that controller. */
+export function isForTraefik(ingress: Ingress): boolean {
+  const keys = Object.keys(ingress.metadata.annotations ?? {});
+  const has = (prefix: string): boolean => keys.some((key) => key.startsWith(prefix));
+  if (ingress.spec.ingressClassName || has("kubernetes.io/ingress.class"))
+    return ingressClassOf(ingress).includes("traefik");
+  return has(TRAEFIK_PREFIX) || !has(NGINX_PREFIX);
+}
+
+/** Returns the value of Traefik's annotation `router.NAME`, or "". */
+export const routerOption = (ingress: Ingress, name: "entrypoints" | "priority" | "tls"): string =>
+  (isForTraefik(ingress) && ingress.metadata.annotations?.[`${TRAEFIK_PREFIX}router.${name}`]) || "";
+
+/** Returns the entry points that an Ingress names and the built-in Traefik has. None stands for all. */
+export const entryPointsOf = (ingress: Ingress): string[] =>
+  routerOption(ingress, "entrypoints")
+    .split(",")
+    .map((name) => name.trim())
+    .filter((name) => name === "web" || name === "websecure");
 
 export interface IngressRoute {
   readonly ingress: Ingress;
@@ -24,7 +47,7 @@ function patternPrefix(
   { metadata: { annotations = {} } }: Ingress,
   pattern: string,
 ): Pick<IngressRoute, "path" | "pathType"> | null {
-  const nginx = (key: string) => annotations[`nginx.ingress.kubernetes.io/${key}`];
+  const nginx = (key: string) => annotations[NGINX_PREFIX + key];
   const found = /^([\w/-]*)(?:(\(\/\|\$\))|\/\?)?(?:\(\.\*\)|\.\*|\(\/\.\*\)\?)$/.exec(pattern);
   if (found === null || (nginx("use-regex") !== "true" && !nginx("rewrite-target"))) return null;
   return { path: found[1], pathType: found[2] ? "Prefix" : "ImplementationSpecific" };
@@ -32,26 +55,55 @@ function patternPrefix(
 
 function routesOf(ingress: Ingress): IngressRoute[] {
   const { rules = [], defaultBackend: backend } = ingress.spec;
+  const followsApi = !isForTraefik(ingress);
   const routes = rules.flatMap(({ host = "", http }) =>
     (http?.paths ?? []).map(
       ({ path = "", ...rest }): IngressRoute => ({
         ...rest,
         ingress,
         host,
-        path: rest.pathType === "Prefix" ? path.replace(/\/+$/, "") : path,
-        ...patternPrefix(ingress, path),
+        path: followsApi && rest.pathType === "Prefix" ? path.replace(/\/+$/, "") : path,
+        ...(followsApi && patternPrefix(ingress, path)),
       }),
     ),
   );
-  if (backend !== undefined)
+  // Traefik ignores the default backend of an Ingress that has rules.
+  if (backend !== undefined && (followsApi || rules.length === 0))
     for (const host of new Set(["", ...rules.map((rule) => rule.host ?? "")]))
       routes.push({ ingress, host, path: "", pathType: "Default", backend });
   return routes;
 }
 
+const matcher = (name: string, value: string): string => `${name}(\`${value.replaceAll("`", "%60")}\`)`;
+
+function hostRule(host: string): string {
+  if (!host.startsWith("*")) return matcher("Host", host);
+  return matcher("HostRegexp", `^[a-zA-Z0-9-]+${host.slice(1).replaceAll(".", "\\.")}$`);
+}
+
+function pathRule({ ingress, path, pathType }: IngressRoute): string {
+  if (pathType === "Exact") return matcher("Path", path);
+  // Traefik compares characters, and the API whole segments.
+  if (pathType !== "Prefix" || isForTraefik(ingress)) return matcher("PathPrefix", path);
+  return `(${matcher("Path", path)} || ${matcher("PathPrefix", `${path}/`)})`;
+}
+
+/** Returns the rule of a route in the syntax of Traefik 3 (loadRouter in pkg/provider/kubernetes/ingress). */
+export function ruleTextOf(route: IngressRoute): string {
+  const parts = [route.host && hostRule(route.host), route.path && pathRule(route)];
+  return parts.filter((part) => part !== "").join(" && ") || matcher("PathPrefix", "/");
+}
+
+/** Traefik prefers the longer rule. Another controller would have its own address, so its hosts are not shadowed. */
+function priorityOf(route: IngressRoute): number {
+  if (!isForTraefik(route.ingress)) return route.host === "" ? 0 : Number.MAX_SAFE_INTEGER;
+  return Number(routerOption(route.ingress, "priority")) || ruleTextOf(route).length;
+}
+
 /** The criteria by which one route precedes another, the most important first. */
 const PRECEDENCE: readonly ((route: IngressRoute) => number | boolean)[] = [
   ({ pathType }) => pathType !== "Default",
+  priorityOf,
   ({ host }) => host !== "",
   ({ host }) => !host.startsWith("*"),
   ({ path }) => path.length,
@@ -63,13 +115,6 @@ export const ingressRoutes = (ingresses: readonly Ingress[]): IngressRoute[] =>
   ingresses
     .flatMap(routesOf)
     .sort((a, b) => PRECEDENCE.reduce((order, rank) => order || Number(rank(b)) - Number(rank(a)), 0));
-
-/** `host` is in lower case and has no port. `path` has no query. */
-export function routeMatches(route: IngressRoute, host: string, path: string): boolean {
-  if (!["", host, host.replace(/^[^.]+/, "*")].includes(route.host)) return false;
-  if (route.pathType === "Exact") return path === route.path;
-  return route.pathType === "Prefix" ? `${path}/`.startsWith(`${route.path}/`) : path.startsWith(route.path);
-}
 
 /** Returns the URLs of a backend's ready endpoints, or the reason why Traefik skips its route. */
 export function serversOf(

@@ -1,14 +1,17 @@
 /** One request for each entrance of an application, and for each Service inside the cluster. */
+
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
 import { containersOf, hostPortsOf } from "../../../kube/api/pod.ts";
 import type { KubeObject, Service } from "../../../kube/api/schema.ts";
 import {
+  entryPointsOf,
   type IngressRoute,
   ingressClassOf,
   ingressRoutes,
-  routeMatches,
+  routerOption,
 } from "../../../kube/control/ingress.ts";
 import { labelText } from "../../../lab/kubernetes/causes/manifests.ts";
+import { routeMatches } from "../../../userland/servers/traefik/ingress-provider.ts";
 import { nodeAddress, type Request, type Section, type Step, sh } from "../plan.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 import { isProxy } from "./images.ts";
@@ -139,13 +142,13 @@ export class Entrances {
       const isSecure = ingress.spec.tls?.some(
         ({ hosts }) => hosts?.some((one) => [host, host.replace(/^[^.]+/, "*")].includes(one)) ?? true,
       );
-      const entryPoints = ingress.metadata.annotations?.["traefik.ingress.kubernetes.io/router.entrypoints"];
-      if (entryPoints !== undefined && !/\bweb(?:secure)?\b/.test(entryPoints))
+      const entryPoints = entryPointsOf(ingress);
+      if (entryPoints.length === 0 && routerOption(ingress, "entrypoints") !== "")
         undecided(`the built-in Traefik lacks the entry points of ${title}`);
-      const entry =
-        (entryPoints?.includes("websecure") ?? isSecure)
-          ? ({ scheme: "https", port: 443 } as const)
-          : ({ scheme: "http", port: 80 } as const);
+      const wantsTls = isSecure || routerOption(ingress, "tls") === "true";
+      const entry = (entryPoints.length > 0 ? entryPoints.includes("websecure") : wantsTls)
+        ? ({ scheme: "https", port: 443 } as const)
+        : ({ scheme: "http", port: 80 } as const);
       this.requests.push({
         text: `Through ${title} to ${wanted?.name}`,
         ...entry,

@@ -1,20 +1,31 @@
 /** The provider `kubernetesingress`: routers, services and certificates from the Ingress objects of a cluster. */
 
 import { formatIpPort } from "../../../engine/wire/ip-address.ts";
+import type { HttpHead } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import type { Cluster } from "../../../kube/cluster.ts";
 import {
+  entryPointsOf,
   type IngressRoute,
   ingressRoutes,
   type Refusal,
   recordRefusal,
-  routeMatches,
+  routerOption,
+  ruleTextOf,
   serversOf,
 } from "../../../kube/control/ingress.ts";
 import { secretData } from "../../../kube/node/environment.ts";
-import type { Dynamic } from "./dynamic.ts";
-import { hostOf, pathOf, type Test } from "./rule.ts";
+import type { Dynamic, Router } from "./dynamic.ts";
+import { hostOf, pathOf, ruleOf, type Test } from "./rule.ts";
+
+const OTHER_ENTRY = "its annotation router.entrypoints or router.tls excludes this port";
+
+/** Reports whether a route matches a request for a host and a path, which are all that its rule reads. */
+export function routeMatches(route: IngressRoute, host: string, path: string): boolean {
+  const head: HttpHead = { startLine: ["GET", encodeURI(path), "HTTP/1.1"], headers: [["Host", host]] };
+  return ruleOf(ruleTextOf(route), "v3")(head as HttpRequest);
+}
 
 function addCertificates(dynamic: Dynamic, { store }: Cluster): void {
   for (const { metadata, spec } of store.list("Ingress"))
@@ -34,14 +45,14 @@ function addCertificates(dynamic: Dynamic, { store }: Cluster): void {
 export function addIngresses(dynamic: Dynamic, cluster: Cluster, note: (text: string) => void): void {
   const routes = ingressRoutes(cluster.store.list("Ingress"));
   const states = new Map(cluster.services.map((state) => [state.service, state]));
-  const skipped: { route: IngressRoute; problem: string }[] = [];
+  const skipped = new Map<IngressRoute, string>();
   const refuse = (request: HttpRequest, why: Omit<Refusal, "host" | "path">): void =>
     recordRefusal(cluster.store, formatIpPort(request.sk.daddr, request.sk.dport), {
       ...why,
       host: hostOf(request),
       path: pathOf(request),
     });
-  const addRouter = (name: string, rule: Test, priority: number, service: string) =>
+  const addRouter = (name: string, rule: Test, priority: number, service: string, more?: Partial<Router>) =>
     dynamic.routers.set(name, {
       name,
       rule,
@@ -50,12 +61,11 @@ export function addIngresses(dynamic: Dynamic, cluster: Cluster, note: (text: st
       entryPoints: [],
       middlewares: [],
       isSecure: false,
+      ...more,
     });
   const unmatched: Test = (request) => {
-    refuse(request, {
-      status: 404,
-      ...skipped.find(({ route }) => routeMatches(route, hostOf(request), pathOf(request))),
-    });
+    const route = routes.find((one) => routeMatches(one, hostOf(request), pathOf(request)));
+    refuse(request, { status: 404, ...(route && { route, problem: skipped.get(route) ?? OTHER_ENTRY }) });
     return false;
   };
   addRouter("unmatched@kubernetes", unmatched, -1, "noop@internal");
@@ -66,16 +76,20 @@ export function addIngresses(dynamic: Dynamic, cluster: Cluster, note: (text: st
     const found = cluster.store.get("Service", namespace, wanted);
     const servers = serversOf(backend, found && states.get(found));
     const isSkipped = typeof servers === "string";
-    if (isSkipped) skipped.push({ route, problem: servers });
+    if (isSkipped) skipped.set(route, servers);
+    const matches = ruleOf(ruleTextOf(route), "v3");
     const rule: Test = (request) => {
-      if (!routeMatches(route, hostOf(request), pathOf(request))) return false;
+      if (!matches(request)) return false;
       if (isSkipped) note(`Traefik skips a rule of the Ingress ${labName(ingress)}: ${servers}`);
       else if (servers.length === 0) refuse(request, { status: 503, route });
       return !isSkipped;
     };
     const name = `${namespace}-${ingress.metadata.name}-${i}@kubernetes`;
     const service = `${namespace}.${wanted}.${port?.name || port?.number}@kubernetes`;
-    addRouter(name, rule, routes.length - i, service);
+    addRouter(name, rule, routes.length - i, service, {
+      entryPoints: entryPointsOf(ingress),
+      isSecure: routerOption(ingress, "tls") === "true",
+    });
     dynamic.services.set(service, {
       name: service,
       servers: isSkipped ? [] : servers,
