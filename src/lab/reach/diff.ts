@@ -4,10 +4,11 @@ import { NO_TRAFFIC, omissionDoubt, threatens } from "../claims.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, judge } from "../verdict.ts";
 import { causesOf, missedTargets, rowDoubts } from "./doubts.ts";
-import { explore, UNEXPLORED } from "./explore.ts";
+import { UNEXPLORED } from "./explore.ts";
 import { coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { ipv6ChangeDoubts } from "./hosts/ipv6.ts";
 import { ruleHostOf } from "./hosts/rule-host.ts";
+import { search } from "./hosts/search.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
 import { coverageNotes, ftpDataNotes, INCOMPLETE_NOTE, proxyNotes } from "./notes.ts";
 import type { Scope } from "./query.ts";
@@ -18,7 +19,7 @@ import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.
 import { DISCOVERY, essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
 
 function sideOf(lab: Lab, scope: Scope, options: DiffOptions) {
-  const { classes, isComplete } = explore(lab, scope, options);
+  const { classes, isComplete } = search(lab, scope, options);
   const explored = classes.filter(({ facts }) => !facts.outcomes.every(isUnknown));
   const rows = mergeRows(explored.map((row) => ({ ...row, facts: row.facts.outcomes })));
   const causes = classes.flatMap(({ facts }) => facts.approximate);

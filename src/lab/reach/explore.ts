@@ -6,10 +6,9 @@ import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
-import { type Arrival, arrivalsOf } from "./hosts/host-scope.ts";
+import type { Entry } from "./entry.ts";
 import { PacketClass } from "./packet-class.ts";
-import { type Probed, Prober } from "./prober.ts";
-import { boxesOf, type Scope, senderOf } from "./query.ts";
+import type { Probed, Prober } from "./prober.ts";
 import {
   type Box,
   DESTINATION,
@@ -22,16 +21,24 @@ import {
   sizeOf,
 } from "./ranges.ts";
 import type { Row } from "./rows.ts";
-import { inSandbox, namespacesOf } from "./sandbox.ts";
-import type { ReachOptions, ReachRule } from "./types.ts";
+import { namespacesOf } from "./sandbox.ts";
+import type { ReachOptions, ReachProtocol, ReachRule } from "./types.ts";
 import type { WatchedRule } from "./watch/watcher.ts";
-import { Watcher } from "./watch/watcher.ts";
 
 export const MAX_CLASSES = 100_000;
 export const UNEXPLORED = "unexplored";
 const CLASSES_PER_PROGRESS = 64;
 /** A box that so many rules divide is halved, so that its probes can skip most of them. */
 const CROWDED = 64;
+
+/** Packets that are still to be examined. */
+export interface Task {
+  readonly protocol: ReachProtocol;
+  readonly box: Box;
+  readonly entries: readonly Entry[];
+  /** The public address that the client dials, which a 1:1 NAT translates to the box's destination. */
+  readonly dialled?: Ranges;
+}
 
 export interface Exploration {
   readonly classes: readonly Row<Probed>[];
@@ -52,7 +59,7 @@ export function usedPorts(lab: Lab): Ranges {
   return rangesOf([...ports].map(single));
 }
 
-const asDialled = (box: Box, { dialled }: Arrival): Box =>
+const asDialled = (box: Box, { dialled }: Task): Box =>
   dialled === undefined ? box : box.with(DESTINATION, dialled);
 
 /** A rule of an `inet` table is watched once for each family. */
@@ -64,47 +71,39 @@ const shadowedRules = (rules: readonly WatchedRule[]): ReachRule[] =>
     .filter((twins) => !twins.some(({ isReached }) => isReached))
     .map(([rule]) => rule.describe());
 
-/** Leaves the lab as it was. */
+/** Only for the sandbox. */
 export function explore(
-  lab: Lab,
-  scope: Scope,
-  { from, shadowed = false, onProgress }: Pick<ReachOptions, "from" | "shadowed" | "onProgress">,
+  prober: Prober,
+  tasks: readonly Task[],
+  onProgress: ReachOptions["onProgress"],
 ): Exploration {
-  const sender = senderOf(lab, from);
-  return inSandbox(lab, () => {
-    const arrivals: Arrival[] =
-      scope.hosts === null ? boxesOf(scope, sender).map((box) => ({ box })) : arrivalsOf(scope.hosts, lab);
-    const watcher = new Watcher(shadowed);
-    const prober = new Prober(lab, sender, watcher);
-    const used = usedPorts(lab);
-    const pending = scope.protocols
-      .flatMap((protocol) => arrivals.map((arrival) => ({ protocol, ...arrival })))
-      .reverse();
-    const classes: Row<Probed>[] = [];
-    while (pending.length > 0 && classes.length < MAX_CLASSES) {
-      if (
-        classes.length % CLASSES_PER_PROGRESS === CLASSES_PER_PROGRESS - 1 &&
-        onProgress?.(classes.length) === false
-      )
-        break;
-      const next = pending.pop()!;
-      const { protocol, box, entrances } = next;
-      const packets = new PacketClass(box, used);
-      const facts = prober.probe(protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP, packets, entrances);
-      classes.push({ protocol, box: asDialled(packets.finish(), next), facts });
-      watcher.end();
-      const isCrowded = packets.failures > CROWDED && sizeOf(packets.box[PORT]) === 1;
-      for (const rest of remainder(box, packets.box))
-        for (const part of isCrowded && rest[PORT] !== packets.box[PORT] ? halves(rest) : [rest])
-          pending.push({ ...next, box: part });
-    }
-    const isComplete = pending.length === 0;
-    for (const row of pending)
-      classes.push({
-        protocol: row.protocol,
-        box: asDialled(row.box, row),
-        facts: { outcomes: [], approximate: [UNEXPLORED], bypassed: null },
-      });
-    return { classes, isComplete, shadowed: isComplete ? shadowedRules(watcher.rules ?? []) : [] };
-  });
+  const { lab, watcher } = prober;
+  const used = usedPorts(lab);
+  const pending = tasks.toReversed();
+  const classes: Row<Probed>[] = [];
+  while (pending.length > 0 && classes.length < MAX_CLASSES) {
+    if (
+      classes.length % CLASSES_PER_PROGRESS === CLASSES_PER_PROGRESS - 1 &&
+      onProgress?.(classes.length) === false
+    )
+      break;
+    const next = pending.pop()!;
+    const { protocol, box, entries } = next;
+    const packets = new PacketClass(box, used);
+    const facts = prober.probe(protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP, packets, entries);
+    classes.push({ protocol, box: asDialled(packets.finish(), next), facts });
+    watcher.end();
+    const isCrowded = packets.failures > CROWDED && sizeOf(packets.box[PORT]) === 1;
+    for (const rest of remainder(box, packets.box))
+      for (const part of isCrowded && rest[PORT] !== packets.box[PORT] ? halves(rest) : [rest])
+        pending.push({ ...next, box: part });
+  }
+  const isComplete = pending.length === 0;
+  for (const row of pending)
+    classes.push({
+      protocol: row.protocol,
+      box: asDialled(row.box, row),
+      facts: { outcomes: [], approximate: [UNEXPLORED], bypassed: null },
+    });
+  return { classes, isComplete, shadowed: isComplete ? shadowedRules(watcher.rules ?? []) : [] };
 }

@@ -5,7 +5,7 @@ import { indexBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { causesOf } from "./doubts.ts";
-import { explore } from "./explore.ts";
+import { search } from "./hosts/search.ts";
 import { PRIVATE } from "./hosts/surface.ts";
 import { type Facts, markListeners } from "./listeners.ts";
 import { parseServices, type Scope } from "./query.ts";
@@ -58,7 +58,7 @@ export function restrictedPorts(
 ): { notes: string[]; doubts: Doubt[] } {
   if (!omitsNamedSources(scope)) return { notes: [], doubts: [] };
   const query = { ...options, source: "any", shadowed: false };
-  const { classes } = explore(lab, scopeOf(query, [lab]), query);
+  const { classes } = search(lab, scopeOf(query, [lab]), query);
   const reportedPorts = new Map<string, Ranges>();
   for (const [kind, known] of indexBy(rows.filter(mayBeOpen), kindOf))
     reportedPorts.set(kind, union(known.map(({ box }) => box[PORT])));

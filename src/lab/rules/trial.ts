@@ -6,7 +6,9 @@ import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
+import { Sender } from "../reach/entry.ts";
 import { usedPorts } from "../reach/explore.ts";
+import { Dumps } from "../reach/hosts/dumps.ts";
 import { PacketClass } from "../reach/packet-class.ts";
 import { Prober } from "../reach/prober.ts";
 import { single } from "../reach/ranges.ts";
@@ -51,7 +53,7 @@ export function tryWith(
         for (const ns of namespacesOf(lab))
           Object.assign(new UdpSock(ns), { dualStack: isIp6(address) }).bind(0, port);
       const box = [single(source), single(address), EPHEMERAL_PORTS, single(port)];
-      const prober = new Prober(lab, from(), new Watcher(false));
+      const prober = new Prober(lab, new Sender(lab, from()), new Dumps(lab), new Watcher(false));
       const { outcomes } = prober.probe(proto, new PacketClass(box, usedPorts(lab)));
       return {
         outcomes,

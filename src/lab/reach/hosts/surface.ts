@@ -194,7 +194,7 @@ function cellsOf(set: Ranges, partition: Partition): Ranges[] {
 /** Packets that arrive in the same way. They have several entrances if several hosts have their destination. */
 export interface Approach {
   readonly box: Box;
-  readonly entrances?: readonly Entrance[];
+  readonly entrances: readonly Entrance[];
 }
 
 export class Surface {
