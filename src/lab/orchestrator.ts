@@ -107,8 +107,6 @@ export interface Conventions {
     readonly query: RegExp;
     /** Matches command lines that run a program in a container. */
     readonly exec: RegExp;
-    /** Matches the words before the program that such a command runs, if it publishes no port. */
-    readonly execPrefix?: RegExp;
     /** The container can be on another machine. */
     readonly isExecRemote?: true;
     /** The command that opens a shell in a container, for advice. */

@@ -1,29 +1,52 @@
-/** Draws conclusions from the text of a command line and from how it ended. */
+/** Draws conclusions from the programs that a command line ran, and from how it ended. */
 
+import { plannedInText } from "../../userland/shell/runtime/planned-programs.ts";
+import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
+import { hasFlag, type Invocation, roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import type { Lab } from "../lab.ts";
 import type { ShellResult } from "../live/results.ts";
+import { programsOf } from "../live/terminal.ts";
 
-/** Matches command lines that run a network client. */
-export const NETWORK_CLIENT =
-  /(^|[\s;&|(])(curl|wget|ping6?|nc|dig|nslookup|host|traceroute6?|tracepath|hping3|socat|arping|telnet|iperf3)\s/;
+/** Returns the network clients that a command line ran to their end. */
+export const clientsOf = (result: ShellResult): ProgramRun[] =>
+  programsOf(result).filter(
+    ({ role, status, isLeftover }) => role === "client" && status !== "skipped" && !isLeftover,
+  );
 
-/** Reports whether a command line runs a network client, or connects to a control plane as a node that joins does. */
+export const ranClient = (result: ShellResult): boolean => clientsOf(result).length > 0;
+
+/** Reports whether a command line that has not ended names a network client. It cannot see into script files. */
+export const namesClient = (text: string): boolean =>
+  plannedInText(text).some((program) => roleOf(program) === "client");
+
+/** Reports whether a command line names a network client, or connects to a control plane as a node that joins does. */
 export const isRequest = ({ orchestrators }: Lab, text: string): boolean =>
-  NETWORK_CLIENT.test(text) || orchestrators.controlPorts.some(({ usedBy }) => usedBy?.test(text));
+  namesClient(text) || orchestrators.controlPorts.some(({ usedBy }) => usedBy?.test(text));
 
-/** A last command that succeeds whatever came before it. */
-const ALWAYS_SUCCEEDS =
-  /(\||;|\n)\s*(wc|echo|printf|sort|uniq|head|tail|cut|sed|awk|cat|tr|tee|true|done)\b([^|;&\n'"]|'[^']*'|"[^"]*")*$/;
-/** A client whose output goes into a pipeline, which has the status of its last command. */
-const PIPED_CLIENT = new RegExp(
-  `${NETWORK_CLIENT.source}([^|;&\\n'"]|>&|'[^']*'|"[^"]*")*\\|(?!\\|)(?!.*\\|\\|)`,
-);
+const isNetcat = ({ name }: Invocation): boolean => name === "nc" || name === "netcat";
+
 /** A UDP sender does not learn that its datagram was lost. */
-const UDP_SENDER = /\b(nc\s([^|;&]*\s)?-\w*u|socat\s[^|;&]*UDP)[^|;&]*$/i;
+function sendsDatagrams(client: Invocation): boolean {
+  if (isNetcat(client)) return hasFlag(client.args, "u");
+  return client.args.some(
+    (arg) => (client.name === "socat" && /^udp/i.test(arg)) || arg.startsWith("/dev/udp/"),
+  );
+}
 
-/** Reports whether a command line exits with status 0 even if its request fails, as `curl … | wc -c` does. */
-export const hidesFailure = (text: string): boolean =>
-  NETWORK_CLIENT.test(text) && [ALWAYS_SUCCEEDS, PIPED_CLIENT, UDP_SENDER].some((form) => form.test(text));
+/** Other clients also exit with 0 after a stalled transfer, and leave the judgement to the reader of their output. */
+const provesSuccess = (client: ProgramRun): boolean =>
+  client.ns !== null &&
+  (client.name === "curl" || client.name === "wget" || (isNetcat(client) && hasFlag(client.args, "z")));
+
+/** Reports whether a request may have failed although its command line exited with 0, as in `curl … | wc -c`. */
+export function hidesFailure(clients: readonly ProgramRun[]): boolean {
+  const hasFallback = ({ guard, index }: ProgramRun) =>
+    guard === "||" && clients.some((other) => other.index === index + 1 && other.status === 0);
+  return clients.some((client) => {
+    if (client.status !== 0) return client.guard !== "!" && !hasFallback(client);
+    return sendsDatagrams(client) || (client.isFollowed && !provesSuccess(client));
+  });
+}
 
 /** The shell's exit status for an unknown command. */
 const NOT_FOUND = 127;
@@ -32,10 +55,8 @@ const NOT_FOUND = 127;
 export const isMistyped = ({ misuse, status }: ShellResult): boolean =>
   (misuse !== null && status !== 0 && !misuse.includes("failure in name resolution")) || status === NOT_FOUND;
 
-/** Returns the arguments of a line's network client that can be host names or addresses, without ports and paths. */
-export function hostsIn(text: string): string[] {
-  const client = NETWORK_CLIENT.exec(text);
-  const [args] = text.slice(client === null ? 0 : client.index + client[0].length).split(/[|;&>]/);
-  const host = /^['"]?(?:\w+:\/\/)?\[?(\w*:\w*:[\w:]*|[a-z][\w.-]*|\d+(?:\.\d+){3})/i;
-  return args.split(/\s+/).flatMap((word) => host.exec(word)?.[1] ?? []);
+/** Returns the arguments of a client that can be host names or addresses, without ports and paths. */
+export function hostsOf({ args }: Invocation): string[] {
+  const host = /^(?:\w+:\/\/|\/dev\/\w+\/)?\[?(\w*:\w*:[\w:]*|[a-z][\w.-]*|\d+(?:\.\d+){3})/i;
+  return args.flatMap((arg) => host.exec(arg)?.[1] ?? []);
 }

@@ -3,6 +3,7 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
+import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
 import { inventedValue, withRealKeys } from "../import/invented-values.ts";
 import type { Lab } from "../lab.ts";
 import type { ShellResult } from "../live/results.ts";
@@ -73,6 +74,8 @@ export interface FinishedCommand {
   /** The command line; "" if it is not known. */
   readonly text: string;
   readonly result: ShellResult;
+  /** The network clients that it ran. */
+  readonly clients: readonly ProgramRun[];
   /** Connections that started outside this time span belong to other commands. */
   readonly startNs: number;
   readonly endNs: number;

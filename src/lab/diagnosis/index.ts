@@ -2,6 +2,7 @@
 
 import { protoName } from "../../engine/trace/comment.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
+import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import { staleEntryFault } from "./causes/conntrack.ts";
@@ -9,7 +10,7 @@ import { isFragmentationNeeded } from "./causes/mtu.ts";
 import { proxyProtocolFault } from "./causes/proxy-protocol.ts";
 import { unroutedRequestFault } from "./causes/proxy-refusal.ts";
 import { tlsFault } from "./causes/tls.ts";
-import { hidesFailure, NETWORK_CLIENT } from "./command-line.ts";
+import { hidesFailure } from "./command-line.ts";
 import { isSyn } from "./connections.ts";
 import {
   clusterFault,
@@ -122,11 +123,11 @@ function hasBackgroundClient(lab: Lab, { machine, startNs }: FinishedCommand): b
   return lab
     .machine(machine)
     .processes.some(
-      ({ comm, parent, exitStatus }) =>
+      ({ comm, argv, parent, exitStatus }) =>
         exitStatus === null &&
         parent !== null &&
         parent.startedNs <= startNs &&
-        (comm === "sleep" || NETWORK_CLIENT.test(`${comm} `)),
+        (comm === "sleep" || roleOf({ name: comm, args: argv?.slice(1) ?? [] }) === "client"),
     );
 }
 
@@ -139,8 +140,8 @@ export function serverErrorFaults(
   diagnoserOf: () => Diagnoser,
   command: FinishedCommand,
 ): Fault[] | null {
-  const { machine, result, text, startNs } = command;
-  if (result.status !== 0 || !/\bcurl\s/.test(text)) return null;
+  const { machine, result, text, clients, startNs } = command;
+  if (result.status !== 0 || text === "" || !clients.some(({ name }) => name === "curl")) return null;
   const error = lab.machine(machine).serverError;
   if (error === null || error.startNs < startNs || hasBackgroundClient(lab, command)) return null;
   const faults = commandFaults(diagnoserOf, { ...command, result: { ...result, status: CURL_HTTP_ERROR } });
@@ -159,12 +160,12 @@ function startedDuring(
 
 /**
  * Returns the faults that a command met, with their remedies; none if it worked. A command that exits with status 0
- * has worked, unless its text hides a failure and one of its connections failed outright. `diagnoserOf` is called only
+ * has worked, unless it hides a failure and one of its connections failed outright. `diagnoserOf` is called only
  * if there is something to diagnose.
  */
 export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCommand): Fault[] {
   const { machine, result, text } = command;
-  if (result.status === 0 && text !== "" && !hidesFailure(text)) return [];
+  if (result.status === 0 && text !== "" && !hidesFailure(command.clients)) return [];
   const diagnoser = diagnoserOf();
   const { lab } = diagnoser;
   const usesControlPort = lab.orchestrators.controlPorts.some(

@@ -6,9 +6,11 @@ import { parseIp4 } from "../../engine/wire/address.ts";
 import { IP6_LOOPBACK, parseIp } from "../../engine/wire/ip-address.ts";
 import { ipHeaderLen } from "../../engine/wire/ipv4.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
+import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
+import { hasFlag } from "../../userland/shell/runtime/program-roles.ts";
 import type { Lab } from "../lab.ts";
 import { DNS_PORT, lookupFault } from "./causes/dns.ts";
-import { hostsIn } from "./command-line.ts";
+import { hostsOf } from "./command-line.ts";
 import { type Diagnoser, type Observed, unroutedFault } from "./diagnoser.ts";
 import { type Fault, type FinishedCommand, fault } from "./failure.ts";
 import { remedy, sysctl } from "./remedy.ts";
@@ -36,13 +38,18 @@ const hasAnswer = ({ packets }: Observed) =>
     return isReply && arrived && summary.protocol === "udp" && bytes[count] + bytes[count + 1] > 0;
   });
 
+/** Returns the first client of a command that failed, or else its first. */
+const failedClient = ({ clients }: FinishedCommand): ProgramRun | undefined =>
+  clients.find(({ status }) => status !== 0) ?? clients[0];
+
 /** Explains a command that failed at a name lookup; returns null if it did not. `own` are its connections. */
 export function nameFault(
   diagnoser: Diagnoser,
   own: readonly Observed[],
   command: FinishedCommand,
 ): Fault | null {
-  const { machine, result, text } = command;
+  const { machine, result } = command;
+  const client = failedClient(command);
   const printed = UNRESOLVED.exec(result.text)
     ?.slice(1)
     .find((group) => group !== undefined);
@@ -55,10 +62,11 @@ export function nameFault(
   const isUnanswered =
     lookups.length > 0
       ? !lookups.some(hasAnswer)
-      : result.status === CURL_UNRESOLVED && text.includes("curl");
+      : client?.name === "curl" && client.status === CURL_UNRESOLVED;
   if (printed === undefined && !(isUnanswered && queries.length === own.length)) return null;
   const silent = lookups.find(({ keyPacket }) => keyPacket >= 0);
-  const name = printed ?? lookups.map(nameOf).find((one) => one !== "") ?? hostsIn(text).at(-1) ?? "";
+  const name =
+    printed ?? lookups.map(nameOf).find((one) => one !== "") ?? (client && hostsOf(client).at(-1)) ?? "";
   const netns = lookups[0]?.connection.at.netns ?? "host";
   const found = lookupFault(diagnoser, {
     name,
@@ -79,30 +87,26 @@ export function nameFault(
     : { ...found, evidence: network.evidence };
 }
 
-/** Returns the namespace that a command's client ran in, or undefined if that cannot be told from its text. */
-function clientNamespace({ lab }: Diagnoser, { machine, netns = "host", text }: FinishedCommand) {
-  if (!/\b(nsenter|netns)\b/.test(text) && !lab.orchestrators.isCommand("exec", text))
-    return namespaceOf(lab, machine, netns);
-  const words = text.split(/\s+/);
-  const container = lab.orchestrators
-    .containers(lab.machine(machine))
-    .find(({ name }) => words.includes(name));
-  return container?.ns ?? namespaceOf(lab, machine, /\bnetns exec (\S+)/.exec(text)?.[1] ?? "");
-}
-
 /** Explains a command that the kernel stopped before it sent a packet; returns null if it did not. */
 export function unsentFault(
   diagnoser: Diagnoser,
   own: readonly Observed[],
   command: FinishedCommand,
 ): Fault | null {
-  const { machine, text, result } = command;
-  const ns = clientNamespace(diagnoser, command);
-  const lacksIp6 = ns?.ipv6 && /::|\s-6/.test(text) && attachmentsLike(ns, IP6_LOOPBACK).length === 0;
+  const { machine, netns = "host", result } = command;
+  const client = failedClient(command);
+  const args = client?.args ?? [];
+  const ns = client ? (client.ns ?? undefined) : namespaceOf(diagnoser.lab, machine, netns);
+  const wantsIp6 = hasFlag(args, "6") || client?.name === "ping6";
+  const isBound = args.includes("--interface") || args.includes("--local-port");
+  const lacksIp6 =
+    ns?.ipv6 &&
+    (wantsIp6 || args.some((arg) => arg.includes("::"))) &&
+    attachmentsLike(ns, IP6_LOOPBACK).length === 0;
   const range = "net.ipv4.ip_local_port_range";
   const hasNoPort =
     (/Cannot assign requested address/.test(result.text) && !/bind/i.test(result.text)) ||
-    (result.status === CURL_NO_ADDRESS && /\bcurl (?!.*--(interface|local-port))/.test(text));
+    (client?.name === "curl" && client.status === CURL_NO_ADDRESS && !isBound);
   // IPv6 reports a missing source address with the same error.
   if (hasNoPort && !lacksIp6)
     return fault("ports-exhausted", machine, `${machine} has no free source port in ${range}`, [
@@ -110,8 +114,8 @@ export function unsentFault(
     ]);
   if (ns === undefined || !own.every((observed) => isLookup(diagnoser.lab, observed))) return null;
   const { hosts, ip6Hosts } = diagnoser.lab.machine(machine);
-  const words = [...hostsIn(text), ...(result.text.match(/\b\d+\.\d+\.\d+\.\d+\b/g) ?? [])];
-  const usesIp6 = (name: string) => !hosts.has(name) || /\s-[a-zA-Z]*6|ping6/.test(text);
+  const words = [...(client ? hostsOf(client) : []), ...(result.text.match(/\b\d+\.\d+\.\d+\.\d+\b/g) ?? [])];
+  const usesIp6 = (name: string) => !hosts.has(name) || wantsIp6;
   const address = words
     .map((word) => (usesIp6(word) && ip6Hosts.get(word)) || word)
     .flatMap((word) => (ns.ipv6 === null ? parseIp4 : parseIp)(word) ?? hosts.get(word) ?? [])

@@ -14,6 +14,7 @@ import type { Lab } from "../lab.ts";
 import { mayMatch, tests } from "../rules/conditions.ts";
 import { type RuleView, rulesOf } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
+import { clientsOf } from "./command-line.ts";
 import type { Connection } from "./connections.ts";
 import { Diagnoser, isControlTraffic, unroutedFault } from "./diagnoser.ts";
 import type { Fault, FinishedCommand } from "./failure.ts";
@@ -31,7 +32,7 @@ const LISTEN_STEP_NS = 4 * SEC;
 const NOT_PROBED = "control traffic between the nodes was not probed; `meshwire explain` does that";
 
 /** A command that has just ended. */
-export interface EndedCommand extends Omit<FinishedCommand, "startNs" | "endNs"> {
+export interface EndedCommand extends Omit<FinishedCommand, "startNs" | "endNs" | "clients"> {
   /** Default: when the observation started. */
   readonly startNs?: number;
   /** Its output is not the expected one, so exit status 0 proves nothing. */
@@ -119,7 +120,13 @@ export class Observation {
     const { startedNs, stoppedNs } = this.capture;
     // Without the text, the packets alone decide.
     const text = isUnexpected && ended.result.status === 0 ? "" : ended.text;
-    const command = { startNs: startedNs, ...ended, text, endNs: this.lab.sim.now };
+    const command = {
+      startNs: startedNs,
+      ...ended,
+      text,
+      clients: clientsOf(ended.result),
+      endNs: this.lab.sim.now,
+    };
     const faults = this.faultsOf(command).map((fault) =>
       fault.needsProbes ? { ...fault, evidence: [...fault.evidence, NOT_PROBED] } : fault,
     );

@@ -3,7 +3,7 @@
  * probes, so the lab file runs again up to there. A run without failures costs nothing.
  */
 
-import { hidesFailure, NETWORK_CLIENT } from "../diagnosis/command-line.ts";
+import { clientsOf, hidesFailure, ranClient } from "../diagnosis/command-line.ts";
 import type { Observed } from "../diagnosis/diagnoser.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { diagnoseCommand, type EndedCommand } from "../diagnosis/observation.ts";
@@ -58,13 +58,9 @@ export function replayFaults(
 }
 
 /** Reports whether a command is a request that may have failed, and one of `connections` failed while it ran. */
-function isSuspect(
-  { command, result, atNs, tookNs, ok }: CommandResult,
-  connections: readonly Observed[],
-): boolean {
+function isSuspect({ result, atNs, tookNs, ok }: CommandResult, connections: readonly Observed[]): boolean {
   const hasFailed = result.status !== 0;
-  if (hasFailed || ok === false ? !NETWORK_CLIENT.test(command.text) : !hidesFailure(command.text))
-    return false;
+  if (hasFailed || ok === false ? !ranClient(result) : !hidesFailure(clientsOf(result))) return false;
   return connections.some(({ outcome, packets: [{ path }] }) => {
     const { timeNs } = path.stops[0];
     return (

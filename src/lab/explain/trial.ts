@@ -2,12 +2,13 @@
 
 import { ScenarioError } from "../../util/errors.ts";
 import { otherBackends } from "../check/backends.ts";
-import { NETWORK_CLIENT } from "../diagnosis/command-line.ts";
+import { namesClient } from "../diagnosis/command-line.ts";
 import { isKnown } from "../diagnosis/failure.ts";
 import { type Diagnosis, diagnoseCommand, Observation } from "../diagnosis/observation.ts";
 import type { Trail } from "../diagnosis/trail.ts";
 import type { FixCommand } from "../diagnosis/types.ts";
 import type { CommandResult } from "../file/command-result.ts";
+import { fillWildcards } from "../file/expectation.ts";
 import { LabFileRun, type LoadedLabFile } from "../file/run.ts";
 import { withSubstituteKeys } from "../import/invented-values.ts";
 import type { Lab } from "../lab.ts";
@@ -48,7 +49,7 @@ export class Trial {
     const checks = commands.filter(
       ({ machine, text, expected, status }) =>
         (expected.length > 0 || status !== null) &&
-        (NETWORK_CLIENT.test(text) || isQuery(text)) &&
+        (namesClient(fillWildcards(text, (name) => name)) || isQuery(text)) &&
         !(machine === request.machine && text === request.command),
     );
     const labFile = { ...loaded.labFile, commands: [...commands, ...checks] };

@@ -1,14 +1,11 @@
 /** Finds the commands of a lab file that did not do what their author meant. */
 
-import type { Lab } from "../lab.ts";
+import { errorLine, foundNothing, ignoredError, isHarmlessFailure } from "../live/failed-step.ts";
 import type { ShellResult } from "../live/results.ts";
-import { errorIn, onlyObserves } from "../setup-doubts.ts";
+import { programsOf } from "../live/terminal.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CommandResult } from "./command-result.ts";
 import type { LabFileCommand } from "./parse.ts";
-
-/** The statuses of a command that `timeout` or Ctrl-C has ended. */
-const STOPPED: readonly number[] = [124, 130];
 
 export const skippedBlockDoubt = (file: string, line: number): Doubt => ({
   kind: "skipped",
@@ -30,16 +27,12 @@ export function skippedFeatureDoubts(
   }));
 }
 
-export function commandDoubts(
-  lab: Lab,
-  file: string,
-  { command, result, ok, problem }: CommandResult,
-): Doubt[] {
+export function commandDoubts(file: string, { command, result, ok, problem }: CommandResult): Doubt[] {
   const doubt = (what: string, remedy: string): Doubt[] => [
     { kind: "failed", what: `${file}:${command.line}: \`${command.text.split("\n")[0]}\` ${what}`, remedy },
   ];
   const { status, stderr } = result;
-  const error = stderr.split("\n").findLast((line) => line !== "" && !line.includes("--help"));
+  const error = errorLine(stderr);
   const failure = `failed with status ${status}${error === undefined ? "" : ` (${error})`}`;
   if (problem !== null) return doubt("could not run", "correct or remove the command");
   if (ok === false)
@@ -48,14 +41,21 @@ export function commandDoubts(
       "correct the lab file until `meshwire run` passes",
     );
   if (ok === true && (status !== 0 || command.expected.length > 0)) return [];
-  if (status !== 0 && !STOPPED.includes(status) && !onlyObserves(command.text, lab.orchestrators.conventions))
+  if (status !== 0 && !isHarmlessFailure(status, programsOf(result)))
     return doubt(failure, `correct the command, or add the line \`[${status}]\` below it if it should fail`);
   return ignoredErrorDoubts(`${file}:${command.line}`, command.text, result);
 }
 
+/** Returns a command's usage error. Some programs report one if there is nothing to remove, which does not count. */
+export function usageError(result: ShellResult): string | null {
+  const { misuse } = result;
+  if (misuse === null) return null;
+  return programsOf(result).some((run) => foundNothing(run) && run.error.includes(misuse)) ? null : misuse;
+}
+
 /** Returns a doubt for an error that the exit status does not show, as in a script without `set -e`. */
-export function ignoredErrorDoubts(place: string, command: string, { stderr, misuse }: ShellResult): Doubt[] {
-  const error = misuse?.split("\n")[0] ?? (command.includes("||") ? undefined : errorIn(stderr));
+export function ignoredErrorDoubts(place: string, command: string, result: ShellResult): Doubt[] {
+  const error = usageError(result)?.split("\n")[0] ?? ignoredError(programsOf(result));
   if (error === undefined) return [];
   return [
     {

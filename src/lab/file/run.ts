@@ -18,7 +18,7 @@ import { applyParameters } from "./apply-parameters.ts";
 import { trimBlank, withoutLeadingBlanks } from "./block.ts";
 import { checkCommands, commandError, isPasted } from "./check-commands.ts";
 import type { CommandResult } from "./command-result.ts";
-import { commandDoubts, skippedBlockDoubt, skippedFeatureDoubts } from "./doubts.ts";
+import { commandDoubts, skippedBlockDoubt, skippedFeatureDoubts, usageError } from "./doubts.ts";
 import { type Bindings, fillWildcards, matchLines } from "./expectation.ts";
 import { type FrontMatterLocations, parseFrontMatter } from "./front-matter.ts";
 import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
@@ -235,7 +235,7 @@ export class LabFileRun {
       const skipped = skippedFeatureDoubts(file, command, [...lab.notes.skippedFeatures]);
       lab.notes.skippedFeatures.clear();
       this.doubts.push(...skipped);
-      lab.notes.failSteps(skipped.length > 0 ? skipped : commandDoubts(lab, file, result));
+      lab.notes.failSteps(skipped.length > 0 ? skipped : commandDoubts(file, result));
       return result;
     } finally {
       this.isInCommand = false;
@@ -330,8 +330,9 @@ export class LabFileRun {
       command.expected.join("\n") === INTERRUPT || (isPasted(command) && runsPackageManager(text));
     const expected = ignoresOutput ? [] : command.expected;
     const unchecked = expected.length === 0 && command.status === null;
-    if (unchecked && result.misuse !== null && result.status !== 0)
-      throw commandError(this.labFile, command, 0, usageErrorText(result.misuse, command.text));
+    const misuse = usageError(result);
+    if (unchecked && misuse !== null && result.status !== 0)
+      throw commandError(this.labFile, command, 0, usageErrorText(misuse, command.text));
     const checked = expected.length > 0;
     const { lines, wanted, next } = this.compare(command, result, checked);
     // A pasted transcript does not show exit statuses.

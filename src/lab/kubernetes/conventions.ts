@@ -21,7 +21,6 @@ export const CONVENTIONS: Conventions = {
     query: /^(?:sudo )?kubectl (?:(?:-n|--namespace)[ =]\S+ )?(?:get|logs)\b/,
     exec: /\bkubectl (?:.* )?(?:exec|run)\b/,
     isExecRemote: true,
-    execPrefix: /^kubectl (?:\S+ )*?(?:exec|run(?=.* --rm )) .*? -- /,
     shell: "kubectl exec -it POD -- sh",
   },
 };

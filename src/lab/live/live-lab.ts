@@ -19,15 +19,16 @@ import { CA_BUNDLE } from "../../host/tls/pki.ts";
 import { TOOLS } from "../../userland/registry.ts";
 import { connectMachine, type RemoteMachine } from "../../userland/shell/builtins/ssh.ts";
 import { Shell } from "../../userland/shell/exec/shell.ts";
-import { type ShellContext, startChild } from "../../userland/shell/runtime/context.ts";
+import { type Child, type ShellContext, startChild } from "../../userland/shell/runtime/context.ts";
+import { ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import type { Io } from "../../userland/shell/runtime/streams.ts";
 import { type InnerShell, TerminalInput, Tty } from "../../userland/shell/runtime/tty.ts";
 import { hasLines, parseShell } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { Lab, type LabSpec } from "../lab.ts";
 import { checkedWait, limitedWait } from "../limits.ts";
-import { jobDoubts } from "../setup-doubts.ts";
 import { bootMachine, newShellState } from "./autostart.ts";
+import { jobDoubts } from "./failed-step.ts";
 import { consoleHelp, type LabCommand, parseLabCommand } from "./lab-command.ts";
 import { gatewayListing } from "./nat-console.ts";
 import type { ShellResult } from "./results.ts";
@@ -90,7 +91,9 @@ export class LiveLab {
     });
     this.traces = traces;
     this.lab.notes.derive(() =>
-      [...this.consoles].flatMap(([name, { terminal }]) => jobDoubts(name, terminal.text)).map(stepOmission),
+      [...this.consoles]
+        .flatMap(([name, { terminal }]) => jobDoubts(name, terminal.programs.runs))
+        .map(stepOmission),
     );
     for (const orchestrator of this.lab.orchestrators.all)
       orchestrator.connectShell((program) => this.mainProgram(program));
@@ -116,9 +119,9 @@ export class LiveLab {
     const context = { machine, ns: machine.hostNs, tools: TOOLS, files: machine.files };
     return {
       machine,
-      spawn: (comm, program) =>
+      spawn: (comm, program, programs) =>
         startChild(context, comm, machine.hostNs, (process) =>
-          program(new Shell(context, process, newShellState(name, 0))),
+          program(new Shell({ ...context, programs }, process, newShellState(name, 0))),
         ),
     };
   }
@@ -218,13 +221,14 @@ export class LiveLab {
       tools: TOOLS,
       files,
       resolver: resolverAt(this.lab, machine, ns),
+      programs: new ProgramRecorder(terminal, (): boolean => child.process.exitStatus !== null),
       onUsageError: terminal.recordUsageError,
       onLimit: tty.limited,
       terminal: io.out,
       onNotModelled: this.onNotModelled,
     };
     machineConsole.state.lenient = isScript || hasLines(script);
-    const child = startChild(context, "bash", context.ns, function* (process) {
+    const child: Child = startChild(context, "bash", context.ns, function* (process) {
       const { status, exited } = yield* new Shell(context, process, machineConsole.state).runTyped(
         script,
         io,

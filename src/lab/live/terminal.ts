@@ -4,6 +4,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import type { FileSystem } from "../../host/fs/file-system.ts";
 import type { Process } from "../../host/process.ts";
 import type { Child } from "../../userland/shell/runtime/context.ts";
+import { ProgramLog, type ProgramRun } from "../../userland/shell/runtime/program-log.ts";
 import type { ShellState } from "../../userland/shell/runtime/state.ts";
 import type { Io, Sink } from "../../userland/shell/runtime/streams.ts";
 import { checkOutput, MAX_OUTPUT } from "../../userland/shell/runtime/streams.ts";
@@ -18,12 +19,19 @@ const SIGKILL = 9;
 /** The virtual time after which a command is assumed to run forever. */
 export const COMMAND_LIMIT_NS = 2 * 3600 * SEC;
 
+/** Kept beside the results, because the library returns those as plain data. */
+const programsByResult = new WeakMap<ShellResult, readonly ProgramRun[]>();
+
+/** Returns the clients and the failed programs that ended while a command line ran. */
+export const programsOf = (result: ShellResult): readonly ProgramRun[] => programsByResult.get(result) ?? [];
+
 /** Collects the output of a machine's commands. */
 export class Terminal {
   /** Receives output immediately, for interactive use. */
   listener: ((text: string, isError: boolean) => void) | null = null;
   private stdout = "";
-  private stderr = "";
+  stderr = "";
+  readonly programs = new ProgramLog();
   private misuse: string | null = null;
   text = "";
   readonly recordUsageError = (message: string): void => {
@@ -70,6 +78,7 @@ export class Terminal {
       misuse: this.misuse,
       exited,
     };
+    programsByResult.set(result, this.programs.take());
     this.stdout = "";
     this.stderr = "";
     this.text = "";

@@ -4,11 +4,12 @@ import type { Opaque } from "../../engine/core/opaque.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
-import { delayedCommands } from "../../userland/shell/runtime/upcoming.ts";
+import { UNKNOWN_TEXT } from "../../userland/shell/runtime/planned-programs.ts";
+import { type Invocation, roleOf } from "../../userland/shell/runtime/program-roles.ts";
+import { delayedPrograms } from "../../userland/shell/runtime/upcoming.ts";
 import { omissionDoubt } from "../claims.ts";
 import type { IdleWorkload } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
-import { onlyObserves } from "../setup-doubts.ts";
 import type { Doubt } from "../verdict.ts";
 import {
   DESTINATION,
@@ -98,18 +99,23 @@ function guessMarks(lab: Lab): Mark[] {
 }
 
 /** These commands of a job open and close no port. */
-const INERT = /^(?:date|touch|rm|mkdir|cat|tee|logger|hostname|exit|return|break|continue|wait|:)(?: |$)/;
+const INERT: readonly string[] = "touch rm mkdir tee logger hostname exit return break continue".split(" ");
+const LISTENERS: readonly string[] = ["nc", "netcat", "socat"];
+
+const isInert = (program: Invocation): boolean =>
+  INERT.includes(program.name) || ["client", "query"].includes(roleOf(program));
 
 /** Marks what the commands could change that jobs and containers will run after a `sleep`. */
 function delayMarks(lab: Lab): Mark[] {
   const processes = [...lab.machines.values()].flatMap((machine) => machine.processes);
   return processes.flatMap((process) =>
-    delayedCommands(process)
-      .filter((command) => !INERT.test(command) && !onlyObserves(command, lab.orchestrators.conventions))
-      .map((command): Mark => {
+    delayedPrograms(process)
+      .filter((program) => !isInert(program))
+      .map(({ name, args, isWrapped }): Mark => {
+        const command = [name, ...args].join(" ");
         const place = placeOf(process.ns);
         const own = setOf(ownAddresses(process.ns));
-        const onlyListens = /^(?:nc|netcat|socat) [^$`]*$/.test(command);
+        const onlyListens = LISTENERS.includes(name) && !isWrapped && !command.includes(UNKNOWN_TEXT);
         const named = setOf((command.match(/(?<![\d.&])\d+(?![\d.>])/g) ?? []).map(Number));
         return {
           cause: {

@@ -7,7 +7,7 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { journeyOf, liveTraces } from "../../engine/trace/journey-of.ts";
-import { NETWORK_CLIENT } from "../diagnosis/command-line.ts";
+import { namesClient, ranClient } from "../diagnosis/command-line.ts";
 import {
   type ConnectionPacket,
   type Connection as Conversation,
@@ -175,7 +175,7 @@ function commandOf(
       ));
   const wasRunning = ({ command, atNs, tookNs }: CommandResult, graceNs: number) =>
     runsThere(command) && atNs <= timeNs && timeNs <= atNs + tookNs + graceNs;
-  const isClient = ({ command: { text } }: CommandResult) => NETWORK_CLIENT.test(text);
+  const isClient = ({ command, result }: CommandResult) => ranClient(result) || namesClient(command.text);
   const criteria: ((one: CommandResult) => boolean)[] = [
     (one) => wasRunning(one, ARP_WAIT_NS) && one.command.text.includes(address),
     (one) => wasRunning(one, 0) && isClient(one),

@@ -1,12 +1,13 @@
 /** Diagnoses failures for the report. That must happen when they occur, because a later command may repair the fault. */
 
-import { isRequest } from "../diagnosis/command-line.ts";
+import { clientsOf, isRequest } from "../diagnosis/command-line.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { causeOf } from "../diagnosis/index.ts";
 import { Observation } from "../diagnosis/observation.ts";
 import { commandsOf } from "../diagnosis/remedy.ts";
 import { endedCommand, MAX_REPLAYED, replayFaults } from "../explain/replay.ts";
 import type { CommandResult } from "../file/command-result.ts";
+import { fillWildcards } from "../file/expectation.ts";
 import type { LabFileRun } from "../file/run.ts";
 import type { ReportCause } from "./model.ts";
 
@@ -43,12 +44,16 @@ export class CommandCauses {
     const { loaded, results, live } = this.run;
     const last = results.at(-1);
     if (last === undefined || this.causes.has(last)) return;
-    const observation = isRequest(live.lab, last.command.text) ? (typed ?? this.next) : null;
-    const diagnosis = observation?.diagnose(endedCommand(last));
+    const ended = endedCommand(last);
+    const clients = clientsOf(last.result);
+    const observation = clients.length > 0 || isRequest(live.lab, ended.text) ? (typed ?? this.next) : null;
+    const diagnosis = observation?.diagnose(ended);
+    // Nothing observed a client that a script or a function ran.
+    const needsCopy = diagnosis ? diagnosis.depth === "partial" : clients.some(({ status }) => status !== 0);
     this.next?.stop();
     // Probes would change the run and its captures, so they go to a copy.
     const faults =
-      diagnosis?.depth === "partial" && typed === null && this.replays++ < MAX_REPLAYED
+      needsCopy && typed === null && this.replays++ < MAX_REPLAYED
         ? replayFaults(loaded, results, [results.length - 1], live.lab.sim.checkpoint)[0]
         : diagnosis?.faults;
     this.causes.set(last, reportCauses(faults ?? []));
@@ -57,7 +62,7 @@ export class CommandCauses {
 
   private observeNext(): void {
     const { labFile, results, live } = this.run;
-    const text = labFile.commands[results.length]?.text ?? "";
+    const text = fillWildcards(labFile.commands[results.length]?.text ?? "", (name) => name);
     this.next = isRequest(live.lab, text) ? new Observation(live.lab) : null;
   }
 }

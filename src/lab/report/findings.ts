@@ -1,6 +1,5 @@
 /** Lists the failed requests of a run, most severe first. */
 
-import { NETWORK_CLIENT } from "../diagnosis/command-line.ts";
 import { connectionId, isResolution } from "../diagnosis/connections.ts";
 import { commandSymptom } from "../diagnosis/symptom.ts";
 import { dropOf, isLost } from "./drop.ts";
@@ -24,6 +23,7 @@ interface Ranked {
 export function findingsOf(
   captures: readonly ReportCapture[],
   commands: readonly ReportCommand[],
+  isRequest: (command: number) => boolean,
 ): Finding[] {
   const found = new Map<string, Ranked>();
   const unresolved = unresolvedNextHops(captures);
@@ -55,7 +55,7 @@ export function findingsOf(
     });
   });
   commands.forEach((command, i) => {
-    if (command.status === 0 || reported.has(i) || !NETWORK_CLIENT.test(command.text)) return;
+    if (command.status === 0 || reported.has(i) || !isRequest(i)) return;
     const [capture, connection] = lastConnectionOf(captures, i);
     const last = captures[capture]?.connections[connection];
     const symptom =

@@ -4,6 +4,7 @@
  */
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
+import { ranClient } from "../diagnosis/command-line.ts";
 import { Observation } from "../diagnosis/observation.ts";
 import type { CommandResult } from "../file/command-result.ts";
 import type { LabFileRun } from "../file/run.ts";
@@ -92,7 +93,7 @@ export class ReportBuilder {
       seed: live.lab.seed,
       commands,
       captures,
-      findings: findingsOf(captures, commands),
+      findings: findingsOf(captures, commands, (i) => ranClient(results[i].result)),
     };
   }
 }

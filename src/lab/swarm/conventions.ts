@@ -27,8 +27,6 @@ export const CONVENTIONS: Conventions = {
       /^(?:sudo )?(?:docker (?!exec|run|compose|container (exec|run))|systemctl .*\bdocker\b|service docker )/,
     query: /^(sudo )?docker (\w+ )?(ls|ps|inspect|info)\b/,
     exec: /\bdocker (exec|run)\b/,
-    execPrefix:
-      /^docker (?:(?:compose )?exec(?: -\S+)*|run(?: --(?:net|network|name|dns) \S+| --rm| -[it]+| --net\S+)*) [^-\s]\S* /,
     shell: "docker exec -it CONTAINER sh",
   },
   namespace(name) {

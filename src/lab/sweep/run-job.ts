@@ -1,7 +1,7 @@
 /** Runs one combination of a sweep. A job carries all its input, so it gives the same result on any thread or machine. */
 
 import { NotModelledError, ScenarioError, SysError, UsageError } from "../../util/errors.ts";
-import { NETWORK_CLIENT } from "../diagnosis/command-line.ts";
+import { namesClient, ranClient } from "../diagnosis/command-line.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { type Diagnosis, Observation } from "../diagnosis/observation.ts";
 import { endedCommand, MAX_REPLAYED, replayFaults } from "../explain/replay.ts";
@@ -43,9 +43,10 @@ const isChecked = ({ machine, expected, status }: LabFileCommand): boolean =>
   machine !== "lab" && (expected.length > 0 || status !== null);
 
 /** Returns the indexes of the unchecked requests since the previous check. A check such as `cat response` can fail because of them. */
-function requestsBefore(commands: readonly LabFileCommand[], index: number): number[] {
-  const check = commands.slice(0, index).findLastIndex(isChecked);
-  return commands.flatMap(({ text }, i) => (check < i && i < index && NETWORK_CLIENT.test(text) ? [i] : []));
+function requestsBefore(results: readonly CommandResult[], index: number): number[] {
+  const check = results.slice(0, index).findLastIndex(({ command }) => isChecked(command));
+  const isRequest = ({ command, result }: CommandResult) => ranClient(result) || namesClient(command.text);
+  return results.flatMap((one, i) => (check < i && i < index && isRequest(one) ? [i] : []));
 }
 
 /** Runs the next command, and diagnoses it if it is checked and fails. */
@@ -64,15 +65,12 @@ function runNext(run: LabFileRun): { result: CommandResult; diagnosis: Diagnosis
 const isKnown = (fault: Fault | undefined): boolean => fault !== undefined && fault.code !== "unknown";
 
 /** Returns the cause of the last command's failure, or else that of the latest failed request before it. */
-function causeOfLast(
-  { loaded, labFile, results }: LabFileRun,
-  diagnosis: Diagnosis | null,
-): Fault | undefined {
+function causeOfLast({ loaded, results }: LabFileRun, diagnosis: Diagnosis | null): Fault | undefined {
   const index = results.length - 1;
   const own =
     diagnosis?.depth === "partial" ? replayFaults(loaded, results, [index])[0][0] : diagnosis?.faults[0];
   if (isKnown(own)) return own;
-  const requests = requestsBefore(labFile.commands, index).slice(-MAX_REPLAYED);
+  const requests = requestsBefore(results, index).slice(-MAX_REPLAYED);
   const earlier = replayFaults(loaded, results, requests, null, true).map(([first]) => first);
   return earlier.findLast(isKnown) ?? own;
 }

@@ -20,8 +20,6 @@ import type { JournalEntry } from "../work.ts";
 const MAX_REQUESTS = 20;
 const MAX_FRAMES = 10_000;
 const IN_BACKGROUND = /\s*&\s*$/;
-/** These forms of the client programs wait for requests. */
-const SERVER = /\b(?:nc\s(?:[^|;&]*\s)?-\w*l|socat\s[^|;&]*(?:LISTEN|RECV)|iperf3\s(?:[^|;&]*\s)?-s)/gi;
 const NO_OUTPUT: ShellResult = { stdout: "", stderr: "", text: "", status: 0, misuse: null, exited: false };
 
 /** A command that runs a network client. */
@@ -68,7 +66,7 @@ export class RequestLog {
 
   /** Starts capturing for a command and selects it. Returns null if it is not a network client. */
   begin(machine: string, text: string): LoggedRequest | null {
-    if (machine === "lab" || !isRequest(this.live.lab, text.replace(SERVER, ""))) return null;
+    if (machine === "lab" || !isRequest(this.live.lab, text)) return null;
     const running = this.requests.filter((other) => other.end === null && other.machine !== machine);
     for (const { concurrent } of running) concurrent.add(machine);
     const request: LoggedRequest = {

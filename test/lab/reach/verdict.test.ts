@@ -3,10 +3,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { createLab, type ReachOptions } from "../../../src/index.ts";
-import { KUBERNETES } from "../../../src/lab/kubernetes/kind.ts";
 import { diffText, reachText } from "../../../src/lab/reach/text.ts";
-import { onlyObserves } from "../../../src/lab/setup-doubts.ts";
-import { SWARM as DOCKER } from "../../../src/lab/swarm/kind.ts";
 import { VERDICT_STATUS } from "../../../src/lab/verdict.ts";
 
 /** Runs commands on `server`, which has Docker or Kubernetes if they use it. */
@@ -91,7 +88,7 @@ describe("reach", () => {
     ["a time match on a listed port", [LISTEN, DENY, hours("08:00")], { onlyOpen: "80" }, true],
     ["a failed command", ["docker run -d -p 80:80 unknown"], NONE, "lab.md:7: .*status 125"],
     ["a missed expectation", ["true", "[1]"], NONE, "expected result"],
-    ["an expected failure", ["iptables -D INPUT 1", "[1]"], NONE, true],
+    ["an expected failure", ["iptables -A missing", "[1]"], NONE, true],
     ["a failed request", ["client$ curl -s 192.0.2.10"], NONE, true],
     ["a server that timeout ended", ["timeout 1 nc -l 80"], NONE, true],
     ["an error in the middle of a line", ["iptables --bad; true"], NONE, "iptables --bad"],
@@ -99,12 +96,12 @@ describe("reach", () => {
       "an error in a script",
       ["sh -c 'docker run -d -p 80:80 unknown; echo done'", "[0]"],
       NONE,
-      "pull access",
+      "unknown image",
     ],
     ["a script that cleans up first", ["iptables -D INPUT -j DROP; true"], NONE, true],
     ["a tolerated error", ["iptables -F missing || true"], NONE, true],
-    ["a job that fails later", ["docker run -p 80:80 unknown &"], NONE, "pull access"],
-    ["a counterexample beside a doubt", [LISTEN, "iptables -D INPUT 1"], NONE, false],
+    ["a job that fails later", ["docker run -p 80:80 unknown &"], NONE, "unknown image"],
+    ["a counterexample beside a doubt", [LISTEN, "iptables -A missing"], NONE, false],
     ["a sysctl that only tunes", ["sysctl -w net.core.netdev_max_backlog=5000"], NONE, true],
     ["Docker's API port", [daemon({ hosts: ["tcp://0.0.0.0:2375"] })], NONE, "hosts"],
     ["Docker's API port behind a firewall", [daemon({ hosts: ["tcp://0.0.0.0:2375"] }), DENY], NONE, true],
@@ -407,13 +404,13 @@ describe("reach", () => {
   });
 
   test("a failure says where the request ended", () => {
-    const result = labOf("iptables -D INPUT 1").reach({ from: "client", ...WEB, to: "server,192.0.2.99" });
+    const result = labOf("iptables -A missing").reach({ from: "client", ...WEB, to: "server,192.0.2.99" });
     expect(result.assertions?.failed.join()).toMatch(/is closed at server.*leaves the lab at client/);
     expect([result.notes, result.shadowed]).toEqual([[], undefined]);
   });
 
   test("a listing reports a failed command", () => {
-    const { ok, notes } = labOf("iptables -D INPUT 1").reach({ from: "client" });
+    const { ok, notes } = labOf("iptables -A missing").reach({ from: "client" });
     expect([ok, notes]).toEqual([true, [expect.stringContaining("failed with status 1")]]);
   });
 });
@@ -433,8 +430,8 @@ describe("diff", () => {
       false,
     ],
     ["a lost reply", [LISTEN], [LISTEN, MUTE], false],
-    ["a failure before", ["iptables -D INPUT 1"], ["true"], "status 1"],
-    ["a failure after", ["true"], ["iptables -D INPUT 1"], "status 1"],
+    ["a failure before", ["iptables -A missing"], ["true"], "status 1"],
+    ["a failure after", ["true"], ["iptables -A missing"], "status 1"],
     ["other hours", [LISTEN, DENY, hours("08:00")], [LISTEN, DENY, hours("09:00")], "time"],
     ["the same connection limit", [LISTEN, CONNLIMIT], [LISTEN, CONNLIMIT], true],
     ["the same hours without a listener", [DENY, hours("08:00")], [DENY, hours("08:00")], true],
@@ -508,23 +505,6 @@ describe("diff", () => {
 
 test("each verdict has its exit status", () => {
   expect(VERDICT_STATUS).toEqual({ true: 0, false: 1, undecided: 2 });
-});
-
-test.each([
-  ["sudo timeout 2 nc -zv db 5432 2>&1 | grep 'a;b'", true],
-  ["docker exec $(docker ps -q) sh -c 'wget -qO- web'", true],
-  ["docker run --rm --network app busybox ping -c1 db", true],
-  ["kubectl exec app -- curl web", true],
-  ["iptables -t nat -S | grep 80", true],
-  ["iptables -A INPUT -s 192.0.2.1 -j missing", false],
-  ["curl web && ufw enable", false],
-  ["docker exec web nc -lk 80", false],
-  ["cat missing > rules.v4", false],
-  ["P=$(docker inspect $(docker ps -q)); nsenter -t $P -n ping db && echo up", true],
-  ["ID=$(docker run -d db)", false],
-  ["./firewall.sh", false],
-])("`%s` only observes: %s", (line, expected) => {
-  expect(onlyObserves(line, [DOCKER.conventions, KUBERNETES.conventions])).toBe(expected);
 });
 
 test("diff says whether a port was opened or lost, and for which sources", () => {

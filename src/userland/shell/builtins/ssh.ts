@@ -22,6 +22,7 @@ import { NotModelledError, SysError, strerror } from "../../../util/errors.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import type { Builtin } from "../runtime/builtin.ts";
 import { type Child, type RunningShell, waitChild } from "../runtime/context.ts";
+import type { ProgramRecorder } from "../runtime/program-log.ts";
 import type { Io } from "../runtime/streams.ts";
 import { userShell } from "./shells.ts";
 
@@ -34,7 +35,7 @@ const FAILED = 255;
 export interface RemoteMachine {
   readonly machine: Machine;
   /** Starts a process on the machine with a new shell. */
-  spawn(comm: string, program: (shell: RunningShell) => Coroutine<number>): Child;
+  spawn(comm: string, program: (shell: RunningShell) => Coroutine<number>, programs?: ProgramRecorder): Child;
 }
 
 /** Returns the machine of the same lab that owns an address, or null. */
@@ -118,7 +119,11 @@ function* run(shell: RunningShell, target: Target, io: Io): Coroutine<number> {
   }
   const { sk, remote } = connection;
   const { host, user, command } = target;
-  const child = remote.spawn("sshd", (remoteShell) => userShell(remoteShell, user, command, { ...io }));
+  const child = remote.spawn(
+    "sshd",
+    (remoteShell) => userShell(remoteShell, user, command, { ...io }),
+    shell.context.programs,
+  );
   try {
     yield* waitChild(child);
   } finally {

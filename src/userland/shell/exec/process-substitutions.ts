@@ -11,6 +11,7 @@ import { Pipe } from "../runtime/pipe.ts";
 import { Input, type Io, TextSink } from "../runtime/streams.ts";
 import type { ProcessPart, Script } from "../syntax/ast.ts";
 import { pipesOf } from "./pipeline.ts";
+import { recordedConnection } from "./recorded.ts";
 import type { Shell } from "./shell.ts";
 
 /** Descriptors are allocated downwards from this number. */
@@ -75,7 +76,7 @@ export class ProcessSubstitutions {
    * failure.
    */
   *connection(name: string): Coroutine<Connection | string> {
-    const connection = yield* openNetworkFile(this.shell, name);
+    const connection = yield* recordedConnection(this.shell.context, name, openNetworkFile(this.shell, name));
     if (typeof connection !== "string") this.opened.push({ end: connection.end, child: null, reads: false });
     return connection;
   }

@@ -30,7 +30,7 @@ export function* applyRedirects(
   expander: Expander,
   shell: Opener,
   processes: ProcessSubstitutions,
-): Coroutine<Redirected | string> {
+): Coroutine<Redirected | { readonly error: string; readonly isConnection: boolean }> {
   const { dialect, options } = expander.state;
   const opened = new Redirections(io, shell, dialect, options.has("C"));
   for (const redirect of redirects) {
@@ -44,12 +44,12 @@ export function* applyRedirects(
     const target = redirect.target === null ? "" : yield* expander.text(redirect.target);
     if (isNetworkFile(target) && kind !== "here" && kind !== "dup") {
       const connection = yield* processes.connection(target);
-      if (typeof connection === "string") return connection;
+      if (typeof connection === "string") return { error: connection, isConnection: true };
       opened.put(fd, connection);
       continue;
     }
     const failure = opened.apply(fd, kind, target);
-    if (failure !== null) return failure.text;
+    if (failure !== null) return { error: failure.text, isConnection: false };
   }
   return { io: opened.io, sinks: opened.sinks };
 }

@@ -27,8 +27,10 @@ import {
 } from "../runtime/context.ts";
 import { sinkNamed } from "../runtime/descriptor-files.ts";
 import { checkOperands } from "../runtime/missing-operand.ts";
+import type { ProgramRun } from "../runtime/program-log.ts";
 import { ShellState } from "../runtime/state.ts";
 import { Input, InputPending, type Io, type Sink, TappedSink, WholeInput } from "../runtime/streams.ts";
+import { recorded } from "./recorded.ts";
 import { runUtility } from "./run-utility.ts";
 
 /**
@@ -75,7 +77,17 @@ export function* runWords(shell: RunningShell, words: readonly string[], io: Io)
 }
 
 /** Like {@link runWords}, but ignores shell functions. */
-export function* runProgram(shell: RunningShell, words: readonly string[], io: Io): Coroutine<number> {
+export function runProgram(shell: RunningShell, words: readonly string[], io: Io): Coroutine<number> {
+  if (shell.context.programs === undefined) return lookUpAndRun(shell, words, io, null);
+  return recorded(shell, words, io, lookUpAndRun);
+}
+
+function* lookUpAndRun(
+  shell: RunningShell,
+  words: readonly string[],
+  io: Io,
+  record: ProgramRun | null,
+): Coroutine<number> {
   if (words[0].includes("/")) {
     const run = runFile(shell, words, io);
     if (run !== null) return yield* run;
@@ -94,7 +106,7 @@ export function* runProgram(shell: RunningShell, words: readonly string[], io: I
   const utility = UTILITIES.get(name);
   if (utility !== undefined) return yield* runUtility(shell, name, utility, argv, io);
   const tool = shell.context.userland?.tools.get(name) ?? shell.context.tools.get(name);
-  if (tool !== undefined) return yield* runExternal(shell, name, tool, argv, io);
+  if (tool !== undefined) return yield* runExternal(shell, name, tool, argv, io, record);
   if (UNMODELLED.has(name)) throw new NotModelledError(`the command ${name}`);
   const isFile = name !== words[0];
   const what =
@@ -147,16 +159,17 @@ function* runExternal(
   tool: Tool,
   argv: readonly string[],
   io: Io,
+  record: ProgramRun | null,
 ): Coroutine<number> {
   if (shell.canExec) {
     shell.process.comm = name;
     yield* sleep(WAKEUP_NS);
-    const output = yield* toolOutput(shell, shell.process, tool, argv, io);
+    const output = yield* toolOutput(shell, shell.process, tool, argv, io, record);
     writeOutput(tool, io, output);
     return output.status;
   }
   const child = startChild(shell.context, name, shell.context.ns, (process, own) =>
-    storeOutput(own, toolOutput(shell, process, tool, argv, io)),
+    storeOutput(own, toolOutput(shell, process, tool, argv, io, record)),
   );
   child.process.argv = [name, ...argv];
   child.process.parent = shell.process;
@@ -180,6 +193,7 @@ function* toolOutput(
   tool: Tool,
   argv: readonly string[],
   io: Io,
+  record: ProgramRun | null,
 ): Coroutine<ToolOutput> {
   yield* sleep(COMMAND_NS);
   const whole = new WholeInput(io.input);
@@ -192,6 +206,7 @@ function* toolOutput(
     yield* whole.fill();
     output = yield* runTool(tool, argv, context);
   }
+  if (record !== null) record.error = output.stderr;
   if (output.usageError !== undefined) shell.context.onUsageError?.(output.usageError);
   return output;
 }

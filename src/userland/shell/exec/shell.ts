@@ -26,6 +26,7 @@ import { Expander, ExpansionError } from "../runtime/expand.ts";
 import { FileView } from "../runtime/files.ts";
 import { computedParameter, type ParameterContext } from "../runtime/parameters.ts";
 import { drained, SIGPIPE } from "../runtime/pipe.ts";
+import { plannedIn } from "../runtime/planned-programs.ts";
 import { setJobCommandLine } from "../runtime/process-rows.ts";
 import { runLines, runText } from "../runtime/run-source.ts";
 import type { ShellState } from "../runtime/state.ts";
@@ -40,6 +41,7 @@ import { runCompound } from "./compound.ts";
 import { callFunction } from "./functions.ts";
 import { pipesOf, runPipeline } from "./pipeline.ts";
 import { ProcessSubstitutions } from "./process-substitutions.ts";
+import { failRedirection } from "./recorded.ts";
 import { applyRedirects } from "./redirections.ts";
 import { isCommandName, isProgram, runProgram } from "./run-command.ts";
 import { runSimple } from "./simple-command.ts";
@@ -232,9 +234,15 @@ export class Shell implements RunningShell, ParameterContext {
 
   private *andOr(list: AndOr, io: Io): Coroutine<number> {
     const last = list.items.length - 1;
+    const { programs } = this.context;
+    const first = programs?.next ?? 0;
     for (let i = 0; i <= last; i++) {
       const { when, pipeline } = list.items[i];
-      if (when !== "always" && (this.state.status === 0) !== (when === "success")) continue;
+      if (when !== "always" && (this.state.status === 0) !== (when === "success")) {
+        if (when === "success") programs?.skip(plannedIn({ lists: [{ ...list, items: [list.items[i]] }] }));
+        continue;
+      }
+      if (when === "failure") programs?.guard(first, "||");
       const tested = i < last || pipeline.negated;
       if (tested) this.tested++;
       const upcoming = pushUpcoming(this.process, () => [{ ...list, items: list.items.slice(i + 1) }]);
@@ -271,6 +279,7 @@ export class Shell implements RunningShell, ParameterContext {
     const { commands, negated, timed } = pipeline;
     const { sim } = this.context.machine.kernel;
     const startNs = sim.now;
+    const first = this.context.programs?.next ?? 0;
     const statuses =
       commands.length === 1 ? [yield* this.stage(commands[0], io)] : yield* runPipeline(this, commands, io);
     if (timed !== null) {
@@ -283,6 +292,7 @@ export class Shell implements RunningShell, ParameterContext {
       : undefined;
     this.state.variables.set("PIPESTATUS", new Map(statuses.map((status, i) => [String(i), String(status)])));
     const status = failed ?? statuses[statuses.length - 1];
+    if (negated) this.context.programs?.guard(first, "!");
     return negated ? Number(status === 0) : status;
   }
 
@@ -361,8 +371,9 @@ export class Shell implements RunningShell, ParameterContext {
     if (command.redirects.length === 0) return yield* this.bare(command, io);
     const { expander, processes } = this;
     const redirected = yield* applyRedirects(command.redirects, io, expander, this, processes);
-    if (typeof redirected === "string") {
-      io.err.write(this.prefix() + redirected);
+    if ("error" in redirected) {
+      if (redirected.isConnection) io.err.write(this.prefix() + redirected.error);
+      else failRedirection(this.context, io, this.prefix() + redirected.error);
       return this.state.dialect === "dash" ? 2 : 1;
     }
     this.errors = redirected.io.err;
@@ -372,7 +383,7 @@ export class Shell implements RunningShell, ParameterContext {
     const failed = redirected.sinks.find(({ error }) => error !== null);
     if (failed === undefined) return status;
     const why = this.state.dialect === "dash" ? "echo: I/O error" : `write error: ${strerror(failed.error!)}`;
-    redirected.io.err.write(`${this.prefix()}echo: ${why}\n`);
+    failRedirection(this.context, redirected.io, `${this.prefix()}echo: ${why}\n`);
     return 1;
   }
 

@@ -13,6 +13,7 @@ import { checkProcesses, LimitError } from "../../command/limits.ts";
 import type { Tool, ToolOutput, Userland } from "../../command/tool.ts";
 import type { Script } from "../syntax/ast.ts";
 import type { FileView } from "./files.ts";
+import type { ProgramRecorder } from "./program-log.ts";
 import type { ShellState } from "./state.ts";
 import type { Io, Sink } from "./streams.ts";
 
@@ -33,6 +34,8 @@ export interface ShellContext {
   readonly resolver?: ResolverConfig;
   /** Credentials of its processes. The default is the container's user, or root. */
   readonly user?: Credentials;
+  /** Records the programs of a typed command line. Absent in daemons and the main programs of containers. */
+  readonly programs?: ProgramRecorder;
   /** Called with the message of each usage error. */
   readonly onUsageError?: (message: string) => void;
   /** Called when a background job, for which nothing waits, uses a feature that is not modelled. */

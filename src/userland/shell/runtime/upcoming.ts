@@ -2,7 +2,8 @@
 
 import type { Process } from "../../../host/process.ts";
 import type { AndOr } from "../syntax/ast.ts";
-import { commandWords } from "../syntax/command-words.ts";
+import { plannedIn } from "./planned-programs.ts";
+import type { Invocation } from "./program-roles.ts";
 
 type Rest = () => readonly AndOr[];
 
@@ -22,8 +23,8 @@ export function pushUpcoming(process: Process, rest: Rest): Rest[] {
 const isAsleep = (process: Process | null): boolean =>
   process !== null && (sleepers.has(process) || isAsleep(process.child));
 
-/** Returns the source text of the commands that a process may run after its `sleep`, or none if it is not in one. */
-export function delayedCommands(process: Process): string[] {
+/** Returns the programs that a process may run after its `sleep`, or none if it is not in one. */
+export function delayedPrograms(process: Process): Invocation[] {
   if (!isAsleep(process)) return [];
-  return commandWords({ lists: (stacks.get(process) ?? []).toReversed().flatMap((rest) => rest()) }).texts;
+  return plannedIn({ lists: (stacks.get(process) ?? []).toReversed().flatMap((rest) => rest()) });
 }

@@ -1,17 +1,17 @@
 /** Collects the command names and function definitions of a script, for checks before it runs. */
 import { match } from "ts-pattern";
-import type { Command, Script, Word } from "./ast.ts";
+import type { Command, Script, SimpleCommand, Word } from "./ast.ts";
 
 export interface CommandWords {
   readonly words: Word[];
-  /** The source text of each command in `words`. */
-  readonly texts: string[];
+  /** The simple commands, including those that only assign variables. */
+  readonly commands: SimpleCommand[];
   readonly functions: string[];
 }
 
 export function commandWords(
   script: Script,
-  found: CommandWords = { words: [], texts: [], functions: [] },
+  found: CommandWords = { words: [], commands: [], functions: [] },
 ): CommandWords {
   for (const list of script.lists)
     for (const { pipeline } of list.items) for (const command of pipeline.commands) collect(command, found);
@@ -23,10 +23,9 @@ function collect(command: Command, found: CommandWords): void {
     if (script !== null) commandWords(script, found);
   };
   match(command)
-    .with({ kind: "simple" }, ({ words, text }) => {
-      if (words.length === 0) return;
-      found.words.push(words[0].word);
-      found.texts.push(text);
+    .with({ kind: "simple" }, (simple) => {
+      found.commands.push(simple);
+      if (simple.words.length > 0) found.words.push(simple.words[0].word);
     })
     .with({ kind: "if" }, ({ branches, otherwise }) => {
       for (const { condition, body } of branches) [condition, body].forEach(inside);

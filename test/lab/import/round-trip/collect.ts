@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { NetworkCapture } from "../../../../src/engine/network-capture.ts";
 import { formatIp4 } from "../../../../src/engine/wire/address.ts";
 import { createLab } from "../../../../src/index.ts";
-import { hostsIn } from "../../../../src/lab/diagnosis/command-line.ts";
+import { clientsOf, hostsOf } from "../../../../src/lab/diagnosis/command-line.ts";
 import { Diagnoser, isControlTraffic } from "../../../../src/lab/diagnosis/diagnoser.ts";
 import { isLookup } from "../../../../src/lab/diagnosis/no-connection.ts";
 import { namespaceOf } from "../../../../src/lab/diagnosis/underlay.ts";
@@ -58,7 +58,8 @@ function snapshot(source: string, machine: string, request: string, causes: stri
   if (/\b(docker|kubectl) /.test(command)) return [];
   lab.wait(loaded.paceNs);
   const capture = new NetworkCapture(lab, "request", { promiscuous: false, traces: true });
-  const { status } = live.shell(machine, line);
+  const result = live.shell(machine, line);
+  const { status } = result;
   capture.stop();
   const own = new Diagnoser(lab, capture.recorder).observed.filter(
     ({ connection }) =>
@@ -68,7 +69,7 @@ function snapshot(source: string, machine: string, request: string, causes: stri
   const at = line === command ? { machine, netns: "host" } : own[0]?.connection.at;
   if (at === undefined || (causes.length === 0 && status !== 0)) return [];
   const address = own.find((one) => !isLookup(lab, one))?.connection.address;
-  const name = hostsIn(command).at(-1) ?? "";
+  const name = clientsOf(result).slice(0, 1).flatMap(hostsOf).at(-1) ?? "";
   const isNamed = address !== undefined && /^[a-z]/.test(name) && !/\d\.\d+\.\d/.test(command);
   const linux = lab.spec.machines.filter((one) => one.nat === undefined && lab.machine(one.name).isOn);
   const hasNodes = linux.some(({ orchestrator }) => orchestrator !== undefined);

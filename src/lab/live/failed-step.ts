@@ -1,0 +1,70 @@
+/** Decides from the shell's record whether a command line left the lab as its author meant. */
+
+import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
+import type { Doubt } from "../verdict.ts";
+
+/** The statuses of a program that `timeout` or Ctrl-C has ended. */
+const STOPPED: readonly unknown[] = [124, 130];
+const FIRST_SIGNAL_STATUS = 129;
+const LAST_SIGNAL_STATUS = 159;
+
+/** Programs have one exit status for all errors, so only their message says that an object is absent or exists. */
+const ABSENT: readonly RegExp[] = [
+  /no such|not ?found|nothing found|cannot find|(?:does not|doesn't) exist|non-existent/i,
+  /matching rule exist|No chain\/target|deletion too big|not added/,
+  /handle of zero|Invalid handle|Cannot assign requested|No ARP entry|not a WireGuard interface/,
+  /not loaded|not running|no process found|not mounted/,
+  /not part of a swarm|to connect this node to swarm|not connected/,
+];
+/** The error for an empty list of objects, which the usage follows. */
+const NO_OPERAND = /requires at least 1 argument/;
+const PRESENT = /already exists|File exists/;
+/** These lines follow the error itself: advice, summaries, and nft's copy of the command. */
+const TRAILER = /^\s*(?:$|Usage:|See '|Run '|Try `|exit status|Error: failed to remove|delete |flush |[\^~])/;
+
+/** Reports whether a removal failed only because there was nothing to remove. */
+export function foundNothing({ role, error }: ProgramRun): boolean {
+  const saysAbsent = (line: string) => ABSENT.some((message) => message.test(line)) || TRAILER.test(line);
+  return role === "removal" && (NO_OPERAND.test(error) || error.split("\n").every(saysAbsent));
+}
+
+const hasFailed = ({ status }: ProgramRun): boolean => status !== 0 && status !== "skipped";
+
+const wasStopped = ({ status }: ProgramRun): boolean =>
+  STOPPED.includes(status) || (Number(status) >= FIRST_SIGNAL_STATUS && Number(status) <= LAST_SIGNAL_STATUS);
+
+const isHarmless = (run: ProgramRun): boolean =>
+  run.role === "client" || run.role === "query" || foundNothing(run) || wasStopped(run);
+
+/** Reports whether a command line with a nonzero `status` has still made every change that it names. */
+export function isHarmlessFailure(status: number, programs: readonly ProgramRun[]): boolean {
+  if (STOPPED.includes(status)) return true;
+  const own = programs.filter(({ isLeftover }) => !isLeftover);
+  const failed = own.filter((run) => hasFailed(run) && run.guard === null);
+  const isCleanUp = failed.every(({ role }) => role !== "client");
+  const skipsChange = own.some(
+    ({ status, role, guard }) =>
+      status === "skipped" && guard === null && (role === "change" || (role === "removal" && !isCleanUp)),
+  );
+  return !skipsChange && failed.every((run) => isHarmless(run) && !run.isFatal);
+}
+
+/** Returns the first error of a change that the script neither silenced nor provided for with `||`. */
+export function ignoredError(programs: readonly ProgramRun[]): string | undefined {
+  const failed = programs.find(
+    (run) => run.isShown && run.guard === null && !isHarmless(run) && !PRESENT.test(run.error),
+  );
+  return failed && (errorLine(failed.error) ?? failed.name);
+}
+
+/** Returns the line of a program's error output that states the error. */
+export const errorLine = (text: string): string | undefined =>
+  text.split("\n").findLast((line) => !TRAILER.test(line) && !line.includes("--help"));
+
+/** `programs` have ended since the last command of the machine. */
+export function jobDoubts(machine: string, programs: readonly ProgramRun[]): Doubt[] {
+  const error = ignoredError(programs);
+  if (error === undefined) return [];
+  const what = `a job on ${machine} reported an error (${error})`;
+  return [{ kind: "failed", what, remedy: "correct its command" }];
+}
