@@ -212,7 +212,7 @@ describe("the report's browser page", () => {
 describe("a source file", () => {
   it("is named in kebab-case", () => {
     const bad = [...SRC, ...TEST].filter(
-      ({ path }) => !/^[a-z0-9-]+(\.test|\.config)?\.tsx?$/.test(path.split("/").at(-1)!),
+      ({ path }) => !/^[a-z0-9-]+(\.test|\.long\.test|\.config)?\.tsx?$/.test(path.split("/").at(-1)!),
     );
     expect(
       bad.map(({ path }) => path).filter((path) => !/test\/truth\//.test(path) && !/\/S\d+/.test(path)),

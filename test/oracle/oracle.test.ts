@@ -10,8 +10,7 @@ import { namespacePool, REQUIREMENTS } from "./real-side.ts";
 import { runCase } from "./run-case.ts";
 import { NotComparedError } from "./side.ts";
 
-/** `npm run oracle` runs more seeds. */
-const SEED = 9000;
+const SEEDS = [9000, 9001, 9002];
 
 /** The pauses before further attempts at a case. A burst of load from another test file ends within seconds. */
 const RETRY_PAUSES_MS = IS_CI ? [500, 2000, 5000] : [];
@@ -53,11 +52,13 @@ describe("the real kernel and meshwire agree", requires(...REQUIREMENTS, "ipset"
     return expectAgreement(context, readCase(file));
   });
 
-  it.for(TOPOLOGY_NAMES)("on random frames and rules: %s", (topology, context) =>
-    expectAgreement(context, generateCase(SEED, topology)));
+  describe.each(TOPOLOGY_NAMES)("on random frames and rules: %s", (topology) => {
+    it.for(SEEDS)("seed %i", (seed, context) => expectAgreement(context, generateCase(seed, topology)));
+  });
 
-  it.for(IPV6_TOPOLOGY_NAMES)("on random IPv6 frames and rules: %s", (topology, context) =>
-    expectAgreement(context, generateCase(SEED, topology, true)));
+  describe.each(IPV6_TOPOLOGY_NAMES)("on random IPv6 frames and rules: %s", (topology) => {
+    it.for(SEEDS)("seed %i", (seed, context) => expectAgreement(context, generateCase(seed, topology, true)));
+  });
 
   it.for([
     ["no next header", 17],

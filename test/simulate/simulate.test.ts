@@ -7,7 +7,9 @@ import { simulate } from "./simulate.ts";
 // 1224086: a task restarts while an update replaces its slot.
 // 7400064: a worker is promoted after the manager that it joined through was demoted.
 // 65000042: an abandoned certificate request arrives after the next one.
-it.each([115, 777011, 1224086, 7400064, 65000042])("swarm %i keeps its invariants and recovers", (seed) => {
+it.each([
+  6, 115, 777011, 1224086, 7400064, 65000042,
+])("swarm %i keeps its invariants and recovers", (seed) => {
   expect(simulate(seed).violations).toEqual([]);
 });
 

@@ -61,7 +61,7 @@ test.each(["results.csv", "sweep.html"])("a user's own %s is not replaced", (nam
 });
 
 test("a sweep locks its directory, and a killed one resumes without losing or repeating a run, even after a torn line", async () => {
-  const args = ["sweep", LAB, "--out", "resumed", "--jobs", "1", "--set", "seed=1..12"];
+  const args = ["sweep", LAB, "--out", "resumed", "--jobs", "1", "--set", "seed=1..25"];
   const first = start(cwd, args);
   await until(() => lines("resumed").length >= 5);
   first.child.kill("SIGSTOP");
@@ -74,9 +74,9 @@ test("a sweep locks its directory, and a killed one resumes without losing or re
   await first.status;
   const before = lines("resumed");
   appendFileSync(join(cwd, "resumed/results.jsonl"), '{"parameters":{"mtu');
-  expect(run(...args).stdout).toContain(`Resuming: ${before.length} of 72 runs are done.`);
-  expect(new Set(lines("resumed")).size).toBe(72);
-  expect(lines("resumed")).toHaveLength(72);
+  expect(run(...args).stdout).toContain(`Resuming: ${before.length} of 150 runs are done.`);
+  expect(new Set(lines("resumed")).size).toBe(150);
+  expect(lines("resumed")).toHaveLength(150);
 });
 
 test("runs read the files next to the lab file, and run again when one appears or changes", () => {

@@ -7,7 +7,6 @@ import { convertDumps } from "../import/convert.ts";
 import { officesLab } from "../report/labs.ts";
 import { FAULT_NAMES } from "./faults.ts";
 import { judge, judgeReported, RECORDED, REPORTED } from "./hit-rate.ts";
-import { explainProblem, PROBLEMS } from "./problems.ts";
 
 const explain = (source: string, machine: string, command: string) =>
   createLab({ source, run: false }).explain(machine, command);
@@ -18,47 +17,6 @@ test.each(FAULT_NAMES)("finds and fixes an injected fault: %s", (name) => {
 
 test("finds no cause in a healthy swarm", () => {
   expect(judge(null, 1)).toMatchObject({ isRight: true, fix: "none" });
-});
-
-// The generated faults do not cover these. `npm run hit-rate` explains all known problems.
-test.each([
-  "addresses-run-out",
-  "idle-connection-reset",
-  "proxy-protocol",
-  "removed-replica",
-  "two-nodes-one-address",
-  "udp-sender-invisible",
-  "vxlan-through-snat",
-])("explains the known problem %s", (name) => expect(explainProblem(name)).toBe(PROBLEMS[name][2]));
-
-// One for each family of causes that the others do not cover. `npm run hit-rate` runs them all.
-test.each([
-  "a ufw deny rule precedes the allow rule",
-  "the router masquerades on the wrong interface",
-  "a port forward points at the node's old address",
-  "WireGuard has the peer's old public key",
-  "an IPsec gateway has lost its states",
-  "a GRE tunnel has the peer's old address",
-  "the route into a tunnel covers its endpoint",
-  "a VPN container answers the LAN through its tunnel",
-  "IPVS connections are not masqueraded",
-  "a real server keeps the weight 0",
-  "a veth is no port of docker0",
-  "a VXLAN device has a new MAC address",
-  "an anti-spoofing rule drops the provider's DNS replies",
-  "a stale DNAT rule shadows a published port",
-  "a full tunnel without src_valid_mark",
-  "replies arrive with a TTL of 1",
-  "replies leave by the primary interface after a policy rule is lost",
-  "a service's pod replies across the bridge",
-  "two Docker bridges have one subnet",
-  "a failover announces its address on the loopback device",
-  "a WireGuard peer gets a new public address",
-  "a WireGuard server with two uplinks replies through the wrong one",
-  "an IPsec gateway cannot reach the other site itself",
-  "a full IPsec tunnel hides the gateway from its LAN",
-])("finds and fixes a reported fault: %s", (name) => {
-  expect(judgeReported(name)).toMatchObject({ isRight: true, fix: "works", result: RECORDED[name] });
 });
 
 test("a fix for one port of a swarm also opens the others that `check` finds closed", () => {

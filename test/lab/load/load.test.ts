@@ -52,6 +52,18 @@ describe("requests", () => {
     expect(result.requestMs.p99).toBeCloseTo(1005, -1);
   });
 
+  it("count against the limit across all outages", () => {
+    const at = [...rejecting(950, 1450), ...rejecting(12950, 13450)];
+    expect(load({ at, maxFailed: 9 })).toMatchObject({ verdict: "false", outages: [{ failed: 5 }, { failed: 5 }] });
+  });
+
+  it("have percentiles that do not depend on when the slow ones came", () => {
+    const at = ["50ms a$ tc qdisc add dev eth0 root netem delay 100ms", "1s a$ tc qdisc del dev eth0 root"];
+    const { p50, p95 } = load({ at, duration: "5s" }).requestMs;
+    expect(p50).toBeLessThan(100);
+    expect(p95).toBeGreaterThan(200);
+  });
+
   it("notice a NAT flush only on established connections", () => {
     const flush = { from: "pc", at: ["5050ms lab$ nat gw flush"] };
     expect(load(flush)).toMatchObject({ failed: 0, connections: 200 });
