@@ -7,7 +7,7 @@ import { basename, join } from "node:path";
 import { brotliCompressSync } from "node:zlib";
 import { parse } from "yaml";
 import { readCapture } from "../../../src/engine/pcap/read-capture.ts";
-import type { RecordedCase, RecordedChange, Recording } from "./recording.ts";
+import type { RecordedCase, RecordedChange, Recording } from "../../truth/kubernetes/recording.ts";
 
 const [directory, specFile, output] = process.argv.slice(2);
 const read = (...path: string[]) => readFileSync(join(directory, ...path), "utf8");
