@@ -19,7 +19,7 @@ export interface Conversation {
   readonly lines: string[];
 }
 
-const CONTROL_PORTS = new Set([7946, 2377]);
+export const CONTROL_PORTS = new Set([7946, 2377]);
 /** The default port, the one that a lab file sets with `--data-path-port`, and flannel's. */
 const VXLAN_PORTS: readonly number[] = [4789, 7777, 8472];
 const [ROUTER_SOLICITATION, SOLICITATION, ADVERTISEMENT] = [133, 135, 136];

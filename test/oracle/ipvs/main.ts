@@ -1,8 +1,7 @@
 /**
  * `npm run oracle -- ipvs [--count N] [--seed S] [--topology X]` runs random virtual services, changes and
- * flows on a real kernel and in meshwire. MESHWIRE_TRUTHLAB names the truthlab directory that provides the
- * kernel. It prints the first difference of each case and exits with status 1 if there is one. `--seed S
- * --count 1` repeats a case.
+ * flows on the real kernel of test/rig and in meshwire. It prints the first difference of each case and exits
+ * with status 1 if there is one. `--seed S --count 1` repeats a case.
  *
  *   --batch N     number of cases per boot
  *   --small       shrink the first differing case and print it

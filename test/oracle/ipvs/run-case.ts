@@ -1,6 +1,6 @@
 /** Runs cases on a real kernel and in meshwire, and reports the differences. */
-import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Case, RecordedStep, Step, StepResult } from "./case.ts";
@@ -10,13 +10,13 @@ import { MeshSide } from "./mesh-side.ts";
 /** Time limit per case on the real kernel. */
 const CASE_SEC = 20;
 
-/** Directory of the truthlab whose bare kernel (`lab kernel`) runs the cases. */
-const truthlab = process.env.MESHWIRE_TRUTHLAB ?? "";
+const RIG = join(import.meta.dirname, "../../rig/lab");
 
-/** Returns the reason why no real kernel is available, or null if one is. */
+/** Boots the rig's kernel with an empty script. Returns the reason why that failed, or null. */
 export function whyNoKernel(): string | null {
-  if (truthlab !== "" && existsSync(join(truthlab, "lab"))) return null;
-  return "it needs a real kernel: set MESHWIRE_TRUTHLAB to the directory of a truthlab on which `lab build --light` has run";
+  const { error, status, stderr } = spawnSync(RIG, ["kernel", "/dev/null", "--out", tmpdir()]);
+  if (error !== undefined) return "it needs Debian with python3; see test/rig/README.md";
+  return status === 0 ? null : stderr.toString().trim();
 }
 
 export function realResults(cases: readonly Case[]): RecordedStep[][] {
@@ -25,9 +25,7 @@ export function realResults(cases: readonly Case[]): RecordedStep[][] {
     writeFileSync(join(directory, "cases.json"), JSON.stringify(cases));
     const script = join(import.meta.dirname, "real-side.py");
     const limit = String(30 + CASE_SEC * cases.length);
-    execFileSync(join(truthlab, "lab"), ["kernel", "-f", script, "-o", directory, "-t", limit], {
-      stdio: "inherit",
-    });
+    execFileSync(RIG, ["kernel", script, "--out", directory, "--timeout", limit], { stdio: "inherit" });
     const lines = readFileSync(join(directory, "results.json"), "utf8").trim().split("\n");
     return lines.map((line) => JSON.parse(line) as RecordedStep[]);
   } finally {

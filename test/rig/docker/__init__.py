@@ -1,0 +1,1 @@
+"""Records Docker Swarm on the nodes of the rig."""

@@ -1,0 +1,1 @@
+"""Builds and runs User Mode Linux machines."""
