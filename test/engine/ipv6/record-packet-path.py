@@ -2,10 +2,19 @@
 
 Each case runs in a new network namespace that holds the router of static-network.ts.
 """
-import gzip, json, os, select, socket, struct, subprocess, sys
+
+import gzip
+import json
+import os
+import select
+import socket
+import struct
+import subprocess
+import sys
 
 A, R, B, FAR = "2001:db8:1::2", "2001:db8:1::1", "2001:db8:2::2", "2001:db8:3::2"
 pton = lambda text: socket.inet_pton(socket.AF_INET6, text)
+
 
 def ip(dst, proto, body, src=A, hops=64, flow=0, check=None):
     if check is not None:
@@ -14,16 +23,28 @@ def ip(dst, proto, body, src=A, hops=64, flow=0, check=None):
         body = body[:check] + struct.pack("!H", -total % 0xFFFF) + body[check + 2 :]
     return struct.pack("!IHBB", 6 << 28 | flow, len(body), proto, hops) + pton(src) + pton(dst) + body
 
+
 fill = lambda size: bytes(i % 251 for i in range(size))
-icmp = lambda dst, kind, rest, body, **k: ip(dst, 58, struct.pack("!BBHI", kind, 0, 0, rest) + body, check=2, **k)
+icmp = lambda dst, kind, rest, body, **k: ip(
+    dst, 58, struct.pack("!BBHI", kind, 0, 0, rest) + body, check=2, **k
+)
 echo = lambda dst, size=9, **k: icmp(dst, 128, 0x70001, fill(size), **k)
-udp = lambda dst, port, size=5, check=6, **k: ip(dst, 17, struct.pack("!4H", 4000, port, 8 + size, 0) + fill(size), check=check, **k)
-tcp = lambda dst, port, flags, **k: ip(dst, 6, struct.pack("!HHIIBBHI", 4000, port, 1, 7, 0x50, flags, 999, 0), check=16, **k)
+udp = lambda dst, port, size=5, check=6, **k: ip(
+    dst, 17, struct.pack("!4H", 4000, port, 8 + size, 0) + fill(size), check=check, **k
+)
+tcp = lambda dst, port, flags, **k: ip(
+    dst, 6, struct.pack("!HHIIBBHI", 4000, port, 1, 7, 0x50, flags, 999, 0), check=16, **k
+)
 too_big = lambda mtu: icmp(R, 2, mtu, icmp(A, 129, 1, fill(8), src=R))
 
+
 def part(packet, start, end=None, offset=None):
-    body = struct.pack("!BBHI", packet[6], 0, (offset or start) | (end is not None), 0x89ABCDEF) + packet[40:][start:end]
+    body = (
+        struct.pack("!BBHI", packet[6], 0, (offset or start) | (end is not None), 0x89ABCDEF)
+        + packet[40:][start:end]
+    )
     return packet[:4] + struct.pack("!HB", len(body), 44) + packet[7:40] + body
+
 
 BIG = echo(R, 2000)
 CASES = {
@@ -55,11 +76,18 @@ CASES = {
     "SYN": [tcp(R, 80, 2), tcp("fe80::1", 80, 2, src="fe80::2")],
     "fragments in reverse": [part(BIG, 1200), part(BIG, 0, 1200)],
     "forwarded fragments": [part(echo(B, 2000), 0, 1200), part(echo(B, 2000), 1200)],
-    "later fragment at the hop limit": [part(echo(B, 2000, hops=1), 1200), part(udp(B, 9, 2000, hops=1), 1200)],
+    "later fragment at the hop limit": [
+        part(echo(B, 2000, hops=1), 1200),
+        part(udp(B, 9, 2000, hops=1), 1200),
+    ],
     "atomic fragment": [part(echo(R), 0)],
     "duplicate fragment": [part(BIG, 0, 1200), part(BIG, 0, 1200), part(BIG, 1200)],
     "overlapping fragments": [part(BIG, 0, 1200), part(BIG, 1192)],
-    "malformed fragments": [part(BIG, 0, 1201), part(tcp(R, 80, 2), 0, 8), part(udp(R, 9, 99), 8, offset=65528)],
+    "malformed fragments": [
+        part(BIG, 0, 1201),
+        part(tcp(R, 80, 2), 0, 8),
+        part(udp(R, 9, 99), 8, offset=65528),
+    ],
     "path MTU": [too_big(1300), echo(R, 1400)],
     "path MTU below the minimum": [too_big(1000), echo(R, 1400)],
 }
@@ -80,8 +108,10 @@ echo 1000 > /proc/sys/net/ipv6/icmp/ratelimit
 sleep 4 # MLD falls silent.
 """
 
+
 def counters():
     return {name: int(value) for name, value in map(str.split, open("/proc/net/snmp6"))}
+
 
 def record(name):
     assert not subprocess.check_output(["ip", "link", "show", "up"]), "a case needs a new network namespace"
@@ -103,12 +133,18 @@ def record(name):
                     server.sendto(*server.recvfrom(9999))
                 else:
                     sent.append(ready[0].recv(9999).hex())
-    changes = {key: value - before.get(key, 0) for key, value in counters().items() if value != before.get(key, 0)}
+    changes = {
+        key: value - before.get(key, 0) for key, value in counters().items() if value != before.get(key, 0)
+    }
     return {"name": name, "received": received, "sent": sent, "counters": changes}
+
 
 if len(sys.argv) > 1:
     print(json.dumps(record(sys.argv[1])))
 else:
-    runs = [subprocess.Popen(["unshare", "-rn", sys.executable, __file__, name], stdout=subprocess.PIPE) for name in CASES]
+    runs = [
+        subprocess.Popen(["unshare", "-rn", sys.executable, __file__, name], stdout=subprocess.PIPE)
+        for name in CASES
+    ]
     with gzip.GzipFile(os.path.join(os.path.dirname(__file__), "packet-path.json.gz"), "w", mtime=0) as file:
         file.write(json.dumps([json.load(run.stdout) for run in runs]).encode())

@@ -1,7 +1,16 @@
 #!/usr/bin/python3
 """The real kernel's side of the IPVS oracle. One process runs every case of cases.json in two new network namespaces
 (the director, and the world at the other end of its NICs) and writes the observations to results.json."""
-import ctypes, fcntl, json, os, shlex, socket, struct, subprocess, time
+
+import ctypes
+import fcntl
+import json
+import os
+import shlex
+import socket
+import struct
+import subprocess
+import time
 
 CLONE_NEWNET = 0x40000000
 PACKET_OUTGOING = 4
@@ -46,7 +55,7 @@ def reply_to(frame, step):
     saddr, daddr, l4 = ip[12:16], ip[16:20], ip[ihl:]
     ports = l4[2:4] + l4[0:2]
     tcp = ip[9] == 6
-    payload = l4[20 if tcp else 8:] if "size" not in step else pattern(step["size"])
+    payload = l4[20 if tcp else 8 :] if "size" not in step else pattern(step["size"])
     if tcp:
         l4 = ports + l4[8:12] + l4[4:8] + bytes([0x50, step["flags"]]) + l4[14:16] + b"\0\0\0\0" + payload
         at = 16
@@ -55,19 +64,24 @@ def reply_to(frame, step):
         at = 6
     pseudo = daddr + saddr + struct.pack("!HH", ip[9], len(l4))
     value = checksum(pseudo + l4)
-    l4 = l4[:at] + struct.pack("!H", value if tcp else value or 0xFFFF) + l4[at + 2:]
+    l4 = l4[:at] + struct.pack("!H", value if tcp else value or 0xFFFF) + l4[at + 2 :]
     ttl, df = step.get("ttl", 64), 0x4000 if step.get("df") else 0
     cut = step.get("cut", 0)
     if cut == 0 or cut >= len(l4):
         return back(frame, [ip_packet(ip[9], daddr, saddr, l4, ttl, df)])
-    return back(frame, [ip_packet(ip[9], daddr, saddr, l4[:cut], ttl, 0x2000),
-                        ip_packet(ip[9], daddr, saddr, l4[cut:], ttl, cut // 8)])
+    return back(
+        frame,
+        [
+            ip_packet(ip[9], daddr, saddr, l4[:cut], ttl, 0x2000),
+            ip_packet(ip[9], daddr, saddr, l4[cut:], ttl, cut // 8),
+        ],
+    )
 
 
 def icmp_about(frame, step):
     """Returns an ICMP error from the station that received `frame`."""
     ip = frame[14:]
-    body = bytes([step["type"], step["code"], 0, 0, 0, 0, 5, 0]) + ip[:step.get("quote", 28)]
+    body = bytes([step["type"], step["code"], 0, 0, 0, 0, 5, 0]) + ip[: step.get("quote", 28)]
     body = body[:2] + struct.pack("!H", checksum(body)) + body[4:]
     if step.get("damaged"):
         body = body[:-1] + bytes([body[-1] ^ 1])
@@ -164,7 +178,9 @@ def request(line):
                 return None
     if method != 0 and mark == 0 and number != DEL_DEST:
         server = (server[0], at[1])
-    service = struct.pack("H2x4sH2xI16sII4s", protocol, at[0], at[1], mark, scheduler.encode(), flags, timeout, mask)
+    service = struct.pack(
+        "H2x4sH2xI16sII4s", protocol, at[0], at[1], mark, scheduler.encode(), flags, timeout, mask
+    )
     if number <= DEL:
         return number, service
     return number, service + struct.pack("4sH2xIiII", server[0], server[1], method, weight, upper, lower)
@@ -181,7 +197,10 @@ class World:
         self.director = new_namespace()
         world = f"/proc/{os.getpid()}/fd/{self.world}"
         nics = range(case["nics"])
-        lines = [f"link add eth{i} address 02:00:00:00:01:{i:02x} type veth peer name t{i} netns {world}" for i in nics]
+        lines = [
+            f"link add eth{i} address 02:00:00:00:01:{i:02x} type veth peer name t{i} netns {world}"
+            for i in nics
+        ]
         self.must("ip -batch -", "\n".join(lines + case["ip"]))
         control = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         for i in nics:
