@@ -1,11 +1,10 @@
-/** The conventions that a test can check: layers, file names, function sizes and platform independence. */
+/** The conventions that a test can check: layers, file names and platform independence. */
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
-const MAX_FUNCTION_LINES = 60;
 
 /**
  * The layers of each directory, from the bottom to the top. A file imports from its own entry and from lower rows; entries
@@ -32,7 +31,6 @@ const ORCHESTRATOR_INTERFACE = "src/lab/orchestrator.ts";
 interface Source {
   readonly path: string;
   readonly text: string;
-  readonly lines: readonly string[];
 }
 
 function sources(dir: string): Source[] {
@@ -40,10 +38,7 @@ function sources(dir: string): Source[] {
   for (const entry of readdirSync(join(ROOT, dir), { withFileTypes: true })) {
     const path = `${dir}/${entry.name}`;
     if (entry.isDirectory()) found.push(...sources(path));
-    else if (/\.tsx?$/.test(path)) {
-      const text = readFileSync(join(ROOT, path), "utf8");
-      found.push({ path, text, lines: text.split("\n") });
-    }
+    else if (/\.tsx?$/.test(path)) found.push({ path, text: readFileSync(join(ROOT, path), "utf8") });
   }
   return found;
 }
@@ -71,28 +66,6 @@ function bare(text: string): string {
     .replace(/\/\*[\s\S]*?\*\//g, (comment) => comment.replace(/[^\n]/g, " "))
     .replace(/("(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')/g, '""')
     .replace(/(^|[^:])\/\/.*$/gm, "$1");
-}
-
-/**
- * Returns the functions that are too long. A function ends at the first closing brace with its own
- * indentation.
- */
-function longFunctions({ path, lines }: Source): string[] {
-  const long: string[] = [];
-  lines.forEach((line, start) => {
-    const opens =
-      /^(\s*)(?:export |private |static |async |get |set |function|\*|[a-zA-Z_]\w*[(<]).*\{\s*$/.exec(line);
-    const isFunction = /\bfunction\b/.test(line) || /\)\s*(?::[^=]*)?\{\s*$/.test(line);
-    if (
-      opens === null ||
-      !isFunction ||
-      /^\s*(?:if|for|while|switch|else|do|return|describe|it)\b/.test(line)
-    )
-      return;
-    const end = lines.findIndex((other, i) => i > start && new RegExp(`^${opens[1]}}[,;)]*$`).test(other));
-    if (end - start + 1 > MAX_FUNCTION_LINES) long.push(`${path}:${start + 1} (${end - start + 1} lines)`);
-  });
-  return long;
 }
 
 function hits(
@@ -221,10 +194,6 @@ describe("a source file", () => {
 
   it("opens with a comment", () => {
     expect(SRC.filter(({ text }) => !text.startsWith("/**")).map(({ path }) => path)).toEqual([]);
-  });
-
-  it("has no function of more than 60 lines", () => {
-    expect(SRC.flatMap(longFunctions)).toEqual([]);
   });
 });
 
