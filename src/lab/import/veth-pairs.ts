@@ -66,12 +66,19 @@ function mayBePair(a: VethEnd, b: VethEnd, ids: NetnsIds): boolean {
 export function pairVeths(ends: readonly VethEnd[], ids: NetnsIds): VethPairs {
   const pairs: (readonly [VethEnd, VethEnd])[] = [];
   let open = [...ends];
-  const candidatesOf = (end: VethEnd) => open.filter((other) => other !== end && mayBePair(end, other, ids));
+  // Each resolved pair only removes candidates.
+  const initial = new Map(
+    ends.map((end) => [end, ends.filter((other) => other !== end && mayBePair(end, other, ids))]),
+  );
+  const paired = new Set<VethEnd>();
+  const candidatesOf = (end: VethEnd) =>
+    initial.get(end)!.filter((other) => !paired.has(other) && mayBePair(end, other, ids));
   for (let pair = nextPair(open, candidatesOf); pair !== null; pair = nextPair(open, candidatesOf)) {
     const [a, b] = pair;
     learn(ids, a, b);
     learn(ids, b, a);
     pairs.push(pair);
+    paired.add(a).add(b);
     open = open.filter((one) => one !== a && one !== b);
   }
   return {

@@ -8,7 +8,7 @@ import { UNEXPLORED } from "./explore.ts";
 import { coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { ipv6ChangeDoubts } from "./hosts/ipv6.ts";
 import { ruleHostOf } from "./hosts/rule-host.ts";
-import { search } from "./hosts/search.ts";
+import { type Survey, search } from "./hosts/search.ts";
 import { type Cause, type Facts, GUESSED_PORTS, markListeners, NO_TASK } from "./listeners.ts";
 import { coverageNotes, ftpDataNotes, INCOMPLETE_NOTE, proxyNotes } from "./notes.ts";
 import type { Scope } from "./query.ts";
@@ -18,8 +18,8 @@ import { scopeOf } from "./scope.ts";
 import type { DiffOptions, ReachChange, ReachDiff, ReachOutcome } from "./types.ts";
 import { DISCOVERY, essenceOf, isOpen, isUnknown, RATE_LIMITS, reachesSocket, shortList } from "./wording.ts";
 
-function sideOf(lab: Lab, scope: Scope, options: DiffOptions) {
-  const { classes, isComplete } = search(lab, scope, options);
+function sideOf(lab: Lab, scope: Scope, options: DiffOptions, survey?: Survey) {
+  const { classes, isComplete } = search(lab, scope, options, survey);
   const explored = classes.filter(({ facts }) => !facts.outcomes.every(isUnknown));
   const rows = mergeRows(explored.map((row) => ({ ...row, facts: row.facts.outcomes })));
   const causes = classes.flatMap(({ facts }) => facts.approximate);
@@ -107,7 +107,7 @@ function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOption
   // In a cluster, every pod is a named source.
   const isCluster = after.spec.machines.some(({ imported }) => imported?.isNode);
   if (scope.hosts === null || scope.sources !== null || isCluster) return [];
-  const wide = diffReach(before, after, { ...options, source: "any" });
+  const wide = compare(before, after, { ...options, source: "any" }, {});
   const changes = wide.changes.filter((change) =>
     [...change.before, ...change.after].some((outcome) => reachesSocket(outcome) || outcome.translated),
   );
@@ -130,8 +130,12 @@ function sourceDoubts(before: Lab, after: Lab, scope: Scope, options: DiffOption
  * Throws UsageError for a bad query.
  */
 export function diffReach(before: Lab, after: Lab, options: DiffOptions): ReachDiff {
+  return compare(before, after, options);
+}
+
+function compare(before: Lab, after: Lab, options: DiffOptions, survey?: Survey): ReachDiff {
   const scope = scopeOf(options, [before, after]);
-  const sides = [before, after].map((lab) => sideOf(lab, scope, options));
+  const sides = [before, after].map((lab) => sideOf(lab, scope, options, survey));
   const changes: Row<Omit<ReachChange, keyof ReturnType<typeof rangeKeys>>>[] = [];
   for (const old of sides[0].rows)
     for (const row of sides[1].rows) {

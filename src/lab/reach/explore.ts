@@ -36,6 +36,8 @@ export interface Task {
   readonly protocol: ReachProtocol;
   readonly box: Box;
   readonly entries: readonly Entry[];
+  /** Reports whether the result at one entry makes the other entries unnecessary. */
+  readonly suffices?: (result: Probed) => boolean;
   /** The public address that the client dials, which a 1:1 NAT translates to the box's destination. */
   readonly dialled?: Ranges;
 }
@@ -90,7 +92,12 @@ export function explore(
     const next = pending.pop()!;
     const { protocol, box, entries } = next;
     const packets = new PacketClass(box, used);
-    const facts = prober.probe(protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP, packets, entries);
+    const facts = prober.probe(
+      protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP,
+      packets,
+      entries,
+      next.suffices,
+    );
     classes.push({ protocol, box: asDialled(packets.finish(), next), facts });
     watcher.end();
     const isCrowded = packets.failures > CROWDED && sizeOf(packets.box[PORT]) === 1;

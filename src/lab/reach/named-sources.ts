@@ -1,10 +1,12 @@
 /** The sources that a rule file names. Its host's subnet is unknown, so a private subnet may be that of the neighbours. */
 
-import { formatIpNumber } from "../../engine/wire/ip-number.ts";
+import { ALL_ADDRESSES, formatIpNumber } from "../../engine/wire/ip-number.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { causesOf } from "./doubts.ts";
+import type { Task } from "./explore.ts";
+import { hostScopeOf } from "./hosts/host-scope.ts";
 import { search } from "./hosts/search.ts";
 import { PRIVATE } from "./hosts/surface.ts";
 import { type Facts, markListeners } from "./listeners.ts";
@@ -24,7 +26,6 @@ import {
   union,
 } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
-import { scopeOf } from "./scope.ts";
 import type { ReachOptions } from "./types.ts";
 import { reachesSocket, shortList } from "./wording.ts";
 
@@ -49,6 +50,12 @@ const textOf = ({ protocol, box, facts }: Row<string>): string =>
     12,
   )} ${facts} open to ${shortList(addressTexts(box[SOURCE]))}`;
 
+function fromAnySource(lab: Lab, scope: Scope, query: ReachOptions): Scope {
+  const sources = scope.families.flatMap((family) => ALL_ADDRESSES[family]);
+  const to = query.to === undefined ? null : scope.destinations;
+  return { ...scope, sources, hosts: hostScopeOf(query, [lab], { ...scope, sources, to }) };
+}
+
 /** Reports the ports that only named sources reach. `rows` are those of the default clients. */
 export function restrictedPorts(
   lab: Lab,
@@ -57,20 +64,25 @@ export function restrictedPorts(
   rows: readonly Row<Facts>[],
 ): { notes: string[]; doubts: Doubt[] } {
   if (!omitsNamedSources(scope)) return { notes: [], doubts: [] };
-  const query = { ...options, source: "any", shadowed: false };
-  const { classes } = search(lab, scopeOf(query, [lab]), query);
   const reportedPorts = new Map<string, Ranges>();
   for (const [kind, known] of indexBy(rows.filter(mayBeOpen), kindOf))
     reportedPorts.set(kind, union(known.map(({ box }) => box[PORT])));
+  const narrow = (task: Task): Task => ({
+    ...task,
+    box: task.box.with(PORT, subtract(task.box[PORT], reportedPorts.get(kindOf(task)) ?? [])),
+    suffices: ({ outcomes, approximate }) => approximate.length === 0 && outcomes.some(reachesSocket),
+  });
+  const { classes } = search(
+    lab,
+    fromAnySource(lab, scope, options),
+    { ...options, shadowed: false },
+    { narrow },
+  );
   const own = scope.hosts!.surfaces.get(lab)!.martians();
   const found = mergeRows(
     mergeRows(markListeners(lab, classes))
       .filter((row) => mayBeOpen(row) && subtract(row.box[SOURCE], own).length > 0)
-      .flatMap(({ protocol, box, facts }) => {
-        const reported = reportedPorts.get(kindOf({ protocol, box })) ?? [];
-        const verb = causesOf(facts).length === 0 ? "is" : "may be";
-        return withPorts({ protocol, box, facts: verb }, subtract(box[PORT], reported));
-      }),
+      .map((row) => ({ ...row, facts: causesOf(row.facts).length === 0 ? "is" : "may be" })),
   );
   const allowed = parseServices(options.onlyOpen ?? "any", "--only-open");
   const unlisted = found

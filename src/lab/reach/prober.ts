@@ -121,8 +121,13 @@ export class Prober {
           if (neighbour.isIncomplete) forget(neighbour);
   }
 
-  /** Probes a class at each of `entries`. The class shrinks to the packets with these outcomes. */
-  probe(protocol: number, packets: PacketClass, entries: readonly Entry[] = [this.sender]): Probed {
+  /** Probes a class at each entry, until a result `suffices`. The class shrinks to the packets with these outcomes. */
+  probe(
+    protocol: number,
+    packets: PacketClass,
+    entries: readonly Entry[] = [this.sender],
+    suffices?: (result: Probed) => boolean,
+  ): Probed {
     if (entries.length === 0 || !familiesOf(this.sender.ns).includes(familyOf(packets.box))) {
       const outcome = {
         verdict: "dropped",
@@ -133,15 +138,13 @@ export class Prober {
       } as const;
       return { outcomes: [outcome], approximate: [], bypassed: null };
     }
-    const results = entries.map((entry) => {
+    const results: Probed[] = [];
+    for (const entry of entries) {
       this.entry = entry;
       const result = this.probeChoices(protocol, packets);
-      if (entries.length === 1 || entry.label === undefined) return result;
-      const outcomes = result.outcomes.map((one) =>
-        reachesSocket(one) ? { ...one, entrance: entry.label } : one,
-      );
-      return { ...result, outcomes };
-    });
+      if (suffices?.(result)) return result;
+      results.push(entries.length > 1 ? labelled(result, entry) : result);
+    }
     return results.length === 1 ? results[0] : combined(results);
   }
 
@@ -157,13 +160,18 @@ export class Prober {
     for (let hasMore = true; hasMore; ) {
       const { attempt } = watcher;
       for (const [end, outcome] of this.exchange(protocol)) {
-        variants.push({ outcome, reversed: attempt.reversed, decisions: attempt.decisions });
+        const rules = outcome.rules.map((rule) => watcher.withListEnd(rule));
+        variants.push({
+          outcome: { ...outcome, rules },
+          reversed: attempt.reversed,
+          decisions: attempt.decisions,
+        });
         for (const cause of this.dumps.approximations(attempt.entered, end, outcome, familyOf(packets.box)))
           watcher.approximations.add(cause);
         const host = attempt.bypassed?.ns.kernel;
         const isPublished = end.id !== 0 && (host === end.kernel || this.clusterNodes.has(host?.name ?? ""));
         if (outcome.port !== null && isPublished && attempt.reversed.length === 0)
-          bypassed = attempt.bypassed!.rule;
+          bypassed = watcher.withListEnd(attempt.bypassed!.rule);
       }
       hasMore = watcher.nextAttempt();
       if (hasMore && ++attempts === MAX_ALTERNATIVES) {
@@ -486,6 +494,12 @@ export class Prober {
     this.flight.deliveries.push({ ns, trace: skb.trace!, sock, header, mark: skb.mark });
     skb.consume();
   }
+}
+
+function labelled(result: Probed, { label }: Entry): Probed {
+  if (label === undefined) return result;
+  const outcomes = result.outcomes.map((one) => (reachesSocket(one) ? { ...one, entrance: label } : one));
+  return { ...result, outcomes };
 }
 
 /** Joins the results of one class at several entrances. */

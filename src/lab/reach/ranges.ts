@@ -91,12 +91,23 @@ export function rangesOf(pairs: readonly Range[]): Ranges {
 }
 
 /** A set with more bounds is a block list. Each class would repeat the same operations on it, and keep its own copies. */
-const LARGE = 8192;
-const results = new WeakMap<Ranges, Map<string, unknown>>();
+const LARGE = 512;
+/** Each result keeps the results of its own operations alive, so all are forgotten once they exceed both limits. */
+const MAX_KEPT_BOUNDS = 4_000_000;
+const MAX_KEPT_RESULTS = 256;
+
+class Memory {
+  readonly bySet = new WeakMap<Ranges, Map<string, unknown>>();
+  bounds = 0;
+  results = 0;
+  lastId = 0;
+}
+
+let memory = new Memory();
 
 function remembered<T>(set: Ranges, key: string, compute: () => T): T {
-  const known = results.get(set) ?? new Map<string, unknown>();
-  results.set(set, known);
+  const known = memory.bySet.get(set) ?? new Map<string, unknown>();
+  memory.bySet.set(set, known);
   if (!known.has(key)) known.set(key, compute());
   return known.get(key) as T;
 }
@@ -110,21 +121,30 @@ const bytesOf = (set: Ranges): Uint8Array =>
 export const keyOf = (set: Ranges): string =>
   set.length <= LARGE ? set.join() : remembered(set, "key", () => blake2s(bytesOf(set)).join(":"));
 
+/** Returns a text that differs for different sets. Unlike {@link keyOf}, it does not read a large one. */
+const idOf = (set: Ranges): string =>
+  set.length <= LARGE ? set.join() : remembered(set, "id", () => `#${++memory.lastId}`);
+
 /** Returns the result of an operation with a large set, or the operand that equals it. */
 function shared(operator: string, sets: readonly Ranges[], compute: () => Ranges): Ranges {
   const largest = sets.reduce((a, b) => (b.length > a.length ? b : a));
-  return remembered(largest, sets.map(keyOf).join(operator), () => {
+  if (memory.bounds > MAX_KEPT_BOUNDS && memory.results > MAX_KEPT_RESULTS) memory = new Memory();
+  return remembered(largest, sets.map(idOf).join(operator), () => {
     const result = compute();
-    return (
-      sets.find((set) => set.length === result.length && set.every((bound, i) => bound === result[i])) ??
-      result
+    const equal = sets.find(
+      (set) => set.length === result.length && set.every((bound, i) => bound === result[i]),
     );
+    if (equal !== undefined) return equal;
+    memory.bounds += result.length;
+    if (result.length > LARGE) memory.results++;
+    return result;
   });
 }
 
 export function union(sets: readonly Ranges[]): Ranges {
   if (sets.every(({ length }) => length <= LARGE)) return rangesOf(sets.flatMap(pairsOf));
   const distinct = [...new Set(sets)];
+  if (distinct.length === 1) return distinct[0];
   return shared("+", distinct, () => rangesOf(distinct.flatMap(pairsOf)));
 }
 

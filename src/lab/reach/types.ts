@@ -48,6 +48,8 @@ export interface ReachRule {
   readonly chain: string;
   /** The 1-based position in the chain, or null for its policy. */
   readonly rule: number | null;
+  /** Set if one of the rules from `rule` to this position decides. It differs from `spec` only in its address. */
+  readonly lastRule?: number;
   /** The rule as iptables-save or nft prints it. */
   readonly spec: string;
 }

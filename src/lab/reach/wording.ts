@@ -15,8 +15,8 @@ export const shortList = (items: readonly string[], max = 4): string =>
 export const serviceText = ({ protocol, box }: Row<unknown>): string =>
   `${shortList(portTexts(box[PORT]).map((ports) => `${ports}/${protocol}`))} of ${shortList(addressTexts(box[DESTINATION]))}`;
 
-export const ruleName = ({ family, table, chain, rule }: ReachRule): string =>
-  `${family === undefined ? "" : "ip6 "}${table} ${chain} ${rule === null ? "policy" : `#${rule}`}`;
+export const ruleName = ({ family, table, chain, rule, lastRule }: ReachRule): string =>
+  `${family === undefined ? "" : "ip6 "}${table} ${chain} ${rule === null ? "policy" : `#${rule}`}${lastRule === undefined ? "" : `-${lastRule}`}`;
 
 /** The port of an outcome whose socket is assumed to listen on whichever port the client dials. */
 export const DIALLED_PORT = 0;

@@ -278,6 +278,8 @@ export class Surface {
   /** Divides a box by the entrances of its packets. */
   approaches(box: Box): Approach[] {
     const all = this.entrances(familyOf(box));
+    // A rule file does not say behind which interface a source is.
+    if (this.rules !== undefined && !this.hasDefaultSources) return [{ box, entrances: all }];
     const sources = new Partition([
       ...all.flatMap(({ clients }) => pairsOf(clients)),
       ...all.flatMap(({ routes }) => routes.map(routeRange)),
@@ -292,11 +294,7 @@ export class Surface {
       owners: this.ownersOf(to[0]),
     }));
     return cellsOf(box[SOURCE], sources).flatMap((from) => {
-      // A rule file does not say behind which interface a source is.
-      if (
-        this.rules !== undefined &&
-        !(this.hasDefaultSources && all.some(({ clients }) => has(clients, from[0])))
-      )
+      if (this.rules !== undefined && !all.some(({ clients }) => has(clients, from[0])))
         return [{ box: box.with(SOURCE, from), entrances: all }];
       const parts = targets.map(({ to, owners }) => ({
         to,

@@ -22,7 +22,10 @@ export class RuleBounds {
   private readonly watcher: Watcher;
   /** For each rule and field, the lowest and highest value that it accepts. */
   private readonly rules: Float64Array;
-  /** The same for the packets of the class. The class only shrinks, so older bounds stay valid. */
+  /** For each rule, the first one from it on that has a term. */
+  private readonly next: Int32Array;
+  private lastSet = -1;
+  /** The lowest and highest values of the class. The class only shrinks, so older bounds stay valid. */
   private readonly bounds = new Float64Array(2 * FIELDS);
   private readonly header = new Int32Array(WORDS6.length);
   private packets: PacketClass | null = null;
@@ -32,10 +35,14 @@ export class RuleBounds {
   constructor(watcher: Watcher, count: number) {
     this.watcher = watcher;
     this.rules = new Float64Array(2 * FIELDS * count);
-    for (let i = 1; i < this.rules.length; i += 2) this.rules[i] = Infinity;
+    this.next = new Int32Array(count + 1).fill(count);
   }
 
+  /** Takes the rules in ascending order. One that is left out is never a candidate. */
   set(rule: number, term: Term): void {
+    this.next.fill(rule, this.lastSet + 1, rule + 1);
+    this.lastSet = rule;
+    for (let field = 0; field < FIELDS; field++) this.rules[2 * (FIELDS * rule + field) + 1] = Infinity;
     for (const { field, set } of term) this.rules.set(boundsOf(set), 2 * (FIELDS * rule + field));
   }
 
@@ -46,8 +53,8 @@ export class RuleBounds {
   /** Returns the first rule from `from` on that is not excluded, or the number of rules. */
   nextCandidate(from: number, skb: Skb): number {
     const count = this.rules.length / (2 * FIELDS);
-    let rule = from;
-    if (this.update(skb)) while (rule < count && this.isOutside(rule)) rule++;
+    let rule = this.next[from];
+    if (this.update(skb)) while (rule < count && this.isOutside(rule)) rule = this.next[rule + 1];
     return rule;
   }
 

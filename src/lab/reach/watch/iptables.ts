@@ -16,6 +16,7 @@ import {
   type MatchResult,
   matchIf,
 } from "../../../engine/netfilter/xt/extension.ts";
+import { modelledRule } from "../../../engine/netfilter/xt/find.ts";
 import type { MatchSpec } from "../../../engine/netfilter/xt/matches.ts";
 import type { CompiledMatch } from "../../../engine/netfilter/xt/run.ts";
 import type { RecordIndex } from "../../../engine/netfilter/xt-chain-index.ts";
@@ -28,6 +29,7 @@ import { intersect, MAX_ADDRESS, MAX_PORT, maskedRange } from "../ranges.ts";
 import { override } from "../sandbox.ts";
 import { iptablesRule } from "../traced-rules.ts";
 import type { ReachRule } from "../types.ts";
+import { type AddressList, listsByRule, type RuleKind, widened } from "./address-lists.ts";
 import { RuleBounds } from "./bounds.ts";
 import { conditionOf, conditionsOf, isConstant, readsOf, watchMatch } from "./matches.ts";
 import { isSkipped, watchTarget } from "./targets.ts";
@@ -100,7 +102,7 @@ class IptablesRule implements WatchedRule {
   /** Whether a match before the last one has a side effect, so that the order of the matches counts. */
   private readonly isOrdered: boolean;
 
-  constructor(watcher: Watcher, rule: Rule, matches: readonly CompiledMatch[]) {
+  constructor(watcher: Watcher, rule: Rule, matches: readonly CompiledMatch[], list?: AddressList) {
     this.watcher = watcher;
     this.rule = rule;
     this.ns = rule.chain.table.ns;
@@ -113,10 +115,12 @@ class IptablesRule implements WatchedRule {
         const term = termOf(own);
         this.others.push((skb) => (watcher.split(skb, term) ? MATCH_YES : MATCH_NO));
       } else conditions.push(...(own ?? []));
+      // Its own test knows only the first range of the list.
+      if (list !== undefined && match.name === "iprange") continue;
       const isEarly = isConstant(match.spec) && !(this.isOrdered && i > firstEffect);
       (isEarly ? this.constants : this.others).push(watchMatch(watcher, rule, match));
     }
-    this.term = termOf(conditions);
+    this.term = widened(termOf(conditions), list);
   }
 
   /** Tests everything except the protocol and the interfaces, which stay in the table's record. */
@@ -175,10 +179,45 @@ class IptablesRule implements WatchedRule {
   }
 }
 
+function kindOf(rule: Rule, loggingChains: Map<string, boolean>): RuleKind {
+  if (onlyLogs(rule, loggingChains)) return "inert";
+  const { ip, matches, target } = modelledRule(rule.spec);
+  if (target === null) return "fixed";
+  const isFinal = ipt.isVerdict(target) || target.name === "REJECT";
+  if (!isFinal && target.name !== "chain") return "fixed";
+  const conditions: Condition[] = [];
+  for (const [field, { range, isInverted }] of headerAddresses(rule.spec).entries()) {
+    if (range === null) return "fixed";
+    conditions.push(conditionOf(field, [range], isInverted));
+  }
+  for (const spec of matches.filter((one) => !isConstant(one))) {
+    const own = readsOf(spec) === "tuple" ? conditionsOf(spec) : null;
+    if (own === null) return "fixed";
+    conditions.push(...own);
+  }
+  const others = matches.filter(({ name }) => name !== "comment" && name !== "iprange");
+  return {
+    term: termOf(conditions),
+    conditions: JSON.stringify([ip.proto, ip.inIface, ip.outIface, ip.fragment, ip.invert, others]),
+    action: JSON.stringify(target),
+    isFinal,
+  };
+}
+
+const matchOfTest = (test: MatchFn): CompiledMatch => ({
+  name: "reach",
+  spec: { name: "comment", text: "" },
+  test,
+  cacheable: false,
+});
+
+/** The index of the match of the rules that probes skip. */
+const SKIPPED = 0;
+
 export function watchTable(watcher: Watcher, table: Table): void {
   const program = xt.compileTable(table);
   const { rules: records } = program;
-  const tests: CompiledMatch[] = [];
+  const tests = [matchOfTest(() => MATCH_NO)];
   const bounds = new RuleBounds(watcher, program.origins.length);
   // The last record of a chain has no bounds, so the search ends there.
   const candidates: RecordIndex = {
@@ -187,21 +226,32 @@ export function watchTable(watcher: Watcher, table: Table): void {
   };
   const loggingChains = new Map<string, boolean>();
   let chain: IptablesRule[] = [];
-  for (const [i, { rule }] of program.origins.entries()) {
+  let lists: (AddressList | undefined)[] = [];
+  for (const [i, { rule, number }] of program.origins.entries()) {
     if (rule === null) {
+      bounds.set(i, []);
+      continue;
+    }
+    if (number === 1) {
+      const { rules } = rule.chain;
       chain = [];
+      lists = listsByRule(rules.length, (n) => kindOf(rules[n], loggingChains), watcher.shortcuts.spared);
+    }
+    const list = lists[number - 1];
+    const isLog = onlyLogs(rule, loggingChains);
+    if ((isLog && watcher.rules === null) || (list !== undefined && list.members[0] !== number - 1)) {
+      xt.replaceConditions(program, i, SKIPPED, candidates);
       continue;
     }
     const at = i * xt.R_STRIDE;
     const matches = program.matches.slice(records[at + xt.R_MATCH_ALL], records[at + xt.R_MATCH_ALL_END]);
-    const watched = new IptablesRule(watcher, rule, matches);
+    const watched = new IptablesRule(watcher, rule, matches, list);
     const siblings = chain;
     const index = siblings.push(watched) - 1;
-    const isLog = onlyLogs(rule, loggingChains);
-    watcher.rules?.push(watched);
+    watcher.add(watched, list);
     bounds.set(i, watched.term);
     const test: MatchFn = (skb, _, inDev, outDev) => {
-      if ((isLog && watcher.rules === null) || bounds.excludes(i, skb)) return MATCH_NO;
+      if (bounds.excludes(i, skb)) return MATCH_NO;
       const result = isLog
         ? watcher.muted(() => watched.test(skb, inDev, outDev))
         : watched.test(skb, inDev, outDev);
@@ -209,7 +259,7 @@ export function watchTable(watcher: Watcher, table: Table): void {
       return result;
     };
     xt.replaceConditions(program, i, tests.length, candidates);
-    tests.push({ name: "reach", spec: { name: "comment", text: "" }, test, cacheable: false });
+    tests.push(matchOfTest(test));
   }
   override(program, {
     matches: tests,

@@ -79,10 +79,11 @@ export class NamespaceWatch {
 
   /** Splits the class by all routes. They are few, and the source takes part through rp_filter and the reply. */
   enter(): void {
-    const { packets, attempt } = this.watcher;
+    const { packets, attempt, shortcuts } = this.watcher;
     if (attempt.entered.has(this.ns)) return;
     attempt.entered.add(this.ns);
-    for (const variable of [SOURCE, DESTINATION]) packets.confine(variable, this.addresses);
+    packets.confine(SOURCE, shortcuts.sourceCells ?? this.addresses);
+    packets.confine(DESTINATION, this.addresses);
     if (this.portRanges.length > 0)
       for (const variable of [SOURCE_PORT, PORT]) packets.confine(variable, this.ports);
   }

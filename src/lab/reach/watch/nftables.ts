@@ -14,11 +14,13 @@ import * as sources from "../../../engine/netfilter/nft/nft-source.ts";
 import type { NftChain, NftTable } from "../../../engine/netfilter/nft/nft-table.ts";
 import * as tests from "../../../engine/netfilter/nft/nft-test.ts";
 import { MIN_RULES } from "../../../engine/netfilter/rule-index.ts";
+import { ETH_P_IP, ETH_P_IPV6 } from "../../../engine/wire/ethernet.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { ip6Number } from "../../../engine/wire/ip-number.ts";
 import { type Condition, CT_ORIGINAL, type Term } from "../packet-class.ts";
 import { maskedRange, pairsOf, type Range, single } from "../ranges.ts";
 import { nftablesRule } from "../traced-rules.ts";
+import { type AddressList, listsByRule, type RuleKind, widened } from "./address-lists.ts";
 import { RuleBounds } from "./bounds.ts";
 import { termOf } from "./iptables.ts";
 import { conditionOf, DYNAMIC_SET } from "./matches.ts";
@@ -74,6 +76,9 @@ function testExpr(matches: tests.NftTest["matches"]): nft.NftExpr {
   return expr;
 }
 
+const familyExpr = (family: IpFamily): nft.NftExpr =>
+  testExpr((skb) => skb.protocol === (family === 6 ? ETH_P_IPV6 : ETH_P_IP));
+
 const reportExpr = (report: Report): nft.NftExpr =>
   testExpr((skb, _, inDev, outDev) => {
     report(skb, inDev, outDev);
@@ -116,6 +121,57 @@ function splitter(watcher: Watcher, terms: readonly Term[]): Report {
   };
 }
 
+/** Returns the conditions that equal a comparison: none if it is constant, and null if it is anything else. */
+function conditionsOf(table: NftTable, expr: nft.NftExpr, statement: NftStatement): Condition[] | null {
+  const { kind, negate, keys, test } = expr;
+  if (test instanceof tests.NftConstant) return [];
+  if (test instanceof tests.NftAddressMatch) {
+    const field = tupleIndexOf(test.selector) ?? CT_ORIGINAL;
+    return field < CT_ORIGINAL ? [conditionOf(field, test.ranges.map(rangeOfPart), test.negate, 6)] : null;
+  }
+  if (kind === nft.X_IIFNAME || kind === nft.X_OIFNAME) return [];
+  if (!nft.COMPARISONS.has(kind) && kind !== nft.X_LOOKUP) return null;
+  const read = selectorsOf(expr);
+  if (read.every(isConstant)) return [];
+  const fields = read.map((selector) => tupleIndexOf(selector) ?? CT_ORIGINAL);
+  if (fields.some((field) => field >= CT_ORIGINAL)) return null;
+  if (kind === nft.X_RANGES) return [conditionOf(fields[0], pairsOf([...expr.ranges]), negate)];
+  if (kind === nft.X_PAIR && !negate)
+    return [expr.value, expr.secondValue].map((value, i) => conditionOf(fields[i], [single(value)]));
+  if (kind !== nft.X_LOOKUP || keys.length > 1) return null;
+  const ranges = elementsOf(table, lookupOf(statement)!).map(({ key }) => rangeOfPart(key[0]));
+  return [conditionOf(fields[0], ranges, negate, keys[0].type === "ipv6_addr" ? 6 : 4)];
+}
+
+/** Reports whether a rule is for the other family, or at most counts and logs. */
+const isInert = (exprs: readonly nft.NftExpr[], family: IpFamily, known: Map<NftChain, boolean>): boolean =>
+  !exprs.some((expr) => acts(expr, known, family));
+
+function kindOf(chain: NftChain, family: IpFamily, index: number, known: Map<NftChain, boolean>): RuleKind {
+  const exprs = programOf(chain, family)[index];
+  if (isInert(exprs, family, known)) return "inert";
+  const { statements } = chain.rules[index];
+  const action = statements[exprs.length - 1];
+  if (action.kind !== "verdict" && action.kind !== "reject") return "fixed";
+  const conditions: Condition[] = [];
+  const others: unknown[] = [];
+  let leading = 0;
+  for (let match = statements[0]; match.kind === "match"; match = statements[++leading]) {
+    const own = conditionsOf(chain.table, exprs[leading], match);
+    if (own === null || match.also !== null) return "fixed";
+    conditions.push(...own);
+    others.push(match.selector.text, own.length === 0 && [match.op, match.right]);
+  }
+  if (!statements.slice(leading, -1).every(({ kind }) => kind === "counter" || kind === "log"))
+    return "fixed";
+  return {
+    term: termOf(conditions),
+    conditions: JSON.stringify(others),
+    action: action.kind === "reject" ? JSON.stringify(action) : `${action.verdict} ${action.chain}`,
+    isFinal: action.kind === "reject" || action.verdict !== "jump",
+  };
+}
+
 class NftablesRule implements WatchedRule {
   readonly term: Term;
   isReached = false;
@@ -138,6 +194,8 @@ class NftablesRule implements WatchedRule {
     family: IpFamily,
     index: number,
     siblings: readonly WatchedRule[],
+    known: Map<NftChain, boolean>,
+    list: AddressList | undefined,
   ) {
     const exprs = programOf(chain, family)[index];
     const { statements } = chain.rules[index];
@@ -151,19 +209,22 @@ class NftablesRule implements WatchedRule {
     let leading = 0;
     // The comparisons at the start have no side effects, so they can form one term.
     for (const expr of exprs) {
-      const own = this.conditionsOf(expr, statements[leading]);
+      const own = conditionsOf(chain.table, expr, statements[leading]);
       if (own === null) break;
       conditions.push(...own);
-      (own.length === 0 ? this.constants : comparisons).push(expr);
+      if (own.length === 0) this.constants.push(expr);
+      // The term replaces the comparison with the first address of a list, but does not test the protocol.
+      else if (own[0].field === list?.field) this.constants.push(familyExpr(family));
+      else comparisons.push(expr);
       leading++;
     }
-    this.term = termOf(conditions);
+    this.term = widened(termOf(conditions), list);
     this.isSimple = exprs
       .slice(leading)
       .every(({ kind }) => !nft.CONDITIONS.has(kind) && kind !== nft.X_VMAP);
     // `--shadowed` must see the rules of a chain that only logs.
     const acting = exprs.map(
-      (expr) => acts(expr, new Map(), family) || (expr.chain !== null && watcher.rules !== null),
+      (expr) => acts(expr, known, family) || (expr.chain !== null && watcher.rules !== null),
     );
     const rest = exprs
       .slice(leading, acting.lastIndexOf(true) + 1)
@@ -189,28 +250,6 @@ class NftablesRule implements WatchedRule {
 
   describe() {
     return nftablesRule(this.ns, this.chain, this.number);
-  }
-
-  /** Returns the conditions that equal a comparison: none if it is constant, and null if it is anything else. */
-  private conditionsOf(expr: nft.NftExpr, statement: NftStatement): Condition[] | null {
-    const { kind, negate, keys, test } = expr;
-    if (test instanceof tests.NftConstant) return [];
-    if (test instanceof tests.NftAddressMatch) {
-      const field = tupleIndexOf(test.selector) ?? CT_ORIGINAL;
-      return field < CT_ORIGINAL ? [conditionOf(field, test.ranges.map(rangeOfPart), test.negate, 6)] : null;
-    }
-    if (kind === nft.X_IIFNAME || kind === nft.X_OIFNAME) return [];
-    if (!nft.COMPARISONS.has(kind) && kind !== nft.X_LOOKUP) return null;
-    const read = selectorsOf(expr);
-    if (read.every(isConstant)) return [];
-    const fields = read.map((selector) => tupleIndexOf(selector) ?? CT_ORIGINAL);
-    if (fields.some((field) => field >= CT_ORIGINAL)) return null;
-    if (kind === nft.X_RANGES) return [conditionOf(fields[0], pairsOf([...expr.ranges]), negate)];
-    if (kind === nft.X_PAIR && !negate)
-      return [expr.value, expr.secondValue].map((value, i) => conditionOf(fields[i], [single(value)]));
-    if (kind !== nft.X_LOOKUP || keys.length > 1) return null;
-    const ranges = elementsOf(this.table, lookupOf(statement)!).map(({ key }) => rangeOfPart(key[0]));
-    return [conditionOf(fields[0], ranges, negate, keys[0].type === "ipv6_addr" ? 6 : 4)];
   }
 
   /** Returns an expression, preceded by others that report what it reads. */
@@ -318,16 +357,27 @@ class NftablesRule implements WatchedRule {
 }
 
 export function watchChain(watcher: Watcher, ns: NetNs, chain: NftChain, family: IpFamily): void {
-  nft.compileChain(chain, family);
+  const compiled = nft.compileChain(chain, family);
+  const known = new Map<NftChain, boolean>();
+  const lists = listsByRule(
+    compiled.length,
+    (i) => kindOf(chain, family, i, known),
+    watcher.shortcuts.spared,
+  );
+  const bounds = new RuleBounds(watcher, compiled.length);
   const rules: NftablesRule[] = [];
-  for (const index of chain.rules.keys())
-    rules.push(new NftablesRule(watcher, ns, chain, family, index, rules));
-  for (const rule of rules) watcher.rules?.push(rule);
-  chain[family === 6 ? "program6" : "program"] = rules.map(({ program }) => program);
-  const bounds = new RuleBounds(watcher, rules.length);
-  for (const [i, { term }] of rules.entries()) bounds.set(i, term);
+  chain[family === 6 ? "program6" : "program"] = compiled.map((exprs, index) => {
+    const list = lists[index];
+    if (list !== undefined && list.members[0] !== index) return [];
+    if (watcher.rules === null && isInert(exprs, family, known)) return [];
+    const rule = new NftablesRule(watcher, ns, chain, family, index, rules, known, list);
+    rules.push(rule);
+    watcher.add(rule, list);
+    bounds.set(index, rule.term);
+    return rule.program;
+  });
   chain[family === 6 ? "index6" : "index"] = {
     nextIndexed: (from, skb) => bounds.nextCandidate(from, skb),
-    nextUnindexed: () => rules.length,
+    nextUnindexed: () => chain.rules.length,
   };
 }

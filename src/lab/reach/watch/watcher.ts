@@ -12,8 +12,20 @@ import { ipDaddr, ipSaddr, isIp6Header } from "../../../engine/wire/inet.ts";
 import { type IpNumber, ipNumber } from "../../../engine/wire/ip-number.ts";
 import { l4Dport, l4Sport } from "../../../engine/wire/ports.ts";
 import { CT_ORIGINAL, isPortField, NEVER, PacketClass, type Term } from "../packet-class.ts";
-import { DESTINATION, has, overlaps, PORT, type Range, SOURCE, SOURCE_PORT, subtract } from "../ranges.ts";
+import {
+  DESTINATION,
+  has,
+  overlaps,
+  type Partition,
+  PORT,
+  type Range,
+  type Ranges,
+  SOURCE,
+  SOURCE_PORT,
+  subtract,
+} from "../ranges.ts";
 import type { ReachRule } from "../types.ts";
+import type { AddressList } from "./address-lists.ts";
 
 const TUPLE_KEYS = [
   ...(["origSrc", "origDst", "origSport", "origDport"] as const),
@@ -83,6 +95,14 @@ export class Attempt {
 /** The number of attempts after which the remaining alternatives of a class are left out. */
 export const MAX_ALTERNATIVES = 1024;
 
+/** The differences between packets that a search need not find. */
+export interface Shortcuts {
+  /** The addresses whose rules join no address list, or null for all. */
+  readonly spared: Ranges | null;
+  /** The sources that routing tells apart, or null to take them from the routes. */
+  readonly sourceCells: Partition | null;
+}
+
 export class Watcher {
   /** The class of the current probe. */
   packets = new PacketClass(Array(4).fill([0, 0]), []);
@@ -94,6 +114,9 @@ export class Watcher {
   isMuted = false;
   /** All rules, or null unless shadowed rules are wanted. */
   readonly rules: WatchedRule[] | null;
+  readonly shortcuts: Shortcuts;
+  /** The number of the last rule of each address list, by the JSON of its first rule. */
+  private readonly listEnds = new Map<string, number>();
   private candidates: [WatchedRule, code: number][] = [];
   private choices: number[] = [];
   /** The first choices of the remaining attempts. Those that reverse a condition run last. */
@@ -105,8 +128,21 @@ export class Watcher {
   private choicesMade = 0;
   private readonly values: IpNumber[] = [];
 
-  constructor(findsShadowed: boolean) {
+  constructor(findsShadowed: boolean, shortcuts: Shortcuts = { spared: null, sourceCells: null }) {
+    this.shortcuts = shortcuts;
     this.rules = findsShadowed ? [] : null;
+  }
+
+  /** Adds a rule, which stands for all of `list` if it has one. */
+  add(rule: WatchedRule, list: AddressList | undefined): void {
+    this.rules?.push(rule);
+    if (list !== undefined) this.listEnds.set(JSON.stringify(rule.describe()), list.members.at(-1)! + 1);
+  }
+
+  /** Adds `lastRule` to a rule that stands for an address list. */
+  withListEnd(rule: ReachRule): ReachRule {
+    const lastRule = this.listEnds.size === 0 ? undefined : this.listEnds.get(JSON.stringify(rule));
+    return lastRule === undefined ? rule : { ...rule, lastRule };
   }
 
   begin(packets: PacketClass): void {
