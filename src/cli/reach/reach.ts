@@ -55,7 +55,11 @@ function load(command: string, sides: readonly (readonly string[])[], flags: Dif
   if ((flags.from ?? OUTSIDE) !== OUTSIDE) fail("leave out --from, and select interfaces with --entrance");
   if (flags.set !== undefined) fail("--set needs a lab file");
   if (flags.publicAddress !== undefined) fail("--public-address needs a dump");
-  return loadRuleFiles(rules, flags.seed ?? null, flags.run);
+  return loadRuleFiles(
+    rules,
+    flags.seed ?? null,
+    flags.run?.map((line) => parseRun(line).command),
+  );
 }
 
 function start(loaded: LoadedLabFile, terminal: Terminal): LiveLab {

@@ -49,8 +49,11 @@ export type NftErrorLocation =
 export class NftError extends SysError {
   readonly place: NftErrorLocation;
   readonly statement: number;
-  constructor(code: Errno, place: NftErrorLocation, statement = -1) {
+  /** The statement that makes a table invalid. */
+  readonly culprit: NftStatement | undefined;
+  constructor(code: Errno, place: NftErrorLocation, statement = -1, culprit?: NftStatement) {
     super(code, place);
+    this.culprit = culprit;
     this.place = place;
     this.statement = statement;
   }
@@ -244,7 +247,7 @@ function chainOf(data: NftData | null): string {
 }
 
 /** Returns the names of the chains that a statement can jump to. */
-function jumpsOf(table: NftTable, statement: NftStatement): readonly string[] {
+export function jumpsOf(table: NftTable, statement: NftStatement): readonly string[] {
   if (statement.kind === "verdict") return statement.chain === "" ? [] : [statement.chain];
   const use = lookupOf(statement);
   if (use === null) return [];
@@ -284,7 +287,9 @@ export function nftAddRule(
   table.isEdited = true;
   const added = initRule(ns, table, rule, handle);
   if (place.replaces) unbindChains(table, [rules[at - 1]]);
-  chain.rules = place.replaces ? rules.with(at - 1, added) : rules.toSpliced(at, 0, added);
+  // Copying the list for each rule of a file takes quadratic time. A snapshot records its length.
+  if (table.isValidatedLater && !place.replaces && at === rules.length) (rules as NftRule[]).push(added);
+  else chain.rules = place.replaces ? rules.with(at - 1, added) : rules.toSpliced(at, 0, added);
   nftValidate(table);
 }
 
@@ -398,7 +403,7 @@ function validate(chain: NftChain, base: NftBase, level: number, deepest: Map<Nf
   for (const { statements } of chain.rules)
     for (const statement of statements) {
       for (const name of jumpsOf(table, statement)) validate(table.chain(name)!, base, level + 1, deepest);
-      if (!isValidAt(statement, base)) throw new NftError("EOPNOTSUPP", "command");
+      if (!isValidAt(statement, base)) throw new NftError("EOPNOTSUPP", "command", -1, statement);
     }
 }
 

@@ -13,7 +13,7 @@ import {
 } from "../ctl/iptables.ts";
 import { type Family, parameterProblem, programOf } from "../libxtables/options.ts";
 import { checkRuleCount } from "../netfilter/size-limits.ts";
-import type { TableKey } from "../netfilter/x-tables.ts";
+import { type TableKey, xtOf } from "../netfilter/x-tables.ts";
 import { parseRestoreLine, usageText, WarnedError } from "./command.ts";
 import { findTable, NoTableError, runCommand } from "./run-command.ts";
 
@@ -32,8 +32,14 @@ export interface RestoreArgs {
 /** Ends the restore with a message and exit status, and carries the output printed so far. */
 export class RestoreError extends UsageError {
   readonly stdout: string;
-  constructor(stderr: string, status: number, stdout = "") {
+  /** The index of the line that failed. */
+  readonly index: number;
+  /** The problem alone, without the program's name, the line and the advice. */
+  readonly reason: string;
+  constructor(stderr: string, status: number, stdout = "", index = 0, reason = stderr) {
     super(stderr, status);
+    this.index = index;
+    this.reason = reason;
     this.stdout = stdout;
   }
 }
@@ -101,7 +107,7 @@ export class Restorer {
     } catch (error) {
       if (error instanceof Rollback) return;
       // The kernel validates the table when it is committed, so its errors are reported at the COMMIT line.
-      if (error instanceof IptcError) this.fail();
+      if (error instanceof IptcError) this.fail(error.text);
       throw error;
     }
   }
@@ -140,7 +146,7 @@ export class Restorer {
       .filter((arg) => arg !== "");
     if (name === "") parameterProblem(`${this.program}: line ${this.at + 1} chain name invalid`);
     if (name.length >= 29) parameterProblem(`Invalid chain name \`${name}' (28 chars max)`);
-    const known = iptChains(this.ns, table).find((chain) => chain.name === name);
+    const known = xtOf(this.ns).table(table).chain(name);
     if (known === undefined || known.hook === -1) this.userChain(table, name, known !== undefined);
     if (policy === undefined) parameterProblem(`${this.program}: line ${this.at + 1} policy invalid`);
     if (policy === "-") return;
@@ -171,7 +177,7 @@ export class Restorer {
     } catch (error) {
       if (!(error instanceof IptcError)) throw error;
       const text = `Can't set policy \`${policy}' on \`${name}' line ${this.at + 1}: ${error.text}`;
-      throw this.error(`${this.program} v1.8.9 (legacy): ${text}\n`, 1);
+      throw this.error(`${this.program} v1.8.9 (legacy): ${text}\n`, 1, error.text);
     }
     if (!this.args.counters) return;
     iptChains(this.ns, table)
@@ -193,17 +199,17 @@ export class Restorer {
     } catch (error) {
       if (error instanceof WarnedError) this.warnings.push(error.warnings);
       if (!(error instanceof IptcError)) throw error;
-      this.fail();
+      this.fail(error.text);
     }
   }
 
-  private fail(): never {
-    throw this.error(`${this.program}: line ${this.at + 1} failed\n`, 1);
+  private fail(reason = "the line is outside a table"): never {
+    throw this.error(`${this.program}: line ${this.at + 1} failed\n`, 1, reason);
   }
 
   /** Returns a fatal error that includes the warnings and output so far. */
-  private error(text: string, status: number): RestoreError {
-    return new RestoreError(this.warnings.join("") + text, status, this.output.join(""));
+  private error(text: string, status: number, reason = text): RestoreError {
+    return new RestoreError(this.warnings.join("") + text, status, this.output.join(""), this.at, reason);
   }
 
   /** Runs `work` and adds the line number to any usage error. */
@@ -213,7 +219,7 @@ export class Restorer {
     } catch (error) {
       if (!(error instanceof UsageError) || error instanceof RestoreError) throw error;
       const where = `Error occurred at line: ${this.at + 1}\n`;
-      throw this.error(usageText(this.program, error.message, where), error.status);
+      throw this.error(usageText(this.program, error.message, where), error.status, error.message);
     }
   }
 }

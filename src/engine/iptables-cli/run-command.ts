@@ -112,7 +112,7 @@ function setPolicy(ns: NetNs, table: TableKey, chain: string, command: IptablesC
 function checkJump(ns: NetNs, table: TableKey, command: IptablesCommand): void {
   const target = command.rule.specs[0].target;
   if (target?.name !== "chain") return;
-  if (iptChains(ns, table).some((chain) => chain.name === target.chain)) return;
+  if (xtOf(ns).table(table).chain(target.chain) !== undefined) return;
   if (target.goto) parameterProblem(`goto '${target.chain}' is not a chain`);
   parameterProblem(`Couldn't load target \`${target.chain}':No such file or directory\n`);
 }

@@ -3,7 +3,10 @@
  * client as its peer, a default route, and all the addresses that could be the host's.
  */
 
-import { formatMac, parseIp4 } from "../../engine/wire/address.ts";
+import { linkAdd } from "../../engine/ctl/link.ts";
+import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
+import { EmulatedNetwork } from "../../engine/network.ts";
+import { formatMac } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import {
   ALL_ADDRESSES,
@@ -14,17 +17,16 @@ import {
   formatIpNumber,
   type IpNumber,
   ip6SpansIn,
-  parseIpNumber,
   plus,
 } from "../../engine/wire/ip-number.ts";
 import { ScenarioError } from "../../util/errors.ts";
-import { EVERYONE } from "../import/clients.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { EVERYONE, ip4SpansIn } from "../import/clients.ts";
 import { HOST_NETNS, type NodeDump } from "../import/dump.ts";
 import { incomplete } from "../import/rule-file/pasted.ts";
-import { parseRuleFile } from "../import/rule-file/rule-file.ts";
-import { OTHER_INTERFACE, type RuleClue, type RuleFile } from "../import/rule-file/types.ts";
+import { importRuleFile, parseRuleFile } from "../import/rule-file/rule-file.ts";
+import { OTHER_INTERFACE, type RuleFile, type RuleHost } from "../import/rule-file/types.ts";
 import {
-  maskedRange,
   pairsOf,
   prefixRange,
   type Range,
@@ -34,14 +36,19 @@ import {
   spansOf,
   subtract,
 } from "../reach/ranges.ts";
+import { tests } from "../rules/conditions.ts";
+import { forwardingText, type HostFacts, hostFacts, namesIpv6, routeOf } from "../rules/host-facts.ts";
+import type { Operand } from "../rules/operands.ts";
+import { positionText, type RuleView } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import { addOutside, type DumpFile } from "./dumps.ts";
-import { type LoadedLabFile, loadLabFile } from "./run.ts";
+import { LabFileRun, type LoadedLabFile, loadLabFile } from "./run.ts";
 
 const COLLECT = "meshwire collect | sudo sh";
 const MAX_INTERFACES = 250;
 const MAX_ADDRESSES = 256;
-const ADDRESS = /(?<![\d.])(\d+\.\d+\.\d+\.\d+)(?:\/([\d.]+)| ?- ?(\d+\.\d+\.\d+\.\d+))?/g;
+/** The devices of a trial load have indices that no rule compares by number. */
+const TRIAL_IFINDEX = 100_000;
 const NOT_UNICAST = [
   prefixRange(0, 8),
   prefixRange(0x7f000000, 8),
@@ -53,58 +60,44 @@ const POOLS = {
   4: spansOf("203.0.113.1-203.0.113.254", "11.0.0.1-99.255.255.254"),
   6: spansOf("2001:db8:113::1-2001:db8:113::ffff", "2400::1-2c00::1"),
 };
-/** These conditions read properties of an interface other than its name. */
-const DEVICE_PROPERTY =
-  /-m (?:physdev|devgroup)|\b(?:iif(?:group|type|kind)|ibrname|sdif\w*|iif (?:!= )?\d+)\b/;
-/** These conditions read the address or options of a listener. */
-const SOCKET_PROPERTY = /(?:-m|--match) socket\b|\bsocket (?:wildcard|transparent|mark)\b/;
-
-/** An address with a mask that is written as an address: in iptables, and in nftables. */
-const MASKED = [
-  /(?<![\w:.])(?<value>[\da-f:.]+)\/(?<mask>[\da-f]*[:.][\da-f:.]+)/gi,
-  /daddr ?(?:&|and) ?(?<mask>[\da-f:.]+) (?:[=!]= |eq |ne )?(?<value>[\da-f:.]+)/gi,
-];
-const DESTINATION_OPERATOR = /daddr ?(?:[&|^<>]|(?:and|x?or|[lg][te]|[lr]shift)\b)/;
-
-/** The commands that can add rules for a family. */
-const CHANGES = { 4: /\b(?:iptables|ip|inet)\b/, 6: /\b(?:ip6tables|ip6|inet)\b/ };
+const UNKNOWNS: Readonly<Record<NonNullable<Operand["reads"]>, string>> = {
+  device: "how the interfaces are configured",
+  socket: "how the sockets are bound",
+  "address bits": "bits of the host's address, which is unknown",
+};
 
 const distinct = <T>(items: readonly T[]): T[] => [...new Set(items)];
 
-const rangesIn = (text: string): Range[] =>
-  [...text.matchAll(ADDRESS)]
-    .flatMap(([, first, mask = "32", last]): Range[] => {
-      const addr = parseIp4(first);
-      if (addr === null) return [];
-      if (last !== undefined) return [[addr >>> 0, (parseIp4(last) ?? addr) >>> 0]];
-      return mask.includes(".")
-        ? pairsOf(maskedRange(addr, parseIp4(mask) ?? -1) ?? single(addr))
-        : [prefixRange(addr, Math.min(32, Number(mask)))];
-    })
-    .concat(ip6SpansIn(text));
+/** A rule file, and the result of loading it. */
+interface Trial {
+  readonly rules: RuleFile & Pick<RuleHost, "flushed" | "mentionsIpv6">;
+  readonly facts: HostFacts;
+}
 
-/** Returns an address that matches each mask for which `rangesIn` has no range. */
-const maskExamples = (text: string): Range[] =>
-  MASKED.flatMap((form) => [...text.matchAll(form)]).flatMap(({ groups }) => {
-    const [value, mask] = [groups!.value, groups!.mask].map((word) => parseIpNumber(word));
-    if (typeof value === "bigint" && typeof mask === "bigint")
-      return [single((BigInt(POOLS[6][0][0]) & ~mask) | (value & mask))];
-    if (typeof value !== "number" || typeof mask !== "number" || maskedRange(value, mask) !== null) return [];
-    return [single((Number(POOLS[4][0][0]) & ~mask) | (value & mask))];
+/** Loads a file into an empty namespace, which gets each device that the rules need. */
+function tryOut({ name: file, text }: DumpFile): Trial {
+  const rules = parseRuleFile(file, text);
+  const ns = new EmulatedNetwork(0, { flowCache: false, release: null, ipv6: true }).addKernel("host").initNs;
+  const { flushed } = importRuleFile(ns, rules, (name) => {
+    const count = ns.devices().length;
+    if (!isDeviceName(name) || count > MAX_INTERFACES) return false;
+    linkAdd(ns, { kind: "dummy", name, ifindex: TRIAL_IFINDEX + count });
+    return true;
   });
+  const facts = hostFacts(ns);
+  const interfaces = [...facts.interfaces, ...ns.devices().map(({ name }) => name)];
+  const mentionsIpv6 =
+    [...rules.tables, ...nftOf(ns).tables].some(({ family }) => family === 6 || family === "ip6") ||
+    facts.rules.some(namesIpv6);
+  return { rules: { ...rules, flushed, mentionsIpv6 }, facts: { ...facts, interfaces } };
+}
 
-/** Reports whether a text selects destinations that the invented addresses may not represent. */
-const masksDestination = (text: string): boolean =>
-  DESTINATION_OPERATOR.test(text) || maskExamples(text).length > 0;
-
-/** Returns the rules that packets for the host, or forwarded packets, can meet. */
-function cluesAt({ clues, roots }: RuleFile, path: keyof RuleFile["roots"]): RuleClue[] {
-  const chains = new Set(roots[path]);
-  for (let size = 0; size < chains.size; ) {
-    size = chains.size;
-    for (const { chain, jumps } of clues) if (chains.has(chain)) for (const jump of jumps) chains.add(jump);
-  }
-  return clues.filter(({ chain }) => chains.has(chain));
+/** Returns the destinations of an operand. One matching address stands for a mask with gaps. */
+function destinationsOf({ isDestination, addresses = [], masked }: Operand): readonly Range[] {
+  if (masked === undefined) return isDestination ? addresses : [];
+  const { value, mask } = masked;
+  const bits = (BigInt(POOLS[familyOfNumber(value)][0][0]) & ~BigInt(mask)) | (BigInt(value) & BigInt(mask));
+  return [...addresses, single(typeof value === "bigint" ? bits : Number(bits))];
 }
 
 /** Returns one address for each combination of `ranges` that an address can be in. It stops past the limit. */
@@ -124,12 +117,11 @@ function representatives(ranges: readonly Range[], excluded: readonly Range[]): 
 
 /** Returns addresses that no rule names, or else that only the widest ranges contain. */
 function unnamedAddresses(
-  files: readonly RuleFile[],
+  named: readonly Range[],
   count: number,
   taken: readonly IpNumber[],
   family: IpFamily,
 ): IpNumber[] {
-  const named = files.flatMap(({ sections }) => sections.flatMap(({ text }) => rangesIn(text)));
   const free = [EVERYONE[family], 2].flatMap((limit) => {
     const used = rangesOf([...named.filter((range) => sizeOf(range) < limit), ...taken.map(single)]);
     return POOLS[family].flatMap((pool) => pairsOf(subtract(pool, used)).slice(0, count));
@@ -150,17 +142,14 @@ interface Plan {
 }
 
 /** Returns the interface of each machine that the rules forward to, unless they name several. */
-function guestsOf(rules: RuleFile): Map<IpNumber, string> {
-  const routes = cluesAt(rules, "forward").flatMap(({ route }) => route ?? []);
+function guestsOf({ forward }: HostFacts): Map<IpNumber, string> {
+  const routes = forward.flatMap((rule) => routeOf(rule) ?? []);
   return new Map(
-    routes
+    groupBy(routes, ({ address }) => String(address))
       .filter(
-        ({ address, device }) =>
-          isDeviceName(device) &&
-          parseIpNumber(address) !== null &&
-          routes.every((other) => other.address !== address || other.device === device),
+        ([{ device }, ...rest]) => isDeviceName(device) && rest.every((other) => other.device === device),
       )
-      .map(({ address, device }) => [parseIpNumber(address)!, device]),
+      .map(([{ address, device }]) => [address, device]),
   );
 }
 
@@ -256,104 +245,137 @@ function dumpOf(
   };
 }
 
-function doubtsOf(
-  rules: RuleFile,
-  all: readonly RuleFile[],
-  addressCount: number,
-  commands: string,
-): Doubt[] {
-  const input = cluesAt(rules, "input");
-  const [unknown, socket] = [DEVICE_PROPERTY, SOCKET_PROPERTY].map((form) =>
-    input.find(({ text }) => form.test(text)),
-  );
-  const masked = input.find(({ destinations }) => masksDestination(destinations));
-  const forwarding = distinct(
-    all.map((one) =>
-      cluesAt(one, "forward")
-        .map(({ text }) => text)
-        .sort()
-        .join(),
-    ),
-  );
-  return [
-    unknown !== undefined && `${rules.file}:${unknown.line} depends on how the interfaces are configured`,
-    socket !== undefined && `${rules.file}:${socket.line} depends on how the sockets are bound`,
-    masked !== undefined &&
-      `${rules.file}:${masked.line} depends on bits of the host's address, which is unknown`,
-    masksDestination(commands) && "a command depends on bits of an address that is unknown",
-    addressCount > MAX_ADDRESSES &&
-      `only ${MAX_ADDRESSES} of the destinations that the rules name were tried`,
-    forwarding.length > 1 && "the rules for forwarding differ, and the networks behind the host are unknown",
-  ].flatMap((what) => (what === false ? [] : incomplete(what, COLLECT)));
+/** Returns a doubt for each family whose filter rules show that the listing lacks the nat table. */
+function natDoubts({ rules: { file, tables }, facts }: Trial): Doubt[] {
+  return tables.flatMap(({ name, family, hasHeader }) => {
+    if (name !== "filter" || tables.some((one) => one.family === family && one.name === "nat")) return [];
+    const isOwn = ({ origin }: RuleView): boolean =>
+      origin.tool === "iptables" && (origin.family === "ip6") === (family === 6);
+    const forwards = (rule: RuleView): boolean =>
+      rule.conditions.some(({ field, names }) => field === "state" && names?.includes("DNAT")) ||
+      (routeOf(rule) !== undefined && rule.chain !== "OUTPUT") ||
+      (!hasHeader && /forward/i.test(rule.chain) && rule.action === "ACCEPT" && tests(rule, "dst", "dport"));
+    if (!facts.rules.filter(isOwn).some(forwards)) return [];
+    const save = family === 6 ? "sudo ip6tables-save" : "sudo iptables-save";
+    return incomplete(`${file} accepts forwarded connections, but lacks the nat table`, save);
+  });
+}
+
+function unknownsOf(file: string, { input }: HostFacts): string[] {
+  return Object.entries(UNKNOWNS).flatMap(([kind, text]) => {
+    const rule = input.find(({ operands }) => operands.some(({ reads }) => reads === kind));
+    return rule === undefined ? [] : `${file}: rule ${positionText(rule)} depends on ${text}`;
+  });
+}
+
+/** The effect of the commands that will change the rules. */
+interface Change {
+  readonly families: readonly IpFamily[];
+  readonly interfaces: readonly string[];
+  readonly addresses: readonly Range[];
+  /** The rules afterwards. */
+  readonly facts?: HostFacts;
 }
 
 /**
- * Returns a lab for each rule file. All have the same interfaces and addresses, so that they can be compared. `commands`
- * will change the rules, and may name further ones. Throws ScenarioError.
+ * Returns a lab for each rule file. All have the same interfaces and addresses, so that they can be compared. The shell
+ * `commands` will change the rules of the last one, and may name further ones. Throws ScenarioError.
  */
 export function loadRuleFiles(
   files: readonly DumpFile[],
   seed: number | null,
   commands: readonly string[] = [],
 ): LoadedLabFile[] {
-  const all = files.map(({ name, text }) => parseRuleFile(name, text));
-  const families = FAMILIES.filter(
-    (family) =>
-      all.some((rules) => rules.families.includes(family)) ||
-      commands.some((command) => CHANGES[family].test(command)),
-  );
-  const later = commands.join("\n");
-  const interfaces = distinct([
-    ...all.flatMap(({ clues }) => clues.flatMap((clue) => clue.interfaces)),
-    ...[...later.matchAll(/ (?:-i|--in-interface|iifname|iif|on) \W*([\w.+-]+)/g)].map(([, name]) => name),
-  ])
-    .filter(isDeviceName)
-    .sort();
+  const trials = files.map(tryOut);
+  if (commands.length === 0) return labsOf(trials, seed, { families: [], interfaces: [], addresses: [] });
+  // `iif` needs its device beforehand, and a command can put addresses outside the rules, as in a route or an IP set.
+  const script = commands.join("\n");
+  const interfaces = [...script.matchAll(/\b[io]if \W*([\w.-]+)/g)].map(([, name]) => name);
+  const addresses = [...ip4SpansIn(script), ...ip6SpansIn(script)];
+  const rehearsal = labsOf(trials, seed, { families: FAMILIES, interfaces, addresses }).at(-1)!;
+  const { live } = new LabFileRun(rehearsal, { traces: false, recordRun: false });
+  for (const command of commands) live.shell("host", command);
+  const facts = hostFacts(live.lab.kernels.get("host")!.initNs);
+  return labsOf(trials, seed, { families: facts.families, interfaces, addresses, facts });
+}
+
+function interfacesOf(file: string, named: readonly string[]): string[] {
+  const interfaces = distinct(named).filter(isDeviceName).sort();
   const isNamed = (name: string): boolean =>
     interfaces.some((one) => name.startsWith(one.replace(/\+$/, "")));
   interfaces.push(isNamed(OTHER_INTERFACE) ? `_${OTHER_INTERFACE}` : OTHER_INTERFACE);
   if (interfaces.length > MAX_INTERFACES)
     throw new ScenarioError(
-      files[0].name,
+      file,
       1,
       1,
       `the rules name ${MAX_INTERFACES} or more interfaces; use the output of \`${COLLECT}\``,
     );
+  return interfaces;
+}
+
+/** Returns the destinations that may be the host's, and the guests that are behind it. */
+function destinationsIn(
+  all: readonly HostFacts[],
+  families: readonly IpFamily[],
+  more: readonly Range[],
+): { named: IpNumber[]; behind: IpNumber[] } {
   const guests = all.map(guestsOf);
   const isGuest = ([first, last]: Range): boolean => first === last && guests.some((own) => own.has(first));
   // Docker drops direct packets for its containers in PREROUTING, which does not make their addresses the host's.
   const destinations = all
-    .flatMap((rules) => cluesAt(rules, "input"))
-    .flatMap((clue) =>
-      [...rangesIn(clue.destinations), ...maskExamples(clue.destinations)].filter(
-        (range) => !isGuest(range) || !/\bdrop\b/i.test(clue.text),
-      ),
+    .flatMap(({ input }) => input)
+    .flatMap(({ operands, action }) =>
+      operands.flatMap(destinationsOf).filter((range) => !isGuest(range) || action !== "DROP"),
     );
   const behind = guests
     .flatMap((own) => [...own.keys()])
     .filter((addr) => !destinations.some(([first, last]) => first === addr && last === addr));
   const named = representatives(
-    [...destinations, ...rangesIn(later), ...maskExamples(later)].filter(
+    [...destinations, ...more].filter(
       (range) =>
         families.includes(familyOfNumber(range[0])) &&
         `${range}` !== `${ALL_ADDRESSES[familyOfNumber(range[0])]}`,
     ),
     [...NOT_UNICAST, ...behind.map(single)],
   );
+  return { named, behind };
+}
+
+function labsOf(trials: readonly Trial[], seed: number | null, change: Change): LoadedLabFile[] {
+  const all = [...trials, change].flatMap(({ facts }) => facts ?? []);
+  const used = FAMILIES.filter((family) => [...all, change].some((one) => one.families.includes(family)));
+  const families: readonly IpFamily[] = used.length > 0 ? used : [4];
+  const interfaces = interfacesOf(
+    trials[0].rules.file,
+    [...all, change].flatMap((one) => one.interfaces),
+  );
+  const { named, behind } = destinationsIn(all, families, change.addresses);
+  const mentioned = all.flatMap(({ rules }) =>
+    rules.flatMap(({ operands }) => operands.flatMap((one) => one.addresses ?? [])),
+  );
+  const gaps = change.facts === undefined ? [] : unknownsOf("--run", change.facts);
+  if (named.length > MAX_ADDRESSES)
+    gaps.push(`only ${MAX_ADDRESSES} of the destinations that the rules name were tried`);
+  if (all.length > 1 && distinct(all.map(forwardingText)).length > 1)
+    gaps.push("the rules for forwarding differ, and the networks behind the host are unknown");
   const tried = named.slice(0, MAX_ADDRESSES);
   const plans = families.map((family): Plan => {
-    const [own, ...clients] = unnamedAddresses(all, interfaces.length + 1, named, family);
+    const [own, ...clients] = unnamedAddresses(mentioned, interfaces.length + 1, named, family);
     return { family, clients, addresses: [own, ...tried.filter((addr) => familyOfNumber(addr) === family)] };
   });
   const addresses = [...plans.map((plan) => plan.addresses[0]), ...tried];
-  return all.map((rules, i) => {
+  return trials.map((trial) => {
+    const { rules, facts } = trial;
+    const guests = guestsOf(facts);
+    const unknowns = [...unknownsOf(rules.file, facts), ...gaps].map((what) => incomplete(what, COLLECT));
     const loaded = loadLabFile(
       rules.file,
       "---\nsegments: { net: { subnet: 10.0.0.0/24 } }\nmachines: { host: { net: 10.0.0.1 } }\n---\n",
       seed,
       () => null,
     );
-    const dump = dumpOf(rules.file, interfaces, plans, guests[i]);
+    const dump = dumpOf(rules.file, interfaces, plans, guests);
     const host = {
       ...loaded.spec.machines[0],
       nics: [],
@@ -368,8 +390,8 @@ export function loadRuleFiles(
         ...rules,
         addresses,
         families,
-        guests: new Set(behind.filter((addr) => guests[i].has(addr))),
-        doubts: [...rules.doubts, ...doubtsOf(rules, all, named.length, later)],
+        guests: new Set(behind.filter((addr) => guests.has(addr))),
+        doubts: [...rules.doubts, ...natDoubts(trial), ...unknowns],
       },
     };
     return addOutside({

@@ -30,7 +30,7 @@ export const EVERYONE = { 4: 2 ** 30, 6: 2 ** 124 };
 /** A neighbour is among so many first addresses of an IPv6 subnet if possible, because they are short. */
 const SHORT_HOSTS = 0xfffe;
 
-const ip4SpansIn = (text: string): IpSpan[] =>
+export const ip4SpansIn = (text: string): IpSpan[] =>
   [...text.matchAll(MENTION)].map(([, first, length = "32", last]) => {
     const span = prefixSpan(parseIp4(first) ?? 0, Math.min(32, Number(length)));
     return last === undefined ? span : [span[0], parseIpNumber(last) ?? 0];

@@ -1,21 +1,26 @@
 /** Imports the rules of both iptables backends. A match or target that cannot be loaded becomes opaque. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { iptAppend, iptDeleteIndex } from "../../engine/ctl/iptables.ts";
-import { restoreText, splitArgs } from "../../engine/iptables-cli/restore.ts";
+import { iptFlush } from "../../engine/ctl/iptables.ts";
+import { parseRestoreLine } from "../../engine/iptables-cli/command.ts";
+import { RestoreError, restoreText, splitArgs } from "../../engine/iptables-cli/restore.ts";
+import { runCommand } from "../../engine/iptables-cli/run-command.ts";
 import { TABLE_HOOKS, TABLE_NAMES, type TableName, xtOf } from "../../engine/netfilter/x-tables.ts";
 import { opaqueOptions } from "../../engine/netfilter/xt/opaque.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { NotModelledError } from "../../util/errors.ts";
 import type { DumpSection } from "./dump.ts";
 import { importCounters, importIpsets } from "./import-objects.ts";
 import type { ImportedNs } from "./imported-ns.ts";
 import { addOpaqueHooks, tolerateIpv6 } from "./opaque-hook.ts";
-import { type Problems, succeeds } from "./problems.ts";
+import { failureOf, mayBeAddress, type Problems } from "./problems.ts";
 
 export interface TableText {
   readonly name: string;
   /** Line of `*NAME` in the dump. */
   readonly line: number;
   readonly lines: readonly string[];
+  /** Whether to load it without `--counters`, as a host does when it boots. */
+  readonly ignoresCounters?: boolean;
 }
 
 export function tablesOf(section: DumpSection | undefined): TableText[] {
@@ -29,11 +34,19 @@ export function tablesOf(section: DumpSection | undefined): TableText[] {
 }
 
 /** Captures the counters and command, the chain, and the rest of a rule. */
-export const SAVED_RULE = /^((?:\[\d+:\d+\] +)?-[AI] +(\S+)(?: +\d+(?= ))?)(.*)$/;
+export const SAVED_RULE = /^((?:\[\d+:\d+\])?\s*(?:-[AI]|--append|--insert)\s+(\S+)(?:\s+\d+(?=\s))?)(.*)$/;
+/** The commands that need earlier rules. */
+const EDIT = /^\s*(?:-[CDR]|--check|--delete|--replace)\s/;
 /** The engine has these, but their real result depends on programs or data that a dump lacks. */
 const NEEDS_HOST = /(?:^| )(?:-j NFQUEUE|-j TPROXY|-m osf|-m cgroup)(?: |$)/;
-/** The name of an extension has only capitals, digits and underscores. */
-const JUMP_TO_CHAIN = /^-[jg] (?![A-Z\d_]+$)(\S+)$/;
+/** The extensions of xtables-addons, routers and Android, and those whose arguments name objects of the host. */
+const OF_OTHER_HOSTS: ReadonlySet<string> = new Set(
+  `asn condition dhcpmac fuzzy geoip gradm iface ipp2p ipv4options layer7 length2 lscan ndpi pknock psd quota2 tls
+  webstr weburl ACCOUNT CHAOS DELUDE DHCPMAC DNETMAP ECHO FLOWOFFLOAD FULLCONENAT IMQ IPMARK LOGMARK NETFLOW PROTO
+  RAWDNAT RAWSNAT ROUTE RTPENGINE SYSRQ TARPIT TRIGGER bpf cgroup connlabel devgroup nfacct osf rateest realm`.split(
+    /\s+/,
+  ),
+);
 /** These clauses change no packet. A set that `SET` cannot change is opaque wherever it is read. */
 const HARMLESS =
   /^(?:-m comment|-j (?:N?F?LOG|ULOG|LOGMARK|ACCOUNT|NETFLOW|FLOWOFFLOAD|SET(?!.*--map-set)))(?: |$)/;
@@ -57,17 +70,32 @@ function clausesOf(rule: string): string[] {
   return [...header, ...extensions].map((clause) => clause.join(" ")).filter((clause) => clause !== "");
 }
 
-/** Rewrites the clauses of a rule that `isValid` rejects. */
+/** Reports whether every host would reject a clause with this error. */
+function isMistake(clause: string, error: Error): boolean {
+  if (error instanceof NotModelledError || OF_OTHER_HOSTS.has(clause.split(" ")[1])) return false;
+  const host = /^host\/network `(.*)' not found/.exec(error.message)?.[1];
+  if (host !== undefined) return !mayBeAddress(host);
+  return !/^Set \S+ doesn't exist|Bad value for "--[ug]id-owner" option: "[a-z_]/.test(error.message);
+}
+
+/** Rewrites the clauses of a rule for which `errorOf` has an error. */
 function withOpaqueClauses(
   rule: string,
   line: number,
-  isValid: (rule: string) => boolean,
+  errorOf: (rule: string) => Error | null,
   problems: Problems,
 ): string {
-  if (!NEEDS_HOST.test(rule) && isValid(rule)) return rule;
+  let unexplained = errorOf(rule);
+  if (unexplained === null && !NEEDS_HOST.test(rule)) return rule;
+  const isValid = unexplained === null;
   let result = "";
   for (const clause of clausesOf(rule)) {
-    if (clause.search(NEEDS_HOST) !== 0 && isValid(`${result} ${clause}`)) result += ` ${clause}`;
+    const error = errorOf(`${result} ${clause}`);
+    if (error !== null) {
+      unexplained = null;
+      if (!isValid && isMistake(clause, error)) problems.mistake(line, error.message);
+    }
+    if (clause.search(NEEDS_HOST) !== 0 && error === null) result += ` ${clause}`;
     else if (!HARMLESS.test(clause)) {
       const isTarget = /^(?:-[jg]|--jump|--goto) /.test(clause);
       const name = clause.split(" ", 2).join(" ");
@@ -79,6 +107,7 @@ function withOpaqueClauses(
       result += `${isTarget ? " -j OPAQUE" : " -m opaque"}${opaqueOptions(opaque)}`;
     }
   }
+  if (unexplained !== null) problems.mistake(line, unexplained.message);
   return result;
 }
 
@@ -86,16 +115,23 @@ function importTable(
   ns: NetNs,
   family: IpFamily,
   name: TableName,
-  { line, lines }: TableText,
+  { line, lines, ignoresCounters }: TableText,
   problems: Problems,
 ): void {
   const key = family === 6 ? (`ip6 ${name}` as const) : name;
-  const restore = (rows: readonly string[]): void =>
-    void restoreText(ns, `${rows.join("\n")}\n`, { counters: true, family: family === 6 ? "ip6" : "ip" });
-  if (!lines.some((row) => NEEDS_HOST.test(row)) && succeeds(() => restore(lines))) return;
+  const flags = { counters: !ignoresCounters, family: family === 6 ? "ip6" : "ip" } as const;
+  const restore = (rows: readonly string[]): { line: number; reason: string } | null => {
+    const error = failureOf(() => restoreText(ns, `${rows.join("\n")}\n`, flags));
+    if (!(error instanceof RestoreError)) return error && { line, reason: error.message };
+    return {
+      line: Math.max(1, line + (error.index < rows.length ? error.index : 0)),
+      reason: error.reason.trim(),
+    };
+  };
+  if (!lines.some((row) => NEEDS_HOST.test(row)) && restore(lines) === null) return;
   // Without its rules, the table is either valid or malformed. Each rule is then tried in the empty chains.
-  const skeleton = lines.map((row) => (SAVED_RULE.test(row) ? "" : row));
-  const stray = skeleton.findIndex((row) => !/^(?:[-*:#]|COMMIT$|$)/.test(row));
+  const skeleton = lines.map((row) => (SAVED_RULE.test(row) || EDIT.test(row) ? "" : row));
+  const stray = skeleton.findIndex((row) => !/^(?:[-*:#]|COMMIT$|$)/.test(row.trim()));
   if (stray >= 0) {
     problems.error(
       line + stray,
@@ -103,7 +139,11 @@ function importTable(
     );
     return;
   }
-  if (!problems.attempt(line, `table ${name}`, () => restore(skeleton))) return;
+  const malformed = restore(skeleton);
+  if (malformed !== null) {
+    problems.error(malformed.line, `table ${name}: ${malformed.reason}`);
+    return;
+  }
   const rewritten = lines.map((row, i) => {
     const [, head, chain, rule] = SAVED_RULE.exec(row) ?? [];
     if (head === undefined) return row;
@@ -112,27 +152,23 @@ function importTable(
         line + i,
         `table ${name} does not declare the chain ${chain}: add \`:${chain} - [0:0]\``,
       );
-    const tryOut = (text: string): undefined => {
-      iptAppend(ns, key, chain, splitArgs(text));
-      iptDeleteIndex(ns, key, chain, 0);
-    };
-    const isValid = (text: string): boolean => succeeds(() => tryOut(text));
-    if (!isValid(rule)) {
-      const clauses = clausesOf(rule);
-      const [, target] = JUMP_TO_CHAIN.exec(clauses.at(-1) ?? "") ?? [];
-      if (target !== undefined && xtOf(ns).table(key).chain(target) === undefined)
-        problems.mistakes.set(line + i, `the chain ${target} is not declared`);
-      else problems.examine(line + i, () => tryOut(clauses.join(" ")));
-    }
-    return head + withOpaqueClauses(rule, line + i, isValid, problems);
+    const errorOf = (text: string): Error | null =>
+      failureOf(() => {
+        const command = parseRestoreLine(ns, ["-A", chain, ...splitArgs(text)], name, flags.family);
+        if (command !== null) runCommand(ns, command, () => {});
+        iptFlush(ns, key, chain);
+      });
+    return head + withOpaqueClauses(rule, line + i, errorOf, problems);
   });
-  if (!succeeds(() => restore(rewritten)))
-    addOpaqueHooks(
-      ns,
-      problems.opaque(Math.max(line, 1), `table ${name}`, `the iptables table ${name}`),
-      [family],
-      TABLE_HOOKS[name],
-    );
+  const failure = restore(rewritten);
+  if (failure === null) return;
+  problems.mistake(failure.line, failure.reason);
+  addOpaqueHooks(
+    ns,
+    problems.opaque(Math.max(line, 1), `table ${name}`, `the iptables table ${name}`),
+    [family],
+    TABLE_HOOKS[name],
+  );
 }
 
 /** Imports the tables in reverse order, so that iptables-save lists them in their original order. */

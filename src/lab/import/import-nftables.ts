@@ -8,9 +8,7 @@ import { registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chai
 import { NFT_EGRESS, NFT_INGRESS } from "../../engine/netfilter/nft/nft-table.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { FAMILIES } from "../../engine/wire/ip-number.ts";
-import { loadListing } from "../../userland/net/nft/nft.ts";
 import { HOOK_NAMES } from "../../userland/net/nft/parse/hook.ts";
-import { CommandParser } from "../../userland/net/nft/parse/parser.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { SAVED_RULE, type TableText, tablesOf } from "./import-iptables.ts";
 import { type ImportedNs, IP6TABLES_SECTIONS, IPTABLES_SECTIONS, lacking, lineOf } from "./imported-ns.ts";
@@ -25,9 +23,9 @@ import {
   rulesOf,
   withoutStrings,
 } from "./nft-blocks.ts";
-import { needsOpaque, opaqueRule, withOpaqueExpressions } from "./nft-opaque.ts";
+import { loadNftables } from "./nft-loader.ts";
 import { addOpaqueHooks } from "./opaque-hook.ts";
-import { type Problems, succeeds } from "./problems.ts";
+import type { Problems } from "./problems.ts";
 
 /** The names of the tables that iptables-nft uses. A native table can have such a name too. */
 const XTABLES = /^table ip6? (filter|nat|mangle|raw|security)$/;
@@ -36,7 +34,7 @@ const INCOMPATIBLE = /^# Table .* incompatible/m;
 const CHANGES_FRAMES = /\s(?:set|dnat|snat|redirect|queue|notrack|xt target)\s/;
 
 /** Returns the families whose packets pass the table with this first line. */
-export const tableFamilies = (title: string): readonly IpFamily[] =>
+const tableFamilies = (title: string): readonly IpFamily[] =>
   /^table (?:inet|netdev|bridge) /.test(title) ? FAMILIES : title.startsWith("table ip6 ") ? [6] : [4];
 
 /** Reports whether the chains have the policies and the numbers of rules of `saved`. iptables gives each rule a counter. */
@@ -87,14 +85,6 @@ function nativeParts(at: ImportedNs, table: Block): Block[] | null {
   return [...native].some(isChain) ? parts.filter((part) => native.has(part)) : null;
 }
 
-/** Rewrites what releases after nft 1.0.6 print. An owner only locks its table, as firewalld does. */
-const textOf = ({ rows }: Block): string =>
-  rows
-    .join("\n")
-    .trim()
-    .replace(/^flags .*/, (flags) => (flags.includes("dormant") ? "flags dormant" : ""))
-    .replace(/ check (?=missing|exists)/g, " ");
-
 function addOpaqueChain(ns: NetNs, table: string, chain: Block, problems: Problems): void {
   const opaque = problems.opaque(chain.line, "nftables chain", `the nftables ${chain.title}`);
   const words = hookOf(chain).split(/[\s",]+/);
@@ -111,45 +101,21 @@ function addOpaqueChain(ns: NetNs, table: string, chain: Block, problems: Proble
         registerOpaqueFilter(dev, hook === NFT_INGRESS ? "ingressHook" : "egressHook", opaque);
 }
 
-/** Loads as much as possible at once: the table, or else each chain, or else each rule. */
-function loadTable(ns: NetNs, { title }: Block, parts: readonly Block[], problems: Problems): void {
-  const inBlock = (head: string, body: string): string => `${head} {\n${body}\n}`;
-  const load = (body: string): boolean => succeeds(() => loadListing(ns, inBlock(title, body)).length === 0);
-  const chains = parts.filter(isChain);
-  if (!chains.some(({ rows }) => rows.some(needsOpaque)) && load(parts.map(textOf).join("\n"))) return;
+/** Loads a table with only these of its parts. */
+function loadTable(ns: NetNs, table: Block, parts: readonly Block[], problems: Problems): void {
+  const { title, line } = table;
+  const rows = table.rows.map((row, i) => (i === 0 || i === table.rows.length - 1 ? row : ""));
+  for (const part of parts) for (const [i, row] of part.rows.entries()) rows[part.line - line + i] = row;
+  const { lostLines } = loadNftables(ns, { rows, line }, problems);
   if (parts.some((part) => /^flags .*dormant/.test(part.title))) return;
-  const declared = chains.filter((chain) => {
-    const policy = partsOf(chain).find((part) => part.title.startsWith("policy "))?.title ?? "";
-    const hook = `${hookOf(chain).replace("flags offload;", "")}\n${policy}`;
-    if (load(chain.rows.length === 1 ? textOf(chain) : inBlock(chain.title, hook))) return true;
-    if (chain.rows.some((row) => row.includes(" hook "))) addOpaqueChain(ns, title, chain, problems);
-    return false;
-  });
-  // A set or object that fails is absent, which makes the expressions that use it opaque.
-  const examine = ({ line }: Block, body: string): void =>
-    problems.examine(line, () => loadListing(ns, inBlock(title, body))[0]);
-  for (const part of parts) if (!isChain(part) && !load(textOf(part))) examine(part, textOf(part));
-  for (const chain of declared) {
-    const add = (text: string): boolean => !needsOpaque(text) && load(inBlock(chain.title, text));
-    const parses = (text: string): boolean =>
-      succeeds(() => {
-        const parser = new CommandParser(ns, inBlock(title, inBlock(chain.title, text)), () => null);
-        parser.parse();
-        return parser.errors.length === 0;
-      });
-    const rules = rulesOf(chain).map((rule) => {
-      const text = textOf(rule);
-      if (!needsOpaque(text)) {
-        if (parses(text)) return { rule, text };
-        examine(rule, inBlock(chain.title, text));
-      }
-      return { rule, text: withOpaqueExpressions(text, rule.line, parses, problems) };
-    });
-    if (add(rules.map(({ text }) => text).join("\n"))) continue;
-    for (const { rule, text } of rules)
-      if (!add(text) && !add(opaqueRule(rule.title, rule.line, problems)))
-        addOpaqueChain(ns, title, chain, problems);
-  }
+  for (const part of new Set(lostLines.map((lost) => parts.findLast((one) => one.line <= lost))))
+    if (part !== undefined && isChain(part)) addOpaqueChain(ns, title, part, problems);
+    else if (!part?.title.startsWith("flags "))
+      addOpaqueHooks(
+        ns,
+        problems.opaque(line, "nftables table", `the nftables ${title}`),
+        tableFamilies(title),
+      );
 }
 
 /** The engine has no hooks for the bridge and arp families. */
@@ -164,16 +130,18 @@ function importLinkLayerTable({ ns }: ImportedNs, table: Block, problems: Proble
   if (changing !== undefined && table.title.startsWith("table bridge ")) {
     const opaque = problems.opaque(changing.line, "bridge table", `the nftables ${name}`);
     for (const port of ports) registerOpaqueFilter(port, "ingressHook", opaque);
-  } else if (rules.length > 0 || chains.some((chain) => hookOf(chain).includes("policy drop"))) {
-    problems.note(
-      `${ns.name}: skipped ${name}: the ${table.title.split(" ")[1]} family of nftables is not modelled`,
-    );
-    ns.kernel.notes.omit({
-      what: `${name} on ${ns.kernel.name}`,
-      effect: "filters",
-      definition: table.rows.join("\n"),
-    });
-  }
+  } else if (rules.length > 0 || chains.some((chain) => hookOf(chain).includes("policy drop")))
+    skipLinkLayerTable(ns, name, table.rows.join("\n"), problems);
+}
+
+/** `name` is as in `table arp filter`. `diff` compares the `definition`. */
+export function skipLinkLayerTable(ns: NetNs, name: string, definition: string, problems: Problems): void {
+  problems.note(`${ns.name}: skipped ${name}: the ${name.split(" ")[1]} family of nftables is not modelled`);
+  ns.kernel.notes.omit({
+    what: `${name} on ${ns.kernel.name}`,
+    effect: "filters",
+    definition,
+  });
 }
 
 function importTable(at: ImportedNs, table: Block, problems: Problems): void {
@@ -187,14 +155,7 @@ function importTable(at: ImportedNs, table: Block, problems: Problems): void {
   else if (family === "arp" || family === "bridge") importLinkLayerTable(at, table, problems);
   else if (family !== "ip6" || at.hasIpv6) {
     const parts = nativeParts(at, table);
-    if (table.rows.length > 1) {
-      if (parts !== null) loadTable(at.ns, table, parts, problems);
-    } else if (needsOpaque(table.title) || !succeeds(() => loadListing(at.ns, table.title).length === 0))
-      addOpaqueHooks(
-        at.ns,
-        problems.opaque(table.line, "nftables table", `the nftables ${table.title}`),
-        tableFamilies(table.title),
-      );
+    if (parts !== null) loadTable(at.ns, table, parts, problems);
   }
 }
 

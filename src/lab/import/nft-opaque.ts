@@ -1,5 +1,6 @@
 /** Rewrites an nftables rule that cannot be loaded, so that only its unknown expressions become opaque. */
 import { opaqueStatement } from "../../userland/net/nft/parse/opaque.ts";
+import { KEYWORDS } from "../../userland/net/nft/tokens.ts";
 import { withoutStrings } from "./nft-blocks.ts";
 import type { Problems } from "./problems.ts";
 
@@ -12,7 +13,7 @@ const CONDITION =
   pkttype limit quota meter last @\\w\\w,.*`);
 const ACTION =
   oneOf(`accept drop return continue jump goto reject [ds]nat masquerade redirect tproxy synproxy queue
-  dup fwd notrack counter log flow add update delete reset xt comment`);
+  dup fwd notrack counter log flow add update delete reset xt opaque comment`);
 /** The words that continue an expression. */
 const CONNECTOR = oneOf("[^a-z@].* set v?map to and x?or mod offset seed name check");
 const VALUE = /^(?:[\d"{@]|exists$|missing$)/;
@@ -22,9 +23,12 @@ const NEEDS_HOST = /(?:^|\s)(?:queue|tproxy|osf|cgroup|cgroupv2)(?:\s|$)/;
 /** Before version 1.0.6, nft printed the extensions of iptables that it could not translate as a comment. */
 const UNTRANSLATED = /#.*(?:counter packets \d|xt_)|counter packets \d+ bytes \d+ +#(?! handle)/;
 
-export function needsOpaque(row: string): boolean {
-  const code = withoutStrings(row);
-  return NEEDS_HOST.test(code.replace(/#.*/, "")) || UNTRANSLATED.test(code);
+export const needsOpaque = (rule: string): boolean => NEEDS_HOST.test(withoutStrings(rule));
+
+/** Replaces a comment that stands for an extension by an opaque statement. */
+export function withOpaqueComment(row: string, line: number, problems: Problems): string {
+  if (!row.includes("counter packets") || !UNTRANSLATED.test(withoutStrings(row))) return row;
+  return `${row.replace(/("[^"]*")|#.*/g, "$1")} ${opaqueRule(row.trim(), line, problems)}`;
 }
 
 /** Expressions that no IPv4 packet gets past. */
@@ -41,8 +45,7 @@ const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
 function wordsOf(rule: string): string[] {
   const words: string[] = [];
   let depth = 0;
-  for (const [word] of rule.matchAll(/#.*|\n|[{}]|(?:"[^"]*"|[^\s{}])+/g)) {
-    if (word.startsWith("#")) continue;
+  for (const [word] of rule.matchAll(/[{}]|(?:"[^"]*"|[^\s{}])+/g)) {
     if (depth > 0) words[words.length - 1] += ` ${word}`;
     else words.push(word);
     depth += Number(word === "{") - Number(word === "}");
@@ -77,10 +80,31 @@ export const opaqueRule = (rule: string, line: number, problems: Problems): stri
 /** Bounds the search, which takes quadratic time. */
 const MAX_WORDS = 100;
 
+interface Judge {
+  parses(rule: string): boolean;
+  /** Records the error of a rule, if it is a mistake. */
+  examine(rule: string): void;
+}
+
+/** The words that are keywords only inside an expression, and can follow a value there. */
+const OPTION = oneOf(
+  "bypass fanout persistent fully-random level prefix group burst k?bytes mbytes packets used last",
+);
+
+/** The parser stops at an expression that is not modelled. Whatever that is, only a keyword can follow a value. */
+const strayWord = (words: readonly string[]): string | undefined =>
+  words.find(
+    (word, i) =>
+      /^[\d"{](?:.*[^,])?$/.test(words[i - 1] ?? "") &&
+      !KEYWORDS.has(word) &&
+      !CONNECTOR.test(word) &&
+      !OPTION.test(word),
+  );
+
 export function withOpaqueExpressions(
   rule: string,
   line: number,
-  parses: (rule: string) => boolean,
+  { parses, examine }: Judge,
   problems: Problems,
 ): string {
   const words = wordsOf(rule);
@@ -93,8 +117,12 @@ export function withOpaqueExpressions(
   while (words.length > 0) {
     result.push(...words.splice(0, words.findLastIndex(endsValidRun) + 1));
     if (IPV6_ONLY.test(words.join(" ")) && parses("meta nfproto ipv6")) result.push("meta nfproto ipv6");
-    if (words.length > 0) result.push(substitute(words.splice(0, unknownLength(words)), line, problems));
+    if (words.length === 0) break;
+    examine([...result, ...words].join(" "));
+    const unknown = words.splice(0, unknownLength(words));
+    const stray = strayWord(unknown);
+    if (stray !== undefined) problems.mistake(line, `syntax error, unexpected ${stray}`);
+    result.push(substitute(unknown, line, problems));
   }
-  if (UNTRANSLATED.test(withoutStrings(rule))) result.push(opaqueRule(rule, line, problems));
   return result.join(" ");
 }

@@ -9,20 +9,30 @@ const MAX_TEXT = 160;
 const shortened = (text: string, max: number): string =>
   (text.length > max ? `${text.slice(0, max)}...` : text).replace(/\s+/g, " ");
 
-/** Reports whether the kernel and the parsers accept `work`, and it does not return false. Input past a limit still throws. */
-export function succeeds(work: () => unknown): boolean {
+/** Returns the error with which the kernel or a parser rejects `work`, or null. Input past a limit still throws. */
+export function failureOf(work: () => unknown): Error | null {
   try {
-    return work() !== false;
+    work();
+    return null;
   } catch (error) {
-    if (error instanceof NotModelledError || error instanceof SysError) return false;
-    if (error instanceof UsageError && !error.message.startsWith("meshwire: ")) return false;
+    if (error instanceof NotModelledError || error instanceof SysError) return error;
+    if (error instanceof UsageError && !error.message.startsWith("meshwire: ")) return error;
     throw error;
   }
 }
 
-/** The errors of iptables and nft that mean a mistake in a rule, and not an extension or a set that meshwire lacks. */
-const MISTAKE =
-  /(?:too many ports|Bad argument|Unknown ICMP|Can't use -[io]|invalid port|syntax error|You must add|conflicting protocols).*/;
+/** Reports whether `work` has no failure, and does not return false. */
+export function succeeds(work: () => unknown): boolean {
+  let result: unknown;
+  const failure = failureOf(() => {
+    result = work();
+  });
+  return failure === null && result !== false;
+}
+
+/** Reports whether a word is a name for the host's DNS server, or an address that was redacted before it was pasted. */
+export const mayBeAddress = (word: string): boolean =>
+  /^[\w.-]*[a-z][\w-]*\.[a-z]{2,}$|[.:][x*]+(?:[.:]|$)|^x+[.:]|^[a-z](?:\.[a-z]){3}$|^<.+>$/i.test(word);
 
 export class Problems {
   readonly notes: string[] = [];
@@ -48,17 +58,9 @@ export class Problems {
     };
   }
 
-  /** Repeats work that has failed, to find out why. It returns or throws its error. */
-  examine(line: number, work: () => Error | undefined): void {
-    let error: unknown;
-    try {
-      error = work();
-    } catch (thrown) {
-      error = thrown;
-    }
-    if (!(error instanceof Error) || error instanceof NotModelledError) return;
-    const [text] = MISTAKE.exec(error.message) ?? [];
-    if (text !== undefined) this.mistakes.set(line, shortened(text, MAX_TEXT));
+  /** Records the first mistake of a line. */
+  mistake(line: number, reason: string): void {
+    if (!this.mistakes.has(line)) this.mistakes.set(line, shortened(reason.trim(), MAX_TEXT));
   }
 
   note(text: string): void {

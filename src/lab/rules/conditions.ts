@@ -143,7 +143,7 @@ const SELECTORS: Readonly<Record<string, Field>> = {
 const fieldOf = (selector: Selector): Field =>
   TUPLE[tupleIndexOf(selector) ?? -1] ?? SELECTORS[selector.text] ?? "other";
 
-function operandsOf({ op, right }: NftMatch): readonly NftKeyPart[] {
+export function operandsOf({ op, right }: NftMatch): readonly NftKeyPart[] {
   if (right.kind === "names") return right.names;
   if (right.kind !== "value") return "ranges" in right ? right.ranges : [right.range];
   const value = right.value >>> 0;
@@ -151,7 +151,7 @@ function operandsOf({ op, right }: NftMatch): readonly NftKeyPart[] {
   return op === ">" || op === ">=" ? [[op === ">" ? value + 1 : value, MAX_ADDRESS]] : [[value, value]];
 }
 
-function comparison(
+export function comparison(
   ns: NetNs,
   selector: Selector,
   operands: readonly NftKeyPart[],

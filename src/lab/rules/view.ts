@@ -5,7 +5,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { isOnlyFor } from "../../engine/netfilter/nft/nft-family.ts";
 import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
 import { type NftChain, type NftRule, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { type Chain, Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
+import { Chain, Rule, xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { NatTarget } from "../../engine/netfilter/xt/target/nat.ts";
 import { withNatHandles } from "../../engine/netfilter/xt/target/nat.ts";
 import type { TraceEvent } from "../../engine/trace/events.ts";
@@ -96,6 +96,12 @@ function nftablesView(
   };
 }
 
+export function rulesIn(ns: NetNs, chain: Chain | NftChain): RuleView[] {
+  if (chain instanceof Chain) return chain.rules.map((rule, i) => iptablesView(chain, rule, i + 1));
+  const stage = stageOf(chain);
+  return chain.rules.map((rule, i) => nftablesView(ns, chain, rule, i + 1, stage));
+}
+
 /** Returns the rules of a namespace for one stage and family. */
 export function rulesOf(ns: NetNs, stage: RuleView["stage"], version: IpFamily = 4): RuleView[] {
   const [own, other] = version === 6 ? (["ip6", 4] as const) : (["ip", 6] as const);
@@ -106,7 +112,7 @@ export function rulesOf(ns: NetNs, stage: RuleView["stage"], version: IpFamily =
     .tables.filter(({ family }) => family === own || family === "inet")
     .flatMap(({ chains }) => chains.filter((chain) => stageOf(chain) === stage));
   return [
-    ...legacy.flatMap((chain) => chain.rules.map((rule, i) => iptablesView(chain, rule, i + 1))),
+    ...legacy.flatMap((chain) => rulesIn(ns, chain)),
     ...native.flatMap((chain) =>
       chain.rules.flatMap((rule, i) =>
         rule.statements.some((one) => isOnlyFor(one, other))

@@ -45,6 +45,15 @@ test.each([
   nat("DNAT --to-destination [fd00::2]:81") + filter(DOCKER.replace("172.17.0.2/32", "fd00::2/128")),
   web("").replace("-A ", "\x1b[1m-A\x1b[0m\u00a0"),
   PUBLISHED + filter(DOCKER),
+  web("-d 10.20/16"),
+  web("-m comment --comment #77"),
+  filter("INPUT -g web\n-A web -d 10.1.2.3 -p tcp --dport 80 -j ACCEPT").replace("-A", ":web -\n-A"),
+  filter("INPUT -j DROP", "INPUT -p tcp --dport 80 -j ACCEPT\n-D INPUT -j DROP"),
+  nft("ip daddr @a/b tcp dport 80 accept", "set a/b { type ipv4_addr; elements = { 10.0.0.7 } }"),
+  nft("ip daddr . tcp dport vmap { 10.0.0.7 . 80 : accept }"),
+  nft("ct original ip daddr 10.0.0.7 tcp dport 80 accept"),
+  nft("define P = 80\ntcp dport $P accept", "chain other {\ndefine P = 22\n}"),
+  `destroy table inet f\n${nft("tcp dport 80 accept", "flags owner,persist")}`,
   `-P INPUT DROP\n${policies("FORWARD", "OUTPUT", "PREROUTING", "INPUT", "OUTPUT", "POSTROUTING")}-A PREROUTING -p tcp --dport 80 -j DNAT --to 10.0.0.2`,
   nft(
     'fib saddr . iif oif missing drop\niif "wan" ip daddr @own tcp dport 80 accept',
@@ -241,6 +250,31 @@ test.each([
     verdict: "undecided",
     doubts: [{ what: expect.stringMatching(/^r\.txt:\d+ may keep the whole file from loading/) }],
   });
+});
+
+test.each([
+  [4, filter("IMPUT -j ACCEPT")],
+  [4, filter("FORWARD -j ACEPT")],
+  [4, filter("FORWARD --dport 80 -p tcp")],
+  [5, filter("FORWARD -j DROP\n-D FORWARD -j ACCEPT")],
+  [5, nft("iif lo tcp dprot 25 accept")],
+  [5, nft("iifname accept")],
+  [5, nft("iif lo vlan id 5 acept")],
+  [5, nft("iif lo masquerade")],
+  [6, nft("tcp dport { 1,\n\n2 } drop")],
+  [2, nft("", "chain d { policy drop; }")],
+  [8, `${nft("")}}`],
+])("names the mistake in line %i of %j", (line, text) => {
+  expect(JSON.stringify(ask(text).doubts)).toContain(`r.txt:${line} may keep the whole file from loading`);
+});
+
+test("the host has the addresses and families that a later command needs", () => {
+  const hostFor = (command: string) =>
+    loadRuleFiles([{ name: "r.txt", text: filter() }], null, [command])[0].spec.machines[0].rules!;
+  const host = hostFor("iptables -A INPUT -d 10.20/16 -j ACCEPT");
+  expect(host.addresses).toContain(0x0a140001);
+  expect(host).toMatchObject({ families: [4], doubts: [] });
+  expect(hostFor("ip6tables -P INPUT DROP").families).toEqual([4, 6]);
 });
 
 test("an unknown extension that no packet meets is no mistake", () => {

@@ -94,7 +94,7 @@ export class NftMaskedAddress implements NftSource {
   readonly reads = "content";
   readonly name = "mask";
   private readonly address: Selector;
-  private readonly mask: IpAddr;
+  readonly mask: IpAddr;
   private readonly load: Load;
 
   constructor(address: Selector, mask: IpAddr, load: Load) {

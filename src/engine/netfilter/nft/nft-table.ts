@@ -179,6 +179,7 @@ interface NftSnapshot {
     readonly contents: readonly {
       readonly name: string;
       readonly rules: readonly NftRule[];
+      readonly count: number;
       readonly drops: boolean;
     }[];
     readonly sets: readonly NftSet[];
@@ -219,7 +220,7 @@ export class NftTables {
 
   snapshot(): NftSnapshot {
     const parts = this.tables.map(({ chains, counters, objects, flags, sets }) => {
-      const contents = chains.map(({ name, rules, drops }) => ({ name, rules, drops }));
+      const contents = chains.map(({ name, rules, drops }) => ({ name, rules, count: rules.length, drops }));
       return {
         chains: [...chains],
         counters,
@@ -246,9 +247,9 @@ export class NftTables {
       elements.forEach((those, at) => {
         sets[at].elements = those;
       });
-      contents.forEach(({ name, rules, drops }, at) => {
+      contents.forEach(({ name, rules, count, drops }, at) => {
         chains[at].name = name;
-        chains[at].rules = rules;
+        chains[at].rules = rules.length === count ? rules : rules.slice(0, count);
         chains[at].drops = drops;
       });
     });

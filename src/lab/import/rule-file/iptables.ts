@@ -1,19 +1,22 @@
-/** Reads the output of `iptables-save`, or of `iptables -S` for one or more tables. */
+/** Finds the tables and their families in the output of `iptables-save` or `iptables -S`. It leaves their lines to the loader. */
 
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { FAMILIES } from "../../../engine/wire/ip-number.ts";
 import { ScenarioError } from "../../../util/errors.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import type { Doubt } from "../../verdict.ts";
-import { SAVED_RULE } from "../import-iptables.ts";
+import { SAVED_RULE, type TableText } from "../import-iptables.ts";
 import { withoutStrings } from "../nft-blocks.ts";
-import { incomplete, isNoise, skippedLine } from "./pasted.ts";
-import type { RuleClue, RuleFile } from "./types.ts";
+import { incomplete, isNoise, mayNotLoad, skippedLine } from "./pasted.ts";
+import type { RuleFile } from "./types.ts";
 
 const SAVE = "sudo iptables-save";
 /** In the order of `iptables -S`. */
 const BUILT_IN = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
 const TABLE = /^\* ?(filter|nat|mangle|raw|security|rawpost|broute)$/;
-const CHAIN = /^(?::|-[PN] )(\S+)(?: (ACCEPT|DROP|-))?(?: ?\[.*\]| -c \d+ \d+)?$/;
+const CHAIN = /^(?::|(?:-[PN]|--policy|--new(?:-chain)?)\s+)(\S+)(?:\s+(\S+))?/;
+/** A comment after a complete line of a listing. After an option, `#` starts an argument. */
+const ANNOTATION = /(?<! --(?:comment|\w*log-prefix|string|name)) #[^"]*$/;
 /** The options that only one family accepts. */
 const SYNTAX = {
   4: / \d+\.\d+\.\d+\.\d+|--icmp-type|--reject-with icmp-\S+|-m ttl\b/,
@@ -40,6 +43,8 @@ interface Table {
   readonly start: number;
   readonly policies: Map<string, string>;
   readonly rules: { readonly index: number; readonly chain: string; readonly text: string }[];
+  /** Its lines between the header and COMMIT, by their distance from `start`. */
+  readonly body: string[];
   isCommitted: boolean;
 }
 
@@ -49,7 +54,9 @@ const endsAtPolicy = ({ hasHeader, policies, rules }: Table, chain: string): boo
   (BUILT_IN.slice(BUILT_IN.indexOf(chain)).some((later) => policies.has(later)) ||
     (rules.length > 0 && policies.has("OUTPUT")));
 
-function tablesIn(file: string, rows: readonly string[], doubts: Doubt[]): Table[] {
+type Text = Pick<RuleFile, "file" | "rows" | "isVerbatim">;
+
+function tablesIn({ file, rows, isVerbatim }: Text, doubts: Doubt[]): Table[] {
   const tables: Table[] = [];
   let table: Table | null = null;
   let command = "";
@@ -64,32 +71,35 @@ function tablesIn(file: string, rows: readonly string[], doubts: Doubt[]): Table
       start,
       policies: new Map(),
       rules: [],
+      body: [],
       isCommitted: false,
     });
     command = "";
     return tables.at(-1)!;
   };
   for (const [index, row] of rows.entries()) {
-    const text = row.replace(/^\[\d+:\d+\] ?| -c \d+ \d+(?= |$)| #[^"]*$/g, "").replace(/^--append /, "-A ");
-    const [header, declared, rule] = [TABLE, CHAIN, SAVED_RULE].map((form) => form.exec(text));
-    if (header !== null) table = open(index, header[1]);
-    else if (declared !== null) {
-      if (table === null || (text.startsWith("-P") && endsAtPolicy(table, declared[1]))) table = open(index);
-      table.policies.set(declared[1], declared[2] ?? "-");
-    } else if (rule !== null) {
-      table ??= open(index);
-      table.rules.push({ index, chain: rule[2], text });
+    const text = isVerbatim ? row : row.replace(ANNOTATION, "");
+    const [header, declared, rule] = [TABLE, CHAIN, SAVED_RULE].map((form) => form.exec(text.trim()));
+    const refuse = (reason: string) => doubts.push(mayNotLoad(`${file}:${index + 1}`, reason, false));
+    if (header !== null && text.startsWith("*")) table = open(index, header[1]);
+    else if (declared !== null || rule !== null || (table !== null && /^\s*--?[a-zA-Z]/.test(text))) {
+      if (table === null && isVerbatim) refuse("the line is outside a table");
+      if (table === null || (declared !== null && text.startsWith("-P") && endsAtPolicy(table, declared[1])))
+        table = open(index);
+      table.body[index - table.start] = text;
+      if (declared !== null) table.policies.set(declared[1], declared[2] ?? "-");
+      if (rule !== null) table.rules.push({ index, chain: rule[2], text });
     } else if (text === "COMMIT") {
-      if (table !== null) table.isCommitted = true;
+      if (table?.hasHeader) table.isCommitted = true;
+      else refuse("COMMIT needs a line such as `*filter` before it");
       table = null;
     } else if (/tables present, use|^# Table .* incompatible/.test(row))
       doubts.push(
         incomplete(`${file}:${index + 1} warns of rules that the file lacks`, "meshwire collect | sudo sh"),
       );
+    else if (isVerbatim && !/^(?:#|$)/.test(row)) refuse(`unexpected \`${row.slice(0, 40)}\``);
     else if (!isNoise(row)) {
-      const isIdle = /^-[FXZ]\b/.test(row) && table?.rules.length === 0;
-      if (!isIdle && (table !== null || RULE_LIKE.test(row)))
-        doubts.push(skippedLine(file, index, row, SAVE));
+      if (table !== null || RULE_LIKE.test(row)) doubts.push(skippedLine(file, index, row, SAVE));
     } else if (
       table?.hasHeader !== true &&
       /ip6?tables\S*(?:-save| .*-S| .*--list-rules)|cat \S*rules\.v6/.test(row)
@@ -164,38 +174,22 @@ function nameOf(table: Table): string {
   return chains.has("POSTROUTING") ? "nat" : "raw";
 }
 
-function sectionOf(name: string, table: Table, family: IpFamily): RuleFile["sections"][number] {
-  const head = [...chainsOf(table)].map((chain) => `:${chain} ${table.policies.get(chain) ?? "-"} [0:0]`);
-  const body: string[] = [];
-  for (const { index, text } of table.rules) body[index - table.start] = text;
-  return {
-    name: family === 6 ? "ip6tables" : "iptables",
-    text: [`*${name}`, ...head, ...body, "COMMIT"].join("\n"),
-    line: table.start - head.length,
-  };
+/** Adds what `iptables -S` does not print. A chain that a saved table lacks is added too, but is a mistake. */
+function textOf(file: string, name: string, table: Table, doubts: Doubt[]): TableText {
+  const { policies, rules, hasHeader, body, start } = table;
+  const undeclared = rules.filter(({ chain }) => !policies.has(chain) && !BUILT_IN.includes(chain));
+  const first = groupBy(undeclared, ({ chain }) => chain).map(([rule]) => rule);
+  for (const { index, chain } of hasHeader ? first : [])
+    doubts.push(mayNotLoad(`${file}:${index + 1}`, `the chain ${chain} is not declared`, false));
+  const head = first.map(({ chain }) => `:${chain} -`);
+  const lines = [`*${name}`, ...head, ...Array.from(body, (row) => row ?? ""), "COMMIT"];
+  return { name, lines, line: start - head.length, ignoresCounters: true };
 }
 
-function clueOf(table: string, { index, chain, text }: Table["rules"][number]): RuleClue {
-  const code = text.replace(/--(?:comment|log-prefix) "[^"]*"/g, "").replaceAll('"', "");
-  const values = (options: string): string[] =>
-    [...code.matchAll(new RegExp(` (?:${options})[ =](?:! )?(\\S+)`, "g"))].map(([, value]) => value);
-  const [, address, device] =
-    /[^!] -d ([\da-f.:]+)(?:(?<=\.\d+)\/32|\/128)? (?:(?:! )?-i \S+ )?-o ([^\s!]+) .*-j ACCEPT/.exec(code) ??
-    [];
-  return {
-    line: index + 1,
-    text: code,
-    chain: `${table} ${chain}`,
-    jumps: values("-[jg]|--jump|--goto").map((target) => `${table} ${target}`),
-    interfaces: values("-[io]|--in(?:-[a-z]*)?|--out(?:-[a-z]*)?"),
-    destinations: values("-d|--dst|--dest[a-z]*|--dst-range|--ctorigdst|--ctreplsrc").join(),
-    ...(address !== undefined && { route: { address, device } }),
-  };
-}
-
-export function readIptables(file: string, rows: readonly string[]): RuleFile {
+export function readIptables(text: Text): RuleFile {
+  const { file } = text;
   const doubts: Doubt[] = [];
-  const tables = tablesIn(file, rows, doubts);
+  const tables = tablesIn(text, doubts);
   const own = familiesOfTables(file, tables);
   const families = FAMILIES.filter((family) => own.includes(family));
   const parts = families.map((family) =>
@@ -207,14 +201,8 @@ export function readIptables(file: string, rows: readonly string[]): RuleFile {
     ),
   );
   return {
-    file,
-    families,
-    sections: parts.flatMap(({ sections }) => sections),
-    clues: parts.flatMap(({ clues }) => clues),
-    roots: {
-      input: parts.flatMap(({ roots }) => roots.input),
-      forward: parts.flatMap(({ roots }) => roots.forward),
-    },
+    ...text,
+    tables: parts.flatMap((part) => part.tables),
     assumptions: parts.flatMap(({ assumptions }) => assumptions),
     doubts,
   };
@@ -225,7 +213,7 @@ function readFamily(
   listed: readonly Table[],
   family: IpFamily,
   doubts: Doubt[],
-): Omit<RuleFile, "file" | "families" | "doubts"> {
+): Pick<RuleFile, "tables" | "assumptions"> {
   const save = family === 6 ? "sudo ip6tables-save" : SAVE;
   const tables = new Map<string, Table>();
   for (const table of listed) {
@@ -244,31 +232,13 @@ function readFamily(
     if (table.hasHeader && !table.isCommitted)
       doubts.push(incomplete(`the ${name} table at ${place} ends without COMMIT`, save));
   }
-  const clues = [...tables].flatMap(([name, { rules }]) => rules.map((rule) => clueOf(name, rule)));
   const filter = tables.get("filter");
-  const forwards = ({ text, route, chain }: RuleClue): boolean =>
-    /--ctstate \S*DNAT/.test(text) ||
-    (route !== undefined && chain !== "filter OUTPUT") ||
-    (filter?.hasHeader === false && /forward/i.test(chain) && /(?: -d |--dport).*-j ACCEPT/.test(text));
-  if (!tables.has("nat") && clues.some(forwards))
-    doubts.push(incomplete(`${file} accepts forwarded connections, but lacks the nat table`, save));
-  const inTables = (...chains: string[]): string[] =>
-    [...tables.keys()].flatMap((name) => chains.map((chain) => `${name} ${chain}`));
-  // A program may add the jump later, as Docker does for DOCKER-USER.
-  const targets = new Set([...inTables(...BUILT_IN), ...clues.flatMap(({ jumps }) => jumps)]);
-  const unattached = clues.map(({ chain }) => chain).filter((chain) => !targets.has(chain));
-  const policy = {
-    line: 1,
-    text: filter?.policies.get("FORWARD") ?? "ACCEPT",
-    chain: "filter FORWARD",
-    jumps: [],
-    interfaces: [],
-    destinations: "",
-  };
   return {
-    sections: [...tables].map(([name, table]) => sectionOf(name, table, family)),
-    clues: policy.text === "DROP" ? [policy, ...clues] : clues,
-    roots: { input: inTables("PREROUTING", "INPUT"), forward: [...inTables("FORWARD"), ...unattached] },
+    tables: [...tables].map(([name, table]) => ({
+      ...textOf(file, name, table, doubts),
+      family,
+      hasHeader: table.hasHeader,
+    })),
     assumptions: [
       ...(filter?.policies.has("INPUT") === true ? [] : ["the policy of INPUT is ACCEPT"]),
       ...(tables.has("nat") ? [] : ["the nat table is empty"]),

@@ -12,6 +12,12 @@ const CHATTER = /^(?:#|$|```|~~~|\[sudo\]|sudo:|Password:|Warning:|Connection to
 export const isNoise = (row: string): boolean =>
   [CHATTER, PROMPT, LIST_COMMAND].some((form) => form.test(row));
 
+/** Reports whether a line shows that the text was copied from a terminal or a page. */
+export const showsPaste = (row: string): boolean =>
+  /^(?:```|~~~|<pre>|<code>|\[sudo\]|Warning:|Connection to )/.test(row) ||
+  LIST_COMMAND.test(row) ||
+  (PROMPT.test(row) && /^\S+@|[$%#❯➜] (?:sudo|cat|nft|ip6?tables)\b/.test(row));
+
 const CHANGE_COMMAND =
   /\b(?:ip6?tables\S* (?:\S+ )*?(?:-[ADFIPR]|--(?:append|delete|flush|insert|policy|replace))|ip6?tables\S*-restore|nft ['"]?(?:-f|add|insert|replace|delete|destroy|flush)|ufw (?!status|show)\S+|firewall-cmd .*--(?:add|remove|reload|set))\b/;
 
@@ -64,3 +70,9 @@ export const incomplete = (what: string, command: string): Doubt => ({
 
 export const skippedLine = (file: string, index: number, row: string, command: string): Doubt =>
   incomplete(`${file}:${index + 1} was skipped (\`${row.slice(0, 40)}\`)`, command);
+
+export const mayNotLoad = (place: string, reason: string, isNft: boolean): Doubt => ({
+  kind: "guessed",
+  what: `${place} may keep the whole file from loading, which can leave every port open (${reason})`,
+  remedy: `correct it until \`sudo unshare -n ${isNft ? "nft -f" : "iptables-restore"} FILE\` succeeds, or use \`meshwire collect | sudo sh\``,
+});

@@ -1,15 +1,23 @@
 /** Recognizes, parses and imports a rule file. */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import { ScenarioError } from "../../../util/errors.ts";
 import type { Doubt } from "../../verdict.ts";
-import { HOST_NETNS } from "../dump.ts";
-import { importTables, tablesOf } from "../import-iptables.ts";
-import { importNftables } from "../import-nftables.ts";
+import { withoutControls } from "../dump.ts";
+import { importTables } from "../import-iptables.ts";
 import { Problems } from "../problems.ts";
 import { isIptablesRow, readIptables } from "./iptables.ts";
-import { isNftablesRow, readNftables } from "./nftables.ts";
-import { changesRules, incomplete, pastedRows } from "./pasted.ts";
+import { importScript, isNftablesRow } from "./nftables.ts";
+import {
+  changesRules,
+  incomplete,
+  isNoise,
+  mayNotLoad,
+  pastedRows,
+  showsPaste,
+  skippedLine,
+} from "./pasted.ts";
 import type { RuleFile } from "./types.ts";
 
 /** Texts about a firewall from which its rules do not follow. */
@@ -24,19 +32,16 @@ const UNUSABLE: readonly (readonly [form: RegExp, problem: string, command: stri
   ],
 ];
 
-const mayNotLoad = (place: string, reason: string, isNft: boolean): Doubt => ({
-  kind: "guessed",
-  what: `${place} may keep the whole file from loading, which can leave every port open (${reason})`,
-  remedy: `correct it until \`${isNft ? "nft -c -f" : "iptables-restore --test"}\` accepts the file, or use \`meshwire collect | sudo sh\``,
-});
+/** The names of the files that hosts load when they boot. */
+const CONFIGURATION = /\.(?:(?:ip)?v[46]|rules|conf|nft)$|(?:^|\/)ip6?tables$/;
+/** Further mistakes are often consequences of the first ones. */
+const MAX_MISTAKES = 20;
 
-/** A listing may have been annotated or have passed through Windows, but iptables-persistent loads these files as they are. */
+/** A listing may have passed through Windows, but iptables-persistent loads these files as they are. */
 function restoreDoubts(file: string, text: string): Doubt[] {
   if (!/\.(?:ip)?v[46]$/.test(file)) return [];
-  const index = text.split("\n").findIndex((row) => /^[*:-].*\r$|^-[AI] [^"]* #[^"]*$/.test(row));
-  return index < 0
-    ? []
-    : [mayNotLoad(`${file}:${index + 1}`, "a carriage return or a trailing comment", false)];
+  const index = text.split("\n").findIndex((row) => /^[*:-].*\r$/.test(row));
+  return index < 0 ? [] : [mayNotLoad(`${file}:${index + 1}`, "a carriage return", false)];
 }
 
 /** Reports whether a text is meant as a rule file. A lab file may contain rules too. */
@@ -60,14 +65,20 @@ export function parseRuleFile(file: string, text: string): RuleFile {
     if (index >= 0)
       throw new ScenarioError(file, index + 1, 1, `${problem}; use the output of \`sudo ${command}\``);
   }
-  const rules = hasIptables ? readIptables(file, rows) : readNftables(file, rows);
-  if (rules.sections.length === 0)
+  if (!hasIptables && !hasNftables)
     throw new ScenarioError(
       file,
       1,
       1,
       "found no rules; use the output of `sudo iptables-save` or `sudo nft list ruleset`",
     );
+  const original = text.replace(/^\ufeff/, "").split(/\r?\n/);
+  const isVerbatim =
+    CONFIGURATION.test(file) &&
+    !rows.some(showsPaste) &&
+    original.some((row) => (hasIptables ? row.startsWith("*") : isNftablesRow(row)));
+  const input = { file, isVerbatim, rows: isVerbatim ? original.map(withoutControls) : rows };
+  const rules = hasIptables ? readIptables(input) : { ...input, tables: [], assumptions: [], doubts: [] };
   const start = rows.findIndex(hasIptables ? isIptablesRow : isNftablesRow);
   const change = rows.findIndex((row, i) => i > start && changesRules(row));
   const skipped = [
@@ -86,27 +97,23 @@ export function parseRuleFile(file: string, text: string): RuleFile {
   };
 }
 
-/** Loads the rules into a namespace, and returns notes and doubts. Throws ScenarioError. */
+/** Loads the rules into a namespace. `addDevice` creates a device that they need. Throws ScenarioError. */
 export function importRuleFile(
   ns: NetNs,
-  { file, sections }: RuleFile,
-): { notes: string[]; doubts: Doubt[] } {
+  { file, rows, tables, isVerbatim }: RuleFile,
+  addDevice?: (name: string) => boolean,
+): { notes: string[]; doubts: Doubt[]; flushed: IpFamily[] } {
   const problems = new Problems(file);
-  for (const section of sections) {
-    const dump = {
-      path: HOST_NETNS,
-      line: 1,
-      sections: new Map([[section.name, section]]),
-      missing: new Map(),
-    };
-    if (section.name !== "nft-ruleset")
-      importTables(ns, tablesOf(section), problems, section.name === "iptables" ? 4 : 6);
-    else importNftables({ ns, dump, links: [], hasIpv6: ns.ipv6 !== null, skipped: new Set() }, problems);
-  }
+  const isNft = tables.length === 0;
+  const isPasted = (row: string): boolean => (isVerbatim ? /^\s*#/.test(row) : isNoise(row));
+  const flushed = isNft ? importScript(ns, { rows, line: 1, addDevice, isNoise: isPasted }, problems) : [];
+  for (const table of tables) importTables(ns, [table], problems, table.family);
   problems.check();
-  const isNft = sections[0].name === "nft-ruleset";
-  return {
-    notes: problems.notes,
-    doubts: [...problems.mistakes].map(([line, text]) => mayNotLoad(`${file}:${line}`, text, isNft)),
-  };
+  const mistakes = [...problems.mistakes].sort(([a], [b]) => a - b).slice(0, MAX_MISTAKES);
+  const doubts = mistakes.map(([line, reason]) =>
+    reason.startsWith("File not found")
+      ? skippedLine(file, line - 1, rows[line - 1].trim(), "sudo nft list ruleset")
+      : mayNotLoad(`${file}:${line}`, reason, isNft),
+  );
+  return { notes: problems.notes, doubts, flushed };
 }

@@ -38,5 +38,4 @@ export const assumptionsOf = ({ addresses, assumptions, families }: RuleHost): s
 
 /** Reports whether only an `inet` table suggests that the host has IPv6. `--open` does not require it then. */
 export const onlyImpliesIpv6 = (rules: RuleHost | undefined, families: readonly IpFamily[]): boolean =>
-  families.length > 1 &&
-  rules?.sections.every(({ name, text }) => !/ip6|ipv6|icmpv6/.test(name + text)) === true;
+  families.length > 1 && rules?.mentionsIpv6 === false;

@@ -9,12 +9,17 @@ import { NftTextError, type SourceLocation, span, type Token, tokenize } from ".
 export type Includes = (name: string) => readonly string[] | null;
 
 const MAX_DEPTH = 16;
+/** Variables that refer to each other can double the input with each line. */
+const MAX_EXPANDED_TOKENS = 8_000_000;
 const DEFINING: ReadonlySet<string> = new Set(["define", "redefine", "undefine"]);
 
 /** Expands variables and includes in a token stream. */
 export class Definitions {
   private readonly includes: Includes;
-  private readonly values = new Map<string, readonly Token[]>();
+  /** The variables of the file, and of each open block that has any, from the inside out. */
+  private readonly scopes = [{ braces: 0, values: new Map<string, readonly Token[]>() }];
+  private braces = 0;
+  private expanded = 0;
 
   constructor(includes: Includes) {
     this.includes = includes;
@@ -32,6 +37,9 @@ export class Definitions {
         for (const one of this.value(tokens[i + 1].text, tokens[i + 1], out.at(-1))) out.push(one);
         i += 2;
       } else {
+        if (isSign(token, "{")) this.braces++;
+        if (isSign(token, "}") && this.braces > 0) this.braces--;
+        if (this.scopes[0].braces > this.braces) this.scopes.shift();
         out.push(token);
         i++;
       }
@@ -51,32 +59,45 @@ export class Definitions {
       if (isSign(tokens[end], "{")) braces++;
       if (isSign(tokens[end], "}")) braces--;
     }
-    const known = this.values.has(name.text);
+    if (this.scopes[0].braces < this.braces) this.scopes.unshift({ braces: this.braces, values: new Map() });
+    const known = this.scopeOf(name.text);
     if (verb === "define" && known)
       throw new NftTextError(`redefinition of symbol '${name.text}'`, span(tokens[from], tokens[end - 1]));
     if (verb === "undefine") {
       if (!known) throw new NftTextError(`undefined symbol '${name.text}'`, name);
-      this.values.delete(name.text);
+      known.delete(name.text);
       return end;
     }
     if (!isSign(tokens[from + 2], "="))
       throw new NftTextError("syntax error, unexpected string", tokens[from + 2]);
-    const value = tokens.slice(from + 3, end).filter(({ kind }) => kind !== "newline");
-    this.values.set(name.text, this.expand(value));
+    const value = this.expand(tokens.slice(from + 3, end));
+    this.scopes[0].values.set(name.text, value);
     return end;
+  }
+
+  private scopeOf(name: string): Map<string, readonly Token[]> | undefined {
+    return this.scopes.find(({ values }) => values.has(name))?.values;
   }
 
   /** Returns the tokens of a variable. A set nested in a set is flattened to its elements. */
   private value(name: string, location: SourceLocation, before: Token | undefined): readonly Token[] {
-    const value = this.values.get(name);
+    const value = this.scopeOf(name)?.get(name);
     if (value === undefined) {
-      const near = nearest(name, [...this.values.keys()].toReversed(), (one) => one);
+      const near = nearest(
+        name,
+        this.scopes.flatMap(({ values }) => [...values.keys()].reverse()),
+        (one) => one,
+      );
       const hint = near === undefined ? "" : `; did you mean identifier ‘${near}’?`;
       return [errorToken(new NftTextError(`unknown identifier '${name}'${hint}`, location))];
     }
     const within = before !== undefined && (isSign(before, "{") || isSign(before, ","));
-    const bare = within && value.length > 0 && isSign(value[0], "{") ? value.slice(1, -1) : value;
-    return bare;
+    this.expanded += value.length;
+    if (this.expanded > MAX_EXPANDED_TOKENS)
+      throw new NftTextError(`the variables expand to more than ${MAX_EXPANDED_TOKENS} tokens`, location);
+    if (!within || value.length === 0 || !isSign(value[0], "{")) return value;
+    const elements = value.slice(1, -1).filter(({ kind }) => kind !== "newline");
+    return elements.at(-1)?.text === "," ? elements.slice(0, -1) : elements;
   }
 
   private include(tokens: readonly Token[], from: number, out: Token[], depth: number): number {

@@ -4,7 +4,7 @@ import type { NftRange6 } from "../../../engine/netfilter/nft/nft-interval.ts";
 import type { NftRight } from "../../../engine/netfilter/nft/nft-rule.ts";
 import { formatIp4, formatIp6Words, parseIp4, parseIp6Words } from "../../../engine/wire/address.ts";
 import { type IpAddr, parseIp6 } from "../../../engine/wire/ip-address.ts";
-import { type Cursor, NftTextError, span, type Token } from "./tokens.ts";
+import { type Cursor, NftTextError, span, type Token, UnknownNameError } from "./tokens.ts";
 
 const BITS = 128;
 
@@ -13,7 +13,7 @@ export function ip6Value(token: Token): bigint {
   if (words !== null) return words.reduce((sum, word) => (sum << 16n) | BigInt(word), 0n);
   const why =
     parseIp4(token.text) === null ? "Name or service not known" : "Address family for hostname not supported";
-  throw new NftTextError(`Could not resolve hostname: ${why}`, token);
+  throw new UnknownNameError("host", `Could not resolve hostname: ${why}`, token);
 }
 
 function readAddress(cursor: Cursor): bigint {

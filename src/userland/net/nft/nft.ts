@@ -176,20 +176,21 @@ function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
 }
 
 /**
- * Loads the output of `nft list ruleset`, and returns its errors. An error leaves the rules unchanged. Throws
- * NotModelledError.
+ * Runs commands in one transaction. `load` gets each of them, with the function that executes a command or throws its
+ * error. Throws NftTextError if the resulting tables are invalid, and then changes nothing.
  */
-export function loadListing(ns: NetNs, text: string): readonly NftTextError[] {
-  const parser = new CommandParser(ns, text, () => null);
-  const commands = parser.parse();
-  if (parser.errors.length > 0) return parser.errors;
+export function loadCommands(
+  ns: NetNs,
+  commands: readonly NftCommand[],
+  load: (command: NftCommand, run: (command: NftCommand) => void) => void,
+): void {
   const options = { ns, handles: false, numeric: false, stateless: false };
-  // Validating a table after each rule takes quadratic time. An error is reported at the table's first command.
+  // Validating a table after each rule takes quadratic time.
   const changed = new Map<NftTable, NftCommand>();
   try {
     nftTransaction(ns, () => {
       for (const command of commands) {
-        withLocation(command, () => execute(options, command));
+        load(command, (one) => withLocation(one, () => execute(options, one)));
         const table = nftOf(ns).find(command.ref.family, command.ref.table);
         if (table === undefined || changed.has(table)) continue;
         table.isValidatedLater = true;
@@ -197,13 +198,15 @@ export function loadListing(ns: NetNs, text: string): readonly NftTextError[] {
       }
       for (const [table, command] of changed) {
         table.isValidatedLater = false;
-        withLocation(command, () => nftValidate(table));
+        try {
+          nftValidate(table);
+        } catch (error) {
+          if (!(error instanceof NftError)) throw error;
+          const culprit = commands.find(({ rule }) => rule?.statements.some((one) => one === error.culprit));
+          throw new NftTextError(kernelErrorText(command, error), (culprit ?? command).locations.command);
+        }
       }
     });
-    return [];
-  } catch (error) {
-    if (error instanceof NftTextError) return [error];
-    throw error;
   } finally {
     for (const table of changed.keys()) table.isValidatedLater = false;
   }

@@ -1,4 +1,5 @@
 /** Values that are stored as text: interface names and MAC addresses (src/datatype.c). */
+import { IFNAMSIZ } from "../../../engine/ctl/link.ts";
 import type { NftType } from "../../../engine/netfilter/nft/nft-selector.ts";
 import { type Cursor, NftTextError, type Token } from "./tokens.ts";
 
@@ -6,7 +7,9 @@ import { type Cursor, NftTextError, type Token } from "./tokens.ts";
 export function readText(cursor: Cursor, type: NftType): string {
   const { kind } = cursor.token;
   if (kind !== "word" && kind !== "quoted" && kind !== "number") cursor.unexpected();
-  const token = cursor.next();
+  const token = kind === "number" ? cursor.next() : cursor.identifier();
+  if (type === "ifname" && (token.text === "" || token.text.length > IFNAMSIZ))
+    cursor.tolerate(`an interface name needs 1 to ${IFNAMSIZ} characters`, token);
   return type === "ifname" ? token.text : readMac(token);
 }
 

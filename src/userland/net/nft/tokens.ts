@@ -26,8 +26,19 @@ export class NftTextError extends UsageError {
   }
 }
 
+/** A name that another host may know: that of a device, a user or group, or a machine. */
+export class UnknownNameError extends NftTextError {
+  readonly kind: "device" | "account" | "host";
+  readonly text: string;
+  constructor(kind: UnknownNameError["kind"], message: string, token: Token) {
+    super(message, token);
+    this.kind = kind;
+    this.text = token.text;
+  }
+}
+
 const PATTERN =
-  /[ \t]+|#[^\n]*|\\\n|(?<newline>\n)|"(?<quoted>[^"\n]*)"|(?<address>[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+|(?:[0-9a-fA-F]{0,4}:){2,}[0-9a-fA-F.]*)|(?<number>0x[0-9a-fA-F]+|[0-9]+)(?![A-Za-z0-9_])|(?<word>(?:[0-9]+(?:ms|[dhms]))+(?=-[0-9])|[A-Za-z0-9_\\][A-Za-z0-9_/\-.\\]*\*?|\*)|(?<sign>==|!=|<=|>=|<<|>>|[^ \t\n])/y;
+  /(?<=\n)[ \t]*#[^\n]*\n|[ \t]+|#[^\n]*|\\\n|(?<newline>\n)|"(?<quoted>[^"\n]*)"|(?<address>[0-9]+\.[0-9]+\.[0-9]+\.[0-9]+|(?:[0-9a-fA-F]{0,4}:){2,}[0-9a-fA-F.]*)|(?<number>0x[0-9a-fA-F]+|[0-9]+)(?![A-Za-z0-9_])|(?<word>(?:[0-9]+(?:ms|[dhms]))+(?=-[0-9])|[A-Za-z0-9_\\][A-Za-z0-9_/\-.\\]*\*?|\*)|(?<sign>==|!=|<=|>=|<<|>>|[^ \t\n])/y;
 
 export function tokenize(text: string): Token[] {
   const tokens: Token[] = [];
@@ -58,7 +69,7 @@ export function tokenize(text: string): Token[] {
 }
 
 /** Reserved keywords. A syntax error prints an unexpected keyword by name rather than as "string". */
-const KEYWORDS: ReadonlySet<string> = new Set(
+export const KEYWORDS: ReadonlySet<string> = new Set(
   `eq ne le lt ge gt lshift rshift xor and or not vmap include define redefine undefine describe hook device
   devices table chain rule set element map flowtable handle ruleset socket tproxy accept drop continue jump goto
   return inet netdev add replace update create insert delete get list reset flush rename import export monitor
@@ -99,6 +110,8 @@ export function errorText(
 export class Cursor {
   private readonly tokens: readonly Token[];
   private at = 0;
+  /** Errors of the real nft in input whose meaning is clear. Lab files may rely on such input, so it loads. */
+  readonly tolerated: NftTextError[] = [];
 
   constructor(tokens: readonly Token[]) {
     this.tokens = tokens;
@@ -156,6 +169,40 @@ export class Cursor {
     const { kind } = this.token;
     if (kind !== "word" && kind !== "quoted") this.unexpected("string");
     return this.next();
+  }
+
+  /** Consumes a name that the user chose, which must not be a keyword. */
+  identifier(): Token {
+    const { kind, text } = this.token;
+    if (kind === "word" && KEYWORDS.has(text)) this.tolerate(`syntax error, unexpected ${text}`);
+    return this.name();
+  }
+
+  tolerate(message: string, location: SourceLocation = this.token): void {
+    this.tolerated.push(new NftTextError(message, location));
+  }
+
+  /** Call it after an item of a block, which needs a separator even before the closing brace. */
+  endItem(): void {
+    if (!this.atEnd) this.tolerate("syntax error, expecting newline or semicolon");
+  }
+
+  /** Consumes the text after `comment`. */
+  comment(): string {
+    if (this.token.kind === "word" || this.token.kind === "quoted") return this.identifier().text;
+    this.tolerate("syntax error, expecting string");
+    return this.next().text;
+  }
+
+  /** Returns the tokens between two positions as one line. */
+  textBetween(from: number, to: number): string {
+    const tokens = this.tokens.slice(from, to).filter(({ kind }) => kind !== "newline");
+    const words = tokens.map((token, i) => {
+      const isJoined = i === 0 || (tokens[i - 1].line === token.line && tokens[i - 1].to === token.from);
+      const word = token.kind === "quoted" ? `"${token.text}"` : token.text.replace("\0", "$");
+      return isJoined ? word : ` ${word}`;
+    });
+    return words.join("");
   }
 
   number(): number {

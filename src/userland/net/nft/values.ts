@@ -13,7 +13,7 @@ import { NS_PER_MS, timeOf, timeText } from "./quantities.ts";
 import type { Symbols } from "./symbols.ts";
 import * as symbols from "./symbols.ts";
 import { classText, dateText, hourText, readClass, readDate, readHour } from "./time-values.ts";
-import { NftTextError, type Token } from "./tokens.ts";
+import { NftTextError, type Token, UnknownNameError } from "./tokens.ts";
 
 const asSymbols = (ids: ReadonlyMap<string, number>): Symbols => [...ids];
 
@@ -147,7 +147,8 @@ function named(ns: NetNs, type: NftType, token: Token): number {
   const { text } = token;
   if (type === "ipv4_addr") {
     const addr = parseIp4(text === "localhost" ? "127.0.0.1" : text);
-    if (addr === null) throw new NftTextError("Could not resolve hostname: Name or service not known", token);
+    if (addr === null)
+      throw new UnknownNameError("host", "Could not resolve hostname: Name or service not known", token);
     return addr >>> 0;
   }
   if (type === "inet_service") {
@@ -163,13 +164,13 @@ function named(ns: NetNs, type: NftType, token: Token): number {
   }
   if (type === "iface_index") {
     const dev = ns.device(text);
-    if (dev === undefined) throw new NftTextError("Interface does not exist", token);
+    if (dev === undefined) throw new UnknownNameError("device", "Interface does not exist", token);
     return dev.ifindex;
   }
   const found = SYMBOLS[type]?.find(([name]) => name === text);
-  if (found === undefined)
-    throw new NftTextError(ABSENT[type] ?? `Could not parse ${TYPE_NAMES[type]}`, token);
-  return found[1];
+  if (found !== undefined) return found[1];
+  if (ABSENT[type] !== undefined) throw new UnknownNameError("account", ABSENT[type], token);
+  throw new NftTextError(`Could not parse ${TYPE_NAMES[type]}`, token);
 }
 
 export function hex32(value: number): string {

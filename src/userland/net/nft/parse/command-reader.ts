@@ -86,7 +86,7 @@ export class CommandReader {
   /** Parses an optional family and a table name. */
   protected tableName(): { ref: NftTableRef; table: Token } {
     const family = this.family() ?? "ip";
-    const table = this.cursor.name();
+    const table = this.cursor.identifier();
     return { ref: { family, table: table.text }, table };
   }
 

@@ -4,7 +4,7 @@ import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import type { NftStatement } from "../../../../engine/netfilter/nft/nft-rule.ts";
 import { type FibQuery, NftFib } from "../../../../engine/netfilter/nft/nft-test.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
-import { type Cursor, NftTextError, type SourceLocation, span } from "../tokens.ts";
+import { type Cursor, NftTextError, type SourceLocation, span, UnknownNameError } from "../tokens.ts";
 import { readBraced, readOp } from "./match.ts";
 
 /** Names of the RTN_* route types, indexed by value. */
@@ -27,6 +27,7 @@ export function readFib(ns: NetNs, cursor: Cursor): NftStatement {
   const result = cursor.is("check") ? { ...cursor.next(), text: "oif" } : cursor.name();
   if (result.text !== "type" && result.text !== "oif" && result.text !== "oifname")
     throw new NftTextError("syntax error, unexpected string", result);
+  cursor.take("check");
   if (cursor.is("vmap") || cursor.is("map") || cursor.is(".") || cursor.is("&"))
     throw new NotModelledError(`nft: fib ${cursor.token.text}`);
   const op = readOp(cursor);
@@ -81,12 +82,9 @@ function readRight(ns: NetNs, cursor: Cursor, result: FibQuery["result"]): { rig
   const values = tokens.map((token) => {
     if (token.kind === "number") return Number(token.text);
     const value = result === "type" ? TYPES.indexOf(token.text) : (ns.device(token.text)?.ifindex ?? -1);
-    if (value < 0)
-      throw new NftTextError(
-        result === "type" ? "Could not parse fib address type" : "Interface does not exist",
-        token,
-      );
-    return value;
+    if (value >= 0) return value;
+    if (result === "type") throw new NftTextError("Could not parse fib address type", token);
+    throw new UnknownNameError("device", "Interface does not exist", token);
   });
   const sorted = values.toSorted((a, b) => a - b);
   const nameOf = (value: number): string => {

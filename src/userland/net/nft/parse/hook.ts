@@ -17,7 +17,7 @@ import {
   type NftBase,
   type NftFamily,
 } from "../../../../engine/netfilter/nft/nft-table.ts";
-import { type Cursor, NftTextError, span, type Token } from "../tokens.ts";
+import { type Cursor, NftTextError, span, type Token, UnknownNameError } from "../tokens.ts";
 
 export const HOOK_NAMES: readonly string[] = [
   "prerouting",
@@ -132,11 +132,13 @@ export function readDevices(ns: NetNs, cursor: Cursor): readonly string[] {
   const names: string[] = [];
   cursor.expect("{");
   do {
+    cursor.skipLines();
     if (cursor.is("}")) break;
     const name = cursor.name();
     if (ns.device(name.text) === undefined)
-      throw new NftTextError("Could not process rule: No such file or directory", name);
+      throw new UnknownNameError("device", "Could not process rule: No such file or directory", name);
     names.push(name.text);
+    cursor.skipLines();
   } while (cursor.take(","));
   cursor.expect("}");
   return names.toSorted();

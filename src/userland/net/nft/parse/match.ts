@@ -25,6 +25,7 @@ import { classToken } from "../time-values.ts";
 import { type Cursor, NftTextError, type SourceLocation, span, type Token } from "../tokens.ts";
 import { readValue, typesText } from "../values.ts";
 import { readComputed, startsComputed } from "./computed.ts";
+import { OTHER_FIELDS, unknownSelector } from "./unmodelled.ts";
 
 const GROUPS: ReadonlySet<string> = new Set([
   "ip",
@@ -59,7 +60,7 @@ const NAMED_OPS: Readonly<Record<string, NftOp>> = {
 /** Keywords that start an expression or statement that is not modelled. */
 const UNSUPPORTED: ReadonlySet<string> = new Set(
   `arp vlan rt0 rt2 srh osf ipsec tunnel gre gretap geneve vxlan
-  fwd reset secmark xt nftrace ibrname obrname ibriport obriport`.split(/\s+/),
+  fwd reset secmark xt nftrace ibrname obrname ibriport obriport last time day hour`.split(/\s+/),
 );
 
 export interface ParsedSelector {
@@ -73,7 +74,11 @@ export function startsSelector(cursor: Cursor): boolean {
   if (startsComputed(cursor)) return true;
   if (kind === "sign" && (text === "@" || text === "(")) throw new NotModelledError(`nft: ${text}`);
   if (kind !== "word") return false;
-  if (UNSUPPORTED.has(text)) throw new NotModelledError(`nft: ${text}`);
+  if (UNSUPPORTED.has(text)) {
+    if (OTHER_FIELDS.get(text)?.includes(cursor.peek.text) === false)
+      unknownSelector(`${text} ${cursor.peek.text}`, cursor.peek);
+    throw new NotModelledError(`nft: ${text}`);
+  }
   return GROUPS.has(text) || BARE.has(text) || META.has(text);
 }
 
@@ -95,7 +100,7 @@ export function readSelector(cursor: Cursor, family: IpFamily | null = null): Pa
   else if (words === "rt nexthop") words = `rt ${header} nexthop`;
   const location = span(first, cursor.last);
   const selector = SELECTORS.get(words);
-  if (selector === undefined) throw new NotModelledError(`nft: ${words}`);
+  if (selector === undefined) unknownSelector(words, cursor.last);
   if (selector.type === "ipv4_addr" && (cursor.is("&") || cursor.is("and")))
     throw new NotModelledError(`nft: ${words} ${cursor.token.text}`);
   if (selector.type !== "ipv6_addr" || !(cursor.take("&") || cursor.take("and")))
@@ -146,7 +151,8 @@ export function moreKeys(cursor: Cursor, first: Selector, start: SourceLocation)
 /** Parses the operator and right-hand side after a selector. */
 export function readMatch(ns: NetNs, cursor: Cursor, { selector }: ParsedSelector): NftMatch {
   const op = readOp(cursor);
-  if (op === "" && "|^".includes(cursor.token.text)) throw new NotModelledError(`nft: ${cursor.token.text}`);
+  if (op === "" && (cursor.is("|") || cursor.is("^")))
+    throw new NotModelledError(`nft: ${cursor.token.text}`);
   if (["or", "xor", "lshift", "rshift", "<<", ">>"].includes(cursor.token.text))
     throw new NotModelledError(`nft: ${cursor.token.text}`);
   const wraps = wrapsMidnight(cursor, selector);
@@ -170,7 +176,7 @@ export function readOp(cursor: Cursor): NftOp {
 }
 
 function readRight(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
-  if (cursor.is("@") || cursor.is("$")) throw new NotModelledError(`nft: ${cursor.token.text}`);
+  if (cursor.is("@")) throw new NotModelledError("nft: @");
   if (selector.type === "ipv6_addr") return readRange6(cursor);
   if (isText(selector.type)) return { kind: "names", names: [readText(cursor, selector.type)], isSet: false };
   const location = cursor.token;
@@ -182,6 +188,7 @@ function readRight(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
   if (right.kind !== "value" || !(cursor.is(",") || cursor.is("/"))) return right;
   if (cursor.is("/")) {
     if (isFlags(selector)) return right;
+    if (selector.type !== "mark") cursor.unexpected();
     throw new NotModelledError("nft: /");
   }
   if (!isFlags(selector))
@@ -192,7 +199,6 @@ function readRight(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
 }
 
 function valueToken(cursor: Cursor): Token {
-  if (cursor.is("@") || cursor.is("$")) throw new NotModelledError(`nft: ${cursor.token.text}`);
   const { kind } = cursor.token;
   if (kind !== "word" && kind !== "quoted" && kind !== "number") cursor.unexpected();
   return cursor.next();
@@ -239,7 +245,7 @@ function readSet(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
         ? readRange6(cursor)
         : readElement(ns, cursor, selector.type);
     skipNewlines(cursor);
-    if (cursor.is(".") || cursor.is(":") || cursor.is("|") || cursor.is("comment") || cursor.is("counter"))
+    if (cursor.is("|") || cursor.is("comment") || cursor.is("counter"))
       throw new NotModelledError(`nft: ${cursor.token.text} in a set`);
     return element;
   });
@@ -274,7 +280,8 @@ export function readBraced<T>(cursor: Cursor, read: () => T): T[] {
 }
 
 export function skipNewlines(cursor: Cursor): void {
-  while (cursor.token.kind === "newline") cursor.next();
+  for (; cursor.token.kind === "newline"; cursor.next())
+    if (cursor.last.kind === "newline") cursor.tolerate("syntax error, unexpected empty line in a set");
 }
 
 function mergeElements(elements: readonly NftRight[]): NftRight {

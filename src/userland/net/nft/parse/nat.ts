@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../../../../engine/core/net-ns.ts";
 import { ipv6Opaque } from "../../../../engine/core/opaque.ts";
+import { servicePort } from "../../../../engine/libxtables/services.ts";
 import {
   NF_NAT_RANGE_MAP_IPS,
   NF_NAT_RANGE_PERSISTENT,
@@ -16,7 +17,14 @@ import type { IpFamily } from "../../../../engine/wire/ip-address.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
 import { familyOf, isDualStack, type RuleContext } from "../evaluate.ts";
 import { ip6Handle, readRange6 } from "../ip6-values.ts";
-import { type Cursor, NftTextError, type SourceLocation, span, type Token } from "../tokens.ts";
+import {
+  type Cursor,
+  NftTextError,
+  type SourceLocation,
+  span,
+  type Token,
+  UnknownNameError,
+} from "../tokens.ts";
 import { readKeys, startsSelector } from "./match.ts";
 import { readVerbatim } from "./non-ip.ts";
 import type { ParsedStatement } from "./rule.ts";
@@ -167,7 +175,8 @@ function hasCompoundValues(map: NftSetLookup | null): boolean {
 function readAddress(cursor: Cursor): number {
   const token = cursor.next();
   const addr = parseIp4(token.text);
-  if (addr === null) throw new NotModelledError(`nft: an address from ${token.text}`);
+  if (addr === null)
+    throw new UnknownNameError("host", "Could not resolve hostname: Name or service not known", token);
   return addr;
 }
 
@@ -197,6 +206,8 @@ function readAddresses(cursor: Cursor, family: IpFamily | null): readonly [numbe
 
 function readPorts(cursor: Cursor): Ports {
   const first = cursor.token;
+  if (first.kind !== "number" && !startsSelector(cursor) && servicePort(first.text, "") === null)
+    cursor.unexpected();
   if (first.kind !== "number") throw new NotModelledError(`nft: a port from ${first.text}`);
   const low = cursor.number();
   const high = cursor.take("-") ? cursor.number() : low;

@@ -33,6 +33,9 @@ interface DeferredCommands {
   readonly rules: (() => void)[];
 }
 
+/** Releases after nft 1.0.6 have `persist`. Like `owner`, it changes no packet. */
+const TABLE_FLAGS: readonly string[] = ["dormant", "owner", "persist"];
+
 export class CommandParser extends CommandReader {
   private ruleCount = 0;
 
@@ -40,15 +43,14 @@ export class CommandParser extends CommandReader {
     const { cursor } = this;
     for (cursor.skipLines(); cursor.token.kind !== "end"; cursor.skipLines())
       this.attempt(() => {
-        this.command();
+        this.command(cursor.token);
         if (!cursor.atEnd) cursor.unexpected("end of file or newline or semicolon");
       });
     return collapseElements(this.commands);
   }
 
-  private command(): void {
+  protected command(first: Token): void {
     const { cursor } = this;
-    const first = cursor.token;
     if (OTHER_VERBS.has(first.text)) throw new NotModelledError(`nft ${first.text}`);
     const isVerb = first.kind === "word" && VERBS.has(first.text);
     if (isVerb) cursor.next();
@@ -81,7 +83,7 @@ export class CommandParser extends CommandReader {
     if (verb === "insert" || verb === "replace" || verb === "flush") cursor.unexpected();
     takeKind(cursor, object);
     const { ref, table } = this.tableName();
-    const name = cursor.name();
+    const name = cursor.identifier();
     const work = verb === "add" || verb === "create" ? readObject(this.ns, cursor, object) : null;
     this.push(verb, "object", first, { ref, name: name.text, object, work, at: { table, name } });
   }
@@ -117,9 +119,9 @@ export class CommandParser extends CommandReader {
       return;
     }
     const owner = plural ? this.family() : family;
-    const table = cursor.name();
+    const table = cursor.identifier();
     const ref = { family: owner ?? "ip", table: table.text } as const;
-    const name = plural || noun === "table" ? table : cursor.name();
+    const name = plural || noun === "table" ? table : cursor.identifier();
     this.push(verb, noun, first, { family: owner, ref, name: name.text, at: { table, name } });
   }
 
@@ -131,24 +133,36 @@ export class CommandParser extends CommandReader {
       this.push(verb, "table", first, { ref: { family, table: "" }, handle });
       return;
     }
-    const table = cursor.name();
+    const table = cursor.identifier();
     const ref: NftTableRef = { family, table: table.text };
     const hasBlock = (verb === "add" || verb === "create") && cursor.take("{");
-    let flags = "";
-    let comment = "";
-    if (hasBlock)
-      for (cursor.skipLines(); cursor.is("comment") || cursor.is("flags"); cursor.skipLines()) {
-        if (cursor.take("comment")) comment = cursor.next().text;
-        else if (cursor.take("flags")) flags = cursor.name().text;
-      }
-    this.push(verb, "table", first, { ref, comment, flags, at: { table } });
+    const index = this.commands.length;
+    this.push(verb, "table", first, { ref, at: { table } });
     if (!hasBlock) return;
+    const amend = (fields: Partial<NftCommand>): void => {
+      this.commands[index] = { ...this.commands[index], ...fields };
+    };
     const parts: DeferredCommands = { objects: [], sets: [], rules: [] };
     for (cursor.skipLines(); !cursor.take("}"); cursor.skipLines()) {
       if (cursor.token.kind === "end") cursor.unexpected();
-      this.attempt(() => this.part(ref, table, parts));
+      this.attempt(() => {
+        if (cursor.take("comment")) amend({ comment: cursor.comment() });
+        else if (cursor.take("flags")) amend({ flags: this.tableFlags() });
+        else this.part(ref, table, parts);
+        cursor.endItem();
+      });
     }
     for (const push of [...parts.objects, ...parts.sets, ...parts.rules]) this.attemptLate(push);
+  }
+
+  private tableFlags(): string {
+    const flags: string[] = [];
+    do {
+      const flag = this.cursor.name();
+      if (!TABLE_FLAGS.includes(flag.text)) this.cursor.tolerate(`unknown table option ${flag.text}`, flag);
+      flags.push(flag.text);
+    } while (this.cursor.take(","));
+    return flags.join();
   }
 
   /** Parses one item of a table block. Chains are created first, then counters, sets and rules. */
@@ -158,7 +172,7 @@ export class CommandParser extends CommandReader {
     const object = objectKind(cursor);
     if (object !== null) {
       takeKind(cursor, object);
-      const name = cursor.name();
+      const name = cursor.identifier();
       const work = readObject(this.ns, cursor, object);
       const fields = { ref, name: name.text, object, work, at: { command: span(first, name), table, name } };
       (object === "flowtable" ? sets : objects).push(() => this.push("add", "object", first, fields));
@@ -167,7 +181,7 @@ export class CommandParser extends CommandReader {
     if (!cursor.is("chain") && !cursor.is("counter") && !cursor.is("set") && !cursor.is("map"))
       cursor.unexpected();
     const { text } = cursor.next();
-    const name = cursor.name();
+    const name = cursor.identifier();
     if (text === "set" || text === "map") {
       const read = this.setBlock(ref, name, text === "map");
       sets.push(() => this.pushSet("add", text, first, { ref, table, name, read }));
@@ -186,7 +200,7 @@ export class CommandParser extends CommandReader {
     const { cursor } = this;
     if (verb === "delete" && cursor.is("handle")) throw new NotModelledError("nft delete chain handle");
     const { ref, table } = this.tableName();
-    const name = cursor.name();
+    const name = cursor.identifier();
     const rules: (() => void)[] = [];
     if (verb === "add" || verb === "create") this.chainBlock(verb, first, ref, table, name, rules);
     else if (verb === "delete" || verb === "flush")
@@ -211,9 +225,10 @@ export class CommandParser extends CommandReader {
     let drops: boolean | null = null;
     let comment = "";
     const part = (): void => {
+      if (cursor.is("policy") && drops !== null) cursor.tolerate("you cannot set chain policy twice");
       if (cursor.is("type")) base = readHook(this.ns, cursor, ref.family);
       else if (cursor.take("policy")) drops = readPolicy(cursor);
-      else if (cursor.take("comment")) comment = cursor.next().text;
+      else if (cursor.take("comment")) comment = cursor.comment();
       else if (cursor.is("flags")) throw new NotModelledError(`nft: ${cursor.token.text} of a chain`);
       else {
         const start = cursor.token;
@@ -222,6 +237,7 @@ export class CommandParser extends CommandReader {
         rules.push(() => this.pushRule("add", start, { ref, name: name.text, rule, at }));
       }
       if (!cursor.atEnd && !cursor.is("}")) cursor.unexpected("end of file or newline or semicolon");
+      cursor.endItem();
     };
     if (cursor.take("{"))
       for (cursor.skipLines(); !cursor.take("}"); cursor.skipLines()) {
@@ -236,7 +252,7 @@ export class CommandParser extends CommandReader {
     if (verb === "delete" && this.cursor.is("handle"))
       throw new NotModelledError("nft delete counter handle");
     const { ref, table } = this.tableName();
-    const name = this.cursor.name();
+    const name = this.cursor.identifier();
     const counted = verb === "add" || verb === "create" ? this.counterBody() : {};
     this.push(verb, "counter", first, { ref, name: name.text, ...counted, at: { table, name } });
   }
@@ -246,7 +262,7 @@ export class CommandParser extends CommandReader {
     if (verb !== "add" && verb !== "insert" && verb !== "delete" && verb !== "replace")
       throw new NotModelledError(`nft ${verb} rule`);
     const { ref, table } = this.tableName();
-    const name = cursor.name();
+    const name = cursor.identifier();
     if ((verb === "delete" || verb === "replace") && !cursor.is("handle")) cursor.unexpected("handle");
     const word = ["handle", "position", "index"].find((one) => cursor.take(one)) ?? null;
     const handle = cursor.token;
@@ -275,7 +291,7 @@ export class CommandParser extends CommandReader {
     });
   }
 
-  private ruleBody(ref: NftTableRef, isNested = false): ParsedRule {
+  protected ruleBody(ref: NftTableRef, isNested = false): ParsedRule {
     const { cursor } = this;
     checkRuleCount(++this.ruleCount);
     return readRule(this.ns, ref.family, cursor, () => {
@@ -299,7 +315,7 @@ export class CommandParser extends CommandReader {
     this.push(verb, "rule", first, { ...fields, rule: this.resolveSets(fields.ref, fields.rule) });
   }
 
-  private resolveSets(ref: NftTableRef, rule: ParsedRule): ParsedRule {
+  protected resolveSets(ref: NftTableRef, rule: ParsedRule): ParsedRule {
     const specOf = (name: string) => this.specOf(ref, name);
     for (const use of rule.uses) checkUse(use, specOf(use.name));
     const statements = rule.statements.map((one) => withNatFamily(one, specOf));
@@ -312,7 +328,7 @@ export class CommandParser extends CommandReader {
     return { ...rule, statements, chains };
   }
 
-  private setBlock(ref: NftTableRef, name: Token, isMap: boolean): ParsedSet {
+  protected setBlock(ref: NftTableRef, name: Token, isMap: boolean): ParsedSet {
     const read = readSetBlock(this.ns, this.cursor, isMap);
     this.sets.set(`${ref.family} ${ref.table} ${name.text}`, read.spec);
     return read;
@@ -323,7 +339,7 @@ export class CommandParser extends CommandReader {
     if (verb === "delete" && this.cursor.is("handle"))
       throw new NotModelledError(`nft delete ${noun} handle`);
     const { ref, table } = this.tableName();
-    const name = this.cursor.name();
+    const name = this.cursor.identifier();
     if (verb === "add" || verb === "create") {
       const read = this.setBlock(ref, name, noun === "map");
       this.pushSet(verb, noun, first, { ref, table, name, read });
@@ -349,7 +365,7 @@ export class CommandParser extends CommandReader {
   private element(verb: Verb, first: Token): void {
     if (verb !== "add" && verb !== "create" && verb !== "delete" && verb !== "get") this.cursor.unexpected();
     const { ref, table } = this.tableName();
-    const name = this.cursor.name();
+    const name = this.cursor.identifier();
     const spec = this.specOf(ref, name.text);
     if (spec === undefined)
       throw new NftTextError("No such file or directory", this.tableExists(ref) ? name : table);

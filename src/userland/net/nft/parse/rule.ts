@@ -77,7 +77,7 @@ export function readRule(
   }
   if (context.entries.length === 0) cursor.unexpected();
   const location = span(first, cursor.last);
-  const comment = cursor.take("comment") ? cursor.next().text : "";
+  const comment = cursor.take("comment") ? cursor.comment() : "";
   const entries = context.entries;
   return {
     statements: entries.map(({ statement }) => statement),

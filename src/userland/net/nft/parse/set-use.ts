@@ -49,15 +49,13 @@ export function readUse(
     context.uses.push({ name: name.text, location: span(start, name), keys, keyLocation: location, data });
     return { keys, set: name.text };
   }
-  if (cursor.is("$")) throw new NotModelledError("nft: $");
   context.sets++;
   const { elements } = readElements(ns, cursor, specOf(keys, data, true));
   const exact = elements.every(({ key }) =>
     key.every((part) => typeof part === "string" || part[0] === part[1]),
   );
   const [wrong] = elements.filter((element) => (element.data === null) !== (data === null));
-  if (wrong !== undefined)
-    throw new NotModelledError("nft: map elements without a value, or set elements with one");
+  if (wrong !== undefined) throw new NftTextError("invalid data type, expected mapping", start);
   return { keys, set: new NftSet("", 0, specOf(keys, data, !exact), elements) };
 }
 

@@ -74,7 +74,11 @@ export function readSetBlock(ns: NetNs, cursor: Cursor, isMap: boolean): ParsedS
     states: [],
     read: NO_ELEMENTS,
   };
-  for (cursor.skipLines(); !cursor.is("}"); cursor.skipLines()) readOption(ns, cursor, draft, isMap);
+  for (cursor.skipLines(); !cursor.is("}"); cursor.skipLines()) {
+    const needsSeparator = !cursor.is("elements") && !cursor.is("auto-merge");
+    readOption(ns, cursor, draft, isMap);
+    if (needsSeparator) cursor.endItem();
+  }
   const location = span(first, cursor.last);
   cursor.expect("}");
   if (draft.types.length === 0)
@@ -121,7 +125,7 @@ function readOption(ns: NetNs, cursor: Cursor, draft: Draft, isMap: boolean): vo
   else if (cursor.take("flags")) readFlags(cursor, draft.flags);
   else if (cursor.take("auto-merge")) draft.autoMerge = true;
   else if (cursor.take("size")) draft.size = cursor.number();
-  else if (cursor.take("comment")) draft.comment = cursor.next().text;
+  else if (cursor.take("comment")) draft.comment = cursor.comment();
   else if (cursor.take("elements")) {
     cursor.expect("=");
     draft.read = readElements(ns, cursor, specOf(draft));
@@ -208,7 +212,7 @@ function readElementOptions(
   const states: NftStatefulExpr[] = [];
   for (;;) {
     const at = cursor.token;
-    if (cursor.take("comment")) comment = cursor.next().text;
+    if (cursor.take("comment")) comment = cursor.comment();
     else if (cursor.take("timeout")) timeout = readTime(cursor);
     else if (cursor.take("expires")) expires = readTime(cursor);
     else {
@@ -256,7 +260,6 @@ function readKey(ns: NetNs, cursor: Cursor, spec: NftSetSpec): readonly NftKeyPa
     key.push(readPart(ns, cursor, type, spec.interval));
   }
   if (cursor.is(".")) {
-    if (key.length === 1) throw new NotModelledError("nft: an element with more fields than its set");
     const from = cursor.next();
     throw new NftTextError("Can't parse symbolic invalid expressions", span(from, cursor.next()));
   }
@@ -290,7 +293,7 @@ function needsInterval(start: Token, cursor: Cursor, kind: string): never {
 
 function readData(ns: NetNs, cursor: Cursor, { data, constant, intervalData }: NftSetSpec): NftData {
   const isVerdict = VERDICTS.has(cursor.token.text);
-  if (data === null) throw new NotModelledError("nft: a set element with a value");
+  if (data === null) throw new NftTextError("set is not a map", cursor.token);
   if (data === "counter") return { kind: "object", name: cursor.name().text };
   if (data === "verdict") {
     if (!isVerdict) cursor.unexpected();
@@ -298,7 +301,7 @@ function readData(ns: NetNs, cursor: Cursor, { data, constant, intervalData }: N
     const jumps = verdict === "jump" || verdict === "goto";
     return { kind: "verdict", verdict, chain: jumps ? cursor.name().text : "" };
   }
-  if (isVerdict) throw new NotModelledError("nft: a verdict in a map to values");
+  if (isVerdict) cursor.unexpected();
   const values: number[] = [];
   for (const type of data) {
     // In a NAT map, the port after the address is optional.
