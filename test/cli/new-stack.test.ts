@@ -165,7 +165,7 @@ test("secrets stay out, and text stays text", () => {
     healthcheck: { test: "mysqladmin ping -phunter2" },
     environment: ["ANY=hunter2"],
     env_file: ".env",
-    labels: { note: "$NOTE\n```\n```console\nclient$$ false\n```", users: "me:$$apr1$$hunter2" },
+    labels: { "traefik.tags": "$NOTE\n```\n```console\nclient$$ false\n```", users: "me:$$apr1$$hunter2" },
   };
   const files = { ".env": `API_KEY=hunter2\nNOTE="it's $(false) <worker-token>"`, key: "hunter2" };
   const { failed, text } = labFor({ services: { web }, secrets: { key: { file: "key" } } }, files);

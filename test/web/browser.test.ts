@@ -16,8 +16,8 @@ import { labFile } from "./labs.ts";
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 const TIMEOUT_MS = 60_000;
 
-const linkTo = (text: string) =>
-  `#share=${deflateRawSync(JSON.stringify(newWork({ name: "<b>t.md", text, files: {} }))).toString("base64url")}`;
+const linkTo = (text: string, files: Record<string, string> = {}) =>
+  `#share=${deflateRawSync(JSON.stringify(newWork({ name: "<b>t.md", text, files }))).toString("base64url")}`;
 
 describe("the site in a browser", requires("chromium"), () => {
   const problems: string[] = [];
@@ -187,6 +187,21 @@ describe("the site in a browser", requires("chromium"), () => {
     await page.close();
     await open(new URL(link).hash);
     await see(".xterm-rows", "set42");
+  });
+
+  test("the share dialog shows the files and commands in the link", async () => {
+    await open(linkTo(labFile("# T", "a$ true"), { ".env": "A=<b>old</b>" }));
+    await type("a", "echo typed");
+    await ended("echo typed");
+    await page.getByRole("button", { name: "Share" }).click();
+    for (const [title, text] of [
+      [".env", "A=<b>old</b>"],
+      ["The commands", "a$ echo typed"],
+    ]) {
+      await page.locator("dialog summary", { hasText: title }).click();
+      await see("dialog pre", text);
+    }
+    expect(await accessibilityViolations()).toEqual([]);
   });
 
   test("the keyboard leaves a terminal, works the menus and steps through a packet", async () => {

@@ -2,11 +2,13 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, relative, sep } from "node:path";
 import { formatDoubts, judge } from "../../lab/verdict.ts";
+import { wrap } from "../../util/wrap.ts";
 import { FileError, OK } from "../failure.ts";
 import { createFile, readStdin, readText, STDIN, withFileErrors } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { readManifests } from "./manifests/read.ts";
 import { type Input, type LabPlan, sh } from "./plan.ts";
+import { privateCopies } from "./private-copies.ts";
 import { oneLine, renderPlan } from "./render.ts";
 import { readStack } from "./stack/read.ts";
 
@@ -45,10 +47,17 @@ export function createLabFrom(file: string, from: string, terminal: Terminal): n
     what: oneLine(doubt.what),
     remedy: oneLine(doubt.remedy),
   }));
-  createFile(file, renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts }));
+  const copies = privateCopies(plan, directory);
+  const files = new Map([...plan.files, ...copies.files]);
+  const assumptions = [...plan.assumptions, ...copies.notes];
+  createFile(
+    file,
+    renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts, files, assumptions }),
+  );
   terminal.out(
     sh`Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${file}\n  npx meshwire reach ${file} --from client\n`,
   );
+  for (const note of copies.notes) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
   if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   return OK;
 }

@@ -50,6 +50,8 @@ export interface LabPlan {
   readonly assumptions: readonly string[];
   /** The files to embed, by a name without white space or backticks. */
   readonly files: ReadonlyMap<string, string>;
+  /** The user's files that the lab reads in place, by their names in the lab. */
+  readonly inPlace: readonly string[];
   readonly setup: readonly Section[];
   readonly requests: readonly Request[];
   /** True if one backend can answer while another fails, so that HTTP requests are repeated. */

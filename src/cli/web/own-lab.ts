@@ -1,13 +1,17 @@
 /** Reads the user's lab for the site, with the files that it uses and no others. */
 import { createHash } from "node:crypto";
 import { basename, posix } from "node:path";
-import { runInNewContext } from "node:vm";
 import type { FileReader } from "../../host/fs/machine-files.ts";
-import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
-import { SysError } from "../../util/errors.ts";
+import type { LabFileCommand } from "../../lab/file/parse.ts";
+import { loadLabFile } from "../../lab/file/run.ts";
+import { SysError, UsageError } from "../../util/errors.ts";
+import { plainText } from "../../util/plain-text.ts";
 import type { GalleryLab } from "../../web/site.ts";
 import { newWork } from "../../web/work.ts";
+import { isScript } from "../allowlist/files.ts";
 import { labReaders, readLabText } from "../io/files.ts";
+import { REHEARSAL_MS, rehearse } from "./rehearsal.ts";
+import { type FileUse, withholdSecrets } from "./withhold.ts";
 
 /** A word of the shell or of YAML, with its quotes and escapes. */
 const WORD = /(?:"[^"\n]*"|'[^'\n]*'|\\.|[^\s"'\\;|&<>()`])+/g;
@@ -15,23 +19,12 @@ const QUOTING = /"([^"]*)"|'([^']*)'|\\(.)/g;
 /** Separates a path from the rest of a word, as in `--data=@body.json` and `sh -c "cat a b"`. */
 const SEPARATOR = /[\s"';|&<>()`=@:,[\]{}]+/;
 const STACK_FILE = /\.ya?ml$/;
-const REHEARSAL_MS = 10_000;
+/** A command that can pass a file's content to a container or a server. */
+const PASSES_FILES = /(?<![\w/-])(?:docker|kubectl) +[a-z-]|(?:\$\(|`) *(?:cat\b|<)/;
 
-/** Runs the commands, so that they open their files. Returns the line of the first one that did not end, or null. */
-function rehearse(loaded: LoadedLabFile): number | null {
-  const { commands } = loaded.labFile;
-  let ended = 0;
-  const runAll = (): void => {
-    const run = new LabFileRun(loaded, { traces: false, recordRun: false });
-    for (; ended < commands.length; ended++) run.runNext();
-  };
-  try {
-    // Only `vm` can interrupt a loop that never waits.
-    runInNewContext("runAll()", { runAll }, { timeout: REHEARSAL_MS });
-  } catch {
-    // The site shows the error when it runs the same command.
-  }
-  return commands[ended]?.line ?? null;
+export interface OwnLab extends GalleryLab {
+  /** The files in which placeholders replace values. */
+  readonly redacted: readonly string[];
 }
 
 /** Reads each word that may be a path relative to `directory`, and the paths in the stack files among them. */
@@ -60,32 +53,75 @@ function readInside(read: FileReader, path: string): string | null {
   }
 }
 
-/** Calls `warn` if files may be missing. Throws FileError and ScenarioError. */
-export function ownLab(file: string, warn: (text: string) => void): GalleryLab {
-  const text = readLabText(file);
+/** Returns the files that a lab reads, and how it uses them. */
+function collectFiles(
+  file: string,
+  text: string,
+  warn: (text: string) => void,
+): { files: Map<string, string>; use: FileUse } {
   const { readImport, readAdjacent } = labReaders(file);
   const files = new Map<string, string>();
+  /** The files that the lab's own machines use, and those that it passes on. */
+  const [used, passed] = [new Set<string>(), new Set<string>()];
+  let readInto = used;
+  const enter = ({ machine, text: command }: LabFileCommand): void => {
+    // Containers read their files while the lab waits.
+    readInto = machine === "lab" || PASSES_FILES.test(command) ? passed : used;
+  };
   const recording =
     (read: FileReader): FileReader =>
-    (name) => {
-      const content = read(name);
-      if (content !== null && !name.endsWith("/")) files.set(name.replace(/^(?:\.\/)+/, ""), content);
+    (path) => {
+      const content = read(path);
+      if (content === null || path.endsWith("/")) return content;
+      const name = path.replace(/^(?:\.\/)+/, "");
+      // A machine reads text without a byte order mark and CRLF, and so must the allowlist.
+      files.set(name, content.includes("\0") ? content : plainText(content));
+      readInto.add(name);
+      if (isScript(name, content) && PASSES_FILES.test(content)) readInto = passed;
       return content;
     };
   const loaded = loadLabFile(file, text, null, recording(readImport), recording(readAdjacent));
+  const dumps = [...files.keys()];
   const { commands, files: embedded } = loaded.labFile;
-  for (const command of commands) readNamed(command.text, ".", loaded.readAdjacent);
+  for (const command of commands) {
+    enter(command);
+    readNamed(command.text, ".", loaded.readAdjacent);
+  }
+  readInto = passed;
   for (const [name, content] of embedded)
     if (STACK_FILE.test(name)) readNamed(content, posix.dirname(name), loaded.readAdjacent);
   // Scripts and variables hide names, which only a run reveals.
-  const line = rehearse(loaded);
-  if (line !== null)
+  const outcomes = rehearse(loaded, commands.length, REHEARSAL_MS, enter);
+  const line = commands.at(outcomes.length)?.line;
+  if (line !== undefined)
     warn(
-      `${file}:${line}: a trial run did not get past this command; from here on, the site has only the files that commands name literally`,
+      `${file}:${line}: a trial run did not get past this command; from here on, the site has only the files that commands name literally, and their placeholders are untested`,
     );
+  const isPartOfLab = (one: string): boolean =>
+    used.has(one) && (!passed.has(one) || isScript(one, files.get(one)!));
+  return { files, use: { embedded, commands, whole: new Set(dumps), isPartOfLab, outcomes } };
+}
+
+/**
+ * `whole` names the files to include without placeholders. Calls `warn` if files may be missing or hold secrets. Throws
+ * FileError, ScenarioError and UsageError.
+ */
+export function ownLab(file: string, warn: (text: string) => void, whole: readonly string[] = []): OwnLab {
+  const text = readLabText(file);
+  const { files, use } = collectFiles(file, text, warn);
   const name = basename(file);
-  const work = newWork({ name, text, files: Object.fromEntries(files) }, commands.length);
+  const chosen = whole.map((one) => posix.normalize(one));
+  const unknown = chosen.find((one) => !files.has(one));
+  if (unknown !== undefined)
+    throw new UsageError(`--whole: the lab uses no file ${unknown}; give a path relative to ${file}`, 2);
+  const source = withholdSecrets(
+    { name, text, files: Object.fromEntries(files) },
+    { ...use, whole: new Set([...use.whole, ...chosen]) },
+    warn,
+  );
+  const redacted = [...files.keys()].filter((one) => source.files[one] !== files.get(one));
+  const work = newWork(source, use.commands.length);
   // Work that the browser has stored must not hide a change to the files.
   const hash = createHash("sha256").update(JSON.stringify(work)).digest("hex").slice(0, 8);
-  return { id: `${name}-${hash}`, title: name, group: "Your lab", work };
+  return { id: `${name}-${hash}`, title: name, group: "Your lab", work, redacted };
 }

@@ -6,7 +6,7 @@ import type { Terminal } from "../io/terminal.ts";
 import { waitForSignal } from "../live/foreground.ts";
 import { exportSite } from "./export.ts";
 import { galleryLabs } from "./gallery.ts";
-import { ownLab } from "./own-lab.ts";
+import { type OwnLab, ownLab } from "./own-lab.ts";
 import { serveSite } from "./server.ts";
 import { siteFiles } from "./site-files.ts";
 
@@ -14,6 +14,19 @@ export interface WebOptions {
   readonly port?: number;
   /** The directory to write the site to, instead of serving it. */
   readonly export?: string;
+  /** The files to include without placeholders, relative to the lab file. */
+  readonly whole?: readonly string[];
+}
+
+function contentsText({ work, redacted }: OwnLab): string {
+  const unchanged = Object.keys(work.files).filter((name) => !redacted.includes(name));
+  const lines = [`The site includes ${[work.name, ...unchanged].join(", ")} as written.`];
+  if (redacted.length > 0)
+    lines.push(
+      `It includes ${redacted.join(", ")} with placeholders for the values that packets do not need.`,
+    );
+  lines.push("Every visitor can read these files. The Share button shows their text.");
+  return lines.map((line) => `${wrap(line)}\n`).join("");
 }
 
 /** Returns the exit status. */
@@ -22,10 +35,12 @@ export async function runWeb(
   options: WebOptions,
   terminal: Terminal,
 ): Promise<number> {
-  const own = file === undefined ? [] : [ownLab(file, (text) => terminal.err(`${wrap(`note: ${text}`)}\n`))];
+  const own =
+    file === undefined
+      ? []
+      : [ownLab(file, (text) => terminal.err(`${wrap(`note: ${text}`)}\n`), options.whole)];
   const files = siteFiles({ labs: [...own, ...galleryLabs()], home: own[0]?.id ?? null });
-  const included = Object.keys(own[0]?.work.files ?? {});
-  if (included.length > 0) terminal.out(`${wrap(`The site includes ${included.join(", ")}.`)}\n`);
+  for (const lab of own) terminal.out(contentsText(lab));
   if (options.export !== undefined) {
     const count = exportSite(options.export, files);
     terminal.out(

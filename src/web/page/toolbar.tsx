@@ -1,8 +1,7 @@
 /** The bar above a lab: the clock, downloads, the share link and Stop. */
-import { useState } from "preact/hooks";
 import { type LabClient, saveFile } from "./lab-client.ts";
 import { Menu, type MenuItem } from "./menu.tsx";
-import { packWork } from "./share-link.ts";
+import { Share } from "./share.tsx";
 
 /** The console commands that move time forward. */
 const FORWARD: Readonly<Record<string, string>> = {
@@ -68,47 +67,5 @@ export function Toolbar({ client, onStartOver }: { client: LabClient; onStartOve
         Stop
       </button>
     </header>
-  );
-}
-
-function Share({ client }: { client: LabClient }) {
-  const [link, setLink] = useState("");
-  const share = () =>
-    packWork(client.state.work).then(
-      (data) => setLink(new URL(`#share=${data}`, location.href).href),
-      () => client.update({ notice: "This lab is too large for a link. Download the lab file instead." }),
-    );
-  return (
-    <>
-      <button type="button" class="button" onClick={share}>
-        Share
-      </button>
-      {link !== "" && (
-        <dialog
-          aria-labelledby="share-title"
-          ref={(dialog) => void (dialog?.open === false && queueMicrotask(() => dialog.showModal()))}
-          onClose={() => setLink("")}
-        >
-          <h2 id="share-title">Share this lab</h2>
-          <p>
-            The link contains the lab file and your commands. It opens for anyone who can reach this site.
-          </p>
-          <form method="dialog">
-            <input
-              aria-label="Link"
-              readOnly
-              value={link}
-              onFocus={(event) => event.currentTarget.select()}
-            />
-            <button type="submit" class="button primary" onClick={() => navigator.clipboard?.writeText(link)}>
-              Copy
-            </button>
-            <button type="submit" class="button">
-              Close
-            </button>
-          </form>
-        </dialog>
-      )}
-    </>
   );
 }

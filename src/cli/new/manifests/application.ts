@@ -17,7 +17,6 @@ import type { Doubt } from "../../../lab/verdict.ts";
 import { FileError } from "../../failure.ts";
 import { readText, withFileErrors } from "../../io/files.ts";
 import type { Input } from "../plan.ts";
-import { redactManifest } from "../redact.ts";
 import { createdByCluster } from "./exported.ts";
 
 const MAX_FILES = 1000;
@@ -39,6 +38,12 @@ interface ManifestFile {
 
 export const titleOf = ({ kind, metadata: { name, namespace = "default" } }: KubeObject): string =>
   `the ${kind} ${name}${namespace === "default" ? "" : ` in ${namespace}`}`;
+
+/** The message enters the lab file, so it must not quote the value of a variable, an argument or a Secret. */
+const withoutValue = (message: string, { path }: FieldError): string =>
+  path.some((key) => /^(?:env|args|command|data|stringData|annotations|httpHeaders)$/.test(String(key)))
+    ? message.replace(/, found .*/s, "")
+    : message;
 
 export class Application {
   readonly store = new Store();
@@ -142,7 +147,7 @@ export class Application {
   private add(manifest: Manifest, path: string, isCopied: boolean): string | null {
     try {
       const object = manifest.read();
-      const { apiVersion, kind, metadata } = object;
+      const { kind, metadata } = object;
       metadata.namespace = kindOf(object).isNamespaced ? (metadata.namespace ?? "default") : undefined;
       const old = this.store.find(object);
       if (
@@ -152,15 +157,10 @@ export class Application {
       )
         this.doubt("guessed", `${path} replaces ${titleOf(object)}`, "pass only one variant to --from");
       this.store.put(object);
-      // An annotation can repeat the data of a Secret.
-      const copy =
-        kind === "Secret"
-          ? { apiVersion, kind, metadata: { ...metadata, annotations: undefined } }
-          : manifest.given;
-      if (isCopied) this.copies.push(stringify(copy, redactManifest));
+      if (isCopied) this.copies.push(stringify(manifest.given, { lineWidth: 0 }));
       return null;
     } catch (error) {
-      if (error instanceof FieldError) return manifest.describe(error);
+      if (error instanceof FieldError) return withoutValue(manifest.describe(error), error);
       throw error;
     }
   }

@@ -3,6 +3,7 @@ import { KINDS, kindOf } from "../../../kube/api/kinds.ts";
 import { isMapping } from "../../../kube/api/manifest.ts";
 import { SYSTEM_NAMESPACES } from "../../../kube/control/system-objects.ts";
 import { groupBy } from "../../../util/group-by.ts";
+import { allowedFiles } from "../../allowlist/files.ts";
 import { FileError } from "../../failure.ts";
 import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
 import { Application, titleOf } from "./application.ts";
@@ -119,7 +120,7 @@ export function readManifests(input: Input): LabPlan | null {
   );
   if (copies.length > 0)
     assumptions.add(
-      "Manifests that the lab cannot apply in place are copied below, without the data of Secrets and recognizable passwords.",
+      "Manifests that the lab cannot apply in place are copied below, with placeholders for the values that packets do not need.",
     );
   const nodes = placeNodes(app);
   const images = declareImages(app);
@@ -142,7 +143,8 @@ export function readManifests(input: Input): LabPlan | null {
     nodes: [...nodes.keys()],
     settings: { kubernetes, ...(Object.keys(images).length > 0 && { images }) },
     assumptions: [...assumptions],
-    files: new Map(copies.length > 0 ? [[COPY, copies.join("---\n")]] : []),
+    files: allowedFiles(new Map(copies.length > 0 ? [[COPY, copies.join("---\n")]] : [])),
+    inPlace: app.names,
     setup: [...deployment(app, nodes), ...setup],
     requests,
     backendsDiffer: hasPolicies || store.list("Service").some((one) => app.selectedBy(one).length > 1),

@@ -10,9 +10,11 @@ import { portsOf } from "../../../userland/docker/stack/convert.ts";
 import { longForm } from "../../../userland/docker/stack/mounts.ts";
 import { type Dict, dictOf, isDict, listOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { variablesIn } from "../../../userland/docker/stack/variables.ts";
+import { allowedFiles } from "../../allowlist/files.ts";
+import { PLACEHOLDER, Placeholders } from "../../allowlist/placeholders.ts";
+import { allowedInterpolation } from "../../allowlist/stack.ts";
 import { readText } from "../../io/files.ts";
 import { builtInImage, type ProxyName, proxyIn } from "../images.ts";
-import { isSecretName, redactText } from "../redact.ts";
 import { parseEnvFile } from "./env-file.ts";
 
 export interface Service {
@@ -57,17 +59,15 @@ function guess(name: string, use: string, index: number): string {
 const readEnv = (path: string): Dict =>
   existsSync(path) && statSync(path).isFile() ? parseEnvFile(readText(path)) : {};
 
-function variablesOf(written: Dict, directory: string): Map<string, string> {
-  const given = readEnv(join(directory, ".env"));
+function variablesOf(written: Dict, given: Dict): Map<string, string> {
   const values = new Map<string, string>();
   const isInternal = ({ use }: { use: string }) => /^\S*\.(?:environment|healthcheck\.test|x-)/.test(use);
   const uses = variablesIn(written).sort((a, b) => Number(isInternal(a)) - Number(isInternal(b)));
   for (const { name, use, operator } of uses) {
     if (values.has(name)) continue;
-    const isNeeded =
-      !isSecretName(name) && (!isInternal({ use }) || /PORT$|HOST|DOMAIN|SERVER_NAME|UPSTREAM/.test(name));
-    if (isNeeded && Object.hasOwn(given, name)) values.set(name, redactText(String(given[name])));
-    else if (operator === "?" || (operator === "" && (isNeeded || !isInternal({ use }))))
+    const isNeeded = !isInternal({ use }) || /PORT$|HOST|DOMAIN|SERVER_NAME|UPSTREAM/.test(name);
+    if (Object.hasOwn(given, name)) values.set(name, String(given[name]));
+    else if (operator === "?" || (operator === "" && isNeeded))
       values.set(name, guess(name, use, values.size));
   }
   return values;
@@ -119,7 +119,22 @@ function proxyFiles(keys: Dict, compose: ComposeFile): Pick<Service, "files" | "
 /** Throws UsageError with the message of `docker stack deploy`. */
 export function loadStack(path: string, text: string): Stack {
   const written = composeYaml(text, TEXTS_29.compose);
-  const variables = variablesOf(written, dirname(path));
+  const given = readEnv(join(dirname(path), ".env"));
+  const real = interpolate(path, written, variablesOf(written, given));
+  // The lab file sets the variables, so it must not get those that neither the stack nor a proxy needs.
+  const state = new Placeholders();
+  allowedFiles(
+    new Map(real.services.flatMap(({ files }) => files.map((file) => [file.path, file.text]))),
+    state,
+  );
+  const allowed = allowedInterpolation(written, real.variables, state);
+  const variables = new Map(real.variables);
+  for (const name of variables.keys())
+    if (Object.hasOwn(given, name)) variables.set(name, allowed.get(name) ?? `${PLACEHOLDER}-${name}`);
+  return interpolate(path, written, variables);
+}
+
+function interpolate(path: string, written: Dict, variables: ReadonlyMap<string, string>): Stack {
   const compose = loadCompose([written], TEXTS_29.compose, variables, `${dirname(path)}/`);
   const services = [...compose.services].map(([name, keys]): Service => {
     const image = builtInImage(String(keys.image));

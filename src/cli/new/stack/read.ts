@@ -8,10 +8,11 @@ import { externalName } from "../../../userland/docker/stack/networks.ts";
 import { dictOf, durationOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
+import { allowedFiles } from "../../allowlist/files.ts";
 import { FileError } from "../../failure.ts";
 import { withFileErrors } from "../../io/files.ts";
 import { type Input, type LabPlan, nodeAddress, type Section, sh } from "../plan.ts";
-import { isSecretName, redactStack, redactText } from "../redact.ts";
+import { oneLine } from "../render.ts";
 import { declareImages } from "./images.ts";
 import { loadStack, type Service, type Stack } from "./load.ts";
 import { overridesOf } from "./overrides.ts";
@@ -28,38 +29,43 @@ export interface Draft {
   readonly nodes: string[];
   readonly assumptions: string[];
   readonly files: Map<string, string>;
+  readonly inPlace: string[];
   readonly setup: Section[];
   readonly doubts: Doubt[];
 }
 
 /** Embeds the files unless the lab can read all of them in place. Returns the name of the stack file in the lab. */
-function addFiles({ stack, files, assumptions }: Draft, { path, nameInLab }: Input): string {
-  const copies = new Map(
-    stack.services.flatMap((one) => one.files).map((file) => [file.path, redactText(file.text)]),
-  );
-  if ([path, dirname(path), ...copies.keys()].every((file) => nameInLab(file) !== null))
-    return `${nameInLab(dirname(path))}/${basename(path)}`;
-  const configuration = [...copies.values()].join("\n");
-  const isUsed = (name: string) => configuration.includes(name);
-  for (const { keys, env } of stack.services.filter(({ proxy }) => proxy !== undefined)) {
-    const lines = [...env].filter(
-      ([name]) => (isUsed(name) || name.startsWith("TRAEFIK_")) && !isSecretName(name),
-    );
-    for (const file of textsOf(keys.env_file).filter((name) => !name.startsWith("/")))
-      copies.set(resolve(dirname(path), file), redactText(lines.map((pair) => pair.join("=")).join("\n")));
+function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInLab }: Input): string {
+  const envFilesOf = ({ keys }: Service): string[] =>
+    textsOf(keys.env_file).flatMap((name) => (name.startsWith("/") ? [] : resolve(dirname(path), name)));
+  const copies = new Map(stack.services.flatMap((one) => one.files).map((file) => [file.path, file.text]));
+  if ([path, dirname(path), ...copies.keys()].every((file) => nameInLab(file) !== null)) {
+    const others = [...copies.keys(), ...stack.services.flatMap(envFilesOf)];
+    const name = `${nameInLab(dirname(path))}/${basename(path)}`;
+    inPlace.push(name, ...others.flatMap((file) => nameInLab(file) ?? []));
+    return name;
+  }
+  for (const service of stack.services.filter(({ proxy }) => proxy !== undefined)) {
+    const lines = [...service.env].map((pair) => oneLine(pair.join("=")));
+    for (const file of envFilesOf(service)) copies.set(file, lines.join("\n"));
   }
   const main = resolve(dirname(path), basename(path).replace(/[^\w.-]/g, "_"));
-  copies.set(main, stringify(redactStack(stack.written, isUsed), { version: "1.1", lineWidth: 0 }));
+  const sections = Object.entries(stack.written).filter(([key]) => !key.startsWith("x-"));
+  copies.set(
+    main,
+    stringify(Object.fromEntries(sections), { version: "1.1", lineWidth: 0, aliasDuplicateObjects: false }),
+  );
   let root = dirname(main);
   for (const file of copies.keys()) while (relative(root, file).split(sep)[0] === "..") root = dirname(root);
   const nameOf = (file: string) => relative(root, file).replaceAll(sep, "/");
-  for (const [file, text] of copies) {
-    if (/[\s`]/.test(nameOf(file)))
-      throw new UsageError(`cannot embed ${file}; create the lab file in ${root}`, 1);
-    files.set(nameOf(file), text);
+  const named = new Map([...copies].map(([file, text]) => [nameOf(file), text]));
+  for (const [name, text] of allowedFiles(named)) {
+    if (/[\s`]/.test(name))
+      throw new UsageError(`cannot embed ${resolve(root, name)}; create the lab file in ${root}`, 1);
+    files.set(name, text);
   }
   assumptions.push(
-    "The files at the end are copies, without the secrets that meshwire recognizes. Read them before you share the lab.",
+    "The files at the end are copies, with placeholders for the values that packets do not need. Read them before you share the lab.",
   );
   return nameOf(main);
 }
@@ -103,7 +109,7 @@ function addDeployment(
     ...external("configs").map((one) => sh`echo '# placeholder' | docker config create ${one} -`),
   ]);
   add(
-    "These values are invented, or taken from .env. Docker itself does not read that file.",
+    "These values are invented, or taken from .env if packets need them. Docker itself does not read that file.",
     [...variables].map(([key, value]) => sh`export ${key}=${value}`),
   );
   add(`The stack is assumed to be called ${name}.`, [
@@ -174,6 +180,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
     nodes: [],
     assumptions,
     files: new Map(),
+    inPlace: [],
     setup: [],
     doubts: [],
   };

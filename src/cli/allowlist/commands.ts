@@ -1,0 +1,179 @@
+/** The allowed parts of a container's variables, arguments and scripts. */
+import { allowedHaproxy, isHaproxyConfig } from "./haproxy.ts";
+import { allowedNginx, isNginxConfig } from "./nginx.ts";
+import type { Placeholders } from "./placeholders.ts";
+import { allowedTraefik, TRAEFIK_OPTION } from "./traefik.ts";
+import {
+  allowedHeader,
+  allowedRoute,
+  allowedSetting,
+  anyOf,
+  FILE_PATH,
+  filterStatements,
+  QUANTITY,
+  requoted,
+  unquoted,
+} from "./values.ts";
+
+const WORD = String.raw`"(?:\\[\s\S]|[^"\\])*"|'[^']*'|\\.|\$\$?\{[^}]*\}|\$\$?\(\([^)]*\)\)|\$\$?\([^()]*\)`;
+const HERE_DOCUMENT = String.raw`<<-? ?["']?(?<mark>\w+)["']?.*\n[\s\S]*?\n[ \t]*\k<mark>\b`;
+const SCRIPT_TOKENS = new RegExp(
+  String.raw`^#!.*|\\\n|(?<comment>#.*)|\d?>&\d|&>|(?<end>[\n;&|()])|(?<word>${HERE_DOCUMENT}|\d?[<>]+|(?:${WORD}|[^\s;&|()<>])+)`,
+  "g",
+);
+/** Docker splits a command into words, and knows no operators. */
+const ARGUMENT_TOKENS = new RegExp(String.raw`(?<word>(?:${WORD}|\S)+)`, "g");
+
+/** The words after which a command starts. */
+const PREFIX = anyOf(
+  String.raw`if then elif else while until do ! \{ exec env export nohup sudo tini dumb-init -- CMD`,
+);
+/** The programs whose arguments are addresses, paths and times. */
+const TRANSPARENT =
+  anyOf(String.raw`nginx haproxy whoami agnhost dnsmasq httpd nc ncat netcat socat ping6? dig nslookup getent
+  iperf3? ip ip6?tables nft tc sysctl ss netstat tcpdump ufw ipset sleep seq exit set trap wait kill pgrep pidof for case test \[\[?
+  cat cd chmod cp envsubst grep head hostname date ln ls mkdir mv rm tail tee touch apk apt-get`);
+const SHELL = /^(?:ba|da|a|z)?sh$/;
+/** The options of curl and wget that a URL, a path or a number follows. */
+const CLIENT_OPTION =
+  /^(?:-[46fgiIkLnqsSv]*(?:[moOtTwX]-?\d*)?|--(?:fail|silent|show-error|insecure|location|head|spider|quiet|verbose|no-[a-z-]+|url|output[a-z-]*|tries|retry[a-z-]*|[a-z-]*time(?:out)?|request|resolve|connect-to|cacert|write-out))$/;
+const SUBCOMMAND = anyOf(
+  String.raw`-- \\ \|\| && start serve server run netexec serve-hostname http\.server healthcheck storeconfig infinity`,
+);
+const OPTION =
+  /^(?:--[a-z](?:[\w.[\]-]|\$\{[^}]*\})*=?|-[a-z]|-(?:port|name|listen|bind|addr|host|verbose))$/i;
+const ASSIGNMENT = /^([a-z_-](?:[\w.[\]-]|\$\{[^}]*\})*)=(?!=*$)(.*)$/is;
+
+export function allowedVariable(name: string, value: string, state: Placeholders): string {
+  if (state.neededVariables.has(name) || name === "WHOAMI_NAME")
+    return isNginxConfig(value) || isHaproxyConfig(value)
+      ? allowedText(value, state)
+      : allowedRoute(value, state);
+  if (name.startsWith("TRAEFIK_")) return allowedTraefik(name.split("_").slice(1).join("."), value, state);
+  if (/^-.*(?:port|listen|bind|addr)/.test(value)) return allowedCommandLine(value, "", state);
+  return state.assigned(name, value, allowedSetting(name, value, state));
+}
+
+/** Filters the text that a script writes, which may be the configuration of a proxy. */
+function allowedText(text: string, state: Placeholders): string {
+  if (isHaproxyConfig(text)) return allowedHaproxy(text, state);
+  if (isNginxConfig(text)) return allowedNginx(text, state);
+  if (/^(?:-[en]+|%s(?:\\n)?|ok)$/i.test(text)) return text;
+  return text.startsWith("HTTP/1.") ? text : allowedSetting("", text, state);
+}
+
+/** Filters an argument that is not an option. `option` is the option before it, or "". */
+function allowedOperand(program: string, option: string, value: string, state: Placeholders): string {
+  const path = option.replace(/^-+/, "");
+  // A variable can hide the name of the image.
+  if ((program === "traefik" && path !== "") || TRAEFIK_OPTION.test(path))
+    return allowedTraefik(path, value, state);
+  if (program === "curl" || program === "wget") {
+    const [, name, gap, text] = /^([\w-]+)(: *)(.*)$/s.exec(value) ?? [];
+    if (/^(?:-\w*H|--header)$/.test(option) && name !== undefined)
+      return name + gap + allowedHeader(name, text, state);
+    const isTarget = option === "" || CLIENT_OPTION.test(option) || /^https?:/.test(value);
+    return isTarget ? allowedRoute(value, state) : state.sent(value, state.hideLiteral(value));
+  }
+  if (
+    SUBCOMMAND.test(value) ||
+    QUANTITY.test(value) ||
+    FILE_PATH.test(value) ||
+    /^[\w-]+\.(?:sh|py|js)$/.test(value)
+  )
+    return value;
+  return allowedSetting(option, value, state);
+}
+
+function allowedArgument(program: string, word: string, previous: string, state: Placeholders): string {
+  if (word.startsWith("<<") && word.includes("\n"))
+    return word.replace(/(?<=\n).*(?=\n)/s, (body) => allowedText(body, state));
+  if (/^\d?[<>]+$/.test(word) || /^\d?(?:<|>+)$/.test(previous)) return word;
+  if (SHELL.test(program) && /^-[a-z]+$/.test(word)) return word;
+  if (SHELL.test(program) && /^-[a-z]*c[a-z]*$/.test(previous)) return allowedScript(word, state);
+  // These name variables without sending their values anywhere.
+  if (/^(?:envsubst|test|\[+)$/.test(program) && word.includes("$")) return word;
+  if (/^(?:!?=+|<<<)$/.test(previous)) return allowedOperand(program, "", word, state);
+  if (TRANSPARENT.test(program)) return allowedRoute(word, state);
+  if (program === "echo" || program === "printf") return allowedText(word, state);
+  if (program === "sed" && /^s([/|#,@]).*\1.*\1g?$/.test(word))
+    return word
+      .split(word[1])
+      .map((part, i) => (i === 2 && !/^(?:listen +)?\d{1,5};?$/.test(part) ? allowedText(part, state) : part))
+      .join(word[1]);
+  if (OPTION.test(word)) return word;
+  if (/^(?:curl|wget)$/.test(program) && (CLIENT_OPTION.test(word) || /^-[a-z]{2,5}$/i.test(word)))
+    return word;
+  const [, name, value] = ASSIGNMENT.exec(word) ?? [];
+  if (name !== undefined)
+    return `${name}=${requoted(value, allowedOperand(program, name, unquoted(value), state))}`;
+  if (/^--[\w.-]+ /.test(word)) return allowedCommandLine(word, program, state);
+  if (/^-[a-z]/i.test(word)) return word.slice(0, 2) + allowedSetting(word.slice(0, 2), word.slice(2), state);
+  const option = previous === "http.server" ? "port" : /^-[^=]+$/.test(previous) ? previous : "";
+  return allowedOperand(program, option, word, state);
+}
+
+/** Returns as many words as it gets. `image` receives the arguments if they do not start with a program. */
+export function allowedArguments(words: readonly string[], image: string, state: Placeholders): string[] {
+  const own =
+    /(?:^|\/)(traefik|whoami|nginx|haproxy|agnhost|socat|curl)(?:[:@][^/]*)?$/.exec(image)?.[1] ?? "";
+  let program: string | null = null;
+  return words.map((word, i) => {
+    const previous = words[i - 1] ?? "";
+    const base = word.slice(word.lastIndexOf("/") + 1);
+    if (previous === "CMD-SHELL") return allowedScript(word, state);
+    if (program === null) {
+      if (PREFIX.test(base) || /^(?:CMD-SHELL|NONE|timeout|[:}]|\d{1,3})$/.test(word)) return word;
+      const [, name, value] = /^(\w+)=(?!=*$)(.*)$/s.exec(word) ?? [];
+      if (name !== undefined)
+        return `${name}=${requoted(value, allowedAssignment(name, unquoted(value), state))}`;
+      const isProgram =
+        /^(?:[a-z.][a-z_.-]*[\d.]{0,4}|\[+|[\w.-]+\.(?:sh|py|js)|\w+\d-foreground)$/.test(base) &&
+        !word.includes(":");
+      program = isProgram && !base.includes("entrypoint") && !SUBCOMMAND.test(base) ? base : own;
+      if (isProgram || TRANSPARENT.test(word)) return word;
+    } else if (SHELL.test(base) && /^-\w*c$/.test(words[i + 1] ?? "")) {
+      program = base;
+      return word;
+    }
+    return word === own ? word : allowedArgument(program, word, previous, state);
+  });
+}
+
+function allowedAssignment(name: string, value: string, state: Placeholders): string {
+  if (/^\$\$?\(\(.*\)\)$/.test(value) || QUANTITY.test(value)) return value;
+  const [, start, script] = /^(\$\$?\()(.*)\)$/s.exec(value) ?? [];
+  return start === undefined
+    ? allowedVariable(name, value, state)
+    : `${start}${allowedScript(script, state)})`;
+}
+
+export const allowedScript = (text: string, state: Placeholders): string =>
+  filterStatements(text, SCRIPT_TOKENS, state, (words) => allowedArguments(words, "", state));
+
+/** Filters arguments that are written as one string, and follow the words of `entrypoint`. */
+export const allowedCommandLine = (
+  text: string,
+  image: string,
+  state: Placeholders,
+  entrypoint: readonly string[] = [],
+): string =>
+  filterStatements(text, ARGUMENT_TOKENS, state, (words) =>
+    allowedArguments([...entrypoint, ...words], image, state).slice(entrypoint.length),
+  );
+
+const ENV_LINE = /^([ \t]*(?:export )?([\w.-]+)[ \t]*=)("(?:\\.|[^"\\])*"$|'[^']*'$|.*)|^.+/gm;
+
+export const allowedEnvFile = (text: string, state: Placeholders): string =>
+  text.replace(ENV_LINE, (line: string, start: string | undefined, name: string, value: string) => {
+    if (/^\s*[A-Z_]*=?$/.test(line)) return line;
+    // The last line of a key in base64 looks like an empty assignment.
+    if (start === undefined || /^=*$/.test(value)) return state.hideComment(line);
+    const [, setting, comment] = /^(.*?)(\s#.*)?$/s.exec(unquoted(value))!;
+    const allowed = allowedVariable(name, setting, state);
+    // Docker expands nothing in these files, so a value that starts with `$` is a literal.
+    const literal = /^\$\w/.test(allowed) ? state.hide(setting) : allowed;
+    return (
+      start + requoted(value, literal + (comment?.replace(/#.*/s, (one) => state.hideComment(one)) ?? ""))
+    );
+  });

@@ -1,0 +1,135 @@
+/** Replaces the values and comments of a YAML or JSON file, and keeps its keys, anchors and layout. */
+import {
+  type Document,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Parser,
+  parseAllDocuments,
+  type Scalar,
+  visit,
+} from "yaml";
+import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
+import type { Placeholders } from "./placeholders.ts";
+
+export type Path = readonly (string | number)[];
+/** Returns the allowed form of the value at a path. */
+export type ValueFilter = (path: Path, value: string) => string;
+
+export interface YamlFile {
+  readonly text: string;
+  readonly documents: readonly Document[];
+  /** The value of each document. */
+  readonly roots: readonly unknown[];
+}
+
+type Edit = readonly [start: number, end: number, text: string];
+
+export const valueAt = (root: unknown, path: Path): unknown =>
+  path.reduce((node, step) => Object(node)[step], root);
+
+/** Returns the keys of a path, without its list indexes. */
+export const keysOf = (path: Path): string[] => path.filter((step) => typeof step === "string");
+
+/** Returns a copy of parsed data with its strings and numbers filtered. */
+export function filterData(node: unknown, filter: ValueFilter, path: Path = []): unknown {
+  if (Array.isArray(node)) return node.map((item, i) => filterData(item, filter, [...path, i]));
+  if (node === null || typeof node === "boolean") return node;
+  if (typeof node === "object")
+    return Object.fromEntries(
+      Object.entries(node).map(([key, item]) => [key, filterData(item, filter, [...path, key])]),
+    );
+  const allowed = filter(path, String(node));
+  return allowed === String(node) ? node : allowed;
+}
+
+/** Returns null if the text is not valid YAML. */
+export function readYaml(text: string): YamlFile | null {
+  if (yamlLengthProblem(text) !== null) return null;
+  const documents = parseAllDocuments(text, {
+    merge: true,
+    uniqueKeys: false,
+    prettyErrors: false,
+    logLevel: "error",
+  });
+  if (documents.some(({ errors }) => errors.length > 0) || aliasProblem(documents) !== null) return null;
+  try {
+    return { text, documents, roots: documents.map((document) => document.toJS({ maxAliasCount: -1 })) };
+  } catch {
+    // The library has no error class for an undefined alias or an invalid merge.
+    return null;
+  }
+}
+
+function commentEdits(token: unknown, state: Placeholders): Edit[] {
+  if (typeof token !== "object" || token === null) return [];
+  const { type, offset, source } = token as { type?: string; offset: number; source: string };
+  if (type === "comment") return [[offset, offset + source.length, state.hideComment(source)]];
+  return Object.values(token).flatMap((inner) => commentEdits(inner, state));
+}
+
+/** Returns the paths at which each value is used, directly or through aliases. */
+function usesIn(document: Document): Map<Scalar, Path[]> {
+  const anchors = new Map<string, unknown>();
+  const targets = new Map<unknown, unknown>();
+  visit(document, {
+    Node(_, node) {
+      if (isAlias(node)) targets.set(node, anchors.get(node.source));
+      else if (node.anchor !== undefined) anchors.set(node.anchor, node);
+    },
+  });
+  const uses = new Map<Scalar, Path[]>();
+  const walk = (node: unknown, path: Path): void => {
+    if (isAlias(node)) walk(targets.get(node), path);
+    else if (isScalar(node)) uses.set(node, [...(uses.get(node) ?? []), path]);
+    else if (isSeq(node)) for (const [i, item] of node.items.entries()) walk(item, [...path, i]);
+    else if (isMap(node))
+      for (const { key, value } of node.items) {
+        const name = isScalar(key) ? String(key.source) : "";
+        if (name !== "<<") walk(value, [...path, name]);
+        else for (const merged of isSeq(value) ? value.items : [value]) walk(merged, path);
+      }
+  };
+  walk(document.contents, []);
+  return uses;
+}
+
+/** Returns the source for a new value of a scalar, with the same type. */
+function sourceOf({ type, value }: Scalar, old: string, allowed: string): string {
+  if (typeof value === "number") return "0";
+  const [, header, indent] = /^(\|[+-]?)(?: .*)?\n+( +)/.exec(old) ?? [];
+  if (type === "BLOCK_LITERAL" && header !== undefined)
+    return `${header}\n${allowed.trimEnd().replace(/^(?=.)/gm, indent)}\n`;
+  return JSON.stringify(allowed) + (old.endsWith("\n") ? "\n" : "");
+}
+
+export function filterYaml(
+  { text, documents, roots }: YamlFile,
+  filterFor: (root: unknown) => ValueFilter,
+  state: Placeholders,
+): string {
+  const edits: Edit[] = [];
+  for (const [i, document] of documents.entries()) {
+    const filter = filterFor(roots[i]);
+    for (const [scalar, paths] of usesIn(document)) {
+      if (scalar.value === null || typeof scalar.value === "boolean") continue;
+      const value = String(scalar.value);
+      const forms = paths.map((path) => filter(path, value));
+      if (forms.includes(value)) continue;
+      // An anchor comes before its uses, and is often in an extension field, where nothing is allowed.
+      const allowed = forms.findLast((form) => form !== state.replaced.get(value)) ?? forms[0];
+      const [start, end] = scalar.range!;
+      edits.push([start, end, sourceOf(scalar, text.slice(start, end), allowed)]);
+    }
+  }
+  const comments = text.includes("#") ? commentEdits([...new Parser().parse(text)], state) : [];
+  let result = "";
+  let at = 0;
+  for (const [start, end, replacement] of [...edits, ...comments].sort(([a], [b]) => a - b)) {
+    if (start < at) continue;
+    result += text.slice(at, start) + replacement;
+    at = end;
+  }
+  return result + text.slice(at);
+}

@@ -1,0 +1,80 @@
+/** The Share button, and its dialog, which shows all that the link holds. */
+import { useState } from "preact/hooks";
+import { plural } from "../../util/plural.ts";
+import type { Work } from "../work.ts";
+import type { LabClient } from "./lab-client.ts";
+import { packWork } from "./share-link.ts";
+
+function Part({ title, text }: { title: string; text: string }) {
+  const lines = text.trimEnd().split("\n").length;
+  return (
+    <details>
+      <summary>
+        {title} ({plural(lines, "line")})
+      </summary>
+      <pre>{text}</pre>
+    </details>
+  );
+}
+
+function Contents({ work }: { work: Work }) {
+  const commands = work.journal.map(({ machine, text }) => `${machine}$ ${text}`);
+  return (
+    <div class="shared">
+      <Part title={work.name} text={work.text} />
+      {Object.entries(work.files).map(([name, text]) => (
+        <Part key={name} title={name} text={text} />
+      ))}
+      {commands.length > 0 && <Part title="The commands that have run" text={commands.join("\n")} />}
+    </div>
+  );
+}
+
+export function Share({ client }: { client: LabClient }) {
+  const [shared, setShared] = useState<{ work: Work; link: string } | null>(null);
+  const { work } = client.state;
+  const share = () =>
+    packWork(work).then(
+      (data) => setShared({ work, link: new URL(`#share=${data}`, location.href).href }),
+      () => client.update({ notice: "This lab is too large for a link. Download the lab file instead." }),
+    );
+  return (
+    <>
+      <button type="button" class="button" onClick={share}>
+        Share
+      </button>
+      {shared !== null && (
+        <dialog
+          aria-labelledby="share-title"
+          ref={(dialog) => void (dialog?.open === false && queueMicrotask(() => dialog.showModal()))}
+          onClose={() => setShared(null)}
+        >
+          <h2 id="share-title">Share this lab</h2>
+          <p>
+            Anyone who has the link can read all of the following. Check it for secrets first, because a link
+            cannot be revoked.
+          </p>
+          <Contents work={shared.work} />
+          <form method="dialog">
+            <input
+              aria-label="Link"
+              readOnly
+              value={shared.link}
+              onFocus={(event) => event.currentTarget.select()}
+            />
+            <button
+              type="submit"
+              class="button primary"
+              onClick={() => navigator.clipboard?.writeText(shared.link)}
+            >
+              Copy
+            </button>
+            <button type="submit" class="button">
+              Close
+            </button>
+          </form>
+        </dialog>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,54 @@
+/** Tests the allowlist on texts. `secrets.long.test.ts` runs the labs. */
+import { expect, test } from "vitest";
+import { allowedFiles } from "../../src/cli/allowlist/files.ts";
+import { leaksIn, MANIFESTS, planted, STACK } from "./planted.ts";
+
+const allowed = (files: Record<string, string>): string =>
+  [...allowedFiles(new Map(Object.entries(files))).values()].join("\n");
+/** `%{` stands for `${`. */
+const service = (keys: string): string => `services:\n  a:\n    ${keys.replaceAll("%{", "${")}\n`;
+
+test.each([STACK, MANIFESTS])("no planted value stays in application %#", (files) => {
+  expect(leaksIn(Object.values(files).join("\n")).length).toBeGreaterThan(10);
+  expect(leaksIn(allowed(files))).toEqual([]);
+});
+
+test.each([
+  ["a.toml", '# §\n[http.middlewares.a.basicAuth]\nusers = ["me:{SHA}§"]\n[providers.redis]\npassword = "§"'],
+  ["a.yml", "providers: { http: { endpoint: 'https://me:a/§@a.test/§?b=§', headers: { Path: § } } }"],
+  ["a.yml", "services: [§"],
+  ["a.yml", "log: { path: § }"],
+  ["a.php", '<?php\nif ($a == "§") {\nreturn "§";\n}'],
+  ["a.json", '{"kind":"Secret","apiVersion":"v1","data":{"a":"§"}}'],
+  ["a.sh", "cat >a <<END\n§\nEND\nsed -i s/A/§/ a\nB=$(login §)\n[ $B = § ]\nwget --password § a\ncat <<< §"],
+  ["a.conf", "server { fastcgi_param A §; secure_link_md5 '$uri §'; content_by_lua_block { a = '§' } }"],
+  ["a.cfg", "listen a\n stats auth me:§\n tcp-check send AUTH\\ §\n http-check send hdr A §"],
+  ["a.pem", "§\n-----BEGIN CERTIFICATE-----\n§\n-----END CERTIFICATE-----"],
+  [".env", "A=§\r\nB='§' # §\r\n§==\r\nREPORT=§\r\nTRAEFIK_WORD=§\r\n"],
+])("%s loses the values in %j", (name, text) => {
+  expect(leaksIn(allowed(planted({ [name]: text })))).toEqual([]);
+});
+
+test.each([
+  service("labels: ['traefik.http.routers.%{A?not set}.rule=Host(`%{B:-a.test}`)']"),
+  service("labels: ['traefik.http.middlewares.a.basicauth.users=%{A}:%{B}']"),
+  service(
+    "command: --entrypoints.web.address=:80 --providers.swarm.constraints=Label(`a`,`b`)\n    labels: [a=b]",
+  ),
+  service(
+    "command: sh -c 'while true; do wget -qO- $$URL 2>&1 || exit 1; sleep 5; done'\n    environment: [URL=http://a/b]",
+  ),
+  service("command: redis-server --port %{A:-7000} --tcp-keepalive 60 --bind 127.0.0.1"),
+  service("command: python3 -m http.server 8000"),
+  service(
+    "entrypoint: [sh, -c]\n    command: [\"echo 'server { listen 81; }' >/a; nginx -g 'daemon off;'\"]",
+  ),
+])("packets need all of %j", (text) => {
+  expect(allowed({ "a.yml": text })).toBe(text);
+});
+
+test("the variables of nginx keep the values that route requests", () => {
+  const text = `map $http_upgrade $mode { default upgrade; '' close; }
+server { set $next api:81; location / { proxy_set_header Connection $mode; proxy_pass http://$next; } }`;
+  expect(allowed({ "a.conf": text })).toBe(text);
+});
