@@ -97,7 +97,9 @@ export function ruleTextOf(route: IngressRoute): string {
 /** Traefik prefers the longer rule. Another controller would have its own address, so its hosts are not shadowed. */
 function priorityOf(route: IngressRoute): number {
   if (!isForTraefik(route.ingress)) return route.host === "" ? 0 : Number.MAX_SAFE_INTEGER;
-  return Number(routerOption(route.ingress, "priority")) || ruleTextOf(route).length;
+  // Traefik 3.7 writes a wildcard into `Host`, so it counts as one character.
+  const { length } = ruleTextOf({ ...route, host: route.host.replace("*", "x") });
+  return Number(routerOption(route.ingress, "priority")) || length;
 }
 
 /** The criteria by which one route precedes another, the most important first. */

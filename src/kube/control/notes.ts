@@ -1,14 +1,16 @@
 /** Finds what an object asks for that would change packets and is not modelled. */
 
 import type { Omission } from "../../engine/core/notes.ts";
+import type { Effect } from "../../util/setting-table.ts";
 import { KINDS, kindOf, WORKLOAD_KINDS } from "../api/kinds.ts";
 import { containersOf, preStopOf } from "../api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "../api/schema.ts";
 import type { ClusterSettings } from "../api/settings.ts";
+import { FOR_CONTROLLER, unsupportedAnnotations } from "./annotations.ts";
 import { ingressClassOf } from "./ingress.ts";
 
-/** What is not modelled, and what happens instead. */
-type Note = readonly [what: string, instead: string];
+/** What is not modelled, what happens instead, and what it could change. */
+type Note = readonly [what: string, instead: string, effect: Effect];
 
 const KIND_EFFECTS: Readonly<Record<string, string>> = {
   NetworkPolicy:
@@ -23,62 +25,98 @@ const KIND_EFFECTS: Readonly<Record<string, string>> = {
 
 /** The fields of a pod that are not modelled, as patterns for its JSON. */
 const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
-  [/Probe":\{"exec":/, "the exec probes", "they pass"],
-  [/"grpc":\{|"scheme":"HTTPS"/, "the gRPC and HTTPS probes", "they only connect"],
-  [/"(?:readiness|scheduling)Gates":\[\{/, "the gates", "they count as passed"],
+  [/Probe":\{"exec":/, "the exec probes", "they pass", "none"],
+  [/"grpc":\{|"scheme":"HTTPS"/, "the gRPC and HTTPS probes", "they only connect", "none"],
+  [/"readinessGates":\[\{/, "the gates", "they count as passed", "failover"],
+  [/"schedulingGates":\[\{/, "the gates", "they count as passed", "any"],
   [
     /"(?:topologySpreadConstraints|preferredDuringScheduling\w+)":\[\{|"schedulerName":"(?!default-)/,
     "the placement preferences",
     "pods are spread evenly",
+    "none",
   ],
   [
     /"(?:activeDeadlineSeconds|restartPolicyRules|stopSignal)":/,
     "the deadline, restart rules and stop signal",
     "the defaults apply",
+    "failover",
   ],
-  [/"setHostnameAsFQDN":true|"hostnameOverride":/, "the host name", "set `hostname`"],
+  [/"setHostnameAsFQDN":true|"hostnameOverride":/, "the host name", "set `hostname`", "none"],
   [
     /"projected":\{|"subPathExpr":/,
     "the projected volumes and path expressions",
     "mount a ConfigMap or a Secret directly",
+    "none",
   ],
-  [/"kubernetes.io\/(?:in|e)gress-bandwidth":/, "the bandwidth limits", "flannel alone applies none"],
-  [/"(?:valueFrom|envFrom)":|_SERVICE_(?:HOST|PORT)\b/, "the variables from other objects", "they are unset"],
-  [/"requiredDuringScheduling\w+":/, "the affinity", "set `nodeName` or `nodeSelector`"],
-  [/"sysctls":\[\{/, "the sysctls", "set them with `kubectl exec`"],
+  [/"kubernetes.io\/(?:in|e)gress-bandwidth":/, "the bandwidth limits", "flannel alone applies none", "none"],
+  [
+    /"(?:valueFrom|envFrom)":|_SERVICE_(?:HOST|PORT)\b/,
+    "the variables from other objects",
+    "they are unset",
+    "none",
+  ],
+  [/"requiredDuringScheduling\w+":/, "the affinity", "set `nodeName` or `nodeSelector`", "none"],
+  [
+    /"(?:node|pod)Affinity":.*"requiredDuring/,
+    "the affinity",
+    "set `nodeName` or `nodeSelector`",
+    "failover",
+  ],
+  [/"sysctls":\[\{/, "the sysctls", "set them with `kubectl exec`", "none"],
+  [
+    /"name":"net[./](?!core.somaxconn|ipv4.(?:ip_unpriv|ip_local_|ping_group))/,
+    "the sysctls",
+    "set them with `kubectl exec`",
+    "any",
+  ],
+  [/"k8s.v1.cni.cncf.io\/networks":/, "the further networks", "a pod has one interface", "any"],
 ];
 
 function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<Note> {
   const json = JSON.stringify([metadata?.annotations, spec]);
-  if (json.includes('"postStart":') || containersOf(spec).some((container) => !preStopOf(container).isExact))
-    yield ["the lifecycle hooks", "only the `sleep` of a preStop hook runs"];
+  const hasStopHook = containersOf(spec).some((container) => !preStopOf(container).isExact);
+  if (hasStopHook || json.includes('"postStart":'))
+    yield ["the lifecycle hooks", "only the `sleep` of a preStop hook runs", "none"];
   for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield note;
   if (spec.initContainers?.some(({ restartPolicy }) => restartPolicy !== "Always"))
-    yield ["the init containers", "they are skipped"];
+    yield ["the init containers", "they are skipped", "none"];
 }
 
-function* serviceNotes({ spec, metadata: { annotations = {} } }: Service): Generator<Note> {
-  if (spec.ports?.some(({ protocol }) => protocol === "SCTP")) yield ["the SCTP ports", "they get no rules"];
-  if (Object.keys(annotations).some((key) => /load-?balancer|metallb/.test(key)))
-    yield ["the load balancer annotations", "only `loadBalancerIP` and `loadBalancerSourceRanges` apply"];
-  if ("trafficDistribution" in spec || "service.kubernetes.io/topology-mode" in annotations)
-    yield ["the traffic distribution", "all endpoints are used"];
+function* serviceNotes(service: Service): Generator<Note> {
+  const { spec, status, metadata } = service;
+  if (spec.ports?.some(({ protocol }) => protocol === "SCTP"))
+    yield ["the SCTP ports", "they get no rules", "none"];
+  // No packet passes a load balancer that has no address.
+  const hasAddress = Boolean(spec.loadBalancerIP || status?.loadBalancer?.ingress?.length);
+  for (const { key, effect } of spec.type === "LoadBalancer" ? unsupportedAnnotations(service) : [])
+    if (!FOR_CONTROLLER.test(key))
+      yield [
+        `the annotation ${key}`,
+        "only `loadBalancerIP` and `loadBalancerSourceRanges` apply",
+        hasAddress ? effect : "none",
+      ];
+  // The other values need zones.
+  const prefersNode = "trafficDistribution" in spec && spec.trafficDistribution === "PreferSameNode";
+  if ("trafficDistribution" in spec || metadata.annotations?.["service.kubernetes.io/topology-mode"])
+    yield ["the traffic distribution", "all endpoints are used", prefersNode ? "any" : "none"];
 }
 
-/** Matches the annotations with which ingress controllers change, restrict or redirect requests. */
-const CONTROLLER_ANNOTATION =
-  /ingress[^/]*\/|\/ingress\.allow-http|nginx|traefik|haproxy|konghq|contour|frontendconfig/i;
+/** The API groups of custom resources that neither route nor filter requests. */
+export const PASSIVE =
+  /^(?:monitoring\.coreos\.com|cert-manager\.io|external-secrets\.io|bitnami\.com|metallb\.io|\w+\.gatekeeper\.sh|keda\.sh|autoscaling\.k8s\.io)\//;
 
-const controllerAnnotations = ({ metadata }: KubeObject): string[] =>
-  Object.keys(metadata.annotations ?? {}).filter((key) => CONTROLLER_ANNOTATION.test(key));
+function customEffect({ kind, apiVersion }: KubeObject): Effect {
+  // A policy has an omission of its own.
+  return PASSIVE.test(apiVersion) || kind.endsWith("NetworkPolicy") ? "none" : "any";
+}
 
 function* ingressNotes(ingress: Objects["Ingress"]): Generator<Note> {
   const { annotations = {} } = ingress.metadata;
   const name = ingressClassOf(ingress);
   if (name !== "traefik")
-    yield [`the class ${name}`, "Traefik serves it, and may report another client address"];
+    yield [`the class ${name}`, "Traefik serves it, and may report another client address", "none"];
   if (Object.keys(annotations).some((key) => /cert-manager|tls-acme/.test(key)))
-    yield ["the certificate issuer", "without the Secret, Traefik sends its default certificate"];
+    yield ["the certificate issuer", "without the Secret, Traefik sends its default certificate", "none"];
 }
 
 const isEnforced = ({ kind, apiVersion }: KubeObject, { networkPolicy }: ClusterSettings): boolean =>
@@ -88,27 +126,40 @@ function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> 
   const { kind } = object;
   if (isEnforced(object, settings)) return;
   if (settings.ingress !== undefined && (kind === "Ingress" || kind === "Service"))
-    for (const key of controllerAnnotations(object)) yield [`the annotation ${key}`, "it is ignored"];
-  if (!KINDS.includes(kindOf(object))) yield ["the controller", "the object is only stored"];
+    // The controller records the effect when a request meets the annotation.
+    for (const { key, instead } of unsupportedAnnotations(object))
+      if (kind === "Ingress" || FOR_CONTROLLER.test(key)) yield [`the annotation ${key}`, instead, "none"];
+  if (!KINDS.includes(kindOf(object)))
+    yield ["the controller", "the object is only stored", customEffect(object)];
   else if (kind === "Ingress" && settings.ingress !== undefined)
     yield* ingressNotes(object as Objects["Ingress"]);
-  else if (kind in KIND_EFFECTS) yield ["", KIND_EFFECTS[kind]];
+  else if (kind in KIND_EFFECTS) yield ["", KIND_EFFECTS[kind], "none"];
   else if (kind === "Service") yield* serviceNotes(object as Service);
   else if (kind === "Pod") yield* podNotes(object as Objects["Pod"]);
   else if (WORKLOAD_KINDS.some((other) => other === kind))
     yield* podNotes((object as Workload).spec.template);
   else if (kind === "Node" && /"taints":|"unschedulable":true/.test(JSON.stringify(object)))
-    yield ["the taints", "every node accepts pods"];
+    yield ["the taints", "every node accepts pods", "any"];
 }
 
-export const notesOf = (object: KubeObject, settings: ClusterSettings): string[] =>
-  [...notes(object, settings)].map(
-    ([what, instead]) =>
-      `not modelled: ${what === "" ? "" : `${what} of `}the ${object.kind} ${object.metadata.name}; ${instead}`,
-  );
+const titleOf = (part: string, { kind, metadata }: KubeObject): string =>
+  `${part === "" ? "" : `${part} of `}the ${kind} ${metadata.name}`;
 
-/** Returns the part of an object that is not modelled and could change which connections succeed, or null. */
-export function omissionOf(object: KubeObject, settings: ClusterSettings): Omission | null {
+export const notesOf = (object: KubeObject, settings: ClusterSettings): string[] =>
+  [...notes(object, settings)].map(([part, instead]) => `not modelled: ${titleOf(part, object)}; ${instead}`);
+
+/** Returns the parts of an object that are not modelled and could change a verdict. */
+export function omissionsIn(object: KubeObject, settings: ClusterSettings): Omission[] {
+  const whole = hostOmission(object, settings);
+  const parts = [...notes(object, settings)].map(([part, , effect]) => ({
+    what: titleOf(part, object),
+    effect,
+  }));
+  return [...(whole === null ? [] : [whole]), ...parts.filter(({ effect }) => effect !== "none")];
+}
+
+/** Returns the omission of an object that could add rules or open ports on a node, or null. */
+function hostOmission(object: KubeObject, settings: ClusterSettings): Omission | null {
   if (isEnforced(object, settings)) return null;
   const what = `the ${object.kind} ${object.metadata.name}`;
   const json = JSON.stringify(object);

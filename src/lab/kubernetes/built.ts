@@ -6,7 +6,7 @@ import { type ImageDecl, imageTable } from "../../host/images/images.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
-import { omissionOf } from "../../kube/control/notes.ts";
+import { omissionsIn } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
 import { isServiceLb } from "../../kube/node/ingress-controller.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
@@ -118,7 +118,7 @@ export function omissionsOf(lab: Lab): Omission[] {
   if (cluster === null) return [];
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
   return [
-    ...[...cluster.store.list(), ...pods].flatMap((object) => omissionOf(object, cluster.settings) ?? []),
+    ...[...cluster.store.list(), ...pods].flatMap((object) => omissionsIn(object, cluster.settings)),
     ...cluster.nodes.flatMap(doubtfulProbes),
   ];
 }

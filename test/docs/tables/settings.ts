@@ -1,6 +1,7 @@
 /** The lists of accepted settings. The argument names the program. */
 
 import { SYSCTL_SUPPORT } from "../../../src/engine/core/sysctl-support.ts";
+import { ANNOTATION_SUPPORT } from "../../../src/kube/control/annotations.ts";
 import { DAEMON_SUPPORT } from "../../../src/swarm/process/daemon-config-support.ts";
 import { ETHTOOL_SUPPORT } from "../../../src/userland/net/ethtool-support.ts";
 import { HAPROXY_SUPPORT } from "../../../src/userland/servers/haproxy/support.ts";
@@ -15,6 +16,7 @@ export const SETTING_TABLES: Readonly<Record<string, SettingTable>> = {
   "daemon.json": DAEMON_SUPPORT,
   haproxy: HAPROXY_SUPPORT,
   nginx: NGINX_SUPPORT,
+  annotations: ANNOTATION_SUPPORT,
   traefik: TRAEFIK_SUPPORT,
 };
 

@@ -19,9 +19,6 @@ import { isProxy } from "./images.ts";
 /** The node that runs kubectl, and receives the requests that any node serves. */
 export const NODE = "n1";
 const FIRST_BALANCER = "198.51.100.1";
-/** Annotations that decide whether and where a request arrives. */
-const DECISIVE =
-  /(?:white|allow|deny)-?list|inbound-cidrs|\/auth-|middlewares|snippet|canary$|(?:permanent|temporal)-redirect$|\/actions\./;
 const EXTERNAL_CLASS = /\b(?:alb|gce|application-gateway|cloudflare|tailscale|ngrok)\b/;
 
 export const kubectl = (namespace: string | undefined, rest: string, expected?: string[]): Step => ({
@@ -112,8 +109,6 @@ export class Entrances {
     } = route;
     const title = titleOf(ingress);
     const undecided = (what: string) => app.doubt("not-modelled", what, "test it with the real controller");
-    for (const key of Object.keys(ingress.metadata.annotations ?? {}))
-      if (DECISIVE.test(key)) undecided(`the annotation ${key} of ${title} is ignored`);
     const className = ingressClassOf(ingress);
     if (EXTERNAL_CLASS.test(className))
       undecided(
@@ -143,8 +138,6 @@ export class Entrances {
         ({ hosts }) => hosts?.some((one) => [host, host.replace(/^[^.]+/, "*")].includes(one)) ?? true,
       );
       const entryPoints = entryPointsOf(ingress);
-      if (entryPoints.length === 0 && routerOption(ingress, "entrypoints") !== "")
-        undecided(`the built-in Traefik lacks the entry points of ${title}`);
       const wantsTls = isSecure || routerOption(ingress, "tls") === "true";
       const entry = (entryPoints.length > 0 ? entryPoints.includes("websecure") : wantsTls)
         ? ({ scheme: "https", port: 443 } as const)

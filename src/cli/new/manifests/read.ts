@@ -1,6 +1,8 @@
 /** Plans a lab around Kubernetes manifests. */
+
 import { KINDS, kindOf } from "../../../kube/api/kinds.ts";
 import { isMapping } from "../../../kube/api/manifest.ts";
+import { PASSIVE } from "../../../kube/control/notes.ts";
 import { SYSTEM_NAMESPACES } from "../../../kube/control/system-objects.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
@@ -13,9 +15,6 @@ import { Entrances, kubectl } from "./entrances.ts";
 import { declareImages, isProxy } from "./images.ts";
 
 const COPY = "copied-manifests.yaml";
-/** The API groups of custom resources that neither route nor filter requests. */
-const PASSIVE =
-  /^(?:monitoring\.coreos\.com|cert-manager\.io|external-secrets\.io|bitnami\.com|metallb\.io|\w+\.gatekeeper\.sh|keda\.sh|autoscaling\.k8s\.io)\//;
 
 /** Finds the Secrets and ConfigMaps without which a pod cannot start. */
 function* referencesIn(

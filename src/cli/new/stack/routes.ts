@@ -12,8 +12,9 @@ import {
 } from "../../../userland/servers/traefik/dynamic.ts";
 import { readTree, staticOptions } from "../../../userland/servers/traefik/options.ts";
 import { isV2Rule } from "../../../userland/servers/traefik/rule.ts";
+import { UNSUPPORTED_PROVIDERS } from "../../../userland/servers/traefik/support.ts";
 import { listensOn } from "../../../userland/servers/traefik/tls.ts";
-import { entryPoints, UNSUPPORTED_PROVIDERS } from "../../../userland/servers/traefik/traefik.ts";
+import { entryPoints } from "../../../userland/servers/traefik/traefik.ts";
 import { at, listAt, type Tree, textAt } from "../../../userland/servers/traefik/tree.ts";
 import { foreignOptions } from "../../../userland/servers/traefik/version.ts";
 import type { Request } from "../plan.ts";

@@ -9,10 +9,12 @@ import type { Coroutine, Process } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { type ConfigLine, parametersOf, timeOf } from "./config.ts";
+import type { Gaps } from "./gaps.ts";
 import type { ProxiedServer, ServerPool } from "./proxies.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import { httpRulesOf, rulesOf, tcpRulesOf } from "./rules.ts";
 import { type ServerTls, serverTlsOf } from "./ssl.ts";
+import type { Use } from "./support.ts";
 
 const BALANCES: Readonly<Record<string, ServerPool["balance"]>> = {
   roundrobin: "roundrobin",
@@ -79,12 +81,13 @@ function settingsOf(
 
 /**
  * Parses `server NAME ADDRESS[:PORT] …` or `server-template PREFIX COUNT ADDRESS:PORT …`. A template yields
- * one server per resolved address.
+ * one server per resolved address. It adds to `unsupported` what the line alone does not show.
  */
 function* serversOf(
   line: ConfigLine,
   settings: ProxySettings,
   file: string,
+  unsupported: Use[],
   context: ToolContext,
 ): Coroutine<ProxiedServer[]> {
   const isTemplate = line.tokens[0] === "server-template";
@@ -102,6 +105,17 @@ function* serversOf(
       `[ALERT]    (1) : config : [${file}:${line.number}] : 'server ${name}' : could not resolve address '${host}'.\n[ALERT]    (1) : config : Failed to initialize server(s) addr.`,
       1,
     );
+  const isPortKnown =
+    /:\d+$/.test(address) ||
+    /^[^,]+$/.test(
+      settings
+        .lines("bind")
+        .map(([text]) => text)
+        .join(),
+    );
+  if (!isPortKnown) unsupported.push(["server without a port"]);
+  const resolves = given.has("resolvers") || (given.get("init-addr") ?? "libc").includes("libc");
+  if (!resolves && parseIp4(host) === null) unsupported.push(["server init-addr without libc"]);
   const isSecure = given.has("ssl") || given.has("check-ssl");
   const tls = isSecure ? serverTlsOf(given, settings, context) : null;
   if (isSecure && tls === null)
@@ -114,19 +128,27 @@ function* serversOf(
 }
 
 /** Throws UsageError if a server's name does not resolve, and NotModelledError for another algorithm. */
-export function* poolOf(settings: ProxySettings, file: string, context: ToolContext): Coroutine<ServerPool> {
+export function* poolOf(
+  settings: ProxySettings,
+  file: string,
+  gaps: Gaps | null,
+  context: ToolContext,
+): Coroutine<ServerPool> {
   const { kernel } = context.machine;
   const algorithm = settings.value("balance") ?? "roundrobin";
   const balance = BALANCES[algorithm];
   if (balance === undefined) throw new NotModelledError(`balance ${algorithm} of haproxy`);
   const servers: ProxiedServer[] = [];
+  const unsupported: Use[] = [];
   for (const line of settings.section.lines)
     if (line.tokens[0] === "server" || line.tokens[0] === "server-template")
-      servers.push(...(yield* serversOf(line, settings, file, context)));
+      servers.push(...(yield* serversOf(line, settings, file, unsupported, context)));
   return {
     name: settings.section.name,
     http: settings.value("mode") === "http",
     balance,
+    gaps:
+      gaps === null ? [] : [...gaps.of(settings), ...unsupported.flatMap((use) => gaps.note(use, settings))],
     servers,
     timeout: settings.timeout,
     statsUri: settings.statsUri,

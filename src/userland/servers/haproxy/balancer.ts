@@ -16,6 +16,8 @@ import { ServerState } from "./server-state.ts";
 import { runSession } from "./session.ts";
 
 export class Balancer {
+  /** The number of open client connections. */
+  connections = 0;
   private readonly states = new Map<ProxiedServer, ServerState>();
   private readonly listeners: readonly Listener[];
   private readonly pools: readonly ServerPool[];

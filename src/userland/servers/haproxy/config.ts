@@ -27,6 +27,8 @@ const OTHERS: ReadonlySet<string> = new Set([
   "cache",
   "http-errors",
   "ring",
+  "log-forward",
+  "fcgi-app",
 ]);
 
 /**
@@ -65,7 +67,12 @@ export function sectionsOf(text: string, file: string, env: ReadonlyMap<string, 
     const [first, name = ""] = tokens;
     if (KINDS.has(first) || OTHERS.has(first)) {
       const kind = KINDS.has(first) ? (first as Section["kind"]) : "other";
-      sections.push({ kind, name, lines: [] });
+      // Further words become a line, to be classified. The latest `defaults` apply to a proxy without `from` too.
+      const more = tokens.slice(2);
+      const latest = sections.findLast((section) => section.kind === "defaults");
+      const isImplied =
+        more.length === 0 || (kind !== "defaults" && more.join(" ") === `from ${latest?.name}`);
+      sections.push({ kind, name, lines: isImplied ? [] : [{ tokens: more, number: i + 1 }] });
       return;
     }
     const problem =
@@ -88,7 +95,7 @@ export function timeOf(text: string, defaultUnit = "ms"): number {
 
 /** The parameters of `bind` and `server` lines that have no value. */
 const FLAG =
-  /^(?:accept-proxy|agent-check|allow-0rtt|backup|check|check-(?:send-proxy|ssl|via-socks4)|defer-accept|disabled|enabled|force-.*|generate-certificates|non?-.*|prefer-client-ciphers|send-proxy.*|ssl|ssl-reuse|stick|strict-sni|tfo|tls-tickets|transparent|v4v6|v6only)$/;
+  /^(?:accept-proxy|agent-check|allow-0rtt|backup|check|check-(?:send-proxy|ssl|via-socks4)|defer-accept|disabled|enabled|force-.*|generate-certificates|if-none|non?-.*|prefer-client-ciphers|send-proxy.*|ssl|ssl-reuse|stick|strict-sni|tfo|tls-tickets|transparent|v4v6|v6only)$/;
 
 /**
  * Parses the parameters of a `bind` or `server` line. A flag has the value "". `no-check` and the like cancel an

@@ -16,6 +16,7 @@ import { bindTlsOf } from "./ssl.ts";
 import { isBindable } from "./support.ts";
 
 const NO_POOL: Omit<ServerPool, "name"> = {
+  gaps: [],
   http: false,
   balance: "roundrobin",
   servers: [],
@@ -59,6 +60,7 @@ export function* listenersOf(
   settings: ProxySettings,
   pools: readonly ServerPool[],
   onServed: Listener["onServed"],
+  gaps: Listener["gaps"],
   context: ToolContext,
 ): Coroutine<Listener[]> {
   const { process } = context;
@@ -74,6 +76,8 @@ export function* listenersOf(
     httpRules: httpRulesOf(settings, kernel),
     ...tcpRulesOf(settings, kernel),
     onServed,
+    gaps,
+    frontend: { connections: 0 },
   };
   const listeners: Listener[] = [];
   for (const [addresses = "", ...words] of settings.lines("bind")) {

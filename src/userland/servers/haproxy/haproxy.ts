@@ -9,10 +9,10 @@ import { poolOf } from "./backend.ts";
 import { Balancer } from "./balancer.ts";
 import { type Section, sectionsOf } from "./config.ts";
 import { listenersOf } from "./frontend.ts";
+import { Gaps } from "./gaps.ts";
 import { loggerOf } from "./log.ts";
 import type { Listener, ServerPool } from "./proxies.ts";
 import { ProxySettings } from "./proxy-settings.ts";
-import { noteUnsupported } from "./support.ts";
 
 interface HaproxyArgs {
   readonly files: readonly string[];
@@ -35,7 +35,12 @@ function readSections(names: readonly string[], { files, env = new Map() }: Tool
   });
 }
 
-function* balancerOf(sections: readonly Section[], file: string, context: ToolContext): Coroutine<Balancer> {
+function* balancerOf(
+  sections: readonly Section[],
+  file: string,
+  gaps: Gaps | null,
+  context: ToolContext,
+): Coroutine<Balancer> {
   const pools: ServerPool[] = [];
   const frontends: ProxySettings[] = [];
   const globals = sections.filter(({ kind }) => kind === "global");
@@ -44,13 +49,13 @@ function* balancerOf(sections: readonly Section[], file: string, context: ToolCo
     const { kind } = section;
     const settings = new ProxySettings(section, defaults, globals);
     if (kind === "defaults") defaults = [section];
-    if (kind === "backend" || kind === "listen") pools.push(yield* poolOf(settings, file, context));
+    if (kind === "backend" || kind === "listen") pools.push(yield* poolOf(settings, file, gaps, context));
     if (kind === "frontend" || kind === "listen") frontends.push(settings);
   }
   const listeners: Listener[] = [];
   for (const settings of frontends) {
     const log = loggerOf(sections, settings.sections, context.print);
-    listeners.push(...(yield* listenersOf(settings, pools, log, context)));
+    listeners.push(...(yield* listenersOf(settings, pools, log, gaps?.of(settings) ?? [], context)));
   }
   return new Balancer(listeners, pools, context.printError ?? context.print);
 }
@@ -67,9 +72,9 @@ function* run({ files, flags, pidFile, oldPids }: HaproxyArgs, context: ToolCont
   const { machine, ns, process } = context;
   if (flags.has("-v")) return { stdout: versionText(machine), stderr: "", status: 0 };
   const sections = readSections(files, context);
-  const balancer = yield* balancerOf(sections, files[0], context);
+  const gaps = flags.has("-c") ? null : new Gaps(sections, ns);
+  const balancer = yield* balancerOf(sections, files[0], gaps, context);
   if (flags.has("-c")) return { stdout: "Configuration file is valid\n", stderr: "", status: 0 };
-  noteUnsupported(sections, machine.kernel);
   const sockets = balancer.listen(process);
   for (const old of machine.processes.filter(({ pid }) => oldPids.includes(pid)))
     old.kill(flags.has("-st") ? SIGNALS.TERM : SIGNALS.USR1);

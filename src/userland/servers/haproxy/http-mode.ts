@@ -19,6 +19,7 @@ import { isInterim } from "../../../host/http/upstream.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp, recvTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
 import { SysError } from "../../../util/errors.ts";
+import { meetAll } from "../gaps.ts";
 import { type ErrorStatus, errorPage } from "./error-pages.ts";
 import type { ServerPool } from "./proxies.ts";
 import type { Verdict } from "./rules.ts";
@@ -90,6 +91,8 @@ class Transaction {
     const front = listener.httpRules({ ends, tls, hello: null, request });
     const traffic = { ends, tls, hello: null, request: front.request };
     this.pool = listener.route(traffic);
+    meetAll(listener.gaps, traffic);
+    if (front.verdict === undefined) meetAll(this.pool.gaps, traffic);
     const back = front.verdict === undefined ? (this.pool.httpRules?.(traffic) ?? front) : front;
     this.request = back.request;
     this.verdict = back.verdict;

@@ -2,6 +2,8 @@
 
 import type { Ends, ProxyVersion } from "../../../host/http/proxy-protocol.ts";
 import type { BindAddress, KeepAlive } from "../../../host/socket.ts";
+import type { Gap } from "../gaps.ts";
+import type { Visit } from "./gaps.ts";
 import type { HttpRules, Rule, TcpRules } from "./rules.ts";
 import type { Traffic } from "./samples.ts";
 import type { BindTls, ServerTls } from "./ssl.ts";
@@ -34,6 +36,7 @@ export interface ProxiedServer {
 export type Timeouts = (name: string) => number | undefined;
 
 export interface ServerPool extends TcpRules {
+  readonly gaps: readonly Gap<Visit>[];
   readonly name: string;
   readonly http: boolean;
   readonly balance: "roundrobin" | "leastconn" | "source" | "first";
@@ -55,6 +58,9 @@ export interface ServerPool extends TcpRules {
 }
 
 export interface Listener extends TcpRules {
+  readonly gaps: readonly Gap<Visit>[];
+  /** Shared by the listeners of a section. */
+  readonly frontend: { connections: number };
   readonly addr: BindAddress;
   readonly port: number;
   readonly backlog: number;

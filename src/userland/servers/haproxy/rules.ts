@@ -1,15 +1,27 @@
 /** The lines with a condition: `http-request`, `redirect`, `tcp-request` and `use_backend`. */
+
 import type { Kernel } from "../../../engine/core/kernel.ts";
 import { type Header, type HttpHead, headerOf } from "../../../host/http/http-message.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import type { Effect } from "../../../util/setting-table.ts";
 import { type Acl, conditionOf } from "./acl.ts";
 import { timeOf } from "./config.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import { formatOf, type Traffic } from "./samples.ts";
+import { HAPROXY_SUPPORT } from "./support.ts";
 
 export interface Rule<T> {
   readonly applies: Acl;
-  readonly action: T;
+  /** Absent in a skipped rule, which never applies. */
+  readonly action?: T;
+}
+
+/** Headers that only label a request for logs. */
+const TRACING_HEADER = /(?:request|unique|correlation|trace)-(?:id|start)$|^x-ssl-/i;
+
+function effectOf(keyword: string, [verb, name = ""]: readonly string[]): Effect {
+  if (/^(?:set|add)-header$/.test(verb) && TRACING_HEADER.test(name)) return "none";
+  return HAPROXY_SUPPORT.shortfall(`${keyword} ${verb}`)?.effect ?? "any";
 }
 
 /** Compiles the lines that start with `keyword`. A line is skipped with a note if `actionOf` returns null or a sample is unknown. */
@@ -19,16 +31,24 @@ export function rulesOf<T>(
   kernel: Kernel,
   actionOf: (words: readonly string[]) => T | null,
 ): Rule<T>[] {
-  return settings.lines(...keyword.split(" ")).flatMap((words) => {
+  return settings.lines(...keyword.split(" ")).map((words): Rule<T> => {
     const end = [...words, "if"].findIndex((word) => word === "if" || word === "unless");
+    let applies: Acl = () => true;
     try {
+      applies = conditionOf(words.slice(end), settings.lines("acl"));
       const action = actionOf(words.slice(0, end));
-      if (action !== null) return { action, applies: conditionOf(words.slice(end), settings.lines("acl")) };
+      if (action !== null) return { action, applies };
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
     }
-    kernel.noteNotModelled(`\`${keyword} ${words.join(" ")}\` of haproxy`, "the rule is skipped", "none");
-    return [];
+    const setting = `\`${keyword} ${words.join(" ")}\` of haproxy`;
+    const meetings = kernel.noteIfMet(setting, "the rule is skipped", effectOf(keyword, words));
+    return {
+      applies(traffic) {
+        if (applies(traffic)) meetings.meet();
+        return false;
+      },
+    };
   });
 }
 
@@ -88,7 +108,11 @@ function redirectOf(words: readonly string[]): Action | null {
 function httpActionOf([verb, ...args]: readonly string[]): Action | null {
   if (verb === "redirect") return redirectOf(args);
   if (verb === "allow" || verb === "deny") return args.length === 0 ? () => verb : null;
-  if (!/^(?:set|add|del)-header$/.test(verb) || args.length !== (verb === "del-header" ? 1 : 2)) return null;
+  if (
+    !["set-header", "add-header", "del-header"].includes(verb) ||
+    args.length !== (verb === "del-header" ? 1 : 2)
+  )
+    return null;
   const [name, text = ""] = args;
   const value = formatOf(text);
   return (traffic) => {
@@ -103,7 +127,9 @@ function httpActionOf([verb, ...args]: readonly string[]): Action | null {
 export type HttpRules = (traffic: HttpTraffic) => { readonly request: HttpHead; readonly verdict?: Verdict };
 
 export function httpRulesOf(settings: ProxySettings, kernel: Kernel): HttpRules {
+  const isHttp = settings.value("mode") === "http";
   const lists = [
+    isHttp ? rulesOf<Action>(settings, "tcp-request content", kernel, () => null) : [],
     rulesOf(settings, "http-request", kernel, httpActionOf),
     rulesOf(settings, "redirect", kernel, redirectOf),
   ];
@@ -113,7 +139,7 @@ export function httpRulesOf(settings: ProxySettings, kernel: Kernel): HttpRules 
       for (const { applies, action } of rules) {
         const current = { ...traffic, request };
         if (!applies(current)) continue;
-        const result = action(current);
+        const result = action!(current);
         if (result === "allow") break;
         if (!Array.isArray(result)) return { request, verdict: result };
         request = { ...request, headers: result };

@@ -1,4 +1,5 @@
 /** One client connection of HAProxy: reads its PROXY header, and then proxies it in TCP or HTTP mode. */
+
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { NO_PREAMBLE, readProxyHeader } from "../../../host/http/proxy-protocol.ts";
@@ -6,6 +7,7 @@ import type { Coroutine, Process } from "../../../host/process.ts";
 import { recvTcp, sendTcp } from "../../../host/socket.ts";
 import { acceptTls, readGreeting } from "../../../host/tls/server.ts";
 import { HTTP_1_1, tlsOf } from "../../../host/tls/session.ts";
+import { meetAll } from "../gaps.ts";
 import type { Balancer } from "./balancer.ts";
 import { serveRequests } from "./http-mode.ts";
 import type { Listener } from "./proxies.ts";
@@ -20,6 +22,18 @@ export function* runSession(
   process: Process,
   client: TcpSock,
 ): Coroutine<void> {
+  const { frontend, gaps } = listener;
+  const open = { process: ++balancer.connections, frontend: ++frontend.connections };
+  try {
+    meetAll(gaps, { ends: client, request: null, open });
+    yield* serve(balancer, listener, process, client);
+  } finally {
+    balancer.connections--;
+    frontend.connections--;
+  }
+}
+
+function* serve(balancer: Balancer, listener: Listener, process: Process, client: TcpSock): Coroutine<void> {
   const preamble = listener.acceptsProxy
     ? yield* readProxyHeader(client, "required", listener.timeout("client"))
     : NO_PREAMBLE;
@@ -59,11 +73,12 @@ function* proxyConnection(session: Session, start: string): Coroutine<void> {
   }
   if (!(yield* inspect(listener))) return;
   const pool = listener.route(traffic);
+  meetAll(pool.gaps, traffic);
   if (pool.http)
-    client.ns.kernel.noteNotModelled(
+    client.ns.kernel.noteMet(
       "an HTTP backend behind a TCP frontend of haproxy",
       "requests pass unchanged",
-      "none",
+      "any",
     );
   if (!(yield* inspect(pool))) return;
   const stream = new Stream(session, pool, "", traffic);

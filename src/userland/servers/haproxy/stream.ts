@@ -11,6 +11,7 @@ import { closeSocket, connectTcp, hasPeerClosed, sendTcp } from "../../../host/s
 import { startTls } from "../../../host/tls/client.ts";
 import type { TlsSession } from "../../../host/tls/session.ts";
 import { SysError } from "../../../util/errors.ts";
+import { meetAll } from "../gaps.ts";
 import type { Balancer } from "./balancer.ts";
 import type { Listener, ProxiedServer, ServedConnection, ServerPool } from "./proxies.ts";
 import type { Traffic } from "./samples.ts";
@@ -88,6 +89,7 @@ export class Stream {
       if (typeof result !== "string") {
         Object.assign(record, { isConnected: true, connectedNs: this.nowNs, termination: "--" });
         balancer.stateOf(server).acquire();
+        meetAll(pool.gaps, { ends, request: null, serverConnections: balancer.stateOf(server).connections });
         this.connection = result;
         return result;
       }

@@ -1,12 +1,13 @@
-/** The support for each keyword of haproxy.cfg, and the notes for those that are not modelled. */
-import type { Kernel } from "../../../engine/core/kernel.ts";
+/** The support for each keyword of haproxy.cfg. */
 import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
-import { parametersOf, type Section } from "./config.ts";
+import { parametersOf } from "./config.ts";
+
+const UNKNOWN = notModelled("any", "*");
 
 /** `bind X` and `server X` are the parameters of those lines. */
 export const HAPROXY_SUPPORT = new SettingTable([
   modelled(`acl, balance first, balance leastconn, bind, daemon,
-    default-server, default_backend, mode, pidfile, server, server-template, source, use_backend`),
+    default-server, default_backend, mode http, mode tcp, pidfile, server, server-template, source, use_backend`),
   modelled("stats enable, stats uri", "the statistics page is a plain list"),
   modelled(
     "balance roundrobin, balance static-rr",
@@ -23,8 +24,10 @@ export const HAPROXY_SUPPORT = new SettingTable([
   modelled(`ca-base, crt-base, ssl-server-verify, bind crt, bind ssl, bind strict-sni, server ca-file, server check-sni,
     server check-ssl, server sni, server ssl, server verify, server verifyhost`),
   modelled(
-    "http-request, redirect, tcp-request content, tcp-request inspect-delay, use-server",
-    "rules can change headers, redirect, allow and deny; others are skipped with a note",
+    `http-request add-header, http-request allow, http-request del-header, http-request deny, http-request redirect,
+    http-request set-header, redirect, tcp-request content accept, tcp-request content reject,
+    tcp-request inspect-delay, use-server`,
+    "a rule with another sample or argument is skipped, and can have any effect",
   ),
   modelled(`server backup, server check, server check-send-proxy, server disabled, server fall, server init-addr,
     server inter, server port, server rise, server send-proxy, server send-proxy-v2, server source, server weight`),
@@ -35,78 +38,154 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "they configure the process or name things",
   ),
   noEffect(
-    `capture, log-format*, log-send-hostname, log-tag, option dontlog*, option log-*, option logasap`,
+    `capture, log-format, log-format-sd, log-send-hostname, log-tag, option dontlog-normal, option dontlognull,
+    option log-health-checks, option log-separate-errors, option logasap`,
     "they change only the log",
   ),
   noEffect(
     "stats hide-version, stats realm, stats refresh, stats show-*",
     "they only format the statistics page",
   ),
-  noEffect("ssl-*, tune.ssl.*, * ciphers, * ssl-min-ver, bind ca-file", "all handshakes are alike"),
+  noEffect(
+    `ssl-default-*-ciphers, ssl-default-*-ciphersuites, ssl-default-*-curves, ssl-default-*-options, ssl-dh-param-file,
+    ssl-load-extra-*, ssl-mode-*, ssl-skip-self-issued-ca, tune.ssl.*, * ciphers, * ciphersuites, * curves,
+    * ssl-min-ver, bind ca-file`,
+    "all handshakes are alike",
+  ),
 
-  notModelled("none", "bind alpn, server alpn", "connections use HTTP/1.1"),
+  notModelled("none", "bind alpn, bind npn, server alpn, server check-alpn", "connections use HTTP/1.1"),
   notModelled("none", "bind verify, server crt", "no client sends a certificate"),
   notModelled("none", "balance random", "servers take turns"),
-  notModelled("none", "balance *", "HAProxy does not start"),
-  notModelled(
-    "none",
-    "maxconn, fullconn, timeout queue, bind maxconn, server maxconn",
-    "connections have no limit",
-  ),
-  notModelled("failover", "retry-on", "only failed connections are tried again"),
-  notModelled(
-    "failover",
-    "option httpchk, option tcp-check, option *-check, http-check, tcp-check, timeout check",
-    "checks only open a TCP connection, with the interval as their timeout",
-  ),
-  notModelled(
-    "failover",
-    `external-check, option allbackups, option persist, option redispatch *, server addr,
-    server agent-check, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
-  ),
-  notModelled("failover", "server resolvers", "names are resolved only at the start"),
   notModelled(
     "none",
     "option http-server-close, option httpclose, no option http-keep-alive, http-reuse",
     "connections stay open, and later requests of a client reuse them",
   ),
   notModelled("none", "a range of source ports", "the kernel chooses the port"),
-  notModelled("none", "stats socket on a TCP port", "the port stays closed"),
-  notModelled("none", "log over the network", "nothing is sent"),
+  notModelled("none", "log over the network, email-alert", "nothing is sent"),
   notModelled(
     "none",
-    "bind to an IPv6 address or a port range",
-    "the port stays closed; IPv6 needs the lab key `ipv6`",
+    "bind to an IPv6 address or a Unix socket, stats socket on a loopback address",
+    "the socket is not opened; IPv6 needs the lab key `ipv6`",
   ),
-  notModelled("none", "*"),
+  notModelled(
+    "none",
+    `compression, filter compression, errorfile, errorfiles, http-error, http-response add-header,
+    http-response del-header, http-response replace-header, http-response replace-value, http-response set-header,
+    http-after-response *-header`,
+    "responses stay unchanged",
+  ),
+  notModelled(
+    "none",
+    `declare, default-path, dynamic-cookie-key, enabled, error-log-format, expose-experimental-directives, fullconn,
+    hard-stop-after, hash-type, insecure-fork-wanted, load-server-state-from-file, localpeer, max-spread-checks,
+    maxcompcpuusage, maxcomprate, maxpipes, maxzlibmem, mworker-max-reloads, noepoll, nosplice, quiet, server-state-base,
+    server-state-file, set-dumpable, spread-checks, stats admin, stats maxconn, stats scope, stick-table, timeout client-fin,
+    timeout queue, timeout tarpit, tune.buffers.*, tune.bufsize, tune.comp.*, tune.h2.*, tune.http.*, tune.idle*,
+    tune.lua.*, tune.maxaccept, tune.maxpollevents, tune.maxrewrite, tune.pipesize, tune.rcvbuf.*, tune.sndbuf.*,
+    tune.zlib.*, unique-id-format, unique-id-header, option abortonclose, option accept-invalid-http-*, option contstats,
+    option http-buffer-request, option http-ignore-probes, option http-no-delay, option http-pretend-keepalive,
+    option http-use-htx, option httpslog, option idle-close-on-response, option independent-streams, option nolinger,
+    option originalto, option socket-stats, option splice-auto, option splice-request, option splice-response,
+    option tcp-smart-accept, option tcp-smart-connect, bind allow-0rtt, bind defer-accept, bind force-tlsv12,
+    bind force-tlsv13, bind group, bind mode, bind prefer-client-ciphers, bind tfo, bind thread, bind user, server cookie,
+    server maxqueue, server pool-*, server resolve-opts, server resolve-prefer, server tfo, server error-limit,
+    http-request capture, http-request sc-inc-*, http-request set-log-level, http-request set-var*, http-request track-sc*,
+    http-response capture, http-response set-log-level, http-response set-var*, tcp-request * capture,
+    tcp-request * set-var*, tcp-request * track-sc*`,
+  ),
+  notModelled(
+    "listens",
+    "stats socket on a TCP port, bind to a port range or over QUIC, a port of a peers or log-forward section",
+    "the port stays closed",
+  ),
+  notModelled("listens", "command", "the program does not run"),
+  notModelled("failover", "retry-on", "only failed connections are tried again"),
+  notModelled(
+    "failover",
+    `option httpchk, option external-check, option ldap-check, option mysql-check, option pgsql-check, option redis-check,
+    option smtpchk, option spop-check, option ssl-hello-chk, option tcp-check, http-check, tcp-check, timeout check`,
+    "checks only open a TCP connection, with the interval as their timeout",
+  ),
+  notModelled(
+    "failover",
+    `external-check, option allbackups, option persist, option redispatch *, server addr, server agent-*,
+    server check-proto, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
+  ),
+  notModelled("failover", "server resolvers", "names are resolved only at the start"),
+  notModelled("any", "balance *", "HAProxy does not start"),
+  notModelled(
+    "any",
+    "maxconn, maxsslconn, bind maxconn, server maxconn, server minconn, maxconnrate, maxsessrate, maxsslrate, rate-limit",
+    "connections have no limit",
+  ),
+  notModelled("any", "server without a port", "the first port of its section is used"),
+  notModelled("any", "server init-addr without libc", "the name is resolved at the start"),
+  notModelled(
+    "any",
+    `cookie, disabled, dispatch, errorloc*, filter *, force-persist, from, http-send-name-header, ignore-persist, monitor,
+    monitor-uri, stats auth, stats http-request, stick, use-fcgi-app, option checkcache, option forwardfor except,
+    option forwardfor header, option forwardfor if-none, option prefer-last-server, option transparent, bind crt-list,
+    bind interface, bind proto, bind ssl-max-ver, bind transparent, bind v6only, server proto, server redir,
+    server send-proxy-v2-*, server usesrc, source interface, source usesrc, http-after-response *, http-response *,
+    http-request auth, http-request cache-use, http-request do-resolve, http-request lua.*, http-request normalize-uri,
+    http-request replace-*, http-request return, http-request set-*, http-request tarpit, http-request use-service,
+    http-request wait-for-*, * accept, * expect-proxy, * reject, * silent-drop, tcp-response`,
+  ),
+  UNKNOWN,
 ]);
 
+export const isUnknown = (key: string): boolean => HAPROXY_SUPPORT.find(key) === UNKNOWN;
+
 /** Keywords whose first argument is part of the key. */
-const TWO_WORDS: ReadonlySet<string> = new Set(["balance", "option", "stats", "tcp-request", "timeout"]);
+const TWO_WORDS =
+  /^(?:balance|filter|http-after-response|http-request|http-response|mode|option|stats|tcp-request|timeout)$/;
 /** Lines that only repeat a default. */
-const DEFAULTS = /^(?:no option (?!http-keep-alive)|no log|http-reuse safe)/;
+const DEFAULTS = /^(?:no log|http-reuse safe)/;
 
 /** Reports whether an address of a `bind` line is one that a lab can listen on. */
 export const isBindable = (text: string, hasIpv6: boolean): boolean =>
   (hasIpv6 && /^(?:ipv6@)?[\w.*:[\]-]*:\d+$/.test(text)) ||
   /^(?:ipv4@)?(?:[\w.*-]*|\[::\]|::):\d+$/.test(text);
 
+/** A key of the table, and the argument that follows it. */
+export type Use = readonly [key: string, value?: string];
+
+const parameters = (kind: string, words: readonly string[]): Use[] =>
+  [...parametersOf(words)].map(([name, value]) => [`${kind} ${name}`, value]);
+
+function bindUses([addresses = "", ...words]: readonly string[], hasIpv6: boolean): Use[] {
+  const closed = addresses.split(",").filter((text) => !isBindable(text, hasIpv6));
+  const keyOf = (text: string): string => {
+    if (/^quic|:\d+-\d+$/.test(text)) return "bind to a port range or over QUIC";
+    return /^(?:\/|unix@|abns@|ipv6@)|:.*:/.test(text)
+      ? "bind to an IPv6 address or a Unix socket"
+      : `bind ${text}`;
+  };
+  const isModelled = ([key]: Use): boolean => hasIpv6 && key === "bind v6only";
+  return [
+    ...closed.map((text): Use => [keyOf(text)]),
+    ...parameters("bind", words).filter((use) => !isModelled(use)),
+  ];
+}
+
 /** Returns the keys that one line uses. */
-function keysOf(tokens: readonly string[], hasIpv6: boolean): string[] {
+export function usesOf(tokens: readonly string[], hasIpv6: boolean): Use[] {
   const [word, first = "", ...rest] = tokens;
-  const parameters = (kind: string, words: readonly string[]): string[] =>
-    [...parametersOf(words).keys()].map((name) => `${kind} ${name}`);
-  if (DEFAULTS.test(tokens.join(" "))) return [];
-  if (word === "stats" && first === "socket" && /:\d+$/.test(rest[0] ?? ""))
-    return ["stats socket on a TCP port"];
+  const [second = ""] = rest;
+  const pair = `${word} ${first}`;
+  if (DEFAULTS.test(pair)) return [];
+  if (pair === "stats socket" && /:\d+$/.test(second))
+    return [
+      [`stats socket on a ${/(?:^|@)(?:127\.|localhost)/.test(second) ? "loopback address" : "TCP port"}`],
+    ];
+  if (pair === "option forwardfor") return parameters(pair, rest);
+  if (pair === "option redispatch") return [[tokens.slice(0, 3).join(" ")]];
+  if (word === "tcp-request" && first !== "inspect-delay") return [[`${pair} ${second}`]];
+  if (pair === "no option" && second !== "http-keep-alive" && !isUnknown(`option ${second}`)) return [];
   switch (word) {
     case "bind":
-      return [
-        first.split(",").every((text) => isBindable(text, hasIpv6))
-          ? word
-          : "bind to an IPv6 address or a port range",
-        ...parameters(word, rest).filter((key) => !hasIpv6 || key !== "bind v6only"),
-      ];
+      return bindUses(tokens.slice(1), hasIpv6);
     case "server":
     case "server-template":
     case "default-server":
@@ -115,36 +194,14 @@ function keysOf(tokens: readonly string[], hasIpv6: boolean): string[] {
         tokens.slice({ server: 3, "server-template": 4, "default-server": 1 }[word]),
       );
     case "source":
-      return [word, ...parameters(word, rest)];
+      return parameters(word, rest);
     case "log":
-      return [/^(?:global|stdout|stderr|fd@|\/|127\.|localhost)/.test(first) ? word : "log over the network"];
+      return /^(?:global|stdout|stderr|fd@|\/|127\.|localhost)/.test(first) ? [] : [["log over the network"]];
     case "no":
-      return [tokens.join(" ")];
-    case "option":
-      return [
-        /^(?:forwardfor|redispatch)$/.test(first) && rest.length > 0
-          ? tokens.slice(0, 3).join(" ")
-          : `${word} ${first}`,
-      ];
+      return [[tokens.join(" ")]];
+    case "rate-limit":
+      return [[word, second]];
     default:
-      return [TWO_WORDS.has(word) ? `${word} ${first}` : word];
+      return [TWO_WORDS.test(word) ? [pair, second] : [word, first]];
   }
-}
-
-/** Adds a note for each keyword of the configuration that is not modelled. */
-export function noteUnsupported(sections: readonly Section[], kernel: Kernel): void {
-  // The other sections only take effect through a keyword in these.
-  for (const { lines } of sections.filter(({ kind }) => kind !== "other")) {
-    for (const { tokens } of lines) {
-      for (const key of keysOf(tokens, kernel.hasIpv6)) noteKey(key, kernel);
-      if (/\bsource \S*:\d+-\d+/.test(tokens.join(" "))) noteKey("a range of source ports", kernel);
-    }
-  }
-}
-
-/** Adds a note if a key of the table is not modelled. */
-function noteKey(key: string, kernel: Kernel): void {
-  const instead = HAPROXY_SUPPORT.shortfall(key)?.instead ?? null;
-  if (instead !== null)
-    kernel.noteNotModelled(`\`${key}\` of haproxy`, instead, HAPROXY_SUPPORT.find(key)?.effect ?? "none");
 }

@@ -5,20 +5,20 @@
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { checkDirectives } from "./check.ts";
 import type { Tables } from "./exchange.ts";
+import { Gaps } from "./gaps.ts";
 import { resolveNames } from "./host-names.ts";
 import { addressText, DEFAULT_LISTEN, type Listen, mergeListens, parseListen } from "./listen.ts";
 import { type ServerBlock, serverOf } from "./locations.ts";
 import { inner, own, type Scope, settingOf } from "./scope.ts";
 import type { Site } from "./site.ts";
 import { checkCertificate, checkKeys } from "./ssl.ts";
-import { type Unsupported, unsupportedIn } from "./support.ts";
 import { type ConfigFiles, type Directive, emerg, readConfig } from "./syntax.ts";
 import { Upstreams } from "./upstreams.ts";
 import { checkVariables, definedVariables, tablesOf } from "./variables.ts";
 
 export interface NginxConfig {
   readonly directives: readonly Directive[];
-  readonly unsupported: readonly Unsupported[];
+  readonly gaps: Gaps;
   readonly tables: Tables;
   readonly http: Scope | null;
   readonly upstreams: Upstreams;
@@ -116,7 +116,7 @@ export function* loadConfig(
   const given = { ...files, read: (name: string) => (name === "command line" ? globals : files.read(name)) };
   const written = [...readConfig("command line", given), ...readConfig(file, files)];
   const { hasIpv6 } = process.ns.kernel;
-  const unsupported = unsupportedIn(checkDirectives(written), hasIpv6);
+  checkDirectives(written);
   const directives = yield* resolveNames(written, process);
   if (!directives.some(({ name }) => name === "events"))
     throw emerg('no "events" section in configuration', "");
@@ -139,7 +139,7 @@ export function* loadConfig(
   for (const server of [...servers, ...streams]) checkKeys(server, files);
   return {
     directives,
-    unsupported,
+    gaps: new Gaps(checkDirectives(directives), process.ns),
     tables: tablesOf(http?.directives ?? []),
     http,
     upstreams,

@@ -13,6 +13,7 @@ import { acceptTls, readGreeting } from "../../../host/tls/server.ts";
 import { HTTP_1_1 } from "../../../host/tls/session.ts";
 import { describe } from "../../../host/whoami.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
+import { meetAll } from "../gaps.ts";
 import type { NginxConfig } from "./config.ts";
 import type { Listen } from "./listen.ts";
 import { addressText } from "./listen.ts";
@@ -124,6 +125,17 @@ export class Master {
   }
 
   private *connection(address: string, process: Process, client: TcpSock): Coroutine<void> {
+    const { gaps } = this.config;
+    gaps.connections++;
+    try {
+      meetAll(gaps.everywhere, {});
+      yield* this.serve(address, process, client);
+    } finally {
+      gaps.connections--;
+    }
+  }
+
+  private *serve(address: string, process: Process, client: TcpSock): Coroutine<void> {
     const service =
       this.services.get(addressText({ addr: client.saddr, port: client.sport })) ??
       this.services.get(address);
@@ -139,8 +151,8 @@ export class Master {
     client.lingerReset = service.peeksPreamble;
   }
 
-  private streamContext({ streamUpstreams }: NginxConfig): StreamContext {
-    return { upstreams: streamUpstreams, log: this.context.logs.error, files: this.context.files };
+  private streamContext({ streamUpstreams, gaps }: NginxConfig): StreamContext {
+    return { gaps, upstreams: streamUpstreams, log: this.context.logs.error, files: this.context.files };
   }
 
   /** SNI selects the certificate. A plain request goes on to the handler, which rejects it. */
@@ -175,6 +187,7 @@ export class Master {
     const context: NginxContext = {
       hostname,
       files,
+      gaps: config.gaps,
       tables: config.tables,
       version: VERSION,
       upstreams: config.upstreams,

@@ -12,7 +12,6 @@ import { configFiles, renderTemplates } from "./files.ts";
 import { Logs } from "./logs.ts";
 import { Master, VERSION } from "./master.ts";
 import { settingOf } from "./scope.ts";
-import { NGINX_SUPPORT } from "./support.ts";
 import type { ConfigFiles } from "./syntax.ts";
 
 interface NginxArgs {
@@ -70,17 +69,6 @@ function parse(argv: readonly string[]): NginxArgs {
 
 const output = (stderr: string, status = 0, stdout = ""): ToolOutput => ({ stdout, stderr, status });
 
-/** Reports the directives that are not modelled. */
-function warnUnsupported(
-  { unsupported }: NginxConfig,
-  { machine, print, printError = print }: ToolContext,
-): void {
-  for (const { key, at, instead, warns } of unsupported) {
-    machine.kernel.noteNotModelled(`\`${key}\` of nginx`, instead, NGINX_SUPPORT.find(key)?.effect ?? "none");
-    if (warns) printError(`meshwire: not modelled: ${key} of nginx (${at}): ${instead}\n`);
-  }
-}
-
 /**
  * Returns the error for `-s` without a running nginx. An unconfigured nginx container runs a stand-in, and
  * files are only read when the container starts.
@@ -124,7 +112,7 @@ function* run(given: NginxArgs, context: ToolContext): Coroutine<ToolOutput> {
       dump,
     );
   }
-  warnUnsupported(config, context);
+  config.gaps.note(context.printError ?? context.print);
   if (given.signal === "reload") {
     present!.master.apply(config);
     return output("");

@@ -37,8 +37,11 @@ export function timeNs(text: string): number {
 export const timeOf = (scope: Scope | null, name: string, fallback: string): number =>
   timeNs(settingOf(scope, name, fallback));
 
-/** Parses the nearest directive's size, such as `512`, `8k` or `1m`, into bytes (ngx_parse_offset). */
-export function sizeOf(scope: Scope, name: string, fallback: string): number {
-  const text = settingOf(scope, name, fallback).toLowerCase();
+export const sizeOf = (scope: Scope, name: string, fallback: string): number =>
+  bytesOf(settingOf(scope, name, fallback));
+
+/** Parses a size such as `512`, `8k` or `1m` into bytes (ngx_parse_offset). */
+export function bytesOf(size: string): number {
+  const text = size.toLowerCase();
   return Number.parseInt(text, 10) * 1024 ** ("kmg".indexOf(text.at(-1)!) + 1);
 }

@@ -12,6 +12,7 @@ import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
 import { isAllowed } from "./client-address.ts";
 import { Exchange, hostOf, type ServerInfo, targetOf } from "./exchange.ts";
+import type { Gaps } from "./gaps.ts";
 import { findLocation, findServer, groupsOf, lacksSlash, type ServerBlock } from "./locations.ts";
 import { type Log, proxyPass, requestDetails } from "./proxy-pass.ts";
 import {
@@ -44,6 +45,7 @@ const MAX_REQUESTS = 1000;
 /** State shared by all server blocks. */
 export interface NginxContext extends ServerInfo {
   readonly upstreams: Upstreams;
+  readonly gaps: Gaps;
   readonly log: Log;
   logAccess(exchange: Exchange): void;
   /** Returns the stand-in response for a document root that contains no files. */
@@ -114,6 +116,7 @@ class RequestPhases {
     }
     if (isSecure && requiresClientCertificate(this.server.scope)) return yield* this.fail(NO_CERTIFICATE);
     const first = runRewrites(this.server.scope, exchange, context.files, true);
+    if (first.kind === "respond") context.gaps.enter(exchange.scope, { exchange, isAnswered: true });
     return first.kind === "respond" ? returnReply(exchange, first.status, first.text) : yield* this.locate();
   }
 
@@ -143,6 +146,7 @@ class RequestPhases {
       scope === server.scope
         ? { kind: "continue" as const }
         : runRewrites(scope, exchange, context.files, false);
+    context.gaps.enter(exchange.scope, { exchange, isAnswered: outcome.kind !== "continue" });
     if (outcome.kind === "restart") return yield* this.locate();
     if (outcome.kind === "respond")
       return isRedirect(outcome.status) || outcome.text !== null || outcome.status < 300

@@ -1,6 +1,7 @@
 /** Proxies TCP connections and UDP datagrams (stream/ngx_stream_proxy_module.c). */
 
 import type { Kernel } from "../../../engine/core/kernel.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp, formatIpPort } from "../../../engine/wire/ip-address.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
@@ -21,7 +22,9 @@ import { acceptTls, type Greeting, readGreeting } from "../../../host/tls/server
 import { tlsOf } from "../../../host/tls/session.ts";
 import { relayDatagrams } from "../../../host/udp-relay.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
+import { type Gap, meetAll, noteGap } from "../gaps.ts";
 import { isAllowed, realClient } from "./client-address.ts";
+import type { Gaps } from "./gaps.ts";
 import type { Peer } from "./peers.ts";
 import { connectOptions, type Log, maxTriesOf } from "./proxy-pass.ts";
 import { nearest, own, type Scope, settingOf, timeOf } from "./scope.ts";
@@ -32,15 +35,21 @@ import { mapLookup } from "./variables.ts";
 
 export interface StreamContext {
   readonly upstreams: Upstreams;
+  readonly gaps: Gaps;
   readonly log: Log;
   readonly files: ConfigFiles;
 }
 
-function upstreamOf(server: Scope, { upstreams }: StreamContext, kernel: Kernel): Upstream | null {
-  const target = own(server, "proxy_pass")[0]?.args[0] ?? "";
-  if (target.includes("$"))
-    kernel.noteNotModelled("a variable in `proxy_pass` of nginx over UDP", "no server is reached", "none");
-  return upstreams.find(target);
+/** Notes the directives that are modelled only over TCP. */
+function* datagramGaps(server: Scope, upstream: Upstream | null, ns: NetNs): Generator<Gap<object>> {
+  const note = (what: string, instead: string) =>
+    noteGap(ns, `${what} of nginx over UDP`, { instead, effect: "any" });
+  if (settingOf(server, "proxy_pass", "").includes("$"))
+    yield* note("a variable in `proxy_pass`", "no server is reached");
+  for (const name of ["proxy_protocol", "proxy_bind", "return"])
+    if (settingOf(server, name, "off") !== "off") yield* note(`\`${name}\``, "it is ignored");
+  if (upstream?.key && upstream.key !== "$remote_addr")
+    yield* note(`\`hash ${upstream.key}\``, "the key is the client's address");
 }
 
 /** Returns the variables that describe a connection. `preread` is null unless `ssl_preread` is on. */
@@ -75,8 +84,7 @@ function expander(server: Scope, values: Map<string, string>, kernel: Kernel): (
   const expand = (text: string): string =>
     text.replace(/\$(?:\{(\w+)\}|(\w+))/g, (whole, braced, bare) => {
       const value = values.get(braced ?? bare) ?? mapped(braced ?? bare);
-      if (value === undefined)
-        kernel.noteNotModelled(`\`${whole}\` in an nginx stream`, "it is empty", "none");
+      if (value === undefined) kernel.noteMet(`\`${whole}\` in an nginx stream`, "it is empty", "any");
       return value ?? "";
     });
   return expand;
@@ -89,6 +97,7 @@ export const streamServer = (
   certificate: ReturnType<typeof certificateOf>,
 ) =>
   function* (process: Process, client: TcpSock, { ends, rest }: Preamble): Coroutine<void> {
+    context.gaps.enter(server, {});
     const real = realClient(server, client, ends, null);
     if (!isAllowed(server, real.daddr)) return;
     let received = rest;
@@ -182,20 +191,13 @@ export const datagramServer = (
   context: StreamContext,
 ): Program =>
   function* (process) {
-    const { kernel } = process.machine;
-    const { sim } = kernel;
-    const upstream = upstreamOf(server, context, kernel);
+    const { sim } = process.machine.kernel;
+    const upstream = context.upstreams.find(settingOf(server, "proxy_pass", ""));
     const idleNs = timeOf(server, "proxy_timeout", "600");
-    for (const name of ["proxy_protocol", "proxy_bind"])
-      if (settingOf(server, name, "off") !== "off")
-        kernel.noteNotModelled(`\`${name}\` of nginx over UDP`, "it is ignored", "none");
-    if (upstream?.key && upstream.key !== "$remote_addr")
-      kernel.noteNotModelled(
-        `\`hash ${upstream.key}\` of nginx over UDP`,
-        "the key is the client's address",
-        "none",
-      );
+    const gaps = [...context.gaps.everywhere, ...datagramGaps(server, upstream, process.ns)];
     return yield* relayDatagrams(process, openUdp(process, addr, port), idleNs, (client) => {
+      meetAll(gaps, {});
+      context.gaps.enter(server, {});
       if (!isAllowed(server, client)) return null;
       const peer = upstream?.group.next(new Set(), formatIp(client), client, sim.now) ?? null;
       return peer === null ? null : { ...peer.spec, onEnd: () => peer.release(true, process.machine) };

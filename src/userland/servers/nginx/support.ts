@@ -4,20 +4,28 @@ import type { Directive } from "./syntax.ts";
 
 /** Directives that determine routing or access control. */
 const BLOCKING = notModelled(
-  "none",
-  `auth_basic, auth_request, dav_methods, fastcgi_pass, grpc_pass, memcached_pass, mirror, pass, proxy_method,
-  proxy_set_body, proxy_store, random_index, scgi_pass, secure_link, secure_link_secret, slice, sticky,
-  tunnel_pass, uwsgi_pass`,
+  "any",
+  `auth_basic, auth_request, dav_methods, fastcgi_pass, grpc_pass, memcached_pass, mirror, proxy_method,
+  proxy_set_body, proxy_store, random_index, scgi_pass, secure_link, secure_link_secret, slice, tunnel_pass, uwsgi_pass`,
   "affected requests are answered with 501",
 );
+const IGNORED = "the directive is ignored";
 /** Directives that turn on a feature which is missing. */
-const MISSING = notModelled(
-  "none",
-  `add_after_body, add_before_body, add_trailer, autoindex, expires, least_time, limit_conn, limit_except,
-  limit_rate, limit_req, post_action, proxy_cache, proxy_cookie_domain, proxy_cookie_flags, proxy_cookie_path,
-  proxy_download_rate, proxy_limit_rate, proxy_upload_rate, satisfy, ssi, sub_filter, userid`,
-  "the directive is ignored",
-);
+const MISSING = [
+  notModelled(
+    "none",
+    "add_trailer, expires, proxy_cookie_domain, proxy_cookie_flags, proxy_cookie_path, satisfy, sub_filter, userid",
+    IGNORED,
+  ),
+  notModelled("filters", "limit_conn, limit_req", IGNORED),
+  notModelled(
+    "any",
+    `add_after_body, add_before_body, autoindex, least_time, limit_except, limit_rate, pass, post_action, proxy_cache,
+    proxy_download_rate, proxy_limit_rate, proxy_upload_rate, ssi, sticky`,
+    IGNORED,
+  ),
+];
+const UNKNOWN = notModelled("any", "listen *");
 
 /** `listen X` is a parameter of that directive. */
 export const NGINX_SUPPORT = new SettingTable([
@@ -59,8 +67,8 @@ export const NGINX_SUPPORT = new SettingTable([
   ),
 
   BLOCKING,
-  MISSING,
-  notModelled("none", "http2, http3, listen http2, listen quic", "clients use HTTP/1.1"),
+  ...MISSING,
+  notModelled("none", "http2, http2_*, http3, http3_*, quic_*, listen http2", "clients use HTTP/1.1"),
   notModelled("none", "ssl_verify_client, proxy_ssl_certificate", "no client sends a certificate"),
   notModelled("none", "ssl_protocols without TLSv1.3", "TLS 1.3 is used"),
   notModelled(
@@ -68,17 +76,39 @@ export const NGINX_SUPPORT = new SettingTable([
     "listen on an IPv6 address or a Unix socket",
     "the socket is not opened; IPv6 needs the lab key `ipv6`",
   ),
-  notModelled("failover", "proxy_ignore_client_abort, proxy_next_upstream_timeout"),
-  notModelled("none", "worker_connections", "connections have no limit"),
-  notModelled("none", "gzip, gzip_static", "responses are not compressed"),
+  notModelled("none", "gzip, gzip_static, gunzip", "responses are not compressed"),
+  notModelled("none", "random two", "one server is picked at random"),
+  notModelled("none", "access_log to syslog, error_log to syslog", "nothing is sent"),
   notModelled(
     "none",
+    `*_buffer_size, *_buffers, *_buffers_size, *_temp_file_*, charset*, chunked_transfer_encoding, client_body_in_*,
+    client_body_timeout, disable_symlinks, ignore_invalid_headers, keepalive_disable, keepalive_requests, keepalive_time,
+    limit_rate_after, lingering_*, max_ranges, msie_*, override_charset, postpone_output, proxy_force_ranges,
+    proxy_ignore_headers, proxy_no_cache, proxy_redirect with a pattern, proxy_request_buffering, proxy_responses,
+    proxy_send_timeout, reset_timedout_connection, resolver_timeout, send_timeout, source_charset, tcp_nodelay, tcp_nopush,
+    worker_shutdown_timeout, listen deferred, listen fastopen, listen rcvbuf, listen sndbuf`,
+  ),
+  notModelled("listens", "listen quic", "clients use HTTP/1.1"),
+  notModelled("failover", "proxy_ignore_client_abort, proxy_next_upstream_timeout"),
+  notModelled("any", "worker_connections", "connections have no limit"),
+  notModelled(
+    "any",
+    "listen http2 without ssl",
+    "HTTP/1.1 is served, which nginx rejects before version 1.25.1",
+  ),
+  notModelled("any", "ssl_protocols without TLSv1.2 and TLSv1.3", "TLS 1.3 is used"),
+  notModelled(
+    "any",
     "proxy_bind transparent, proxy_bind with a variable",
     "the kernel chooses the source address",
   ),
-  notModelled("none", "random two", "one server is picked at random"),
-  notModelled("none", "access_log to syslog, error_log to syslog", "nothing is sent"),
-  notModelled("none", "*"),
+  notModelled(
+    "any",
+    `geo delete, geo proxy, geo ranges, internal, proxy_http_version 2, proxy_ssl_crl, resolver ipv4=off,
+    resolver with a port, ssl_alpn`,
+  ),
+  UNKNOWN,
+  notModelled("any", "*"),
 ]);
 
 /** Directives that are on by default, so that `off` needs a note. */
@@ -89,40 +119,39 @@ const ON_BY_DEFAULT: ReadonlySet<string> = new Set(
 );
 
 /** Returns the keys that a directive uses. */
-function keysOf({ name, args: [first = "", ...rest] }: Directive, hasIpv6: boolean): string[] {
+export function keysOf({ name, block, args: [first = "", ...rest] }: Directive, hasIpv6: boolean): string[] {
+  const args = [first, ...rest];
+  if (first === "on" && ON_BY_DEFAULT.has(name)) return [];
   if (first === "off") return ON_BY_DEFAULT.has(name) ? [name] : [];
   // No lab comes near the default limit.
   if (name === "worker_connections" && Number(first) >= 512) return [];
   if (name === "proxy_bind" && rest.length > 0) return ["proxy_bind transparent"];
   if (name === "proxy_bind" && first.includes("$")) return ["proxy_bind with a variable"];
-  if (name.endsWith("ssl_protocols") && ![first, ...rest].includes("TLSv1.3"))
-    return ["ssl_protocols without TLSv1.3"];
+  if (name.endsWith("ssl_protocols") && !args.includes("TLSv1.3"))
+    return [`ssl_protocols without ${args.includes("TLSv1.2") ? "" : "TLSv1.2 and "}TLSv1.3`];
+  if (name === "geo")
+    return (block ?? []).flatMap((row) =>
+      /^(?:delete|proxy|ranges)$/.test(row.name) ? `geo ${row.name}` : [],
+    );
+  if (name === "proxy_http_version" && !/^1\.[01]$/.test(first)) return [`${name} ${first}`];
+  if (name === "proxy_redirect" && first.startsWith("~")) return ["proxy_redirect with a pattern"];
+  if (name === "resolver" && args.includes("ipv4=off")) return ["resolver ipv4=off"];
+  if (name === "resolver" && args.some((arg) => /:(?!53$)\d+$/.test(arg))) return ["resolver with a port"];
   if (name === "random" && first === "two") return ["random two"];
   if (name.endsWith("_log") && first.startsWith("syslog:server=")) return [`${name} to syslog`];
   if (name !== "listen") return [name];
   if (first.startsWith("unix:") || (!hasIpv6 && /^\[(?!::\])/.test(first)))
     return ["listen on an IPv6 address or a Unix socket"];
-  return rest.map((parameter) => `listen ${parameter.split("=")[0]}`);
+  const keys = rest.map((parameter) => `listen ${parameter.split("=")[0]}`);
+  return rest.includes("http2") && !rest.includes("ssl") ? [...keys, "listen http2 without ssl"] : keys;
 }
 
-/** A use of something that is not modelled. */
-export interface Unsupported {
-  readonly key: string;
-  /** Position as `FILE:LINE`. */
-  readonly at: string;
-  readonly instead: string;
-  /** True if nginx's own output has a warning too, because a whole feature is missing. */
-  readonly warns: boolean;
-}
+/** Reports whether nginx's own output has a warning too, because a whole feature is missing. */
+export const warnsOf = (key: string): boolean =>
+  [BLOCKING, ...MISSING].some(({ keys }) => keys.includes(key));
 
-export const unsupportedIn = (directives: readonly Directive[], hasIpv6: boolean): Unsupported[] =>
-  directives.flatMap((directive) =>
-    keysOf(directive, hasIpv6).flatMap((key) => {
-      const instead = NGINX_SUPPORT.shortfall(key)?.instead ?? null;
-      const warns = isBlocking(key) || MISSING.keys.includes(key);
-      return instead === null ? [] : [{ key, at: directive.at, instead, warns }];
-    }),
-  );
+/** An unknown directive stops the model as it stops nginx, so only a parameter can be unknown. */
+export const isUnknown = (key: string): boolean => NGINX_SUPPORT.find(key) === UNKNOWN;
 
 /** Reports whether requests that the directive applies to are answered with 501. */
 export const isBlocking = (name: string): boolean => BLOCKING.keys.includes(name);

@@ -121,7 +121,7 @@ export interface BuildOptions {
   syntaxOf(router: Tree): RuleSyntax;
   log(text: string): void;
   /** Sees the configuration as the user wrote it, to note what is not modelled. */
-  audit(tree: Tree): void;
+  audit(tree: Tree, instance: string): void;
 }
 
 /** Qualifies a name with its provider unless it has one. */
@@ -281,7 +281,7 @@ function treeFor({ name, labels, addr, port }: Instance, options: BuildOptions):
     ? []
     : [...fieldErrors(written, LABEL_FIELDS), ...valueErrors(written)];
   if (error !== undefined) return error;
-  options.audit(written);
+  options.audit(written, service);
   const tree = treeOfLabels(Object.entries(fromOldLabels(labels, service) ?? Object.fromEntries(labels)));
   for (const kind of ["http", "tcp"]) {
     if (kind === "tcp" && at(tree, "tcp") === undefined) continue;

@@ -19,6 +19,7 @@ import {
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
 import { type Dynamic, qualified, type Router, type Service } from "./dynamic.ts";
+import { EVERYWHERE, type Gaps, UNROUTED } from "./gaps.ts";
 import {
   applyMiddleware,
   canonical,
@@ -100,6 +101,7 @@ export class Routing {
   unsupportedProviders: readonly string[] = [];
   /** True if the real program might not have started. */
   hasUnknownOption = false;
+  readonly gaps: Gaps;
   readonly hostname: string;
   readonly tls: TlsManager;
   private readonly schedulers = new Map<
@@ -112,6 +114,7 @@ export class Routing {
 
   constructor(
     dynamic: Dynamic,
+    gaps: Gaps,
     hostname: string,
     upstream: UpstreamOptions,
     tls: TlsManager,
@@ -119,6 +122,7 @@ export class Routing {
     logAccess: (request: HttpRequest, status: number, router: string, server: string) => void,
   ) {
     this.dynamic = dynamic;
+    this.gaps = gaps;
     this.hostname = hostname;
     this.upstream = upstream;
     this.tls = tls;
@@ -127,7 +131,15 @@ export class Routing {
   }
 
   /** Selects the next server as `http://HOST:PORT`, or null if there is none. */
-  choose({ name, servers, weighted, cookie }: Service, request: HttpRequest | null): string | null {
+  choose(
+    { name, servers, weighted, cookie, transport }: Service,
+    request: HttpRequest | null,
+  ): string | null {
+    this.gaps.enter(
+      request === null ? name.replace("tcp:", "tcp.services.") : `http.services.${name}`,
+      request,
+    );
+    if (transport !== undefined) this.gaps.enter(`http.serverstransports.${transport}`, request);
     if (cookie !== "" && request !== null) {
       const given = new RegExp(`(?:^|; *)${cookie}=([^;]*)`).exec(
         headerOf(request.headers, "cookie") ?? "",
@@ -180,6 +192,7 @@ export class Routing {
       this.logAccess(request, answer.status, router, "-");
       return ownReply(process, request, answer);
     };
+    this.gaps.enter(EVERYWHERE, request);
     if (this.hasUnknownOption) return own(notModelled(state, "an unknown option"));
     const isSecure = schemeOf(request.sk) === "https";
     const redirects = redirection !== null && isSecure === (tls !== undefined);
@@ -197,6 +210,7 @@ export class Routing {
       this.recordUnrouted(request, process, whyUnrouted(this.dynamic, request, entry, isSecure));
       return own(NOT_FOUND);
     }
+    this.gaps.enter(`http.routers.${router.name}`, request);
     const early = this.applyMiddlewares(state, entry, router);
     if (early !== null) return own(early, router.name);
     if (router.service === "noop@internal") return own({ status: 418, body: "", headers: [] }, router.name);
@@ -219,11 +233,14 @@ export class Routing {
     entry: EntryPoint,
     router: Pick<Router, "name" | "middlewares">,
   ): PlainAnswer | null {
-    const { middlewares } = this.dynamic;
+    const enter = (name: string): Tree | undefined => {
+      this.gaps.enter(`http.middlewares.${name}`, state.request);
+      return this.dynamic.middlewares.get(name);
+    };
     const shared = entry.middlewares.map((one) => qualified(one, router.name.split("@")[1]));
     for (const middleware of [...shared, ...router.middlewares]) {
-      const answer = applyMiddleware(state, middlewares.get(middleware)!, (one) =>
-        middlewares.get(qualified(one, middleware.split("@")[1])),
+      const answer = applyMiddleware(state, enter(middleware)!, (one) =>
+        enter(qualified(one, middleware.split("@")[1])),
       );
       if (answer !== null) return answer;
     }
@@ -231,6 +248,7 @@ export class Routing {
   }
 
   private recordUnrouted(request: HttpRequest, { machine }: Process, reason: string): void {
+    this.gaps.enter(UNROUTED, request);
     const target = hostOf(request) + request.startLine[1];
     machine.refusals.add(request.sk, { program: "Traefik", kind: "unrouted", target, reason });
     // The router may come from one of them.

@@ -1,5 +1,6 @@
 /** The provider `kubernetesingress`: routers, services and certificates from the Ingress objects of a cluster. */
 
+import type { Notes } from "../../../engine/core/notes.ts";
 import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import type { HttpHead } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
@@ -16,7 +17,10 @@ import {
   serversOf,
 } from "../../../kube/control/ingress.ts";
 import { secretData } from "../../../kube/node/environment.ts";
+import { meetAll } from "../gaps.ts";
 import type { Dynamic, Router } from "./dynamic.ts";
+import type { Gaps } from "./gaps.ts";
+import { routeGaps } from "./ingress-gaps.ts";
 import { hostOf, pathOf, ruleOf, type Test } from "./rule.ts";
 
 const OTHER_ENTRY = "its annotation router.entrypoints or router.tls excludes this port";
@@ -41,8 +45,8 @@ function addCertificates(dynamic: Dynamic, { store }: Cluster): void {
     }
 }
 
-/** Adds every Ingress, whatever its class. `note` learns of a route without a backend when a request would have used it. */
-export function addIngresses(dynamic: Dynamic, cluster: Cluster, note: (text: string) => void): void {
+/** Adds every Ingress, whatever its class. A route without a backend gets a note when a request would have used it. */
+export function addIngresses(dynamic: Dynamic, cluster: Cluster, notes: Notes, gaps: Gaps): void {
   const routes = ingressRoutes(cluster.store.list("Ingress"));
   const states = new Map(cluster.services.map((state) => [state.service, state]));
   const skipped = new Map<IngressRoute, string>();
@@ -77,10 +81,13 @@ export function addIngresses(dynamic: Dynamic, cluster: Cluster, note: (text: st
     const servers = serversOf(backend, found && states.get(found));
     const isSkipped = typeof servers === "string";
     if (isSkipped) skipped.set(route, servers);
+    const met = routeGaps(route, found, notes, gaps);
+    gaps.addForRequests(met.shared);
     const matches = ruleOf(ruleTextOf(route), "v3");
     const rule: Test = (request) => {
       if (!matches(request)) return false;
-      if (isSkipped) note(`Traefik skips a rule of the Ingress ${labName(ingress)}: ${servers}`);
+      meetAll(met.own, request);
+      if (isSkipped) notes.add(`Traefik skips a rule of the Ingress ${labName(ingress)}: ${servers}`);
       else if (servers.length === 0) refuse(request, { status: 503, route });
       return !isSkipped;
     };

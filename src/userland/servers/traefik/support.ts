@@ -1,10 +1,21 @@
-/** The support for each option of Traefik, and the notes for those that are not modelled. */
-import type { Kernel } from "../../../engine/core/kernel.ts";
+/** The support for each option of Traefik. */
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { noteOpaque } from "../../../engine/core/opaque.ts";
 import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
 import { fieldErrors, OPTION_FIELDS } from "./fields.ts";
-import { at, entriesAt, type Tree } from "./tree.ts";
+import { at, type Tree } from "./tree.ts";
+
+/** Providers that are not modelled. */
+export const UNSUPPORTED_PROVIDERS =
+  "consulcatalog consul etcd zookeeper redis http kubernetescrd nomad ecs rancher marathon".split(" ");
+
+const BLOCKING = notModelled(
+  "any",
+  `http.: middlewares.*.digestauth*, middlewares.*.errors*, middlewares.*.forwardauth*, middlewares.*.plugin*,
+  services.*.failover.*, services.*.highestrandomweight.*, services.*.mirroring.*`,
+  "requests that need it are answered with 501",
+);
+const UNKNOWN = notModelled("any", "*");
 
 /** Keys are in lower case, because Traefik ignores case. Labels have the prefix `traefik.` in addition. */
 export const TRAEFIK_SUPPORT = new SettingTable([
@@ -27,7 +38,9 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     loadbalancer.sticky.cookie, loadbalancer.sticky.cookie.name, weighted.services.name, weighted.services.weight`),
   modelled(`http.middlewares.*.: addprefix.prefix, basicauth.realm, chain.middlewares,
     headers.customrequestheaders.*, headers.customresponseheaders.*, ipallowlist.sourcerange,
-    ipwhitelist.sourcerange, redirectregex.*, redirectscheme.*, replacepath.path, replacepathregex.*,
+    ipwhitelist.sourcerange, redirectregex.permanent, redirectregex.regex, redirectregex.replacement,
+    redirectscheme.permanent, redirectscheme.port, redirectscheme.scheme, replacepath.path, replacepathregex.regex,
+    replacepathregex.replacement,
     stripprefix.prefixes, stripprefixregex.regex`),
   modelled("tcp.routers.*.: entrypoints, priority, rule, rulesyntax, service"),
   modelled(`*.tls, *.tls.certresolver, *.tls.domains.*, *.tls.options, *.tls.passthrough, *tls.certificates.*,
@@ -54,19 +67,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     "the lab's CA issues the certificates, as if every challenge succeeded",
   ),
   notModelled("none", "tls.options.*.clientauth.*", "a handshake that requires a client certificate fails"),
-  notModelled("none", "tcp.services.*.tls", "the connection is not encrypted"),
-  notModelled("none", "udp.*, a UDP entry point", "UDP ports stay closed"),
-  notModelled("none", "an endpoint on the network", "Traefik needs the Docker socket of its own machine"),
-  notModelled("none", "a wildcard in Host or HostSNI", "it matches no name"),
   notModelled("none", "watch turned off", "changes of files and containers take effect"),
-  notModelled("none", "a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
-  notModelled("failover", "http.services.*.loadbalancer.healthcheck.*", "all servers count as healthy"),
-  notModelled("failover", "http.middlewares.*.: circuitbreaker*, retry*"),
-  notModelled(
-    "none",
-    `http.middlewares.*.: buffering*, compress*, contenttype*, grpcweb*, headers.*,
-    ipallowlist.*, ipwhitelist.*, passtlsclientcert*, ratelimit*, inflightreq*, stripprefix.*`,
-  ),
   notModelled(
     "none",
     "http.middlewares.*.basicauth.users",
@@ -74,14 +75,73 @@ export const TRAEFIK_SUPPORT = new SettingTable([
   ),
   notModelled(
     "none",
-    "http.middlewares.*, http.services.*.failover.*, http.services.*.mirroring.*",
-    "requests that need it are answered with 501",
+    `providers.: ${UNSUPPORTED_PROVIDERS.map((name) => `${name}*`).join()}`,
+    "it has no routers, so a request without a router is undecided",
   ),
-  notModelled("none", "*"),
+  notModelled(
+    "none",
+    `http.middlewares.*.: basicauth.headerfield, basicauth.removeheader, buffering, buffering.mem*, compress, compress.*,
+    contenttype, contenttype.*, grpcweb.*, inflightreq.sourcecriterion.*, passtlsclientcert.*, ratelimit.burst,
+    ratelimit.period, ratelimit.sourcecriterion.*, stripprefix.forceslash`,
+  ),
+  notModelled(
+    "none",
+    `http.middlewares.*.headers.: addvaryheader, browserxssfilter, contentsecuritypolicy*, contenttypenosniff,
+    custombrowserxssvalue, customframeoptionsvalue, featurepolicy, forcestsheader, framedeny, hostsproxyheaders,
+    isdevelopment, permissionspolicy, publickey, referrerpolicy, sslhost, sslproxyheaders.*, stsincludesubdomains,
+    stspreload, stsseconds`,
+    "responses stay unchanged",
+  ),
+  notModelled(
+    "none",
+    `api.*, checknewversion, defaultentrypoints, experimental.*, file.watch, frontend.passhostheader, metrics, metrics.*,
+    pilot.*, ping.*, sendanonymoususage, tracing, tracing.*, web.*, providers.providersthrottleduration,
+    providers.*.allowemptyservices, providers.*.httpclienttimeout, providers.file.debugloggeneratedtemplate,
+    providers.kubernetesingress.ingressendpoint.*, entrypoints.*.allowacmebypass, entrypoints.*.http2.*,
+    entrypoints.*.http.maxheaderbytes, entrypoints.*.reuseport, entrypoints.*.transport.keepalive*,
+    entrypoints.*.transport.lifecycle.*, entrypoints.*.udp.*, *.observability.*, *.disablehttp2, *.idleconntimeout,
+    *.maxidleconnsperhost, *.responseforwarding.flushinterval, *.sticky.cookie.httponly, *.sticky.cookie.maxage,
+    *.sticky.cookie.samesite, *.sticky.cookie.secure, *.terminationdelay, tls.options.*.alpnprotocols,
+    tls.options.*.curvepreferences, tls.options.*.preferserverciphersuites`,
+  ),
+  notModelled("listens", "udp.*, a UDP entry point, entrypoints.*.http3*", "UDP ports stay closed"),
+  notModelled("listens", "metrics.prometheus"),
+  notModelled("failover", "*.services.*.healthcheck*, backend.healthcheck.*", "all servers count as healthy"),
+  notModelled(
+    "failover",
+    `http.middlewares.*.circuitbreaker*, http.middlewares.*.retry*, http.middlewares.*.buffering.retryexpression,
+    http.serverstransports.*.forwardingtimeouts.*timeout, retry, retry.*`,
+  ),
+  notModelled(
+    "filters",
+    `http.middlewares.*.: buffering.maxrequestbodybytes, buffering.maxresponsebodybytes, headers.allowedhosts,
+    inflightreq.amount, ratelimit.average`,
+  ),
+  notModelled("any", "tcp.services.*.tls", "the connection is not encrypted"),
+  notModelled("any", "an endpoint on the network", "Traefik needs the Docker socket of its own machine"),
+  notModelled("any", "a wildcard in Host or HostSNI", "it matches no name"),
+  notModelled("any", "a scheme other than http or https", "the request is sent as plain HTTP/1.1"),
+  notModelled(
+    "any",
+    `http.middlewares.*.: basicauth.usersfile, headers.accesscontrol*, headers.sslforcehost, headers.sslredirect,
+    headers.ssltemporaryredirect, ipallowlist.ipstrategy*, ipallowlist.rejectstatuscode, ipwhitelist.ipstrategy*`,
+  ),
+  notModelled(
+    "any",
+    `entrypoints.*.writetimeout, *.loadbalancer.server.url, *.loadbalancer.server*.preservepath,
+    *.loadbalancer.server*.weight, *.loadbalancer.strategy, *.sticky.cookie.domain, *.sticky.cookie.path,
+    *.weighted.sticky*, http.serverstransports.*.certificates.*, tcp.middlewares.*, tcp.routers.*.middlewares,
+    tcp.serverstransports.*, tcp.services.*.serverstransport, tcp.services.*.weighted.*`,
+  ),
+  BLOCKING,
+  UNKNOWN,
 ]);
 
+export const isBlocking = (key: string): boolean => TRAEFIK_SUPPORT.find(key) === BLOCKING;
+export const isUnknown = (key: string): boolean => TRAEFIK_SUPPORT.find(key) === UNKNOWN;
+
 /** Returns the path and the value of each leaf. List indexes are not part of a path. */
-function leavesOf(node: Tree, path: string): [path: string, value: string][] {
+export function leavesOf(node: Tree, path: string): [path: string, value: string][] {
   if (
     typeof node === "string" ||
     /^(?:acme|certificatesresolvers)$/.test(path) ||
@@ -94,32 +154,20 @@ function leavesOf(node: Tree, path: string): [path: string, value: string][] {
 }
 
 /** Returns the key in the table, which for a few options depends on the value. Null needs no note. */
-function keyOf(path: string, value: string): string | null {
-  if (path.endsWith(".endpoint") && !value.startsWith("unix://")) return "an endpoint on the network";
+export function keyOf(path: string, value: string): string | null {
+  if (/(?:docker|swarm)\.endpoint$/.test(path) && !value.startsWith("unix://"))
+    return "an endpoint on the network";
   if (path.endsWith(".watch") && value === "false") return "watch turned off";
   if (path.endsWith(".rule") && /\bHost(?:SNI)?\([^)]*\*\./i.test(value))
     return "a wildcard in Host or HostSNI";
-  if (path === "" || value === "false") return null;
+  // An empty section or a known option that is off asks for nothing. An unknown one may be on by default.
+  if (value === "" && /^(?:(?:http|tcp|tls|providers)(?:\.\w+s)?)?$/.test(path)) return null;
+  if (value === "false" && !isUnknown(path)) return null;
+  if (path.endsWith(".loadbalancer.strategy") && value === "wrr") return null;
   if (/^entrypoints\..*\.address$/.test(path) && value.endsWith("/udp")) return "a UDP entry point";
   if (/\.loadbalancer\.(?:server\.scheme|servers\.url)$/.test(path))
     return /^https?(?::|$)/.test(value) ? null : "a scheme other than http or https";
   return path;
-}
-
-/** The sections of labels that Traefik reads. Other labels, such as `traefik.constraint-label`, are for constraints. */
-const LABEL_SECTIONS = /^(?:enable|docker|swarm|http|tcp|udp|tls)$/;
-
-/** As {@link noteUnsupported}, for the labels of an instance under a major version. */
-export function noteUnsupportedLabels(labels: Tree, version: number, kernel: Kernel): void {
-  const isOld = (at(labels, "port") ?? at(labels, "frontend", "rule")) !== undefined;
-  if (isOld && version > 1)
-    kernel.noteNotModelled(
-      `the use of version 1 labels with Traefik ${version}`,
-      "they take effect, but the real program ignores them",
-      "any",
-    );
-  const read = entriesAt(labels).filter(([name]) => isOld || version === 1 || LABEL_SECTIONS.test(name));
-  noteUnsupported(Object.fromEntries(read), kernel);
 }
 
 /** Notes the unknown static options, on which Traefik probably exits. Returns true if there are any. */
@@ -134,15 +182,4 @@ export function noteUnknownOptions(options: Tree, ns: NetNs): boolean {
       "requests get 501, because the real program exits if the name is misspelt",
     );
   return errors.length > 0;
-}
-
-/** Adds a note for each option in `tree` that is not modelled. */
-export function noteUnsupported(tree: Tree, kernel: Kernel): void {
-  for (const [path, value] of leavesOf(tree, "")) {
-    const key = keyOf(path, value);
-    if (key === null) continue;
-    const instead = TRAEFIK_SUPPORT.shortfall(key)?.instead ?? null;
-    if (instead !== null)
-      kernel.noteNotModelled(`\`${path}\` of traefik`, instead, TRAEFIK_SUPPORT.find(key)?.effect ?? "none");
-  }
 }

@@ -25,6 +25,7 @@ import { acceptTls, type Greeting, readGreeting } from "../../../host/tls/server
 import { HTTP_1_1 } from "../../../host/tls/session.ts";
 import type { Router, Service } from "./dynamic.ts";
 import type { EntryPoint, Routing } from "./entry-point.ts";
+import { EVERYWHERE } from "./gaps.ts";
 import { skippedText } from "./router-errors.ts";
 import { listensOn } from "./tls.ts";
 import { DEFAULT_OPTIONS, optionsName, optionsProblem } from "./tls-options.ts";
@@ -46,7 +47,22 @@ function* addressesOf(process: Process, host: string): Coroutine<IpAddr[] | null
   }
 }
 
-export const tcpServer = (entry: EntryPoint, routing: Routing): Serve =>
+export function tcpServer(entry: EntryPoint, routing: Routing): Serve {
+  const { gaps } = routing;
+  const route = tcpRouter(entry, routing);
+  return function* (process, client) {
+    gaps.connections++;
+    try {
+      gaps.enter(EVERYWHERE, null);
+      gaps.enter(`entrypoints.${entry.name}`, null);
+      yield* route(process, client);
+    } finally {
+      gaps.connections--;
+    }
+  };
+}
+
+const tcpRouter = (entry: EntryPoint, routing: Routing): Serve =>
   function* (process, client) {
     const { proxyProtocol, readNs } = entry.transport;
     setKeepAlive(client, KEEP_ALIVE);
@@ -88,8 +104,9 @@ export const tcpServer = (entry: EntryPoint, routing: Routing): Serve =>
         rest = "";
       }
     }
-    if (router === undefined) yield* serveHttp(routing.site(entry), process, client, { ends, rest });
-    else yield* proxy(routing, dynamic.services.get(router.service)!, process, client, { ends, rest });
+    if (router === undefined) return yield* serveHttp(routing.site(entry), process, client, { ends, rest });
+    routing.gaps.enter(`tcp.routers.${router.name}`, null);
+    yield* proxy(routing, dynamic.services.get(router.service)!, process, client, { ends, rest });
   };
 
 /** Completes the handshake with the TLS options of the routers that name the host. Returns false if they are invalid. */

@@ -14,12 +14,13 @@ import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../
 import { addDocker, type DockerOptions, dockerOptions, type ProviderTools } from "./docker-provider.ts";
 import { addTree, type Dynamic, emptyConfig, type Router } from "./dynamic.ts";
 import { type EntryPoint, Routing } from "./entry-point.ts";
+import { Gaps } from "./gaps.ts";
 import { addIngresses } from "./ingress-provider.ts";
 import type { PlainAnswer } from "./middlewares.ts";
 import { readTree, staticOptions } from "./options.ts";
 import { disableInvalidRouters, entryPointError } from "./router-errors.ts";
 import { clientText, ruleOf } from "./rule.ts";
-import { noteUnknownOptions, noteUnsupported, noteUnsupportedLabels } from "./support.ts";
+import { noteUnknownOptions, UNSUPPORTED_PROVIDERS } from "./support.ts";
 import { tcpServer } from "./tcp.ts";
 import { entryPointTls, listensOn, TlsManager } from "./tls.ts";
 import { transportOf, upstreamOptions } from "./transport.ts";
@@ -141,10 +142,6 @@ function dockerProviders(options: Tree, tools: ProviderTools): DockerOptions[] {
   );
 }
 
-/** Providers that are not modelled. */
-export const UNSUPPORTED_PROVIDERS =
-  "consulcatalog consul etcd zookeeper redis http kubernetescrd nomad ecs rancher marathon".split(" ");
-
 class Traefik {
   private readonly options: Tree;
   private readonly context: ToolContext;
@@ -165,7 +162,7 @@ class Traefik {
     const version = majorVersion(context.files.get(TRAEFIK_VERSION_FILE), options, kernel);
     this.tools = {
       log: (text) => this.logError(text),
-      audit: (labels) => noteUnsupportedLabels(labels, version, kernel),
+      audit: (labels, name) => this.routing.gaps.addLabels(labels, name, version),
       random: (below) => prng.below(Math.max(below, 1)),
       syntaxOf: ruleSyntaxes(version, options),
     };
@@ -182,6 +179,7 @@ class Traefik {
     const logs = at(options, "accesslog") !== undefined;
     this.routing = new Routing(
       emptyConfig(),
+      new Gaps(context.ns),
       hostname,
       upstreamOptions(options, this.workers),
       new TlsManager(options, context, (text) => this.logError(text)),
@@ -250,9 +248,10 @@ class Traefik {
   /** Collects the current configuration from all providers. */
   private *collect(): Coroutine<Dynamic> {
     const dynamic = emptyConfig();
+    const { gaps } = this.routing;
+    gaps.add(this.options);
     for (const provider of this.docker) yield* addDocker(dynamic, provider, this.context);
-    if (this.cluster !== null)
-      addIngresses(dynamic, this.cluster, (text) => this.context.machine.kernel.notes.add(text));
+    if (this.cluster !== null) addIngresses(dynamic, this.cluster, this.context.machine.kernel.notes, gaps);
     const file = at(this.options, "providers", "file") ?? at(this.options, "file");
     const { files } = this.context;
     const dir = textAt(file, "directory").replace(/\/$/, "");
@@ -264,7 +263,7 @@ class Traefik {
       const text = files.get(name);
       if (text === undefined || !/\.(?:toml|ya?ml)$/.test(name)) continue;
       const tree = readTree(name, text);
-      noteUnsupported(tree, this.context.machine.kernel);
+      gaps.add(tree);
       addTree(dynamic, tree, { ...this.tools, provider: "file" });
     }
     useDefaultEntryPoints(dynamic.routers, this.options);
@@ -288,12 +287,12 @@ class Traefik {
         middlewares: [],
         isSecure: false,
       });
+    gaps.commit();
     return dynamic;
   }
 
   *run(process: Process): Coroutine<number> {
     const { workers } = this;
-    noteUnsupported(this.options, process.machine.kernel);
     this.routing.hasUnknownOption = noteUnknownOptions(this.options, process.ns);
     const unsupported = UNSUPPORTED_PROVIDERS.filter(
       (kind) => at(this.options, "providers", kind) !== undefined,

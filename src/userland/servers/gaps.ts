@@ -1,0 +1,54 @@
+/** Settings of a proxy that are not modelled, and that count for a verdict only when traffic meets them. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { SEC, type Sim } from "../../engine/sim/sim.ts";
+import type { Shortfall } from "../../util/setting-table.ts";
+
+/** Called with each connection or request that enters the setting's section. */
+export type Gap<T> = (traffic: T) => void;
+
+/** Reports whether a setting could act on this traffic. */
+export type Condition<T> = (traffic: T) => boolean;
+
+/** Notes a setting of a program in `ns`. Returns its gap, or none if the setting's effect does not depend on traffic. */
+export function noteGap<T>(
+  ns: NetNs,
+  setting: string,
+  { instead, effect }: Shortfall,
+  applies?: Condition<T>,
+): Gap<T>[] {
+  const { kernel } = ns;
+  if (effect === "none" || effect === "listens") {
+    // A socket in a container opens no port of the host.
+    kernel.noteNotModelled(setting, instead, ns === kernel.initNs ? effect : "none");
+    return [];
+  }
+  const meetings = kernel.noteIfMet(setting, instead, effect);
+  const gap: Gap<T> = (traffic) => {
+    if (applies?.(traffic) ?? true) meetings.meet();
+  };
+  return [gap];
+}
+
+export function meetAll<T>(gaps: readonly Gap<T>[] | undefined, traffic: T): void {
+  for (const gap of gaps ?? []) gap(traffic);
+}
+
+/** Detects that a rate limit could be reached. All clients share one bucket, so the real limit is reached no earlier. */
+export class RateWatch {
+  private readonly sim: Sim;
+  private readonly emptyAtNs = new Map<string, number>();
+
+  constructor(sim: Sim) {
+    this.sim = sim;
+  }
+
+  /** Counts a request. `burst` is the number of requests that may be ahead of the rate. An invalid limit counts as reached. */
+  exceeds(bucket: string, perSecond: number, burst: number): boolean {
+    if (!(perSecond > 0 && burst >= 0)) return true;
+    const { now } = this.sim;
+    const intervalNs = SEC / perSecond;
+    const startNs = Math.max(now, this.emptyAtNs.get(bucket) ?? now);
+    this.emptyAtNs.set(bucket, startNs + intervalNs);
+    return startNs - now > burst * intervalNs;
+  }
+}

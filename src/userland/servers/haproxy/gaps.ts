@@ -1,0 +1,113 @@
+/** Notes the keywords that are not modelled, and decides which traffic meets them. */
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { inNetwork } from "../../../host/host-text.ts";
+import { headerOf } from "../../../host/http/http-message.ts";
+import { type Condition, type Gap, noteGap, RateWatch } from "../gaps.ts";
+import type { Section } from "./config.ts";
+import type { ProxySettings } from "./proxy-settings.ts";
+import type { Traffic } from "./samples.ts";
+import { HAPROXY_SUPPORT, isUnknown, type Use, usesOf } from "./support.ts";
+
+/** A connection or request in a section. It has the facts that are known at its stage. */
+export interface Visit extends Pick<Traffic, "ends" | "request"> {
+  /** For a new connection, the numbers of open ones, including itself. */
+  readonly open?: { readonly process: number; readonly frontend: number };
+  /** The number of connections of the chosen server, including this one. */
+  readonly serverConnections?: number;
+}
+
+/** `rulesOf` notes these lines, because it knows their conditions. */
+const RULE = /^(?:http-request|tcp-request content) /;
+
+const header = ({ request }: Visit, name: string): string => headerOf(request?.headers ?? [], name) ?? "";
+
+/** A limit of 0 is none, and one that is not a number counts as reached. */
+const exceeds = (count: number | undefined, limit: string): boolean =>
+  count !== undefined && limit !== "0" && !(count <= Number(limit));
+
+export class Gaps {
+  /** The gaps of the `global` section, and the unknown words, on which the real program probably exits. */
+  private readonly everywhere: Gap<Visit>[];
+  private readonly ns: NetNs;
+  private readonly rates: RateWatch;
+
+  constructor(sections: readonly Section[], ns: NetNs) {
+    this.ns = ns;
+    this.rates = new RateWatch(ns.kernel.sim);
+    this.everywhere = sections.flatMap((section) => {
+      const isShared = section.kind === "global" || section.kind === "other";
+      const uses = this.usesIn(section).filter(([key]) => isShared || isUnknown(key));
+      return uses.flatMap((use) => this.note(use, null));
+    });
+  }
+
+  /** Returns the gaps of a frontend or backend, with those that it inherits. */
+  of(settings: ProxySettings): Gap<Visit>[] {
+    const uses = settings.sections.flatMap((section) => this.usesIn(section));
+    const isOverridden = ([key, value]: Use): boolean => key === "maxconn" && value !== settings.value(key);
+    const own = uses.filter((use) => !RULE.test(use[0]) && !isOverridden(use));
+    return [...this.everywhere, ...own.flatMap((use) => this.note(use, settings))];
+  }
+
+  /** `settings` is null outside a frontend or backend. */
+  note(use: Use, settings: ProxySettings | null): Gap<Visit>[] {
+    const shortfall = HAPROXY_SUPPORT.shortfall(use[0]);
+    if (shortfall === null) return [];
+    return noteGap(this.ns, `\`${use[0]}\` of haproxy`, shortfall, this.conditionOf(use, settings));
+  }
+
+  private usesIn({ kind, lines }: Section): Use[] {
+    return lines.flatMap(({ tokens }): Use[] => {
+      if (kind !== "other") {
+        const uses = usesOf(tokens, this.ns.kernel.hasIpv6);
+        return /\bsource \S*:\d+-\d+/.test(tokens.join(" ")) ? [...uses, ["a range of source ports"]] : uses;
+      }
+      // The rest of these sections takes effect only through a keyword of a frontend or backend.
+      if (tokens[0] === "command") return [["command"]];
+      return /^(?:bind|dgram-bind|peer)$/.test(tokens[0])
+        ? [["a port of a peers or log-forward section"]]
+        : [];
+    });
+  }
+
+  private conditionOf([key, value = ""]: Use, settings: ProxySettings | null): Condition<Visit> | undefined {
+    const asksFor =
+      (uri: string | undefined): Condition<Visit> =>
+      ({ request }) =>
+        uri !== undefined && request?.startLine[1].startsWith(uri) === true;
+    switch (key) {
+      case "maxconn":
+      case "maxsslconn":
+      case "bind maxconn":
+        return ({ open }) => exceeds(settings === null ? open?.process : open?.frontend, value);
+      case "server maxconn":
+      case "server minconn":
+        return ({ serverConnections }) => exceeds(serverConnections, value);
+      case "maxconnrate":
+      case "maxsessrate":
+      case "maxsslrate":
+      case "rate-limit": {
+        // Half the limit as the rate and half as the burst never add up to more than the limit in one second.
+        const half = Number(value) / 2;
+        const bucket = `${key} ${settings?.section.name}`;
+        return ({ open }) => open !== undefined && half !== 0 && this.rates.exceeds(bucket, half, half - 0.5);
+      }
+      case "stats auth":
+      case "stats http-request":
+        return asksFor(settings?.statsUri);
+      case "monitor":
+      case "monitor-uri":
+        return asksFor(settings?.value("monitor-uri"));
+      case "cookie":
+        return (visit) => header(visit, "cookie").includes(`${value}=`);
+      case "option forwardfor except":
+        return ({ ends }) => inNetwork(value, ends.daddr);
+      case "option forwardfor header":
+        return () => value.toLowerCase() !== "x-forwarded-for";
+      case "option forwardfor if-none":
+        return (visit) => header(visit, "x-forwarded-for") !== "";
+      default:
+        return undefined;
+    }
+  }
+}

@@ -1,0 +1,129 @@
+/** Notes the directives that are not modelled, and decides which traffic meets them. */
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { tlsOf } from "../../../host/tls/session.ts";
+import { type Condition, type Gap, meetAll, noteGap, RateWatch } from "../gaps.ts";
+import type { Exchange } from "./exchange.ts";
+import { nearest, own, type Scope } from "./scope.ts";
+import { isBlocking, isUnknown, keysOf, NGINX_SUPPORT, warnsOf } from "./support.ts";
+import type { Directive } from "./syntax.ts";
+
+/** A request in a block. A connection of a stream server has none of these facts. */
+interface Visit {
+  readonly exchange?: Exchange;
+  /** True if `return` or `rewrite` answers it, which precede the limits. */
+  readonly isAnswered?: boolean;
+}
+
+/** A proxied request takes two of a worker's connections. Its listening sockets and channels take some more. */
+const OWN_CONNECTIONS = 4;
+
+const parameter = ({ args }: Directive, name: string): string | undefined =>
+  args.find((arg) => arg.startsWith(`${name}=`))?.slice(name.length + 1);
+
+export class Gaps {
+  /** The number of open client connections. */
+  connections = 0;
+  /** The gaps that every connection meets. */
+  readonly everywhere: Gap<Visit>[] = [];
+  private readonly byDirective = new Map<Directive, Gap<Visit>[]>();
+  private readonly byBlock = new WeakMap<readonly Directive[], Gap<Visit>[]>();
+  private readonly directives: readonly Directive[];
+  private readonly ns: NetNs;
+  private readonly rates: RateWatch;
+
+  /** `directives` include the nested ones. */
+  constructor(directives: readonly Directive[], ns: NetNs) {
+    this.directives = directives;
+    this.ns = ns;
+    this.rates = new RateWatch(ns.kernel.sim);
+  }
+
+  /** Adds the notes, when the configuration takes effect. */
+  note(warn: (text: string) => void): void {
+    for (const directive of this.directives)
+      for (const key of keysOf(directive, this.ns.kernel.hasIpv6)) {
+        const shortfall = NGINX_SUPPORT.shortfall(key);
+        if (shortfall === null) continue;
+        if (warnsOf(key))
+          warn(`meshwire: not modelled: ${key} of nginx (${directive.at}): ${shortfall.instead}\n`);
+        const gaps = noteGap(this.ns, `\`${key}\` of nginx`, shortfall, this.conditionOf(key, directive));
+        if (isUnknown(key) || key === "worker_connections") this.everywhere.push(...gaps);
+        // The response with status 501 reports a blocking directive.
+        else if (!isBlocking(key))
+          this.byDirective.set(directive, [...(this.byDirective.get(directive) ?? []), ...gaps]);
+      }
+  }
+
+  /** Meets the directives that apply in a block: its own, the inherited ones, and those of its upstream. */
+  enter(scope: Scope, visit: Visit): void {
+    if (!this.byBlock.has(scope.directives)) this.byBlock.set(scope.directives, this.gapsOf(scope));
+    meetAll(this.byBlock.get(scope.directives), visit);
+  }
+
+  private gapsOf(scope: Scope): Gap<Visit>[] {
+    const target = nearest(scope, "proxy_pass")[0]?.args[0].replace(/^\w+:\/\/([^/]*).*/, "$1");
+    const upstreams = nearest(scope, "upstream").filter(
+      ({ args }) => args[0] === target || target?.includes("$"),
+    );
+    const names = new Set([...this.byDirective.keys()].map(({ name }) => name));
+    const directives = [
+      ...[...names].flatMap((name) => nearest(scope, name)),
+      ...upstreams.flatMap(({ block }) => block ?? []),
+    ];
+    return directives.flatMap((directive) => this.byDirective.get(directive) ?? []);
+  }
+
+  private rateCondition(limit: Directive): Condition<Visit> {
+    const name = parameter(limit, "zone") ?? "";
+    const zone = this.directives.find(
+      (one) => one.name === "limit_req_zone" && parameter(one, "zone")?.split(":")[0] === name,
+    );
+    const rate = (zone && parameter(zone, "rate")) ?? "";
+    const perSecond = Number.parseInt(rate, 10) / (rate.endsWith("/m") ? 60 : 1);
+    const undelayed = Number(parameter(limit, limit.args.includes("nodelay") ? "burst" : "delay") ?? 0);
+    const counted = new WeakSet<Exchange>();
+    return ({ exchange, isAnswered }) => {
+      if (exchange === undefined || isAnswered || counted.has(exchange)) return false;
+      counted.add(exchange);
+      return this.rates.exceeds(name, perSecond, undelayed);
+    };
+  }
+
+  private conditionOf(key: string, directive: Directive): Condition<Visit> | undefined {
+    const { args } = directive;
+    const request =
+      (test: Condition<Exchange>): Condition<Visit> =>
+      ({ exchange }) =>
+        exchange === undefined || test(exchange);
+    const isProxied = ({ scope }: Exchange): boolean => own(scope, "proxy_pass").length > 0;
+    switch (key) {
+      case "limit_req":
+        return this.rateCondition(directive);
+      case "limit_conn":
+        return ({ isAnswered }) => !isAnswered && !(this.connections <= Number(args[1]));
+      case "worker_connections":
+        return () => !(2 * this.connections + OWN_CONNECTIONS <= Number(args[0]));
+      case "limit_except":
+        return request((exchange) => !args.includes(exchange.request.startLine[0]));
+      case "internal":
+        return request(({ isRewritten }) => !isRewritten);
+      case "autoindex":
+        return request((exchange) => exchange.uri.endsWith("/") && !isProxied(exchange));
+      case "merge_slashes":
+        return request((exchange) => exchange.request.startLine[1].includes("//"));
+      case "listen http2 without ssl":
+        return request(({ request: { sk } }) => tlsOf(sk) === null && args[0].endsWith(String(sk.sport)));
+      case "ssl_protocols without TLSv1.2 and TLSv1.3":
+        return directive.name === "ssl_protocols"
+          ? request(({ request: { sk } }) => tlsOf(sk) !== null)
+          : undefined;
+      case "proxy_cache": {
+        // The first request finds the cache empty.
+        let requests = 0;
+        return ({ isAnswered }) => !isAnswered && ++requests > 1;
+      }
+      default:
+        return undefined;
+    }
+  }
+}

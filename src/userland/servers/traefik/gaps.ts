@@ -1,0 +1,149 @@
+/** Notes the options that are not modelled, and decides which traffic meets them. */
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { SEC } from "../../../engine/sim/sim.ts";
+import { headerOf } from "../../../host/http/http-message.ts";
+import type { HttpRequest } from "../../../host/http/http-server.ts";
+import { schemeOf } from "../../../host/tls/session.ts";
+import { UsageError } from "../../../util/errors.ts";
+import { addToGroup } from "../../../util/group-by.ts";
+import { type Condition, type Gap, meetAll, noteGap, RateWatch } from "../gaps.ts";
+import { hostOf, hostsIn } from "./rule.ts";
+import { isBlocking, isUnknown, keyOf, leavesOf, TRAEFIK_SUPPORT } from "./support.ts";
+import { durationAt } from "./transport.ts";
+import { at, entriesAt, listAt, type Tree, textAt } from "./tree.ts";
+
+/** Null stands for a connection. */
+type Visit = HttpRequest | null;
+
+/** The sections that all traffic enters, and that a request without a router enters. */
+export const EVERYWHERE = "";
+export const UNROUTED = "unrouted";
+
+/** Matches the start of a path that names an object. */
+const SECTION = /^(?:entrypoints|(?:http|tcp)\.(?:routers|middlewares|services|serverstransports))\.[^.]+/;
+/** The sections of labels that Traefik reads. Other labels, such as `traefik.constraint-label`, are for constraints. */
+const LABEL_SECTIONS = /^(?:enable|docker|swarm|http|tcp|udp|tls)$/;
+/** Limits on a response count as not reached from these values on. */
+const AMPLE_BYTES = 1_000_000;
+const AMPLE_NS = 10 * SEC;
+
+/** Returns NaN for an invalid duration. */
+function durationOf(text: string): number {
+  try {
+    return durationAt(text) ?? SEC;
+  } catch (error) {
+    if (error instanceof UsageError) return Number.NaN;
+    throw error;
+  }
+}
+
+export class Gaps {
+  /** The number of open client connections. */
+  connections = 0;
+  readonly rates: RateWatch;
+  private readonly ns: NetNs;
+  private current = new Map<string, Gap<Visit>[]>();
+  private next = new Map<string, Gap<Visit>[]>();
+
+  constructor(ns: NetNs) {
+    this.ns = ns;
+    this.rates = new RateWatch(ns.kernel.sim);
+  }
+
+  /** Meets the options of a section, such as `http.routers.web@docker`. */
+  enter(section: string, visit: Visit): void {
+    if (this.current.size > 0) meetAll(this.current.get(section.split("@")[0]), visit);
+  }
+
+  /** Replaces the gaps by those that were added since the last call. */
+  commit(): void {
+    this.current = this.next;
+    this.next = new Map();
+  }
+
+  /** Adds the options in `tree`. Traefik rejects a whole source with an unknown word, so that counts in `whole`. */
+  add(tree: Tree, whole: readonly string[] = [EVERYWHERE]): void {
+    for (const [path, value] of leavesOf(tree, "")) {
+      const key = keyOf(path, value);
+      const shortfall = key === null ? null : TRAEFIK_SUPPORT.shortfall(key);
+      if (key === null || shortfall === null) continue;
+      const gaps = noteGap(this.ns, `\`${path}\` of traefik`, shortfall, this.conditionOf(tree, path, value));
+      // The response with status 501 reports a blocking option.
+      if (isBlocking(key)) continue;
+      const own = SECTION.exec(path) ?? whole;
+      if (isUnknown(key)) this.attach(gaps, [...whole, ...own]);
+      else if (path.endsWith(".rule")) this.attach(gaps, [EVERYWHERE]);
+      else this.attach(gaps, path.endsWith(".endpoint") ? [UNROUTED] : own);
+    }
+  }
+
+  /** As {@link add}, for the labels of the instance `name` under a major version. */
+  addLabels(labels: Tree, name: string, version: number): void {
+    const named = ["http", "tcp"].flatMap((kind) =>
+      entriesAt(labels, kind, "routers").map(([router]) => `${kind}.routers.${router}`),
+    );
+    const routers = [...named, `http.routers.${name.toLowerCase()}`];
+    const isOld = (at(labels, "port") ?? at(labels, "frontend", "rule")) !== undefined;
+    if (isOld && version > 1) {
+      const instead = "they take effect, but the real program ignores them";
+      const setting = `the use of version 1 labels with Traefik ${version}`;
+      this.attach(noteGap(this.ns, setting, { instead, effect: "any" }), [...routers, UNROUTED]);
+    }
+    const read = entriesAt(labels).filter(([key]) => isOld || version === 1 || LABEL_SECTIONS.test(key));
+    this.add(Object.fromEntries(read), routers);
+  }
+
+  /** Adds gaps that every request meets. */
+  addForRequests(gaps: readonly Gap<HttpRequest>[]): void {
+    for (const gap of gaps) addToGroup(this.next, EVERYWHERE, (visit) => visit !== null && gap(visit));
+  }
+
+  private attach(gaps: readonly Gap<Visit>[], sections: readonly string[]): void {
+    for (const gap of gaps) for (const section of sections) addToGroup(this.next, section, gap);
+  }
+
+  private conditionOf(tree: Tree, path: string, value: string): Condition<Visit> | undefined {
+    const steps = path.split(".");
+    const field = steps.pop()!;
+    const parent = at(tree, ...steps);
+    const limit = Number(value);
+    const exceeds = (count: number): boolean => limit !== 0 && !(count <= limit);
+    const request =
+      (test: Condition<HttpRequest>): Condition<Visit> =>
+      (visit) =>
+        visit !== null && test(visit);
+    if (field.startsWith("accesscontrol")) return request(({ startLine }) => startLine[0] === "OPTIONS");
+    switch (field) {
+      case "average": {
+        const perSecond = (limit * SEC) / durationOf(textAt(parent, "period"));
+        const burst = Math.max(Number(textAt(parent, "burst")) - 1, 0);
+        return () => limit !== 0 && this.rates.exceeds(path, perSecond, burst);
+      }
+      case "amount":
+        return () => exceeds(this.connections);
+      case "maxrequestbodybytes":
+        return request(({ body }) => exceeds(body.length));
+      case "maxresponsebodybytes":
+        return () => exceeds(AMPLE_BYTES);
+      case "writetimeout":
+        return () => !(durationOf(value) >= AMPLE_NS);
+      case "allowedhosts":
+        return request(({ headers }) => !listAt(parent, field).includes(headerOf(headers, "host") ?? ""));
+      case "sslredirect":
+      case "ssltemporaryredirect":
+        return request(({ sk }) => schemeOf(sk) === "http");
+      case "sslforcehost":
+        return request((one) => !["", hostOf(one)].includes(textAt(parent, "sslhost")));
+      case "usersfile":
+        return request(({ headers }) => headerOf(headers, "authorization") !== undefined);
+      case "rule": {
+        const suffixes = hostsIn(value).filter((host) => host.startsWith("."));
+        return steps[0] === "tcp"
+          ? undefined
+          : request((one) => suffixes.some((end) => hostOf(one).endsWith(end)));
+      }
+      default:
+        return undefined;
+    }
+  }
+}

@@ -1,0 +1,89 @@
+/** A setting that is not modelled leaves a verdict undecided if, and only if, the traffic meets it. */
+import { expect, test } from "vitest";
+import { createLab } from "../../src/index.ts";
+
+const FENCE = "```";
+
+/** Returns the doubts of three requests, 100 ms apart, to a proxy on `lb`. */
+function doubtsOf(command: string, config: string, path: string, settings = ""): string {
+  const source = `---
+segments: { lan: { subnet: 10.0.0.0/24 } }
+machines: { client: { lan: 10.0.0.1 }, lb: { lan: 10.0.0.2${settings && ", kubernetes: true"} } }
+${settings}
+---
+${FENCE}console
+lb$ whoami --port 81 &
+lb$ ${command}
+lab$ wait 1s
+${FENCE}`;
+  const lab = createLab({ source, files: { "c.yml": config } });
+  const { doubts } = lab.load({
+    url: `http://lb${path}`,
+    from: "client",
+    duration: "300ms",
+    rate: 10,
+    maxFailed: 0,
+  });
+  return doubts.map(({ what }) => what).join("\n");
+}
+
+const naming = (word: string) => (word === "" ? "" : expect.stringContaining(word));
+
+test.each([
+  ["maxconn 3; option forwardfor except 127.0.0.0/8; compression algo gzip; cookie S insert", "/", ""],
+  ["maxconn 2", "/wait?s=1", "maxconn"],
+  ["default-server maxconn 2", "/wait?s=1", "server maxconn"],
+  ["tcp-request connection reject", "/", "connection reject"],
+  ["tcp-request content reject", "/", "content reject"],
+  ["http-request return status 403 if { path /a }; stats uri /s; stats auth a:b", "/", ""],
+  ["http-request return status 403 if { path /a }", "/a", "return"],
+  ["stats uri /s; stats auth a:b", "/s", "stats auth"],
+  ["server t 10.0.0.2:81; backend idle; stick on src; option httpchk", "/", ""],
+  ["server t 10.0.0.2:81; backend idle; option forwardfro", "/", "forwardfro"],
+  ["mode htp", "/", "mode htp"],
+])("HAProxy with `%s`, for %s", (lines, path, word) => {
+  const config = `listen a; mode http; bind :80; ${lines}; server s 10.0.0.2:81`.replaceAll("; ", "\n");
+  expect(doubtsOf("haproxy -D -f c.yml", config, path)).toEqual(naming(word));
+});
+
+test.each([
+  ["gzip on; proxy_buffers 4 8k; limit_req zone=z burst=2 nodelay;", "/", ""],
+  ["limit_req zone=z burst=1 nodelay;", "/", "limit_req"],
+  ["limit_rate 1;", "/", "limit_rate"],
+  ["location /a { internal; return 200; }", "/", ""],
+  ["location /a { internal; return 200; }", "/a", "internal"],
+  ["listen 80 http2;", "/", "http2 without ssl"],
+  ["listen 80; } server { listen 82 defered;", "/", "defered"],
+])("nginx with `%s`, for %s", (lines, path, word) => {
+  const config = `events {} http { limit_req_zone $host zone=z:1m rate=1r/s;
+    server { location / { proxy_pass http://10.0.0.2:81; } ${lines} } }`;
+  expect(doubtsOf("nginx -c c.yml 2> log", config, path)).toEqual(naming(word));
+});
+
+test.each([
+  ["rateLimit: { average: 100 }", "/a", ""],
+  ["rateLimit: { average: 100, period: 1m }", "/a", "ratelimit"],
+  ["headers: { stsSeconds: 5, allowedHosts: [lb] }", "/a", ""],
+  ["headers: { allowedHosts: [other] }", "/a", "allowedhosts"],
+  ["headers: { allowedHosts: [other] }", "/", ""],
+  ["headers: { frameDenny: false }", "/", "framedenny"],
+])("Traefik with `%s` on /a, for %s", (middleware, path, word) => {
+  const config = `http:
+  routers: { r: { rule: 'Path("/")', service: s }, a: { rule: 'Path("/a")', service: s, middlewares: [m] } }
+  middlewares: { m: { ${middleware} } }
+  services: { s: { loadBalancer: { servers: [{ url: "http://10.0.0.2:81" }] } } }`;
+  expect(doubtsOf("traefik --providers.file.filename=c.yml &", config, path)).toEqual(naming(word));
+});
+
+test.each([
+  ["rewrite-target: /", "/", ""],
+  ["rewrite-target: /", "/a", "rewrite-target"],
+  ["proxy-body-size: 8m", "/a", ""],
+  ["new-feature: x", "/", "new-feature"],
+])("an Ingress with `%s`, for %s", (annotation, path, word) => {
+  const config = `{ apiVersion: networking.k8s.io/v1, kind: Ingress,
+    metadata: { name: a, annotations: { nginx.ingress.kubernetes.io/${annotation} } },
+    spec: { defaultBackend: { service: { name: a, port: { number: 80 } } } } }`;
+  const command = "kubectl run a --image traefik/whoami --port 80 --expose; kubectl apply -f c.yml";
+  expect(doubtsOf(command, config, path, "kubernetes: { ingress: traefik }")).toEqual(naming(word));
+});
