@@ -57,9 +57,11 @@ export const isFromOutside = ({ from }: ReachQuery, labs: readonly Lab[]): boole
 export const shared = (a: Box, b: Box): Box[] =>
   a.every((set, i) => overlaps(set, b[i])) ? [a.map((set, i) => intersect(set, b[i]))] : [];
 
+/** Returns the packets of `box` that `other` lacks. */
+export const without = (box: Box, other: Box): Box[] =>
+  shared(box, other).map((part) => remainder(box, part))[0] ?? [box];
+
 function disjoint(boxes: readonly Box[]): Box[] {
-  const without = (box: Box, other: Box): Box[] =>
-    shared(box, other).map((part) => remainder(box, part))[0] ?? [box];
   const found: Box[] = [];
   for (const box of boxes.flatMap(byFamily))
     found.push(

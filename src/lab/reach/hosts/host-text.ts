@@ -9,7 +9,6 @@ import {
   type Box,
   intersect,
   overlaps,
-  PORT,
   portTexts,
   SOURCE,
   SOURCE_PORT,
@@ -20,7 +19,7 @@ import {
 import { mergeRows, rangeKeys } from "../rows.ts";
 import type { ReachCoverage, ReachOutcome, ReachRanges, ReachRow } from "../types.ts";
 import { DISCOVERY, essenceOf, isDoubtful, reachesSocket, shortList } from "../wording.ts";
-import { EPHEMERAL, shared } from "./host-scope.ts";
+import { EPHEMERAL, shared, without } from "./host-scope.ts";
 
 const MAX_SERVICES = 24;
 
@@ -30,7 +29,7 @@ export const boxOf = ({ sources, destinations, sourcePorts, ports }: ReachRanges
   ...[sourcePorts, ports].map((texts) => parsePorts(texts.join(), "")),
 ];
 
-/** Merges the rows that different rules lead to one socket, and keeps the rules that most source ports meet. */
+/** Merges the source ports that different rules lead to one socket, and keeps the rules that most of them meet. */
 export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
   const served = rows.filter(({ outcomes }) => outcomes.some(reachesSocket));
   const merged = groupBy(served, (row) => `${row.protocol} ${essenceOf(row.outcomes)}`).flatMap((group) => {
@@ -41,16 +40,15 @@ export function bySocket(rows: readonly ReachRow[]): ReachRow[] {
     return mergeRows(parts.map(({ row, box }) => ({ protocol: row.protocol, box, facts: null }))).flatMap(
       (whole) => {
         const inside = parts.filter(({ box }) => shared(box, whole.box).length > 0);
-        let rest = whole.box[PORT];
+        let rest = [whole.box];
         const byRules = inside.flatMap(({ row, box }) => {
-          const ports = intersect(rest, box[PORT]);
-          rest = subtract(rest, ports);
-          return ports.length === 0
-            ? []
-            : [{ ...whole, box: whole.box.with(PORT, ports), facts: row.outcomes }];
+          const wide = box.with(SOURCE_PORT, whole.box[SOURCE_PORT]);
+          const own = rest.flatMap((one) => shared(one, wide));
+          rest = rest.flatMap((one) => without(one, wide));
+          return own.map((part) => ({ ...whole, box: part, facts: row.outcomes }));
         });
         return mergeRows(byRules).map((part) => {
-          const own = inside.filter(({ box }) => overlaps(box[PORT], part.box[PORT])).map(({ row }) => row);
+          const own = inside.filter(({ box }) => shared(box, part.box).length > 0).map(({ row }) => row);
           return {
             ...rangeKeys(part),
             outcomes: part.facts,
