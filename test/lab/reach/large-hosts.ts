@@ -1,5 +1,8 @@
 /** Generates the rule files and dumps of hosts with long block lists or many containers. */
 import { formatIp4, formatMac } from "../../../src/engine/wire/address.ts";
+import { loadRuleFiles } from "../../../src/lab/file/rule-host.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
+import type { Lab } from "../../../src/lab/lab.ts";
 import { device, dumpText, inet } from "../import/dump-text.ts";
 
 const times = <T>(count: number, make: (i: number) => T): T[] =>
@@ -165,4 +168,12 @@ export function dockerDump(ports: number, bridges: number): string {
   });
   const sections = { ...sectionsOf([UPLINK, ...links], 22), iptables: dockerRules(ports, bridges) };
   return dumpText([NIC, ...devices], sections).replace("@end", `${namespaces.join("")}@end`);
+}
+
+/** Starts the hosts of some rule files. */
+export function ruleLabs(...texts: string[]): Lab[] {
+  const files = texts.map((text) => ({ name: "rules.txt", text }));
+  return loadRuleFiles(files, null).map(
+    (loaded) => new LabFileRun(loaded, { traces: false, recordRun: false }).live.lab,
+  );
 }

@@ -1,0 +1,39 @@
+/** Runs `reach` and `diff` on large hosts, with a limited heap. */
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { BLOCK_LISTS, dockerDump, dockerRules, FIRST_PORT } from "../lab/reach/large-hosts.ts";
+import { BIN, tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+const SLOW = { timeout: 300_000 };
+const BANS = 50_000;
+/** The whole process must fit into 1 GB. */
+const HEAP_MB = 700;
+
+function run(command: string, texts: readonly string[], ...args: string[]) {
+  const files = texts.map((_, i) => join(directory, `host${i}`));
+  for (const [i, file] of files.entries()) writeFileSync(file, texts[i]);
+  const argv = [`--max-old-space-size=${HEAP_MB}`, BIN, command, ...files, ...args];
+  const { status, stdout, stderr } = spawnSync(process.execPath, argv, { encoding: "utf8" });
+  return { status, text: stdout + stderr };
+}
+
+const HOLDS = { status: 0, text: expect.stringContaining("The assertions hold.") };
+
+test.for(Object.keys(BLOCK_LISTS))("reach decides 50,000 bans as %s", SLOW, (form) => {
+  expect(run("reach", [BLOCK_LISTS[form](BANS)], "--only-open", "22/tcp", "--open", "22/tcp")).toEqual(HOLDS);
+});
+
+test("diff finds one more ban among 50,000", SLOW, () => {
+  expect(run("diff", [BANS, BANS + 1].map(BLOCK_LISTS.fail2ban))).toEqual({
+    status: 2,
+    text: expect.stringContaining("22/tcp changed for sources that the rules name"),
+  });
+});
+
+test.for([dockerRules, dockerDump])("reach decides 200 published ports on 50 bridges (%#)", SLOW, (host) => {
+  const ports = `22/tcp,${FIRST_PORT}-${FIRST_PORT + 199}/tcp`;
+  expect(run("reach", [host(200, 50)], "--only-open", ports, "--open", ports)).toEqual(HOLDS);
+});
