@@ -80,6 +80,19 @@ export interface ControlPort {
   readonly usedBy?: RegExp;
 }
 
+export interface Publishing {
+  /** The program that adds the NAT rules when it starts. */
+  readonly owner: string;
+  /** Its chain in the nat table. */
+  readonly natChain: string;
+  /** The filter chain for the user's rules, to which it makes FORWARD jump first. */
+  readonly userChain: string;
+  /** Matches the names of its bridges in rules, with wildcards. */
+  readonly bridges: RegExp;
+  /** A typical address of a container in each IP family. */
+  readonly containers: Readonly<Record<4 | 6, string>>;
+}
+
 /** The names and numbers by which an orchestrator's traffic, devices and commands are recognized. */
 export interface Conventions {
   /** If a connection has two of them, the first one describes it. */
@@ -94,6 +107,8 @@ export interface Conventions {
   readonly internalDevices?: RegExp;
   /** The iptables chains that completion offers. */
   readonly chains: readonly string[];
+  /** How a host filters the ports that its containers publish. */
+  readonly publishing?: Publishing;
   /** Matches the iptables chains and nftables tables that it keeps rewriting, so that no experiment changes them. */
   readonly managedRules?: RegExp;
   /** The address of a name server that it runs inside each container. */

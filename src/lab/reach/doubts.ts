@@ -10,7 +10,7 @@ import { mergeServices, type Row } from "./rows.ts";
 import { namespacesOf } from "./sandbox.ts";
 import type { ReachOutcome, ReachQuery } from "./types.ts";
 import { ownAddresses } from "./watch/routes.ts";
-import { RATE_LIMITS, serviceText } from "./wording.ts";
+import { RATE_LIMITS, reachesSocket, serviceText } from "./wording.ts";
 
 function causeNamed(name: string): Cause {
   const skipped = (what: string, remedy: string): Cause => ({ name, kind: "skipped", what, remedy });
@@ -47,6 +47,11 @@ export const causesOf = ({ approximate, causes = [], matches = [] }: Facts): Cau
       return { ...causeNamed(name), ...(match && { located: `${match.what} is not modelled` }) };
     }),
 ];
+
+/** Reports whether a row reaches a socket, or may do so for another cause than `ignored`. */
+export const mayBeOpen = ({ facts }: Row<Facts>, ignored?: string): boolean =>
+  facts.outcomes.some(reachesSocket) ||
+  causesOf(facts).some(({ name }) => name !== ignored && !facts.harmless?.includes(name));
 
 /** Returns a doubt for each cause, which names its ports. */
 export function rowDoubts(rows: readonly Row<readonly Cause[]>[], prefix = ""): Doubt[] {

@@ -4,7 +4,7 @@ import { ALL_ADDRESSES, formatIpNumber } from "../../engine/wire/ip-number.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
-import { causesOf } from "./doubts.ts";
+import { causesOf, mayBeOpen } from "./doubts.ts";
 import type { Task } from "./explore.ts";
 import { hostScopeOf } from "./hosts/host-scope.ts";
 import { search } from "./hosts/search.ts";
@@ -36,9 +36,6 @@ const MIN_SUBNET = 8;
 const omitsNamedSources = ({ hosts, sources }: Scope): boolean =>
   sources === null && [...(hosts?.surfaces.values() ?? [])].some(({ rules }) => rules !== undefined);
 
-const mayBeOpen = ({ facts }: Row<Facts>): boolean =>
-  facts.outcomes.some(reachesSocket) || causesOf(facts).some(({ name }) => !facts.harmless?.includes(name));
-
 const kindOf = ({ protocol, box }: Omit<Row<unknown>, "facts">): string => `${protocol}${familyOf(box)}`;
 
 const withPorts = <T>(row: Row<T>, ports: Ranges): Row<T>[] =>
@@ -65,19 +62,17 @@ export function restrictedPorts(
 ): { notes: string[]; doubts: Doubt[] } {
   if (!omitsNamedSources(scope)) return { notes: [], doubts: [] };
   const reportedPorts = new Map<string, Ranges>();
-  for (const [kind, known] of indexBy(rows.filter(mayBeOpen), kindOf))
+  for (const [kind, known] of indexBy(
+    rows.filter((row) => mayBeOpen(row)),
+    kindOf,
+  ))
     reportedPorts.set(kind, union(known.map(({ box }) => box[PORT])));
   const narrow = (task: Task): Task => ({
     ...task,
     box: task.box.with(PORT, subtract(task.box[PORT], reportedPorts.get(kindOf(task)) ?? [])),
     suffices: ({ outcomes, approximate }) => approximate.length === 0 && outcomes.some(reachesSocket),
   });
-  const { classes } = search(
-    lab,
-    fromAnySource(lab, scope, options),
-    { ...options, shadowed: false },
-    { narrow },
-  );
+  const { classes } = search(lab, fromAnySource(lab, scope, options), options, { narrow });
   const own = scope.hosts!.surfaces.get(lab)!.martians();
   const found = mergeRows(
     mergeRows(markListeners(lab, classes))

@@ -6,6 +6,7 @@ import { judge } from "../verdict.ts";
 import { assertionsOf } from "./assertions.ts";
 import { coverageOf } from "./hosts/coverage.ts";
 import { ipv6Rows } from "./hosts/ipv6.ts";
+import { ruleGaps } from "./hosts/rule-gaps.ts";
 import { search } from "./hosts/search.ts";
 import { markListeners, withoutDetails } from "./listeners.ts";
 import { restrictedPorts } from "./named-sources.ts";
@@ -23,7 +24,8 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
   const rows = mergeRows(markListeners(lab, exploration.classes));
   const { failed = [], doubts: found = [] } = check?.(rows) ?? {};
   const named = restrictedPorts(lab, scope, options, rows);
-  const { verdict, doubts } = judge(failed.length > 0, [...found, ...named.doubts]);
+  const gaps = ruleGaps(lab, scope, options);
+  const { verdict, doubts } = judge(failed.length > 0, [...found, ...gaps.doubts, ...named.doubts]);
   // A listing asserts nothing, but its reader must still learn that the lab is not the intended one.
   const warnings = check === null ? lab.doubts("closed", NO_TRAFFIC).map(({ what }) => `${what}.`) : [];
   return {
@@ -40,6 +42,7 @@ export function reach(lab: Lab, options: ReachOptions): ReachResult {
         [lab],
         rows.filter(({ facts }) => facts.outcomes.some(reachesSocket)),
       ),
+      ...gaps.notes,
       ...named.notes,
       ...warnings,
     ],

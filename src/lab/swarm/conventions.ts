@@ -20,6 +20,13 @@ export const CONVENTIONS: Conventions = {
   bridges: /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/,
   programs: /^(dockerd|docker-proxy)$/,
   chains: ["DOCKER-USER", "DOCKER-INGRESS"],
+  publishing: {
+    owner: "Docker",
+    natChain: "DOCKER",
+    userChain: "DOCKER-USER",
+    bridges: /^(docker|br[-+])/,
+    containers: { 4: "172.17.0.2", 6: "fd00::2" },
+  },
   embeddedDns: parseIp4("127.0.0.11")!,
   registryDomain: "docker.io",
   commands: {

@@ -6,6 +6,8 @@ import { OTHER_INTERFACE, type RuleHost } from "../../import/rule-file/types.ts"
 import type { Lab } from "../../lab.ts";
 import type { Cause } from "../listeners.ts";
 
+export const UNKNOWN_ROUTE = "unknown route";
+
 export const ruleHostOf = ({ spec }: Lab): RuleHost | undefined => spec.machines[0]?.rules;
 
 /** Returns the doubt about a request that was not delivered, if another route could deliver it. */
@@ -21,7 +23,7 @@ export function routeCause(
     : addresses.includes(dialled);
   if (isKnown || guests.has(destination)) return null;
   return {
-    name: "unknown route",
+    name: UNKNOWN_ROUTE,
     kind: "guessed",
     what: `the rules do not say where ${isTranslated ? `the NAT target ${formatIpNumber(destination)}` : "that address"} is`,
     remedy: `${addresses.includes(dialled) ? "" : "leave out --to, or "}use the output of \`meshwire collect | sudo sh\``,

@@ -36,6 +36,8 @@ function tasksOf(lab: Lab, scope: Scope, sender: Sender, dumps: Dumps): Task[] {
 
 /** A search whose rows are not shown, and so need not name the exact rule. */
 export interface Survey {
+  /** Changes the lab, inside the sandbox. */
+  prepare?(): void;
   /** Returns the part of a task that the caller needs. Default: all of it. */
   narrow?(task: Task): Task;
 }
@@ -55,15 +57,17 @@ function surveyed(tasks: readonly Task[], { narrow = (task) => task }: Survey): 
 export function search(
   lab: Lab,
   scope: Scope,
-  { from, shadowed = false, onProgress }: Pick<ReachOptions, "from" | "shadowed" | "onProgress">,
+  options: Pick<ReachOptions, "from" | "shadowed" | "onProgress">,
   survey?: Survey,
 ): Exploration {
-  const ns = senderOf(lab, from);
+  const ns = senderOf(lab, options.from);
+  const shadowed = options.shadowed === true && survey === undefined;
   return inSandbox(lab, () => {
     const sender = new Sender(lab, ns);
     const dumps = new Dumps(lab);
     const all = tasksOf(lab, scope, sender, dumps);
     const tasks = survey === undefined ? all : surveyed(all, survey);
+    survey?.prepare?.();
     const [ruleHost] = ruleHostOf(lab) === undefined || scope.hosts === null ? [] : dumps.namespaces.keys();
     if (ruleHost !== undefined && !shadowed) skipSourceNat(ruleHost);
     const spared = survey === undefined ? namedAddresses(lab, tasks) : [];
@@ -71,6 +75,6 @@ export function search(
       spared: shadowed ? null : spared,
       sourceCells: ruleHost === undefined ? null : sourceCellsOf(ruleHost),
     });
-    return explore(new Prober(lab, sender, dumps, watcher), tasks, onProgress);
+    return explore(new Prober(lab, sender, dumps, watcher), tasks, options.onProgress);
   });
 }

@@ -19,7 +19,7 @@ const TRANSLATES = /^(?:DNAT|REDIRECT|NETMAP)$/;
 /** A larger set is a negation or a wildcard, which the host's own addresses stand for. */
 const MAX_SIZE = { 4: 2 ** 24, 6: 2 ** 96 };
 
-function ruleDestinations({ spec: rule, chain }: Rule): Ranges[] {
+export function ruleDestinations({ spec: rule, chain }: Rule): Ranges[] {
   const { range, isInverted } = headerAddresses(rule)[DESTINATION];
   const conditions = rule.matches.flatMap(
     (spec) => conditionsOf(spec) ?? termsOf(spec, chain.table.ns)?.flat() ?? [],
@@ -45,7 +45,7 @@ function iptablesDestinations(ns: NetNs): Ranges[] {
   return found;
 }
 
-function exprDestinations(table: NftTable, expr: nft.NftExpr, statement: NftStatement): Ranges {
+export function exprDestinations(table: NftTable, expr: nft.NftExpr, statement: NftStatement): Ranges {
   const isDestination = (selector: Selector | null): boolean =>
     selector !== null && tupleIndexOf(selector) === DESTINATION;
   const use = lookupOf(statement);
