@@ -1,16 +1,13 @@
 /** The sources that a rule file names. Its host's subnet is unknown, so a private subnet may be that of the neighbours. */
 
-import { ALL_ADDRESSES, formatIpNumber } from "../../engine/wire/ip-number.ts";
-import { indexBy } from "../../util/group-by.ts";
-import type { Lab } from "../lab.ts";
-import type { Doubt } from "../verdict.ts";
-import { causesOf, mayBeOpen } from "./doubts.ts";
-import type { Task } from "./explore.ts";
-import { hostScopeOf } from "./hosts/host-scope.ts";
-import { search } from "./hosts/search.ts";
-import { PRIVATE } from "./hosts/surface.ts";
-import { type Facts, markListeners } from "./listeners.ts";
-import { parseServices, type Scope } from "./query.ts";
+import { ALL_ADDRESSES, formatIpNumber } from "../../../engine/wire/ip-number.ts";
+import { indexBy } from "../../../util/group-by.ts";
+import type { Lab } from "../../lab.ts";
+import type { Doubt } from "../../verdict.ts";
+import { causesOf, mayBeOpen } from "../doubts.ts";
+import type { Task } from "../explore.ts";
+import { type Facts, markListeners } from "../listeners.ts";
+import { parseServices, type Scope } from "../query.ts";
 import {
   addressTexts,
   familyOf,
@@ -24,10 +21,13 @@ import {
   subtract,
   UNROUTED,
   union,
-} from "./ranges.ts";
-import { mergeRows, type Row } from "./rows.ts";
-import type { ReachOptions } from "./types.ts";
-import { reachesSocket, shortList } from "./wording.ts";
+} from "../ranges.ts";
+import { mergeRows, type Row } from "../rows.ts";
+import type { ReachOptions } from "../types.ts";
+import { reachesSocket, shortList } from "../wording.ts";
+import { hostScopeOf } from "./host-scope.ts";
+import { search } from "./search.ts";
+import { PRIVATE } from "./surface.ts";
 
 /** The addresses of a /29. A smaller range stands for chosen machines. */
 const MIN_SUBNET = 8;
