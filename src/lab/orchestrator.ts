@@ -89,8 +89,9 @@ export interface Publishing {
   readonly userChain: string;
   /** Matches the names of its bridges in rules, with wildcards. */
   readonly bridges: RegExp;
-  /** A typical address of a container in each IP family. */
-  readonly containers: Readonly<Record<4 | 6, string>>;
+  /** Examples of its bridges, and of the addresses of containers in each IP family. */
+  readonly typicalBridges: readonly string[];
+  readonly typicalAddresses: Readonly<Record<4 | 6, readonly string[]>>;
 }
 
 /** The names and numbers by which an orchestrator's traffic, devices and commands are recognized. */

@@ -26,6 +26,8 @@ test.each([
   ["admit 82/tcp to", admitting("-d 172.20.0.5 -o br-+ --dport 82")],
   ["admit 83/tcp to a container over IPv6", admitting("-d fd00:1::/64 --dport 83")],
   ["admit 84/tcp to", admitting("--dport 84") + table("nat", [], ["POSTROUTING -j MASQUERADE"])],
+  ["admit 86/tcp to", admitting("--dport 80 -m conntrack --ctorigdstport 86")],
+  ["admit 1-21/tcp", user("-o docker0 -j DROP")],
   ["admit 85/tcp to", nft("ip", "chain DOCKER-USER {\ntcp dport 85 return\ndrop\n}\n")],
 ])("a gap is reported as `%s`", (what, text) => {
   expect(ask(text)).toMatchObject({

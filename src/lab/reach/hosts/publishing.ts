@@ -4,11 +4,12 @@ import { NF_INET_FORWARD } from "../../../engine/core/hooks.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { iptAppend, iptInsert } from "../../../engine/ctl/iptables.ts";
-import { nftAddChain } from "../../../engine/ctl/nft.ts";
+import { nftAddChain, nftTransaction } from "../../../engine/ctl/nft.ts";
 import { routeAdd } from "../../../engine/ctl/route.ts";
+import { interfaceMatches } from "../../../engine/netfilter/interface-pattern.ts";
 import type { NftVerdictName } from "../../../engine/netfilter/nft/nft-rule.ts";
 import { type NftRule, type NftTable, nftOf } from "../../../engine/netfilter/nft/nft-table.ts";
-import { type Table, type TableName, tableKey, xtOf } from "../../../engine/netfilter/x-tables.ts";
+import { type Rule, type Table, type TableName, tableKey, xtOf } from "../../../engine/netfilter/x-tables.ts";
 import type { IpFamily } from "../../../engine/wire/ip-address.ts";
 import {
   familyOfNumber,
@@ -16,11 +17,13 @@ import {
   type IpNumber,
   ipOfNumber,
   parseIpNumber,
-  plus,
 } from "../../../engine/wire/ip-number.ts";
+import { IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { isDefault, routesThrough } from "../../import/entrances.ts";
 import type { Publishing } from "../../orchestrator.ts";
-import { has, intersect, ofFamilies, type Ranges, subtract, UNROUTED } from "../ranges.ts";
+import { CT_ORIGINAL } from "../packet-class.ts";
+import { has, intersect, ofFamilies, overlaps, PORT, type Ranges, subtract, UNROUTED } from "../ranges.ts";
+import { conditionsOf, termsOf } from "../watch/matches.ts";
 import { programOf } from "../watch/nftables.ts";
 import { ownAddresses } from "../watch/routes.ts";
 import { PRIVATE, setOf } from "./surface.ts";
@@ -71,22 +74,35 @@ export interface Container {
   readonly bridge: NetDevice;
 }
 
-/** Returns a container for each private destination that the user's rules name, on each bridge that rules name. */
-export function possibleContainers(
-  host: NetNs,
-  family: IpFamily,
-  { userChain, containers, bridges }: Publishing,
-): Container[] {
-  const typical = parseIpNumber(containers[family])!;
+/** Returns a container for each typical or named address, on each typical or named bridge. */
+export function possibleContainers(host: NetNs, family: IpFamily, engine: Publishing): Container[] {
   const usable = subtract(subtract(ofFamilies(PRIVATE, family), UNROUTED), setOf(ownAddresses(host)));
-  const addresses = new Set([has(usable, typical) ? typical : plus(typical, 1)]);
-  for (const set of namedDestinations(host, family, userChain))
-    if (!has(set, typical)) for (const address of intersect(set, usable).slice(0, 1)) addresses.add(address);
+  const typical = engine.typicalAddresses[family].map((text) => parseIpNumber(text)!);
+  const named = namedDestinations(host, family, engine.userChain)
+    .filter((set) => !typical.some((address) => has(set, address)))
+    .flatMap((set) => intersect(set, usable).slice(0, 1));
   const devices = host.devices();
-  const named = devices.filter(({ name }) => bridges.test(name));
+  const bridges = devices.filter(({ name }) => engine.bridges.test(name));
   // The last device stands for all that no rule names.
-  const candidates = named.length > 0 ? named : devices.slice(-1);
-  return [...addresses].flatMap((address) => candidates.map((bridge) => ({ address, bridge })));
+  if (!engine.typicalBridges.every((one) => bridges.some(({ name }) => interfaceMatches(name, one))))
+    bridges.push(devices.at(-1)!);
+  return [...new Set([...typical, ...named])].flatMap((address) =>
+    bridges.map((bridge) => ({ address, bridge })),
+  );
+}
+
+/** Returns the DNAT rule that a filter rule implies, if it names both the published port and the container's. */
+function impliedDnat({ spec: { ip, matches }, chain }: Rule, address: IpNumber): string[] {
+  const conditions = matches
+    .filter(({ name }) => name !== "set")
+    .flatMap((spec) => conditionsOf(spec) ?? termsOf(spec, chain.table.ns)?.flat() ?? []);
+  const [published, inner] = [CT_ORIGINAL + PORT, PORT].map(
+    (wanted) => conditions.find(({ field }) => field === wanted)?.set,
+  );
+  if (!published?.length || !inner?.length || overlaps(published, inner)) return [];
+  const target = familyOfNumber(address) === 6 ? `[${formatIpNumber(address)}]` : formatIpNumber(address);
+  const protocol = ip.proto === IPPROTO_UDP ? "udp" : "tcp";
+  return [`-p ${protocol} --dport ${published.join(":")} -j DNAT --to-destination ${target}:${inner.at(-1)}`];
 }
 
 const verdictRule = (verdict: NftVerdictName, chain = ""): NftRule => ({
@@ -96,7 +112,7 @@ const verdictRule = (verdict: NftVerdictName, chain = ""): NftRule => ({
   comment: "",
 });
 
-/** Forwards each port of the host to the same port of a container. Only for the sandbox. */
+/** Forwards each port of the host to a container, by default to the same port. Only for the sandbox. */
 export function publishAllPorts(
   host: NetNs,
   { address, bridge }: Container,
@@ -109,8 +125,15 @@ export function publishAllPorts(
     { family, dst: ipOfNumber(address), dstLen: family === 6 ? 128 : 32, dev: bridge, gateway },
     "replace",
   );
-  const dnat = `-m addrtype --dst-type LOCAL -j DNAT --to-destination ${formatIpNumber(address)}`;
-  iptAppend(host, tableKey("nat", familyName(family)), "PREROUTING", dnat);
+  const filters = xtTable(host, "filter", family)?.chain(userChain)?.rules ?? [];
+  const implied = filters.flatMap((rule) => impliedDnat(rule, address));
+  for (const rule of [...implied, `-j DNAT --to-destination ${formatIpNumber(address)}`])
+    iptAppend(
+      host,
+      tableKey("nat", familyName(family)),
+      "PREROUTING",
+      `-m addrtype --dst-type LOCAL ${rule}`,
+    );
   const table = nftTable(host, "filter", family);
   if (table === undefined) {
     for (const target of ["ACCEPT", userChain])
@@ -119,6 +142,8 @@ export function publishAllPorts(
   }
   const base = { type: "filter", hook: NF_INET_FORWARD, priority: 0, devices: [] } as const;
   if (table.chain("FORWARD") === undefined)
-    nftAddChain(host, { family: table.family, table: table.name }, "FORWARD", base, false);
+    nftTransaction(host, () =>
+      nftAddChain(host, { family: table.family, table: table.name }, "FORWARD", base, false),
+    );
   table.chain("FORWARD")!.rules = [verdictRule("jump", userChain), verdictRule("accept")];
 }
