@@ -32,7 +32,7 @@ import { exprDestinations, ruleDestinations } from "./translated.ts";
 const familyName = (family: IpFamily) => (family === 6 ? "ip6" : "ip");
 
 const xtTable = (host: NetNs, name: TableName, family: IpFamily): Table | undefined =>
-  xtOf(host).find(tableKey(name, familyName(family))) ?? undefined;
+  xtOf(host).find(tableKey(name, familyName(family)));
 
 /** Returns the table that iptables-nft uses. */
 const nftTable = (host: NetNs, name: TableName, family: IpFamily): NftTable | undefined =>

@@ -83,7 +83,7 @@ const SOURCE_NAT_STATEMENTS = ["match", "counter", "nat"];
  */
 export function skipSourceNat(host: NetNs): void {
   const chains = nftChains(host).filter(
-    ({ base }) => base?.hook === NF_INET_POST_ROUTING || base?.hook === NFT_EGRESS,
+    ({ base }) => base !== null && [NF_INET_POST_ROUTING, NFT_EGRESS].includes(base.hook),
   );
   const onlyTranslates = ({ drops, rules }: NftChain): boolean =>
     !drops &&
