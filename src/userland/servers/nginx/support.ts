@@ -86,6 +86,7 @@ export const NGINX_SUPPORT = new SettingTable([
     limit_rate_after, lingering_*, max_ranges, msie_*, override_charset, postpone_output, proxy_force_ranges,
     proxy_ignore_headers, proxy_no_cache, proxy_redirect with a pattern, proxy_request_buffering, proxy_responses,
     proxy_send_timeout, reset_timedout_connection, resolver_timeout, send_timeout, source_charset, tcp_nodelay, tcp_nopush,
+    *_socket_rcvbuf, *_socket_sndbuf, *send_lowat, addition_types, auth_delay, keepalive_min_timeout, postpone_gzipping,
     worker_shutdown_timeout, listen deferred, listen fastopen, listen rcvbuf, listen sndbuf`,
   ),
   notModelled("listens", "listen quic", "clients use HTTP/1.1"),
