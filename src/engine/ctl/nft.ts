@@ -106,6 +106,7 @@ export function nftCounter(ns: NetNs, ref: NftTableRef, name: string): NftCounte
 export function nftTransaction(ns: NetNs, change: () => void): void {
   const tables = nftOf(ns);
   const before = tables.snapshot();
+  for (const table of tables.tables) table.jumpLevels = null;
   try {
     change();
     tables.commit();
@@ -288,9 +289,9 @@ export function nftAddRule(
   const added = initRule(ns, table, rule, handle);
   if (place.replaces) unbindChains(table, [rules[at - 1]]);
   // Copying the list for each rule of a file takes quadratic time. A snapshot records its length.
-  if (table.isValidatedLater && !place.replaces && at === rules.length) (rules as NftRule[]).push(added);
+  if (!place.replaces && at === rules.length) (rules as NftRule[]).push(added);
   else chain.rules = place.replaces ? rules.with(at - 1, added) : rules.toSpliced(at, 0, added);
-  nftValidate(table);
+  if (!staysValid(chain, added)) nftValidate(table);
 }
 
 /** A rule that is in no chain yet. `sets` is the number of its anonymous sets. */
@@ -333,9 +334,32 @@ function markDynamic(table: NftTable, { set }: NftSetLookup): void {
 }
 
 /** Checks that every statement is valid in each base chain that can reach it. */
-export function nftValidate({ chains, isValidatedLater }: NftTable): void {
-  if (isValidatedLater) return;
-  for (const chain of chains) if (chain.base !== null) validate(chain, chain.base, 0, new Map());
+export function nftValidate(table: NftTable): void {
+  table.jumpLevels = null;
+  if (table.isValidatedLater) return;
+  const bases = table.chains.filter(({ base }) => base !== null);
+  const levels = new Map(bases.map((chain) => [chain, new Map<NftChain, number>()]));
+  for (const [chain, deepest] of levels) validate(chain, chain.base!, 0, deepest);
+  table.jumpLevels = levels;
+}
+
+/**
+ * Checks only a new rule, so that a file loads in linear time. False means that the whole table must be validated:
+ * the levels may include jumps that have been deleted.
+ */
+function staysValid(chain: NftChain, rule: NftRule): boolean {
+  const { jumpLevels } = chain.table;
+  if (jumpLevels === null || (chain.base !== null && !jumpLevels.has(chain))) return false;
+  try {
+    for (const [{ base }, deepest] of jumpLevels) {
+      const level = deepest.get(chain);
+      if (level !== undefined) validateRule(chain.table, rule, base!, level, deepest);
+    }
+    return true;
+  } catch (error) {
+    if (error instanceof NftError) return false;
+    throw error;
+  }
 }
 
 function insertionIndex(rules: readonly NftRule[], { before, handle, index }: NftRulePosition): number {
@@ -399,12 +423,20 @@ function validate(chain: NftChain, base: NftBase, level: number, deepest: Map<Nf
   if ((deepest.get(chain) ?? -1) >= level) return;
   deepest.set(chain, level);
   if (level === NFT_JUMP_STACK_SIZE) throw new NftError("EMLINK", "command");
-  const { table } = chain;
-  for (const { statements } of chain.rules)
-    for (const statement of statements) {
-      for (const name of jumpsOf(table, statement)) validate(table.chain(name)!, base, level + 1, deepest);
-      if (!isValidAt(statement, base)) throw new NftError("EOPNOTSUPP", "command", -1, statement);
-    }
+  for (const rule of chain.rules) validateRule(chain.table, rule, base, level, deepest);
+}
+
+function validateRule(
+  table: NftTable,
+  { statements }: NftRule,
+  base: NftBase,
+  level: number,
+  deepest: Map<NftChain, number>,
+): void {
+  for (const statement of statements) {
+    for (const name of jumpsOf(table, statement)) validate(table.chain(name)!, base, level + 1, deepest);
+    if (!isValidAt(statement, base)) throw new NftError("EOPNOTSUPP", "command", -1, statement);
+  }
 }
 
 function isValidAt(statement: NftStatement, { type, hook }: NftBase): boolean {

@@ -110,6 +110,11 @@ export class NftTable {
   readonly nameIds = new NftNameIds();
   /** True while a transaction validates only at its end (NFT_VALIDATE_NEED). */
   isValidatedLater = false;
+  /**
+   * For each base chain, the greatest jump level of each chain that it may reach. It is null unless this transaction has
+   * found the table valid.
+   */
+  jumpLevels: Map<NftChain, Map<NftChain, number>> | null = null;
   /** Whether single rules were ever added. Otherwise one program wrote all its chains. */
   isEdited = false;
   private lastHandle = 0;

@@ -172,7 +172,8 @@ function run(args: NftArgs, { ns, machine }: ToolContext): Outcome {
   // Syntax errors are printed first. Kernel errors are printed only if there are no other errors.
   const byStage = [0, 1, 2].map((stage) => errors.filter(({ message }) => stageOf(message) === stage));
   const shown = byStage[0].length + byStage[1].length > 0 ? [...byStage[0], ...byStage[1]] : byStage[2];
-  return { stdout: "", stderr: shown.map((error) => errorText(args.text, args.source, error)).join("") };
+  const lines = args.text.split("\n");
+  return { stdout: "", stderr: shown.map((error) => errorText(lines, args.source, error)).join("") };
 }
 
 /**

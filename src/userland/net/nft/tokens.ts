@@ -88,11 +88,11 @@ export function span(a: SourceLocation, b: SourceLocation): SourceLocation {
 
 /** Formats an error as nft does. `source` is the file name, or "" for the command line. */
 export function errorText(
-  text: string,
+  lines: readonly string[],
   source: string,
   { message, location, conflict }: NftTextError,
 ): string {
-  const line = text.split("\n")[location.line] ?? "";
+  const line = lines[location.line] ?? "";
   const marks: string[] = Array.from(line, (c) => (c === "\t" ? "\t" : " "));
   const underline = (one: SourceLocation, mark: string) => {
     for (let i = one.from; i < one.to; i++) marks[i] = mark;
