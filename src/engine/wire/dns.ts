@@ -2,6 +2,7 @@
  * Encodes and decodes DNS messages (RFC 1035 section 4, RFC 2782 for SRV, RFC 3596 for AAAA, RFC 6891 for
  * OPT). This code allocates and is not for the hot path.
  */
+import { NotModelledError } from "../../util/errors.ts";
 import { type DnsCursor, dnsLabels, readDnsName } from "./dns-name.ts";
 
 export const DNS_A = 1;
@@ -226,7 +227,8 @@ function put32(w: DnsOutput, value: number): void {
 
 function putName(w: DnsOutput, name: string, compress: boolean): void {
   const labels = dnsLabels(name);
-  if (labels === null) throw new RangeError(`invalid domain name: ${name}`);
+  if (labels === null)
+    throw new NotModelledError(`the DNS name \`${name}\`, which is too long or has an empty label`);
   for (let i = 0; i < labels.length; i++) {
     const suffix = labels.slice(i).join("\0");
     const known = compress ? w.names?.get(suffix) : undefined;
@@ -293,7 +295,7 @@ function putRecord(w: DnsOutput, record: DnsRecord): void {
 }
 
 /**
- * Encodes a message. Name servers use compression, but Docker's resolver does not. Throws RangeError for an
+ * Encodes a message. Name servers use compression, but Docker's resolver does not. Throws NotModelledError for an
  * empty label, or a label or name that is too long.
  */
 export function encodeDns(message: DnsMessage, compress: boolean): Uint8Array {

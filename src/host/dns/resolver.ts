@@ -27,6 +27,7 @@ import {
   dnsRcode,
   encodeDns,
 } from "../../engine/wire/dns.ts";
+import { dnsLabels } from "../../engine/wire/dns-name.ts";
 import { formatIp, type IpAddr, type IpFamily, isIp6, parseIp6 } from "../../engine/wire/ip-address.ts";
 import { SysError } from "../../util/errors.ts";
 import { ip6Groups, literalOf, zoneOf } from "../host-text.ts";
@@ -152,6 +153,7 @@ export function* getAddrInfo(process: Process, name: string, family: FamilyHint 
   const types = family === 0 ? [DNS_A, DNS_AAAA] : [family === 4 ? DNS_A : DNS_AAAA];
   let answered = false;
   for (const candidate of candidates(config, name)) {
+    if (dnsLabels(candidate) === null) continue;
     const messages = yield* queryServers(process, candidate, types, config);
     if (!Array.isArray(messages)) throw new ResolveError("EAI_AGAIN", name, messages);
     const addrs = messages.flatMap((message) => addressesIn(message, ns));
@@ -189,7 +191,7 @@ export function candidates(config: ResolverConfig, name: string): string[] {
 
 /**
  * Queries the name servers for `name`, which must end in a dot. Returns one response per type, or null if no
- * server responded (res_nsend).
+ * server responded or the name is invalid (res_nsend).
  */
 export function* dnsQuery(
   process: Process,
@@ -197,6 +199,7 @@ export function* dnsQuery(
   types: readonly number[],
   config: ResolverConfig = resolverConfigOf(process),
 ): Coroutine<DnsMessage[] | null> {
+  if (dnsLabels(name) === null) return null;
   const found = yield* queryServers(process, name, types, config);
   return Array.isArray(found) ? found : null;
 }
