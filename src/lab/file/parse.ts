@@ -83,7 +83,7 @@ export function parseLabFile(source: SourceText): LabFile {
     if (isConsole || (!isFile && SHELLS.has(language.toLowerCase()))) {
       const found = blockCommands({ lines: inside, from: i + 1, indent: fence[1] });
       if (isConsole) checkConsole(source, inside, i + 1, found);
-      commands.push(...found);
+      for (const command of found) commands.push(command);
       if (found.length === 0 && inside.some(isToolInvocation)) ambiguousBlocks.push(i + 2);
     } else if (name !== undefined) files.set(name, plainText(inside.join("\n")));
     i = close + 1;

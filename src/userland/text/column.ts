@@ -66,7 +66,7 @@ const lengthOf = (text: string): number => [...text].length;
 function table(rows: readonly string[][], columns: readonly Column[], options: Options): string {
   const names = options.values.has("N") && !options.flags.has("d") ? [columns.map(({ name }) => name)] : [];
   const cells = [...names, ...rows.map((row) => columns.map(({ index }) => row[index] ?? ""))];
-  const widths = columns.map((_, i) => Math.max(...cells.map((row) => lengthOf(row[i]))));
+  const widths = columns.map((_, i) => largest(cells.map((row) => lengthOf(row[i]))));
   const padded = (text: string, i: number): string => {
     const blanks = " ".repeat(widths[i] - lengthOf(text));
     if (columns[i].isRight) return blanks + text;
@@ -91,7 +91,7 @@ function json(rows: readonly string[][], columns: readonly Column[], options: Op
 /** Formats a list in tab-aligned columns, filled downwards or, with -x, across. */
 function list(lines: readonly string[], options: Options): string {
   const screen = Number(lastValue(options, "c") ?? SCREEN);
-  const width = (Math.floor(Math.max(0, ...lines.map(lengthOf)) / TAB) + 1) * TAB;
+  const width = (Math.floor(largest(lines.map(lengthOf)) / TAB) + 1) * TAB;
   if (width >= screen) return joinLines(lines);
   const across = Math.floor(screen / width);
   const down = Math.ceil(lines.length / across);
@@ -116,7 +116,16 @@ export const column: Utility = (argv, context) => {
     if (lines.length === 0) return "";
     const rows = lines.map((line) => cellsOf(line, options));
     const names = lastValue(options, "N")?.split(",") ?? [];
-    const columns = columnsOf(options, names, Math.max(names.length, ...rows.map(({ length }) => length)));
+    const columns = columnsOf(
+      options,
+      names,
+      Math.max(names.length, largest(rows.map(({ length }) => length))),
+    );
     return flags.has("J") ? json(rows, columns, options) : table(rows, columns, options);
   });
 };
+
+/** Passing a long input to `Math.max` as arguments would overflow the stack. */
+function largest(lengths: readonly number[]): number {
+  return lengths.reduce((a, b) => Math.max(a, b), 0);
+}

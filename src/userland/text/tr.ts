@@ -4,6 +4,8 @@ import { UsageError } from "../../util/errors.ts";
 import { byteText, utf8Encode } from "../../util/utf8.ts";
 import { getopt, output, type Utility } from "./utility.ts";
 
+/** Further repeats of `[c*N]` would matter only if both sets were this long. */
+const MAX_REPEATS = 1 << 16;
 const BYTES = Array.from({ length: 256 }, (_, byte) => byte);
 const within = (pattern: RegExp): number[] =>
   BYTES.filter((byte) => byte < 0x80 && pattern.test(String.fromCharCode(byte)));
@@ -60,7 +62,7 @@ function setOf(word: string): ByteSet {
       const byte = characterOf(repeated);
       const times = Number.parseInt(count || "0", count?.startsWith("0") ? 8 : 10);
       if (times === 0) filler = { at: bytes.length, byte };
-      else for (let i = 0; i < times; i++) bytes.push(byte);
+      else for (let i = 0; i < Math.min(times, MAX_REPEATS); i++) bytes.push(byte);
     } else {
       const [from, to] = [characterOf(first), last === undefined ? characterOf(first) : characterOf(last)];
       if (to < from)

@@ -79,3 +79,8 @@ test("RE2 and JavaScript's engine find the same matches", () => {
     expect(long.exec(text)?.slice()).toEqual(plain.exec(text)?.slice());
   }
 });
+
+test("appending to an array continues after its highest index", () => {
+  const script = `a=x; a+=(y); a[7]=z; a+=(w); unset "a[8]" "a[7]"; a+=(v); (a+=(u)); echo \${!a[@]} \${a[-1]}`;
+  expect(createLab({ source }).shell("a", script).text).toBe("0 1 2 v\n");
+});

@@ -9,7 +9,7 @@ import { HOME } from "../../../host/fs/paths.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { Ip6Error } from "../../../host/ipv6.ts";
 import { type Coroutine, KilledError, type Process } from "../../../host/process.ts";
-import { strerror, UsageError } from "../../../util/errors.ts";
+import { SysError, strerror, UsageError } from "../../../util/errors.ts";
 import { ONLY_BUILTIN } from "../builtins/index.ts";
 import { applyUmask } from "../builtins/umask.ts";
 import { withVariables } from "../runtime/assignments.ts";
@@ -402,9 +402,16 @@ export class Shell implements RunningShell, ParameterContext {
   }
 
   private *bare(command: Command, io: Io): Coroutine<number> {
-    return command.kind === "simple"
-      ? yield* runSimple(this, command, io)
-      : yield* runCompound(this, command, io);
+    try {
+      return command.kind === "simple"
+        ? yield* runSimple(this, command, io)
+        : yield* runCompound(this, command, io);
+    } catch (error) {
+      // Any use of a path can fail, for example in a loop of symbolic links.
+      if (!(error instanceof SysError)) throw error;
+      io.err.write(`${this.prefix()}${error.detail}: ${strerror(error.code)}\n`);
+      return 1;
+    }
   }
 
   private *substitute(script: Script): Coroutine<string> {

@@ -35,9 +35,8 @@ export function* assign(assignment: Assignment, host: AssignmentHost): Coroutine
     }
     return;
   }
-  const old = append ? state.elements(name) : [];
-  const array = new Map(old);
-  let next = old.length === 0 ? 0 : Math.max(...old.map(([key]) => Number(key) || 0)) + 1;
+  const array = new Map<string, string>();
+  let next = append ? state.nextIndex(name) : 0;
   for (const element of elements) {
     if (element.index !== null) {
       const key = yield* expander.text(element.index);
@@ -50,7 +49,8 @@ export function* assign(assignment: Assignment, host: AssignmentHost): Coroutine
     } else for (const text of yield* expander.words([element.value])) array.set(String(next++), text);
   }
   host.trace(`${name}${append ? "+=" : "="}(${[...array.values()].map(quotedWord).join(" ")})`);
-  state.setArray(name, array);
+  if (append) state.extendArray(name, array);
+  else state.setArray(name, array);
 }
 
 /**

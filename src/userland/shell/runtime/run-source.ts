@@ -20,7 +20,8 @@ export function* runLines(shell: RunningShell, { lists }: Script, io: Io, text =
     shownTo = to;
   };
   for (let at = 0; at < lists.length; ) {
-    const end = lists.findIndex(({ endsLine }, i) => endsLine && i >= at) + 1 || lists.length;
+    let end = at + 1;
+    while (end < lists.length && !lists[end - 1].endsLine) end++;
     // Errors of a compound command report the last line read (bash's line_number).
     if (state.dialect === "bash" && state.trapped !== "error") state.line = lists[end - 1].line;
     show(lists[end - 1].readTo ?? text.length);

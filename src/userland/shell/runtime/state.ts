@@ -234,6 +234,7 @@ export class ShellState {
     else {
       const elements = typeof old === "object" ? old : new Map(old === undefined ? [] : [["0", old]]);
       elements.set(this.key(name, index ?? "0", elements), value);
+      nextIndexes.delete(elements);
       this.variables.set(name, elements);
     }
     if (this.options.has("a")) this.exported.add(name);
@@ -244,13 +245,31 @@ export class ShellState {
     this.variables.set(name, elements);
   }
 
+  /** Returns the index after the highest one of an array. */
+  nextIndex(name: string): number {
+    const value = this.variables.get(name);
+    if (typeof value === "object") return nextIndexOf(value);
+    return value === undefined ? 0 : 1;
+  }
+
+  /** Adds elements to an array, in place. */
+  extendArray(name: string, added: Map<string, string>): void {
+    const old = this.variables.get(name);
+    const elements = typeof old === "object" ? old : new Map(this.elements(name));
+    this.setArray(name, elements);
+    nextIndexes.set(elements, Math.max(nextIndexOf(elements), nextIndexOf(added)));
+    for (const [key, text] of added) elements.set(key, text);
+  }
+
   /** Removes a variable, or one element. */
   unset(name: string, index: string | null = null): void {
     if (this.readonly.has(name))
       throw new UsageError(`bash: unset: ${name}: cannot unset: readonly variable`, 1);
     const value = this.variables.get(name);
-    if (index !== null && typeof value === "object") value.delete(this.key(name, index, value));
-    else {
+    if (index !== null && typeof value === "object") {
+      value.delete(this.key(name, index, value));
+      nextIndexes.delete(value);
+    } else {
       this.variables.delete(name);
       this.exported.delete(name);
       this.integers.delete(name);
@@ -346,7 +365,18 @@ export class ShellState {
   private key(name: string, index: string, elements: ReadonlyMap<string, string>): string {
     if (this.associative.has(name)) return index;
     let number = Number(/^\d+$/.test(index) ? index : this.number(index));
-    if (number < 0) number += Math.max(-1, ...Array.from(elements.keys(), Number)) + 1;
+    if (number < 0) number += nextIndexOf(elements);
     return String(number);
   }
+}
+
+/** Caches {@link nextIndexOf} between appends, so that a loop of them takes linear time. */
+const nextIndexes = new WeakMap<Map<string, string>, number>();
+
+function nextIndexOf(elements: Map<string, string>): number {
+  const cached = nextIndexes.get(elements);
+  if (cached !== undefined) return cached;
+  let next = 0;
+  for (const key of elements.keys()) next = Math.max(next, (Number(key) || 0) + 1);
+  return next;
 }

@@ -3,7 +3,7 @@
 import { checkWords } from "../../command/limits.ts";
 import type { Word, WordPart } from "./ast.ts";
 
-/** An unquoted character, or a word part that brace expansion treats as opaque. */
+/** An unquoted character, a value of a range, or a word part that brace expansion treats as opaque. */
 type Piece = string | WordPart;
 
 /** Expands the braces in a word. Returns the word itself if it has none. */
@@ -40,7 +40,7 @@ function expand(pieces: readonly Piece[]): Piece[][] {
     const items: Piece[][] =
       range ?? cuts.slice(1).flatMap((cut, i) => expand(pieces.slice(cuts[i] + 1, cut)));
     checkWords(items.length * after.length);
-    return items.flatMap((item) => after.map((rest) => [...before, ...item, ...rest]));
+    return items.flatMap((item) => after.map((rest) => before.concat(item, rest)));
   }
   return [[...pieces]];
 }
@@ -72,7 +72,7 @@ function rangeOf(pieces: readonly Piece[]): Piece[][] | null {
   for (let i = 0; i <= Math.abs(to - from) / step; i++) {
     const value = from + (from <= to ? i : -i) * step;
     const digits = String(Math.abs(value)).padStart(value < 0 ? width - 1 : width, "0");
-    items.push([...(letters ? String.fromCharCode(value) : (value < 0 ? "-" : "") + digits)]);
+    items.push([letters ? String.fromCharCode(value) : (value < 0 ? "-" : "") + digits]);
   }
   return items;
 }

@@ -1,7 +1,7 @@
 /** A cursor over shell source text, with lookahead and syntax errors (POSIX XCU 2.3). */
 import { type Dialect, type Feature, hasFeature } from "../../command/dialect.ts";
 import { MAX_NESTING } from "../../command/limits.ts";
-import { lineAt, ShellSyntaxError } from "./syntax-error.ts";
+import { ShellSyntaxError } from "./syntax-error.ts";
 
 const OPERATORS = ["&&", "||", ";;&", ";;", ";&", "<<<", "<<", ">>", "\n", ";", "&", "|", "<", ">", "(", ")"];
 const TOKEN = /[^ \t\n;&|<>()]*/y;
@@ -11,6 +11,9 @@ export class TextReader {
   readonly text: string;
   readonly dialect: Dialect;
   private depth = 0;
+  /** The offset at which {@link line} last counted, and its result. */
+  private countedOffset = 0;
+  private countedLine = 1;
 
   constructor(text: string, dialect: Dialect) {
     this.text = text;
@@ -61,7 +64,9 @@ export class TextReader {
 
   /** Returns the one-based number of the current line. */
   line(): number {
-    return lineAt(this.text, this.offset);
+    while (this.countedOffset < this.offset) if (this.text[this.countedOffset++] === "\n") this.countedLine++;
+    while (this.countedOffset > this.offset) if (this.text[--this.countedOffset] === "\n") this.countedLine--;
+    return this.countedLine;
   }
 
   /** Returns the next operator or bare word without consuming it. */
