@@ -10,6 +10,26 @@ import type { Problems } from "./problems.ts";
 export const values = z.record(z.string(), z.unknown());
 export type Values = z.infer<typeof values>;
 
+const addressSchema = z.object({
+  family: z.enum(["inet", "inet6"]),
+  local: z.string(),
+  address: z.string().optional(),
+  peer: z.string().optional(),
+  prefixlen: z.int(),
+  broadcast: z.string().optional(),
+  scope: z.string().optional(),
+  label: z.string().optional(),
+  metric: z.int().optional(),
+  noprefixroute: z.boolean().optional(),
+  dynamic: z.boolean().optional(),
+  deprecated: z.boolean().optional(),
+  dadfailed: z.boolean().optional(),
+});
+
+/** Addresses of other families are never read, so they may have any fields. */
+const isValidAddress = (entry: Values): boolean =>
+  !addressSchema.shape.family.safeParse(entry.family).success || addressSchema.safeParse(entry).success;
+
 const linkSchema = z.looseObject({
   ifindex: z.int().min(1),
   ifname: z.string(),
@@ -36,7 +56,7 @@ const linkSchema = z.looseObject({
     .optional(),
   /** Set by node-links.ts on a veth device that serves as a NIC. */
   isVeth: z.boolean().optional(),
-  addr_info: z.array(values).optional(),
+  addr_info: z.array(values.refine(isValidAddress)).optional(),
 });
 
 export type LinkJson = z.infer<typeof linkSchema>;
@@ -130,21 +150,7 @@ export function isInUse(link: LinkJson): boolean {
 }
 
 /** An entry of `addr_info`. */
-export interface AddressJson {
-  readonly family: "inet" | "inet6";
-  readonly local: string;
-  readonly address?: string;
-  readonly peer?: string;
-  readonly prefixlen: number;
-  readonly broadcast?: string;
-  readonly scope?: string;
-  readonly label?: string;
-  readonly metric?: number;
-  readonly noprefixroute?: boolean;
-  readonly dynamic?: boolean;
-  readonly deprecated?: boolean;
-  readonly dadfailed?: boolean;
-}
+export type AddressJson = z.infer<typeof addressSchema>;
 
 function addressesOf(link: LinkJson, wanted: AddressJson["family"]): AddressJson[] {
   const list = (link.addr_info ?? []) as readonly { readonly family?: string }[];

@@ -82,7 +82,7 @@ export function composeYaml(text: string, reading: ComposeTraits): Dict {
   const customTags = (tags: Tags): Tags => plainTags(tags, reading);
   const lineCounter = new LineCounter();
   const options = { version: "1.1", customTags, uniqueKeys: false, merge: true, lineCounter } as const;
-  const document = parseDocument(text, { ...options, prettyErrors: false });
+  const document = parseDocument(text, { ...options, prettyErrors: false, logLevel: "error" });
   const isOlder = reading.yesIsBoolean;
   // Only the first document of a multi-document file is used.
   const error = document.errors.find(({ code }) => code !== "MULTIPLE_DOCS");

@@ -3,9 +3,10 @@
  * (pkg/cli, cmd/traefik).
  */
 import { parse as parseToml, TomlError } from "smol-toml";
-import { parse as parseYaml, YAMLError } from "yaml";
+import { parseDocument } from "yaml";
 import type { Files } from "../../../host/fs/file-system.ts";
 import { UsageError } from "../../../util/errors.ts";
+import { aliasProblem } from "../../../util/yaml-limits.ts";
 import { FLAG_FIELDS, fieldErrors } from "./fields.ts";
 import { put, type Tree, treeOf } from "./tree.ts";
 
@@ -53,8 +54,21 @@ export function readTree(name: string, text: string): Tree {
   try {
     return treeOf(/\.toml$/i.test(name) ? parseToml(text) : parseYaml(text));
   } catch (error) {
-    if (!(error instanceof TomlError || error instanceof YAMLError)) throw error;
+    if (!(error instanceof TomlError || error instanceof UsageError)) throw error;
     throw new UsageError(`command traefik error: ${name}: ${error.message.split("\n")[0]}`, 1);
+  }
+}
+
+/** Throws UsageError. */
+function parseYaml(text: string): unknown {
+  const document = parseDocument(text, { logLevel: "error" });
+  const problem = document.errors.at(0)?.message ?? aliasProblem([document]);
+  if (problem !== null) throw new UsageError(problem);
+  try {
+    return document.toJS({ maxAliasCount: -1 });
+  } catch (error) {
+    // An alias without an anchor, such as an unquoted `*.example.com`.
+    throw new UsageError((error as Error).message);
   }
 }
 
