@@ -79,7 +79,8 @@ export class PcapngDecoder implements CaptureDecoder {
     const type = this.view.getUint32(at, this.little);
     const lenBytes = this.view.getUint32(at + 4, this.little);
     if (lenBytes < 12 || lenBytes % 4 !== 0 || lenBytes > MAX_BLOCK_BYTES) {
-      this.fail(at + 4, `damaged: a block has an impossible length of ${lenBytes} bytes`);
+      const limit = lenBytes > MAX_BLOCK_BYTES ? ` (the limit is ${MAX_BLOCK_BYTES >> 20} MiB)` : "";
+      this.fail(at + 4, `damaged: a block has an impossible length of ${lenBytes} bytes${limit}`);
     }
     const end = at + lenBytes;
     if (end > this.bytes.length) {

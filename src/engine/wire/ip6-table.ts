@@ -13,12 +13,12 @@ import { NotModelledError } from "../../util/errors.ts";
 import { hash4, mix32 } from "../../util/hash.ts";
 
 const TAG = 229;
-const SERIALS = 256;
+export const SERIALS = 256;
 const MIN_ENTRIES = 64;
-const MAX_ENTRIES = 1 << 22;
-const CROWDED_ENTRIES = 1 << 18;
+export const MAX_ENTRIES = 1 << 22;
+export const CROWDED_ENTRIES = 1 << 18;
 /** The number of recent networks that never expire. */
-const SPARED_EPOCHS = 8;
+export const SPARED_EPOCHS = 8;
 const PRUNE_EPOCHS = 1024;
 /** An entry consists of the four words of the address, its handle and its epoch. */
 const HANDLE = 4;

@@ -6,6 +6,7 @@ import { MAX_LOAD_RUNS } from "../../../src/cli/load/load.ts";
 import { MAX_RULES, MAX_SET_ELEMENTS } from "../../../src/engine/netfilter/size-limits.ts";
 import { MAX_BLOCK_BYTES } from "../../../src/engine/pcap/pcapng-decoder.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
+import { CROWDED_ENTRIES, MAX_ENTRIES, SERIALS, SPARED_EPOCHS } from "../../../src/engine/wire/ip6-table.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
 import { MAX_ALIGNED_PAIRS, MAX_DIFF_LINES } from "../../../src/lab/file/alignment.ts";
@@ -14,6 +15,7 @@ import {
   MAX_CLUSTER_WAIT_DAYS,
   MAX_LAB_DAYS,
   MAX_MACHINES,
+  MAX_TUNNEL_LINKS,
   MAX_WAIT_EVENTS,
 } from "../../../src/lab/limits.ts";
 import { COMMAND_LIMIT_NS } from "../../../src/lab/live/terminal.ts";
@@ -38,6 +40,7 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["An input file, such as a dump, rule file or baseline", `${MAX_INPUT_MIB} MiB`],
     ["A pcapng block (`pcap` streams files of any size)", mebibytes(MAX_BLOCK_BYTES)],
     ["Machines", count(MAX_MACHINES)],
+    ["Pairs of peers that `tunnels` connect", count(MAX_TUNNEL_LINKS)],
     ["Running containers on one machine", count(MAX_CONTAINERS)],
     ["Replicas of one service", count(MAX_REPLICAS)],
     ["Replicas of one Kubernetes workload (`kubectl` fails)", count(MAX_PODS)],
@@ -61,6 +64,15 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["One `wait` or `pace` while a swarm runs", `${MAX_CLUSTER_WAIT_DAYS} days`],
     ["Predicted events of one `wait`, `pace` or `skip` in a lab file", count(MAX_WAIT_EVENTS)],
     ["Virtual time of a lab file", `${MAX_LAB_DAYS} days`],
+  ],
+  ipv6: [
+    ["Distinct IPv6 addresses", count(MAX_ENTRIES)],
+    ["IPv6 addresses with the same Internet checksum", count(SERIALS)],
+    [
+      "Addresses before older labs can expire",
+      `${count(CROWDED_ENTRIES)}, or ${SERIALS / 2} with the same checksum`,
+    ],
+    ["Most recent labs that never expire", count(SPARED_EPOCHS)],
   ],
   expected: [
     [

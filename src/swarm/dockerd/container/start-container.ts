@@ -41,7 +41,8 @@ export function startContainer(
   const { controller, fabric, machine } = dockerd;
   const { hostPorts, settings, networkMode } = container.options;
   const { networkingFailed } = fabric.profile.texts;
-  checkContainerLimits(controller.sandboxes.length, hostPorts.length);
+  const running = controller.sandboxes.filter(({ loadBalancer }) => !loadBalancer);
+  checkContainerLimits(running.length, hostPorts.length);
   const shared = sharedNamespace(dockerd, container);
   const sandbox = controller.createSandbox(container.id);
   const missing = attachments.findIndex(({ networkId }) => controller.findNetwork(networkId) === null);
