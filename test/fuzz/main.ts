@@ -2,19 +2,28 @@
  * `npm run fuzz -- [--seed S] [--count N] [--frames N] [--shrink N]` injects up to `--frames` malformed frames
  * into each of `--count` labs. On failure it runs at most `--shrink` more labs to find a smaller failing case,
  * prints that case and exits with status 1. With `--commands` it runs `--count` mutated command lines instead.
+ * With `--parsers [NAME...]` it runs `--count` mutated files through each parser, and with `--limits [NAME...]` it
+ * runs input at each documented limit and past it.
  */
 import { parseArgs } from "node:util";
 import fc from "fast-check";
 import { Prng } from "../../src/util/prng.ts";
 import { shrinkList } from "../oracle/shrink.ts";
 import { runCommands } from "./commands-lab.ts";
+import { LIMIT_CASES } from "./limits/cases.ts";
+import { limitProblem } from "./limits/run.ts";
+import { fuzzTarget } from "./parsers/run.ts";
+import { TARGETS } from "./parsers/targets.ts";
 import { type FuzzCase, fuzzCases, runFuzzCase } from "./property.ts";
 
-const { values } = parseArgs({
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
   options: {
     seed: { type: "string", default: "1" },
     count: { type: "string" },
     commands: { type: "boolean", default: false },
+    parsers: { type: "boolean", default: false },
+    limits: { type: "boolean", default: false },
     frames: { type: "string", default: "60" },
     shrink: { type: "string", default: "60" },
   },
@@ -76,7 +85,38 @@ function fuzzCommands(count: number): boolean {
   return bugs.length === 0;
 }
 
-const passed = values.commands
-  ? fuzzCommands(Number(values.count ?? 2000))
-  : fuzzFrames(Number(values.count ?? 100));
-process.exitCode = passed ? 0 : 1;
+/** Returns the names on the command line, or else all of them. */
+function selected(names: readonly string[]): readonly string[] {
+  const unknown = positionals.find((name) => !names.includes(name));
+  if (unknown === undefined) return positionals.length > 0 ? positionals : names;
+  console.error(`unknown name "${unknown}"; choose from:\n${names.join("\n")}`);
+  process.exit(2);
+}
+
+/** Returns whether all inputs passed. */
+function fuzzParser(name: string): boolean {
+  const count = Number(values.count ?? 1000);
+  const { accepted, findings } = fuzzTarget(TARGETS[name], seed, count);
+  for (const finding of findings) {
+    console.error(`${finding.input}\n${finding.error}`);
+    console.error(`repeat with: npm run fuzz -- --parsers ${name} --seed ${finding.seed} --count 1\n`);
+  }
+  console.log(`${name}: ${count} inputs, ${accepted} accepted, ${findings.length} bugs`);
+  return findings.length === 0;
+}
+
+/** Returns whether the limit holds. */
+function checkLimit(name: string): boolean {
+  const problem = limitProblem(LIMIT_CASES.find((one) => one.name === name)!);
+  console.log(`${name}: ${problem || "ok"}`);
+  return problem === "";
+}
+
+function results(): boolean[] {
+  if (values.parsers) return selected(Object.keys(TARGETS)).map(fuzzParser);
+  if (values.limits) return selected(LIMIT_CASES.map(({ name }) => name)).map(checkLimit);
+  if (values.commands) return [fuzzCommands(Number(values.count ?? 2000))];
+  return [fuzzFrames(Number(values.count ?? 100))];
+}
+
+process.exitCode = results().includes(false) ? 1 : 0;

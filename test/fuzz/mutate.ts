@@ -45,10 +45,42 @@ const MUTATIONS: readonly Mutation[] = [
   (prng, text) => text.slice(0, prng.below(text.length + 1)),
 ];
 
-/** Returns `text` with one to three mutations of its lines, words, numbers or punctuation. */
-export function mutatedText(prng: Prng, text: string): string {
+/** Returns `text` with up to `maxChanges` mutations of its lines, words, numbers or punctuation. */
+export function mutatedText(prng: Prng, text: string, maxChanges: number = MAX_CHANGES): string {
   let result = text;
-  for (let changes = 1 + prng.below(MAX_CHANGES); changes > 0; changes--)
+  for (let changes = 1 + prng.below(maxChanges); changes > 0; changes--)
     result = prng.pick(MUTATIONS)(prng, result);
   return result;
+}
+
+const JSON_VALUES: readonly unknown[] = [undefined, null, true, 0, -1, 1.5, 2 ** 32, "", "x", [], [null], {}];
+
+/** Returns JSON in which one value is missing, damaged or of another type. Other text gets {@link mutatedText}. */
+export function mutatedJson(prng: Prng, text: string): string {
+  let values = 0;
+  try {
+    JSON.parse(text, () => values++);
+  } catch {
+    return mutatedText(prng, text);
+  }
+  let before = prng.below(values);
+  const mutated = JSON.parse(text, (_key, value) => {
+    if (before-- !== 0) return value;
+    return typeof value === "string" && prng.below(2) === 0
+      ? mutatedText(prng, value)
+      : prng.pick(JSON_VALUES);
+  });
+  return JSON.stringify(mutated) ?? "";
+}
+
+const MAX_CHANGED_BYTES = 12;
+const HEADER_BYTES = 200;
+
+/** Returns a copy with a few other bytes, often in the file's header. Some copies are truncated. */
+export function mutatedBytes(prng: Prng, original: Uint8Array): Uint8Array {
+  const bytes = Uint8Array.from(original);
+  const span = prng.below(4) === 0 ? Math.min(HEADER_BYTES, bytes.length) : bytes.length;
+  for (let changes = 1 + prng.below(MAX_CHANGED_BYTES); changes > 0; changes--)
+    bytes[prng.below(span)] = prng.pick([0, 0xff, prng.below(256)]);
+  return prng.below(8) === 0 ? bytes.subarray(0, prng.below(bytes.length)) : bytes;
 }

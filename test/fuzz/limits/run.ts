@@ -1,0 +1,37 @@
+/** Runs the program at a limit and past it. The caps guard against exhausted memory and hangs, and measure nothing. */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Input, LimitCase } from "./cases.ts";
+
+const BIN = join(import.meta.dirname, "../../../src/cli/bin.js");
+/** The heap that the manual promises to be enough. */
+const HEAP_MIB = 2048;
+export const TIME_CAP_MS = 600_000;
+const SHOWN_CHARACTERS = 1000;
+
+function run({ args, files }: Input): { status: number | string | null; output: string } {
+  const cwd = mkdtempSync(join(tmpdir(), "meshwire-"));
+  try {
+    for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content);
+    const { status, signal, stdout, stderr } = spawnSync(
+      process.execPath,
+      [`--max-old-space-size=${HEAP_MIB}`, BIN, ...args],
+      { cwd, encoding: "utf8", maxBuffer: Infinity, timeout: TIME_CAP_MS, killSignal: "SIGKILL" },
+    );
+    return { status: status ?? signal, output: (stdout + stderr).slice(-SHOWN_CHARACTERS) };
+  } finally {
+    rmSync(cwd, { recursive: true });
+  }
+}
+
+/** Returns "" if input at the limit works and input past it is refused, or else what happened. */
+export function limitProblem({ limit, overhead = 0, refusal, input }: LimitCase): string {
+  const within = run(input(limit - overhead));
+  if (within.status !== 0) return `status ${within.status} at the limit:\n${within.output}`;
+  const { status, output } = run(input(limit + 1));
+  // A command of the lab may report the limit itself. Its unexpected output gives status 1.
+  const isRefused = (status === 1 || status === 2) && output.includes(refusal);
+  return isRefused ? "" : `status ${status} past the limit, expected "${refusal}":\n${output}`;
+}
