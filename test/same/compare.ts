@@ -1,7 +1,7 @@
 /** Runs a scenario with and without the flow cache, and reports the first difference. */
 import { GatewayWorld } from "./gateway.ts";
 import { generateScenario } from "./generate.ts";
-import { hasShortConnections, hasTunnels, SwarmWorld } from "./swarm.ts";
+import { hasDualStack, hasShortConnections, hasTunnels, SwarmWorld } from "./swarm.ts";
 import { SameWorld } from "./world.ts";
 
 /** A runnable scenario. `play` returns everything that was observed. */
@@ -23,11 +23,12 @@ const WIDTH = 400;
 /**
  * Compares both runs of a seed. Multiples of 5 are swarms (imported ones for multiples of 10) that run `size`
  * rounds, three in eight of them with offloads. Seeds that end in 4 are swarms with short connections, and those that
- * end in 9 are NAT gateways. Those that end in 3 have WireGuard, IP sets and rate limits.
+ * end in 9 are NAT gateways. Those that end in 3 have WireGuard, IP sets and rate limits. Those that end in 7 have
+ * IPv6, nftables and faulty links, and more than half of them are traced.
  * Other seeds are single-machine networks with `size` moves.
  */
 export function compareScenario(seed: number, size = 40): Comparison {
-  if (seed % 5 === 0 || hasShortConnections(seed) || hasTunnels(seed))
+  if (seed % 5 === 0 || hasShortConnections(seed) || hasTunnels(seed) || hasDualStack(seed))
     return compareWorlds((flowCache) => new SwarmWorld(seed, size, flowCache));
   if (seed % 10 === 9) return compareWorlds((flowCache) => new GatewayWorld(seed, size, flowCache));
   const scenario = generateScenario(seed, size);

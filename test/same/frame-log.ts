@@ -23,7 +23,9 @@ export class FrameLog {
       const i = this.logged;
       const place = interfaceLabel(recorder.interfaces[recorder.frameInterface(i)]);
       const records = recorder.frameTrace(i)?.records.slice(0, recorder.frameTraceCount(i)) ?? [];
-      const notes = records.map(({ kind, a, b }) => `${kind}:${a}:${b}`).join(" ");
+      const notes = records
+        .map(({ kind, a, b, packets, bytes }) => `${kind}:${a}:${b}:${packets}:${bytes}`)
+        .join(" ");
       const rules = recorder.frameTrace(i)?.rulesEvaluated ?? 0;
       const head = `${recorder.frameTimeNs(i)} ${place} ${recorder.framePacketType(i)}`;
       this.log.push(`${head} ${hexOf(recorder.frameBytes(i).slice())} ${notes} ${rules}`);

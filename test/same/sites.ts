@@ -13,7 +13,12 @@ export interface Site {
   readonly page: string;
   readonly files: Readonly<Record<string, string>>;
   /** The UDP and TCP servers. */
-  readonly servers: readonly { readonly name: string; readonly at: Place; readonly port: number }[];
+  readonly servers: readonly {
+    readonly name: string;
+    readonly at: Place;
+    readonly port: number;
+    readonly isDualStack?: boolean;
+  }[];
   /** The clients and their destinations. */
   readonly clients: readonly {
     readonly name: string;

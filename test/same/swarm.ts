@@ -16,11 +16,12 @@ import {
 } from "../../src/engine/tcp/tcp.ts";
 import { tcpSendmsg } from "../../src/engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../src/engine/tcp/tcp-sock.ts";
-import { parseIp4 } from "../../src/engine/wire/address.ts";
+import { parseIp } from "../../src/engine/wire/ip-address.ts";
 import { xfrmOf } from "../../src/engine/xfrm/xfrm-net.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { Prng } from "../../src/util/prng.ts";
 import { attempt } from "./attempt.ts";
+import { dualStackSite } from "./dual-stack-site.ts";
 import { FrameLog } from "./frame-log.ts";
 import { rekey } from "./rekey.ts";
 import { CONNECTION_CHANGES, ShortConnections, watchLinks } from "./short-connections.ts";
@@ -40,6 +41,9 @@ const STATUS_COMMANDS = [
   "ss -uan; ss -tan",
 ];
 
+/** The capture mode with traces. Mode 2 has only frames, and the others have no capture. */
+const TRACED = 3;
+
 interface Conversation {
   readonly name: string;
   send(data: Uint8Array): void;
@@ -52,6 +56,9 @@ export const hasShortConnections = (seed: number): boolean => seed % 10 === 4;
 
 /** Reports whether a seed has WireGuard sites instead of a swarm. */
 export const hasTunnels = (seed: number): boolean => seed % 10 === 3;
+
+/** Reports whether a seed has a dual-stack network with nftables instead of a swarm. */
+export const hasDualStack = (seed: number): boolean => seed % 10 === 7;
 
 export class SwarmWorld {
   readonly log: string[] = [];
@@ -72,18 +79,22 @@ export class SwarmWorld {
     this.prng = new Prng(seed, "same swarm");
     const { prng } = this;
     if (hasTunnels(seed)) this.site = tunnelSite(seed, prng);
+    else if (hasDualStack(seed)) this.site = dualStackSite(seed, prng);
     else this.site = seed % 10 === 0 || seed % 20 === 14 ? importedSite() : swarmSite(seed, prng);
     const { page, files } = this.site;
     const loaded = loadLabFile("same.md", page, seed, (name) => files[name] ?? null);
     this.run = new LabFileRun(loaded, { traces: false, recordRun: false, flowCache });
     const { lab } = this.run.live;
     for (const { kernel } of lab.machines.values()) kernel.flowCache.warmupPackets = 0;
-    this.hasOffloads = seed % 20 === 15 || seed % 40 === 20 || seed % 30 === 24 || seed % 30 === 13;
+    this.hasOffloads = seed % 20 === 15 || seed % 40 === 20 || [13, 24, 27].includes(seed % 30);
     if (this.hasOffloads)
       for (const { kernel } of lab.machines.values()) if (prng.below(5) > 0) enableOffloads(kernel);
-    this.run.run();
-    const captureMode = prng.below(4);
-    const options = { promiscuous: false, traces: captureMode === 3 };
+    this.run.run(({ ok, command, result }) => {
+      // Both runs would agree about a rule that was never loaded.
+      if (ok === false && hasDualStack(seed)) throw new Error(`${command.text}\n${result.text}`);
+    });
+    const captureMode = seed % 20 === 7 ? TRACED : prng.below(4);
+    const options = { promiscuous: false, traces: captureMode === TRACED };
     this.frames =
       captureMode < 2 ? null : new FrameLog(new NetworkCapture(lab, "w", options).recorder, this.log);
     this.openSockets();
@@ -130,7 +141,7 @@ export class SwarmWorld {
     for (let step = 0; step < 6; step++) {
       for (let i = prng.below(4); i > 0; i--) {
         const { from, to, port } = prng.pick(site.clients);
-        short.connect(this.netns(...from), parseIp4(to)!, port);
+        short.connect(this.netns(...from), parseIp(to)!, port);
       }
       this.run.live.lab.wait(prng.pick([300, 1500, 3000]) * US);
       short.advance();
@@ -140,12 +151,12 @@ export class SwarmWorld {
   /** Opens the server and client sockets for every path. */
   private openSockets(): void {
     const { servers, clients } = this.site;
-    for (const { name, at, port } of servers) this.serve(name, this.netns(...at), port);
+    for (const server of servers) this.serve(server);
     for (const { name, from, to, port } of clients) this.connect(name, this.netns(...from), to, port);
   }
 
   private connect(name: string, ns: NetNs, to: string, port: number): void {
-    const addr = parseIp4(to)!;
+    const addr = parseIp(to)!;
     for (let i = 0; i < 2; i++) {
       const sk = new UdpSock(ns);
       sk.bind(0, 30_000 + this.conversations.length);
@@ -161,11 +172,14 @@ export class SwarmWorld {
         this.conversations.push(new TcpConversation(`TCP ${name}, asked`, got));
   }
 
-  private serve(name: string, ns: NetNs, port: number): void {
+  private serve({ name, at, port, isDualStack = false }: Site["servers"][number]): void {
+    const ns = this.netns(...at);
     const udp = new UdpSock(ns);
+    udp.dualStack = isDualStack;
     udp.bind(0, port);
     this.conversations.push(new UdpConversation(`UDP at ${name}`, udp, false));
     const listener = tcpNewSock(ns);
+    listener.dualStack = isDualStack;
     tcpBind(listener, 0, port);
     tcpListen(listener, 16);
     this.listeners.push(listener);

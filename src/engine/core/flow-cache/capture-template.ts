@@ -6,7 +6,7 @@
 import { ethSrcHi, ethSrcLo } from "../../wire/ethernet.ts";
 import type { NetDevice } from "../net-device.ts";
 import type { Skb } from "../skb.ts";
-import type { TraceRecord } from "../trace.ts";
+import { TRACE_NFT_RULE, type TraceRecord } from "../trace.ts";
 import type { FlowActions, TapPoint } from "./actions.ts";
 import { type FrameShape, H_WORDS, type Headers, writeHeaders } from "./headers.ts";
 
@@ -38,7 +38,12 @@ export interface CaptureTemplate {
   readonly notes: readonly TraceNote[];
 }
 
-/** A rule table. A trace record that includes counters directly follows the effect that updates them. */
+/** The `ref` of a TRACE_NFT_RULE. It names its counter, which may be anywhere in the rule. */
+interface CountedStep {
+  readonly counter: { readonly packets: number; readonly bytes: number } | undefined;
+}
+
+/** An iptables table. A trace record that includes counters directly follows the effect that updates them. */
 interface RuleCounters {
   /** The packet and byte counters of each rule, interleaved. */
   readonly counters: ArrayLike<number>;
@@ -83,7 +88,9 @@ function replayNote(actions: FlowActions, { record, effects }: TraceNote, counte
   const { kind, a, b, ref } = record;
   const trace = skb.trace!;
   if (counted < effects) actions.applyNow(counted, effects, skb);
-  if (record.packets === 0 && trace.parent === null) trace.records.push(record);
+  const counter = kind === TRACE_NFT_RULE ? (ref as CountedStep).counter : undefined;
+  if (counter !== undefined) trace.add(kind, a, b, ref, counter.packets, counter.bytes);
+  else if (record.packets === 0 && trace.parent === null) trace.records.push(record);
   else if (record.packets === 0) trace.add(kind, a, b, ref);
   else {
     const { counters } = actions.effects.targets[effects - 1] as RuleCounters;

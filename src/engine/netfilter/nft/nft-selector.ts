@@ -387,6 +387,7 @@ export function nftLoad(
     case L_PKTTYPE:
       return skb.pktType;
     case L_LENGTH:
+      if (rec !== null) rec.abort("a match on the length");
       return skb.tail - data;
     case L_CGROUP:
       return skb.sk === null ? LOAD_BREAK : 0;
@@ -442,6 +443,8 @@ function loadBits(selector: Selector, skb: Skb): number {
 }
 
 function payload(selector: Selector, skb: Skb, header: number): number {
+  if (rec !== null && selector.reads === "content")
+    rec.abort("a match on a field that varies within the flow");
   const at = header + selector.off;
   if (at + selector.size > skb.tail) return LOAD_BREAK;
   if (selector.size === 4) return skb.view.getUint32(at);
