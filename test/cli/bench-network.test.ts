@@ -25,8 +25,7 @@ function measureLab(text: string, from: string, to: string, parameters = {}) {
 }
 
 /**
- * Measures from a to b through the router r. The round trip takes 20 ms, and the slower link has 1 Mbit/s. Its queue
- * is short, because ARP would time out behind the default one.
+ * Measures from a to b through the router r. The round trip takes 20 ms, and the slower link has 1 Mbit/s.
  */
 const routed = (commands: string, to: string, link = "bandwidth: 1Mbit, queue: 64k") =>
   measureLab(

@@ -13,11 +13,12 @@ import { faultOf } from "../../lab/bench/figures.ts";
 import type { BenchPageData } from "../../lab/bench/page/data.ts";
 import { failUsage } from "../../lab/bench/target.ts";
 import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { SysError } from "../../util/errors.ts";
 import { prepareOutputFile, readText, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import type { Terminal } from "../io/terminal.ts";
 import type { TaskTerminal } from "../launch/task.ts";
-import { jobProgress, runJobs, threadCount } from "../launch/thread-pool.ts";
+import { jobProgress, runJobs } from "../launch/thread-pool.ts";
 import { printNote } from "../setup.ts";
 import { baselineText, comparisonText, notesOf } from "./comparison.ts";
 import { EXACT_FIGURES } from "./exact.ts";
@@ -27,8 +28,9 @@ import { reportText } from "./report.ts";
 import { type BenchRun, isTimed } from "./run.ts";
 import { type Measurement, type SetUp, type SetUpFlags, setUpsOf, withSetUp } from "./set-up.ts";
 
+/** Shorter rounds end while V8 still compiles the packet path. */
 const ROUND_NS = 200_000_000;
-/** A comparison is mostly about the exact figures, so it spends less time on the emulator's. */
+/** A comparison spends less time on the figures that follow the packet rate. */
 const COMPARISON_ROUND_NS = 15_000_000;
 const DEFAULT_TOLERANCE_PERCENT = 5;
 
@@ -58,23 +60,35 @@ async function measureAll(
     setUps.map((setUp, i) =>
       withSetUp(setUp, { ...quiet, progress: jobProgress(quiet, i, setUps.length) }, measurement),
     );
-  const timeEmulator: Measurement<BenchResult> = (start, progress) => {
-    const started = start();
-    const roundNs = setUps.length === 1 ? ROUND_NS : COMPARISON_ROUND_NS;
-    return measure(started.live, started, { flows, bytes, captures, roundNs }, progress);
-  };
+  const roundNs = setUps.length === 1 ? ROUND_NS : COMPARISON_ROUND_NS;
+  const timeEmulator =
+    (rateRoundNs: number): Measurement<BenchResult | null> =>
+    (start, progress) => {
+      const started = start();
+      try {
+        return measure(started.live, started, { flows, bytes, captures, roundNs, rateRoundNs }, progress);
+      } catch (error) {
+        if (error instanceof SysError) return null;
+        throw error;
+      }
+    };
   const timeKernel: Measurement<Pick<BenchRun, "kernel">> = (start, progress) => {
     const started = start();
     progress("measuring in the kernel");
     return { kernel: measureKernel(started.live, started, openTraffic(started, { flows, bytes }).traffic) };
   };
   const needsEmulator = setUps.length === 1 || captures || bytes !== null || flags.json !== undefined;
-  const countsFlows = !needsEmulator && flags.baseline !== undefined;
+  const countsFlows = flags.baseline !== undefined;
   const jobs = setUps.map((setUp) => ({ setUp, flows, bytes, countsFlows }));
   const exact = await runJobs(EXACT_FIGURES, jobs, flags.jobs, terminal);
-  // The exact figures also warm up the engine for the timing, but only on their own thread.
-  if (needsEmulator && threadCount(jobs.length, flags.jobs) > 1) EXACT_FIGURES.run(jobs.at(-1)!, quiet);
-  const emulator = needsEmulator ? inTurn(timeEmulator) : [];
+  // A discarded pass lets the first set-up find V8 in the same state as the others do.
+  if (needsEmulator && setUps.length > 1) withSetUp(setUps.at(-1)!, quiet, timeEmulator(roundNs));
+  const emulator = needsEmulator ? inTurn(timeEmulator(ROUND_NS)) : [];
+  for (const { prefix } of setUps.filter((_, i) => emulator[i] === null))
+    printNote(
+      `${prefix}the emulator was not timed, because its parallel connections broke under load`,
+      terminal,
+    );
   const kernel = flags.kernel ? inTurn(timeKernel) : [];
   return {
     runs: exact.map(({ figures }, i) => ({ ...figures, ...emulator[i], ...kernel[i] })),
@@ -97,6 +111,7 @@ function comparableRuns(
   runs: readonly BenchRun[],
   setUps: readonly SetUp[],
   baseline: Baseline,
+  tolerance: number,
   terminal: Terminal,
 ): BenchRun[] {
   const differs = runs.map(
@@ -108,8 +123,17 @@ function comparableRuns(
       terminal,
     );
   return runs.map((run, i) => {
-    if (!differs[i]) return run;
-    const job = { setUp: setUps[i], flows: 1, bytes: null, countsFlows: false, encryptionNs: 0 };
+    const before = baseline.runs[i];
+    // Pacing changes which packets meet the random losses, and that alone must not fail an older baseline.
+    const mayBePacing = !before.paced && changesOf(before, run, tolerance).some(({ isWorse }) => isWorse);
+    if (!differs[i] && !mayBePacing) return run;
+    if (!differs[i])
+      printNote(
+        `${setUps[i].prefix}the baseline predates paced transfers, so it is compared with a run without pacing`,
+        terminal,
+      );
+    const encryptionNs = differs[i] ? 0 : undefined;
+    const job = { setUp: setUps[i], flows: 1, bytes: null, countsFlows: false, encryptionNs, isPaced: false };
     return { ...run, ...EXACT_FIGURES.run(job, { ...terminal, err() {} }).figures };
   });
 }
@@ -149,7 +173,7 @@ export async function benchLabFile(file: string, flags: BenchFlags, terminal: Te
     terminal.err(formatDoubts(doubts));
     return VERDICT_STATUS[verdict];
   }
-  const changes = comparableRuns(runs, setUps, baseline, terminal).map((run, i) =>
+  const changes = comparableRuns(runs, setUps, baseline, tolerance, terminal).map((run, i) =>
     changesOf(baseline.runs[i], run, tolerance),
   );
   terminal.out(baselineText(runs, changes, flags.baseline!, tolerance));

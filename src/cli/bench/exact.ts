@@ -14,7 +14,9 @@ interface ExactJob extends Pick<BenchOptions, "flows" | "bytes"> {
   /** Whether to count the parallel flows that work, which takes another lab. */
   readonly countsFlows: boolean;
   /** Overrides `encryption-cost` once the lab file has run. */
-  readonly encryptionNs?: number;
+  readonly encryptionNs?: number | undefined;
+  /** Default: true. */
+  readonly isPaced?: boolean;
 }
 
 export const EXACT_FIGURES: Task<ExactJob, { figures: SetUpFigures; doubts: readonly Doubt[] }> = {
@@ -33,7 +35,8 @@ export const EXACT_FIGURES: Task<ExactJob, { figures: SetUpFigures; doubts: read
           to: started.to,
           address: targetText(started.target),
           lab: { file: basename(job.setUp.file), machines: [...started.lab.machines.keys()].sort() },
-          ...measureNetwork(started, progress),
+          paced: job.isPaced ?? true,
+          ...measureNetwork(started, progress, job.isPaced),
           ...(job.countsFlows ? { flows: openFlows(), flowsWanted: job.flows } : {}),
         };
         return { figures, doubts: started.lab.doubts("delivered", since) };

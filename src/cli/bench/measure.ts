@@ -1,5 +1,5 @@
 /**
- * Measures the emulator's CPU time. It replaces servers and adds iptables rules, so the lab cannot be used
+ * Measures the emulator's CPU time. It replaces servers, speeds up slow links and adds iptables rules, so the lab cannot be used
  * afterwards.
  */
 
@@ -35,6 +35,8 @@ export interface BenchOptions {
   readonly captures: boolean;
   /** CPU time per round. */
   readonly roundNs: number;
+  /** The same for the packet rate, which is measured first. Default: `roundNs`. */
+  readonly rateRoundNs?: number;
 }
 
 export interface BenchResult {
@@ -92,6 +94,8 @@ const FLOW_MULTIPLIER = 10;
 const MIN_UDP_FLOWS = 5000;
 const MIN_TCP_FLOWS = 640;
 const RULES = 1000;
+/** A slower link holds a batch for so long that control traffic times out. Its rate does not affect a packet's CPU time. */
+const MIN_BITS_PER_SECOND = 10e6;
 
 /** Returns the CPU time per packet in each of several rounds after a warm-up. */
 function timeRounds(traffic: Traffic, roundNs: number, work: () => void, isCold = false): number[] {
@@ -214,6 +218,9 @@ export function openTraffic(
   endpoints: Endpoints,
   { flows, bytes }: Pick<BenchOptions, "flows" | "bytes">,
 ): { traffic: Traffic; setupDrops: readonly DropCount[] } {
+  for (const { options } of endpoints.lab.segments.values())
+    if (options.bitsPerSecond > 0)
+      options.bitsPerSecond = Math.max(options.bitsPerSecond, MIN_BITS_PER_SECOND);
   const traffic =
     endpoints.target.protocol === "udp"
       ? new UdpTraffic(endpoints, bytes ?? UDP_BYTES)
@@ -223,6 +230,7 @@ export function openTraffic(
   return { traffic, setupDrops: openFlows(traffic, endpoints, flows) };
 }
 
+/** Throws SysError if a connection breaks. */
 export function measure(
   live: LiveLab,
   endpoints: Endpoints,
@@ -230,7 +238,7 @@ export function measure(
   progress: (text: string) => void,
 ): BenchResult {
   const { lab } = live;
-  const { flows, captures, roundNs } = options;
+  const { flows, captures, roundNs, rateRoundNs = roundNs } = options;
   const isUdp = endpoints.target.protocol === "udp";
   progress("tracing the first packets");
   const { traffic, setupDrops } = openTraffic(endpoints, options);
@@ -243,7 +251,7 @@ export function measure(
     sendBatches(traffic, CAPTURED_BATCHES);
     capture.stop();
   };
-  const rounds = timeRounds(traffic, roundNs, captures ? recorded : sendBatch, true);
+  const rounds = timeRounds(traffic, rateRoundNs, captures ? recorded : sendBatch, true);
   traffic.drain();
   const counts = { ...traffic.counts };
   const working = traffic.flows;
@@ -256,7 +264,12 @@ export function measure(
   // New rules empty the flow cache, which refills sooner while the flows are few.
   progress("measuring with more rules");
   const plainRounds = (): number[] => timeRounds(traffic, roundNs, sendBatch);
-  const perRule = ruleCost(live, endpoints, captures ? plainRounds() : rounds, plainRounds);
+  const perRule = ruleCost(
+    live,
+    endpoints,
+    captures || rateRoundNs !== roundNs ? plainRounds() : rounds,
+    plainRounds,
+  );
   progress("measuring with more flows");
   const added =
     Math.min(Math.max(FLOW_MULTIPLIER * flows, isUdp ? MIN_UDP_FLOWS : MIN_TCP_FLOWS), MAX_FLOWS) - flows;

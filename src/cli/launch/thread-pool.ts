@@ -56,7 +56,7 @@ export class ThreadPool {
 }
 
 /** Returns the number of threads that {@link runJobs} uses. A single one is the main thread. */
-export const threadCount = (jobs: number, maxThreads: number): number =>
+const threadCount = (jobs: number, maxThreads: number): number =>
   Math.min(jobs, maxThreads, availableParallelism());
 
 /**

@@ -77,7 +77,7 @@ export abstract class Connection {
 export const isPeerOf = (client: TcpSock, server: TcpSock): boolean =>
   server.copiedSeq === ((client.iss + 1) | 0);
 
-class TcpConnection extends Connection {
+export class TcpConnection extends Connection {
   readonly client: TcpSock;
   private readonly listeners: readonly TcpSock[];
   private server: TcpSock | null = null;
@@ -120,7 +120,7 @@ class TcpConnection extends Connection {
     }
   }
 
-  private get sender(): TcpSock {
+  get sender(): TcpSock {
     return this.isReversed ? this.server! : this.client;
   }
 

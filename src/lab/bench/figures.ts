@@ -8,6 +8,8 @@ export interface SetUpFigures extends BenchFigures {
   readonly parameters: ParameterValues;
   /** The lab file's name without its directory, and its machines. Earlier releases did not write it. */
   readonly lab?: { readonly file: string; readonly machines: readonly string[] };
+  /** Whether the transfers kept the queues short. Earlier releases filled them, and did not write it. */
+  readonly paced?: boolean;
   /** The emulator's CPU time, if it was measured. */
   readonly nsPerPacket?: number;
   /** The parallel flows that worked, out of `flowsWanted`. They are counted when the emulator is timed. */

@@ -2,7 +2,8 @@
 import { SEGMENT_DEFAULTS } from "../../engine/drivers/segment.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../lab.ts";
-import { type Connection, pollUntil } from "./connection.ts";
+import { type Connection, pollUntil, TcpConnection } from "./connection.ts";
+import { backlogNs, limitWindow, MAX_QUEUE_DELAY_NS } from "./pacing.ts";
 import { type BackendPath, REQUEST_BYTES, TRIES_PER_BACKEND } from "./path.ts";
 import { type Endpoints, REPLY_TIMEOUT_NS } from "./traffic.ts";
 
@@ -57,8 +58,9 @@ function steadyRate({ sim }: Lab, connection: Connection, rttNs: number): () => 
 /** Returns the rate at which the receiver reads an endless stream, in bit/s. */
 function tcpGoodput(
   lab: Lab,
-  connection: Connection,
+  connection: TcpConnection,
   { figures, bitsPerSecond, requestNs }: BackendPath,
+  isPaced: boolean,
 ): number {
   const { sim } = lab;
   // A request takes two round trips.
@@ -66,6 +68,7 @@ function tcpGoodput(
   growQueues(lab, bitsPerSecond, rttNs);
   const mss = figures.mssBytes!;
   const linkRate = (bitsPerSecond * mss) / (mss + SEGMENT_FRAMING_BYTES + figures.overheadBytes);
+  const adaptWindow = isPaced ? limitWindow(lab, connection.sender, rttNs, linkRate) : null;
   const steady = isPredictable(lab, (rttNs * bitsPerSecond) / (8 * SEC))
     ? steadyRate(lab, connection, rttNs)
     : null;
@@ -79,6 +82,7 @@ function tcpGoodput(
         readNs = sim.now;
       }
       if (readNs !== sim.now || connection.hasGap) return false;
+      adaptWindow?.();
       const rate = steady?.() ?? 0;
       // Below the link's rate, a plateau of cubic may only look steady.
       if (rate >= (1 - STEADY_SPREAD) * linkRate) finalRate = rate;
@@ -98,7 +102,12 @@ function tcpGoodput(
 }
 
 /** Sends datagrams as fast as the slowest segment carries them, and returns the rate at which they arrive. */
-function udpGoodput(lab: Lab, connection: Connection, { figures, bitsPerSecond }: BackendPath): number {
+function udpGoodput(
+  lab: Lab,
+  connection: Connection,
+  { figures, bitsPerSecond, ports }: BackendPath,
+  isPaced: boolean,
+): number {
   const { packetBytes, receivedBytes: requested } = connection;
   const intervalNs = Math.ceil(
     (8 * (packetBytes + DATAGRAM_FRAMING_BYTES + figures.overheadBytes) * SEC) / bitsPerSecond,
@@ -115,6 +124,9 @@ function udpGoodput(lab: Lab, connection: Connection, { figures, bitsPerSecond }
   for (let i = 0; i < count; i++) {
     connection.send(packetBytes);
     pollUntil(lab, connection, noteArrival, intervalNs);
+    const excessNs = backlogNs(lab, ports) - intervalNs - MAX_QUEUE_DELAY_NS;
+    // The pause is limited, because the backlog may be that of other traffic.
+    if (isPaced && excessNs > 0) pollUntil(lab, connection, noteArrival, Math.min(excessNs, intervalNs));
   }
   pollUntil(lab, connection, noteArrival, REPLY_TIMEOUT_NS);
   return (8 * (bytes - requested) * SEC) / Math.max(count * intervalNs, lastNs - firstNs + intervalNs);
@@ -136,7 +148,7 @@ export function measureGoodput(
   { lab, target }: Endpoints,
   connect: () => Connection,
   paths: BackendPath[],
-  isReversed = false,
+  { isReversed, isPaced }: { isReversed: boolean; isPaced: boolean },
 ): number | null {
   const path = paths.reduce((far, other) => (other.requestNs > far.requestNs ? other : far));
   const isUdp = target.protocol === "udp";
@@ -148,7 +160,11 @@ export function measureGoodput(
       pollUntil(lab, connection, () => connection.serverBytes > 0, REPLY_TIMEOUT_NS);
       if (connection.backend !== path.backend) continue;
       connection.isReversed = isReversed;
-      return Math.round((isUdp ? udpGoodput : tcpGoodput)(lab, connection, path));
+      return Math.round(
+        connection instanceof TcpConnection
+          ? tcpGoodput(lab, connection, path, isPaced)
+          : udpGoodput(lab, connection, path, isPaced),
+      );
     } finally {
       connection.close();
     }

@@ -1,10 +1,12 @@
 /** Measures goodput and request latency in virtual time, under the lab's bandwidth, latency and loss. */
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
+import type { MachineObserver } from "../../host/observer.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Lab } from "../lab.ts";
 import { type Connection, connector } from "./connection.ts";
 import { measureGoodput } from "./goodput.ts";
+import { backlogNs } from "./pacing.ts";
 import { REQUEST_BYTES, tracePaths, traceResponses, worstFigures } from "./path.ts";
 import { failUsage, namespaceName } from "./target.ts";
 import type { Endpoints } from "./traffic.ts";
@@ -17,10 +19,8 @@ const REQUEST_TIMEOUT_NS = 10 * SEC;
 /** Waits until the links have sent what a transfer left in their queues, which can take minutes on a slow one. */
 function drainQueues(lab: Lab): void {
   const ports = [...lab.segments.values()].flatMap((segment) => segment.ports);
-  const backlogNs = (): number =>
-    Math.max(0, ...ports.map(({ txFreeNs, rxFreeNs }) => Math.max(txFreeNs, rxFreeNs) - lab.sim.now));
   // The frames may queue again on each further segment.
-  for (let i = 0; i < lab.segments.size; i++) lab.wait(Math.ceil(backlogNs()));
+  for (let i = 0; i < lab.segments.size; i++) lab.wait(backlogNs(lab, ports));
 }
 
 interface Request {
@@ -103,11 +103,40 @@ function encryptionNs(lab: Lab): number {
   return kernel?.kthreads.frameNs ?? 0;
 }
 
-/** Returns the figures that are the same on every machine. Throws UsageError if no backend can be traced. */
+type ExactFigures = Pick<BenchFigures, "path" | "responsePath" | "network">;
+
+/**
+ * Returns the figures that are the same on every machine. Throws UsageError if no backend can be traced. Without
+ * `isPaced`, the transfers fill the queues, as they did for older baselines.
+ */
 export function measureNetwork(
   endpoints: Endpoints,
   progress: (text: string) => void,
-): Pick<BenchFigures, "path" | "responsePath" | "network"> {
+  isPaced = true,
+): ExactFigures {
+  const { machines, notes } = endpoints.lab;
+  const observer: MachineObserver = {
+    served() {},
+    event({ kind, source, subject }) {
+      if (kind === "node-down")
+        notes.add(
+          `${source} marked ${subject} as down during the benchmark, so the figures may include an outage; its control traffic was lost or late`,
+        );
+    },
+  };
+  for (const machine of machines.values()) machine.observer = observer;
+  try {
+    return measureFigures(endpoints, progress, isPaced);
+  } finally {
+    for (const machine of machines.values()) machine.observer = null;
+  }
+}
+
+function measureFigures(
+  endpoints: Endpoints,
+  progress: (text: string) => void,
+  isPaced: boolean,
+): ExactFigures {
   const { lab, from } = endpoints;
   // Give a server that the last command started in the background time to listen.
   lab.wait(SEC);
@@ -118,7 +147,7 @@ export function measureNetwork(
     failUsage(`no request from ${namespaceName(from)} reaches a server twice; \`explain\` finds the cause`);
   const queues = [...lab.segments.values()].map(({ options }) => [options, options.queueBytes] as const);
   progress("measuring the goodput");
-  const goodputBitsPerSecond = measureGoodput(endpoints, connect, paths);
+  const goodputBitsPerSecond = measureGoodput(endpoints, connect, paths, { isReversed: false, isPaced });
   drainQueues(lab);
   lab.wait(REQUEST_TIMEOUT_NS);
   progress("measuring the request latency");
@@ -131,7 +160,7 @@ export function measureNetwork(
   const isOneWay = back.length === 0 && endpoints.target.protocol === "udp";
   const responseBitsPerSecond = isOneWay
     ? null
-    : measureGoodput(endpoints, connect, back.length > 0 ? back : paths, true);
+    : measureGoodput(endpoints, connect, back.length > 0 ? back : paths, { isReversed: true, isPaced });
   drainQueues(lab);
   for (const [options, bytes] of queues) options.queueBytes = bytes;
   return {

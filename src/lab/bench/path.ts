@@ -1,5 +1,6 @@
 /** Traces a connection to each backend, and counts what its packets pass. The figures are exact. */
 
+import type { Segment } from "../../engine/drivers/segment.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
@@ -26,6 +27,8 @@ export interface BackendPath {
   readonly requestNs: number;
   /** The rate of its slowest segment; Infinity if none has a limit. */
   readonly bitsPerSecond: number;
+  /** The ports of segments that it passes. */
+  readonly ports: Segment["ports"];
 }
 
 /** The payload of a request, and of its response. */
@@ -77,11 +80,15 @@ function packetsOf(
   };
 }
 
-function slowestSegment(lab: Lab, interfaces: ReadonlySet<string>): number {
-  const rates = [...lab.segments.values()]
-    .filter(({ ports }) => ports.some(({ dev }) => interfaces.has(interfaceLabel(placeOf(dev)!))))
+function linksOf(lab: Lab, interfaces: ReadonlySet<string>): Pick<BackendPath, "bitsPerSecond" | "ports"> {
+  const segments = [...lab.segments.values()];
+  const ports = segments
+    .flatMap((one) => one.ports)
+    .filter(({ dev }) => interfaces.has(interfaceLabel(placeOf(dev)!)));
+  const rates = segments
+    .filter((one) => ports.some((port) => one.ports.includes(port)))
     .map(({ options }) => options.bitsPerSecond || Infinity);
-  return Math.min(...rates);
+  return { ports, bitsPerSecond: Math.min(...rates) };
 }
 
 /** Returns null if the capture lacks a packet because it was lost. */
@@ -119,7 +126,7 @@ function analyse(
     mssBytes: connection.client.protocol === IPPROTO_TCP ? connection.packetBytes : null,
     fragmented: isFragmented(later.at(-1)!),
   };
-  return { backend: connection.backend!, figures, requestNs, bitsPerSecond: slowestSegment(lab, interfaces) };
+  return { backend: connection.backend!, figures, requestNs, ...linksOf(lab, interfaces) };
 }
 
 /** Opens a connection, and returns its path if `isWanted` accepts its backend. */

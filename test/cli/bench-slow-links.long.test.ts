@@ -1,0 +1,86 @@
+/** `meshwire bench` must not starve a swarm's control traffic. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
+import { measure } from "../../src/cli/bench/measure.ts";
+import { setUpsOf, withSetUp } from "../../src/cli/bench/set-up.ts";
+import { meshwire, tempDirectory } from "./program.ts";
+
+const quiet = { progress() {}, err() {} };
+
+function swarm(link: string, command = "true", to = "web:80") {
+  const file = join(tempDirectory(), "lab.md");
+  writeFileSync(
+    file,
+    `---
+segments: { wan: { subnet: 10.1.0.0/24, latency: 20ms, ${link} } }
+machines: { a: { wan: 10.1.0.1, docker: true }, b: { wan: 10.1.0.2, docker: true } }
+---
+~~~console
+a$ docker swarm init >/dev/null; docker swarm join-token -q worker
+<token>
+b$ docker swarm join --token <token> 10.1.0.1:2377
+b$ nc -k -l -u -p 53 >/dev/null &
+a$ docker network create -d overlay --attachable app
+a$ docker service create --name web --network app --constraint node.hostname==b whoami
+a$ docker run -d --name client --network app nicolaka/netshoot sleep 1d; sleep 15
+a$ ${command}
+b$ ${command}
+~~~
+`,
+  );
+  return setUpsOf(file, { from: "a/client", to })[0];
+}
+
+function exact(setUp: ReturnType<typeof swarm>, isPaced = true) {
+  const notes: string[] = [];
+  const job = { setUp, flows: 1, bytes: null, countsFlows: false, isPaced };
+  const { figures } = EXACT_FIGURES.run(job, { ...quiet, err: (text) => void notes.push(text) });
+  return { figures, notes: notes.join("") };
+}
+
+test.each([
+  [1e6, "bandwidth: 1Mbit", undefined, undefined],
+  [1e5, "bandwidth: 100kbit, queue: 30k", undefined, undefined],
+  [5e5, "bandwidth: 1Gbit", "tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 2m", undefined],
+  [2e5, "bandwidth: 200kbit", undefined, "10.1.0.2:53/udp"],
+])("a transfer fills %i bit/s, and the swarm keeps its nodes", (rate, link, command, to) => {
+  const { figures, notes } = exact(swarm(link, command, to));
+  expect(figures.network.goodputBitsPerSecond).toBeGreaterThan(0.8 * rate);
+  expect(figures.network.responseBitsPerSecond).toBeGreaterThan(0.8 * rate);
+  expect(figures.network.failedRequests).toBe(0);
+  expect(notes).toBe("");
+});
+
+test("a note names a node that goes down", () => {
+  expect(exact(swarm("bandwidth: 500kbit"), false).notes).toMatch(/gossip marked 10\.1\.0\.\d as down/);
+});
+
+test("the timed flows lose nothing on a slow link", () => {
+  const result = withSetUp(swarm("bandwidth: 200kbit"), quiet, (start, progress) => {
+    const started = start();
+    return measure(
+      started.live,
+      started,
+      { flows: 64, bytes: null, captures: false, roundNs: 1e6 },
+      progress,
+    );
+  });
+  expect(result).toMatchObject({ arrived: result.sent, resent: 0, more: { flows: 640 } });
+});
+
+test("a baseline without pacing passes on a lossy link", () => {
+  const setUp = swarm("bandwidth: 300kbit, queue: 20k, loss: 0.5%");
+  const runs = setUpsOf(setUp.file, { ...setUp.flags, set: { seed: "1,2" } }).map((one) => ({
+    ...exact(one, false).figures,
+    paced: undefined,
+  }));
+  const directory = tempDirectory();
+  writeFileSync(join(directory, "old.json"), JSON.stringify({ version: 1, runs }));
+  const args = "--from a/client --to web:80 --set seed=1,2 --jobs 1 --baseline old.json --tolerance 0";
+  expect(meshwire(directory, ["bench", setUp.file, ...args.split(" ")])).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining("predates paced transfers"),
+  });
+});
