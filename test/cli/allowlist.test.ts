@@ -39,6 +39,7 @@ test.each([
     "command: sh -c 'while true; do wget -qO- $$URL 2>&1 || exit 1; sleep 5; done'\n    environment: [URL=http://a/b]",
   ),
   service("command: redis-server --port %{A:-7000} --tcp-keepalive 60 --bind 127.0.0.1"),
+  service("healthcheck: { test: wget -q --proxy=off localhost:81 }"),
   service("command: python3 -m http.server 8000"),
   service(
     "entrypoint: [sh, -c]\n    command: [\"echo 'server { listen 81; }' >/a; nginx -g 'daemon off;'\"]",
@@ -51,4 +52,10 @@ test("the variables of nginx keep the values that route requests", () => {
   const text = `map $http_upgrade $mode { default upgrade; '' close; }
 server { set $next api:81; location / { proxy_set_header Connection $mode; proxy_pass http://$next; } }`;
   expect(allowed({ "a.conf": text })).toBe(text);
+});
+
+test("a response keeps its variables", () => {
+  expect(allowed({ "a.conf": 'server { return 200 "from $remote_addr to me\\n"; }' })).toContain(
+    '"redacted1 $remote_addr redacted2\\n"',
+  );
 });

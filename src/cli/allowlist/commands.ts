@@ -12,6 +12,7 @@ import {
   filterStatements,
   QUANTITY,
   requoted,
+  SWITCH,
   unquoted,
 } from "./values.ts";
 
@@ -72,7 +73,12 @@ function allowedOperand(program: string, option: string, value: string, state: P
     const [, name, gap, text] = /^([\w-]+)(: *)(.*)$/s.exec(value) ?? [];
     if (/^(?:-\w*H|--header)$/.test(option) && name !== undefined)
       return name + gap + allowedHeader(name, text, state);
-    const isTarget = option === "" || CLIENT_OPTION.test(option) || /^https?:/.test(value);
+    const isTarget =
+      option === "" ||
+      SWITCH.test(value) ||
+      QUANTITY.test(value) ||
+      CLIENT_OPTION.test(option) ||
+      /^https?:/.test(value);
     return isTarget ? allowedRoute(value, state) : state.sent(value, state.hideLiteral(value));
   }
   if (

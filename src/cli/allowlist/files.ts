@@ -86,7 +86,7 @@ function allowedConfig(
 function allowedOther(name: string, text: string, state: Placeholders): string {
   if (isScript(name, text)) return allowedScript(text, state);
   if (isHaproxyConfig(text)) return allowedHaproxy(text, state);
-  if (isNginxConfig(text) || (/\.(?:map|conf|inc)$/.test(name) && /[;}]\s*$/.test(text)))
+  if (isNginxConfig(text) || (/\.(?:map|conf|inc)$/.test(name) && /;[\s}]*$/.test(text)))
     return allowedNginx(text, state);
   const blocks = text.match(PEM_BLOCK);
   if (blocks !== null) return withoutKeys(`${blocks.join("\n")}\n`, state);

@@ -78,7 +78,7 @@ function allowedSetting(words: readonly string[], state: Placeholders): string[]
     );
   if (hasAction && action.endsWith("-header"))
     return from(3, (word) =>
-      /^(?:%\[(?!str)[^\]]*\]:?|%\w{1,3}:?)+$/.test(word) ? word : allowedHeader(header, word, state),
+      /^(?:%\[(?!str)[^\]]*\][:,]?|%\w{1,3}[:,]?)+$/.test(word) ? word : allowedHeader(header, word, state),
     );
   return from(hasAction ? 2 : 1, (word, previous) =>
     /^(?:uri|meth|ver|status|content-type|file)$/.test(previous)

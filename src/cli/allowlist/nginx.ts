@@ -55,6 +55,13 @@ const assigned = (variable: string, value: string, state: Placeholders): string 
     ? allowedRoute(value, state)
     : state.assigned(variable.slice(1), value, freeText(value, state));
 
+/** Keeps the variables of a response, which often show the client's address. */
+function allowedBody(text: string, state: Placeholders): string {
+  if (/^(?:ok|healthy|pong)(?:\\n)?$/i.test(text)) return text;
+  const parts = text.split(/( ?\$[a-z_\d]+\b(?:\\.|[^$\\])?|\\n$)/);
+  return parts.map((part, i) => (i % 2 === 0 ? freeText(part, state) : part)).join("");
+}
+
 function allowedArguments(name: string, args: readonly string[], state: Placeholders): readonly string[] {
   const [first = ""] = args;
   const route = (word: string): string => allowedRoute(word, state);
@@ -67,8 +74,7 @@ function allowedArguments(name: string, args: readonly string[], state: Placehol
         : allowedHeader(first, word, state),
     );
   if (name === "set") return second((word) => assigned(first, word, state));
-  if (name === "return" && /^[245]\d\d$/.test(first))
-    return second((word) => (/^(?:ok|healthy|pong)(?:\\n)?$/i.test(word) ? word : freeText(word, state)));
+  if (name === "return" && /^[245]\d\d$/.test(first)) return second((word) => allowedBody(word, state));
   if (name === "if" && readsCredentials(args.join(" ")))
     return args.map((word, i) =>
       /^!?(?:=|~\*?)$/.test(args[i - 1] ?? "")

@@ -119,7 +119,7 @@ export function ownLab(file: string, warn: (text: string) => void, whole: readon
     { ...use, whole: new Set([...use.whole, ...chosen]) },
     warn,
   );
-  const redacted = [...files.keys()].filter((one) => source.files[one] !== files.get(one));
+  const redacted = Object.keys(source.files).filter((one) => source.files[one] !== files.get(one));
   const work = newWork(source, use.commands.length);
   // Work that the browser has stored must not hide a change to the files.
   const hash = createHash("sha256").update(JSON.stringify(work)).digest("hex").slice(0, 8);
