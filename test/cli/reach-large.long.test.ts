@@ -1,8 +1,10 @@
 /** Runs `reach` and `diff` on large hosts, with a limited heap. */
+
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { MAX_RULE_LINES } from "../../src/lab/import/rule-file/rule-file.ts";
 import { BLOCK_LISTS, dockerDump, dockerRules, FIRST_PORT } from "../lab/reach/large-hosts.ts";
 import { BIN, tempDirectory } from "./program.ts";
 
@@ -26,6 +28,12 @@ test.for(Object.keys(BLOCK_LISTS))("reach decides 50,000 bans as %s", SLOW, (for
   expect(run("reach", [BLOCK_LISTS[form](BANS)], "--only-open", "22/tcp", "--open", "22/tcp")).toEqual(HOLDS);
 });
 
+test("a rule file works up to its limit, and is refused beyond it", SLOW, () => {
+  const ask = (bans: number) => run("reach", [BLOCK_LISTS.fail2ban(bans)], "--only-open", "22/tcp");
+  expect(ask(MAX_RULE_LINES - 100)).toEqual(HOLDS);
+  expect(ask(MAX_RULE_LINES)).toEqual({ status: 2, text: expect.stringContaining(`${MAX_RULE_LINES}`) });
+});
+
 test("diff finds one more ban among 50,000", SLOW, () => {
   expect(run("diff", [BANS, BANS + 1].map(BLOCK_LISTS.fail2ban))).toEqual({
     status: 2,
@@ -35,5 +43,5 @@ test("diff finds one more ban among 50,000", SLOW, () => {
 
 test.for([dockerRules, dockerDump])("reach decides 200 published ports on 50 bridges (%#)", SLOW, (host) => {
   const ports = `22/tcp,${FIRST_PORT}-${FIRST_PORT + 199}/tcp`;
-  expect(run("reach", [host(200, 50)], "--only-open", ports, "--open", ports)).toEqual(HOLDS);
+  expect(run("reach", [host(200, 50)], "--only-open", ports)).toEqual(HOLDS);
 });

@@ -1,5 +1,6 @@
 /** `meshwire reach` and `meshwire diff`. */
 
+import { setFlagsFromString } from "node:v8";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { CONVERGE_S } from "../../lab/diagnosis/remedy.ts";
 import { ignoredErrorDoubts } from "../../lab/file/doubts.ts";
@@ -34,10 +35,15 @@ export type DiffFlags = CommonFlags & { readonly run?: readonly string[] };
 const STARTUP_NS = 100 * MS;
 const TIME_LIMIT_MS = 60_000;
 const PROGRESS_INTERVAL_MS = 250;
+/** The characters of an input for which memory counts more than time. */
+const LARGE_INPUT = 500_000;
+/** By default, V8 lets the heap grow to four times its live size. */
+const SLOW_HEAP_GROWTH = "--heap-growing-percent=25";
 
 /** Returns a lab for each list of paths. */
 function load(command: string, sides: readonly (readonly string[])[], flags: DiffFlags): LoadedLabFile[] {
   const inputs = sides.map(readInputs);
+  if (inputs.flat().some(({ text }) => text.length > LARGE_INPUT)) setFlagsFromString(SLOW_HEAP_GROWTH);
   const empty = inputs.flat().find(({ text, isUnnamed }) => !isUnnamed && text.trim() === "");
   if (empty !== undefined)
     throw new UsageError(

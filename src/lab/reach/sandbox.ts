@@ -12,6 +12,8 @@ import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
 import { settleAddresses } from "../../engine/ipv6/device-events.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { ConntrackEvents } from "../../engine/netfilter/conntrack/ecache.ts";
+import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
+import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { FAMILIES } from "../../engine/wire/ip-number.ts";
 import type { Lab } from "../lab.ts";
 import { Snapshot } from "./snapshot.ts";
@@ -25,10 +27,24 @@ export function override<T extends object>(object: T, fields: Partial<T>): void 
   Object.assign(object, fields);
 }
 
+/** Returns the nftables statements that need no saving. In a block list, they are most of the lab's objects. */
+function statelessStatements(lab: Lab): NftStatement[] {
+  const isStateless = (statement: NftStatement): boolean =>
+    statement.kind === "verdict" || (statement.kind === "match" && statement.selector.reads === "tuple");
+  return namespacesOf(lab)
+    .flatMap((ns) => nftOf(ns).tables)
+    .flatMap(({ chains }) => chains)
+    .flatMap(({ rules }) => rules)
+    .flatMap(({ statements }) => statements.filter(isStateless));
+}
+
 /** Runs `work` in the sandbox. It must intercept all deliveries to sockets before it calls {@link settle}. */
 export function inSandbox<T>(lab: Lab, work: () => T): T {
   lab.sim.flushCounters();
-  const snapshot = new Snapshot([lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways]);
+  const snapshot = new Snapshot(
+    [lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways],
+    statelessStatements(lab),
+  );
   try {
     isolate(lab);
     return work();

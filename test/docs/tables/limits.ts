@@ -11,6 +11,7 @@ import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
 import { MAX_ALIGNED_PAIRS, MAX_DIFF_LINES } from "../../../src/lab/file/alignment.ts";
 import { MAX_MATCH_ATTEMPTS } from "../../../src/lab/file/line-pattern.ts";
+import { MAX_RULE_LINES } from "../../../src/lab/import/rule-file/rule-file.ts";
 import {
   MAX_CLUSTER_WAIT_DAYS,
   MAX_LAB_DAYS,
@@ -38,6 +39,7 @@ const mebibytes = (bytes: number) => `${bytes >> 20} MiB`;
 const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limit: string])[]>> = {
   lab: [
     ["An input file, such as a dump, rule file or baseline", `${MAX_INPUT_MIB} MiB`],
+    ["Lines of a rule file, without comments and set elements", count(MAX_RULE_LINES)],
     ["A pcapng block (`pcap` streams files of any size)", mebibytes(MAX_BLOCK_BYTES)],
     ["Machines", count(MAX_MACHINES)],
     ["Pairs of peers that `tunnels` connect", count(MAX_TUNNEL_LINKS)],

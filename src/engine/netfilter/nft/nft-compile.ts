@@ -97,14 +97,20 @@ export class NftExpr {
   }
 }
 
-/** Compiles a chain for the packets of one family. A rule ends at its first statement for the other one. */
-export function compileChain(chain: NftChain, family: IpFamily = 4): readonly (readonly NftExpr[])[] {
-  const program = chain.rules.map(({ statements }) => {
+/** Compiles the rules of a chain for the packets of one family. A rule ends at its first statement for the other one. */
+export function compileRules(chain: NftChain, family: IpFamily): readonly (readonly NftExpr[])[] {
+  const never = testExpr(new NftConstant(false));
+  return chain.rules.map(({ statements }) => {
     const exprs = statements
       .slice(0, statementsFor(statements, family))
       .map((one) => compile(chain, one, family));
-    return exprs.length === statements.length ? exprs : [...exprs, testExpr(new NftConstant(false))];
+    return exprs.length === statements.length ? exprs : exprs.concat(never);
   });
+}
+
+/** Stores the compiled rules and their index in the chain. */
+export function compileChain(chain: NftChain, family: IpFamily = 4): readonly (readonly NftExpr[])[] {
+  const program = compileRules(chain, family);
   const index = NftChainIndex.of(program.map((rule) => rule.slice(0, comparisonsOf(rule))));
   if (family === 4) [chain.program, chain.index] = [program, index];
   else [chain.program6, chain.index6] = [program, index];

@@ -36,6 +36,20 @@ const UNUSABLE: readonly (readonly [form: RegExp, problem: string, command: stri
 const CONFIGURATION = /\.(?:(?:ip)?v[46]|rules|conf|nft)$|(?:^|\/)ip6?tables$/;
 /** Further mistakes are often consequences of the first ones. */
 const MAX_MISTAKES = 20;
+/** `diff` must hold two such files in the default heap of Node.js. */
+export const MAX_RULE_LINES = 200_000;
+
+/** Throws ScenarioError. The elements of sets need far less memory than rules, and have their own limit. */
+function checkLength(file: string, rows: readonly string[]): void {
+  const counts = (row: string): boolean => row !== "" && !/^#|^add element |,$/.test(row);
+  if (rows.filter(counts).length > MAX_RULE_LINES)
+    throw new ScenarioError(
+      file,
+      1,
+      1,
+      `a rule file may have ${MAX_RULE_LINES} lines; move addresses into a set`,
+    );
+}
 
 /** A listing may have passed through Windows, but iptables-persistent loads these files as they are. */
 function restoreDoubts(file: string, text: string): Doubt[] {
@@ -59,6 +73,7 @@ export function isRuleFile(text: string): boolean {
 /** Throws ScenarioError. */
 export function parseRuleFile(file: string, text: string): RuleFile {
   const rows = pastedRows(text);
+  checkLength(file, rows);
   const [hasIptables, hasNftables] = [rows.some(isIptablesRow), rows.some(isNftablesRow)];
   for (const [form, problem, command] of hasIptables || hasNftables ? [] : UNUSABLE) {
     const index = rows.findIndex((row) => form.test(row));

@@ -357,7 +357,9 @@ class NftablesRule implements WatchedRule {
 }
 
 export function watchChain(watcher: Watcher, ns: NetNs, chain: NftChain, family: IpFamily): void {
-  const compiled = nft.compileChain(chain, family);
+  const key = family === 6 ? "program6" : "program";
+  const compiled = nft.compileRules(chain, family);
+  chain[key] = compiled;
   const known = new Map<NftChain, boolean>();
   const lists = listsByRule(
     compiled.length,
@@ -366,7 +368,7 @@ export function watchChain(watcher: Watcher, ns: NetNs, chain: NftChain, family:
   );
   const bounds = new RuleBounds(watcher, compiled.length);
   const rules: NftablesRule[] = [];
-  chain[family === 6 ? "program6" : "program"] = compiled.map((exprs, index) => {
+  chain[key] = compiled.map((exprs, index) => {
     const list = lists[index];
     if (list !== undefined && list.members[0] !== index) return [];
     if (watcher.rules === null && isInert(exprs, family, known)) return [];
