@@ -31,8 +31,7 @@ const THREATS: Readonly<Record<Claim, Threats>> = {
   failed: { anywhere: [], met: ["any"], opaque: true },
 };
 
-/** The mark of a claim that sends no traffic through programs. */
-export const NO_TRAFFIC = Infinity;
+export { NO_TRAFFIC } from "../engine/core/notes.ts";
 
 export function threatens({ effect, isOpaque, meetings }: Omission, claim: Claim): boolean {
   const { anywhere, met, opaque } = THREATS[claim];

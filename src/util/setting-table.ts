@@ -75,4 +75,4 @@ export class SettingTable {
   }
 }
 
-const IGNORED = "it is ignored";
+export const IGNORED = "it is ignored";

@@ -1,6 +1,5 @@
 /** `meshwire trace`: runs a lab file and one more command, and prints the paths of that command's packets. */
 
-import { NO_TRAFFIC } from "../../lab/claims.ts";
 import { isMistyped } from "../../lab/diagnosis/command-line.ts";
 import { withSurroundings } from "../../lab/file/dump-request.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
@@ -40,7 +39,7 @@ export function traceCommand(words: readonly string[], options: TraceOptions, te
   });
   runSetup(run, terminal);
   const { live } = run;
-  const setupDoubts = live.lab.doubts("closed", NO_TRAFFIC);
+  const setupDoubts = live.lab.doubts("closed", live.lab.notes.mark());
   const trace = new CommandTrace(live.lab);
   const result = live.shell(machine, command, netns ?? "host");
   const { verdict, doubts } = judge(false, [...setupDoubts, ...live.lab.doubts("failed", trace.since)]);

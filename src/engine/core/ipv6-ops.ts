@@ -11,6 +11,8 @@ import type { NetNs } from "./net-ns.ts";
 import type { Skb } from "./skb.ts";
 
 export interface Ipv6Ops {
+  /** SNMP counters, indexed by `MIB`. */
+  mibOf(ns: NetNs): Float64Array;
   rcv(skb: Skb, dev: NetDevice): void;
   routeOutput(ns: NetNs, fl: Flowi): Dst | null;
   routeSource(dst: Dst, daddr: IpAddr): IpAddr;

@@ -2,7 +2,9 @@
  * A network namespace (include/net/net_namespace.h). Upper layers keep their state in its untyped slots, and
  * each has a typed accessor such as `ipv4Of(ns)`, so that the core does not import them.
  */
+
 import { SysError } from "../../util/errors.ts";
+import type { Effect } from "../../util/setting-table.ts";
 import { HookTable } from "./hooks.ts";
 import type { Ipv6Ops } from "./ipv6-ops.ts";
 import type { Kernel } from "./kernel.ts";
@@ -10,7 +12,7 @@ import { rtmsgIfinfo, rtmsgOpened } from "./link-watch.ts";
 import { type DeviceOps, IFF_UP, NetDevice } from "./net-device.ts";
 import { type RtnlListener, rtnlNotify } from "./rtnl-notify.ts";
 import type { Skb } from "./skb.ts";
-import { MIB_COUNT } from "./snmp.ts";
+import { MIB, MIB_COUNT } from "./snmp.ts";
 import { SysctlTable } from "./sysctl.ts";
 
 /** Consumes a packet of one EtherType. `data` is after the Ethernet header. */
@@ -81,10 +83,22 @@ export class NetNs {
     this.kernel = kernel;
     this.hooks = new HookTable(kernel);
     this.hooks6 = new HookTable(kernel);
-    this.sysctl = new SysctlTable(kernel);
+    this.sysctl = new SysctlTable(this);
     this.name = name;
     this.path = path;
     this.id = id;
+  }
+
+  /** Notes a setting that is not modelled, and that only the packets of this namespace meet. */
+  noteNotModelled(setting: string, instead: string, effect: Effect): void {
+    const meetings = this.kernel.noteIfMet(setting, instead, effect);
+    if (effect !== "none") meetings.meetIn(this);
+  }
+
+  /** Returns the number of IP packets received so far. */
+  receivedPackets(): number {
+    this.kernel.sim.flushCounters();
+    return this.mib[MIB.IpInReceives] + (this.ipv6?.mibOf(this)[MIB.IpInReceives] ?? 0);
   }
 
   /** Reports whether this is the namespace's name in the lab, the path of its file, or the name of that file. */

@@ -2,6 +2,7 @@
 
 import type { Doubt } from "../../util/doubt.ts";
 import type { Effect } from "../../util/setting-table.ts";
+import type { NetNs } from "./net-ns.ts";
 
 /** Something that is not modelled, or a step of the set-up that did not happen. */
 export interface Omission {
@@ -16,6 +17,8 @@ export interface Omission {
   readonly remedy?: string;
   /** It is an opaque object that a packet has met, so a failure in the lab proves nothing. */
   readonly isOpaque?: true;
+  /** A script continued without it. The run of a lab file decides whether that is a failed step. */
+  readonly isSkipped?: true;
   /** Present if it counts only for the traffic that meets it. */
   readonly meetings?: Meetings;
   /** Present if it is a step that failed or was skipped. */
@@ -24,26 +27,54 @@ export interface Omission {
 
 export const stepOmission = (step: Doubt): Omission => ({ what: step.what, effect: "any", step });
 
+/** The mark of a claim about every path through the kernels, which sends no traffic to programs. */
+export const NO_TRAFFIC = Infinity;
+
 /** Remembers when traffic last met an omission. */
 export class Meetings {
   /** The mark that was current at the last meeting, or -1. */
-  lastMark = -1;
+  private lastMark = -1;
+  /** The namespaces that it applies to, with their packet counts at the last poll. */
+  private readonly packets = new Map<NetNs, number>();
   private readonly notes: Notes;
 
   constructor(notes: Notes) {
     this.notes = notes;
   }
 
+  /** Reports that a connection or a request meets it now. */
   meet(): void {
-    this.lastMark = this.notes.lastMark;
+    this.lastMark = Math.max(this.lastMark, this.notes.lastMark);
+  }
+
+  /** Reports that every packet which a namespace receives from now on meets it. */
+  meetIn(ns: NetNs): void {
+    if (!this.packets.has(ns)) this.packets.set(ns, ns.receivedPackets());
+  }
+
+  /** Reports that it would have changed the state of the lab, so that all later traffic meets it. */
+  meetAlways(): void {
+    this.lastMark = Infinity;
+  }
+
+  /** Reads the counters of its namespaces, which spares the packet path any work. */
+  poll(): void {
+    for (const [ns, before] of this.packets) {
+      const now = ns.receivedPackets();
+      if (now > before) this.meet();
+      this.packets.set(ns, now);
+    }
+  }
+
+  isMetSince(mark: number): boolean {
+    this.poll();
+    return this.lastMark >= mark || (mark === NO_TRAFFIC && this.packets.size > 0);
   }
 }
 
 export class Notes {
   /** The messages that tell the user where a run may differ from reality, each once, in order. */
   readonly lines: string[] = [];
-  /** The features for which a command failed while its script continued. A lab file's run takes them after each command. */
-  readonly skippedFeatures = new Set<string>();
   lastMark = 0;
   private readonly recorded = new Map<string, Omission>();
   private readonly sources: (() => readonly Omission[])[] = [];
@@ -87,12 +118,19 @@ export class Notes {
 
   /** Returns a mark that separates the traffic from now on from earlier traffic. */
   mark(): number {
+    for (const { meetings } of this.recorded.values()) meetings?.poll();
     return ++this.lastMark;
+  }
+
+  /** Returns the features that scripts have continued without since a mark. */
+  skippedSince(mark: number): string[] {
+    const skipped = [...this.recorded.values()].filter(({ isSkipped }) => isSkipped);
+    return skipped.filter(({ meetings }) => meetings?.isMetSince(mark)).map(({ what }) => what);
   }
 
   /** Returns all entries, except those that wait for traffic and have met none since a mark. */
   omissions(since = 0): Omission[] {
     const all = [...this.recorded.values(), ...this.sources.flatMap((source) => source())];
-    return all.filter(({ meetings }) => meetings === undefined || meetings.lastMark >= since);
+    return all.filter(({ meetings }) => meetings === undefined || meetings.isMetSince(since));
   }
 }

@@ -1,5 +1,5 @@
 /** The support for each sysctl. Changing one that is not modelled adds a note. */
-import { modelled, noEffect, notModelled, SettingTable } from "../../util/setting-table.ts";
+import { modelled, noEffect, notModelled, SettingTable, type Shortfall } from "../../util/setting-table.ts";
 
 const REJECTED = "a change is an error";
 
@@ -72,11 +72,14 @@ export const SYSCTL_SUPPORT = new SettingTable([
     fib_multipath_hash_fields, flowlabel_reflect, neigh.*_qlen`,
   ),
   notModelled("none", "net.core.default_qdisc", "new interfaces keep their default qdisc; use tc"),
-  notModelled("none", "net.core.netdev_max_backlog", "the backlog has no limit"),
-  notModelled("none", "net.core.: devconf_inherit_init_net, fb_tunnels_only_for_init_net"),
+  notModelled("filters", "net.core.netdev_max_backlog", "the backlog has no limit"),
+  notModelled("filters", "net.ipv4.: tcp_mem, udp_mem", "sockets never come under memory pressure"),
+  notModelled("filters", "net.ipv4.tcp_max_orphans", "there is no such limit"),
+  notModelled("any", "net.: core.devconf_inherit_init_net, ipv4.conf.*.medium_id, ipv4.route.min_adv_mss"),
+  notModelled("none", "net.core.fb_tunnels_only_for_init_net"),
   notModelled(
     "none",
-    "net.: core.wmem_default, ipv4.tcp_mem, ipv4.udp_mem, ipv4.udp_rmem_min, ipv4.udp_wmem_min",
+    "net.: core.wmem_default, ipv4.udp_rmem_min, ipv4.udp_wmem_min",
     "sockets never come under memory pressure, and UDP has no send buffer",
   ),
   notModelled(
@@ -86,13 +89,13 @@ export const SYSCTL_SUPPORT = new SettingTable([
   ),
   notModelled(
     "none",
-    `net.ipv4.: conf.*.medium_id, conf.*.secure_redirects, icmp_echo_enable_probe, ip_autobind_reuse,
+    `net.ipv4.: conf.*.secure_redirects, icmp_echo_enable_probe, ip_autobind_reuse,
     ip_dynaddr, ip_forward_update_priority, ipfrag_max_dist, neigh.*.proxy_qlen, route.error_*,
-    route.min_adv_mss, route.redirect_*`,
+    route.redirect_*`,
   ),
   notModelled("none", "net.ipv4.neigh.*.unres_qlen", "only unres_qlen_bytes limits the queue"),
   notModelled("none", "net.ipv4.tcp_fastopen*", "connections do not use Fast Open"),
-  notModelled("none", "net.ipv4.tcp_: max_orphans, max_tw_buckets", "there is no such limit"),
+  notModelled("none", "net.ipv4.tcp_max_tw_buckets", "there is no such limit"),
   notModelled(
     "none",
     `net.ipv4.tcp_: adv_win_scale, app_win, autocorking, challenge_ack_limit, comp_sack_*,
@@ -103,20 +106,28 @@ export const SYSCTL_SUPPORT = new SettingTable([
   ),
   notModelled("none", "net.netfilter.nf_conntrack_dccp_loose"),
   notModelled(
-    "none",
+    "any",
     "net.ipv4.vs.: amemthresh, backup_only, cache_bypass, debug_level, ignore_tunneled, sloppy_sctp, sync_*",
     REJECTED,
   ),
   notModelled(
-    "none",
+    "any",
     `net.netfilter.: nf_conntrack_events, nf_conntrack_frag6_*, nf_conntrack_gre_*, nf_conntrack_icmpv6_timeout,
     nf_flowtable_*, nf_hooks_lwtunnel, nf_log.*`,
     REJECTED,
   ),
 ]);
 
-/** Returns what happens instead if a sysctl is not modelled, or null. */
-export function sysctlShortfall(name: string, hasIpv6: boolean): string | null {
-  if (hasIpv6 || !name.startsWith("net.ipv6.")) return SYSCTL_SUPPORT.shortfall(name)?.instead ?? null;
-  return name.endsWith(".disable_ipv6") ? "IPv6 stays disabled" : null;
+/** The sysctls that could drop packets are limits. This is Linux's default backlog, and 4 MB in pages. */
+const AMPLE_LIMIT = 1000;
+
+/** Returns null if setting a sysctl needs no note. */
+export function sysctlShortfall(name: string, value: string, hasIpv6: boolean): Shortfall | null {
+  if (!hasIpv6 && name.startsWith("net.ipv6."))
+    return name.endsWith(".disable_ipv6") ? { instead: "IPv6 stays disabled", effect: "none" } : null;
+  const shortfall = SYSCTL_SUPPORT.shortfall(name);
+  const limit = Number(value.trim().split(/\s+/).at(-1));
+  return shortfall?.effect === "filters" && limit >= AMPLE_LIMIT
+    ? { ...shortfall, effect: "none" }
+    : shortfall;
 }

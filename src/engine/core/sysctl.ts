@@ -4,8 +4,8 @@
  */
 
 import { SysError } from "../../util/errors.ts";
-import type { Kernel } from "./kernel.ts";
 import type { NetDevice } from "./net-device.ts";
+import type { NetNs } from "./net-ns.ts";
 import { sysctlShortfall } from "./sysctl-support.ts";
 
 /** A group of sysctls that one layer owns. */
@@ -21,13 +21,13 @@ export interface SysctlProvider {
 }
 
 export class SysctlTable {
-  private readonly kernel: Pick<Kernel, "invalidateFlows" | "noteNotModelled" | "hasIpv6">;
+  private readonly ns: NetNs;
   private readonly providers: SysctlProvider[] = [];
   /** The initial values of the sysctls that are not modelled and have been written. */
   private readonly initial = new Map<string, string>();
 
-  constructor(kernel: Pick<Kernel, "invalidateFlows" | "noteNotModelled" | "hasIpv6">) {
-    this.kernel = kernel;
+  constructor(ns: NetNs) {
+    this.ns = ns;
   }
 
   register(provider: SysctlProvider): void {
@@ -57,16 +57,20 @@ export class SysctlTable {
    * for an invalid value.
    */
   set(name: string, value: string): void {
-    const instead = sysctlShortfall(name, this.kernel.hasIpv6);
-    if (instead !== null && !this.initial.has(name)) this.initial.set(name, this.get(name));
+    const shortfall = sysctlShortfall(name, value, this.ns.kernel.hasIpv6);
+    if (shortfall !== null && !this.initial.has(name)) this.initial.set(name, this.get(name));
     this.write(name, value);
-    if (instead !== null && this.get(name) !== this.initial.get(name))
-      this.kernel.noteNotModelled(`sysctl ${name}=${value.trim().replace(/\s+/g, " ")}`, instead, "none");
+    if (shortfall !== null && this.get(name) !== this.initial.get(name))
+      this.ns.noteNotModelled(
+        `sysctl ${name}=${value.trim().replace(/\s+/g, " ")}`,
+        shortfall.instead,
+        shortfall.effect,
+      );
   }
 
   /** As {@link set}, without the note. */
   write(name: string, value: string): void {
-    this.kernel.invalidateFlows();
+    this.ns.kernel.invalidateFlows();
     for (const provider of this.providers) if (provider.set(name, value)) return;
     throw new SysError("ENOENT", name);
   }

@@ -11,13 +11,14 @@ import { icmpv6Protocol } from "./icmpv6-input.ts";
 import { in6DevOf } from "./inet6-device.ts";
 import { ip6Rcv } from "./ip6-input.ts";
 import { ip6HopLimit, ip6LocalOut, ip6MakeFlowLabel, ip6Output } from "./ip6-output.ts";
-import { Ipv6Net } from "./ipv6-net.ts";
+import { Ipv6Net, ipv6Of } from "./ipv6-net.ts";
 import { ipv6SysctlInit } from "./ipv6-sysctl.ts";
 import { NDISC_OPS } from "./ndisc-output.ts";
 import { ip6FragmentExpired } from "./reassembly.ts";
 import { ip6AddrType, ip6RouteOutput, ip6RouteSource } from "./route.ts";
 
 const OPS: Ipv6Ops = {
+  mibOf: (ns) => ipv6Of(ns).mib,
   rcv: ip6Rcv,
   routeOutput: ip6RouteOutput,
   routeSource: ip6RouteSource,

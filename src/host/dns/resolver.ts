@@ -116,7 +116,7 @@ export function* resolveHost(process: Process, name: string, family: 0 | 4 = 0):
   const addrs = all.filter((addr) => !isIp6(addr));
   const what = `the IPv6 address of ${name} in ${process.comm}`;
   if (addrs.length === 0) throw new Ip6Error(what);
-  if (isIp6(all[0])) process.ns.kernel.noteNotModelled(what, "it uses IPv4", "none");
+  if (isIp6(all[0])) process.ns.kernel.noteMet(what, "it uses IPv4", "any");
   return addrs;
 }
 

@@ -60,7 +60,7 @@ export function* acceptTls(
     const offer = hello.offersTls13
       ? "TLS without X25519, ECDSA P-256 and TLS_AES_128_GCM_SHA256"
       : "TLS 1.2 and older";
-    machine.kernel.noteNotModelled(offer, "the handshake fails", "none");
+    machine.kernel.noteMet(offer, "the handshake fails", "any");
     return yield* refuse(sk, hello.offersTls13 ? ALERTS.handshakeFailure : ALERTS.protocolVersion);
   }
   if (typeof answer === "string") return yield* refuse(sk, ALERTS[answer]);

@@ -1,4 +1,5 @@
 /** The library's `bench`. */
+
 import { checkNotInHandler } from "../../engine/api/context.ts";
 import { aString, partialOptions } from "../../util/arguments.ts";
 import { defaultSource, defaultTarget } from "../bench/defaults.ts";
@@ -6,19 +7,24 @@ import { measureNetwork } from "../bench/network.ts";
 import { namespaceName, sourceOf, targetOf, targetText } from "../bench/target.ts";
 import type { BenchFigures } from "../bench/types.ts";
 import type { Lab } from "../lab.ts";
+import type { Judgement } from "../verdict.ts";
 
 const benchOptions = partialOptions({ from: aString, to: aString });
 
-export function benchLab(lab: Lab, callOptions: unknown): BenchFigures {
+export function benchLab(lab: Lab, callOptions: unknown): BenchFigures & Partial<Pick<Judgement, "doubts">> {
   checkNotInHandler(lab, "bench");
   const given = benchOptions(callOptions, "bench");
   const from = sourceOf(lab, given.from ?? defaultSource(lab));
   const to = given.to ?? defaultTarget(lab, from.kernel.name);
   const target = targetOf(lab, to, from);
+  const since = lab.notes.mark();
+  const figures = measureNetwork({ lab, from, target }, () => {});
+  const doubts = lab.doubts("delivered", since);
   return {
     from: namespaceName(from),
     to,
     address: targetText(target),
-    ...measureNetwork({ lab, from, target }, () => {}),
+    ...figures,
+    ...(doubts.length > 0 && { doubts }),
   };
 }

@@ -33,6 +33,7 @@ import { diffReach } from "../reach/diff.ts";
 import { reach } from "../reach/reach.ts";
 import type { DiffOptions, ReachDiff, ReachOptions, ReachResult } from "../reach/types.ts";
 import { PROFILE_NAMES, PROFILES } from "../registry.ts";
+import type { Judgement } from "../verdict.ts";
 import { benchLab } from "./bench.ts";
 import { sendLoad } from "./load.ts";
 import { diffOptions, reachOptions } from "./reach.ts";
@@ -91,12 +92,15 @@ export interface LabHandle extends NetworkView {
   /**
    * Measures the path, goodput and request latency from `MACHINE[/NETNS]` to `HOST:PORT[/udp]`, with the defaults of
    * `meshwire bench`. Virtual time passes. Throws UsageError, also if nothing reaches a server.
+   * `doubts` is present if something that was not examined could change the figures.
    */
-  bench(options?: { from?: string; to?: string }): BenchFigures;
+  bench(options?: { from?: string; to?: string }): BenchFigures & Partial<Pick<Judgement, "doubts">>;
   /** Returns the capture of that name. Throws UsageError if there is none. */
   capture(name: string): Capture;
   /** Starts to capture on every interface. Throws UsageError if the name is taken. */
   startCapture(name: string, options?: { promiscuous?: boolean; comments?: boolean }): Capture;
+  /** Returns the verdict of `meshwire run`. Settings that later traffic has met also leave it undecided. */
+  judge(): Judgement;
   /** Throws ScenarioError for the first pin that could not be applied or was never used. */
   checkPins(): void;
   /** Returns the lab file with the actual output in place of the expected output. */
@@ -202,6 +206,7 @@ export function createLab(settings: LabOptions): LabHandle {
         live.startCapture(aString(name, "startCapture: name"), promiscuous, [], comments),
       );
     },
+    judge: () => run.judgement,
     checkPins: () => run.checkPins(),
     updatedSource: () => withActualOutput(new SourceText(file, source), run.results),
   };

@@ -48,12 +48,13 @@ export function replayFaults(
     // The captures of the lab file are not needed again.
     for (const { command } of results.slice(next, index))
       if (command.machine !== "lab" || !command.text.startsWith("capture ")) run.runOne(command);
+    const since = run.live.lab.notes.mark();
     const { faults, depth } = diagnoseCommand(run.live.lab, () => ({
       ...endedCommand(run.runOne(results[index].command)),
       ...(isUnexpected && { isUnexpected }),
     }));
     [copy, next] = depth === "probed" ? [null, 0] : [run, index + 1];
-    return faults;
+    return run.live.lab.doubts("failed", since).length > 0 ? [] : faults;
   });
 }
 

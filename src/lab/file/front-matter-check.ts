@@ -95,6 +95,7 @@ export function labSpec(
     orchestrators,
     profile,
     encryptionNs,
+    assumedHarmless: data["assume-harmless"],
     ...ipv6Switch(data, segments, machines, tunnels, locations),
   };
 }

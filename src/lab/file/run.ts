@@ -146,6 +146,8 @@ export class LabFileRun {
   private readonly doubts: Doubt[];
   /** Whether a command of the lab file, or the pause before it, is running. */
   private isInCommand = false;
+  /** Whether a command missed its expectation before anything that is not modelled could explain that. */
+  private isRefuted = false;
   private areTunnelsConnected = false;
 
   /**
@@ -191,7 +193,7 @@ export class LabFileRun {
   /** Judges the run as if it had this number of failures. */
   judgeFailures(count: number): Judgement {
     const doubts = this.live.lab.doubts(count > 0 ? "failed" : "expected");
-    return judge(count > 0 && doubts.length === 0, [...this.doubts, ...doubts]);
+    return judge(count > 0 && this.isRefuted, [...this.doubts, ...doubts]);
   }
 
   /** The number of failures that are pasted commands which could not run. */
@@ -224,6 +226,7 @@ export class LabFileRun {
   runOne(command: LabFileCommand): CommandResult {
     this.connectTunnels();
     this.isInCommand = true;
+    const since = this.live.lab.notes.mark();
     try {
       if (this.results.length > 0 && command.machine !== "lab") this.pause();
       const result = this.attempt(command);
@@ -232,8 +235,8 @@ export class LabFileRun {
       const conflict = lab.tunnels.daemonConflict(() => lab.orchestrators.daemons());
       if (conflict !== null) throw this.loaded.locations.errorAtKey(conflict.path, conflict.message);
       const { file } = this.labFile.source;
-      const skipped = skippedFeatureDoubts(file, command, [...lab.notes.skippedFeatures]);
-      lab.notes.skippedFeatures.clear();
+      const skipped = skippedFeatureDoubts(file, command, lab.notes.skippedSince(since));
+      if (result.ok === false) this.isRefuted ||= lab.doubts("failed").length === 0;
       this.doubts.push(...skipped);
       lab.notes.failSteps(skipped.length > 0 ? skipped : commandDoubts(file, result));
       return result;

@@ -2,7 +2,6 @@
 
 import { MS } from "../../engine/sim/sim.ts";
 import { plural } from "../../util/plural.ts";
-import { NO_TRAFFIC } from "../claims.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, judge } from "../verdict.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
@@ -77,7 +76,7 @@ export function judgeLoad(
   const ofLab = lab.doubts("timely", since);
   // What an update brought and the lab ignores, such as a probe, might have kept requests from a broken server.
   const isPartlyModelled = lab
-    .doubts("delivered", NO_TRAFFIC)
+    .doubts("delivered", lab.notes.mark())
     .some(({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what));
   const unproven = lab.doubts("failed", since);
   // The real proxy's outage could be longer or shorter.

@@ -1,5 +1,6 @@
 /** `diff`: the connections whose outcome differs between two labs. */
 
+import type { Omission } from "../../engine/core/notes.ts";
 import { NO_TRAFFIC, omissionDoubt, threatens } from "../claims.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, judge } from "../verdict.ts";
@@ -89,11 +90,12 @@ function doubtsOf(side: Side, other: Side, scope: Scope): Doubt[] {
         : [{ ...row, box, facts: hidingCauses(row.facts, counterpart.facts, isSameDump) }];
     }),
   );
+  const identity = ({ what, definition }: Omission): string => JSON.stringify([what, definition]);
   // A filter that both sides have hides no difference.
-  const shared = new Set(other.lab.omissions(NO_TRAFFIC).map((omission) => JSON.stringify(omission)));
+  const shared = new Set(other.lab.omissions(NO_TRAFFIC).map(identity));
   const omissions = side.lab
     .omissions(NO_TRAFFIC)
-    .filter((omission) => threatens(omission, shared.has(JSON.stringify(omission)) ? "closed" : "delivered"));
+    .filter((omission) => threatens(omission, shared.has(identity(omission)) ? "closed" : "delivered"));
   return [...omissions.map(omissionDoubt), ...rowDoubts(hiding)];
 }
 

@@ -47,6 +47,7 @@ export function startDocker(machine: Machine, fabric: SwarmFabric, instance = ""
     if (before !== null) dockerd.restore(before);
     if (dockerd.controller.findNetwork("bridge") === null)
       throw new NotModelledError("dockerd exiting because its address pools have no free subnet for docker0");
+    if (!dockerd.swarm.isFree) meetLiveRestore(dockerd);
     const conflict = dockerd.swarm.isFree ? null : swarmConflict(dockerd.daemon.config);
     if (conflict !== null) throw new NotModelledError(`dockerd exiting because ${conflict}`);
   } catch (error) {
@@ -58,6 +59,10 @@ export function startDocker(machine: Machine, fabric: SwarmFabric, instance = ""
   if (before !== null) restoreContainers(dockerd);
   return dockerd;
 }
+
+/** With `live-restore`, a real daemon leaves its containers running, and refuses swarm mode. */
+const meetLiveRestore = ({ daemon }: Dockerd): void =>
+  daemon.ignored.get("live-restore")?.meetings.meetAlways();
 
 /** Starts dockerd at boot if its unit is enabled. Otherwise it waits for socket activation. */
 export function bootDocker(machine: Machine, fabric: SwarmFabric, instance: string): void {
@@ -129,6 +134,7 @@ function* shutDown(dockerd: Dockerd): Coroutine<void> {
 function* stopContainers(dockerd: Dockerd): Coroutine<void> {
   const { containers, sim } = dockerd;
   const running = () => containers.filter(({ state }) => state === "running");
+  if (running().length > 0) meetLiveRestore(dockerd);
   const standalone = running().filter((one) => !isTaskContainer(one));
   for (const container of standalone) {
     container.onExit = null;
@@ -156,6 +162,7 @@ function* stopContainers(dockerd: Dockerd): Coroutine<void> {
 function* cleanUp(dockerd: Dockerd): Coroutine<void> {
   dockerd.leftovers = "cleaning";
   const running = () => dockerd.containers.filter(({ state }) => state === "running");
+  if (running().length > 0) meetLiveRestore(dockerd);
   for (const container of running()) {
     container.onExit = null;
     container.sendStopSignal();

@@ -78,6 +78,11 @@ export class MacvlanDriver {
   /** Creates an endpoint's interface. Its gateway is a host on the physical network. */
   createEndpoint(endpoint: Endpoint): void {
     const { network, givenMac } = endpoint;
+    const mode = network.options.get("macvlan_mode") || "bridge";
+    if (mode !== "bridge")
+      this.hostNs.kernel
+        .noteIfMet(`macvlan_mode=${mode} of network ${network.name}`, "the mode is bridge", "filters")
+        .meetAlways();
     const lower = this.hostNs.device(this.parentOf(network)) ?? null;
     const dev = linkAdd(this.hostNs, { kind: "macvlan", name: randomVethName(this.prng), lower });
     endpoint.macHi = givenMac?.hi ?? DOCKER_MAC_HI;

@@ -1,6 +1,9 @@
 /** The support for each key of daemon.json. A key that is not listed keeps dockerd from starting. */
 import { modelled, noEffect, notModelled, SettingTable } from "../../util/setting-table.ts";
 
+/** The keys that apply to all of a host's traffic. The others count where the daemon would use them. */
+export const HOST_WIDE = notModelled("any", "allow-direct-routing, bridge, bridge-accept-fwmark");
+
 export const DAEMON_SUPPORT = new SettingTable([
   modelled(`bip, default-address-pools, dns, dns-opts, dns-search, icc, ip, ip-forward, ip-masq, iptables, labels,
     log-driver, log-opts, mtu, userland-proxy`),
@@ -23,17 +26,14 @@ export const DAEMON_SUPPORT = new SettingTable([
     "images have no layers",
   ),
   modelled("ipv6, fixed-cidr-v6, ip6tables", "in labs with IPv6, from Docker 28"),
-  notModelled("none", "bip6, default-gateway-v6"),
-  notModelled("none", "live-restore", "containers stop with the daemon"),
+  HOST_WIDE,
   notModelled(
-    "none",
-    "hosts, metrics-addr, tls, tlscacert, tlscert, tlskey, tlsverify",
-    "dockerd opens no port for it",
+    "any",
+    "bip6, default-gateway, default-gateway-v6, fixed-cidr, host-gateway-ip, host-gateway-ips, swarm-default-advertise-addr",
   ),
+  notModelled("any", "live-restore", "containers stop with the daemon, and swarm mode is allowed"),
+  notModelled("listens", "hosts, metrics-addr", "dockerd opens no port for it"),
+  notModelled("none", "tls, tlscacert, tlscert, tlskey, tlsverify", "dockerd opens no port for it"),
   notModelled("none", "insecure-registries, proxies, registry-mirrors", "pulls do not use it"),
-  notModelled(
-    "none",
-    `allow-direct-routing, bridge, bridge-accept-fwmark, default-gateway, fixed-cidr, host-gateway-ip,
-    host-gateway-ips, init, network-control-plane-mtu, node-generic-resources, shutdown-timeout, swarm-default-advertise-addr`,
-  ),
+  notModelled("none", "init, network-control-plane-mtu, node-generic-resources, shutdown-timeout"),
 ]);

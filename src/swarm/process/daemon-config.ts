@@ -2,13 +2,14 @@
  * Reads and validates /etc/docker/daemon.json (moby daemon/config/config.go), which dockerd loads at startup.
  */
 
-import type { Omission } from "../../engine/core/notes.ts";
+import type { Kernel } from "../../engine/core/kernel.ts";
+import type { Meetings } from "../../engine/core/notes.ts";
 import { parseCidr, parseIp4 } from "../../engine/wire/address.ts";
 import { ipIsMulticast, ipNetwork, parseIpPrefix } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { NotModelledError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
-import { DAEMON_SUPPORT } from "./daemon-config-support.ts";
+import { DAEMON_SUPPORT, HOST_WIDE } from "./daemon-config-support.ts";
 
 const CONFIG_FILE = "/etc/docker/daemon.json";
 
@@ -178,7 +179,14 @@ function parse(text: string): object | null {
 const UNIT_FILES = /^\/etc\/(?:default\/docker|systemd\/system\/docker\.service(?:\.d\/[^/]+\.conf)?)$/;
 const OPTIONS = /^\s*(?:DOCKER_OPTS=["']?\s*-|ExecStart=.*\s-)/m;
 
+interface IgnoredKey {
+  readonly value: unknown;
+  readonly meetings: Meetings;
+}
+
 export interface Configuration {
+  /** The keys that are set and not modelled. */
+  readonly ignored: ReadonlyMap<string, IgnoredKey>;
   readonly config: DaemonConfig;
   /** Descriptions of settings that are not modelled, or that would stop a real dockerd from starting. */
   readonly unsupported: readonly string[];
@@ -201,16 +209,13 @@ export function readDaemonConfig(
   const file = parse(files.get(CONFIG_FILE) ?? "{}");
   if (file === null) unsupported.push(`dockerd exiting because ${location} is not a JSON object`);
   const config = { ...DEFAULTS };
+  const ignored = new Map<string, IgnoredKey>();
   for (const [key, value] of Object.entries(file ?? {})) {
     if (key === "ip6tables" && !kernel.hasIpv6) continue;
     const lacksIp6 = !hasIp6 && IP6_KEYS.includes(key);
     const support = lacksIp6 ? "not modelled" : DAEMON_SUPPORT.find(key)?.support;
     if (support === "not modelled" && !OFF.includes(JSON.stringify(value)))
-      kernel.noteNotModelled(
-        `"${key}" in ${CONFIG_FILE}`,
-        lacksIp6 ? ONLY_IP4 : DAEMON_SUPPORT.shortfall(key)!.instead,
-        effectOf(key, value),
-      );
+      ignored.set(key, { value, meetings: noteKey(key, value, kernel) });
     if (support !== undefined && support !== "modelled") continue;
     const hint = hintFor(key, value);
     if (hint === null) Object.assign(config, { [key]: value });
@@ -224,7 +229,7 @@ export function readDaemonConfig(
       "dockerd adds the rules of its iptables backend, with DOCKER-USER, and enables IP forwarding",
       "any",
     );
-  return { config, unsupported };
+  return { config, unsupported, ignored };
 }
 
 /** Returns dockerd's reason for refusing swarm mode with this configuration, or null (IsSwarmCompatible). */
@@ -263,10 +268,14 @@ export const withNetworkDefaults = (
 export const labelsOf = ({ labels }: DaemonConfig): Map<string, string> =>
   new Map(labels.map((label) => [label.slice(0, label.indexOf("=")), label.slice(label.indexOf("=") + 1)]));
 
-/** Returns how a key that is not modelled could change which connections succeed. */
-function effectOf(key: string, value: unknown): Omission["effect"] {
-  const isExposed = (address: unknown): boolean =>
-    !/^(?:unix:|fd:|(?:tcp:\/\/)?(?:127\.|localhost))/.test(`${address}`);
-  if (key === "hosts" || key === "metrics-addr") return [value].flat().some(isExposed) ? "listens" : "none";
-  return ["allow-direct-routing", "bridge", "bridge-accept-fwmark"].includes(key) ? "any" : "none";
+const isExposed = (address: unknown): boolean =>
+  !/^(?:unix:|fd:|(?:tcp:\/\/)?(?:127\.|localhost))/.test(`${address}`);
+
+/** Notes a key that is not modelled, or that needs IPv6. */
+function noteKey(key: string, value: unknown, kernel: Kernel): Meetings {
+  const { instead, effect } = DAEMON_SUPPORT.shortfall(key) ?? { instead: ONLY_IP4, effect: "none" };
+  const setting = `"${key}" in ${CONFIG_FILE}`;
+  const opensPort = effect === "listens" && [value].flat().some(isExposed);
+  if (opensPort || HOST_WIDE.keys.includes(key)) kernel.noteNotModelled(setting, instead, effect);
+  return kernel.noteIfMet(setting, instead, effect);
 }

@@ -32,6 +32,7 @@ export class Daemon {
   config: DaemonConfig;
   /** Configured settings that are not modelled. */
   readonly unsupported: readonly string[];
+  readonly ignored: Configuration["ignored"];
   /** Called when the daemon panics. */
   onPanic: (() => void) | null = null;
   readonly routine: RoutineClock;
@@ -39,10 +40,11 @@ export class Daemon {
   lastLogNs = 0;
   private readonly threads = new Set<Process>();
 
-  constructor(machine: Machine, { config, unsupported }: Configuration) {
+  constructor(machine: Machine, { config, unsupported, ignored }: Configuration) {
     this.machine = machine;
     this.config = config;
     this.unsupported = unsupported;
+    this.ignored = ignored;
     this.routine = new RoutineClock(machine.kernel.sim);
     const forever = new WaitQueue();
     this.process = machine.spawn(COMM, machine.hostNs, function* () {

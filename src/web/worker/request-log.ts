@@ -14,6 +14,7 @@ import { boundedCapture } from "../../lab/prompt/bounded-capture.ts";
 import { reportCapture } from "../../lab/report/capture.ts";
 import type { ReportCapture } from "../../lab/report/model.ts";
 import { MapBuilder } from "../../lab/report/network-map.ts";
+import { formatDoubts } from "../../lab/verdict.ts";
 import type { LiveView, RequestSummary } from "../messages.ts";
 import type { JournalEntry } from "../work.ts";
 
@@ -28,6 +29,8 @@ export interface LoggedRequest {
   readonly machine: string;
   readonly text: string;
   readonly capture: NetworkCapture;
+  /** Marks the start of its traffic in the lab's notes. */
+  readonly since: number;
   /** The number of journal entries, and the time, after which a copy of the lab repeats it. */
   origin: { readonly entries: number; readonly atNs: number };
   /** It was typed in a container's shell or another inner shell. */
@@ -74,6 +77,7 @@ export class RequestLog {
       machine,
       text,
       capture: boundedCapture(this.live.lab, "request", MAX_FRAMES),
+      since: this.live.lab.notes.mark(),
       origin: this.now(),
       isInner: this.live.innerShells(machine).length > 0,
       lastPid: this.live.lab.machine(machine).processes.at(-1)?.pid ?? 0,
@@ -114,6 +118,9 @@ export class RequestLog {
     let causes = faults.map(causeOf);
     // The exit status after a signal is no evidence of a failure.
     if (wasInterrupted) causes = causes.filter(({ code }) => code !== "unknown");
+    request.note = formatDoubts(
+      this.live.lab.doubts(causes.length > 0 ? "failed" : "expected", request.since),
+    );
     capture.stop();
     const end = {
       result: typedResult(machine, text, result, capture.startedNs, this.live.lab.sim.now),

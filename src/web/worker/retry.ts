@@ -33,11 +33,11 @@ export function retryOnRepairedPath(log: RequestLog, failed: LoggedRequest, runA
     const missed = wanted.filter((waypoint) => !passed.has(waypoint));
     if (missed.length === 0 || attempt.end?.state === "failed") {
       if (tries > 1 && missed.length === 0)
-        attempt.note = `Try ${tries} was the first to use the repaired path.`;
+        attempt.note += `Try ${tries} was the first to use the repaired path.`;
       return;
     }
     if (tries === MAX_TRIES) {
-      attempt.note = `None of ${tries} tries took the path that failed (through ${missed.join(", ")}), so they may not have tested the fix.`;
+      attempt.note += `None of ${tries} tries took the path that failed (through ${missed.join(", ")}), so they may not have tested the fix.`;
       return;
     }
     log.remove(attempt);

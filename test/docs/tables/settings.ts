@@ -7,7 +7,7 @@ import { ETHTOOL_SUPPORT } from "../../../src/userland/net/ethtool-support.ts";
 import { HAPROXY_SUPPORT } from "../../../src/userland/servers/haproxy/support.ts";
 import { NGINX_SUPPORT } from "../../../src/userland/servers/nginx/support.ts";
 import { TRAEFIK_SUPPORT } from "../../../src/userland/servers/traefik/support.ts";
-import type { SettingTable, Support } from "../../../src/util/setting-table.ts";
+import type { Effect, SettingTable, Support } from "../../../src/util/setting-table.ts";
 import { code, sentence } from "../markdown.ts";
 
 export const SETTING_TABLES: Readonly<Record<string, SettingTable>> = {
@@ -20,22 +20,23 @@ export const SETTING_TABLES: Readonly<Record<string, SettingTable>> = {
   traefik: TRAEFIK_SUPPORT,
 };
 
-const HEADINGS: Readonly<Record<Support, string>> = {
-  modelled: "Modelled",
-  "without effect on packets": "Without effect on packets",
-  "not modelled": "Not modelled",
-};
+const CLASSES: readonly (readonly [Support, Effect, heading: string])[] = [
+  ["modelled", "none", "Modelled"],
+  ["without effect on packets", "none", "Without effect on packets"],
+  ["not modelled", "none", "Not modelled; changes no delivery"],
+  ["not modelled", "listens", "Not modelled; could open ports"],
+  ["not modelled", "filters", "Not modelled; could drop traffic"],
+  ["not modelled", "failover", "Not modelled; could change failover"],
+  ["not modelled", "any", "Not modelled; could change anything"],
+];
 
 export function generate(program: string): string {
-  return Object.entries(HEADINGS)
-    .flatMap(([support, heading]) => {
-      const items = SETTING_TABLES[program].groups
-        .filter((group) => group.support === support)
-        .map(
-          ({ keys, remark }) =>
-            `- ${keys.map(code).join(", ")}${remark === "" ? "" : `. ${sentence(remark)}`}`,
-        );
-      return items.length === 0 ? [] : [`**${heading}**`, items.join("\n")];
-    })
-    .join("\n\n");
+  return CLASSES.flatMap(([support, effect, heading]) => {
+    const items = SETTING_TABLES[program].groups
+      .filter((group) => group.support === support && group.effect === effect)
+      .map(
+        ({ keys, remark }) => `- ${keys.map(code).join(", ")}${remark === "" ? "" : `. ${sentence(remark)}`}`,
+      );
+    return items.length === 0 ? [] : [`**${heading}**`, items.join("\n")];
+  }).join("\n\n");
 }

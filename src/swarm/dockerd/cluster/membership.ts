@@ -160,6 +160,7 @@ export class Membership implements StateDirOwner {
   }
 
   private checkConfig(): void {
+    this.dockerd.daemon.ignored.get("live-restore")?.meetings.meetAlways();
     const conflict = swarmConflict(this.dockerd.daemon.config);
     if (conflict !== null) throw new DockerError(conflict);
   }

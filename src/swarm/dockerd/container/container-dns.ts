@@ -1,7 +1,6 @@
 /** DNS settings of a container (libnetwork sandbox_dns_unix.go). */
 
 import { parseResolvConf } from "../../../host/dns/resolver-files.ts";
-import { isIp6 } from "../../../host/ipv6.ts";
 import type { Machine } from "../../../host/machine.ts";
 import type { ContainerSettings } from "../../api/container-settings.ts";
 import type { Daemon } from "../../process/daemon.ts";
@@ -17,19 +16,6 @@ export function dnsOf({ dns }: ContainerSettings, { config }: Daemon): Dns {
     search: either(dns?.search, config["dns-search"]),
     options: either(dns?.options, config["dns-opts"]),
   };
-}
-
-/** Notes the IPv6 name servers and extra hosts of a container, which are left out of its files. */
-export function noteIp6Settings({ hosts = [] }: ContainerSettings, dns: Dns, { kernel }: Machine): void {
-  for (const server of dns.nameservers.filter(isIp6))
-    kernel.noteNotModelled(`the IPv6 name server ${server} of a container`, "it is ignored", "none");
-  for (const [address, name] of hosts.map((line) => line.split(" ")))
-    if (isIp6(address))
-      kernel.noteNotModelled(
-        `the IPv6 address ${address} of the extra host ${name}`,
-        "it is ignored",
-        "none",
-      );
 }
 
 /** Returns the resolver options, such as `ndots:2`. Falls back to those in the host's resolv.conf. */

@@ -3,6 +3,7 @@
  * of dockerd and runc.
  */
 
+import { sysctlShortfall } from "../../../engine/core/sysctl-support.ts";
 import { isConfigured, isKnownCommand } from "../../../host/container/main-program.ts";
 import { isDirectory } from "../../../host/fs/directories.ts";
 import { startsServer } from "../../../host/images/image-spec.ts";
@@ -14,9 +15,10 @@ import type { Attachment } from "../../network/types.ts";
 import type { Dockerd } from "../dockerd.ts";
 import { checkContainerLimits } from "../limits.ts";
 import type { Container } from "./container.ts";
-import { dnsOf, dnsOptionsOf, noteIp6Settings, setsNdots } from "./container-dns.ts";
+import { dnsOf, dnsOptionsOf, setsNdots } from "./container-dns.ts";
 import { filesOf } from "./container-files.ts";
 import { userIn } from "./container-user.ts";
+import { noteIgnoredSettings } from "./ignored-settings.ts";
 
 /** Sysctls that Docker sets in each container that has its own network namespace. */
 const CONTAINER_SYSCTLS = [
@@ -63,7 +65,7 @@ export function startContainer(
   }
   container.sandbox = sandbox;
   const dns = dnsOf(settings, dockerd.daemon);
-  noteIp6Settings(settings, dns, machine);
+  noteIgnoredSettings(dockerd, container);
   sandbox.nameservers = dns.nameservers;
   sandbox.searches = setsNdots(dnsOptionsOf(dns, machine));
   container.networkNames =
@@ -124,7 +126,11 @@ function setSysctls({ fabric, machine }: Dockerd, { options, sandbox }: Containe
     if (sysctl.has(name)) {
       if (!trySyscall(() => sysctl.set(name, value))) return runtime.badSysctl(name, value);
     } else if (machine.hostNs.sysctl.names().includes(name)) return runtime.hostOnlySysctl(name);
-    else machine.kernel.noteNotModelled(`sysctl ${name}=${value}`, "it is ignored", "none");
+    else {
+      const effect = sysctlShortfall(name, value, machine.kernel.hasIpv6)?.effect ?? "none";
+      // The real runtime refuses to start the container if its kernel lacks the name too.
+      sandbox!.ns!.noteNotModelled(`sysctl ${name}=${value}`, "it is ignored", effect);
+    }
   return null;
 }
 

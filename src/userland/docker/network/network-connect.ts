@@ -11,8 +11,9 @@ import {
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolOutput } from "../../command/tool.ts";
-import { type DockerCommand, ok, requireContainer } from "../command.ts";
+import { type DockerCommand, type DockerContext, ok, requireContainer } from "../command.ts";
 import type { Flags } from "../opts/flags.ts";
+import { noteEndpointOptions } from "./endpoint-options.ts";
 
 /** Keys accepted in the long `--network` syntax. */
 const KNOWN_FIELDS = new Set(["name", "alias", "ip", "mac-address", "driver-opt"]);
@@ -45,10 +46,14 @@ function fieldsOf(spec: string): (readonly [string, string])[] {
  * Builds an attachment request from a `--network` value and the address and alias flags. Pass null to ignore
  * the flags.
  */
-export function networkRequest(flags: Flags | null, spec: string): NetworkRequest {
+export function networkRequest(flags: Flags | null, spec: string, context: DockerContext): NetworkRequest {
   const fields = fieldsOf(spec);
   const named = (name: string): string[] => fields.flatMap(([key, value]) => (key === name ? [value] : []));
   const one = (option: string): string => flags?.get(option) || (named(option).at(-1) ?? "");
+  noteEndpointOptions(
+    named("driver-opt").map((option) => option.split("=")[0]),
+    context,
+  );
   const target = named("name").at(-1) ?? "";
   const ip = one("ip");
   const addr = ip === "" ? 0 : parseIp4(ip);
@@ -69,7 +74,7 @@ export const networkConnect: DockerCommand = {
   max: 2,
   *run(flags, context): Coroutine<ToolOutput> {
     const [target, reference] = flags.args;
-    const request = networkRequest(flags, target);
+    const request = networkRequest(flags, target, context);
     yield* connectToNetwork(context.dockerd, requireContainer(reference, context), request);
     return ok("");
   },

@@ -27,13 +27,13 @@ export function networkModeOf(target: string, context: DockerContext): NetworkMo
 export function requestsOf(
   flags: Flags,
   reject: (reason: string) => UsageError,
-  { dockerd }: DockerContext,
+  context: DockerContext,
 ): NetworkRequest[] {
   const values = [...flags.list("network"), ...flags.list("net")];
-  if (values.length < 2) return [networkRequest(flags, values[0] ?? "bridge")];
-  if (!dockerd.fabric.profile.texts.severalNetworks)
+  if (values.length < 2) return [networkRequest(flags, values[0] ?? "bridge", context)];
+  if (!context.dockerd.fabric.profile.texts.severalNetworks)
     throw new DockerError(`Container cannot be connected to network endpoints: ${values.join(", ")}`);
-  const requests = values.map((one, i) => networkRequest(i === 0 ? flags : null, one));
+  const requests = values.map((one, i) => networkRequest(i === 0 ? flags : null, one, context));
   const targets = requests.map(({ target }) => target);
   const duplicate = targets.find((target, i) => targets.indexOf(target) < i);
   if (duplicate !== undefined)

@@ -16,6 +16,7 @@ import {
   ok,
 } from "../command.ts";
 import { randomName } from "../names.ts";
+import { noteEndpointOptions } from "../network/endpoint-options.ts";
 import { environmentOf, withValues } from "../opts/environment.ts";
 import type { Flags } from "../opts/flags.ts";
 import { mountBaseDir } from "../opts/mount-option.ts";
@@ -60,12 +61,15 @@ function* printAndWait(
 function* networksOf(
   flags: Flags,
   options: readonly string[],
-  { dockerd }: DockerContext,
+  context: DockerContext,
 ): Coroutine<ResolvedNetwork[][]> {
+  const { dockerd } = context;
   const known = yield* dockerd.control().listNetworks();
-  return options.map((option) =>
+  const resolved = options.map((option) =>
     flags.list(option).map((text) => resolveNetwork(text, known, dockerd.controller.networks)),
   );
+  for (const network of resolved.flat()) noteEndpointOptions(network.options.keys(), context);
+  return resolved;
 }
 
 /**

@@ -16,6 +16,7 @@ import { DEFAULT_RESTART, DEFAULT_STOP_GRACE_NS, DEFAULT_UPDATE } from "../../..
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { DockerContext } from "../command.ts";
 import { NAMESPACE_LABEL } from "../inspect/task-spec-json.ts";
+import { noteEndpointOptions } from "../network/endpoint-options.ts";
 import { restartRule } from "../opts/container-options.ts";
 import { expandPortRange, parseBinding } from "../opts/port-option.ts";
 import { amountsOf } from "../opts/resources.ts";
@@ -100,6 +101,7 @@ function taskOf(
     const given = dictOf(dictOf(service.networks)[network]);
     const aliases = textsOf(given.aliases);
     const options = new Map(labelsOf(given.driver_opts));
+    noteEndpointOptions(options.keys(), context);
     return {
       id,
       name: network,

@@ -92,6 +92,13 @@ export function* deployNetworks(
     const outside = predefined === "" ? find(fullName) : dockerd.controller.findNetwork(fullName);
     let id = external ? outside?.id : own.get(fullName);
     if (id === undefined) {
+      const ipamDriver = dictOf(file.networks.get(name)?.ipam).driver ?? "default";
+      if (ipamDriver !== "default")
+        tool.machine.kernel.noteNotModelled(
+          `the IPAM driver ${ipamDriver}`,
+          "the default one applies",
+          "any",
+        );
       tool.print(`Creating network ${fullName}\n`);
       id = yield* attempt(`create network ${fullName}`, create(spec, context));
       own.set(fullName, id);

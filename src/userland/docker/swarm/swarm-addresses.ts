@@ -124,7 +124,10 @@ function listenAddress(flags: Flags, context: DockerContext): AddressPort {
 /** Resolves `--advertise-addr`, or returns null if it is absent. */
 function advertised(flags: Flags, context: DockerContext, listen: AddressPort): AddressPort | null {
   const text = flags.get("advertise-addr");
-  if (text === "") return null;
+  if (text === "") {
+    context.dockerd.daemon.ignored.get("swarm-default-advertise-addr")?.meetings.meetAlways();
+    return null;
+  }
   const { host, port } = hostPort(text, listen.port);
   return { addr: addressOf(host, context, BAD_ADVERTISE, false), port };
 }

@@ -91,7 +91,11 @@ function parse(argv: readonly string[], { machine }: ToolContext): TracerouteArg
   for (const { option, value } of reader.options()) {
     if (option === "4" || option === "6") args.family = option === "4" ? 4 : 6;
     if ("Ftzr".includes(option))
-      machine.kernel.noteNotModelled(`traceroute -${option} of BusyBox`, "it is ignored", "none");
+      machine.kernel.noteMet(
+        `traceroute -${option} of BusyBox`,
+        "it is ignored",
+        option === "z" ? "none" : "any",
+      );
     const number = value === "" || "si".includes(option) ? 0 : busyboxNumber("traceroute", value);
     if (option === "s") args.source = value;
     else if (option === "i") args.device = value;

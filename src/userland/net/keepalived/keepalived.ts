@@ -137,7 +137,7 @@ class Daemon implements InstanceHost {
         .status;
     } catch (error) {
       if (!(error instanceof NotModelledError)) throw error;
-      ns.kernel.noteNotModelled(`the keepalived script \`${command}\``, "it counts as failed", "none");
+      ns.kernel.noteIfMet(`the keepalived script \`${command}\``, "it counts as failed", "any").meetAlways();
       return 1;
     }
   }

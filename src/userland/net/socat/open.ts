@@ -55,7 +55,7 @@ export function* openEndpoint(
   if (address.kind === "pipe") return new Pipe();
   if (address.kind === "file") return new FileEnd(address, context);
   if (address.options.fork)
-    process.ns.kernel.noteNotModelled("`fork` on a connecting address of socat", "it connects once", "none");
+    process.ns.kernel.noteMet("`fork` on a connecting address of socat", "it connects once", "any");
   const addr = yield* resolve(address, process);
   try {
     return yield* connect(address, addr, process);

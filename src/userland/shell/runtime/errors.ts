@@ -50,7 +50,8 @@ export function reportError(
   const missing = error instanceof NotModelledError && state.continuesIfNotModelled;
   if (!(error instanceof UsageError || missing)) throw error;
   if (missing && state.isJob) context.onNotModelled?.(error);
-  else if (missing) context.machine.kernel.notes.skippedFeatures.add(error.what);
+  else if (missing)
+    context.machine.kernel.notes.omitIfMet({ what: error.what, effect: "none", isSkipped: true }).meet();
   context.onUsageError?.(error.message);
   io.err.write(`${formatError(error.message, state)}\n`);
   // In dash, an error in a POSIX special builtin ends the script.
@@ -66,7 +67,11 @@ export function reportError(
 
 /** Fails a command that is not modelled with status 2. Its message may be discarded, so it also adds a note. */
 export function reportAndNote({ machine }: ShellContext, error: NotModelledError, io: Io): number {
-  machine.kernel.noteNotModelled(error.what, "the command failed with status 2", "none");
+  machine.kernel.noteNotModelled(
+    error.what,
+    "the command failed with status 2",
+    machine.kernel.hasIpv6 ? "any" : "none",
+  );
   io.err.write(`${error.message}\n`);
   return 2;
 }

@@ -2,6 +2,9 @@
  * The cgroup match (libxt_cgroup.c, net/netfilter/xt_cgroup.c). Every emulated socket has net_cls class 0 and
  * is in the root cgroup.
  */
+
+import type { NetNs } from "../../../core/net-ns.ts";
+import type { Meetings } from "../../../core/notes.ts";
 import { numberOption, quoteArg, truncateBytes } from "../../../libxtables/values.ts";
 import { FWD, forbidHooks, PRE, rejectRule } from "../checks.ts";
 import { MATCH_NO, matchIf, type XtMatch } from "../extension.ts";
@@ -17,6 +20,9 @@ export interface CgroupMatch {
 
 const MAX_PATH = 511;
 const ROOT_PATH = /^\/*$/;
+
+const noteCgroup = (path: string, { kernel }: NetNs): Meetings =>
+  kernel.noteIfMet(`the cgroup ${path} in an iptables rule`, "every socket is in the root cgroup", "any");
 
 export const CGROUP: XtMatch<CgroupMatch> = {
   name: "cgroup",
@@ -51,16 +57,15 @@ export const CGROUP: XtMatch<CgroupMatch> = {
     forbidHooks(ctx, PRE | FWD, "cgroup");
   },
   start: ({ path }, ns) => {
-    if (path !== null && !ROOT_PATH.test(path))
-      ns.kernel.noteNotModelled(
-        `the cgroup ${path} in an iptables rule`,
-        "every socket is in the root cgroup",
-        "none",
-      );
+    if (path !== null && !ROOT_PATH.test(path)) noteCgroup(path, ns);
   },
   run: ({ classId, path, invert }) => {
     const all = path === null ? classId === 0 : ROOT_PATH.test(path);
     const result = matchIf(all !== invert);
-    return ({ sk }) => (sk === null ? MATCH_NO : result);
+    return ({ sk }, ns) => {
+      if (sk === null) return MATCH_NO;
+      if (path !== null && !all) noteCgroup(path, ns).meet();
+      return result;
+    };
   },
 };
