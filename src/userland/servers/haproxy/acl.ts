@@ -2,6 +2,7 @@
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { compilePattern } from "../pattern.ts";
 import { sampleOf, type Traffic } from "./samples.ts";
 
 export type Acl = (traffic: Traffic) => boolean;
@@ -40,13 +41,14 @@ export function aclOf([criterion = "", ...values]: readonly string[]): Acl {
       `acl ${criterion} ${isComparison ? values.join(" ") : `-m ${method}`} of haproxy`,
     );
   const plain = (token: string): string => (ignoreCase ? token.toLowerCase() : token);
-  const matches = (text: string, value: string): boolean =>
-    method === "reg"
-      ? new RegExp(value, ignoreCase ? "i" : "").test(text)
-      : METHODS[method](plain(text), plain(value));
+  const tests = values.map((value): ((text: string) => boolean) => {
+    if (method !== "reg") return (text) => METHODS[method](plain(text), plain(value));
+    const pattern = compilePattern("haproxy", value, ignoreCase ? "i" : "");
+    return (text) => pattern.test(text);
+  });
   return (traffic) => {
     const text = sample(traffic);
-    return text !== undefined && values.some((value) => matches(text, value));
+    return text !== undefined && tests.some((matches) => matches(text));
   };
 }
 

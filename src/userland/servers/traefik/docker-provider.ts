@@ -11,6 +11,7 @@ import { type Dockerd, dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { DockerError } from "../../../swarm/errors/docker-error.ts";
 import { RpcError } from "../../../swarm/errors/rpc-error.ts";
 import type { ToolContext } from "../../command/tool.ts";
+import { compilePattern } from "../pattern.ts";
 import { addInstance, type BuildOptions, type Dynamic, type Instance, skipInstance } from "./dynamic.ts";
 import { durationAt } from "./transport.ts";
 import { isOn, type Tree, textAt } from "./tree.ts";
@@ -68,7 +69,8 @@ function matchesConstraints(constraints: string, labels: ReadonlyMap<string, str
       const [, not, isPattern, name, wanted] = found;
       const value = labels.get(name);
       const holds =
-        value !== undefined && (isPattern === undefined ? value === wanted : new RegExp(wanted).test(value));
+        value !== undefined &&
+        (isPattern === undefined ? value === wanted : compilePattern("traefik", wanted).test(value));
       return holds !== (not === "!");
     }),
   );

@@ -141,9 +141,10 @@ export class Routing {
     );
     if (transport !== undefined) this.gaps.enter(`http.serverstransports.${transport}`, request);
     if (cookie !== "" && request !== null) {
-      const given = new RegExp(`(?:^|; *)${cookie}=([^;]*)`).exec(
-        headerOf(request.headers, "cookie") ?? "",
-      )?.[1];
+      const given = headerOf(request.headers, "cookie")
+        ?.split(/; */)
+        .find((pair) => pair.startsWith(`${cookie}=`))
+        ?.slice(cookie.length + 1);
       const kept = servers.find((server) => cookieOf(server) === given);
       if (kept !== undefined) return kept;
     }
