@@ -263,7 +263,7 @@ const TIMES: readonly LimitCase[] = [
     name: "seconds of a command",
     limit: 7200,
     overhead: 1,
-    refusal: "2 hours",
+    refusal: "the command does not end",
     input: (size) => lab(`m0$ sleep ${size}; echo done\ndone`),
   },
   {
@@ -338,7 +338,7 @@ const COMMANDS: readonly LimitCase[] = [
     "for i in {1..SIZE}; do sleep 99 & done; wait; echo $i",
     10,
   ),
-  command("text of awk", MAX_TEXT, "64 MiB", `awk 'BEGIN { print length(sprintf("%SIZEs", "")) }'`),
+  command("text of awk", MAX_TEXT, "64 MiB", `awk 'BEGIN { print length(sprintf("%*s", SIZE - 1, "") "x") }'`),
   command(
     "elements of awk",
     MAX_ELEMENTS,

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { Input, LimitCase } from "./cases.ts";
 
 const BIN = join(import.meta.dirname, "../../../src/cli/bin.js");
-/** The heap that the manual promises to be enough. */
+/** The heap that the manual recommends for the largest input. */
 const HEAP_MIB = 2048;
 export const TIME_CAP_MS = 600_000;
 const SHOWN_CHARACTERS = 1000;
