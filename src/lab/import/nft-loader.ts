@@ -187,7 +187,7 @@ class NftLoader extends CommandParser {
     const add = (body: string): Error | null => failureOf(() => run({ ...command, rule: parse(body) }));
     const error = add(withOpaqueExpressions(text, line, { parses, examine }, problems));
     if (error === null) return;
-    if (!this.usesAbsent(text)) problems.mistake(line, error.message);
+    if (isMistake(error) && !this.usesAbsent(text)) problems.mistake(line, error.message);
     if (add(opaqueRule(text, line, problems)) !== null) this.lostLines.push(line);
   }
 }

@@ -88,7 +88,7 @@ interface Judge {
 
 /** The words that are keywords only inside an expression, and can follow a value there. */
 const OPTION = oneOf(
-  "bypass fanout persistent fully-random level prefix group burst k?bytes mbytes packets used last",
+  "(?:bypass|fanout|persistent|random|fully-random)(?:,.*)? level prefix group burst k?bytes mbytes packets used last",
 );
 
 /** The parser stops at an expression that is not modelled. Whatever that is, only a keyword can follow a value. */

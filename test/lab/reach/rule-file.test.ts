@@ -268,6 +268,16 @@ test.each([
   expect(JSON.stringify(ask(text).doubts)).toContain(`r.txt:${line} may keep the whole file from loading`);
 });
 
+test.each([
+  "vlan id 5 ct label 1 accept",
+  "ether saddr set 02:00:00:00:00:01",
+  "ip saddr & 0.0.0.255 == 0.0.0.1 drop",
+  "ip saddr db.example.org meta skuid alice accept",
+  "queue num 0-3 bypass,fanout",
+])("valid syntax that no packet meets is no mistake: %s", (rule) => {
+  expect(ask(nft(`iif lo ${rule}`)).doubts).toEqual([]);
+});
+
 test("the host has the addresses and families that a later command needs", () => {
   const hostFor = (command: string) =>
     loadRuleFiles([{ name: "r.txt", text: filter() }], null, [command])[0].spec.machines[0].rules!;

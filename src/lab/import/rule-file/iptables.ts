@@ -13,7 +13,7 @@ import type { RuleFile } from "./types.ts";
 const SAVE = "sudo iptables-save";
 /** In the order of `iptables -S`. */
 const BUILT_IN = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
-const TABLE = /^\* ?(filter|nat|mangle|raw|security|rawpost|broute)$/;
+const TABLE = /^\* ?(filter|nat|mangle|raw|security|rawpost|broute)(?:\s+#.*)?$/;
 const CHAIN = /^(?::|(?:-[PN]|--policy|--new(?:-chain)?)\s+)(\S+)(?:\s+(\S+))?/;
 /** A comment after a complete line of a listing. After an option, `#` starts an argument. */
 const ANNOTATION = /(?<! --(?:comment|\w*log-prefix|string|name)) #[^"]*$/;
@@ -86,6 +86,8 @@ function tablesIn({ file, rows, isVerbatim }: Text, doubts: Doubt[]): Table[] {
       if (table === null && isVerbatim) refuse("the line is outside a table");
       if (table === null || (declared !== null && text.startsWith("-P") && endsAtPolicy(table, declared[1])))
         table = open(index);
+      // Only the legacy backend refuses a chain that is declared twice.
+      if (declared?.[2] === "-" && table.policies.has(declared[1])) continue;
       table.body[index - table.start] = text;
       if (declared !== null) table.policies.set(declared[1], declared[2] ?? "-");
       if (rule !== null) table.rules.push({ index, chain: rule[2], text });

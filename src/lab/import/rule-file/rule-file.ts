@@ -51,13 +51,6 @@ function checkLength(file: string, rows: readonly string[]): void {
     );
 }
 
-/** A listing may have passed through Windows, but iptables-persistent loads these files as they are. */
-function restoreDoubts(file: string, text: string): Doubt[] {
-  if (!/\.(?:ip)?v[46]$/.test(file)) return [];
-  const index = text.split("\n").findIndex((row) => /^[*:-].*\r$/.test(row));
-  return index < 0 ? [] : [mayNotLoad(`${file}:${index + 1}`, "a carriage return", false)];
-}
-
 /** Reports whether a text is meant as a rule file. A lab file may contain rules too. */
 export function isRuleFile(text: string): boolean {
   if (
@@ -101,6 +94,8 @@ export function parseRuleFile(file: string, text: string): RuleFile {
     change >= 0 && `${file}:${change + 1} changes the rules after they were listed`,
   ].flatMap((what) => (what === false ? [] : incomplete(what, "meshwire collect | sudo sh")));
   // A listing may have passed through Windows, but a configuration file with these line endings does not load.
+  const crlf = isVerbatim ? text.split("\n").findIndex((row) => /^[^#]*\r$/.test(row)) : -1;
+  const refused = crlf < 0 ? [] : [mayNotLoad(`${file}:${crlf + 1}`, "a carriage return", !hasIptables)];
   const lineEndings =
     !hasIptables && text.includes("\r")
       ? [`${file} loses its carriage returns, which \`nft -f\` rejects`]
@@ -108,7 +103,7 @@ export function parseRuleFile(file: string, text: string): RuleFile {
   return {
     ...rules,
     assumptions: [...rules.assumptions, ...lineEndings],
-    doubts: [...skipped, ...rules.doubts, ...restoreDoubts(file, text)],
+    doubts: [...skipped, ...rules.doubts, ...refused],
   };
 }
 

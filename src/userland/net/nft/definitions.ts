@@ -1,6 +1,6 @@
 /** Preprocessing of nft(8) input: `define`, `$name` and `include` (src/parser_bison.y, src/scanner.l). */
 import { nearest } from "./misspell.ts";
-import { NftTextError, type SourceLocation, span, type Token, tokenize } from "./tokens.ts";
+import { KEYWORDS, NftTextError, type SourceLocation, span, type Token, tokenize } from "./tokens.ts";
 
 /**
  * Returns the contents of the files that match an `include` name, which may contain `*`, or null if not
@@ -18,6 +18,8 @@ export class Definitions {
   private readonly includes: Includes;
   /** The variables of the file, and of each open block that has any, from the inside out. */
   private readonly scopes = [{ braces: 0, values: new Map<string, readonly Token[]>() }];
+  /** The errors in values, which the parser meets only if the variable is used. */
+  readonly errors: NftTextError[] = [];
   private braces = 0;
   private expanded = 0;
 
@@ -71,6 +73,10 @@ export class Definitions {
     if (!isSign(tokens[from + 2], "="))
       throw new NftTextError("syntax error, unexpected string", tokens[from + 2]);
     const value = this.expand(tokens.slice(from + 3, end));
+    const stray =
+      value.length === 0 ? tokens[end] : value.find((token, i) => !mayFollow(value[i - 1], token));
+    if (stray !== undefined)
+      this.errors.push(stray.error ?? new NftTextError(`syntax error, unexpected ${stray.text}`, stray));
     this.scopes[0].values.set(name.text, value);
     return end;
   }
@@ -119,6 +125,14 @@ export class Definitions {
     }
     return from + 2;
   }
+}
+
+/** Reports whether two tokens can be neighbours in a value. */
+function mayFollow(before: Token | undefined, token: Token): boolean {
+  if (token.kind === "sign") return /^(?:[-{}()[\],.:/|&^+]|<<|>>)$/.test(token.text);
+  if (before === undefined || before.kind === "sign") return true;
+  if (before.kind === "newline" || token.kind === "newline") return before.kind !== token.kind;
+  return KEYWORDS.has(before.text) || KEYWORDS.has(token.text);
 }
 
 /** Returns a placeholder token for a failed expansion. */

@@ -98,6 +98,9 @@ export const DSCP: Symbols = [
     [1, 2, 3].map((drop) => [`af${level}${drop}`, 8 * level + 2 * drop] as const),
   ),
   ["ef", 46],
+  ["lephb", 1],
+  ["va", 44],
+  ["be", 0],
 ];
 
 export const NF_PROTO: Symbols = [

@@ -133,7 +133,8 @@ export function readValue(ns: NetNs, type: NftType, token: Token): number {
   if (type === "hour") return readHour(token);
   if (type === "date") return readDate(token);
   if (type === "classid" && token.kind !== "number") return readClass(token);
-  const value = token.kind === "number" ? Number(text) : named(ns, type, token);
+  const isNumber = token.kind === "number" || (type === "inet_service" && /^\d+$/.test(text));
+  const value = isNumber ? Number(text) : named(ns, type, token);
   const max = MAX[type] ?? 0xffffffff;
   if (value > max)
     throw new NftTextError(

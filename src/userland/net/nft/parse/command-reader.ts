@@ -25,7 +25,9 @@ export class CommandReader {
 
   constructor(ns: NetNs, text: string, includes: Includes) {
     this.ns = ns;
-    this.cursor = new Cursor(new Definitions(includes).expand(tokenize(text)));
+    const definitions = new Definitions(includes);
+    this.cursor = new Cursor(definitions.expand(tokenize(text)));
+    for (const error of definitions.errors) this.cursor.tolerated.push(error);
   }
 
   /** Calls `read`. On a syntax error, records it and resumes parsing after the current line. */

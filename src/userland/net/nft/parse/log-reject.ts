@@ -173,6 +173,7 @@ export function readReject(context: RuleContext, cursor: Cursor, first: Token): 
   cursor.take("type");
   const token = cursor.next();
   if (kind === "icmpx") {
+    if (!isDualStack(context.family)) cursor.tolerate("abstracted ICMP unreachable not supported", first);
     const found = ICMPX_CODES.find(([name], i) => name === token.text || String(i) === token.text);
     if (found === undefined) throw new NftTextError("Could not parse icmpx code", token);
     if (found[0] === "port-unreachable") return done(found[1], false);

@@ -17,6 +17,7 @@ import {
 } from "../../../../engine/netfilter/nft/nft-selector.ts";
 import { NftMaskedAddress } from "../../../../engine/netfilter/nft/nft-source.ts";
 import { checkSetSize } from "../../../../engine/netfilter/size-limits.ts";
+import { parseIp4 } from "../../../../engine/wire/address.ts";
 import type { IpFamily } from "../../../../engine/wire/ip-address.ts";
 import { NotModelledError } from "../../../../util/errors.ts";
 import { ip6Handle, ip6Text, ip6Value, readRange6 } from "../ip6-values.ts";
@@ -72,7 +73,8 @@ export interface ParsedSelector {
 export function startsSelector(cursor: Cursor): boolean {
   const { kind, text } = cursor.token;
   if (startsComputed(cursor)) return true;
-  if (kind === "sign" && (text === "@" || text === "(")) throw new NotModelledError(`nft: ${text}`);
+  if (kind === "sign" && ((text === "@" && cursor.ahead(2).text === ",") || text === "("))
+    throw new NotModelledError(`nft: ${text}`);
   if (kind !== "word") return false;
   if (UNSUPPORTED.has(text)) {
     if (OTHER_FIELDS.get(text)?.includes(cursor.peek.text) === false)
@@ -101,13 +103,25 @@ export function readSelector(cursor: Cursor, family: IpFamily | null = null): Pa
   const location = span(first, cursor.last);
   const selector = SELECTORS.get(words);
   if (selector === undefined) unknownSelector(words, cursor.last);
-  if (selector.type === "ipv4_addr" && (cursor.is("&") || cursor.is("and")))
-    throw new NotModelledError(`nft: ${words} ${cursor.token.text}`);
+  if (selector.type === "ipv4_addr" && (cursor.is("&") || cursor.is("and"))) maskedIp4(cursor, words);
   if (selector.type !== "ipv6_addr" || !(cursor.take("&") || cursor.take("and")))
     return { selector, location };
   const mask = ip6Value(cursor.name());
   const source = new NftMaskedAddress(selector, ip6Handle(mask), nftLoad);
   return { selector: computed(`${words} & ${ip6Text(mask)}`, "ipv6_addr", source, selector.proto), location };
+}
+
+/** Checks the operands of `& MASK == VALUE`, which is not modelled. */
+function maskedIp4(cursor: Cursor, words: string): never {
+  const operator = cursor.next().text;
+  const skipOperand = (): void => {
+    const { kind, text } = cursor.token;
+    if (kind !== "number" && parseIp4(text) === null && !/^[{(@]$/.test(text)) cursor.unexpected();
+    cursor.next();
+  };
+  skipOperand();
+  if (readOp(cursor) !== "") skipOperand();
+  throw new NotModelledError(`nft: ${words} ${operator}`);
 }
 
 /** Parses the key after `ct original` or `ct reply`: `saddr`, `ip saddr`, `bytes`. */
@@ -151,7 +165,7 @@ export function moreKeys(cursor: Cursor, first: Selector, start: SourceLocation)
 /** Parses the operator and right-hand side after a selector. */
 export function readMatch(ns: NetNs, cursor: Cursor, { selector }: ParsedSelector): NftMatch {
   const op = readOp(cursor);
-  if (op === "" && (cursor.is("|") || cursor.is("^")))
+  if (op === "" && !isText(selector.type) && (cursor.is("|") || cursor.is("^")))
     throw new NotModelledError(`nft: ${cursor.token.text}`);
   if (["or", "xor", "lshift", "rshift", "<<", ">>"].includes(cursor.token.text))
     throw new NotModelledError(`nft: ${cursor.token.text}`);
@@ -239,6 +253,7 @@ function readPrefix(
 /** Parses an anonymous set. Elements are sorted, and merged if the set contains ranges. */
 function readSet(ns: NetNs, cursor: Cursor, selector: Selector): NftRight {
   const elements = readBraced(cursor, () => {
+    if (cursor.is("*")) throw new NotModelledError("nft: * in a set");
     const element: NftRight = isText(selector.type)
       ? { kind: "names", names: [readText(cursor, selector.type)], isSet: true }
       : selector.type === "ipv6_addr"

@@ -142,6 +142,8 @@ function targetOf(
 }
 
 function readFamily(context: RuleContext, cursor: Cursor, first: Token): IpFamily | null {
+  // Without `to`, the key of a map can follow at once.
+  if (cursor.peek.text === "saddr" || cursor.peek.text === "daddr") return null;
   const named = cursor.take("ip") ? 4 : cursor.take("ip6") ? 6 : null;
   if (named !== null && named !== (familyOf(context) ?? named))
     throw new NftTextError(

@@ -200,7 +200,7 @@ function readSetStatement(ns: NetNs, context: RuleContext, cursor: Cursor, selec
     type === "mark" ||
     words === "ip ttl" ||
     words === "ip6 hoplimit" ||
-    (proto !== "" && /addr|port/.test(words));
+    (proto !== "" && type !== "ether_addr" && /addr|port/.test(words));
   if (!writable || selector.source !== null) throw new NotModelledError(`nft: ${words} set`);
   if (cursor.is("fib")) throw new NotModelledError(`nft: ${words} set fib`);
   let map: NftSetLookup | null = null;

@@ -31,7 +31,7 @@ export interface ParsedSet extends ParsedElements {
 
 const NO_ELEMENTS: ParsedElements = { elements: [], locations: [] };
 const OTHER_TYPES: ReadonlySet<string> = new Set(
-  "arp_op cgroupsv2 icmpx_code ct_event ct_label fib_addrtype mh_type string".split(" "),
+  "arp_op cgroupsv2 icmpx_code ct_event ct_label fib_addrtype mh_type secmark string".split(" "),
 );
 const FLAGS: readonly string[] = ["constant", "interval", "dynamic", "timeout"];
 const VERDICTS: ReadonlySet<string> = new Set(["accept", "drop", "return", "jump", "goto", "continue"]);
