@@ -1,0 +1,43 @@
+/** Compares damaged rule files with real loads. `--test` and `--check` would miss some errors of the kernel. */
+import { readdirSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { Prng } from "../../../src/util/prng.ts";
+import { mutatedText } from "../../fuzz/mutate.ts";
+import { requires } from "../../support/requires.ts";
+import { openPorts, realListing } from "./real-loaders.ts";
+
+const MUTANTS_PER_FILE = 25;
+const DIRECTORY = new URL("rule-files/", import.meta.url);
+const files = readdirSync(DIRECTORY).map((name) => ({
+  name,
+  text: readFileSync(new URL(name, DIRECTORY), "utf8"),
+}));
+const options = { ...requires("netns", "nft", "iptables-legacy"), timeout: 600_000 };
+
+test("the originals load and pass", options, () => {
+  expect(files.length).toBeGreaterThanOrEqual(30);
+  expect(files.filter((file) => realListing(file) === null || openPorts(file) === null)).toEqual([]);
+});
+
+test(
+  "rejected mutants do not pass, and accepted ones get the answer of the kernel's listing",
+  options,
+  () => {
+    const mutants = files.flatMap(({ name, text }) => {
+      const prng = new Prng(1, name);
+      return Array.from({ length: MUTANTS_PER_FILE }, () => ({ name, text: mutatedText(prng, text) }));
+    });
+    const loads = mutants.map((file) => ({ ...file, listing: realListing(file) }));
+    const rejected = loads.filter(({ listing }) => listing === null);
+    // The host's backend is unknown, so meshwire may refuse a file that only one of them loads.
+    const accepted = loads.filter((file) => file.listing && realListing(file, "legacy") !== null);
+    const passed = rejected.filter((file) => openPorts(file) !== null);
+    const changed = accepted.filter(
+      (file) => openPorts(file) !== openPorts({ ...file, text: file.listing! }),
+    );
+    expect(rejected.length).toBeGreaterThan(400);
+    expect(accepted.length).toBeGreaterThan(60);
+    expect(passed.length / rejected.length, JSON.stringify(passed)).toBeLessThanOrEqual(0.01);
+    expect(changed.length / accepted.length, JSON.stringify(changed)).toBeLessThanOrEqual(0.05);
+  },
+);

@@ -1,0 +1,42 @@
+/** Loads rule files with the real iptables and nft, and asks meshwire about them. */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { DumpFile } from "../../../src/lab/file/dumps.ts";
+import { loadRuleFiles } from "../../../src/lab/file/rule-host.ts";
+import { LabFileRun } from "../../../src/lab/file/run.ts";
+import { reach } from "../../../src/lab/reach/reach.ts";
+import { ScenarioError, UsageError } from "../../../src/util/errors.ts";
+
+/** Loads a file in a new namespace. Returns the kernel's listing, or null if the loader rejects the file. */
+export function realListing({ name, text }: DumpFile, backend = "nft"): string | null {
+  const program = `${name.endsWith(".v6") ? "ip6tables" : "iptables"}-${backend}`;
+  const script = /\.(?:conf|nft)$/.test(name)
+    ? "nft -f ./rules > /dev/null && nft list ruleset"
+    : `${program}-restore --wait < rules > /dev/null && ${program}-save`;
+  const cwd = mkdtempSync(join(tmpdir(), "meshwire-rules-"));
+  try {
+    writeFileSync(join(cwd, "rules"), text);
+    const { status, stdout } = spawnSync("unshare", ["-n", "sh", "-c", script], { cwd, encoding: "utf8" });
+    return status === 0 ? stdout : null;
+  } finally {
+    rmSync(cwd, { recursive: true });
+  }
+}
+
+/** Returns the open ports, or null for exit status 2. The assertion allows all ports, so only a doubt keeps it from passing. */
+export function openPorts(file: DumpFile): string | null {
+  try {
+    const { lab } = new LabFileRun(loadRuleFiles([file], null)[0], { traces: false, recordRun: false }).live;
+    const family = file.name.endsWith(".v6") ? "ipv6" : "ipv4";
+    const { verdict, rows } = reach(lab, { from: "outside", family, onlyOpen: "1-65535" });
+    const open = rows.filter(({ outcomes }) => outcomes.some((one) => one.verdict === "open"));
+    return verdict === "true"
+      ? [...new Set(open.map(({ ports, protocol }) => `${ports}/${protocol}`))].sort().join(" ")
+      : null;
+  } catch (error) {
+    if (error instanceof ScenarioError || error instanceof UsageError) return null;
+    throw error;
+  }
+}
