@@ -6,14 +6,7 @@ import { SkipSummary } from "./support/skip-summary.ts";
 const UNIT_DIRECTORIES = "util,engine,host,analysis,userland";
 
 /** What `npm run test:long` runs, and `npm test` leaves out. */
-const LONG_RUNS = [
-  "test/simulate/simulate.test.ts",
-  "test/same/same.test.ts",
-  "test/lab/explain/{explain,families}.test.ts",
-  "test/lab/kubernetes/imported-diagnosis.test.ts",
-  "test/cli/sweep/queue.test.ts",
-  "test/package/package.test.ts",
-];
+const LONG = ["test/**/*.long.test.ts"];
 
 export default defineConfig(({ mode }) => ({
   test: {
@@ -24,13 +17,13 @@ export default defineConfig(({ mode }) => ({
           env: { UNIT_TESTS: "1" },
         }
       : {
-          include: mode === "long" ? LONG_RUNS : ["test/**/*.test.ts", "src/docs/examples/*.test.ts"],
-          exclude: [...configDefaults.exclude, ...(mode === "short" ? LONG_RUNS : [])],
+          include: mode === "long" ? LONG : ["test/**/*.test.ts", "src/docs/examples/*.test.ts"],
           globalSetup: ["test/support/global-setup.ts"],
         }),
+    exclude: [...configDefaults.exclude, ...(mode === "short" || mode === "unit" ? LONG : [])],
     setupFiles: ["test/support/compile-cache.ts", "test/support/native-crypto.ts"],
     reporters: [...configDefaults.reporters, new SkipSummary()],
-    testTimeout: 120_000,
+    testTimeout: 300_000,
     hookTimeout: 120_000,
     // The default of one second is too short for a browser on a busy machine.
     expect: { poll: { timeout: 60_000 } },

@@ -1,4 +1,4 @@
-/** The rows of `cross.test.ts`: each kind of input, with a request and a fault that breaks it. */
+/** The rows of `cross.long.test.ts`: each kind of input, with a request and a fault that breaks it. */
 
 export interface Example {
   /** The front matter. It has a machine `client`. */

@@ -243,7 +243,7 @@ export const QUERIES: readonly string[] = `
   iptSpec iptChain iptChains iptTableNames iptCheck iptHas
   fwmarkService defaultServiceOptions serviceList totals connList getTimeouts
   linkGet proxyDump neighbourDump neighbourHasAddress forgetLearnedNeighbours6 nexthopDump nfacctObjects
-  nftObject nftSet nftGetElements nftTables nftTable nftChain nftCounter anyStatement nftValidate checkNames
+  nftObject nftSet nftGetElements nftTables nftTable nftChain nftCounter anyStatement jumpsOf nftValidate checkNames
   qdiscsOf qdiscByHandle classful learntOf routeGet routeMatch routeHasTable routeDump routeCacheDump ruleDump
   wgGet wgAllowedIps xfrmStateGet xfrmStateDump xfrmPolicyGet xfrmPolicyDump`
   .trim()

@@ -1,4 +1,4 @@
-/** Tests offloads across links. test/oracle/offloads.test.ts compares those inside a machine with Linux. */
+/** Tests offloads across links. test/oracle/offloads.long.test.ts compares those inside a machine with Linux. */
 import { expect, test } from "vitest";
 import { MS } from "../../../src/engine/sim/sim.ts";
 import { createLab, type LabHandle, type Topology } from "../../../src/index.ts";

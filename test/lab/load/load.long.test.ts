@@ -54,7 +54,10 @@ describe("requests", () => {
 
   it("count against the limit across all outages", () => {
     const at = [...rejecting(950, 1450), ...rejecting(12950, 13450)];
-    expect(load({ at, maxFailed: 9 })).toMatchObject({ verdict: "false", outages: [{ failed: 5 }, { failed: 5 }] });
+    expect(load({ at, maxFailed: 9 })).toMatchObject({
+      verdict: "false",
+      outages: [{ failed: 5 }, { failed: 5 }],
+    });
   });
 
   it("have percentiles that do not depend on when the slow ones came", () => {
