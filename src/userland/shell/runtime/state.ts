@@ -362,7 +362,7 @@ export class ShellState {
    * Converts an index to a map key. Indexed arrays evaluate it arithmetically, and negative values count from
    * the end.
    */
-  private key(name: string, index: string, elements: ReadonlyMap<string, string>): string {
+  private key(name: string, index: string, elements: Map<string, string>): string {
     if (this.associative.has(name)) return index;
     let number = Number(/^\d+$/.test(index) ? index : this.number(index));
     if (number < 0) number += nextIndexOf(elements);
