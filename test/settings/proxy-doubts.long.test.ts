@@ -40,6 +40,11 @@ test.each([
   ["stats uri /s; stats auth a:b", "/s", "stats auth"],
   ["server t 10.0.0.2:81; backend idle; stick on src; option httpchk", "/", ""],
   ["server t 10.0.0.2:81; backend idle; option forwardfro", "/", "forwardfro"],
+  ["stick on src; server t 10.0.0.2:81", "/", "stick"],
+  ["stick on src; tune.bufsize 16384", "/", ""],
+  ["tune.bufsize 2100", "/", "bufsize"],
+  ["http-check expect status 204", "/", "without status 200"],
+  ["option redis-check", "/", "another protocol"],
   ["mode htp", "/", "mode htp"],
 ])("HAProxy with `%s`, for %s", (lines, path, word) => {
   const config = `listen a; mode http; bind :80; ${lines}; server s 10.0.0.2:81`.replaceAll("; ", "\n");
@@ -49,6 +54,8 @@ test.each([
 test.each([
   ["gzip on; proxy_buffers 4 8k; limit_req zone=z burst=2 nodelay;", "/", ""],
   ["limit_req zone=z burst=1 nodelay;", "/", "limit_req"],
+  ["limit_rate 10m; large_client_header_buffers 4 1k;", "/", ""],
+  ["large_client_header_buffers 4 1k;", `/${"a".repeat(1024)}`, "header_buffers"],
   ["limit_rate 1;", "/", "limit_rate"],
   ["location /a { internal; return 200; }", "/", ""],
   ["location /a { internal; return 200; }", "/a", "internal"],

@@ -1,6 +1,7 @@
 /** Settings of a proxy that are not modelled, and that count for a verdict only when traffic meets them. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC, type Sim } from "../../engine/sim/sim.ts";
+import type { HttpHead } from "../../host/http/http-message.ts";
 import type { Shortfall } from "../../util/setting-table.ts";
 
 /** Called with each connection or request that enters the setting's section. */
@@ -31,6 +32,18 @@ export function noteGap<T>(
 
 export function meetAll<T>(gaps: readonly Gap<T>[] | undefined, traffic: T): void {
   for (const gap of gaps ?? []) gap(traffic);
+}
+
+/** Returns the size of a request's line and headers. */
+export function headBytes({ startLine, headers }: HttpHead): number {
+  const lines = [startLine.join(" "), ...headers.map((header) => header.join(": ")), "", ""];
+  return lines.join("\r\n").length;
+}
+
+/** Parses a size such as `16k` into bytes. Returns NaN for an invalid one. */
+export function bytesOf(text = ""): number {
+  const [, count, unit = ""] = /^(\d+)([km]?)$/.exec(text.toLowerCase()) ?? [];
+  return Number(count) * 1024 ** ["", "k", "m"].indexOf(unit);
 }
 
 /** Detects that a rate limit could be reached. All clients share one bucket, so the real limit is reached no earlier. */

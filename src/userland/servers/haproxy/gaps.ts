@@ -2,7 +2,7 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
-import { type Condition, type Gap, noteGap, RateWatch } from "../gaps.ts";
+import { bytesOf, type Condition, type Gap, headBytes, noteGap, RateWatch } from "../gaps.ts";
 import type { Section } from "./config.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import type { Traffic } from "./samples.ts";
@@ -18,6 +18,10 @@ export interface Visit extends Pick<Traffic, "ends" | "request"> {
 
 /** `rulesOf` notes these lines, because it knows their conditions. */
 const RULE = /^(?:http-request|tcp-request content) /;
+
+const OTHER_CHECKS = ["ldap-check", "mysql-check", "pgsql-check", "redis-check", "smtpchk"];
+/** The default of `tune.maxrewrite`, and as much again for the buffer's own structures. */
+const RESERVED_BYTES = 2048;
 
 const header = ({ request }: Visit, name: string): string => headerOf(request?.headers ?? [], name) ?? "";
 
@@ -46,6 +50,8 @@ export class Gaps {
     const uses = settings.sections.flatMap((section) => this.usesIn(section));
     const isOverridden = ([key, value]: Use): boolean => key === "maxconn" && value !== settings.value(key);
     const own = uses.filter((use) => !RULE.test(use[0]) && !isOverridden(use));
+    if (settings.value("mode") === "http" && settings.hasOption(...OTHER_CHECKS))
+      own.push(["a check of another protocol in mode http"]);
     return [...this.everywhere, ...own.flatMap((use) => this.note(use, settings))];
   }
 
@@ -92,6 +98,12 @@ export class Gaps {
         const bucket = `${key} ${settings?.section.name}`;
         return ({ open }) => open !== undefined && half !== 0 && this.rates.exceeds(bucket, half, half - 0.5);
       }
+      case "tune.bufsize":
+        return ({ request }) => request != null && !(headBytes(request) + RESERVED_BYTES <= bytesOf(value));
+      case "tune.http.maxhdr":
+        return ({ request }) => exceeds(request?.headers.length, value);
+      case "stick":
+        return () => settings?.lines("server").length !== 1 || settings.lines("server-template").length > 0;
       case "stats auth":
       case "stats http-request":
         return asksFor(settings?.statsUri);

@@ -81,7 +81,7 @@ export const HAPROXY_SUPPORT = new SettingTable([
     hard-stop-after, hash-type, insecure-fork-wanted, load-server-state-from-file, localpeer, max-spread-checks,
     maxcompcpuusage, maxcomprate, maxpipes, maxzlibmem, mworker-max-reloads, noepoll, nosplice, quiet, server-state-base,
     server-state-file, set-dumpable, spread-checks, stats admin, stats maxconn, stats scope, stick-table, timeout client-fin,
-    timeout queue, timeout tarpit, tune.buffers.*, tune.bufsize, tune.comp.*, tune.h2.*, tune.http.*, tune.idle*,
+    timeout queue, timeout tarpit, tune.buffers.*, tune.comp.*, tune.h2.*, tune.http.*, tune.idle*,
     tune.lua.*, tune.maxaccept, tune.maxpollevents, tune.maxrewrite, tune.pipesize, tune.rcvbuf.*, tune.sndbuf.*,
     tune.fd.*, tune.listener.*, tune.peers.*, tune.pool-*, tune.sched.*, tune.vars.*, close-spread-time, grace,
     h1-case-adjust*, httpclient.*, issuers-chain-path, lua-prepend-path, no-memory-trimming, profiling.*, set-var*,
@@ -103,6 +103,12 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "the port stays closed",
   ),
   notModelled("listens", "command", "the program does not run"),
+  notModelled("filters", "tune.bufsize, tune.http.maxhdr, server addr"),
+  notModelled(
+    "filters",
+    "http-check expect without status 200, a check of another protocol in mode http",
+    "checks only open a TCP connection",
+  ),
   notModelled("failover", "retry-on", "only failed connections are tried again"),
   notModelled(
     "failover",
@@ -112,7 +118,7 @@ export const HAPROXY_SUPPORT = new SettingTable([
   ),
   notModelled(
     "failover",
-    `external-check, option allbackups, option persist, option redispatch *, server addr, server agent-*,
+    `external-check, option allbackups, option persist, option redispatch *, server agent-*,
     server check-proto, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
   ),
   notModelled("failover", "server resolvers", "names are resolved only at the start"),
@@ -172,6 +178,12 @@ function bindUses([addresses = "", ...words]: readonly string[], hasIpv6: boolea
   ];
 }
 
+/** Reports whether the arguments of `http-check expect` demand a status that the built-in servers do not send. */
+function excludesOk([match, codes = ""]: readonly string[]): boolean {
+  const ranges = codes.split(",").map((range) => range.split("-").map(Number));
+  return match === "status" && !ranges.some(([low, high = low]) => low <= 200 && high >= 200);
+}
+
 /** Returns the keys that one line uses. */
 export function usesOf(tokens: readonly string[], hasIpv6: boolean): Use[] {
   const [word, first = "", ...rest] = tokens;
@@ -182,6 +194,7 @@ export function usesOf(tokens: readonly string[], hasIpv6: boolean): Use[] {
     return [
       [`stats socket on a ${/(?:^|@)(?:127\.|localhost)/.test(second) ? "loopback address" : "TCP port"}`],
     ];
+  if (pair === "http-check expect" && excludesOk(rest)) return [[`${pair} without status 200`]];
   if (pair === "option forwardfor") return parameters(pair, rest);
   if (pair === "option redispatch") return [[tokens.slice(0, 3).join(" ")]];
   if (word === "tcp-request" && first !== "inspect-delay") return [[`${pair} ${second}`]];

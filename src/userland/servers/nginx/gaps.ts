@@ -1,7 +1,7 @@
 /** Notes the directives that are not modelled, and decides which traffic meets them. */
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
-import { type Condition, type Gap, meetAll, noteGap, RateWatch } from "../gaps.ts";
+import { bytesOf, type Condition, type Gap, headBytes, meetAll, noteGap, RateWatch } from "../gaps.ts";
 import type { Exchange } from "./exchange.ts";
 import { nearest, own, type Scope } from "./scope.ts";
 import { isBlocking, isUnknown, keysOf, NGINX_SUPPORT, warnsOf } from "./support.ts";
@@ -16,6 +16,9 @@ interface Visit {
 
 /** A proxied request takes two of a worker's connections. Its listening sockets and channels take some more. */
 const OWN_CONNECTIONS = 4;
+
+/** A limit on the rate of a response counts as not reached from this value on. */
+const AMPLE_BYTES_PER_SEC = 1_000_000;
 
 const parameter = ({ args }: Directive, name: string): string | undefined =>
   args.find((arg) => arg.startsWith(`${name}=`))?.slice(name.length + 1);
@@ -103,6 +106,10 @@ export class Gaps {
         return ({ isAnswered }) => !isAnswered && !(this.connections <= Number(args[1]));
       case "worker_connections":
         return () => !(2 * this.connections + OWN_CONNECTIONS <= Number(args[0]));
+      case "large_client_header_buffers":
+        return request((exchange) => !(headBytes(exchange.request) <= bytesOf(args[1])));
+      case "limit_rate":
+        return () => args[0] !== "0" && !(bytesOf(args[0]) >= AMPLE_BYTES_PER_SEC);
       case "limit_except":
         return request((exchange) => !args.includes(exchange.request.startLine[0]));
       case "internal":

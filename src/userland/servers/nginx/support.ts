@@ -17,7 +17,7 @@ const MISSING = [
     "add_trailer, expires, proxy_cookie_domain, proxy_cookie_flags, proxy_cookie_path, satisfy, sub_filter, userid",
     IGNORED,
   ),
-  notModelled("filters", "limit_conn, limit_req", IGNORED),
+  notModelled("filters", "large_client_header_buffers, limit_conn, limit_req", IGNORED),
   notModelled(
     "any",
     `add_after_body, add_before_body, autoindex, least_time, limit_except, limit_rate, pass, post_action, proxy_cache,

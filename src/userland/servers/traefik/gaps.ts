@@ -6,7 +6,7 @@ import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { addToGroup } from "../../../util/group-by.ts";
-import { type Condition, type Gap, meetAll, noteGap, RateWatch } from "../gaps.ts";
+import { type Condition, type Gap, headBytes, meetAll, noteGap, RateWatch } from "../gaps.ts";
 import { hostOf, hostsIn } from "./rule.ts";
 import { isBlocking, isUnknown, keyOf, leavesOf, TRAEFIK_SUPPORT } from "./support.ts";
 import { durationAt } from "./transport.ts";
@@ -72,7 +72,7 @@ export class Gaps {
       if (isBlocking(key)) continue;
       const own = SECTION.exec(path) ?? whole;
       if (isUnknown(key)) this.attach(gaps, [...whole, ...own]);
-      else if (path.endsWith(".rule")) this.attach(gaps, [EVERYWHERE]);
+      else if (/\.(?:rule|maxheaderbytes)$/.test(path)) this.attach(gaps, [EVERYWHERE]);
       else this.attach(gaps, path.endsWith(".endpoint") ? [UNROUTED] : own);
     }
   }
@@ -121,6 +121,8 @@ export class Gaps {
       }
       case "amount":
         return () => exceeds(this.connections);
+      case "maxheaderbytes":
+        return request((one) => exceeds(headBytes(one)));
       case "maxrequestbodybytes":
         return request(({ body }) => exceeds(body.length));
       case "maxresponsebodybytes":

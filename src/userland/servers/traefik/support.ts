@@ -98,7 +98,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     pilot.*, ping.*, sendanonymoususage, tracing, tracing.*, web.*, providers.providersthrottleduration,
     providers.*.allowemptyservices, providers.*.httpclienttimeout, providers.file.debugloggeneratedtemplate,
     providers.kubernetesingress.ingressendpoint.*, entrypoints.*.allowacmebypass, entrypoints.*.http2.*,
-    entrypoints.*.http.maxheaderbytes, entrypoints.*.reuseport, entrypoints.*.transport.keepalive*,
+    entrypoints.*.reuseport, entrypoints.*.transport.keepalive*,
     entrypoints.*.transport.lifecycle.*, entrypoints.*.udp.*, *.observability.*, *.disablehttp2, *.idleconntimeout,
     *.maxidleconnsperhost, *.responseforwarding.flushinterval, *.sticky.cookie.httponly, *.sticky.cookie.maxage,
     *.sticky.cookie.samesite, *.sticky.cookie.secure, *.terminationdelay, tls.options.*.alpnprotocols,
@@ -112,6 +112,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     `http.middlewares.*.circuitbreaker*, http.middlewares.*.retry*, http.middlewares.*.buffering.retryexpression,
     http.serverstransports.*.forwardingtimeouts.*timeout, retry, retry.*`,
   ),
+  notModelled("filters", "entrypoints.*.http.maxheaderbytes"),
   notModelled(
     "filters",
     `http.middlewares.*.: buffering.maxrequestbodybytes, buffering.maxresponsebodybytes, headers.allowedhosts,
