@@ -3,6 +3,7 @@
  * controllers and reprograms the nodes at once.
  */
 
+import type { Notes } from "../engine/core/notes.ts";
 import { MS, SEC, type Sim } from "../engine/sim/sim.ts";
 import { WaitQueue } from "../engine/sim/wait-queue.ts";
 import { formatCidr, parseIp4 } from "../engine/wire/address.ts";
@@ -21,6 +22,7 @@ import { type ClusterSettings, GRACE_SEC } from "./api/settings.ts";
 import { Store } from "./api/store.ts";
 import { endpointChanges } from "./control/endpoint-changes.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
+import { Exposure } from "./control/exposure.ts";
 import { isSelectable, resolvePolicies } from "./control/network-policy.ts";
 import { notesOf } from "./control/notes.ts";
 import { type PodControl, Rollout } from "./control/rollout.ts";
@@ -53,7 +55,7 @@ export interface ClusterOptions {
   readonly prng: Prng;
   readonly images: ImageTable;
   /** Receives the notes about what is not modelled. */
-  readonly notes: { add(note: string): void };
+  readonly notes: Notes;
   readonly nftParser: NftParser;
 }
 
@@ -75,6 +77,7 @@ export class Cluster implements NodeContext {
   readonly sim: Sim;
   /** All objects except the pods. */
   readonly store = new Store();
+  readonly exposure: Exposure;
   readonly nodes: KubeNode[] = [];
   pods: Pod[] = [];
   /** The Services with their endpoints, as of the last synchronization. */
@@ -102,6 +105,7 @@ export class Cluster implements NodeContext {
     this.prng = prng;
     this.images = images;
     this.notes = notes;
+    this.exposure = new Exposure(notes, this.store);
     this.nftParser = nftParser;
     this.batch = new Debounce(sim, BATCH_NS, () => this.sync());
   }
@@ -151,6 +155,7 @@ export class Cluster implements NodeContext {
   powerOff(node: KubeNode): void {
     const { kernel } = node.machine;
     node.powerOff();
+    this.exposure.watchPods(this.pods);
     const ifStillOff = (delayNs: number, act: (pod: Pod) => void): void =>
       void after(this.sim, delayNs, () => {
         if (node.machine.kernel !== kernel) return;
@@ -328,6 +333,8 @@ export class Cluster implements NodeContext {
     const starting = this.pods.filter(({ ns, owner }) => ns === null && owner !== "");
     const ended = new Set(running.flatMap((node) => node.syncPods(byNode.get(node.name) ?? [])));
     this.pods = this.pods.filter((pod) => !ended.has(pod));
+    this.exposure.watchPods(this.pods);
+    this.exposure.watchBalancers(running.map(({ machine }) => machine.hostNs));
     // Some pods are replaced only after they have ended.
     if (ended.size > 0) this.changed();
     // A controller may be waiting for a pod that is ready at once.

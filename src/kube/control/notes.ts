@@ -7,10 +7,11 @@ import { containersOf, preStopOf } from "../api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "../api/schema.ts";
 import type { ClusterSettings } from "../api/settings.ts";
 import { FOR_CONTROLLER, unsupportedAnnotations } from "./annotations.ts";
+import type { Exposure, Occasion } from "./exposure.ts";
 import { ingressClassOf } from "./ingress.ts";
 
-/** What is not modelled, what happens instead, and what it could change. */
-type Note = readonly [what: string, instead: string, effect: Effect];
+/** What is not modelled, what happens instead, what it could change, and what must all happen for it to count. */
+type Note = readonly [what: string, instead: string, effect: Effect, ...occasions: Occasion[]];
 
 const KIND_EFFECTS: Readonly<Record<string, string>> = {
   NetworkPolicy:
@@ -25,7 +26,7 @@ const KIND_EFFECTS: Readonly<Record<string, string>> = {
 
 /** The fields of a pod that are not modelled, as patterns for its JSON. */
 const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
-  [/Probe":\{"exec":/, "the exec probes", "they pass", "none"],
+  [/Probe":\{[^{}]*"exec":/, "the exec probes", "they pass", "failover", "change"],
   [/"grpc":\{|"scheme":"HTTPS"/, "the gRPC and HTTPS probes", "they only connect", "none"],
   [/"readinessGates":\[\{/, "the gates", "they count as passed", "failover"],
   [/"schedulingGates":\[\{/, "the gates", "they count as passed", "any"],
@@ -55,12 +56,20 @@ const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
     "they are unset",
     "none",
   ],
-  [/"requiredDuringScheduling\w+":/, "the affinity", "set `nodeName` or `nodeSelector`", "none"],
+  [
+    /"requiredDuringScheduling\w+":/,
+    "the affinity",
+    "set `nodeName` or `nodeSelector`",
+    "failover",
+    "crowded",
+    "change",
+  ],
   [
     /"(?:node|pod)Affinity":.*"requiredDuring/,
     "the affinity",
     "set `nodeName` or `nodeSelector`",
     "failover",
+    "misplaced",
   ],
   [/"sysctls":\[\{/, "the sysctls", "set them with `kubectl exec`", "none"],
   [
@@ -75,9 +84,15 @@ const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
 function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<Note> {
   const json = JSON.stringify([metadata?.annotations, spec]);
   const hasStopHook = containersOf(spec).some((container) => !preStopOf(container).isExact);
-  if (hasStopHook || json.includes('"postStart":'))
-    yield ["the lifecycle hooks", "only the `sleep` of a preStop hook runs", "none"];
-  for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield note;
+  const hooks = [
+    "the lifecycle hooks",
+    "only the `sleep` of a preStop hook runs",
+    "failover",
+    "traffic",
+  ] as const;
+  if (hasStopHook) yield [...hooks, "stop"];
+  if (json.includes('"postStart":')) yield [...hooks, "start"];
+  for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield [...note, "traffic"];
   if (spec.initContainers?.some(({ restartPolicy }) => restartPolicy !== "Always"))
     yield ["the init containers", "they are skipped", "none"];
 }
@@ -94,6 +109,7 @@ function* serviceNotes(service: Service): Generator<Note> {
         `the annotation ${key}`,
         "only `loadBalancerIP` and `loadBalancerSourceRanges` apply",
         hasAddress ? effect : "none",
+        "balancer",
       ];
   // The other values need zones.
   const prefersNode = "trafficDistribution" in spec && spec.trafficDistribution === "PreferSameNode";
@@ -105,10 +121,17 @@ function* serviceNotes(service: Service): Generator<Note> {
 export const PASSIVE =
   /^(?:monitoring\.coreos\.com|cert-manager\.io|external-secrets\.io|bitnami\.com|metallb\.io|\w+\.gatekeeper\.sh|keda\.sh|autoscaling\.k8s\.io)\//;
 
-function customEffect({ kind, apiVersion }: KubeObject): Effect {
+function customEffect({ kind, apiVersion }: KubeObject): [Effect, ...Occasion[]] {
   // A policy has an omission of its own.
-  return PASSIVE.test(apiVersion) || kind.endsWith("NetworkPolicy") ? "none" : "any";
+  if (PASSIVE.test(apiVersion) || kind.endsWith("NetworkPolicy")) return ["none"];
+  if (!/^traefik\.(?:io|containo\.us)\//.test(apiVersion)) return ["any"];
+  // These act only through a route or an annotation, which counts by itself.
+  return /^(?:Middleware|ServersTransport|TraefikService)/.test(kind) ? ["none"] : ["any", "traefik"];
 }
+
+/** Reports whether an object is a policy of Cilium or Calico for the pods of one namespace. */
+const isPluginPolicy = ({ kind, apiVersion }: KubeObject): boolean =>
+  kind === "CiliumNetworkPolicy" || (kind === "NetworkPolicy" && apiVersion.includes("projectcalico.org/"));
 
 function* ingressNotes(ingress: Objects["Ingress"]): Generator<Note> {
   const { annotations = {} } = ingress.metadata;
@@ -130,7 +153,7 @@ function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> 
     for (const { key, instead } of unsupportedAnnotations(object))
       if (kind === "Ingress" || FOR_CONTROLLER.test(key)) yield [`the annotation ${key}`, instead, "none"];
   if (!KINDS.includes(kindOf(object)))
-    yield ["the controller", "the object is only stored", customEffect(object)];
+    yield ["the controller", "the object is only stored", ...customEffect(object)];
   else if (kind === "Ingress" && settings.ingress !== undefined)
     yield* ingressNotes(object as Objects["Ingress"]);
   else if (kind in KIND_EFFECTS) yield ["", KIND_EFFECTS[kind], "none"];
@@ -149,13 +172,18 @@ export const notesOf = (object: KubeObject, settings: ClusterSettings): string[]
   [...notes(object, settings)].map(([part, instead]) => `not modelled: ${titleOf(part, object)}; ${instead}`);
 
 /** Returns the parts of an object that are not modelled and could change a verdict. */
-export function omissionsIn(object: KubeObject, settings: ClusterSettings): Omission[] {
+export function omissionsIn(object: KubeObject, settings: ClusterSettings, exposure: Exposure): Omission[] {
   const whole = hostOmission(object, settings);
-  const parts = [...notes(object, settings)].map(([part, , effect]) => ({
+  const parts = [...notes(object, settings)].map(([part, , effect, ...occasions]) => ({
     what: titleOf(part, object),
     effect,
+    meetings: occasions.length > 0 ? exposure.of(object, occasions) : undefined,
   }));
-  return [...(whole === null ? [] : [whole]), ...parts.filter(({ effect }) => effect !== "none")];
+  const meetings = isPluginPolicy(object) ? exposure.of(object, ["namespace"]) : undefined;
+  return [
+    ...(whole === null ? [] : [{ ...whole, meetings }]),
+    ...parts.filter(({ effect }) => effect !== "none"),
+  ];
 }
 
 /** Returns the omission of an object that could add rules or open ports on a node, or null. */

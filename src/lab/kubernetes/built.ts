@@ -118,7 +118,9 @@ export function omissionsOf(lab: Lab): Omission[] {
   if (cluster === null) return [];
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
   return [
-    ...[...cluster.store.list(), ...pods].flatMap((object) => omissionsIn(object, cluster.settings)),
+    ...[...cluster.store.list(), ...pods].flatMap((object) =>
+      omissionsIn(object, cluster.settings, cluster.exposure),
+    ),
     ...cluster.nodes.flatMap(doubtfulProbes),
   ];
 }
