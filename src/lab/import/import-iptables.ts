@@ -1,6 +1,6 @@
 /** Imports the rules of both iptables backends. A match or target that cannot be loaded becomes opaque. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { iptFlush } from "../../engine/ctl/iptables.ts";
+import { IptcError, iptFlush } from "../../engine/ctl/iptables.ts";
 import { parseRestoreLine } from "../../engine/iptables-cli/command.ts";
 import { RestoreError, restoreText, splitArgs } from "../../engine/iptables-cli/restore.ts";
 import { runCommand } from "../../engine/iptables-cli/run-command.ts";
@@ -111,6 +111,14 @@ function withOpaqueClauses(
   return result;
 }
 
+/** Returns the error of `work`. iptables only says "Invalid argument" if the kernel logs the reason. */
+function explainedFailureOf(ns: NetNs, work: () => void): Error | null {
+  const { log } = ns.kernel;
+  const known = log.length;
+  const error = failureOf(work);
+  return error instanceof IptcError ? new Error(log.at(known)?.text ?? error.text) : error;
+}
+
 function importTable(
   ns: NetNs,
   family: IpFamily,
@@ -153,7 +161,7 @@ function importTable(
         `table ${name} does not declare the chain ${chain}: add \`:${chain} - [0:0]\``,
       );
     const errorOf = (text: string): Error | null =>
-      failureOf(() => {
+      explainedFailureOf(ns, () => {
         const command = parseRestoreLine(ns, ["-A", chain, ...splitArgs(text)], name, flags.family);
         if (command !== null) runCommand(ns, command, () => {});
         iptFlush(ns, key, chain);
