@@ -3,7 +3,12 @@
  */
 
 import type { NetNs } from "../core/net-ns.ts";
-import { isAlive, type NftDynamicSetSpec, NftElementState } from "../netfilter/nft/nft-dynamic-set.ts";
+import {
+  hasTimeouts,
+  isAlive,
+  type NftDynamicSetSpec,
+  NftElementState,
+} from "../netfilter/nft/nft-dynamic-set.ts";
 import { ascending, mergeIntervals } from "../netfilter/nft/nft-interval.ts";
 import { NftRangeBuckets } from "../netfilter/nft/nft-range-buckets.ts";
 import {
@@ -76,6 +81,8 @@ export function nftAddElements(
   const isIndexed = mayOverlap && spec.types.length > 1 && elements.length >= MIN_INDEXED;
   const buckets = isIndexed ? new NftRangeBuckets(all) : null;
   elements.forEach((input, i) => {
+    if ((input.life?.timeout || input.life?.expires) && !hasTimeouts(spec.life))
+      throw new NftError("EINVAL", "element", i);
     const element = spec.life === null ? input : withLifetime(input, spec.life, now);
     const existing = known.get(String(element.key));
     if (existing !== undefined && (create || !sameData(existing, element)))

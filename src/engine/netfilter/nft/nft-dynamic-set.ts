@@ -93,3 +93,8 @@ export class NftDynamicIndex {
     }
   }
 }
+
+/** Reports whether a set has NFT_SET_TIMEOUT, which a default timeout implies. */
+export function hasTimeouts(life: NftDynamicSetSpec | null): boolean {
+  return life !== null && (life.timeouts || life.timeout > 0);
+}

@@ -1,5 +1,8 @@
 /** The nft(8) lexer (src/scanner.l) and its error messages with source locations (src/erec.c). */
 import { UsageError } from "../../../util/errors.ts";
+import { utf8Encode } from "../../../util/utf8.ts";
+
+const MAX_COMMENT_BYTES = 128;
 
 /** A range of columns within one line. `to` is exclusive. */
 export interface SourceLocation {
@@ -178,8 +181,9 @@ export class Cursor {
     return this.name();
   }
 
-  tolerate(message: string, location: SourceLocation = this.token): void {
-    this.tolerated.push(new NftTextError(message, location));
+  /** Adds an error to {@link tolerated}, unless `message` is null. */
+  tolerate(message: string | null, location: SourceLocation = this.token): void {
+    if (message !== null) this.tolerated.push(new NftTextError(message, location));
   }
 
   /** Call it after an item of a block, which needs a separator even before the closing brace. */
@@ -189,6 +193,8 @@ export class Cursor {
 
   /** Consumes the text after `comment`. */
   comment(): string {
+    if (utf8Encode(this.token.text).length > MAX_COMMENT_BYTES)
+      this.tolerate(`comment too long, ${MAX_COMMENT_BYTES} characters maximum allowed`);
     if (this.token.kind === "word" || this.token.kind === "quoted") return this.identifier().text;
     this.tolerate("syntax error, expecting string");
     return this.next().text;

@@ -97,7 +97,7 @@ export class CommandReader {
     const { cursor } = this;
     const braces = cursor.take("{");
     if (braces) cursor.skipLines();
-    const comment = braces && cursor.take("comment") ? cursor.next().text : "";
+    const comment = braces && cursor.take("comment") ? cursor.comment() : "";
     if (braces) cursor.skipLines();
     const packets = cursor.take("packets") ? cursor.number() : 0;
     const bytes = cursor.take("bytes") ? cursor.number() : 0;

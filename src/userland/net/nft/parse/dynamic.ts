@@ -10,6 +10,7 @@ import { readTime, timeText } from "../quantities.ts";
 import { type Cursor, span, type Token } from "../tokens.ts";
 import { type ParsedKeys, readKeys } from "./match.ts";
 import type { ParsedStatement } from "./rule.ts";
+import { updateFault } from "./set-faults.ts";
 import { readCounted, readState } from "./state.ts";
 
 const OPS = ["add", "update", "delete"] as const;
@@ -31,6 +32,7 @@ export function readDynamic(context: RuleContext, cursor: Cursor): ParsedStateme
     keys: keys.keys,
     keyLocation: keys.location,
     data: null,
+    update: { timeout, states },
   });
   const use: NftSetLookup = { keys: keys.keys, set: name.text };
   return {
@@ -67,6 +69,7 @@ function readMeter(context: RuleContext, cursor: Cursor, first: Token): ParsedSt
     },
     [],
   );
+  cursor.tolerate(updateFault(set.spec, { timeout, states }), first);
   return {
     statement: {
       kind: "dynamic",

@@ -39,7 +39,7 @@ export function readObject(ns: NetNs, cursor: Cursor, kind: NftObjectKind): NftO
   let comment = "";
   const skip = (): void => {
     if (braces) cursor.skipLines();
-    if (braces && cursor.take("comment")) comment = `comment "${cursor.next().text}"`;
+    if (braces && cursor.take("comment")) comment = `comment "${cursor.comment()}"`;
     if (braces) cursor.skipLines();
   };
   skip();

@@ -24,6 +24,7 @@ import { readHook, readPolicy } from "./hook.ts";
 import { objectKind, readObject, takeKind } from "./object.ts";
 import { type ParsedRule, readRule } from "./rule.ts";
 import { type ParsedSet, readElements, readSetBlock } from "./set.ts";
+import { updateFault } from "./set-faults.ts";
 import { checkUse, withNatFamily } from "./set-use.ts";
 
 /** Commands of a table block that are deferred until its chains exist. */
@@ -317,7 +318,11 @@ export class CommandParser extends CommandReader {
 
   protected resolveSets(ref: NftTableRef, rule: ParsedRule): ParsedRule {
     const specOf = (name: string) => this.specOf(ref, name);
-    for (const use of rule.uses) checkUse(use, specOf(use.name));
+    for (const use of rule.uses) {
+      const spec = specOf(use.name);
+      checkUse(use, spec);
+      if (use.update !== undefined) this.cursor.tolerate(updateFault(spec, use.update), use.location);
+    }
     const statements = rule.statements.map((one) => withNatFamily(one, specOf));
     for (const one of statements)
       if (one.kind === "dynamic" && typeof one.use.set === "string") this.markDynamic(ref, one.use.set);

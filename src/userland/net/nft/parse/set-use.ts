@@ -9,6 +9,7 @@ import { type Cursor, NftTextError, type SourceLocation, span } from "../tokens.
 import { typeText } from "../values.ts";
 import type { ParsedKeys } from "./match.ts";
 import { readElements } from "./set.ts";
+import { anonymousMapFault, type SetUpdate } from "./set-faults.ts";
 
 /** A reference to a named set, which must exist and have matching types. */
 export interface NamedUse {
@@ -17,6 +18,7 @@ export interface NamedUse {
   readonly keys: readonly Selector[];
   readonly keyLocation: SourceLocation;
   readonly data: NftSetSpec["data"];
+  readonly update?: SetUpdate;
 }
 
 function specOf(keys: readonly Selector[], data: NftSetSpec["data"], interval: boolean): NftSetSpec {
@@ -56,6 +58,7 @@ export function readUse(
   );
   const [wrong] = elements.filter((element) => (element.data === null) !== (data === null));
   if (wrong !== undefined) throw new NftTextError("invalid data type, expected mapping", start);
+  if (data !== null) cursor.tolerate(anonymousMapFault(elements), start);
   return { keys, set: new NftSet("", 0, specOf(keys, data, !exact), elements) };
 }
 
@@ -63,7 +66,7 @@ export function readUse(
 export function checkUse(
   { location, keys, keyLocation, data }: NamedUse,
   spec: NftSetSpec | undefined,
-): void {
+): asserts spec is NftSetSpec {
   if (spec === undefined) throw new NftTextError("No such file or directory", location);
   if (data === "counter" && spec.data !== "counter")
     throw new NftTextError("Expression is not a map with objects", location);

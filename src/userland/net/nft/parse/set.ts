@@ -19,6 +19,7 @@ import { type Cursor, NftTextError, type SourceLocation, span, type Token } from
 import { readValue, typesText } from "../values.ts";
 import { readStates } from "./dynamic.ts";
 import { readBraced, readElement, readKeys, skipNewlines } from "./match.ts";
+import { definitionFault } from "./set-faults.ts";
 
 export interface ParsedElements {
   readonly elements: readonly NftElement[];
@@ -90,7 +91,9 @@ export function readSetBlock(ns: NetNs, cursor: Cursor, isMap: boolean): ParsedS
     );
   if (draft.autoMerge && !draft.flags.has("interval"))
     throw new NftTextError("auto-merge only works with interval sets", location);
-  return { spec: specOf(draft), ...draft.read };
+  const spec = specOf(draft);
+  cursor.tolerate(definitionFault(spec, draft.gcInterval), location);
+  return { spec, ...draft.read };
 }
 
 function specOf(draft: Draft): NftSetSpec {
@@ -204,7 +207,7 @@ export function readElements(ns: NetNs, cursor: Cursor, spec: NftSetSpec): Parse
 /** Parses the options after an element's key: comment, timeout and stateful expressions. */
 function readElementOptions(
   cursor: Cursor,
-  { life }: NftSetSpec,
+  { life, constant }: NftSetSpec,
 ): { comment: string; life: { readonly life?: NftElementState } } {
   let comment = "";
   let timeout = 0;
@@ -218,11 +221,18 @@ function readElementOptions(
     else {
       const read = readStates(cursor);
       if (read.length === 0) break;
+      if (life === null) throw new NotModelledError(`nft: ${at.text} of an element`);
       states.push(...read);
     }
-    if (at.text !== "comment" && life === null) throw new NotModelledError(`nft: ${at.text} of an element`);
   }
-  return { comment, life: life === null ? {} : { life: new NftElementState(timeout, expires, states) } };
+  // `flags timeout` may follow the elements, so the engine checks for it.
+  const isTimed = timeout > 0 || expires > 0;
+  if (isTimed && constant && life === null)
+    throw new NftTextError("Could not process rule: Invalid argument", cursor.last);
+  return {
+    comment,
+    life: life === null && !isTimed ? {} : { life: new NftElementState(timeout, expires, states) },
+  };
 }
 
 /** Rejects intervals that overlap within one element list (src/intervals.c set_overlap). */
