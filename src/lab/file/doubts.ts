@@ -1,6 +1,6 @@
 /** Finds the commands of a lab file that did not do what their author meant. */
 
-import { errorLine, foundNothing, ignoredError, isHarmlessFailure } from "../live/failed-step.ts";
+import { errorLine, expectsAbsence, ignoredError, isHarmlessFailure } from "../live/failed-step.ts";
 import type { ShellResult } from "../live/results.ts";
 import { programsOf } from "../live/terminal.ts";
 import type { Doubt } from "../verdict.ts";
@@ -46,11 +46,11 @@ export function commandDoubts(file: string, { command, result, ok, problem }: Co
   return ignoredErrorDoubts(`${file}:${command.line}`, command.text, result);
 }
 
-/** Returns a command's usage error. Some programs report one if there is nothing to remove, which does not count. */
+/** Returns a command's usage error. Some programs report one for an absent object, which the script may expect. */
 export function usageError(result: ShellResult): string | null {
   const { misuse } = result;
   if (misuse === null) return null;
-  return programsOf(result).some((run) => foundNothing(run) && run.error.includes(misuse)) ? null : misuse;
+  return programsOf(result).some((run) => expectsAbsence(run) && run.error.includes(misuse)) ? null : misuse;
 }
 
 /** Returns a doubt for an error that the exit status does not show, as in a script without `set -e`. */

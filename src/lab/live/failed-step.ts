@@ -18,15 +18,20 @@ const ABSENT: readonly RegExp[] = [
 ];
 /** The error for an empty list of objects, which the usage follows. */
 const NO_OPERAND = /requires at least 1 argument/;
+const NO_DEVICE = /Cannot find device|Device "[^"]*" does not exist/;
 const PRESENT = /already exists|File exists/;
 /** These lines follow the error itself: advice, summaries, and nft's copy of the command. */
 const TRAILER = /^\s*(?:$|Usage:|See '|Run '|Try `|exit status|Error: failed to remove|delete |flush |[\^~])/;
 
 /** Reports whether a removal failed only because there was nothing to remove. */
-export function foundNothing({ role, error }: ProgramRun): boolean {
+function foundNothing({ role, error }: ProgramRun): boolean {
   const saysAbsent = (line: string) => ABSENT.some((message) => message.test(line)) || TRAILER.test(line);
   return role === "removal" && (NO_OPERAND.test(error) || error.split("\n").every(saysAbsent));
 }
+
+/** Reports whether the script allows for an absent object. Other usage errors may be syntax that meshwire lacks. */
+export const expectsAbsence = (run: ProgramRun): boolean =>
+  foundNothing(run) || ((run.guard !== null || run.role === "query") && NO_DEVICE.test(run.error));
 
 const hasFailed = ({ status }: ProgramRun): boolean => status !== 0 && status !== "skipped";
 
