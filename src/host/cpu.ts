@@ -41,6 +41,7 @@ export class Cpu implements EventSink {
   private sequence = 0;
   /** Number of dispatched tasks. No queued task gets the CPU until they have run. */
   private dispatchedCount = 0;
+  /** Sorted by the virtual runtime that each task arrived with, then by arrival. */
   private readonly queue: Task[] = [];
   private minVruntimeNs = 0;
 
@@ -70,12 +71,23 @@ export class Cpu implements EventSink {
     const { current } = this;
     if (current !== null) {
       if (!this.preempts(current, task)) {
-        this.queue.push(task);
+        this.enqueue(task);
         return;
       }
       if (current.workNs > 0) this.suspend(current);
     }
     this.dispatch(task, delayNs);
+  }
+
+  private enqueue(task: Task): void {
+    let low = 0;
+    let high = this.queue.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.queue[middle].vruntimeNs <= task.vruntimeNs) low = middle + 1;
+      else high = middle;
+    }
+    this.queue.splice(low, 0, task);
   }
 
   private dispatch(task: Task, delayNs: number): void {
@@ -104,7 +116,7 @@ export class Cpu implements EventSink {
         this.compute(task);
         return;
       }
-      this.queue.push(task);
+      this.enqueue(task);
       this.deferred = true;
     }
     this.reschedule();
@@ -150,7 +162,7 @@ export class Cpu implements EventSink {
     task.vruntimeNs += ranNs;
     task.workNs -= ranNs;
     let least = task.vruntimeNs;
-    for (const other of this.queue) least = Math.min(least, other.vruntimeNs);
+    if (this.queue.length > 0) least = Math.min(least, this.queue[0].vruntimeNs);
     this.minVruntimeNs = Math.max(this.minVruntimeNs, least);
   }
 
@@ -158,17 +170,14 @@ export class Cpu implements EventSink {
     this.charge(task);
     this.sequence++;
     this.current = null;
-    this.queue.push(task);
+    this.enqueue(task);
   }
 
   /** Gives an idle CPU to the queued task with the lowest virtual runtime. */
   private reschedule(): void {
     if (this.current !== null || this.dispatchedCount > 0 || this.queue.length === 0) return;
     this.deferred = false;
-    let first = 0;
-    for (let i = 1; i < this.queue.length; i++)
-      if (this.queue[i].vruntimeNs < this.queue[first].vruntimeNs) first = i;
-    const task = this.queue.splice(first, 1)[0];
+    const task = this.queue.shift()!;
     if (task.workNs > 0) this.compute(task);
     else this.dispatch(task, WAKEUP_NS);
   }
