@@ -149,7 +149,7 @@ describe("commands", () => {
     ["a$ curl --nosuch x", "x.md:11:4: curl: option --nosuch: is unknown"],
     [
       "a$ sleep infinity",
-      "x.md:11:4: the command does not end: prefix it with `timeout 10`, append `&`, or add a `^C` line below it",
+      "x.md:11:4: the command does not end: prefix it with `timeout 10`, append `&`, or add a `^C` line below it (the limit is 2 hours of virtual time)",
     ],
   ])("%s", (command, message) => {
     const text = errorOf(FRONT, command);

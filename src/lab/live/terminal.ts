@@ -16,8 +16,9 @@ import type { ShellResult } from "./results.ts";
 
 const SIGINT = 2;
 const SIGKILL = 9;
+const COMMAND_LIMIT_HOURS = 2;
 /** The virtual time after which a command is assumed to run forever. */
-export const COMMAND_LIMIT_NS = 2 * 3600 * SEC;
+export const COMMAND_LIMIT_NS = COMMAND_LIMIT_HOURS * 3600 * SEC;
 
 /** Kept beside the results, because the library returns those as plain data. */
 const programsByResult = new WeakMap<ShellResult, readonly ProgramRun[]>();
@@ -226,7 +227,8 @@ export class RunningCommand {
     this.runUntil(ended);
     terminal.take(0);
     throw new UsageError(
-      "the command does not end: prefix it with `timeout 10`, append `&`, or add a `^C` line below it",
+      "the command does not end: prefix it with `timeout 10`, append `&`, or add a `^C` line below it " +
+        `(the limit is ${COMMAND_LIMIT_HOURS} hours of virtual time)`,
       2,
     );
   }
