@@ -8,8 +8,8 @@ import { meshwire, tempDirectory } from "./program.ts";
 
 const cwd = tempDirectory();
 const LAB = `---
-segments: { lan: { subnet: 10.0.0.0/24, bandwidth: 1Mbit } }
-machines: { a: { lan: 10.0.0.1 }, b: { lan: 10.0.0.2, docker: true } }
+segments: { lan: { subnet: 10.1.0.0/24, bandwidth: 1Mbit } }
+machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2, docker: true } }
 ---
 ~~~console
 b$ docker swarm init
@@ -26,9 +26,9 @@ const FROM_A = ["lab.md", "--from", "a"];
 const RUNS: Record<string, [args: string[], status: number, output: string | RegExp]> = {
   new: [["new.md"], 0, "new.md"],
   run: [["lab.md"], 0, "all as expected"],
-  shell: [["lab.md"], 0, "10.0.0.1/24"],
+  shell: [["lab.md"], 0, "10.1.0.1/24"],
   web: [["lab.md", "--export", "site"], 0, "site"],
-  live: [[...FROM_A, "--forward", "0=b:80", "--", process.execPath, "-e", ""], 0, "to 10.0.0.2:80 from a"],
+  live: [[...FROM_A, "--forward", "0=b:80", "--", process.execPath, "-e", ""], 0, "to 10.1.0.2:80 from a"],
   explain: [[...FROM_A, "curl -m 1 b:81"], 1, "Cause: firewall on b (confirmed)"],
   trace: [[...FROM_A, "curl b"], 0, "172.17.0.2"],
   check: [["lab.md"], 0, "No problems found"],
@@ -42,7 +42,7 @@ const RUNS: Record<string, [args: string[], status: number, output: string | Reg
   worker: [[], 2, "--queue"],
   extcap: [["--extcap-interfaces"], 0, "interface {value=meshwire}"],
   wireshark: [[PCAP, "--tshark"], 0, "GET / HTTP"],
-  pcap: [[PCAP], 0, "> 10.0.0.2.80: Flags [S]"],
+  pcap: [[PCAP], 0, "> 10.1.0.2.80: Flags [S]"],
 };
 
 beforeAll(() => {

@@ -39,7 +39,11 @@ const provesSuccess = (client: ProgramRun): boolean =>
   (client.name === "curl" || client.name === "wget" || (isNetcat(client) && hasFlag(client.args, "z")));
 
 /** Reports whether a request may have failed although its command line exited with 0, as in `curl … | wc -c`. */
-export function hidesFailure(clients: readonly ProgramRun[]): boolean {
+export function hidesFailure(text: string, clients: readonly ProgramRun[]): boolean {
+  // In a plain sequence of requests, the earlier ones prepare the last, as port knocking does.
+  const planned = plannedInText(text);
+  if (planned.length === clients.length && planned.every((program) => roleOf(program) === "client"))
+    return clients.slice(-1).some(sendsDatagrams);
   const hasFallback = ({ guard, index }: ProgramRun) =>
     guard === "||" && clients.some((other) => other.index === index + 1 && other.status === 0);
   return clients.some((client) => {

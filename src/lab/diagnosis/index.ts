@@ -165,7 +165,7 @@ function startedDuring(
  */
 export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCommand): Fault[] {
   const { machine, result, text } = command;
-  if (result.status === 0 && text !== "" && !hidesFailure(command.clients)) return [];
+  if (result.status === 0 && text !== "" && !hidesFailure(text, command.clients)) return [];
   const diagnoser = diagnoserOf();
   const { lab } = diagnoser;
   const usesControlPort = lab.orchestrators.controlPorts.some(

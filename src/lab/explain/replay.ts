@@ -59,9 +59,13 @@ export function replayFaults(
 }
 
 /** Reports whether a command is a request that may have failed, and one of `connections` failed while it ran. */
-function isSuspect({ result, atNs, tookNs, ok }: CommandResult, connections: readonly Observed[]): boolean {
+function isSuspect(
+  { command, result, atNs, tookNs, ok }: CommandResult,
+  connections: readonly Observed[],
+): boolean {
   const hasFailed = result.status !== 0;
-  if (hasFailed || ok === false ? !ranClient(result) : !hidesFailure(clientsOf(result))) return false;
+  if (hasFailed || ok === false ? !ranClient(result) : !hidesFailure(command.text, clientsOf(result)))
+    return false;
   return connections.some(({ outcome, packets: [{ path }] }) => {
     const { timeNs } = path.stops[0];
     return (

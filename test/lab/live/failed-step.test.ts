@@ -98,12 +98,14 @@ test.each([
   ["echo x > /dev/udp/10.0.0.2/9", true],
   ["curl -s 10.0.0.2 | head -3", false],
   ["curl -s 10.0.0.2:81 || curl -s 10.0.0.2", false],
+  ["curl -s 10.0.0.2:81; curl -s 10.0.0.2", false],
+  ["for p in 81 80; do curl -s 10.0.0.2:$p; done", true],
   ["! curl -s 10.0.0.2:81", false],
   ["echo curl 10.0.0.2:81 | cat", false],
   ["(sleep 1; curl -s 10.0.0.2:81) &\nsleep 2", false],
 ])("`%s` hides a failure: %s", (lines, expected) => {
-  const { result } = lastOf(lines);
-  expect([result.status, hidesFailure(clientsOf(result))]).toEqual([0, expected]);
+  const { command, result } = lastOf(lines);
+  expect([result.status, hidesFailure(command.text, clientsOf(result))]).toEqual([0, expected]);
 });
 
 test.each([
