@@ -1,4 +1,4 @@
-/** Replaces the values and comments of a YAML or JSON file, and keeps its keys, anchors and layout. */
+/** Replaces the values and comments of a YAML or JSON file, and keeps its keys, aliases and layout. */
 import {
   type Document,
   isAlias,
@@ -11,6 +11,7 @@ import {
   visit,
 } from "yaml";
 import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
+import { withDocumentMarkers } from "../../util/yaml-text.ts";
 import type { Placeholders } from "./placeholders.ts";
 
 export type Path = readonly (string | number)[];
@@ -45,8 +46,9 @@ export function filterData(node: unknown, filter: ValueFilter, path: Path = []):
 }
 
 /** Returns null if the text is not valid YAML. */
-export function readYaml(text: string): YamlFile | null {
-  if (yamlLengthProblem(text) !== null) return null;
+export function readYaml(source: string): YamlFile | null {
+  if (yamlLengthProblem(source) !== null) return null;
+  const text = withDocumentMarkers(source);
   const documents = parseAllDocuments(text, {
     merge: true,
     uniqueKeys: false,
@@ -62,11 +64,32 @@ export function readYaml(text: string): YamlFile | null {
   }
 }
 
-function commentEdits(token: unknown, state: Placeholders): Edit[] {
-  if (typeof token !== "object" || token === null) return [];
-  const { type, offset, source } = token as { type?: string; offset: number; source: string };
-  if (type === "comment") return [[offset, offset + source.length, state.hideComment(source)]];
-  return Object.values(token).flatMap((inner) => commentEdits(inner, state));
+const KNOWN_TAG =
+  /^!(?:reset|override|!(?:str|int|float|bool|null|map|seq|binary|merge|timestamp|set|omap))?$/;
+
+interface Token {
+  readonly type: string;
+  readonly offset: number;
+  readonly source: string;
+}
+
+function markupIn(node: unknown): Token[] {
+  if (typeof node !== "object" || node === null) return [];
+  const token = node as Token;
+  return /^(?:comment|tag|anchor|alias)$/.test(token.type) ? [token] : Object.values(node).flatMap(markupIn);
+}
+
+/** YAML reads an unquoted password that starts with `#`, `!` or `&` as a comment, a tag or an anchor. */
+function markupEdits(text: string, state: Placeholders): Edit[] {
+  const tokens = /[#!&]/.test(text) ? markupIn([...new Parser().parse(text)]) : [];
+  const aliases = new Set(tokens.filter(({ type }) => type === "alias").map(({ source }) => source.slice(1)));
+  return tokens.flatMap(({ type, offset, source }): Edit[] => {
+    const end = offset + source.length;
+    if (type === "comment") return [[offset, end, state.hideComment(source)]];
+    const name = source.slice(1);
+    const isNeeded = type === "tag" ? KNOWN_TAG.test(source) : aliases.has(name);
+    return isNeeded ? [] : [[offset, end, source[0] + state.hide(name)]];
+  });
 }
 
 /** Returns the paths at which each value is used, directly or through aliases. */
@@ -123,10 +146,10 @@ export function filterYaml(
       edits.push([start, end, sourceOf(scalar, text.slice(start, end), allowed)]);
     }
   }
-  const comments = text.includes("#") ? commentEdits([...new Parser().parse(text)], state) : [];
+  const markup = markupEdits(text, state);
   let result = "";
   let at = 0;
-  for (const [start, end, replacement] of [...edits, ...comments].sort(([a], [b]) => a - b)) {
+  for (const [start, end, replacement] of [...edits, ...markup].sort(([a], [b]) => a - b)) {
     if (start < at) continue;
     result += text.slice(at, start) + replacement;
     at = end;

@@ -3,6 +3,7 @@
 import { type Document, isMap, isNode, isScalar, LineCounter, parseAllDocuments } from "yaml";
 import { nearest } from "../../util/suggestion.ts";
 import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
+import { withDocumentMarkers, withoutSource } from "../../util/yaml-text.ts";
 import { groupOf, KINDS, kindOf } from "./kinds.ts";
 import { type KubeObject, schemaOf } from "./schema.ts";
 
@@ -86,6 +87,9 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
 const valueText = (value: unknown): string =>
   Array.isArray(value) ? "a list" : isMapping(value) ? "a mapping" : JSON.stringify(value);
 
+/** Messages enter lab files and reports, so they do not quote the values below these fields. */
+const PRIVATE_FIELD = /^(?:env|args|command|data|stringData|annotations|httpHeaders)$/;
+
 /** Validates an object, and returns it with its defaults. Throws FieldError. */
 export function readObject(given: unknown): KubeObject {
   const value = withoutNulls(given);
@@ -107,9 +111,10 @@ export function readObject(given: unknown): KubeObject {
   if (error === undefined) return data;
   // A misspelt field also shows up as a missing one.
   const first = error.issues.find(({ code }) => code === "unrecognized_keys") ?? error.issues[0];
+  const isPrivate = first.path.some((key) => PRIVATE_FIELD.test(String(key)));
   throw new FieldError(
     first.code === "unrecognized_keys" ? [...first.path, first.keys[0]] : first.path,
-    first.message,
+    isPrivate ? first.message.replace(/, found .*/s, "") : first.message,
   );
 }
 
@@ -136,7 +141,7 @@ export function parseManifests(file: string, text: string): Manifest[] | string 
   const lineCounter = new LineCounter();
   const place = (offset: number): string => `${file}:${lineCounter.linePos(offset).line}`;
   const manifests: Manifest[] = [];
-  const documents = parseAllDocuments(text, {
+  const documents = parseAllDocuments(withDocumentMarkers(text), {
     lineCounter,
     merge: true,
     uniqueKeys: false,
@@ -147,7 +152,8 @@ export function parseManifests(file: string, text: string): Manifest[] | string 
   if (problem !== null) return `${file}: invalid YAML: ${problem}`;
   for (const document of documents) {
     const [syntax] = document.errors;
-    if (syntax !== undefined) return `${place(syntax.pos[0])}: invalid YAML: ${syntax.message}`;
+    if (syntax !== undefined)
+      return `${place(syntax.pos[0])}: invalid YAML: ${withoutSource(syntax.message)}`;
     const add = (value: unknown, root: Path): void => {
       if (isMapping(value) && String(value["kind"]).endsWith("List") && Array.isArray(value["items"]))
         for (const [i, item] of value["items"].entries()) add(item, [...root, "items", i]);
@@ -162,7 +168,7 @@ export function parseManifests(file: string, text: string): Manifest[] | string 
       add(JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }) ?? null)), []);
     } catch (error) {
       // An alias that is undefined, or a merge of something other than a mapping.
-      return `${place(offsetOf(document, []))}: invalid YAML: ${(error as Error).message.split("\n")[0]}`;
+      return `${place(offsetOf(document, []))}: invalid YAML: ${withoutSource((error as Error).message)}`;
     }
   }
   return manifests.length > MAX_MANIFEST_OBJECTS ? tooMany : manifests;

@@ -39,12 +39,6 @@ interface ManifestFile {
 export const titleOf = ({ kind, metadata: { name, namespace = "default" } }: KubeObject): string =>
   `the ${kind} ${name}${namespace === "default" ? "" : ` in ${namespace}`}`;
 
-/** The message enters the lab file, so it must not quote the value of a variable, an argument or a Secret. */
-const withoutValue = (message: string, { path }: FieldError): string =>
-  path.some((key) => /^(?:env|args|command|data|stringData|annotations|httpHeaders)$/.test(String(key)))
-    ? message.replace(/, found .*/s, "")
-    : message;
-
 export class Application {
   readonly store = new Store();
   readonly templates: readonly Template[];
@@ -160,7 +154,7 @@ export class Application {
       if (isCopied) this.copies.push(stringify(manifest.given, { lineWidth: 0 }));
       return null;
     } catch (error) {
-      if (error instanceof FieldError) return withoutValue(manifest.describe(error), error);
+      if (error instanceof FieldError) return manifest.describe(error);
       throw error;
     }
   }
