@@ -19,7 +19,7 @@ import { Pod } from "./api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
 import { matches } from "./api/selector.ts";
 import { type ClusterSettings, GRACE_SEC } from "./api/settings.ts";
-import { Store } from "./api/store.ts";
+import { isCore, Store } from "./api/store.ts";
 import { endpointChanges } from "./control/endpoint-changes.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
 import { Exposure } from "./control/exposure.ts";
@@ -66,9 +66,6 @@ export const clusterOf = (machine: Machine): Cluster | null => clusters.get(mach
 
 export const isWorkload = (object: KubeObject): object is Workload =>
   KINDS.includes(kindOf(object)) && WORKLOAD_KINDS.some((kind) => kind === object.kind);
-
-const isCore = <Kind extends keyof Objects>(object: KubeObject, kind: Kind): object is Objects[Kind] =>
-  object.kind === kind && object.apiVersion === "v1";
 
 export class Cluster implements NodeContext {
   readonly settings: ClusterSettings;
@@ -183,8 +180,11 @@ export class Cluster implements NodeContext {
     if (isCore(object, "Service")) this.displaceBuiltInDns(object);
     const old = this.find(object);
     if (isCore(object, "Service")) {
-      const others = this.store.list("Service").filter((other) => other !== old);
-      completeService(object, old as Service, { range: this.settings.services, others, prng: this.prng });
+      const ownerOf = (value: string | number): Service | undefined => {
+        const owner = this.store.ownerOf(value);
+        return owner === old ? undefined : owner;
+      };
+      completeService(object, old as Service, { range: this.settings.services, ownerOf, prng: this.prng });
     } else if (isCore(object, "Node")) this.completeNode(object);
     else if (isWorkload(object)) completeWorkload(object, old as Workload);
     if (isCore(object, "Pod")) this.applyPod(object);

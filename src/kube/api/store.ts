@@ -1,7 +1,7 @@
 /** The objects of a cluster, in the order of their creation. */
 
 import { KINDS, kindOf, qualified } from "./kinds.ts";
-import type { KubeObject, Objects } from "./schema.ts";
+import type { KubeObject, Objects, Service } from "./schema.ts";
 
 /** A custom resource can have the name of a built-in kind. */
 function tableOf(object: KubeObject): string {
@@ -11,8 +11,20 @@ function tableOf(object: KubeObject): string {
 
 const keyOf = ({ metadata: { name, namespace = "" } }: KubeObject): string => `${namespace}/${name}`;
 
+export const isCore = <Kind extends keyof Objects>(object: KubeObject, kind: Kind): object is Objects[Kind] =>
+  object.kind === kind && object.apiVersion === "v1";
+
+/** Returns the cluster IP and the node ports that an object holds. */
+function allocatedTo(object: KubeObject | undefined): (string | number)[] {
+  if (object === undefined || !isCore(object, "Service")) return [];
+  const { clusterIP, healthCheckNodePort, ports = [] } = object.spec;
+  const held = [clusterIP, healthCheckNodePort, ...ports.map(({ nodePort }) => nodePort)];
+  return held.filter((value) => value !== undefined);
+}
+
 export class Store {
   private readonly tables = new Map<string, Map<string, KubeObject>>();
+  private readonly owners = new Map<string | number, Service>();
 
   /** Returns the objects of a kind, or of all kinds. */
   list<Kind extends keyof Objects>(kind?: Kind): Objects[Kind][] {
@@ -33,12 +45,24 @@ export class Store {
     return this.tables.get(tableOf(object))?.get(keyOf(object));
   }
 
+  /** Returns the Service that holds a cluster IP or a node port. */
+  ownerOf(addressOrPort: string | number): Service | undefined {
+    return this.owners.get(addressOrPort);
+  }
+
   put(object: KubeObject): void {
+    this.release(object);
+    for (const value of allocatedTo(object)) this.owners.set(value, object as Service);
     const table = this.tables.get(tableOf(object)) ?? new Map<string, KubeObject>();
     this.tables.set(tableOf(object), table.set(keyOf(object), object));
   }
 
+  private release(object: KubeObject): void {
+    for (const value of allocatedTo(this.find(object))) this.owners.delete(value);
+  }
+
   delete(object: KubeObject): void {
+    this.release(object);
     this.tables.get(tableOf(object))?.delete(keyOf(object));
   }
 }

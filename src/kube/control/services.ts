@@ -17,8 +17,8 @@ const AFFINITY_SEC = 10800;
 
 export interface Allocation {
   readonly range: Cidr;
-  /** The cluster's other Services. */
-  readonly others: readonly Service[];
+  /** Returns the other Service that holds a cluster IP or a node port. */
+  readonly ownerOf: (addressOrPort: string | number) => Service | undefined;
   readonly prng: Prng;
 }
 
@@ -60,13 +60,12 @@ function pickFree(first: number, count: number, isTaken: (n: number) => boolean,
   return null;
 }
 
-function clusterIpOf(spec: Spec, previous: Spec | undefined, { range, others, prng }: Allocation): string {
+function clusterIpOf(spec: Spec, previous: Spec | undefined, { range, ownerOf, prng }: Allocation): string {
   const [wanted, old] = [spec.clusterIP, previous?.clusterIP];
   const fail = (message: string) => new FieldError("spec.clusterIP", message);
   if (old !== undefined && wanted && wanted !== old)
     throw fail(`cannot change from ${old}: delete the Service first`);
   if (old !== undefined || wanted === "None") return old ?? "None";
-  const ownerOf = (ip: string) => others.find((other) => other.spec.clusterIP === ip);
   if (wanted) {
     const addr = parseIp4(wanted);
     if (addr === null || !cidrHas(range, addr))
@@ -88,8 +87,7 @@ const hasNodePort = ({ ports = [], healthCheckNodePort }: Spec, port: number | u
   healthCheckNodePort === port || ports.some(({ nodePort }) => nodePort === port);
 
 /** Fills in the node ports of `spec`. It keeps those of the Service's previous version. */
-function allocateNodePorts(spec: Spec, old: Spec | undefined, { others, prng }: Allocation): void {
-  const ownerOf = (port: number) => others.find((other) => hasNodePort(other.spec, port));
+function allocateNodePorts(spec: Spec, old: Spec | undefined, { ownerOf, prng }: Allocation): void {
   const allocate = (field: string, wanted: number | undefined): number => {
     if (!wanted) {
       const first = FIRST_NODE_PORT + STATIC_NODE_PORTS;
