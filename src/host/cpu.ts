@@ -21,8 +21,15 @@ export interface Task {
   workNs: number;
   /** True if an event is scheduled to run the task. Only `Cpu` writes this. */
   isDispatched: boolean;
+  /** The task's entries in the run queue. One that traps a signal can wake again while it is queued. */
+  queuedCount: number;
   /** Resumes the task's program. */
   run(): void;
+}
+
+interface QueueEntry {
+  readonly task: Task;
+  readonly arrival: number;
 }
 
 export class Cpu implements EventSink {
@@ -41,8 +48,9 @@ export class Cpu implements EventSink {
   private sequence = 0;
   /** Number of dispatched tasks. No queued task gets the CPU until they have run. */
   private dispatchedCount = 0;
-  /** Sorted by the virtual runtime that each task arrived with, then by arrival. */
-  private readonly queue: Task[] = [];
+  /** Sorted by virtual runtime, then by arrival. */
+  private readonly queue: QueueEntry[] = [];
+  private arrivals = 0;
   private minVruntimeNs = 0;
 
   constructor(sim: Sim, owner: number) {
@@ -67,7 +75,7 @@ export class Cpu implements EventSink {
    * Otherwise queues it.
    */
   wake(task: Task, delayNs: number): void {
-    task.vruntimeNs = Math.max(task.vruntimeNs, this.minVruntimeNs - SLEEPER_CREDIT_NS);
+    this.setVruntime(task, Math.max(task.vruntimeNs, this.minVruntimeNs - SLEEPER_CREDIT_NS));
     const { current } = this;
     if (current !== null) {
       if (!this.preempts(current, task)) {
@@ -79,15 +87,22 @@ export class Cpu implements EventSink {
     this.dispatch(task, delayNs);
   }
 
+  private setVruntime(task: Task, vruntimeNs: number): void {
+    task.vruntimeNs = vruntimeNs;
+    if (task.queuedCount > 0)
+      this.queue.sort((a, b) => a.task.vruntimeNs - b.task.vruntimeNs || a.arrival - b.arrival);
+  }
+
   private enqueue(task: Task): void {
     let low = 0;
     let high = this.queue.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.queue[middle].vruntimeNs <= task.vruntimeNs) low = middle + 1;
+      if (this.queue[middle].task.vruntimeNs <= task.vruntimeNs) low = middle + 1;
       else high = middle;
     }
-    this.queue.splice(low, 0, task);
+    this.queue.splice(low, 0, { task, arrival: this.arrivals++ });
+    task.queuedCount++;
   }
 
   private dispatch(task: Task, delayNs: number): void {
@@ -125,8 +140,11 @@ export class Cpu implements EventSink {
   /** Removes a task that has exited. */
   remove(task: Task): void {
     this.cancelDispatch(task);
-    const i = this.queue.indexOf(task);
-    if (i >= 0) this.queue.splice(i, 1);
+    if (task.queuedCount > 0) {
+      const index = this.queue.findIndex((entry) => entry.task === task);
+      this.queue.splice(index, 1);
+      task.queuedCount--;
+    }
     task.workNs = 0;
     if (this.stepping) return;
     if (this.current === task) this.current = null;
@@ -159,10 +177,10 @@ export class Cpu implements EventSink {
   private charge(task: Task): void {
     const ranNs = this.sim.now - this.sinceNs;
     this.sinceNs = this.sim.now;
-    task.vruntimeNs += ranNs;
+    this.setVruntime(task, task.vruntimeNs + ranNs);
     task.workNs -= ranNs;
     let least = task.vruntimeNs;
-    if (this.queue.length > 0) least = Math.min(least, this.queue[0].vruntimeNs);
+    if (this.queue.length > 0) least = Math.min(least, this.queue[0].task.vruntimeNs);
     this.minVruntimeNs = Math.max(this.minVruntimeNs, least);
   }
 
@@ -177,7 +195,8 @@ export class Cpu implements EventSink {
   private reschedule(): void {
     if (this.current !== null || this.dispatchedCount > 0 || this.queue.length === 0) return;
     this.deferred = false;
-    const task = this.queue.shift()!;
+    const { task } = this.queue.shift()!;
+    task.queuedCount--;
     if (task.workNs > 0) this.compute(task);
     else this.dispatch(task, WAKEUP_NS);
   }

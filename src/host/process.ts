@@ -125,6 +125,7 @@ export class Process implements Waiter, EventSink, Task {
   vruntimeNs = 0;
   workNs = 0;
   isDispatched = false;
+  queuedCount = 0;
   /** The child that the process is waiting for, if any. */
   child: Process | null = null;
   /** The signal that killed the process, or 0. */

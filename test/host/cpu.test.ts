@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { WaitQueue } from "../../src/engine/sim/wait-queue.ts";
-import { type Process, waitFor, work } from "../../src/host/process.ts";
+import { type Process, sleep, untilInterrupted, waitFor, work } from "../../src/host/process.ts";
 import { Lab } from "../engine/transport/lab.ts";
 
 const MS = 1_000_000;
@@ -94,4 +94,32 @@ test("killing a woken process before it runs frees the CPU", () => {
   late.kill(9);
   lab.run(1);
   expect(done).toEqual(["worker 5.1"]);
+});
+
+test("a queued process that traps a signal and computes gives way to one with less runtime", () => {
+  const lab = new Lab();
+  const { server, sim } = lab;
+  const order: string[] = [];
+  const trapper = server.spawn("trapper", server.hostNs, function* () {
+    yield* untilInterrupted(sleep(0.1 * MS));
+    yield* sleep(2 * MS);
+    yield* work(MS);
+    yield* sleep(MS);
+    order.push("trapper");
+    return 0;
+  });
+  server.spawn("other", server.hostNs, function* () {
+    yield* sleep(0.2 * MS);
+    order.push("other");
+    return 0;
+  });
+  server.spawn("worker", server.hostNs, function* () {
+    yield* work(10 * MS);
+    return 0;
+  });
+  sim.runUntil(0.5 * MS);
+  trapper.trapped.add(2);
+  trapper.kill(2);
+  lab.run(1);
+  expect(order).toEqual(["other", "trapper"]);
 });
