@@ -54,12 +54,18 @@ export function isAssumedHarmless(omission: Omission, names: readonly string[]):
   return names.map(plainName).some((name) => own === name || own === `${name} on ${omission.machine}`);
 }
 
-export function omissionDoubt({ what, remedy = "remove it", isOpaque, step }: Omission): Doubt {
+export function omissionDoubt({
+  what,
+  isPlural,
+  remedy = isPlural ? "remove them" : "remove it",
+  isOpaque,
+  step,
+}: Omission): Doubt {
   if (step !== undefined) return step;
   const key = `assume-harmless: ["${plainName(what)}"]`;
   return {
     kind: "not-modelled",
-    what: `${what} is not modelled`,
+    what: `${what} ${isPlural ? "are" : "is"} not modelled`,
     remedy: isOpaque ? "try it on the real host" : `${remedy}, or add \`${key}\` to the lab's front matter`,
   };
 }

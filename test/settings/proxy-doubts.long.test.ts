@@ -22,6 +22,7 @@ ${FENCE}`;
     from: "client",
     duration: "300ms",
     rate: 10,
+    timeout: "70s",
     maxFailed: 0,
   });
   return doubts.map(({ what }) => what).join("\n");
@@ -45,6 +46,7 @@ test.each([
   ["tune.bufsize 2100", "/", "bufsize"],
   ["http-check expect status 204", "/", "without status 200"],
   ["option redis-check", "/", "another protocol"],
+  ["timeout server 15min", "/wait?s=1", ""],
   ["mode htp", "/", "mode htp"],
 ])("HAProxy with `%s`, for %s", (lines, path, word) => {
   const config = `listen a; mode http; bind :80; ${lines}; server s 10.0.0.2:81`.replaceAll("; ", "\n");
@@ -56,6 +58,8 @@ test.each([
   ["limit_req zone=z burst=1 nodelay;", "/", "limit_req"],
   ["limit_rate 10m; large_client_header_buffers 4 1k;", "/", ""],
   ["large_client_header_buffers 4 1k;", `/${"a".repeat(1024)}`, "header_buffers"],
+  ["limit_req zone=z; limit_req_dry_run on; proxy_buffer_size 4k;", "/", ""],
+  ["proxy_buffer_size 64;", "/", "proxy_buffer_size"],
   ["limit_rate 1;", "/", "limit_rate"],
   ["location /a { internal; return 200; }", "/", ""],
   ["location /a { internal; return 200; }", "/a", "internal"],
@@ -83,9 +87,32 @@ test.each([
 });
 
 test.each([
+  [81, ""],
+  [82, "healthcheck.port"],
+])("Traefik with a health check of port %d", (port, word) => {
+  const config = `http:
+  routers: { r: { rule: 'Path("/")', service: s } }
+  services: { s: { loadBalancer: { healthCheck: { port: ${port} }, servers: [{ url: "http://10.0.0.2:81" }] } } }`;
+  expect(doubtsOf("traefik --providers.file.filename=c.yml &", config, "/")).toEqual(naming(word));
+});
+
+test("a doubt about several settings has a plural verb", () => {
+  const config = `{ apiVersion: v1, kind: Pod, metadata: { name: a }, spec: { readinessGates: [{ conditionType: x }],
+    containers: [{ name: a, image: traefik/whoami, ports: [{ containerPort: 80, hostPort: 80 }] }] } }`;
+  expect(doubtsOf("kubectl apply -f c.yml", config, "/", "kubernetes: {}")).toContain(
+    "the gates of the Pod a are not modelled",
+  );
+});
+
+test.each([
   ["rewrite-target: /", "/", ""],
   ["rewrite-target: /", "/a", "rewrite-target"],
   ["proxy-body-size: 8m", "/a", ""],
+  ["proxy-read-timeout: '2'", "/wait?s=1", ""],
+  ["proxy-read-timeout: '5'", "/wait?s=6", "proxy-read-timeout"],
+  ["proxy-body-size: 8m", "/wait?s=61", "default proxy-read-timeout"],
+  [`configuration-snippet: 'more_set_headers "A: 1; b";'`, "/", ""],
+  ["configuration-snippet: 'add_header A 1; return 403;'", "/", "snippet"],
   ["new-feature: x", "/", "new-feature"],
 ])("an Ingress with `%s`, for %s", (annotation, path, word) => {
   const config = `{ apiVersion: networking.k8s.io/v1, kind: Ingress,

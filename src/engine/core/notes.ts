@@ -8,6 +8,8 @@ import type { NetNs } from "./net-ns.ts";
 export interface Omission {
   /** A noun phrase, which also identifies the entry. */
   readonly what: string;
+  /** True if `what` takes a plural verb. */
+  readonly isPlural?: boolean;
   readonly effect: Effect;
   /** The machine that it concerns, if it is a setting of one. */
   readonly machine?: string;

@@ -165,6 +165,8 @@ function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> 
     yield ["the taints", "every node accepts pods", "any"];
 }
 
+const isPlural = (part: string): boolean => !part.startsWith("the annotation ") && /s$| and /.test(part);
+
 const titleOf = (part: string, { kind, metadata }: KubeObject): string =>
   `${part === "" ? "" : `${part} of `}the ${kind} ${metadata.name}`;
 
@@ -176,6 +178,7 @@ export function omissionsIn(object: KubeObject, settings: ClusterSettings, expos
   const whole = hostOmission(object, settings);
   const parts = [...notes(object, settings)].map(([part, , effect, ...occasions]) => ({
     what: titleOf(part, object),
+    isPlural: isPlural(part),
     effect,
     meetings: occasions.length > 0 ? exposure.of(object, occasions) : undefined,
   }));

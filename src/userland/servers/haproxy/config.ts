@@ -50,9 +50,12 @@ function tokenize(line: string, env: ReadonlyMap<string, string>): string[] {
   return tokens;
 }
 
+/** HAProxy 2.6 only warns of text after the unit, as in `15min`. */
+const TIME = /^(\d+)(?:(us|ms|s|m|h|d).*)?/;
+
 /** Returns HAProxy's message for a `timeout` line whose value is not a time, or null. */
 function timeoutProblem([keyword, name, value = ""]: readonly string[]): string | null {
-  const [wrong] = value.replace(/^\d+(?:us|ms|s|m|h|d)?/, "");
+  const [wrong] = value.replace(TIME, "");
   return keyword === "timeout" && wrong !== undefined
     ? `unexpected character '${wrong}' in 'timeout ${name}'`
     : null;
@@ -89,8 +92,8 @@ export function sectionsOf(text: string, file: string, env: ReadonlyMap<string, 
 
 /** Parses a time such as `2s` or `5000` into ns. Returns 0 for anything else. */
 export function timeOf(text: string, defaultUnit = "ms"): number {
-  const [, value, unit = defaultUnit] = /^(\d+)(us|ms|s|m|h|d)?$/.exec(text) ?? [];
-  return value === undefined ? 0 : Number(value) * TIME_UNITS[unit];
+  const [whole, value, unit = defaultUnit] = TIME.exec(text) ?? [];
+  return whole === text ? Number(value) * TIME_UNITS[unit] : 0;
 }
 
 /** The parameters of `bind` and `server` lines that have no value. */

@@ -103,7 +103,7 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "the port stays closed",
   ),
   notModelled("listens", "command", "the program does not run"),
-  notModelled("filters", "tune.bufsize, tune.http.maxhdr, server addr"),
+  notModelled("filters", "tune.bufsize, tune.http.maxhdr, server addr, server check-proto"),
   notModelled(
     "filters",
     "http-check expect without status 200, a check of another protocol in mode http",
@@ -119,7 +119,7 @@ export const HAPROXY_SUPPORT = new SettingTable([
   notModelled(
     "failover",
     `external-check, option allbackups, option persist, option redispatch *, server agent-*,
-    server check-proto, server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
+    server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
   ),
   notModelled("failover", "server resolvers", "names are resolved only at the start"),
   notModelled("any", "balance *", "HAProxy does not start"),

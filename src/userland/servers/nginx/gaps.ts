@@ -88,7 +88,9 @@ export class Gaps {
     return ({ exchange, isAnswered }) => {
       if (exchange === undefined || isAnswered || counted.has(exchange)) return false;
       counted.add(exchange);
-      return this.rates.exceeds(name, perSecond, undelayed);
+      // A dry run still fills the zone.
+      const isExcess = this.rates.exceeds(name, perSecond, undelayed);
+      return isExcess && nearest(exchange.scope, "limit_req_dry_run")[0]?.args[0] !== "on";
     };
   }
 
@@ -108,6 +110,8 @@ export class Gaps {
         return () => !(2 * this.connections + OWN_CONNECTIONS <= Number(args[0]));
       case "large_client_header_buffers":
         return request((exchange) => !(headBytes(exchange.request) <= bytesOf(args[1])));
+      case "proxy_buffer_size below 1k":
+        return ({ exchange }) => exchange !== undefined && isProxied(exchange);
       case "limit_rate":
         return () => args[0] !== "0" && !(bytesOf(args[0]) >= AMPLE_BYTES_PER_SEC);
       case "limit_except":

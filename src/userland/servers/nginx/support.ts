@@ -90,6 +90,7 @@ export const NGINX_SUPPORT = new SettingTable([
     worker_shutdown_timeout, listen deferred, listen fastopen, listen rcvbuf, listen sndbuf`,
   ),
   notModelled("listens", "listen quic", "clients use HTTP/1.1"),
+  notModelled("filters", "proxy_buffer_size below 1k"),
   notModelled("failover", "proxy_ignore_client_abort, proxy_next_upstream_timeout"),
   notModelled("any", "worker_connections", "connections have no limit"),
   notModelled(
@@ -126,6 +127,7 @@ export function keysOf({ name, block, args: [first = "", ...rest] }: Directive, 
   if (first === "off") return ON_BY_DEFAULT.has(name) ? [name] : [];
   // No lab comes near the default limit.
   if (name === "worker_connections" && Number(first) >= 512) return [];
+  if (name === "proxy_buffer_size" && Number(first) < 1024) return ["proxy_buffer_size below 1k"];
   if (name === "proxy_bind" && rest.length > 0) return ["proxy_bind transparent"];
   if (name === "proxy_bind" && first.includes("$")) return ["proxy_bind with a variable"];
   if (name.endsWith("ssl_protocols") && !args.includes("TLSv1.3"))

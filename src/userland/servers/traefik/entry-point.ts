@@ -220,7 +220,10 @@ export class Routing {
     if (service.unsupported) return own(notModelled(state, service.unsupported), router.name);
     const server = this.choose(service, request);
     if (server === null) return own(plainError(503, "no available server"), router.name);
+    const { sim } = process.ns.kernel;
+    const startNs = sim.now;
     const reply = yield* this.forward(state, service, server, process);
+    this.gaps.timeouts.get(request)?.(sim.now - startNs);
     if (!("reader" in reply)) return own(reply, router.name);
     this.logAccess(request, reply.status, router.name, server);
     const cookie: Header[] =

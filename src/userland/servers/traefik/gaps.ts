@@ -37,11 +37,16 @@ function durationOf(text: string): number {
   }
 }
 
+const portOf = (url: string): string =>
+  /:(\d+)(?:\/|$)/.exec(url)?.[1] ?? (url.startsWith("https:") ? "443" : "80");
+
 export class Gaps {
   /** The number of open client connections. */
   connections = 0;
   readonly rates: RateWatch;
   private readonly ns: NetNs;
+  /** For a request with a read timeout, the gap that takes the server's response time in ns. */
+  readonly timeouts = new WeakMap<HttpRequest, Gap<number>>();
   private current = new Map<string, Gap<Visit>[]>();
   private next = new Map<string, Gap<Visit>[]>();
 
@@ -118,6 +123,16 @@ export class Gaps {
         const perSecond = (limit * SEC) / durationOf(textAt(parent, "period"));
         const burst = Math.max(Number(textAt(parent, "burst")) - 1, 0);
         return () => limit !== 0 && this.rates.exceeds(path, perSecond, burst);
+      }
+      case "port": {
+        if (steps.at(-1) !== "healthcheck") return undefined;
+        // The requests themselves test the port that they use.
+        const ports = leavesOf(at(tree, ...steps.slice(0, -1))!, "").flatMap(([key, text]) => {
+          if (key === "servers.url") return portOf(text);
+          return key === "server.port" ? text : [];
+        });
+        const isTested = ports.length > 0 && ports.every((port) => port === value);
+        return () => !isTested;
       }
       case "amount":
         return () => exceeds(this.connections);

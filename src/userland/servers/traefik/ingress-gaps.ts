@@ -1,5 +1,6 @@
 /** Decides which requests meet the annotations that are not modelled. The cluster prints their notes. */
 import type { Notes } from "../../../engine/core/notes.ts";
+import { SEC } from "../../../engine/sim/sim.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
@@ -28,11 +29,14 @@ import { hostOf, pathOf } from "./rule.ts";
 /** Annotations that can take requests which the route itself does not match, or does not win. */
 const HOST_WIDE =
   /^(?:app-root|auth-tls-.*|canary|default-backend|from-to-www-redirect|router\.pathmatcher|server-alias|server-snippets?|ssl-passthrough)$/;
-/** A timeout counts as not reached from this value on. */
+/** A line of a snippet that is empty, a comment, or one directive for the headers of a response. */
+const RESPONSE_HEADER_LINE =
+  /^(?:#.*|(?:add_header|more_(?:set|clear)_headers) (?:"[^"\\]*"|'[^'\\]*'|[^"';{}#\\])*;)?$/;
+/** A connect timeout counts as not reached from this value on. */
 const AMPLE_SECONDS = 5;
 /** Defaults of ingress-nginx. */
 const BURST_MULTIPLIER = 5;
-const BODY_SIZE = "1m";
+const DEFAULTS = { "ssl-redirect": "true", "proxy-body-size": "1m", "proxy-read-timeout": "60" };
 
 const isPlain: Condition<HttpRequest> = ({ sk }) => schemeOf(sk) === "http";
 const covers = (pattern: string, host: string): boolean =>
@@ -49,6 +53,11 @@ function conditionOf(
   switch (name) {
     case "rewrite-target":
       return (request) => pathOf(request) !== (pathOf(request) === "/" ? value.replace(/\$\d/g, "") : value);
+    case "configuration-snippet":
+    case "server-snippet": {
+      const isHarmless = value.split("\n").every((line) => RESPONSE_HEADER_LINE.test(line.trim()));
+      return () => !isHarmless;
+    }
     case "use-regex":
       // A path that is still a pattern has its own gap.
       return () => false;
@@ -76,7 +85,6 @@ function conditionOf(
     case "proxy-body-size":
       return ({ body }) => bytesOf(value) !== 0 && !(body.length <= bytesOf(value));
     case "proxy-connect-timeout":
-    case "proxy-read-timeout":
       return () => !(Number.parseInt(value, 10) >= AMPLE_SECONDS);
     case "limit-connections":
       return () => !(gaps.connections <= limit);
@@ -89,6 +97,25 @@ function conditionOf(
     default:
       return () => true;
   }
+}
+
+/** Defers the gap of a read timeout until the response time is known. Other gaps are returned unchanged. */
+function timed(
+  { name, value }: Pick<Annotation, "name" | "value">,
+  gap: Gap<HttpRequest>,
+  gaps: Gaps,
+): Gap<HttpRequest> {
+  if (name !== "proxy-read-timeout") return gap;
+  const seconds = Number.parseInt(value, 10);
+  // ingress-nginx uses its default in place of a value with a unit, which other controllers accept.
+  const limitNs = SEC * (/^\d+$/.test(value) ? seconds : Math.min(seconds, Number(DEFAULTS[name])));
+  return (request) => {
+    const earlier = gaps.timeouts.get(request);
+    gaps.timeouts.set(request, (elapsedNs) => {
+      earlier?.(elapsedNs);
+      if (!(elapsedNs < limitNs)) gap(request);
+    });
+  };
 }
 
 export interface RouteGaps {
@@ -132,7 +159,7 @@ export function routeGaps(
         (one) => (addsHosts || hasHost(one)) && applies(one),
         object,
       );
-      (HOST_WIDE.test(name) ? shared : own).push(found);
+      (HOST_WIDE.test(name) ? shared : own).push(timed(annotation, found, gaps));
     }
   if (routerOption(ingress, "entrypoints") !== "" && entryPointsOf(ingress).length === 0)
     own.push(gap("the entry point", "any", hasHost));
@@ -142,8 +169,10 @@ export function routeGaps(
     shared.push(gap(`the pattern ${path}`, "any", (one) => hasHost(one) && pathOf(one).startsWith(literal)));
   // Here the default class means that the annotations are those of ingress-nginx.
   if (/nginx|^traefik$/.test(ingressClassOf(ingress)))
-    for (const [name, value] of Object.entries({ "ssl-redirect": "true", "proxy-body-size": BODY_SIZE }))
-      if (nginxOption(route, name) === undefined)
-        own.push(gap(`the default ${name}`, "any", conditionOf({ name, value }, route, gaps)));
+    for (const [name, value] of Object.entries(DEFAULTS))
+      if (nginxOption(route, name) === undefined) {
+        const found = gap(`the default ${name}`, "any", conditionOf({ name, value }, route, gaps));
+        own.push(timed({ name, value }, found, gaps));
+      }
   return { own, shared };
 }

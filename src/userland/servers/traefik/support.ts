@@ -112,6 +112,7 @@ export const TRAEFIK_SUPPORT = new SettingTable([
     `http.middlewares.*.circuitbreaker*, http.middlewares.*.retry*, http.middlewares.*.buffering.retryexpression,
     http.serverstransports.*.forwardingtimeouts.*timeout, retry, retry.*`,
   ),
+  notModelled("filters", "http.services.*.loadbalancer.healthcheck.port", "all servers count as healthy"),
   notModelled("filters", "entrypoints.*.http.maxheaderbytes"),
   notModelled(
     "filters",
