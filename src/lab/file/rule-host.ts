@@ -80,7 +80,8 @@ function tryOut({ name: file, text }: DumpFile): Trial {
   const ns = new EmulatedNetwork(0, { flowCache: false, release: null, ipv6: true }).addKernel("host").initNs;
   const { flushed } = importRuleFile(ns, rules, (name) => {
     const count = ns.devices().length;
-    if (!isDeviceName(name) || count > MAX_INTERFACES) return false;
+    // Only `iifname` and `oifname` take wildcards, and they need no device.
+    if (!isDeviceName(name) || /[*+]$/.test(name) || count > MAX_INTERFACES) return false;
     linkAdd(ns, { kind: "dummy", name, ifindex: TRIAL_IFINDEX + count });
     return true;
   });

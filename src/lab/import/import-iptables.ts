@@ -11,6 +11,7 @@ import { NotModelledError } from "../../util/errors.ts";
 import type { DumpSection } from "./dump.ts";
 import { importCounters, importIpsets } from "./import-objects.ts";
 import type { ImportedNs } from "./imported-ns.ts";
+import { type Backend, isNativeInNft, lacksSynMatch, withNftDeclarations } from "./iptables-backends.ts";
 import { addOpaqueHooks, tolerateIpv6 } from "./opaque-hook.ts";
 import { failureOf, mayBeAddress, type Problems } from "./problems.ts";
 
@@ -21,6 +22,8 @@ export interface TableText {
   readonly lines: readonly string[];
   /** Whether to load it without `--counters`, as a host does when it boots. */
   readonly ignoresCounters?: boolean;
+  /** The backend that will load it. A table that a kernel has listed has none. */
+  readonly backend?: Backend;
 }
 
 export function tablesOf(section: DumpSection | undefined): TableText[] {
@@ -84,16 +87,25 @@ function withOpaqueClauses(
   line: number,
   errorOf: (rule: string) => Error | null,
   problems: Problems,
+  backend: Backend | undefined,
 ): string {
   let unexplained = errorOf(rule);
   if (unexplained === null && !NEEDS_HOST.test(rule)) return rule;
   const isValid = unexplained === null;
   let result = "";
   for (const clause of clausesOf(rule)) {
-    const error = errorOf(`${result} ${clause}`);
+    let error = errorOf(`${result} ${clause}`);
+    if (backend === "nft" && error !== null && lacksSynMatch(error)) {
+      problems.needsNft(line, error.message);
+      // Receivers ignore the MSS option of other segments.
+      result += " -m tcp --tcp-flags SYN SYN";
+      error = errorOf(`${result} ${clause}`);
+      unexplained = null;
+    }
     if (error !== null) {
       unexplained = null;
-      if (!isValid && isMistake(clause, error)) problems.mistake(line, error.message);
+      if (backend === "nft" && isNativeInNft(result, clause, error)) problems.needsNft(line, error.message);
+      else if (!isValid && isMistake(clause, error)) problems.mistake(line, error.message);
     }
     if (clause.search(NEEDS_HOST) !== 0 && error === null) result += ` ${clause}`;
     else if (!HARMLESS.test(clause)) {
@@ -123,9 +135,10 @@ function importTable(
   ns: NetNs,
   family: IpFamily,
   name: TableName,
-  { line, lines, ignoresCounters }: TableText,
+  { line, lines: original, ignoresCounters, backend }: TableText,
   problems: Problems,
 ): void {
+  const lines = backend === "nft" ? withNftDeclarations(original, line, problems) : original;
   const key = family === 6 ? (`ip6 ${name}` as const) : name;
   const flags = { counters: !ignoresCounters, family: family === 6 ? "ip6" : "ip" } as const;
   const restore = (rows: readonly string[]): { line: number; reason: string } | null => {
@@ -166,7 +179,7 @@ function importTable(
         if (command !== null) runCommand(ns, command, () => {});
         iptFlush(ns, key, chain);
       });
-    return head + withOpaqueClauses(rule, line + i, errorOf, problems);
+    return head + withOpaqueClauses(rule, line + i, errorOf, problems, backend);
   });
   const failure = restore(rewritten);
   if (failure === null) return;

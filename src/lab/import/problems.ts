@@ -63,6 +63,14 @@ export class Problems {
     if (!this.mistakes.has(line)) this.mistakes.set(line, shortened(reason.trim(), MAX_TEXT));
   }
 
+  /** Notes a line that only iptables-nft loads. */
+  needsNft(line: number, reason: string): void {
+    if (this.notes.length >= MAX_LISTED) return;
+    this.note(
+      `${this.file}:${line} needs iptables-nft, the default backend; iptables-legacy rejects the table (${reason.trim()})`,
+    );
+  }
+
   note(text: string): void {
     if (!this.notes.includes(text)) this.notes.push(text);
   }

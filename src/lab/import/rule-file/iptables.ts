@@ -6,13 +6,12 @@ import { ScenarioError } from "../../../util/errors.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Doubt } from "../../verdict.ts";
 import { SAVED_RULE, type TableText } from "../import-iptables.ts";
+import { BUILT_IN, backendOf } from "../iptables-backends.ts";
 import { withoutStrings } from "../nft-blocks.ts";
 import { incomplete, isNoise, mayNotLoad, skippedLine } from "./pasted.ts";
 import type { RuleFile } from "./types.ts";
 
 const SAVE = "sudo iptables-save";
-/** In the order of `iptables -S`. */
-const BUILT_IN = ["PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING"];
 const TABLE = /^\* ?(filter|nat|mangle|raw|security|rawpost|broute)(?:\s+#.*)?$/;
 const CHAIN = /^(?::|(?:-[PN]|--policy|--new(?:-chain)?)\s+)(\S+)(?:\s+(\S+))?/;
 /** A comment after a complete line of a listing. After an option, `#` starts an argument. */
@@ -86,8 +85,6 @@ function tablesIn({ file, rows, isVerbatim }: Text, doubts: Doubt[]): Table[] {
       if (table === null && isVerbatim) refuse("the line is outside a table");
       if (table === null || (declared !== null && text.startsWith("-P") && endsAtPolicy(table, declared[1])))
         table = open(index);
-      // Only the legacy backend refuses a chain that is declared twice.
-      if (declared?.[2] === "-" && table.policies.has(declared[1])) continue;
       table.body[index - table.start] = text;
       if (declared !== null) table.policies.set(declared[1], declared[2] ?? "-");
       if (rule !== null) table.rules.push({ index, chain: rule[2], text });
@@ -202,9 +199,10 @@ export function readIptables(text: Text): RuleFile {
       doubts,
     ),
   );
+  const backend = backendOf(text.rows);
   return {
     ...text,
-    tables: parts.flatMap((part) => part.tables),
+    tables: parts.flatMap((part) => part.tables).map((table) => ({ ...table, backend })),
     assumptions: parts.flatMap(({ assumptions }) => assumptions),
     doubts,
   };

@@ -58,6 +58,8 @@ function onlyLogs({ spec: { target, matches }, chain }: Rule, known: Map<string,
   if (target.name !== "chain") return !ipt.isVerdict(target) && isSkipped(target);
   if (!known.has(target.chain)) {
     const { rules } = chain.table.chain(target.chain)!;
+    // The kernel accepts a loop of chains that no hook reaches.
+    known.set(target.chain, false);
     known.set(
       target.chain,
       rules.every((rule) => rule.spec.target?.name === "RETURN" || onlyLogs(rule, known)),
