@@ -1,6 +1,6 @@
 /** `meshwire/pcap`: reads and writes pcap and pcapng files. Files are `Uint8Array`s, so this also runs in a browser. */
 export { CaptureError } from "./engine/pcap/capture-error.ts";
-export type { CapturedFrame, CaptureFile, CaptureInterface } from "./engine/pcap/frame.ts";
+export type { CapturedFrame, CaptureFile, CaptureInterface, CaptureSecrets } from "./engine/pcap/frame.ts";
 export {
   LINKTYPE_ETHERNET,
   LINKTYPE_LINUX_SLL,

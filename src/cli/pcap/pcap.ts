@@ -9,21 +9,18 @@ import { GossipReader, keysInComment } from "../../swarm/decode/gossip-reader.ts
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { MERGED_FILE } from "../capture/capture-files.ts";
-import { readCaptureStart } from "../capture/capture-start.ts";
-import { readChunks } from "../io/files.ts";
+import { captureChunks, readCaptureStart } from "../capture/capture-input.ts";
+import { STDIN } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
-
-/** The conventional file name of standard input. */
-const STDIN = "-";
 
 /**
  * Returns the gossip keys in the capture's comment, or else those of the merged file in the same directory.
  */
-function keysOf(stream: CaptureStream, path: string): string[] {
+async function keysOf(stream: CaptureStream, path: string): Promise<string[]> {
   const own = keysInComment(stream.comment);
   const whole = join(dirname(path), MERGED_FILE);
   if (own.length > 0 || path === STDIN || !existsSync(whole)) return own;
-  return keysInComment(readCaptureStart(whole).comment);
+  return keysInComment((await readCaptureStart(whole)).comment);
 }
 
 /** Escapes the control characters that a terminal would act on. */
@@ -53,7 +50,7 @@ export async function printCapture(
     const first = stream.interfaces[0];
     if (!opened && first !== undefined && (whole || frames.length > 0)) {
       opened = true;
-      if (gossipKeys !== null) gossip = new GossipReader([...gossipKeys, ...keysOf(stream, file)]);
+      if (gossipKeys !== null) gossip = new GossipReader([...gossipKeys, ...(await keysOf(stream, file))]);
       terminal.err(`${readingFromText(file, first.snapLen, first.linkType)}\n`);
     }
     let text = "";
@@ -66,8 +63,7 @@ export async function printCapture(
     await terminal.outAndDrain(printable(text));
   };
   try {
-    for await (const chunk of file === STDIN ? process.stdin : readChunks(file))
-      await print(stream.push(chunk));
+    for await (const chunk of captureChunks(file)) await print(stream.push(chunk));
     await print(stream.finish(), true);
   } catch (error) {
     if (error instanceof CaptureError) await print(error.before);

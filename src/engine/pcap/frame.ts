@@ -12,8 +12,19 @@ export interface CapturedFrame {
   readonly origLen: number;
   /** Index into {@link CaptureFile.interfaces}. */
   readonly interfaceId: number;
-  /** The comment of a pcapng frame, or "". */
+  /** The comment of a pcapng frame, or "". Several comments are joined by newlines. */
   readonly comment: string;
+  /** The direction on the interface, if a pcapng file records it. */
+  readonly outgoing?: boolean;
+  /** The 64-bit ID that the frames of one packet share in a pcapng file, if it records one. */
+  readonly packetId?: bigint;
+}
+
+/** A decryption secrets block of a pcapng file. */
+export interface CaptureSecrets {
+  /** The format of `bytes`, such as 0x544c534b for a TLS key log. */
+  readonly type: number;
+  readonly bytes: Uint8Array;
 }
 
 export interface CaptureInterface {
@@ -27,6 +38,10 @@ export interface CaptureFile {
   readonly format: "pcap" | "pcapng";
   readonly interfaces: readonly CaptureInterface[];
   readonly frames: readonly CapturedFrame[];
+  /** Present if a pcapng file has any. */
+  readonly secrets?: readonly CaptureSecrets[];
+  /** The comment of a pcapng file, if it has one. */
+  readonly comment?: string;
 }
 
 /** Decodes one capture format, record by record. */
@@ -35,6 +50,7 @@ export interface CaptureDecoder {
   readonly interfaces: readonly CaptureInterface[];
   /** The file's comments that have been read so far. */
   readonly comment: string;
+  readonly secrets: readonly CaptureSecrets[];
   /**
    * Reads the record at offset `at` and appends its frames to `out`; `base` is the file offset of `bytes[0]`.
    * Returns the offset of the next record, or -1 if this one is incomplete. With `last`, an incomplete record

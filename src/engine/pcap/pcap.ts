@@ -78,6 +78,9 @@ export class PcapDecoder implements CaptureDecoder {
   readonly format = "pcap";
   readonly interfaces: CaptureInterface[] = [];
   readonly comment = "";
+  readonly secrets = [];
+  private bytes: Uint8Array = new Uint8Array(0);
+  private view: DataView = new DataView(this.bytes.buffer);
   private readonly file: string;
   private little = true;
   private nano = false;
@@ -89,7 +92,11 @@ export class PcapDecoder implements CaptureDecoder {
   }
 
   next(bytes: Uint8Array, at: number, base: number, last: boolean, out: CapturedFrame[]): number {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    if (bytes !== this.bytes) {
+      this.bytes = bytes;
+      this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    }
+    const { view } = this;
     return this.interfaces.length === 0
       ? this.header(view, at, base, last)
       : this.record(bytes, view, at, base, last, out);
@@ -128,20 +135,20 @@ export class PcapDecoder implements CaptureDecoder {
     last: boolean,
     out: CapturedFrame[],
   ): number {
-    const what = `frame ${this.frames + 1}`;
+    const number = this.frames + 1;
     const start = at + this.recordBytes;
     if (start > bytes.length) {
-      if (last) this.fail(base + at, `truncated: the file ends inside the header of ${what}`);
+      if (last) this.fail(base + at, `truncated: the file ends inside the header of frame ${number}`);
       return -1;
     }
     const fraction = view.getUint32(at + 4, this.little);
     const lenBytes = view.getUint32(at + 8, this.little);
     if (lenBytes > MAX_FRAME_BYTES) {
-      this.fail(base + at + 8, `damaged: ${what} has an impossible length of ${lenBytes} bytes`);
+      this.fail(base + at + 8, `damaged: frame ${number} has an impossible length of ${lenBytes} bytes`);
     }
     const missing = start + lenBytes - bytes.length;
     if (missing > 0) {
-      if (last) this.fail(base + start, `truncated: ${missing} bytes of ${what} are missing`);
+      if (last) this.fail(base + start, `truncated: ${missing} bytes of frame ${number} are missing`);
       return -1;
     }
     this.frames++;

@@ -1,18 +1,24 @@
-/** Reads the pcapng blocks and options that libpcap reads (sf-pcapng.c), and names and comments. */
+/** Reads the pcapng blocks and options that libpcap reads (sf-pcapng.c), and names, comments and secrets. */
 
 import { utf8Decode } from "../../util/utf8.ts";
 import { CaptureError } from "./capture-error.ts";
-import type { CaptureDecoder, CapturedFrame, CaptureInterface } from "./frame.ts";
+import type { CaptureDecoder, CapturedFrame, CaptureInterface, CaptureSecrets } from "./frame.ts";
 import { canonicalLinkType } from "./link-type.ts";
 import {
+  BLOCK_DSB,
   BLOCK_EPB,
   BLOCK_IDB,
   BLOCK_PB,
   BLOCK_SHB,
   BLOCK_SPB,
   BYTE_ORDER_MAGIC,
+  EPB_DIRECTION_MASK,
+  EPB_INBOUND,
+  EPB_OUTBOUND,
   OPT_COMMENT,
   OPT_END,
+  OPT_EPB_FLAGS,
+  OPT_EPB_PACKETID,
   OPT_IF_DESCRIPTION,
   OPT_IF_NAME,
   OPT_IF_TSOFFSET,
@@ -41,6 +47,7 @@ interface ReadInterface extends CaptureInterface {
 export class PcapngDecoder implements CaptureDecoder {
   readonly format = "pcapng";
   readonly interfaces: ReadInterface[] = [];
+  readonly secrets: CaptureSecrets[] = [];
   comment = "";
   private readonly file: string;
   private bytes: Uint8Array = new Uint8Array(0);
@@ -94,6 +101,7 @@ export class PcapngDecoder implements CaptureDecoder {
     else if (type === BLOCK_IDB) this.interfaceBlock(at + 8, end - 4);
     else if (type === BLOCK_EPB || type === BLOCK_PB) this.packet(type, at + 8, end - 4);
     else if (type === BLOCK_SPB) this.simplePacket(at + 8, end - 4);
+    else if (type === BLOCK_DSB) this.secretsBlock(at + 8, end - 4);
     return end;
   }
 
@@ -155,19 +163,38 @@ export class PcapngDecoder implements CaptureDecoder {
     const lenBytes = this.view.getUint32(at + 12, this.little);
     const start = at + 20;
     if (start + lenBytes > end) this.fail(at + 12, "damaged: a packet is longer than its block");
-    let comment = "";
-    this.options(start + lenBytes + (-lenBytes & 3), end, (code, from, to) => {
-      if (code === OPT_COMMENT) comment = utf8Decode(this.bytes.subarray(from, to));
-    });
     const rest = stamp % source.unitsPerSec;
-    this.frames.push({
+    const frame: { -readonly [K in keyof CapturedFrame]: CapturedFrame[K] } = {
       sec: Number(stamp / source.unitsPerSec + source.offsetSec),
       nsec: Number((rest * 1_000_000_000n) / source.unitsPerSec),
       bytes: this.bytes.subarray(start, start + lenBytes),
       origLen: this.view.getUint32(at + 16, this.little),
       interfaceId,
-      comment,
+      comment: "",
+    };
+    this.options(start + lenBytes + (-lenBytes & 3), end, (code, from, to) => {
+      if (code === OPT_COMMENT) {
+        if (frame.comment !== "") frame.comment += "\n";
+        frame.comment += utf8Decode(this.bytes.subarray(from, to));
+      } else if (code === OPT_EPB_PACKETID && to - from === 8) {
+        frame.packetId = this.view.getBigUint64(from, this.little);
+      } else if (code === OPT_EPB_FLAGS && to - from === 4) {
+        const direction = this.view.getUint32(from, this.little) & EPB_DIRECTION_MASK;
+        if (direction === EPB_INBOUND) frame.outgoing = false;
+        else if (direction === EPB_OUTBOUND) frame.outgoing = true;
+      }
     });
+    this.frames.push(frame);
+  }
+
+  private secretsBlock(at: number, end: number): void {
+    const start = at + 8;
+    if (start > end) this.fail(at, "damaged: a secrets block is too short");
+    const lenBytes = this.view.getUint32(at + 4, this.little);
+    if (start + lenBytes > end) this.fail(at + 4, "damaged: the secrets are longer than their block");
+    // A view would keep the whole chunk in memory.
+    const bytes = new Uint8Array(this.bytes.subarray(start, start + lenBytes));
+    this.secrets.push({ type: this.view.getUint32(at, this.little), bytes });
   }
 
   private simplePacket(at: number, end: number): void {

@@ -24,6 +24,10 @@ export const OPT_IF_TSRESOL = 9;
 export const OPT_IF_TSOFFSET = 14;
 export const OPT_EPB_FLAGS = 2;
 export const OPT_EPB_PACKETID = 5;
+/** The direction, in the low bits of a frame's flags. */
+export const EPB_DIRECTION_MASK = 3;
+export const EPB_INBOUND = 1;
+export const EPB_OUTBOUND = 2;
 /** A code for local use, which readers skip. */
 export const OPT_PADDING = 0x8000;
 

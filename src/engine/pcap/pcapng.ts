@@ -13,6 +13,8 @@ import {
   BLOCK_NRB,
   BLOCK_SHB,
   BYTE_ORDER_MAGIC,
+  EPB_INBOUND,
+  EPB_OUTBOUND,
   NRB_RECORD_IPV4,
   NRB_RECORD_IPV6,
   OPT_COMMENT,
@@ -39,7 +41,6 @@ const EPB_FIXED_BYTES = 28;
 /** The end of the options, and the repeated length of the block. */
 const TRAILER_BYTES = 8;
 const NO_COMMENT = new Uint8Array(0);
-const [INBOUND, OUTBOUND] = [1, 2];
 
 /** The optional fields of a frame. */
 export interface FrameOptions {
@@ -49,7 +50,7 @@ export interface FrameOptions {
   /** UTF-8 text. */
   readonly comment?: Uint8Array;
   /** Identifies the frames that show the same packet on different interfaces. */
-  readonly packetId?: number;
+  readonly packetId?: number | bigint;
 }
 
 export class PcapngWriter {
@@ -75,11 +76,16 @@ export class PcapngWriter {
   }
 
   /** Declares an interface and returns its 0-based number. */
-  addInterface(name: string, description: string, linkType = LINKTYPE_ETHERNET): number {
+  addInterface(
+    name: string,
+    description: string,
+    linkType = LINKTYPE_ETHERNET,
+    snapLen = DEFAULT_SNAPLEN,
+  ): number {
     const start = this.open(BLOCK_IDB);
     this.out.u16(linkType);
     this.out.u16(0);
-    this.out.u32(DEFAULT_SNAPLEN);
+    this.out.u32(snapLen);
     this.option(OPT_IF_NAME, utf8Encode(name));
     if (description !== "") this.option(OPT_IF_DESCRIPTION, utf8Encode(description));
     this.option(OPT_IF_TSRESOL, Uint8Array.of(9));
@@ -88,8 +94,8 @@ export class PcapngWriter {
   }
 
   /** Adds secrets that decrypt the frames after them; `type` is the format of `keyLog`. */
-  addSecrets(type: number, keyLog: string): void {
-    const bytes = utf8Encode(keyLog);
+  addSecrets(type: number, keyLog: string | Uint8Array): void {
+    const bytes = typeof keyLog === "string" ? utf8Encode(keyLog) : keyLog;
     const start = this.open(BLOCK_DSB);
     this.out.u32(type);
     this.out.u32(bytes.length);
@@ -150,13 +156,16 @@ export class PcapngWriter {
     }
     if (outgoing !== undefined) {
       view.setUint32(at, optionHeader(OPT_EPB_FLAGS, 4), true);
-      view.setUint32(at + 4, outgoing ? OUTBOUND : INBOUND, true);
+      view.setUint32(at + 4, outgoing ? EPB_OUTBOUND : EPB_INBOUND, true);
       at += 8;
     }
     if (packetId !== undefined) {
       view.setUint32(at, optionHeader(OPT_EPB_PACKETID, 8), true);
-      view.setUint32(at + 4, packetId, true);
-      view.setUint32(at + 8, Math.floor(packetId / TWO_32), true);
+      if (typeof packetId === "bigint") view.setBigUint64(at + 4, packetId, true);
+      else {
+        view.setUint32(at + 4, packetId, true);
+        view.setUint32(at + 8, Math.floor(packetId / TWO_32), true);
+      }
       at += 12;
     }
     view.setUint32(at, OPT_END, true);

@@ -1,12 +1,22 @@
 /** Reads a pcap or pcapng file, whole or in chunks. */
 import { someBytes } from "../../util/arguments.ts";
 import { CaptureError } from "./capture-error.ts";
-import type { CaptureDecoder, CapturedFrame, CaptureFile, CaptureInterface } from "./frame.ts";
+import type {
+  CaptureDecoder,
+  CapturedFrame,
+  CaptureFile,
+  CaptureInterface,
+  CaptureSecrets,
+} from "./frame.ts";
 import { isPcap, PcapDecoder } from "./pcap.ts";
 import { isPcapng, PcapngDecoder } from "./pcapng-decoder.ts";
 
 const LONGEST_MAGIC = 4;
 const GZIP_MAGIC = 0x1f8b;
+export const GZIP_MAGIC_BYTES = 2;
+
+/** Reports whether the bytes are the start of a gzip file. */
+export const isGzip = (bytes: Uint8Array): boolean => ((bytes[0] << 8) | bytes[1]) === GZIP_MAGIC;
 
 /** Reads a capture in chunks. It holds only the current chunk and the incomplete end of the previous one. */
 export class CaptureStream {
@@ -27,6 +37,11 @@ export class CaptureStream {
   /** The file's comments that have been read so far, or "". */
   get comment(): string {
     return this.decoder?.comment ?? "";
+  }
+
+  /** The decryption secrets that have been read so far. */
+  get secrets(): readonly CaptureSecrets[] {
+    return this.decoder?.secrets ?? [];
   }
 
   get format(): "pcap" | "pcapng" {
@@ -74,8 +89,7 @@ export class CaptureStream {
 
 function notACapture(bytes: Uint8Array): string {
   if (bytes.length === 0) return "the file is empty";
-  if (((bytes[0] << 8) | bytes[1]) === GZIP_MAGIC)
-    return "the file is compressed with gzip: unpack it first (gunzip)";
+  if (isGzip(bytes)) return "the file is compressed with gzip: unpack it first (gunzip)";
   return "neither a pcap nor a pcapng file";
 }
 
@@ -102,5 +116,13 @@ export function readCapture(bytes: Uint8Array, file = "capture"): CaptureFile {
     linkType,
     snapLen,
   }));
-  return { format: stream.format, interfaces, frames };
+  const { format, secrets, comment } = stream;
+  return {
+    format,
+    interfaces,
+    frames,
+    ...(secrets.length > 0 && { secrets }),
+    // The stream ends each comment with a newline.
+    ...(comment !== "" && { comment: comment.slice(0, -1) }),
+  };
 }

@@ -1,5 +1,6 @@
 /** Writes capture files from frames as data. Both functions accept what `readCapture` returns. */
 import {
+  aBoolean,
   anInteger,
   aString,
   badArgument,
@@ -9,7 +10,7 @@ import {
   someBytes,
 } from "../../util/arguments.ts";
 import { utf8Encode } from "../../util/utf8.ts";
-import { DEFAULT_SNAPLEN } from "./frame.ts";
+import { type CaptureSecrets, DEFAULT_SNAPLEN } from "./frame.ts";
 import { LINKTYPE_ETHERNET } from "./link-type.ts";
 import { PcapWriter } from "./pcap.ts";
 import { PcapngWriter } from "./pcapng.ts";
@@ -28,6 +29,10 @@ export interface FrameToWrite {
   readonly interfaceId?: number;
   /** Only pcapng stores it. */
   readonly comment?: string;
+  /** The direction on the interface. Only pcapng stores it. */
+  readonly outgoing?: boolean;
+  /** An unsigned 64-bit ID that the frames of one packet share. Only pcapng stores it. */
+  readonly packetId?: bigint;
 }
 
 /** The contents of a capture file. */
@@ -39,6 +44,15 @@ export interface CaptureToWrite {
     readonly linkType?: number;
   }[];
   readonly frames: readonly FrameToWrite[];
+  /** Only pcapng stores them, before the first frame. */
+  readonly secrets?: readonly CaptureSecrets[];
+  /** The comment of the file. Only pcapng stores it. */
+  readonly comment?: string;
+}
+
+function aPacketId(value: unknown, where: string): bigint {
+  if (typeof value === "bigint" && value === BigInt.asUintN(64, value)) return value;
+  throw badArgument(where, "expected an unsigned 64-bit bigint, such as 1n");
 }
 
 const u32 = optional(anInteger(0, 0xffffffff));
@@ -62,13 +76,17 @@ const aCapture = options({
       origLen: u32,
       interfaceId: u32,
       comment: optional(aString),
+      outgoing: optional(aBoolean),
+      packetId: optional(aPacketId),
     }),
   ),
+  secrets: optional(listOf(options({ type: anInteger(0, 0xffffffff), bytes: someBytes }))),
+  comment: optional(aString),
 });
 
 function checked(capture: CaptureToWrite, call: string): Required<CaptureToWrite> {
   aCapture(capture, call);
-  const { interfaces = [{}], frames } = capture;
+  const { interfaces = [{}], frames, secrets = [], comment = "" } = capture;
   for (const [i, { bytes, interfaceId = 0 }] of frames.entries()) {
     if (bytes.length > DEFAULT_SNAPLEN)
       throw badArgument(
@@ -77,7 +95,7 @@ function checked(capture: CaptureToWrite, call: string): Required<CaptureToWrite
       );
     anInteger(0, interfaces.length - 1)(interfaceId, `${call}: frames[${i}]: interfaceId`);
   }
-  return { interfaces, frames };
+  return { interfaces, frames, secrets, comment };
 }
 
 /** Returns a pcap file with nanosecond timestamps. Throws UsageError for a bad field or for frames of several link types. */
@@ -96,11 +114,12 @@ export function writePcap(capture: CaptureToWrite): Uint8Array {
 
 /** Returns a pcapng file with nanosecond timestamps. Throws UsageError for a bad field. */
 export function writePcapng(capture: CaptureToWrite): Uint8Array {
-  const { interfaces, frames } = checked(capture, "writePcapng");
-  const writer = new PcapngWriter();
+  const { interfaces, frames, secrets, comment: fileComment } = checked(capture, "writePcapng");
+  const writer = new PcapngWriter(fileComment);
   for (const { name = "", description = "", linkType } of interfaces)
     writer.addInterface(name, description, linkType);
-  for (const { bytes, sec = 0, nsec = 0, origLen, interfaceId = 0, comment = "" } of frames)
-    writer.addFrame(interfaceId, sec, nsec, bytes, { origLen, comment: utf8Encode(comment) });
+  for (const { type, bytes } of secrets) writer.addSecrets(type, bytes);
+  for (const { bytes, sec = 0, nsec = 0, interfaceId = 0, comment = "", ...fields } of frames)
+    writer.addFrame(interfaceId, sec, nsec, bytes, { ...fields, comment: utf8Encode(comment) });
   return writer.finish();
 }
