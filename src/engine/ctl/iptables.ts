@@ -110,6 +110,9 @@ export function iptReplace(ns: NetNs, table: TableKey, chain: string, index: num
   } catch (error) {
     at.rules.splice(index, 0, old);
     throw error;
+  } finally {
+    // The old rule may be a jump.
+    at.table.hasSourceMarks = false;
   }
 }
 
@@ -258,17 +261,19 @@ function insertRule(chain: Chain, index: number, spec: RuleSpec): Rule {
   const rule = new Rule(chain, spec);
   chain.rules.splice(index, 0, rule);
   chain.isEdited = true;
+  const isJump = target?.name === "chain";
+  if (isJump) chain.table.hasSourceMarks = false;
   // In a transaction, the kernel validates the whole table at commit.
   if (chain.table.inTransaction) return rule;
   try {
-    runKernelCheck(() => (target?.name === "chain" ? checkTable(chain.table) : checkRule(rule)));
+    runKernelCheck(() => (isJump ? checkTable(chain.table) : checkRule(rule)));
   } catch (error) {
     chain.rules.splice(index, 1);
     chain.table.freeSlot(rule.slot);
     throw error;
   }
   enableDependencies(rule);
-  chain.table.replaced();
+  chain.table.replaced(!isJump);
   return rule;
 }
 

@@ -111,7 +111,7 @@ export class Chain {
   /** Null for a user-defined chain. */
   policy: Policy | null;
   rules: Rule[] = [];
-  /** A bit mask of the hooks that reach it, which each validation computes again (`comefrom`). */
+  /** A bit mask of the hooks that reach it, as of the last validation (`comefrom`). */
   comeFrom = 0;
   /** Whether single rules were added since a program last wrote the whole chain. */
   isEdited = false;
@@ -179,6 +179,8 @@ export class Table {
   isOtherBackend = false;
   /** Whether changes are being batched into one commit. */
   inTransaction = false;
+  /** Whether `comeFrom` of the chains is known to be current. */
+  hasSourceMarks = false;
   private readonly freeSlots: number[] = [];
   private nextSlot = 0;
   private readonly byName = new Map<string, Chain>();
@@ -220,7 +222,8 @@ export class Table {
    * Commits a change. The kernel replaces the whole table, and libiptc restores the counters of the remaining
    * rules.
    */
-  replaced(): void {
+  replaced(keepsJumps = false): void {
+    if (!keepsJumps) this.hasSourceMarks = false;
     this.ns.kernel.invalidateFlows();
     this.compiled = null;
     if (this.inTransaction) return;
@@ -267,6 +270,7 @@ export class Table {
   }
 
   restore(state: TableState): void {
+    this.hasSourceMarks = false;
     this.ns.kernel.invalidateFlows();
     this.chains.length = 0;
     this.byName.clear();

@@ -10,11 +10,12 @@ import { forbidHooks, rejectRule, requireTable } from "./xt/checks.ts";
 import type { RuleContext } from "./xt/extension.ts";
 import { matchOf, modelledRule, targetOf } from "./xt/find.ts";
 
-/** Validates one rule in its chain. Throws EINVAL. */
+/** Validates a rule that is not a jump. Throws EINVAL. */
 export function checkRule({ chain, spec }: Rule): void {
-  // Only a jump can close a loop. Otherwise the chain's own rules are skipped, because there can be thousands.
-  const skipped = spec.target?.name === "chain" ? null : chain;
-  if (chain.hook === -1) markSourceChains(chain.table, skipped);
+  if (chain.hook === -1 && !chain.table.hasSourceMarks) {
+    markSourceChains(chain.table);
+    chain.table.hasSourceMarks = true;
+  }
   checkSpec(spec, chain.table, chain.hook === -1 ? chain.comeFrom : 1 << chain.hook);
 }
 
@@ -28,15 +29,15 @@ export function checkTable(table: Table): void {
 /** The bit of `comeFrom` that marks the chains on the current path. */
 const ON_PATH = 1 << NF_INET_NUMHOOKS;
 
-/** Sets `comeFrom` of each chain, without following the jumps in `skipped`. Throws ELOOP if the jumps form a cycle. */
-function markSourceChains(table: Table, skipped: Chain | null = null): void {
+/** Sets `comeFrom` of each chain. Throws ELOOP if the jumps form a cycle. */
+function markSourceChains(table: Table): void {
   for (const chain of table.chains) chain.comeFrom = 0;
   const mark = (chain: Chain, hook: number): void => {
     const known = chain.comeFrom;
     if ((known & ON_PATH) !== 0) throw new SysError("ELOOP", chain.name);
     if ((known & hook) !== 0) return;
     chain.comeFrom |= ON_PATH;
-    for (const { spec } of chain === skipped ? [] : chain.rules) {
+    for (const { spec } of chain.rules) {
       if (spec.target?.name !== "chain") continue;
       const next = table.chain(spec.target.chain);
       if (next === undefined) continue;
