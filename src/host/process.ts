@@ -12,6 +12,7 @@ import type { ResolverConfig } from "./dns/resolver.ts";
 import type { FdTable } from "./fd-table.ts";
 import { type Credentials, ROOT } from "./fs/accounts.ts";
 import type { Machine } from "./machine.ts";
+import type { ProxyHop } from "./proxy-hops.ts";
 
 const SIGINT = 2;
 const SIGKILL = 9;
@@ -102,6 +103,8 @@ export class Process implements Waiter, EventSink, Task {
   fdTable: FdTable | null = null;
   /** The process's own resolver configuration, as in a container. If null, the machine's applies. */
   resolver: ResolverConfig | null = null;
+  /** Set if the process serves one connection of a proxy. */
+  proxyHop: ProxyHop | null = null;
   /** The command line, or null if it is unknown. */
   argv: readonly string[] | null = null;
   /** The command line of a program that this process runs inline, where a real shell would fork. */

@@ -36,6 +36,7 @@ import { SysError } from "../util/errors.ts";
 import { closeFd, install } from "./fd-table.ts";
 import { requireIp6 } from "./ipv6.ts";
 import { type Coroutine, type Process, waitFor } from "./process.ts";
+import { forwardHop } from "./proxy-hops.ts";
 
 /** SOCK_MIN_SNDBUF, SOCK_MIN_RCVBUF. */
 const MIN_SNDBUF = 4608;
@@ -192,6 +193,7 @@ export function* connectTcp(
     if (options.sport || options.saddr) tcpBind(sk, options.saddr ?? 0, options.sport ?? 0);
     const deadline = options.timeoutNs === undefined ? undefined : sim.now + options.timeoutNs;
     tcpConnect(sk, addr, port);
+    forwardHop(process, sk);
     options.onSent?.(sk.sport);
     const { client } = options;
     const queues = client === undefined ? [sk.wq] : [sk.wq, client.wq];

@@ -4,6 +4,7 @@ import { SysError } from "../../util/errors.ts";
 import { resolverConfigOf } from "../dns/resolver.ts";
 import { passFd } from "../fd-table.ts";
 import { type Coroutine, type Process, type Program, waitFor } from "../process.ts";
+import { acceptHop } from "../proxy-hops.ts";
 import { acceptTcp, closeSocket } from "../socket.ts";
 
 const SIGKILL = 9;
@@ -48,7 +49,7 @@ export class Workers {
 
 function* connection(process: Process, client: TcpSock, serve: Serve): Coroutine<number> {
   try {
-    yield* serve(process, client);
+    if (acceptHop(process, client)) yield* serve(process, client);
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
   } finally {

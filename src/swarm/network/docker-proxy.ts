@@ -11,6 +11,7 @@ import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { type Coroutine, type Process, type Program, waitFor } from "../../host/process.ts";
+import { acceptHop } from "../../host/proxy-hops.ts";
 import {
   acceptTcp,
   type BindAddress,
@@ -180,6 +181,7 @@ function* relay(
 ): Coroutine<number> {
   let replies: Process | null = null;
   try {
+    if (!acceptHop(self, front)) return 1;
     const back = yield* connectTcp(self, ip, port);
     replies = machine.spawn(COMM, self.ns, () => pump(back, front));
     yield* pump(front, back);

@@ -33,6 +33,11 @@ export function checkProcesses(count: number): void {
   if (count >= MAX_PROCESSES) throw new LimitError(`more than ${MAX_PROCESSES} processes`);
 }
 
+/** A script that starts itself in the background never has many processes at once. */
+export function checkShellLevel(level: number): void {
+  if (level > MAX_PROCESSES) throw new LimitError(`more than ${MAX_PROCESSES} nested shells`);
+}
+
 export function checkText(name: string, length: number): void {
   if (length > MAX_TEXT) throw new LimitError(`${name}: more than ${MAX_TEXT >> 20} MiB in a variable`);
 }

@@ -7,6 +7,7 @@ import { MAX_RULES, MAX_SET_ELEMENTS } from "../../../src/engine/netfilter/size-
 import { MAX_BLOCK_BYTES } from "../../../src/engine/pcap/pcapng-decoder.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
 import { CROWDED_ENTRIES, MAX_ENTRIES, SERIALS, SPARED_EPOCHS } from "../../../src/engine/wire/ip6-table.ts";
+import { MAX_PROXY_HOPS } from "../../../src/host/proxy-hops.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
 import { MAX_ALIGNED_PAIRS, MAX_DIFF_LINES } from "../../../src/lab/file/alignment.ts";
@@ -47,6 +48,7 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["Replicas of one service", count(MAX_REPLICAS)],
     ["Replicas of one Kubernetes workload (`kubectl` fails)", count(MAX_PODS)],
     ["Pods that are scheduled to one node (the others stay pending)", count(MAX_PODS_PER_NODE)],
+    ["Proxies that one TCP connection passes (the next one closes it)", count(MAX_PROXY_HOPS)],
     ["Published ports of one service or container, with ranges expanded", count(MAX_PUBLISHED_PORTS)],
     [
       "A Compose file or manifest, with aliases expanded (the command fails)",
@@ -94,7 +96,7 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["Words from brace expansion", count(MAX_WORDS)],
     ["Output of one command", mebibytes(MAX_OUTPUT)],
     ["Size of a variable", mebibytes(MAX_TEXT)],
-    ["Processes on one machine", count(MAX_PROCESSES)],
+    ["Processes on one machine, and nested shells", count(MAX_PROCESSES)],
   ],
   text: [
     [

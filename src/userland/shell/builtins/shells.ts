@@ -6,6 +6,7 @@ import { type Credentials, findOrCreateUser, userName } from "../../../host/fs/a
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError, SysError, strerror, UsageError } from "../../../util/errors.ts";
 import type { Dialect } from "../../command/dialect.ts";
+import { checkShellLevel, LimitError } from "../../command/limits.ts";
 import type { Builtin } from "../runtime/builtin.ts";
 import {
   type Child,
@@ -102,6 +103,7 @@ const sh = (name: string): Builtin =>
 
 function* runScriptText(shell: RunningShell, text: string, io: Io, isCommand = false): Coroutine<number> {
   const { dialect, positional } = shell.state;
+  checkShellLevel(shell.state.level);
   try {
     return yield* shell.run(
       text,
@@ -109,7 +111,7 @@ function* runScriptText(shell: RunningShell, text: string, io: Io, isCommand = f
       isCommand && dialect === "bash" ? `${positional[0]}: -c` : positional[0],
     );
   } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
+    if (!(error instanceof UsageError) || error instanceof LimitError) throw error;
     io.err.write(`${error.message}\n`);
     return error.status;
   }

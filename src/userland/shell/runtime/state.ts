@@ -83,6 +83,8 @@ export class ShellState {
   secondsFromNs = 0;
   /** Number of active function calls and sourced files. */
   depth = 0;
+  /** The number of shells that it descends from, including those that have exited. */
+  level = 0;
   /**
    * If true, a feature that is not modelled prints an error and execution continues, as for a missing
    * command. Set for scripts.
@@ -154,6 +156,7 @@ export class ShellState {
       state.exportedFunctions.add(name);
       state.functions.set(name, this.functions.get(name)!);
     }
+    state.level = this.level + 1;
     state.lenient = this.lenient;
     state.umask = this.umask;
     state.limits = this.limits;
@@ -196,6 +199,7 @@ export class ShellState {
     copy.lastJob = this.lastJob;
     copy.pid = this.pid;
     copy.secondsFromNs = this.secondsFromNs;
+    copy.level = this.level;
     copy.depth = this.depth;
     copy.lenient = this.lenient;
     copy.isJob = isJob && !this.lenient;
