@@ -72,6 +72,10 @@ describe("assume-harmless", () => {
 
 test.each([
   [[serve("--ulimit nofile=65536 --sysctl net.ipv4.tcp_fastopen=3")], null],
+  [[serve("--cap-drop ALL --runtime nvidia"), "a$ docker run -d --runtime runsc whoami"], null],
+  [[daemon({ "default-runtime": "nvidia" }), serve()], null],
+  [[daemon({ "default-runtime": "kata" }), serve()], "kata"],
+  [[serve("--runtime runsc")], "runsc"],
   [[serve("--ulimit nofile=8")], "nofile=8"],
   [[serve("--sysctl net.ipv4.tcp_tw_recycle=1")], "tcp_tw_recycle"],
   [[serve("--network name=bridge,driver-opt=com.docker.network.endpoint.sysctls=x=1")], "endpoint.sysctls"],
@@ -91,4 +95,20 @@ test.each([
       ? { verdict: "true" }
       : { verdict: "undecided", doubts: [{ what: expect.stringContaining(setting) }] },
   );
+});
+
+const PING = "ping -c1 10.0.0.3";
+const ROUTE = "ip route add 10.0.0.3 via 172.17.0.1";
+
+test.each([
+  ["busybox", PING, "true"],
+  ["--cap-drop net_raw busybox", PING, "undecided"],
+  ["--cap-drop ALL --cap-add NET_RAW busybox", PING, "true"],
+  ["--cap-drop ALL nicolaka/netshoot", `ip a; ip route get 10.0.0.3; ip rule; tc qdisc; ${PING}`, "true"],
+  ["busybox", `${ROUTE}; ${PING}`, "undecided"],
+  ["nicolaka/netshoot", `tc qdisc add dev eth0 root netem delay 1ms; ${PING}`, "undecided"],
+  ["--cap-add NET_ADMIN busybox", `${ROUTE}; ${PING}`, "true"],
+  ["--privileged busybox", `${ROUTE}; ${PING}`, "true"],
+])("the capabilities of `%s` make `%s` %s", (container, script, verdict) => {
+  expect(labOf([`a$ docker run ${container} sh -c '${script}'`]).judge().verdict).toBe(verdict);
 });

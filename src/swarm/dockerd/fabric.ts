@@ -28,6 +28,8 @@ export interface ExecOptions {
   /** Working directory. */
   readonly dir?: string;
   readonly user?: Credentials;
+  /** The command has all capabilities. */
+  readonly isPrivileged?: boolean;
 }
 
 /** The daemons' view of the fabric. */

@@ -15,7 +15,7 @@ export const DAEMON_SUPPORT = new SettingTable([
   modelled("features", "only `swarm-nftables` has an effect"),
   noEffect(
     `builder, cgroup-parent, containerd, containerd-*, data-root, default-cgroupns-mode, default-ipc-mode,
-    default-runtime, default-shm-size, default-ulimits, exec-opts, exec-root, experimental, graph, group,
+    default-shm-size, default-ulimits, exec-opts, exec-root, experimental, graph, group,
     init-path, no-new-privileges, oom-score-adjust, pidfile, runtimes, seccomp-profile, selinux-enabled,
     storage-driver, storage-opts, userland-proxy-path, userns-remap`,
     "they configure builds, storage and the isolation of processes",
@@ -31,6 +31,7 @@ export const DAEMON_SUPPORT = new SettingTable([
     "any",
     "bip6, default-gateway, default-gateway-v6, fixed-cidr, host-gateway-ip, host-gateway-ips, swarm-default-advertise-addr",
   ),
+  notModelled("any", "default-runtime", "containers run as with runc"),
   notModelled("any", "live-restore", "containers stop with the daemon, and swarm mode is allowed"),
   notModelled("listens", "hosts, metrics-addr", "dockerd opens no port for it"),
   notModelled("none", "tls, tlscacert, tlscert, tlskey, tlsverify", "dockerd opens no port for it"),

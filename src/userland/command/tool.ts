@@ -32,6 +32,8 @@ export interface Userland {
   readonly workingDir: string;
   /** Credentials of its processes. */
   readonly user: Credentials;
+  /** Called when a tool starts in it. The result is called when the tool has ended. */
+  readonly watchTool?: (name: string, ns: NetNs) => () => void;
   /** Writes to the output of the main process. */
   log(stream: "stdout" | "stderr", text: string): void;
 }

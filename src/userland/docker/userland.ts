@@ -18,6 +18,7 @@ import type { Endpoint } from "../../swarm/network/types.ts";
 import { addressesIn, outsideServers } from "../../swarm/profile/resolver-traits.ts";
 import type { Userland } from "../command/tool.ts";
 import { environmentOf, toolsOf } from "../net/image-userland.ts";
+import { watchCapabilities } from "./capabilities.ts";
 
 const EMBEDDED_DNS = (127 << 24) | 11;
 
@@ -128,11 +129,17 @@ function resolverOf(container: Container, machine: Machine): ResolverConfig {
 export function userlandOf(
   container: Container,
   machine: Machine,
-  { env = [], dir = container.options.settings.dir ?? "/", user = container.user }: ExecOptions = {},
+  {
+    env = [],
+    dir = container.options.settings.dir ?? "/",
+    user = container.user,
+    isPrivileged,
+  }: ExecOptions = {},
 ): Userland {
   const files = currentFiles(container, machine);
   const owner = networkOwner(container, machine);
   const { hostname } = owner;
+  const hasAllCapabilities = isPrivileged || container.options.kept?.Privileged === true;
   return {
     hostname,
     pids: container.pids,
@@ -143,6 +150,7 @@ export function userlandOf(
     files,
     workingDir: dir,
     user,
+    watchTool: hasAllCapabilities ? undefined : (name, ns) => watchCapabilities(container.options, name, ns),
     log(stream, text) {
       container.log.write(stream, text);
       container.attachedOutput?.(stream, text);

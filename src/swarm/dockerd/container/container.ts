@@ -99,7 +99,7 @@ export interface ContainerOptions {
   readonly restart?: RestartRule;
   /** If absent or unnamed, dockerd fills in its default driver. */
   readonly logDriver?: DriverConfig;
-  /** Other HostConfig fields. They affect no packets and are stored only for `docker inspect`. */
+  /** Other HostConfig fields. The lab does not apply them, and `docker inspect` shows them. */
   readonly kept?: Readonly<Record<string, unknown>>;
   /** Other Config fields, stored only for `docker inspect`. */
   readonly keptConfig?: Readonly<Record<string, unknown>>;

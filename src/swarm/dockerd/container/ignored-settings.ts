@@ -10,6 +10,8 @@ import { dnsOf } from "./container-dns.ts";
 
 /** Linux's default soft limit. A lower one may cap the connections of a server. */
 const USUAL_OPEN_FILES = 1024;
+/** Runtimes that leave networking to the host's kernel. gVisor and Kata bring their own network stacks. */
+const NATIVE_RUNTIME = /^(?:|runc|crun|youki|nvidia|sysbox-runc|io\.containerd\.runc\.v\d)$/;
 
 /** The container must have its namespace. */
 export function noteIgnoredSettings({ daemon }: Dockerd, { options, sandbox }: Container): void {
@@ -33,6 +35,10 @@ export function noteIgnoredSettings({ daemon }: Dockerd, { options, sandbox }: C
   for (const { name, soft } of ulimits)
     if (name === "nofile" && soft >= 0 && soft < USUAL_OPEN_FILES)
       ns.noteNotModelled(`the ulimit nofile=${soft}`, "open files have no limit", "filters");
+
+  const runtime = String(options.kept?.Runtime ?? daemon.ignored.get("default-runtime")?.value ?? "");
+  if (!NATIVE_RUNTIME.test(runtime))
+    ns.noteNotModelled(`the container runtime ${runtime}`, "the container runs as with runc", "any");
 
   const onDocker0 = sandbox!.endpoints.find(({ network }) => network.name === "bridge");
   if (onDocker0 === undefined) return;

@@ -69,7 +69,7 @@ function execOptions(
   if (dirError !== null) return notExecuted(dirError);
   const missing = missingProgram(dockerd, container, program);
   if (missing !== null) return notExecuted(NO_PROCESS + missing);
-  return { env: environmentOf(flags, context), dir, user };
+  return { env: environmentOf(flags, context), dir, user, isPrivileged: flags.on("privileged") };
 }
 
 export const exec: DockerCommand = {

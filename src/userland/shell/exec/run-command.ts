@@ -198,6 +198,7 @@ function* toolOutput(
   yield* sleep(COMMAND_NS);
   const whole = new WholeInput(io.input);
   const context = toolContext(shell, process, io, whole);
+  const ended = shell.context.userland?.watchTool?.(tool.name, context.ns);
   let output: ToolOutput;
   try {
     output = yield* runTool(tool, argv, context);
@@ -206,6 +207,7 @@ function* toolOutput(
     yield* whole.fill();
     output = yield* runTool(tool, argv, context);
   }
+  ended?.();
   if (record !== null) record.error = output.stderr;
   if (output.usageError !== undefined) shell.context.onUsageError?.(output.usageError);
   return output;
