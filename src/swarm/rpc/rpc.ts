@@ -129,7 +129,8 @@ export class LocalChannel implements RpcChannel {
     const deliver = (reply: Reply): void => {
       if (isActive && channel.isOpen) onReply(reply);
     };
-    this.ended.add({ onWake: () => ended.wake() });
+    const onClose = { onWake: () => ended.wake() };
+    this.ended.add(onClose);
     this.service.serve({
       path,
       request,
@@ -142,13 +143,17 @@ export class LocalChannel implements RpcChannel {
       ended,
       reply: (message, isLast = false) => {
         deliver({ message });
-        if (isLast) deliver({ end: null });
+        if (!isLast) return;
+        // A session's channel outlives any number of heartbeats.
+        channel.ended.remove(onClose);
+        deliver({ end: null });
       },
       end: (error) => deliver({ end: error }),
     });
     return {
       cancel: () => {
         isActive = false;
+        channel.ended.remove(onClose);
         ended.wake();
       },
       send: (message) => more.push(message),
