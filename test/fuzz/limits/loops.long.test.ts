@@ -15,6 +15,7 @@ a$ ${command}
   });
 
 test.each([
+  ["sh", "socat TCP-LISTEN:80,fork TCP:127.0.0.1:80 & sleep 1"],
   ["haproxy -D -f", "listen l\\n mode tcp\\n bind :80\\n server s 127.0.0.1:80\\n"],
   [
     "nginx -c",

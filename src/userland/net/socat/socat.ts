@@ -5,9 +5,11 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { wallTime } from "../../../engine/sim/wall-clock.ts";
+import { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { passFd } from "../../../host/fd-table.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
+import { acceptHop } from "../../../host/proxy-hops.ts";
 import { closeSocket } from "../../../host/socket.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { OptionReader } from "../../command/options.ts";
@@ -133,6 +135,7 @@ function* runChild(
   self: Process,
   rest: Rest,
 ): Coroutine<number> {
+  if (end.socket instanceof TcpSock && !acceptHop(self, end.socket)) return 1;
   try {
     yield* use(end, self, rest);
     return 0;
