@@ -23,7 +23,7 @@ import type { NetNs } from "../core/net-ns.ts";
 import { nfBridgeOf } from "../core/nf-bridge.ts";
 import { IP_CT_NEW, PACKET_HOST, PACKET_OTHERHOST, type Skb } from "../core/skb.ts";
 import { VLAN_HLEN, VLAN_VID_MASK, vlanFindDev } from "../core/vlan.ts";
-import { NUD_CONNECTED, neighCreate, neighOutput } from "../inet/neighbour.ts";
+import { dropWithoutEntry, NUD_CONNECTED, neighCreate, neighOutput } from "../inet/neighbour.ts";
 import { ipRouteInput, skbSetRoute } from "../ipv4/route/route.ts";
 import { ipv6Of } from "../ipv6/ipv6-net.ts";
 import { ip6RouteInput } from "../ipv6/route.ts";
@@ -205,7 +205,7 @@ function brNfPreRoutingFinishBridge(skb: Skb, port: BridgePort): boolean {
   const bridge = port.br.dev;
   const neigh = neighCreate(bridge.ns, bridge, skb.nextHop);
   if (neigh === null) {
-    skb.drop(DROP.NEIGH_FAILED);
+    dropWithoutEntry(bridge, skb);
     return false;
   }
   if ((neigh.nudState & NUD_CONNECTED) !== 0) {

@@ -78,6 +78,7 @@ const NAMES = [
   "IPV6_NOT_MEMBER",
   "NDISC_BAD",
   "NDISC_IGNORED",
+  "NEIGH_CREATEFAIL",
 ] as const;
 
 export type DropReasonName = (typeof NAMES)[number];

@@ -13,6 +13,7 @@ import { type DeviceOps, IFF_UP, NetDevice } from "./net-device.ts";
 import { type RtnlListener, rtnlNotify } from "./rtnl-notify.ts";
 import type { Skb } from "./skb.ts";
 import { MIB, MIB_COUNT } from "./snmp.ts";
+import { StateHistory } from "./state-history.ts";
 import { SysctlTable } from "./sysctl.ts";
 
 /** Consumes a packet of one EtherType. `data` is after the Ethernet header. */
@@ -45,6 +46,7 @@ export class NetNs {
   readonly hooks: HookTable;
   readonly hooks6: HookTable;
   readonly sysctl: SysctlTable;
+  readonly history: StateHistory = new StateHistory(this);
   readonly listeners: DeviceListener[] = [];
   readonly rtnlListeners: RtnlListener[] = [];
   /** SNMP counters, indexed by `MIB` (netns_mib). */

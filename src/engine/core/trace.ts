@@ -38,6 +38,8 @@ export const TRACE_RETRANSMIT = 27; // TCP sends this segment again
 export const TRACE_SEGMENT = 28; // a: number of segments that a GSO packet is cut into, b: payload of each
 export const TRACE_MERGE = 29; // ref: PacketTrace of the packet that GRO appends this segment to
 export const TRACE_NFT_RULE = 30; // ref: NftStep, a: the 1-based number of the rule, or 0 for the policy
+export const TRACE_STATE = 31; // ref: StateEvent of the entry that the packet missed or was refused
+export const TRACE_CT_WINDOW = 32; // conntrack marks a segment INVALID because it is outside the window
 
 /** `b` of a TRACE_RULE whose target is another chain. */
 export const TRACE_JUMP = -2;

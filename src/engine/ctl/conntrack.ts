@@ -22,6 +22,7 @@ import {
   NF_CT_ZONE_DIR_ORIG,
   NF_CT_ZONE_DIR_REPL,
 } from "../netfilter/conntrack/conn.ts";
+import { CT_DELETED } from "../netfilter/conntrack/conn-history.ts";
 import { conntrackEnable } from "../netfilter/conntrack/conntrack.ts";
 import { type Conntrack, type ConntrackStats, conntrackOf } from "../netfilter/conntrack/conntrack-net.ts";
 import type { ConntrackEvent } from "../netfilter/conntrack/ecache.ts";
@@ -237,7 +238,7 @@ export function conntrackGet(ns: NetNs, key: FlowKey): ConntrackEntry {
 export function conntrackDelete(ns: NetNs, filter: ConntrackFilter, portid: number): ConntrackEntry[] {
   const entries = conntrackList(ns, filter);
   withPortId(ns, portid, (ct) => {
-    for (const { conn } of entries) ct.kill(conn);
+    for (const { conn } of entries) ct.end(conn, CT_DELETED);
   });
   return entries;
 }

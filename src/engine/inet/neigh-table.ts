@@ -8,6 +8,7 @@ import type { Prng } from "../../util/prng.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
+import type { StateReason } from "../core/state-history.ts";
 import { SEC } from "../sim/sim.ts";
 import { Timer } from "../sim/timer.ts";
 import { type IpAddr, type IpFamily, ipHash, ipIsMulticast } from "../wire/ip-address.ts";
@@ -57,6 +58,19 @@ export interface NeighOps {
   errorReport(skb: Skb): void;
 }
 
+function reasonsOf(family: IpFamily): Record<StateReason["kind"], StateReason> {
+  const table = "neighbour";
+  const prefix = `net.ipv${family}.neigh.default`;
+  return {
+    refused: { table, kind: "refused", setting: `${prefix}.gc_thresh3` },
+    evicted: { table, kind: "evicted", setting: `${prefix}.gc_thresh2` },
+    expired: { table, kind: "expired", setting: "gc_stale_time of the interface" },
+    flushed: { table, kind: "flushed", setting: "the interface went down or changed" },
+  };
+}
+
+const REASONS = { 4: reasonsOf(4), 6: reasonsOf(6) };
+
 export class NeighTable {
   readonly ops: NeighOps;
   readonly ns: NetNs;
@@ -90,6 +104,7 @@ export class NeighTable {
   insert(n: Neighbour, isPermanent: boolean): boolean {
     const limits = this.limits;
     if (!isPermanent && !this.hasRoom()) {
+      this.record(n, "refused", limits.gcThresh3);
       this.ns.kernel.xmitError = "ENOBUFS";
       this.ns.kernel.printkRatelimited(`neighbour: ${this.ops.name}: neighbor table overflow!`);
       return false;
@@ -114,11 +129,12 @@ export class NeighTable {
   private hasRoom(): boolean {
     const { limits } = this;
     const { now } = this.ns.kernel.sim;
-    if (limits.count < limits.gcThresh2) return true;
+    if (limits.count < limits.gcThresh2 && limits.count < limits.gcThresh3) return true;
     const entries = limits.collectable;
     const isRecent = now <= limits.lastFlushNs + 5 * SEC;
-    if (entries < limits.gcThresh2 || (entries < limits.gcThresh3 && isRecent)) return true;
-    let excess = entries - limits.gcThresh2;
+    if (entries < limits.gcThresh3 && (entries < limits.gcThresh2 || isRecent)) return true;
+    // The kernel tests its target only after an entry, so it can evict one even below gc_thresh2.
+    let excess = Math.max(1, entries - limits.gcThresh2);
     for (const table of [...limits.tables]) excess -= table.forcedGc(excess);
     limits.lastFlushNs = now;
     return limits.collectable < limits.gcThresh3;
@@ -149,9 +165,14 @@ export class NeighTable {
   flushDev(dev: NetDevice, keepPermanent: boolean): void {
     for (const n of this.entries()) {
       if (n.dev !== dev || (keepPermanent && (n.nudState & NUD_PERMANENT) !== 0)) continue;
+      this.record(n, "flushed", 0);
       this.remove(n);
       neighDestroy(n);
     }
+  }
+
+  private record(n: Neighbour, kind: StateReason["kind"], value: number): void {
+    this.ns.history.add(REASONS[this.ops.family][kind], value, 0).original.dst = n.ip;
   }
 
   private slot(dev: NetDevice, ip: number): number {
@@ -183,6 +204,7 @@ export class NeighTable {
       if ((n.nudState & NUD_PERMANENT) !== 0) continue;
       const stale = now > n.updatedNs + 5 * SEC;
       if ((n.nudState & (NUD_FAILED | NUD_NOARP)) === 0 && !ipIsMulticast(n.ip) && !stale) continue;
+      this.record(n, "evicted", this.limits.gcThresh2);
       this.remove(n);
       neighDestroy(n);
       evicted++;
@@ -204,6 +226,7 @@ export class NeighTable {
       const inDev = inetDevOf(n.dev, this.ops.family);
       const staleNs = (inDev === null ? 60 : inDev.neighParms.gcStaleTime) * SEC;
       if (n.nudState !== NUD_FAILED && now < n.usedNs + staleNs) continue;
+      if (n.nudState !== NUD_FAILED) this.record(n, "expired", staleNs / SEC);
       this.remove(n);
       neighDestroy(n);
     }

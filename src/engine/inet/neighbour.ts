@@ -187,7 +187,7 @@ export function neighOutput(skb: Skb): void {
   if (n === null || n.ip !== hop || n.dead || n.dev !== dev) {
     n = neighCreate(dev.ns, dev, hop);
     if (n === null) {
-      skb.drop(DROP.NEIGH_FAILED);
+      dropWithoutEntry(dev, skb);
       return;
     }
     dst.neigh = n;
@@ -393,4 +393,11 @@ export function neighConfirm(dst: Dst, daddr: number): void {
   let n = dst.neigh as Neighbour | null;
   if (n === null || n.ip !== hop || n.dead || n.dev !== dst.dev) n = neighLookup(dst.dev.ns, dst.dev, hop);
   if (n !== null) n.confirmedNs = n.dev.ns.kernel.sim.now;
+}
+
+/** Drops a packet for which {@link neighCreate} has just failed. */
+export function dropWithoutEntry(dev: NetDevice, skb: Skb): void {
+  const isFull = inetDevOf(dev, inetOfAddr(dev.ns, skb.nextHop).neighbours.ops.family) !== null;
+  if (isFull) dev.ns.history.traceRefusal(skb.trace);
+  skb.drop(isFull ? DROP.NEIGH_CREATEFAIL : DROP.NEIGH_FAILED);
 }

@@ -10,6 +10,7 @@ import { rec } from "../core/flow-cache/recorder.ts";
 import type { FlowOwner, OwnerTable } from "../core/flow-cache/table.ts";
 import { NO_BUCKET, TimerBuckets } from "../sim/timer-buckets.ts";
 import { HZ, JIFFY_NS } from "../sim/timer-wheel.ts";
+import { endOf, recordEnd } from "./conn-history.ts";
 import { ConnRecords, type IpvsConn } from "./conn-record.ts";
 import { dropConntrackOf } from "./conntrack.ts";
 import type { IpvsNet } from "./ip-vs.ts";
@@ -54,7 +55,7 @@ export class ConnTable implements OwnerTable {
       kernel.sim,
       ipvsWheel,
       connOf,
-      (conn) => this.expire(conn),
+      (conn) => this.expire(conn, conn.delay !== 0),
       (conn) => kernel.flowCache.refresh(conn),
     );
   }
@@ -174,8 +175,8 @@ export class ConnTable implements OwnerTable {
     template.controlled++;
   }
 
-  /** Removes a connection, unless it still controls others (ip_vs_conn_expire). */
-  expire(conn: IpvsConn): void {
+  /** Removes a connection, unless it still controls others (ip_vs_conn_expire). `isDue` means that it timed out. */
+  expire(conn: IpvsConn, isDue = false): void {
     if (conn.controlled > 0) {
       conn.timeout = CONTROLLED_TIMEOUT;
       this.timers.arm(conn, conn.timeout);
@@ -189,7 +190,9 @@ export class ConnTable implements OwnerTable {
     }
     if (!conn.onePacket) {
       this.index.remove(this.hashOf(conn.protocol, conn.caddr, conn.cport), conn.id);
-      if (conn.nfct && !conn.template) dropConntrackOf(conn);
+      const why = endOf(conn, isDue);
+      const value = why === null ? 0 : recordEnd(conn, why);
+      if (conn.nfct && !conn.template) dropConntrackOf(conn, why, value);
     }
     this.unbind(conn);
     this.records.release(conn);

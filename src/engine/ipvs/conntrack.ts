@@ -8,6 +8,7 @@ import { DROP } from "../core/drop-reason.ts";
 import { NF_ACCEPT, NF_DROP } from "../core/hooks.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { IP_CT_ESTABLISHED_REPLY, IP_CT_RELATED_REPLY, IP_CT_UNTRACKED, type Skb } from "../core/skb.ts";
+import type { StateReason } from "../core/state-history.ts";
 import { ctOf } from "../netfilter/conntrack/conntrack.ts";
 import { nfConntrackConfirm } from "../netfilter/conntrack/conntrack-core.ts";
 import { type Conntrack, conntrackOf } from "../netfilter/conntrack/conntrack-net.ts";
@@ -64,8 +65,8 @@ export function markUntracked(skb: Skb): void {
   skb.ctInfo = IP_CT_UNTRACKED;
 }
 
-/** Deletes the conntrack entry of an expired connection (ip_vs_conn_drop_conntrack). */
-export function dropConntrackOf(conn: IpvsConn): void {
+/** Deletes the conntrack entry of an expired connection (ip_vs_conn_drop_conntrack), for the same reason. */
+export function dropConntrackOf(conn: IpvsConn, why: StateReason | null, value: number): void {
   const tracker = conntrackOf(conn.net.ns) as Conntrack | null;
   if (tracker === null || !tracker.enabled) return;
   const tuple = tracker.tuple;
@@ -75,5 +76,7 @@ export function dropConntrackOf(conn: IpvsConn): void {
   tuple.dport = conn.vport;
   tuple.proto = conn.protocol;
   const ct = tracker.find(tuple);
-  if (ct !== null) tracker.kill(ct);
+  if (ct === null) return;
+  if (why === null) tracker.kill(ct);
+  else tracker.end(ct, why, value);
 }

@@ -40,6 +40,7 @@ import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../wire/
 import { rewriteAddress, rewriteTransport } from "../wire/rewrite.ts";
 import { TCP_HLEN, TCP_RST, TCP_SYN, tcpFlags } from "../wire/tcp.ts";
 import { UDP_HLEN, udpDport, udpSport } from "../wire/udp.ts";
+import { recordOverload, traceMiss } from "./conn-history.ts";
 import type { IpvsConn } from "./conn-record.ts";
 import { markUntracked, updateConntrack, usesOldConntrack } from "./conntrack.ts";
 import { type IpvsNet, ipvsOf } from "./ip-vs.ts";
@@ -148,7 +149,10 @@ function ipVsIn(ns: NetNs, skb: Skb, hook: Hook, icmp: IcmpHandlers): Verdict {
   }
   const isNew = conn === null;
   if (conn === null) {
-    if (!maySchedule(net, protocol, flags)) return NF_ACCEPT;
+    if (!maySchedule(net, protocol, flags)) {
+      if (skb.trace !== null) traceMiss(ns, skb, l4Off, "original");
+      return NF_ACCEPT;
+    }
     const service = net.match(skb.mark, protocol, daddr, dport);
     if (service === null) return NF_ACCEPT;
     if (net.defense.mustDrop()) return NF_DROP;
@@ -180,6 +184,7 @@ function ipVsOut(ns: NetNs, skb: Skb, hook: Hook, icmp: IcmpHandlers): Verdict {
   const sport = udpSport(view, l4Off);
   const conn = net.conns.findOut(protocol, saddr, sport, ipDaddr(view, netOff), udpDport(view, l4Off));
   if (conn === null) {
+    if (skb.trace !== null) traceMiss(ns, skb, l4Off, "reply");
     if (net.sysctl.natIcmpSend === 0 || !net.hasRealServer(protocol, saddr, sport)) return NF_ACCEPT;
     if (protocol === IPPROTO_TCP && (l4Off + TCP_HLEN > skb.tail || (tcpFlags(view, l4Off) & TCP_RST) !== 0))
       return NF_ACCEPT;
@@ -259,6 +264,7 @@ function maySchedule(net: IpvsNet, protocol: number, flags: number): boolean {
 function rejectNoDest(ns: NetNs, skb: Skb, service: IpvsService, dport: number): Verdict {
   if (service.key.port === FTP_PORT && dport !== FTP_PORT) return NF_ACCEPT;
   sendError(ns, skb, NO_PORT, 0);
+  recordOverload(ns, skb, service, dport);
   if (skb.trace !== null) skb.trace.add(TRACE_CAUSE, DROP.IPVS_NO_DEST, 0, null);
   return NF_DROP;
 }

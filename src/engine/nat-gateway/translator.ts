@@ -1,4 +1,5 @@
 /** Decides how a gateway translates a packet: by a session, a new mapping, an open port or a one-to-one address. */
+
 import { DROP } from "../core/drop-reason.ts";
 import { NF_ACCEPT, type Verdict } from "../core/hooks.ts";
 import type { NetDevice } from "../core/net-device.ts";
@@ -21,8 +22,9 @@ import { TCP_RST } from "../wire/tcp.ts";
 import { dropPacket, type GatewayRecord, type GatewayTimer, type PassEvent } from "./decision.ts";
 import type { Opening } from "./hosts.ts";
 import { Flow, rewriteEnd } from "./packet.ts";
-import { PortAllocator } from "./ports.ts";
+import { PortAllocator, type PortLimit } from "./ports.ts";
 import { INBOUND, OUTBOUND, type Session } from "./session.ts";
+import { recordEnd, recordRefusal } from "./session-history.ts";
 import type { SessionTable } from "./session-table.ts";
 
 export class Translator {
@@ -84,6 +86,7 @@ export class Translator {
     if (typeof publicPort === "string") return this.exhausted(skb, publicPort);
     const { proto, addr: insideAddr, port: insidePort, remoteAddr, remotePort } = flow;
     const hasExpired = known !== null && !known.isFlushed && known.closedNs === Number.POSITIVE_INFINITY;
+    if (known?.closedNs === Number.POSITIVE_INFINITY) recordEnd(this.outside.ns, known);
     const timer = hasExpired ? known.timer : undefined;
     const session = table.add(
       { proto, insideAddr, insidePort, publicAddr, publicPort, remoteAddr, remotePort },
@@ -267,17 +270,20 @@ export class Translator {
       this.isReplying = false;
     }
     const reset = sendsReset ? ({ reset: true } as const) : {};
-    if (ended !== null && !ended.isLive)
+    if (ended !== null && !ended.isLive) {
+      recordEnd(this.outside.ns, ended);
       return dropPacket(skb, preset, ended.isFlushed ? "flushed" : "expired", {
         timer: ended.timer,
         ...reset,
       });
+    }
     return isMapped
       ? dropPacket(skb, preset, "filtered", { key: "filtering" })
       : dropPacket(skb, preset, "no-mapping", reset);
   }
 
-  private exhausted(skb: Skb, key: string): Verdict {
+  private exhausted(skb: Skb, key: PortLimit): Verdict {
+    recordRefusal(this.outside.ns, this.flow, key, this.table.settings);
     const { preset, exhausted } = this.table.settings;
     if (exhausted !== "drop") {
       const code = exhausted === "reject" ? ICMP_PKT_FILTERED : ICMP_HOST_UNREACH;

@@ -12,6 +12,7 @@ import type { IpOptionsData } from "../core/ip-options.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
+import type { StateReason } from "../core/state-history.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { WaitQueue } from "../sim/wait-queue.ts";
 import { type IpAddr, type IpFamily, ipHash, isIp6 } from "../wire/ip-address.ts";
@@ -285,6 +286,18 @@ class SockNet {
     }
     return 0;
   }
+}
+
+const NO_LOCAL_PORT: StateReason = {
+  table: "local-ports",
+  kind: "refused",
+  setting: "net.ipv4.ip_local_port_range",
+};
+
+/** Records that a socket found no free ephemeral port. */
+export function recordNoPort({ ns, saddr, daddr, dport }: Sock, proto: number): void {
+  const [low, high] = ipv4Of(ns).localPortRange;
+  ns.history.add(NO_LOCAL_PORT, high + 1 - low, proto).original.set(saddr, 0, daddr, dport);
 }
 
 export function sockOf(ns: NetNs): SockNet {

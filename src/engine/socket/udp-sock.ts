@@ -12,7 +12,16 @@ import { ipDaddr, ipSaddr } from "../wire/inet.ts";
 import { ipNeedsZone, isIp6, unmapIp } from "../wire/ip-address.ts";
 import { IPPROTO_UDP } from "../wire/ipv4.ts";
 import { udpSport } from "../wire/udp.ts";
-import { bindConflict, SkbQueue, Sock, type SockError, sockOf, TCP_CLOSE, TCP_ESTABLISHED } from "./sock.ts";
+import {
+  bindConflict,
+  recordNoPort,
+  SkbQueue,
+  Sock,
+  type SockError,
+  sockOf,
+  TCP_CLOSE,
+  TCP_ESTABLISHED,
+} from "./sock.ts";
 import { skBindAddress, skPeer, skRouteOutput } from "./sock-route.ts";
 import { type UdpNet, udpNetOf } from "./udp-net.ts";
 import { udpSendSkb } from "./udp-output.ts";
@@ -179,6 +188,7 @@ export class UdpSock extends Sock {
     let port = requested;
     if (port === 0 && this.usesPins) port = net.pinnedPorts.take(net.ns.kernel.sim.now) ?? 0;
     if (port === 0) port = udpOf(this.ns).randomPort(isFree);
+    if (port === 0) recordNoPort(this, IPPROTO_UDP);
     if (port === 0 || !isFree(port)) throw new SysError("EADDRINUSE");
     this.sport = port;
     net.addBound(this);

@@ -137,8 +137,8 @@ function rcvListen(sk: TcpSock, skb: Skb, seg: TcpSegment, isn: number): void {
     skb.dst.type === RTN_LOCAL &&
     !skb.dst.isAnycast
   ) {
-    tcpConnRequest(sk, skb, seg, isn);
-    skb.consume();
+    if (tcpConnRequest(sk, skb, seg, isn)) skb.consume();
+    else skb.drop(DROP.SOCKET_BACKLOG_FULL);
     return;
   }
   skb.drop(DROP.TCP_INVALID);

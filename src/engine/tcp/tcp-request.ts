@@ -5,11 +5,13 @@ import { IpOptionsData } from "../core/ip-options.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
+import type { StateReason } from "../core/state-history.ts";
 import { inetInputDev } from "../inet/inet-net.ts";
 import { ipOptionsEcho } from "../ipv4/ip-options.ts";
 import { sockOf, TCP_LISTEN } from "../socket/sock.ts";
 import { skDstCheck } from "../socket/sock-route.ts";
 import { ipHash, ipNeedsZone } from "../wire/ip-address.ts";
+import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import { TCP_ACK, TCP_ECE, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { TcpOptions } from "../wire/tcp-options.ts";
 import {
@@ -45,22 +47,21 @@ export function secureTcpTsOff(ns: NetNs, saddr: number, daddr: number): number 
 
 /**
  * Handles a SYN for a listener. `isn` is non-zero if the connection replaces one in TIME-WAIT. The caller
- * keeps the packet.
- */
-export function tcpConnRequest(listener: TcpSock, skb: Skb, seg: TcpSegment, isn: number): void {
+ * keeps the packet. Returns false if the accept queue is full. */
+export function tcpConnRequest(listener: TcpSock, skb: Skb, seg: TcpSegment, isn: number): boolean {
   const { ns } = listener;
   const net = tcpOf(ns);
   const full = isn === 0 && (net.syncookies === 2 || listener.requests > listener.backlog);
   const wantsCookie = full && tcpSynFloodAction(listener);
-  if (full === wantsCookie && acceptQueueOverflows(listener)) return;
+  if (full === wantsCookie && acceptQueueOverflows(listener, skb, seg)) return false;
   const req = full === wantsCookie ? openRequest(listener, skb, seg) : null;
   if (req === null || (isn === 0 && !wantsCookie && isReserved(req))) {
     snmpInc(ns, MIB.TcpExtListenDrops);
-    return;
+    return true;
   }
   if (wantsCookie) {
     sendCookie(req, seg);
-    return;
+    return true;
   }
   req.sntIsn = isn !== 0 ? isn : secureTcpSeq(ns, req.saddr, req.daddr, req.sport, req.dport);
   listener.requests++;
@@ -69,6 +70,7 @@ export function tcpConnRequest(listener: TcpSock, skb: Skb, seg: TcpSegment, isn
   req.sentAtNs = ns.kernel.sim.now;
   sendSynAck(req, req.timestamp());
   req.timer.armAt(ns.kernel.timerNs(TCP_TIMEOUT_INIT_NS));
+  return true;
 }
 
 /** Handles a full SYN queue and logs it once per listener. Returns true if SYN cookies are used. */
@@ -202,12 +204,18 @@ export function cookieV4Check(listener: TcpSock, skb: Skb, seg: TcpSegment): Tcp
   if (!chooseWindow(req)) return REQ_RESET;
   // The SYN-ACK's send time is unknown, so suppress the RTT sample.
   req.retransmits = 1;
-  return acceptQueueOverflows(listener) ? REQ_DROP : synRecvSock(req, seg);
+  return acceptQueueOverflows(listener, skb, seg) ? REQ_DROP : synRecvSock(req, seg);
 }
 
+const OVER_SOMAXCONN: StateReason = { table: "backlog", kind: "refused", setting: "net.core.somaxconn" };
+const OVER_BACKLOG: StateReason = { ...OVER_SOMAXCONN, setting: "the backlog of listen()" };
+
 /** Reports whether the accept queue is full, and counts the overflow (tcp_v4_syn_recv_sock). */
-function acceptQueueOverflows({ ns, acceptQueue, backlog }: TcpSock): boolean {
+function acceptQueueOverflows({ ns, acceptQueue, backlog }: TcpSock, skb: Skb, seg: TcpSegment): boolean {
   if (acceptQueue.length <= backlog) return false;
+  const limit = backlog === tcpOf(ns).somaxconn ? OVER_SOMAXCONN : OVER_BACKLOG;
+  ns.history.add(limit, backlog, IPPROTO_TCP).original.set(seg.saddr, seg.sport, seg.daddr, seg.dport);
+  ns.history.traceRefusal(skb.trace);
   snmpInc(ns, MIB.TcpExtListenOverflows);
   snmpInc(ns, MIB.TcpExtListenDrops);
   return true;
@@ -320,7 +328,7 @@ export function tcpCheckReq(req: TcpReqSock, skb: Skb, seg: TcpSegment): TcpSock
   }
   if ((flags & TCP_ACK) === 0) return REQ_DROP;
   const { listener } = req;
-  if (acceptQueueOverflows(listener)) {
+  if (acceptQueueOverflows(listener, skb, seg)) {
     if (tcpOf(req.ns).abortOnOverflow === 0) return REQ_DROP;
     snmpInc(req.ns, MIB.TcpExtEmbryonicRsts);
     reqDrop(req);

@@ -9,6 +9,7 @@ import type { NetNs } from "../core/net-ns.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
 import {
   bindConflict,
+  recordNoPort,
   sockOf,
   TCP_CLOSE,
   TCP_CLOSE_WAIT,
@@ -57,6 +58,7 @@ export function tcpBind(sk: TcpSock, addr: number, port: number): void {
   const net = sockOf(sk.ns);
   const isFree = (candidate: number): boolean => portFree(sk, candidate);
   const chosen = port !== 0 ? port : net.openPort(sk, isFree);
+  if (chosen === 0) recordNoPort(sk, IPPROTO_TCP);
   if (chosen === 0 || (port !== 0 && !isFree(port))) {
     sk.rcvSaddr = 0;
     sk.saddr = 0;
@@ -137,7 +139,10 @@ function selectConnectPort(sk: TcpSock): void {
     if (bound.some((other) => other.portLocked)) return false;
     return bound.length === 0 || tcp.lookupEstablished(sk.daddr, sk.dport, sk.saddr, candidate) === null;
   });
-  if (port === 0) throw new SysError("EADDRNOTAVAIL");
+  if (port === 0) {
+    recordNoPort(sk, IPPROTO_TCP);
+    throw new SysError("EADDRNOTAVAIL");
+  }
   sk.sport = port;
   net.addBound(sk);
 }

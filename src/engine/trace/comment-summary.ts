@@ -21,6 +21,8 @@ function highlight(event: TraceEvent): string {
       return `Fragmented for MTU ${event.mtu}`;
     case "pmtud":
       return `Too big for the tunnel's MTU ${event.mtu}`;
+    case "state":
+      return event.state.kind === "refused" ? "" : `Entry ${event.state.kind}`;
     case "retransmit":
       return "Retransmission";
     default:

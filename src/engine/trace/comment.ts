@@ -9,6 +9,7 @@ import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../wire/
 import { describeDrop } from "./drop-text.ts";
 import { readEvent, type TraceEvent, type Translation } from "./events.ts";
 import { type RuleStep, ruleStepOf } from "./rule-step.ts";
+import { stateText } from "./state-text.ts";
 import { tunnelText } from "./tunnels.ts";
 
 export function protoName(proto: number): string {
@@ -57,6 +58,10 @@ function eventText(event: TraceEvent): string | null {
       return `gateway ${gatewayText(event.decision)}`;
     case "conntrack":
       return `conntrack NEW ${protoName(event.proto)} ${formatIpPort(...event.source)} -> ${formatIpPort(...event.destination)}`;
+    case "state":
+      return `state: ${stateText(event.state)}`;
+    case "out-of-window":
+      return "conntrack INVALID: outside the TCP window";
     case "ipvs":
       return ipvsText(event);
     case "route":

@@ -27,6 +27,7 @@ export const DROP_DESCRIPTIONS: Readonly<Record<DropReasonName, string>> = {
   DEV_NO_CARRIER: "{dev} has no carrier: the link is down",
   NEIGH_FAILED: "no ARP reply from {hop}",
   NEIGH_QUEUEFULL: "no ARP reply from {hop} yet, and the queue of waiting packets is full",
+  NEIGH_CREATEFAIL: "the neighbour table is full (gc_thresh3)",
   NEIGH_DEAD: "the neighbour entry of {hop} was removed during ARP resolution",
   ARP_IGNORED: "ARP request for an address that this host does not own",
   BRIDGE_NO_PORT: "{dev} is no longer a bridge port",

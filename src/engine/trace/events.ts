@@ -2,10 +2,12 @@
  * Reads the numeric trace records (core/trace.ts) as typed events. Only this file and tunnels.ts know what `a`, `b`
  * and `ref` mean. Addresses are int32.
  */
+
 import type { DropReason } from "../core/drop-reason.ts";
 import type { Dst } from "../core/dst.ts";
 import { NF_DROP } from "../core/hooks.ts";
 import type { NetDevice } from "../core/net-device.ts";
+import type { StateEvent } from "../core/state-history.ts";
 import * as stored from "../core/trace.ts";
 import type { GatewayRecord } from "../nat-gateway/decision.ts";
 import type { NftStep } from "../netfilter/nft/nft-trace.ts";
@@ -49,7 +51,9 @@ interface EventFields {
   /** A rule or the policy of an nf_tables chain dropped the packet. */
   "nft-drop": NftFields;
   /** The packet created a conntrack entry. */
-  conntrack: { proto: number; source: End; destination: End };
+  conntrack: { proto: number; source: End; destination: End; replySource: End; replyDestination: End };
+  /** The entry that the packet needed had ended, or was refused. */
+  state: { state: StateEvent };
   nat: { change: Translation };
   /** `isScheduled` marks the first packet of a connection. A real server's reply has its source changed. */
   ipvs: { change: Translation; isScheduled: boolean };
@@ -75,6 +79,8 @@ interface EventFields {
   /** A fragment waits for the rest of its datagram. */
   "defrag-wait": object;
   retransmit: object;
+  /** Conntrack marked the segment INVALID. */
+  "out-of-window": object;
   /** `sock` is null if a probe took the packet in place of a socket. */
   deliver: { sock: Sock | null };
   /** Why a netfilter hook is about to drop the packet. */
@@ -154,7 +160,10 @@ const READERS: Readonly<Record<number, Reader>> = {
     proto: ref.proto,
     source: [ref.origSrc, ref.origSport],
     destination: [ref.origDst, ref.origDport],
+    replySource: [ref.replSrc, ref.replSport],
+    replyDestination: [ref.replDst, ref.replDport],
   })),
+  [stored.TRACE_STATE]: reader<"state", StateEvent>("state", ({ ref }) => ({ state: ref })),
   [stored.TRACE_NAT]: reader("nat", (record: ConnRecord) => ({ change: natChange(record) })),
   [stored.TRACE_IPVS]: reader("ipvs", (record: IpvsRecord) => ({
     change: ipvsChange(record),
@@ -182,6 +191,7 @@ const READERS: Readonly<Record<number, Reader>> = {
   })),
   [stored.TRACE_DEFRAG_WAIT]: reader("defrag-wait", () => ({})),
   [stored.TRACE_RETRANSMIT]: reader("retransmit", () => ({})),
+  [stored.TRACE_CT_WINDOW]: reader("out-of-window", () => ({})),
   [stored.TRACE_LOCAL]: reader<"deliver", Sock | null>("deliver", ({ ref }) => ({ sock: ref })),
   [stored.TRACE_CAUSE]: reader("cause", ({ a }) => ({ reason: a })),
   [stored.TRACE_DROP]: reader<"drop", stored.DropPlace>("drop", ({ a, b, ref }) => ({

@@ -6,11 +6,14 @@
 import { DROP, type DropReasonName, dropReasonName } from "../core/drop-reason.ts";
 import { RTN_LOCAL } from "../core/dst.ts";
 import type { NetDevice } from "../core/net-device.ts";
+import type { StateEvent } from "../core/state-history.ts";
 import type { PacketTrace } from "../core/trace.ts";
 import { gatewayText } from "../nat-gateway/decision.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import { describeDrop, isByReceiver, isHarmless } from "./drop-text.ts";
 import { eventOf, readEvent, type TraceEvent } from "./events.ts";
+import { stateBehindDrop } from "./state-loss.ts";
+import { stateText } from "./state-text.ts";
 
 /** An interface, by its names. */
 export interface Place {
@@ -32,6 +35,8 @@ export interface PacketDrop {
   readonly byReceiver: boolean;
   /** The rule or policy that dropped it; otherwise null. */
   readonly verdict: FirewallVerdict | null;
+  /** The end or refusal of a table's entry that led to the drop. `reason` includes it. */
+  readonly state?: StateEvent;
 }
 
 export type FirewallVerdict = TraceEvent<"rule" | "policy" | "nft-drop">;
@@ -91,7 +96,15 @@ function fateOfCopy({ records }: PacketTrace): CopyFate {
   if (last.kind !== "drop") return "open";
   // A duplicate segment and a RST are freed as drops, but the receiver has processed them.
   if (last.reason === DROP.TCP_OLD_DATA || last.reason === DROP.TCP_RESET) return "arrived";
-  return dropEnd(last, records.length > 1 ? readEvent(records.at(-2)!) : undefined);
+  const end = dropEnd(last, records.length > 1 ? readEvent(records.at(-2)!) : undefined);
+  const state = stateBehindDrop(records);
+  if (state === null) return end;
+  const text = stateText(state);
+  return {
+    ...end,
+    state,
+    reason: state.kind === "refused" ? text : `${end.reason}; on ${state.machine}, ${text}`,
+  };
 }
 
 function endsHarmlessly({ records }: PacketTrace): boolean {

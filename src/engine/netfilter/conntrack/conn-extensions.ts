@@ -1,4 +1,5 @@
 /** Optional per-connection state. */
+import type { StateReason } from "../../core/state-history.ts";
 import type { Conn } from "./conn.ts";
 import type { ConnHelper } from "./expect.ts";
 import type { SeqAdjust, SynproxyTrack } from "./seq-adjust.ts";
@@ -26,4 +27,6 @@ export class ConnExtensions {
   ftpLines: readonly [number[], number[]] | null = null;
   seqAdjust: SeqAdjust | null = null;
   synproxy: SynproxyTrack | null = null;
+  /** The timeout that runs until `expiresNs`, if the sysctls do not show it. */
+  keptTimeout: { reason: StateReason; seconds: number; expiresNs: number } | null = null;
 }

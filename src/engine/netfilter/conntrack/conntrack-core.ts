@@ -41,10 +41,12 @@ import {
   IPS_NAT_DONE_MASK,
   IPS_SEEN_REPLY,
   IPS_SEQ_ADJUST,
+  IPS_SRC_NAT,
   NF_CT_DEFAULT_ZONE_DIR,
   NF_CT_FLAG_MARK,
 } from "./conn.ts";
 import type { ConnExtensions } from "./conn-extensions.ts";
+import { CT_FULL, NAT_NO_PORT, traceMiss } from "./conn-history.ts";
 import type { Conntrack } from "./conntrack-net.ts";
 import { CT_ACCEPT, CT_DROP, CT_INVALID, CT_REPEAT, type CtVerdict } from "./proto.ts";
 import { dccpPacket } from "./proto-dccp.ts";
@@ -73,6 +75,7 @@ function initConntrack(ct: Conntrack): Conn | null {
   const { tuple, inner } = ct;
   const { max } = ct.limits;
   if (max !== 0 && ct.count >= max && !ct.earlyDrop()) {
+    ct.ns.history.add(CT_FULL, max, tuple.proto).original.set(tuple.src, tuple.sport, tuple.dst, tuple.dport);
     ct.limits.warnFull(ct.ns.kernel);
     ct.stats.drop++;
     return null;
@@ -129,6 +132,7 @@ function resolveNormalCt(ct: Conntrack, skb: Skb): boolean {
   const conn = ct.findInZone(ct.tuple);
   if (conn === null) {
     if (rec !== null) rec.abort("a new connection");
+    if (skb.trace !== null) traceMiss(ct, skb, skb.trace);
     ct.inner.copy(ct.tuple);
     if (!ct.inner.invert()) return true;
     const created = initConntrack(ct);
@@ -213,6 +217,7 @@ export function nfConntrackIn(ct: Conntrack, skb: Skb, hook: Hook): Verdict {
   }
   for (;;) {
     if (!resolveNormalCt(ct, skb)) {
+      ct.ns.history.traceRefusal(skb.trace);
       if (skb.trace !== null) skb.trace.add(TRACE_CAUSE, DROP.CONNTRACK_FULL, 0, null);
       return NF_DROP;
     }
@@ -291,6 +296,11 @@ function resolveClash(ct: Conntrack, skb: Skb, loser: Conn, winner: Conn): Verdi
   }
   ct.stats.drop++;
   ct.stats.insertFailed++;
+  if ((loser.status & IPS_SRC_NAT) !== 0 && !sameOriginal(loser, winner)) {
+    const { original } = ct.ns.history.add(NAT_NO_PORT, ct.natPortCount, loser.proto);
+    original.set(loser.origSrc, loser.origSport, loser.origDst, loser.origDport);
+    ct.ns.history.traceRefusal(skb.trace);
+  }
   if (skb.trace !== null) skb.trace.add(TRACE_CAUSE, DROP.CONNTRACK_CONFIRM, 0, null);
   return NF_DROP;
 }

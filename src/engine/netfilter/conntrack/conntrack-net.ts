@@ -8,6 +8,7 @@ import { rec } from "../../core/flow-cache/recorder.ts";
 import type { NetDevice } from "../../core/net-device.ts";
 import type { NetNs } from "../../core/net-ns.ts";
 import type { Skb } from "../../core/skb.ts";
+import type { StateReason } from "../../core/state-history.ts";
 import { SEC, type Sim } from "../../sim/sim.ts";
 import { Timer } from "../../sim/timer.ts";
 import { BySource } from "./by-source.ts";
@@ -25,6 +26,14 @@ import {
   NF_CT_ZONE_DIR_REPL,
 } from "./conn.ts";
 import type { ConnExtensions } from "./conn-extensions.ts";
+import {
+  CT_EVICTED,
+  CT_FLUSHED,
+  CT_OWN_TIMEOUT,
+  keepTimeout,
+  recordEnd,
+  recordExpiry,
+} from "./conn-history.ts";
 import { ConnList } from "./conn-list.ts";
 import { ConnStore, NO_CONN } from "./conn-store.ts";
 import { ConnTable } from "./conn-table.ts";
@@ -90,6 +99,8 @@ export class Conntrack {
   /** Input and output devices of the current packet, for `nfL4protoLogInvalid`. */
   inDev: NetDevice | null = null;
   outDev: NetDevice | null = null;
+  /** The number of source ports among which NAT could choose for the current packet. */
+  natPortCount = 0;
   /** Whether the hooks of each family are registered. */
   enabled = false;
   enabled6 = false;
@@ -167,7 +178,7 @@ export class Conntrack {
       const conn = this.table.find(src, dst, sport, dport, proto, zone, zoneOrig, zoneReply);
       if (conn !== null && conn.flows > 0) this.ns.kernel.flowCache.refresh(conn);
       if (conn === null || conn.timeoutNs > this.now) return conn;
-      this.kill(conn);
+      this.expire(conn);
     }
   }
 
@@ -231,6 +242,25 @@ export class Conntrack {
     return true;
   }
 
+  /** Like {@link kill}, and records why. An entry that is overdue counts as expired. */
+  end(conn: Conn, why: StateReason, value = 0): boolean {
+    if (!conn.isHashed) return this.kill(conn);
+    if (conn.timeoutNs <= this.now) return this.expire(conn);
+    recordEnd(this, conn, why, value);
+    return this.kill(conn);
+  }
+
+  private expire(conn: Conn): boolean {
+    recordExpiry(this, conn);
+    return this.kill(conn);
+  }
+
+  /** Call this before a timeout's sysctl changes, so that the history has the value with which each entry expired. */
+  keepTimeouts(setting: string): void {
+    this.refreshAll();
+    for (const conn of this.list) keepTimeout(this, conn, setting);
+  }
+
   /** Restarts an entry's timeout (nf_ct_refresh). */
   refresh(conn: Conn, seconds: number): void {
     if ((conn.status & IPS_FIXED_TIMEOUT) !== 0) return;
@@ -267,14 +297,15 @@ export class Conntrack {
   setTimeout(conn: Conn, atNs: number): void {
     this.ns.kernel.flowCache.forget(conn);
     conn.timeoutNs = atNs;
+    conn.extend().keptTimeout = { reason: CT_OWN_TIMEOUT, seconds: (atNs - this.now) / SEC, expiresNs: atNs };
     this.expireBy(atNs);
   }
 
   /** Deletes the entries that `shouldDelete` selects and returns their number (nf_ct_iterate_cleanup). */
-  cleanup(shouldDelete: (conn: Conn) => boolean): number {
+  cleanup(shouldDelete: (conn: Conn) => boolean, why: StateReason = CT_FLUSHED): number {
     this.refreshAll();
     let killed = 0;
-    for (const conn of this.list) if (shouldDelete(conn) && this.kill(conn)) killed++;
+    for (const conn of this.list) if (shouldDelete(conn) && this.end(conn, why)) killed++;
     return killed;
   }
 
@@ -288,10 +319,10 @@ export class Conntrack {
     for (let i = 0; i < EARLY_DROP_SCAN && id !== NO_CONN; i++) {
       const conn = store.conn(id);
       if (conn.flows > 0) this.ns.kernel.flowCache.refresh(conn);
-      if (conn.timeoutNs <= this.now) return this.kill(conn);
+      if (conn.timeoutNs <= this.now) return this.expire(conn);
       if ((conn.status & (IPS_ASSURED | IPS_FIXED_TIMEOUT)) === 0) {
         this.stats.earlyDrop++;
-        return this.kill(conn);
+        return this.end(conn, CT_EVICTED, this.limits.max);
       }
       id = list.next(id);
     }
@@ -314,7 +345,7 @@ export class Conntrack {
     for (let id = list.first; id !== NO_CONN; ) {
       const next = list.next(id);
       const atNs = this.expiryNs(id);
-      if (atNs <= this.now) this.kill(this.store.conn(id));
+      if (atNs <= this.now) this.expire(this.store.conn(id));
       else {
         if (atNs < nextNs) nextNs = atNs;
         if (atNs < this.horizonNs) expiring.push(id);
@@ -332,7 +363,7 @@ export class Conntrack {
       if (atNs >= nextNs || (this.store.words(id)[this.store.at(id)] & CT_HASHED) === 0) continue;
       const conn = this.store.conn(id);
       if (!this.table.has(conn)) continue;
-      if (atNs <= this.now) this.kill(conn);
+      if (atNs <= this.now) this.expire(conn);
       else nextNs = atNs;
     }
     return nextNs;

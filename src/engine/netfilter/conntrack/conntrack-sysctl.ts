@@ -53,7 +53,7 @@ const timeouts = (proto: string, table: Timeout["table"], indices: Readonly<Reco
     { table, index },
   ]);
 
-const TIMEOUTS = new Map([
+export const TIMEOUTS: ReadonlyMap<string, Timeout> = new Map([
   ...timeouts("tcp", "tcpTimeouts", TCP_TIMEOUTS),
   ...timeouts("sctp", "sctpTimeouts", SCTP_TIMEOUTS),
   ...timeouts("dccp", "dccpTimeouts", DCCP_TIMEOUTS),
@@ -161,6 +161,7 @@ export class ConntrackSysctls implements SysctlProvider {
     if (this.get(name) === undefined) return false;
     const key = name === "net.nf_conntrack_max" ? "nf_conntrack_max" : name.slice(PREFIX.length);
     const timeout = TIMEOUTS.get(key);
+    if (key.includes("_timeout")) this.ct.keepTimeouts(name);
     if (Object.hasOwn(FIELDS, key)) {
       const [field, max] = FIELDS[key];
       (this.ct[field] as number) = parseInteger(name, value, max);

@@ -7,6 +7,7 @@ import { rec } from "../../core/flow-cache/recorder.ts";
 import { type Hook, NF_INET_PRE_ROUTING } from "../../core/hooks.ts";
 import type { Skb } from "../../core/skb.ts";
 import { skbChecksumOk } from "../../core/skb-checksum.ts";
+import { TRACE_CT_WINDOW } from "../../core/trace.ts";
 import { SEC } from "../../sim/sim.ts";
 import { HZ } from "../../sim/timer-wheel.ts";
 import { IPPROTO_TCP } from "../../wire/ipv4.ts";
@@ -351,7 +352,10 @@ function accept(ct: Conntrack, conn: Conn, tcp: TcpTrack, dir: CtDir, step: Step
     }
     if (segment.index === TCP_SYN_SET && oldState === SS) return CT_IGNORE;
     const unack = ct.tcpTimeouts[TCP_TIMEOUT_UNACK];
-    if (newState === ES && seconds > unack) seconds = unack;
+    if (newState === ES && seconds > unack) {
+      seconds = unack;
+      tcp.timeoutIndex = TCP_TIMEOUT_UNACK;
+    }
   } else if ((status & IPS_ASSURED) === 0 && newState === ES && (oldState === SR || oldState === ES)) {
     ct.setStatus(conn, IPS_ASSURED);
   }
@@ -393,6 +397,7 @@ function track(ct: Conntrack, conn: Conn, skb: Skb, off: number, dir: CtDir, hoo
     const action = tcpInWindow(ct, conn, tcp, skb, dir, segment);
     if (action === NFCT_TCP_IGNORE) return CT_IGNORE;
     if (action !== NFCT_TCP_ACCEPT) {
+      if (skb.trace !== null) skb.trace.add(TRACE_CT_WINDOW, 0, 0, null);
       handleInvalid(ct, conn, skb, tcp, dir);
       return CT_INVALID;
     }

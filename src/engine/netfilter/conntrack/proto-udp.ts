@@ -85,8 +85,8 @@ export function udplitePacket(ct: Conntrack, conn: Conn, skb: Skb, off: number, 
   return CT_ACCEPT;
 }
 
-const GRE_TIMEOUT_SEC = 30;
-const GRE_TIMEOUT_STREAM_SEC = 180;
+export const GRE_TIMEOUT_SEC = 30;
+export const GRE_TIMEOUT_STREAM_SEC = 180;
 
 /** Tracks a GRE packet (nf_conntrack_proto_gre.c). */
 export function grePacket(ct: Conntrack, conn: Conn): CtVerdict {

@@ -335,16 +335,21 @@ export function tcpInWindow(
   return NFCT_TCP_ACCEPT;
 }
 
-/** Returns the timeout in seconds after a valid segment of type `index` (TCP_*_SET) that led to `state`. */
+/** Selects the timeout, in seconds, after a valid segment of type `index` (TCP_*_SET) that led to `state`. */
 export function tcpLifetime(ct: Conntrack, tcp: TcpTrack, state: number, index: number): number {
+  tcp.timeoutIndex = timeoutIndex(ct, tcp, state, index);
+  return ct.tcpTimeouts[tcp.timeoutIndex];
+}
+
+function timeoutIndex(ct: Conntrack, tcp: TcpTrack, state: number, index: number): number {
   const timeouts = ct.tcpTimeouts;
   const normal = timeouts[state];
   const retrans = timeouts[TCP_TIMEOUT_RETRANS];
   const unack = timeouts[TCP_TIMEOUT_UNACK];
-  if (tcp.retrans >= ct.tcpMaxRetrans && normal > retrans) return retrans;
-  if (index === TCP_RST_SET) return timeouts[TCP_CONNTRACK_CLOSE];
+  if (tcp.retrans >= ct.tcpMaxRetrans && normal > retrans) return TCP_TIMEOUT_RETRANS;
+  if (index === TCP_RST_SET) return TCP_CONNTRACK_CLOSE;
   const pending = ((tcp.orig.flags | tcp.repl.flags) & IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED) !== 0;
-  if (pending && normal > unack) return unack;
-  if (tcp.lastWin === 0 && normal > retrans) return retrans;
-  return normal;
+  if (pending && normal > unack) return TCP_TIMEOUT_UNACK;
+  if (tcp.lastWin === 0 && normal > retrans) return TCP_TIMEOUT_RETRANS;
+  return state;
 }

@@ -115,6 +115,8 @@ export class TcpPeer {
 
 /** TCP state (struct ip_ct_tcp): both endpoints and the most recent segment. */
 export class TcpTrack {
+  /** The index into `Conntrack.tcpTimeouts` of the timeout that is running. */
+  timeoutIndex = 0;
   readonly orig = new TcpPeer();
   readonly repl = new TcpPeer();
   state = TCP_CONNTRACK_NONE;

@@ -2,6 +2,7 @@
  * Per-namespace NAT (nf_nat_core.c, nf_nat_proto.c, nf_nat_masquerade.c and nf_nat_redirect.c, Linux 6.1).
  * The first packet of a flow selects the translation, and four hooks apply it to every packet.
  */
+
 import type { Prng } from "../../../util/prng.ts";
 import {
   HOOK_NEEDS_CT,
@@ -46,6 +47,7 @@ import {
   IPS_SRC_NAT,
   IPS_SRC_NAT_DONE,
 } from "../conntrack/conn.ts";
+import { CT_UNMASQUERADED } from "../conntrack/conn-history.ts";
 import { conntrackOf, ctOf } from "../conntrack/conntrack.ts";
 import { ctDirOf } from "../conntrack/conntrack-core.ts";
 import { protoIsIcmp, Tuple } from "../conntrack/tuple.ts";
@@ -136,6 +138,7 @@ class Nat {
   flushMasquerade(dev: NetDevice, addr: number | null): void {
     conntrackOf(this.ns).cleanup(
       (conn) => conn.masqIndex === dev.ifindex && (addr === null || conn.replDst === addr),
+      CT_UNMASQUERADED,
     );
   }
 }
@@ -267,7 +270,7 @@ function natFn(ns: NetNs, skb: Skb, hook: Hook, inDev: NetDevice | null, outDev:
     if (verdict !== NF_ACCEPT) return verdict;
   } else if (conn.isUntranslated) return NF_ACCEPT;
   else if (outDevChanged(conn, skb, hook, outDev)) {
-    conntrackOf(ns).kill(conn);
+    conntrackOf(ns).end(conn, CT_UNMASQUERADED);
     return NF_DROP;
   }
   return nfNatPacket(skb, conn, manipOf(hook)) ? NF_ACCEPT : NF_DROP;

@@ -164,6 +164,7 @@ function searchPort(
   if (!source && (range.flags & NF_NAT_RANGE_PROTO_SPECIFIED) === 0) return;
   const rangeMin = lowestPort(tuple, range);
   const rangeSize = highestPort(tuple, range) - rangeMin + 1;
+  ct.natPortCount = rangeSize;
   let off: number;
   if ((range.flags & NF_NAT_RANGE_PROTO_OFFSET) !== 0) {
     off = ((source ? tuple.sport : tuple.dport) - (range.basePort ?? 0)) & 0xffff;
@@ -218,6 +219,8 @@ export function getUniqueTuple(
     }
   }
   tuple.copy(orig);
+  // One port is taken without a search, and a protocol without ports has one mapping.
+  ct.natPortCount = 1;
   chooseAddress(tuple, range, manip, own.zone);
   if (!random) {
     if ((range.flags & NF_NAT_RANGE_PROTO_SPECIFIED) !== 0) {
