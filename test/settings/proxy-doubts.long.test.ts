@@ -28,6 +28,8 @@ ${FENCE}`;
   return doubts.map(({ what }) => what).join("\n");
 }
 
+const TRACKED = "stick-table type ip size 1k store http_req_rate(10s); http-request track-sc0 src";
+
 const naming = (word: string) => (word === "" ? "" : expect.stringContaining(word));
 
 test.each([
@@ -47,6 +49,8 @@ test.each([
   ["http-check expect status 204", "/", "without status 200"],
   ["option redis-check", "/", "another protocol"],
   ["timeout server 15min", "/wait?s=1", ""],
+  [`${TRACKED}; http-request deny deny_status 429 if { sc_http_req_rate(0) gt 1000 }`, "/", ""],
+  [`${TRACKED}; acl fast sc0_http_req_rate ge 3; http-request deny if fast`, "/", "req_rate"],
   ["mode htp", "/", "mode htp"],
 ])("HAProxy with `%s`, for %s", (lines, path, word) => {
   const config = `listen a; mode http; bind :80; ${lines}; server s 10.0.0.2:81`.replaceAll("; ", "\n");
@@ -60,6 +64,8 @@ test.each([
   ["large_client_header_buffers 4 1k;", `/${"a".repeat(1024)}`, "header_buffers"],
   ["limit_req zone=z; limit_req_dry_run on; proxy_buffer_size 4k;", "/", ""],
   ["proxy_buffer_size 64;", "/", "proxy_buffer_size"],
+  ["proxy_cache c;", "/", ""],
+  ["proxy_cache c; proxy_read_timeout 1s;", "/wait?s=2", "proxy_cache"],
   ["limit_rate 1;", "/", "limit_rate"],
   ["location /a { internal; return 200; }", "/", ""],
   ["location /a { internal; return 200; }", "/a", "internal"],
@@ -113,6 +119,8 @@ test.each([
   ["proxy-body-size: 8m", "/wait?s=61", "default proxy-read-timeout"],
   [`configuration-snippet: 'more_set_headers "A: 1; b";'`, "/", ""],
   ["configuration-snippet: 'add_header A 1; return 403;'", "/", "snippet"],
+  ["whitelist-source-range: '192.0.2.0/24, 10.0.0.0/8'", "/", ""],
+  ["whitelist-source-range: 192.0.2.0/24", "/", "source-range"],
   ["new-feature: x", "/", "new-feature"],
 ])("an Ingress with `%s`, for %s", (annotation, path, word) => {
   const config = `{ apiVersion: networking.k8s.io/v1, kind: Ingress,

@@ -55,6 +55,13 @@ export class RateWatch {
     this.sim = sim;
   }
 
+  /** As {@link exceeds}, for a limit on the number of requests in a period. */
+  exceedsCount(bucket: string, limit: number, periodNs: number): boolean {
+    // Half the limit as the rate and half as the burst never add up to more than the limit.
+    const half = limit / 2;
+    return this.exceeds(bucket, (half * SEC) / periodNs, half - 0.5);
+  }
+
   /** Counts a request. `burst` is the number of requests that may be ahead of the rate. An invalid limit counts as reached. */
   exceeds(bucket: string, perSecond: number, burst: number): boolean {
     if (!(perSecond > 0 && burst >= 0)) return true;

@@ -1,4 +1,5 @@
 /** HAProxy ACLs: conditions on a connection or request (configuration manual, section 7). */
+import { counterLimitsIn } from "./counters.ts";
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { NotModelledError } from "../../../util/errors.ts";
@@ -22,6 +23,7 @@ const METHOD_SUFFIX = /_(beg|end|sub|dom|reg|str)(?=\(|$)/;
 
 /** Parses an ACL such as `hdr(host) -i a.example b.example` or `path_beg /api`. Throws NotModelledError. */
 export function aclOf([criterion = "", ...values]: readonly string[]): Acl {
+  if (counterLimitsIn([criterion, ...values]).length > 0) return () => false;
   const sample = sampleOf(criterion.replace(METHOD_SUFFIX, ""));
   let ignoreCase = false;
   let method = METHOD_SUFFIX.exec(criterion)?.[1] ?? (/^(?:src|dst)$/.test(criterion) ? "ip" : "str");

@@ -1,4 +1,6 @@
 /** Notes the keywords that are not modelled, and decides which traffic meets them. */
+import { type CounterLimit, counterLimitsIn, periodOf } from "./counters.ts";
+import { SEC } from "../../../engine/sim/sim.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
@@ -43,6 +45,13 @@ export class Gaps {
       const uses = this.usesIn(section).filter(([key]) => isShared || isUnknown(key));
       return uses.flatMap((use) => this.note(use, null));
     });
+    // Any section can feed a table, so all traffic counts.
+    const limits = sections.flatMap(({ lines }) => lines).flatMap(({ tokens }) => counterLimitsIn(tokens));
+    for (const limit of limits) {
+      const reaches = this.counterCondition(limit, periodOf(limit.counter, sections));
+      const shortfall = { instead: "the limit is never reached", effect: "any" } as const;
+      this.everywhere.push(...noteGap(ns, `\`${limit.text}\` of haproxy`, shortfall, reaches));
+    }
   }
 
   /** Returns the gaps of a frontend or backend, with those that it inherits. */
@@ -60,6 +69,18 @@ export class Gaps {
     const shortfall = HAPROXY_SUPPORT.shortfall(use[0]);
     if (shortfall === null) return [];
     return noteGap(this.ns, `\`${use[0]}\` of haproxy`, shortfall, this.conditionOf(use, settings));
+  }
+
+  private counterCondition({ counter, allowed }: CounterLimit, periodNs: number): Condition<Visit> {
+    if (counter === "conn_cur") return ({ open }) => open !== undefined && open.process > allowed;
+    const rates = new RateWatch(this.ns.kernel.sim);
+    const counted = new WeakSet<object>();
+    return ({ open, request }) => {
+      const event = counter.startsWith("http_") ? request : open;
+      if (event == null || counted.has(event)) return false;
+      counted.add(event);
+      return rates.exceedsCount(counter, allowed, periodNs);
+    };
   }
 
   private usesIn({ kind, lines }: Section): Use[] {
@@ -93,10 +114,9 @@ export class Gaps {
       case "maxsessrate":
       case "maxsslrate":
       case "rate-limit": {
-        // Half the limit as the rate and half as the burst never add up to more than the limit in one second.
-        const half = Number(value) / 2;
+        const limit = Number(value);
         const bucket = `${key} ${settings?.section.name}`;
-        return ({ open }) => open !== undefined && half !== 0 && this.rates.exceeds(bucket, half, half - 0.5);
+        return ({ open }) => open !== undefined && limit !== 0 && this.rates.exceedsCount(bucket, limit, SEC);
       }
       case "tune.bufsize":
         return ({ request }) => request != null && !(headBytes(request) + RESERVED_BYTES <= bytesOf(value));

@@ -12,6 +12,8 @@ interface Visit {
   readonly exchange?: Exchange;
   /** True if `return` or `rewrite` answers it, which precede the limits. */
   readonly isAnswered?: boolean;
+  /** True if a server has failed to answer it. A cache might have answered instead. */
+  readonly hasServerFailed?: boolean;
 }
 
 /** A proxied request takes two of a worker's connections. Its listening sockets and channels take some more. */
@@ -128,11 +130,8 @@ export class Gaps {
         return directive.name === "ssl_protocols"
           ? request(({ request: { sk } }) => tlsOf(sk) !== null)
           : undefined;
-      case "proxy_cache": {
-        // The first request finds the cache empty.
-        let requests = 0;
-        return ({ isAnswered }) => !isAnswered && ++requests > 1;
-      }
+      case "proxy_cache":
+        return ({ hasServerFailed }) => hasServerFailed === true;
       default:
         return undefined;
     }

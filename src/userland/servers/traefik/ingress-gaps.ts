@@ -1,4 +1,5 @@
 /** Decides which requests meet the annotations that are not modelled. The cluster prints their notes. */
+import { inNetwork } from "../../../host/host-text.ts";
 import type { Notes } from "../../../engine/core/notes.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
@@ -76,6 +77,9 @@ function conditionOf(
       return (request) => hostOf(request) === `www.${route.host}` || `www.${hostOf(request)}` === route.host;
     case "server-alias":
       return (request) => hostOf(request) !== route.host;
+    case "allowlist-source-range":
+    case "whitelist-source-range":
+      return ({ client }) => !value.split(",").some((range) => inNetwork(range.trim(), client.daddr));
     case "enable-cors":
       return ({ startLine }) => startLine[0] === "OPTIONS";
     case "affinity":
