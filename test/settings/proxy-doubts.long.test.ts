@@ -65,7 +65,7 @@ test.each([
   ["limit_req zone=z; limit_req_dry_run on; proxy_buffer_size 4k;", "/", ""],
   ["proxy_buffer_size 64;", "/", "proxy_buffer_size"],
   ["proxy_cache c;", "/", ""],
-  ["proxy_cache c; proxy_read_timeout 1s;", "/wait?s=2", "proxy_cache"],
+  ["proxy_cache c; location /a { proxy_pass http://10.0.0.2:82; error_page 502 = /; }", "/a", "proxy_cache"],
   ["limit_rate 1;", "/", "limit_rate"],
   ["location /a { internal; return 200; }", "/", ""],
   ["location /a { internal; return 200; }", "/a", "internal"],

@@ -367,10 +367,25 @@ describe("failover", () => {
     "20s",
   ])("a health check that is not modelled leaves a limit of %s undecided", (maxOutage) => {
     expect(haproxy("", "", { maxOutage }).verdict).not.toBe("undecided");
-    expect(haproxy("option httpchk", "", { maxOutage })).toMatchObject({
+    expect(haproxy("option ssl-hello-chk", "", { maxOutage })).toMatchObject({
       verdict: "undecided",
-      doubts: [{ what: "`option httpchk` of haproxy on lb is not modelled" }],
+      doubts: [{ what: "`option ssl-hello-chk` of haproxy on lb is not modelled" }],
     });
+  });
+
+  it.each([
+    ["option httpchk GET /health\n http-check expect status 200", 11],
+    ["option httpchk\n timeout check 500", 6.5],
+    ["option httpchk\n default-server fastinter 100", 7.2],
+  ])("%j removes a hung server after about %d s", (lines, seconds) => {
+    const { verdict, failed } = haproxy(lines, "", { at: ["3s a$ pkill -STOP whoami"], maxOutage: "15s" });
+    expect(verdict).toBe("true");
+    expect(Math.abs(failed / 10 - seconds)).toBeLessThan(1.1);
+  });
+
+  it("a TCP check never removes a hung server", () => {
+    const options = { at: ["3s a$ pkill -STOP whoami"], maxOutage: "15s" };
+    expect(haproxy("option httpchk\n option tcp-check", "", options).verdict).toBe("false");
   });
 
   it("nginx stops connecting when the client gives up, which frees a slot of max_conns", () => {

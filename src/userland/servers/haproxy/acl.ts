@@ -1,9 +1,10 @@
 /** HAProxy ACLs: conditions on a connection or request (configuration manual, section 7). */
-import { counterLimitsIn } from "./counters.ts";
+
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { compilePattern } from "../pattern.ts";
+import { counterLimitsIn } from "./counters.ts";
 import { sampleOf, type Traffic } from "./samples.ts";
 
 export type Acl = (traffic: Traffic) => boolean;

@@ -10,6 +10,7 @@ import { NotModelledError, UsageError } from "../../../util/errors.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import { type ConfigLine, parametersOf, timeOf } from "./config.ts";
 import type { Gaps } from "./gaps.ts";
+import { httpCheckOf } from "./http-check.ts";
 import type { ProxiedServer, ServerPool } from "./proxies.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import { httpRulesOf, rulesOf, tcpRulesOf } from "./rules.ts";
@@ -60,8 +61,11 @@ function settingsOf(
 ) {
   const number = (key: string, otherwise: number): number => Number(given.get(key) ?? otherwise);
   const sendProxy = given.has("send-proxy-v2") ? 2 : given.has("send-proxy") ? 1 : null;
+  const intervalNs = timeOf(given.get("inter") ?? "") || INTERVAL_NS;
   const check = {
-    intervalNs: timeOf(given.get("inter") ?? "") || INTERVAL_NS,
+    intervalNs,
+    fastIntervalNs: timeOf(given.get("fastinter") ?? "") || intervalNs,
+    downIntervalNs: timeOf(given.get("downinter") ?? "") || intervalNs,
     tls: given.has("check-ssl") || !given.has("port") ? tls : null,
     rise: number("rise", 2),
     fall: number("fall", 3),
@@ -143,8 +147,10 @@ export function* poolOf(
   for (const line of settings.section.lines)
     if (line.tokens[0] === "server" || line.tokens[0] === "server-template")
       servers.push(...(yield* serversOf(line, settings, file, unsupported, context)));
+  const httpCheck = httpCheckOf(settings, unsupported);
   return {
     name: settings.section.name,
+    httpCheck,
     http: settings.value("mode") === "http",
     balance,
     gaps:

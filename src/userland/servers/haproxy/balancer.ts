@@ -3,15 +3,12 @@
 import { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIpPort, type IpAddr, ip6Word, isIp6 } from "../../../engine/wire/ip-address.ts";
-import { asciiBytes } from "../../../host/ascii.ts";
-import { proxyHeader } from "../../../host/http/proxy-protocol.ts";
 import { Workers } from "../../../host/http/workers.ts";
 import { type Coroutine, type Process, sleep, waitFor } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
-import { closeSocket, connectTcp, listenTcp, sendTcp, setKeepAlive } from "../../../host/socket.ts";
-import { startTls } from "../../../host/tls/client.ts";
-import { SysError } from "../../../util/errors.ts";
-import type { HealthCheck, Listener, ProxiedServer, ServerPool } from "./proxies.ts";
+import { listenTcp, setKeepAlive } from "../../../host/socket.ts";
+import { probe } from "./health-check.ts";
+import type { Listener, ProxiedServer, ServerPool } from "./proxies.ts";
 import { ServerState } from "./server-state.ts";
 import { runSession } from "./session.ts";
 
@@ -128,7 +125,7 @@ export class Balancer {
   }
 
   /**
-   * Runs periodic TCP health checks. The state changes after `rise` consecutive successes or `fall` failures.
+   * Runs periodic health checks. The state changes after `rise` consecutive successes or `fall` failures.
    */
   private *checkHealth(
     process: Process,
@@ -136,19 +133,21 @@ export class Balancer {
     server: ProxiedServer,
     delayNs: number,
   ): Coroutine<number> {
-    const { intervalNs, rise, fall } = server.check!;
+    const { intervalNs, fastIntervalNs, downIntervalNs, rise, fall, tls } = server.check!;
+    const layer = pool.httpCheck !== null ? 7 : tls !== null ? 6 : 4;
     const state = this.stateOf(server);
     // A server starts one failure away from being down.
     state.streak = fall - 1;
     if (delayNs > 0) yield* sleep(delayNs);
     for (;;) {
-      const failure = yield* this.probe(process, server, server.check!);
+      const failure = yield* probe(process, pool, server);
       const isUp = failure === null;
       state.streak = isUp === state.up ? 0 : state.streak + 1;
       if (state.streak >= (state.up ? fall : rise)) {
         // A server that returns joins the rotation where the others are.
         state.position = Math.floor(Math.max(...pool.servers.map((one) => this.stateOf(one).position)));
         state.up = isUp;
+        if (isUp) state.returnedNs = process.machine.kernel.sim.now;
         process.machine.observer?.event({
           kind: isUp ? "backend-added" : "backend-removed",
           source: "HAProxy",
@@ -156,43 +155,14 @@ export class Balancer {
         });
         state.streak = 0;
         const left = pool.servers.filter((one) => this.isUp(one)).length;
-        const reason = isUp
-          ? `UP, reason: Layer${server.check!.tls === null ? 4 : 6} check passed`
-          : `DOWN, reason: ${failure}`;
+        const reason = isUp ? `UP, reason: Layer${layer} check passed` : `DOWN, reason: ${failure}`;
         this.print(
           `[WARNING]  (1) : Server ${pool.name}/${server.name} is ${reason}. ${left} active servers left.\n`,
         );
         if (left === 0) this.print(`[ALERT]    (1) : backend '${pool.name}' has no server available!\n`);
       }
-      yield* sleep(intervalNs);
-    }
-  }
-
-  /** Returns the reason for a failed check, or null. */
-  private *probe(
-    process: Process,
-    { addr, source }: ProxiedServer,
-    { port, intervalNs, sendProxy, tls }: HealthCheck,
-  ): Coroutine<string | null> {
-    const deadlineNs = process.machine.kernel.sim.now + intervalNs;
-    let sk: TcpSock | undefined;
-    try {
-      const options = { saddr: source.saddr, timeoutNs: intervalNs, usesPins: false, delaysAck: true };
-      sk = yield* connectTcp(process, addr, port, options);
-      const own = { daddr: sk.saddr, dport: sk.sport, saddr: addr, sport: port };
-      if (sendProxy !== null)
-        yield* sendTcp(sk, asciiBytes(proxyHeader(sendProxy, sendProxy === 1 ? own : null)));
-      sk.lingerReset = true;
-      if (tls !== null) yield* startTls(process, sk, tls(null), deadlineNs);
-      return null;
-    } catch (error) {
-      if (!(error instanceof SysError)) throw error;
-      const isTimeout = error.code === "ETIMEDOUT";
-      if (sk !== undefined && tls !== null)
-        return `Layer6 ${isTimeout ? "timeout" : 'invalid response, info: "SSL handshake failure"'}`;
-      return `Layer4 ${isTimeout ? "timeout" : 'connection problem, info: "Connection refused"'}`;
-    } finally {
-      if (sk !== undefined) closeSocket(process, sk);
+      const steadyNs = state.up ? intervalNs : downIntervalNs;
+      yield* sleep(state.streak > 0 ? fastIntervalNs : steadyNs);
     }
   }
 }

@@ -31,6 +31,8 @@ const OTHERS: ReadonlySet<string> = new Set([
   "fcgi-app",
 ]);
 
+const ESCAPES: Readonly<Record<string, string>> = { r: "\r", n: "\n" };
+
 /**
  * Splits a line into tokens. Quotes and backslashes preserve spaces, `#` starts a comment, and `$NAME`
  * expands in double quotes.
@@ -40,7 +42,7 @@ function tokenize(line: string, env: ReadonlyMap<string, string>): string[] {
   const tokens: string[] = [];
   for (const [, double, single, comment, bare] of found) {
     if (comment !== undefined) break;
-    const text = (double ?? bare ?? single).replace(/\\(.)/g, "$1");
+    const text = (double ?? bare ?? single).replace(/\\(.)/g, (_, letter) => ESCAPES[letter] ?? letter);
     tokens.push(
       double === undefined
         ? text

@@ -2,7 +2,8 @@
 import { type Section, timeOf } from "./config.ts";
 
 /** Counters that grow by at most one with each connection or request. */
-const LIMIT = /\b(?:sc\d?|src)_((?:conn|sess|http_req|http_err|http_fail)_rate|conn_cur)(?:\(\S*\))? (gt|ge) (\d+)(?= }|$)/g;
+const LIMIT =
+  /\b(?:sc\d?|src)_((?:conn|sess|http_req|http_err|http_fail)_rate|conn_cur)(?:\(\S*\))? (gt|ge) (\d+)(?= }|$)/g;
 
 export interface CounterLimit {
   readonly text: string;

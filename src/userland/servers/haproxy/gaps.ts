@@ -1,11 +1,12 @@
 /** Notes the keywords that are not modelled, and decides which traffic meets them. */
-import { type CounterLimit, counterLimitsIn, periodOf } from "./counters.ts";
-import { SEC } from "../../../engine/sim/sim.ts";
+
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { SEC } from "../../../engine/sim/sim.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import { bytesOf, type Condition, type Gap, headBytes, noteGap, RateWatch } from "../gaps.ts";
-import type { Section } from "./config.ts";
+import { type Section, timeOf } from "./config.ts";
+import { type CounterLimit, counterLimitsIn, periodOf } from "./counters.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
 import type { Traffic } from "./samples.ts";
 import { HAPROXY_SUPPORT, isUnknown, type Use, usesOf } from "./support.ts";
@@ -16,6 +17,8 @@ export interface Visit extends Pick<Traffic, "ends" | "request"> {
   readonly open?: { readonly process: number; readonly frontend: number };
   /** The number of connections of the chosen server, including this one. */
   readonly serverConnections?: number;
+  /** How long ago the chosen server came back up. */
+  readonly serverUpNs?: number;
 }
 
 /** `rulesOf` notes these lines, because it knows their conditions. */
@@ -110,6 +113,8 @@ export class Gaps {
       case "server maxconn":
       case "server minconn":
         return ({ serverConnections }) => exceeds(serverConnections, value);
+      case "server slowstart":
+        return ({ serverUpNs = Infinity }) => serverUpNs < timeOf(value);
       case "maxconnrate":
       case "maxsessrate":
       case "maxsslrate":

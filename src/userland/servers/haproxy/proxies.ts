@@ -4,6 +4,7 @@ import type { Ends, ProxyVersion } from "../../../host/http/proxy-protocol.ts";
 import type { BindAddress, KeepAlive } from "../../../host/socket.ts";
 import type { Gap } from "../gaps.ts";
 import type { Visit } from "./gaps.ts";
+import type { HttpCheck } from "./http-check.ts";
 import type { HttpRules, Rule, TcpRules } from "./rules.ts";
 import type { Traffic } from "./samples.ts";
 import type { BindTls, ServerTls } from "./ssl.ts";
@@ -11,6 +12,9 @@ import type { BindTls, ServerTls } from "./ssl.ts";
 export interface HealthCheck {
   readonly tls: ServerTls | null;
   readonly intervalNs: number;
+  /** The intervals while the state is changing, and while the server is down. */
+  readonly fastIntervalNs: number;
+  readonly downIntervalNs: number;
   readonly rise: number;
   readonly fall: number;
   readonly port: number;
@@ -40,6 +44,7 @@ export interface ServerPool extends TcpRules {
   readonly name: string;
   readonly http: boolean;
   readonly balance: "roundrobin" | "leastconn" | "source" | "first";
+  readonly httpCheck: HttpCheck | null;
   readonly servers: readonly ProxiedServer[];
   readonly timeout: Timeouts;
   /** The path of the statistics page, if there is one. */

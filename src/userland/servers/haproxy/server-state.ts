@@ -8,6 +8,8 @@ const IDLE_NS = 15 * SEC;
 
 export class ServerState {
   up = true;
+  /** When the server last came up after being down. */
+  returnedNs = -Infinity;
   /** Number of consecutive health checks that contradict `up`. */
   streak = 0;
   /** Number of connections that carry a stream. */

@@ -89,7 +89,13 @@ export class Stream {
       if (typeof result !== "string") {
         Object.assign(record, { isConnected: true, connectedNs: this.nowNs, termination: "--" });
         balancer.stateOf(server).acquire();
-        meetAll(pool.gaps, { ends, request: null, serverConnections: balancer.stateOf(server).connections });
+        const { connections, returnedNs } = balancer.stateOf(server);
+        meetAll(pool.gaps, {
+          ends,
+          request: null,
+          serverConnections: connections,
+          serverUpNs: this.nowNs - returnedNs,
+        });
         this.connection = result;
         return result;
       }

@@ -1,6 +1,8 @@
 /** The support for each keyword of haproxy.cfg. */
+
 import { modelled, noEffect, notModelled, SettingTable } from "../../../util/setting-table.ts";
 import { parametersOf } from "./config.ts";
+import { httpCheckKey } from "./http-check.ts";
 
 const UNKNOWN = notModelled("any", "*");
 
@@ -31,6 +33,8 @@ export const HAPROXY_SUPPORT = new SettingTable([
   ),
   modelled(`server backup, server check, server check-send-proxy, server disabled, server fall, server init-addr,
     server inter, server port, server rise, server send-proxy, server send-proxy-v2, server source, server weight`),
+  modelled(`option httpchk, option tcp-check, http-check connect, http-check expect status, http-check send,
+    timeout check, server downinter, server fastinter`),
 
   noEffect(
     `chroot, cpu-map, description, gid, group, id, master-worker, nbthread, node, stats socket,
@@ -103,23 +107,23 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "the port stays closed",
   ),
   notModelled("listens", "command", "the program does not run"),
-  notModelled("filters", "tune.bufsize, tune.http.maxhdr, server addr, server check-proto"),
   notModelled(
     "filters",
-    "http-check expect without status 200, a check of another protocol in mode http",
-    "checks only open a TCP connection",
+    "tune.bufsize, tune.http.maxhdr, server addr, server check-proto, http-check expect without status 200",
   ),
+  notModelled("filters", "a check of another protocol in mode http", "checks only open a TCP connection"),
   notModelled("failover", "retry-on", "only failed connections are tried again"),
   notModelled(
     "failover",
-    `option httpchk, option external-check, option ldap-check, option mysql-check, option pgsql-check, option redis-check,
-    option smtpchk, option spop-check, option ssl-hello-chk, option tcp-check, http-check, tcp-check, timeout check`,
-    "checks only open a TCP connection, with the interval as their timeout",
+    `option external-check, option ldap-check, option mysql-check, option pgsql-check, option redis-check,
+    option smtpchk, option spop-check, option ssl-hello-chk, tcp-check, http-check connect with parameters,
+    http-check send with a body or a format, http-check with several requests`,
+    "checks only open a TCP connection",
   ),
   notModelled(
     "failover",
     `external-check, option allbackups, option persist, option redispatch *, server agent-*,
-    server downinter, server fastinter, server observe, server on-*, server slowstart, server track`,
+    http-check *, server observe, server on-*, server slowstart, server track`,
   ),
   notModelled("failover", "server resolvers", "names are resolved only at the start"),
   notModelled("any", "balance *", "HAProxy does not start"),
@@ -178,12 +182,6 @@ function bindUses([addresses = "", ...words]: readonly string[], hasIpv6: boolea
   ];
 }
 
-/** Reports whether the arguments of `http-check expect` demand a status that the built-in servers do not send. */
-function excludesOk([match, codes = ""]: readonly string[]): boolean {
-  const ranges = codes.split(",").map((range) => range.split("-").map(Number));
-  return match === "status" && !ranges.some(([low, high = low]) => low <= 200 && high >= 200);
-}
-
 /** Returns the keys that one line uses. */
 export function usesOf(tokens: readonly string[], hasIpv6: boolean): Use[] {
   const [word, first = "", ...rest] = tokens;
@@ -194,7 +192,8 @@ export function usesOf(tokens: readonly string[], hasIpv6: boolean): Use[] {
     return [
       [`stats socket on a ${/(?:^|@)(?:127\.|localhost)/.test(second) ? "loopback address" : "TCP port"}`],
     ];
-  if (pair === "http-check expect" && excludesOk(rest)) return [[`${pair} without status 200`]];
+  if (word === "http-check") return [[httpCheckKey(tokens.slice(1))]];
+  if (pair === "tcp-check connect" && rest.length === 0) return [];
   if (pair === "option forwardfor") return parameters(pair, rest);
   if (pair === "option redispatch") return [[tokens.slice(0, 3).join(" ")]];
   if (word === "tcp-request" && first !== "inspect-delay") return [[`${pair} ${second}`]];

@@ -192,7 +192,8 @@ class RequestPhases {
         : own(scope, "stub_status").length > 0
           ? textReply(exchange, 200, "Active connections: 1 \n", "text/plain")
           : staticReply(exchange, this.location, context);
-    const hasServerFailed = typeof reply === "number" || exchange.upstreams.some(({ status }) => status >= 500);
+    const hasServerFailed =
+      typeof reply === "number" || exchange.upstreams.some(({ status }) => status >= 500);
     if (pass !== undefined && hasServerFailed) context.gaps.enter(scope, { exchange, hasServerFailed });
     return typeof reply === "number" ? yield* this.fail(reply) : reply;
   }

@@ -1,7 +1,8 @@
 /** Decides which requests meet the annotations that are not modelled. The cluster prints their notes. */
-import { inNetwork } from "../../../host/host-text.ts";
+
 import type { Notes } from "../../../engine/core/notes.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
+import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
