@@ -241,8 +241,9 @@ class SockNet {
   /**
    * Selects an ephemeral port for connect() (__inet_hash_connect). The search starts at an offset hashed from
    * the destination and tries even offsets into the port range first. Returns 0 if `isFree` accepts no port.
+   * It skips the ports whose byte in `taken` is set.
    */
-  connectPort(sk: Sock, isFree: (port: number) => boolean): number {
+  connectPort(sk: Sock, isFree: (port: number) => boolean, taken: Uint8Array | null = null): number {
     const pinned = sk.usesPins ? this.pinnedPorts.take(this.ns.kernel.sim.now) : undefined;
     if (pinned !== undefined) return pinned;
     const { saddr, daddr, dport } = sk;
@@ -257,6 +258,7 @@ class SockNet {
       let port = low + offset;
       for (let i = 0; i < remaining; i += 2, port += 2) {
         if (port > high) port -= remaining;
+        if (taken !== null && taken[port] !== 0) continue;
         if (net.isReservedPort(port) || !isFree(port)) continue;
         this.perturb[index] += Math.max(i, this.prng.below(8) * 2) + 2;
         return port;

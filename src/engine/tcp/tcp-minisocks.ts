@@ -2,6 +2,7 @@
 
 import type { NetNs } from "../core/net-ns.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
+import { SEC } from "../sim/sim.ts";
 import { Timer } from "../sim/timer.ts";
 import {
   Sock,
@@ -11,7 +12,7 @@ import {
   TCP_TIME_WAIT,
   type TcpState,
 } from "../socket/sock.ts";
-import { isIp6 } from "../wire/ip-address.ts";
+import { IP6_LOOPBACK, isIp6 } from "../wire/ip-address.ts";
 import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { tcpOf } from "./tcp-net.ts";
@@ -86,6 +87,19 @@ export class TcpTimewaitSock extends Sock {
 
   timestamp(): number {
     return (Math.floor(this.ns.kernel.sim.now / 1_000_000) + this.tsOffset) | 0;
+  }
+
+  /** Whether `tcp_tw_reuse` applies to it. The value 2 is for loopback only. */
+  get mayBeReused(): boolean {
+    const { twReuse } = tcpOf(this.ns);
+    const isLoopback = isIp6(this.daddr) ? this.daddr === IP6_LOOPBACK : this.daddr >>> 24 === 127;
+    return twReuse === 1 || (twReuse === 2 && isLoopback);
+  }
+
+  /** The time from which a new connection can take its port, or Infinity (tcp_twsk_unique). */
+  get reusableNs(): number {
+    if (!this.mayBeReused || this.substate !== TCP_TIME_WAIT || this.tsRecentStampNs < 0) return Infinity;
+    return (Math.floor(this.tsRecentStampNs / SEC) + 1) * SEC;
   }
 
   /** Removes the socket (inet_twsk_kill). */

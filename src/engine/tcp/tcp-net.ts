@@ -17,6 +17,9 @@ import { inertTcpSysctls } from "./tcp-sysctl-inert.ts";
 
 const INITIAL_BUCKETS = 256;
 const LISTEN_BUCKETS = 64;
+/** With this many connections, the search for a source port remembers the taken ones, for a few destinations. */
+const CROWDED = 8192;
+const MAX_CROWDED_DESTINATIONS = 32;
 
 /** Minimum, default and maximum buffer size in bytes (tcp_rmem, tcp_wmem). */
 export type MemoryLimits = [number, number, number];
@@ -75,6 +78,7 @@ export class TcpNet {
   probeIntervalSec = 600;
   private ehash: (Sock | null)[] = new Array<Sock | null>(INITIAL_BUCKETS).fill(null);
   private count = 0;
+  private taken: Map<string, Uint8Array> | null = null;
   private readonly listeners: (Sock | null)[] = new Array<Sock | null>(LISTEN_BUCKETS).fill(null);
   private readonly key: number;
 
@@ -138,6 +142,21 @@ export class TcpNet {
   /** Removes a socket from the table if it is present. */
   unhash(sk: Sock): void {
     if (removeFrom(this.ehash, this.bucket(sk.saddr, sk.daddr, sk.sport, sk.dport), sk)) this.count--;
+    if (this.count < CROWDED / 2) this.taken = null;
+    if (this.taken !== null) for (const ports of this.taken.values()) ports[sk.sport] = 0;
+  }
+
+  /**
+   * Returns a byte for each source port towards the peer of `sk`, or null if there are few connections. A search sets
+   * it for a taken port, and `unhash` clears it. Once the even ports are taken, every search passes all of them.
+   */
+  takenPorts({ saddr, daddr, dport }: Sock): Uint8Array | null {
+    if (this.count < CROWDED) return null;
+    this.taken ??= new Map();
+    const key = `${saddr} ${daddr} ${dport} ${this.twReuse}`;
+    if (!this.taken.has(key) && this.taken.size < MAX_CROWDED_DESTINATIONS)
+      this.taken.set(key, new Uint8Array(65536));
+    return this.taken.get(key) ?? null;
   }
 
   hashListener(sk: Sock): void {

@@ -25,7 +25,7 @@ import { skBindAddress, skPeer, skRouteOutput } from "../socket/sock-route.ts";
 import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import { TCP_FIN } from "../wire/tcp.ts";
 import { tcpLock, tcpRelease } from "./tcp-lock.ts";
-import { TCP_TIMEWAIT_NS, TcpReqSock, tcpTimeWait } from "./tcp-minisocks.ts";
+import { TCP_TIMEWAIT_NS, TcpReqSock, TcpTimewaitSock, tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpSendActiveReset, tcpSendSyn } from "./tcp-output.ts";
 import { tcpCleanupRbuf, tcpRcvSpaceAdjust } from "./tcp-rcvbuf.ts";
@@ -125,6 +125,22 @@ export function tcpConnect(sk: TcpSock, addr: number, port: number): void {
   tcpRelease(sk);
 }
 
+/** Reports whether `sk` may connect from a port, and ends a TIME-WAIT that it reuses (__inet_check_established). */
+function claimPort(sk: TcpSock, port: number, taken: Uint8Array | null): boolean {
+  const bound = sockOf(sk.ns).socketsOnPort(IPPROTO_TCP, port);
+  if (bound.length === 0) return true;
+  if (bound.some((other) => other.portLocked)) return false;
+  const holder = tcpOf(sk.ns).lookupEstablished(sk.daddr, sk.dport, sk.saddr, port);
+  if (holder === null) return true;
+  if (holder instanceof TcpTimewaitSock && holder.mayBeReused) {
+    if (holder.reusableNs > sk.ns.kernel.sim.now) return false;
+    holder.kill();
+    return true;
+  }
+  if (taken !== null) taken[port] = 1;
+  return false;
+}
+
 /** Checks that the bound source port gives an unused 4-tuple, or selects an ephemeral port. */
 function selectConnectPort(sk: TcpSock): void {
   const net = sockOf(sk.ns);
@@ -134,11 +150,8 @@ function selectConnectPort(sk: TcpSock): void {
       throw new SysError("EADDRNOTAVAIL");
     return;
   }
-  const port = net.connectPort(sk, (candidate) => {
-    const bound = net.socketsOnPort(IPPROTO_TCP, candidate);
-    if (bound.some((other) => other.portLocked)) return false;
-    return bound.length === 0 || tcp.lookupEstablished(sk.daddr, sk.dport, sk.saddr, candidate) === null;
-  });
+  const taken = tcp.takenPorts(sk);
+  const port = net.connectPort(sk, (candidate) => claimPort(sk, candidate, taken), taken);
   if (port === 0) {
     recordNoPort(sk, IPPROTO_TCP);
     throw new SysError("EADDRNOTAVAIL");
