@@ -15,6 +15,11 @@ export class LinkFaults {
     this.segments = segments;
   }
 
+  /** Reports whether any link of a machine is cut. */
+  isCut(machine: string): boolean {
+    return [...this.cutLinks.values()].some((machines) => machines.has(machine));
+  }
+
   /** Cuts a machine's link to a segment. */
   cut(segment: string, machine: string): void {
     const cutLinks = this.cutLinks.get(segment) ?? new Set();

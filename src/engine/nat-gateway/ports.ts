@@ -9,6 +9,10 @@ export type PortLimit = "ports" | "quota" | "per-destination";
 /** The number of ports that are tried for an unused one before any is shared between destinations. */
 const UNUSED_ATTEMPTS = 128;
 
+/** A port can serve several destinations at once if the remote endpoint always tells the sessions apart. */
+export const sharesPorts = ({ mapping, filtering }: SessionTable["settings"]): boolean =>
+  mapping === "port" && filtering === "port";
+
 export class PortAllocator {
   private readonly table: SessionTable;
   private readonly prng: Prng;
@@ -30,14 +34,8 @@ export class PortAllocator {
       return "per-destination";
     const own = this.heldPorts(table.byHost, flow.proto, flow.addr, 0, quota);
     if (own === null) return this.newPort(flow, publicAddr) ?? "ports";
-    if (!this.sharesPorts) return "quota";
+    if (!sharesPorts(this.table.settings)) return "quota";
     return [...own].find((port) => this.isFreeToRemote(flow, publicAddr, port)) ?? "quota";
-  }
-
-  /** A port can serve several destinations at once if the remote endpoint always tells the sessions apart. */
-  private get sharesPorts(): boolean {
-    const { mapping, filtering } = this.table.settings;
-    return mapping === "port" && filtering === "port";
   }
 
   /** Returns the port of the inside endpoint's mapping that also covers this destination. */
@@ -74,12 +72,12 @@ export class PortAllocator {
     if ((keeps || isGateway) && this.isUnused(flow, publicAddr, flow.port)) return flow.port;
     const count = last - first + 1;
     const start = this.prng.below(count);
-    const attempts = this.sharesPorts ? Math.min(count, UNUSED_ATTEMPTS) : count;
+    const attempts = sharesPorts(this.table.settings) ? Math.min(count, UNUSED_ATTEMPTS) : count;
     for (let i = 0; i < attempts; i++) {
       const port = first + ((start + i) % count);
       if (this.isUnused(flow, publicAddr, port)) return port;
     }
-    for (let i = 0; i < count && this.sharesPorts; i++) {
+    for (let i = 0; i < count && sharesPorts(this.table.settings); i++) {
       const port = first + ((start + i) % count);
       if (this.isFreeToRemote(flow, publicAddr, port) && !this.isForwarded(flow, port)) return port;
     }

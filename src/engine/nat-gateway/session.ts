@@ -90,15 +90,17 @@ export class Session implements FlowOwner {
     return this.owners.kernel.sim.now < this.expiresNs;
   }
 
-  /** Whether the public port is in use or resting. The rest starts when the session closes or expires. */
+  /** The time at which the rest of the public port ends, in ns. It starts when the session closes or expires. */
+  get freeNs(): number {
+    const [afterFinNs, afterResetNs, afterExpiryNs] = this.owners.settings.rest;
+    return this.closedNs === Number.POSITIVE_INFINITY
+      ? this.expiresNs + afterExpiryNs
+      : this.closedNs + (this.wasReset ? afterResetNs : afterFinNs);
+  }
+
+  /** Whether the public port is in use or resting. */
   get holdsPort(): boolean {
-    const { kernel, settings } = this.owners;
-    const [afterFinNs, afterResetNs, afterExpiryNs] = settings.rest;
-    const freeNs =
-      this.closedNs === Number.POSITIVE_INFINITY
-        ? this.expiresNs + afterExpiryNs
-        : this.closedNs + (this.wasReset ? afterResetNs : afterFinNs);
-    return !this.isFlushed && kernel.sim.now < freeNs;
+    return !this.isFlushed && this.owners.kernel.sim.now < this.freeNs;
   }
 
   get timer(): GatewayTimer {

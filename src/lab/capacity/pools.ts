@@ -1,0 +1,155 @@
+/** Reads the tables and port ranges that connections use up, with their limits and their entries. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
+import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
+import { type PortLimit, sharesPorts } from "../../engine/nat-gateway/ports.ts";
+import type { Session } from "../../engine/nat-gateway/session.ts";
+import { type Conn, IPS_SRC_NAT } from "../../engine/netfilter/conntrack/conn.ts";
+import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
+import { NF_NAT_RANGE_MAP_IPS, NF_NAT_RANGE_PROTO_SPECIFIED } from "../../engine/netfilter/nat/nat-range.ts";
+import type { Sock } from "../../engine/socket/sock.ts";
+import { TcpTimewaitSock } from "../../engine/tcp/tcp-minisocks.ts";
+import { tcpOf } from "../../engine/tcp/tcp-net.ts";
+import { compareIp } from "../../engine/wire/ip-address.ts";
+import { indexBy } from "../../util/group-by.ts";
+import type { Lab } from "../lab.ts";
+import { isSourceNat, positionText, type RuleView, rulesOf } from "../rules/view.ts";
+
+/** Source NAT without a range uses the ports from 1024. */
+const DEFAULT_NAT_PORTS = 64_512;
+
+/** A limited number of entries or ports. Most port ranges are a separate pool for each destination. */
+export interface Pool {
+  readonly kind: "conntrack" | "local-ports" | "nat-ports";
+  readonly ns: NetNs;
+  /** The sysctl, gateway key or rule that sets the limit. */
+  readonly setting: string;
+  /** Tells the pools of one setting apart, and is the same in every reading. */
+  readonly key: string;
+  readonly limit: number;
+  /** The time at which each entry becomes free without further packets. Infinity for an open socket. */
+  readonly freeNs: readonly number[];
+}
+
+function conntrackPools(ns: NetNs): Pool[] {
+  const conntrack = conntrackOf(ns);
+  conntrack.refreshAll();
+  const conns = [...conntrack.list].filter(({ timeoutNs }) => timeoutNs > conntrack.now);
+  const table: Pool = {
+    kind: "conntrack",
+    ns,
+    setting: "net.netfilter.nf_conntrack_max",
+    key: "",
+    limit: conntrack.limits.max || Infinity,
+    freeNs: conns.map(({ timeoutNs }) => timeoutNs),
+  };
+  const translated = conns.filter(({ status }) => (status & IPS_SRC_NAT) !== 0);
+  const byFamily = [...indexBy(translated, ({ family }) => family).values()];
+  return [table, ...byFamily.flatMap((group) => sourceNatPools(ns, group))];
+}
+
+const hasPortRange = (rule: RuleView): boolean =>
+  isSourceNat(rule) && rule.nat !== null && (rule.nat.flags & NF_NAT_RANGE_PROTO_SPECIFIED) !== 0;
+
+function isInRange({ replDst, replDport }: Conn, rule: RuleView): boolean {
+  const { flags, minAddr, maxAddr, minPort, maxPort } = rule.nat!;
+  if (replDport < minPort || replDport > maxPort) return false;
+  if ((flags & NF_NAT_RANGE_MAP_IPS) === 0) return true;
+  return compareIp(minAddr, replDst) <= 0 && compareIp(replDst, maxAddr) <= 0;
+}
+
+const portCount = ({ nat }: RuleView): number => nat!.maxPort - nat!.minPort + 1;
+
+/** An entry does not record its rule, so a client gets the narrowest range that holds all its translations. */
+function sourceNatPools(ns: NetNs, conns: readonly Conn[]): Pool[] {
+  const rules = rulesOf(ns, "nat", conns[0].family).filter(hasPortRange);
+  rules.sort((a, b) => portCount(a) - portCount(b));
+  const ruleOf = (own: readonly Conn[]): RuleView | undefined =>
+    rules.find((rule) => own.every((conn) => isInRange(conn, rule)));
+  const byDestination = indexBy(
+    conns,
+    (one) => `${one.proto} ${one.replDst} ${one.replSrc} ${one.replSport}`,
+  );
+  return [...byDestination].flatMap(([key, group]) => {
+    const clients = [...indexBy(group, ({ origSrc }) => origSrc).values()];
+    return [...indexBy(clients, ruleOf)].map(
+      ([rule, members]): Pool => ({
+        kind: "nat-ports",
+        ns,
+        setting: rule === undefined ? "the ports of one address" : `rule ${positionText(rule)}`,
+        key,
+        limit: rule === undefined ? DEFAULT_NAT_PORTS : portCount(rule),
+        freeNs: members.flat().map(({ timeoutNs }) => timeoutNs),
+      }),
+    );
+  });
+}
+
+/** Returns the key of the pool from which a connected socket has its port. */
+export const localPortsKey = ({ saddr, daddr, dport }: Sock): string => `${saddr} ${daddr} ${dport}`;
+
+function localPortPools(ns: NetNs): Pool[] {
+  const net = ipv4Of(ns);
+  const [low, high] = net.localPortRange;
+  const sockets = tcpOf(ns)
+    .sockets()
+    .filter(({ sport, dport }) => dport !== 0 && low <= sport && sport <= high);
+  if (sockets.length === 0) return [];
+  let limit = 0;
+  for (let port = low; port <= high; port++) if (!net.isReservedPort(port)) limit++;
+  return [...indexBy(sockets, localPortsKey)].map(([key, group]) => ({
+    kind: "local-ports",
+    ns,
+    setting: "net.ipv4.ip_local_port_range",
+    key,
+    limit,
+    freeNs: group.map((sk) =>
+      sk instanceof TcpTimewaitSock ? Math.min(sk.timer.expiresNs, sk.reusableNs) : Infinity,
+    ),
+  }));
+}
+
+/** The sessions of one mapping share a port, which the last of them frees. */
+function portsFreeNs(sessions: readonly Session[]): number[] {
+  const ports = new Map<number, number>();
+  for (const { ends, freeNs } of sessions)
+    ports.set(ends.publicPort, Math.max(freeNs, ports.get(ends.publicPort) ?? 0));
+  return [...ports.values()];
+}
+
+function gatewayPools(ns: NetNs): Pool[] {
+  const gateway = natGatewayOf(ns);
+  if (gateway === null || gateway.settings.mapping === "none") return [];
+  const { table, settings } = gateway;
+  const hasSharedPort = (session: Session): boolean => {
+    const { proto, publicAddr, publicPort } = session.ends;
+    if (settings.public.some((pair) => pair.publicAddr === publicAddr)) return false;
+    return session.holdsPort && table.byPublic.at(proto, publicAddr, publicPort).has(session);
+  };
+  const sessions = table.all().filter(hasSharedPort);
+  const destinationOf = ({ ends }: Session): string => `${ends.proto} ${ends.remoteAddr} ${ends.remotePort}`;
+  const scopeOf = sharesPorts(settings) ? destinationOf : ({ ends }: Session) => `${ends.proto}`;
+  const pools = (name: PortLimit, limit: number, keyOf: (session: Session) => string): Pool[] =>
+    [...indexBy(sessions, keyOf)].map(([key, group]) => ({
+      kind: "nat-ports",
+      ns,
+      setting: `\`${name}\` of ${settings.preset}`,
+      key,
+      limit,
+      freeNs: portsFreeNs(group),
+    }));
+  return [
+    ...pools("quota", settings.quota, (session) => `${session.ends.insideAddr} ${scopeOf(session)}`),
+    ...pools("per-destination", settings["per-destination"], destinationOf),
+    ...pools("ports", settings.ports.last - settings.ports.first + 1, scopeOf),
+  ];
+}
+
+/** Returns the pools that have entries. Invented machines say nothing about the real network, and are left out. */
+export function readPools(lab: Lab): Pool[] {
+  return lab.spec.machines
+    .filter(({ name, isInvented, isOutside }) => !isInvented && !isOutside && lab.machine(name).isOn)
+    .flatMap(({ name }) => lab.machine(name).kernel.namespaces)
+    .flatMap((ns) => [...conntrackPools(ns), ...localPortPools(ns), ...gatewayPools(ns)])
+    .filter(({ limit, freeNs }) => limit < Infinity && freeNs.length > 0);
+}
