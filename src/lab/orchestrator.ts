@@ -182,6 +182,12 @@ export interface Orchestrator {
   /** Returns the parts of its current objects that are not modelled. */
   omissions?(): readonly Omission[];
   idleWorkloads?(): readonly IdleWorkload[];
+  /** Returns the names of the services that the task or pod in a namespace belongs to. */
+  servicesAt?(ns: NetNs): readonly string[];
+  /** Returns what keeps it from restoring its services now, such as a lost quorum. Each is a clause. */
+  obstacles?(): readonly string[];
+  /** Returns the names that its events use for nodes in the names of tasks, each with the name of the machine. */
+  nodeAliases?(): readonly (readonly [alias: string, machine: string])[];
   /** Returns the names of the workloads whose update is under way. */
   updatingWorkloads?(): readonly string[];
   /** Returns the time after which the real orchestrator might end an outage in a way that is not modelled. */

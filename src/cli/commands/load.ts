@@ -1,5 +1,5 @@
 /** Defines `meshwire load`. */
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { LoadFlags } from "../load/job.ts";
 import {
   addLabCommand,
@@ -16,6 +16,8 @@ function parseNumber(text: string): number {
   return Number(text);
 }
 
+const collect = (text: string, before: string[] = []): string[] => [...before, text];
+
 export function addLoad(program: Command, context: CommandContext): void {
   withSenderOptions(addLabCommand(program, "load"), "send from")
     .summary("count the requests that a failure or an update loses")
@@ -30,12 +32,19 @@ export function addLoad(program: Command, context: CommandContext): void {
     .option("--keep-alive", "reuse connections")
     .option("--host <name>", "name for the Host header and TLS")
     .option("-k, --insecure", "accept any certificate")
-    .option(
-      "--at <command>",
-      "run a command, such as '10s lab$ crash n2' (repeatable)",
-      (text, before: string[] = []) => [...before, text],
-    )
+    .option("--at <command>", "run a command, such as '10s lab$ crash n2' (repeatable)", collect)
     .option("--each-failure", "try each crash, link cut and NAT flush, at 10s")
+    .addOption(
+      new Option("--sites", "like --each-failure, and also lose and isolate each site").implies({
+        eachFailure: true,
+      }),
+    )
+    .addOption(
+      new Option("--site <name=machines>", "like --sites, for a site such as west=n1,n2 (repeatable)")
+        .argParser(collect)
+        .implies({ eachFailure: true }),
+    )
+    .option("--allow-service <name>", "accept this service as a fallback (repeatable)", collect)
     .option("--max-outage <time>", "fail if an outage is longer, or does not recover")
     .option("--max-failed <n>", "fail if more requests fail", parseNumber)
     .option(

@@ -24,6 +24,8 @@ const KUBERNETES_DURATION = "90s";
 export interface LoadFlags extends Omit<LoadOptions, "url" | "from">, SurroundingOptions {
   readonly from?: string;
   readonly eachFailure?: boolean;
+  readonly sites?: boolean;
+  readonly site?: readonly string[];
   readonly set?: Readonly<Record<string, string>>;
   readonly seed?: number;
   readonly jobs: number;
@@ -38,6 +40,8 @@ export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure
   readonly url: string;
   readonly flags: LoadFlags;
   readonly point: SweepRun;
+  /** The console commands of `failure`. */
+  readonly commands?: readonly string[];
   readonly captureDirectory?: string;
 }
 
@@ -65,7 +69,7 @@ function curlOf({ url, host, insecure, timeoutNs }: LoadPlan): string {
 }
 
 /** Loads the lab and checks the options, without running anything. Throws for bad input. */
-export function prepare({ paths, inputs, url, flags, point, failure }: LoadJob): {
+export function prepare({ paths, inputs, url, flags, point, commands = [] }: LoadJob): {
   loaded: LoadedLabFile;
   plan: LoadPlan;
 } {
@@ -74,13 +78,16 @@ export function prepare({ paths, inputs, url, flags, point, failure }: LoadJob):
   const filled = (text: string): string => fillWildcards(text, (name) => loaded.parameters.get(name));
   const at = [
     ...(flags.at ?? []).map(filled),
-    ...(failure === null ? [] : [`${FAILURE_MS}ms lab$ ${failure}`]),
+    ...commands.map((command) => `${FAILURE_MS}ms lab$ ${command}`),
   ];
   const isKubernetes = loaded.spec.machines.some(({ orchestrator }) => orchestrator === "kubernetes");
   const duration = flags.duration ?? (flags.eachFailure && isKubernetes ? KUBERNETES_DURATION : undefined);
   const options = { ...flags, url: filled(url), from, at, duration };
   const plan = planLoad(loaded.spec, options, (key) => (key === "url" ? "load" : flagOf(key)));
-  return { loaded: withSurroundings(loaded, plan.machine, curlOf(plan), flags), plan };
+  return {
+    loaded: withSurroundings(loaded, plan.machine, curlOf(plan), flags),
+    plan: { ...plan, isOpenEnded: flags.duration === undefined },
+  };
 }
 
 function withAdvice(

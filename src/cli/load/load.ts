@@ -1,7 +1,9 @@
 /** `meshwire load`: plans the runs, spreads them over threads, and writes their results. */
+
 import { join } from "node:path";
 import { MS } from "../../engine/sim/sim.ts";
 import { setUpText, variedNames } from "../../lab/bench/figures.ts";
+import type { LabSpec } from "../../lab/lab.ts";
 import {
   conclusionsOf,
   FAILURE_MS,
@@ -10,6 +12,7 @@ import {
   runName,
 } from "../../lab/load/comparison.ts";
 import { singleFailures, startNsOf } from "../../lab/load/plan.ts";
+import { parseSite, type Site, siteFailures, sitesBySegment } from "../../lab/load/sites.ts";
 import { RECOVERY_NS } from "../../lab/load/tally.ts";
 import { comparedRuns } from "../../lab/sweep/plan.ts";
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
@@ -22,11 +25,27 @@ import type { Terminal } from "../io/terminal.ts";
 import { runJobs } from "../launch/thread-pool.ts";
 import { printNote, readWithSender } from "../setup.ts";
 import { type JobOutput, LOAD_RUN, type LoadFlags, type LoadJob, prepare } from "./job.ts";
-import { headingOf, printReport, printViolations } from "./text.ts";
+import { seedRanges, seedsText } from "./seeds.ts";
+import { headingOf, printReport, printSuccess, printViolations } from "./text.ts";
 
 const FORMAT_VERSION = 1;
 const COINCIDENCE_MS = 5;
 export const MAX_LOAD_RUNS = 1000;
+
+function sitesOf(spec: LabSpec, client: string, { site, sites }: LoadFlags): Site[] {
+  if (site === undefined) return sites ? sitesBySegment(spec, client) : [];
+  const named = site.map((text) => parseSite(spec, text));
+  if (new Set(named.map(({ name }) => name)).size < named.length)
+    throw badArgument("--site", "two sites have the same name; list all machines of a site in one option");
+  return named;
+}
+
+/** Lists the machines of the sites, which the user has to check if they were inferred. */
+function siteLines(spec: LabSpec, client: string, flags: LoadFlags): string[] {
+  return sitesOf(spec, client, flags).map(
+    ({ name, machines }) => `Site ${name}: ${machines.map((one) => one.name).join(", ")}.`,
+  );
+}
 
 function withFailures(job: LoadJob): LoadJob[] {
   const { loaded, plan } = prepare(job);
@@ -36,9 +55,14 @@ function withFailures(job: LoadJob): LoadJob[] {
       "--each-failure",
       "a failure starts at 10s and a recovery takes 5s; use a longer --duration",
     );
-  const failures = singleFailures(loaded.spec, plan);
+  const failures = [
+    ...singleFailures(loaded.spec, plan),
+    ...sitesOf(loaded.spec, plan.machine, job.flags).flatMap((site) =>
+      siteFailures(loaded.spec, site, plan.machine),
+    ),
+  ];
   if (failures.length === 0) throw badArgument("--each-failure", "the lab has no machine except the client");
-  return failures.map((failure) => ({ ...job, failure }));
+  return failures.map(({ name, commands }) => ({ ...job, failure: name, commands }));
 }
 
 function jobsOf(paths: readonly string[], url: string, flags: LoadFlags): LoadJob[] {
@@ -110,13 +134,17 @@ export async function loadFiles(
   for (const path of [flags.json, flags.report]) if (path !== undefined) prepareOutputFile(path);
   const outputs = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);
   const runs = outputs.map(({ run }) => run);
-  const { plan } = prepare(jobs[0]);
+  const { loaded, plan } = prepare(jobs[0]);
   const file = paths.join(", ");
   const report: LoadReport = {
     file,
-    heading: headingOf(url, plan),
+    heading: `${headingOf(url, plan)}, ${seedsText(runs)}`,
     runs,
-    conclusions: conclusionsOf(runs, plan.timeoutNs / MS),
+    conclusions: [
+      ...siteLines(loaded.spec, plan.machine, flags),
+      ...seedRanges(runs),
+      ...conclusionsOf(runs, plan.timeoutNs / MS),
+    ],
   };
   const { verdict } = judge(
     runs.some((run) => run.verdict === "false"),
@@ -126,7 +154,7 @@ export async function loadFiles(
   printReport(report, terminal);
   if (verdict === "false") printViolations(runs, terminal);
   else if (verdict === "true" && (flags.maxOutage ?? flags.maxFailed) !== undefined)
-    terminal.out(`\n${terminal.green("The assertions hold.")}\n`);
+    printSuccess(runs, terminal);
   terminal.err(
     formatDoubts(
       judge(

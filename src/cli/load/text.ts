@@ -1,4 +1,5 @@
 /** Prints the results of `meshwire load`: the history of a single run, or a table of several. */
+
 import { goDuration } from "../../engine/sim/time-units.ts";
 import {
   type LoadReport,
@@ -16,13 +17,16 @@ import {
   latencyText,
   NO_CAUSE,
   outageTitle,
+  outlookTexts,
   percentText,
   timeOf,
 } from "../../lab/load/wording.ts";
 import type { Output } from "../../lab/prompt/output.ts";
 import { aligned } from "../../util/aligned.ts";
+import { addToGroup } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
+import { seedsOf, seedsText } from "./seeds.ts";
 
 const MAX_LISTED = 20;
 const MAX_REACTIONS = 40;
@@ -107,10 +111,31 @@ function tableLines(runs: readonly LoadRun[], output: Output): string[] {
   });
 }
 
+/** Prints each sentence once, with the runs that it applies to unless those are all. */
+function outlookLines(runs: readonly LoadRun[]): string[] {
+  const names = new Map<string, string[]>();
+  for (const run of runs) for (const text of outlookTexts(run)) addToGroup(names, text, runName(run));
+  const lines = [...names]
+    .slice(0, MAX_LISTED)
+    .flatMap(([text, some]) => [
+      wrap(text.replace(/\p{Cc}+/gu, " "), "  "),
+      ...(some.length < runs.length ? [wrap(`  Runs: ${some.join("; ")}`, "    ")] : []),
+    ]);
+  return [...lines, ...moreLines(names.size - MAX_LISTED)];
+}
+
+export function printSuccess(runs: readonly LoadRun[], output: Output): void {
+  const advice = seedsOf(runs).length === 1 ? " Timers are random; `--set seed=1..10` tries more." : "";
+  output.out(
+    `\n${output.green("The assertions hold.")}\n${wrap(`They cover ${seedsText(runs)}.${advice}`)}\n`,
+  );
+}
+
 export function printReport({ heading, runs, conclusions }: LoadReport, output: Output): void {
   const paragraphs = [
     [wrap(heading)],
     ...(runs.length === 1 ? runParagraphs(runs[0], output) : [tableLines(worstFirst(runs), output)]),
+    outlookLines(worstFirst(runs)),
     conclusions.map((text) => wrap(text)),
   ];
   output.out(paragraphs.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join("\n")}\n`)).join("\n"));

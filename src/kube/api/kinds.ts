@@ -64,5 +64,5 @@ export const referenceOf = (object: KubeObject): string =>
   `${qualified(object.kind, kindOf(object))}/${object.metadata.name}`;
 
 /** Returns the name of an object in a lab: `web`, or `web.shop` outside the namespace `default`. */
-export const labName = ({ metadata: { name, namespace } }: KubeObject): string =>
+export const labName = ({ metadata: { name, namespace } }: Pick<KubeObject, "metadata">): string =>
   namespace === "default" ? name : `${name}.${namespace}`;

@@ -17,6 +17,7 @@ const KEYS: readonly string[] = [
   "host",
   "insecure",
   "at",
+  "allowService",
   "maxOutage",
   "maxFailed",
 ] satisfies (keyof LoadOptions)[];

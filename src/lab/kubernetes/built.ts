@@ -100,6 +100,14 @@ function selects({ service: { metadata, spec } }: ServiceState, pod: Pod): boole
   );
 }
 
+/** Returns the Services that select the pod of a namespace. */
+export function servicesAt(lab: Lab, ns: Pod["ns"]): string[] {
+  const cluster = builtCluster(lab);
+  const pod = cluster?.pods.find((one) => one.ns === ns && !one.spec.hostNetwork);
+  if (pod === undefined) return [];
+  return cluster!.services.filter((state) => selects(state, pod)).map(({ service }) => labName(service));
+}
+
 /** A probe that was assumed to pass, or that has begun to fail, could take its pod out of every Service. */
 const doubtfulProbes = ({ sandboxes }: KubeNode): Omission[] =>
   [...sandboxes].flatMap(([pod, containers]) =>

@@ -8,7 +8,7 @@ import type { MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { Orchestrator, OrchestratorKind, PublishedPort } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
-import { type Built, buildCluster, builtCluster, idlePods, omissionsOf } from "./built.ts";
+import { type Built, buildCluster, builtCluster, idlePods, omissionsOf, servicesAt } from "./built.ts";
 import { checkCluster } from "./check.ts";
 import { completeKubectl } from "./completion.ts";
 import { CONVENTIONS } from "./conventions.ts";
@@ -66,6 +66,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     connectShell: (supervise) => built?.connectShell(supervise),
     nodes: () => inventories.flatMap(({ nodes }) => nodes()),
     services,
+    servicesAt: (ns) => servicesAt(lab, ns),
     publishedPorts: nodePortsOf,
     omissions: () => omissionsOf(lab),
     isHealthCheck: (sport, target) => builtCluster(lab)?.probePorts.get(target)?.includes(sport) === true,

@@ -8,8 +8,8 @@ import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Figures } from "./tally.ts";
-import type { LoadResult, Outage } from "./types.ts";
-import { lengthMs, secondsText } from "./wording.ts";
+import type { Exhaustion, LoadResult, Outage } from "./types.ts";
+import { lengthMs, poolText, secondsText } from "./wording.ts";
 
 const NO_DAEMONS: Doubt = {
   kind: "not-modelled",
@@ -62,7 +62,27 @@ function splitDoubts(
 const lacksOnlyServer = ({ causes }: Outage): boolean =>
   causes.length > 0 && causes.every(({ code }) => code === "no-listener" || code === "no-backend");
 
-/** `earlier` are the lab's doubts before the load, and `since` marks its start. */
+const OWN_PORTS: Doubt = {
+  kind: "skipped",
+  what: "some requests were not sent, because the client had no free source port",
+  remedy: "widen its net.ipv4.ip_local_port_range, or lower the rate or the timeout",
+};
+
+const lacksOnlyPorts = ({ kinds, failed }: Outage): boolean => kinds["no source port"] === failed;
+
+/** The time of an exhaustion is an estimate, so the suggested duration is longer by this factor. */
+const DURATION_MARGIN = 1.5;
+
+export function exhaustionDoubts(plan: LoadPlan, exhaustions: readonly Exhaustion[]): Doubt[] {
+  if (!plan.isOpenEnded || (plan.maxOutageNs ?? plan.maxFailed) === undefined) return [];
+  return exhaustions.slice(0, 1).map((first) => ({
+    kind: "skipped",
+    what: `the load ended before ${poolText(first)} ran out`,
+    remedy: `use a duration of ${Math.ceil((first.atMs * DURATION_MARGIN) / 60_000)}m, or that of the real load`,
+  }));
+}
+
+/** `earlier` are the lab's doubts before the load, `since` marks its start, and `uncovered` is what it left open. */
 export function judgeLoad(
   lab: Lab,
   plan: LoadPlan,
@@ -70,6 +90,7 @@ export function judgeLoad(
   schedule: ReturnType<Schedule["finish"]>,
   earlier: readonly Doubt[],
   since: number,
+  uncovered: readonly Doubt[],
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const { maxOutageNs, maxFailed, commands } = plan;
   const { outages, failed } = figures;
@@ -81,11 +102,14 @@ export function judgeLoad(
   const unproven = lab.doubts("failed", since);
   // The real proxy's outage could be longer or shorter.
   const isLengthKnown = ofLab.length === lab.doubts("delivered", since).length;
-  const certain = outages.filter(
-    (outage) => unproven.length === 0 && isLengthKnown && !(isPartlyModelled && lacksOnlyServer(outage)),
-  );
+  const certain = outages
+    .filter((outage) => !lacksOnlyPorts(outage))
+    .filter(
+      (outage) => unproven.length === 0 && isLengthKnown && !(isPartlyModelled && lacksOnlyServer(outage)),
+    );
   const unfinished = schedule.unfinished.length > 0 ? schedule.unfinished : updateDoubts(lab);
   const doubts = [...schedule.failed, ...unfinished, ...ofLab];
+  doubts.push(...uncovered, ...(outages.some(lacksOnlyPorts) ? [OWN_PORTS] : []));
   const violations: string[] = [];
   if (maxFailed !== undefined && certain.reduce((sum, one) => sum + one.failed, 0) > maxFailed)
     violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);

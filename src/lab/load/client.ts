@@ -1,23 +1,31 @@
 /** The HTTP client of a load. Each connection is a process, so a slow response delays no other request. */
+import { SEC } from "../../engine/sim/sim.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { asciiBytes } from "../../host/ascii.ts";
-import { getAddrInfo, ResolveError } from "../../host/dns/resolver.ts";
+import { getAddrInfo, machineConfig, ResolveError } from "../../host/dns/resolver.ts";
+import { configFromFiles } from "../../host/dns/resolver-files.ts";
 import { DEFAULT_PORTS, formatHead, isPersistent, responseFraming } from "../../host/http/http-message.ts";
 import { MessageReader } from "../../host/http/message-reader.ts";
 import { LOAD_HEADER } from "../../host/observer.ts";
-import type { Coroutine, Process } from "../../host/process.ts";
-import { closeSocket, readableTcp, sendTcp } from "../../host/socket.ts";
+import { type Coroutine, type Process, waitFor } from "../../host/process.ts";
+import { closeSocket, hasPeerClosed, readableTcp, sendTcp } from "../../host/socket.ts";
 import { connectStream } from "../../host/tls/client.ts";
 import { TlsError } from "../../host/tls/session.ts";
+import { localhostAddresses } from "../../userland/net/curl/connections.ts";
 import { type Errno, SysError } from "../../util/errors.ts";
+import { localPortsKey, type Pool } from "../capacity/pools.ts";
 import type { Cause } from "../diagnosis/types.ts";
 import type { Lab } from "../lab.ts";
 import { resolverAt } from "../live/live-lab.ts";
+import { OwnPorts } from "./own-ports.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { RequestFailure } from "./types.ts";
 
 const SIGKILL = 9;
+/** The time that a server has to close first, so that the TIME-WAIT is its own and holds no port of the client. */
+const LINGER_NS = SEC;
 
 const SOCKET_FAILURES: Partial<Record<Errno, RequestFailure>> = {
   ECONNREFUSED: "refused",
@@ -37,6 +45,8 @@ export class Request {
   /** 0 until it has a connection. */
   sport = 0;
   backend = "unknown";
+  /** Where the backend runs, and the services that it belongs to. */
+  server: { readonly machine: string; readonly services: readonly string[] } | null = null;
   cause: Cause | null = null;
   process: Process | null = null;
 
@@ -54,6 +64,10 @@ interface IdleConnection {
 
 export class Client {
   connections = 0;
+  /** The latest addresses of the URL. */
+  addresses: readonly IpAddr[] = [];
+  private latest: TcpSock | null = null;
+  private readonly ports = new OwnPorts();
   private readonly lab: Lab;
   private readonly plan: LoadPlan;
   private readonly onEnd: (request: Request) => void;
@@ -77,7 +91,14 @@ export class Client {
     const ns = machine.isOn ? machine.kernel.findNs(this.plan.netns) : undefined;
     if (ns === undefined) return;
     request.process = machine.spawn("load", ns, (process) => this.converse(process, request));
-    request.process.resolver = resolverAt(this.lab, machine, ns) ?? null;
+    request.process.resolver =
+      resolverAt(this.lab, machine, ns) ??
+      configFromFiles(machine.files, machineConfig(machine), machine.kernel.hasIpv6);
+  }
+
+  /** Reports whether a pool is that of the client's own source ports. */
+  owns({ kind, ns, key }: Pool): boolean {
+    return kind === "local-ports" && ns === this.latest?.ns && key === localPortsKey(this.latest);
   }
 
   /** Ends a request whose time is up, and closes its connection. */
@@ -98,17 +119,22 @@ export class Client {
 
   private *converse(process: Process, first: Request): Coroutine<number> {
     let request = first;
+    let sk: TcpSock | null = null;
     try {
-      const reader = new MessageReader(yield* this.connect(process, request));
+      sk = yield* this.connect(process, request);
+      const reader = new MessageReader(sk);
       while (yield* this.exchange(reader, request)) {
-        const next = yield* this.awaitRequest(process, reader.sk);
+        const next = yield* this.awaitRequest(process, sk);
         if (next === null) break;
         request = next;
       }
-      closeSocket(process, reader.sk);
+      yield* awaitClose(sk);
+      closeSocket(process, sk);
     } catch (error) {
       if (!(error instanceof SysError || error instanceof ResolveError)) throw error;
       if (request.endNs === null) this.end(request, failureOf(error) ?? request.failure);
+    } finally {
+      if (sk !== null && !hasPeerClosed(sk)) this.ports.closedFirst(sk);
     }
     return 0;
   }
@@ -117,7 +143,10 @@ export class Client {
     const { url, host = url.host, insecure } = this.plan;
     request.failure = "dns";
     const name = url.host.replace(/[[\]]/g, "");
-    const addresses = yield* getAddrInfo(process, name, process.ns.ipv6 === null ? 4 : 0);
+    const addresses =
+      localhostAddresses(process.machine, process.ns, name) ??
+      (yield* getAddrInfo(process, name, process.ns.ipv6 === null ? 4 : 0));
+    this.addresses = addresses;
     request.failure = "connect timeout";
     const sk = yield* connectStream(process, addresses, url.port, {
       noDelay: true,
@@ -129,6 +158,7 @@ export class Client {
         url.scheme === "https" ? { host: host.replace(/:\d+$|[[\]]/g, ""), verifies: !insecure } : undefined,
     });
     this.connections++;
+    this.latest = sk;
     return sk;
   }
 
@@ -162,10 +192,16 @@ export class Client {
       while (connection.request === null && !readableTcp(sk)) yield { queues: [connection.assigned, sk.wq] };
       return connection.request;
     } finally {
-      const index = this.idle.indexOf(connection);
+      const index = connection.request === null ? this.idle.indexOf(connection) : -1;
       if (index >= 0) this.idle.splice(index, 1);
     }
   }
+}
+
+function* awaitClose(sk: TcpSock): Coroutine<void> {
+  const { sim } = sk.ns.kernel;
+  const deadlineNs = sim.now + LINGER_NS;
+  while (!hasPeerClosed(sk) && sim.now < deadlineNs) yield* waitFor(sk.wq, deadlineNs - sim.now);
 }
 
 /** Returns null for an error that only says that the current step did not finish. */

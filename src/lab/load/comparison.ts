@@ -11,7 +11,7 @@ export interface LoadRun extends LoadResult {
   readonly parameters: Readonly<Record<string, string | number | boolean>>;
   /** The parameters that differ between the runs, such as `mode=host`. */
   readonly setUp: string;
-  /** The console command of `--each-failure`. */
+  /** The console command of `--each-failure`, or `lose SITE` or `isolate SITE`. */
   readonly failure: string | null;
 }
 
@@ -27,10 +27,10 @@ export interface LoadReport {
 export const runName = ({ setUp, failure }: Pick<LoadRun, "setUp" | "failure">): string =>
   [setUp, failure].filter(Boolean).join(", ");
 
-export const staysDown = (run: LoadResult): boolean =>
+export const staysDown = (run: Pick<LoadResult, "outages" | "timeline">): boolean =>
   run.outages.some(({ recovered }) => !recovered) && !endsTooSoon(run);
 
-const longestMs = ({ outages }: LoadResult): number => Math.max(0, ...outages.map(lengthMs));
+export const longestMs = ({ outages }: LoadResult): number => Math.max(0, ...outages.map(lengthMs));
 
 export function longestOutageText(run: LoadResult): string {
   if (staysDown(run)) return "no recovery";

@@ -14,13 +14,16 @@ const MERGE_MS = 1000;
 export class EventLog {
   readonly events: (LoadEvent & { readonly machines: string[] })[] = [];
   private readonly nowMs: () => number;
-  /** Gossip knows nodes by their addresses. */
-  private readonly nodeNames: ReadonlyMap<string, string>;
+  private readonly orchestrators: Lab["orchestrators"];
+  /** Gossip knows nodes by their addresses, and the task of a global service has its node's ID in its name. */
+  private readonly nodeNames: Map<string, string>;
 
   constructor({ sim, orchestrators }: Lab) {
     const startNs = sim.now;
     this.nowMs = () => msOf(sim.now - startNs);
     this.nodeNames = new Map(orchestrators.nodes().map(({ address, name }) => [formatIp(address), name]));
+    this.orchestrators = orchestrators;
+    this.learnAliases();
   }
 
   addCommand(kind: "command" | "command-ended", { machine, text }: TimedCommand): void {
@@ -30,7 +33,7 @@ export class EventLog {
   addReaction({ kind, source, subject: given }: ProgramEvent, machine: string | null): void {
     if (this.events.length >= MAX_EVENTS) return;
     const atMs = this.nowMs();
-    const subject = (kind.startsWith("node-") && this.nodeNames.get(given)) || given;
+    const subject = kind.startsWith("node-") ? (this.nodeNames.get(given) ?? given) : this.taskName(given);
     const same = this.events.findLast(
       (one) =>
         atMs - one.atMs < MERGE_MS && one.kind === kind && one.source === source && one.subject === subject,
@@ -38,5 +41,17 @@ export class EventLog {
     if (same === undefined)
       this.events.push({ atMs, kind, source, subject, machines: machine === null ? [] : [machine] });
     else if (machine !== null && !same.machines.includes(machine)) same.machines.push(machine);
+  }
+
+  /** Returns the name that the task has as a backend, such as `web.n1`. */
+  private taskName(given: string): string {
+    // A node may have joined during the load.
+    this.learnAliases();
+    return given.replace(/(?<=\.)\w+$/, (alias) => this.nodeNames.get(alias) ?? alias);
+  }
+
+  private learnAliases(): void {
+    for (const [alias, name] of this.orchestrators.collect((one) => one.nodeAliases?.()))
+      this.nodeNames.set(alias, name);
   }
 }

@@ -1,4 +1,5 @@
 /** Runs a load: it advances the lab's clock from one request, timeout or command to the next. */
+
 import { MS } from "../../engine/sim/sim.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { Machine } from "../../host/machine.ts";
@@ -9,13 +10,18 @@ import { placeText } from "../diagnosis/failure.ts";
 import type { Lab } from "../lab.ts";
 import { checkedWait } from "../limits.ts";
 import type { LiveLab } from "../live/live-lab.ts";
-import { judgeLoad } from "./assertions.ts";
+import type { Doubt } from "../verdict.ts";
+import { exhaustionDoubts, judgeLoad } from "./assertions.ts";
 import { Client, Request } from "./client.ts";
+import { staysDown } from "./comparison.ts";
 import { EventLog } from "./event-log.ts";
+import { clusterObstacles, obstaclesOf } from "./obstacles.ts";
+import { ServiceWatch } from "./other-service.ts";
+import { Outlook } from "./outlook.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
 import { Sampler } from "./sampler.ts";
 import { Schedule } from "./schedule.ts";
-import { Tally } from "./tally.ts";
+import { type Figures, Tally } from "./tally.ts";
 import type { LoadResult, RequestFailure } from "./types.ts";
 
 /** The longest step of the clock. A failure must be diagnosed before the lab changes. */
@@ -47,6 +53,10 @@ class Load {
   private readonly schedule: Schedule;
   private readonly sampler: Sampler;
   private readonly tally: Tally;
+  /** Counts the responses of other services as successes. Only it can refute an assertion. */
+  private readonly lenientTally: Tally;
+  private readonly services: ServiceWatch;
+  private readonly outlook: Outlook;
   /** The requests from `counted` up to `sent`, by number. */
   private readonly open = new Map<number, Request>();
   private sent = 0;
@@ -68,12 +78,16 @@ class Load {
     this.schedule = new Schedule(live, plan.commands, this.log);
     this.sampler = new Sampler(live.lab, plan);
     this.tally = new Tally(plan);
+    this.lenientTally = new Tally(plan);
+    this.services = new ServiceWatch(live.lab, plan);
+    this.outlook = new Outlook(live.lab, plan);
   }
 
   run(onProgress: (sent: number) => void): LoadResult {
     const { lab, plan } = this;
     const since = lab.notes.mark();
     const earlier = lab.doubts("delivered", since);
+    const earlierObstacles = clusterObstacles(lab);
     for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
     try {
       while (this.counted < this.plan.requests) this.step(onProgress);
@@ -84,8 +98,24 @@ class Load {
       this.sampler.release(Infinity);
     }
     const figures = this.tally.figures();
+    const isDown = figures.outages.at(-1)?.recovered === false;
+    const exhaustions = isDown ? [] : this.outlook.exhaustions((pool) => this.client.owns(pool));
+    const schedule = this.schedule.finish();
+    const judged = (counted: Figures, more: readonly Doubt[]): ReturnType<typeof judgeLoad> =>
+      judgeLoad(lab, plan, counted, schedule, earlier, since, [
+        ...exhaustionDoubts(plan, exhaustions),
+        ...more,
+      ]);
+    const strict = judged(figures, []);
+    const substitutes = this.services.doubts();
+    const isDecided = substitutes.length === 0 || (strict.ok && !isDown);
     return {
-      ...judgeLoad(lab, plan, figures, this.schedule.finish(), earlier, since),
+      ...(isDecided ? strict : judged(this.lenientTally.figures(), substitutes)),
+      seed: lab.spec.seed,
+      obstacles: staysDown(figures)
+        ? obstaclesOf(lab, this.client.addresses, earlierObstacles, this.log.events)
+        : [],
+      exhaustions,
       connections: this.client.connections,
       events: this.log.events,
       ...figures,
@@ -98,11 +128,14 @@ class Load {
         if (scope === undefined && !machine.isOn) return;
         this.log.addReaction(event, scope === undefined ? machine.name : null);
         this.sampler.afterReaction(event);
+        this.services.afterReaction(event);
         this.hasReaction = true;
       },
       served: (sk, index) => {
         const request = this.open.get(index);
-        if (request?.endNs === null) request.backend = backendOf(sk);
+        if (request?.endNs !== null) return;
+        request.backend = backendOf(sk);
+        request.server = { machine: machine.name, services: this.services.servicesAt(sk.ns) };
       },
     };
   }
@@ -129,6 +162,7 @@ class Load {
     }
     if (now < sendNs) return;
     if (this.sent % PROGRESS_REQUESTS === 0) onProgress(this.sent);
+    this.outlook.beforeRequest(this.sent);
     const request = new Request(this.sent++, now);
     this.open.set(request.index, request);
     this.client.send(request);
@@ -136,7 +170,9 @@ class Load {
 
   private count(request: Request): void {
     this.open.delete(this.counted++);
-    this.tally.add(request);
+    const cause = this.services.examine(request);
+    this.tally.add(cause === null ? request : { ...request, failure: "other service", cause });
+    this.lenientTally.add(request);
     if (request.failure === null) this.lastTookNs = request.endNs! - request.startNs;
     if (!this.mayBeBroken) return;
     const { plan, counted } = this;

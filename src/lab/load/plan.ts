@@ -41,6 +41,9 @@ export interface LoadPlan {
   readonly rate: number;
   readonly requests: number;
   readonly durationNs: number;
+  /** True if the user gave no duration, so that the assertions are about the rate as such. */
+  readonly isOpenEnded: boolean;
+  readonly allowedServices: readonly string[];
   readonly timeoutNs: number;
   readonly keepAlive: boolean;
   readonly host: string | undefined;
@@ -76,7 +79,7 @@ const aTimedCommand = parsed(
   },
 );
 
-function checkMachine({ machines }: LabSpec, machine: string, name: string): void {
+export function checkMachine({ machines }: LabSpec, machine: string, name: string): void {
   const known = machines.map((one) => one.name);
   if (!known.includes(machine))
     throw badArgument(name, `unknown machine \`${machine}\`${suggestion(machine, known)}`);
@@ -135,6 +138,8 @@ export function planLoad(
     rate,
     requests,
     durationNs,
+    isOpenEnded: options.duration === undefined,
+    allowedServices: read("allowService", listOf(aString)) ?? [],
     timeoutNs,
     keepAlive: read("keepAlive", aBoolean) ?? false,
     host: read("host", aHost),
@@ -145,8 +150,14 @@ export function planLoad(
   };
 }
 
-/** Returns the console command of every single failure, except those that only take the client away. */
-export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): string[] {
+/** One row of `--each-failure`. Its console commands run at the same time. */
+export interface Failure {
+  readonly name: string;
+  readonly commands: readonly string[];
+}
+
+/** Returns every single failure, except those that only take the client away. */
+export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): Failure[] {
   return spec.machines
     .filter(({ isInvented, isOutside }) => !isInvented && !isOutside)
     .flatMap(({ name, nics, nat, orchestrator }) => {
@@ -157,5 +168,6 @@ export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): str
         ...new Set(isPlainClient ? [] : nics.map(({ segment }) => `cut ${segment} ${name}`)),
         ...(nat === undefined ? [] : [`nat ${name} flush`]),
       ];
-    });
+    })
+    .map((command) => ({ name: command, commands: [command] }));
 }

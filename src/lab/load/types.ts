@@ -11,7 +11,7 @@ export interface LoadOptions {
   readonly from: string;
   /** Requests per second. Default: 10. */
   readonly rate?: number;
-  /** Default: `60s`. */
+  /** Default: `60s`. Without it, an assertion is undecided if a table or port range would fill later. */
   readonly duration?: string;
   /** The time for a whole request, including DNS and handshakes. Default: `2s`. */
   readonly timeout?: string;
@@ -23,6 +23,8 @@ export interface LoadOptions {
   readonly insecure?: boolean;
   /** Commands to run during the load, such as `10s lab$ crash n2`. */
   readonly at?: readonly string[];
+  /** Services that may answer in place of those that served the URL before a failure. */
+  readonly allowService?: readonly string[];
   /** Asserts that every outage recovers, and lasts at most this long. */
   readonly maxOutage?: string;
   /** Asserts that at most this many requests fail. */
@@ -41,6 +43,7 @@ export type RequestFailure =
   | "tls"
   | "invalid response"
   | "client down"
+  | "other service"
   | `status ${number}`;
 
 /** Failed requests that are consecutive, or start less than 5 s apart. */
@@ -86,6 +89,19 @@ export interface LoadInterval {
   readonly backends: readonly number[];
 }
 
+/** A table or port range that would fill after the end of the load, at the same rate. */
+export interface Exhaustion {
+  readonly kind: "conntrack" | "local-ports" | "nat-ports";
+  /** A machine, or a namespace such as `web.1 on n1`. */
+  readonly place: string;
+  /** The sysctl, gateway key or rule that sets the limit. */
+  readonly setting: string;
+  /** The number of entries or ports. */
+  readonly limit: number;
+  /** It is calculated from the last seconds of the load. */
+  readonly atMs: number;
+}
+
 export interface LoadResult extends Judgement {
   /** True if the verdict is `true`. Without assertions, only a command that fails makes it undecided. */
   readonly ok: boolean;
@@ -99,6 +115,12 @@ export interface LoadResult extends Judgement {
   readonly connections: number;
   readonly requestMs: RequestTimes;
   readonly outages: readonly Outage[];
+  /** What keeps the last outage from ending, as clauses. Empty if it recovered, or if nothing was found. */
+  readonly obstacles: readonly string[];
+  /** Earliest first. Empty if the last outage did not recover. */
+  readonly exhaustions: readonly Exhaustion[];
+  /** The seed of the lab. The figures and the verdict cover no other. */
+  readonly seed: number;
   /** The commands, and the first 1,000 reactions. */
   readonly events: readonly LoadEvent[];
   /** The servers that answered the successful requests, behind any proxies. */

@@ -1,6 +1,6 @@
 /** The phrases that the terminal and the page of a load share. */
 import { numberText } from "../../util/number-text.ts";
-import type { LoadEvent, LoadResult, Outage } from "./types.ts";
+import type { Exhaustion, LoadEvent, LoadResult, Outage } from "./types.ts";
 
 export const lengthMs = ({ startMs, endMs }: Outage): number => endMs - startMs;
 
@@ -24,6 +24,24 @@ export function failuresText({ failed, sent, kinds }: Outage): string {
   );
   return `${failed} of ${sent} requests failed (${counts.join(", ")})`;
 }
+
+const POOL_NOUNS: Readonly<Record<Exhaustion["kind"], string>> = {
+  conntrack: "conntrack entries",
+  "local-ports": "source ports",
+  "nat-ports": "NAT ports",
+};
+
+export const poolText = ({ kind, limit, place }: Exhaustion): string =>
+  `the ${limit} ${POOL_NOUNS[kind]} of ${place}`;
+
+const exhaustionText = (one: Exhaustion): string =>
+  `At this rate, ${poolText(one)} run out after about ${Math.round(one.atMs / 1000)} s (limit: ${one.setting}).`;
+
+/** Returns the sentences about what follows the end of a load. */
+export const outlookTexts = ({ obstacles, exhaustions }: LoadResult): string[] => [
+  ...obstacles.map((text) => `No recovery: ${text}.`),
+  ...exhaustions.map(exhaustionText),
+];
 
 export const NO_CAUSE = "No cause was found in the traced sample; --captures records every packet";
 

@@ -46,11 +46,14 @@ import { machineKeyProblem, readEngines } from "./engines.ts";
 import {
   containersOf,
   idleWorkloadsOf,
+  nodeIdsOf,
   publishedPortsOf,
+  servicesAt,
   servicesOf,
   updatingServicesOf,
 } from "./map-state.ts";
 import { swarmNodes } from "./nodes.ts";
+import { swarmObstacles } from "./obstacles.ts";
 import { type CheckedPins, checkPins, PIN_KEYS, type PinsData, pinProblems, pinsSchema } from "./pins.ts";
 import { dockerReferences } from "./reference-rules.ts";
 import { MTU_OPTION, recreateOverlay } from "./state.ts";
@@ -126,6 +129,9 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     services: () => servicesOf(lab),
     publishedPorts: publishedPortsOf,
     containers: containersOf,
+    servicesAt: (ns) => servicesAt(lab, ns),
+    obstacles: () => swarmObstacles(lab),
+    nodeAliases: () => nodeIdsOf(lab),
     updatingWorkloads: () => updatingServicesOf(lab),
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,

@@ -1,5 +1,6 @@
 /** Describes Docker's containers and services in the lab's terms. */
 
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
@@ -136,4 +137,18 @@ export function updatingServicesOf(lab: Lab): string[] {
       ({ updateStatus }) => updateStatus?.state === "updating" || updateStatus?.state === "rollback_started",
     )
     .map(({ spec }) => spec.name);
+}
+
+export function servicesAt(lab: Lab, ns: NetNs): string[] {
+  if (ns === ns.kernel.initNs) return [];
+  return (dockerdOf(lab.machine(ns.kernel.name))?.containers ?? [])
+    .filter((container) => container.ns === ns)
+    .flatMap(({ options }) => options.labels.get("com.docker.swarm.service.name") ?? []);
+}
+
+export function nodeIdsOf(lab: Lab): [id: string, machine: string][] {
+  return [...lab.machines.values()].flatMap((machine) => {
+    const id = dockerdOf(machine)?.membership?.nodeId;
+    return id === undefined ? [] : [[id, machine.name]];
+  });
 }

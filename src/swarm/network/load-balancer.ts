@@ -87,8 +87,8 @@ export interface BalancerInfo {
   readonly ports: readonly PortConfig[];
 }
 
-/** Shortens the name of a task's container to its service and its slot, or the start of its node's ID. */
-export const withoutTaskId = (name: string): string => name.replace(/(?:(\.\w{6})\w{19})?\.\w{25}$/, "$1");
+/** Shortens the name of a task's container to its service and its slot, or its node's ID. */
+export const withoutTaskId = (name: string): string => name.replace(/\.\w{25}$/, "");
 
 const serviceNameIn = (key: string): string => key.slice(0, key.indexOf("\n"));
 

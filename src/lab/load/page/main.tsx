@@ -18,6 +18,7 @@ import {
   latencyText,
   NO_CAUSE,
   outageTitle,
+  outlookTexts,
   percentText,
   secondsText,
   timeOf,
@@ -203,6 +204,9 @@ function Page({ file, heading, runs, conclusions }: LoadReport): JSX.Element {
             <p key={text} class="bad">
               Assertion failed: {text}.
             </p>
+          ))}
+          {outlookTexts(run).map((text) => (
+            <p key={text}>{text}</p>
           ))}
           {run.doubts.map(({ what, remedy }) => (
             <p key={what}>

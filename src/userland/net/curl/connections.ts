@@ -3,6 +3,7 @@
  * lib/conncache.c).
  */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import {
@@ -17,6 +18,7 @@ import { familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resol
 import { raceFamilies } from "../../../host/happy-eyeballs.ts";
 import { bareHost, literalOf, zoneOf } from "../../../host/host-text.ts";
 import { KEY_HINT, rejectIp6 } from "../../../host/ipv6.ts";
+import type { Machine } from "../../../host/machine.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, connectTcp, isConnected } from "../../../host/socket.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
@@ -186,9 +188,8 @@ export class Connections {
       return known;
     }
     const { process, ns } = this.context;
-    // curl resolves localhost itself, whatever /etc/hosts says.
-    if (ns.ipv6 !== null && /(?:^|\.)localhost$/i.test(host))
-      return process.machine.versions.curl.localhost.map((text) => parseIp(text)!);
+    const local = localhostAddresses(process.machine, ns, host);
+    if (local !== null) return local;
     const family = literalOf(host) === null ? familyOption(ns, this.args.family) : 0;
     try {
       const found = yield* getAddrInfo(process, host, family);
@@ -301,3 +302,9 @@ function recordConnection(sk: TcpSock, transfer: Transfer): void {
 /** Returns a fake heap address for -v output. */
 const addressOf = ({ pid }: Process): string =>
   `0x${(0x55d0_0000_02a0 + (pid % 0xffff) * 0x1_0000).toString(16)}`;
+
+/** curl resolves localhost itself, whatever /etc/hosts says. Returns null for another name. */
+export function localhostAddresses({ versions }: Machine, ns: NetNs, host: string): number[] | null {
+  if (ns.ipv6 === null || !/(?:^|\.)localhost$/i.test(host)) return null;
+  return versions.curl.localhost.map((text) => parseIp(text)!);
+}

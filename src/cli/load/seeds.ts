@@ -1,0 +1,43 @@
+/** Says which seeds the runs of a load cover, and how far their outages differ. */
+
+import { setUpText, variedNames } from "../../lab/bench/figures.ts";
+import { type LoadRun, longestMs, runName, staysDown } from "../../lab/load/comparison.ts";
+import { secondsText } from "../../lab/load/wording.ts";
+import { indexBy } from "../../util/group-by.ts";
+
+export const seedsOf = (runs: readonly LoadRun[]): number[] =>
+  [...new Set(runs.map(({ seed }) => seed))].sort((a, b) => a - b);
+
+/** Returns `seed 1`, `seeds 1 to 5` or `seeds 1, 4`. */
+export function seedsText(runs: readonly LoadRun[]): string {
+  const seeds = seedsOf(runs);
+  if (seeds.length === 1) return `seed ${seeds[0]}`;
+  const isRange = seeds.length > 2 && seeds.every((seed, i) => seed === seeds[0] + i);
+  return `seeds ${isRange ? `${seeds[0]} to ${seeds.at(-1)}` : seeds.join(", ")}`;
+}
+
+function rangeText(values: readonly number[], format: (value: number) => string): string {
+  const [least, most] = [format(Math.min(...values)), format(Math.max(...values))];
+  return least === most ? least : `${least} to ${most}`;
+}
+
+function spreadText(runs: readonly LoadRun[]): string {
+  const down = runs.filter(staysDown);
+  const lengths = runs.filter((run) => !staysDown(run)).map(longestMs);
+  const failed = runs.map((run) => run.failed);
+  const parts = [`${rangeText(failed, String)} failed`];
+  if (lengths.length > 0) parts.push(`longest outage ${rangeText(lengths, secondsText)}`);
+  if (down.length > 0) parts.push(lengths.length > 0 ? `no recovery with ${seedsText(down)}` : "no recovery");
+  return parts.join(", ");
+}
+
+/** Returns a line for each set-up and failure that ran with several seeds and lost requests. */
+export function seedRanges(runs: readonly LoadRun[]): string[] {
+  const names = variedNames(runs).filter((name) => name !== "seed");
+  const groups = indexBy(runs, ({ parameters, failure }) =>
+    runName({ setUp: setUpText(parameters, names), failure }),
+  );
+  return [...groups]
+    .filter(([, group]) => seedsOf(group).length > 1 && group.some(({ failed }) => failed > 0))
+    .map(([name, group]) => `Over ${seedsText(group)}${name && ` (${name})`}: ${spreadText(group)}.`);
+}
