@@ -7,7 +7,7 @@ import { addOutside } from "../../lab/file/dumps.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { byCause, printCheck, printProblems } from "../../lab/prompt/check-text.ts";
+import { byCause, printCheck, printProblems, printWarnings } from "../../lab/prompt/check-text.ts";
 import { reachText } from "../../lab/reach/text.ts";
 import type { ReachQuery } from "../../lab/reach/types.ts";
 import { VERDICT_STATUS } from "../../lab/verdict.ts";
@@ -53,11 +53,18 @@ export function checkFiles(
 }
 
 function printExposure(lab: Lab, host: HostOptions, terminal: Terminal) {
-  const { findings, ...exposure } = checkExposure(lab, host);
+  const { findings, warnings, ...exposure } = checkExposure(lab, host);
   printProblems(findings, terminal);
+  printWarnings(warnings, terminal);
   terminal.out(reachText(exposure, { labs: [lab] }));
   return {
-    ...documentOf({ ...exposure, nodes: [], findings, notes: [], warnings: exposure.notes }),
+    ...documentOf({
+      ...exposure,
+      nodes: [],
+      findings,
+      notes: [],
+      warnings: [...exposure.notes, ...warnings],
+    }),
     exposure,
   };
 }

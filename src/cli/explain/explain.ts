@@ -7,6 +7,7 @@ import { withSurroundings } from "../../lab/file/dump-request.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
 import { commandText, printCause } from "../../lab/prompt/cause-text.ts";
+import { printWarnings } from "../../lab/prompt/check-text.ts";
 import type { Output } from "../../lab/prompt/output.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
@@ -49,6 +50,7 @@ export function explainFiles(words: readonly string[], options: ExplainOptions, 
   terminal.out(`${machine}$ ${command}\n`);
   const hasDumps = loaded.spec.machines.some(({ imported }) => imported);
   printExplanation(explanation, hasDumps, terminal);
+  printWarnings(explanation.warnings ?? [], terminal);
   if (explanation.verdict === "true" && hasDumps) terminal.out(`${wrap(NOT_DUMPED)}\n`);
   if (options.json !== undefined)
     writeFile(options.json, `${JSON.stringify({ version: 1, ...explanation }, null, 2)}\n`);

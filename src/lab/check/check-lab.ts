@@ -6,6 +6,7 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
 import { type Judgement, judge } from "../verdict.ts";
+import { checkDumpedState } from "./dumped-state.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { tunnelDoubts } from "./tunnels.ts";
@@ -43,15 +44,21 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const hostPorts = checkHostPorts(lab);
   const isNew = ({ cause }: Finding): boolean =>
     !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
-  const findings = [...probed, ...hostPorts.findings.filter(isNew)];
+  const state = checkDumpedState(lab);
+  const findings = [...probed, ...hostPorts.findings.filter(isNew), ...state.findings];
   const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
   const tunnels = findings.length === 0 ? tunnelDoubts(lab) : [];
+  const isProven = state.findings.length > 0 || lab.doubts("failed", since).length === 0;
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
     notes: [...new Set(doubts.map(({ what }) => what))],
-    warnings: [...results.flatMap(({ warnings = [] }) => warnings), ...hostProgramWarnings(lab)],
-    ...judge(findings.length > 0 && lab.doubts("failed", since).length === 0, [
+    warnings: [
+      ...results.flatMap(({ warnings = [] }) => warnings),
+      ...hostProgramWarnings(lab),
+      ...state.warnings,
+    ],
+    ...judge(findings.length > 0 && isProven, [
       ...lab.doubts("delivered", since),
       ...idle,
       ...idleDoubts(lab),

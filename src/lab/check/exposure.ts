@@ -8,6 +8,7 @@ import { reach } from "../reach/reach.ts";
 import type { ReachQuery, ReachResult } from "../reach/types.ts";
 import { isDoubtful, reachesSocket } from "../reach/wording.ts";
 import { judge } from "../verdict.ts";
+import { checkDumpedState } from "./dumped-state.ts";
 import type { Finding } from "./finding.ts";
 
 export const familyOf = ({ family }: Pick<ReachQuery, "family">): IpFamily | undefined =>
@@ -15,12 +16,12 @@ export const familyOf = ({ family }: Pick<ReachQuery, "family">): IpFamily | und
 
 /**
  * Lists the exposed ports of a lab with `outside`. The verdict is undecided if the list may be wrong, and false if a
- * host has lost rules that its containers need.
+ * host has lost rules that its containers need, or has a full table.
  */
 export function checkExposure(
   lab: Lab,
   query: Omit<ReachQuery, "from">,
-): ReachResult & { readonly findings: readonly Finding[] } {
+): ReachResult & { readonly findings: readonly Finding[]; readonly warnings: readonly string[] } {
   const listing = reach(lab, { from: OUTSIDE, ...query });
   const listed = listing.rows
     .filter((row) => !isDoubtful(row))
@@ -29,14 +30,17 @@ export function checkExposure(
   const asserted = reach(lab, { from: OUTSIDE, ...query, onlyOpen: listed.join() || "none" });
   const hosts = lab.spec.machines.flatMap(({ name, imported }) => (imported ? lab.machine(name) : []));
   const rules = lab.orchestrators.all.flatMap((one) => one.checkHosts?.(hosts, familyOf(query)) ?? []);
-  const findings = rules.flatMap((result) => result.findings);
+  const state = checkDumpedState(lab);
+  const findings = [...rules, state].flatMap((result) => result.findings);
+  const isProven = state.findings.length > 0 || lab.doubts("failed", NO_TRAFFIC).length === 0;
   const { verdict, doubts } = judge(
-    findings.length > 0 && lab.doubts("failed", NO_TRAFFIC).length === 0,
+    findings.length > 0 && isProven,
     [asserted, ...rules].flatMap((one) => one.doubts),
   );
   return {
     ...listing,
     findings,
+    warnings: state.warnings,
     ok: verdict === "true",
     verdict,
     doubts: doubts.map((doubt) => ({ ...doubt, what: doubt.what.replace("--only-open: ", "") })),

@@ -1,6 +1,7 @@
 /** Explains why a command fails: what was observed, the causes and how sure they are, and a fix. */
 
 import { UsageError } from "../../util/errors.ts";
+import { dumpedStateOn } from "../check/dumped-state.ts";
 import { RECOLLECT, skipped } from "../check/finding.ts";
 import { isMistyped } from "../diagnosis/command-line.ts";
 import { commandsOf } from "../diagnosis/remedy.ts";
@@ -60,13 +61,24 @@ export function explainRequest(
   if (isMistyped(result)) throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
   const isObserved = faults.length > 0 && trial.lab.doubts("failed", trial.since).length === 0;
   const isRefuted = isObserved && faults[0].undecided === undefined;
+  const hasDumps = loaded.spec.machines.some(({ imported }) => imported);
+  const requests = hasDumps ? attempt.trails(attempt.command.machine).map((trail) => trail.request) : [];
+  const state = dumpedStateOn(trial.lab, requests);
+  // Beside a proven cause, a full table is a second problem.
+  const warnings = [...(isRefuted ? state.doubts.map(({ what }) => what) : []), ...state.warnings];
   const judgement = judge(isRefuted, [
+    ...state.doubts,
     ...doubts,
     ...trial.lab.doubts("delivered", trial.since),
     ...firewallGaps(loaded),
   ]);
   const trails = isObserved ? faults[0].trails?.filter((trail) => !isBroadcast(trail)) : [];
-  const observed = { ok: faults.length === 0, ...judgement, facts: [...new Set(trails?.flatMap(factsOf))] };
+  const observed = {
+    ok: faults.length === 0,
+    ...judgement,
+    facts: [...new Set(trails?.flatMap(factsOf))],
+    ...(warnings.length > 0 && { warnings }),
+  };
   if (!isRefuted) return { ...observed, causes: [], fix: null, status, output, tries: 0 };
   const search = new Search(baseline, onProgress);
   search.extend([], attempt);

@@ -34,6 +34,8 @@ export interface Explanation extends Judgement {
   readonly ok: boolean;
   /** What was observed: where each failed connection went wrong, and the decisions on its way. */
   readonly facts: readonly string[];
+  /** For dumps: the crowded tables, drop counters and kernel messages on the path. Absent if there are none. */
+  readonly warnings?: readonly string[];
   /** In the order in which they were found: each can hide the next. Empty if the command works. */
   readonly causes: readonly Cause[];
   /** null if the command works, or if no harmless candidate helped. */

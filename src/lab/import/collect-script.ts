@@ -1,5 +1,6 @@
 /** The read-only shell script that dumps the network state of a real node. */
 import { DUMP_VERSION, HOST_NETNS } from "./dump.ts";
+import { KERNEL_MESSAGES } from "./state/past-drops.ts";
 
 /** What an orchestrator adds to the script. */
 export interface CollectPart {
@@ -13,8 +14,9 @@ export interface CollectPart {
 export const collectScript = (parts: readonly CollectPart[]): string => `#!/bin/sh
 # Prints this node's network state for import into a meshwire lab: namespaces, interfaces, addresses, routes,
 # policy rules, neighbours, FDB entries, iptables, nftables, IP sets, IPVS, WireGuard peers, tc filters,
-# attached BPF programs, sockets, sysctls, and the names of containers and pods.
-# It changes nothing, and copies no secret keys, tokens or environment variables.
+# attached BPF programs, sockets, sysctls, the names of containers and pods, the fill of kernel tables,
+# drop counters, and the kernel's messages about them.
+# It changes nothing, and copies no connections, secret keys, tokens or environment variables.
 #   sudo sh collect.sh > node1.dump
 set -u
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/bin"
@@ -42,6 +44,12 @@ section() {
   elif out=$(inside "$@"); then printf '@section %s\\n%s\\n' "$name" "$out"
   else missing "$name" "$1 failed"
   fi
+}
+
+# optional NAME COMMAND...: the same for state that not every kernel has. It fails without a message.
+optional() {
+  name=$1; shift
+  out=$(inside "$@") && printf '@section %s\\n%s\\n' "$name" "$out"
 }
 
 # firewall iptables|ip6tables TABLES: the rules can be in either backend, and iptables-save lists only one.
@@ -143,6 +151,7 @@ ipvs() {
   elif has ipvsadm; then
     section ipvs ipvsadm -Sn
     section ipvs-order ipvsadm -Ln --nosort
+    optional ipvs-timeouts ipvsadm -L --timeout
   elif out=$(inside cat /proc/net/ip_vs); then printf '@section ipvs-proc\\n%s\\n' "$out"
   else missing ipvs "ipvsadm is not installed, and /proc/net/ip_vs cannot be read"
   fi
@@ -155,6 +164,39 @@ parameters() {
   then printf '@section sysctl\\n%s\\n' "$out"
   else missing sysctl "sysctl failed"
   fi
+}
+
+counters() {
+  if ! optional conntrack-stat cat /proc/net/stat/nf_conntrack && [ -e /proc/sys/net/netfilter/nf_conntrack_count ]
+  then optional conntrack-counters conntrack -S
+  fi
+  optional snmp cat /proc/net/snmp /proc/net/netstat
+}
+
+# Prints only two numbers: the most TCP connections to one destination, with and without those in TIME-WAIT.
+ports() {
+  has ss && has awk || return 0
+  echo "@section ports"
+  inside ss -tan | awk 'NR > 1 && $1 != "LISTEN" && $5 !~ /^(127[.]|.::1.:)/ {
+    sub(/:[0-9]+$/, "", $4)
+    pair = $4 " " $5
+    if (++all[pair] > most) most = all[pair]
+    if ($1 != "TIME-WAIT" && ++live[pair] > most_live) most_live = live[pair]
+  } END { print most + 0, most_live + 0 }'
+}
+
+# The state that all namespaces share. Of the kernel log, it copies only fixed phrases, each with its last time.
+kernel_state() {
+  optional arp-stat cat /proc/net/stat/arp_cache
+  optional ndisc-stat cat /proc/net/stat/ndisc_cache
+  optional softnet-stat cat /proc/net/softnet_stat
+  optional uptime cat /proc/uptime
+  has awk || return 0
+  echo "@section kernel-log"
+  inside dmesg | awk 'match($0, /${KERNEL_MESSAGES.join("|")}/) {
+    text = substr($0, RSTART, RLENGTH)
+    last[text] = match($0, /^. *[0-9]+[.]/) ? substr($0, 2, RLENGTH - 2) : "-"
+  } END { for (text in last) print last[text], text }'
 }
 
 netns() {
@@ -183,6 +225,8 @@ netns() {
   section xfrm ip xfrm policy
   section sockets ss -nltup
   parameters
+  counters
+  ports
 }
 
 has ipvsadm || echo "collect: ipvsadm is not installed; reading /proc/net/ip_vs instead" >&2
@@ -191,6 +235,7 @@ echo "@machine $(uname -n)"
 echo "@kernel $(uname -r)"
 netns ${HOST_NETNS}
 table_names
+kernel_state
 seen=" $(stat -L -c %i ${HOST_NETNS}) "
 for file in ${parts.flatMap(({ netnsFiles }) => netnsFiles ?? []).join(" ")} /var/run/netns/*; do
   [ -e "$file" ] || continue

@@ -16,7 +16,7 @@ import { FibImporter } from "./import-fib.ts";
 import { importFilters } from "./import-filters.ts";
 import { importIptables } from "./import-iptables.ts";
 import { type AttachNic, LinkImporter } from "./import-links.ts";
-import { importIpvs, importSysctls, stopAutoconfiguration } from "./import-netfilter.ts";
+import { importIpvs, importIpvsTimeouts, importSysctls, stopAutoconfiguration } from "./import-netfilter.ts";
 import { importNftables } from "./import-nftables.ts";
 import { importAddresses, importFdb, importNeighbours } from "./import-routes.ts";
 import { importWireguard, type Keepalive } from "./import-wireguard.ts";
@@ -127,6 +127,7 @@ export function importMachine(machine: Machine, spec: ImportSpec, attachNic: Att
       if (hasIpv6) tolerateIpv6(at.ns, problems, () => importNetworkLayer(6));
       importFdb(at, problems);
       importIpvs(at, problems);
+      importIpvsTimeouts(at, problems);
       importIptables(at, problems);
       importNftables(at, problems);
       importFilters(at, problems);

@@ -2,7 +2,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { iptAppend } from "../../engine/ctl/iptables.ts";
-import { destAdd, serviceAdd } from "../../engine/ctl/ipvs.ts";
+import { destAdd, serviceAdd, setTimeouts } from "../../engine/ctl/ipvs.ts";
 import { splitArgs } from "../../engine/iptables-cli/restore.ts";
 import { opaqueOptions } from "../../engine/netfilter/xt/opaque.ts";
 import { CONGESTION_CONTROL, isCongestionControl } from "../../engine/tcp/tcp-cong-names.ts";
@@ -104,6 +104,15 @@ export function importIpvs({ ns, dump: { sections }, hasIpv6 }: ImportedNs, prob
       )
         problems.error(line, "expected the output of `ipvsadm -Sn`");
   });
+}
+
+/** Imports the output of `ipvsadm -L --timeout`. Without it, the kernel's defaults apply. */
+export function importIpvsTimeouts({ ns, dump }: ImportedNs, problems: Problems): void {
+  const section = dump.sections.get("ipvs-timeouts");
+  if (section === undefined || section.text === "") return;
+  const match = /^Timeout \(tcp tcpfin udp\): (\d{1,8}) (\d{1,8}) (\d{1,8})$/.exec(section.text.trim());
+  if (match === null) problems.error(section.line, "expected the output of `ipvsadm -L --timeout`");
+  else setTimeouts(ns, Number(match[1]), Number(match[2]), Number(match[3]));
 }
 
 const FORWARD = "net.ipv4.ip_forward";

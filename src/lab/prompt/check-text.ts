@@ -40,6 +40,10 @@ export function printProblems(findings: readonly Finding[], output: Output): voi
   for (const [i, group] of problems.entries()) printProblem(group, problems[i - 1]?.[0], output);
 }
 
+export function printWarnings(warnings: readonly string[], output: Output): void {
+  for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
+}
+
 /** Checks the clusters of a lab, and prints and returns the result. Virtual time passes. */
 export function printCheck(lab: Lab, output: Output, family?: IpFamily): LabCheck {
   const result = checkLab(lab, family);
@@ -48,7 +52,7 @@ export function printCheck(lab: Lab, output: Output, family?: IpFamily): LabChec
     throw new UsageError("check: no machine is part of a swarm or a Kubernetes cluster", 2);
   const problems = byCause(findings);
   printProblems(findings, output);
-  for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
+  printWarnings(warnings, output);
   output.out(formatDoubts(doubts));
   const count = problems.length === 0 ? "No problems" : plural(problems.length, "problem");
   const scope = nodes.length === 1 ? `on ${nodes[0]}, the only node` : `between ${nodes.join(", ")}`;
