@@ -52,6 +52,7 @@ import {
   ip4Only,
   placeText,
 } from "./failure.ts";
+import { ownSideFirst } from "./internet.ts";
 import { type MarkedPacket, markPackets, type Verdict, verdictOf, verdictOfFailed } from "./outcome.ts";
 import { connectionSymptom } from "./symptom.ts";
 import type { Trail } from "./trail.ts";
@@ -154,7 +155,7 @@ export class Diagnoser implements DiagnosisContext {
       arp && found.code === "no-neighbour" && (arp.failure.wire.isTunnel || isFiltered(arp.failure));
     const root = (isLost ? firstFault(DETECTORS, arp.failure) : null) ?? found;
     return {
-      ...forRealHosts(this.lab, root),
+      ...ownSideFirst(this.lab, forRealHosts(this.lab, root), observed.connection.at.machine),
       connection: connectionId(observed.connection),
       evidence: [...evidenceOf(failure), ...root.evidence],
       trails: [

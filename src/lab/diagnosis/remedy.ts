@@ -37,8 +37,9 @@ export interface Remedy {
    * - `removes` the faulty setting for all senders. `explain` prefers that if it opens nothing else in the lab.
    * - `admits` packets ahead of the rule that dropped them, which proves only where they were dropped.
    * - `exposes` several servers, of which the request needs one.
+   * - `reconnects` the ports of a bridge that nobody meant to filter, so what it opens is intended.
    */
-  readonly effect?: "removes" | "admits" | "exposes";
+  readonly effect?: "removes" | "admits" | "exposes" | "reconnects";
   /** How to make it last, in sentences, if that differs from the usual place for its steps. */
   readonly persistence?: string;
 }

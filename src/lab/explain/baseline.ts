@@ -8,18 +8,13 @@ import { parseIp } from "../../engine/wire/ip-address.ts";
 import { checkLab } from "../check/check-lab.ts";
 import type { Finding } from "../check/finding.ts";
 import { type Fault, isSameFault } from "../diagnosis/failure.ts";
-import { changes, isKind, type Step } from "../diagnosis/remedy.ts";
+import { changes } from "../diagnosis/remedy.ts";
 import { isBroadcast, type Trail } from "../diagnosis/trail.ts";
-import {
-  attachmentsLike,
-  isNatGateway,
-  isPrivate,
-  isTunnelDevice,
-  namespaceOf,
-} from "../diagnosis/underlay.ts";
+import { isNatGateway, isPrivate, isTunnelDevice, namespaceOf } from "../diagnosis/underlay.ts";
 import type { LoadedLabFile } from "../file/run.ts";
 import type { Lab } from "../lab.ts";
 import { exposureOf } from "./exposure.ts";
+import { type Candidate, overreach, remoteMachines } from "./gate.ts";
 import { History } from "./history/history.ts";
 import type { Move, Outcome } from "./rank.ts";
 import { type Attempt, type Recheck, Trial } from "./trial.ts";
@@ -86,8 +81,15 @@ export class Baseline {
     return stagesOf(this.trails[0]).some((stage) => stage && !working.flatMap(stagesOf).includes(stage));
   }
 
-  /** Measures a trial in which `moves` were applied. */
-  effectsOf(trial: Trial, moves: readonly Move[]): Effects {
+  /** Describes a trial in which `moves` were applied, for the gate. */
+  candidateOf(trial: Trial, moves: readonly Move[], trails: Candidate["trails"]): Candidate {
+    return { before: this.trial.lab, after: trial.lab, moves, client: trial.request.machine, trails };
+  }
+
+  /** Measures a trial in which a candidate was applied. */
+  effectsOf(trial: Trial, candidate: Candidate): Effects {
+    const { moves } = candidate;
+    const objection = overreach(candidate, this.history);
     const breaks = this.brokenChecks(trial).map(({ command }) => ({
       machine: command.machine,
       command: command.text,
@@ -99,14 +101,22 @@ export class Baseline {
       .filter((one) => this.mustRepair(one, moves))
       .map(({ cause }) => cause)
       .filter((one, i, causes) => causes.findIndex((other) => isSameFault(one, other)) === i);
-    const foreign = moves.flatMap(({ remedy }) => remedy.steps).find((one) => this.isThirdParty(one));
     const harm =
-      (foreign && `it changes ${foreign.machine}, which seems to belong to a third party`) ??
+      objection ??
       // What only the failed request set up, such as a tunnel's session, is no loss.
       (exposure.harm && since(this.settled()).harm) ??
       (findings[0] && `\`meshwire check\` then reports: ${findings[0].message}`);
     const others = new Set(all.map(({ cause }) => `\`meshwire check\` still reports: ${cause.message}.`));
-    return { opens: exposure.opens, notes: [...exposure.notes, ...others], breaks, findings, harm };
+    const remote = remoteMachines(candidate).map(
+      (name) => `The fix changes ${name}, a public host. If it is not yours, only its operator can do that.`,
+    );
+    return {
+      opens: exposure.opens,
+      notes: [...remote, ...exposure.notes, ...others],
+      breaks,
+      findings,
+      harm,
+    };
   }
 
   /** Returns a run without the request, in which the last commands have started their servers. */
@@ -123,18 +133,6 @@ export class Baseline {
     if (moves.some(isSimilar) && !cause.remedies[0]?.disruption) return true;
     this.findings ??= checkLab(this.settled().lab).findings;
     return !this.findings.some((old) => old.where === where || isSameFault(old.cause, cause));
-  }
-
-  /** A third party runs the stand-ins around dumps, and a private client's public hosts that no line configures. */
-  private isThirdParty(step: Step): boolean {
-    const { lab, request } = this.trial;
-    const spec = lab.spec.machines.find(({ name }) => name === step.machine);
-    if (spec?.isInvented) return true;
-    if (!spec || spec.imported || isKind(step, "hardware", "gateway", "file", "daemon")) return false;
-    const like = spec.nics[0]?.address || (spec.nics[0]?.address6 ?? 0);
-    const isPublic = (name: string) =>
-      !attachmentsLike(lab.machine(name).hostNs, like).some(({ addr }) => isPrivate(addr));
-    return isPublic(spec.name) && !isPublic(request.machine) && this.history.lastLineOn(spec.name) === 0;
   }
 
   /** Returns the lab file's checks that pass only without the fix, except those that record the failure itself. */

@@ -87,6 +87,14 @@ function isLost(lab: Lab, change: ReachChange, moves: readonly Move[]): boolean 
   return change.change === "lost" && !change.before.filter(isOpen).every(hasExited);
 }
 
+/** Reports whether a move changes rules or ports with which the user keeps traffic out. */
+function editsFilter({ remedy: { steps, effect } }: Move): boolean {
+  if (effect === "reconnects") return false;
+  return steps
+    .filter(({ owner }) => owner === "user")
+    .some((one) => isKind(one, ...RULE_KINDS) || (one.kind === "gateway" && one.object === "open"));
+}
+
 const rangeText = ({ sources, destinations, ports, protocol }: ReachRanges) =>
   `${ports[0]}/${protocol} of ${destinations[0]} from ${sources[0]}`;
 
@@ -131,9 +139,7 @@ export function exposureOf(
     change.before.every(isKeptOut) &&
     change.after.some((now) => reachesSocket(now) && !wanted.has(endText(now)));
   // All services behind a tunnel come back with it, and the rules for one are limited to its port.
-  const isJudged =
-    steps.some((one) => isKind(one, ...RULE_KINDS) || (one.kind === "gateway" && one.object === "open")) &&
-    !trails.some(({ isCarrier }) => isCarrier);
+  const isJudged = moves.some(editsFilter) && !trails.some(({ isCarrier }) => isCarrier);
   const isExposing = ({ remedy: { effect } }: Move) =>
     effect === "exposes" || (effect === "removes" && opens.length > 0);
   const lost = diffs.flatMap(({ changes }) => changes).find((change) => isLost(before, change, moves));

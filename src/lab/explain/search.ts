@@ -5,6 +5,7 @@ import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { type Fault, isSameFault } from "../diagnosis/failure.ts";
 import { commandsOf, onlyWaits, remedy, wait } from "../diagnosis/remedy.ts";
 import type { Baseline, Effects } from "./baseline.ts";
+import { type Candidate, isPossible, narrowed } from "./gate.ts";
 import { bestOf, isExperiment, type Move, type Outcome } from "./rank.ts";
 import type { Attempt } from "./trial.ts";
 import type { ExplainProgress } from "./types.ts";
@@ -18,7 +19,7 @@ const MAX_MOVES = 8;
 const REPEATS = 5;
 
 type Faults = Pick<Attempt, "faults" | "suspects">;
-type Tried = Outcome & Faults & Effects & { readonly tookNs: number };
+type Tried = Outcome & Faults & Effects & { readonly tookNs: number } & Pick<Candidate, "trails">;
 
 export class Search {
   tries = 0;
@@ -82,7 +83,8 @@ export class Search {
     if (best === undefined || best.verified) return [...this.outcomes];
     const trial = this.baseline.fresh();
     trial.apply(best.moves.flatMap((move) => commandsOf(move.remedy)));
-    return [{ ...best, ...this.baseline.effectsOf(trial, best.moves) }];
+    const candidate = this.baseline.candidateOf(trial, best.moves, best.trails);
+    return [{ ...best, ...this.baseline.effectsOf(trial, candidate) }];
   }
 
   /** Tries moves, and completes them with the remedies for what `check` finds. Returns null if they prove nothing. */
@@ -101,7 +103,7 @@ export class Search {
     }
   }
 
-  private run(moves: readonly Move[]): Tried | null {
+  private run(moves: readonly Move[], mayNarrow: boolean = true): Tried | null {
     const commands = moves.flatMap((move) => commandsOf(move.remedy));
     this.onProgress({ tries: ++this.tries, maxTries: MAX_TRIES, commands });
     const trial = this.baseline.fresh();
@@ -109,10 +111,15 @@ export class Search {
     if (!trial.apply(commands)) return null;
     const tookNs = trial.lab.sim.now - startNs;
     const { faults, suspects, trails, command } = trial.attemptAll();
-    const tried = { moves, tookNs, faults, suspects, verified: faults.length === 0 };
+    const candidate = this.baseline.candidateOf(trial, moves, trails);
+    if (!isPossible(candidate)) return null;
+    const tried = { moves, trails, tookNs, faults, suspects, verified: faults.length === 0 };
     if (!tried.verified) return { ...tried, breaks: [], opens: [], notes: [], findings: [] };
     const isBypass = (move: Move) => this.baseline.isBypass(move, trails(command.machine));
     if (moves.filter(isExperiment).some(isBypass)) return null;
-    return { ...tried, ...trial.repeat(REPEATS), ...this.baseline.effectsOf(trial, moves) };
+    const narrower = mayNarrow && this.tries < MAX_TRIES ? narrowed(candidate) : [];
+    const confined = narrower.length > 0 ? this.run(narrower, false) : null;
+    if (confined?.verified) return confined;
+    return { ...tried, ...trial.repeat(REPEATS), ...this.baseline.effectsOf(trial, candidate) };
   }
 }

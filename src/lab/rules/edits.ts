@@ -36,6 +36,7 @@ export interface Traffic {
   readonly sources?: readonly string[];
   readonly destinations?: readonly string[];
   readonly input?: string;
+  readonly output?: string;
   readonly protocol?: string;
   readonly port?: readonly ["sport" | "dport", number];
   readonly kind?: keyof typeof KINDS;
@@ -43,7 +44,7 @@ export interface Traffic {
 
 function matchWords(
   { origin }: RuleView,
-  { sources = [], destinations = [], input, protocol, port, kind }: Traffic,
+  { sources = [], destinations = [], input, output, protocol, port, kind }: Traffic,
 ): string[] {
   const set = (all: readonly string[]): string => (all.length === 1 ? all[0] : `{ ${all.join(", ")} }`);
   const ip = [...sources, ...destinations].some((address) => address.includes(":")) ? "ip6" : "ip";
@@ -51,6 +52,7 @@ function matchWords(
     sources.length > 0 && [`-s ${sources.join(",")}`, `${ip} saddr ${set(sources)}`],
     destinations.length > 0 && [`-d ${destinations.join(",")}`, `${ip} daddr ${set(destinations)}`],
     input && [`-i ${quotedWord(input)}`, `iifname "${input}"`],
+    output && [`-o ${quotedWord(output)}`, `oifname "${output}"`],
     protocol && [
       `-p ${protocol}`,
       port ? protocol : `${ip === "ip" ? "ip protocol" : "meta l4proto"} ${protocol}`,

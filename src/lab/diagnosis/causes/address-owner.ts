@@ -1,35 +1,40 @@
 /** A packet reaches a machine whose host does not have, or cannot reach, the address in it. */
 
+import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4 } from "../../../engine/wire/address.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
 import { hasDecision } from "../nat-rules.ts";
 import { ipAddr, ipLink, ipRoute, remedy, step, sysctl } from "../remedy.ts";
-import { attachmentsIn, namespaceOf, routeTo } from "../underlay.ts";
+import { attachmentsIn, contains, isTunnelDevice, namespaceOf, routeTo } from "../underlay.ts";
 
 const SHIM = "macvlan-host";
 
-/** Finds a real server of IPVS's direct routing that does not accept the virtual IP. */
+const hasTunnelEnd = ({ decisions }: Hop, action: "encap" | "decap"): boolean =>
+  decisions.some((one) => one.kind === "tunnel" && one.action === action);
+
+/** Finds a real server of IPVS's direct routing or tunnelling that does not accept the virtual IP. */
 export function missingVipFault({ lab, request: { hops }, connection }: Failure): Fault | null {
   const index = hops.findIndex((hop) => hasDecision(hop, "ipvs") && hop.before.dst === hop.after.dst);
-  const server = index < 0 ? undefined : hops[index + 1];
-  const ns = server && namespaceOf(lab, server.machine, "host");
-  if (ns === undefined || server!.machine === hops[index].machine) return null;
-  if (server!.before.dst !== server!.after.dst || routeTo(ns, connection.address)?.dst.dev.name === "lo")
-    return null;
+  if (index < 0) return null;
+  const [director, ...later] = hops.slice(index);
+  const isTunnelled = hasTunnelEnd(director, "encap");
+  const server = later.find((hop) => !isTunnelled || hasTunnelEnd(hop, "decap"));
+  if (server === undefined || server.machine === director.machine) return null;
+  const ns = namespaceOf(lab, server.machine, "host");
+  if (ns === undefined || server.before.dst !== server.after.dst) return null;
+  if (routeTo(ns, connection.address)?.dst.dev.name === "lo") return null;
   const vip = formatIp4(connection.address);
-  return fault(
-    "no-route",
-    ns.kernel.name,
-    `${hops[index].machine} forwards the request to ${ns.kernel.name} by direct routing, but that real server does not have the virtual IP ${vip}`,
-    [
-      remedy(
-        // Otherwise the real server would answer ARP requests for the director's address.
-        sysctl(ns.kernel.name, "net.ipv4.conf.all.arp_ignore", 1),
-        sysctl(ns.kernel.name, "net.ipv4.conf.all.arp_announce", 2),
-        ipAddr(ns.kernel.name, "add", `${vip}/32`, "lo"),
-      ),
-    ],
-  );
+  const tunnel = ns.devices().find((dev) => isTunnelDevice(dev) && server.interfaces.includes(dev.name));
+  const steps = ipAddr(ns, "add", `${vip}/32`, tunnel?.name ?? "lo");
+  // On the director's link, the real server would otherwise answer ARP requests for the director's address.
+  if (!isTunnelled || attachmentsIn(ns).some((own) => contains(own, connection.address)))
+    steps.unshift(
+      ...sysctl(ns, "net.ipv4.conf.all.arp_ignore", 1),
+      ...sysctl(ns, "net.ipv4.conf.all.arp_announce", 2),
+    );
+  const method = isTunnelled ? "through a tunnel" : "by direct routing";
+  const message = `${director.machine} forwards the request to ${server.machine} ${method}, but that real server does not have the virtual IP ${vip}`;
+  return fault("no-route", server.machine, message, [remedy(steps)]);
 }
 
 /** Finds traffic between a host and a macvlan device of its own interface, in either direction. */

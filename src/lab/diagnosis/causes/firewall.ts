@@ -1,13 +1,16 @@
 /** A rule or policy of iptables or nftables drops the packet. The remedy accepts only that traffic, ahead of the rule. */
 
+import { NF_INET_FORWARD, NF_INET_LOCAL_IN, NF_INET_LOCAL_OUT } from "../../../engine/core/hooks.ts";
+import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { PacketPath } from "../../../engine/trace/packet-paths.ts";
 import { formatIp, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../../engine/wire/ipv4.ts";
 import { isLoaded } from "../../../userland/net/ufw/firewall.ts";
-import { lists, onlyValue, tests } from "../../rules/conditions.ts";
+import { lists, mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
 import { deletion, insertion, type Traffic } from "../../rules/edits.ts";
 import { dropRule, type RuleView, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
+import { hasDecision } from "../nat-rules.ts";
 import { type Remedy, step } from "../remedy.ts";
 import { bridgesFor, routeTo, segmentOf, subnetText } from "../underlay.ts";
 import { hasPorts, portText, protocolOf } from "../wire-packet.ts";
@@ -133,6 +136,34 @@ function discoveryTraffic({ lab, ns }: Failure): Traffic[] {
   return ns && advertisedDevice(lab, ns) ? [...neighbours, { kind: "router" }] : neighbours;
 }
 
+/** Returns the user's bridge whose frame br_netfilter has passed to the forward policy of the IP firewall. */
+function filteredBridge({ lab, ns, journey }: Failure, rule: RuleView | undefined): NetDevice | undefined {
+  if (rule?.number !== 0 || rule.hook !== NF_INET_FORWARD) return undefined;
+  if (rule.origin.tool === "nft" && rule.origin.chain.table.family === "bridge") return undefined;
+  const hop = journey.hops.at(-1)!;
+  const bridge = ns?.device(hop.interfaces[0])?.master;
+  if (bridge?.ops.kind !== "bridge" || lab.orchestrators.isContainerBridge(bridge)) return undefined;
+  return hasDecision(hop, "route") || hasDecision(hop, "nat") ? undefined : bridge;
+}
+
+const UFW_HOST_CHAINS = /^ufw.*-(input|output)$/;
+
+/** Returns the remedy for all traffic within a bridge, unless rules for single flows show that it is filtered on purpose. */
+function bridgeRemedies({ lab, packet, wire }: Failure, { ns, name }: NetDevice): Remedy[] {
+  const flow = { in: name, out: name };
+  const isSelective = rulesOf(ns, "filter", ipFamily(wire.daddr))
+    .filter(
+      ({ hook, action }) => action === "ACCEPT" && hook !== NF_INET_LOCAL_IN && hook !== NF_INET_LOCAL_OUT,
+    )
+    .filter(({ chain }) => !lab.orchestrators.managesRules(chain) && !UFW_HOST_CHAINS.test(chain))
+    .some((rule) => tests(rule, "src", "dst", "dport") && mayMatch(rule, flow));
+  if (isSelective) return [];
+  // A container runtime loads br_netfilter and sets the policy for its own bridges.
+  const isSideEffect = ns.devices().some((dev) => lab.orchestrators.isContainerBridge(dev));
+  const accepts = acceptBeforeDrop(packet.path, { input: name, output: name });
+  return isSideEffect ? accepts.map((one) => ({ ...one, effect: "reconnects" })) : accepts;
+}
+
 export function firewallFault(failure: Failure): Fault | null {
   const { reason, machine, packet, wire, journey } = failure;
   if (reason !== "NETFILTER_DROP") return null;
@@ -146,7 +177,16 @@ export function firewallFault(failure: Failure): Fault | null {
   const accepts = isDiscovery
     ? acceptBeforeDrop(packet.path, ...discoveryTraffic(failure))
     : matchesOf(failure).flatMap((match) => acceptBeforeDrop(packet.path, match));
-  const found = fault("firewall", machine, message, [...ufwRemedies(failure), ...accepts, ...removal(rule)]);
+  const bridge = filteredBridge(failure, rule);
+  const why = bridge
+    ? `. The packet only crosses the bridge ${bridge.name}, but br_netfilter passes it to the firewall`
+    : "";
+  const found = fault("firewall", machine, message + why, [
+    ...(bridge ? bridgeRemedies(failure, bridge) : []),
+    ...ufwRemedies(failure),
+    ...accepts,
+    ...removal(rule),
+  ]);
   const place = [journey.fate.netns, rule?.table, rule?.chain, rule?.origin.rule && specText(rule)];
   const doubt = isDiscovery ? undefined : doubtOf(failure);
   return { ...found, doubt, drop: { rule: place.join(), traffic } };

@@ -11,7 +11,9 @@ import { TCP_HLEN } from "../../../engine/wire/tcp.ts";
 import { tests } from "../../rules/conditions.ts";
 import { dropRule } from "../../rules/view.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
+import { isRemote } from "../internet.ts";
 import { type MarkedPacket, wasLost } from "../outcome.ts";
+import { gatewayOn } from "../provider-settings.ts";
 import { ipLink, iptables, type Remedy, remedy, step } from "../remedy.ts";
 import { namespaceOf, overlaps, ownerOf, pathFrom, pathMtu, segmentOf, underlayOf } from "../underlay.ts";
 import { crossedEsp, lastVni } from "../wire-packet.ts";
@@ -93,6 +95,20 @@ function oversizedBridge({ lab, request }: Failure): { bridge: NetDevice; uplink
   return null;
 }
 
+/** Returns the remedy that adds a mangle rule on the last Linux host before the internet that sees the plain request. */
+function onOwnSide({ lab, request: { hops }, connection }: Failure, rule: string): Remedy {
+  const [first] = hops;
+  const edge = hops.findIndex(({ machine }) => isRemote(lab, machine, first.machine));
+  const router = hops
+    .slice(1, edge)
+    .findLast((hop) => hop.netns === "host" && transitOf(hop) === undefined && !gatewayOn(lab, hop.machine));
+  const { machine } = router ?? first;
+  const chains = router === undefined ? ["OUTPUT", "INPUT"] : ["FORWARD"];
+  return remedy(
+    ...chains.map((chain) => iptables(machine, "mangle", `-A ${chain} ${rule}`, connection.address)),
+  );
+}
+
 /** Returns the remedy that makes both ends of the TCP connection send smaller segments. */
 function mssClamp(failure: Failure, { dev, mtu }: Bottleneck): Remedy[] {
   const { lab, connection, request, wire } = failure;
@@ -109,6 +125,7 @@ function mssClamp(failure: Failure, { dev, mtu }: Bottleneck): Remedy[] {
   );
   const router = !wire.isTunnel && crosses ? dev.ns.kernel.name : (plain ?? request.hops[0]).machine;
   const machine = oversizedBridge(failure)?.bridge.ns.kernel.name ?? router;
+  if (isRemote(lab, machine, request.hops[0].machine)) return [onOwnSide(failure, clamp)];
   const ns = namespaceOf(lab, machine, "host");
   return ns === undefined ? [] : [remedy(iptables(ns, "mangle", `-A FORWARD ${clamp}`, connection.address))];
 }

@@ -2,10 +2,13 @@
 
 import { IFF_NOARP, type NetDevice } from "../../../engine/core/net-device.ts";
 import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbour.ts";
+import { EMPTY_ROUTE_QUERY, routeGet } from "../../../engine/ctl/route-get.ts";
 import { NUD_PERMANENT } from "../../../engine/inet/neighbour.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
 import { formatIp, type IpAddr, ipFamily, isIp6, parseIp } from "../../../engine/wire/ip-address.ts";
+import { SysError } from "../../../util/errors.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
+import { effectiveValue } from "../interface-guards.ts";
 import { CONVERGE_S, confName, ipAddr, ipLink, remedy, step, sysctl, wait } from "../remedy.ts";
 import {
   type Attachment,
@@ -27,7 +30,7 @@ import {
   stoppedMachineFault,
 } from "./link.ts";
 import { listensFor, retargetForward } from "./port-forward.ts";
-import { detourFault, missingRouteFault, routeRemedies } from "./routing.ts";
+import { detourFault, missingRouteFault, reversePathFault, routeRemedies } from "./routing.ts";
 
 /** The values of `arp_ignore` from this one up suppress all replies. */
 const ARP_IGNORE_ALL = 8;
@@ -72,6 +75,21 @@ function arpOffFault({ name, ns, flags }: NetDevice): Fault | null {
   return fault("no-neighbour", machine, message, [remedy(sysctl(machine, key, 0))]);
 }
 
+/** Finds ARP requests that fail the reverse path filter. By default, they have the source of the waiting packet. */
+function filteredArpFault(failure: Failure, sender: Attachment, owner: Attachment): Fault | null {
+  const { ns, name } = sender.dev;
+  const { saddr: waiting } = failure.wire;
+  const isOwn = interfacesWith(failure.lab, waiting).some(({ dev }) => dev.ns === ns);
+  const saddr = isOwn && effectiveValue(ns, name, "arp_announce") === 0 ? waiting : sender.addr;
+  try {
+    routeGet(owner.dev.ns, { ...EMPTY_ROUTE_QUERY, daddr: owner.addr, saddr, iif: owner.dev });
+    return null;
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+    return error.code === "EXDEV" ? reversePathFault(failure, owner.dev, saddr, "ARP requests") : null;
+  }
+}
+
 /** Explains why a neighbour on the same segment is silent. */
 function silentNeighbourFault(failure: Failure, dev: NetDevice, owner: Attachment): Fault | null {
   const { lab, machine } = failure;
@@ -89,6 +107,7 @@ function silentNeighbourFault(failure: Failure, dev: NetDevice, owner: Attachmen
     qdiscFault(owner.dev) ??
     segmentLossFault(lab, dev) ??
     (isUnroutable ? missingRouteFault(failure, owner.dev.ns, sender.addr) : null) ??
+    (sender && filteredArpFault(failure, sender, owner)) ??
     (failure.reason === "" ? null : fault("no-neighbour", owner.machine, silence))
   );
 }

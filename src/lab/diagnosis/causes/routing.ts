@@ -15,6 +15,8 @@ import { formatIp, formatIpPrefix, ipFamily, isIp6, parseIp } from "../../../eng
 import { XFRM_POLICY_FWD } from "../../../engine/xfrm/xfrm-policy.ts";
 import type { Lab } from "../../lab.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault, placeText } from "../failure.ts";
+import { effectiveValue, setOnlyOn } from "../interface-guards.ts";
+import { leaksPrivate } from "../internet.ts";
 import { confName, ipRoute, ipRule, type Remedy, remedy, sysctl, wait } from "../remedy.ts";
 import {
   attachmentsLike,
@@ -34,6 +36,11 @@ import { downLinkFault, lostAddressFault } from "./link.ts";
 
 /** The default of MaxRtrAdvInterval (RFC 4861). */
 const MAX_RA_INTERVAL_S = 600;
+
+/** The values of rp_filter. */
+const RP_OFF = 0;
+const RP_STRICT = 1;
+const RP_LOOSE = 2;
 
 /** Returns the most specific route of a table that covers an address. */
 export function matchingRoute(
@@ -61,6 +68,7 @@ export function routeRemedies({ lab }: DiagnosisContext, machine: string, addres
   });
   // A route along the links would send in cleartext what a tunnel is there to carry.
   const tunnel = hostNs.devices().find((dev) => wgOf(dev)?.allowedIps.find(address));
+  if (tunnel === undefined && leaksPrivate(lab, address, next.from.dev, next.to.addr)) return [];
   const route = ipRoute(machine, "replace", prefix, tunnel === undefined ? hop : hopText(tunnel, 0));
   const rule = ipRule(machine, prefix, `to ${prefix} lookup main priority 1`, address);
   return [remedy(route), remedy(rule, route)];
@@ -178,24 +186,31 @@ function forwardingFault({ machine, ns, journey, wire }: Failure): Fault | null 
   return fault("forwarding-off", machine, message, [on]);
 }
 
-function reversePathFault(failure: Failure): Fault | null {
-  const { machine, ns, wire, journey } = failure;
-  if (ns === undefined) return null;
-  const back = routeTo(ns, wire.saddr);
-  if (back === null) return missingRouteFault(failure, ns, wire.saddr);
-  const dev = journey.fate.interface;
-  const message = `The strict reverse path filter of ${placeText(journey.fate)} drops packets from ${formatIp(wire.saddr)}: they arrive on ${dev}, but the route back uses ${back.dst.dev.name}`;
+/** Explains why the reverse path filter of an interface drops `what`, a plural noun, from an address. */
+export function reversePathFault(
+  context: DiagnosisContext,
+  dev: NetDevice,
+  source: number,
+  what: string,
+): Fault {
+  const { ns, name } = dev;
+  const machine = ns.kernel.name;
+  const back = routeTo(ns, source);
+  if (back === null) return missingRouteFault(context, ns, source);
+  const mode = effectiveValue(ns, name, "rp_filter") === RP_STRICT ? "strict" : "loose";
+  const hasAddress = attachmentsLike(ns, source).some((own) => own.dev === dev);
+  const filter = `The ${mode} reverse path filter of ${placeText({ machine, netns: ns.name })}`;
+  const paths = `they arrive on ${name}, but the route back uses ${back.dst.dev.name}`;
+  const remark = hasAddress ? "" : `. ${name} has no address, so even rp_filter=2 drops them`;
+  const remedies = [remedy(setOnlyOn(ns, [name], "rp_filter", hasAddress ? RP_LOOSE : RP_OFF))];
+  // The filter ignores a packet's mark unless it is told otherwise, and that keeps it strict.
+  if (ruleDump(ns).some(({ fwmask }) => fwmask !== 0))
+    remedies.unshift(remedy(sysctl(ns, confName("all", "src_valid_mark"), 1)));
   return fault(
     "rp-filter",
     machine,
-    message,
-    [
-      // The filter ignores a packet's mark unless it is told otherwise, and that keeps it strict.
-      ...(ruleDump(ns).some(({ fwmask }) => fwmask !== 0)
-        ? [sysctl(ns, confName("all", "src_valid_mark"), 1)]
-        : []),
-      sysctl(ns, confName(dev, "rp_filter"), 2),
-    ].map((steps) => ({ steps })),
+    `${filter} drops ${what} from ${formatIp(source)}: ${paths}${remark}`,
+    remedies,
   );
 }
 
@@ -230,8 +245,10 @@ export function routingFault(failure: Failure): Fault | null {
       return (isRouter(lab, machine) ? null : detourFault(failure)) ?? forwardingFault(failure);
     case "IPV6_BEYOND_SCOPE":
       return interfaceFault(failure, lab.machine(failure.journey.hops[0].machine).hostNs, wire.daddr);
-    case "IP_RPFILTER":
-      return reversePathFault(failure);
+    case "IP_RPFILTER": {
+      const dev = failure.ns?.device(failure.journey.fate.interface ?? "");
+      return dev === undefined ? null : reversePathFault(failure, dev, wire.saddr, "packets");
+    }
     case "IP_MARTIAN":
       return localnetFault(failure);
     case "OTHERHOST":
