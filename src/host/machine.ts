@@ -58,7 +58,8 @@ export class Machine {
   isOn = true;
   /** True while the machine is paused, like a suspended virtual machine. */
   isFrozen = false;
-  readonly processes: Process[] = [];
+  /** The processes that have not exited, oldest first. */
+  readonly running = new Set<Process>();
   readonly cpu: Cpu;
   /** The CA and the secrets of HTTPS, which the machines of a lab share. */
   readonly pki: Pki;
@@ -112,6 +113,11 @@ export class Machine {
     this.renamed.wake();
   }
 
+  /** A copy of {@link running}. */
+  get processes(): readonly Process[] {
+    return [...this.running];
+  }
+
   get hostNs(): NetNs {
     return this.kernel.initNs;
   }
@@ -126,7 +132,7 @@ export class Machine {
   /** Starts a program in `ns`. If `promptly` is set, it starts even if the CPU is busy. */
   spawn(comm: string, ns: NetNs, program: Program, promptly = false): Process {
     const process = new Process(this, this.nextPid++, ns, comm);
-    this.processes.push(process);
+    this.running.add(process);
     process.start(program, promptly);
     return process;
   }
@@ -166,7 +172,7 @@ export class Machine {
   powerOff(): void {
     if (this.isFrozen) this.thaw();
     this.isOn = false;
-    for (const process of [...this.processes]) process.kill(9);
+    for (const process of this.processes) process.kill(9);
     const { kernel, hostNs } = this;
     kernel.kthreads.purge();
     // Orphaned sockets would otherwise retransmit for minutes and hold on to their buffers.
@@ -188,7 +194,6 @@ export class Machine {
 
   /** Removes a process that has exited. */
   reap(process: Process): void {
-    const i = this.processes.indexOf(process);
-    if (i >= 0) this.processes.splice(i, 1);
+    this.running.delete(process);
   }
 }

@@ -92,13 +92,13 @@ const SHUTDOWN_NS = 220_000;
 export function whoami(options: WhoamiOptions): Program {
   return function* (process: Process): Coroutine<number> {
     const { machine, ns } = process;
-    const children: Process[] = [];
+    const children = new Set<Process>();
     try {
       for (const port of options.udpPorts ?? [])
-        children.push(machine.spawn("whoami", ns, udpEcho({ hostname: options.hostname, port })));
+        children.add(machine.spawn("whoami", ns, udpEcho({ hostname: options.hostname, port })));
       const port = options.port ?? 80;
       for (const extra of options.extraPorts?.filter((other) => other !== port) ?? [])
-        children.push(
+        children.add(
           machine.spawn("whoami", ns, whoami({ ...options, port: extra, extraPorts: [], udpPorts: [] })),
         );
       const listener = listenTcp(process, options.bind?.addr ?? "dual-stack", port, options.backlog);
@@ -107,11 +107,10 @@ export function whoami(options: WhoamiOptions): Program {
       for (;;) {
         const sk = yield* acceptTcp(process, listener);
         if (options.keepAlive !== undefined) setKeepAlive(sk, options.keepAlive);
-        for (let i = children.length - 1; i >= 0; i--)
-          if (children[i].exitStatus !== null) children.splice(i, 1);
         const child = machine.spawn("whoami", ns, (self) => serve(self, sk, options));
         passFd(process, child, sk);
-        children.push(child);
+        children.add(child);
+        child.exited.add({ onWake: () => void children.delete(child) });
       }
     } finally {
       for (const child of children) child.kill(SIGKILL);

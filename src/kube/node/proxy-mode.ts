@@ -44,7 +44,7 @@ function* respond(sk: TcpSock, mode: string): Coroutine<void> {
 
 export function serveProxyMode(machine: Machine, mode: string): Process {
   const process = new Process(machine, PID, machine.hostNs, "kube-proxy");
-  machine.processes.push(process);
+  machine.running.add(process);
   process.start(function* () {
     try {
       const listener = listen(process);

@@ -222,6 +222,6 @@ function die(dockerd: Dockerd): void {
   for (const container of containers) container.onExit = null;
   dockerd.swarm.halt();
   daemon.halt();
-  for (const process of [...machine.processes])
+  for (const process of machine.processes)
     if (process.comm === daemon.process.comm || process.comm === "docker-proxy") process.kill(9);
 }

@@ -204,7 +204,7 @@ export function startChild(
     error: null,
     output: null,
   };
-  checkProcesses(context.machine.processes.length);
+  checkProcesses(context.machine.running.size);
   child.process = context.machine.spawn(
     comm,
     ns,
