@@ -43,7 +43,7 @@ export class ServiceWatch {
     if (failure !== null || server === null) return null;
     const original = this.original;
     const { machine, services } = server;
-    if (endNs! < this.lossNs) for (const name of services) original.add(name);
+    if (endNs! < this.lossNs) this.learn(services, endNs!);
     if (services.length === 0 || original.size === 0) return null;
     if (services.some((name) => original.has(name) || this.allowed.includes(name))) return null;
     this.others.add(services[0]);
@@ -62,6 +62,16 @@ export class ServiceWatch {
       what: `the responses of ${name} count as failures, because that service did not serve the URL before`,
       remedy: `add \`--allow-service ${name}\` if it is a valid fallback, or else remove its route`,
     }));
+  }
+
+  private learn(services: readonly string[], timeNs: number): void {
+    const known = [...this.original, ...this.allowed];
+    const isNew = services.length > 0 && !services.some((name) => known.includes(name));
+    if (isNew && this.original.size > 0 && timeNs >= this.firstCommandNs)
+      this.lab.notes.add(
+        `the service ${services[0]} began to serve the URL after a command; its responses count as successes, because nothing had failed`,
+      );
+    for (const name of services) this.original.add(name);
   }
 
   private noteLoss(timeNs: number): void {
