@@ -97,6 +97,13 @@ describe("the client", () => {
     expect(outages[0].kinds["no source port"]).toBeUndefined();
   });
 
+  it("finds the ports that become free in a crowded range", () => {
+    const at = ["0 pc$ iptables -A OUTPUT -j DROP"];
+    const { outages } = load(localPorts("pc", 8600), { at, rate: 4200, duration: "3s" });
+    expect(outages[0].failed).toBeGreaterThan(12_000);
+    expect(outages[0].kinds["no source port"]).toBeUndefined();
+  });
+
   it("does not blame the lab for more open requests than it has ports", () => {
     const result = load(localPorts("pc", 4), { url: "a/wait?s=5", timeout: "9s", maxFailed: 0 });
     expect(result).toMatchObject({
