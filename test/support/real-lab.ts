@@ -10,7 +10,7 @@
  *     await lab.close();
  */
 import { spawn } from "node:child_process";
-import { Linux } from "../../src/cli/live/linux.ts";
+import { Linux } from "../../src/cli/io/linux.ts";
 import { namespaceSupport } from "../../src/cli/live/real-namespace.ts";
 import { TapHost } from "../../src/cli/live/tap-host.ts";
 import { parseTapLinks } from "../../src/cli/live/tap-link.ts";

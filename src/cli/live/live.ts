@@ -17,7 +17,7 @@ import { NODE_WALL_CLOCK } from "../wall-clock.ts";
 import { runProgram, waitForSignal } from "./foreground.ts";
 import { type ForwardOption, parseForward } from "./forward-rule.ts";
 import { Forwards } from "./forwards.ts";
-import { Linux } from "./linux.ts";
+import { Linux } from "../io/linux.ts";
 import { namespaceSupport } from "./real-namespace.ts";
 import { TapHost } from "./tap-host.ts";
 import { parseTapLinks } from "./tap-link.ts";

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { accessSync, constants, existsSync, readdirSync, readlinkSync } from "node:fs";
 import { systemErrorText } from "../failure.ts";
 import { NO_NAMESPACES, probeUserNamespace, systemProgram, unshareOptions } from "../io/system-programs.ts";
-import { type Linux, tapError } from "./linux.ts";
+import { type Linux, tapError } from "../io/linux.ts";
 
 const TUN = "/dev/net/tun";
 const TUN_FD = 3;

@@ -5,7 +5,7 @@ import type { Segment } from "../../engine/drivers/segment.ts";
 import type { EmulatedNetwork } from "../../engine/network.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { PacedClock } from "../../lab/live/paced-clock.ts";
-import type { Linux } from "./linux.ts";
+import type { Linux } from "../io/linux.ts";
 import { type NamespaceSupport, RealNamespace } from "./real-namespace.ts";
 import type { TapLink } from "./tap-link.ts";
 
