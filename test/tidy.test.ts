@@ -18,7 +18,7 @@ const LAYERS: Readonly<Record<string, string>> = {
     "errors, go-template, process, raft < rpc < api < profile, random < network < gossip, manager < agent, decode < dockerd",
   "src/kube": "api < control, proxy < node < *",
   "src/cli":
-    "*, build < io < setup.ts, allowlist, capture, launch < bench, check, explain, live, load, new, pcap, reach, run, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
+    "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, explain, live, load, new, pcap, reach, run, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":

@@ -141,7 +141,7 @@ export class Process implements Waiter, EventSink, Task {
    */
   signalHandler: ((signal: number, toGroup: boolean) => boolean) | null = null;
   /** True while the process is stopped. A wakeup is postponed until it is thawed. */
-  private isFrozen = false;
+  isFrozen = false;
   /** True while the generator is executing. A signal sent during that time stays pending until it yields. */
   private isExecuting = false;
   private pendingSignal = 0;

@@ -11,7 +11,7 @@
  */
 import { spawn } from "node:child_process";
 import { Linux } from "../../src/cli/io/linux.ts";
-import { namespaceSupport } from "../../src/cli/live/real-namespace.ts";
+import { namespaceSupport } from "../../src/cli/io/namespace-support.ts";
 import { TapHost } from "../../src/cli/live/tap-host.ts";
 import { parseTapLinks } from "../../src/cli/live/tap-link.ts";
 import { NODE_WALL_CLOCK } from "../../src/cli/wall-clock.ts";
@@ -94,7 +94,7 @@ export class RealLab {
   /** Adds a host with an interface for each `SEGMENT=ADDRESS`. Its default route is the first segment's gateway. */
   async addHost(...links: string[]): Promise<RealHost> {
     const { lab } = this.live;
-    const host = new TapHost(lab, this.clock, namespaceSupport(await Linux.load()));
+    const host = new TapHost(lab, this.clock, namespaceSupport(Linux.load("--tap")));
     this.hosts.push(host);
     await host.connect(parseTapLinks(links, lab.spec));
     const start = (command: string) => new RealProgram(host.namespace.commandLine(["sh", "-c", command]));

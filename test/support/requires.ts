@@ -31,16 +31,20 @@ declare module "vitest" {
 const PACKAGES = {
   bash: "bash",
   bridge: "iproute2",
+  bwrap: "bubblewrap",
   chromium: "chromium",
   conntrack: "conntrack",
   curl: "curl",
   ethtool: "ethtool",
   grep: "grep",
+  haproxy: "haproxy",
   ip: "iproute2",
   iperf3: "iperf3",
   ipset: "ipset",
   "iptables-legacy": "iptables",
   nft: "nftables",
+  // This package depends on nginx.
+  nginx: "libnginx-mod-stream",
   nsenter: "util-linux",
   nstat: "iproute2",
   openssl: "openssl",
@@ -64,10 +68,12 @@ const SYSTEM_PROGRAMS: readonly Program[] = [
   "bridge",
   "conntrack",
   "ethtool",
+  "haproxy",
   "ip",
   "ipset",
   "iptables-legacy",
   "nft",
+  "nginx",
   "sysctl",
   "tc",
 ];
@@ -117,6 +123,22 @@ const FEATURES = {
     isPresent: () =>
       isAccessible("/dev/net/tun", constants.R_OK | constants.W_OK) &&
       (canUnshare() || canUnshare("--user", "--map-root-user")),
+  },
+  sandbox: {
+    name: "sandboxes",
+    advice: "allow user namespaces, and install bubblewrap 0.8 or later",
+    programs: ["bwrap"],
+    isPresent: () =>
+      succeeds(
+        "bwrap",
+        ..."--unshare-all --unshare-user --disable-userns --ro-bind / / --proc /proc true".split(" "),
+      ),
+  },
+  traefik: {
+    name: "traefik",
+    advice: "install it from conda-forge",
+    programs: [],
+    isPresent: () => succeeds("sh", "-c", "command -v traefik"),
   },
   glibc: {
     name: "glibc",

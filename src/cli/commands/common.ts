@@ -114,3 +114,9 @@ export async function effectiveSeed(file: string, given: number | undefined): Pr
 
 export const familyOption = (help = "examine one IP family (default: those of the sender)"): Option =>
   new Option("--family <name>", help).choices(["ipv4", "ipv6"]);
+
+export const realOption = (): Option =>
+  new Option(
+    "--real <name[=path]>",
+    "run the installed haproxy, nginx or traefik in place of its model (Linux; repeatable)",
+  ).argParser((text, earlier: readonly string[] = []) => [...earlier, text]);

@@ -6,6 +6,7 @@ import {
   type CommandContext,
   effectiveSeed,
   LAB_FILE_HELP,
+  realOption,
   seedOption,
   setOption,
   streamOption,
@@ -13,6 +14,7 @@ import {
 } from "./common.ts";
 
 interface LiveFlags {
+  readonly real?: readonly string[];
   readonly seed?: number;
   readonly set?: ParameterValues;
   readonly stream?: string;
@@ -44,6 +46,7 @@ export function addLive(program: Command, context: CommandContext): void {
       (text: string, earlier: readonly string[] = []) => [...earlier, text],
     )
     .addOption(streamOption())
+    .addOption(realOption())
     .addOption(seedOption())
     .addOption(setOption())
     .action(async (file: string, command: string[], flags: LiveFlags) => {

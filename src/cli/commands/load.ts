@@ -6,6 +6,7 @@ import {
   type CommandContext,
   jobsOption,
   parseAssignment,
+  realOption,
   rejectSecondSeed,
   seedOption,
 } from "./common.ts";
@@ -52,6 +53,7 @@ export function addLoad(program: Command, context: CommandContext): void {
       "compare values of a parameter, `profile` or `seed`: A,B,C or FROM..TO[:STEP] (repeatable)",
       parseAssignment,
     )
+    .addOption(realOption())
     .addOption(seedOption())
     .hook("preAction", rejectSecondSeed)
     .addOption(jobsOption())

@@ -7,11 +7,13 @@ import {
   type CommandContext,
   effectiveSeed,
   LAB_FILE_HELP,
+  realOption,
   seedOption,
   setOption,
 } from "./common.ts";
 
 interface RunFlags {
+  readonly real?: readonly string[];
   readonly seed?: number;
   readonly set?: ParameterValues;
   readonly captures?: string;
@@ -27,6 +29,7 @@ export function addRun(program: Command, context: CommandContext): void {
     .summary("run a lab file and check its output")
     .description("Run the commands in a lab file and compare their output with the expected output.")
     .argument("<lab>", LAB_FILE_HELP)
+    .addOption(realOption())
     .addOption(seedOption())
     .addOption(setOption())
     .option("--captures <dir>", "write capture files, in one subdirectory per capture")
@@ -45,7 +48,17 @@ export function addRun(program: Command, context: CommandContext): void {
       context.seed = await effectiveSeed(file, flags.seed);
       const { seed = null, captures = null, json = null, report = null, update, quiet, flowCache } = flags;
       const reportFile = report === null ? null : (await import("../run/report.ts")).reportFile;
-      const options = { seed, parameters: flags.set ?? {}, captures, json, report, update, quiet, flowCache };
+      const options = {
+        seed,
+        parameters: flags.set ?? {},
+        real: flags.real,
+        captures,
+        json,
+        report,
+        update,
+        quiet,
+        flowCache,
+      };
       context.status = runLabFile(file, options, context.terminal, reportFile);
     });
 }

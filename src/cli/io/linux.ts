@@ -1,4 +1,6 @@
-/** The Linux system calls for TAP devices, which Node.js lacks. They go through koffi, an optional peer dependency. */
+/** The Linux system calls for TAP and TUN devices and pipes, which Node.js lacks. They go through koffi, an optional peer dependency. */
+import { constants, fchmodSync } from "node:fs";
+import { createRequire } from "node:module";
 import { getSystemErrorName } from "node:util";
 import { UsageError } from "../../util/errors.ts";
 
@@ -11,35 +13,63 @@ const SYS_PIDFD_GETFD = 438;
 const IFREQ_BYTES = 40;
 const IFNAMSIZ = 16;
 const TUNSETIFF = 0x400454ca;
-const IFF_TAP = 0x0002;
+const DEVICE_FLAGS = { tun: 0x0001, tap: 0x0002 };
 const IFF_NO_PI = 0x1000;
-
-/** Returns the error for a TAP device that cannot be set up on this computer. */
-export const tapError = (problem: string): UsageError => new UsageError(`--tap: ${problem}`, 2);
+const F_SETFL = 4;
+const O_CLOEXEC = 0o2000000;
 
 export class Linux {
   /** Closes a descriptor that Node.js did not open. */
   readonly close: (fd: number) => number;
+  /** These return -1 instead of throwing, which makes polling cheap. */
+  readonly read: (fd: number, buffer: Uint8Array, length: number) => number;
+  readonly write: (fd: number, buffer: Uint8Array, length: number) => number;
+  /** Returns the error for something that this computer lacks. It names the option that needs it. */
+  readonly error: (problem: string) => UsageError;
+  private readonly pipe2: (ends: Int32Array, flags: number) => number;
+  private readonly fcntl: (fd: number, command: number, argument: number) => number;
   private readonly koffi: Koffi;
   private readonly syscall: (number: number, a: number, b: number, c: number) => number;
   private readonly ioctl: (fd: number, request: number, argument: Uint8Array) => number;
 
-  private constructor(koffi: Koffi) {
+  private constructor(koffi: Koffi, error: Linux["error"]) {
+    this.error = error;
     this.koffi = koffi;
     // The symbols of the process itself, which include those of glibc or musl.
     const libc = koffi.load(null);
     this.close = libc.func("int close(int fd)");
+    this.read = libc.func("long read(int fd, void *buffer, size_t length)");
+    this.write = libc.func("long write(int fd, const void *buffer, size_t length)");
+    this.pipe2 = libc.func("int pipe2(_Out_ int *ends, int flags)");
+    this.fcntl = libc.func("int fcntl(int fd, int command, int argument)");
     this.syscall = libc.func("long syscall(long number, long a, long b, long c)");
     this.ioctl = libc.func("int ioctl(int fd, unsigned long request, _Inout_ uint8_t *argument)");
   }
 
   /** Throws UsageError on other systems, and if koffi is missing. */
-  static async load(): Promise<Linux> {
-    if (process.platform !== "linux") throw tapError("TAP devices need Linux; --forward works on any system");
-    const koffi = await import("koffi").catch(() => {
-      throw tapError("cannot load the package koffi; install it with `npm install koffi`");
-    });
-    return new Linux(koffi.default);
+  static load(option: string): Linux {
+    const fail = (problem: string): UsageError => new UsageError(`${option}: ${problem}`, 2);
+    if (process.platform !== "linux")
+      throw fail(
+        option === "--tap" ? "TAP devices need Linux; --forward works on any system" : "this needs Linux",
+      );
+    try {
+      return new Linux(createRequire(import.meta.url)("koffi"), fail);
+    } catch {
+      throw fail("cannot load the package koffi; install it with `npm install koffi`");
+    }
+  }
+
+  /** Creates a pipe that a child of another user can open again, as /dev/stdout. Throws UsageError. */
+  pipe(): { reader: number; writer: number } {
+    const ends = new Int32Array(2);
+    this.check(this.pipe2(ends, O_CLOEXEC), "pipe2", "");
+    fchmodSync(ends[0], 0o666);
+    return { reader: ends[0], writer: ends[1] };
+  }
+
+  setNonBlocking(fd: number): void {
+    this.fcntl(fd, F_SETFL, constants.O_NONBLOCK);
   }
 
   /** Returns a duplicate of a child process's file descriptor. Throws UsageError. */
@@ -53,11 +83,11 @@ export class Linux {
     }
   }
 
-  /** Creates a TAP device in the network namespace in which /dev/net/tun was opened as `fd`. Throws UsageError. */
-  createTap(fd: number, name: string): void {
+  /** Creates a device in the network namespace in which /dev/net/tun was opened as `fd`. Throws UsageError. */
+  createDevice(fd: number, name: string, kind: keyof typeof DEVICE_FLAGS): void {
     const request = new Uint8Array(IFREQ_BYTES);
     request.set(new TextEncoder().encode(name));
-    new Uint16Array(request.buffer, IFNAMSIZ)[0] = IFF_TAP | IFF_NO_PI;
+    new Uint16Array(request.buffer, IFNAMSIZ)[0] = DEVICE_FLAGS[kind] | IFF_NO_PI;
     this.check(this.ioctl(fd, TUNSETIFF, request), "TUNSETIFF", "; it needs CAP_NET_ADMIN");
   }
 
@@ -76,7 +106,7 @@ export class Linux {
   }
 
   private check(result: number, call: string, hint: string): number {
-    if (result < 0) throw tapError(`${call} failed with ${getSystemErrorName(-this.koffi.errno())}${hint}`);
+    if (result < 0) throw this.error(`${call} failed with ${getSystemErrorName(-this.koffi.errno())}${hint}`);
     return result;
   }
 }

@@ -2,6 +2,7 @@
  * `meshwire live`: runs a lab file and keeps the lab running on the wall clock. Its own messages go to standard
  * error, because standard output belongs to the real program.
  */
+
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
@@ -11,14 +12,15 @@ import { whileStreaming } from "../capture/live-capture.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import { OK } from "../failure.ts";
 import { readLabFile } from "../io/files.ts";
+import { Linux } from "../io/linux.ts";
+import { namespaceSupport } from "../io/namespace-support.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { useRealPrograms } from "../real/real-programs.ts";
 import { runSetup } from "../setup.ts";
 import { NODE_WALL_CLOCK } from "../wall-clock.ts";
 import { runProgram, waitForSignal } from "./foreground.ts";
 import { type ForwardOption, parseForward } from "./forward-rule.ts";
 import { Forwards } from "./forwards.ts";
-import { Linux } from "../io/linux.ts";
-import { namespaceSupport } from "./real-namespace.ts";
 import { TapHost } from "./tap-host.ts";
 import { parseTapLinks } from "./tap-link.ts";
 
@@ -28,6 +30,8 @@ export interface LiveOptions {
   readonly forwards: readonly ForwardOption[];
   /** The values of `--tap`. */
   readonly taps: readonly string[];
+  /** The values of `--real`. */
+  readonly real?: readonly string[];
   /** The real program and its arguments. If empty, the lab runs until a signal arrives. */
   readonly command: readonly string[];
   /** Receives the frames of all interfaces, unless it is null. */
@@ -38,9 +42,10 @@ export interface LiveOptions {
 export async function runLive(file: string, options: LiveOptions, terminal: Terminal): Promise<number> {
   const loaded = readLabFile(file, options.seed, options.set);
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+  const real = useRealPrograms(run.live.lab, options.real);
   return await whileStreaming(run.live.lab, options.stream, terminal, () =>
     serve(file, run, options, terminal),
-  );
+  ).finally(() => real?.close());
 }
 
 async function serve(
@@ -50,7 +55,7 @@ async function serve(
   terminal: Terminal,
 ): Promise<number> {
   const links = parseTapLinks(options.taps, run.live.lab.spec);
-  const support = links.length === 0 ? null : namespaceSupport(await Linux.load());
+  const support = links.length === 0 ? null : namespaceSupport(Linux.load("--tap"));
   runSetup(run, terminal);
   const rules = options.forwards.map((option) => parseForward(option, run.live));
   const mismatches = run.failures === 0 ? "" : `, ${run.failures} not as expected`;

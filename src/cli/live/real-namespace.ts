@@ -4,25 +4,16 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { accessSync, constants, existsSync, readdirSync, readlinkSync } from "node:fs";
-import { systemErrorText } from "../failure.ts";
-import { NO_NAMESPACES, probeUserNamespace, systemProgram, unshareOptions } from "../io/system-programs.ts";
-import { type Linux, tapError } from "../io/linux.ts";
+import { readdirSync, readlinkSync } from "node:fs";
+import { type NamespaceSupport, TUN } from "../io/namespace-support.ts";
+import { unshareOptions } from "../io/system-programs.ts";
 
-const TUN = "/dev/net/tun";
 const TUN_FD = 3;
 /**
  * For each line of input, opens the TUN driver and prints a line. The device will belong to the namespace that opened
  * the driver. IPv6 is off because `--tap` gives the namespace only IPv4 addresses.
  */
 const HOLDER_SCRIPT = `echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6; while read -r _; do exec ${TUN_FD}<>${TUN}; echo; done`;
-
-/** Returns the path of a system program. Throws UsageError if it is not installed. */
-function findProgram(name: string, debianPackage: string): string {
-  const path = systemProgram(name);
-  if (path === undefined) throw tapError(`the program ${name} is missing; install ${debianPackage}`);
-  return path;
-}
 
 /** Returns the identity of a process's network namespace, or null if it has exited or is not ours to inspect. */
 function namespaceOf(pid: number): string | null {
@@ -31,34 +22,6 @@ function namespaceOf(pid: number): string | null {
   } catch {
     return null;
   }
-}
-
-/** What this computer offers for creating namespaces. */
-export interface NamespaceSupport {
-  readonly linux: Linux;
-  readonly unshare: string;
-  readonly nsenter: string;
-  readonly ip: string;
-  readonly needsUserNamespace: boolean;
-}
-
-/** Checks the programs and the rights that namespaces with TAP devices need. Throws UsageError. */
-export function namespaceSupport(linux: Linux): NamespaceSupport {
-  const unshare = findProgram("unshare", "util-linux");
-  const programs = {
-    unshare,
-    nsenter: findProgram("nsenter", "util-linux"),
-    ip: findProgram("ip", "iproute2"),
-  };
-  try {
-    accessSync(TUN, constants.R_OK | constants.W_OK);
-  } catch (error) {
-    const fix = existsSync(TUN) ? "run as root" : "run `modprobe tun`, or give the container this device";
-    throw tapError(`${TUN}: ${systemErrorText(error)}; ${fix}`);
-  }
-  const needsUserNamespace = probeUserNamespace(unshare);
-  if (needsUserNamespace === undefined) throw tapError(NO_NAMESPACES);
-  return { linux, ...programs, needsUserNamespace };
 }
 
 export class RealNamespace {
@@ -86,10 +49,10 @@ export class RealNamespace {
       once(holder.stdout, "data").then(() => true),
       this.holderEnded.then(() => false),
     ]);
-    if (!isOpen) throw tapError(`cannot open ${TUN} in a new network namespace`);
+    if (!isOpen) throw this.support.linux.error(`cannot open ${TUN} in a new network namespace`);
     this.identity = namespaceOf(holder.pid!);
     const fd = support.linux.copyDescriptor(holder.pid!, TUN_FD);
-    support.linux.createTap(fd, name);
+    support.linux.createDevice(fd, name, "tap");
     return fd;
   }
 
@@ -104,7 +67,8 @@ export class RealNamespace {
   configure(commands: readonly string[]): void {
     const [program, ...args] = this.commandLine([this.support.ip, "-batch", "-"]);
     const { status, stderr } = spawnSync(program, args, { input: commands.join("\n"), encoding: "utf8" });
-    if (status !== 0) throw tapError(`cannot configure the namespace: ${stderr.trim().split("\n")[0]}`);
+    if (status !== 0)
+      throw this.support.linux.error(`cannot configure the namespace: ${stderr.trim().split("\n")[0]}`);
   }
 
   /** Kills the processes that are still in the namespace, because they would keep it alive. */

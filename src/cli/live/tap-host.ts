@@ -6,7 +6,8 @@ import type { EmulatedNetwork } from "../../engine/network.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { PacedClock } from "../../lab/live/paced-clock.ts";
 import type { Linux } from "../io/linux.ts";
-import { type NamespaceSupport, RealNamespace } from "./real-namespace.ts";
+import type { NamespaceSupport } from "../io/namespace-support.ts";
+import { RealNamespace } from "./real-namespace.ts";
 import type { TapLink } from "./tap-link.ts";
 
 /** The most frames that are read at one instant of virtual time. */

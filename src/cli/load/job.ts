@@ -1,4 +1,5 @@
 /** One run of `meshwire load`: a fresh lab with one set-up and at most one failure, on any thread. */
+
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { withSurroundings } from "../../lab/file/dump-request.ts";
@@ -16,6 +17,8 @@ import { UsageError } from "../../util/errors.ts";
 import { CaptureFiles } from "../capture/capture-files.ts";
 import type { readInputs } from "../io/lab-or-dumps.ts";
 import type { Task } from "../launch/task.ts";
+import { withLag } from "../real/lag.ts";
+import { useRealPrograms } from "../real/real-programs.ts";
 import { readWithSender } from "../setup.ts";
 
 /** Kubernetes notices a lost node only after 50 s. */
@@ -28,6 +31,8 @@ export interface LoadFlags extends Omit<LoadOptions, "url" | "from">, Surroundin
   readonly site?: readonly string[];
   readonly set?: Readonly<Record<string, string>>;
   readonly seed?: number;
+  /** The values of `--real`. */
+  readonly real?: readonly string[];
   readonly jobs: number;
   readonly report?: string;
   readonly captures?: string;
@@ -122,8 +127,9 @@ export const LOAD_RUN: Task<LoadJob, JobOutput> = {
       terminal.progress([runName(job), text].filter(Boolean).join(": "));
     progress("running the lab file");
     const run = new LabFileRun(loaded, { traces: false, recordRun: false });
-    run.run();
     const { lab } = run.live;
+    const real = useRealPrograms(lab, job.flags.real);
+    run.run();
     const capture =
       captureDirectory === undefined
         ? null
@@ -131,7 +137,10 @@ export const LOAD_RUN: Task<LoadJob, JobOutput> = {
     const files = capture && new CaptureFiles(captureDirectory!, capture);
     capture?.stream([files!]);
     try {
-      const result = runLoad(run.live, plan, (sent) => progress(`request ${sent + 1} of ${plan.requests}`));
+      real?.resetLag();
+      const measured = runLoad(run.live, plan, (sent) => progress(`request ${sent + 1} of ${plan.requests}`));
+      real?.close();
+      const result = real === null ? measured : withLag(measured, plan, real.lagMs);
       capture?.stop();
       const written = files?.close(null);
       return {
@@ -140,6 +149,7 @@ export const LOAD_RUN: Task<LoadJob, JobOutput> = {
         capture: written?.merged,
       };
     } catch (error) {
+      real?.close();
       files?.discard();
       throw error instanceof BrokenUrlError ? withAdvice(error, job, plan) : error;
     }

@@ -28,6 +28,9 @@ import {
 } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
+import { runLagDoubt } from "../real/lag.ts";
+import { useRealPrograms } from "../real/real-programs.ts";
+import { printNote } from "../setup.ts";
 import type { ReportFile } from "./report.ts";
 import { updateLabFile } from "./update.ts";
 
@@ -42,6 +45,8 @@ export interface RunOptions {
   readonly update: boolean;
   readonly quiet: boolean;
   readonly report: string | null;
+  /** The values of `--real`. */
+  readonly real?: readonly string[];
   /** False disables the flow cache. */
   readonly flowCache: boolean;
 }
@@ -62,6 +67,7 @@ export function runLabFile(
   // The summary needs traces to follow the packets.
   const traces = recorded || !options.quiet || options.json !== null;
   const run = new LabFileRun(loaded, { traces, recordRun: recorded, flowCache: options.flowCache });
+  const real = useRealPrograms(run.live.lab, options.real);
   if (recorded) run.live.lab.sim.checkpoint = throwIfInterrupted;
   const captures = startCaptures(run, options.captures, traces);
   const report =
@@ -98,6 +104,12 @@ export function runLabFile(
     if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
     report?.write();
     throw error;
+  } finally {
+    real?.close();
+  }
+  if (real !== null) {
+    for (const note of notes.slice(printedNotes)) printNote(note, terminal);
+    run.disturbance = runLagDoubt(run.results, real.lagMs);
   }
   const connections = options.quiet ? [] : printRequests(run, terminal);
   if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
@@ -105,15 +117,20 @@ export function runLabFile(
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
   if (options.json !== null)
     writeFile(options.json, `${JSON.stringify(resultDocument(file, run), null, 2)}\n`);
-  // This may run the lab again, so the files are written first.
-  printCauses(loaded, run, connections, terminal);
+  // This may run the lab again, so the files are written first. That run would use the models.
+  if (real === null) printCauses(loaded, run, connections, terminal);
+  return conclude(file, run, options, terminal);
+}
+
+/** Prints the verdict, or updates the lab file. Returns the exit status. */
+function conclude(file: string, run: LabFileRun, options: RunOptions, terminal: Terminal): number {
   const rewritten = options.update ? run.failures - run.problems : 0;
   const { verdict, doubts } = run.judgeFailures(run.failures - rewritten);
   if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   if (rewritten > 0) {
     updateLabFile(run, options.parameters, terminal);
     terminal.out(`${file}: updated the expected output of ${plural(rewritten, "command")}\n`);
-  } else if (!options.quiet) printSummary(file, run, loaded.skipped, terminal);
+  } else if (!options.quiet) printSummary(file, run, run.loaded.skipped, terminal);
   if (run.problems > 0) return BAD_INPUT;
   if (run.failures === rewritten) run.checkPins();
   return VERDICT_STATUS[verdict];

@@ -34,6 +34,14 @@ export interface DeviceListener {
   carrierChanged?(dev: NetDevice): void;
 }
 
+/** The sockets of a real program in a namespace. */
+export interface OutsideSockets {
+  /** Offers a TCP or UDP packet that has found no socket. Returns true if it was consumed. */
+  take(skb: Skb): boolean;
+  /** Passes on a copy of an ICMP error. */
+  copyError(skb: Skb): void;
+}
+
 export class NetNs {
   readonly kernel: Kernel;
   /** The name in the lab, such as `host`, `ingress_sbox`, `ovl-mynet` or `ctr-web.1`. */
@@ -56,6 +64,7 @@ export class NetNs {
   arpPacket: PacketHandler | null = null;
   /** Null in a network without IPv6. */
   ipv6: Ipv6Ops | null = null;
+  outside: OutsideSockets | null = null;
   /** The state of the upper layers. */
   ipv4: unknown = null;
   ipv6Net: unknown = null;

@@ -185,6 +185,7 @@ function socketDeliver(net: Ipv4Net, skb: Skb, type: number, code: number, info:
     snmpInc(net.ns, MIB.IcmpInErrors);
     return;
   }
+  net.ns.outside?.copyError(skb);
   const protocol = ipProtocol(skb.view, quoted);
   // Linux ignores the quoted version, but the transports would take 6 for IPv6.
   if (isIp6Header(skb.view, quoted)) setIpVersionIhl(skb.view, quoted, ipHeaderLen(skb.view, quoted));

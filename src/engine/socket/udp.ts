@@ -122,6 +122,7 @@ function udpRcv(ns: NetNs, skb: Skb): void {
     udpQueueRcvSkb(sk as UdpSock, skb);
     return;
   }
+  if (ns.outside?.take(skb)) return;
   snmpInc(inetOfSkb(ns, skb), MIB.UdpNoPorts);
   // Detach conntrack, so that the ICMP error is tracked by the packet that it quotes (nf_reset_ct in
   // __udp4_lib_rcv).

@@ -94,6 +94,7 @@ function tcpV4Rcv(ns: NetNs, skb: Skb): void {
     net.lookupEstablished(seg.saddr, seg.sport, seg.daddr, seg.dport) ??
     net.lookupListener(seg.saddr, seg.sport, seg.daddr, seg.dport, inetInputDev(skb));
   if (sk === null) {
+    if (ns.outside?.take(skb)) return;
     tcpSendReset(ns, skb, seg);
     skb.drop(DROP.NO_SOCKET);
     return;

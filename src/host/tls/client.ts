@@ -1,5 +1,6 @@
 /** The client's side of TLS, and the connection of an HTTP client that is either plain or encrypted. */
 
+import { noteOpaque } from "../../engine/core/opaque.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { dialHost } from "../happy-eyeballs.ts";
@@ -47,6 +48,7 @@ export function* startTls(
   { host, serverName = host, verifies, roots = [] }: TlsOptions,
   deadlineNs: number,
 ): Coroutine<TlsPeer> {
+  const signatures = pki.realServers;
   let peer: TlsPeer = { chain: [], problem: null, hasName: false };
   const verify = (certificates: readonly Uint8Array[]): Uint8Array | number => {
     const chain = readChain(certificates, pki.cache);
@@ -55,6 +57,7 @@ export function* startTls(
     peer = { chain, problem, hasName: host === "" || matchingName(chain[0].names, host) !== undefined };
     if (verifies && problem !== null)
       return problem === "expired" ? ALERTS.certificateExpired : ALERTS.unknownCa;
+    if (signatures !== undefined) return chain[0].bytes;
     return chain[0].publicKey ?? ALERTS.badCertificate;
   };
   const sent = literalOf(bareHost(serverName)) === null ? serverName.toLowerCase().replace(/\.$/, "") : "";
@@ -65,6 +68,9 @@ export function* startTls(
     if (verifies && !peer.hasName) throw new CertificateError(peer);
   } catch (thrown) {
     if (!(thrown instanceof TlsError)) throw thrown;
+    const { alert } = session.connection;
+    if (signatures !== undefined && (alert === ALERTS.protocolVersion || alert === ALERTS.handshakeFailure))
+      noteOpaque(sk.ns, "TLS other than version 1.3 with X25519 and AES-128-GCM", "the handshake fails");
     const error = verifies && peer.problem !== null ? new CertificateError(peer) : thrown;
     pki.failures.add(sk, { error, host });
     throw error;

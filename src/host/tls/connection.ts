@@ -69,6 +69,12 @@ const SUCCESSORS: Readonly<Record<number, readonly number[]>> = {
   [messages.CERTIFICATE_VERIFY]: [messages.FINISHED],
 };
 
+/** Verifies handshake signatures of more schemes than the lab's own servers use. */
+export interface SignatureVerifier {
+  readonly schemes: readonly number[];
+  verify(scheme: number, signature: Uint8Array, content: Uint8Array, certificate: Uint8Array): boolean;
+}
+
 /** An endpoint of HTTPS: only the server has a certificate, and close_notify ends only one direction. */
 export interface WebEndpoint {
   readonly share: Share;
@@ -76,7 +82,8 @@ export interface WebEndpoint {
   readonly protocol: string;
   /** The certificates that a server sends after its own. */
   readonly intermediates?: readonly Uint8Array[];
-  /** Judges the server's chain. Returns its public key, or the alert that rejects it. */
+  readonly signatures?: SignatureVerifier | undefined;
+  /** Judges the server's chain. Returns its public key (with `signatures`, its certificate), or the alert that rejects it. */
   verify?(chain: readonly Uint8Array[]): Uint8Array | number;
 }
 
@@ -168,7 +175,7 @@ export class TlsConnection {
     const hello =
       web === undefined
         ? messages.clientHello(own, serverName, !isRenewed)
-        : messages.paddedClientHello(own, serverName, web.protocol);
+        : messages.paddedClientHello(own, serverName, web.protocol, web.signatures?.schemes);
     this.transcriptMessages.push(hello);
     this.host.send(record(HANDSHAKE, hello));
   }
@@ -317,13 +324,20 @@ export class TlsConnection {
         return;
       case messages.CERTIFICATE_VERIFY: {
         const content = messages.signedContent(this.isClient ? "server" : "client", before);
-        if (this.peerKey === null || !verify(messages.readSignature(body), content, this.peerKey, this.cache))
-          this.fail();
+        if (!this.isSignedByPeer(body, content)) this.fail();
         return;
       }
       case messages.FINISHED:
         this.handleFinished(body, before);
     }
+  }
+
+  private isSignedByPeer(body: Uint8Array, content: Uint8Array): boolean {
+    if (this.peerKey === null) return false;
+    const signature = messages.readSignature(body);
+    const verifier = this.config.web?.signatures;
+    if (verifier === undefined) return verify(signature, content, this.peerKey, this.cache);
+    return verifier.verify(readUint(body, 0, 2), signature, content, this.peerKey);
   }
 
   /** Handles the ClientHello and sends the server's flight. */

@@ -113,23 +113,20 @@ export function clientHello(
 
 /** OpenSSL and GnuTLS pad a ClientHello to this size (RFC 7685). */
 export const PADDED_BYTES = 512;
-const IMPLEMENTED = concat([
-  extension(EXT.groups, in16(u16(X25519))),
-  extension(EXT.schemes, in16(u16(ECDSA_P256_SHA256))),
-  extension(EXT.versions, in8(u16(TLS_1_3))),
-]);
-
 /** Encodes the ClientHello of an HTTPS client. It has the usual size, but offers only what is implemented. */
 export function paddedClientHello(
   { random, sessionId, share }: Hello,
   serverName: string,
   protocol: string,
+  schemes: readonly number[] = [ECDSA_P256_SHA256],
 ): Uint8Array {
   const start = [u16(TLS_1_2), random, in8(sessionId), in16(u16(AES_128_GCM_SHA256)), in8(0)];
   const offers = [
     sni(serverName),
     alpn(protocol),
-    IMPLEMENTED,
+    extension(EXT.groups, in16(u16(X25519))),
+    extension(EXT.schemes, in16(schemes.map(u16))),
+    extension(EXT.versions, in8(u16(TLS_1_3))),
     extension(EXT.share, in16(u16(X25519), in16(share))),
   ];
   const padded = (count: number): Uint8Array =>

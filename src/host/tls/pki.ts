@@ -1,4 +1,5 @@
 /** The HTTPS keys of a lab: a CA that every client trusts, and the certificates that it issues. All follow from the seed. */
+
 import type { Sim } from "../../engine/sim/sim.ts";
 import { ByteMemo } from "../../util/byte-memo.ts";
 import { concat, type Part } from "../../util/bytes.ts";
@@ -17,6 +18,7 @@ import {
   rootExtensions,
   subjectOf,
 } from "./certificate.ts";
+import type { SignatureVerifier } from "./connection.ts";
 import { der, objectId } from "./der.ts";
 import type { HandshakeFailure } from "./failures.ts";
 import { type KeyPair, newKeyPair, newShare } from "./keys.ts";
@@ -54,6 +56,8 @@ export class Pki {
   readonly failures = new SocketRecords<HandshakeFailure>();
   readonly cache = new MemoryCodecCache();
   readonly prng: Prng;
+  /** Set if real servers run in the lab. They have any kind of key, and log no secrets. */
+  realServers: SignatureVerifier | undefined;
   private readonly identities = new Map<string, ServerIdentity>();
   private readonly shares: { client?: Share; server?: Share } = {};
 

@@ -62,9 +62,10 @@ export class TlsSession implements UpperLayer {
         credentials: identity,
         root: null,
         now: () => sk.ns.kernel.sim.now,
-        keyLog: isClient ? () => {} : pki.secrets.tls,
+        keyLog: isClient && pki.realServers === undefined ? () => {} : pki.secrets.tls,
         web: {
           ...options,
+          signatures: pki.realServers,
           share: pki.share(isClient ? "client" : "server"),
           intermediates: identity?.intermediates,
         },

@@ -147,6 +147,8 @@ export class LabFileRun {
   /** Whether a command of the lab file, or the pause before it, is running. */
   private isInCommand = false;
   /** Whether a command missed its expectation before anything that is not modelled could explain that. */
+  /** An outside influence on the run, after which neither a match nor a mismatch proves anything. */
+  disturbance: Doubt | null = null;
   private isRefuted = false;
   private areTunnelsConnected = false;
 
@@ -193,6 +195,7 @@ export class LabFileRun {
   /** Judges the run as if it had this number of failures. */
   judgeFailures(count: number): Judgement {
     const doubts = this.live.lab.doubts(count > 0 ? "failed" : "expected");
+    if (this.disturbance !== null) return judge(false, [...this.doubts, ...doubts, this.disturbance]);
     return judge(count > 0 && this.isRefuted, [...this.doubts, ...doubts]);
   }
 

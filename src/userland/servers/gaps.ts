@@ -16,6 +16,7 @@ export function noteGap<T>(
   setting: string,
   { instead, effect }: Shortfall,
   applies?: Condition<T>,
+  remedy?: string,
 ): Gap<T>[] {
   const { kernel } = ns;
   if (effect === "none" || effect === "listens") {
@@ -23,7 +24,7 @@ export function noteGap<T>(
     kernel.noteNotModelled(setting, instead, ns === kernel.initNs ? effect : "none");
     return [];
   }
-  const meetings = kernel.noteIfMet(setting, instead, effect);
+  const meetings = kernel.noteIfMet(setting, instead, effect, remedy);
   const gap: Gap<T> = (traffic) => {
     if (applies?.(traffic) ?? true) meetings.meet();
   };

@@ -5,6 +5,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import { bytesOf, type Condition, type Gap, headBytes, noteGap, RateWatch } from "../gaps.ts";
+import { realRemedy } from "../replaceable.ts";
 import { type Section, timeOf } from "./config.ts";
 import { type CounterLimit, counterLimitsIn, periodOf } from "./counters.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
@@ -24,6 +25,7 @@ export interface Visit extends Pick<Traffic, "ends" | "request"> {
 /** `rulesOf` notes these lines, because it knows their conditions. */
 const RULE = /^(?:http-request|tcp-request content) /;
 
+const REMEDY = realRemedy("haproxy");
 const OTHER_CHECKS = ["ldap-check", "mysql-check", "pgsql-check", "redis-check", "smtpchk"];
 /** The default of `tune.maxrewrite`, and as much again for the buffer's own structures. */
 const RESERVED_BYTES = 2048;
@@ -53,7 +55,7 @@ export class Gaps {
     for (const limit of limits) {
       const reaches = this.counterCondition(limit, periodOf(limit.counter, sections));
       const shortfall = { instead: "the limit is never reached", effect: "any" } as const;
-      this.everywhere.push(...noteGap(ns, `\`${limit.text}\` of haproxy`, shortfall, reaches));
+      this.everywhere.push(...noteGap(ns, `\`${limit.text}\` of haproxy`, shortfall, reaches, REMEDY));
     }
   }
 
@@ -71,7 +73,7 @@ export class Gaps {
   note(use: Use, settings: ProxySettings | null): Gap<Visit>[] {
     const shortfall = HAPROXY_SUPPORT.shortfall(use[0]);
     if (shortfall === null) return [];
-    return noteGap(this.ns, `\`${use[0]}\` of haproxy`, shortfall, this.conditionOf(use, settings));
+    return noteGap(this.ns, `\`${use[0]}\` of haproxy`, shortfall, this.conditionOf(use, settings), REMEDY);
   }
 
   private counterCondition({ counter, allowed }: CounterLimit, periodNs: number): Condition<Visit> {

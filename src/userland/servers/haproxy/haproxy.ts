@@ -4,7 +4,8 @@ import { passFd } from "../../../host/fd-table.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SIGNALS } from "../../../host/signals.ts";
 import { NotModelledError, PathError, SysError, strerror, UsageError } from "../../../util/errors.ts";
-import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
+import type { ToolContext, ToolOutput } from "../../command/tool.ts";
+import { replaceable } from "../replaceable.ts";
 import { poolOf } from "./backend.ts";
 import { Balancer } from "./balancer.ts";
 import { type Section, sectionsOf } from "./config.ts";
@@ -95,7 +96,7 @@ function* run({ files, flags, pidFile, oldPids }: HaproxyArgs, context: ToolCont
   return { stdout: "", stderr: "", status: 0 };
 }
 
-export const haproxy: Tool<HaproxyArgs, ToolOutput> = {
+export const haproxy = replaceable<HaproxyArgs>({
   name: "haproxy",
   parse(argv) {
     const files: string[] = [];
@@ -115,7 +116,6 @@ export const haproxy: Tool<HaproxyArgs, ToolOutput> = {
     return { files, flags, pidFile, oldPids };
   },
   run,
-  render: (output) => output,
   failure(error) {
     if (!(error instanceof SysError)) return null;
     const what =
@@ -124,4 +124,4 @@ export const haproxy: Tool<HaproxyArgs, ToolOutput> = {
         : `Starting proxy: cannot bind socket (${strerror(error.code)})`;
     return { stdout: "", stderr: `[ALERT]    (1) : ${what}\n`, status: 1 };
   },
-};
+});

@@ -4,6 +4,7 @@ import type { Kernel } from "../../../engine/core/kernel.ts";
 import { type Header, type HttpHead, headerOf } from "../../../host/http/http-message.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import type { Effect } from "../../../util/setting-table.ts";
+import { realRemedy } from "../replaceable.ts";
 import { type Acl, conditionOf } from "./acl.ts";
 import { timeOf } from "./config.ts";
 import type { ProxySettings } from "./proxy-settings.ts";
@@ -42,7 +43,12 @@ export function rulesOf<T>(
       if (!(error instanceof NotModelledError)) throw error;
     }
     const setting = `\`${keyword} ${words.join(" ")}\` of haproxy`;
-    const meetings = kernel.noteIfMet(setting, "the rule is skipped", effectOf(keyword, words));
+    const meetings = kernel.noteIfMet(
+      setting,
+      "the rule is skipped",
+      effectOf(keyword, words),
+      realRemedy("haproxy"),
+    );
     return {
       applies(traffic) {
         if (applies(traffic)) meetings.meet();

@@ -24,7 +24,7 @@ http {
 }
 `;
 
-const PACKAGED: Readonly<Record<string, string>> = {
+export const PACKAGED: Readonly<Record<string, string>> = {
   "/etc/nginx/nginx.conf": MAIN,
   "/etc/nginx/mime.types": "",
   "/etc/nginx/proxy_params": PROXY_PARAMS,

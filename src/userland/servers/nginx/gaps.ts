@@ -1,7 +1,9 @@
 /** Notes the directives that are not modelled, and decides which traffic meets them. */
+
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
 import { bytesOf, type Condition, type Gap, headBytes, meetAll, noteGap, RateWatch } from "../gaps.ts";
+import { realRemedy } from "../replaceable.ts";
 import type { Exchange } from "./exchange.ts";
 import { nearest, own, type Scope } from "./scope.ts";
 import { isBlocking, isUnknown, keysOf, NGINX_SUPPORT, warnsOf } from "./support.ts";
@@ -51,7 +53,13 @@ export class Gaps {
         if (shortfall === null) continue;
         if (warnsOf(key))
           warn(`meshwire: not modelled: ${key} of nginx (${directive.at}): ${shortfall.instead}\n`);
-        const gaps = noteGap(this.ns, `\`${key}\` of nginx`, shortfall, this.conditionOf(key, directive));
+        const gaps = noteGap(
+          this.ns,
+          `\`${key}\` of nginx`,
+          shortfall,
+          this.conditionOf(key, directive),
+          realRemedy("nginx"),
+        );
         if (isUnknown(key) || key === "worker_connections") this.everywhere.push(...gaps);
         // The response with status 501 reports a blocking directive.
         else if (!isBlocking(key))

@@ -6,7 +6,8 @@ import { fromByteString } from "../../../host/ascii.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { UsageError } from "../../../util/errors.ts";
-import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
+import { hostnameIn, type ToolContext, type ToolOutput } from "../../command/tool.ts";
+import { replaceable } from "../replaceable.ts";
 import { loadConfig, type NginxConfig } from "./config.ts";
 import { configFiles, renderTemplates } from "./files.ts";
 import { Logs } from "./logs.ts";
@@ -158,4 +159,4 @@ function* serve(
   return output("");
 }
 
-export const nginx: Tool<NginxArgs, ToolOutput> = { name: "nginx", parse, run, render: (result) => result };
+export const nginx = replaceable<NginxArgs>({ name: "nginx", parse, run });

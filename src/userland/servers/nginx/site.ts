@@ -10,6 +10,7 @@ import type { HttpHandler, HttpReply } from "../../../host/http/http-server.ts";
 import type { Ends } from "../../../host/http/proxy-protocol.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
+import { realRemedy } from "../replaceable.ts";
 import { isAllowed } from "./client-address.ts";
 import { Exchange, hostOf, type ServerInfo, targetOf } from "./exchange.ts";
 import type { Gaps } from "./gaps.ts";
@@ -156,6 +157,7 @@ class RequestPhases {
     if (unsupported !== undefined) {
       const what = `${unsupported.name} of nginx (${unsupported.at})`;
       noteOpaque(exchange.request.sk.ns, what, "the request is answered with 501");
+      exchange.process.machine.kernel.notes.add(`for ${unsupported.name}, ${realRemedy("nginx")}`);
       return textReply(exchange, 501, `meshwire: not modelled: ${what}\n`, "text/plain");
     }
     if (isAllowed(exchange.scope, exchange.request.client.daddr)) return yield* this.content();

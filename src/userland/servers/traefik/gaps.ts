@@ -49,8 +49,10 @@ export class Gaps {
   readonly timeouts = new WeakMap<HttpRequest, Gap<number>>();
   private current = new Map<string, Gap<Visit>[]>();
   private next = new Map<string, Gap<Visit>[]>();
+  private readonly remedy: string | undefined;
 
-  constructor(ns: NetNs) {
+  constructor(ns: NetNs, remedy?: string) {
+    this.remedy = remedy;
     this.ns = ns;
     this.rates = new RateWatch(ns.kernel.sim);
   }
@@ -72,7 +74,13 @@ export class Gaps {
       const key = keyOf(path, value);
       const shortfall = key === null ? null : TRAEFIK_SUPPORT.shortfall(key);
       if (key === null || shortfall === null) continue;
-      const gaps = noteGap(this.ns, `\`${path}\` of traefik`, shortfall, this.conditionOf(tree, path, value));
+      const gaps = noteGap(
+        this.ns,
+        `\`${path}\` of traefik`,
+        shortfall,
+        this.conditionOf(tree, path, value),
+        this.remedy,
+      );
       // The response with status 501 reports a blocking option.
       if (isBlocking(key)) continue;
       const own = SECTION.exec(path) ?? whole;

@@ -8,7 +8,7 @@ import type { Files } from "../../../host/fs/file-system.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { aliasProblem } from "../../../util/yaml-limits.ts";
 import { FLAG_FIELDS, fieldErrors } from "./fields.ts";
-import { put, type Tree, treeOf } from "./tree.ts";
+import { at, entriesAt, put, type Tree, treeOf } from "./tree.ts";
 
 /** Parses a version 1 entry point such as `Name:http Address::80`. */
 function oldEntryPoint(root: Record<string, Tree>, text: string): void {
@@ -96,3 +96,10 @@ export function staticOptions(
       put(root, name.slice("TRAEFIK_".length).replaceAll("_", ".").toLowerCase(), value);
   return root;
 }
+
+/** Reports whether a provider needs the API of Docker or Kubernetes, which only the model can read. */
+export const readsOrchestrator = (options: Tree): boolean =>
+  at(options, "docker") !== undefined ||
+  entriesAt(options, "providers").some(
+    ([name, value]) => /^(?:docker|swarm|kubernetes)/.test(name) && value !== "false",
+  );

@@ -10,14 +10,15 @@ import { type Coroutine, type Process, sleep, waitFor } from "../../../host/proc
 import { type BindAddress, GO_BACKLOG, listenTcp } from "../../../host/socket.ts";
 import { type Cluster, clusterOf } from "../../../kube/cluster.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
-import { hostnameIn, type Tool, type ToolContext, type ToolOutput } from "../../command/tool.ts";
+import { hostnameIn, type ToolContext } from "../../command/tool.ts";
+import { realRemedy, replaceable } from "../replaceable.ts";
 import { addDocker, type DockerOptions, dockerOptions, type ProviderTools } from "./docker-provider.ts";
 import { addTree, type Dynamic, emptyConfig, type Router } from "./dynamic.ts";
 import { type EntryPoint, Routing } from "./entry-point.ts";
 import { Gaps } from "./gaps.ts";
 import { addIngresses } from "./ingress-provider.ts";
 import type { PlainAnswer } from "./middlewares.ts";
-import { readTree, staticOptions } from "./options.ts";
+import { readsOrchestrator, readTree, staticOptions } from "./options.ts";
 import { disableInvalidRouters, entryPointError } from "./router-errors.ts";
 import { clientText, ruleOf } from "./rule.ts";
 import { noteUnknownOptions, UNSUPPORTED_PROVIDERS } from "./support.ts";
@@ -179,7 +180,7 @@ class Traefik {
     const logs = at(options, "accesslog") !== undefined;
     this.routing = new Routing(
       emptyConfig(),
-      new Gaps(context.ns),
+      new Gaps(context.ns, readsOrchestrator(options) ? undefined : realRemedy("traefik")),
       hostname,
       upstreamOptions(options, this.workers),
       new TlsManager(options, context, (text) => this.logError(text)),
@@ -318,7 +319,7 @@ class Traefik {
   }
 }
 
-export const traefik: Tool<readonly string[], ToolOutput> = {
+export const traefik = replaceable<readonly string[]>({
   name: "traefik",
   parse: (argv) => argv,
   *run(argv, context) {
@@ -332,5 +333,4 @@ export const traefik: Tool<readonly string[], ToolOutput> = {
     const options = staticOptions(argv, context.env ?? new Map(), context.files);
     return { stdout: "", stderr: "", status: yield* new Traefik(options, context).run(context.process) };
   },
-  render: (result) => result,
-};
+});

@@ -1,0 +1,130 @@
+/** A running real program, and the emulated process that stands for it: they share their output, signals and end. */
+import { MS } from "../../engine/sim/sim.ts";
+import { type Coroutine, type Process, sleep } from "../../host/process.ts";
+import { SIGNALS } from "../../host/signals.ts";
+import type { ToolContext } from "../../userland/command/tool.ts";
+import { sandboxFiles, workingDirectory } from "./files.ts";
+import { checkInstallation, type Launch } from "./launch.ts";
+import type { FileTree, Sandbox } from "./sandbox.ts";
+
+const POLL_NS = 10 * MS;
+/** Output beyond this number of characters is discarded. */
+const MAX_OUTPUT = 16_000_000;
+const { HUP, QUIT, USR1, USR2, TERM } = SIGNALS;
+const FORWARDED: readonly number[] = [HUP, QUIT, USR1, USR2, TERM];
+
+export class Instance {
+  readonly name: string;
+  readonly context: ToolContext;
+  readonly sandbox: Sandbox;
+  private readonly launch: Launch;
+  private readonly files: () => FileTree;
+  private process: Process;
+  private isPaused = false;
+  private printed = 0;
+
+  constructor(name: string, launch: Launch, context: ToolContext, sandbox: Sandbox) {
+    this.name = name;
+    this.launch = launch;
+    this.context = context;
+    this.sandbox = sandbox;
+    this.process = context.process;
+    this.files = sandboxFiles(context, launch.files ?? new Map());
+    sandbox.setFiles(this.files());
+    for (const [path, target] of Object.entries(launch.links ?? {})) sandbox.link(path, target);
+  }
+
+  /** Starts a command of the program. Returns a function that gives its exit status, or null while it runs. */
+  start(args: readonly string[], context: ToolContext): () => number | null {
+    this.sandbox.setFiles(this.files());
+    return this.sandbox.run({ args, env: context.env ?? new Map(), cwd: workingDirectory(context) });
+  }
+
+  /** Passes the program's output to a command until that has an exit status. */
+  *wait(status: () => number | null, context: ToolContext | null): Coroutine<number> {
+    for (;;) {
+      this.sandbox.poll();
+      const result = status();
+      this.copyOutput(context);
+      if (result !== null) return result;
+      yield* sleep(POLL_NS);
+    }
+  }
+
+  /** Waits for the first command. If it leaves a daemon behind, a new emulated process stands for that. */
+  *serve(status: () => number | null): Coroutine<number> {
+    const { process } = this.context;
+    const { signalHandler } = process;
+    process.signalHandler = (signal, toGroup) =>
+      this.forward(signal) || signalHandler?.(signal, toGroup) === true;
+    try {
+      if (status() === null) this.signalPredecessors();
+      const result = yield* this.wait(status, this.context);
+      if (result === 0 && !this.launch.isQuery) this.detach();
+      return result;
+    } finally {
+      process.signalHandler = signalHandler;
+      if (this.process === process) this.close();
+    }
+  }
+
+  /** Makes the real processes follow the emulated one, which cannot act once it is frozen or killed. */
+  follow(): void {
+    const { isFrozen, machine, exitStatus } = this.process;
+    if (exitStatus !== null) this.close();
+    if (this.isPaused === (isFrozen || machine.isFrozen)) return;
+    this.isPaused = !this.isPaused;
+    this.sandbox.setPaused(this.isPaused);
+  }
+
+  /** Copies the files that have changed. */
+  update(): void {
+    this.sandbox.setFiles(this.files());
+    this.sandbox.checkAlive();
+  }
+
+  close(): void {
+    this.sandbox.isAlive = false;
+    this.sandbox.shell.close();
+  }
+
+  private detach(): void {
+    const { machine, ns, files } = this.context;
+    this.process = machine.spawn(this.name, ns, () => this.runDaemon());
+    this.process.signalHandler = (signal) => this.forward(signal);
+    if (this.launch.pidFile !== undefined) files.set(this.launch.pidFile, `${this.process.pid}\n`);
+    this.signalPredecessors();
+  }
+
+  private *runDaemon(): Coroutine<number> {
+    try {
+      return yield* this.wait(() => (this.sandbox.isAlive ? null : 0), null);
+    } finally {
+      this.close();
+    }
+  }
+
+  private signalPredecessors(): void {
+    const { replaces } = this.launch;
+    for (const old of this.context.machine.processes.filter(({ pid }) => replaces?.pids.includes(pid)))
+      old.kill(replaces!.signal);
+  }
+
+  private forward(signal: number): boolean {
+    if (!FORWARDED.includes(signal)) return false;
+    // The signal may start a reload.
+    this.sandbox.setFiles(this.files());
+    this.sandbox.signal(signal);
+    return true;
+  }
+
+  private copyOutput(context: ToolContext | null): void {
+    const stdout = this.sandbox.shell.stdout.read();
+    const stderr = this.sandbox.shell.stderr.read();
+    if (context === null || this.printed > MAX_OUTPUT) return;
+    this.printed += stdout.length + stderr.length;
+    checkInstallation(stderr);
+    if (stdout !== "") context.print(stdout);
+    if (stderr !== "") (context.printError ?? context.print)(stderr);
+  }
+}

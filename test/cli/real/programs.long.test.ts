@@ -1,0 +1,113 @@
+/** The installed proxies on machines, in containers and in pods. */
+import { execFileSync } from "node:child_process";
+import { describe, expect, test } from "vitest";
+import { requires } from "../../support/requires.ts";
+import { tempDirectory } from "../program.ts";
+import { HAPROXY, type ProxyLab, runLab } from "./lab.ts";
+
+const directory = tempDirectory();
+const STATUS = "client$ curl -s -m 2 -o /dev/null -w '%{http_code} %{exitcode}'";
+const answering = (text: string): string =>
+  `${HAPROXY}\n  http-request return status 200 content-type text/plain lf-string "${text}"`;
+
+function expectOutputs(lab: ProxyLab, programs: string[], expected: unknown[]) {
+  const run = runLab(directory, lab, ...programs);
+  expect(run.outputs, run.transcript).toEqual(expected);
+  return run.lab;
+}
+
+describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
+  test("a daemon drops privileges, reloads, and dies with its machine", () => {
+    const global = "global\n  chroot /var/lib/haproxy\n  uid 99\n  group web\n  maxconn 600000\n";
+    const commands = `lb$ haproxy -D -p pid -f one
+      client$ curl -s lb
+      lb$ haproxy -D -f two -sf $(cat pid)
+      lab$ wait 2s
+      client$ curl -s lb; curl -s lb; curl -s lb
+      lb$ iptables -A INPUT -j REJECT
+      ${STATUS} lb
+      lab$ crash lb
+      ${STATUS} lb`;
+    const files = { one: global + answering("%[src]"), two: answering("2") };
+    const lab = expectOutputs({ commands, files }, ["haproxy"], ["10.8.0.99", "222", "000 7", "000 28"]);
+    expect(lab.notes.lines.join()).toMatch(/real haproxy \d.* not repeatable/);
+  });
+
+  test("two programs reach each other and an emulated server over loopback, and nginx reloads", () => {
+    const files = {
+      h: `${HAPROXY}\n  server s 127.0.0.1:81`,
+      n: "events {} stream { server { listen 81; proxy_pass 10.8.0.13:82; } }",
+    };
+    const commands = `lb$ whoami --port 82 &
+      lb$ nginx -c n; haproxy -D -f h
+      client$ curl -s lb | grep Hostname
+      lb$ sed -i s/13:82/11:80/ n; nginx -c n -s reload
+      lab$ wait 2s
+      client$ curl -s lb | grep Hostname
+      client$ curl -s 'lb/data?size=300000' | wc -c`;
+    expectOutputs({ commands, files }, ["haproxy", "nginx"], ["Hostname: lb", "Hostname: a", "300000"]);
+  });
+
+  test("an ICMP error reaches the program", () => {
+    const files = { n: "events {} http { server { location / { proxy_pass http://10.8.0.11; } } }" };
+    const commands = `a$ iptables -A INPUT -j REJECT\nlb$ nginx -c n\n${STATUS} lb`;
+    expectOutputs({ commands, files }, ["nginx"], ["502 0"]);
+  });
+
+  test("a container resolves names, logs, pauses and stops", () => {
+    const files = { n: "server { listen 80; location / { proxy_pass http://app; } }" };
+    const commands = `lb$ docker network create inner; docker run -d --name app --network inner whoami
+      lb$ docker run -d --name edge --network inner -p 80:80 -v /root/n:/etc/nginx/conf.d/default.conf nginx
+      lab$ wait 2s
+      ${STATUS} lb/first
+      lb$ docker pause edge; sleep 1
+      ${STATUS} lb
+      lb$ docker unpause edge
+      ${STATUS} lb
+      lb$ docker stop edge; docker logs edge; docker ps -a
+      ${STATUS} lb`;
+    const { outputs, transcript } = runLab(directory, { commands, files, orchestrator: "docker" }, "nginx");
+    expect(outputs, transcript).toEqual(["200 0", "000 28", "200 0", "000 7"]);
+    expect(transcript).toMatch(/GET \/first.*Exited \(0\)/s);
+  });
+
+  test("a pod reads a ConfigMap and its variables", () => {
+    const pod = `{ apiVersion: v1, kind: Pod, metadata: { name: p }, spec: {
+      volumes: [{ name: c, configMap: { name: c } }],
+      containers: [{ name: p, image: haproxy, env: [{ name: WORD, value: "it's" }],
+        ports: [{ containerPort: 80, hostPort: 80 }], volumeMounts: [{ name: c, mountPath: /usr/local/etc/haproxy }] }] } }`;
+    const commands = `lb$ kubectl create configmap c --from-file haproxy.cfg; kubectl apply -f pod.yml
+      lab$ wait 3s
+      client$ curl -s lb`;
+    const files = { "pod.yml": pod, "haproxy.cfg": answering("%[env(WORD)]") };
+    expectOutputs({ commands, files, orchestrator: "kubernetes" }, ["haproxy"], ["it's"]);
+  });
+
+  test("HTTPS works with RSA and with a stand-in, and TLS 1.2 is undecided", requires("openssl"), () => {
+    const args = "req -x509 -newkey rsa:2048 -nodes -keyout - -subj /CN=lb -days 9999".split(" ");
+    const files = {
+      "rsa.pem": execFileSync("openssl", args, { encoding: "utf8", stdio: "pipe" }),
+      h: `${answering("ok")}
+        bind :443 ssl crt /root/rsa.pem
+        bind :444 ssl crt /etc/missing.pem
+        bind :445 ssl crt /root/rsa.pem ssl-max-ver TLSv1.2`,
+    };
+    const commands = `lb$ haproxy -D -f h
+      ${STATUS} --cacert rsa.pem https://lb
+      ${STATUS} https://lb
+      ${STATUS} https://lb:444
+      ${STATUS} -k https://lb:445`;
+    const lab = expectOutputs({ commands, files }, ["haproxy"], ["200 0", "000 60", "200 0", "000 35"]);
+    expect(lab.doubts("failed")).toMatchObject([{ what: expect.stringContaining("version 1.3") }]);
+    expect(lab.machines.get("client")!.pki.secrets.tlsBetween(0, Infinity)).toContain("SERVER_TRAFFIC");
+  });
+
+  test("Traefik applies a middleware that the model lacks", requires("traefik"), () => {
+    const config = `http:
+  routers: { r: { rule: 'Path("/")', service: s, middlewares: [m] } }
+  middlewares: { m: { rateLimit: { average: 1, period: 1h } } }
+  services: { s: { loadBalancer: { servers: [{ url: "http://a" }] } } }`;
+    const commands = `lb$ traefik --providers.file.filename=c.yml &\nlab$ wait 4s\n${STATUS} lb\n${STATUS} lb`;
+    expectOutputs({ commands, files: { "c.yml": config } }, ["traefik"], ["200 0", "429 0"]);
+  });
+});
