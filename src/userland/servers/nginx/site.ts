@@ -233,7 +233,7 @@ class RequestPhases {
     if (path === exchange.uri && this.cycles > 1) return builtInPage(exchange, status);
     exchange.uri = path;
     exchange.isRewritten = true;
-    if (args.length > 0) exchange.args = args.join("?");
+    exchange.args = args.join("?");
     return yield* this.locate();
   }
 
