@@ -151,6 +151,8 @@ export const LOAD_RUN: Task<LoadJob, JobOutput> = {
     } catch (error) {
       real?.close();
       files?.discard();
+      if (error instanceof BrokenUrlError && real?.failure !== undefined)
+        throw new UsageError(real.failure, 2);
       throw error instanceof BrokenUrlError ? withAdvice(error, job, plan) : error;
     }
   },

@@ -10,6 +10,7 @@ import type { FileTree, Sandbox } from "./sandbox.ts";
 const POLL_NS = 10 * MS;
 /** Output beyond this number of characters is discarded. */
 const MAX_OUTPUT = 16_000_000;
+const FATAL = /(?:\[ALERT\]|\[emerg\]|command traefik error).{0,300}/;
 const { HUP, QUIT, USR1, USR2, TERM } = SIGNALS;
 const FORWARDED: readonly number[] = [HUP, QUIT, USR1, USR2, TERM];
 
@@ -17,6 +18,8 @@ export class Instance {
   readonly name: string;
   readonly context: ToolContext;
   readonly sandbox: Sandbox;
+  /** The first message with which the program would exit, or "". */
+  complaint = "";
   private readonly launch: Launch;
   private readonly files: () => FileTree;
   private process: Process;
@@ -124,6 +127,7 @@ export class Instance {
     if (context === null || this.printed > MAX_OUTPUT) return;
     this.printed += stdout.length + stderr.length;
     checkInstallation(stderr);
+    this.complaint ||= FATAL.exec(stdout + stderr)?.[0] ?? "";
     if (stdout !== "") context.print(stdout);
     if (stderr !== "") (context.printError ?? context.print)(stderr);
   }

@@ -24,7 +24,7 @@ export interface Launch {
   readonly replaces?: { readonly pids: readonly number[]; readonly signal: number };
 }
 
-interface Proxy {
+interface ProxyKind {
   readonly versionArgument: string;
   readonly installation: string;
   /** Returns null if the model must run instead. */
@@ -96,7 +96,7 @@ function launchTraefik(
   return null;
 }
 
-export const PROXIES: ReadonlyMap<string, Proxy> = new Map([
+export const PROXIES: ReadonlyMap<string, ProxyKind> = new Map([
   ["haproxy", { versionArgument: "-v", installation: "the package haproxy", launch: launchHaproxy }],
   [
     "nginx",

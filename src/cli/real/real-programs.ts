@@ -25,9 +25,11 @@ const MAX_INSTANCES = 32;
 
 type Program = Installation["programs"][number];
 
-export class RealPrograms implements EventSink {
+class RealPrograms implements EventSink {
   /** The longest time by which the lab was behind the wall clock. */
   lagMs = 0;
+  /** Describes the first program that exited with an error. */
+  failure: string | undefined;
   private readonly lab: Lab;
   private readonly sim: Sim;
   private readonly installation: Installation;
@@ -146,7 +148,10 @@ export class RealPrograms implements EventSink {
     if (hasOthers) this.lagMs = Math.max(this.lagMs, performance.now() - startMs);
     if (this.originMs === null) this.scheduleTick();
     this.synchronize();
-    return yield* instance.serve(status);
+    const result = yield* instance.serve(status);
+    if (result !== 0 && instance.complaint !== "")
+      this.failure ??= `the real ${name} ${version} on ${context.machine.name} exited: ${instance.complaint}`;
+    return result;
   }
 }
 

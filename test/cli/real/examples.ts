@@ -1,6 +1,6 @@
 /** Examples of the settings that leave a verdict decided, by the place in a configuration where they are valid. */
 
-export interface Proxy {
+export interface ProxyKind {
   readonly command: string;
   /** The examples of each place, separated by `|` or a line break. */
   readonly examples: Readonly<Record<string, string>>;
@@ -9,7 +9,7 @@ export interface Proxy {
 
 const lines = (examples: string[]): string => examples.join("\n").replaceAll("; ", "\n");
 
-const haproxy: Proxy = {
+const haproxy: ProxyKind = {
   command: "haproxy -D -f config",
   examples: {
     global: `daemon | pidfile /run/h.pid | chroot /var/lib/haproxy | description d | node n | nbthread 2 | master-worker
@@ -80,13 +80,14 @@ backend other
 const directives = (examples: string[]): string =>
   examples.map((text) => (text.endsWith("}") ? text : `${text};`)).join("\n");
 
-const nginx: Proxy = {
+const nginx: ProxyKind = {
   command: "nginx -c /root/config",
   examples: {
     main: `daemon on | env A | error_log /tmp/e | lock_file /tmp/l | master_process on | pcre_jit on | pid /tmp/p | user nginx
       thread_pool t threads=1 | timer_resolution 100ms | worker_priority 1 | worker_processes 1 | worker_rlimit_nofile 900
       working_directory /tmp | worker_shutdown_timeout 5s | worker_cpu_affinity auto`,
-    events: "accept_mutex on | multi_accept on | use epoll | debug_connection 10.9.9.9 | worker_connections 99",
+    events:
+      "accept_mutex on | multi_accept on | use epoll | debug_connection 10.9.9.9 | worker_connections 99",
     http: `absolute_redirect off | log_format f $uri; access_log /tmp/a f | default_type text/plain | etag off | index i
       geo $g { default 0; } | map $uri $m { default 0; } | if_modified_since off | include /etc/nginx/mime.types
       port_in_redirect off | root /tmp | server_tokens off | resolver 10.8.0.12 | client_max_body_size 1k | aio off
@@ -107,7 +108,8 @@ const nginx: Proxy = {
       tcp_nopush on | addition_types text/css | auth_delay 1s | postpone_gzipping 9
       limit_req_zone $host zone=r:1m rate=9r/s; limit_req zone=r burst=9 nodelay`,
     upstream: "least_conn | keepalive 4 | zone u 1m | server 10.8.0.11:81 backup | server 10.8.0.12:81",
-    listen: "backlog=99 | default_server | so_keepalive=on | bind | reuseport | deferred | fastopen=9 | rcvbuf=64k | sndbuf=64k",
+    listen:
+      "backlog=99 | default_server | so_keepalive=on | bind | reuseport | deferred | fastopen=9 | rcvbuf=64k | sndbuf=64k",
     server: `server_name lb | location = /admin { stub_status; } | location /api/ { proxy_pass http://10.8.0.12/v2/; }
       location /adm { deny all; } | location /ap { alias /tmp; try_files $uri =404; } | error_page 403 404 = /
       if ($arg_q) { return 302 /; } | set_real_ip_from 10.8.0.0/24; real_ip_header X-Forwarded-For; real_ip_recursive on`,

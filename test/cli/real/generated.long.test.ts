@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../../../src/util/prng.ts";
 import { requires } from "../../support/requires.ts";
 import { tempDirectory } from "../program.ts";
-import { PROXIES, type Proxy } from "./examples.ts";
+import { PROXIES, type ProxyKind } from "./examples.ts";
 import { runLab } from "./lab.ts";
 
 const SEED = Number(process.env["PROXY_SEED"] ?? 1);
@@ -18,13 +18,17 @@ const directory = tempDirectory();
 const factsOf = (outputs: string[]) => outputs.map((text) => text.match(FACTS));
 
 /** Puts each example into one or two of the configurations. */
-function configurationsOf({ examples, config }: Proxy): string[] {
-  const prng = new Prng(SEED);
+function configurationsOf({ examples, config }: ProxyKind): string[] {
+  const prng = new Prng(SEED, "proxies");
   const dealt = Object.entries(examples).flatMap(([place, list]) =>
-    list.split(/\s*[|\n]\s*/).map((text) => ({ place, text, into: [prng.below(CONFIGURATIONS), prng.below(CONFIGURATIONS)] })),
+    list
+      .split(/\s*[|\n]\s*/)
+      .map((text) => ({ place, text, into: [prng.below(CONFIGURATIONS), prng.below(CONFIGURATIONS)] })),
   );
   return Array.from({ length: CONFIGURATIONS }, (_, i) =>
-    config((place) => dealt.filter((one) => one.place === place && one.into.includes(i)).map(({ text }) => text)),
+    config((place) =>
+      dealt.filter((one) => one.place === place && one.into.includes(i)).map(({ text }) => text),
+    ),
   );
 }
 

@@ -28,7 +28,9 @@ function readProc(path: string): string {
 }
 
 function descendantsOf(pid: string): string[] {
-  const children = readdirSync("/proc").filter((one) => /^\d+$/.test(one) && readProc(`${one}/status`).includes(`PPid:\t${pid}\n`));
+  const children = readdirSync("/proc").filter(
+    (one) => /^\d+$/.test(one) && readProc(`${one}/status`).includes(`PPid:\t${pid}\n`),
+  );
   return [...children, ...children.flatMap(descendantsOf)];
 }
 
@@ -37,7 +39,7 @@ describe("a real program", requires("tap", "sandbox", "bash"), () => {
     writeFileSync(join(directory, "private"), "planted");
     vi.stubEnv("PRIVATE_VALUE", "planted");
     onTestFinished(() => void vi.unstubAllEnvs());
-    const output = inside(`cat ${directory}/private; env`, "export OWN=given");
+    const output = inside(`cat ${directory}/private 2>&1; env`, "export OWN=given");
     expect(output).toMatch(/No such file.*OWN=given/s);
     expect(output).not.toContain("planted");
   });
@@ -68,11 +70,15 @@ describe("a real program", requires("tap", "sandbox", "bash"), () => {
     const lab = writeLab(directory, { commands: "lb$ haproxy ./script", files });
     const child = spawn(process.execPath, [BIN, "live", lab, "--real", REAL]);
     onTestFinished(() => void child.kill("SIGKILL"));
-    await new Promise((resolve) => child.stderr.on("data", (text) => /is running/.test(text) && resolve(null)));
+    await new Promise((resolve) =>
+      child.stderr.on("data", (text) => /is running/.test(text) && resolve(null)),
+    );
     const pids = descendantsOf(String(child.pid));
     const daemon = pids.find((pid) => readProc(`${pid}/comm`) === "sleep\n");
     expect(readProc(`${daemon}/status`)).toMatch(/^Uid:\t[1-9]/m);
     child.kill("SIGKILL");
-    await expect.poll(() => pids.filter((pid) => readProc(`${pid}/cmdline`) !== ""), { timeout: 20_000 }).toEqual([]);
+    await expect
+      .poll(() => pids.filter((pid) => readProc(`${pid}/cmdline`) !== ""), { timeout: 20_000 })
+      .toEqual([]);
   });
 });

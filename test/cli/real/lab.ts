@@ -45,14 +45,19 @@ ${FENCE}
 
 /** Runs a lab in this process. `outputs` are those of the commands on `client`. */
 export function runLab(directory: string, lab: ProxyLab, ...programs: string[]) {
-  const run = new LabFileRun(readLabFile(writeLab(directory, lab), null), { traces: false, recordRun: false });
+  const run = new LabFileRun(readLabFile(writeLab(directory, lab), null), {
+    traces: false,
+    recordRun: false,
+  });
   const real = useRealPrograms(run.live.lab, programs);
   try {
     run.run();
   } finally {
     real?.close();
   }
-  const outputs = run.results.filter(({ command }) => command.machine === "client").map(({ result }) => result.text.trim());
+  const outputs = run.results
+    .filter(({ command }) => command.machine === "client")
+    .map(({ result }) => result.text.trim());
   const transcript = run.results.map(({ command, result }) => `$ ${command.text}\n${result.text}`).join("");
   return { outputs, transcript, lab: run.live.lab };
 }

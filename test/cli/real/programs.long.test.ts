@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { requires } from "../../support/requires.ts";
-import { tempDirectory } from "../program.ts";
-import { HAPROXY, type ProxyLab, runLab } from "./lab.ts";
+import { meshwire, tempDirectory } from "../program.ts";
+import { HAPROXY, type ProxyLab, runLab, writeLab } from "./lab.ts";
 
 const directory = tempDirectory();
 const STATUS = "client$ curl -s -m 2 -o /dev/null -w '%{http_code} %{exitcode}'";
@@ -48,6 +48,15 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
     expectOutputs({ commands, files }, ["haproxy", "nginx"], ["Hostname: lb", "Hostname: a", "300000"]);
   });
 
+  test("load shows why the program rejects a file", () => {
+    const lab = writeLab(directory, {
+      commands: "lb$ haproxy -D -f h",
+      files: { h: `${HAPROXY}\n  retrys 1` },
+    });
+    const result = meshwire(directory, ["load", lab, "http://lb/", "--from", "client", "--real", "haproxy"]);
+    expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("'retrys'") });
+  });
+
   test("an ICMP error reaches the program", () => {
     const files = { n: "events {} http { server { location / { proxy_pass http://10.8.0.11; } } }" };
     const commands = `a$ iptables -A INPUT -j REJECT\nlb$ nginx -c n\n${STATUS} lb`;
@@ -76,11 +85,29 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
       volumes: [{ name: c, configMap: { name: c } }],
       containers: [{ name: p, image: haproxy, env: [{ name: WORD, value: "it's" }],
         ports: [{ containerPort: 80, hostPort: 80 }], volumeMounts: [{ name: c, mountPath: /usr/local/etc/haproxy }] }] } }`;
-    const commands = `lb$ kubectl create configmap c --from-file haproxy.cfg; kubectl apply -f pod.yml
+    const commands = `lb$ kubectl apply -f map.json; kubectl apply -f pod.yml
       lab$ wait 3s
       client$ curl -s lb`;
-    const files = { "pod.yml": pod, "haproxy.cfg": answering("%[env(WORD)]") };
+    const data = { "haproxy.cfg": `${answering("%[env(WORD)]")}\n` };
+    const map = JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "c" }, data });
+    const files = { "pod.yml": pod, "map.json": map };
     expectOutputs({ commands, files, orchestrator: "kubernetes" }, ["haproxy"], ["it's"]);
+  });
+
+  test("like the model, HAProxy follows the health check node port", () => {
+    const service = `{ apiVersion: v1, kind: Service, metadata: { name: web }, spec: { type: LoadBalancer,
+      externalTrafficPolicy: Local, healthCheckNodePort: 32000, selector: { run: web }, ports: [{ port: 81, targetPort: 80, nodePort: 30080 }] } }`;
+    const h = `${HAPROXY}80
+      option httpchk GET /healthz
+      server node 10.8.0.13:30080 check port 32000 inter 1s rise 1
+      server spare 10.8.0.12:80 backup`;
+    const commands = `lb$ kubectl apply -f service.yml; sleep 2
+      a$ haproxy -D -f h; sleep 2
+      client$ curl -s -m 2 a:8080 | grep Hostname
+      lb$ kubectl run web --image traefik/whoami; sleep 5
+      client$ curl -s -m 2 a:8080 | grep Hostname`;
+    const lab: ProxyLab = { commands, files: { h, "service.yml": service }, orchestrator: "kubernetes" };
+    for (const programs of [[], ["haproxy"]]) expectOutputs(lab, programs, ["Hostname: b", "Hostname: web"]);
   });
 
   test("HTTPS works with RSA and with a stand-in, and TLS 1.2 is undecided", requires("openssl"), () => {
