@@ -20,7 +20,7 @@ import {
 } from "../wire/ipv4.ts";
 import { IP6_HLEN } from "../wire/ipv6.ts";
 import { TCP_HLEN, tcpDoff } from "../wire/tcp.ts";
-import { UDP_HLEN } from "../wire/udp.ts";
+import { UDP_HLEN, udpDport } from "../wire/udp.ts";
 import { VXLAN_HF_VNI, VXLAN_HLEN, vxlanFlags } from "../wire/vxlan.ts";
 
 export type HeaderName =
@@ -36,9 +36,12 @@ export type HeaderName =
   | "gre"
   | "esp";
 
+/** Captures of real networks also have headers that the emulator's own traces do not look into. */
+export type CapturedHeaderName = HeaderName | "vlan" | "geneve";
+
 /** The position of a header in a frame, in bytes. */
-export interface Header {
-  readonly name: HeaderName;
+export interface Header<Name = HeaderName> {
+  readonly name: Name;
   readonly off: number;
   /** 0 if the previous header announces this one, but it is truncated or malformed. It is then the last. */
   readonly length: number;
@@ -46,12 +49,12 @@ export interface Header {
   readonly end: number;
 }
 
-interface Format {
+interface Format<Name = HeaderName> {
   readonly minLength: number;
   /** Returns the length of a header that is not always `minLength` long, or 0 if it is malformed. */
   readonly length?: (view: DataView, off: number) => number;
   /** Returns the header that follows, if it is known. */
-  readonly next?: (view: DataView, off: number, end: number) => HeaderName | undefined;
+  readonly next?: (view: DataView, off: number, end: number) => Name | undefined;
 }
 
 /** Deeper headers count as payload, so that a crafted frame cannot exhaust the stack of a reader. */
@@ -121,7 +124,54 @@ const FORMATS: Readonly<Record<HeaderName, Format>> = {
   esp: { minLength: ESP_HLEN },
 };
 
-function lengthOf({ minLength, length }: Format, view: DataView, off: number, end: number): number {
+const VLAN_HLEN = 4;
+const VLAN_ETHER_TYPES = [0x8100, 0x88a8];
+const GENEVE_HLEN = 8;
+const GENEVE_PORT = 6081;
+const IPPROTO_IPV6 = 41;
+
+const afterEtherType = (type: number): CapturedHeaderName | undefined =>
+  VLAN_ETHER_TYPES.includes(type) ? "vlan" : BY_ETHER_TYPE[type];
+
+function afterCapturedIp(view: DataView, off: number): HeaderName | undefined {
+  const carriesIp6 = ipProtocol(view, off) === IPPROTO_IPV6 && (ipFragOff(view, off) & IP_OFFSET) === 0;
+  return carriesIp6 ? "ip6" : afterIp(view, off);
+}
+
+/** The flags of VXLAN with the group policy extension. */
+const VXLAN_GBP_FLAGS = 0x88;
+const VXLAN_PORTS = [4789, 8472];
+
+/** Any datagram can start as a tunnel header does, so the port or the inner EtherType must agree. */
+function afterCapturedUdp(view: DataView, udp: number, end: number): CapturedHeaderName | undefined {
+  const off = udp + UDP_HLEN;
+  if (off + VXLAN_HLEN > end) return undefined;
+  const port = udpDport(view, udp);
+  const flags = view.getUint8(off);
+  if (port === GENEVE_PORT && flags >> 6 === 0 && view.getUint16(off + 2) in BY_GRE_PROTOCOL) return "geneve";
+  if (VXLAN_PORTS.includes(port) && (flags === VXLAN_GBP_FLAGS || vxlanFlags(view, off) === VXLAN_HF_VNI))
+    return "vxlan";
+  return isVxlan(view, off, end) && afterEtherType(ethType(view, off + VXLAN_HLEN)) ? "vxlan" : undefined;
+}
+
+const capturedFormats = (): Readonly<Record<CapturedHeaderName, Format<CapturedHeaderName>>> => ({
+  ...FORMATS,
+  ethernet: { minLength: ETH_HLEN, next: (view, off) => afterEtherType(ethType(view, off)) },
+  vlan: { minLength: VLAN_HLEN, next: (view, off) => afterEtherType(view.getUint16(off + 2)) },
+  ip: { ...FORMATS.ip, next: afterCapturedIp },
+  ip6: { ...FORMATS.ip6, next: afterCapturedIp },
+  udp: { minLength: UDP_HLEN, next: afterCapturedUdp },
+  geneve: {
+    minLength: GENEVE_HLEN,
+    length: (view, off) => GENEVE_HLEN + 4 * (view.getUint8(off) & 0x3f),
+    next: (view, off) => BY_GRE_PROTOCOL[view.getUint16(off + 2)],
+  },
+});
+
+/** The annotation lets the bundler omit the table from the pages. */
+const CAPTURED_FORMATS = /* @__PURE__ */ capturedFormats();
+
+function lengthOf({ minLength, length }: Format<string>, view: DataView, off: number, end: number): number {
   if (off + minLength > end) return 0;
   const found = length?.(view, off) ?? minLength;
   return found < minLength || off + found > end ? 0 : found;
@@ -129,13 +179,28 @@ function lengthOf({ minLength, length }: Format, view: DataView, off: number, en
 
 /** Returns the headers of a frame or packet that starts with `first`, outermost first. There is at least one. */
 export function walkHeaders(view: DataView, first: "ethernet" | "ip" | "ip6"): Header[] {
-  const headers: Header[] = [];
-  let name: HeaderName | undefined =
-    first === "ip" && view.byteLength >= IP6_HLEN && isIp6Header(view, 0) ? "ip6" : first;
-  let off = 0;
-  let end = view.byteLength;
+  const isIp6 = first === "ip" && view.byteLength >= IP6_HLEN && isIp6Header(view, 0);
+  return walk(FORMATS, view, isIp6 ? "ip6" : first, 0, view.byteLength);
+}
+
+/** Returns the headers of a real frame between `off`, where its link header ends, and `end`. There may be none. */
+export function walkCaptured(view: DataView, etherType: number, off: number, end: number): Header<CapturedHeaderName>[] {
+  return walk(CAPTURED_FORMATS, view, afterEtherType(etherType), off, end);
+}
+
+function walk<Name extends string>(
+  formats: Readonly<Record<Name, Format<Name>>>,
+  view: DataView,
+  first: Name | undefined,
+  start: number,
+  frameEnd: number,
+): Header<Name>[] {
+  const headers: Header<Name>[] = [];
+  let name = first;
+  let off = start;
+  let end = frameEnd;
   while (name !== undefined && headers.length < MAX_HEADERS) {
-    const format: Format = FORMATS[name];
+    const format: Format<Name> = formats[name];
     const length = lengthOf(format, view, off, end);
     if ((name === "ip" || name === "ip6") && length > 0 && ipTotLen(view, off) >= length)
       end = Math.min(end, off + ipTotLen(view, off));

@@ -23,6 +23,7 @@ import type { XfrmState } from "../xfrm/xfrm-state.ts";
 /** The types of tunnels by their iproute2 names. `label` is the name in sentences. */
 export const TUNNEL_TYPES = {
   vxlan: { label: "VXLAN", encrypts: false },
+  geneve: { label: "Geneve", encrypts: false },
   ipip: { label: "IPIP", encrypts: false },
   gre: { label: "GRE", encrypts: false },
   esp: { label: "ESP", encrypts: true },
