@@ -18,11 +18,11 @@ const LAYERS: Readonly<Record<string, string>> = {
     "errors, go-template, process, raft < rpc < api < profile, random < network < gossip, manager < agent, decode < dockerd",
   "src/kube": "api < control, proxy < node < *",
   "src/cli":
-    "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, explain, live, load, new, pcap, reach, run, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
+    "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, explain, live, load, new, pcap, reach, run, stitch, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
-    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < prompt < bench, load < api < report, sweep",
+    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < prompt < bench, load < api < report, sweep < stitch",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */
@@ -177,7 +177,7 @@ describe("the report's browser page", () => {
   it("imports only the report's data types and the wire accessors", () => {
     const page = SRC.filter(({ path }) => path.startsWith("src/lab/report/page/"));
     const allowed =
-      /^src\/(lab\/report\/page|engine\/wire)\/|^src\/(lab\/report\/(model|drop)|engine\/(trace\/journey|packet\/headers))\.ts$/;
+      /^src\/(lab\/report\/page|engine\/wire)\/|^src\/(lab\/report\/(model|drop|duration-text)|engine\/(trace\/journey|packet\/headers))\.ts$/;
     expect(page.flatMap((source) => imports(source).filter((target) => !allowed.test(target)))).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 /** The messages between the page and its workers. */
 import type { Cause, FixCommand } from "../lab/diagnosis/types.ts";
 import type { ExplainProgress, Explanation, Request } from "../lab/explain/types.ts";
-import type { ReportCapture } from "../lab/report/model.ts";
+import type { Report, ReportCapture } from "../lab/report/model.ts";
 import type { JournalEntry, LabSource, Work } from "./work.ts";
 
 /** An error in a lab file. */
@@ -92,6 +92,7 @@ export interface PortTable {
 }
 
 export type PageMessage =
+  | { readonly kind: "stitch"; readonly files: readonly File[] }
   | { readonly kind: "open"; readonly work: Work }
   | { readonly kind: "keys"; readonly terminal: string; readonly keys: string }
   | { readonly kind: "resize"; readonly columns: number }
@@ -130,6 +131,7 @@ export interface LabStatus {
 }
 
 export type WorkerMessage =
+  | { readonly kind: "stitched"; readonly report: Report }
   | { readonly kind: "status"; readonly status: Partial<LabStatus> }
   | { readonly kind: "output"; readonly terminal: string; readonly text: string }
   /** A command that was not typed starts in this terminal. */

@@ -42,6 +42,7 @@ const RUNS: Record<string, [args: string[], status: number, output: string | Reg
   worker: [[], 2, "--queue"],
   extcap: [["--extcap-interfaces"], 0, "interface {value=meshwire}"],
   wireshark: [[PCAP, "--tshark"], 0, "GET / HTTP"],
+  stitch: [[PCAP, "out/run/b__host__eth0.pcap"], 0, "1 connection: 1 answered"],
   pcap: [[PCAP], 0, "> 10.1.0.2.80: Flags [S]"],
 };
 

@@ -67,6 +67,20 @@ describe("the site in a browser", requires("chromium"), () => {
       .toContainEqual(expect.objectContaining({ text: expect.stringContaining(text), interrupted: false }));
   }
 
+  test("captures open their report, and Back returns to the start page", async () => {
+    await open();
+    const files = ["a.pcap", "b.pcap.gz"].map((name) => `../truth/stitch/tunnels/${name}`);
+    await page
+      .locator("[type=file]")
+      .setInputFiles(files.map((file) => fileURLToPath(import.meta.resolve(file))));
+    await see("h2", "Reply last seen at b, and missing at a");
+    await page.evaluate("location.hash = 'map'");
+    await see(".fate", "Last seen");
+    await see("h2", "Connection timeline");
+    await page.evaluate("history.go(-2)");
+    await see(".gallery h1", "meshwire");
+  });
+
   test("the port table opens the path of a packet", async () => {
     const machines = "machines: { a: { lan: 10.0.0.2 }, b: { lan: 10.0.0.3 } }";
     await open(linkTo(`---\nsegments: { lan: { subnet: 10.0.0.0/24 } }\n${machines}\n---\n`));

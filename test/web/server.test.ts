@@ -40,8 +40,8 @@ test("a port that is in use gets an error that names the option", async () => {
   );
 });
 
-test("the whole site has at most 1.8 MB after gzip", () => {
-  expect([...files].reduce((sum, [, text]) => sum + gzipSync(text).length, 0)).toBeLessThan(1_800_000);
+test("the whole site has at most 1.9 MB after gzip", () => {
+  expect([...files].reduce((sum, [, text]) => sum + gzipSync(text).length, 0)).toBeLessThan(1_900_000);
 });
 
 test("every lab of the gallery has a title and commands", () => {

@@ -21,6 +21,7 @@ import { addDiff, addReach } from "./reach.ts";
 import { handleRepeats } from "./repeats.ts";
 import { addRun } from "./run.ts";
 import { addShell } from "./shell.ts";
+import { addStitch } from "./stitch.ts";
 import { addSweep, addWorker } from "./sweep.ts";
 import { addTrace } from "./trace.ts";
 import { addWeb } from "./web.ts";
@@ -32,7 +33,7 @@ const COMMANDS: Readonly<Record<string, readonly ((program: Command, context: Co
   "Find out why a request fails:": [addExplain, addTrace, addCheck],
   "Examine your own servers:": [addCollect, addReach, addDiff],
   "Measure and compare:": [addBench, addLoad, addSweep, addWorker],
-  "Read captures:": [addWireshark, addExtcap, addPcap],
+  "Read captures:": [addStitch, addWireshark, addExtcap, addPcap],
 };
 
 /** Returns the program with all commands. A caller that only reads their definitions needs no context. */

@@ -11,6 +11,7 @@ const COLLECTED: Readonly<Record<string, readonly string[]>> = {
   diff: ["run"],
   load: ["at"],
   pcap: ["gossip-key"],
+  stitch: ["dumps"],
 };
 /** The options that say what an assertion is about. */
 const SUBJECTS = ["from", "to", "baseline", "expect", "shard", "host", "max-outage", "max-failed"];

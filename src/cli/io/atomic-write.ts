@@ -2,7 +2,6 @@
 
 import {
   accessSync,
-  appendFileSync,
   closeSync,
   constants,
   fchmodSync,
@@ -19,13 +18,14 @@ import {
   rmSync,
   type Stats,
   statSync,
-  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, isAbsolute, join, sep } from "node:path";
 import { SysError } from "../../util/errors.ts";
 
-export type Content = string | Uint8Array;
+type Chunk = string | Uint8Array;
+/** A function yields content that is too large to hold. It may reuse a chunk's bytes for the next. */
+export type Content = Chunk | (() => Iterable<Chunk>);
 
 /** Linux follows this many symbolic links in one path (MAXSYMLINKS). */
 const MAX_SYMLINKS = 40;
@@ -35,6 +35,19 @@ const DESCRIPTOR = new RegExp(`^/(?:dev|proc/${process.pid})/fd/(\\d+)$`);
 const CANNOT_RENAME = new Set(["EACCES", "EPERM", "EROFS", "EBUSY"]);
 
 const errorCode = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? "";
+
+const chunksOf = (content: Content): Iterable<Chunk> =>
+  typeof content === "function" ? content() : [content];
+
+/** Returns the number of bytes written. */
+function writeContent(fd: number, content: Content): number {
+  let totalBytes = 0;
+  for (const chunk of chunksOf(content)) {
+    writeFileSync(fd, chunk);
+    totalBytes += Buffer.byteLength(chunk);
+  }
+  return totalBytes;
+}
 
 /**
  * Returns the absolute path that a write to `path` reaches. Unlike `realpath`, it accepts a path that does
@@ -65,8 +78,11 @@ export function replaceFile(path: string, content: Content): void {
   const descriptor = DESCRIPTOR.exec(target)?.[1];
   const old = statSync(path, { throwIfNoEntry: false });
   if (descriptor === "1" || descriptor === "2")
-    (descriptor === "1" ? process.stdout : process.stderr).write(content);
-  else if (descriptor !== undefined || old?.isFile() === false) appendFileSync(path, content);
+    for (const chunk of chunksOf(content))
+      (descriptor === "1" ? process.stdout : process.stderr).write(
+        typeof chunk === "string" ? chunk : Buffer.from(chunk),
+      );
+  else if (descriptor !== undefined || old?.isFile() === false) appendWhole(path, content);
   else if (old === undefined) renameIntoPlace(target, content, null);
   else {
     // A rename needs no permission on the file, so it would replace a read-only file.
@@ -98,7 +114,7 @@ function renameIntoPlace(target: string, content: Content, old: Stats | null): v
 export function writeNewFile(path: string, content: Content, old: Stats | null = null): void {
   const fd = openSync(path, "wx", old?.mode);
   try {
-    writeFileSync(fd, content);
+    writeContent(fd, content);
     if (old === null) return;
     ifPermitted(() => fchownSync(fd, old.uid, old.gid));
     ifPermitted(() => fchmodSync(fd, old.mode));
@@ -123,8 +139,12 @@ function ifPermitted(change: () => void): void {
 /** Overwrites a file that cannot be renamed over, and restores its contents if the write fails. */
 function overwrite(path: string, content: Content): void {
   const write = (bytes: Content) => {
-    writeFileSync(path, bytes, { flag: "r+" });
-    truncateSync(path, Buffer.byteLength(bytes));
+    const fd = openSync(path, "r+");
+    try {
+      ftruncateSync(fd, writeContent(fd, bytes));
+    } finally {
+      closeSync(fd);
+    }
   };
   const before = readFileSync(path);
   try {
@@ -140,7 +160,7 @@ export function appendWhole(path: string, content: Content): void {
   const fd = openSync(path, "a");
   const old = fstatSync(fd);
   try {
-    writeFileSync(fd, content);
+    writeContent(fd, content);
   } catch (error) {
     if (old.isFile()) ftruncateSync(fd, old.size);
     throw error;

@@ -37,7 +37,7 @@ export function siteFiles(site: Site): Map<string, string> {
   ]);
   for (const name of ["web/worker.js", "web/libraries.js"])
     files.set(name, gunzipSync(readFileSync(distPath(`${name}.gz`))).toString());
-  for (const name of ["web/page.js", "web/style.css", "licences.txt"])
+  for (const name of ["web/page.js", "web/style.css", "report/page.js", "report/style.css", "licences.txt"])
     files.set(name, readText(distPath(name)));
   return files;
 }

@@ -184,7 +184,12 @@ export function walkHeaders(view: DataView, first: "ethernet" | "ip" | "ip6"): H
 }
 
 /** Returns the headers of a real frame between `off`, where its link header ends, and `end`. There may be none. */
-export function walkCaptured(view: DataView, etherType: number, off: number, end: number): Header<CapturedHeaderName>[] {
+export function walkCaptured(
+  view: DataView,
+  etherType: number,
+  off: number,
+  end: number,
+): Header<CapturedHeaderName>[] {
   return walk(CAPTURED_FORMATS, view, afterEtherType(etherType), off, end);
 }
 

@@ -318,7 +318,8 @@ export class DumpEvidence {
     );
   }
 
-  private missingSection(places: readonly Place[]): Doubt | null {
+  /** Returns a doubt if a dump lacks a section that could affect a packet in these places. */
+  missingSection(places: readonly Place[]): Doubt | null {
     return firstOf([...new Set(places.map(({ machine }) => machine))], (machine) => {
       const imported = this.dumped.importOf(machine);
       if (imported === undefined) return null;

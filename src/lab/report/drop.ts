@@ -9,10 +9,10 @@ export type Drop = Fate & Required<Pick<Fate, "reason" | "message">>;
  * Returns the fate of a dropped packet, or null. A packet that still waits for ARP counts as dropped. A frame for an
  * unknown MAC address does not, because no single host is responsible for it.
  */
-export function dropOf({ journey: { fate } }: Packet): Drop | null {
+export function dropOf({ journey: { fate }, isLastSeen }: Packet): Drop | null {
   const { kind, reason = "NEIGH_FAILED", message = "", nextHop } = fate;
   const isDropped = kind === "dropped" ? reason !== "OTHERHOST" : nextHop !== undefined;
-  return isDropped ? { ...fate, reason, message } : null;
+  return isDropped || isLastSeen ? { ...fate, reason, message } : null;
 }
 
 /** Reports whether the packet was dropped before it reached its destination. */

@@ -50,7 +50,7 @@ export function frameTable(recorder: Recorder, kept: readonly KeptFrame[]): Fram
   return { ...table, bytes: toBase64(joined(pieces)) };
 }
 
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
+export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const all = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const piece of pieces) {

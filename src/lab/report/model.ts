@@ -6,6 +6,7 @@
  */
 
 import type { Journey } from "../../engine/trace/journey.ts";
+import type { Doubt } from "../../util/doubt.ts";
 import type { Cause, FixCommand, Outcome, PacketMark, Symptom } from "../diagnosis/types.ts";
 import type { MapService, NamespaceRole } from "../inventory.ts";
 
@@ -23,6 +24,8 @@ export interface Report {
   readonly captures: readonly ReportCapture[];
   /** Failed requests, most severe first. */
   readonly findings: readonly Finding[];
+  /** Present if the frames come from real captures. `measurements` has the clocks, links and notes as text. */
+  readonly stitched?: { readonly measurements: string; readonly doubts: readonly Doubt[] };
 }
 
 export interface ReportCommand {
@@ -50,6 +53,8 @@ export interface ReportCause extends Cause {
 /** A capture, with the network map at the time it stopped. */
 export interface ReportCapture {
   readonly name: string;
+  /** The frames come from real captures, and not from a lab. */
+  readonly isReal?: boolean;
   readonly startNs: number;
   readonly endNs: number;
   /**
@@ -159,6 +164,8 @@ export interface MapDevice {
 export const FRAME_IN = 0;
 export const FRAME_OUT = 1;
 export const FRAME_UNCAPTURED = 2;
+/** A real capture that records no directions saw the frame. */
+export const FRAME_SEEN = 3;
 
 /** Starts the name of the namespace of a task or a pod. */
 export const CONTAINER_PREFIX = /^(ctr|pod)-/;
@@ -204,6 +211,8 @@ export interface Packet {
   /** The device at which the journey ended. */
   readonly endDevice: number;
   readonly endNs: number;
+  /** Real captures lose sight of it, but cannot show what dropped it. The message of its fate says where. */
+  readonly isLastSeen?: boolean;
 }
 
 export interface Connection {
@@ -216,7 +225,8 @@ export interface Connection {
   readonly namespace: number;
   /** The machine, container or service that has the target address; "" if unknown. */
   readonly targetName: string;
-  readonly outcome: Outcome;
+  /** Only real captures have `reset` and `unknown`. */
+  readonly outcome: Outcome | "reset" | "unknown";
   /** The packet that explains the failure; -1 if there was none. */
   readonly keyPacket: number;
   /** Docker or a kernel started it: swarm management, gossip, ARP. */

@@ -1,8 +1,9 @@
-/** Takes a dump or a rule file that the user drops, pastes or chooses on the start page. */
+/** Takes a dump, a rule file or captures that the user drops, pastes or chooses on the start page. */
 import { useLayoutEffect, useState } from "preact/hooks";
 import { unixText } from "../../util/plain-text.ts";
 import { decodeText } from "../../util/text-encoding.ts";
 import type { HostFile } from "../messages.ts";
+import { isCapture, openCaptures } from "./captures.ts";
 
 const MAX_MIB = 64;
 
@@ -15,8 +16,13 @@ async function read(file: File): Promise<HostFile> {
 export function HostInput({ onHost }: { onHost: (file: HostFile) => void }) {
   const [error, setError] = useState("");
   const take = (files: FileList | null, text = "") => {
-    const [file, extra] = Array.from(files ?? []);
-    if (extra !== undefined) setError("Choose one file. `meshwire reach` takes the dumps of a cluster.");
+    const all = Array.from(files ?? []);
+    const [file, extra] = all;
+    if (all.some(isCapture)) {
+      setError("Reading the captures…");
+      openCaptures(all, setError);
+    } else if (extra !== undefined)
+      setError("Choose one file. `meshwire reach` takes the dumps of a cluster.");
     else if (file !== undefined)
       read(file).then(onHost, ({ message }: Error) => setError(`Cannot read ${file.name}: ${message}`));
     else if (text.trim() !== "") onHost({ name: "pasted text", text });
@@ -40,11 +46,13 @@ export function HostInput({ onHost }: { onHost: (file: HostFile) => void }) {
       <h2>Find the open ports of your server</h2>
       <p>
         Drop or paste the output of <code>iptables-save</code> or <code>nft list ruleset</code>, or a dump
-        from <code>meshwire collect</code>. Nothing leaves your browser.
+        from <code>meshwire collect</code>. Or drop the <code>.pcap</code> files of several machines, to
+        follow their packets. Nothing leaves your browser.
       </p>
       <textarea rows={1} aria-label="Paste a rule file or dump" placeholder="Paste here" />
       <input
         type="file"
+        multiple
         aria-label="Choose a rule file or dump"
         onChange={({ currentTarget }) => take(currentTarget.files)}
       />

@@ -7,6 +7,7 @@ import { render } from "preact";
 import type { HostFile } from "../messages.ts";
 import { NEW_LAB } from "../new-lab.ts";
 import type { Site } from "../site.ts";
+import { showsReport } from "./captures.ts";
 import { Gallery } from "./gallery.tsx";
 import { HostPage } from "./host-page.tsx";
 import { LabPage } from "./lab-page.tsx";
@@ -54,7 +55,7 @@ fetch("site.json").then(
   async (response) => {
     const site = (await response.json()) as Site;
     root.replaceChildren();
-    addEventListener("hashchange", () => route(site));
+    addEventListener("hashchange", () => showsReport() || route(site));
     await route(site);
   },
   () => root.replaceChildren("This site cannot run from a file. Open it through a web server."),

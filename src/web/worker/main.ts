@@ -3,6 +3,7 @@
 import { explainRequest } from "../../lab/explain/explain.ts";
 import type { WallClock } from "../../lab/live/paced-clock.ts";
 import type { PageMessage, Send } from "../messages.ts";
+import { capturesReport } from "./captures.ts";
 import { hostPorts, hostWalk } from "./host.ts";
 import { loadSource, problemOf } from "./lab-source.ts";
 import { Session } from "./session.ts";
@@ -28,6 +29,7 @@ function handle(message: PageMessage): void {
     session?.start();
   } else if (message.kind === "validate")
     send({ kind: "status", status: { problem: problemOf(() => loadSource(message.lab)) } });
+  else if (message.kind === "stitch") send({ kind: "stitched", report: capturesReport(message.files) });
   else if (message.kind === "host-ports")
     send({ kind: "status", status: { ports: hostPorts(message.file, WALL_CLOCK.nowMs) } });
   else if (message.kind === "host-walk")

@@ -15,5 +15,8 @@ function load(): typeof Libraries {
 }
 
 export const RE2JS: object = new Proxy({}, { get: (_, key) => Reflect.get(load().RE2JS, key) });
+export const Inflate: object = new Proxy(Object, {
+  construct: (_, args) => Reflect.construct(load().Inflate, args),
+});
 export const gzip = (bytes: Uint8Array): Uint8Array => load().gzip(bytes);
 export const ungzip = (bytes: Uint8Array): Uint8Array => load().ungzip(bytes);

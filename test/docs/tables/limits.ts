@@ -22,6 +22,8 @@ import {
 } from "../../../src/lab/limits.ts";
 import { COMMAND_LIMIT_NS } from "../../../src/lab/live/terminal.ts";
 import { MAX_LOAD_HOURS, MAX_OPEN_REQUESTS, MAX_RATE, MAX_REQUESTS } from "../../../src/lab/load/plan.ts";
+import { MAX_FRAMES } from "../../../src/lab/stitch/decode.ts";
+import { MAX_FILES } from "../../../src/lab/stitch/stitch.ts";
 import { MAX_CONTAINERS, MAX_PUBLISHED_PORTS, MAX_REPLICAS } from "../../../src/swarm/dockerd/limits.ts";
 import { MAX_NESTING, MAX_PROCESSES, MAX_TEXT, MAX_WORDS } from "../../../src/userland/command/limits.ts";
 import { MAX_ITERATIONS } from "../../../src/userland/shell/exec/compound.ts";
@@ -42,6 +44,8 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["An input file, such as a dump, rule file or baseline", `${MAX_INPUT_MIB} MiB`],
     ["Lines of a rule file, without comments and set elements", count(MAX_RULE_LINES)],
     ["A pcapng block (`pcap` streams files of any size)", mebibytes(MAX_BLOCK_BYTES)],
+    ["Capture files of one `stitch`", count(MAX_FILES)],
+    ["Frames in those files", count(MAX_FRAMES)],
     ["Machines", count(MAX_MACHINES)],
     ["Pairs of peers that `tunnels` connect", count(MAX_TUNNEL_LINKS)],
     ["Running containers on one machine", count(MAX_CONTAINERS)],

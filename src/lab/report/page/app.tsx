@@ -6,7 +6,7 @@ import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Report } from "../model.ts";
 import { Connections } from "./connections.tsx";
 import { NO_FILTER } from "./filters.ts";
-import { Findings } from "./findings.tsx";
+import { Findings, Measurements } from "./findings.tsx";
 import { MapPanel } from "./map/panel.tsx";
 import { initialSelection, type Selection, selectionOf, walk } from "./selection.ts";
 import { Sequence } from "./sequence.tsx";
@@ -47,6 +47,7 @@ export function App({ report }: { report: Report }) {
       />
       <main>
         <Findings report={report} views={views} selected={finding} onSelect={selectFinding} />
+        {report.stitched && <Measurements {...report.stitched} />}
         {view !== undefined && (
           <>
             <div class="workspace">
@@ -115,7 +116,8 @@ function Header({ report, views, selection, onCapture }: HeaderProps) {
       <div>
         <h1>{report.title}</h1>
         <p>
-          {report.file}, seed {report.seed}
+          {report.file}
+          {report.stitched === undefined && `, seed ${report.seed}`}
           {data !== undefined && `, ${data.recorded.toLocaleString("en")} frames`}
           {data !== undefined && shown < data.recorded && (
             <strong class="sampled">

@@ -44,7 +44,30 @@ export function Findings({ report, views, selected, onSelect }: FindingsProps) {
   );
 }
 
+/** Shows what real captures leave undecided, and their clocks and links. */
+export function Measurements({ measurements, doubts }: NonNullable<Report["stitched"]>) {
+  return (
+    <section class="measurements">
+      {doubts.map(({ what, remedy }) => (
+        <p key={what}>
+          <strong>Undecided:</strong> {what}. To decide, {remedy}.
+        </p>
+      ))}
+      <details>
+        <summary>Clocks, links and notes</summary>
+        <pre tabIndex={0}>{measurements}</pre>
+      </details>
+    </section>
+  );
+}
+
 function NoFindings({ report }: { report: Report }) {
+  if (report.stitched?.doubts.length)
+    return (
+      <section class="findings lossy">
+        <h2>The captures do not decide whether a request failed.</h2>
+      </section>
+    );
   const requestCount = report.captures.reduce((sum, { requests }) => sum + requests, 0);
   const text =
     requestCount > 0

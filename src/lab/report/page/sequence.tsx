@@ -233,7 +233,8 @@ function PacketRow({ row, packet, time, columns, step, width, onPacket }: RowPro
   const xs = steps.map(({ device }) => columns.x(device));
   if (drop !== null && columns.x(endDevice) > TIME_WIDTH) xs.push(columns.x(endDevice));
   const text = labelOf(packet);
-  const fate = drop === null ? "" : isLost(packet) ? ", dropped" : ", rejected";
+  const loss = packet.isLastSeen ? ", last seen" : ", dropped";
+  const fate = drop === null ? "" : isLost(packet) ? loss : ", rejected";
   const classes = [
     isReply ? "reply" : "",
     isLost(packet) ? "lost" : "",

@@ -67,7 +67,7 @@ function stateOf(packet: Packet, i: number, selected: number): string {
 function deviceText(view: CaptureView, { hop, frame, device }: Step): string {
   const { device: name } = view.place(device);
   if (frame < 0) return hop === 0 ? "local output" : "tunnel output";
-  return ["in", "out", "not sent on"][view.data.frames.direction[frame]].concat(" ", name);
+  return ["in", "out", "not sent on", "on"][view.data.frames.direction[frame]].concat(" ", name);
 }
 
 const isAcceptPolicy = (decision: Decision) => decision.kind === "policy" && decision.target === "ACCEPT";
@@ -97,9 +97,15 @@ function Decisions({ packet, step, isSelected }: { packet: Packet; step: number;
 }
 
 /** Shows where and why a packet was dropped or is still pending. */
-export function FateLine({ packet: { journey } }: { packet: Packet }) {
+export function FateLine({ packet: { journey, isLastSeen } }: { packet: Packet }) {
   const { fate } = journey;
   if (fate.kind === "arrived") return null;
+  if (isLastSeen)
+    return (
+      <p class="fate">
+        <strong>Last seen</strong> {fate.message}
+      </p>
+    );
   const verb = fate.kind === "pending" ? "Pending" : fate.byReceiver ? "Rejected" : "Dropped";
   return (
     <p class="fate">

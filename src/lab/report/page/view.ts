@@ -1,6 +1,6 @@
 /** Accessors and formatters for the data of a capture: locations, frame bytes, steps and times. */
 import type { Decision, Hop } from "../../../engine/trace/journey.ts";
-import type { Connection, MapDevice, MapNamespace, Outcome, Packet, ReportCapture } from "../model.ts";
+import type { Connection, MapDevice, MapNamespace, Packet, ReportCapture } from "../model.ts";
 import { CONTAINER_PREFIX, FRAME_UNCAPTURED } from "../model.ts";
 
 export interface Place {
@@ -131,29 +131,18 @@ export function decisionsAt({ journey, steps }: Packet, step: number): Decision[
   return journey.hops[hop].decisions.slice(decision, next?.hop === hop ? next.decision : undefined);
 }
 
-export const OUTCOME_LABELS: Readonly<Record<Outcome, string>> = {
+export const OUTCOME_LABELS: Readonly<Record<Connection["outcome"], string>> = {
   answered: "ok",
   lossy: "packet loss",
   refused: "rejected",
   unanswered: "no reply",
   stalled: "stalled",
   "one-way": "one-way",
+  reset: "reset",
+  unknown: "unknown",
 };
 
-/** From this fraction of a unit on, three significant digits round up to the whole unit. */
-const ROUNDS_UP = 0.9995;
-
-/** Formats a duration: `850 ns`, `412 us`, `1.02 s`. */
-export function durationText(ns: number, digits = 3): string {
-  if (ns === 0) return "0";
-  const units = [
-    [1e9, "s"],
-    [1e6, "ms"],
-    [1e3, "us"],
-  ] as const;
-  const [size, unit] = units.find(([one]) => Math.abs(ns) >= one * ROUNDS_UP) ?? [1, "ns"];
-  return `${Number((ns / size).toPrecision(digits))} ${unit}`;
-}
+export { durationText } from "../duration-text.ts";
 
 export function countText(count: number, one: string): string {
   return `${count.toLocaleString("en")} ${one}${count === 1 ? "" : "s"}`;

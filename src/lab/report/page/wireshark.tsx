@@ -14,17 +14,20 @@ function displayFilter(numbers: readonly number[]): string {
 }
 
 export function WiresharkLine({ view, connection }: { view: CaptureView; connection: Connection }) {
-  const { frames, pcapng } = view.data;
+  const { frames, pcapng, isReal } = view.data;
   const packets = new Set(connection.packets);
   const numbers = frames.number.filter((number, i) => number > 0 && packets.has(frames.packet[i]));
   if (pcapng === null)
     return <p>These frames are outside the captures of the lab file, so no pcapng file contains them.</p>;
   if (numbers.length === 0) return <p>No interface captured a frame of this connection.</p>;
   const filter = displayFilter(numbers);
+  const howToWrite = isReal
+    ? "run meshwire stitch with --pcapng all.pcapng"
+    : "run the lab file with --captures and the same seed";
   return (
     <p class="wireshark">
       {pcapng === "" ? (
-        "To view these frames in Wireshark, run the lab file with --captures and the same seed, open all.pcapng and apply the display filter "
+        `To view these frames in Wireshark, ${howToWrite}, open all.pcapng and apply the display filter `
       ) : (
         <>
           In Wireshark, open <a href={pcapng}>{pcapng}</a> and apply the display filter{" "}

@@ -16,6 +16,8 @@ interface InspectorProps {
 
 function deviceText({ name, kind, addresses, mac, mtu, isUp, isRemoved }: MapDevice): string {
   if (isRemoved) return `${name} (removed)`;
+  // Real captures tell nothing about a device.
+  if (mtu === 0) return name;
   const facts = [kind, isUp ? "up" : "down", `MTU ${mtu}`, mac].filter((fact) => fact !== "");
   return `${[name, ...addresses].join(" ")} (${facts.join(", ")})`;
 }

@@ -1,0 +1,114 @@
+/** `meshwire stitch`: reads the captures and dumps, and writes the results. */
+import { existsSync, statSync } from "node:fs";
+import { basename, dirname, relative, sep } from "node:path";
+import { loadDumps } from "../../lab/file/dumps.ts";
+import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { Source } from "../../lab/stitch/frames.ts";
+import { mergedCapture } from "../../lab/stitch/merged.ts";
+import { predict } from "../../lab/stitch/predict.ts";
+import { stitchReport } from "../../lab/stitch/report.ts";
+import { packetResults } from "../../lab/stitch/results.ts";
+import { captureName, type Stitched, type StitchOptions, stitch } from "../../lab/stitch/stitch.ts";
+import { stitchText } from "../../lab/stitch/text.ts";
+import { type Judgement, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { UsageError } from "../../util/errors.ts";
+import { prepareOutputFile, readChunks, withFileErrors, writeFile } from "../io/files.ts";
+import { htmlPage } from "../io/html-page.ts";
+import { readInputs } from "../io/lab-or-dumps.ts";
+import type { Terminal } from "../io/terminal.ts";
+
+const JSON_CHUNK_CHARS = 1 << 16;
+
+export interface StitchFlags extends StitchOptions {
+  readonly dumps?: readonly string[];
+  readonly pcapng?: string;
+  readonly report?: string;
+  readonly json?: string;
+  readonly packets: boolean;
+}
+
+/** Parses `[NAME=]FILE`. A pipe cannot be read twice, so it is kept in memory if `isReadAgain`. */
+function sourceOf(argument: string, isReadAgain: boolean): Source {
+  const named = existsSync(argument) ? null : /^([^=/]+)=(.+)$/s.exec(argument);
+  const path = named?.[2] ?? argument;
+  const name = named?.[1] ?? captureName(basename(path));
+  const isPipe = withFileErrors(path, () => statSync(path).isFIFO());
+  const kept = isPipe && isReadAgain ? Array.from(readChunks(path), (chunk) => chunk.slice()) : null;
+  return { name, path, read: () => kept ?? readChunks(path) };
+}
+
+function readDumps(paths: readonly string[]): LoadedLabFile {
+  const inputs = readInputs(paths);
+  const other = inputs.find(({ isDump }) => !isDump);
+  if (other !== undefined)
+    throw new UsageError(`--dumps: ${other.name} is not a node dump; see meshwire collect --help`, 2);
+  return loadDumps(inputs, null);
+}
+
+/** Yields the JSON in pieces, with an item of a list on each line. The whole could exceed the longest string. */
+function* jsonChunks(
+  stitched: Stitched,
+  { verdict, doubts }: Judgement,
+  withPackets: boolean,
+): Generator<string> {
+  const { notes, files, links, connections, frames, exchanges } = stitched;
+  const lists = {
+    doubts,
+    notes,
+    files,
+    links,
+    connections,
+    ...(withPackets && { packets: packetResults(frames, exchanges) }),
+  };
+  let text = `{\n  "version": 1,\n  "ok": ${verdict === "true"},\n  "verdict": "${verdict}"`;
+  for (const [key, items] of Object.entries(lists)) {
+    text += `,\n  "${key}": [`;
+    let separator = "";
+    for (const item of items) {
+      text += `${separator}\n    ${JSON.stringify(item)}`;
+      separator = ",";
+      if (text.length < JSON_CHUNK_CHARS) continue;
+      yield text;
+      text = "";
+    }
+    text += separator === "" ? "]" : "\n  ]";
+  }
+  yield `${text}\n}\n`;
+}
+
+function writeReport(path: string, stitched: Stitched, pcapng: string | undefined): void {
+  const url = pcapng && relative(dirname(path), pcapng).split(sep).map(encodeURIComponent).join("/");
+  const data = stitchReport(stitched, url);
+  writeFile(
+    path,
+    htmlPage({
+      name: "report",
+      title: data.title,
+      data,
+      fallback: "`meshwire stitch` prints the result as text.",
+    }),
+  );
+}
+
+/** Returns the exit status, which is 1 if a connection failed. */
+export function stitchFiles(files: readonly string[], flags: StitchFlags, terminal: Terminal): number {
+  const { json, pcapng, report, packets } = flags;
+  if (packets && json === undefined)
+    throw new UsageError("--packets adds to the JSON; pass --json FILE too", 2);
+  const sources = files.map((file) => sourceOf(file, (pcapng ?? report ?? flags.dumps) !== undefined));
+  const dumps = flags.dumps && readDumps(flags.dumps);
+  for (const path of [json, pcapng, report]) if (path !== undefined) prepareOutputFile(path);
+
+  terminal.progress("joining the captures");
+  const stitched = stitch(sources, flags);
+  if (dumps !== undefined) predict(stitched, dumps);
+  const judgement = judge(
+    stitched.connections.some(({ stop }) => stop !== null),
+    stitched.doubts,
+  );
+  terminal.out(stitchText(stitched));
+  if (json !== undefined) writeFile(json, () => jsonChunks(stitched, judgement, packets));
+  if (pcapng !== undefined) writeFile(pcapng, () => mergedCapture(stitched));
+  if (report !== undefined) writeReport(report, stitched, pcapng);
+  return VERDICT_STATUS[judgement.verdict];
+}

@@ -1,0 +1,90 @@
+/** Writes all frames as one pcapng file, in corrected time order, with packet IDs and comments. */
+import { PcapngWriter } from "../../engine/pcap/pcapng.ts";
+import { SEC } from "../../engine/sim/sim.ts";
+import { utf8Encode } from "../../util/utf8.ts";
+import type { Packet } from "./connections.ts";
+import type { Frames } from "./frames.ts";
+import { reread } from "./read.ts";
+import { stopOf, withFragments } from "./results.ts";
+import type { Stitched } from "./stitch.ts";
+import { changesBetween, connectionText, evidenceTexts, interfaceText, stopText } from "./wording.ts";
+
+const FRAMES_PER_CHUNK = 2048;
+
+/** Returns all frames in the order of the merged file. */
+export function mergedOrder({ count, timeNs }: Frames): number[] {
+  return Array.from({ length: count }, (_, frame) => frame).sort((a, b) => timeNs[a] - timeNs[b]);
+}
+
+/** Returns the comments for the last frames of lost packets and of key packets. */
+function lastSightings({ frames, exchanges, connections }: Stitched): Map<number, string[]> {
+  const comments = new Map<number, string[]>();
+  for (const [i, { packets, ending }] of exchanges.entries()) {
+    const line = (packet: Packet): string => `last seen ${stopText(stopOf(frames, packet))}`;
+    for (const packet of packets) if (packet.missingAt >= 0) comments.set(packet.last, [line(packet)]);
+    const { key, outcome } = ending;
+    if (key !== null)
+      comments.set(key.last, [
+        line(key),
+        `${outcome}: ${connectionText(connections[i])}`,
+        ...evidenceTexts(connections[i]),
+      ]);
+  }
+  return comments;
+}
+
+/** Describes what happened to a packet since its previous frame. */
+function stepLines(frames: Frames, { path, isRepeat }: Packet, frame: number): string[] {
+  const at = path.indexOf(frame);
+  if (at < 1) return at === 0 && isRepeat ? ["tcp retransmission"] : [];
+  return changesBetween(frames.formOf(path[at - 1]), frames.formOf(frame)).map(({ text }) => text);
+}
+
+/** Yields the file in chunks. Each is valid until the next is requested. */
+export function* mergedCapture(stitched: Stitched): Generator<Uint8Array> {
+  const { frames, exchanges, unselected } = stitched;
+  const packetOf = new Array<Packet | undefined>(frames.count);
+  let lastId = 0;
+  for (const { packets } of [...exchanges, ...unselected])
+    for (const packet of packets) {
+      lastId = Math.max(lastId, packet.id);
+      for (const frame of withFragments(frames, packet.path)) packetOf[frame] = packet;
+    }
+  const sightings = lastSightings(stitched);
+  const writer = new PcapngWriter(`Merged by meshwire stitch, on the clock of ${frames.fileName(0)}`);
+  const interfaces = new Map<string, number>();
+  const interfaceIds = frames.places.map((place) => {
+    const name = [frames.fileName(place.file), interfaceText(place)].filter((part) => part !== "").join("/");
+    const key = `${place.linkType} ${name}`;
+    if (!interfaces.has(key)) interfaces.set(key, writer.addInterface(name, "", place.linkType));
+    return interfaces.get(key)!;
+  });
+  const order = mergedOrder(frames);
+  // A file cannot have times before 1970, where a clock that was never set starts.
+  const baseSec = Math.max(frames.files[0].baseSec, Math.ceil(-frames.timeNs[order[0]] / SEC));
+  let written = 0;
+  for (const { frame, record } of reread(frames, order)) {
+    const packet = packetOf[frame];
+    const direction = frames.directionOf(frame);
+    const lines = [
+      ...(sightings.get(frame) ?? []),
+      ...(packet === undefined ? [] : stepLines(frames, packet, frame)),
+      `frame ${frames.numberOf(frame)} of ${frames.fileName(frames.fileOf(frame))}`,
+    ];
+    const sec = Math.floor(frames.timeNs[frame] / SEC);
+    writer.addFrame(
+      interfaceIds[frames.place[frame]],
+      baseSec + sec,
+      frames.timeNs[frame] - sec * SEC,
+      record.bytes,
+      {
+        origLen: record.origLen,
+        outgoing: direction === null ? undefined : direction === "out",
+        comment: utf8Encode(lines.join("\n")),
+        packetId: packet?.id ?? ++lastId,
+      },
+    );
+    if (++written % FRAMES_PER_CHUNK === 0) yield writer.drain();
+  }
+  yield writer.drain();
+}

@@ -1,0 +1,124 @@
+/** Reads the records of capture files, and their link headers. */
+import { viewOf } from "../../engine/packet/decode.ts";
+import { CaptureError } from "../../engine/pcap/capture-error.ts";
+import { SLL_HLEN, SLL2_HLEN } from "../../engine/pcap/cooked-frame.ts";
+import type { CapturedFrame } from "../../engine/pcap/frame.ts";
+import {
+  LINKTYPE_ETHERNET,
+  LINKTYPE_IPV4,
+  LINKTYPE_IPV6,
+  LINKTYPE_LINUX_SLL,
+  LINKTYPE_LINUX_SLL2,
+  LINKTYPE_RAW,
+  linkTypeText,
+} from "../../engine/pcap/link-type.ts";
+import { CaptureStream } from "../../engine/pcap/read-capture.ts";
+import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
+import { isIp6Header } from "../../engine/wire/inet.ts";
+import { UsageError } from "../../util/errors.ts";
+import type { Frames, Source } from "./frames.ts";
+import { unpackedChunks } from "./gunzip.ts";
+
+const MAC_BYTES = 6;
+
+/** The length of a link header, and the offsets of the fields that it has. */
+export interface LinkHeader {
+  readonly length: number;
+  readonly etherType?: number;
+  readonly packetType?: number;
+  readonly ifindex?: number;
+  readonly sender?: number;
+}
+
+const LINK_HEADERS: ReadonlyMap<number, LinkHeader> = new Map([
+  [LINKTYPE_ETHERNET, { length: ETH_HLEN, etherType: 12 }],
+  [LINKTYPE_LINUX_SLL, { length: SLL_HLEN, etherType: 14, packetType: 1, sender: 6 }],
+  [LINKTYPE_LINUX_SLL2, { length: SLL2_HLEN, etherType: 0, packetType: 10, ifindex: 4, sender: 12 }],
+  [LINKTYPE_RAW, { length: 0 }],
+  [LINKTYPE_IPV4, { length: 0 }],
+  [LINKTYPE_IPV6, { length: 0 }],
+]);
+
+/** Throws UsageError for an unsupported link type. */
+export function linkHeaderOf(linkType: number, { path }: Source): LinkHeader {
+  const header = LINK_HEADERS.get(linkType);
+  if (header !== undefined) return header;
+  throw new UsageError(
+    `${path}: expected Ethernet, raw IP or Linux cooked frames, found the link type ${linkTypeText(linkType)}; capture with \`tcpdump -i any\``,
+    2,
+  );
+}
+
+export function etherTypeOf({ etherType }: LinkHeader, view: DataView, off: number): number {
+  if (etherType !== undefined) return view.getUint16(off + etherType);
+  return isIp6Header(view, off) ? ETH_P_IPV6 : ETH_P_IP;
+}
+
+export class RecordReader {
+  readonly stream: CaptureStream;
+  /** The file ends inside a record, as it does after tcpdump was killed. */
+  isTruncated = false;
+  private readonly source: Source;
+
+  constructor(source: Source) {
+    this.source = source;
+    this.stream = new CaptureStream(source.path);
+  }
+
+  /** Throws CaptureError for a damaged file. */
+  *records(): Generator<CapturedFrame, void> {
+    try {
+      for (const chunk of unpackedChunks(this.source)) yield* this.stream.push(chunk);
+      yield* this.stream.finish();
+    } catch (error) {
+      const isCut = error instanceof CaptureError && error.what.startsWith("truncated");
+      if (!isCut || this.stream.interfaces.length === 0) throw error;
+      this.isTruncated = true;
+      yield* error.before;
+    }
+  }
+}
+
+export interface Reread {
+  readonly frame: number;
+  readonly record: CapturedFrame;
+  readonly linkType: number;
+}
+
+/** Reads the files again, and yields distinct frames in the given order. It holds only those that it reads too early. */
+export function* reread(frames: Frames, order: readonly number[]): Generator<Reread> {
+  const isWanted = new Uint8Array(frames.count);
+  for (const frame of order) isWanted[frame] = 1;
+  const cursors = frames.files.map(({ source, first }) => {
+    const reader = new RecordReader(source);
+    return { source, stream: reader.stream, records: reader.records(), next: first };
+  });
+  const early = new Map<number, CapturedFrame>();
+  try {
+    for (const frame of order) {
+      const cursor = cursors[frames.fileOf(frame)];
+      for (; cursor.next <= frame; cursor.next++) {
+        const { done, value } = cursor.records.next();
+        if (done)
+          throw new UsageError(`${cursor.source.path} changed while it was read; stop the capture first`, 2);
+        if (isWanted[cursor.next] === 1) early.set(cursor.next, value);
+      }
+      const record = early.get(frame)!;
+      early.delete(frame);
+      yield { frame, record, linkType: cursor.stream.interfaces[record.interfaceId].linkType };
+    }
+  } finally {
+    for (const { records } of cursors) records.return();
+  }
+}
+
+/** Returns a copy of a decoded frame with an Ethernet header. The MAC addresses that its link header lacks are 0. */
+export function asEthernet({ record: { bytes }, linkType }: Reread): Uint8Array {
+  if (linkType === LINKTYPE_ETHERNET) return new Uint8Array(bytes);
+  const link = LINK_HEADERS.get(linkType)!;
+  const copy = new Uint8Array(ETH_HLEN + bytes.length - link.length);
+  viewOf(copy).setUint16(ETH_HLEN - 2, etherTypeOf(link, viewOf(bytes), 0));
+  if (link.sender !== undefined) copy.set(bytes.subarray(link.sender, link.sender + MAC_BYTES), MAC_BYTES);
+  copy.set(bytes.subarray(link.length), ETH_HLEN);
+  return copy;
+}

@@ -1,0 +1,134 @@
+/** Lists what the captures leave undecided (doubts), and what does not change the verdict (notes). */
+import { SEC } from "../../engine/sim/sim.ts";
+import { plural } from "../../util/plural.ts";
+import type { Doubt } from "../verdict.ts";
+import type { Clocks } from "./clocks.ts";
+import type { Frames } from "./frames.ts";
+import type { Shortfalls } from "./losses.ts";
+import type { Exchange } from "./outcome.ts";
+import type { Routes } from "./routes.ts";
+import type { ConnectionResult } from "./types.ts";
+import { connectionText } from "./wording.ts";
+
+/** The reply to a request this close to the end may simply have come too late. */
+const LAST_MOMENT_NS = SEC;
+
+export class Remarks {
+  readonly doubts: Doubt[] = [];
+  readonly notes: string[] = [];
+  private readonly frames: Frames;
+
+  constructor(frames: Frames) {
+    this.frames = frames;
+  }
+
+  doubt(what: string, remedy: string): void {
+    if (!this.doubts.some((doubt) => doubt.what === what))
+      this.doubts.push({ kind: "skipped", what, remedy });
+  }
+
+  addFiles(clocks: Clocks, { missed, unproven }: Shortfalls): void {
+    const { frames } = this;
+    for (const [
+      file,
+      {
+        source: { name },
+        skipped,
+        isTruncated,
+      },
+    ] of frames.files.entries()) {
+      const { root, isContradictory } = clocks.of(file);
+      const isAlone = frames.files.every((_, other) => other === file || clocks.of(other).root !== root);
+      if (isAlone || (root === file && root !== 0))
+        this.doubt(
+          `${name} shares no unique packet with ${isAlone ? "another file" : frames.fileName(0)}`,
+          "capture on all machines at once, with a ping between them; packets cannot be followed through a proxy",
+        );
+      if (isContradictory)
+        this.doubt(`no steady clock fits the times of ${name}`, "capture again while no clock is being set");
+      if (skipped.cut > 0)
+        this.doubt(
+          `the snap length of ${name} cuts off the headers of ${plural(skipped.cut, "frame")}`,
+          "capture with `-s 256`",
+        );
+      if (skipped.encrypted > 0)
+        this.doubt(
+          `${name} has ${plural(skipped.encrypted, "frame")} of ESP or WireGuard, whose contents were not examined`,
+          "capture inside the tunnel at both ends, and select that traffic with --filter",
+        );
+      if (skipped.protocol > 0)
+        this.notes.push(
+          `Ignored ${plural(skipped.protocol, "frame")} of ${name}: malformed, or not TCP, UDP or ICMP.`,
+        );
+      if (isTruncated) this.notes.push(`The last record of ${name} is truncated, and was ignored.`);
+      if (unproven[file] > 0)
+        this.notes.push(
+          `${name} lacks ${plural(unproven[file], "packet")} that either the network lost or the capture missed.`,
+        );
+      if (missed[file] > 0)
+        this.notes.push(
+          `The capture of ${name} missed ${plural(missed[file], "packet")} that the network did not lose there.`,
+        );
+    }
+  }
+
+  addUnknown(exchanges: readonly Exchange[], results: readonly ConnectionResult[]): void {
+    const { timeNs, count } = this.frames;
+    const endNs = timeNs
+      .subarray(0, count)
+      .reduce((latest, one) => Math.max(latest, one), Number.NEGATIVE_INFINITY);
+    const unknown = [...results.keys()].filter((i) => results[i].outcome === "unknown");
+    const early = unknown.filter((i) => timeNs[exchanges[i].packets[0].first] < endNs - LAST_MOMENT_NS);
+    // If nothing else was examined, a pass would rest on nothing.
+    const open = unknown.length === results.length ? unknown : early;
+    if (open.length > 0)
+      this.doubt(
+        `the files do not show the outcome of ${connectionText(results[open[0]])}${open.length > 1 ? ` and ${plural(open.length - 1, "other connection")}` : ""}`,
+        "capture for longer at both ends, or leave out one-way traffic with --filter",
+      );
+    if (unknown.length > open.length)
+      this.notes.push(
+        `${plural(unknown.length - open.length, "connection")} started in the last second, and had no outcome yet.`,
+      );
+  }
+
+  /** Adds the files that would locate a failure more exactly if they were witnesses. */
+  addWitnesses(exchanges: readonly Exchange[], routes: Routes): void {
+    for (const {
+      ending: { key },
+    } of exchanges) {
+      const expected = key && routes.expectation(key);
+      if (expected === null) continue;
+      const name = this.frames.fileName(expected.file);
+      if (expected.obstacle === "filter")
+        this.doubt(
+          `a capture filter on ${name} could hide the packets of a failed connection`,
+          "pass --unfiltered if no capture had a filter",
+        );
+      if (expected.obstacle === "time")
+        this.doubt(
+          `${name} may not have been capturing when a connection failed`,
+          `ping ${name} throughout the capture`,
+        );
+    }
+  }
+
+  /** Adds the packets of answered connections that went no farther. */
+  addRecovered(exchanges: readonly Exchange[]): void {
+    const { frames } = this;
+    let lost = 0;
+    const kept = frames.files.map(() => 0);
+    for (const exchange of exchanges) {
+      if (exchange.ending.outcome !== "answered") continue;
+      for (const packet of exchange.packets)
+        if (packet.missingAt >= 0) lost++;
+        else if (exchange.hasStopped(packet)) kept[frames.fileOf(packet.last)]++;
+    }
+    if (lost > 0) this.notes.push(`The links lost ${plural(lost, "packet")} of answered connections.`);
+    for (const [file, count] of kept.entries())
+      if (count > 0)
+        this.notes.push(
+          `Answered connections have ${plural(count, "packet")} last seen entering ${frames.fileName(file)}.`,
+        );
+  }
+}

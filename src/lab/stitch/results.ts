@@ -1,0 +1,116 @@
+/** Converts the analysis to the types of the JSON output. */
+import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { groupBy, indexBy } from "../../util/group-by.ts";
+import type { Clocks } from "./clocks.ts";
+import type { Packet } from "./connections.ts";
+import { dstText, type Frames, srcText } from "./frames.ts";
+import type { Exchange } from "./outcome.ts";
+import type {
+  ConnectionResult,
+  FileResult,
+  FormResult,
+  LinkResult,
+  PacketResult,
+  Signs,
+  Stop,
+} from "./types.ts";
+
+export const PROTOCOL_NAMES: Readonly<Record<number, string>> = {
+  [IPPROTO_TCP]: "tcp",
+  [IPPROTO_UDP]: "udp",
+  [IPPROTO_ICMP]: "icmp",
+  [IPPROTO_ICMPV6]: "icmpv6",
+};
+
+export function fileResults({ files }: Frames, clocks: Clocks): FileResult[] {
+  return files.map(({ source: { name }, count }, file) => {
+    const { root, offsetNs, rate, uncertaintyNs } = clocks.of(file);
+    if (root !== 0) return { name, frames: count, offsetNs: null, driftPpm: null, uncertaintyNs: null };
+    const driftPpm = Number(((1 / rate - 1) * 1e6).toFixed(2));
+    return { name, frames: count, offsetNs: Math.round(offsetNs), driftPpm, uncertaintyNs };
+  });
+}
+
+export function linkResults(frames: Frames, exchanges: readonly Exchange[]): LinkResult[] {
+  const links = new Map<number, { from: number; to: number; lost: number; delays: number[] }>();
+  const linkOf = (from: number, to: number) => {
+    const key = from * frames.files.length + to;
+    if (!links.has(key)) links.set(key, { from, to, lost: 0, delays: [] });
+    return links.get(key)!;
+  };
+  for (const { packets } of exchanges)
+    for (const { path, last, missingAt } of packets) {
+      for (let i = 1; i < path.length; i++) {
+        const from = frames.fileOf(path[i - 1]);
+        const to = frames.fileOf(path[i]);
+        // The error of the clocks can exceed a short delay.
+        if (from !== to)
+          linkOf(from, to).delays.push(Math.max(0, frames.timeNs[path[i]] - frames.timeNs[path[i - 1]]));
+      }
+      if (missingAt >= 0) linkOf(frames.fileOf(last), missingAt).lost++;
+    }
+  return [...links.values()].map(({ from, to, lost, delays }) => {
+    const sorted = new Float64Array(delays).sort();
+    const at = (fraction: number): number => sorted[Math.ceil(fraction * sorted.length) - 1];
+    const delayNs = sorted.length === 0 ? null : { min: sorted[0], p50: at(0.5), p99: at(0.99) };
+    return {
+      from: frames.fileName(from),
+      to: frames.fileName(to),
+      packets: delays.length + lost,
+      lost,
+      delayNs,
+    };
+  });
+}
+
+export function stopOf(frames: Frames, { isReply, last, missingAt }: Packet): Stop {
+  return {
+    reply: isReply,
+    file: frames.fileName(frames.fileOf(last)),
+    direction: frames.directionOf(last),
+    missingAt: missingAt < 0 ? null : frames.fileName(missingAt),
+  };
+}
+
+export function connectionResult(
+  frames: Frames,
+  { request, packets, ending }: Exchange,
+  signs: Signs,
+): ConnectionResult {
+  const all = (request?.path ?? []).map((frame) => frames.formOf(frame));
+  const forms = groupBy(all, ({ src, dst, tunnel, vni }) => `${src} ${dst} ${tunnel} ${vni}`).map(
+    ([form]): FormResult => ({ src: srcText(form), dst: dstText(form), tunnel: form.tunnel, vni: form.vni }),
+  );
+  const seen = frames.formOf(packets[0].last);
+  const { src, dst } = forms[0] ?? { src: dstText(seen), dst: srcText(seen) };
+  const stop = ending.key === null ? null : stopOf(frames, ending.key);
+  return {
+    protocol: PROTOCOL_NAMES[seen.proto],
+    src,
+    dst,
+    outcome: ending.outcome,
+    forms,
+    stop,
+    signs,
+    prediction: null,
+  };
+}
+
+/** Returns the frames with their later fragments. A fragment in a tunnel can have fragments of its own. */
+export function withFragments(frames: Frames, path: readonly number[]): readonly number[] {
+  if (frames.fragments.size === 0) return path;
+  const all = new Set(path);
+  for (const frame of all) for (const fragment of frames.fragments.get(frame) ?? []) all.add(fragment);
+  return [...all];
+}
+
+export function* packetResults(frames: Frames, exchanges: readonly Exchange[]): Generator<PacketResult> {
+  for (const [connection, { packets }] of exchanges.entries())
+    for (const parts of indexBy(packets, ({ id }) => id).values()) {
+      const all = withFragments(frames, [...new Set(parts.flatMap(({ path }) => path))]);
+      const named = all.map(
+        (frame) => [frames.fileName(frames.fileOf(frame)), frames.numberOf(frame)] as const,
+      );
+      yield { connection, reply: parts[0].isReply, frames: named };
+    }
+}

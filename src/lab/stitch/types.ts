@@ -1,0 +1,60 @@
+/** The result of `meshwire stitch`, as its JSON has it. docs/reference/stitch.md describes the keys. */
+import type { Fate } from "../../engine/trace/journey.ts";
+import type { Direction, Form } from "./frames.ts";
+
+export type Outcome = "answered" | "refused" | "unanswered" | "stalled" | "reset" | "unknown";
+
+export interface FileResult {
+  readonly name: string;
+  readonly frames: number;
+  readonly offsetNs: number | null;
+  readonly driftPpm: number | null;
+  readonly uncertaintyNs: number | null;
+}
+
+export interface LinkResult {
+  readonly from: string;
+  readonly to: string;
+  /** Includes the lost packets. */
+  readonly packets: number;
+  readonly lost: number;
+  /** Null if no packet arrived. */
+  readonly delayNs: { readonly min: number; readonly p50: number; readonly p99: number } | null;
+}
+
+export interface FormResult extends Pick<Form, "tunnel" | "vni"> {
+  readonly src: string;
+  readonly dst: string;
+}
+
+/** The last sighting of the packet that shows a failure. */
+export interface Stop {
+  readonly reply: boolean;
+  readonly file: string;
+  readonly direction: Direction;
+  readonly missingAt: string | null;
+}
+
+export interface Signs {
+  readonly mtu?: { readonly passedBytes: number; readonly lostBytes: number };
+  readonly idle?: { readonly idleNs: number; readonly survivedNs: number | null };
+  readonly remapped?: { readonly from: string; readonly to: string };
+  readonly wrongSource?: { readonly from: string };
+}
+
+export interface ConnectionResult {
+  readonly protocol: string;
+  readonly src: string;
+  readonly dst: string;
+  readonly outcome: Outcome;
+  readonly forms: readonly FormResult[];
+  readonly stop: Stop | null;
+  readonly signs: Signs;
+  prediction: Fate | null;
+}
+
+export interface PacketResult {
+  readonly connection: number;
+  readonly reply: boolean;
+  readonly frames: readonly (readonly [file: string, number: number])[];
+}
