@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CaptureFiles } from "../../src/cli/capture/capture-files.ts";
+import { captureSettings } from "../../src/cli/capture/capture-settings.ts";
 import { enableOffloads } from "../../src/engine/core/netdev-features.ts";
 import { NetworkCapture } from "../../src/engine/network-capture.ts";
 import type { IngressLab } from "../ingress-lab.ts";
@@ -124,7 +125,9 @@ function capturedFiles(): Measurement {
     const sides = new Sides(packets);
     for (const dev of sides.expectSamePath()) tcpdumps.add(sides.twinOf(dev.ns), dev.name, directory);
     const capture = new NetworkCapture(sides.lab.lab, "bench", { promiscuous: false, traces: true });
-    capture.streamAndSelect([new CaptureFiles(join(directory, "bench"), capture)]);
+    capture.streamAndSelect([
+      new CaptureFiles(join(directory, "bench"), capture, captureSettings(sides.lab.lab)),
+    ]);
     const frames = sides.lab.frames(64, FRAME_BYTES);
     return alternate(sides, () => sides.kernelCaptured(frames, tcpdumps), sides.meshwireUdp(frames));
   } finally {

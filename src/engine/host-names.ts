@@ -32,6 +32,12 @@ export class HostNames {
     this.addVirtual();
   }
 
+  /** Returns the addresses that have a name, or null if there are none. */
+  addressesNamed(name: string): number[] | null {
+    const named = [...this.names].filter(([, names]) => names.split(SEPARATOR).includes(name));
+    return named.length === 0 ? null : named.map(([addr]) => addr);
+  }
+
   private addVirtual(): void {
     for (const [addr, name] of this.network.virtualNames()) this.addName(addr, name);
   }

@@ -13,7 +13,7 @@ import { FrameQueue, type FrameSink } from "./pcap/frame-queue.ts";
 import { Recorder } from "./pcap/recorder.ts";
 import { SEC } from "./sim/sim.ts";
 import { FrameSelection } from "./trace/frame-selection.ts";
-import { indexedFrames, MergedWriter } from "./trace/merge.ts";
+import { type CaptureEvent, indexedFrames, MergedWriter, type MergeSource } from "./trace/merge.ts";
 
 /**
  * Selects interfaces: `n1` (all of a machine), `n1:eth0` (in the host namespace) or `n1:ingress_sbox:eth0`. A
@@ -49,6 +49,13 @@ export class NetworkCapture {
   private readonly hostNames: HostNames;
   /** When the names of all addresses were last looked up. */
   private namedNs = Number.NEGATIVE_INFINITY;
+  private readonly events: CaptureEvent[] = [];
+  private readonly onEvent = (text: string): void => {
+    const frameCount = this.recorder.frameCount + this.recorder.omittedFrames;
+    this.events.push({ timeNs: this.network.sim.now, frameCount, text });
+    // The action may remove addresses, which earlier frames still use.
+    this.hostNames.addAll();
+  };
 
   constructor(network: EmulatedNetwork, name: string, options: CaptureOptions) {
     this.network = network;
@@ -70,6 +77,10 @@ export class NetworkCapture {
     this.selectsAll = interfaces.length === 0;
     network.watchers.push(this.watcher);
     this.select(interfaces, true);
+  }
+
+  get hasAllInterfaces(): boolean {
+    return this.selectsAll && this.selections.length === 0;
   }
 
   /** Adds interfaces to the capture or removes them. Throws UsageError if one does not exist. */
@@ -100,10 +111,16 @@ export class NetworkCapture {
     this.stream([...sinks, this.selection]);
   }
 
+  /** Names the network's events from now on in the frame comments. */
+  markEvents(): void {
+    this.network.eventListeners.add(this.onEvent);
+  }
+
   stop(): void {
     if (this.stoppedNs !== null) return;
     this.stoppedNs = this.network.sim.now;
     this.network.watchers.splice(this.network.watchers.indexOf(this.watcher), 1);
+    this.network.eventListeners.delete(this.onEvent);
     this.recorder.stop();
     this.hostNames.addAll();
     this.recorder.queue?.end();
@@ -139,10 +156,7 @@ export class NetworkCapture {
 
   /** Returns one pcapng file with the frames of all interfaces in time order. */
   pcapng(): Uint8Array {
-    const writer = this.mergedWriter();
-    const file = writer.write(indexedFrames(this.recorder)).slice();
-    file.set(writer.header());
-    return file;
+    return this.mergedWriter().wholeFile(indexedFrames(this.recorder));
   }
 
   /** Returns the keys of the captured ESP packets as Wireshark's `esp_sa` table, or "" if there are none. */
@@ -153,7 +167,7 @@ export class NetworkCapture {
   }
 
   /** Returns a writer of a pcapng file for the frames of this capture. */
-  mergedWriter(): MergedWriter {
+  mergedWriter(overrides: Partial<MergeSource> = {}): MergedWriter {
     const { network } = this;
     let fromNs = this.startedNs;
     return new MergedWriter({
@@ -168,6 +182,8 @@ export class NetworkCapture {
       configGeneration: () =>
         [...network.kernels.values()].reduce((sum, kernel) => sum + kernel.configGeneration, 0),
       hostNames: () => this.currentNames(),
+      events: this.events,
+      ...overrides,
     });
   }
 

@@ -90,6 +90,8 @@ export class EmulatedNetwork {
   readonly segments = new Map<string, Segment>();
   /** Listeners for the devices of every namespace, including namespaces created later. */
   readonly watchers: DeviceListener[] = [];
+  /** The receivers of {@link markEvent}. */
+  readonly eventListeners = new Set<(text: string) => void>();
   readonly linkFaults = new LinkFaults(this.segments);
   readonly notes = new Notes();
   /** A socket handler of the library is running, inside an event. */
@@ -151,6 +153,11 @@ export class EmulatedNetwork {
   /** Returns the devices of all namespaces of all machines. */
   devices(): NetDevice[] {
     return [...this.kernels.values()].flatMap(({ namespaces }) => namespaces.flatMap((ns) => ns.devices()));
+  }
+
+  /** Tells the running captures about an action that is about to happen, such as a crash. */
+  markEvent(text: string): void {
+    for (const listener of this.eventListeners) listener(text);
   }
 
   /** Returns the secrets of the TLS connections of a period, as an NSS key log. The engine itself opens none. */

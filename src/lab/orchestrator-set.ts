@@ -25,7 +25,7 @@ export class Orchestrators {
   readonly all: readonly Orchestrator[];
   readonly conventions: readonly Conventions[];
   readonly controlPorts: readonly ControlPort[];
-  private readonly controlPortNumbers: ReadonlySet<number>;
+  readonly controlPortNumbers: ReadonlySet<number>;
 
   constructor(all: readonly Orchestrator[]) {
     this.all = all;

@@ -12,6 +12,7 @@ import type { NetDevice } from "../engine/core/net-device.ts";
 import type { NetNs } from "../engine/core/net-ns.ts";
 import type { Omission } from "../engine/core/notes.ts";
 import type { NetworkCapture } from "../engine/network-capture.ts";
+import type { CaptureLimits } from "../engine/pcap/capture-limits.ts";
 import type { FrameReader } from "../engine/trace/merge.ts";
 import type { IpFamily } from "../engine/wire/ip-address.ts";
 import type { ResolverConfig } from "../host/dns/resolver.ts";
@@ -253,7 +254,7 @@ export interface OrchestratorCaptures {
 
 export interface ControlPlaneCapture {
   /** Returns a pcapng file with the whole connections that were active during a capture, or null if none was. */
-  pcapng(capture: NetworkCapture): Uint8Array | null;
+  pcapng(capture: NetworkCapture, limits?: CaptureLimits): Uint8Array | null;
 }
 
 export interface Transcript {

@@ -110,7 +110,13 @@ describe("run", () => {
     const runs = ["one", "two"].map((out) => {
       expect(meshwire(["run", name, "--captures", out, "--json", `${out}.json`, "--quiet"]).status).toBe(0);
       const files = readdirSync(join(directory, out, "w")).sort();
-      expect(files).toEqual([".meshwire-files", "a__host__eth0.pcap", "all.pcapng", "b__host__eth0.pcap"]);
+      expect(files).toEqual([
+        ".meshwire-files",
+        "a__host__eth0.pcap",
+        "all.pcapng",
+        "b__host__eth0.pcap",
+        "connections.pcapng",
+      ]);
       return [
         ...files.map((file) => readFileSync(join(directory, out, "w", file), "hex")),
         readFileSync(join(directory, `${out}.json`), "utf8"),
@@ -142,6 +148,7 @@ describe("run", () => {
       "a__host__eth0.pcap",
       "all.pcapng",
       "b__host__eth0.pcap",
+      "connections.pcapng",
       "notes.txt",
       "old__host__eth0.pcap",
     ]);
@@ -281,7 +288,7 @@ describe("the other commands", () => {
       typed,
     );
     expect(stdout).toMatch(
-      /\nWrote 3 files to taken.one\n.*\n.*\nnext\n[\s\S]*\nWrote 3 files to taken.two\n.*\n.*\n$/,
+      /\nWrote 4 files to taken.one\n.*\n.*\nnext\n[\s\S]*\nWrote 4 files to taken.two\n.*\n.*\n$/,
     );
     expect(meshwire(["pcap", "taken/two/all.pcapng"]).stdout).toContain("ICMP echo reply");
     expect(status).toBe(0);

@@ -63,7 +63,7 @@ describe("with tshark", requires("tshark"), () => {
       cwd: directory,
       encoding: "utf8",
     });
-    expect([file, status, stdout]).toEqual([join("out", "run", "client__host__eth0.pcap"), 0, ""]);
+    expect([file, status, stdout]).toEqual([join("out", "run", "connections.pcapng"), 0, ""]);
   });
 
   test("one packet ID and the host names follow a request through IPVS, VXLAN and ESP", () => {

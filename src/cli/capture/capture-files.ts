@@ -1,29 +1,20 @@
 /** Writes the files of one capture to its directory while the lab runs. */
 
 import { join } from "node:path";
+import type { Skb } from "../../engine/core/skb.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
 import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
-import { PcapWriter } from "../../engine/pcap/pcap.ts";
-import { wallNsec, wallSec } from "../../engine/pcap/recorder.ts";
-import type { MergedWriter } from "../../engine/trace/merge.ts";
+import type { FrameOutput } from "../../engine/pcap/recorder.ts";
 import { FileError } from "../failure.ts";
 import { fileNames } from "../io/file-name.ts";
 import { withFileErrors } from "../io/files.ts";
-import { HttpsFrames } from "./https-frames.ts";
-import { StagedDirectory, type StagedFile } from "./staged-directory.ts";
+import type { CaptureSettings } from "./capture-settings.ts";
+import { InterfaceFiles } from "./interface-files.ts";
+import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, MERGED_FILE, PcapngFiles } from "./pcapng-files.ts";
+import { StagedDirectory } from "./staged-directory.ts";
 
-/** The file with the frames of all interfaces. */
-export const MERGED_FILE = "all.pcapng";
-/** The file with the managers' control traffic. */
-export const MANAGERS_FILE = "managers.pcapng";
-/** The file with one copy of each HTTPS connection. */
-export const HTTPS_FILE = "https.pcapng";
-/** Wireshark's name for its table of ESP keys. */
-export const ESP_KEYS_FILE = "esp_sa";
-/** The frames of an interface are written in pieces of about this size. */
-const PIECE_BYTES = 96 << 10;
-/** The limit on {@link MERGED_FILE}, which keeps a forgotten capture from filling the disk. */
+/** The limit on {@link MERGED_FILE}, and on all pcap files together. It keeps a forgotten capture from filling the disk. */
 export const MAX_CAPTURE_GIB = 16;
 
 const NO_HANDSHAKE =
@@ -32,49 +23,54 @@ const NO_HANDSHAKE =
 /** The paths of the files of a capture. */
 export interface WrittenCapture {
   readonly fileCount: number;
-  readonly merged: string;
+  readonly directory: string;
+  readonly merged: string | null;
+  readonly connections: string | null;
   readonly managers: string | null;
   readonly https: string | null;
-  /** The pcap files, by interface number. */
-  readonly interfaces: ReadonlyMap<number, string>;
+  /** The pcap file of the interface with the first frame. */
+  readonly firstInterface: string | null;
   /** Messages about files that could not have their usual names, and about frames that cannot be decrypted. */
   readonly notes: readonly string[];
 }
 
-interface InterfaceFile {
-  readonly writer: PcapWriter;
-  readonly file: StagedFile;
-}
-
-export class CaptureFiles implements FrameSink {
+export class CaptureFiles implements FrameOutput, FrameSink {
   private readonly directory: string;
   private readonly capture: NetworkCapture;
   private readonly staged: StagedDirectory;
-  private readonly merged: MergedWriter;
-  private mergedFile: StagedFile | null = null;
-  private mergedBytes = 0;
-  private readonly httpsFrames = new HttpsFrames();
-  private https: { readonly writer: MergedWriter; readonly file: StagedFile } | null = null;
-  /** By interface number. An interface without frames has no file. */
-  private readonly interfaces: (InterfaceFile | undefined)[] = [];
+  private readonly pcaps: InterfaceFiles;
+  private readonly pcapngs: PcapngFiles | null;
   private lastFrames: readonly IndexedFrame[] = [];
   /** The error of the first write that failed. */
   private failure: unknown = null;
 
-  constructor(directory: string, capture: NetworkCapture) {
+  /** The capture must have no frames yet. For the pcapng files, the caller also streams it to this sink. */
+  constructor(directory: string, capture: NetworkCapture, settings: CaptureSettings) {
     this.directory = directory;
     this.capture = capture;
     this.staged = new StagedDirectory(directory);
-    this.merged = capture.mergedWriter();
+    this.pcaps = new InterfaceFiles(this.staged, capture.recorder.interfaces, settings);
+    this.pcapngs = settings.isPlain ? null : new PcapngFiles(this.staged, capture, settings);
+    capture.recorder.output = this;
+  }
+
+  frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, copy: Uint8Array | null): void {
+    if (this.failure !== null) return;
+    try {
+      this.pcaps.add(interfaceId, timeNs, skb, frameOff, copy);
+      this.checkSize(this.pcaps.sizeBytes);
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   write(frames: readonly IndexedFrame[]): void {
-    if (this.failure !== null) return;
+    if (this.failure !== null || this.pcapngs === null) return;
     try {
-      this.append(frames);
+      this.pcapngs.add(frames);
+      this.checkSize(this.pcapngs.sizeBytes);
     } catch (error) {
-      this.failure = error;
-      this.discard();
+      this.fail(error);
     }
   }
 
@@ -90,8 +86,8 @@ export class CaptureFiles implements FrameSink {
   close(managers: Uint8Array | null): WrittenCapture {
     try {
       return withFileErrors(this.directory, () => {
+        this.write(this.lastFrames);
         if (this.failure !== null) throw this.failure;
-        this.append(this.lastFrames);
         return this.commit(managers);
       });
     } finally {
@@ -104,79 +100,45 @@ export class CaptureFiles implements FrameSink {
     this.staged.discard();
   }
 
-  private append(frames: readonly IndexedFrame[]): void {
-    const { staged } = this;
-    this.mergedFile ??= staged.create();
-    const blocks = this.merged.write(frames);
-    this.mergedBytes += blocks.length;
-    if (this.mergedBytes > MAX_CAPTURE_GIB * 2 ** 30)
+  private fail(error: unknown): void {
+    this.failure = error;
+    this.discard();
+  }
+
+  private checkSize(sizeBytes: number): void {
+    if (sizeBytes > MAX_CAPTURE_GIB * 2 ** 30)
       throw new FileError(
-        `${this.directory}: the capture is larger than ${MAX_CAPTURE_GIB} GiB; capture fewer interfaces or stop it earlier`,
+        `${this.directory}: the capture is larger than ${MAX_CAPTURE_GIB} GiB; use --snaplen or --capture-filter, capture fewer interfaces or stop it earlier`,
       );
-    staged.append(this.mergedFile, blocks);
-    this.appendHttps(frames);
-    for (const { sighting } of frames) {
-      const { timeNs, interfaceId, bytes } = sighting;
-      const { writer, file } = this.interfaces[interfaceId] ?? this.addInterface(interfaceId);
-      writer.add(wallSec(timeNs), wallNsec(timeNs), bytes, 0, bytes.length);
-      if (writer.length >= PIECE_BYTES) staged.append(file, writer.drain());
-    }
-  }
-
-  private appendHttps(frames: readonly IndexedFrame[]): void {
-    const { interfaces } = this.capture.recorder;
-    const selected = frames.filter(({ sighting }) =>
-      this.httpsFrames.selects(sighting, interfaces[sighting.interfaceId].linkType),
-    );
-    if (selected.length === 0) return;
-    this.https ??= { writer: this.capture.mergedWriter(), file: this.staged.create() };
-    this.staged.append(this.https.file, this.https.writer.write(selected));
-  }
-
-  private addInterface(interfaceId: number): InterfaceFile {
-    const writer = new PcapWriter(false, this.capture.recorder.interfaces[interfaceId].linkType);
-    const added = { writer, file: this.staged.create() };
-    this.interfaces[interfaceId] = added;
-    return added;
   }
 
   private commit(managers: Uint8Array | null): WrittenCapture {
-    const { staged } = this;
-    staged.replaceStart(this.mergedFile!, this.merged.header());
-    for (const added of this.interfaces)
-      if (added !== undefined) staged.append(added.file, added.writer.drain());
-    const pcaps = this.capture.files();
+    const pcaps = this.capture.files().filter(({ interfaceId }) => this.pcaps.has(interfaceId));
     const wanted = fileNames(
       pcaps.map(({ name }) => name),
       process.platform,
     );
-    const files = pcaps.map(({ interfaceId }, i) => [wanted[i], this.interfaces[interfaceId]!.file] as const);
-    files.push([MERGED_FILE, this.mergedFile!]);
-    for (const [name, content] of [
-      [MANAGERS_FILE, managers ?? ""],
-      [ESP_KEYS_FILE, this.merged.espKeys()],
-    ] as const) {
-      if (content.length === 0) continue;
-      const file = staged.create();
-      staged.append(file, content);
-      files.push([name, file]);
-    }
-    if (this.https !== null) files.push([HTTPS_FILE, this.https.file]);
-    const names = staged.commit(files);
+    const files = pcaps.map(({ interfaceId }, i) => [wanted[i], this.pcaps.finish(interfaceId)] as const);
+    files.push(...(this.pcapngs?.finish(managers) ?? []));
+    const names = this.staged.commit(files);
     const paths = names.map((name) => join(this.directory, name));
+    const pathOf = (usual: string): string | null =>
+      paths[files.findIndex(([name]) => name === usual)] ?? null;
     return {
       fileCount: files.length,
-      merged: paths[pcaps.length],
-      managers: managers === null ? null : paths[pcaps.length + 1],
-      https: this.https === null ? null : paths.at(-1)!,
-      interfaces: new Map(pcaps.map(({ interfaceId }, i) => [interfaceId, paths[i]])),
+      directory: this.directory,
+      merged: pathOf(MERGED_FILE),
+      connections: pathOf(CONNECTIONS_FILE),
+      managers: pathOf(MANAGERS_FILE),
+      https: pathOf(HTTPS_FILE),
+      firstInterface: paths[pcaps.findIndex(({ interfaceId }) => interfaceId === this.pcaps.first)] ?? null,
       notes: files
         .flatMap(([name], i) =>
           name === names[i]
             ? []
             : [`${join(this.directory, name)} is another file, so the capture is in ${names[i]}`],
         )
-        .concat(this.merged.missesHandshake ? [`${this.directory}: ${NO_HANDSHAKE}`] : []),
+        .concat(this.pcapngs?.merged.missesHandshake ? [`${this.directory}: ${NO_HANDSHAKE}`] : []),
     };
   }
 }

@@ -2,6 +2,7 @@
 import { finished } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { CaptureError } from "../../engine/pcap/capture-error.ts";
+import type { CapturedFrame } from "../../engine/pcap/frame.ts";
 import { CaptureStream, GZIP_MAGIC_BYTES, isGzip } from "../../engine/pcap/read-capture.ts";
 import { readChunks, STDIN } from "../io/files.ts";
 
@@ -74,10 +75,19 @@ class GzipReader {
   }
 }
 
-/** Returns a reader that has reached the first frame of a file. Throws FileError and CaptureError. */
-export async function readCaptureStart(path: string): Promise<CaptureStream> {
+/** The declarations of a file, and its first frame if it has one. */
+export interface CaptureStart extends Pick<CaptureStream, "interfaces" | "comment"> {
+  readonly first: CapturedFrame | undefined;
+}
+
+/** Reads a file up to its first frame. Throws FileError and CaptureError. */
+export async function readCaptureStart(path: string): Promise<CaptureStart> {
   const stream = new CaptureStream(path);
-  for await (const chunk of captureChunks(path)) if (stream.push(chunk).length > 0) return stream;
-  stream.finish();
-  return stream;
+  let first: CapturedFrame | undefined;
+  for await (const chunk of captureChunks(path)) {
+    [first] = stream.push(chunk);
+    if (first !== undefined) break;
+  }
+  first ??= stream.finish()[0];
+  return { interfaces: stream.interfaces, comment: stream.comment, first };
 }

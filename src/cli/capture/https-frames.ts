@@ -1,10 +1,6 @@
-/**
- * Selects the frames of each HTTPS connection on one interface: the first that its ClientHello passes. Wireshark restarts
- * decryption at each copy of a ServerHello, so it can lose the responses in a file with all interfaces.
- */
-import { viewOf } from "../../engine/packet/decode.ts";
-import type { Sighting } from "../../engine/pcap/packet-index.ts";
-import { endpointsAt, innermostIp } from "../../engine/trace/inner-packet.ts";
+/** Selects the HTTPS connections among the frames that the clients saw, each from its ClientHello on. */
+import type { ClientFlow, IndexedFrame } from "../../engine/pcap/packet-index.ts";
+import type { CommentedFrames } from "../../engine/trace/client-frames.ts";
 import { asciiText } from "../../host/ascii.ts";
 import { HANDSHAKE, HEADER_BYTES } from "../../host/tls/connection.ts";
 import { CLIENT_HELLO, PADDED_BYTES } from "../../host/tls/messages.ts";
@@ -22,26 +18,23 @@ function helloIn(frame: Uint8Array): string | null {
 }
 
 export class HttpsFrames {
+  /** A TCP proxy repeats the ClientHello on a second connection, which is not selected. */
   private readonly hellos = new Set<string>();
-  /** Both directions of the selected connections, by interface number. */
-  private readonly flows: (Set<string> | undefined)[] = [];
+  private readonly clients = new WeakSet<ClientFlow["client"]>();
 
   /** Must see all frames in order. */
-  selects({ bytes, interfaceId }: Sighting, linkType: number): boolean {
-    const hello = helloIn(bytes);
-    const isNew = hello !== null && !this.hellos.has(hello);
-    if (isNew) this.flows[interfaceId] ??= new Set();
-    const flows = this.flows[interfaceId];
-    if (flows === undefined) return false;
-    const view = viewOf(bytes);
-    const ip = innermostIp(view, linkType);
-    if (ip < 0) return false;
-    const { saddr, sport, daddr, dport } = endpointsAt(view, ip);
-    const flow = `${saddr} ${sport} ${daddr} ${dport}`;
-    if (isNew) {
+  select({ frames, comments }: CommentedFrames): CommentedFrames {
+    const isHttps = frames.map((frame) => this.selects(frame));
+    return { frames: frames.filter((_, i) => isHttps[i]), comments: comments.filter((_, i) => isHttps[i]) };
+  }
+
+  private selects({ sighting, copy }: IndexedFrame): boolean {
+    const { client } = copy!.packet.flow!;
+    const hello = helloIn(sighting.bytes);
+    if (hello !== null && !this.hellos.has(hello)) {
       this.hellos.add(hello);
-      flows.add(flow).add(`${daddr} ${dport} ${saddr} ${sport}`);
+      this.clients.add(client);
     }
-    return flows.has(flow);
+    return this.clients.has(client);
   }
 }

@@ -47,6 +47,7 @@ class LiveCapture implements FrameSink {
     this.network = network;
     this.output = output;
     this.capture = new NetworkCapture(network, "stream", { promiscuous: false, traces: true });
+    this.capture.markEvents();
     this.capture.stream([this]);
     this.writer = this.capture.mergedWriter();
     this.write([]);

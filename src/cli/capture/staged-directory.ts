@@ -19,6 +19,8 @@ import { assertUnusedFile, makeDirectory } from "../io/files.ts";
 import { MANIFEST, manifestText, ownFiles } from "./manifest.ts";
 
 const STAGING = /^\.meshwire-partial-(\d+)$/;
+/** This many files stay open between writes. A large lab has more interfaces than a process may open files. */
+const MAX_OPEN_FILES = 32;
 
 /** A file that is being written. Its name is chosen at the end. */
 export interface StagedFile {
@@ -30,6 +32,7 @@ export class StagedDirectory {
   private readonly directory: string;
   private readonly staging: string;
   private fileCount = 0;
+  private readonly descriptors = new Map<string, number>();
 
   constructor(directory: string) {
     this.directory = directory;
@@ -50,7 +53,10 @@ export class StagedDirectory {
   }
 
   append({ path }: StagedFile, content: Uint8Array | string): void {
-    appendFileSync(path, content);
+    const { descriptors } = this;
+    if (!descriptors.has(path) && descriptors.size < MAX_OPEN_FILES)
+      descriptors.set(path, openSync(path, "a"));
+    appendFileSync(descriptors.get(path) ?? path, content);
   }
 
   /** Overwrites the first bytes of a file. */
@@ -70,6 +76,7 @@ export class StagedDirectory {
    */
   commit(files: readonly (readonly [name: string, file: StagedFile])[]): string[] {
     const { directory } = this;
+    const manifest = this.create();
     const own = ownFiles(
       directory,
       files.map(([name]) => name),
@@ -85,8 +92,8 @@ export class StagedDirectory {
       placed.set(name, path);
     }
     for (const name of new Set([...own, ...placed.keys()])) assertUnusedFile(join(directory, name));
-    const manifest = this.create();
     this.append(manifest, manifestText(placed));
+    this.closeFiles();
     for (const name of own) if (!placed.has(name)) rmSync(join(directory, name));
     for (const [name, path] of placed) renameSync(path, join(directory, name));
     renameSync(manifest.path, join(directory, MANIFEST));
@@ -96,7 +103,15 @@ export class StagedDirectory {
 
   /** Removes the files that have not been committed. */
   discard(): void {
+    this.closeFiles();
     if (this.fileCount > 0) rmSync(this.staging, { recursive: true, force: true });
+  }
+
+  private closeFiles(): void {
+    for (const [path, fd] of this.descriptors) {
+      this.descriptors.delete(path);
+      closeSync(fd);
+    }
   }
 }
 

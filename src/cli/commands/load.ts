@@ -2,6 +2,12 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { LoadFlags } from "../load/job.ts";
 import {
+  captureFilterOption,
+  captureFormatOption,
+  requireCaptures,
+  snaplenOption,
+} from "./capture-options.ts";
+import {
   addLabCommand,
   type CommandContext,
   jobsOption,
@@ -59,6 +65,10 @@ export function addLoad(program: Command, context: CommandContext): void {
     .addOption(jobsOption())
     .option("--report <file>", "write an HTML page with plots")
     .option("--captures <dir>", "write capture files, in one subdirectory per run")
+    .addOption(captureFormatOption())
+    .addOption(captureFilterOption())
+    .addOption(snaplenOption())
+    .hook("preAction", requireCaptures)
     .option("--json <file>", "write the results as JSON")
     .action(async (words: string[], flags: LoadFlags) => {
       context.status = await (await import("../load/load.ts")).loadFiles(words, flags, context.terminal);

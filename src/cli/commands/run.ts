@@ -2,6 +2,13 @@
 
 import { type Command, Option } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
+import type { CaptureFlags } from "../capture/capture-settings.ts";
+import {
+  captureFilterOption,
+  captureFormatOption,
+  requireCaptures,
+  snaplenOption,
+} from "./capture-options.ts";
 import {
   addLabCommand,
   type CommandContext,
@@ -12,7 +19,7 @@ import {
   setOption,
 } from "./common.ts";
 
-interface RunFlags {
+interface RunFlags extends CaptureFlags {
   readonly real?: readonly string[];
   readonly seed?: number;
   readonly set?: ParameterValues;
@@ -33,6 +40,10 @@ export function addRun(program: Command, context: CommandContext): void {
     .addOption(seedOption())
     .addOption(setOption())
     .option("--captures <dir>", "write capture files, in one subdirectory per capture")
+    .addOption(captureFormatOption())
+    .addOption(captureFilterOption())
+    .addOption(snaplenOption())
+    .hook("preAction", requireCaptures)
     .option("--report <file>", "write an HTML report: failures, topology and packet paths")
     .option("--json <file>", "write the results as JSON")
     .option("--update", "replace the expected output in the lab file with the actual output", false)
@@ -46,19 +57,9 @@ export function addRun(program: Command, context: CommandContext): void {
     .action(async (file: string, flags: RunFlags) => {
       const { runLabFile } = await import("../run/run.ts");
       context.seed = await effectiveSeed(file, flags.seed);
-      const { seed = null, captures = null, json = null, report = null, update, quiet, flowCache } = flags;
+      const { seed = null, captures = null, json = null, report = null } = flags;
       const reportFile = report === null ? null : (await import("../run/report.ts")).reportFile;
-      const options = {
-        seed,
-        parameters: flags.set ?? {},
-        real: flags.real,
-        captures,
-        json,
-        report,
-        update,
-        quiet,
-        flowCache,
-      };
+      const options = { ...flags, seed, parameters: flags.set ?? {}, captures, json, report };
       context.status = runLabFile(file, options, context.terminal, reportFile);
     });
 }

@@ -2,6 +2,8 @@
 
 import type { Command } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
+import type { CaptureFlags } from "../capture/capture-settings.ts";
+import { captureFilterOption, captureFormatOption, snaplenOption } from "./capture-options.ts";
 import {
   addLabCommand,
   type CommandContext,
@@ -13,7 +15,7 @@ import {
   streamOutput,
 } from "./common.ts";
 
-interface ShellFlags {
+interface ShellFlags extends CaptureFlags {
   readonly seed?: number;
   readonly set?: ParameterValues;
   readonly stream?: string;
@@ -35,6 +37,9 @@ export function addShell(program: Command, context: CommandContext): void {
     .option("--no-run", "build the lab, but do not run the lab file's commands")
     .option("--freeze", "pause virtual time between commands", false)
     .option("--captures <dir>", "directory for the files of `@lab capture`", "out")
+    .addOption(captureFormatOption())
+    .addOption(captureFilterOption())
+    .addOption(snaplenOption())
     .action(async (file: string, flags: ShellFlags) => {
       const { openShell } = await import("../prompt/shell.ts");
       context.seed = await effectiveSeed(file, flags.seed);

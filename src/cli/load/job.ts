@@ -15,6 +15,7 @@ import { urlText } from "../../userland/net/curl/request.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";
 import { CaptureFiles } from "../capture/capture-files.ts";
+import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import type { readInputs } from "../io/lab-or-dumps.ts";
 import type { Task } from "../launch/task.ts";
 import { withLag } from "../real/lag.ts";
@@ -24,7 +25,7 @@ import { readWithSender } from "../setup.ts";
 /** Kubernetes notices a lost node only after 50 s. */
 const KUBERNETES_DURATION = "90s";
 
-export interface LoadFlags extends Omit<LoadOptions, "url" | "from">, SurroundingOptions {
+export interface LoadFlags extends CaptureFlags, Omit<LoadOptions, "url" | "from">, SurroundingOptions {
   readonly from?: string;
   readonly eachFailure?: boolean;
   readonly sites?: boolean;
@@ -53,7 +54,7 @@ export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure
 export interface JobOutput {
   readonly run: LoadRun;
   readonly notes: readonly string[];
-  /** The path of the capture of all interfaces. */
+  /** The path of the capture file to open first. */
   readonly capture: string | undefined;
 }
 
@@ -128,14 +129,15 @@ export const LOAD_RUN: Task<LoadJob, JobOutput> = {
     progress("running the lab file");
     const run = new LabFileRun(loaded, { traces: false, recordRun: false });
     const { lab } = run.live;
+    const settings = captureSettings(lab, job.flags);
     const real = useRealPrograms(lab, job.flags.real);
     run.run();
     const capture =
       captureDirectory === undefined
         ? null
-        : new NetworkCapture(lab, "load", { promiscuous: false, traces: true });
-    const files = capture && new CaptureFiles(captureDirectory!, capture);
-    capture?.stream([files!]);
+        : new NetworkCapture(lab, "load", { promiscuous: false, traces: !settings.isPlain });
+    const files = capture && new CaptureFiles(captureDirectory!, capture, settings);
+    if (!settings.isPlain) capture?.stream([files!]);
     try {
       real?.resetLag();
       const measured = runLoad(run.live, plan, (sent) => progress(`request ${sent + 1} of ${plan.requests}`));
@@ -146,7 +148,7 @@ export const LOAD_RUN: Task<LoadJob, JobOutput> = {
       return {
         run: { parameters, setUp, failure, ...result },
         notes: [...lab.notes.lines, ...(written?.notes ?? [])],
-        capture: written?.merged,
+        capture: written?.connections ?? written?.merged ?? written?.firstInterface ?? undefined,
       };
     } catch (error) {
       real?.close();

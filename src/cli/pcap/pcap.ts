@@ -8,8 +8,8 @@ import { CaptureStream } from "../../engine/pcap/read-capture.ts";
 import { GossipReader, keysInComment } from "../../swarm/decode/gossip-reader.ts";
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
-import { MERGED_FILE } from "../capture/capture-files.ts";
 import { captureChunks, readCaptureStart } from "../capture/capture-input.ts";
+import { MERGED_FILE } from "../capture/pcapng-files.ts";
 import { STDIN } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 

@@ -1,10 +1,10 @@
 /** Writes the files of captures that are started at the prompt, when they stop or when the lab ends. */
-import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { plural } from "../../util/plural.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
+import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import { FileError } from "../failure.ts";
 
 export class ShellCaptures {
@@ -14,9 +14,13 @@ export class ShellCaptures {
   private readonly written = new Map<string, string>();
 
   /** Must be called before any command runs, because it starts recording the managers' TLS connections. */
-  constructor(live: LiveLab, directory: string) {
+  constructor(live: LiveLab, directory: string, flags: CaptureFlags) {
     this.live = live;
-    this.captures = new CaptureSet(directory, live.lab.orchestrators.recordControlPlane());
+    this.captures = new CaptureSet(
+      directory,
+      live.lab.orchestrators.recordControlPlane(),
+      captureSettings(live.lab, flags),
+    );
   }
 
   /** Writes the files of every capture that starts from now on. Call it after the lab file has run. */
@@ -40,10 +44,10 @@ export class ShellCaptures {
   private write(capture: NetworkCapture): string {
     try {
       const written = this.captures.close(capture);
-      const { merged, fileCount, notes } = written;
-      this.written.set(capture.name, merged);
-      const lines = [...notes, `Wrote ${plural(fileCount, "file")} to ${dirname(merged)}`];
-      return `${lines.join("\n")}\n${viewingAdvice(capture, written)}`;
+      const { directory, merged, fileCount, notes } = written;
+      if (merged !== null) this.written.set(capture.name, merged);
+      const lines = [...notes, `Wrote ${plural(fileCount, "file")} to ${directory}`];
+      return `${lines.join("\n")}\n${viewingAdvice(written)}`;
     } catch (error) {
       if (error instanceof FileError) return `${error.message}\n`;
       throw error;

@@ -10,6 +10,7 @@ import { LabFileRun } from "../../lab/file/run.ts";
 import { Dispatcher } from "../../lab/prompt/dispatcher.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
+import type { CaptureFlags } from "../capture/capture-settings.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import { InterruptedError } from "../failure.ts";
@@ -24,7 +25,7 @@ import { ScriptRunner } from "./script-runner.ts";
 import { runTerminalPrompt, type TerminalOptions } from "./terminal-prompt.ts";
 import { Transcript } from "./transcript.ts";
 
-export interface ShellOptions {
+export interface ShellOptions extends CaptureFlags {
   readonly seed: number | null;
   readonly set?: ParameterValues;
   /** Runs the lab file's commands first. */
@@ -54,7 +55,7 @@ async function runShell(
   options: ShellOptions,
   terminal: Terminal,
 ): Promise<number> {
-  const captures = new ShellCaptures(run.live, options.captures);
+  const captures = new ShellCaptures(run.live, options.captures, options);
   const transcript = new Transcript(run, (name) => captures.pcapngUrl(name));
   if (options.run) runSetup(run, terminal, () => transcript.afterLabCommand());
   else printNotes(run, terminal);

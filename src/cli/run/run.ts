@@ -17,6 +17,7 @@ import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
+import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import { BAD_INPUT } from "../failure.ts";
 import {
   assertWritableDirectory,
@@ -37,7 +38,7 @@ import { updateLabFile } from "./update.ts";
 /** With more connections than this, those that took the same path share a line. */
 const MAX_UNGROUPED = 20;
 
-export interface RunOptions {
+export interface RunOptions extends CaptureFlags {
   readonly seed: number | null;
   readonly parameters: ParameterValues;
   readonly captures: string | null;
@@ -64,14 +65,13 @@ export function runLabFile(
   const loaded = readLabFile(file, options.seed, options.parameters);
   checkOutputs(file, options);
   const recorded = options.captures !== null || options.report !== null;
-  // The summary needs traces to follow the packets.
-  const traces = recorded || !options.quiet || options.json !== null;
+  const traces = needsTraces(options);
   const run = new LabFileRun(loaded, { traces, recordRun: recorded, flowCache: options.flowCache });
   const real = useRealPrograms(run.live.lab, options.real);
   if (recorded) run.live.lab.sim.checkpoint = throwIfInterrupted;
-  const captures = startCaptures(run, options.captures, traces);
-  const report =
-    options.report === null ? null : (makeReport?.(options.report, run, options.captures) ?? null);
+  const captures = startCaptures(run, options, traces);
+  const linked = options.captureFormat === "pcap" ? null : options.captures;
+  const report = options.report === null ? null : (makeReport?.(options.report, run, linked) ?? null);
   const notes = run.live.lab.notes.lines;
   if (!options.quiet) for (const note of notes) terminal.err(`${wrap(`note: ${note}`)}\n`);
   let printedNotes = notes.length;
@@ -111,7 +111,7 @@ export function runLabFile(
     for (const note of notes.slice(printedNotes)) printNote(note, terminal);
     run.disturbance = runLagDoubt(run.results, real.lagMs);
   }
-  const connections = options.quiet ? [] : printRequests(run, terminal);
+  const connections = options.quiet || !traces ? [] : printRequests(run, terminal);
   if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
   report?.write();
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
@@ -134,6 +134,12 @@ function conclude(file: string, run: LabFileRun, options: RunOptions, terminal: 
   if (run.problems > 0) return BAD_INPUT;
   if (run.failures === rewritten) run.checkPins();
   return VERDICT_STATUS[verdict];
+}
+
+/** Frame comments, the report and the connection summary need traces. Plain pcap files go without the summary. */
+function needsTraces({ captures, captureFormat, report, json, quiet }: RunOptions): boolean {
+  if (report !== null || json !== null) return true;
+  return captures === null ? !quiet : captureFormat !== "pcap";
 }
 
 /** Fails before the run if an output file cannot be written. */
@@ -220,10 +226,11 @@ function omissionText({ recorder, selection }: NetworkCapture): string {
 /** Keeps the memory of all captures bounded, and writes them to `directory` unless that is null. */
 function startCaptures(
   { live, controlCapture: managers }: LabFileRun,
-  directory: string | null,
+  { captures: directory, ...flags }: RunOptions,
   traces: boolean,
 ): CaptureSet | null {
-  const captures = directory === null ? null : new CaptureSet(directory, managers!);
+  const captures =
+    directory === null ? null : new CaptureSet(directory, managers!, captureSettings(live.lab, flags));
   if (captures !== null) live.started = (capture) => captures.add(capture);
   else if (traces) live.started = (capture) => capture.streamAndSelect();
   for (const capture of live.captures) live.started(capture);
@@ -245,9 +252,10 @@ function closeCaptures(
   );
   const names = windows.map(({ name }) => name).join(", ");
   terminal.out(`\nCaptures: ${files} in ${captures.directory} (${names})\n`);
-  terminal.out(
-    `${viewingAdvice(windows[0], written[0])}  As text:        npx meshwire pcap ${written[0].merged}\n`,
-  );
+  const first = written.find(({ connections }) => connections !== null) ?? written[0];
+  terminal.out(viewingAdvice(first));
+  const printable = first.merged ?? first.firstInterface;
+  if (printable !== null) terminal.out(`  As text:        npx meshwire pcap ${printable}\n`);
   const managers = written.find((one) => one.managers !== null)?.managers;
   if (managers !== undefined) terminal.out(`  Control plane:  wireshark ${managers}\n`);
 }

@@ -1,15 +1,20 @@
 /** The files of meshwire's Wireshark profile. Their formats are those of Wireshark's user guide, appendix B. */
-import { ESP_KEYS_FILE } from "../capture/capture-files.ts";
+import { ESP_KEYS_FILE } from "../capture/pcapng-files.ts";
 
 export const PROFILE_NAME = "meshwire";
 
 /** The default of Linux, which flannel uses. Wireshark takes it for OTV. */
 const LINUX_VXLAN_PORT = 8472;
 
+/**
+ * A `merged` capture shows a packet once for each interface that it passes. `connections` shows it once, with its
+ * journey in the comment. Any other capture is `plain`.
+ */
+export type CaptureKind = "merged" | "connections" | "plain";
+
 /** What the profile needs to know about a capture. */
 export interface CaptureTraits {
-  /** Whether the capture shows a packet once for each interface that it passes. */
-  readonly isMerged: boolean;
+  readonly kind: CaptureKind;
   readonly mayHaveHttps: boolean;
   /** The contents of `esp_sa`, or "". */
   readonly espKeys: string;
@@ -29,46 +34,63 @@ const commentLine = (pattern: string): string => `frame.comment matches "(?m)^${
 
 /** The first category that matches gives a frame its colour. */
 const CATEGORIES: readonly Category[] = [
-  { name: "Drops", filter: commentLine("drop "), colour: 0xff9e9e },
+  { name: "Drops", filter: commentLine("(drop|last seen|lost reply,) "), colour: 0xff9e9e },
+  { name: "Events", filter: commentLine("event at "), colour: 0xa8e6e2 },
   { name: "Retransmissions", filter: commentLine("tcp retransmission"), colour: 0xffc98a },
   { name: "IPVS", filter: commentLine("ipvs "), colour: 0xe2ccff },
   { name: "NAT", filter: commentLine("nat (source|destination) "), colour: 0xfff3ad },
-  { name: "Fragments", filter: "ip.flags.mf == 1 || ip.frag_offset > 0", colour: 0xc9f0d0 },
-  { name: "Tunnels", filter: "vxlan || esp || gre || wg || ip.proto == 4", colour: 0xcfe8ff },
+  { name: "Fragments", filter: "ip.flags.mf == 1 || ip.frag_offset > 0 || ipv6.fraghdr", colour: 0xc9f0d0 },
+  {
+    name: "Tunnels",
+    filter: "vxlan || geneve || esp || gre || wg || ip.proto in {4, 41} || ipv6.nxt in {4, 41}",
+    colour: 0xcfe8ff,
+  },
 ];
 
 /** Buttons that have no colour. `${...}` is replaced by a field of the selected frame. */
 const BUTTONS: readonly Pick<Category, "name" | "filter">[] = [
   { name: "This packet", filter: `frame.packet_id == \${frame.packet_id}` },
-  { name: "Requests", filter: "!(arp || tcp.port in {2377, 7946} || udp.port == 7946)" },
+  {
+    name: "Requests",
+    filter:
+      "!(arp || igmp || icmpv6.type in {130..136, 143} || tcp.port in {2377, 7946} || udp.port == 7946)",
+  },
 ];
 
 /** The title, format and width in pixels of each column. */
 type Column = readonly [title: string, format: string, width: number];
 
 const field = (name: string): string => `%Cus:${name}:0:R`;
-/** Shows the outermost header, which routers and NAT act on, without host names. */
-const outerField = (name: string): string => `%Cus:${name}:1:U`;
+/** Shows the outermost header of each IP family, which routers and NAT act on, without host names. */
+const outerField = (name: string): string => `%Cus:ipv6.${name} or ip.${name}:1:U`;
+const SUMMARY_FIELD = "%Cus:frame.comment:1:R";
 /** Wireshark 4.4 has one occurrence for each line of a comment, and the whole comment last. */
 const COMMENT_FIELD = "%Cus:frame.comment:-1:R";
 
-const columnsOf = (isMerged: boolean): readonly Column[] => [
-  ["No.", "%m", 72],
+const POSITION: readonly Column[] = [
+  ["No.", "%m", 60],
   ["Time", "%t", 85],
-  ...(isMerged
-    ? ([
-        ["Packet", field("frame.packet_id"), 55],
-        ["Machine/namespace/interface", field("frame.interface_name"), 265],
-      ] as const)
-    : []),
-  ["Source", "%s", 175],
-  ["Destination", "%d", 175],
-  ["Outer source", outerField("ip.src"), 125],
-  ["Outer destination", outerField("ip.dst"), 125],
-  ["Protocol", "%p", 70],
-  ["Info", "%i", isMerged ? 160 : 900],
-  ...(isMerged ? ([["Decision", COMMENT_FIELD, 1500]] as const) : []),
 ];
+const PACKET: Column = ["Packet", field("frame.packet_id"), 55];
+const INTERFACE: Column = ["Machine/namespace/interface", field("frame.interface_name"), 265];
+const OUTER: readonly Column[] = [
+  ["Outer source", outerField("src"), 190],
+  ["Outer destination", outerField("dst"), 190],
+];
+
+const contents = (addressWidth: number, infoWidth: number): readonly Column[] => [
+  ["Source", "%s", addressWidth],
+  ["Destination", "%d", addressWidth],
+  ["Protocol", "%p", 65],
+  ["Info", "%i", infoWidth],
+];
+
+/** The columns up to Decision fit a window of 1440 pixels. */
+const COLUMNS: Readonly<Record<CaptureKind, readonly Column[]>> = {
+  merged: [...POSITION, PACKET, INTERFACE, ...contents(115, 160), ["Decision", COMMENT_FIELD, 520], ...OUTER],
+  connections: [...POSITION, PACKET, ...contents(115, 270), ["Decision", SUMMARY_FIELD, 1500], INTERFACE],
+  plain: [...POSITION, ...contents(160, 500), ...OUTER],
+};
 
 const PREFERENCES = {
   "nameres.network_name": "TRUE",
@@ -109,14 +131,23 @@ function colourRule({ name, filter, colour }: Category): string {
   return `@${name}@${filter}@[${channels.join(",")}][0,0,0]`;
 }
 
+/** The file `recent_common`, which all profiles share. Wireshark's default window is too small for the columns. */
+export const WINDOW_SETTINGS = lines([
+  "gui.geometry_main_x: 0",
+  "gui.geometry_main_y: 0",
+  "gui.geometry_main_width: 1440",
+  "gui.geometry_main_height: 850",
+]);
+
 /** Returns the contents of the profile's files by name. */
 export function profileFiles({
-  isMerged,
+  kind,
   mayHaveHttps,
   espKeys,
   vxlanPorts,
 }: CaptureTraits): Record<string, string> {
-  const columns = columnsOf(isMerged);
+  const isMerged = kind === "merged";
+  const columns = COLUMNS[kind];
   const preferences = {
     ...PREFERENCES,
     ...(isMerged ? MERGED_PREFERENCES : {}),
@@ -129,8 +160,8 @@ export function profileFiles({
     recent: lines([
       "gui.time_precision: USEC",
       "gui.byte_view_show: FALSE",
-      "gui.geometry_main_upper_pane: 500",
-      "gui.geometry_main_lower_pane: 200",
+      "gui.geometry_main_upper_pane: 400",
+      "gui.geometry_main_lower_pane: 300",
       // The widths name a custom column without its occurrence and resolution.
       `column.width: ${columns.map(([, format, width]) => `"${format.replace(/:-?\d:[RU]$/, "")}", ${width}`).join(", ")}`,
     ]),
@@ -147,6 +178,6 @@ export function profileFiles({
   };
 }
 
-/** Adapts a category to the capture of one interface, where Wireshark finds the retransmissions itself. */
+/** Adapts a category to a capture that has each packet once, where Wireshark finds the retransmissions itself. */
 const withoutComments = (category: Category): Category =>
   category.name === "Retransmissions" ? { ...category, filter: "tcp.analysis.retransmission" } : category;

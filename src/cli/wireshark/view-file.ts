@@ -1,23 +1,35 @@
 /** `meshwire wireshark CAPTURE`: opens a capture file with the keys and ports that belong to it. */
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { vxlanPortsInComment } from "../../engine/trace/merge.ts";
-import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE, MERGED_FILE } from "../capture/capture-files.ts";
-import { readCaptureStart } from "../capture/capture-input.ts";
+import { basename, dirname, join } from "node:path";
+import { PACKETS_ONCE, vxlanPortsInComment } from "../../engine/trace/merge.ts";
+import { type CaptureStart, readCaptureStart } from "../capture/capture-input.ts";
+import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE, MERGED_FILE } from "../capture/pcapng-files.ts";
 import { readText } from "../io/files.ts";
+import type { CaptureKind } from "./profile.ts";
 import { startViewer } from "./viewer.ts";
+
+/** The name of a lab's interface: MACHINE/NETNS/INTERFACE. */
+const LAB_INTERFACE = /^[^/:]+\/[^/]+\/[^/]+$/;
+
+function kindOf(file: string, { interfaces, comment, first }: CaptureStart): CaptureKind {
+  const hasPacketIds = first?.packetId !== undefined;
+  if (comment.includes(PACKETS_ONCE)) return hasPacketIds ? "connections" : "plain";
+  // Earlier releases did not mark these two files.
+  if (interfaces.length < 2 || [MANAGERS_FILE, HTTPS_FILE].includes(basename(file, ".gz"))) return "plain";
+  return hasPacketIds || interfaces.every(({ name }) => LAB_INTERFACE.test(name)) ? "merged" : "plain";
+}
 
 /** Resolves to the viewer's exit status. Throws FileError and CaptureError. */
 export async function viewFile(file: string, program: string, args: readonly string[]): Promise<number> {
-  const { interfaces, comment } = await readCaptureStart(file);
+  const start = await readCaptureStart(file);
+  const kind = kindOf(file, start);
   const [keys, merged] = [ESP_KEYS_FILE, MERGED_FILE].map((name) => join(dirname(file), name));
   const traits = {
-    // These two files have several interfaces, but each connection on only one of them.
-    isMerged: interfaces.length > 1 && !file.endsWith(MANAGERS_FILE) && !file.endsWith(HTTPS_FILE),
-    mayHaveHttps: !file.endsWith(MERGED_FILE) || existsSync(join(dirname(file), HTTPS_FILE)),
+    kind,
+    mayHaveHttps: basename(file, ".gz") !== MERGED_FILE || existsSync(join(dirname(file), HTTPS_FILE)),
     espKeys: existsSync(keys) ? readText(keys) : "",
     vxlanPorts: vxlanPortsInComment(
-      comment === "" && existsSync(merged) ? (await readCaptureStart(merged)).comment : comment,
+      kind !== "merged" && existsSync(merged) ? (await readCaptureStart(merged)).comment : start.comment,
     ),
   };
   return startViewer(program, ["-r", file, ...args], traits, "inherit").status;

@@ -32,7 +32,7 @@ export async function viewLab(file: string, options: ViewLabOptions, terminal: T
   let status = Promise.resolve(OK);
   const stream = new PipeOutput((writer) => {
     const traits = {
-      isMerged: true,
+      kind: "merged" as const,
       mayHaveHttps: true,
       espKeys: writer.espKeys(),
       vxlanPorts: vxlanPortsInComment(writer.comment),

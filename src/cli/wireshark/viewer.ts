@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 import { UsageError } from "../../util/errors.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { withFileErrors } from "../io/files.ts";
-import { type CaptureTraits, PROFILE_NAME, profileFiles } from "./profile.ts";
+import { type CaptureTraits, PROFILE_NAME, profileFiles, WINDOW_SETTINGS } from "./profile.ts";
 
 /** The installers for macOS and Windows do not add these directories to PATH. */
 const INSTALL_DIRECTORIES = ["/Applications/Wireshark.app/Contents/MacOS", "C:\\Program Files\\Wireshark"];
@@ -75,5 +75,6 @@ function writeConfiguration(traits: CaptureTraits): string {
   const profile = join(directory, "profiles", PROFILE_NAME);
   mkdirSync(profile, { recursive: true });
   for (const [name, text] of Object.entries(profileFiles(traits))) writeFileSync(join(profile, name), text);
+  writeFileSync(join(directory, "recent_common"), WINDOW_SETTINGS);
   return directory;
 }

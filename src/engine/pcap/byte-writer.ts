@@ -59,3 +59,16 @@ export class ByteWriter {
     return this.bytes.slice(0, this.length);
   }
 }
+
+/** Up to this length, copying words is faster than creating a view of the source. */
+const SHORT_BYTES = 192;
+
+/** Reports whether {@link copyShort} suits this length. */
+export const isShort = (lenBytes: number): boolean => lenBytes >= 4 && lenBytes <= SHORT_BYTES;
+
+/** Copies at least 4 bytes without allocating. */
+export function copyShort(from: DataView, off: number, to: DataView, start: number, lenBytes: number): void {
+  const last = lenBytes - 4;
+  for (let i = 0; i < last; i += 4) to.setInt32(start + i, from.getInt32(off + i, true), true);
+  to.setInt32(start + last, from.getInt32(off + last, true), true);
+}

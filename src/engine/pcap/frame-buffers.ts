@@ -3,12 +3,10 @@
  * hundreds of megabytes of dead ones accumulate.
  */
 import type { Skb } from "../core/skb.ts";
+import { copyShort, isShort } from "./byte-writer.ts";
 
 /** A multiple of 4 that exceeds the longest frame. */
 const BUFFER_BYTES = 1 << 18;
-
-/** Up to this length, copying words is faster than creating a view of the source. */
-const SHORT_FRAME_BYTES = 192;
 
 export class FrameBuffers {
   /** The buffers with frames, oldest first. */
@@ -26,12 +24,8 @@ export class FrameBuffers {
     const start = this.length;
     const copy = new Uint8Array(this.current, start, lenBytes);
     this.length += lenBytes;
-    if (lenBytes > SHORT_FRAME_BYTES || lenBytes < 4) copy.set(bytes.subarray(off, tail));
-    else {
-      const last = lenBytes - 4;
-      for (let i = 0; i < last; i += 4) view.setInt32(start + i, from.getInt32(off + i, true), true);
-      view.setInt32(start + last, from.getInt32(off + last, true), true);
-    }
+    if (isShort(lenBytes)) copyShort(from, off, view, start, lenBytes);
+    else copy.set(bytes.subarray(off, tail));
     return copy;
   }
 

@@ -23,6 +23,18 @@ export interface Sighting {
   readonly tick: number;
 }
 
+/** One direction of a connection. */
+export interface ClientFlow {
+  /** Both directions share this object. */
+  readonly client: {
+    /** Identifies the captured namespace that is nearest to the client. */
+    readonly namespace: number;
+    /** Whether the client's own interface is not captured, so that replies are last seen leaving that namespace. */
+    readonly isUpstream: boolean;
+  };
+  readonly isReply: boolean;
+}
+
 /** A packet with all its copies and fragments. */
 export interface IndexedPacket {
   /** Counts from 1, in the order of the packets' first frames. */
@@ -30,10 +42,14 @@ export interface IndexedPacket {
   readonly frames: IndexedFrame[];
   /** Whether the `FrameSelection` keeps it in memory. */
   isSelected: boolean;
+  /** Set by the `ClientView`, except for control traffic. */
+  flow: ClientFlow | null;
 }
 
 export interface IndexedFrame {
   readonly sighting: Sighting;
+  /** The number of frames that were captured before it. */
+  readonly number: number;
   /** Null in a capture without traces. */
   readonly copy: PacketCopy | null;
   /** The frame's share of the trace records is [from, to). `to` is past the end for the last frame of a copy. */
@@ -72,6 +88,7 @@ class PacketCopy {
 export class PacketIndex {
   private copies = new Map<PacketTrace, PacketCopy>();
   private packets = 0;
+  private frames = 0;
   /** The copy of the previous frame, which usually has the next one too. */
   private last: PacketCopy | null = null;
 
@@ -80,7 +97,7 @@ export class PacketIndex {
     const { trace } = sighting;
     if (trace?.records !== this.last?.records) this.last = trace === null ? null : this.copyOf(trace);
     const copy = this.last;
-    const frame = { sighting, copy, from: 0, to: ALL_RECORDS };
+    const frame = { sighting, number: this.frames++, copy, from: 0, to: ALL_RECORDS };
     if (copy === null) return frame;
     if (copy.lastFrame !== null) copy.lastFrame.to = sighting.traceCount;
     copy.lastFrame = frame;
@@ -101,7 +118,7 @@ export class PacketIndex {
     if (known !== undefined) return known;
     const parent = trace.parent === null ? null : this.copyOf(trace.parent);
     const copy = new PacketCopy(
-      parent?.packet ?? { id: ++this.packets, frames: [], isSelected: false },
+      parent?.packet ?? { id: ++this.packets, frames: [], isSelected: false, flow: null },
       trace,
       parent,
     );

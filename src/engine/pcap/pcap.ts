@@ -1,5 +1,5 @@
 /** Classic pcap files (draft-ietf-opsawg-pcap, pcap-savefile(5)). The reader accepts every variant. */
-import { ByteWriter } from "./byte-writer.ts";
+import { ByteWriter, copyShort, isShort } from "./byte-writer.ts";
 import { CaptureError } from "./capture-error.ts";
 import { type CaptureDecoder, type CapturedFrame, type CaptureInterface, DEFAULT_SNAPLEN } from "./frame.ts";
 import { canonicalLinkType, LINKTYPE_ETHERNET } from "./link-type.ts";
@@ -35,19 +35,26 @@ export class PcapWriter {
 
   /**
    * Appends the frame `bytes[off, off+lenBytes)`, captured at `sec` + `nsec`; `origLen` is its length on the
-   * wire.
+   * wire. With `from`, a view of `bytes`, short frames are copied faster.
    */
-  add(sec: number, nsec: number, bytes: Uint8Array, off: number, lenBytes: number, origLen = lenBytes): void {
+  add(
+    sec: number,
+    nsec: number,
+    bytes: Uint8Array,
+    off: number,
+    lenBytes: number,
+    origLen = lenBytes,
+    from?: DataView,
+  ): void {
     const at = this.out.reserve(RECORD_BYTES + lenBytes);
     const { view } = this.out;
     view.setUint32(at, sec, true);
     view.setUint32(at + 4, this.micro ? Math.floor(nsec / 1000) : nsec, true);
     view.setUint32(at + 8, lenBytes, true);
     view.setUint32(at + 12, origLen, true);
-    this.out.bytes.set(
-      lenBytes === bytes.length ? bytes : bytes.subarray(off, off + lenBytes),
-      at + RECORD_BYTES,
-    );
+    const start = at + RECORD_BYTES;
+    if (from !== undefined && isShort(lenBytes)) copyShort(from, off, view, start, lenBytes);
+    else this.out.bytes.set(lenBytes === bytes.length ? bytes : bytes.subarray(off, off + lenBytes), start);
   }
 
   /** The number of bytes that have not been drained. */
@@ -96,7 +103,7 @@ export class PcapDecoder implements CaptureDecoder {
       this.bytes = bytes;
       this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     }
-    const { view } = this;
+    const view = this.view;
     return this.interfaces.length === 0
       ? this.header(view, at, base, last)
       : this.record(bytes, view, at, base, last, out);

@@ -41,6 +41,7 @@ const EPB_FIXED_BYTES = 28;
 /** The end of the options, and the repeated length of the block. */
 const TRAILER_BYTES = 8;
 const NO_COMMENT = new Uint8Array(0);
+const NO_COMMENTS: readonly Uint8Array[] = [];
 
 /** The optional fields of a frame. */
 export interface FrameOptions {
@@ -49,6 +50,8 @@ export interface FrameOptions {
   readonly outgoing?: boolean;
   /** UTF-8 text. */
   readonly comment?: Uint8Array;
+  /** Separate comments after the first. */
+  readonly further?: readonly Uint8Array[];
   /** Identifies the frames that show the same packet on different interfaces. */
   readonly packetId?: number | bigint;
 }
@@ -128,12 +131,18 @@ export class PcapngWriter {
     bytes: Uint8Array,
     options: FrameOptions = {},
   ): void {
-    const { origLen = bytes.length, outgoing, comment = NO_COMMENT, packetId } = options;
-    const commentBytes = Math.min(comment.length, MAX_OPTION_BYTES);
-    const optionBytes =
-      (commentBytes > 0 ? OPTION_HEADER_BYTES + padded(commentBytes) : 0) +
+    const {
+      origLen = bytes.length,
+      outgoing,
+      further = NO_COMMENTS,
+      comment = NO_COMMENT,
+      packetId,
+    } = options;
+    let optionBytes =
+      commentOptionBytes(comment) +
       (outgoing === undefined ? 0 : OPTION_HEADER_BYTES + 4) +
       (packetId === undefined ? 0 : OPTION_HEADER_BYTES + 8);
+    for (let i = 0; i < further.length; i++) optionBytes += commentOptionBytes(further[i]);
     const lenBytes = EPB_FIXED_BYTES + padded(bytes.length) + optionBytes + TRAILER_BYTES;
     // Every captured frame passes here, so the block is reserved once and filled in place.
     const start = this.out.reserve(lenBytes);
@@ -145,15 +154,8 @@ export class PcapngWriter {
     view.setUint32(start + 20, bytes.length, true);
     view.setUint32(start + 24, origLen, true);
     let at = setPadded(view, to, start + EPB_FIXED_BYTES, bytes);
-    if (commentBytes > 0) {
-      view.setUint32(at, optionHeader(OPT_COMMENT, commentBytes), true);
-      at = setPadded(
-        view,
-        to,
-        at + 4,
-        commentBytes < comment.length ? comment.subarray(0, commentBytes) : comment,
-      );
-    }
+    at = setComment(view, to, at, comment);
+    for (let i = 0; i < further.length; i++) at = setComment(view, to, at, further[i]);
     if (outgoing !== undefined) {
       view.setUint32(at, optionHeader(OPT_EPB_FLAGS, 4), true);
       view.setUint32(at + 4, outgoing ? EPB_OUTBOUND : EPB_INBOUND, true);
@@ -208,6 +210,17 @@ export class PcapngWriter {
 const padded = (lenBytes: number): number => (lenBytes + 3) & ~3;
 
 const optionHeader = (code: number, lenBytes: number): number => code | (lenBytes << 16);
+
+const commentOptionBytes = ({ length }: Uint8Array): number =>
+  length > 0 ? OPTION_HEADER_BYTES + padded(Math.min(length, MAX_OPTION_BYTES)) : 0;
+
+/** Writes a comment option at `at`, and returns the offset after it. */
+function setComment(view: DataView, to: Uint8Array, at: number, comment: Uint8Array): number {
+  if (comment.length === 0) return at;
+  const kept = comment.length > MAX_OPTION_BYTES ? comment.subarray(0, MAX_OPTION_BYTES) : comment;
+  view.setUint32(at, optionHeader(OPT_COMMENT, kept.length), true);
+  return setPadded(view, to, at + OPTION_HEADER_BYTES, kept);
+}
 
 /** Writes `bytes` at `at`, pads them with zeros to whole words, and returns the offset after them. */
 function setPadded(view: DataView, to: Uint8Array, at: number, bytes: Uint8Array): number {

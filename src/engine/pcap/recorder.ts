@@ -47,6 +47,12 @@ export interface RecorderOptions {
   readonly direction?: FrameDirection | null;
 }
 
+/** Receives each frame from its tap. It is called from the packet path, so it must not throw. */
+export interface FrameOutput {
+  /** `copy` has the same bytes, if the recorder has made one. Reading it saves an allocation. */
+  frame(interfaceId: number, timeNs: number, skb: Skb, frameOff: number, copy: Uint8Array | null): void;
+}
+
 export type FrameDirection = "in" | "out";
 
 /** An interface of the capture. */
@@ -70,7 +76,6 @@ export interface UnseenPacket {
 /** The tap of one device. It stores its interface number to save a lookup per frame. */
 class PortTap implements NumberedTap {
   readonly recorder: Recorder;
-  readonly batchTap: BatchTap | undefined;
   readonly interfaceId: number;
   readonly dev: NetDevice;
 
@@ -78,7 +83,10 @@ class PortTap implements NumberedTap {
     this.recorder = recorder;
     this.interfaceId = interfaceId;
     this.dev = dev;
-    this.batchTap = recorder.acceptsBatches && (dev.flags & IFF_LOOPBACK) === 0 ? recorder : undefined;
+  }
+
+  get batchTap(): BatchTap | undefined {
+    return this.recorder.acceptsBatches && (this.dev.flags & IFF_LOOPBACK) === 0 ? this.recorder : undefined;
   }
 
   frame(_dev: NetDevice, skb: Skb, frameOff: number, outgoing: boolean): void {
@@ -96,7 +104,9 @@ export class Recorder implements BatchTap, LossWatcher {
   readonly unseen: UnseenPacket[] = [];
   /** Receives all frames, if it is set before the first. */
   queue: FrameQueue | null = null;
-  /** The number of frames that went to the queue, by interface. */
+  /** Also receives all frames, if it is set before the first. Without a queue, the recorder then holds none. */
+  output: FrameOutput | null = null;
+  /** The number of frames that went to the queue or the output, by interface. */
   private readonly queued: number[] = [];
   private readonly sim: Sim;
   private readonly options: RecorderOptions;
@@ -186,13 +196,18 @@ export class Recorder implements BatchTap, LossWatcher {
       if (!this.filter(skb.bytes, skb.view, frameOff, lenBytes, linkType)) return;
     }
     const timeNs = this.sim.now;
+    if (this.isStreamed) this.queued[interfaceId]++;
+    if (this.output !== null && this.queue === null) {
+      this.output.frame(interfaceId, timeNs, skb, frameOff, null);
+      return;
+    }
     const type = outgoing ? PACKET_OUTGOING : skb.pktType;
     const trace = this.hasTraces ? capturedTrace(skb) : null;
     const traceCount = trace === null ? 0 : trace.records.length;
     const tick = trace === null ? 0 : trace.tick();
     if (this.queue !== null) {
       const bytes = this.queue.buffers.add(skb, frameOff);
-      this.queued[interfaceId]++;
+      this.output?.frame(interfaceId, timeNs, skb, frameOff, bytes);
       this.queue.add({ timeNs, interfaceId, type, bytes, trace, traceCount, tick });
       return;
     }
@@ -218,7 +233,7 @@ export class Recorder implements BatchTap, LossWatcher {
    * Whether the frames of a replayed packet can be stored as one record, because none needs to be inspected.
    */
   get acceptsBatches(): boolean {
-    return this.filter === null && !this.hasTraces && this.options.direction == null;
+    return this.filter === null && !this.hasTraces && this.options.direction == null && !this.isStreamed;
   }
 
   packet(template: CaptureTemplate, from: number, to: number, skb: Skb): void {
@@ -228,7 +243,11 @@ export class Recorder implements BatchTap, LossWatcher {
 
   /** The number of frames that were captured but are not held, because the capture is streamed. */
   get omittedFrames(): number {
-    return this.queue === null ? 0 : this.queued.reduce((sum, count) => sum + count, 0) - this.frameCount;
+    return this.isStreamed ? this.queued.reduce((sum, count) => sum + count, 0) - this.frameCount : 0;
+  }
+
+  private get isStreamed(): boolean {
+    return this.queue !== null || this.output !== null;
   }
 
   /** Returns the interfaces that have captured a frame. */

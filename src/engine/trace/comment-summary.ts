@@ -31,7 +31,7 @@ function highlight(event: TraceEvent): string {
 }
 
 /** Names the rule or the reason that dropped the packet, or returns "". */
-function loss(lines: readonly TraceLine[], isDiscard: boolean): string {
+export function lossText(lines: readonly TraceLine[], isDiscard: boolean): string {
   const at = lines.findLastIndex(({ event }) => event.kind === "drop");
   const event = lines[at]?.event;
   if (event?.kind !== "drop") return "";
@@ -43,6 +43,16 @@ function loss(lines: readonly TraceLine[], isDiscard: boolean): string {
   return isRule ? `${verb} by ${before!.text}` : `${verb}: ${name}`;
 }
 
+/** Lists the translations, tunnels and other steps that change or repeat the packet, or returns "". */
+export function changesText(lines: readonly TraceLine[]): string {
+  let changes = "";
+  for (const { event } of lines) changes = joined(changes, highlight(event));
+  return changes;
+}
+
+const joined = (first: string, second: string): string =>
+  first === "" || second === "" ? first + second : `${first}, ${second}`;
+
 const isNextHop = ({ event: { kind } }: TraceLine): boolean =>
   kind === "route" || kind === "bridge" || kind === "deliver";
 
@@ -50,13 +60,9 @@ const isNextHop = ({ event: { kind } }: TraceLine): boolean =>
  * Summarizes the steps of a comment: a drop, then translations and tunnels, or else where the packet went. Returns ""
  * if the first step already says that.
  */
-export function commentSummary(lines: readonly TraceLine[], isDiscard: boolean): string {
+export function commentSummary(lines: readonly TraceLine[], loss: string, changes: string): string {
   if (lines.length < 2) return "";
-  let summary = loss(lines, isDiscard);
-  for (const { event } of lines) {
-    const text = highlight(event);
-    if (text !== "") summary = summary === "" ? text : `${summary}, ${text}`;
-  }
+  const summary = joined(loss, changes);
   if (summary !== "") return summary;
   const at = lines.findLastIndex(isNextHop);
   return at < 1 ? "" : lines[at].text[0].toUpperCase() + lines[at].text.slice(1);

@@ -4,7 +4,7 @@ import type { TraceRecord } from "../core/trace.ts";
 import type { IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { traceLines, traceText } from "./comment.ts";
-import { commentSummary } from "./comment-summary.ts";
+import { changesText, commentSummary, lossText } from "./comment-summary.ts";
 import { eventsOf, kindOf } from "./events.ts";
 import { isDiscard } from "./frame-fate.ts";
 import type { Tunnel } from "./tunnels.ts";
@@ -19,6 +19,9 @@ export interface FrameComment {
   readonly records: readonly TraceRecord[];
   readonly tunnels: readonly Tunnel[];
   readonly isDiscard: boolean;
+  /** The two parts of the summary: the drop, and the changes to the packet. Each can be "". */
+  readonly loss: string;
+  readonly changes: string;
   /** One line for each step. */
   readonly steps: string;
   /** The steps, after their summary. */
@@ -51,15 +54,18 @@ export class CommentCache {
     const discards = to > frame.from && isDiscard(all[to - 1], bytes, this.interfaces[interfaceId]);
     const key = connectionIn(all, frame.from, to) ?? interfaceId * 8 + type;
     const recent = this.recent.get(key) ?? [];
-    for (const comment of recent)
-      if (comment.isDiscard === discards && describes(comment, all, frame.from, to)) return comment;
+    for (let i = 0; i < recent.length; i++)
+      if (recent[i].isDiscard === discards && describes(recent[i], all, frame.from, to)) return recent[i];
     const records = all.slice(frame.from, to);
     const lines = traceLines(records);
     const steps = discards ? traceText(lines).replace(/^drop /m, "discard ") : traceText(lines);
-    const summary = commentSummary(lines, discards);
+    const loss = lossText(lines, discards);
+    const changes = changesText(lines);
+    const summary = commentSummary(lines, loss, changes);
     const text = summary === "" ? steps : `${summary}\n${steps}`;
     const tunnels = eventsOf(records, "tunnel");
-    const comment = { records, tunnels, isDiscard: discards, steps, text, bytes: this.arena.encode(text) };
+    const encoded = this.arena.encode(text);
+    const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, text, bytes: encoded };
     this.count++;
     // The description of a drop reads state, such as a path MTU, that is not configuration.
     this.describesState ||= records.some((record) => kindOf(record) === "drop");

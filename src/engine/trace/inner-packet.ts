@@ -6,7 +6,7 @@
 import { walkHeaders } from "../packet/headers.ts";
 import { LINKTYPE_RAW } from "../pcap/link-type.ts";
 import { ARP_LEN, arpSpa, arpTpa } from "../wire/arp.ts";
-import { ETH_HLEN, ETH_P_ARP, ethType } from "../wire/ethernet.ts";
+import { ETH_HLEN, ETH_P_ARP, ETH_P_IP, ethType } from "../wire/ethernet.ts";
 import { ICMP_HLEN, icmpIsError } from "../wire/icmp.ts";
 import {
   icmpv6IsError,
@@ -28,6 +28,7 @@ export const outermostIp = (linkType: number): number => (linkType === LINKTYPE_
  * A malformed header counts, because the kernel's drop of it is of interest. One that an ICMP error quotes does not.
  */
 export function innermostIp(view: DataView, linkType: number): number {
+  if (linkType !== LINKTYPE_RAW && isPlainTcp(view)) return ETH_HLEN;
   let ip = -1;
   for (const { name, off, end } of walkHeaders(view, linkType === LINKTYPE_RAW ? "ip" : "ethernet")) {
     if (name === "icmp" || name === "icmp6") break;
@@ -36,6 +37,12 @@ export function innermostIp(view: DataView, linkType: number): number {
   }
   return ip;
 }
+
+/** Most frames are TCP over IPv4 without a tunnel, and need no walk through their headers. */
+const isPlainTcp = (view: DataView): boolean =>
+  view.byteLength >= ETH_HLEN + IP6_HLEN &&
+  ethType(view, 0) === ETH_P_IP &&
+  ipProtocol(view, ETH_HLEN) === IPPROTO_TCP;
 
 /** The protocol, addresses, ports and TTL of a packet. */
 export interface Endpoints {

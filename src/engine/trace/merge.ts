@@ -5,11 +5,14 @@
 
 import { utf8Encode } from "../../util/utf8.ts";
 import { PACKET_OUTGOING } from "../core/skb.ts";
+import { viewOf } from "../packet/decode.ts";
+import { type CaptureLimits, NO_LIMITS } from "../pcap/capture-limits.ts";
 import { espKeyTable } from "../pcap/esp-keys.ts";
 import { claimRecords, type IndexedFrame, PacketIndex } from "../pcap/packet-index.ts";
 import { PcapngWriter, TLS_KEY_LOG, WIREGUARD_KEY_LOG } from "../pcap/pcapng.ts";
 import { type RecordedInterface, type Recorder, wallNsec, wallSec } from "../pcap/recorder.ts";
 import { wireguardKeyLog } from "../pcap/wireguard-keys.ts";
+import { SEC } from "../sim/sim.ts";
 import type { XfrmStateSpec } from "../xfrm/xfrm-state.ts";
 import { CommentCache, type FrameComment } from "./frame-comment.ts";
 import type { Place } from "./packet-fate.ts";
@@ -24,6 +27,9 @@ const MAX_LINES = 300;
 const FILE_COMMENT_BYTES = 1536;
 /** Wireshark decodes this UDP port as VXLAN by itself. */
 const IANA_VXLAN_PORT = 4789;
+/** The file comment of a file that Wireshark can analyse, although it has several interfaces. */
+export const PACKETS_ONCE = "Each packet appears on only one interface.";
+const NO_LINES: readonly string[] = [];
 
 /** Returns an interface's name in the merged file, such as `swarm-manager/ingress_sbox/eth1`. */
 export function interfaceLabel({ machine, netns, name }: Place): string {
@@ -60,10 +66,28 @@ export interface FrameReader {
   readonly note: string;
 }
 
+/** An action on the network during a capture, such as a crash. */
+export interface CaptureEvent {
+  readonly timeNs: number;
+  /** The number of frames that were captured before it. */
+  readonly frameCount: number;
+  readonly text: string;
+}
+
+export interface WrittenComment extends Pick<FrameComment, "text" | "bytes" | "tunnels"> {
+  /** Separate comments after the first, in UTF-8. */
+  readonly further?: readonly Uint8Array[];
+}
+
 /** What a merged file needs to know about its capture. All of it can grow between batches. */
 export interface MergeSource {
   readonly interfaces: readonly RecordedInterface[];
   readonly reader: FrameReader | null;
+  /** Each is named in the comment of the next frame that is written. */
+  readonly events?: readonly CaptureEvent[];
+  readonly limits?: CaptureLimits;
+  /** Whether the caller writes each packet on only one of its interfaces. */
+  readonly hasPacketsOnce?: boolean;
   /** Returns the TLS secrets since the previous call, in the NSS key log format. */
   newKeyLog(): string;
   /** Returns a number that changes with the configuration of any machine. */
@@ -75,6 +99,10 @@ export interface MergeSource {
 export class MergedWriter {
   private readonly source: MergeSource;
   private readonly writer = new PcapngWriter("", FILE_COMMENT_BYTES);
+  private readonly limits: CaptureLimits;
+  /** The number of frames that have been written. */
+  frameCount = 0;
+  private eventCount = 0;
   private interfaceCount = 0;
   private comments: CommentCache | null = null;
   private configGeneration = 0;
@@ -86,18 +114,35 @@ export class MergedWriter {
 
   constructor(source: MergeSource) {
     this.source = source;
+    this.limits = source.limits ?? NO_LIMITS;
   }
 
   /** Returns the next part of the file. The bytes are valid until the next call. */
-  write(frames: readonly IndexedFrame[]): Uint8Array {
+  write(
+    frames: readonly IndexedFrame[],
+    comments: readonly WrittenComment[] = this.commentsOf(frames),
+  ): Uint8Array {
     this.writeDeclarations();
-    const comments = this.currentComments();
-    for (const frame of frames) this.writeFrame(frame, comments.of(frame));
+    for (let i = 0; i < frames.length; i++) this.writeFrame(frames[i], comments[i]);
     return this.writer.drain();
+  }
+
+  /** Returns a complete file with these frames. Nothing may have been written before. */
+  wholeFile(frames: readonly IndexedFrame[]): Uint8Array {
+    const file = this.write(frames).slice();
+    file.set(this.header());
+    return file;
+  }
+
+  /** Returns the comment of each frame: the steps up to the next frame of its packet. */
+  commentsOf(frames: readonly IndexedFrame[]): FrameComment[] {
+    const cache = this.currentComments();
+    return frames.map((frame) => cache.of(frame));
   }
 
   /** The file comment: the gossip keys and unusual VXLAN ports of the frames so far. */
   get comment(): string {
+    if (this.source.hasPacketsOnce === true) return PACKETS_ONCE;
     const ports = [...this.vxlanPorts].filter((port) => port !== IANA_VXLAN_PORT);
     return [...ports.map((port) => `vxlan port ${port}`), this.source.reader?.note ?? ""].join("\n").trim();
   }
@@ -121,12 +166,21 @@ export class MergedWriter {
     return this.comments;
   }
 
-  private writeFrame({ sighting, copy }: IndexedFrame, comment: FrameComment): void {
+  private writeFrame({ sighting, number, copy }: IndexedFrame, comment: WrittenComment): void {
     const { timeNs, interfaceId, type, bytes } = sighting;
-    for (const tunnel of comment.tunnels) this.noteTunnel(tunnel);
-    this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), bytes, {
+    for (let i = 0; i < comment.tunnels.length; i++) this.noteTunnel(comment.tunnels[i]);
+    const { linkType } = this.source.interfaces[interfaceId];
+    // The reader reassembles streams, so it also needs the frames that the filter rejects.
+    const decoded = this.source.reader?.lines(bytes, linkType, interfaceId) ?? NO_LINES;
+    const { filter, snapLen } = this.limits;
+    if (filter !== null && !filter(bytes, viewOf(bytes), 0, bytes.length, linkType)) return;
+    const kept = bytes.length > snapLen ? bytes.subarray(0, snapLen) : bytes;
+    this.frameCount++;
+    this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), kept, {
+      origLen: bytes.length,
       outgoing: type === PACKET_OUTGOING,
-      comment: this.withDecodedLines(comment, bytes, interfaceId),
+      comment: decoded.length === 0 ? comment.bytes : withLines(comment, decoded),
+      further: this.withEvents(comment, number),
       packetId: copy?.packet.id,
     });
   }
@@ -135,7 +189,7 @@ export class MergedWriter {
   private writeDeclarations(): void {
     const { source, writer } = this;
     for (const added of source.interfaces.slice(this.interfaceCount))
-      writer.addInterface(interfaceLabel(added), "", added.linkType);
+      writer.addInterface(interfaceLabel(added), "", added.linkType, this.limits.snapLen);
     this.interfaceCount = source.interfaces.length;
     const keyLog = source.newKeyLog();
     if (keyLog !== "") writer.addSecrets(TLS_KEY_LOG, keyLog);
@@ -152,16 +206,24 @@ export class MergedWriter {
     if (keys !== undefined) this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
   }
 
-  private withDecodedLines(
-    { text, bytes }: FrameComment,
-    frame: Uint8Array,
-    interfaceId: number,
-  ): Uint8Array {
-    const { reader, interfaces } = this.source;
-    const lines = reader?.lines(frame, interfaces[interfaceId].linkType, interfaceId);
-    if (lines === undefined || lines.length === 0) return bytes;
-    const shown = lines.slice(0, MAX_LINES);
-    if (shown.length < lines.length) shown.push(`and ${lines.length - shown.length} more lines`);
-    return utf8Encode([...(text === "" ? [] : [text]), ...shown].join("\n"));
+  /** Returns a frame's further comments, and one for each earlier event that no frame has named yet. */
+  private withEvents({ further }: WrittenComment, frameNumber: number): readonly Uint8Array[] | undefined {
+    const { events } = this.source;
+    if (events === undefined) return further;
+    const from = this.eventCount;
+    while (this.eventCount < events.length && events[this.eventCount].frameCount <= frameNumber)
+      this.eventCount++;
+    if (from === this.eventCount) return further;
+    const latest = events.slice(from, this.eventCount).slice(-MAX_LINES);
+    return [...(further ?? []), ...latest.map((event) => utf8Encode(eventLine(event)))];
   }
+}
+
+const eventLine = ({ timeNs, text }: CaptureEvent): string =>
+  `event at ${(timeNs / SEC).toFixed(3)} s: ${text}`;
+
+function withLines({ text }: WrittenComment, lines: readonly string[]): Uint8Array {
+  const shown = lines.slice(0, MAX_LINES);
+  if (shown.length < lines.length) shown.push(`and ${lines.length - shown.length} more lines`);
+  return utf8Encode([...(text === "" ? [] : [text]), ...shown].join("\n"));
 }

@@ -131,6 +131,22 @@ export interface PacketFate {
   readonly arrived: boolean;
 }
 
+/** Returns the best fate among one or more copies of a packet. */
+export function fateOfCopies(copies: readonly PacketTrace[]): PacketFate {
+  const meant = copies.filter((copy) => !endsHarmlessly(copy));
+  const all = (meant.length > 0 ? meant : copies).map((copy) => ({ copy, fate: fateOfCopy(copy) }));
+  const arrived = all.find(({ fate }) => fate === "arrived");
+  if (arrived !== undefined) return { copy: arrived.copy, end: null, arrived: true };
+  // Fragments time out because a sibling was dropped, so that drop comes first.
+  const lost =
+    all.findLast(({ fate }) => typeof fate === "object" && fate.cause !== "FRAG_TIMEOUT") ??
+    all.findLast(({ fate }) => typeof fate === "object");
+  const { copy, fate } = lost ?? all.at(-1)!;
+  return { copy, end: typeof fate === "object" ? fate : null, arrived: false };
+}
+
+export const hasArrived = (copy: PacketTrace): boolean => fateOfCopy(copy) === "arrived";
+
 /** The fates of the packets of a traced capture. */
 export class PacketFates {
   private readonly copies = new Map<PacketTrace, Set<PacketTrace>>();
@@ -150,17 +166,8 @@ export class PacketFates {
   /** Returns the fate of the packet that `trace` belongs to. The packet must be in this capture. */
   of(trace: PacketTrace): PacketFate {
     const copies = [...this.copies.get(trace.origin)!];
-    const meant = copies.filter((copy) => !endsHarmlessly(copy));
     if (copies.every(isOtherHost)) return { copy: trace.origin, end: null, arrived: false };
-    const all = (meant.length > 0 ? meant : copies).map((copy) => ({ copy, fate: fateOfCopy(copy) }));
-    const arrived = all.find(({ fate }) => fate === "arrived");
-    if (arrived !== undefined) return { copy: arrived.copy, end: null, arrived: true };
-    // Fragments time out because a sibling was dropped, so that drop comes first.
-    const lost =
-      all.findLast(({ fate }) => typeof fate === "object" && fate.cause !== "FRAG_TIMEOUT") ??
-      all.findLast(({ fate }) => typeof fate === "object");
-    const { copy, fate } = lost ?? all.at(-1)!;
-    return { copy, end: typeof fate === "object" ? fate : null, arrived: false };
+    return fateOfCopies(copies);
   }
 
   /** Returns where the packet was dropped; null if it was not, or if the capture has no traces. */

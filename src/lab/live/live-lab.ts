@@ -23,6 +23,7 @@ import { type Child, type ShellContext, startChild } from "../../userland/shell/
 import { ProgramRecorder } from "../../userland/shell/runtime/program-log.ts";
 import type { Io } from "../../userland/shell/runtime/streams.ts";
 import { type InnerShell, TerminalInput, Tty } from "../../userland/shell/runtime/tty.ts";
+import { commandLabel } from "../../userland/shell/syntax/command-label.ts";
 import { hasLines, parseShell } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { Lab, type LabSpec } from "../lab.ts";
@@ -60,6 +61,17 @@ export function resolverAt({ orchestrators }: Lab, machine: Machine, ns: NetNs):
     .find((container) => container.ns === ns)
     ?.resolver();
 }
+
+/** Captures do not mark these console commands, which change nothing in the network. */
+const PASSIVE_COMMANDS: ReadonlySet<LabCommand["kind"]> = new Set([
+  "wait",
+  "wait-until",
+  "skip",
+  "capture-start",
+  "capture-stop",
+  "help",
+  "nat-list",
+]);
 
 export class LiveLab {
   readonly lab: Lab;
@@ -208,6 +220,7 @@ export class LiveLab {
       throw new UsageError(`${machineName} is off: run \`lab$ boot ${machineName}\` first`, 2);
     if (machine.isFrozen)
       throw new UsageError(`${machineName} is frozen: run \`lab$ thaw ${machineName}\` first`, 2);
+    this.lab.markEvent(`${machineName}$ ${commandLabel(command)}`);
     if (machineConsole.unfinished?.process.exitStatus !== null) machineConsole.unfinished = null;
     if (netns === "host" && machineConsole.unfinished !== null) {
       machineConsole.tty.type({ script, lenient: isScript || hasLines(script) });
@@ -319,7 +332,9 @@ export class LiveLab {
 
   /** Runs a console command. */
   runConsole(command: string): ShellResult {
-    return this.execute(parseLabCommand(command, this.lab.spec));
+    const parsed = parseLabCommand(command, this.lab.spec);
+    if (!PASSIVE_COMMANDS.has(parsed.kind)) this.lab.markEvent(`lab$ ${command.trim()}`);
+    return this.execute(parsed);
   }
 
   execute(command: LabCommand): ShellResult {

@@ -6,9 +6,9 @@
 
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
-import { PcapngWriter, TLS_KEY_LOG } from "../../engine/pcap/pcapng.ts";
-import { Recorder, wallSec } from "../../engine/pcap/recorder.ts";
-import { SEC } from "../../engine/sim/sim.ts";
+import type { CaptureLimits } from "../../engine/pcap/capture-limits.ts";
+import { PacketIndex } from "../../engine/pcap/packet-index.ts";
+import { Recorder } from "../../engine/pcap/recorder.ts";
 import { interfaceLabel } from "../../engine/trace/merge.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import { ipHeaderLen, ipProtocol } from "../../engine/wire/inet.ts";
@@ -66,10 +66,11 @@ export class ManagerCapture implements ControlPlaneCapture {
    * Returns a pcapng file with the connections that were active on the capture's interfaces, each from its
    * SYN, and their TLS secrets. Returns null if there were none.
    */
-  pcapng({ startedNs, stoppedNs, recorder: { interfaces } }: NetworkCapture): Uint8Array | null {
+  pcapng(capture: NetworkCapture, limits?: CaptureLimits): Uint8Array | null {
+    const { startedNs, stoppedNs } = capture;
     const { recorder } = this;
     const untilNs = stoppedNs ?? this.lab.sim.now;
-    const wanted = new Set(interfaces.map(interfaceLabel));
+    const wanted = new Set(capture.recorder.interfaces.map(interfaceLabel));
     const frames = this.conversations(untilNs)
       .filter(
         ({ lastNs, interfaceId }) =>
@@ -78,16 +79,17 @@ export class ManagerCapture implements ControlPlaneCapture {
       .flatMap((conversation) => conversation.frames)
       .sort((a, b) => a - b);
     if (frames.length === 0) return null;
-    const writer = new PcapngWriter();
-    writer.addSecrets(TLS_KEY_LOG, this.secrets.tlsBetween(recorder.frameTimeNs(frames[0]), untilNs));
-    for (const one of recorder.interfaces) writer.addInterface(interfaceLabel(one), "", one.linkType);
-    for (const i of frames) {
-      const timeNs = recorder.frameTimeNs(i);
-      const bytes = recorder.frameBytes(i);
-      const outgoing = recorder.frameOutgoing(i);
-      writer.addFrame(recorder.frameInterface(i), wallSec(timeNs), timeNs % SEC, bytes, { outgoing });
-    }
-    return writer.finish();
+    const writer = capture.mergedWriter({
+      interfaces: recorder.interfaces,
+      newKeyLog: () => this.secrets.tlsBetween(recorder.frameTimeNs(frames[0]), untilNs),
+      reader: null,
+      events: [],
+      hasPacketsOnce: true,
+      limits,
+    });
+    const index = new PacketIndex();
+    const file = writer.wholeFile(frames.map((i) => index.add(recorder.sightingAt(i))));
+    return writer.frameCount === 0 ? null : file;
   }
 
   private conversations(untilNs: number): Conversation[] {

@@ -61,7 +61,7 @@ const GROUPS: Readonly<Record<string, readonly (readonly [resource: string, limi
     ["Rules in one `nft` or `iptables-restore` input", count(MAX_RULES)],
     ["Elements of one IP set or nftables set", count(MAX_SET_ELEMENTS)],
     ["Objects in one manifest", count(MAX_MANIFEST_OBJECTS)],
-    ["`all.pcapng` of one capture", `${MAX_CAPTURE_GIB} GiB`],
+    ["`all.pcapng` of one capture, or its pcap files together", `${MAX_CAPTURE_GIB} GiB`],
     [
       "One run of `load`",
       `${count(MAX_RATE)} requests per second, ${MAX_LOAD_HOURS} hours, ${count(MAX_REQUESTS)} requests`,

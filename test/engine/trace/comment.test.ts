@@ -9,7 +9,7 @@ import {
   TRACE_RULE,
 } from "../../../src/engine/core/trace.ts";
 import { traceLines, traceText } from "../../../src/engine/trace/comment.ts";
-import { commentSummary } from "../../../src/engine/trace/comment-summary.ts";
+import { changesText, commentSummary, lossText } from "../../../src/engine/trace/comment-summary.ts";
 
 test("a comment lists rules, policies, encapsulation and drops once, and its summary starts with the drop", () => {
   const table = { name: "nat" };
@@ -28,7 +28,9 @@ test("a comment lists rules, policies, encapsulation and drops once, and its sum
     record(TRACE_POLICY, 0, 0, { name: "FORWARD", table: { name: "filter" } }),
     record(TRACE_DROP, DROP.NETFILTER_DROP, 0, { dev: null, dst: null, mtu: 0 }),
   ]);
-  expect(commentSummary(lines, false)).toBe("Dropped by filter FORWARD policy DROP, GRE to 10.0.0.7");
+  expect(commentSummary(lines, lossText(lines, false), changesText(lines))).toBe(
+    "Dropped by filter FORWARD policy DROP, GRE to 10.0.0.7",
+  );
   expect(traceText(lines).split("\n")).toEqual([
     "nat PREROUTING -> DOCKER-INGRESS #1 DNAT to 172.18.0.2:8080",
     "nat INPUT #2 MARK set 0x100",

@@ -1,0 +1,72 @@
+/** Writes the pcap file of each interface, straight from the taps. */
+import type { Skb } from "../../engine/core/skb.ts";
+import type { CaptureLimits } from "../../engine/pcap/capture-limits.ts";
+import { PcapWriter } from "../../engine/pcap/pcap.ts";
+import { type RecordedInterface, wallNsec, wallSec } from "../../engine/pcap/recorder.ts";
+import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
+
+/** The frames of an interface are written in pieces of about this size. */
+const PIECE_BYTES = 96 << 10;
+
+interface InterfaceFile {
+  readonly writer: PcapWriter;
+  readonly file: StagedFile;
+}
+
+/** The methods throw system errors. */
+export class InterfaceFiles {
+  /** The size of all files so far. */
+  sizeBytes = 0;
+  /** The number of the interface with the first frame. */
+  first: number | null = null;
+  private readonly staged: StagedDirectory;
+  private readonly interfaces: readonly RecordedInterface[];
+  private readonly limits: CaptureLimits;
+  /** By interface number. An interface without frames has no file. */
+  private readonly files: (InterfaceFile | undefined)[] = [];
+
+  constructor(staged: StagedDirectory, interfaces: readonly RecordedInterface[], limits: CaptureLimits) {
+    this.staged = staged;
+    this.interfaces = interfaces;
+    this.limits = limits;
+  }
+
+  /** Adds the frame from `off` to the packet's tail, if it matches the filter. */
+  add(
+    interfaceId: number,
+    timeNs: number,
+    { bytes, view, tail }: Skb,
+    off: number,
+    copy: Uint8Array | null,
+  ): void {
+    const { filter, snapLen } = this.limits;
+    const lenBytes = tail - off;
+    if (filter !== null && !filter(bytes, view, off, lenBytes, this.interfaces[interfaceId].linkType)) return;
+    const { writer, file } = this.files[interfaceId] ?? this.open(interfaceId);
+    const keptBytes = Math.min(lenBytes, snapLen);
+    if (copy === null) writer.add(wallSec(timeNs), wallNsec(timeNs), bytes, off, keptBytes, lenBytes, view);
+    else writer.add(wallSec(timeNs), wallNsec(timeNs), copy, 0, keptBytes, lenBytes);
+    if (writer.length < PIECE_BYTES) return;
+    this.sizeBytes += writer.length;
+    this.staged.append(file, writer.drain());
+  }
+
+  has(interfaceId: number): boolean {
+    return this.files[interfaceId] !== undefined;
+  }
+
+  /** Completes the file of an interface that has one. */
+  finish(interfaceId: number): StagedFile {
+    const { writer, file } = this.files[interfaceId]!;
+    this.staged.append(file, writer.drain());
+    return file;
+  }
+
+  private open(interfaceId: number): InterfaceFile {
+    const writer = new PcapWriter(false, this.interfaces[interfaceId].linkType, this.limits.snapLen);
+    const opened = { writer, file: this.staged.create() };
+    this.files[interfaceId] = opened;
+    this.first ??= interfaceId;
+    return opened;
+  }
+}

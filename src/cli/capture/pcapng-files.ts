@@ -1,0 +1,72 @@
+/** Writes the pcapng files of a capture, and their keys. */
+import type { NetworkCapture } from "../../engine/network-capture.ts";
+import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
+import { ClientFrames, type CommentedFrames } from "../../engine/trace/client-frames.ts";
+import type { MergedWriter } from "../../engine/trace/merge.ts";
+import type { CaptureSettings } from "./capture-settings.ts";
+import { HttpsFrames } from "./https-frames.ts";
+import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
+
+/** The file with the frames of all interfaces. */
+export const MERGED_FILE = "all.pcapng";
+/** The file with each connection once, as its client saw it. */
+export const CONNECTIONS_FILE = "connections.pcapng";
+/** The HTTPS connections of {@link CONNECTIONS_FILE}. */
+export const HTTPS_FILE = "https.pcapng";
+/** The file with the managers' control traffic. */
+export const MANAGERS_FILE = "managers.pcapng";
+/** Wireshark's name for its table of ESP keys. */
+export const ESP_KEYS_FILE = "esp_sa";
+
+/** The methods throw system errors. */
+export class PcapngFiles {
+  /** The size of {@link MERGED_FILE} so far. */
+  sizeBytes = 0;
+  readonly merged: MergedWriter;
+  private readonly staged: StagedDirectory;
+  private readonly clientFrames: ClientFrames;
+  private readonly httpsFrames = new HttpsFrames();
+  private readonly writers = new Map<string, MergedWriter>();
+  private readonly files = new Map<string, StagedFile>();
+
+  constructor(staged: StagedDirectory, capture: NetworkCapture, limits: CaptureSettings) {
+    this.staged = staged;
+    capture.markEvents();
+    this.clientFrames = new ClientFrames(capture, limits.controlPorts);
+    this.merged = capture.mergedWriter({ limits });
+    this.writers.set(MERGED_FILE, this.merged);
+    for (const name of [CONNECTIONS_FILE, HTTPS_FILE])
+      this.writers.set(name, capture.mergedWriter({ limits, reader: null, hasPacketsOnce: true }));
+  }
+
+  add(frames: readonly IndexedFrame[]): void {
+    const comments = this.merged.commentsOf(frames);
+    const blocks = this.merged.write(frames, comments);
+    this.sizeBytes += blocks.length;
+    this.append(MERGED_FILE, blocks);
+    const ofClients = this.clientFrames.select({ frames, comments });
+    this.addSelection(CONNECTIONS_FILE, ofClients);
+    this.addSelection(HTTPS_FILE, this.httpsFrames.select(ofClients));
+  }
+
+  /** Completes the files, and returns them by name. `managers` is the contents of {@link MANAGERS_FILE}, or null. */
+  finish(managers: Uint8Array | null): ReadonlyMap<string, StagedFile> {
+    for (const [name, writer] of this.writers)
+      if (name !== MERGED_FILE && writer.frameCount === 0) this.files.delete(name);
+      else this.staged.replaceStart(this.files.get(name)!, writer.header());
+    if (managers !== null) this.append(MANAGERS_FILE, managers);
+    const espKeys = this.merged.espKeys();
+    if (espKeys !== "") this.append(ESP_KEYS_FILE, espKeys);
+    return this.files;
+  }
+
+  private addSelection(name: string, { frames, comments }: CommentedFrames): void {
+    if (frames.length > 0) this.append(name, this.writers.get(name)!.write(frames, comments));
+  }
+
+  private append(name: string, content: Uint8Array | string): void {
+    const file = this.files.get(name) ?? this.staged.create();
+    this.files.set(name, file);
+    this.staged.append(file, content);
+  }
+}

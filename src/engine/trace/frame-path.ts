@@ -1,0 +1,23 @@
+/** Finds the path of one frame among the copies and fragments of its packet. The frames must have traces. */
+import type { IndexedFrame } from "../pcap/packet-index.ts";
+import { fateOfCopies } from "./packet-fate.ts";
+
+/** Reports whether the buffer that `later` shows, or one that it was copied from, was captured before as `earlier`. */
+export function leadsTo({ sighting: earlier }: IndexedFrame, { sighting: later }: IndexedFrame): boolean {
+  let untilTick = later.tick;
+  for (let trace = later.trace; trace !== null; trace = trace.parent) {
+    if (trace === earlier.trace) return earlier.tick < untilTick;
+    untilTick = trace.madeAt;
+  }
+  return false;
+}
+
+/** Returns the frames from the sender through `frame` to the receiver or the drop. It omits flooded copies. */
+export function pathThrough(frame: IndexedFrame): readonly IndexedFrame[] {
+  const { frames } = frame.copy!.packet;
+  if (frames.every(({ copy }) => copy === frame.copy)) return frames;
+  const ends = frames.filter((end) => end.copy!.lastFrame === end && (end === frame || leadsTo(frame, end)));
+  const { copy } = fateOfCopies(ends.map(({ sighting }) => sighting.trace!));
+  const last = ends.find(({ sighting }) => sighting.trace === copy)!;
+  return frames.filter((other) => other === last || leadsTo(other, last));
+}
