@@ -16,7 +16,7 @@ const LAYERS: Readonly<Record<string, string>> = {
     "wire, sim < libxtables < core < sched < inet < ipv4 < ipv6 < socket < tcp < xfrm < netfilter < iptables < drivers < vxlan < bridge < ipvs < ctl < iptables-cli < nat-gateway < packet < pcap < trace < * < api < index.ts",
   "src/swarm":
     "errors, go-template, process, raft < rpc < api < profile, random < network < gossip, manager < agent, decode < dockerd",
-  "src/kube": "api < control, proxy < node < *",
+  "src/kube": "api < control, proxy < node < plane < *",
   "src/cli":
     "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, explain, live, load, new, pcap, reach, run, stitch, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",

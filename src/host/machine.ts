@@ -60,6 +60,8 @@ export class Machine {
   isFrozen = false;
   /** The processes that have not exited, oldest first. */
   readonly running = new Set<Process>();
+  /** Called after the machine has been paused or resumed. */
+  onFreezeChange: (() => void) | null = null;
   readonly cpu: Cpu;
   /** The CA and the secrets of HTTPS, which the machines of a lab share. */
   readonly pki: Pki;
@@ -153,6 +155,7 @@ export class Machine {
   freeze(): void {
     this.isFrozen = true;
     this.kernel.sim.freeze(this.kernel.owner);
+    this.onFreezeChange?.();
   }
 
   /**
@@ -164,6 +167,7 @@ export class Machine {
     this.isFrozen = false;
     sim.thaw(owner);
     for (const ns of namespaces) for (const dev of ns.devices()) nicOf(dev)?.port?.release();
+    this.onFreezeChange?.();
   }
 
   /**

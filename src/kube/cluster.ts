@@ -1,6 +1,6 @@
 /**
- * A cluster: its objects, its pods and its nodes. There is no API server and no control traffic. Each change runs the
- * controllers and reprograms the nodes at once.
+ * A cluster: its objects, its pods and its nodes. Each change runs the controllers and publishes snapshots. A node acts
+ * only on the snapshots that have reached it, which `plane/` decides.
  */
 
 import type { Notes } from "../engine/core/notes.ts";
@@ -10,9 +10,9 @@ import { formatCidr, parseIp4 } from "../engine/wire/address.ts";
 import type { ImageTable } from "../host/images/images.ts";
 import type { Machine } from "../host/machine.ts";
 import type { ProgramEvent } from "../host/program-event.ts";
-import { after, Debounce } from "../host/timers.ts";
 import { addToGroup, indexBy } from "../util/group-by.ts";
 import type { Prng } from "../util/prng.ts";
+import { Feed } from "./api/feed.ts";
 import { KINDS, kindOf, labName, WORKLOAD_KINDS } from "./api/kinds.ts";
 import { FieldError, sortedJson } from "./api/manifest.ts";
 import { Pod } from "./api/pod.ts";
@@ -20,32 +20,46 @@ import type { KubeObject, Objects, Service, Workload } from "./api/schema.ts";
 import { matches } from "./api/selector.ts";
 import { type ClusterSettings, GRACE_SEC } from "./api/settings.ts";
 import { isCore, Store } from "./api/store.ts";
+import { clusterTimer } from "./api/timers.ts";
 import { endpointChanges } from "./control/endpoint-changes.ts";
 import { candidatePods, slicesOf } from "./control/endpoints.ts";
 import { Exposure } from "./control/exposure.ts";
 import { isSelectable, resolvePolicies } from "./control/network-policy.ts";
+import { NodeLifecycle } from "./control/node-lifecycle.ts";
 import { notesOf } from "./control/notes.ts";
 import { type PodControl, Rollout } from "./control/rollout.ts";
 import { completeService } from "./control/services.ts";
-import { systemObjects } from "./control/system-objects.ts";
-import { allowsNode, completeWorkload, ownerName, podsOf, schedule } from "./control/workloads.ts";
+import { apiEndpoints, systemObjects } from "./control/system-objects.ts";
+import { ZONE_LABEL } from "./control/topology.ts";
+import {
+  allowsNode,
+  completeWorkload,
+  type NodeView,
+  ownerName,
+  podsOf,
+  schedule,
+} from "./control/workloads.ts";
 import type { PodShell } from "./node/container.ts";
-import { NODE_PREFIX_LEN } from "./node/flannel.ts";
+import { type Lease, NODE_PREFIX_LEN } from "./node/flannel.ts";
+import { callPeer } from "./node/flannel-wireguard.ts";
 import { ingressControllerObjects } from "./node/ingress-controller.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
 import type { ProbePorts } from "./node/prober.ts";
+import { copyStatus, isSameNetwork, type NetworkState, type NodeStatus } from "./node/snapshots.ts";
+import type { ControlPlane, PlaneContext } from "./plane/control-plane.ts";
+import { HostedPlane } from "./plane/hosted.ts";
+import { OutsidePlane } from "./plane/outside.ts";
 import { ProxyCache } from "./proxy/cache.ts";
 import type { NftParser } from "./proxy/nftables.ts";
 import type { ServiceState } from "./proxy/service-ports.ts";
 
-/** The default node-monitor-grace-period, and the default toleration of an unreachable node. */
-export const NOT_READY_NS = 50 * SEC;
-export const EVICTION_NS = 300 * SEC;
 /** The changes that pods report within this time share one synchronization. */
 const BATCH_NS = 20 * MS;
-/** Assumed for rollouts: the time to start a pod whose image is present, and for a deletion to reach kube-proxy. */
-const POD_START_NS = SEC;
+/** The assumed time until the EndpointSlices show the deletion of a workload's pod. */
 const ENDPOINT_LAG_NS = 500 * MS;
+/** The time for one round of WireGuard handshakes, and the longest wait for the first control connections. */
+const HANDSHAKE_NS = SEC;
+const CONNECT_NS = 8 * SEC;
 /** flanneld reads this annotation of its Node when it starts. */
 export const PUBLIC_IP_ANNOTATION = "flannel.alpha.coreos.com/public-ip-overwrite";
 
@@ -67,7 +81,7 @@ export const clusterOf = (machine: Machine): Cluster | null => clusters.get(mach
 export const isWorkload = (object: KubeObject): object is Workload =>
   KINDS.includes(kindOf(object)) && WORKLOAD_KINDS.some((kind) => kind === object.kind);
 
-export class Cluster implements NodeContext {
+export class Cluster implements NodeContext, PlaneContext {
   readonly settings: ClusterSettings;
   readonly images: ImageTable;
   readonly nftParser: NftParser;
@@ -79,6 +93,10 @@ export class Cluster implements NodeContext {
   pods: Pod[] = [];
   /** The Services with their endpoints, as of the last synchronization. */
   services: readonly ServiceState[] = [];
+  readonly network: Feed<NetworkState>;
+  readonly plane: ControlPlane;
+  lifecycle = new NodeLifecycle();
+  isConnected = false;
   shell: PodShell | null = null;
   readonly probePorts: ProbePorts = new Map();
   /** The latest `kubectl exec`, whose connections can start on another machine than the command. */
@@ -93,8 +111,10 @@ export class Cluster implements NodeContext {
   private readonly notes: ClusterOptions["notes"];
   /** The built-in Service kube-dns, until the user changes it. */
   private builtInDns: Service | undefined;
-  private readonly batch: Debounce;
-  private hasRolledOut = false;
+  /** The lease that each node has last reported. */
+  private readonly leases = new Map<KubeNode, Lease>();
+  private isSyncDue = false;
+  private hasReplaced = false;
 
   constructor({ settings, sim, prng, images, notes, nftParser }: ClusterOptions) {
     this.settings = settings;
@@ -104,7 +124,25 @@ export class Cluster implements NodeContext {
     this.notes = notes;
     this.exposure = new Exposure(notes, this.store);
     this.nftParser = nftParser;
-    this.batch = new Debounce(sim, BATCH_NS, () => this.sync());
+    this.network = new Feed(sim, isSameNetwork);
+    this.plane =
+      settings.controlPlane === undefined
+        ? new OutsidePlane(this)
+        : new HostedPlane(this, settings.controlPlane, prng.stream("control-plane"));
+  }
+
+  /** The nodes that run the control plane. */
+  get members(): KubeNode[] {
+    return this.plane instanceof HostedPlane ? this.plane.hosts : [];
+  }
+
+  /** True while a change is crossing the network. */
+  get isPropagating(): boolean {
+    return this.plane instanceof HostedPlane && (this.isSyncDue || this.plane.isPropagating);
+  }
+
+  zoneOf(node: string): string | undefined {
+    return this.store.get("Node", undefined, node)?.metadata.labels?.[ZONE_LABEL] || undefined;
   }
 
   nodeOf(name: string | null): KubeNode | undefined {
@@ -118,6 +156,7 @@ export class Cluster implements NodeContext {
     this.nodes.push(node);
     clusters.set(machine, this);
     node.boot();
+    this.plane.attach(node);
     this.apply({ apiVersion: "v1", kind: "Node", metadata: { name: node.name } });
     if (this.nodes.length > 1) return;
     for (const object of systemObjects(this.settings, node.address)) this.apply(object);
@@ -132,10 +171,26 @@ export class Cluster implements NodeContext {
     this.sync();
   }
 
+  /** Makes the first connections of a new lab. `runUntil` advances virtual time by at most `limitNs`. */
+  connect(runUntil: (isDone: () => boolean, limitNs: number) => void): void {
+    const { nodes, plane, sim } = this;
+    this.isConnected = true;
+    // Two nodes call one after the other, because handshakes that cross both fail.
+    for (const order of this.settings.flannel === "wireguard" ? [nodes, nodes.toReversed()] : []) {
+      for (const [i, { machine }] of order.entries())
+        for (const { lease } of order.slice(0, i)) callPeer(machine.hostNs, lease);
+      sim.runUntil(sim.now + HANDSHAKE_NS);
+    }
+    if (!(plane instanceof HostedPlane)) return;
+    this.apply(apiEndpoints(plane.hosts.map(({ publicAddress }) => publicAddress)));
+    this.sync();
+    plane.start((isDone) => runUntil(isDone, CONNECT_NS));
+  }
+
   /** Called when a node's machine has booted again. */
   rejoin(node: KubeNode): void {
-    if (!node.isReady) this.report({ kind: "node-up", source: "Kubernetes", subject: node.name });
     node.boot();
+    this.plane.attach(node);
     this.restartFlannel(node);
   }
 
@@ -148,25 +203,36 @@ export class Cluster implements NodeContext {
     this.sync();
   }
 
-  /** Called just before a node loses power. Its pods stay endpoints until the cluster would notice. */
+  /** Called just before a node loses power. */
   powerOff(node: KubeNode): void {
-    const { kernel } = node.machine;
     node.powerOff();
+    this.plane.detach(node);
     this.exposure.watchPods(this.pods);
-    const ifStillOff = (delayNs: number, act: (pod: Pod) => void): void =>
-      void after(this.sim, delayNs, () => {
-        if (node.machine.kernel !== kernel) return;
-        if (node.isReady) this.report({ kind: "node-down", source: "Kubernetes", subject: node.name });
-        node.isReady = false;
-        for (const pod of this.pods) if (pod.nodeName === node.name) act(pod);
-        this.sync();
-      });
-    ifStillOff(NOT_READY_NS, (pod) => {
-      pod.isLost = true;
-    });
-    ifStillOff(NOT_READY_NS + EVICTION_NS, (pod) => {
-      if (!pod.owner.startsWith("DaemonSet/")) this.deletePod(pod);
-    });
+  }
+
+  setReady(node: KubeNode, isReady: boolean): void {
+    if (node.isReady === isReady) return;
+    node.isReady = isReady;
+    this.report({ kind: isReady ? "node-up" : "node-down", source: "Kubernetes", subject: node.name });
+    // The pods of a node that returns stay lost until it reports them.
+    if (!isReady) for (const pod of this.pods) if (pod.nodeName === node.name) pod.isLost = true;
+  }
+
+  setLeader({ name }: KubeNode): void {
+    this.lifecycle = new NodeLifecycle();
+    this.report({ kind: "leader", source: "Kubernetes", subject: name });
+  }
+
+  accept(node: KubeNode, { lease, running, ended }: NodeStatus): void {
+    this.leases.set(node, lease);
+    for (const [pod, containers] of running) {
+      pod.containers = containers;
+      pod.isLost = !node.isReady;
+    }
+    if (ended.length === 0) return;
+    this.pods = this.pods.filter((pod) => !ended.includes(pod));
+    // Some pods are replaced only after they have ended.
+    this.changed();
   }
 
   /** Creates or replaces an object. It has its namespace, if its kind has one. Throws FieldError. Call `sync` next. */
@@ -255,7 +321,7 @@ export class Cluster implements NodeContext {
 
   /** Deletes an object and what it owns. `graceSec` overrides a pod's own grace period. Call `sync` next. */
   delete(object: KubeObject, graceSec?: number): void {
-    if (isCore(object, "Pod")) this.deletePod(this.podOf(object)!, graceSec);
+    if (isCore(object, "Pod")) this.retirePod(this.podOf(object)!, graceSec);
     else this.store.delete(object);
     if (isWorkload(object)) for (const pod of podsOf(object, this.pods)) this.deletePod(pod);
     if (!isCore(object, "Namespace")) return;
@@ -266,51 +332,45 @@ export class Cluster implements NodeContext {
   /** A pod without a grace period disappears at once, even if its node is off. */
   private deletePod(pod: Pod, graceSec = pod.spec.terminationGracePeriodSeconds ?? GRACE_SEC): void {
     pod.deadlineNs = Math.min(pod.deadlineNs ?? Infinity, this.sim.now + graceSec * SEC);
+    pod.graceNs = Math.min(pod.graceNs ?? Infinity, graceSec * SEC);
     if (graceSec === 0 || this.nodeOf(pod.nodeName) === undefined)
       this.pods = this.pods.filter((other) => other !== pod);
-    else after(this.sim, graceSec * SEC, () => this.pods.includes(pod) && this.changed());
+  }
+
+  /** Deletes a pod. If its workload goes on, it gets new connections for a moment after its stop signal. */
+  private retirePod(pod: Pod, graceSec?: number): void {
+    const isListed = pod.owner !== "" && pod.isReady && !pod.isTerminating;
+    this.deletePod(pod, graceSec);
+    if (pod.isReplaced) this.changed();
+    if (!isListed) return;
+    pod.isStaleEndpoint = true;
+    clusterTimer(this.sim, ENDPOINT_LAG_NS, () => {
+      pod.isStaleEndpoint = false;
+      this.changed();
+    });
   }
 
   private podControl(): PodControl {
     return {
       sim: this.sim,
       prng: this.prng,
-      syncAfter: (delayNs) => void after(this.sim, delayNs, () => this.changed()),
-      create: (pod, isRollout) => {
+      syncAfter: (delayNs) => void clusterTimer(this.sim, delayNs, () => this.changed()),
+      create: (pod) => {
         if (this.podOf(pod.object) !== undefined) return;
         this.pods.push(pod);
-        pod.isCreating = isRollout;
-        this.hasRolledOut ||= isRollout;
-        this.startLater(pod);
+        this.hasReplaced ||= pod.isCreating;
       },
-      remove: (pod, isRollout) => {
-        pod.isReplaced = isRollout;
-        pod.isStaleEndpoint = isRollout && pod.isReady;
-        this.deletePod(pod);
-        if (!isRollout) return;
-        this.changed();
-        after(this.sim, ENDPOINT_LAG_NS, () => {
-          pod.isStaleEndpoint = false;
-          this.changed();
-        });
-      },
+      remove: (pod) => this.retirePod(pod),
     };
-  }
-
-  private startLater(pod: Pod): void {
-    if (pod.isCreating && pod.nodeName !== null)
-      after(this.sim, POD_START_NS, () => {
-        pod.isCreating = false;
-        this.changed();
-      });
   }
 
   /** Returns the workloads and single pods that are starting or rolling out, and have not stalled. */
   inProgress(): string[] {
-    const pods = this.pods.filter(({ isCreating, isReplaced, containers, nodeName }) => {
-      const isBusy = isCreating || isReplaced || containers.some(({ isStarting }) => isStarting);
+    const pods = this.pods.filter(({ isCreating, isReplaced, isStaleEndpoint, containers, nodeName }) => {
+      const isBusy =
+        isCreating || isReplaced || isStaleEndpoint || containers.some(({ isStarting }) => isStarting);
       const node = isBusy ? this.nodeOf(nodeName) : undefined;
-      return node?.isUp && !node.machine.isFrozen;
+      return node !== undefined && this.plane.problemOf(node, "kubelet") === null;
     });
     const waiting = WORKLOAD_KINDS.flatMap((kind) => this.store.list(kind)).filter(
       (one) => this.rollouts.get(one)!.isWaiting,
@@ -322,72 +382,103 @@ export class Cluster implements NodeContext {
   }
 
   changed(): void {
-    this.batch.trigger();
+    if (this.isSyncDue) return;
+    this.isSyncDue = true;
+    clusterTimer(this.sim, BATCH_NS, () => {
+      this.isSyncDue = false;
+      this.sync();
+    });
   }
 
-  /** Runs the controllers, and then brings every running node up to date. */
+  /** Runs the controllers, publishes their results, and lets every running node act on what it knows. */
   sync(): void {
-    const running = this.nodes.filter(({ isUp, machine }) => isUp && !machine.isFrozen);
-    this.runControllers();
-    const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
-    const starting = this.pods.filter(({ ns, owner }) => ns === null && owner !== "");
-    const ended = new Set(running.flatMap((node) => node.syncPods(byNode.get(node.name) ?? [])));
-    this.pods = this.pods.filter((pod) => !ended.has(pod));
+    const running = this.nodes.filter(({ isRunning }) => isRunning);
+    const hasLeader = this.plane.outage === null;
+    if (hasLeader) this.runControllers();
+    this.syncPods();
     this.exposure.watchPods(this.pods);
     this.exposure.watchBalancers(running.map(({ machine }) => machine.hostNs));
-    // Some pods are replaced only after they have ended.
-    if (ended.size > 0) this.changed();
+    if (hasLeader) this.publishNetwork();
+    for (const node of running) {
+      if (this.plane.isDirect(node)) node.knownNetwork = this.network.latest;
+      node.syncNetwork();
+    }
+    this.synced.wake();
+  }
+
+  private syncPods(): void {
+    const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
+    const starting = this.pods.filter(({ ns, owner }) => ns === null && owner !== "");
+    for (const node of this.nodes) {
+      node.assignments.publish((byNode.get(node.name) ?? []).map((pod) => ({ pod, graceNs: pod.graceNs })));
+      if (this.plane.isDirect(node)) {
+        node.knownPods = node.assignments.latest;
+        this.accept(node, node.syncPods());
+      } else if (node.isRunning) node.status.publish(copyStatus(node.syncPods()));
+    }
     // A controller may be waiting for a pod that is ready at once.
-    if (this.hasRolledOut && starting.some(({ ns }) => ns !== null)) this.changed();
+    if (this.hasReplaced && starting.some(({ ns }) => ns !== null)) this.changed();
+  }
+
+  private publishNetwork(): void {
+    const zones = new Map<string, string>();
+    for (const { name } of this.nodes) {
+      const zone = this.zoneOf(name);
+      if (zone !== undefined) zones.set(name, zone);
+    }
+    if (zones.size > 0) this.exposure.meetZones();
     const { services } = this;
-    this.syncServices();
+    this.syncServices(zones);
     if (this.nodes[0]?.machine.observer)
       for (const event of endpointChanges(services, this.services)) this.report(event);
     const policies = this.settings.networkPolicy
       ? resolvePolicies(this.store, this.pods.filter(isSelectable))
       : [];
-    const leases = this.nodes.map(({ lease }) => lease);
-    for (const node of running) {
-      node.syncNetwork(leases);
-      node.firewall?.sync([...node.sandboxes.keys()], policies);
-    }
-    for (const { machine } of this.nodes) if (machine.isFrozen) this.syncAfterPause(machine);
-    this.synced.wake();
+    this.network.publish({ services: this.services, policies, leases: [...this.leases.values()], zones });
   }
 
-  /** The control plane runs on no machine, so any node's observer will do. */
+  /** The event belongs to no machine, so any node's observer will do. */
   private report(event: ProgramEvent): void {
     this.nodes[0].machine.observer?.event(event, "cluster");
   }
 
   /** A Service keeps its cache until it or its endpoints change. */
-  private syncServices(): void {
+  private syncServices(zones: ReadonlyMap<string, string>): void {
     const candidatesOf = candidatePods(this.pods);
     const caches = new Map(this.services.map(({ service, cache }) => [labName(service), cache]));
     this.services = this.store.list("Service").map((service) => {
-      const slices = slicesOf(service, this.store, candidatesOf(service.spec.selector));
+      const slices = slicesOf(service, this.store, candidatesOf(service.spec.selector), zones);
       const version = JSON.stringify([service, slices]);
       const old = caches.get(labName(service));
       return { service, slices, cache: old?.covers(version) ? old : new ProxyCache(version) };
     });
   }
 
-  /** A process on a paused machine runs when the machine resumes. */
-  private syncAfterPause(machine: Machine): void {
-    const cluster = this;
-    // biome-ignore lint/correctness/useYield: a program is a coroutine even if it never blocks
-    machine.spawn("kubelet", machine.hostNs, function* () {
-      cluster.changed();
-      return 0;
-    });
+  private evict(nodes: readonly NodeView[]): void {
+    const { sim, lifecycle } = this;
+    const scheduledNs = lifecycle.dueNs;
+    for (const pod of lifecycle.run(sim.now, nodes, this.pods)) {
+      this.report({ kind: "evicted", source: "Kubernetes", subject: `${pod.labName} from ${pod.nodeName}` });
+      this.deletePod(pod);
+    }
+    if (lifecycle.dueNs !== scheduledNs && lifecycle.dueNs !== Infinity)
+      clusterTimer(sim, lifecycle.dueNs - sim.now, () => this.sync());
   }
 
   private runControllers(): void {
-    const nodes = this.nodes.map(({ name, isReady }) => ({
-      name,
-      isReady,
-      labels: this.store.get("Node", undefined, name)?.metadata.labels ?? {},
-    }));
+    const nodes = this.nodes.map(({ name, isReady }): NodeView => {
+      const { metadata, spec } = this.store.get("Node", undefined, name) ?? {};
+      // Lab files without the key rely on a placement that ignores zones.
+      const zone = this.settings.controlPlane && this.zoneOf(name);
+      return {
+        name,
+        isReady,
+        zone,
+        isCordoned: spec?.unschedulable === true,
+        labels: metadata?.labels ?? {},
+      };
+    });
+    this.evict(nodes);
     const byOwner = indexBy(this.pods, ({ owner }) => owner);
     for (const workload of this.store.list().filter(isWorkload)) {
       const own = podsOf(workload, byOwner.get(ownerName(workload)) ?? []);
@@ -398,7 +489,6 @@ export class Cluster implements NodeContext {
       if (pod.nodeName === null) {
         pod.nodeName = pod.spec.nodeName || schedule(pod, nodes, byNode);
         addToGroup(byNode, pod.nodeName, pod);
-        this.startLater(pod);
       }
       if (!nodes.some((node) => allowsNode(pod.spec, node)))
         this.notes.add(

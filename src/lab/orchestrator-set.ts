@@ -30,7 +30,7 @@ export class Orchestrators {
   constructor(all: readonly Orchestrator[]) {
     this.all = all;
     this.conventions = all.map(({ kind }) => kind.conventions);
-    this.controlPorts = this.conventions.flatMap(({ controlPorts }) => controlPorts);
+    this.controlPorts = [...this.conventions, ...all].flatMap(({ controlPorts = [] }) => controlPorts);
     this.controlPortNumbers = new Set(this.controlPorts.map(({ port }) => port));
   }
 

@@ -159,11 +159,15 @@ export interface Orchestrator {
   readonly kind: OrchestratorKind;
   readonly diagnosis: OrchestratorDiagnosis;
   readonly captures?: OrchestratorCaptures;
+  /** The control ports that it uses only in this lab, besides those of its conventions. */
+  readonly controlPorts?: readonly ControlPort[];
   /** Adapts the commands and the output of a transcript that was pasted from another cluster. */
   readonly transcript?: Transcript;
 
   /** Starts it on a machine that has its key. `restarts` is 0 when the lab is built, and counts the reboots. */
   start(machine: Machine, restarts: number): void;
+  /** Makes the first connections of a new lab, after those of its tunnels. Virtual time passes. */
+  connect?(): void;
   /** Called just before any machine loses power. */
   powerOff(machine: Machine): void;
   /** Lets containers run the shell's programs. The main program of each must be wrapped in `supervise`. */
@@ -191,8 +195,8 @@ export interface Orchestrator {
   nodeAliases?(): readonly (readonly [alias: string, machine: string])[];
   /** Returns the names of the workloads whose update is under way. */
   updatingWorkloads?(): readonly string[];
-  /** Returns the time after which the real orchestrator might end an outage in a way that is not modelled. */
-  missedRecovery?(hasWorkingBackend: boolean): { readonly afterNs: number; readonly doubt: Doubt } | null;
+  /** Called at the start of a load. Returns a watch if its reactions rest on an assumption. */
+  watchLoad?(): LoadWatch | null;
   /** Returns the candidates for `word`, which follows `words`; null if the command is not its own. */
   complete?(machine: Machine, words: readonly string[], word: string): readonly string[] | null;
 
@@ -204,6 +208,18 @@ export interface Orchestrator {
   isHealthCheck?(sport: number, target: string): boolean;
   /** Probes the control ports of its nodes, for a capture that the caller has started. Virtual time passes. */
   probeControlPorts?(nodes: readonly ClusterNode[]): void;
+}
+
+/** The real orchestrator might react to a fault after `afterNs`, in a way that the lab cannot tell. */
+export interface UnknownReaction {
+  readonly afterNs: number;
+  readonly doubt: Doubt;
+}
+
+export interface LoadWatch {
+  stop(): void;
+  /** Called after `stop`. Virtual time can pass. */
+  unknownReaction(longestOutageNs: number): UnknownReaction | null;
 }
 
 /**

@@ -7,7 +7,7 @@ import { addressAdd } from "../engine/ctl/address.ts";
 import { iptAppend } from "../engine/ctl/iptables.ts";
 import { linkAdd, linkSetMtu, linkSetUp } from "../engine/ctl/link.ts";
 import { type WgPeerChange, wgGet, wgSet } from "../engine/ctl/wireguard.ts";
-import { clampKey, KEY_LEN, publicKeyOf, type StaticIdentity } from "../engine/drivers/wireguard/noise.ts";
+import { randomIdentity, type StaticIdentity } from "../engine/drivers/wireguard/noise.ts";
 import { settleAddresses } from "../engine/ipv6/device-events.ts";
 import type { EmulatedNetwork } from "../engine/network.ts";
 import { SEC } from "../engine/sim/sim.ts";
@@ -95,8 +95,7 @@ export class Tunnels {
     for (const { name, peers } of specs)
       for (const peer of peers) {
         const stream = prng.stream(`tunnel/${name}/${peer.machine}`);
-        const privateKey = clampKey(Uint8Array.from({ length: KEY_LEN }, () => stream.below(256)));
-        this.identities.set(peer, { privateKey, publicKey: publicKeyOf(privateKey) });
+        this.identities.set(peer, randomIdentity(stream));
       }
   }
 

@@ -210,7 +210,7 @@ machines: { n1: { lan: 10.1.0.11, kubernetes: true }, n2: { lan: 10.1.0.12, kube
 ~~~console
 n1$ kubectl apply -f app.yaml > /dev/null
 lab$ crash n2
-n1$ for s in 49 2 300; do sleep $s; ${endpoints}; echo; done
+n1$ for s in 49 2 301; do sleep $s; ${endpoints}; echo; done
 lab$ boot n2
 n1$ curl -s n2:30080 | grep -o 'RemoteAddr: [0-9.]*'
 n1$ kubectl get pods -l app=agent -o jsonpath='{.items[*].status.podIP}' | grep -o '10.244.1.[0-9]*'

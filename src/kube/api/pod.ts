@@ -64,13 +64,15 @@ export class Pod {
   containers: readonly ContainerStatus[] = [];
   /** The time at which its containers are killed. Null unless it is being deleted. */
   deadlineNs: number | null = null;
+  /** The grace period of its deletion, which kubelet counts from the time when it learns of it. */
+  graceNs: number | null = null;
   /** True once its node counts as unreachable. */
   isLost = false;
-  /** True while a pod of a rollout waits for its containers. */
+  /** True while a pod that replaces another waits for its containers. */
   isCreating = false;
   /** True once a rollout has deleted it. */
   isReplaced = false;
-  /** True from then until kube-proxy has learnt of it. */
+  /** True from its deletion until the EndpointSlices show it. */
   isStaleEndpoint = false;
   /** Stands in for the main program while `kubectl run -i` runs that with the user's streams. */
   attached: Program | null = null;

@@ -140,6 +140,14 @@ function podSpec() {
       initContainers: list(container()),
       nodeName: text(),
       nodeSelector: labels(),
+      tolerations: list(
+        z.looseObject({
+          key: text(),
+          operator: text(),
+          effect: text(),
+          tolerationSeconds: z.int().optional(),
+        }),
+      ),
       hostNetwork: flag(),
       hostname: orBlank(label()),
       subdomain: orBlank(label()),
@@ -161,7 +169,7 @@ function podSpec() {
       ),
     },
     `ephemeralContainers activeDeadlineSeconds serviceAccountName serviceAccount automountServiceAccountToken hostPID
-     hostIPC shareProcessNamespace imagePullSecrets schedulerName tolerations priorityClassName priority readinessGates
+     hostIPC shareProcessNamespace imagePullSecrets schedulerName priorityClassName priority readinessGates
      runtimeClassName preemptionPolicy overhead topologySpreadConstraints setHostnameAsFQDN os hostUsers schedulingGates
      resourceClaims resources hostnameOverride enableServiceLinks affinity securityContext`,
   );
@@ -242,11 +250,12 @@ function service() {
       sessionAffinityConfig: fields({
         clientIP: fields({ timeoutSeconds: z.int().min(1).max(86400).optional() }).optional(),
       }).optional(),
+      trafficDistribution: text(),
       publishNotReadyAddresses: flag(),
       ipFamilies: list(z.enum(["IPv4"])),
       ipFamilyPolicy: orBlank(z.enum(["SingleStack", "PreferDualStack"])),
     },
-    "loadBalancerClass trafficDistribution",
+    "loadBalancerClass",
   );
   const ingress = list(z.looseObject({ ip: address().optional(), hostname: text(), ipMode: text() }));
   const status = z.looseObject({ loadBalancer: z.looseObject({ ingress }).optional() });
@@ -257,9 +266,11 @@ function endpointKinds() {
   const ports = list(fields({ name: text(), port: port(), protocol: protocol() }, "appProtocol"));
   const place = { nodeName: text(), hostname: text() };
   const conditions = fields({ ready: flag(), serving: flag(), terminating: flag() }).optional();
+  const names = list(z.looseObject({ name: z.string() }));
+  const hints = z.looseObject({ forZones: names, forNodes: names }).optional();
   const endpoint = fields(
-    { addresses: z.array(address()).min(1), conditions, ...place },
-    "targetRef zone hints deprecatedTopology",
+    { addresses: z.array(address()).min(1), conditions, hints, ...place },
+    "targetRef zone deprecatedTopology",
   );
   const addresses = list(fields({ ip: address(), ...place }, "targetRef"));
   return {
@@ -352,7 +363,10 @@ function build() {
     ConfigMap: data,
     Secret: data,
     Namespace: z.looseObject(head(label())),
-    Node: z.looseObject({ ...head(z.string()), spec: z.looseObject({ podCIDR: text() }).optional() }),
+    Node: z.looseObject({
+      ...head(z.string()),
+      spec: z.looseObject({ podCIDR: text(), unschedulable: flag() }).optional(),
+    }),
     other: z.looseObject(head(z.string().min(1))),
   };
 }

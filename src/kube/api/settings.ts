@@ -11,6 +11,10 @@ export interface ClusterSettings {
   readonly ingress?: "traefik" | undefined;
   /** True if the nodes enforce NetworkPolicy objects. */
   readonly networkPolicy?: boolean | undefined;
+  /** The names of the nodes that run the control plane. Without them, it is outside the lab. */
+  readonly controlPlane?: readonly string[] | undefined;
+  /** The backend of flannel. Default: vxlan. */
+  readonly flannel?: "vxlan" | "wireguard" | undefined;
 }
 
 export const DEFAULT_RANGES = { pods: "10.244.0.0/16", services: "10.96.0.0/16" } as const;

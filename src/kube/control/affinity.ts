@@ -11,7 +11,7 @@ const requiredOf = ({ spec }: Pod, kind: string): unknown => Object(spec).affini
 const itemsOf = (value: unknown): Record<string, unknown>[] => [value ?? []].flat().map(Object);
 
 /** Returns null if the selector cannot be evaluated. */
-function selects(selector: unknown, labels: Labels | undefined): boolean | null {
+export function selects(selector: unknown, labels: Labels | undefined): boolean | null {
   const { matchLabels, matchExpressions, matchFields } = Object(selector);
   const isKnown = itemsOf(matchExpressions).every(
     ({ operator, values = [] }) => OPERATORS.includes(operator) && Array.isArray(values),

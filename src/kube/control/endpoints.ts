@@ -6,6 +6,7 @@ import { containersOf, type Pod } from "../api/pod.ts";
 import type { Service, Slice } from "../api/schema.ts";
 import { type Labels, matches } from "../api/selector.ts";
 import type { Store } from "../api/store.ts";
+import { withHints } from "./topology.ts";
 
 export const SERVICE_LABEL = "kubernetes.io/service-name";
 
@@ -82,12 +83,20 @@ function mirrored({ metadata: { namespace, name } }: Service, store: Store): Sli
 }
 
 /** Returns the slices of a Service: the derived ones, and those that the user applied. */
-export function slicesOf(service: Service, store: Store, pods: readonly Pod[]): Slice[] {
+export function slicesOf(
+  service: Service,
+  store: Store,
+  pods: readonly Pod[],
+  zones: ReadonlyMap<string, string> = new Map(),
+): Slice[] {
   const { name, namespace } = service.metadata;
   if (service.spec.type === "ExternalName") return [];
   const applied = store
     .list("EndpointSlice")
     .filter(({ metadata }) => metadata.namespace === namespace && metadata.labels?.[SERVICE_LABEL] === name);
   const hasSelector = Object.keys(service.spec.selector ?? {}).length > 0;
-  return [...(hasSelector ? selected(service, pods) : mirrored(service, store)), ...applied];
+  return [
+    ...(hasSelector ? withHints(service, selected(service, pods), zones) : mirrored(service, store)),
+    ...applied,
+  ];
 }

@@ -14,6 +14,7 @@ import { mayBreakAffinity, mayBreakAntiAffinity } from "./affinity.ts";
  * - `traffic`, `start`, `stop`: a pod of the object receives a packet, starts, or stops. `change` is a start or a stop.
  * - `misplaced`, `crowded`: one has run where its affinity, or its anti-affinity, may forbid it.
  * - `namespace`, `traefik`: a pod of the object's namespace, or a Traefik pod, receives a packet.
+ * - `zones`: a node has a zone.
  * - `balancer`: a node tracks a connection to the address and a port of the object's load balancer.
  */
 export type Occasion =
@@ -25,6 +26,7 @@ export type Occasion =
   | "crowded"
   | "namespace"
   | "traefik"
+  | "zones"
   | "balancer";
 
 class AllMet extends Meetings {
@@ -82,6 +84,10 @@ export class Exposure {
       if (mayBreakAntiAffinity(pod, placed, this.nodeLabels)) this.ofPod("crowded", pod).meetAlways();
   }
 
+  meetZones(): void {
+    this.meetings("zones", undefined, "").meetAlways();
+  }
+
   /** Listens to the nodes' connections, once a load balancer has annotations. */
   watchBalancers(hosts: readonly NetNs[]): void {
     this.balancers = this.store
@@ -119,7 +125,7 @@ export class Exposure {
   /** The entry has no effect. It is in the record so that each mark polls it. */
   private meetings(occasion: Occasion, namespace: string | undefined, owner: string): Meetings {
     const place = `${namespace ?? "default"}/${occasion === "namespace" ? "" : owner}`;
-    const what = occasion === "traefik" ? occasion : `${occasion} ${place}`;
+    const what = occasion === "traefik" || occasion === "zones" ? occasion : `${occasion} ${place}`;
     return this.notes.omitIfMet({ what, effect: "none" });
   }
 }

@@ -9,6 +9,7 @@ import type { ClusterSettings } from "../api/settings.ts";
 import { FOR_CONTROLLER, unsupportedAnnotations } from "./annotations.ts";
 import type { Exposure, Occasion } from "./exposure.ts";
 import { ingressClassOf } from "./ingress.ts";
+import { DISTRIBUTIONS, hasAutoTopology } from "./topology.ts";
 
 /** What is not modelled, what happens instead, what it could change, and what must all happen for it to count. */
 type Note = readonly [what: string, instead: string, effect: Effect, ...occasions: Occasion[]];
@@ -81,6 +82,14 @@ const POD_FIELDS: readonly (readonly [RegExp, ...Note])[] = [
   [/"k8s.v1.cni.cncf.io\/networks":/, "the further networks", "a pod has one interface", "any"],
 ];
 
+/** The lab spreads pods over nodes too, but a strict constraint can keep a replacement Pending. */
+function* spreadNotes(constraints: readonly Record<string, unknown>[]): Generator<Note> {
+  const note = ["the placement preferences", "pods are spread evenly", "failover", "traffic"] as const;
+  if (constraints.some(({ topologyKey }) => topologyKey !== "kubernetes.io/hostname")) yield note;
+  else if (constraints.some(({ whenUnsatisfiable }) => whenUnsatisfiable !== "ScheduleAnyway"))
+    yield [...note, "change"];
+}
+
 function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<Note> {
   const json = JSON.stringify([metadata?.annotations, spec]);
   const hasStopHook = containersOf(spec).some((container) => !preStopOf(container).isExact);
@@ -93,12 +102,13 @@ function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<
   if (hasStopHook) yield [...hooks, "stop"];
   if (json.includes('"postStart":')) yield [...hooks, "start"];
   for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield [...note, "traffic"];
+  yield* spreadNotes([Object(spec).topologySpreadConstraints ?? []].flat().map(Object));
   if (spec.initContainers?.some(({ restartPolicy }) => restartPolicy !== "Always"))
     yield ["the init containers", "they are skipped", "none"];
 }
 
 function* serviceNotes(service: Service): Generator<Note> {
-  const { spec, status, metadata } = service;
+  const { spec, status } = service;
   if (spec.ports?.some(({ protocol }) => protocol === "SCTP"))
     yield ["the SCTP ports", "they get no rules", "none"];
   // No packet passes a load balancer that has no address.
@@ -111,10 +121,9 @@ function* serviceNotes(service: Service): Generator<Note> {
         hasAddress ? effect : "none",
         "balancer",
       ];
-  // The other values need zones.
-  const prefersNode = "trafficDistribution" in spec && spec.trafficDistribution === "PreferSameNode";
-  if ("trafficDistribution" in spec || metadata.annotations?.["service.kubernetes.io/topology-mode"])
-    yield ["the traffic distribution", "all endpoints are used", prefersNode ? "any" : "none"];
+  if (hasAutoTopology(service)) yield ["the topology mode", "all endpoints are used", "failover", "zones"];
+  else if (spec.trafficDistribution && !DISTRIBUTIONS.includes(spec.trafficDistribution))
+    yield ["the traffic distribution", `use one of ${DISTRIBUTIONS.join(", ")}`, "failover", "zones"];
 }
 
 /** The API groups of custom resources that neither route nor filter requests. */
@@ -161,7 +170,7 @@ function* notes(object: KubeObject, settings: ClusterSettings): Generator<Note> 
   else if (kind === "Pod") yield* podNotes(object as Objects["Pod"]);
   else if (WORKLOAD_KINDS.some((other) => other === kind))
     yield* podNotes((object as Workload).spec.template);
-  else if (kind === "Node" && /"taints":|"unschedulable":true/.test(JSON.stringify(object)))
+  else if (kind === "Node" && /"taints":/.test(JSON.stringify(object)))
     yield ["the taints", "every node accepts pods", "any"];
 }
 

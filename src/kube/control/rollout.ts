@@ -22,12 +22,12 @@ interface Revision {
   replicas: number;
 }
 
-/** The cluster, as a controller sees it. `isRollout` says that a new template causes the change. */
+/** The cluster, as a controller sees it. */
 export interface PodControl {
   readonly sim: Sim;
   readonly prng: Prng;
-  create(pod: Pod, isRollout: boolean): void;
-  remove(pod: Pod, isRollout: boolean): void;
+  create(pod: Pod): void;
+  remove(pod: Pod): void;
   syncAfter(delayNs: number): void;
 }
 
@@ -50,6 +50,9 @@ export class Rollout {
   private stable: Revision | undefined;
   private isRolling = false;
   private desired = 0;
+  /** The number of wanted pods that have been created once. Any further pod replaces another. */
+  private filled = 0;
+  private wanted = 0;
   /** The time at which the next ready pod outlasts `minReadySeconds`. */
   private dueNs = 0;
 
@@ -79,6 +82,8 @@ export class Rollout {
         ? nodes.filter((node) => allowsNode(spec.template.spec, node)).map(({ name }) => name)
         : null;
     const wanted = names?.length ?? spec.replicas!;
+    this.wanted = wanted;
+    this.filled = Math.min(this.filled, wanted);
     const outdated = kind === "ReplicaSet" ? 0 : live.filter((pod) => !this.isCurrent(pod)).length;
     if (outdated === 0 && live.length === wanted) {
       this.isRolling = false;
@@ -147,14 +152,15 @@ export class Rollout {
       spec: { ...template.spec, ...identity },
     };
     this.progressNs = this.control.sim.now;
-    this.control.create(
-      Object.assign(new Pod(object, ownerName(this.workload)), { nodeName }),
-      this.isRolling,
-    );
+    const isCreating = this.isRolling || this.filled >= this.wanted;
+    this.filled++;
+    this.control.create(Object.assign(new Pod(object, ownerName(this.workload)), { nodeName, isCreating }));
   }
 
   private remove(pod: Pod): void {
-    if (isLive(pod)) this.control.remove(pod, this.isRolling);
+    if (!isLive(pod)) return;
+    pod.isReplaced = this.isRolling;
+    this.control.remove(pod);
   }
 
   /** Scaling down removes the pods that are not ready first, and then the newest. */

@@ -6,7 +6,21 @@ import { type ClusterSettings, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts"
 
 export const SYSTEM_NAMESPACES = ["default", "kube-node-lease", "kube-public", "kube-system"];
 
-/** The Service `kubernetes` leads to `apiAddress`, an int32, although nothing listens there. */
+/** Returns the Endpoints of the Service `kubernetes`, for int32 addresses. */
+export const apiEndpoints = (addresses: readonly number[]): KubeObject =>
+  schemaOf("Endpoints").parse({
+    apiVersion: "v1",
+    kind: "Endpoints",
+    metadata: { name: "kubernetes", namespace: "default" },
+    subsets: [
+      {
+        addresses: addresses.map((addr) => ({ ip: formatIp4(addr) })),
+        ports: [{ name: "https", port: 6443 }],
+      },
+    ],
+  });
+
+/** The Service `kubernetes` leads to `apiAddress`, an int32. */
 export function systemObjects(
   { services, networkPolicy }: ClusterSettings,
   apiAddress: number,
@@ -30,11 +44,7 @@ export function systemObjects(
         ports: [{ name: "https", port: 443, targetPort: 6443 }],
       },
     },
-    {
-      kind: "Endpoints",
-      metadata: { name: "kubernetes", namespace: "default" },
-      subsets: [{ addresses: [{ ip: formatIp4(apiAddress) }], ports: [{ name: "https", port: 6443 }] }],
-    },
+    apiEndpoints([apiAddress]),
     {
       kind: "Service",
       metadata: { name: "kube-dns", namespace: "kube-system", labels },

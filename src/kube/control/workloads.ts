@@ -11,6 +11,9 @@ export interface NodeView {
   readonly name: string;
   readonly labels: Labels;
   readonly isReady: boolean;
+  readonly isCordoned: boolean;
+  /** The zone, if the scheduler spreads pods over zones. */
+  readonly zone: string | undefined;
 }
 
 export const ownerName = ({ kind, metadata }: Workload): string => `${kind}/${metadata.name}`;
@@ -46,7 +49,10 @@ export function completeWorkload({ kind, spec }: Workload, old: Workload | undef
 }
 
 /** Reports whether a pod's node name and node selector allow a node. */
-export const allowsNode = ({ nodeName, nodeSelector }: PodSpec, { name, labels }: NodeView): boolean =>
+export const allowsNode = (
+  { nodeName, nodeSelector }: PodSpec,
+  { name, labels }: Pick<NodeView, "name" | "labels">,
+): boolean =>
   (nodeName || name) === name &&
   (nodeSelector === undefined || matches({ matchLabels: nodeSelector }, labels));
 
@@ -56,9 +62,19 @@ const collides = (a: HostPort, b: HostPort): boolean =>
 const hasPortConflict = (ports: readonly HostPort[], others: readonly Pod[]): boolean =>
   ports.some((a) => others.some(({ spec }) => hostPortsOf(spec).some((b) => collides(a, b))));
 
+const toleratesCordon = ({ tolerations = [] }: PodSpec): boolean =>
+  tolerations.some(
+    ({ key, effect }) =>
+      (!key || key === "node.kubernetes.io/unschedulable") && (!effect || effect === "NoSchedule"),
+  );
+
+/** The weights of a workload's pods in a zone and on a node. Each outweighs all pods of the next criterion. */
+const ZONE_WEIGHT = MAX_PODS_PER_NODE + 1;
+const NODE_WEIGHT = 2 * MAX_REPLICAS * ZONE_WEIGHT;
+
 /**
- * Returns the node for a pod: of those that fit, the first with the fewest pods of its workload, and then of its
- * namespace. Returns null if none fits.
+ * Returns the node for a pod: of those that fit, the first with the fewest pods of its workload, then with the fewest
+ * in its zone, and then with the fewest of its namespace. Returns null if none fits.
  */
 export function schedule(
   pod: Pod,
@@ -67,15 +83,20 @@ export function schedule(
 ): string | null {
   const { spec, namespace, owner } = pod;
   const ports = hostPortsOf(spec);
+  const isSibling = (other: Pod): boolean =>
+    other.owner === owner && owner !== "" && other.namespace === namespace && !other.isTerminating;
+  const inZone = new Map<string | undefined, number>();
+  for (const { name, zone } of nodes)
+    if (zone !== undefined)
+      inZone.set(zone, (inZone.get(zone) ?? 0) + (podsByNode.get(name) ?? []).filter(isSibling).length);
   let best: { name: string; load: number } | undefined;
   for (const node of nodes) {
-    if (!node.isReady || !allowsNode(spec, node)) continue;
+    if (!node.isReady || !allowsNode(spec, node) || (node.isCordoned && !toleratesCordon(spec))) continue;
     const there = podsByNode.get(node.name) ?? [];
     if (there.length >= MAX_PODS_PER_NODE || hasPortConflict(ports, there)) continue;
-    let load = 0;
+    let load = (inZone.get(node.zone) ?? 0) * ZONE_WEIGHT;
     for (const other of there)
-      if (other.namespace === namespace && !other.isTerminating)
-        load += other.owner === owner && owner !== "" ? MAX_PODS_PER_NODE + 1 : 1;
+      if (other.namespace === namespace && !other.isTerminating) load += isSibling(other) ? NODE_WEIGHT : 1;
     if (best === undefined || load < best.load) best = { name: node.name, load };
   }
   return best?.name ?? null;

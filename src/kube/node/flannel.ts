@@ -7,8 +7,8 @@ import { fdbReplace } from "../../engine/ctl/fdb.ts";
 import { linkAdd, linkSetMtu, linkSetUp } from "../../engine/ctl/link.ts";
 import { neighbourReplace } from "../../engine/ctl/neighbour.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
-import { type Cidr, formatCidr, type Mac } from "../../engine/wire/address.ts";
-import { cidrText } from "../api/settings.ts";
+import type { StaticIdentity } from "../../engine/drivers/wireguard/noise.ts";
+import type { Cidr, Mac } from "../../engine/wire/address.ts";
 import { comment, OwnedChains } from "../proxy/chains.ts";
 
 export const FLANNEL_PORT = 8472;
@@ -22,12 +22,21 @@ export interface Lease {
   readonly subnet: number;
   readonly publicIp: number;
   readonly mac: Mac;
+  /** Its keys, with the WireGuard backend. */
+  readonly identity: StaticIdentity | null;
 }
 
 /** The interface that carries the tunnel, and its address. */
 export interface Uplink {
   readonly dev: NetDevice;
   readonly address: number;
+}
+
+export interface Backend {
+  /** Sets up the device. Returns the MTU for new pods. */
+  start(uplink: Uplink, lease: Lease, pods: Cidr): number;
+  /** Makes another node's subnet reachable. With `isSilent`, that sends no packet. */
+  addPeer(ns: NetNs, lease: Lease, isSilent: boolean): void;
 }
 
 /** `pods` is the prefix of all pods, and `own` that of the node. */
@@ -57,8 +66,7 @@ export function writeFlannelRules(ns: NetNs, pods: string, own: string): void {
   );
 }
 
-/** Sets up the device and the rules. Returns the MTU for new pods. */
-export function startFlannel({ dev: lower, address }: Uplink, { subnet, mac }: Lease, pods: Cidr): number {
+function start({ dev: lower, address }: Uplink, { subnet, mac }: Lease): number {
   const { ns } = lower;
   const mtu = lower.mtu - VXLAN_OVERHEAD;
   const dev =
@@ -76,15 +84,16 @@ export function startFlannel({ dev: lower, address }: Uplink, { subnet, mac }: L
   linkSetMtu(dev, mtu);
   addressReplace(dev, { local: subnet, prefixLen: 32 });
   linkSetUp(dev);
-  writeFlannelRules(ns, cidrText(pods), formatCidr(subnet, NODE_PREFIX_LEN));
   return mtu;
 }
 
 /** Adds the neighbour entry, the FDB entry and the route of another node's subnet. */
-export function addPeer(ns: NetNs, { subnet, publicIp, mac }: Lease): void {
+function addPeer(ns: NetNs, { subnet, publicIp, mac }: Lease): void {
   const dev = ns.device(DEVICE);
   if (dev?.isUp !== true) return;
   neighbourReplace(dev, subnet, mac.hi, mac.lo);
   fdbReplace(dev, { macHi: mac.hi, macLo: mac.lo, dst: publicIp });
   routeAdd(ns, { dst: subnet, dstLen: NODE_PREFIX_LEN, gateway: subnet, dev, onlink: true }, "replace");
 }
+
+export const VXLAN: Backend = { start, addPeer };

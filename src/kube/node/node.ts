@@ -4,26 +4,40 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { moduleLoad } from "../../engine/ctl/module.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
+import { randomIdentity } from "../../engine/drivers/wireguard/noise.ts";
+import { SEC } from "../../engine/sim/sim.ts";
+import { formatCidr } from "../../engine/wire/address.ts";
 import type { ImageTable } from "../../host/images/images.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { Process } from "../../host/process.ts";
 import { SIGNALS } from "../../host/signals.ts";
 import type { Prng } from "../../util/prng.ts";
+import { Feed, type Snapshot } from "../api/feed.ts";
 import { containersOf, hostPortsOf, type Pod } from "../api/pod.ts";
-import { type ClusterSettings, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts";
+import { type ClusterSettings, cidrText, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts";
 import type { Store } from "../api/store.ts";
+import { clusterTimer } from "../api/timers.ts";
 import type { NftParser } from "../proxy/nftables.ts";
 import { KubeProxy } from "../proxy/proxy.ts";
 import type { ServiceState } from "../proxy/service-ports.ts";
 import { PodNetwork, randomMac } from "./cni.ts";
 import { PodContainer, type PodShell } from "./container.ts";
 import { clusterDns } from "./dns.ts";
-import { addPeer, type Lease, startFlannel } from "./flannel.ts";
+import { type Backend, type Lease, NODE_PREFIX_LEN, VXLAN, writeFlannelRules } from "./flannel.ts";
+import { WIREGUARD } from "./flannel-wireguard.ts";
 import { imageOf } from "./image.ts";
 import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
 import { PolicyFirewall } from "./policy-firewall.ts";
 import type { ProbePorts } from "./prober.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
+import {
+  type Assignment,
+  copyStates,
+  isSameAssignments,
+  isSameStatus,
+  type NetworkState,
+  type NodeStatus,
+} from "./snapshots.ts";
 
 /** The cluster, as its nodes see it. */
 export interface NodeContext {
@@ -33,7 +47,8 @@ export interface NodeContext {
   readonly images: ImageTable;
   readonly shell: PodShell | null;
   readonly nftParser: NftParser;
-  readonly services: readonly ServiceState[];
+  /** False until the lab may send its first packets. */
+  readonly isConnected: boolean;
   /** Asks for a synchronization of the cluster. */
   changed(): void;
 }
@@ -41,12 +56,16 @@ export interface NodeContext {
 export interface NodeOptions {
   /** The address that flannel announces, as an int32. Default: the node's own. */
   readonly publicIp?: number;
+  /** The device of flannel and of the node's address. Default: that of the default route. */
+  readonly interface?: string | undefined;
   /** The sysctls that the lab file sets, which the node leaves alone. */
   readonly ownSysctls: readonly string[];
 }
 
 const FIRST_POD = 2;
 const LAST_POD = 254;
+/** The assumed time to start a replacement whose image is present. */
+const POD_START_NS = SEC;
 
 /** The prerequisites of kubeadm, and the settings of kube-proxy. */
 const SYSCTLS = {
@@ -70,8 +89,18 @@ export class KubeNode {
   readonly name: string;
   /** The InternalIP, as an int32. */
   readonly address: number;
+  /** The address at which other nodes call it, as an int32. */
+  readonly publicAddress: number;
+  /** The NIC that its traffic leaves through. */
+  nic!: NetDevice;
   lease: Lease;
-  /** False once the node has been off for so long that its pods count as lost. */
+  /** The pods that the control plane has for it, and its reports to the control plane. */
+  readonly assignments: Feed<readonly Assignment[]>;
+  readonly status: Feed<NodeStatus>;
+  /** The latest snapshots that have reached kubelet and kube-proxy. A power failure erases them. */
+  knownPods: Snapshot<readonly Assignment[]> | null = null;
+  knownNetwork: Snapshot<NetworkState> | null = null;
+  /** False while the control plane counts its lease as expired. */
   isReady = true;
   /** False from a power failure until the node has been set up again. */
   isUp = false;
@@ -86,6 +115,10 @@ export class KubeNode {
   private network!: PodNetwork;
   /** The leases that flanneld has applied, by subnet. */
   private readonly peers = new Map<number, Lease>();
+  private readonly backend: Backend;
+  /** The times at which kubelet starts a replacement, and kills a deleted pod. */
+  private readonly startTimes = new WeakMap<Pod, number>();
+  private readonly killTimes = new WeakMap<Pod, number>();
   private lastPod = FIRST_POD - 1;
 
   constructor(context: NodeContext, machine: Machine, subnet: number, options: NodeOptions, prng: Prng) {
@@ -94,8 +127,32 @@ export class KubeNode {
     this.name = machine.name;
     this.options = options;
     this.prng = prng;
-    this.address = addressesOf(uplinkOf(machine))[0].local;
-    this.lease = { subnet, publicIp: options.publicIp ?? this.address, mac: randomMac(prng) };
+    this.address = addressesOf(this.uplink()!)[0].local;
+    this.publicAddress = options.publicIp ?? this.address;
+    this.backend = context.settings.flannel === "wireguard" ? WIREGUARD : VXLAN;
+    const identity = this.backend === WIREGUARD ? randomIdentity(prng.stream("wireguard")) : null;
+    this.lease = { subnet, publicIp: this.publicAddress, mac: randomMac(prng), identity };
+    this.assignments = new Feed(machine.kernel.sim, isSameAssignments);
+    this.status = new Feed(machine.kernel.sim, isSameStatus);
+  }
+
+  get isRunning(): boolean {
+    return this.isUp && !this.machine.isFrozen;
+  }
+
+  /** Its zone and the Services, as far as it knows. */
+  get zone(): string | undefined {
+    return this.knownNetwork?.value.zones.get(this.name);
+  }
+
+  get services(): readonly ServiceState[] {
+    return this.knownNetwork?.value.services ?? [];
+  }
+
+  /** Returns undefined if the user has deleted the device. */
+  private uplink(): NetDevice | undefined {
+    const name = this.options.interface;
+    return name === undefined ? uplinkOf(this.machine) : this.machine.hostNs.device(name);
   }
 
   /** Sets up a kernel that has just booted. */
@@ -109,7 +166,8 @@ export class KubeNode {
     this.network = new PodNetwork(machine.hostNs, this.lease.subnet, settings.pods, this.prng);
     this.proxy = new KubeProxy(machine, this, settings, context.nftParser);
     if (settings.networkPolicy) this.firewall = new PolicyFirewall(machine.hostNs);
-    this.isReady = true;
+    const uplink = this.uplink();
+    this.nic = uplink === undefined || uplink.ops.kind === "wireguard" ? uplinkOf(machine) : uplink;
     this.isUp = true;
     this.modeServer = null;
     this.startFlannel();
@@ -118,39 +176,54 @@ export class KubeNode {
 
   /** Starts flanneld, which announces `publicIp` if it is given. The next synchronization adds all peers again. */
   startFlannel(publicIp: number | null = null): void {
-    this.lease = { ...this.lease, publicIp: publicIp ?? this.options.publicIp ?? this.address };
-    this.network.mtu = startFlannel(
-      { dev: uplinkOf(this.machine), address: this.address },
-      this.lease,
-      this.context.settings.pods,
-    );
+    const { pods } = this.context.settings;
+    const dev = this.uplink();
+    if (dev === undefined) {
+      this.machine.kernel.notes.add(`flanneld on ${this.name} cannot start: its interface does not exist`);
+      return;
+    }
+    const announced = publicIp ?? this.publicAddress;
+    // A new lease would make the peers of a node behind NAT forget the endpoint that they have learnt.
+    if (this.backend === VXLAN || announced !== this.lease.publicIp)
+      this.lease = { ...this.lease, publicIp: announced };
+    this.network.mtu = this.backend.start({ dev, address: this.address }, this.lease, pods);
+    writeFlannelRules(dev.ns, cidrText(pods), formatCidr(this.lease.subnet, NODE_PREFIX_LEN));
     this.peers.clear();
   }
 
   /** Forgets the pods' namespaces, just before the machine loses power. The cluster still believes that they run. */
   powerOff(): void {
     this.isUp = false;
+    this.knownPods = null;
+    this.knownNetwork = null;
     for (const [pod, containers] of this.sandboxes) {
-      pod.containers = containers.map(({ state, readySinceNs }) => ({ state, readySinceNs }));
+      pod.containers = copyStates(pod.containers);
       pod.ns = null;
       for (const container of containers) container.kill();
     }
     this.sandboxes.clear();
   }
 
-  syncNetwork(leases: readonly Lease[]): void {
+  /** Programs the kernel with what the node knows. */
+  syncNetwork(): void {
+    if (this.knownNetwork === null) return;
+    const { leases, policies } = this.knownNetwork.value;
     const { machine, peers } = this;
     if (this.context.settings.ingress !== undefined) syncServiceLb(this.sandboxes.keys(), this.context.store);
     if (machine.activeUnits.get("flanneld") !== false)
       for (const lease of leases) {
-        if (lease === this.lease || peers.get(lease.subnet) === lease) continue;
-        addPeer(machine.hostNs, lease);
+        if (lease.subnet === this.lease.subnet || peers.get(lease.subnet) === lease) continue;
+        this.backend.addPeer(machine.hostNs, lease, !this.context.isConnected);
         peers.set(lease.subnet, lease);
       }
-    if (machine.activeUnits.get("kube-proxy") === false) return;
-    this.proxy.sync(this.context.services);
+    if (machine.activeUnits.get("kube-proxy") !== false) this.syncProxy();
+    this.firewall?.sync([...this.sandboxes.keys()], policies);
+  }
+
+  private syncProxy(): void {
+    this.proxy.sync(this.services);
     if (this.modeServer?.exitStatus !== null)
-      this.modeServer = serveProxyMode(machine, this.context.settings.proxy);
+      this.modeServer = serveProxyMode(this.machine, this.context.settings.proxy);
   }
 
   stopProxy(): void {
@@ -158,28 +231,43 @@ export class KubeNode {
     this.modeServer?.kill(SIGNALS.KILL);
   }
 
-  /** Starts and stops the containers of the node's pods. Returns the terminating pods that have ended. */
-  syncPods(pods: readonly Pod[]): Pod[] {
-    const now = this.machine.kernel.sim.now;
-    for (const pod of this.sandboxes.keys()) if (!pods.includes(pod)) this.removeSandbox(pod);
-    return pods.filter((pod) => {
-      const containers = this.sandboxes.get(pod);
-      if (pod.deadlineNs === null) {
-        if (
-          containers === undefined &&
-          !pod.isCreating &&
-          pod.phase !== "Succeeded" &&
-          pod.phase !== "Failed"
-        )
-          this.addSandbox(pod);
-        return false;
-      }
-      for (const container of containers ?? []) container.stop();
-      if (now < pod.deadlineNs && (pod.isStaleEndpoint || containers?.some(({ isRunning }) => isRunning)))
-        return false;
-      this.removeSandbox(pod);
-      return true;
-    });
+  /** Starts and stops the containers of the pods that kubelet knows. The result has the containers themselves. */
+  syncPods(): NodeStatus {
+    const known = this.knownPods?.value ?? [];
+    const ended: Pod[] = [];
+    for (const pod of this.sandboxes.keys())
+      if (!known.some((one) => one.pod === pod)) this.removeSandbox(pod);
+    for (const { pod, graceNs } of known)
+      if (graceNs === null) this.startPod(pod);
+      else if (this.stopPod(pod, graceNs)) ended.push(pod);
+    return { lease: this.lease, running: [...this.sandboxes], ended };
+  }
+
+  /** Reports whether `delayNs` have passed since the first call for a pod, and synchronizes again when they have. */
+  private hasWaited(times: WeakMap<Pod, number>, pod: Pod, delayNs: number): boolean {
+    const { sim } = this.machine.kernel;
+    if (sim.now + delayNs < (times.get(pod) ?? Infinity)) {
+      times.set(pod, sim.now + delayNs);
+      clusterTimer(sim, delayNs, () => (pod.isCreating || this.sandboxes.has(pod)) && this.context.changed());
+    }
+    return sim.now >= times.get(pod)!;
+  }
+
+  private startPod(pod: Pod): void {
+    if (this.sandboxes.has(pod) || pod.phase === "Succeeded" || pod.phase === "Failed") return;
+    if (pod.isCreating && !this.hasWaited(this.startTimes, pod, POD_START_NS)) return;
+    pod.isCreating = false;
+    this.addSandbox(pod);
+  }
+
+  /** Returns true once the pod has ended. */
+  private stopPod(pod: Pod, graceNs: number): boolean {
+    const containers = this.sandboxes.get(pod) ?? [];
+    for (const container of containers) container.stop();
+    const isInUse = pod.isStaleEndpoint || containers.some(({ isRunning }) => isRunning);
+    if (isInUse && !this.hasWaited(this.killTimes, pod, graceNs)) return false;
+    this.removeSandbox(pod);
+    return true;
   }
 
   /**
@@ -206,7 +294,6 @@ export class KubeNode {
     pod.ns = pod.spec.hostNetwork
       ? machine.hostNs
       : this.network.addPod(`pod-${pod.labName}`, pod.address, hostPortsOf(pod.spec));
-    pod.isLost = false;
     this.startContainers(pod);
   }
 
@@ -225,10 +312,9 @@ export class KubeNode {
     };
     const containers = containersOf(pod.spec).map((spec) => {
       const image = imageOf(spec, context.images, machine.kernel.notes);
-      const builtIn = isDnsPod(pod) ? clusterDns(() => context.services) : null;
+      const builtIn = isDnsPod(pod) ? clusterDns(() => this.services) : null;
       return new PodContainer(host, spec, image, builtIn);
     });
-    pod.containers = containers;
     this.sandboxes.set(pod, containers);
     for (const container of containers) container.start();
   }

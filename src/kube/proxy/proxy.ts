@@ -30,6 +30,7 @@ export class KubeProxy {
   private ports: readonly ServicePort[] | null = null;
   /** The ports of each Service at the last synchronization. They hold as long as the Service keeps its cache. */
   private derived: readonly (readonly ServicePort[])[] = [];
+  private zone: string | undefined;
 
   constructor(machine: Machine, node: ProxyNode, settings: ClusterSettings, nftParser: NftParser) {
     this.machine = machine;
@@ -46,7 +47,8 @@ export class KubeProxy {
   /** Programs the node, unless nothing has changed since the last call. */
   sync(services: readonly ServiceState[]): void {
     const ports: ServicePort[] = [];
-    const earlier = this.derived;
+    const earlier = this.zone === this.node.zone ? this.derived : [];
+    this.zone = this.node.zone;
     this.derived = services.map((service, i) =>
       earlier[i]?.[0]?.cache === service.cache ? earlier[i] : servicePorts(service, this.node),
     );

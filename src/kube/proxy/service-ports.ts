@@ -16,6 +16,7 @@ export interface Endpoint {
   readonly isReady: boolean;
   readonly isServing: boolean;
   readonly isTerminating: boolean;
+  readonly hints: NonNullable<Slice["endpoints"]>[number]["hints"];
 }
 
 /** A Service with its slices. */
@@ -29,6 +30,7 @@ export interface ProxyNode {
   readonly name: string;
   /** An int32. */
   readonly address: number;
+  readonly zone?: string | undefined;
 }
 
 /** "reject" if the Service has no endpoints, and "drop" if its policy is Local and this node has none. */
@@ -84,7 +86,7 @@ function endpointsOf(slices: readonly Slice[], name: string, protocol: string, n
   for (const { ports = [], endpoints = [] } of slices) {
     const port = ports.find((other) => (other.name ?? "") === name && other.protocol === protocol)?.port;
     if (port === undefined) continue;
-    for (const { addresses, conditions = {}, nodeName } of endpoints) {
+    for (const { addresses, conditions = {}, nodeName, hints } of endpoints) {
       const { ready = true, serving = true, terminating = false } = conditions;
       const [ip] = addresses;
       const text = `${ip}:${port}`;
@@ -98,6 +100,7 @@ function endpointsOf(slices: readonly Slice[], name: string, protocol: string, n
           isReady: ready,
           isServing: serving,
           isTerminating: terminating,
+          hints,
         });
     }
   }
@@ -110,6 +113,16 @@ function usable(endpoints: readonly Endpoint[]): Endpoint[] {
   return ready.length > 0
     ? ready
     : endpoints.filter(({ isServing, isTerminating }) => isServing && isTerminating);
+}
+
+/** Returns the endpoints whose hints name the node, or else its zone. Hints count only if all ready endpoints have them. */
+function closest(endpoints: Endpoint[], node: ProxyNode): Endpoint[] {
+  const hinted = (key: "forNodes" | "forZones", own: string | undefined): Endpoint[] | null => {
+    if (!endpoints.every(({ isReady, hints }) => isReady && hints?.[key]?.length)) return null;
+    const near = endpoints.filter(({ hints }) => hints![key]!.some(({ name }) => name === own));
+    return near.length > 0 ? near : null;
+  };
+  return hinted("forNodes", node.name) ?? hinted("forZones", node.zone) ?? endpoints;
 }
 
 function allowedSourcesOf({ spec }: Service, balancerIps: readonly string[], node: ProxyNode): string[] {
@@ -126,8 +139,10 @@ function allowedSourcesOf({ spec }: Service, balancerIps: readonly string[], nod
 export function servicePorts(state: ServiceState, node: ProxyNode): readonly ServicePort[] {
   const dependsOnNode =
     state.service.spec.loadBalancerSourceRanges !== undefined ||
-    state.slices.some(({ endpoints }) => endpoints?.some(({ nodeName }) => nodeName === node.name));
-  return state.cache.once(derivePorts, dependsOnNode ? node.name : "", { state, node });
+    state.slices.some(({ endpoints }) =>
+      endpoints?.some(({ nodeName, hints }) => nodeName === node.name || hints !== undefined),
+    );
+  return state.cache.once(derivePorts, dependsOnNode ? `${node.name} ${node.zone}` : "", { state, node });
 }
 
 /** Reports whether kube-proxy sees no change between two ports. */
@@ -152,7 +167,7 @@ function derivePorts(_: string, { state, node }: { state: ServiceState; node: Pr
   return modelled.map(({ name = "", protocol, port, nodePort = 0 }) => {
     const endpoints = endpointsOf(slices, name, protocol, node.name);
     const isExternal = nodePort !== 0 || externalIPs.length + balancerIps.length > 0;
-    const anywhere = usable(endpoints);
+    const anywhere = closest(usable(endpoints), node);
     const here = isInternalLocal || isExternalLocal ? usable(endpoints.filter(({ isLocal }) => isLocal)) : [];
     const refusal = (isLocal: boolean): Refusal =>
       anywhere.length === 0 ? "reject" : isLocal && here.length === 0 ? "drop" : null;

@@ -281,10 +281,13 @@ export class Diagnoser implements DiagnosisContext {
       const key = `${protocol} ${observed.connection.dport} ${at.machine} ${target}`;
       if (observed.outcome !== "lossy" || !latest.has(key)) latest.set(key, observed);
     }
+    // A connection that is older than the capture can seem to start at its server.
+    const isReversed = ({ connection }: Observed) => !this.lab.orchestrators.isControlPort(connection.dport);
     // Which of several blocked ports fails first is a matter of timing, so they are taken in a fixed order.
     const faults = [...latest]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([, observed]) => observed)
+      .sort((a, b) => Number(isReversed(a)) - Number(isReversed(b)))
       .filter(({ packets, keyPacket }) => packets[keyPacket]?.path.end != null)
       .filter(({ outcome, packets }) => outcome !== "lossy" || packets.at(-1)!.path.end !== null)
       .map((observed) => this.faultOf(observed))

@@ -180,6 +180,7 @@ export class LabFileRun {
     if (this.areTunnelsConnected) return;
     this.areTunnelsConnected = true;
     this.live.lab.tunnels.connect();
+    for (const orchestrator of this.live.lab.orchestrators.all) orchestrator.connect?.();
   }
 
   /** The number of commands whose output or exit status did not match. */

@@ -36,7 +36,7 @@ export interface MachineTopology {
   /** Runs Docker: the engine of the lab's profile, or one of this version, such as `29.2.0`. */
   readonly docker?: boolean | string;
   /**
-   * Makes the machine a node of Kubernetes. flannel announces `public-ip` to the other nodes. If a segment is called
+   * Makes the machine a node of Kubernetes. flannel uses `interface`, and announces `public-ip`. If a segment is called
    * `kubernetes`, this is the address on it.
    */
   readonly kubernetes?: boolean | string | object;
@@ -92,6 +92,10 @@ export interface Topology {
     readonly ingress?: "traefik";
     /** Enforces NetworkPolicy objects. */
     readonly "network-policy"?: boolean;
+    /** The nodes that run the control plane. Default: it is outside the lab. */
+    readonly "control-plane"?: string | readonly string[];
+    /** The backend of flannel. Default: `vxlan`. */
+    readonly flannel?: "vxlan" | "wireguard";
   };
   /** The CPU time for one packet of an encrypted overlay, from 0 to `1ms`. Default: `25us`. */
   readonly "encryption-cost"?: string | 0;

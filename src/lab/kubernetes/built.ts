@@ -8,8 +8,10 @@ import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
 import { omissionsIn } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
+import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import { isServiceLb } from "../../kube/node/ingress-controller.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
+import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
 import type { ServiceState } from "../../kube/proxy/service-ports.ts";
 import { podUserland } from "../../userland/kubectl/userland.ts";
 import * as nftParser from "../../userland/net/nft/fragments.ts";
@@ -20,7 +22,7 @@ import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { containerCommand, hasProgram } from "../live/container-shell.ts";
 import type { ClusterNode, LabContainer, Orchestrator } from "../orchestrator.ts";
-import { runsKubernetes } from "./conventions.ts";
+import { CONTROL_PORTS, runsKubernetes } from "./conventions.ts";
 import type { Inventory } from "./inventory.ts";
 import type { ClusterSpec } from "./keys.ts";
 
@@ -30,7 +32,10 @@ export function builtCluster(lab: Lab): Cluster | null {
   return node === undefined ? null : clusterOf(lab.machine(node.name));
 }
 
-function nodeOf({ name, machine, address, lease }: KubeNode): ClusterNode {
+function nodeOf({ name, machine, address, lease }: KubeNode, { settings }: Cluster): ClusterNode {
+  const { controlPlane = [], flannel } = settings;
+  const isManager = controlPlane.includes(name);
+  const memberPorts = controlPlane.length > 1 ? [API_PORT, PEER_PORT] : [API_PORT];
   const annotate = (publicIp: number): string =>
     `kubectl patch node ${name} -p '${JSON.stringify({ metadata: { annotations: { [PUBLIC_IP_ANNOTATION]: formatIp4(publicIp) } } })}'`;
   return {
@@ -39,9 +44,12 @@ function nodeOf({ name, machine, address, lease }: KubeNode): ClusterNode {
     address,
     dataPath: lease.publicIp,
     isTranslated: false,
-    isManager: false,
+    isManager,
     dataPort: FLANNEL_PORT,
-    controlPorts: [],
+    controlPorts: [
+      ...(flannel === "wireguard" ? [`${WIREGUARD_PORT}/udp`] : []),
+      ...(isManager ? memberPorts.map((port) => `${port}/tcp`) : []),
+    ],
     readvertise: (_, publicIp) =>
       remedy(
         step("workload", name, "public-ip", annotate(publicIp)),
@@ -91,7 +99,7 @@ const publishedBy = (spec: Pod["spec"]): string[] =>
     ({ hostPort, containerPort, protocol }) => `${hostPort}->${containerPort}/${protocol.toLowerCase()}`,
   );
 
-function selects({ service: { metadata, spec } }: ServiceState, pod: Pod): boolean {
+export function selects({ service: { metadata, spec } }: Pick<ServiceState, "service">, pod: Pod): boolean {
   const selector = Object.entries(spec.selector ?? {});
   return (
     metadata.namespace === pod.namespace &&
@@ -163,7 +171,9 @@ function containersOf(node: KubeNode | undefined): LabContainer[] {
   }));
 }
 
-export interface Built extends Inventory, Pick<Orchestrator, "start" | "powerOff" | "connectShell"> {
+export interface Built
+  extends Inventory,
+    Pick<Orchestrator, "controlPorts" | "start" | "powerOff" | "connectShell"> {
   /** Returns the address and name of each pod. A capture asks at its start, so it also names pods that end during it. */
   podNames(): (readonly [addr: number, name: string])[];
 }
@@ -184,6 +194,7 @@ export function buildCluster(
     nftParser,
   });
   return {
+    controlPorts: spec.settings.controlPlane === undefined ? [] : CONTROL_PORTS,
     start(machine, restarts) {
       if (restarts > 0) cluster.rejoin(cluster.nodeOf(machine.name)!);
       else cluster.join(machine, spec.nodes.get(machine.name)!);
@@ -201,7 +212,7 @@ export function buildCluster(
       };
       cluster.startIngress();
     },
-    nodes: () => cluster.nodes.filter(({ machine }) => machine.isOn).map(nodeOf),
+    nodes: () => cluster.nodes.filter(({ machine }) => machine.isOn).map((node) => nodeOf(node, cluster)),
     services() {
       const pods = indexBy(cluster.pods, ({ name }) => name);
       return cluster.services

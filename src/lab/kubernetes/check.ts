@@ -28,10 +28,12 @@ import { gapsOf, gapText } from "../import/gaps.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
+import { builtCluster } from "./built.ts";
 import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
+import { checkControlPlane } from "./control-check.ts";
 import { addProbePod, deviationOf, removeProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
@@ -382,6 +384,8 @@ class ClusterCheck {
 }
 
 export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?: IpFamily): CheckResult {
+  const built = builtCluster(lab);
+  const control = built === null ? [] : checkControlPlane(lab, built);
   const check = new ClusterCheck(new ClusterState(lab, members));
   check.run();
   const { doubts, warnings } = check;
@@ -389,6 +393,6 @@ export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?:
     doubts.push(skipped("pods and Services were checked over IPv4 only", "leave out --family"));
   // A loss without a cause usually follows from one of the others.
   const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
-  const findings = known.length > 0 ? known : check.findings;
+  const findings = [...control, ...(known.length > 0 ? known : check.findings)];
   return { nodes: members.map(({ name }) => name), findings, doubts, warnings: [...warnings] };
 }

@@ -8,6 +8,7 @@ import type { ClusterNode, OrchestratorDiagnosis } from "../orchestrator.ts";
 import { builtCluster } from "./built.ts";
 import { bridgeFault } from "./causes/bridge.ts";
 import { ClusterState } from "./causes/cluster-state.ts";
+import { controlPlaneFault } from "./causes/control-plane.ts";
 import { fitFlannel, flannelFault, forwardPolicyFault, masqueradeFault } from "./causes/flannel.ts";
 import { ingressFault, ingressTargetFault } from "./causes/ingress.ts";
 import { serviceNameFault } from "./causes/names.ts";
@@ -36,6 +37,7 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
   return {
     detectors: {
       cluster: [
+        controlPlaneFault,
         lostRuleFault,
         serviceFault,
         networkPolicyFault,

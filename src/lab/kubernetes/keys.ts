@@ -4,15 +4,18 @@ import * as z from "zod";
 import { type Cidr, parseCidr, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
 import { type ClusterSettings, cidrHas, cidrText, DEFAULT_RANGES } from "../../kube/api/settings.ts";
 import { NODE_PREFIX_LEN } from "../../kube/node/flannel.ts";
+import { WIREGUARD_DEVICE, WIREGUARD_OVERHEAD, WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import type { NodeOptions } from "../../kube/node/node.ts";
 import { NO_SERVER } from "../../userland/kubectl/kubectl.ts";
+import { suggestion } from "../../util/suggestion.ts";
 import type { MachineSpec } from "../lab.ts";
 import type { FrontMatter, FrontMatterLocations, LabFileSyntax } from "../orchestrator.ts";
 import { MACHINE_KEY, runsKubernetes } from "./conventions.ts";
 
 const PUBLIC_IP = "public-ip";
-/** The least MTU of IPv4, and the 50 bytes of VXLAN. */
-const MIN_MTU = 118;
+const CONTROL_PLANE = "control-plane";
+/** The least MTU of IPv4, and the bytes that each backend adds. */
+const MIN_MTU = { vxlan: 68 + 50, wireguard: 68 + WIREGUARD_OVERHEAD };
 
 const schema = z.strictObject({
   proxy: z.enum(["iptables", "nftables"]).optional(),
@@ -20,6 +23,8 @@ const schema = z.strictObject({
   services: z.string().optional(),
   ingress: z.enum(["traefik"]).optional(),
   "network-policy": z.boolean().optional(),
+  [CONTROL_PLANE]: z.unknown().optional(),
+  flannel: z.enum(["vxlan", "wireguard"]).optional(),
 });
 
 /** The default of each range, and the longest prefix that it can have. */
@@ -30,15 +35,21 @@ const RANGES = {
 
 const publicIpOf = (value: unknown): number | null => parseIp4(String(Object(value)[PUBLIC_IP]));
 
+function interfaceOf(value: unknown): string | undefined {
+  const name: unknown = Object(value).interface;
+  return typeof name === "string" ? name : undefined;
+}
+
 export const SYNTAX: LabFileSyntax = {
   machineKey: MACHINE_KEY,
   machineKeyProblem: (value) =>
     typeof value === "boolean" ||
     (value !== null &&
       typeof value === "object" &&
-      Object.keys(value).length === Number(publicIpOf(value) !== null))
+      Object.keys(value).length ===
+        Number(publicIpOf(value) !== null) + Number(interfaceOf(value) !== undefined))
       ? null
-      : `expected true, false or { ${PUBLIC_IP}: ADDRESS }, found \`${JSON.stringify(value)}\``,
+      : `expected true, false or { ${PUBLIC_IP}: ADDRESS }, found \`${JSON.stringify(value)}\`; the mapping can also have \`interface: NAME\``,
   labKeys: { [MACHINE_KEY]: schema.optional() },
   knownKeys: { [MACHINE_KEY]: Object.keys(schema.shape) },
   hint(output, { name, imported }) {
@@ -53,6 +64,56 @@ export interface ClusterSpec {
   readonly settings: ClusterSettings;
   /** By machine name, in the order of the lab file. */
   readonly nodes: ReadonlyMap<string, NodeOptions>;
+}
+
+/** Returns the names in the key `control-plane`. Throws ScenarioError. */
+function readMembers(
+  given: unknown,
+  nodes: readonly MachineSpec[],
+  locations: FrontMatterLocations,
+): string[] | undefined {
+  if (given === undefined) return undefined;
+  const fail = (problem: string) =>
+    locations.errorAtValue([MACHINE_KEY, CONTROL_PLANE], `\`${CONTROL_PLANE}\`: ${problem}`);
+  const items: unknown[] = [given].flat();
+  if (items.length === 0 || items.some((item) => typeof item !== "string" && typeof item !== "number"))
+    throw fail("expected the name of a node, or a list such as [n1, n2, n3]");
+  const names = items.map(String);
+  const known = nodes.map(({ name }) => name);
+  for (const [i, name] of names.entries()) {
+    if (!known.includes(name))
+      throw fail(`\`${name}\` is not a machine with \`kubernetes: true\`${suggestion(name, known)}`);
+    if (names.indexOf(name) < i) throw fail(`\`${name}\` is listed twice: remove one`);
+  }
+  return names;
+}
+
+/** Returns why flannel cannot start on a node, or null. */
+function interfaceProblem(
+  data: FrontMatter,
+  { name, nics }: MachineSpec,
+  backend: keyof typeof MIN_MTU,
+): string | null {
+  const least = MIN_MTU[backend];
+  if (nics.some(({ segment }) => (data.segments[segment].mtu ?? least) < least))
+    return `the segments of a node need an MTU of at least ${least}`;
+  const tunnels = Object.entries(data.tunnels ?? {}).filter(([, { peers }]) => Object.hasOwn(peers, name));
+  for (const [device, { endpoints }] of backend === "wireguard" ? tunnels : []) {
+    if (device === WIREGUARD_DEVICE) return `flannel needs the name \`${device}\`: rename the tunnel`;
+    if (String(endpoints[name]).endsWith(`:${WIREGUARD_PORT}`))
+      return `flannel needs UDP port ${WIREGUARD_PORT}: give the tunnel \`${device}\` another port`;
+  }
+  const chosen = interfaceOf(data.machines[name][MACHINE_KEY]);
+  if (chosen === undefined) return null;
+  const devices = [
+    ...nics.flatMap(({ address }, i) => (address === 0 ? [] : `eth${i}`)),
+    ...tunnels.flatMap(([device, { peers }]) => (String(peers[name]).includes(":") ? [] : device)),
+  ];
+  if (!devices.includes(chosen))
+    return `\`interface\`: ${name} has no NIC or tunnel \`${chosen}\` with an IPv4 address${suggestion(chosen, devices)}`;
+  return (data.tunnels?.[chosen]?.mtu ?? least) < least
+    ? `the tunnel \`${chosen}\` needs an MTU of at least ${least}`
+    : null;
 }
 
 /** Returns the cluster of a lab file, or null if it has no nodes. Throws ScenarioError. */
@@ -93,13 +154,15 @@ export function readCluster(
   if (isolated !== undefined) throw fail(isolated, "a node needs an address on a segment");
   const ip6Only = nodes.find(({ nics }) => nics[0].address === 0);
   if (ip6Only !== undefined) throw fail(ip6Only, "a node needs an IPv4 address on its first NIC");
-  const cramped = nodes.find(({ nics }) =>
-    nics.some(({ segment }) => (data.segments[segment].mtu ?? MIN_MTU) < MIN_MTU),
-  );
-  if (cramped !== undefined) throw fail(cramped, `the segments of a node need an MTU of at least ${MIN_MTU}`);
+  for (const node of nodes) {
+    const problem = interfaceProblem(data, node, given.flannel ?? "vxlan");
+    if (problem !== null) throw fail(node, problem);
+  }
+  const controlPlane = readMembers(given[CONTROL_PLANE], nodes, locations);
   if (nodes.length === 0) return null;
   const optionsOf = ({ name, sysctl }: MachineSpec): NodeOptions => ({
     publicIp: publicIpOf(data.machines[name][MACHINE_KEY]) ?? undefined,
+    interface: interfaceOf(data.machines[name][MACHINE_KEY]),
     ownSysctls: sysctl.map(([key]) => key),
   });
   return {
@@ -109,6 +172,8 @@ export function readCluster(
       services,
       ingress: given.ingress,
       networkPolicy: given["network-policy"],
+      controlPlane,
+      flannel: given.flannel,
     },
     nodes: new Map(nodes.map((node) => [node.name, optionsOf(node)])),
   };

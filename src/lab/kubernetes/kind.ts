@@ -3,20 +3,23 @@
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Machine } from "../../host/machine.ts";
-import { clusterOf, EVICTION_NS, NOT_READY_NS } from "../../kube/cluster.ts";
+import { clusterOf } from "../../kube/cluster.ts";
+import { runProbes } from "../check/probe.ts";
 import type { MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { Orchestrator, OrchestratorKind, PublishedPort } from "../orchestrator.ts";
-import type { Doubt } from "../verdict.ts";
 import { type Built, buildCluster, builtCluster, idlePods, omissionsOf, servicesAt } from "./built.ts";
 import { checkCluster } from "./check.ts";
 import { completeKubectl } from "./completion.ts";
+import { controlProbes } from "./control-check.ts";
 import { CONVENTIONS } from "./conventions.ts";
 import { diagnosisOf } from "./diagnosis.ts";
 import { DUMPS } from "./dumps.ts";
 import { importedInventory } from "./imported.ts";
 import { readCluster, SYNTAX } from "./keys.ts";
+import { obstaclesOf } from "./node-contact.ts";
 import { frontendsOf } from "./proxy-rules.ts";
+import { SplitWatch } from "./split-watch.ts";
 
 export const KUBERNETES: OrchestratorKind = {
   title: "Kubernetes",
@@ -34,12 +37,6 @@ export const KUBERNETES: OrchestratorKind = {
 function virtualNamesOf({ name, vips }: MapService): [number, string][] {
   return parseIp4(name) === null ? vips.map((vip) => [parseIp4(vip.split(" ")[0])!, `${name}.vip`]) : [];
 }
-
-const NO_HEARTBEATS: Doubt = {
-  kind: "not-modelled",
-  what: "kubelet's heartbeats are not modelled, so a node that is cut off or frozen stays Ready",
-  remedy: "crash the node instead",
-};
 
 function nodePortsOf({ isOn, hostNs }: Machine): PublishedPort[] {
   return (isOn ? frontendsOf(hostNs) : [])
@@ -70,10 +67,20 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     publishedPorts: nodePortsOf,
     omissions: () => omissionsOf(lab),
     isHealthCheck: (sport, target) => builtCluster(lab)?.probePorts.get(target)?.includes(sport) === true,
-    missedRecovery: (hasWorkingBackend) =>
-      builtCluster(lab)?.nodes.every(({ machine }) => machine.isOn)
-        ? { afterNs: NOT_READY_NS + (hasWorkingBackend ? 0 : EVICTION_NS), doubt: NO_HEARTBEATS }
-        : null,
+    controlPorts: built?.controlPorts ?? [],
+    connect: () => builtCluster(lab)?.connect((isDone, limitNs) => lab.runUntil(isDone, limitNs)),
+    probeControlPorts() {
+      const cluster = builtCluster(lab);
+      if (cluster !== null) runProbes(lab, controlProbes(cluster));
+    },
+    watchLoad() {
+      const cluster = builtCluster(lab);
+      return cluster?.members.length === 0 ? new SplitWatch(lab, cluster) : null;
+    },
+    obstacles() {
+      const cluster = builtCluster(lab);
+      return cluster === null ? [] : obstaclesOf(cluster);
+    },
     updatingWorkloads: () => builtCluster(lab)?.inProgress() ?? [],
     idleWorkloads: () => idlePods(lab),
     containers: (machine) => inventories.flatMap(({ containers }) => containers(machine)),

@@ -59,7 +59,12 @@ export function kubernetesReferences(cluster: ClusterState, name: string): Refer
         },
       ]
     : dumpedProxy(cluster, node);
-  if (tunnel === undefined || subnet === undefined || others.length > 0) return references;
+  if (
+    (tunnel === undefined && built?.settings.flannel !== "wireguard") ||
+    subnet === undefined ||
+    others.length > 0
+  )
+    return references;
   const ns = writtenAfresh((fresh) => writeFlannelRules(fresh, pods, subnetText(subnet)));
   // Options turn each of flannel's chains off.
   const applies = (rule: RuleView): boolean => built !== null || hasChains(rule);

@@ -3,6 +3,7 @@
 import { MS } from "../../engine/sim/sim.ts";
 import { plural } from "../../util/plural.ts";
 import type { Lab } from "../lab.ts";
+import type { UnknownReaction } from "../orchestrator.ts";
 import { type Doubt, judge } from "../verdict.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import type { LoadPlan } from "./plan.ts";
@@ -17,13 +18,11 @@ const NO_DAEMONS: Doubt = {
   remedy: "build the cluster in a lab file",
 };
 
-/** Returns the time after which a real cluster might have ended an outage that the lab's does not. */
-function missedRecovery(lab: Lab, outage: Outage): { afterNs: number; doubt: Doubt } | null {
+/** A real cluster might have ended an outage that imported nodes do not. */
+function missedByDumps(lab: Lab, outage: Outage): UnknownReaction | null {
   const imported = lab.spec.machines.flatMap(({ name, imported }) => (imported ? name : []));
-  if (!outage.recovered && lab.orchestrators.nodes().some(({ name }) => imported.includes(name)))
-    return { afterNs: 0, doubt: NO_DAEMONS };
-  const missed = lab.orchestrators.first((one) => one.missedRecovery?.(outage.failed < outage.sent));
-  return missed !== null && missed.afterNs < lengthMs(outage) * MS ? missed : null;
+  const isMissed = !outage.recovered && lab.orchestrators.nodes().some(({ name }) => imported.includes(name));
+  return isMissed ? { afterNs: 0, doubt: NO_DAEMONS } : null;
 }
 
 /** A detached command ends at once, but the rest of its update may still lose requests. */
@@ -91,6 +90,7 @@ export function judgeLoad(
   earlier: readonly Doubt[],
   since: number,
   uncovered: readonly Doubt[],
+  unknown: UnknownReaction | null,
 ): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
   const { maxOutageNs, maxFailed, commands } = plan;
   const { outages, failed } = figures;
@@ -110,12 +110,14 @@ export function judgeLoad(
   const unfinished = schedule.unfinished.length > 0 ? schedule.unfinished : updateDoubts(lab);
   const doubts = [...schedule.failed, ...unfinished, ...ofLab];
   doubts.push(...uncovered, ...(outages.some(lacksOnlyPorts) ? [OWN_PORTS] : []));
+  if (unknown !== null) doubts.push(unknown.doubt);
   const violations: string[] = [];
   if (maxFailed !== undefined && certain.reduce((sum, one) => sum + one.failed, 0) > maxFailed)
     violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);
   for (const outage of certain) {
-    const missed = commands.some(({ machine }) => machine === "lab") ? missedRecovery(lab, outage) : null;
-    if (missed !== null) doubts.push(missed.doubt);
+    const ofDumps = commands.some(({ machine }) => machine === "lab") ? missedByDumps(lab, outage) : null;
+    if (ofDumps !== null) doubts.push(ofDumps.doubt);
+    const missed = ofDumps ?? unknown;
     if (maxOutageNs === undefined || (missed !== null && missed.afterNs < maxOutageNs)) continue;
     const subject = `the outage at ${secondsText(outage.startMs)}`;
     if (!outage.recovered)

@@ -1,5 +1,6 @@
 /** Runs a load: it advances the lab's clock from one request, timeout or command to the next. */
 
+import { lengthMs } from "./wording.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { Machine } from "../../host/machine.ts";
@@ -89,9 +90,11 @@ class Load {
     const earlier = lab.doubts("delivered", since);
     const earlierObstacles = clusterObstacles(lab);
     for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
+    const watch = lab.orchestrators.first((one) => one.watchLoad?.());
     try {
       while (this.counted < this.plan.requests) this.step(onProgress);
     } finally {
+      watch?.stop();
       for (const machine of lab.machines.values()) machine.observer = null;
       for (const request of this.open.values()) if (request.endNs === null) this.client.expire(request);
       this.client.closeIdle();
@@ -101,20 +104,22 @@ class Load {
     const isDown = figures.outages.at(-1)?.recovered === false;
     const exhaustions = isDown ? [] : this.outlook.exhaustions((pool) => this.client.owns(pool));
     const schedule = this.schedule.finish();
+    const obstacles = staysDown(figures)
+      ? obstaclesOf(lab, this.client.addresses, earlierObstacles, this.log.events)
+      : [];
+    const unknown = watch?.unknownReaction(Math.max(0, ...figures.outages.map(lengthMs)) * MS) ?? null;
     const judged = (counted: Figures, more: readonly Doubt[]): ReturnType<typeof judgeLoad> =>
       judgeLoad(lab, plan, counted, schedule, earlier, since, [
         ...exhaustionDoubts(plan, exhaustions),
         ...more,
-      ]);
+      ], unknown);
     const strict = judged(figures, []);
     const substitutes = this.services.doubts();
     const isDecided = substitutes.length === 0 || (strict.ok && !isDown);
     return {
       ...(isDecided ? strict : judged(this.lenientTally.figures(), substitutes)),
       seed: lab.spec.seed,
-      obstacles: staysDown(figures)
-        ? obstaclesOf(lab, this.client.addresses, earlierObstacles, this.log.events)
-        : [],
+      obstacles,
       exhaustions,
       connections: this.client.connections,
       events: this.log.events,

@@ -14,7 +14,7 @@ import { objectsOf } from "./objects.ts";
 const FLAGS = `namespace,n= all-namespaces,A filename,f= recursive,R selector,l= output,o= no-headers all
   grace-period= force wait ignore-not-found replicas= container,c= stdin,i patch,p= type= overwrite
   image= port= target-port= name= protocol= labels= env= restart= rm command expose external-ip= load-balancer-ip=
-  cluster-ip= session-affinity= tail=
+  cluster-ip= session-affinity= tail= ignore-daemonsets delete-emptydir-data disable-eviction
   image-pull-policy= tty,t quiet,q validate server-side force-conflicts save-config timeout= request-timeout= kubeconfig= context=`
   .split(/\s+/)
   .map((spec) => {

@@ -1,8 +1,7 @@
-/** kubectl 1.34 on a node of a cluster. It changes the cluster's objects directly, and sends no packets. */
+/** kubectl 1.34 on a node of a cluster. It changes the cluster's objects directly, once the control plane has answered. */
 
 import { parseDocument, stringify } from "yaml";
-import { SEC } from "../../engine/sim/sim.ts";
-import { type Coroutine, waitFor } from "../../host/process.ts";
+import type { Coroutine } from "../../host/process.ts";
 import { kindOf, qualified, referenceOf } from "../../kube/api/kinds.ts";
 import { FieldError, isMapping, sortedJson } from "../../kube/api/manifest.ts";
 import { MAX_REPLICAS } from "../../kube/api/settings.ts";
@@ -14,9 +13,10 @@ import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Tool, ToolOutput } from "../command/tool.ts";
 import { CommandLine, forEachManifest, type Invocation, pairsOf, targetsOf } from "./arguments.ts";
-import { applyObject, patchObject, settle } from "./change.ts";
+import { applyObject, awaitDeletion, patchObject, settle } from "./change.ts";
 import { exec, logs } from "./containers.ts";
 import { create, expose, run } from "./create.ts";
+import { cordon, drain } from "./drain.ts";
 import { jsonPath } from "./json-path.ts";
 import { withStatus } from "./objects.ts";
 import { rollout, set } from "./rollout.ts";
@@ -24,9 +24,6 @@ import { tableOf } from "./tables.ts";
 
 /** A verb returns its output. */
 type Verb = (invocation: Invocation, words: readonly string[]) => string | Coroutine<string | ToolOutput>;
-
-/** How long `delete` waits beyond the grace period for a pod whose node is off. */
-const PATIENCE_NS = 5 * SEC;
 
 export const NO_SERVER = "The connection to the server localhost:8080 was refused";
 
@@ -65,17 +62,7 @@ function* remove(invocation: Invocation, words: readonly string[]): Coroutine<st
     if (cluster.find(object) !== undefined) cluster.delete(object, graceSec);
     text += `${subject} ${graceSec === 0 ? "force " : ""}deleted${metadata.namespace === undefined ? "" : ` from ${metadata.namespace} namespace`}\n`;
   }
-  yield* settle(invocation);
-  for (const pod of awaited)
-    while (cluster.pods.includes(pod)) {
-      const leftNs = pod.deadlineNs! + PATIENCE_NS - cluster.sim.now;
-      if (leftNs <= 0)
-        throw new UsageError(
-          `error: the pod ${pod.name} stays Terminating while ${pod.nodeName} is down; use --force`,
-        );
-      yield* waitFor(cluster.synced, leftNs);
-    }
-  if (awaited.length > 0) yield* settle(invocation);
+  yield* awaitDeletion(invocation, awaited);
   return text || (errors.length === 0 && !line.isOn("ignore-not-found") ? "No resources found\n" : "");
 }
 
@@ -189,6 +176,9 @@ const VERBS: Readonly<Record<string, Verb>> = {
   logs,
   set,
   rollout,
+  cordon,
+  uncordon: cordon,
+  drain,
 };
 
 export const VERB_NAMES: readonly string[] = Object.keys(VERBS);
@@ -208,6 +198,10 @@ export const kubectl: Tool<CommandLine, ToolOutput> = {
     const cluster = clusterOf(context.machine);
     if (cluster === null) throw new UsageError(`${NO_SERVER} - did you specify the right host or port?`);
     if (!VERB_NAMES.includes(name)) throw new NotModelledError(`kubectl ${name}; available: ${available}`);
+    const { plane } = cluster;
+    const problem =
+      plane.request && (yield* plane.request(context.process, cluster.nodeOf(context.machine.name)!));
+    if (problem) throw new UsageError(`Unable to connect to the server: ${problem}`);
     const errors: string[] = [];
     try {
       const started = VERBS[name]({ line, cluster, context, errors }, words);

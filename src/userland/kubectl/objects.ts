@@ -13,7 +13,7 @@ function endpointsOf({ service: { metadata, spec }, slices }: ServiceState): Obj
   const subsets = reached.flatMap(({ ports, endpoints = [] }) => {
     const addresses = endpoints
       .filter(({ conditions }) => conditions?.ready !== false)
-      .map(({ addresses: [ip], conditions: _, ...rest }) => ({ ip, ...rest }));
+      .map(({ addresses: [ip], conditions: _, hints: _hints, ...rest }) => ({ ip, ...rest }));
     return addresses.length === 0 ? [] : [{ addresses, ports }];
   });
   return { apiVersion: "v1", kind: "Endpoints", metadata, subsets };

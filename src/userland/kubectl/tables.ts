@@ -86,7 +86,11 @@ function rowOf(cluster: Cluster, object: KubeObject): Row {
   if (type === "ingress.networking.k8s.io") return ingressRow(cluster, object as Objects["Ingress"]);
   if (type !== "node") return { cells: {} };
   const { isReady, address } = cluster.nodeOf(object.metadata.name)!;
-  return { cells: { STATUS: isReady ? "Ready" : "NotReady" }, wide: { "INTERNAL-IP": formatIp4(address) } };
+  const cordon = (object as Objects["Node"]).spec?.unschedulable ? ",SchedulingDisabled" : "";
+  return {
+    cells: { STATUS: (isReady ? "Ready" : "NotReady") + cordon },
+    wide: { "INTERNAL-IP": formatIp4(address) },
+  };
 }
 
 /** Returns the table of objects of one kind. With `showsKind`, their names have the form `pod/web`. */

@@ -18,6 +18,7 @@ export function nodeUnit(given: string, machine: Machine): Unit | undefined {
     isDaemon: true,
     start: ["true"],
     onChange(isActive) {
+      if (name === "kube-proxy" && isActive) cluster.plane.restartWatch?.(node);
       if (name === "flanneld" && isActive) cluster.restartFlannel(node);
       else if (isActive) cluster.sync();
       else if (name === "kube-proxy") node.stopProxy();

@@ -325,7 +325,7 @@ a$ docker service create -d --name web --replicas 2 -p 80:80 whoami`;
       ok: true,
       events: expect.arrayContaining([expect.objectContaining({ kind: "node-down", atMs: 52000 })]),
     });
-    expect(kubernetes("lab$ cut lan b", { maxOutage: "55s" }).verdict).toBe("undecided");
+    expect(kubernetes("lab$ cut lan b", { maxOutage: "55s" }).verdict).toBe("true");
     const { outages, backends } = kubernetes("a$ kubectl rollout restart deployment web", {
       duration: "15s",
       rate: 20,

@@ -2,11 +2,13 @@
  * The WireGuard handshake, Noise_IKpsk2_25519_ChaChaPoly_BLAKE2s (drivers/net/wireguard/noise.c; Noise
  * protocol framework, revision 34). After an initiation and a response, each end has one key per direction.
  */
+
 import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import { x25519 } from "@noble/curves/ed25519.js";
 import { blake2s } from "@noble/hashes/blake2.js";
 import { hmac } from "@noble/hashes/hmac.js";
 import { concat } from "../../../util/bytes.ts";
+import type { Prng } from "../../../util/prng.ts";
 import { utf8Encode } from "../../../util/utf8.ts";
 import {
   AUTHTAG_LEN,
@@ -287,4 +289,9 @@ export function consumeResponse(
     transcript.decrypt(transcript.presharedKey(peer.presharedKey), message.subarray(at, at + AUTHTAG_LEN));
     return sessionKeys(transcript.chainingKey, true, wordAt(message, 4));
   });
+}
+
+export function randomIdentity(prng: Prng): StaticIdentity {
+  const privateKey = clampKey(Uint8Array.from({ length: KEY_LEN }, () => prng.below(256)));
+  return { privateKey, publicKey: publicKeyOf(privateKey) };
 }

@@ -53,7 +53,8 @@ export class NodeState {
     this.subnet = this.bridge ?? (vtep && { addr: vtep.addr, prefixLen: NODE_PREFIX_LEN });
     const namespaces = new Set(lab.orchestrators.containers(machine).map(({ ns }) => ns));
     this.pods = [...namespaces].flatMap((ns) => (ns && ns !== this.ns ? attachmentsIn(ns).slice(0, 1) : []));
-    this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || (spec.nics[0]?.address ?? 0);
+    const fallback = this.dump === undefined ? member.address : (spec.nics[0]?.address ?? 0);
+    this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || fallback;
     this.frontends = frontendsOf(this.ns);
     this.frontendAt = new Map(this.frontends.map((frontend) => [placeOf(frontend), frontend]));
   }

@@ -3,6 +3,7 @@
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
+import { clusterOf } from "../../../kube/cluster.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { type Listener, listenersOf, listenerText } from "../../diagnosis/listeners.ts";
 import { hasUnexpectedSource } from "../../diagnosis/outcome.ts";
@@ -16,6 +17,7 @@ import {
 } from "../../diagnosis/underlay.ts";
 import { dumpedListeners } from "../../import/sockets.ts";
 import { builtCluster } from "../built.ts";
+import { staleReason, staleText } from "../node-contact.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "../proxy-rules.ts";
 import { type ClusterState, frontendText, type NodeState, podText, serviceText } from "./cluster-state.ts";
 import { type Emptiness, ServiceManifest } from "./manifests.ts";
@@ -26,13 +28,18 @@ const SERVICE_PREFIX_LEN = 20;
 /** `warning` is the short form for `check`, if this can be the intended state of the Service. */
 export type ServiceFault = Fault & { readonly warning?: string };
 
-const outdated = (node: NodeState, problem: string): Fault =>
-  fault(
+function outdated(node: NodeState, problem: string): Fault {
+  const cluster = clusterOf(node.member.machine);
+  const built = cluster?.nodeOf(node.name);
+  const reason = built && staleReason(cluster!, built);
+  if (reason) return fault("no-backend", node.name, `${problem}: ${staleText(built, reason)}`);
+  return fault(
     "no-backend",
     node.name,
     `${problem}. kube-proxy on ${node.name} is not running, or something has changed its rules`,
     node.restart("kube-proxy"),
   );
+}
 
 /** Returns the Service of a frontend, if the lab was built from manifests. */
 export function manifestOf(

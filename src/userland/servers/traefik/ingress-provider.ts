@@ -1,9 +1,9 @@
 /** The provider `kubernetesingress`: routers, services and certificates from the Ingress objects of a cluster. */
 
-import type { Notes } from "../../../engine/core/notes.ts";
 import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import type { HttpHead } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
+import type { Machine } from "../../../host/machine.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import type { Cluster } from "../../../kube/cluster.ts";
 import {
@@ -46,9 +46,12 @@ function addCertificates(dynamic: Dynamic, { store }: Cluster): void {
 }
 
 /** Adds every Ingress, whatever its class. A route without a backend gets a note when a request would have used it. */
-export function addIngresses(dynamic: Dynamic, cluster: Cluster, notes: Notes, gaps: Gaps): void {
+export function addIngresses(dynamic: Dynamic, cluster: Cluster, machine: Machine, gaps: Gaps): void {
+  const { notes } = machine.kernel;
   const routes = ingressRoutes(cluster.store.list("Ingress"));
-  const states = new Map(cluster.services.map((state) => [state.service, state]));
+  const states = new Map(
+    cluster.nodeOf(machine.name)!.services.map((state) => [labName(state.service), state]),
+  );
   const skipped = new Map<IngressRoute, string>();
   const refuse = (request: HttpRequest, why: Omit<Refusal, "host" | "path">): void =>
     recordRefusal(cluster.store, formatIpPort(request.sk.daddr, request.sk.dport), {
@@ -78,7 +81,7 @@ export function addIngresses(dynamic: Dynamic, cluster: Cluster, notes: Notes, g
     const { namespace } = ingress.metadata;
     const { name: wanted = "", port } = backend.service ?? {};
     const found = cluster.store.get("Service", namespace, wanted);
-    const servers = serversOf(backend, found && states.get(found));
+    const servers = serversOf(backend, found && states.get(labName(found)));
     const isSkipped = typeof servers === "string";
     if (isSkipped) skipped.set(route, servers);
     const met = routeGaps(route, found, notes, gaps);

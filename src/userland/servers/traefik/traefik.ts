@@ -252,7 +252,7 @@ class Traefik {
     const { gaps } = this.routing;
     gaps.add(this.options);
     for (const provider of this.docker) yield* addDocker(dynamic, provider, this.context);
-    if (this.cluster !== null) addIngresses(dynamic, this.cluster, this.context.machine.kernel.notes, gaps);
+    if (this.cluster !== null) addIngresses(dynamic, this.cluster, this.context.machine, gaps);
     const file = at(this.options, "providers", "file") ?? at(this.options, "file");
     const { files } = this.context;
     const dir = textAt(file, "directory").replace(/\/$/, "");

@@ -1,0 +1,71 @@
+/** The checks of `meshwire check` on the paths to the control plane, and on what the nodes have learnt from it. */
+
+import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import type { Cluster } from "../../kube/cluster.ts";
+import type { KubeNode } from "../../kube/node/node.ts";
+import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
+import type { Finding } from "../check/finding.ts";
+import { type Probe, runProbes } from "../check/probe.ts";
+import { type Fault, fault, isSameFault } from "../diagnosis/failure.ts";
+import type { Lab } from "../lab.ts";
+import { silenceText, staleReason, staleText } from "./node-contact.ts";
+import { deviationOf } from "./probes.ts";
+
+interface ControlProbe extends Probe {
+  readonly node: KubeNode;
+  readonly peer: KubeNode;
+}
+
+export function nodeProbe(node: KubeNode, peer: KubeNode, port: number): ControlProbe {
+  const probe = {
+    node,
+    peer,
+    from: node.machine.hostNs,
+    address: peer.publicAddress,
+    proto: IPPROTO_TCP,
+    port,
+  };
+  return { ...probe, expect: (observed) => deviationOf(probe, false, observed) };
+}
+
+/** Returns a probe from each running node to each port that it needs on a running member. */
+export function controlProbes({ nodes, members }: Cluster): ControlProbe[] {
+  return nodes.flatMap((node) => {
+    const ports = members.includes(node) ? [API_PORT, PEER_PORT] : [API_PORT];
+    const peers = members.filter((peer) => peer !== node && peer.isRunning && node.isRunning);
+    return peers.flatMap((peer) => ports.map((port) => nodeProbe(node, peer, port)));
+  });
+}
+
+/** Virtual time passes, if the control plane is in the lab. */
+export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
+  const findings: Finding[] = [];
+  const roots = new Map<KubeNode, Fault>();
+  const probes = controlProbes(cluster);
+  for (const [i, loss] of runProbes(lab, probes).entries()) {
+    if (loss === null) continue;
+    const { node, peer, port } = probes[i];
+    const cause = findings.find((known) => isSameFault(known.cause, loss.fault))?.cause ?? loss.fault;
+    roots.set(node, cause);
+    findings.push({ where: `${node.name} -> ${peer.name}`, problem: `${port}/tcp: ${loss.reason}`, cause });
+  }
+  const { outage } = cluster.plane;
+  if (outage !== null) {
+    const { name } = cluster.members.find(({ isRunning }) => !isRunning) ?? cluster.members[0];
+    const cause = fault("overlay-state", name, `No node gets updates, because ${outage}`);
+    const advice = "Start and connect a majority of its members, and wait 15 s.";
+    return [...findings, { where: name, problem: outage, cause, advice }];
+  }
+  for (const node of cluster.nodes) {
+    const reason = staleReason(cluster, node);
+    const problem = reason === null ? silenceText(cluster, node) : staleText(node, reason);
+    // Without members, the probes of the pod network find the uplink that is down.
+    if (problem === null || (reason === null && cluster.members.length === 0)) continue;
+    const cause =
+      roots.get(node) ??
+      fault("overlay-state", node.name, `${node.name} gets no updates from the API server`);
+    const advice = "Once the path to the API server works, the node connects again within 90 s.";
+    findings.push({ where: node.name, problem, cause, ...(roots.has(node) ? {} : { advice }) });
+  }
+  return findings;
+}
