@@ -1,6 +1,5 @@
 /** Runs a load: it advances the lab's clock from one request, timeout or command to the next. */
 
-import { lengthMs } from "./wording.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { Machine } from "../../host/machine.ts";
@@ -24,6 +23,7 @@ import { Sampler } from "./sampler.ts";
 import { Schedule } from "./schedule.ts";
 import { type Figures, Tally } from "./tally.ts";
 import type { LoadResult, RequestFailure } from "./types.ts";
+import { lengthMs } from "./wording.ts";
 
 /** The longest step of the clock. A failure must be diagnosed before the lab changes. */
 const STEP_NS = 100 * MS;
@@ -109,10 +109,16 @@ class Load {
       : [];
     const unknown = watch?.unknownReaction(Math.max(0, ...figures.outages.map(lengthMs)) * MS) ?? null;
     const judged = (counted: Figures, more: readonly Doubt[]): ReturnType<typeof judgeLoad> =>
-      judgeLoad(lab, plan, counted, schedule, earlier, since, [
-        ...exhaustionDoubts(plan, exhaustions),
-        ...more,
-      ], unknown);
+      judgeLoad(
+        lab,
+        plan,
+        counted,
+        schedule,
+        earlier,
+        since,
+        [...exhaustionDoubts(plan, exhaustions), ...more],
+        unknown,
+      );
     const strict = judged(figures, []);
     const substitutes = this.services.doubts();
     const isDecided = substitutes.length === 0 || (strict.ok && !isDown);

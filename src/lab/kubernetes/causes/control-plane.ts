@@ -1,18 +1,18 @@
 /** A request fails because a node and the control plane do not hear from each other. */
 
-import { API_PORT } from "../../../kube/plane/control-plane.ts";
-import { cutFault, downLinkFault, stoppedMachineFault } from "../../diagnosis/causes/link.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import type { Cluster } from "../../../kube/cluster.ts";
 import type { KubeNode } from "../../../kube/node/node.ts";
+import { API_PORT } from "../../../kube/plane/control-plane.ts";
 import {
   reachable,
   type ServicePort,
   type ServiceState,
   servicePorts,
 } from "../../../kube/proxy/service-ports.ts";
+import { cutFault, downLinkFault, stoppedMachineFault } from "../../diagnosis/causes/link.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { remedy, wait } from "../../diagnosis/remedy.ts";
 import { builtCluster, selects } from "../built.ts";
@@ -40,7 +40,11 @@ function portOf(
 }
 
 /** Returns the fault that keeps a node from the control plane, or null if the capture does not show it. */
-function contactFault({ members }: Cluster, failure: Failure, { name, nic, machine }: KubeNode): Fault | null {
+function contactFault(
+  { members }: Cluster,
+  failure: Failure,
+  { name, nic, machine }: KubeNode,
+): Fault | null {
   const { lab } = failure;
   if (machine.isFrozen) return stoppedMachineFault(lab, name);
   if (members.length === 0) return nic.isUp ? cutFault(lab, nic, nic) : downLinkFault(nic);
@@ -60,7 +64,10 @@ function rootFault(cluster: Cluster, failure: Failure, node: KubeNode, effect: s
 /** Finds that a Service has no endpoints because the node of a pod does not report it. */
 function silentNodeFault(cluster: Cluster, failure: Failure, port: ServicePort): Fault | null {
   for (const pod of cluster.pods) {
-    const node = (pod.isLost || pod.containers.length === 0) && selects(port, pod) ? cluster.nodeOf(pod.nodeName) : undefined;
+    const node =
+      (pod.isLost || pod.containers.length === 0) && selects(port, pod)
+        ? cluster.nodeOf(pod.nodeName)
+        : undefined;
     if (node === undefined) continue;
     const isExpired = node.machine.isFrozen && !node.isReady;
     const silence = isExpired ? `${node.name} is NotReady` : silenceText(cluster, node);

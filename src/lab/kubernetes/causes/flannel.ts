@@ -6,6 +6,7 @@ import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbou
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatCidr, formatIp4, formatMac, parseCidr, parseIp4 } from "../../../engine/wire/address.ts";
+import { WIREGUARD_DEVICE } from "../../../kube/node/flannel-wireguard.ts";
 import { acceptBeforeDrop } from "../../diagnosis/causes/firewall.ts";
 import { VXLAN_OVERHEAD } from "../../diagnosis/causes/mtu.ts";
 import { matchingRoute } from "../../diagnosis/causes/routing.ts";
@@ -22,6 +23,7 @@ import {
 } from "../../diagnosis/remedy.ts";
 import { attachmentsIn, contains, isRouter, ownerOf, subnetText } from "../../diagnosis/underlay.ts";
 import { dropRule } from "../../rules/view.ts";
+import { builtCluster } from "../built.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 
 /** Returns the remedies that write flannel's state by hand, or let it do so. */
@@ -129,6 +131,13 @@ function entryFault({ lab }: ClusterState, node: NodeState, peer: NodeState): Fa
   );
 }
 
+/** Finds that a node has lost the route for all pods, as happens when its WireGuard device goes down. */
+function wireguardRouteFault(node: NodeState, address: number): Fault | null {
+  if ((matchingRoute(node.ns, address)?.prefixLen ?? 0) > 0) return null;
+  const message = `${node.name} lacks flannel's route to the pods of other nodes, through ${WIREGUARD_DEVICE}`;
+  return fault("no-route", node.name, message, node.restart("flanneld"));
+}
+
 /** Compares flannel's state on the way of a lost packet with the node that has its destination. */
 export function flannelFault(cluster: ClusterState, { journey, reason }: Failure): Fault | null {
   const visits = cluster.visits(journey);
@@ -138,6 +147,8 @@ export function flannelFault(cluster: ClusterState, { journey, reason }: Failure
   const { hop, node } = visits[entry];
   const [source, destination] = [hop.after.src, hop.after.dst].map((text) => parseIp4(text)!);
   const peer = peerOf(hop)!;
+  if (node.dump === undefined && builtCluster(cluster.lab)?.settings.flannel === "wireguard")
+    return wireguardRouteFault(node, destination) ?? wireguardRouteFault(peer, node.subnet?.addr ?? source);
   // The other backends have no VXLAN device on any node.
   if ((node.tunnel ?? peer.tunnel) === undefined) return null;
   const device = deviceFault(cluster, node) ?? deviceFault(cluster, peer);

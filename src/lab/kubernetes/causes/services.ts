@@ -28,11 +28,17 @@ const SERVICE_PREFIX_LEN = 20;
 /** `warning` is the short form for `check`, if this can be the intended state of the Service. */
 export type ServiceFault = Fault & { readonly warning?: string };
 
+/** Returns a clause about a built node that has missed updates, or null. */
+function staleness({ name, member }: NodeState): string | null {
+  const cluster = clusterOf(member.machine);
+  const node = cluster?.nodeOf(name);
+  const reason = node && staleReason(cluster!, node);
+  return reason ? staleText(node, reason) : null;
+}
+
 function outdated(node: NodeState, problem: string): Fault {
-  const cluster = clusterOf(node.member.machine);
-  const built = cluster?.nodeOf(node.name);
-  const reason = built && staleReason(cluster!, built);
-  if (reason) return fault("no-backend", node.name, `${problem}: ${staleText(built, reason)}`);
+  const stale = staleness(node);
+  if (stale !== null) return fault("no-backend", node.name, `${problem}: ${stale}`);
   return fault(
     "no-backend",
     node.name,
@@ -58,7 +64,7 @@ export function emptyFault(cluster: ClusterState, node: NodeState, frontend: Fro
   const subject = `The ${serviceText(frontend)}`;
   const place = placeOf(frontend);
   const serving = cluster.nodes
-    .filter(({ frontendAt }) => frontendAt.get(place)?.lacks === null)
+    .filter((other) => other.frontendAt.get(place)?.lacks === null && staleness(other) === null)
     .map(({ name }) => name);
   const manifest = manifestOf(cluster, node, frontend);
   // The rules of IPVS mode do not tell the two apart.
@@ -155,6 +161,13 @@ function bypassFault(cluster: ClusterState, failure: Failure, hop: Hop, frontend
   const isStopped =
     chain !== "" && ![table, chain].some((name) => cluster.lab.orchestrators.managesRules(name));
   if (machine === node.name && (isStopped || (mode === "ipvs" && chain === ""))) return null;
+  // A drop that precedes every decision, such as one by the NIC, says nothing about the rules.
+  if (
+    machine === node.name &&
+    hop.decisions.every(({ kind }) => kind === "drop") &&
+    !AT_DESTINATION.test(failure.reason)
+  )
+    return null;
   const message = `The request does not reach kube-proxy's rules on ${node.name}: the jump to them is missing, or another rule comes first`;
   return (
     staleFlowFault(failure, hop, frontend) ??
