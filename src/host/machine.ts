@@ -16,7 +16,7 @@ import { Journal } from "./journal.ts";
 import { MachinePins } from "./machine-pins.ts";
 import type { MachineObserver } from "./observer.ts";
 import { Process, type Program } from "./process.ts";
-import { type ProxyRefusal, SocketRecords } from "./socket-records.ts";
+import { type BackendFailure, type ProxyRefusal, SocketRecords } from "./socket-records.ts";
 import { Pki } from "./tls/pki.ts";
 
 /** Version-dependent output of programs, such as `uname -r` and the user agent of curl. */
@@ -68,6 +68,7 @@ export class Machine {
   /** The latest 5xx response that curl accepted. TLS can hide it from a capture, so a diagnosis reads it here. */
   serverError: { readonly status: number; readonly startNs: number } | null = null;
   readonly refusals = new SocketRecords<ProxyRefusal>();
+  readonly backendFailures = new SocketRecords<BackendFailure>();
   /** The name servers (int32) in the host's /etc/resolv.conf. */
   nameservers: number[] = [];
   /** The default entries of /etc/hosts: the addresses (int32) of other machines, by name. */

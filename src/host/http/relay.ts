@@ -7,6 +7,8 @@ import { readableTcp, recvTcp, shutdownTcp, upperLayers } from "../socket.ts";
 export type Side = "client" | "server";
 
 export interface RelayOptions {
+  /** Called when the first side has been idle for too long. The relay can outlast that. */
+  readonly onIdle?: (side: Side) => void;
   /**
    * Returns how long `side` may be silent while no data moves in either direction, or undefined for no limit.
    * `isHalfClosed` is true after the other side has ended.
@@ -42,7 +44,7 @@ export function* sendWithin(sk: TcpSock, text: Uint8Array, idleNs: number | unde
 export function* relay(
   client: TcpSock,
   server: TcpSock,
-  { idleNs, timeoutIsFin = false, onData }: RelayOptions,
+  { idleNs, timeoutIsFin = false, onData, onIdle }: RelayOptions,
 ): Coroutine<Side | null> {
   const { sim } = client.ns.kernel;
   const sockets = { client, server };
@@ -63,6 +65,7 @@ export function* relay(
     }
     const to = from === "client" ? "server" : "client";
     const data = readableTcp(sockets[from]) ? yield* recvTcp(sockets[from]) : null;
+    if (data === null && timedOut === null) onIdle?.(from);
     if (data === null) timedOut ??= from;
     if (data === null && !timeoutIsFin) break;
     if (data === null || data.length === 0) {

@@ -9,6 +9,7 @@ import { SysError } from "../../util/errors.ts";
 import { asciiBytes } from "../ascii.ts";
 import type { Coroutine, Process } from "../process.ts";
 import { type ConnectOptions, closeSocket, hasPeerClosed, sendTcp } from "../socket.ts";
+import { type BackendProblem, connectProblem, timeoutProblem } from "../socket-records.ts";
 import { connectStream, type TlsOptions } from "../tls/client.ts";
 import { TlsError } from "../tls/session.ts";
 import type { ConnectionPool } from "./connection-pool.ts";
@@ -53,6 +54,16 @@ export class UpstreamError extends Error {
 
   get isTimeout(): boolean {
     return this.reason === "timeout" || this.reason === "ETIMEDOUT";
+  }
+
+  /** `settings` are the proxy's names for the timeouts of the two stages. */
+  problem(options: UpstreamOptions, settings: Record<UpstreamError["stage"], string>): BackendProblem {
+    const { stage, reason } = this;
+    if (reason === "timeout") return timeoutProblem(settings.answer, options.headNs);
+    if (reason === "invalid") return { kind: "invalid" };
+    if (reason === "closed" || reason === "interrupted") return { kind: "closed" };
+    if (stage === "answer") return { kind: "error", errno: reason };
+    return connectProblem(reason, settings.connect, options.connect.timeoutNs);
   }
 }
 

@@ -19,19 +19,20 @@ import {
   untrackedFault,
   untranslatedFault,
 } from "./causes/conntrack.ts";
-import { expiryFault } from "./causes/expiry.ts";
 import { firewallFault } from "./causes/firewall.ts";
 import { gatewayFault } from "./causes/gateway.ts";
 import { ipTunnelFault, vxlanFault } from "./causes/ip-tunnel.ts";
 import { ipsecFault } from "./causes/ipsec.ts";
 import { downBridgeFault, linkFault } from "./causes/link.ts";
+import { lostStateFault } from "./causes/lost-state.ts";
 import { mtuFault } from "./causes/mtu.ts";
-import { natFault } from "./causes/nat.ts";
+import { morePorts, natFault } from "./causes/nat.ts";
 import { duplicateAddressFault, isFiltered, neighbourFault } from "./causes/neighbour.ts";
 import { noListenerFault } from "./causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "./causes/node-address.ts";
 import { missingRouteFault, routingFault } from "./causes/routing.ts";
 import { sourceNatFault } from "./causes/source-nat.ts";
+import { fullNeighbourFault, limitFault } from "./causes/table-limit.ts";
 import { tlsFault } from "./causes/tls.ts";
 import { wireguardFault } from "./causes/wireguard.ts";
 import {
@@ -70,8 +71,27 @@ export const stage =
 
 export const clusterFault: Detector = stage("cluster");
 
+/** Returns the cause that the engine has recorded for a drop. Only the detectors named here may refine it. */
+function recordedFault(failure: Failure): Fault | null {
+  const { lab, reason, packet, request, wire } = failure;
+  const state = packet.path.end?.state;
+  if (state?.kind === "refused") {
+    const found = limitFault(lab, state);
+    if (state.table === "nat-ports") return { ...found, remedies: morePorts(failure) };
+    // A paused container fills its accept queue.
+    return (state.table === "backlog" && stage("backends")(failure)) || found;
+  }
+  if (reason === "NAT_PORTS_EXHAUSTED") return gatewayFault(failure);
+  // The peers of a tunnel or a cluster renew their own flows, so their detectors know better why one has lapsed.
+  const isRenewed =
+    (wire.isTunnel && request.fate.kind !== "arrived") || isControlTraffic(lab, failure.connection);
+  const lapse = reason === "NAT_EXPIRED" ? gatewayFault : lostStateFault;
+  return fullNeighbourFault(failure) ?? (isRenewed ? null : lapse(failure));
+}
+
 /** Root causes come before the drops that they lead to: a dropped fragment is an MTU fault, not a firewall fault. */
 const DETECTORS: readonly Detector[] = [
+  recordedFault,
   clusterFault,
   mtuFault,
   duplicateAddressFault,
@@ -89,7 +109,7 @@ const DETECTORS: readonly Detector[] = [
   nodeAddressFault,
   sourceNatFault,
   gatewayFault,
-  expiryFault,
+  lostStateFault,
   untranslatedFault,
   natFault,
   stage("rules"),

@@ -26,6 +26,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly remedies: readonly Remedy[];
   /** The fault can be a consequence of blocked control traffic, which the capture does not show. */
   readonly needsProbes?: true;
+  /** The traffic that `needsProbes` waits for is the next health check of a proxy. */
+  readonly awaitsChecks?: true;
   /** Why a remedy that works would not prove that this is the root cause. */
   readonly doubt?: string | undefined;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */

@@ -2,11 +2,11 @@
 
 import { protoName } from "../../engine/trace/comment.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
-import { roleOf } from "../../userland/shell/runtime/program-roles.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import { staleEntryFault } from "./causes/conntrack.ts";
 import { isFragmentationNeeded } from "./causes/mtu.ts";
+import { proxyBackendFault } from "./causes/proxy-backend.ts";
 import { proxyProtocolFault } from "./causes/proxy-protocol.ts";
 import { unroutedRequestFault } from "./causes/proxy-refusal.ts";
 import { tlsFault } from "./causes/tls.ts";
@@ -21,8 +21,9 @@ import {
   stage,
 } from "./diagnoser.ts";
 import { type Fault, type FinishedCommand, fault, isKnown, placeText } from "./failure.ts";
-import { isLookup, nameFault, unsentFault } from "./no-connection.ts";
+import { isLookup, localPortFault, nameFault, unsentFault } from "./no-connection.ts";
 import { verdictOfFailed } from "./outcome.ts";
+import { backendFailureOf, hasBackgroundClient, ownConnections, withUpstreams } from "./ownership.ts";
 import type { Cause } from "./types.ts";
 
 /** The number of failed connections of one command that are examined. */
@@ -38,8 +39,11 @@ const hasFailed = ({ outcome, packets, keyPacket }: Observed) =>
   );
 
 /** Returns the connections that explain a command's failure: its own if any failed, or else those that it led to. */
-function failedConnections(requests: readonly Observed[], { machine, result }: FinishedCommand): Observed[] {
-  const own = requests.filter(({ connection }) => connection.at.machine === machine);
+function failedConnections(
+  own: readonly Observed[],
+  requests: readonly Observed[],
+  { result }: FinishedCommand,
+): Observed[] {
   const isConclusive = (one: Observed) => hasFailed(one) && one.outcome !== "lossy";
   const revised = own.map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }));
   if (result.status === 0)
@@ -47,7 +51,7 @@ function failedConnections(requests: readonly Observed[], { machine, result }: F
   const ranks = [
     own.filter(isConclusive),
     own.filter(hasFailed),
-    own.length > 0 ? requests.filter(isConclusive) : [],
+    requests.filter(isConclusive),
     revised.filter(hasFailed),
   ];
   return ranks.find((rank) => rank.length > 0) ?? [];
@@ -118,19 +122,6 @@ function deliveredFault(
   return null;
 }
 
-/** Reports whether a job that is older than the command still runs a client on its machine, or sleeps between two runs. */
-function hasBackgroundClient(lab: Lab, { machine, startNs }: FinishedCommand): boolean {
-  return lab
-    .machine(machine)
-    .processes.some(
-      ({ comm, argv, parent, exitStatus }) =>
-        exitStatus === null &&
-        parent !== null &&
-        parent.startedNs <= startNs &&
-        (comm === "sleep" || roleOf({ name: comm, args: argv?.slice(1) ?? [] }) === "client"),
-    );
-}
-
 /** curl's exit status for an HTTP error with `--fail`. */
 const CURL_HTTP_ERROR = 22;
 
@@ -179,12 +170,14 @@ export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCom
   );
   // A TCP connection without a SYN is older than the command.
   const isNew = ({ packets: [{ summary }] }: Observed) => summary.tcp === undefined || isSyn(summary);
-  const requests = during.filter((one) => !isLookup(lab, one) && isNew(one));
-  const first = requests.find(isOwn)?.outcome;
+  const started = during.filter((one) => !isLookup(lab, one) && isNew(one));
+  const opened = ownConnections(lab, started, command);
+  const requests = withUpstreams(lab, opened, started);
+  const first = opened[0]?.outcome;
   // The command's own connection comes first, and later ones that failed may be those of a job in the background.
   if (result.status === 0 && (first === "answered" || first === "lossy") && hasBackgroundClient(lab, command))
     return [];
-  const failed = failedConnections(requests, command).slice(0, MAX_CONNECTIONS);
+  const failed = failedConnections(opened, requests, command).slice(0, MAX_CONNECTIONS);
   const faults = failed.map((one) => diagnoser.faultOf(one));
   // A reply from another address finds no socket, and looks like a request of its own.
   if (faults.every(({ code }) => code === "no-listener"))
@@ -194,10 +187,14 @@ export function commandFaults(diagnoserOf: () => Diagnoser, command: FinishedCom
     }
   const known = groupBy(faults.filter(isKnown), (one) => `${one.code} ${one.machine}`);
   if (known.length > 0) return known.map(([one]) => one);
-  const own = during.filter(isOwn);
+  const own = during.filter((one) => isOwn(one) && (opened.includes(one) || !started.includes(one)));
+  // A proxy passes on the error of the next one, so the last record is the nearest to the cause.
+  const proxied = requests.findLast((one) => backendFailureOf(lab, one) !== undefined);
   const other =
+    localPortFault(lab, command) ??
     nameFault(diagnoser, own, command) ??
     deliveredFault(diagnoser, requests, command) ??
+    (proxied && proxyBackendFault(diagnoser, proxied)) ??
     upstreamFault(diagnoser, requests, failed) ??
     faults[0] ??
     unsentFault(diagnoser, own, command);

@@ -3,26 +3,24 @@
 import { packetText } from "../../analysis/trace/packet-text.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import { IP6_LOOPBACK, parseIp } from "../../engine/wire/ip-address.ts";
+import { parseIp } from "../../engine/wire/ip-address.ts";
 import { ipHeaderLen } from "../../engine/wire/ipv4.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
 import { hasFlag } from "../../userland/shell/runtime/program-roles.ts";
 import type { Lab } from "../lab.ts";
 import { DNS_PORT, lookupFault } from "./causes/dns.ts";
+import { limitFault, refusalsIn } from "./causes/table-limit.ts";
 import { hostsOf } from "./command-line.ts";
 import { type Diagnoser, type Observed, unroutedFault } from "./diagnoser.ts";
-import { type Fault, type FinishedCommand, fault } from "./failure.ts";
-import { remedy, sysctl } from "./remedy.ts";
-import { attachmentsLike, namespaceOf, ownerOf, routeTo } from "./underlay.ts";
+import type { Fault, FinishedCommand } from "./failure.ts";
+import { namespaceOf, ownerOf, routeTo } from "./underlay.ts";
 
 /** The messages of clients about a name that does not resolve. The group that matches is the name. */
 const UNRESOLVED =
   /Could not resolve host: (\S+)|bad address '([^':]+)|unable to resolve host address .([\w.-]+)|(\S+): (?:Name or service not known|Temporary failure in name resolution)|getaddrinfo for host "([^"]+)"/;
 /** The exit status of curl for such a name. */
 const CURL_UNRESOLVED = 6;
-/** Its exit status if the kernel assigns no source address and port. */
-const CURL_NO_ADDRESS = 45;
 /** The offset of the number of answers in a DNS header (RFC 1035, 4.1.1). */
 const ANCOUNT = 6;
 
@@ -87,6 +85,16 @@ export function nameFault(
     : { ...found, evidence: network.evidence };
 }
 
+/** Explains a command whose client found no free local port; returns null if the kernel refused it none. */
+export function localPortFault(lab: Lab, command: FinishedCommand): Fault | null {
+  const { machine, netns = "host", result, startNs, endNs } = command;
+  const client = failedClient(command);
+  const ns = client?.ns ?? namespaceOf(lab, machine, netns);
+  if (ns === undefined || (client ?? result).status === 0) return null;
+  const refusal = refusalsIn(ns, "local-ports", startNs).find(({ atNs }) => atNs <= endNs);
+  return refusal === undefined ? null : limitFault(lab, refusal);
+}
+
 /** Explains a command that the kernel stopped before it sent a packet; returns null if it did not. */
 export function unsentFault(
   diagnoser: Diagnoser,
@@ -98,20 +106,6 @@ export function unsentFault(
   const args = client?.args ?? [];
   const ns = client ? (client.ns ?? undefined) : namespaceOf(diagnoser.lab, machine, netns);
   const wantsIp6 = hasFlag(args, "6") || client?.name === "ping6";
-  const isBound = args.includes("--interface") || args.includes("--local-port");
-  const lacksIp6 =
-    ns?.ipv6 &&
-    (wantsIp6 || args.some((arg) => arg.includes("::"))) &&
-    attachmentsLike(ns, IP6_LOOPBACK).length === 0;
-  const range = "net.ipv4.ip_local_port_range";
-  const hasNoPort =
-    (/Cannot assign requested address/.test(result.text) && !/bind/i.test(result.text)) ||
-    (client?.name === "curl" && client.status === CURL_NO_ADDRESS && !isBound);
-  // IPv6 reports a missing source address with the same error.
-  if (hasNoPort && !lacksIp6)
-    return fault("ports-exhausted", machine, `${machine} has no free source port in ${range}`, [
-      remedy(sysctl(machine, range, "1024 65535")),
-    ]);
   if (ns === undefined || !own.every((observed) => isLookup(diagnoser.lab, observed))) return null;
   const { hosts, ip6Hosts } = diagnoser.lab.machine(machine);
   const words = [...(client ? hostsOf(client) : []), ...(result.text.match(/\b\d+\.\d+\.\d+\.\d+\b/g) ?? [])];

@@ -128,7 +128,9 @@ export class Observation {
       endNs: this.lab.sim.now,
     };
     const faults = this.faultsOf(command).map((fault) =>
-      fault.needsProbes ? { ...fault, evidence: [...fault.evidence, NOT_PROBED] } : fault,
+      fault.needsProbes && !fault.awaitsChecks
+        ? { ...fault, evidence: [...fault.evidence, NOT_PROBED] }
+        : fault,
     );
     const isPartial = stoppedNs !== null || faults.some(({ needsProbes }) => needsProbes);
     const doubts =
@@ -144,7 +146,7 @@ export class Observation {
     if (!faults.some(({ needsProbes }) => needsProbes)) return diagnosis;
     const { lab } = this;
     const untilNs = lab.sim.now + LISTEN_NS;
-    lab.orchestrators.probeControlPorts();
+    if (!faults.every(({ awaitsChecks }) => awaitsChecks)) lab.orchestrators.probeControlPorts();
     let probed = this.faultsOf(command);
     while (probed.some(({ needsProbes }) => needsProbes) && lab.sim.now < untilNs) {
       lab.wait(LISTEN_STEP_NS);

@@ -97,6 +97,7 @@ const isRejectedOnTheWay = (first: ConnectionPacket, { path: { end } }: MarkedPa
 function hitExpiredConnection(lab: Lab, connection: Connection, packet: MarkedPacket): boolean {
   const { end } = packet.path;
   if (connection.protocol === "tcp" && dataBytes(packet) === 0) return false;
+  if (end?.byReceiver && end.state !== undefined && end.state.kind !== "refused") return true;
   if (end?.cause !== "NO_SOCKET") return end?.cause === "NAT_EXPIRED";
   return (
     hasUnexpectedSource(connection, packet) ||

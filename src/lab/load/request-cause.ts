@@ -1,7 +1,9 @@
 /** Finds the connection that made one request of a load fail, among those of all the others. */
 
+import { backendFailureOf, openedFor, receiverOf } from "../diagnosis/ownership.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
+import { proxyBackendFault } from "../diagnosis/causes/proxy-backend.ts";
 import { unroutedRequestFault } from "../diagnosis/causes/proxy-refusal.ts";
 import { tlsFault } from "../diagnosis/causes/tls.ts";
 import { Diagnoser, isControlTraffic, type Observed, stage } from "../diagnosis/diagnoser.ts";
@@ -19,8 +21,6 @@ const DNS_PORT = 53;
 const MAX_PROXIES = 4;
 
 const sentNs = ({ path }: Observed["packets"][number]): number => path.stops[0].timeNs;
-const receiverOf = ({ packets }: Observed): Observed["connection"]["at"] =>
-  (packets.find(({ isReply }) => !isReply) ?? packets[0]).path.stops.at(-1)!.at;
 
 /** Returns null if the capture does not show the request, or if it is still open and nothing has stopped it yet. */
 export function requestCause(
@@ -48,6 +48,7 @@ export function requestCause(
   const faultOf = (one: Observed): Fault => diagnoser.faultOf(one, switchDropFault(nics, recorder));
   const shown = (found: Fault, { connection }: Observed): Cause =>
     causeOf(vetted(lab, [found], connection.at)[0]);
+  let proxied = own;
   let hop = [own];
   for (let depth = 0; depth <= MAX_PROXIES; depth++) {
     // A proxy that has no server left connects only for its health checks, which may precede the request.
@@ -57,13 +58,16 @@ export function requestCause(
       const isExplained = isOpen ? found.code === "link-down" : found.code !== "unknown";
       if (isExplained || one.packets[one.keyPacket].path.end !== null) return shown(found, one);
     }
+    const nearest = hop.findLast((one) => isDuring(one) && backendFailureOf(lab, one) !== undefined);
+    proxied = nearest ?? proxied;
     const receivers = new Set(hop.map((one) => placeText(receiverOf(one))));
-    hop = candidates.filter(({ connection }) => receivers.has(placeText(connection.at)));
+    hop = nearest ? openedFor(lab, nearest, candidates) : candidates.filter(({ connection }) => receivers.has(placeText(connection.at)));
   }
   if (isOpen) return null;
   const rejection =
     diagnoser.faultOfDelivered(own, request.failure === "tls" ? tlsFault : stage("delivered")) ??
-    diagnoser.faultOfDelivered(own, unroutedRequestFault);
+    diagnoser.faultOfDelivered(own, unroutedRequestFault) ??
+    proxyBackendFault(diagnoser, proxied);
   if (rejection !== null) return shown(rejection, own);
   const revised = { ...own, ...verdictOfFailed(own.packets, own) };
   if (revised.keyPacket >= 0) {

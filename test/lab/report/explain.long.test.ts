@@ -138,7 +138,7 @@ test.each([
     ],
     [
       "n1 has forgotten the idle connection",
-      "The connection was idle for 950 s, and IPVS in lb-app on n1 forgets it after 900 s.",
+      "In lb-app on n1, the IPVS connection expired after 900 s idle (ipvsadm --set tcp). The connection was idle for 950 s.",
     ],
   ],
   [

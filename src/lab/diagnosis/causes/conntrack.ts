@@ -1,5 +1,6 @@
 /** The NAT rules are right, but connection tracking does not apply them to the packet. */
 
+import { eventsOf } from "../../../engine/trace/events.ts";
 import { transitOf } from "../../../engine/trace/hops.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
@@ -72,13 +73,13 @@ export function untranslatedFault(failure: Failure): Fault | null {
     .some((hop) => hop.machine === machine && hop.netns === last.netns && hasDecision(hop, "nat"));
   if (ns === undefined || !isTranslator || hasDecision(last, "nat")) return null;
   const place = placeText(last);
-  // With nf_conntrack_tcp_loose, a segment without an entry creates one. An INVALID segment never does.
-  if (hasDecision(last, "conntrack") || ns.sysctl.get("net.netfilter.nf_conntrack_tcp_loose") === "0")
+  if (ns.kernel.upSinceNs > request.hops[0].timeNs)
     return fault(
       "nat-expired",
       machine,
-      `${place} has lost the conntrack entry of the connection, as after a flush or a restart, and resets it`,
+      `${machine} has restarted and lost its conntrack entries, so it resets the connection`,
     );
+  if (eventsOf(packet.path.trace.records, "out-of-window").length === 0) return null;
   const message = `A segment from the ${packet.isReply ? "server" : "client"} is outside the TCP window, so conntrack in ${place} marks it INVALID and does not translate it. That namespace has no socket for it, and resets the connection`;
   return fault("nat-no-mapping", machine, message, [
     remedy(sysctl(ns, "net.netfilter.nf_conntrack_tcp_be_liberal", 1)),

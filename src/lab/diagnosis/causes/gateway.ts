@@ -1,5 +1,6 @@
 /** A NAT gateway with a preset drops the packet. Remedies are settings that its provider offers, or changes on the hosts. */
 
+import { refusalsIn } from "./table-limit.ts";
 import { type GatewayRecord, gatewayText } from "../../../engine/nat-gateway/decision.ts";
 import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
@@ -7,10 +8,10 @@ import { eventOf, eventsOf } from "../../../engine/trace/events.ts";
 import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
 import { canSet, gatewayOn, timeoutFor } from "../provider-settings.ts";
-import { type Remedy, remedy, setGateway, sysctl } from "../remedy.ts";
-import { type Attachment, attachmentsIn, namespaceOf, ownerOf } from "../underlay.ts";
+import { type Remedy, remedy, setGateway } from "../remedy.ts";
+import { type Attachment, attachmentsIn, ownerOf } from "../underlay.ts";
 import { portText, protocolOf } from "../wire-packet.ts";
-import { idleSeconds } from "./expiry.ts";
+import { keepalives } from "./lost-state.ts";
 import { addressRemedies } from "./node-address.ts";
 import { intendedHosts, portForward } from "./port-forward.ts";
 
@@ -23,27 +24,23 @@ export function gatewaySetting(lab: Failure["lab"], machine: string, key: string
   return gateway !== null && canSet(gateway, key) ? [remedy(setGateway(machine, key, value))] : [];
 }
 
-/** Returns the remedies that make either end of a TCP connection send keepalives before a timeout. */
-function keepalives({ lab, request, connection }: Failure, timeoutS: number): Remedy[] {
-  const seconds = Math.max(1, Math.floor(timeoutS / 2));
-  const ends = connection.protocol === "tcp" ? [request.hops[0], request.hops.at(-1)!] : [];
-  return ends
-    .flatMap(({ machine, netns }) => namespaceOf(lab, machine, netns) ?? [])
-    .map((ns) => remedy(sysctl(ns, "net.ipv4.tcp_keepalive_time", seconds)));
-}
-
 function expiredFault(failure: Failure, machine: string, record: GatewayRecord): Fault {
   const { timer, event } = record;
   const start = `The NAT gateway ${machine} has forgotten the connection: ${gatewayText(record)}`;
   if (timer === undefined || event === "flushed") return fault("nat-expired", machine, start);
   const timeoutS = timer.timeoutNs / SEC;
-  const idleS = Math.ceil(Math.max(idleSeconds(failure.packets), timeoutS + (timer.endedAgoNs ?? 0) / SEC));
+  const idleS = Math.ceil(timeoutS + (timer.endedAgoNs ?? 0) / SEC);
   const longerS = timeoutFor(gatewayOn(failure.lab, machine)!, timer.key, idleS);
-  const message = `${start}. Keepalives at intervals below ${timeoutS} s keep a mapping`;
+  const message = `${start}. Its setting \`${timer.key}\` is the timeout. Keepalives at intervals below ${timeoutS} s keep a mapping`;
   return fault("nat-expired", machine, message, [
     ...(longerS === null ? [] : gatewaySetting(failure.lab, machine, timer.key, `${longerS}s`)),
     ...keepalives(failure, timeoutS),
   ]);
+}
+
+function limitText({ outside }: NatGateway, { key }: GatewayRecord): string {
+  const refusal = refusalsIn(outside.ns, "gateway", 0).findLast(({ setting }) => setting === key);
+  return refusal === undefined ? "" : `. Its setting \`${key}\` allows ${refusal.value}`;
 }
 
 function unmappedFault(failure: Failure, gateway: NatGateway): Fault {
@@ -99,7 +96,7 @@ export function gatewayFault(failure: Failure): Fault | null {
       return fault(
         "ports-exhausted",
         machine,
-        `The NAT gateway ${machine} cannot translate a connection to ${connection.target}: ${detail}`,
+        `The NAT gateway ${machine} cannot translate a connection to ${connection.target}: ${detail}${limitText(gateway, record)}`,
         [
           ...set("quota", String(Math.min(MAX_QUOTA, 16 * gateway.settings.quota))),
           ...set("ports", "1024-65535"),

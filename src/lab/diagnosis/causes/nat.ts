@@ -1,8 +1,7 @@
-/** Address translation fails: hairpin NAT, a missing port forward, no free port, or a full conntrack table. */
+/** Address translation fails: hairpin NAT, a missing port forward, or no free port. */
 
 import { NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
-import { conntrackCount } from "../../../engine/ctl/conntrack.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
 import { mayMatch, tests } from "../../rules/conditions.ts";
 import { deletion, natReplacement } from "../../rules/edits.ts";
@@ -25,9 +24,6 @@ import {
 } from "../underlay.ts";
 import { hasPorts, portText, protocolOf, withPort } from "../wire-packet.ts";
 import { intendedHosts, portForward } from "./port-forward.ts";
-
-/** The default of `nf_conntrack_max` on a machine with at least 4 GB of memory. */
-const CONNTRACK_MAX = 262_144;
 
 /** Returns the rule that makes a server's replies to a client return through the gateway. */
 function masqueradeRule(
@@ -135,15 +131,6 @@ function exemptionFault({ ns, request, packet, connection: { protocol, target } 
   return fault("firewall", hop.machine, message, [remedy(step(...deletion(rule)))]);
 }
 
-function conntrackFullFault({ lab, machine }: Failure, ns: NetNs): Fault {
-  const name = "net.netfilter.nf_conntrack_max";
-  const max = Number(lab.machine(machine).hostNs.sysctl.get(name));
-  const message = `The conntrack table of ${machine} is full: it has ${conntrackCount(ns)} entries, and ${name} is ${max}`;
-  return fault("conntrack-full", machine, message, [
-    remedy(sysctl(machine, name, Math.max(CONNTRACK_MAX, 2 * max))),
-  ]);
-}
-
 /** Returns the remedy of one more public address for the traffic that leaves through `outside`. */
 function secondAddress({ lab, request }: Failure, outside: Attachment): Remedy[] {
   const free = freeAddress(lab, outside);
@@ -156,24 +143,19 @@ function secondAddress({ lab, request }: Failure, outside: Attachment): Remedy[]
   return [remedy(ipAddr(ns, "add", cidr, name), iptables(ns, "nat", snat, free))];
 }
 
-function portsFault(failure: Failure, ns: NetNs): Fault {
-  const { machine, connection, journey, wire } = failure;
+/** Returns the remedies for a NAT rule that has no free source port. */
+export function morePorts(failure: Failure): Remedy[] {
+  const { ns, journey, wire } = failure;
+  if (ns === undefined) return [];
   const rule = rulesAt(journey.hops.at(-1)!).findLast(isSourceNat);
   const ports = { minPort: 1024, maxPort: 65535 };
   const wider = rule?.nat?.minPort ? [remedy(step(...natReplacement(rule, ports)))] : [];
   const outside = attachmentsLike(ns, wire.daddr).find(({ dev }) => dev === routeTo(ns, wire.daddr)?.dst.dev);
-  const message = `${machine} has no free source port to translate a connection to ${connection.target}`;
-  return fault("ports-exhausted", machine, message, [
-    ...wider,
-    ...(outside === undefined || ns.name !== "host" ? [] : secondAddress(failure, outside)),
-  ]);
+  return [...wider, ...(outside === undefined || ns.name !== "host" ? [] : secondAddress(failure, outside))];
 }
 
 export function natFault(failure: Failure): Fault | null {
   const { reason, ns, packet } = failure;
-  if (ns !== undefined && reason === "CONNTRACK_FULL") return conntrackFullFault(failure, ns);
-  if (ns !== undefined && (reason === "NAT_NO_TUPLE" || reason === "CONNTRACK_CONFIRM"))
-    return portsFault(failure, ns);
   const isRejected = reason === "NO_SOCKET" || reason === "IP_NOPROTO";
   return (
     catchAllFault(failure) ??

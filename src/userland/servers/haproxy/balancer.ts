@@ -142,6 +142,7 @@ export class Balancer {
     for (;;) {
       const failure = yield* probe(process, pool, server);
       const isUp = failure === null;
+      state.failure = failure ?? state.failure;
       state.streak = isUp === state.up ? 0 : state.streak + 1;
       if (state.streak >= (state.up ? fall : rise)) {
         // A server that returns joins the rotation where the others are.

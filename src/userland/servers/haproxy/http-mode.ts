@@ -18,6 +18,7 @@ import { MessageReader, type ReadFailure } from "../../../host/http/message-read
 import { isInterim } from "../../../host/http/upstream.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp, recvTcp, sendTcp, shutdownTcp } from "../../../host/socket.ts";
+import { timeoutProblem } from "../../../host/socket-records.ts";
 import { SysError } from "../../../util/errors.ts";
 import { meetAll } from "../gaps.ts";
 import { type ErrorStatus, errorPage } from "./error-pages.ts";
@@ -123,7 +124,13 @@ class Transaction {
     this.stream.record.termination = { timeout: "sH", interrupted: "CH", invalid: "PH", closed: "SH" }[
       response
     ];
-    if (response === "interrupted" || (response === "closed" && !isFirst)) return false;
+    if (response === "interrupted") return false;
+    this.stream.blameServer(
+      response === "timeout"
+        ? timeoutProblem("timeout server", this.pool.timeout("server"))
+        : { kind: response },
+    );
+    if (response === "closed" && !isFirst) return false;
     return yield* this.fail(response === "timeout" ? 504 : 502);
   }
 

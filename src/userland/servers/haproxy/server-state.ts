@@ -10,6 +10,8 @@ export class ServerState {
   up = true;
   /** When the server last came up after being down. */
   returnedNs = -Infinity;
+  /** The result of the last health check that failed. */
+  failure = "";
   /** Number of consecutive health checks that contradict `up`. */
   streak = 0;
   /** Number of connections that carry a stream. */

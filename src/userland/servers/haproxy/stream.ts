@@ -5,12 +5,18 @@ import { TCP_CLOSE } from "../../../engine/socket/sock.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { type Ends, proxyHeader } from "../../../host/http/proxy-protocol.ts";
-import { type RelayOptions, relay } from "../../../host/http/relay.ts";
+import { type RelayOptions, relay, type Side } from "../../../host/http/relay.ts";
 import { type Coroutine, type Process, sleep } from "../../../host/process.ts";
 import { closeSocket, connectTcp, hasPeerClosed, sendTcp } from "../../../host/socket.ts";
+import {
+  type BackendProblem,
+  connectProblem,
+  type FailedServer,
+  timeoutProblem,
+} from "../../../host/socket-records.ts";
 import { startTls } from "../../../host/tls/client.ts";
 import type { TlsSession } from "../../../host/tls/session.ts";
-import { SysError } from "../../../util/errors.ts";
+import { type Errno, SysError } from "../../../util/errors.ts";
 import { meetAll } from "../gaps.ts";
 import type { Balancer } from "./balancer.ts";
 import type { Listener, ProxiedServer, ServedConnection, ServerPool } from "./proxies.ts";
@@ -18,6 +24,8 @@ import type { Traffic } from "./samples.ts";
 
 /** The longest pause before a refused connection is tried again. */
 const TURNAROUND_NS = SEC;
+
+type TunnelTimeout = Side | "tunnel" | "server-fin";
 
 /** A client's connection. */
 export interface Session {
@@ -83,6 +91,7 @@ export class Stream {
       .filter(({ applies }) => applies(this.traffic))
       .flatMap(({ action }) => pool.servers.filter((one) => one.name === action && balancer.stateOf(one).up));
     let server: ProxiedServer | null = named ?? balancer.pickServer(pool, ends.daddr, null);
+    const tried = new Map<ProxiedServer, FailedServer>();
     for (let left = pool.retries; server !== null; left--) {
       record.server = server.name;
       const result = yield* this.attempt(server, mayReuse);
@@ -100,6 +109,8 @@ export class Stream {
         return result;
       }
       record.termination = result === "ETIMEDOUT" ? "sC" : "SC";
+      const problem = connectProblem(result, "timeout connect", pool.timeout("connect"));
+      tried.set(server, { addr: server.addr, port: server.port, problem });
       if (left === 0) break;
       const hasChoice = balancer.usableServers(pool).length > 1;
       const isFree = hasChoice && pool.balance !== "source";
@@ -108,7 +119,14 @@ export class Stream {
         yield* sleep(Math.min(TURNAROUND_NS, pool.timeout("connect") ?? Infinity));
       if (isMoved) server = balancer.pickServer(pool, ends.daddr, server);
     }
+    this.recordFailure(tried.size > 0 ? [...tried.values()] : pool.servers.map((one) => this.removalOf(one)));
     return null;
+  }
+
+  /** Records why the connected server gave no response. */
+  blameServer(problem: BackendProblem): void {
+    const { addr, port } = this.connection!.server;
+    this.recordFailure([{ addr, port, problem }]);
   }
 
   /** Runs a part of the stream. If one of its connections fails, it records which, and returns null. */
@@ -127,12 +145,20 @@ export class Stream {
     const { record } = this;
     const { client, listener } = this.session;
     const { timeout } = this.pool;
+    const running = new Map<Side, TunnelTimeout>();
+    const limitNs = (name: TunnelTimeout) => (name === "client" ? listener.timeout(name) : timeout(name));
     const timedOut = yield* relay(client, server, {
       timeoutIsFin,
-      idleNs: (side, isHalfClosed) =>
-        side === "client"
-          ? (timeout("tunnel") ?? listener.timeout("client"))
-          : ((isHalfClosed ? timeout("server-fin") : undefined) ?? timeout("tunnel") ?? timeout("server")),
+      idleNs(side, isHalfClosed) {
+        let name: TunnelTimeout = timeout("tunnel") === undefined ? side : "tunnel";
+        if (side === "server" && isHalfClosed && timeout("server-fin") !== undefined) name = "server-fin";
+        running.set(side, name);
+        return limitNs(name);
+      },
+      onIdle: (side) => {
+const name = running.get(side)!;
+this.blameServer(timeoutProblem(`timeout ${name}`, limitNs(name)));
+},
       onData(from, data) {
         if (from === "server") record.bytes += data.length;
       },
@@ -157,8 +183,21 @@ export class Stream {
     listener.onServed?.(record);
   }
 
+  private recordFailure(servers: readonly FailedServer[]): void {
+    const { process, client } = this.session;
+    process.machine.backendFailures.add(client, { program: "HAProxy", pool: this.pool.name, servers });
+  }
+
+  private removalOf(server: ProxiedServer): FailedServer {
+    const { addr, port, check } = server;
+    const { up, failure } = this.session.balancer.stateOf(server);
+    return up || check === null
+      ? { addr, port, problem: { kind: "withheld", setting: "weight 0 or disabled" } }
+      : { addr, port: check.port, problem: { kind: "check", result: failure } };
+  }
+
   /** Returns the errno if the connection fails. */
-  private *attempt(server: ProxiedServer, mayReuse: boolean): Coroutine<ServerConnection | string> {
+  private *attempt(server: ProxiedServer, mayReuse: boolean): Coroutine<ServerConnection | Errno> {
     const { balancer, process, ends } = this.session;
     const { timeout, keepAlive } = this.pool;
     const header = server.sendProxy === null ? "" : proxyHeader(server.sendProxy, ends);

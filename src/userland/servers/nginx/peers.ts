@@ -3,10 +3,12 @@
  * least_conn, ip_hash and hash modules).
  */
 
+import { SEC } from "../../../engine/sim/sim.ts";
 import { formatIpPort, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { ip6Groups } from "../../../host/host-text.ts";
 import type { Machine } from "../../../host/machine.ts";
+import type { BackendFailure, FailedServer } from "../../../host/socket-records.ts";
 import { crc32 } from "../../../util/crc32.ts";
 
 export interface PeerSpec {
@@ -48,6 +50,16 @@ export class Peer {
     const { isDown, maxFails, failNs, maxConnections } = this.spec;
     const isFailed = maxFails > 0 && this.fails >= maxFails && now - this.checkedNs <= failNs;
     return !isDown && !isFailed && (maxConnections === 0 || this.connections < maxConnections);
+  }
+
+  /** Says why the peer is not free. */
+  get removal(): FailedServer {
+    const { addr, port, isDown, maxFails, failNs, maxConnections } = this.spec;
+    const isBusy = maxConnections > 0 && this.connections >= maxConnections;
+    const limit = isBusy
+      ? `max_conns=${maxConnections}`
+      : `max_fails=${maxFails} fail_timeout=${failNs / SEC}s`;
+    return { addr, port, problem: { kind: "withheld", setting: isDown ? "down" : limit } };
   }
 
   /** Adds the effective weight to the current weight and returns the result. */
@@ -143,6 +155,15 @@ export class PeerGroup {
       return peer;
     }
     return null;
+  }
+
+  /** Describes a request that the `tried` peers failed, or for which no peer was free. */
+  failure(pool: string, tried: readonly FailedServer[]): BackendFailure {
+    return {
+      program: "nginx",
+      pool,
+      servers: tried.length > 0 ? tried : this.peers.map(({ removal }) => removal),
+    };
   }
 
   private choose(

@@ -16,6 +16,7 @@ import type { HttpReply } from "../../../host/http/http-server.ts";
 import { requestUpstream, UpstreamError, type UpstreamReply } from "../../../host/http/upstream.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import type { ConnectOptions } from "../../../host/socket.ts";
+import type { FailedServer } from "../../../host/socket-records.ts";
 import { CertificateError, type TlsOptions } from "../../../host/tls/client.ts";
 import type { TlsError } from "../../../host/tls/session.ts";
 import { CHAIN_PROBLEMS } from "../../../host/tls/trust.ts";
@@ -171,6 +172,8 @@ export function requestDetails(exchange: Exchange, upstream: string): string {
   return `${from}${upstream === "" ? "" : `, upstream: "${upstream}"`}, host: "${host}"`;
 }
 
+const TIMEOUT_NAMES = { connect: "proxy_connect_timeout", answer: "proxy_read_timeout" };
+
 /** Returns the response of the first server that gives one, or an error status. */
 function* tryServers(
   exchange: Exchange,
@@ -198,6 +201,7 @@ function* tryServers(
     tls: scheme === "https" ? tlsFor(exchange) : undefined,
   };
   const key = expandVariables(upstream.key, exchange);
+  const failed: FailedServer[] = [];
   let status = 502;
   for (;;) {
     const peer = upstream.group.next(tried, key, request.client.daddr, sim.now);
@@ -207,7 +211,7 @@ function* tryServers(
           "error",
           `no live upstreams while connecting to upstream, ${requestDetails(exchange, `${scheme}://${exchange.proxyHost}${path}`)}`,
         );
-      return status;
+      break;
     }
     tried.add(peer);
     const addr = formatIpPort(peer.spec.addr, peer.spec.port);
@@ -226,12 +230,15 @@ function* tryServers(
       failure = error;
       peer.release(error.reason === "interrupted", process.machine);
       if (error.reason === "interrupted") return CLIENT_CLOSED;
+      failed.push({ ...peer.spec, problem: error.problem(options, TIMEOUT_NAMES) });
       status = error.isTimeout ? 504 : 502;
       exchange.upstreams.push({ addr, status });
       log("error", `${failureText(error)}, ${requestDetails(exchange, `${scheme}://${addr}${path}`)}`);
     }
-    if (tried.size >= maxTries || !shouldTryNext(exchange, failure)) return status;
+    if (tried.size >= maxTries || !shouldTryNext(exchange, failure)) break;
   }
+  process.machine.backendFailures.add(request.sk, upstream.group.failure(exchange.proxyHost, failed));
+  return status;
 }
 
 /** Rewrites a Location header from the upstream's address to the location's (proxy_redirect). */

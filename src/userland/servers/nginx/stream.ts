@@ -13,10 +13,12 @@ import {
   type BindAddress,
   closeSocket,
   connectTcp,
+  hasPeerClosed,
   openUdp,
   sendTcp,
   shutdownTcp,
 } from "../../../host/socket.ts";
+import { connectProblem, type FailedServer, timeoutProblem } from "../../../host/socket-records.ts";
 import { startTls } from "../../../host/tls/client.ts";
 import { acceptTls, type Greeting, readGreeting } from "../../../host/tls/server.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
@@ -145,12 +147,13 @@ function* forward(
     : (context.upstreams.find(target) ?? `no ${target === "" ? "host" : "port"} in upstream "${target}"`);
   if (typeof upstream === "string")
     return context.log("error", `${upstream}, client: ${formatSocketIp(real, real.daddr)}`);
+  const failed: FailedServer[] = [];
   const tried = new Set<Peer>();
   const idleNs = timeOf(server, "proxy_timeout", "600");
   const header = settingOf(server, "proxy_protocol", "off") === "off" ? "" : proxyHeader(1, real);
   while (tried.size < maxTriesOf(server)) {
     const peer = upstream.group.next(tried, expand(upstream.key), real.daddr, sim.now);
-    if (peer === null) return;
+    if (peer === null) break;
     tried.add(peer);
     const { addr, port } = peer.spec;
     let other: TcpSock;
@@ -158,6 +161,8 @@ function* forward(
       other = yield* connectTcp(process, addr, port, connectOptions(server));
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
+      const problem = connectProblem(error.code, "proxy_connect_timeout", connectOptions(server).timeoutNs);
+      failed.push({ addr, port, problem });
       peer.release(false, process.machine);
       const what = `connect() failed (${error.code === "ECONNREFUSED" ? 111 : 110}: ${strerror(error.code)}) while connecting to upstream`;
       context.log(
@@ -174,13 +179,17 @@ function* forward(
         yield* startTls(process, other, tls, sim.now + connectOptions(server).timeoutNs!);
       }
       yield* sendTcp(other, asciiBytes(isSecure ? received : header + received));
-      yield* relay(client, other, untilFirstFin(idleNs));
+      const timedOut = yield* relay(client, other, untilFirstFin(idleNs));
+      // The relay also reports its end after the first FIN as a timeout.
+      if (timedOut === null || hasPeerClosed(client) || hasPeerClosed(other)) return;
+      failed.push({ addr, port, problem: timeoutProblem("proxy_timeout", idleNs) });
     } finally {
       peer.release(true, process.machine);
       closeSocket(process, other);
     }
-    return;
+    break;
   }
+  process.machine.backendFailures.add(client, upstream.group.failure(target, failed));
 }
 
 /** Proxies a UDP port, with one upstream socket per client to relay the replies. */

@@ -75,6 +75,7 @@ function statusOf({ reason, isTimeout, tls }: UpstreamError): number {
   if (reason === "invalid" || tls?.reason === "invalid" || tls?.reason === "certificate") return 500;
   return isTimeout ? 504 : 502;
 }
+const TIMEOUT_NAMES = { connect: "dialTimeout", answer: "responseHeaderTimeout" };
 const NOT_FOUND = plainError(404, "404 page not found");
 /** The router behind the redirection of an entry point. */
 const REDIRECTOR = { name: "redirect@internal", middlewares: [] };
@@ -219,7 +220,14 @@ export class Routing {
     const service = services.get(router.service)!;
     if (service.unsupported) return own(notModelled(state, service.unsupported), router.name);
     const server = this.choose(service, request);
-    if (server === null) return own(plainError(503, "no available server"), router.name);
+    if (server === null) {
+      process.machine.backendFailures.add(request.sk, {
+        program: "Traefik",
+        pool: service.name,
+        servers: [],
+      });
+      return own(plainError(503, "no available server"), router.name);
+    }
     const { sim } = process.ns.kernel;
     const startNs = sim.now;
     const reply = yield* this.forward(state, service, server, process);
@@ -262,7 +270,7 @@ export class Routing {
 
   private *forward(
     state: RequestState,
-    { passesHost, transport }: Service,
+    { name, passesHost, transport }: Service,
     server: string,
     process: Process,
   ): Coroutine<UpstreamReply | PlainAnswer> {
@@ -270,8 +278,10 @@ export class Routing {
     const [, authority, host, port = isSecure ? "443" : "80"] = /^\w+:\/\/((\[.*?\]|[^:/]+)(?::(\d+))?)/.exec(
       server,
     ) ?? ["", server, server];
+    let addrs: readonly number[] = [];
     try {
-      const [addr, ...fallbacks] = yield* getAddrInfo(process, bareHost(host));
+      addrs = yield* getAddrInfo(process, bareHost(host));
+      const [addr, ...fallbacks] = addrs;
       const { request } = state;
       const named = (passesHost ? headerOf(request.headers, "host") : undefined) ?? authority;
       const text = this.requestText(state, named);
@@ -282,6 +292,11 @@ export class Routing {
     } catch (error) {
       if (!(error instanceof UpstreamError || error instanceof ResolveError)) throw error;
       const status = error instanceof UpstreamError ? statusOf(error) : 502;
+      if (error instanceof UpstreamError && status !== CLIENT_CLOSED) {
+        const problem = error.problem(this.upstream, TIMEOUT_NAMES);
+        const servers = [{ addr: addrs[0], port: Number(port), problem }];
+        process.machine.backendFailures.add(state.request.sk, { program: "Traefik", pool: name, servers });
+      }
       return {
         status,
         body: status === CLIENT_CLOSED ? "Client Closed Request" : TEXTS[status],

@@ -1,0 +1,96 @@
+/** Shrinks each timeout and each table to a seeded value, and requires that setting as the cause. */
+import { describe, expect, test } from "vitest";
+import { createLab } from "../../../src/index.ts";
+import { Prng } from "../../../src/util/prng.ts";
+import { KUBERNETES, LAYOUTS, type Layout, PLAIN, SWARM, shrinksOf, sourceOf } from "./state-labs.ts";
+
+const SEEDS = [1, 2];
+
+describe.each(LAYOUTS)("$name", (layout) => {
+  describe.each(SEEDS)("seed %i", (seed) => {
+    const prng = new Prng(seed, layout.name);
+    const size = 2 + prng.below(6);
+    const idleS = size + 2 + prng.below(10);
+    test.each(shrinksOf(layout, size, idleS))("names $setting", ({
+      setup,
+      command,
+      machine,
+      setting,
+      value,
+      hasFix,
+    }) => {
+      const lab = createLab({ source: sourceOf(layout, setup), seed, run: false });
+      const { causes, fix } = lab.explain("pc", command);
+      expect(causes[0]?.message).toContain(setting);
+      expect(causes[0].message).toMatch(new RegExp(`\\b${value}\\b`));
+      expect(causes[0].machine).toBe(machine);
+      if (hasFix) expect(fix?.verified).toBe(true);
+    });
+  });
+});
+
+function messages(layout: Layout, setup: readonly string[], command: string): string {
+  const { causes } = createLab({ source: sourceOf(layout, setup), run: false }).explain("pc", command);
+  return causes.map(({ message }) => message).join("\n");
+}
+
+test.each([PLAIN, SWARM, KUBERNETES])("names a flush in $name", (layout) => {
+  const setup = ["n1$ (sleep 2; conntrack -F) &"];
+  expect(messages(layout, setup, "curl -sS -m 9 10.1.0.1:30080/wait?s=5")).toContain(
+    "flushed (conntrack -F)",
+  );
+});
+
+test("blames no short timeout for a packet that a new rule drops", () => {
+  const setup = [
+    "n2$ iptables -A OUTPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT",
+    "n2$ sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=2",
+    "n2$ (sleep 1; iptables -I OUTPUT -p tcp -j DROP) &",
+  ];
+  const { causes } = createLab({ source: sourceOf(PLAIN, setup), run: false }).explain(
+    "pc",
+    "curl -sS -m 9 10.1.0.1:30080/wait?s=5",
+  );
+  expect(causes[0]).toMatchObject({ code: "firewall", machine: "n2" });
+});
+
+test.each(["pc", "n1"])("blames no background traffic of %s", (machine) => {
+  const setup = [`${machine}$ (while true; do curl -s -m 1 10.1.0.77; sleep 0.2; done) &`, "lab$ wait 1s"];
+  expect(messages(PLAIN, setup, "curl -sS -m 5 10.1.0.1:30080/wait?s=9")).toMatch(
+    /^The request arrived at n2/,
+  );
+});
+
+describe("a proxy's own reason", () => {
+  const haproxy = (mode: string, server: string) => [
+    `n1$ printf 'listen web\\n mode ${mode}\\n bind :81\\n timeout connect 1s\\n timeout client 30s\\n timeout server 2s\\n server a ${server}\\n' >h.cfg`,
+    "n1$ haproxy -D -f h.cfg",
+    "lab$ wait 10.5s",
+  ];
+  const nginx = (config: string) => [
+    `n1$ echo 'events {} ${config}' >/tmp/n.conf`,
+    "n1$ nginx -c /tmp/n.conf",
+  ];
+  const http = (servers: string) =>
+    nginx(
+      `http { upstream u { ${servers} } server { listen 81; location / { proxy_pass http://u; proxy_read_timeout 2s; } } }`,
+    );
+
+  test.each([
+    ["silent for 2 s (timeout server)", haproxy("http", "10.2.0.2:80")],
+    ["silent for 2 s (timeout server)", haproxy("tcp", "10.2.0.2:80")],
+    ["Nothing listens on 82/tcp of n2", haproxy("http", "10.2.0.2:80 check port 82")],
+    ["failed its health checks (Layer4", haproxy("http", "10.2.0.2:82 check inter 100s")],
+    ["silent for 2 s (proxy_read_timeout)", http("server 10.2.0.2;")],
+    [
+      "max_fails=1 fail_timeout=10s",
+      [...http("server 10.2.0.2:82; server 10.2.0.2:83;"), "pc$ curl -s 10.1.0.1:81"],
+    ],
+    [
+      "silent for 2 s (proxy_timeout)",
+      nginx("stream { server { listen 81; proxy_pass 10.2.0.2:80; proxy_timeout 2s; } }"),
+    ],
+  ])("is the cause: %s", (text, setup) => {
+    expect(messages(PLAIN, setup, "curl -sS -m 9 10.1.0.1:81/wait?s=5")).toContain(text);
+  });
+});
