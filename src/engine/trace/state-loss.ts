@@ -18,13 +18,15 @@ export const MISDIRECTED: ReadonlySet<DropReason> = new Set([
   DROP.TTL_EXPIRED,
 ]);
 
-/** Reports whether a packet lost its translation. MASQUERADE often creates the same entry again. */
+/** Reports whether a packet lost its translation. MASQUERADE often creates the same entry again, in either direction. */
 function losesTranslation(ended: StateEvent, records: readonly TraceRecord[]): boolean {
   if (ended.kind === "refused" || !wasTranslating(ended)) return false;
-  return !eventsOf(records, "conntrack").some(
-    ({ source, destination, replySource, replyDestination }) =>
-      ended.original.is(...source, ...destination) && ended.reply.is(...replySource, ...replyDestination),
-  );
+  const { original, reply } = ended;
+  return !eventsOf(records, "conntrack").some((created) => {
+    const first = [...created.source, ...created.destination] as const;
+    const second = [...created.replySource, ...created.replyDestination] as const;
+    return (original.is(...first) && reply.is(...second)) || (reply.is(...first) && original.is(...second));
+  });
 }
 
 function isFilteredAt({ machine, netns }: StateEvent, { reason, place }: TraceEvent<"drop">): boolean {

@@ -32,6 +32,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly doubt?: string | undefined;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */
   readonly isFromCluster?: true;
+  /** It was read from the history of a table, so no experiment may replace it. */
+  readonly isRecorded?: true;
   /** Identifies the firewall rule, whatever its position, and the traffic that it dropped. */
   readonly drop?: { readonly rule: string; readonly traffic: string };
   /** Why dumps cannot show a cause. The code is then `unknown`, and there are no remedies. */

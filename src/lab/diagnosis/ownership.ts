@@ -10,7 +10,6 @@ import { hostsOf } from "./command-line.ts";
 import type { Observed } from "./diagnoser.ts";
 import type { FinishedCommand } from "./failure.ts";
 
-
 /** Reports whether a job that is older than the command still runs a client on its machine, or sleeps between two runs. */
 export function hasBackgroundClient(lab: Lab, { machine, startNs }: FinishedCommand): boolean {
   return lab

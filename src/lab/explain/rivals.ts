@@ -37,6 +37,7 @@ function isRoot(
 const isConclusive = ({ fault, remedy, basis }: Move) =>
   onlyWaits(remedy) ||
   fault.isFromCluster ||
+  fault.isRecorded ||
   basis === "unusual" ||
   (basis === "detector" && !isEndOfPath(fault));
 

@@ -1,6 +1,5 @@
 /** Finds the connection that made one request of a load fail, among those of all the others. */
 
-import { backendFailureOf, openedFor, receiverOf } from "../diagnosis/ownership.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { proxyBackendFault } from "../diagnosis/causes/proxy-backend.ts";
@@ -11,6 +10,7 @@ import { type Fault, fault, isKnown, placeText } from "../diagnosis/failure.ts";
 import { causeOf, upstreamFault } from "../diagnosis/index.ts";
 import { vetted } from "../diagnosis/observation.ts";
 import { verdictOfFailed } from "../diagnosis/outcome.ts";
+import { backendFailureOf, openedFor, receiverOf } from "../diagnosis/ownership.ts";
 import type { Cause } from "../diagnosis/types.ts";
 import type { Lab } from "../lab.ts";
 import type { Request } from "./client.ts";
@@ -61,7 +61,9 @@ export function requestCause(
     const nearest = hop.findLast((one) => isDuring(one) && backendFailureOf(lab, one) !== undefined);
     proxied = nearest ?? proxied;
     const receivers = new Set(hop.map((one) => placeText(receiverOf(one))));
-    hop = nearest ? openedFor(lab, nearest, candidates) : candidates.filter(({ connection }) => receivers.has(placeText(connection.at)));
+    hop = nearest
+      ? openedFor(lab, nearest, candidates)
+      : candidates.filter(({ connection }) => receivers.has(placeText(connection.at)));
   }
   if (isOpen) return null;
   const rejection =

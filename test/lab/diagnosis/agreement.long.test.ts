@@ -73,6 +73,14 @@ test.each([
 
 const WEB = "n1$ docker service create -d --name web -p 80:80 --constraint node.hostname==n2 whoami";
 const REQUEST = "curl -sS -m 2 192.168.5.1";
+test.each([
+  ["nsenter --net=/var/run/docker/netns/ingress_sbox ipvsadm --set 1 0 0", "nat-expired on n1"],
+  ["sysctl -w net.netfilter.nf_conntrack_max=1", "conntrack-full on n1"],
+])("all commands agree on %s", (setting, cause) => {
+  const setup = [WEB, "lab$ wait 5s", `n1$ ${setting}`];
+  expectAgreement(causesOf(swarmLab, setup, "pc", "curl -sS -m 5 192.168.5.1/wait?s=3"), cause);
+});
+
 const NO_GOSSIP = ["tcp", "udp"].map((proto) => `n1$ iptables -I INPUT -p ${proto} --dport 7946 -j DROP`);
 const NO_MANAGEMENT = "n2$ iptables -I INPUT -p tcp --sport 2377 -j DROP";
 

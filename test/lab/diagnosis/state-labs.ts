@@ -60,7 +60,14 @@ export const SWARM: Layout = {
   name: "Swarm",
   head: head("docker: true", "a: 10.1.0.2, docker: true"),
   ipvs: "nsenter --net=/var/run/docker/netns/ingress_sbox ",
-  setup: ["n1$ docker swarm init", "...", "n1$ docker swarm join-token -q worker", "<token>", "n2$ docker swarm join --token <token> 10.1.0.1:2377", "n1$ docker service create --name web -p 30080:80 --constraint node.hostname==n2 whoami"],
+  setup: [
+    "n1$ docker swarm init",
+    "...",
+    "n1$ docker swarm join-token -q worker",
+    "<token>",
+    "n2$ docker swarm join --token <token> 10.1.0.1:2377",
+    "n1$ docker service create --name web -p 30080:80 --constraint node.hostname==n2 whoami",
+  ],
 };
 
 const MANIFEST = `\`\`\`yaml app.yaml
@@ -124,7 +131,8 @@ function presetShrinks(size: number, idleS: number): Shrink[] {
 }
 
 function forwardShrinks(size: number, idleS: number): Shrink[] {
-  const forward = (protocol: string) => `n1$ iptables -t nat -A PREROUTING -i eth0 -p ${protocol} -j DNAT --to 10.2.0.2`;
+  const forward = (protocol: string) =>
+    `n1$ iptables -t nat -A PREROUTING -i eth0 -p ${protocol} -j DNAT --to 10.2.0.2`;
   const slow = [
     "n1$ ping -c 1 10.2.0.2",
     "n1$ iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE",
@@ -133,7 +141,12 @@ function forwardShrinks(size: number, idleS: number): Shrink[] {
   ];
   const stream = "(echo a; sleep 2.5; echo b) | nc -u -w 30 10.1.0.1 99 | grep -q late";
   const streamServer = `n2$ (echo early; sleep ${idleS + 3}; echo late) | nc -u -l -p 99 &`;
-  const stopped = ["n1$ whoami --port 81 &", "lab$ wait 1s", "n1$ kill -STOP $!", holding(size + 1, "10.1.0.1:81")];
+  const stopped = [
+    "n1$ whoami --port 81 &",
+    "lab$ wait 1s",
+    "n1$ kill -STOP $!",
+    holding(size + 1, "10.1.0.1:81"),
+  ];
   return [
     shrink(`${CONNTRACK}udp_timeout`, size, ask("10.1.0.1"), [forward("udp"), lateDatagram(idleS)]),
     shrink(`${CONNTRACK}udp_timeout_stream`, size, stream, [forward("udp"), streamServer]),
@@ -156,15 +169,20 @@ function directorShrinks(size: number, idleS: number): Shrink[] {
 
 /** Returns the ways to break a lab with a timeout of `size` seconds or a limit of `size` entries. */
 export function shrinksOf(layout: Layout, size: number, idleS: number): Shrink[] {
-if (layout === PRESET) return presetShrinks(size, idleS);
-const { ipvs } = layout;
+  if (layout === PRESET) return presetShrinks(size, idleS);
+  const { ipvs } = layout;
   const idle = `curl -sS -m 40 --no-keepalive 10.1.0.1:30080/wait?s=${idleS}`;
   const halfClosed = `printf 'GET /wait?s=${idleS} HTTP/1.0\\r\\n\\r\\n' | nc -N -w 30 10.1.0.1 30080 | grep -q HTTP`;
   const hold = [holding(size)];
   const ports = `40000-${40000 + size - 1}`;
+  // Docker's MASQUERADE restores an entry of the host, so the timeouts shrink in the load balancer's namespace.
+  const timeout = (setting: string, command: string): Shrink => ({
+    ...shrink(setting, size, command),
+    setup: [`n1$ ${ipvs ?? ""}sysctl -w ${setting}=${size}`],
+  });
   const all: Shrink[] = [
-    shrink(`${CONNTRACK}tcp_timeout_established`, size, idle),
-    shrink(`${CONNTRACK}tcp_timeout_close_wait`, size, halfClosed),
+    timeout(`${CONNTRACK}tcp_timeout_established`, idle),
+    timeout(`${CONNTRACK}tcp_timeout_close_wait`, halfClosed),
     shrink(`${CONNTRACK}max`, size, CURL, hold),
     shrink("net.ipv4.neigh.default.gc_thresh3", size % 2, CURL, ["n1$ ip neigh flush all"]),
     {

@@ -35,7 +35,7 @@ function messages(layout: Layout, setup: readonly string[], command: string): st
 }
 
 test.each([PLAIN, SWARM, KUBERNETES])("names a flush in $name", (layout) => {
-  const setup = ["n1$ (sleep 2; conntrack -F) &"];
+  const setup = [`n1$ (sleep 2; ${layout.ipvs ?? ""}conntrack -F) &`];
   expect(messages(layout, setup, "curl -sS -m 9 10.1.0.1:30080/wait?s=5")).toContain(
     "flushed (conntrack -F)",
   );

@@ -1,6 +1,5 @@
 /** A NAT gateway with a preset drops the packet. Remedies are settings that its provider offers, or changes on the hosts. */
 
-import { refusalsIn } from "./table-limit.ts";
 import { type GatewayRecord, gatewayText } from "../../../engine/nat-gateway/decision.ts";
 import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
@@ -14,6 +13,7 @@ import { portText, protocolOf } from "../wire-packet.ts";
 import { keepalives } from "./lost-state.ts";
 import { addressRemedies } from "./node-address.ts";
 import { intendedHosts, portForward } from "./port-forward.ts";
+import { refusalsIn } from "./table-limit.ts";
 
 /** The number of ports to give each host: the most that a provider allows. */
 const MAX_QUOTA = 64_000;

@@ -10,11 +10,11 @@ import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../../engine/wire/ipv4.ts";
 import { tests } from "../../rules/conditions.ts";
 import { rulesOf } from "../../rules/view.ts";
-import { type Failure, type Fault, fault } from "../failure.ts";
+import type { Failure, Fault } from "../failure.ts";
 import type { MarkedPacket } from "../outcome.ts";
 import { type Remedy, remedy, step, sysctl } from "../remedy.ts";
 import { namespaceOf } from "../underlay.ts";
-import { limitFault, stateSentence } from "./table-limit.ts";
+import { limitFault, stateFault } from "./table-limit.ts";
 
 /** Returns the remedies that make either end of a TCP connection send keepalives before a timeout. */
 export function keepalives({ lab, request, connection }: Failure, timeoutS: number): Remedy[] {
@@ -61,9 +61,9 @@ function neededEntry(failure: Failure, packet: MarkedPacket): boolean {
 function expiredFault(failure: Failure, { path }: MarkedPacket, state: StateEvent): Fault {
   const ns = namespaceOf(failure.lab, state.machine, state.netns);
   const idleS = Math.round(state.value + (path.stops.at(-1)!.timeNs - state.atNs) / SEC);
-  const message = `${stateSentence(state)}. The connection was idle for ${idleS} s`;
+  const detail = `. The connection was idle for ${idleS} s`;
   const longer = ns === undefined ? [] : longerTimeout(ns, state, 2 * Math.max(1, idleS));
-  return fault("nat-expired", state.machine, message, [...longer, ...keepalives(failure, state.value)]);
+  return stateFault("nat-expired", state, detail, [...longer, ...keepalives(failure, state.value)]);
 }
 
 export function lostStateFault(failure: Failure): Fault | null {
@@ -76,6 +76,6 @@ export function lostStateFault(failure: Failure): Fault | null {
   if (state.kind === "evicted") return limitFault(failure.lab, state);
   if (state.kind === "expired") return expiredFault(failure, packet, state);
   return state.table === "ipvs"
-    ? fault("no-backend", state.machine, `${stateSentence(state)}, because its real server was removed`)
-    : fault("nat-expired", state.machine, stateSentence(state));
+    ? stateFault("no-backend", state, ", because its real server was removed")
+    : stateFault("nat-expired", state);
 }

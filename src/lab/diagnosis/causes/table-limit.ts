@@ -28,9 +28,15 @@ const CODES: Readonly<Record<StateEvent["table"], CauseCode>> = {
   "local-ports": "ports-exhausted",
 };
 
-/** Returns an event with its place, such as `On n1, the conntrack table is full (…)`. */
-export function stateSentence(state: StateEvent): string {
-  return `${state.netns === "host" ? "On" : "In"} ${placeText(state)}, ${stateText(state)}`;
+/** Returns the cause for an event, such as `On n1, the conntrack table is full (…)`. `detail` continues that text. */
+export function stateFault(
+  code: CauseCode,
+  state: StateEvent,
+  detail = "",
+  remedies: readonly Remedy[] = [],
+): Fault {
+  const message = `${state.netns === "host" ? "On" : "In"} ${placeText(state)}, ${stateText(state)}${detail}`;
+  return { ...fault(code, state.machine, message, remedies), isRecorded: true };
 }
 
 function higherLimit(lab: Lab, { table, machine, netns, setting, value }: StateEvent): Remedy[] {
@@ -44,7 +50,7 @@ function higherLimit(lab: Lab, { table, machine, netns, setting, value }: StateE
 /** Returns the cause for an entry that was refused or evicted. */
 export function limitFault(lab: Lab, state: StateEvent): Fault {
   const scope = state.table === "neighbour" ? ". All namespaces of a machine share that limit" : "";
-  return fault(CODES[state.table], state.machine, stateSentence(state) + scope, higherLimit(lab, state));
+  return stateFault(CODES[state.table], state, scope, higherLimit(lab, state));
 }
 
 /** Returns what one of a namespace's tables has refused since a time, in ns. */

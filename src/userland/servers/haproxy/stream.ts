@@ -156,9 +156,9 @@ export class Stream {
         return limitNs(name);
       },
       onIdle: (side) => {
-const name = running.get(side)!;
-this.blameServer(timeoutProblem(`timeout ${name}`, limitNs(name)));
-},
+        const name = running.get(side)!;
+        this.blameServer(timeoutProblem(`timeout ${name}`, limitNs(name)));
+      },
       onData(from, data) {
         if (from === "server") record.bytes += data.length;
       },
