@@ -134,7 +134,7 @@ export class NeighTable {
     const isRecent = now <= limits.lastFlushNs + 5 * SEC;
     if (entries < limits.gcThresh3 && (entries < limits.gcThresh2 || isRecent)) return true;
     // The kernel tests its target only after an entry, so it can evict one even below gc_thresh2.
-    let excess = Math.max(1, entries - limits.gcThresh2);
+    let excess = entries < limits.gcThresh2 ? 1 : entries - limits.gcThresh2;
     for (const table of [...limits.tables]) excess -= table.forcedGc(excess);
     limits.lastFlushNs = now;
     return limits.collectable < limits.gcThresh3;
