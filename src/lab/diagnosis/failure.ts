@@ -1,6 +1,7 @@
 /** The input and the output of the functions in `causes/`. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { StateEvent } from "../../engine/core/state-history.ts";
 import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import type { ProgramRun } from "../../userland/shell/runtime/program-log.ts";
@@ -32,8 +33,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly doubt?: string | undefined;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */
   readonly isFromCluster?: true;
-  /** It was read from the history of a table, so no experiment may replace it. */
-  readonly isRecorded?: true;
+  /** The event of the engine's history that it states. No experiment may replace such a cause. */
+  readonly state?: StateEvent;
   /** Identifies the firewall rule, whatever its position, and the traffic that it dropped. */
   readonly drop?: { readonly rule: string; readonly traffic: string };
   /** Why dumps cannot show a cause. The code is then `unknown`, and there are no remedies. */

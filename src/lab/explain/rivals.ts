@@ -37,7 +37,7 @@ function isRoot(
 const isConclusive = ({ fault, remedy, basis }: Move) =>
   onlyWaits(remedy) ||
   fault.isFromCluster ||
-  fault.isRecorded ||
+  fault.state !== undefined ||
   basis === "unusual" ||
   (basis === "detector" && !isEndOfPath(fault));
 

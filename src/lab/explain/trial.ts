@@ -96,6 +96,8 @@ export class Trial {
       const note = `only some requests fail: the command worked until run ${i + 2}`;
       const faults = next.faults
         .filter(isKnown)
+        // The repetitions themselves fill the queue of a server that accepts only one client.
+        .filter(({ state }) => state?.table !== "backlog")
         .map((one) => ({ ...one, evidence: [note, ...one.evidence] }));
       if (faults.length > 0) return { ...next, faults };
     }

@@ -75,7 +75,7 @@ const WEB = "n1$ docker service create -d --name web -p 80:80 --constraint node.
 const REQUEST = "curl -sS -m 2 192.168.5.1";
 test.each([
   ["nsenter --net=/var/run/docker/netns/ingress_sbox ipvsadm --set 1 0 0", "nat-expired on n1"],
-  ["sysctl -w net.netfilter.nf_conntrack_max=1", "conntrack-full on n1"],
+  ["curl -s 192.168.5.1; sysctl -w net.nf_conntrack_max=1", "conntrack-full on n1"],
 ])("all commands agree on %s", (setting, cause) => {
   const setup = [WEB, "lab$ wait 5s", `n1$ ${setting}`];
   expectAgreement(causesOf(swarmLab, setup, "pc", "curl -sS -m 5 192.168.5.1/wait?s=3"), cause);

@@ -51,6 +51,7 @@ describe("the forecast", () => {
     const { exhaustions } = send(100, { duration: "20s" });
     expect(exhaustions).toMatchObject([{ setting: expect.stringContaining(setting), limit: 100 }]);
     const [outage] = send(100, { duration: "60s" }).outages;
+    expect(outage.causes[0].message).toContain("allows 100");
     expect(Math.abs(exhaustions[0].atMs - outage.startMs)).toBeLessThanOrEqual(2000);
     expect(send(280, { duration: "20s" }).exhaustions).toEqual([]);
     expect(send(280, { duration: "150s" })).toMatchObject({ failed: 0, exhaustions: [] });

@@ -36,7 +36,7 @@ export function stateFault(
   remedies: readonly Remedy[] = [],
 ): Fault {
   const message = `${state.netns === "host" ? "On" : "In"} ${placeText(state)}, ${stateText(state)}${detail}`;
-  return { ...fault(code, state.machine, message, remedies), isRecorded: true };
+  return { ...fault(code, state.machine, message, remedies), state };
 }
 
 function higherLimit(lab: Lab, { table, machine, netns, setting, value }: StateEvent): Remedy[] {

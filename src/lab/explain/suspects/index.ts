@@ -16,7 +16,7 @@ const FINDERS = [ADDRESS_FINDERS, ROUTE_FINDERS, IPVS_FINDERS, ruleSuspects, SET
 
 /** Returns the suspects in the order in which the packets met them. The lab must still be as it was at the failure. */
 export function suspectsOf(lab: Lab, faults: readonly Fault[]): Suspect[] {
-  if (faults[0]?.isRecorded) return [];
+  if (faults[0]?.state !== undefined) return [];
   // No experiment may get around what an orchestrator forbids.
   if (faults.some((one) => one.undecided || (one.isFromCluster && one.drop))) return [];
   const all = faults.flatMap(({ trails = [], isFromCluster }) =>
