@@ -146,6 +146,11 @@ describe("a node with old rules", () => {
     expect(cause.message).toMatch(/6443\/tcp.*The rules of n4 are out of date/);
   });
 
+  test("cannot run kubectl, and explain finds the same rule", () => {
+    const [cause] = createLab({ source, run: false }).explain("n4", "kubectl get nodes").causes;
+    expect(cause).toMatchObject({ code: "firewall", machine: "n4", certainty: "confirmed" });
+  });
+
   test("is named by check", () => {
     const run = new LabFileRun(loadLabFile("lab.md", source), { traces: true, recordRun: false });
     run.run();

@@ -8,7 +8,6 @@ import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
 import { omissionsIn } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
-import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import { isServiceLb } from "../../kube/node/ingress-controller.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
@@ -33,7 +32,7 @@ export function builtCluster(lab: Lab): Cluster | null {
 }
 
 function nodeOf({ name, machine, address, lease }: KubeNode, { settings }: Cluster): ClusterNode {
-  const { controlPlane = [], flannel } = settings;
+  const { controlPlane = [] } = settings;
   const isManager = controlPlane.includes(name);
   const memberPorts = controlPlane.length > 1 ? [API_PORT, PEER_PORT] : [API_PORT];
   const annotate = (publicIp: number): string =>
@@ -46,10 +45,7 @@ function nodeOf({ name, machine, address, lease }: KubeNode, { settings }: Clust
     isTranslated: false,
     isManager,
     dataPort: FLANNEL_PORT,
-    controlPorts: [
-      ...(flannel === "wireguard" ? [`${WIREGUARD_PORT}/udp`] : []),
-      ...(isManager ? memberPorts.map((port) => `${port}/tcp`) : []),
-    ],
+    controlPorts: isManager ? memberPorts.map((port) => `${port}/tcp`) : [],
     readvertise: (_, publicIp) =>
       remedy(
         step("workload", name, "public-ip", annotate(publicIp)),

@@ -201,7 +201,7 @@ export const kubectl: Tool<CommandLine, ToolOutput> = {
     const { plane } = cluster;
     const problem =
       plane.request && (yield* plane.request(context.process, cluster.nodeOf(context.machine.name)!));
-    if (problem) throw new UsageError(`Unable to connect to the server: ${problem}`);
+    if (problem) return { stdout: "", stderr: `Unable to connect to the server: ${problem}\n`, status: 1 };
     const errors: string[] = [];
     try {
       const started = VERBS[name]({ line, cluster, context, errors }, words);

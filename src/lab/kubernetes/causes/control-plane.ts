@@ -57,7 +57,8 @@ function contactFault(
 function rootFault(cluster: Cluster, failure: Failure, node: KubeNode, effect: string): Fault {
   const root = contactFault(cluster, failure, node);
   if (root === null) return { ...fault("no-backend", node.name, effect), needsProbes: true };
-  const remedies = root.remedies.map((one) => ({ ...one, steps: [...one.steps, ...wait(RECONNECT_SEC)] }));
+  const reconnection = cluster.members.length > 0 ? wait(RECONNECT_SEC) : [];
+  const remedies = root.remedies.map((one) => ({ ...one, steps: [...one.steps, ...reconnection] }));
   return { ...root, message: `${root.message}. ${effect}`, remedies };
 }
 
