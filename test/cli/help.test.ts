@@ -27,6 +27,7 @@ test("every command that runs a lab file has --seed and --set", () => {
     "web",
     "collect",
     "worker",
+    "stitch",
     "extcap",
     "pcap",
   ]);

@@ -1,6 +1,7 @@
 /** `meshwire stitch`: reads the captures and dumps, and writes the results. */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, relative, sep } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import { loadDumps } from "../../lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Source } from "../../lab/stitch/frames.ts";
@@ -99,6 +100,9 @@ export function stitchFiles(files: readonly string[], flags: StitchFlags, termin
   const dumps = flags.dumps && readDumps(flags.dumps);
   for (const path of [json, pcapng, report]) if (path !== undefined) prepareOutputFile(path);
 
+  // Most objects live to the end. V8 would answer that by growing its heap in large steps, which only costs memory.
+  setFlagsFromString("--semi-space-growth-factor=1");
+  setFlagsFromString("--heap-growing-percent=60");
   terminal.progress("joining the captures");
   const stitched = stitch(sources, flags);
   if (dumps !== undefined) predict(stitched, dumps);

@@ -6,23 +6,13 @@ import { LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL } from "../../engine/pcap/link-ty
 import { SEC } from "../../engine/sim/sim.ts";
 import { endpointsAt } from "../../engine/trace/inner-packet.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6, ethSrcLo } from "../../engine/wire/ethernet.ts";
-import {
-  ipDaddr,
-  ipFragOff,
-  ipId,
-  ipIsFragment,
-  ipProtocol,
-  ipSaddr,
-  ipTotLen,
-  ipTtl,
-} from "../../engine/wire/inet.ts";
+import { ipDaddr, ipId, ipProtocol, ipSaddr, ipTotLen, ipTtl } from "../../engine/wire/inet.ts";
 import { ipIsMulticast } from "../../engine/wire/ip-address.ts";
-import { IP_OFFSET } from "../../engine/wire/ipv4.ts";
 import { ip6FlowLabel } from "../../engine/wire/ipv6.ts";
 import { udpDport } from "../../engine/wire/udp.ts";
 import { vxlanVni } from "../../engine/wire/vxlan.ts";
 import { UsageError } from "../../util/errors.ts";
-import { addToGroup } from "../../util/group-by.ts";
+import { FragmentCollector } from "./fragments.ts";
 import {
   DATAGRAM,
   type FileFacts,
@@ -47,8 +37,6 @@ const LIMITED_BROADCAST = -1;
 const TCP_NEEDED_BYTES = 14;
 const QUOTED_BYTES = 8;
 const MAX_FILTERED_BYTES = 0xffff;
-/** A fragment that follows a first fragment by more than this belongs to a later packet with the same ID. */
-const FRAGMENT_SPREAD_NS = SEC;
 
 type Layer = Header<CapturedHeaderName>;
 
@@ -66,21 +54,18 @@ function innermost(layers: readonly Layer[]): Layer | undefined {
 export function decodeFiles(sources: readonly Source[], filter: string): Frames {
   const decoder = new Decoder(filter);
   for (const source of sources) decoder.addFile(source);
-  decoder.adoptFragments();
+  decoder.fragments.finish();
   return decoder.frames;
 }
 
 class Decoder {
   readonly frames = new Frames();
+  readonly fragments = new FragmentCollector(this.frames);
   private readonly filter: ReturnType<typeof compileFilter> | null;
   private readonly places = new WordTable(4);
   private readonly forms = new WordTable(8);
   private readonly endpoints = new WordTable(4);
   private readonly pairs = new WordTable(4);
-  private readonly datagrams = new WordTable(4);
-  /** The latest first fragment of each datagram, and the fragments that still lack theirs. */
-  private readonly heads = new Map<number, number>();
-  private readonly orphans = new Map<number, number[]>();
   private readonly filtered = new Uint8Array(ETH_HLEN + MAX_FILTERED_BYTES);
   private readonly filteredView = new DataView(this.filtered.buffer);
   /** The whole buffer of the current record, which many records share. */
@@ -122,16 +107,6 @@ class Decoder {
     file.isTruncated = reader.isTruncated;
   }
 
-  /** Gives the fragments whose file lacks the first fragment to that of another file. */
-  adoptFragments(): void {
-    for (const [datagram, head] of this.heads) this.adopt(datagram, head);
-  }
-
-  private adopt(datagram: number, head: number): void {
-    for (const frame of this.orphans.get(datagram) ?? []) addToGroup(this.frames.fragments, head, frame);
-    this.orphans.delete(datagram);
-  }
-
   private decode(frame: number, record: CapturedFrame, at: CaptureInterface, link: LinkHeader): Skip | null {
     const { frames } = this;
     const { bytes } = record;
@@ -146,7 +121,7 @@ class Decoder {
     const last = own[own.length - 1];
     if (last === undefined || last.name === "arp") return null;
     frames.selected[frame] = Number(this.matches(bytes, at.linkType, all));
-    for (const layer of own) if (isIp(layer) && this.addFragment(frame, layer.off)) return null;
+    for (const layer of own) if (isIp(layer) && this.fragments.add(frame, view, layer.off)) return null;
     const ip = innermost(own);
     const outer = own.find(isIp);
     if (ip !== undefined) {
@@ -229,29 +204,6 @@ class Decoder {
       }
     }
     return false;
-  }
-
-  /** Records the packet at `ip` if it is a fragment. Returns true for one after the first. */
-  private addFragment(frame: number, ip: number): boolean {
-    const { view, frames } = this;
-    if (!ipIsFragment(view, ip)) return false;
-    const datagram = this.datagrams.of(
-      ipSaddr(view, ip),
-      ipDaddr(view, ip),
-      ipId(view, ip),
-      ipProtocol(view, ip),
-    );
-    if ((ipFragOff(view, ip) & IP_OFFSET) === 0) {
-      this.heads.set(datagram, frame);
-      this.adopt(datagram, frame);
-      return false;
-    }
-    const head = this.heads.get(datagram) ?? -1;
-    const isInFile = head >= frames.files.at(-1)!.first;
-    if (isInFile && frames.timeNs[frame] - frames.timeNs[head] < FRAGMENT_SPREAD_NS)
-      addToGroup(frames.fragments, head, frame);
-    else addToGroup(this.orphans, datagram, frame);
-    return true;
   }
 
   /** `ip` has the endpoints of a packet of `kind`. It is one of the frame's `own` layers, unless it is quoted. */

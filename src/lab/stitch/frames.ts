@@ -90,6 +90,8 @@ export class Frames {
   readonly forms: Form[] = [];
   /** The later fragments of each first fragment. */
   readonly fragments = new Map<number, number[]>();
+  /** The first fragments whose file lacks a later one. */
+  readonly incomplete = new Set<number>();
   count = 0;
   /** The payload bytes that every datagram and ping shows despite the snap lengths. */
   commonBytes = 4 * CONTENT_WORDS;

@@ -113,6 +113,20 @@ export class Remarks {
     }
   }
 
+  /** Adds the connections whose outcome rests on a first fragment, although the others were not seen to follow it. */
+  addFragments(exchanges: readonly Exchange[]): void {
+    const { frames } = this;
+    for (const { packets, ending } of exchanges) {
+      const replies = packets.filter(({ isReply }) => isReply);
+      const decisive = ending.key === null ? (replies.length > 0 ? replies : packets) : [ending.key];
+      if (!decisive.every(({ last }) => frames.incomplete.has(last))) continue;
+      this.doubt(
+        `${frames.fileName(frames.fileOf(decisive[0].last))} has the first fragment of a packet, but not all the others`,
+        "capture without a port filter; if they are still missing, look for a firewall that drops fragments",
+      );
+    }
+  }
+
   /** Adds the packets of answered connections that went no farther. */
   addRecovered(exchanges: readonly Exchange[]): void {
     const { frames } = this;

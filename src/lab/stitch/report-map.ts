@@ -15,11 +15,12 @@ const UNKNOWN_MAC = "unknown";
 function segmentOf(links: readonly LinkResult[]): MapSegment {
   const [{ from, to, delayNs }] = links;
   const sum = (key: "lost" | "packets"): number => links.reduce((total, link) => total + link[key], 0);
-  const delay = delayNs === null ? "" : `${durationText(delayNs.p50)}, `;
+  const delay = delayNs === null ? "" : durationText(delayNs.p50);
   return {
     name: `${from} - ${to}`,
-    subnet: "",
-    properties: `${delay}${sum("lost")} of ${sum("packets")} lost`,
+    // The map omits the properties of a narrow segment, but always shows its subnet.
+    subnet: `${sum("lost")} of ${sum("packets")} lost`,
+    properties: delay,
   };
 }
 

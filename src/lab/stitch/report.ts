@@ -72,6 +72,28 @@ function symptomOf(connection: ConnectionResult): Connection["symptom"] {
   return { headline: stopHeadline(connection.stop), reason };
 }
 
+/** `positions` has the index in `connections` of each connection that the report includes. */
+function findingsOf(
+  groups: readonly number[][],
+  positions: ReadonlyMap<number, number>,
+  connections: readonly Connection[],
+): Finding[] {
+  return groups.flatMap((group): Finding[] => {
+    const connection = positions.get(group[0]);
+    if (connection === undefined) return [];
+    return [
+      {
+        capture: 0,
+        connection,
+        command: -1,
+        cause: null,
+        symptom: connections[connection].symptom!,
+        count: group.length,
+      },
+    ];
+  });
+}
+
 /** Reads the frames of the shown packets again. Times count from the first frame of all files. */
 function packetTables(
   frames: Frames,
@@ -151,23 +173,13 @@ export function stitchReport(stitched: Stitched, pcapng = ""): Report {
     };
   });
   const positions = new Map(selected.map(([index], connection) => [index, connection]));
-  const findings = groups.flatMap((group): Finding[] => {
-    const connection = positions.get(group[0]);
-    if (connection === undefined) return [];
-    return [
-      {
-        capture: 0,
-        connection,
-        command: -1,
-        cause: null,
-        symptom: connections[connection].symptom!,
-        count: group.length,
-      },
-    ];
-  });
   const map = new CaptureMap(stitched);
   const tables = packetTables(frames, map, shown);
-  const counts = { recorded: frames.count, requests: exchanges.length };
+  // Only the frames of the selected connections count, so that the page does not report ARP as omitted.
+  const omitted =
+    exchanges.reduce((sum, { packets }) => sum + frameCount(packets), 0) -
+    frameCount(shown.map(({ packet }) => packet));
+  const counts = { recorded: tables.frames.number.length + omitted, requests: exchanges.length };
   return {
     version: REPORT_VERSION,
     title: "Stitched captures",
@@ -177,7 +189,7 @@ export function stitchReport(stitched: Stitched, pcapng = ""): Report {
     captures: [
       { name: "stitched", isReal: true, startNs: 0, pcapng, ...counts, map: map.map, ...tables, connections },
     ],
-    findings,
+    findings: findingsOf(groups, positions, connections),
     stitched: { measurements: measurementsText(stitched), doubts },
   };
 }

@@ -107,6 +107,7 @@ export function stitch(
     );
   remarks.addUnknown(exchanges, connections);
   remarks.addWitnesses(exchanges, routes);
+  remarks.addFragments(exchanges);
   remarks.addRecovered(exchanges);
   return {
     frames,

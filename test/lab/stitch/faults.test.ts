@@ -49,3 +49,12 @@ test("rewritten sequence numbers are a doubt, and no loss", () => {
   expect(result.doubts[0].what).toContain("rewrites TCP sequence numbers");
   expect([lossyLinks(result), failuresOf(result)]).toEqual([[], []]);
 });
+
+test("a reply that lacks a later fragment is a doubt", () => {
+  const [client, ...nodes] = recorded("mesh-offloads");
+  const middleFragment = 123;
+  const { doubts } = stitch(
+    sourcesOf([{ ...client, frames: client.frames.toSpliced(middleFragment, 1) }, ...nodes]),
+  );
+  expect(doubts.map(({ what }) => what)).toEqual([expect.stringContaining("client has the first fragment")]);
+});

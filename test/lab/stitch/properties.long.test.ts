@@ -56,7 +56,8 @@ test.each(SCENARIOS)("damaged frames of %s reach every output", (scenario) => {
     const result = stitch(sourcesOf(captures), { filter: round % 2 === 0 ? "" : "tcp or udp" });
     expect(stitchText(result)).not.toMatch(/NaN|undefined/);
     const merged = readCapture(Buffer.concat(Array.from(mergedCapture(result), (chunk) => chunk.slice())));
-    expect(merged.frames).toHaveLength(stitchReport(result).captures[0].recorded);
+    expect(merged.frames).toHaveLength(result.frames.count);
+    expect(stitchReport(result).captures[0].connections).toHaveLength(result.connections.length);
   }
 });
 
