@@ -51,6 +51,8 @@ test.each([
   ["timeout server 15min", "/wait?s=1", ""],
   [`${TRACKED}; http-request deny deny_status 429 if { sc_http_req_rate(0) gt 1000 }`, "/", ""],
   [`${TRACKED}; acl fast sc0_http_req_rate ge 3; http-request deny if fast`, "/", "req_rate"],
+  ["default-server resolvers r", "/", ""],
+  ["server t lb:81 resolvers r", "/", "resolvers"],
   ["mode htp", "/", "mode htp"],
 ])("HAProxy with `%s`, for %s", (lines, path, word) => {
   const config = `listen a; mode http; bind :80; ${lines}; server s 10.0.0.2:81`.replaceAll("; ", "\n");

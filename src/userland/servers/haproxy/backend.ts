@@ -118,6 +118,7 @@ function* serversOf(
         .join(),
     );
   if (!isPortKnown) unsupported.push(["server without a port"]);
+  if (given.has("resolvers") && parseIp4(host) === null) unsupported.push(["server resolvers"]);
   const resolves = given.has("resolvers") || (given.get("init-addr") ?? "libc").includes("libc");
   if (!resolves && parseIp4(host) === null) unsupported.push(["server init-addr without libc"]);
   const isSecure = given.has("ssl") || given.has("check-ssl");
@@ -151,6 +152,7 @@ export function* poolOf(
   return {
     name: settings.section.name,
     httpCheck,
+    checksHello: settings.checkOption[0] === "ssl-hello-chk",
     http: settings.value("mode") === "http",
     balance,
     gaps:

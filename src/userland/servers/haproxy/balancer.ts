@@ -134,13 +134,13 @@ export class Balancer {
     delayNs: number,
   ): Coroutine<number> {
     const { intervalNs, fastIntervalNs, downIntervalNs, rise, fall, tls } = server.check!;
-    const layer = pool.httpCheck !== null ? 7 : tls !== null ? 6 : 4;
+    const layer = pool.httpCheck !== null ? 7 : tls !== null || pool.checksHello ? 6 : 4;
     const state = this.stateOf(server);
     // A server starts one failure away from being down.
     state.streak = fall - 1;
     if (delayNs > 0) yield* sleep(delayNs);
     for (;;) {
-      const failure = yield* probe(process, pool, server);
+      const failure = yield* probe(process, pool, server, state);
       const isUp = failure === null;
       state.failure = failure ?? state.failure;
       state.streak = isUp === state.up ? 0 : state.streak + 1;

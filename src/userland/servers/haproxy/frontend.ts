@@ -19,6 +19,7 @@ const NO_POOL: Omit<ServerPool, "name"> = {
   gaps: [],
   http: false,
   balance: "roundrobin",
+  checksHello: false,
   httpCheck: null,
   servers: [],
   timeout: () => undefined,

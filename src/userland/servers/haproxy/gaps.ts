@@ -20,10 +20,15 @@ export interface Visit extends Pick<Traffic, "ends" | "request"> {
   readonly serverConnections?: number;
   /** How long ago the chosen server came back up. */
   readonly serverUpNs?: number;
+  /** True if the chosen server has answered a ClientHello without TLS. */
+  readonly ignoresHello?: boolean;
 }
 
 /** `rulesOf` notes these lines, because it knows their conditions. */
 const RULE = /^(?:http-request|tcp-request content) /;
+
+/** `serversOf` notes this key, because it has no effect on a server with an address. */
+const RESOLVERS = "server resolvers";
 
 const REMEDY = realRemedy("haproxy");
 const OTHER_CHECKS = ["ldap-check", "mysql-check", "pgsql-check", "redis-check", "smtpchk"];
@@ -63,7 +68,7 @@ export class Gaps {
   of(settings: ProxySettings): Gap<Visit>[] {
     const uses = settings.sections.flatMap((section) => this.usesIn(section));
     const isOverridden = ([key, value]: Use): boolean => key === "maxconn" && value !== settings.value(key);
-    const own = uses.filter((use) => !RULE.test(use[0]) && !isOverridden(use));
+    const own = uses.filter((use) => !RULE.test(use[0]) && !isOverridden(use) && use[0] !== RESOLVERS);
     if (settings.value("mode") === "http" && settings.hasOption(...OTHER_CHECKS))
       own.push(["a check of another protocol in mode http"]);
     return [...this.everywhere, ...own.flatMap((use) => this.note(use, settings))];
@@ -117,6 +122,8 @@ export class Gaps {
         return ({ serverConnections }) => exceeds(serverConnections, value);
       case "server slowstart":
         return ({ serverUpNs = Infinity }) => serverUpNs < timeOf(value);
+      case "option ssl-hello-chk":
+        return ({ ignoresHello }) => ignoresHello === true;
       case "maxconnrate":
       case "maxsessrate":
       case "maxsslrate":

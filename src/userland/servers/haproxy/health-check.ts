@@ -1,4 +1,6 @@
 /** One health check of a server: a TCP connection, and with `option httpchk` a request (src/tcpcheck.c). */
+import { TlsError } from "../../../host/tls/session.ts";
+import type { ServerState } from "./server-state.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { MessageReader } from "../../../host/http/message-reader.ts";
@@ -19,11 +21,23 @@ function* request(sk: TcpSock, check: HttpCheck, deadlineNs: number): Coroutine<
   return check.accepts(status) ? null : `Layer7 wrong status, code: ${status}`;
 }
 
+/** Reports whether the server completes a handshake. Throws SysError if it does not answer. */
+function* speaksTls(process: Process, sk: TcpSock, deadlineNs: number): Coroutine<boolean> {
+  try {
+    yield* startTls(process, sk, { host: "", verifies: false }, deadlineNs);
+    return true;
+  } catch (error) {
+    if (error instanceof TlsError) return false;
+    throw error;
+  }
+}
+
 /** Returns the reason for a failed check, or null. */
 export function* probe(
   process: Process,
-  { timeout, httpCheck }: ServerPool,
+  { timeout, httpCheck, checksHello }: ServerPool,
   { addr, source, check }: ProxiedServer,
+  state: ServerState,
 ): Coroutine<string | null> {
   const { port, intervalNs, sendProxy, tls } = check!;
   const { sim } = process.machine.kernel;
@@ -40,12 +54,13 @@ export function* probe(
       yield* sendTcp(sk, asciiBytes(proxyHeader(sendProxy, sendProxy === 1 ? own : null)));
     sk.lingerReset = true;
     if (tls !== null) yield* startTls(process, sk, tls(null), deadlineNs);
-    if (httpCheck === null) return null;
-    return yield* request(sk, httpCheck, readNs === undefined ? deadlineNs : sim.now + readNs);
+    const endNs = readNs === undefined ? deadlineNs : sim.now + readNs;
+    if (checksHello) state.ignoresHello = tls !== null || !(yield* speaksTls(process, sk, endNs));
+    return httpCheck === null ? null : yield* request(sk, httpCheck, endNs);
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
     const isTimeout = error.code === "ETIMEDOUT";
-    if (sk !== undefined && tls !== null)
+    if (sk !== undefined && (tls !== null || checksHello))
       return `Layer6 ${isTimeout ? "timeout" : 'invalid response, info: "SSL handshake failure"'}`;
     const info = sk === undefined ? "Connection refused" : "Connection reset by peer";
     return `Layer4 ${isTimeout ? "timeout" : `connection problem, info: "${info}"`}`;

@@ -13,8 +13,6 @@ export interface HttpCheck {
 
 /** The status of the built-in servers, which stand in for the user's application. */
 const OK = 200;
-/** The last of these options decides the kind of check. Without rules, `option tcp-check` only connects. */
-const CHECK_OPTION = /(?:chk|-check)$/;
 
 /** Compiles the arguments of `http-check expect`. Returns null if they test more than the status. */
 function statusTestOf(words: readonly string[]): StatusTest | null {
@@ -75,7 +73,7 @@ function requestOf(option: readonly string[], { fields, headers }: Send): string
 
 /** Returns null if checks only connect. It adds to `unsupported` what single lines do not show. */
 export function httpCheckOf(settings: ProxySettings, unsupported: Use[]): HttpCheck | null {
-  const [kind, ...option] = settings.lines("option").findLast(([name]) => CHECK_OPTION.test(name)) ?? [];
+  const [kind, ...option] = settings.checkOption;
   if (kind !== "httpchk") return null;
   // A section's own option or rules replace all rules of the defaults.
   const lines = settings.sections

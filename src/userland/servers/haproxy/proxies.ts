@@ -44,6 +44,8 @@ export interface ServerPool extends TcpRules {
   readonly name: string;
   readonly http: boolean;
   readonly balance: "roundrobin" | "leastconn" | "source" | "first";
+  /** True for `option ssl-hello-chk`. */
+  readonly checksHello: boolean;
   readonly httpCheck: HttpCheck | null;
   readonly servers: readonly ProxiedServer[];
   readonly timeout: Timeouts;

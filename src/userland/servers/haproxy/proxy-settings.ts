@@ -52,6 +52,11 @@ export class ProxySettings {
     return this.tokens.findLast(isAbout)?.[0] === "option";
   }
 
+  /** The option that decides the kind of health check, with its arguments. Without rules, `tcp-check` only connects. */
+  get checkOption(): string[] {
+    return this.lines("option").findLast(([name]) => /(?:chk|-check)$/.test(name)) ?? [];
+  }
+
   /** The path of the statistics page. Any `stats` line turns it on. */
   get statsUri(): string | undefined {
     return this.value("stats", "uri") ?? (this.lines("stats").length > 0 ? "/haproxy?stats" : undefined);

@@ -8,6 +8,8 @@ const IDLE_NS = 15 * SEC;
 
 export class ServerState {
   up = true;
+  /** True if it answers `option ssl-hello-chk` without TLS. It may only stand in for a server that has TLS. */
+  ignoresHello = false;
   /** When the server last came up after being down. */
   returnedNs = -Infinity;
   /** The result of the last health check that failed. */

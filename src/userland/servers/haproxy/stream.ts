@@ -98,11 +98,11 @@ export class Stream {
       if (typeof result !== "string") {
         Object.assign(record, { isConnected: true, connectedNs: this.nowNs, termination: "--" });
         balancer.stateOf(server).acquire();
-        const { connections, returnedNs } = balancer.stateOf(server);
+        const { connections, returnedNs, ignoresHello } = balancer.stateOf(server);
         meetAll(pool.gaps, {
           ends,
           request: null,
-          serverConnections: connections,
+          serverConnections: connections, ignoresHello,
           serverUpNs: this.nowNs - returnedNs,
         });
         this.connection = result;

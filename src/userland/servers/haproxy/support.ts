@@ -112,11 +112,12 @@ export const HAPROXY_SUPPORT = new SettingTable([
     "tune.bufsize, tune.http.maxhdr, server addr, server check-proto, http-check expect without status 200",
   ),
   notModelled("filters", "a check of another protocol in mode http", "checks only open a TCP connection"),
+  notModelled("failover", "option ssl-hello-chk", "checks run a whole handshake, and accept any answer"),
   notModelled("failover", "retry-on", "only failed connections are tried again"),
   notModelled(
     "failover",
     `option external-check, option ldap-check, option mysql-check, option pgsql-check, option redis-check,
-    option smtpchk, option spop-check, option ssl-hello-chk, tcp-check, http-check connect with parameters,
+    option smtpchk, option spop-check, tcp-check, http-check connect with parameters,
     http-check send with a body or a format, http-check with several requests`,
     "checks only open a TCP connection",
   ),
