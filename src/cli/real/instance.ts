@@ -23,6 +23,7 @@ export class Instance {
   private readonly launch: Launch;
   private readonly files: () => FileTree;
   private process: Process;
+  private controller: ToolContext | null = null;
   private isPaused = false;
   private printed = 0;
 
@@ -43,12 +44,22 @@ export class Instance {
     return this.sandbox.run({ args, env: context.env ?? new Map(), cwd: workingDirectory(context) });
   }
 
+  /** Runs a command such as `nginx -s reload`, which gets the sandbox's output until it ends. */
+  *control(args: readonly string[], context: ToolContext): Coroutine<number> {
+    this.controller = context;
+    try {
+      return yield* this.wait(this.start(args, context), context);
+    } finally {
+      this.controller = null;
+    }
+  }
+
   /** Passes the program's output to a command until that has an exit status. */
-  *wait(status: () => number | null, context: ToolContext | null): Coroutine<number> {
+  private *wait(status: () => number | null, context: ToolContext | null): Coroutine<number> {
     for (;;) {
       this.sandbox.poll();
       const result = status();
-      this.copyOutput(context);
+      if ((this.controller ?? context) === context) this.copyOutput(context);
       if (result !== null) return result;
       yield* sleep(POLL_NS);
     }

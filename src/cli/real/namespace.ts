@@ -62,6 +62,8 @@ export class TunNamespace {
   /** Starts a command in the namespace. It never has root's ID on the host. */
   start(command: readonly string[], descriptors: readonly number[]): Shell {
     const { linux, nsenter, needsUserNamespace } = this.support;
+    // The PID names our namespace only while the holder lives.
+    this.holder.call(":", explain);
     const user = needsUserNamespace
       ? ["--user", "--preserve-credentials"]
       : [`--setuid=${NOBODY}`, `--setgid=${NOBODY}`];

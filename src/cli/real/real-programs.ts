@@ -122,7 +122,7 @@ class RealPrograms implements EventSink {
     const running = this.instances.findLast(
       (one) => one.name === name && one.context.files.fileSystem === context.files.fileSystem,
     );
-    return running?.wait(running.start(launch.args, context), context) ?? null;
+    return running?.control(launch.args, context) ?? null;
   }
 
   private *run(program: Program, launch: Launch, context: ToolContext): Coroutine<number> {
