@@ -73,7 +73,11 @@ function certificates(files: FileTree, context: ToolContext): [string, string][]
 }
 
 /** Returns a function that reads the current files of a program's sandbox. `own` are those of its command line. */
-export function sandboxFiles(context: ToolContext, own: FileTree): () => FileTree {
+export function sandboxFiles(
+  context: ToolContext,
+  own: FileTree,
+  edit = (text: string): string => text,
+): () => FileTree {
   const initial = labFiles(context);
   const accounts = [...ACCOUNTS, ...wordsIn(initial, /\b(?:user|group)[ \t]+([\w \t-]+)/g)];
   const added = new Map([
@@ -85,8 +89,7 @@ export function sandboxFiles(context: ToolContext, own: FileTree): () => FileTre
   return () => {
     const current = labFiles(context);
     return new Map([
-      ...PACKAGE_FILES,
-      ...current,
+      ...[...PACKAGE_FILES, ...current].map(([path, text]) => [path, edit(text)] as const),
       ...added,
       ...issued.filter(([path]) => !current.get(path)),
     ]);

@@ -16,6 +16,8 @@ export interface Launch {
   /** True if the command only checks or prints something. */
   readonly isQuery?: boolean;
   readonly files?: FileTree;
+  /** Adapts the text of each file. */
+  readonly edit?: (text: string) => string;
   /** The targets of symbolic links, by path. */
   readonly links?: Readonly<Record<string, string>>;
   /** The emulated file that gets the emulated PID of a daemon. */
@@ -59,17 +61,23 @@ const NGINX_MODULES = "/usr/lib/nginx/modules";
 const STREAM_MODULE = `${NGINX_MODULES}/ngx_stream_module.so`;
 const IMAGE_LOGS = { "/var/log/nginx/access.log": "/dev/stdout", "/var/log/nginx/error.log": "/dev/stderr" };
 
+/** Sets the default of nginx 1.23.4 and later, without moving any line. The lab's clients need TLS 1.3. */
+const withTls13 = (text: string): string =>
+  text.replace(/(?:^|[;}])[ \t]*(?:http|stream)\s*\{/gm, "$& ssl_protocols TLSv1.2 TLSv1.3;");
+
 function launchNginx(argv: readonly string[], context: ToolContext): Launch {
   renderTemplates(context);
   const args = argv.map((word, i) =>
     argv[i - 1] === "-c" ? posix.resolve(workingDirectory(context), word) : word,
   );
+  const words = wordsIn(labFiles(context), /\b(ngx_stream_module|ssl_certificate|ssl_protocols)\b/g);
+  const usesDefaultTls = words.includes("ssl_certificate") && !words.includes("ssl_protocols");
   // The image has this module built in, and Debian loads it from a file of its own.
-  const isLoaded = wordsIn(labFiles(context), /(ngx_stream_module)\.so/g).length > 0;
-  if (!isLoaded && existsSync(STREAM_MODULE))
+  if (!words.includes("ngx_stream_module") && existsSync(STREAM_MODULE))
     args.push("-g", `load_module ${STREAM_MODULE}; ${valueOfOption(argv, "-g") ?? ""}`);
   return {
     args,
+    ...(usesDefaultTls && { edit: withTls13 }),
     isControl: args.includes("-s"),
     isQuery: args.some((word) => /^-q?[tTvV]/.test(word)),
     links: { "/usr/share/nginx/modules": NGINX_MODULES, ...(isContainer(context) && IMAGE_LOGS) },

@@ -57,6 +57,12 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
     expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("'retrys'") });
   });
 
+  test("nginx serves HTTPS without ssl_protocols", () => {
+    const n =
+      "events {} http { server { listen 443 ssl; ssl_certificate /c; ssl_certificate_key /k; return 204; } }";
+    expectOutputs({ commands: `lb$ nginx -c n\n${STATUS} https://lb`, files: { n } }, ["nginx"], ["204 0"]);
+  });
+
   test("an ICMP error reaches the program", () => {
     const files = { n: "events {} http { server { location / { proxy_pass http://10.8.0.11; } } }" };
     const commands = `a$ iptables -A INPUT -j REJECT\nlb$ nginx -c n\n${STATUS} lb`;

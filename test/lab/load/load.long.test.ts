@@ -384,10 +384,16 @@ describe("failover", () => {
   });
 
   it("a TLS hello removes a hung server", () => {
-    const config = "listen w\n bind :443\n option ssl-hello-chk\n server a a:443 check\n server b b:443 check\n";
+    const config =
+      "listen w\n bind :443\n option ssl-hello-chk\n server a a:443 check\n server b b:443 check\n";
     const commands = "a$ whoami --port 443 &\nb$ whoami --port 443 &\nlb$ haproxy -D -f lb.conf";
     const result = labOf(commands, { files: { "lb.conf": config } })({
-      url: "https://lb/", insecure: true, rate: 2, duration: "25s", at: ["3s a$ pkill -STOP whoami"], maxOutage: "15s",
+      url: "https://lb/",
+      insecure: true,
+      rate: 2,
+      duration: "25s",
+      at: ["3s a$ pkill -STOP whoami"],
+      maxOutage: "15s",
     });
     expect(result).toMatchObject({ verdict: "true", outages: [{ recovered: true }] });
   });

@@ -1,6 +1,5 @@
 /** One health check of a server: a TCP connection, and with `option httpchk` a request (src/tcpcheck.c). */
-import { TlsError } from "../../../host/tls/session.ts";
-import type { ServerState } from "./server-state.ts";
+
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { MessageReader } from "../../../host/http/message-reader.ts";
@@ -8,9 +7,11 @@ import { proxyHeader } from "../../../host/http/proxy-protocol.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { closeSocket, connectTcp, sendTcp } from "../../../host/socket.ts";
 import { startTls } from "../../../host/tls/client.ts";
+import { TlsError } from "../../../host/tls/session.ts";
 import { SysError } from "../../../util/errors.ts";
 import type { HttpCheck } from "./http-check.ts";
 import type { ProxiedServer, ServerPool } from "./proxies.ts";
+import type { ServerState } from "./server-state.ts";
 
 function* request(sk: TcpSock, check: HttpCheck, deadlineNs: number): Coroutine<string | null> {
   const { sim } = sk.ns.kernel;

@@ -102,7 +102,8 @@ export class Stream {
         meetAll(pool.gaps, {
           ends,
           request: null,
-          serverConnections: connections, ignoresHello,
+          serverConnections: connections,
+          ignoresHello,
           serverUpNs: this.nowNs - returnedNs,
         });
         this.connection = result;
