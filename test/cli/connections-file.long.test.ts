@@ -25,12 +25,15 @@ machines:
   n2: { east: 10.2.0.10, docker: true, offloads: true }
 ---
 \`\`\`console
+lab$ capture start control
 n1$ docker swarm init
 n1$ docker swarm join-token -q worker
 <token>
 n2$ docker swarm join --token <token> 10.1.0.10:2377
 n1$ docker service create -d --name web -p 8080:80 --constraint node.hostname==n2 whoami
 lab$ wait 20s
+lab$ capture stop
+router$ iptables -A INPUT -p icmp -j ACCEPT
 lab$ capture start healthy
 lab$ capture start partial router
 client$ curl -s -u me:hunter2 -o /dev/null '10.1.0.10:8080/data?size=60000'
@@ -79,6 +82,15 @@ describe("connections.pcapng", () => {
     const wanted = matching(framesOf("out", name, CLIENT), "ip host 10.1.0.99 or (ip6 and ip6[6] = 44)");
     expect(wanted.length).toBeGreaterThan(1);
     expect(framesOf("out", name, CONNECTIONS).map(onWire)).toEqual(wanted.map(onWire));
+  });
+
+  test("is not written for control traffic alone", () => {
+    const names = readdirSync(at("out/control")).filter((name) => name.endsWith(".pcapng"));
+    expect(names).toEqual(["all.pcapng", "managers.pcapng"]);
+  });
+
+  test("calls a ping delivered that a rule accepts", () => {
+    expect(framesOf("out/lost", CONNECTIONS).at(-2)!.comment).toMatch(/^Delivered via router/);
   });
 
   test("uses the nearest interface if the client's is not captured", () => {

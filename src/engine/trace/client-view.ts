@@ -18,6 +18,7 @@ import { type Endpoints, endpointsAt, icmpv6TypeAt, innermostIp, quotedIp } from
 const MAX_RECENT_FLOWS = 1 << 17;
 /** The start of Linux's default `ip_local_port_range`. */
 const FIRST_EPHEMERAL_PORT = 32768;
+const DNS_PORT = 53;
 
 const isOutgoing = ({ sighting }: IndexedFrame): boolean => sighting.type === PACKET_OUTGOING;
 
@@ -79,6 +80,8 @@ export class ClientView {
     const quoted = quotedIp(view, ip);
     const ends = endpointsAt(view, quoted < 0 ? ip : quoted);
     if (this.isControl(ends)) return null;
+    // A machine without a name server asks itself, and is refused. Daemons do that in healthy labs too.
+    if (isOwnLookup(ends) && (quoted >= 0 || kindOf(first.copy!.records.at(-1)) === "drop")) return null;
     if (quoted >= 0) return { client: this.clientAt(pathThrough(first).at(-1)!, true), isReply: true };
     const key = flowKey(this.namespaceOf(first), ends);
     const known = this.find(key);
@@ -181,6 +184,9 @@ function isWireguardMessage({ copy, sighting }: IndexedFrame): boolean {
   const event = eventOf(tunnel, "tunnel");
   return event?.type === "wireguard" && event.isEncap;
 }
+
+const isOwnLookup = ({ proto, saddr, daddr, dport }: Endpoints): boolean =>
+  proto === IPPROTO_UDP && dport === DNS_PORT && saddr === daddr;
 
 /** Tells the direction by the ports, for a connection that is older than the capture. */
 const isFromServer = ({ sport, dport }: Endpoints): boolean =>

@@ -11,7 +11,7 @@ import type { PacketTrace } from "../core/trace.ts";
 import { gatewayText } from "../nat-gateway/decision.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import { describeDrop, isByReceiver, isHarmless } from "./drop-text.ts";
-import { eventOf, readEvent, type TraceEvent } from "./events.ts";
+import { type EventKind, eventOf, kindOf, readEvent, type TraceEvent } from "./events.ts";
 import { stateBehindDrop } from "./state-loss.ts";
 import { stateText } from "./state-text.ts";
 
@@ -145,7 +145,15 @@ export function fateOfCopies(copies: readonly PacketTrace[]): PacketFate {
   return { copy, end: typeof fate === "object" ? fate : null, arrived: false };
 }
 
-export const hasArrived = (copy: PacketTrace): boolean => fateOfCopy(copy) === "arrived";
+/** ICMP reaches no socket, so its trace can also end with the rules that accepted it after a local route. */
+export function hasArrived(copy: PacketTrace): boolean {
+  const fate = fateOfCopy(copy);
+  if (fate !== "open") return fate === "arrived";
+  const step = copy.records.findLast((record) => !NETFILTER_STEPS.has(kindOf(record)!));
+  return eventOf(step, "route")?.dst.type === RTN_LOCAL;
+}
+
+const NETFILTER_STEPS: ReadonlySet<EventKind> = new Set(["rule", "policy", "nft-rule", "conntrack", "nat"]);
 
 /** The fates of the packets of a traced capture. */
 export class PacketFates {
