@@ -105,6 +105,8 @@ class SlotRing {
 }
 
 export class StateHistory {
+  /** No packet depends on the history, so a snapshot of the kernel need not copy its thousands of slots. */
+  static readonly unsaved = ["tcpEnds", "otherEnds", "refusals"];
   private readonly ns: NetNs;
   private readonly tcpEnds = new SlotRing(MAX_TCP_ENDS);
   private readonly otherEnds = new SlotRing(MAX_OTHER_ENDS);
