@@ -15,6 +15,7 @@ export type {
 } from "./lab/file/topology.ts";
 export type { ShellResult } from "./lab/live/results.ts";
 export type * from "./lab/load/types.ts";
+export type * from "./lab/path/types.ts";
 export type * from "./lab/reach/types.ts";
 export { bisect, changedVerdicts, shrink, sweep, sweepCsv, sweepJunit } from "./lab/sweep/library.ts";
 export type { SweepResult, SweepRun, Verdict } from "./lab/sweep/result.ts";

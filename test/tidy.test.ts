@@ -22,7 +22,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
-    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < prompt < bench, load < api < report, sweep < stitch",
+    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < bench < path < prompt < load < api < report, sweep < stitch",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */

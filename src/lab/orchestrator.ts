@@ -105,6 +105,8 @@ export interface Conventions {
   readonly bridges: RegExp;
   /** Matches its own programs that listen on a host. */
   readonly programs?: RegExp;
+  /** The program that listens on published ports only to reserve them, and never answers. */
+  readonly portHolder?: string;
   /** Matches its other devices in the host namespace, whose addresses are not the machine's on any network. */
   readonly internalDevices?: RegExp;
   /** The iptables chains that completion offers. */

@@ -31,10 +31,10 @@ test("check finds a problem that a typed command caused", () => {
   const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";
   const { stdout } = shell("swarm.md", "check", block, "check");
   expect(stdout).toMatch(
-    /^No problems found between manager, worker\nCause: firewall on worker \(suspected\)\n/,
+    /^No problems found between manager, worker\nTo find .*\n {2}check --from .*\nCause: firewall on worker \(suspected\)\n/,
   );
   expect(stdout).toMatch(
-    /manager -> worker: 4789\/udp[\s\S]*\n {2}fix [\s\S]*\n1 problem found between manager, worker\n$/,
+    /manager -> worker: 4789\/udp[\s\S]*\n {2}fix [\s\S]*\n1 problem found between manager, worker\nTo find .*\n.*\n$/,
   );
   expect(stdout.split("\n").filter((line) => line.length > 80)).toEqual([]);
 });
@@ -89,8 +89,8 @@ test("invalid arguments give one error each, and the script continues", () => {
     ["trace", "trace: missing command; usage: trace [-v|--table] COMMAND"],
     ["trace -x ping b", "trace: unknown option -x; usage: trace [-v|--table] COMMAND"],
     ["@lab trace wait 1s", "trace: the lab console sends no packets; use @MACHINE trace COMMAND"],
-    ["check a", "check: unexpected argument `a`; usage: check"],
-    ["check", "check: no machine is part of a swarm or a Kubernetes cluster"],
+    ["check a", "check: unexpected argument `a`; the options are those of `meshwire check --to`"],
+    ["check", "check: no machine is part of a swarm or a Kubernetes cluster\nTo find the idle timeouts and other limits of one path, run:\n  check --from MACHINE --to ADDRESS:PORT"],
     ["report", "report: expected one file name; usage: report FILE"],
     ["report .", "report: .: Is a directory"],
     ["history x", "history: `x` is not a number; usage: history [COUNT]"],

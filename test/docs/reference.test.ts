@@ -33,8 +33,9 @@ function exportsOf(file: string): string[] {
   ];
 }
 
+// The table of NAT limits takes seconds, so test/lab/path/presets.long.test.ts compares it.
 test.each(
-  manualPages().filter(({ text }) => text.includes("<!-- generated")),
+  manualPages().filter(({ text }) => /<!-- generated(?!: nat-limits)/.test(text)),
 )("the generated parts of $path are up to date (npm run docs)", async (page) => {
   expect(page.text).toBe(await regenerate(page));
 });

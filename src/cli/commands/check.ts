@@ -5,17 +5,23 @@ import { addLabCommand, type CommandContext, familyOption, seedOption, setOption
 
 export function addCheck(program: Command, context: CommandContext): void {
   addLabCommand(program, "check")
-    .summary("find network problems in a cluster")
+    .summary("find network problems in a cluster or on one path")
     .description(
-      "Find network problems between the nodes of a swarm or a Kubernetes cluster: blocked ports, MTU mismatches, stale overlay entries, overlapping subnets and broken Services. For a dumped host without a cluster, list the exposed ports. The exit status is 1 if there is a problem, and 2 if that is undecided.",
+      "Find network problems between the nodes of a swarm or a Kubernetes cluster: blocked ports, MTU mismatches, stale overlay entries, overlapping subnets and broken Services. For a dumped host without a cluster, list the exposed ports. With --to, measure the limits of one path instead: the client address, large transfers, idle timeouts, capacities and loss of state. The exit status is 1 if there is a problem, and 2 if that is undecided.",
     )
     .argument("<files...>", "one lab file, or node dumps made with `meshwire collect`")
+    .option("--from <machine[/netns]>", "the client of the path (default for dumps: outside)")
+    .option("--to <address:port[/udp]>", "the server of the path; a name also works")
+    .option("--min-idle <time>", "fail unless a connection survives this much silence")
+    .option("--min-connections <n>", "fail unless the client can hold this many connections")
+    .option("--min-rate <n>", "fail unless it can sustain this many new ones per second")
+    .option("--keeps-address", "fail unless the server sees the client's address")
     .option("--entrance <devices>", "for a host, as in `reach`")
     .option("--public-address <public[=private]>", "for a host, as in `reach`")
     .addOption(familyOption("probe published or exposed ports in one IP family (default: both)"))
     .addOption(seedOption())
     .addOption(setOption())
-    .option("--json <file>", "also write the problems as JSON")
+    .option("--json <file>", "also write the result as JSON")
     .action(async (files: string[], flags: Partial<CheckOptions>) => {
       const { checkFiles } = await import("../check/check.ts");
       context.status = checkFiles(files, { ...flags, seed: flags.seed ?? null }, context.terminal);

@@ -29,12 +29,14 @@ import { withActualOutput } from "../file/update.ts";
 import type { Lab, LabProfile } from "../lab.ts";
 import type { ShellResult } from "../live/results.ts";
 import type { LoadOptions, LoadResult } from "../load/types.ts";
+import type { PathCheck, PathOptions } from "../path/types.ts";
 import { diffReach } from "../reach/diff.ts";
 import { reach } from "../reach/reach.ts";
 import type { DiffOptions, ReachDiff, ReachOptions, ReachResult } from "../reach/types.ts";
 import { PROFILE_NAMES, PROFILES } from "../registry.ts";
 import type { Judgement } from "../verdict.ts";
 import { benchLab } from "./bench.ts";
+import { checkLabPath } from "./check.ts";
 import { sendLoad } from "./load.ts";
 import { diffOptions, reachOptions } from "./reach.ts";
 
@@ -95,6 +97,11 @@ export interface LabHandle extends NetworkView {
    * `doubts` is present if something that was not examined could change the figures.
    */
   bench(options?: { from?: string; to?: string }): BenchFigures & Partial<Pick<Judgement, "doubts">>;
+  /**
+   * Finds the idle timeouts, capacities and other limits of one path by experiment. Hours of virtual time pass in this
+   * lab. A path that fails is a false verdict. Throws UsageError for a bad option, an unknown client or an unknown name.
+   */
+  check(options: PathOptions): PathCheck;
   /** Returns the capture of that name. Throws UsageError if there is none. */
   capture(name: string): Capture;
   /** Starts to capture on every interface. Throws UsageError if the name is taken. */
@@ -197,6 +204,7 @@ export function createLab(settings: LabOptions): LabHandle {
     },
     ...reachMembers(live.lab),
     bench: (callOptions) => benchLab(live.lab, callOptions),
+    check: (callOptions) => checkLabPath(live.lab, callOptions),
     load: (callOptions) => sendLoad(live, callOptions),
     capture: (name) => captureHandle(live.lab, live.capture(name)),
     startCapture(name, callOptions) {

@@ -3,7 +3,7 @@
  * one period adds, and for how long. An entry that was only refreshed is in both, so it never accumulates.
  */
 import { SEC } from "../../engine/sim/sim.ts";
-import type { Pool } from "./pools.ts";
+import { type Pool, poolId } from "./pools.ts";
 
 const HORIZON_NS = 24 * 3600 * SEC;
 /** An entry that lasts longer belongs to a connection that is open, or whose end was not seen. */
@@ -57,14 +57,12 @@ function fillsAfterNs(pool: Pool, earlier: readonly number[], period: Period): n
   return null;
 }
 
-const idOf = ({ ns, setting, key }: Pool): string => `${ns.kernel.name} ${ns.id} ${setting} ${key}`;
-
 /** Returns the pools that fill within 24 hours, earliest first. */
 export function forecast(first: readonly Pool[], second: readonly Pool[], period: Period): Filling[] {
-  const earlier = new Map(first.map((pool) => [idOf(pool), pool.freeNs]));
+  const earlier = new Map(first.map((pool) => [poolId(pool), pool.freeNs]));
   return second
     .flatMap((pool) => {
-      const afterNs = fillsAfterNs(pool, earlier.get(idOf(pool)) ?? [], period);
+      const afterNs = fillsAfterNs(pool, earlier.get(poolId(pool)) ?? [], period);
       return afterNs === null ? [] : { pool, afterNs };
     })
     .sort((a, b) => a.afterNs - b.afterNs);

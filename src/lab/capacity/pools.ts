@@ -24,12 +24,16 @@ export interface Pool {
   readonly ns: NetNs;
   /** The sysctl, gateway key or rule that sets the limit. */
   readonly setting: string;
+  readonly gatewayKey?: PortLimit;
   /** Tells the pools of one setting apart, and is the same in every reading. */
   readonly key: string;
   readonly limit: number;
   /** The time at which each entry becomes free without further packets. Infinity for an open socket. */
   readonly freeNs: readonly number[];
 }
+
+/** Identifies a pool in every reading. */
+export const poolId = ({ ns, setting, key }: Pool): string => `${ns.kernel.name} ${ns.id} ${setting} ${key}`;
 
 function conntrackPools(ns: NetNs): Pool[] {
   const conntrack = conntrackOf(ns);
@@ -88,15 +92,21 @@ function sourceNatPools(ns: NetNs, conns: readonly Conn[]): Pool[] {
 /** Returns the key of the pool from which a connected socket has its port. */
 export const localPortsKey = ({ saddr, daddr, dport }: Sock): string => `${saddr} ${daddr} ${dport}`;
 
-function localPortPools(ns: NetNs): Pool[] {
+export function localPortCount(ns: NetNs): number {
   const net = ipv4Of(ns);
   const [low, high] = net.localPortRange;
+  let count = 0;
+  for (let port = low; port <= high; port++) if (!net.isReservedPort(port)) count++;
+  return count;
+}
+
+function localPortPools(ns: NetNs): Pool[] {
+  const [low, high] = ipv4Of(ns).localPortRange;
   const sockets = tcpOf(ns)
     .sockets()
     .filter(({ sport, dport }) => dport !== 0 && low <= sport && sport <= high);
   if (sockets.length === 0) return [];
-  let limit = 0;
-  for (let port = low; port <= high; port++) if (!net.isReservedPort(port)) limit++;
+  const limit = localPortCount(ns);
   return [...indexBy(sockets, localPortsKey)].map(([key, group]) => ({
     kind: "local-ports",
     ns,
@@ -134,6 +144,7 @@ function gatewayPools(ns: NetNs): Pool[] {
       kind: "nat-ports",
       ns,
       setting: `\`${name}\` of ${settings.preset}`,
+      gatewayKey: name,
       key,
       limit,
       freeNs: portsFreeNs(group),

@@ -31,9 +31,13 @@ function withinDumps(lab: Lab, result: CheckResult): CheckResult {
   };
 }
 
+export function awaitWorkloads(lab: Lab): void {
+  for (let i = 0; i < STARTUP_SEC && idleDoubts(lab).length > 0; i++) lab.wait(SEC);
+}
+
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
 export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
-  for (let i = 0; i < STARTUP_SEC && idleDoubts(lab).length > 0; i++) lab.wait(SEC);
+  awaitWorkloads(lab);
   const idle = idleDoubts(lab);
   const since = lab.notes.mark();
   for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);

@@ -8,6 +8,7 @@ import { BUILTINS } from "../../userland/shell/builtins/index.ts";
 import { UTILITIES } from "../../userland/text/table.ts";
 import { CONSOLE_COMMAND_NAMES } from "../live/lab-command.ts";
 import type { LiveLab } from "../live/live-lab.ts";
+import { CHECK_OPTIONS } from "./check-command.ts";
 import { PROMPT_COMMANDS, TRACE_OPTIONS } from "./help.ts";
 import { REACH_OPTIONS } from "./reach-command.ts";
 
@@ -90,6 +91,7 @@ function shellCandidates(
     if (start < 0 && word.startsWith("-")) return TRACE_OPTIONS;
     return shellCandidates(live, name, start < 0 ? [] : args.slice(start), word);
   }
+  if (command === "check") return words.at(-1) === "--from" ? [...live.lab.machines.keys()] : CHECK_OPTIONS;
   if (command === "reach")
     return /^--(to|from)$/.test(words.at(-1)!) ? [...live.lab.machines.keys()] : REACH_OPTIONS;
   if (Object.hasOwn(PROMPT_COMMANDS, command)) return [];

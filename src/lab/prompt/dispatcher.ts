@@ -7,7 +7,7 @@ import { UsageError } from "../../util/errors.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { LiveLab } from "../live/live-lab.ts";
 import type { ShellResult } from "../live/results.ts";
-import { printCheck } from "./check-text.ts";
+import { runCheck } from "./check-command.ts";
 import { CommandTrace, type TraceFormat } from "./command-trace.ts";
 import { HELP, PROMPT_COMMANDS, type PromptCommand, TRACE_OPTIONS } from "./help.ts";
 import type { Output } from "./output.ts";
@@ -69,8 +69,7 @@ export class Dispatcher {
       case "trace":
         return this.trace(machine, args);
       case "check":
-        if (args !== "") throw usageError("check", `unexpected argument \`${args}\``);
-        this.log.withoutRecording(() => printCheck(this.live.lab, this.output));
+        this.log.withoutRecording(() => runCheck(this.live.lab, machine, args, this.output));
         return null;
       case "reach":
         this.output.out(runReach(this.live.lab, machine, args));

@@ -2,7 +2,10 @@
 
 export const PROMPT_COMMANDS = {
   trace: { usage: "trace [-v|--table] COMMAND", summary: "run a command and trace its packets hop by hop" },
-  check: { usage: "check", summary: "probe the cluster for network problems" },
+  check: {
+    usage: "check [--to HOST:PORT] ...",
+    summary: "probe the cluster, or find the limits of one path",
+  },
   reach: { usage: "reach [--to MACHINE] ...", summary: "list the ports that this machine can reach" },
   report: { usage: "report FILE", summary: "write an HTML report to a file on your computer" },
   history: { usage: "history [COUNT]", summary: "list the commands typed, or the last COUNT" },

@@ -19,6 +19,7 @@ export const CONVENTIONS: Conventions = {
   dataPort: VXLAN_PORT,
   bridges: /^(docker0|docker_gwbridge|br-[0-9a-f]{12})$/,
   programs: /^(dockerd|docker-proxy)$/,
+  portHolder: "dockerd",
   chains: ["DOCKER-USER", "DOCKER-INGRESS"],
   publishing: {
     owner: "Docker",

@@ -1,0 +1,155 @@
+/**
+ * Finds how long a connection may be silent. Its entries propose times, and trials just above and below them decide.
+ * Trials run one after another, so that they cannot keep a shared tunnel open for each other.
+ */
+import type { StateEvent } from "../../engine/core/state-history.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
+import { passTime } from "./silence.ts";
+import { dropOrigin, packetsOf, stateOrigin, statesOf, traced } from "./origin.ts";
+import { type Probe, type Side, TcpProbe } from "./probe.ts";
+import type { Prober } from "./prober.ts";
+import { despiteLuck, entriesOn, namespacesOn, onEachRoute, type Route } from "./routes.ts";
+import type { LimitOrigin, LimitSymptom, TimeLimit } from "./types.ts";
+
+/** The idle time that RFC 5382 requires of a NAT. */
+export const EXAMINED_SEC = 7440;
+/** Covers a delayed ACK, which restarts the timers. */
+const MARGIN_SEC = 0.4;
+/** The kernel's timer wheel ends an IPVS connection up to an eighth late. */
+const WHEEL_SLACK = 1.15;
+/** conntrack takes a UDP flow for a stream once it has lasted 2 s. */
+const STREAM_EXCHANGES = 5;
+const STREAM_INTERVAL_NS = 600 * MS;
+/** After this long, WireGuard has no keys and no timers left from the previous trial. */
+const TUNNEL_REST_NS = 300 * SEC;
+
+export type Silence = "clientFirst" | "serverFirst" | "stream" | "halfClosed";
+
+interface Break {
+  readonly symptom: LimitSymptom;
+  /** The ended entries that the lost packets met. */
+  readonly met: readonly StateEvent[];
+  /** All entries on the routes that expired during the silence. */
+  readonly expired: readonly StateEvent[];
+  readonly drop: LimitOrigin;
+}
+
+export class IdleSearch {
+  private readonly prober: Prober;
+  private readonly routes: readonly Route[];
+  private readonly silence: Silence;
+  private readonly speaker: Side;
+
+  constructor(prober: Prober, routes: readonly Route[], silence: Silence) {
+    this.prober = prober;
+    this.routes = routes;
+    this.silence = silence;
+    this.speaker = silence === "clientFirst" ? "client" : "server";
+  }
+
+  /** Returns the shortest silence up to `maxSec` that breaks a connection. */
+  limit(maxSec: number): TimeLimit | null {
+    const marginSec = MARGIN_SEC + this.prober.rttNs / SEC;
+    let passedSec = 0;
+    for (const [seconds, latestSec] of this.candidates(maxSec)) {
+      const tryAbove = (): Break | null => this.trial(latestSec + marginSec);
+      const above = seconds < maxSec ? despiteLuck(this.prober, this.routes, this.speaker, tryAbove) : tryAbove();
+      if (above === null) {
+        passedSec = seconds;
+        continue;
+      }
+      const below = this.trial(Math.max(seconds / 2, seconds - marginSec));
+      return below === null ? this.limitAt(seconds, above) : this.bisect(passedSec, seconds, below);
+    }
+    return null;
+  }
+
+  /** Returns how a connection breaks after a silence, or null if all survive. */
+  trial(seconds: number): Break | null {
+    const { prober, speaker } = this;
+    const { lab } = prober;
+    const isTunnelled = this.routes.some(({ outer }) => outer.length > 0);
+    const hasHeartbeats = lab.orchestrators.daemons().some(({ isClustered }) => isClustered);
+    if (isTunnelled && !hasHeartbeats) passTime(lab, TUNNEL_REST_NS);
+    return onEachRoute(prober, this.routes, (probes) => {
+      this.prepare(probes);
+      const startNs = lab.sim.now;
+      const ports = probes.map(({ seenPort }) => seenPort);
+      passTime(lab, Math.round(seconds * SEC));
+      const [[lost], recorder] = traced(lab, () =>
+        this.silence === "halfClosed" ? prober.deliver(probes, speaker) : prober.exchange(probes, speaker),
+      );
+      if (lost === undefined) {
+        if (probes.some(({ seenPort }, i) => seenPort !== ports[i]))
+          prober.warnings.add(
+            "after an expiry, the client's datagrams arrive from a new port, which ends a session that the server knows by its port",
+          );
+        return null;
+      }
+      const packets = packetsOf(lost, recorder);
+      const events = namespacesOn(this.routes).flatMap(({ history }) => history.events(startNs));
+      return {
+        symptom: lost.symptomAt(speaker),
+        met: statesOf(packets),
+        expired: events.filter(({ kind }) => kind === "expired"),
+        drop: dropOrigin(lab, packets),
+      };
+    });
+  }
+
+  /** Brings the probes into the state in which the silence starts. */
+  private prepare(probes: readonly Probe[]): void {
+    const { prober, silence } = this;
+    // TCP probes were opened one by one, and now start together. Another exchange would make a UDP flow a stream.
+    if (!prober.isUdp && probes.length > 1) prober.exchange(probes, "client");
+    for (let i = 0; i < STREAM_EXCHANGES && silence === "stream"; i++) {
+      prober.run(STREAM_INTERVAL_NS);
+      prober.exchange(probes, "client");
+    }
+    if (silence === "halfClosed")
+      for (const probe of probes) if (probe instanceof TcpProbe) probe.halfClose();
+  }
+
+  /** Returns the timeouts in ascending order, each with the time by which it has certainly taken effect. */
+  private candidates(maxSec: number): [seconds: number, latestSec: number][] {
+    const { prober, routes } = this;
+    const latest = new Map([[maxSec, maxSec]]);
+    onEachRoute(prober, routes, (probes) => {
+      this.prepare(probes);
+      prober.run(MARGIN_SEC * SEC + prober.rttNs);
+      for (const entry of entriesOn(prober, routes))
+        for (const seconds of entry.timeoutsSec())
+          if (entry.table === "ipvs") latest.set(seconds, seconds * WHEEL_SLACK);
+          else if (!latest.has(seconds)) latest.set(seconds, seconds);
+      return null;
+    });
+    return [...latest].filter(([seconds]) => seconds <= maxSec).sort(([a], [b]) => a - b);
+  }
+
+  /** Finds a limit that is no entry's timeout. WireGuard, for example, sends a keepalive 10 s into a silence. */
+  private bisect(passedSec: number, failedSec: number, known: Break): TimeLimit {
+    let low = Math.floor(passedSec);
+    let high = Math.ceil(failedSec);
+    let earliest = known;
+    while (high - low > 1) {
+      // Short silences cost less, and the limit is usually just above a timeout.
+      const middle = Math.min(2 * low + 1, Math.floor((low + high) / 2));
+      const broken = this.trial(middle + MARGIN_SEC);
+      if (broken === null) low = middle;
+      else [high, earliest] = [middle, broken];
+    }
+    return this.limitAt(high, earliest);
+  }
+
+  /** Entries with shorter timeouts have expired too, but the connection has survived that. */
+  private limitAt(seconds: number, { symptom, met, expired, drop }: Break): TimeLimit {
+    const isOnTime = ({ value }: StateEvent): boolean => value === seconds;
+    const isGateway = ({ table }: StateEvent): boolean => table === "gateway";
+    const remapped = expired.filter(isGateway);
+    // IPVS takes up no connection again, so a longer timeout elsewhere would not help.
+    const balanced = expired.filter(({ table }) => table === "ipvs");
+    const event =
+      [...balanced, ...met, ...remapped].find(isOnTime) ?? met[0] ?? remapped[0] ?? expired.find(isOnTime);
+    return { seconds, ...(event === undefined ? drop : stateOrigin(this.prober.lab, event)), symptom };
+  }
+}

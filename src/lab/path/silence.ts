@@ -1,0 +1,26 @@
+/** Lets hours pass. The heartbeats of a cluster would take most of a check's time, so they pause where that is safe. */
+import { SEC } from "../../engine/sim/sim.ts";
+import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
+import { namespacesOf } from "../reach/sandbox.ts";
+import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import type { Lab } from "../lab.ts";
+import { checkedWait, limitedWait } from "../limits.ts";
+import { Skip } from "../live/skip.ts";
+import { entriesOf, portOf } from "./entries.ts";
+
+const SHARED_TUNNELS: readonly string[] = ["wireguard", "gre", "gretap", "ipip"];
+
+/** Heartbeats keep their own connections open, and any tunnel that they share with the probes. */
+function needsHeartbeats(lab: Lab, durationNs: number): boolean {
+  if (lab.devices().some(({ ops, isUp }) => isUp && SHARED_TUNNELS.includes(ops.kind))) return true;
+  if (namespacesOf(lab).some((ns) => xfrmStateDump(ns).some(({ isTunnel }) => isTunnel))) return true;
+  return [...entriesOf(lab, IPPROTO_TCP)]
+    .filter(({ dst }) => lab.orchestrators.isControlPort(portOf(dst)))
+    .some((entry) => Math.max(...entry.timeoutsSec()) * SEC <= durationNs);
+}
+
+/** Throws UsageError if the lab is too busy to run for so long. */
+export function passTime(lab: Lab, durationNs: number): void {
+  if (lab.orchestrators.daemons().length === 0 || needsHeartbeats(lab, durationNs)) limitedWait(lab, durationNs);
+  else new Skip(lab, checkedWait(lab, durationNs, true)).run();
+}

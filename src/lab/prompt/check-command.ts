@@ -1,0 +1,34 @@
+/** The prompt's `check`, which examines the cluster, or one path from the current machine. */
+import { failUsage } from "../bench/target.ts";
+import type { Lab } from "../lab.ts";
+import { checkPath } from "../path/check-path.ts";
+import { type GivenOptions, PATH_FLAGS, planPath } from "../path/plan.ts";
+import { pathHint, printCheck, printPath } from "./check-text.ts";
+import type { Output } from "./output.ts";
+
+export const CHECK_OPTIONS: readonly string[] = Object.values(PATH_FLAGS);
+
+function parseOptions(args: string): GivenOptions {
+  const words: readonly string[] = args.match(/[^\s='"]+/g) ?? [];
+  const given: Record<string, string | true> = {};
+  for (let i = 0; i < words.length; i++) {
+    const word = words[i];
+    const [key] =
+      Object.entries(PATH_FLAGS).find(([, flag]) => flag === word) ??
+      failUsage(`check: unexpected argument \`${word}\`; the options are those of \`meshwire check --to\``);
+    given[key] =
+      word === PATH_FLAGS.keepsAddress || (words[++i] ?? failUsage(`check: ${word} needs a value`));
+  }
+  return given;
+}
+
+/** Throws UsageError. */
+export function runCheck(lab: Lab, machine: string, args: string, output: Output): void {
+  if (args === "") {
+    printCheck(lab, output, "check");
+    output.out(`${pathHint(lab, "check")}\n`);
+    return;
+  }
+  const plan = planPath({ ...(machine !== "lab" && { from: machine }), ...parseOptions(args) });
+  printPath(checkPath(lab, plan), output);
+}
