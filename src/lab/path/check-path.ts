@@ -14,7 +14,7 @@ import { discover } from "./discovery.ts";
 import { assumedValues } from "./origin.ts";
 import type { PathPlan } from "./plan.ts";
 import { Prober } from "./prober.ts";
-import { namespacesOn, type Route } from "./routes.ts";
+import { isRelay, namespacesOn, type Route } from "./routes.ts";
 import { Survey } from "./survey.ts";
 import type { AssumedValue, PathCheck, PathLimits } from "./types.ts";
 
@@ -33,11 +33,13 @@ function unseenNetwork({ spec }: Lab, routes: readonly Route[]): Doubt[] {
   ];
 }
 
-function proxyWarnings({ orchestrators }: Lab, routes: readonly Route[]): string[] {
-  return routes.flatMap(({ backend: { owner, sport } }) => {
-    if (owner === null || orchestrators.isControlPort(sport)) return [];
-    const isRelay = orchestrators.conventions.some(({ programs }) => programs?.test(owner.comm));
-    if (!isRelay && !mayBeProxy(owner.comm)) return [];
+function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {
+  return routes.flatMap(({ backend }) => {
+    const { owner } = backend;
+    if (owner === null) return [];
+    if (isRelay(lab, backend))
+      return `the path ends at ${owner.comm}, which sees the address above and calls the container from its own`;
+    if (!mayBeProxy(owner.comm)) return [];
     return `the path ends at ${owner.comm}; if it is a proxy, its own timeouts and the path to its backends were not checked`;
   });
 }

@@ -17,7 +17,11 @@ import { isOpen } from "../reach/wording.ts";
 import { tryWith } from "../rules/trial.ts";
 import type { Doubt } from "../verdict.ts";
 import { mayLimitRate } from "./meters.ts";
-import { packetsOf } from "./origin.ts";
+import type { StateEvent } from "../../engine/core/state-history.ts";
+import { placeText } from "../../engine/trace/journey-text.ts";
+import { stateText } from "../../engine/trace/state-text.ts";
+import { passTime } from "./silence.ts";
+import { packetsOf, statesOf } from "./origin.ts";
 import { type Probe, SIDES } from "./probe.ts";
 import type { Prober } from "./prober.ts";
 import { backendName, namespacesOn, type Route, routeKey, routeOf } from "./routes.ts";
@@ -26,6 +30,8 @@ import { backendName, namespacesOn, type Route, routeKey, routeOf } from "./rout
 const QUIET_CONNECTIONS = 12;
 /** It goes on for this many if the rules show a backend that it has not met. */
 const RARE_BACKEND_CONNECTIONS = 400;
+/** So few connections cannot have filled a table. */
+const FIRST_CONNECTIONS = 4;
 /** Each failure takes a timeout and a diagnosis. */
 const MAX_FAILURES = 40;
 /** The pauses that are tried against a rate limit. They outlast the usual periods of such rules. */
@@ -65,12 +71,19 @@ export function faultOf(
   return known ?? own ?? fault("unknown", machine, what + error);
 }
 
+const isExhaustion = ({ kind, table }: StateEvent): boolean =>
+  kind === "refused" && (table === "conntrack" || table === "nat-ports" || table === "gateway");
+
 class Search {
   readonly routes = new Map<string, Route>();
   readonly seen = new Map<string, boolean>();
   readonly faults = new Map<string, Fault>();
+  /** False while a failure would only show that the search holds too many connections. */
+  countsFailures = true;
   private readonly prober: Prober;
   private failures = 0;
+  /** The connections since the tables last had time to empty. */
+  private recent = 0;
 
   constructor(prober: Prober) {
     this.prober = prober;
@@ -108,16 +121,36 @@ class Search {
     const { prober } = this;
     prober.run(prober.pauseNs);
     const observation = observe(prober);
+    this.recent++;
     try {
       const probe = prober.open();
+      const refusal = statesOf(packetsOf(probe, observation.capture.recorder)).find(isExhaustion);
+      if (refusal !== undefined) {
+        observation.stop();
+        this.drain(refusal);
+        return;
+      }
       const isNew = probe.isAnswered && !this.routes.has(routeKey(prober.lab, probe));
       if (isNew) this.addRoute(probe, observation);
       if (probe.isAnswered) this.seen.set(formatIp(probe.seenAddr), probe.seenAddr === probe.client.saddr);
-      else this.addFault(probe, observation);
+      else if (this.countsFailures) this.addFault(probe, observation);
       if (!probe.isAnswered || !prober.keepsOthersOpen) prober.discard(probe);
     } finally {
       observation.stop();
     }
+  }
+
+  /** A table that is full from the start is a fault. One that the search has filled, as with outer flows, is only a limit. */
+  private drain(refusal: StateEvent): void {
+    const { prober } = this;
+    const code = refusal.table === "conntrack" ? "conntrack-full" : "ports-exhausted";
+    const message = `New connections already fail on ${placeText(refusal)}: ${stateText(refusal)}`;
+    if (!prober.keepsOthersOpen && this.recent <= FIRST_CONNECTIONS + this.routes.size)
+      this.faults.set(`${code} ${refusal.machine}`, fault(code, refusal.machine, message));
+    this.failures++;
+    this.recent = 0;
+    prober.clear();
+    passTime(prober.lab, DRAIN_NS);
   }
 
   private addRoute(probe: Probe, observation: Observation): void {
@@ -165,22 +198,14 @@ function sample(prober: Prober, outcomes: readonly ReachOutcome[]): Search {
   const isHopeless = (): boolean =>
     search.routes.size === 0 && search.faults.size > 0 && !outcomes.some(isOpen);
   search.run(
-    (quiet) => quiet >= (isHopeless() ? outcomes.length : QUIET_CONNECTIONS + 2 * search.routes.size),
+    (quiet) => quiet >= (isHopeless() ? outcomes.length + 1 : QUIET_CONNECTIONS + 2 * search.routes.size),
   );
   return search;
 }
 
 export function discover(prober: Prober): Discovery {
-  let outcomes = outcomesOf(prober);
+  const outcomes = outcomesOf(prober);
   let search = sample(prober, outcomes);
-  const initial = [...search.faults.values()];
-  const exhaustions = initial.filter(({ code }) => code === "conntrack-full" || code === "ports-exhausted");
-  if (exhaustions.length > 0) {
-    // The traffic of the lab file has filled a table. That is a fault, but the limits can be measured afterwards.
-    prober.run(DRAIN_NS);
-    outcomes = outcomesOf(prober);
-    search = sample(prober, outcomes);
-  }
   for (const pauseNs of PAUSES_NS) {
     if (!search.mayBeThrottled) break;
     prober.run(PAUSES_NS[1]);
@@ -192,8 +217,11 @@ export function discover(prober: Prober): Discovery {
   search.run((quiet) => quiet >= RARE_BACKEND_CONNECTIONS || unmet().length === 0);
   if (unmet().length > 0) {
     prober.keepsOthersOpen = true;
+    search.countsFailures = !outcomes.every(isOpen);
     search.run((quiet) => quiet >= QUIET_CONNECTIONS + 2 * search.routes.size || unmet().length === 0);
   }
+  // With persistence or source hashing, open connections change nothing.
+  if (search.routes.size === 1) prober.keepsOthersOpen = false;
   const unused = unmet().filter(isOpen).length;
   if (unused > 0)
     prober.warnings.add(`the load balancer never chose ${plural(unused, "other backend")} for this client`);
@@ -208,7 +236,7 @@ export function discover(prober: Prober): Discovery {
   return {
     routes: [...search.routes.values()],
     seen: search.seen,
-    faults: [...exhaustions, ...search.faults.values()],
+    faults: [...search.faults.values()],
     doubts,
   };
 }

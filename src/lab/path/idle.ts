@@ -150,6 +150,8 @@ export class IdleSearch {
     const balanced = expired.filter(({ table }) => table === "ipvs");
     const event =
       [...balanced, ...met, ...remapped].find(isOnTime) ?? met[0] ?? remapped[0] ?? expired.find(isOnTime);
-    return { seconds, ...(event === undefined ? drop : stateOrigin(this.prober.lab, event)), symptom };
+    if (event === undefined) return { seconds, ...drop, symptom };
+    const limit = { seconds, ...stateOrigin(this.prober.lab, event), symptom };
+    return event.kind === "expired" && event.value < seconds ? { ...limit, timeoutSeconds: event.value } : limit;
   }
 }

@@ -33,7 +33,7 @@ import {
 export const PATIENCE_NS = 30 * SEC;
 const CONNECT_NS = 9 * SEC;
 /** A datagram can be lost to path MTU discovery, once for each tunnel or narrow link. */
-const DATAGRAM_TRIES = 4;
+export const DATAGRAM_TRIES = 4;
 
 /** An experiment could not finish. The message is a clause that gives the reason. */
 export class Unfinished extends Error {}

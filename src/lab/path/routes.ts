@@ -43,6 +43,12 @@ export interface Route {
 
 export const backendName = ({ ns, sport }: Sock): string => `${placeOf(ns)}:${sport}`;
 
+/** Reports whether a socket is an orchestrator's proxy for a published port, which hides the client's address. */
+export function isRelay({ orchestrators }: Lab, { owner, sport }: Sock): boolean {
+  if (owner === null || orchestrators.isControlPort(sport)) return false;
+  return orchestrators.conventions.some(({ programs }) => programs?.test(owner.comm));
+}
+
 export const namespacesOn = (routes: readonly Route[]): NetNs[] => [
   ...new Set(routes.flatMap(({ namespaces }) => namespaces)),
 ];
@@ -61,12 +67,13 @@ export function routeOf(lab: Lab, probe: Probe, packets: readonly PacketPath[]):
   const hops = paths.flat();
   const nsOf = ({ machine, netns }: PathHop): NetNs | undefined => namespaceOf(lab, machine, netns);
   const translating = (paths[0] ?? []).filter(({ before, after }) => before.saddr !== after.saddr);
+  const relays = isRelay(lab, probe.backend!) ? [placeOf(probe.backend!.ns)] : [];
   return {
     key: routeKey(lab, probe),
     backend: probe.backend!,
     seenAddr: probe.seenAddr,
     changesPort: probe.seenPort !== probe.client.sport,
-    changedBy: translating.map(placeText),
+    changedBy: [...translating.map(placeText), ...relays],
     namespaces: [...new Set([probe.client.ns, ...hops.flatMap((hop) => nsOf(hop) ?? []), probe.backend!.ns])],
     gateways: hops.flatMap((hop) =>
       eventsOf(hop.records, "gateway").flatMap(({ decision: { timer, event, change } }) => {

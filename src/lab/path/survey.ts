@@ -9,7 +9,8 @@ import { EXAMINED_SEC, IdleSearch, type Silence } from "./idle.ts";
 import { PATH_FLAGS, type PathPlan } from "./plan.ts";
 import { type Prober, Unfinished } from "./prober.ts";
 import { RateSearch } from "./rate.ts";
-import { backendName, entriesOn, onEachRoute } from "./routes.ts";
+import { backendName, entriesOn, isRelay, onEachRoute } from "./routes.ts";
+import { passTime } from "./silence.ts";
 import { checkStateLoss } from "./state-loss.ts";
 import { checkTransfers } from "./transfers.ts";
 import type { PathAssertion, PathLimits, PathRow, TimeLimit } from "./types.ts";
@@ -47,7 +48,8 @@ export class Survey {
   run(): PathLimits {
     const { prober, plan } = this;
     const { routes, seen } = this.discovery;
-    const kept = [...seen.values()].every((isOwn) => isOwn);
+    const isRelayed = routes.some(({ backend }) => isRelay(prober.lab, backend));
+    const kept = !isRelayed && [...seen.values()].every((isOwn) => isOwn);
     if (plan.keepsAddress) this.assert(PATH_FLAGS.keepsAddress, () => kept);
     const transfers = this.row("largeTransfer", () => checkTransfers(prober, routes));
     const { faults, ...largeTransfer } = transfers ?? {
@@ -102,7 +104,7 @@ export class Survey {
     const { routes } = this.discovery;
     let shortestSec = EXAMINED_SEC;
     let rttNs = 0;
-    prober.run(DRAIN_NS);
+    passTime(prober.lab, DRAIN_NS);
     onEachRoute(prober, routes, (probes) => {
       const startNs = sim.now;
       prober.exchange(probes, "client");

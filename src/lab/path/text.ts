@@ -37,14 +37,15 @@ function originText(origin: LimitOrigin): string {
 
 function timeText(limit: TimeLimit | null, examinedSec: number): string {
   if (limit === null) return `no limit within ${figure(examinedSec)} s`;
-  return `${figure(limit.seconds)} s, then ${SYMPTOMS[limit.symptom]}: ${originText(limit)}`;
+  const timeout = limit.timeoutSeconds === undefined ? "" : `, which is ${figure(limit.timeoutSeconds)} s`;
+  return `${figure(limit.seconds)} s, then ${SYMPTOMS[limit.symptom]}: ${originText(limit)}${timeout}`;
 }
 
 const capacityText = (amount: string, limit: Capacity): string =>
   `${amount}${limit.measured ? "" : " (calculated)"}, then ${SYMPTOMS[limit.symptom]}: ${originText(limit)}`;
 
 function addressText({ kept, seen, changedBy }: PathLimits["clientAddress"]): string {
-  const changes = changedBy.length === 0 ? "" : ` (SNAT on ${shortList(changedBy)})`;
+  const changes = changedBy.length === 0 ? "" : ` (changed on ${shortList(changedBy)})`;
   return `${kept ? "kept" : "lost"}: the server sees ${shortList(seen)}${changes}`;
 }
 
@@ -97,7 +98,7 @@ function advice(
   isUdp: boolean,
 ): string[] {
   const lines: string[] = [];
-  const idleSec = Math.min(idle.clientFirst?.seconds ?? Infinity, idle.serverFirst?.seconds ?? Infinity);
+  const idleSec = Math.min(...[idle.clientFirst, idle.serverFirst].map((limit) => limit?.timeoutSeconds ?? limit?.seconds ?? Infinity));
   if (idleSec < Infinity) {
     const intervalSec = Math.floor(idleSec - idleSec * KEEPALIVE_RESERVE) || idleSec / 2;
     const linux = isUdp ? "" : " Linux sends the first after 2 h.";
@@ -110,7 +111,7 @@ function advice(
     lines.push(
       `Keep datagrams within ${figure(Math.min(datagramBytes.request, datagramBytes.response))} bytes.`,
     );
-  if (connections?.measured || rate !== null)
+  if (connections?.measured || rate?.measured)
     lines.push("To go beyond a capacity, reuse connections or raise its setting.");
   if (!clientAddress.kept)
     lines.push("If the server needs the client's address, avoid SNAT or send it in a header.");

@@ -8,7 +8,7 @@ import type { Fault } from "../diagnosis/failure.ts";
 import { faultOf, observe } from "./discovery.ts";
 import { dropOrigin, packetsOf, traced } from "./origin.ts";
 import { MESSAGE_BYTES, otherSide, type Probe, SIDES, type Side } from "./probe.ts";
-import { PATIENCE_NS, type Prober } from "./prober.ts";
+import { DATAGRAM_TRIES, PATIENCE_NS, type Prober } from "./prober.ts";
 import { backendName, namespacesOn, onEachRoute, type Route } from "./routes.ts";
 import type { LargeTransfer, LimitOrigin } from "./types.ts";
 
@@ -69,11 +69,14 @@ function largestDatagram(
 ): { bytes: number; lostAt?: LimitOrigin } {
   const { lab, target } = prober;
   const { headerBytes, maxBytes } = isIp6(target.addr) ? DATAGRAM6 : DATAGRAM4;
+  const slowest = Math.min(...[...lab.segments.values()].map(({ options }) => options.bitsPerSecond || Infinity));
+  const transmissionNs = (8 * maxBytes * SEC) / slowest;
+  const patienceNs = DATAGRAM_TRIES * (SEC + prober.flightNs + 2 * transmissionNs);
   const lossOf = (bytes: number): LimitOrigin | null =>
     onEachRoute(prober, routes, (probes) => {
       for (const probe of probes) {
         const [lost, recorder] = traced(lab, () =>
-          prober.deliver([probe], sender, bytes, 8 * (SEC + prober.rttNs)),
+          prober.deliver([probe], sender, bytes, patienceNs),
         );
         if (lost.length > 0) return dropOrigin(lab, packetsOf(probe, recorder).reverse());
       }

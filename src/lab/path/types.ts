@@ -41,6 +41,8 @@ export type LimitSymptom = "reset" | "error" | "silence";
 
 export interface TimeLimit extends LimitOrigin {
   readonly seconds: number;
+  /** The value of the setting, if it is shorter: a tunnel's own packets have extended the limit. */
+  readonly timeoutSeconds?: number;
   readonly symptom: LimitSymptom;
 }
 
