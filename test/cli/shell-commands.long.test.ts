@@ -90,7 +90,10 @@ test("invalid arguments give one error each, and the script continues", () => {
     ["trace -x ping b", "trace: unknown option -x; usage: trace [-v|--table] COMMAND"],
     ["@lab trace wait 1s", "trace: the lab console sends no packets; use @MACHINE trace COMMAND"],
     ["check a", "check: unexpected argument `a`; the options are those of `meshwire check --to`"],
-    ["check", "check: no machine is part of a swarm or a Kubernetes cluster\nTo find the idle timeouts and other limits of one path, run:\n  check --from MACHINE --to ADDRESS:PORT"],
+    [
+      "check",
+      "check: no machine is part of a swarm or a Kubernetes cluster\nTo find the idle timeouts and other limits of one path, run:\n  check --from MACHINE --to ADDRESS:PORT",
+    ],
     ["report", "report: expected one file name; usage: report FILE"],
     ["report .", "report: .: Is a directory"],
     ["history x", "history: `x` is not a number; usage: history [COUNT]"],

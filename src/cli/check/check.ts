@@ -10,7 +10,14 @@ import { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { checkPath } from "../../lab/path/check-path.ts";
 import { type GivenOptions, PATH_FLAGS, planPath } from "../../lab/path/plan.ts";
-import { byCause, pathHint, printCheck, printPath, printProblems, printWarnings } from "../../lab/prompt/check-text.ts";
+import {
+  byCause,
+  pathHint,
+  printCheck,
+  printPath,
+  printProblems,
+  printWarnings,
+} from "../../lab/prompt/check-text.ts";
 import { reachText } from "../../lab/reach/text.ts";
 import type { ReachQuery } from "../../lab/reach/types.ts";
 import { type Judgement, VERDICT_STATUS } from "../../lab/verdict.ts";

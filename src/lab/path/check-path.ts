@@ -1,5 +1,5 @@
 /** `meshwire check --from --to`: measures the limits of one path by experiment, and gives the verdict. */
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS } from "../../engine/sim/sim.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -17,6 +17,8 @@ import { Prober } from "./prober.ts";
 import { isRelay, namespacesOn, type Route } from "./routes.ts";
 import { Survey } from "./survey.ts";
 import type { AssumedValue, PathCheck, PathLimits } from "./types.ts";
+
+const START_NS = 200 * MS;
 
 /** A {@link PathCheck} whose causes still have their remedies. */
 export interface PathResult extends Omit<PathCheck, "causes"> {
@@ -52,7 +54,7 @@ function assumedOn(routes: readonly Route[], path: PathLimits | null): AssumedVa
     .flatMap(({ ns, timer, isOutbound }) =>
       assumedValues(ns, [
         timer,
-        ...(timer === "tcp" ? ["expired"] : []),
+        ...(timer === "tcp" ? ["expired", "half-closed"] : []),
         ...(isOutbound ? ["ports", "quota", "per-destination", "rest"] : []),
         ...(isFragmented ? ["fragments"] : []),
       ]),
@@ -107,13 +109,11 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
 export function checkPath(lab: Lab, plan: PathPlan, progress: (text: string) => void = () => {}): PathResult {
   awaitWorkloads(lab);
   // A server that the last command started in the background needs time to listen.
-  lab.wait(SEC);
+  lab.wait(START_NS);
   const from = sourceOf(lab, plan.from);
   const prober = new Prober({ lab, from, target: targetOf(lab, plan.to, from) });
   try {
-    return withContainersKept(lab, () =>
-      withLinks(lab, steadyLink, () => examine(prober, plan, progress)),
-    );
+    return withContainersKept(lab, () => withLinks(lab, steadyLink, () => examine(prober, plan, progress)));
   } finally {
     prober.stop();
   }

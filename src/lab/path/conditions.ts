@@ -1,8 +1,9 @@
 /** Changes the lab for the duration of some experiments, so that they measure the path and nothing else. */
-import { namespacesOf } from "../reach/sandbox.ts";
+
 import type { SegmentOptions } from "../../engine/drivers/segment.ts";
 import { sleepers } from "../../userland/shell/runtime/upcoming.ts";
 import type { Lab } from "../lab.ts";
+import { namespacesOf } from "../reach/sandbox.ts";
 
 /** Random loss would look like a limit. A link that loses everything stays broken. */
 export const steadyLink = ({ loss }: SegmentOptions): Partial<SegmentOptions> => ({

@@ -1,10 +1,11 @@
 /** Finds how many connections the client can hold, by opening them. */
 import { SEC } from "../../engine/sim/sim.ts";
 import { ipFamily } from "../../engine/wire/ip-address.ts";
+import { localPortCount } from "../capacity/pools.ts";
 import { type Budget, closeAndBudget, poolsById } from "./budgets.ts";
 import { PAUSES_NS } from "./discovery.ts";
 import { EXAMINED_SEC } from "./idle.ts";
-import { mayLimitCount, mayLimitRate } from "./meters.ts";
+import { countLimits, mayLimitRate } from "./meters.ts";
 import { dropOrigin, packetsOf, stateOrigin, traced } from "./origin.ts";
 import { MESSAGE_BYTES, type Probe, SIDES } from "./probe.ts";
 import { type Prober, Unfinished } from "./prober.ts";
@@ -13,8 +14,6 @@ import type { Capacity, PathLimits } from "./types.ts";
 
 /** A capacity up to this is always tried. */
 export const TRIED_CONNECTIONS = 2000;
-/** More than one client has ports for. */
-const ALL_CONNECTIONS = 65_536;
 /** NAT searches only a part of a large range for a free port, and another backend may still have room. */
 const MAX_REFUSALS = 48;
 /** The keepalives that may be spent while a rate limit admits the connections. */
@@ -123,8 +122,10 @@ export function holdConnections(
   const { sim } = prober.lab;
   const family = ipFamily(prober.target.addr);
   const namespaces = namespacesOn(routes);
-  const hasCountingRule = namespaces.some((ns) => mayLimitCount(ns, family));
-  const wanted = hasCountingRule ? ALL_CONNECTIONS : Math.max(TRIED_CONNECTIONS + 1, minimum);
+  const localPorts = localPortCount(prober.from);
+  const counts = namespaces.flatMap((ns) => countLimits(ns, family)).filter((count) => count < localPorts);
+  // Each backend can have a limit of its own.
+  const wanted = Math.max(TRIED_CONNECTIONS + 1, minimum, Math.max(0, ...counts) * routes.length + 1);
   const metered = namespaces.filter((ns) => mayLimitRate(ns, family)).map(({ kernel }) => kernel.name);
   const before = poolsById(prober);
   const startNs = sim.now;

@@ -1,9 +1,13 @@
 /** Opens connections until it has met every backend, and diagnoses those that fail. */
 
+import type { StateEvent } from "../../engine/core/state-history.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { skRouteOutput } from "../../engine/socket/sock-route.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
+import { placeText } from "../../engine/trace/journey-text.ts";
+import type { PacketPath } from "../../engine/trace/packet-paths.ts";
+import { stateText } from "../../engine/trace/state-text.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { SysError } from "../../util/errors.ts";
@@ -12,19 +16,18 @@ import { targetText } from "../bench/target.ts";
 import { skipped } from "../check/finding.ts";
 import { type Fault, fault } from "../diagnosis/failure.ts";
 import { Observation } from "../diagnosis/observation.ts";
+import type { Lab } from "../lab.ts";
+import { namespacesOf } from "../reach/sandbox.ts";
 import type { ReachOutcome } from "../reach/types.ts";
 import { isOpen } from "../reach/wording.ts";
 import { tryWith } from "../rules/trial.ts";
 import type { Doubt } from "../verdict.ts";
 import { mayLimitRate } from "./meters.ts";
-import type { StateEvent } from "../../engine/core/state-history.ts";
-import { placeText } from "../../engine/trace/journey-text.ts";
-import { stateText } from "../../engine/trace/state-text.ts";
-import { passTime } from "./silence.ts";
 import { packetsOf, statesOf } from "./origin.ts";
 import { type Probe, SIDES } from "./probe.ts";
 import type { Prober } from "./prober.ts";
 import { backendName, namespacesOn, type Route, routeKey, routeOf } from "./routes.ts";
+import { passTime } from "./silence.ts";
 
 /** The search ends after this many connections without news, and two more for each route. */
 const QUIET_CONNECTIONS = 12;
@@ -73,6 +76,13 @@ export function faultOf(
 
 const isExhaustion = ({ kind, table }: StateEvent): boolean =>
   kind === "refused" && (table === "conntrack" || table === "nat-ports" || table === "gateway");
+
+/** A gateway writes its refusal to the history, but not to the packet's trace. */
+function exhaustionOf(lab: Lab, packets: readonly PacketPath[]): StateEvent | undefined {
+  const place = packets.find(({ end }) => end?.cause === "NAT_PORTS_EXHAUSTED")?.end?.place;
+  const events = place ? lab.machine(place.machine).netns(place.netns).history.events() : statesOf(packets);
+  return events.findLast(isExhaustion);
+}
 
 class Search {
   readonly routes = new Map<string, Route>();
@@ -124,7 +134,7 @@ class Search {
     this.recent++;
     try {
       const probe = prober.open();
-      const refusal = statesOf(packetsOf(probe, observation.capture.recorder)).find(isExhaustion);
+      const refusal = exhaustionOf(prober.lab, packetsOf(probe, observation.capture.recorder));
       if (refusal !== undefined) {
         observation.stop();
         this.drain(refusal);
@@ -204,6 +214,9 @@ function sample(prober: Prober, outcomes: readonly ReachOutcome[]): Search {
 }
 
 export function discover(prober: Prober): Discovery {
+  const earlier = new Map(
+    namespacesOf(prober.lab).map((ns) => [ns, ns.history.events().findLast(isExhaustion)]),
+  );
   const outcomes = outcomesOf(prober);
   let search = sample(prober, outcomes);
   for (const pauseNs of PAUSES_NS) {
@@ -222,6 +235,8 @@ export function discover(prober: Prober): Discovery {
   }
   // With persistence or source hashing, open connections change nothing.
   if (search.routes.size === 1) prober.keepsOthersOpen = false;
+  for (const refusal of namespacesOn([...search.routes.values()]).flatMap((ns) => earlier.get(ns) ?? []))
+    prober.warnings.add(`${placeText(refusal)} refused connections before the check: ${stateText(refusal)}`);
   const unused = unmet().filter(isOpen).length;
   if (unused > 0)
     prober.warnings.add(`the load balancer never chose ${plural(unused, "other backend")} for this client`);

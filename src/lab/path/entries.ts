@@ -30,11 +30,12 @@ export interface Entry {
   remove(): void;
 }
 
-function* conntrackEntries(ns: NetNs, proto: number): Generator<Entry> {
+function* conntrackEntries(ns: NetNs, proto: number, sources?: ReadonlySet<number>): Generator<Entry> {
   const ct = conntrackOf(ns);
   ct.refreshAll();
   for (const conn of ct.list) {
     if (conn.proto !== proto || conn.timeoutNs <= ct.now) continue;
+    if (sources?.has(endpoint(conn.origSrc, conn.origSport)) === false) continue;
     yield {
       ns,
       table: "conntrack",
@@ -87,10 +88,10 @@ function* ipvsEntries(ns: NetNs, proto: number): Generator<Entry> {
   }
 }
 
-/** Yields the entries of one IP protocol in all namespaces. */
-export function* entriesOf(lab: Lab, proto: number): Generator<Entry> {
+/** Yields the entries of one IP protocol in all namespaces. It may omit those whose source is not in `sources`. */
+export function* entriesOf(lab: Lab, proto: number, sources?: ReadonlySet<number>): Generator<Entry> {
   for (const ns of namespacesOf(lab)) {
-    yield* conntrackEntries(ns, proto);
+    yield* conntrackEntries(ns, proto, sources);
     yield* gatewayEntries(ns, proto);
     yield* ipvsEntries(ns, proto);
   }
@@ -116,15 +117,14 @@ export class Footprint {
   /** Returns the entries that the connections have now, and learns their translations. */
   follow(lab: Lab): Entry[] {
     const { sources, destinations } = this;
-    const others = new Set(entriesOf(lab, this.proto));
-    const found: Entry[] = [];
-    for (let count = -1; count < found.length; ) {
-      count = found.length;
-      for (const entry of others) {
+    let found: Entry[] = [];
+    for (let known = 0; known < sources.size + destinations.size; ) {
+      known = sources.size + destinations.size;
+      found = [];
+      for (const entry of entriesOf(lab, this.proto, sources)) {
         if (!sources.has(entry.src) || !destinations.has(entry.dst)) continue;
         sources.add(entry.nextSrc);
         destinations.add(entry.nextDst);
-        others.delete(entry);
         found.push(entry);
       }
     }

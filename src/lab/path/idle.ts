@@ -4,11 +4,11 @@
  */
 import type { StateEvent } from "../../engine/core/state-history.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
-import { passTime } from "./silence.ts";
 import { dropOrigin, packetsOf, stateOrigin, statesOf, traced } from "./origin.ts";
 import { type Probe, type Side, TcpProbe } from "./probe.ts";
 import type { Prober } from "./prober.ts";
 import { despiteLuck, entriesOn, namespacesOn, onEachRoute, type Route } from "./routes.ts";
+import { passTime } from "./silence.ts";
 import type { LimitOrigin, LimitSymptom, TimeLimit } from "./types.ts";
 
 /** The idle time that RFC 5382 requires of a NAT. */
@@ -53,7 +53,8 @@ export class IdleSearch {
     let passedSec = 0;
     for (const [seconds, latestSec] of this.candidates(maxSec)) {
       const tryAbove = (): Break | null => this.trial(latestSec + marginSec);
-      const above = seconds < maxSec ? despiteLuck(this.prober, this.routes, this.speaker, tryAbove) : tryAbove();
+      const above =
+        seconds < maxSec ? despiteLuck(this.prober, this.routes, this.speaker, tryAbove) : tryAbove();
       if (above === null) {
         passedSec = seconds;
         continue;
@@ -152,6 +153,8 @@ export class IdleSearch {
       [...balanced, ...met, ...remapped].find(isOnTime) ?? met[0] ?? remapped[0] ?? expired.find(isOnTime);
     if (event === undefined) return { seconds, ...drop, symptom };
     const limit = { seconds, ...stateOrigin(this.prober.lab, event), symptom };
-    return event.kind === "expired" && event.value < seconds ? { ...limit, timeoutSeconds: event.value } : limit;
+    return event.kind === "expired" && event.value < seconds
+      ? { ...limit, timeoutSeconds: event.value }
+      : limit;
   }
 }

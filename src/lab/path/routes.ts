@@ -171,7 +171,12 @@ export function onEachRoute<T>(
 }
 
 /** Repeats a trial that passes, if a NAT with few ports could have chosen the same one again by luck. */
-export function despiteLuck<T>({ isUdp }: Prober, routes: readonly Route[], speaker: Side, trial: () => T | null): T | null {
+export function despiteLuck<T>(
+  { isUdp }: Prober,
+  routes: readonly Route[],
+  speaker: Side,
+  trial: () => T | null,
+): T | null {
   const mayBeLucky = !isUdp && speaker === "client" && routes.some(({ changesPort }) => changesPort);
   let result = trial();
   for (let i = 1; mayBeLucky && result === null && i < REMAP_TRIALS; i++) result = trial();

@@ -1,11 +1,12 @@
 /** Lets hours pass. The heartbeats of a cluster would take most of a check's time, so they pause where that is safe. */
-import { SEC } from "../../engine/sim/sim.ts";
+
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
-import { namespacesOf } from "../reach/sandbox.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../lab.ts";
 import { checkedWait, limitedWait } from "../limits.ts";
 import { Skip } from "../live/skip.ts";
+import { namespacesOf } from "../reach/sandbox.ts";
 import { entriesOf, portOf } from "./entries.ts";
 
 const SHARED_TUNNELS: readonly string[] = ["wireguard", "gre", "gretap", "ipip"];
@@ -21,6 +22,7 @@ function needsHeartbeats(lab: Lab, durationNs: number): boolean {
 
 /** Throws UsageError if the lab is too busy to run for so long. */
 export function passTime(lab: Lab, durationNs: number): void {
-  if (lab.orchestrators.daemons().length === 0 || needsHeartbeats(lab, durationNs)) limitedWait(lab, durationNs);
+  if (lab.orchestrators.daemons().length === 0 || needsHeartbeats(lab, durationNs))
+    limitedWait(lab, durationNs);
   else new Skip(lab, checkedWait(lab, durationNs, true)).run();
 }

@@ -21,11 +21,12 @@ export function checkStateLoss(prober: Prober, routes: readonly Route[]): PathLi
     const passing = routes.filter(({ namespaces }) =>
       namespaces.some(({ kernel }) => kernel.name === machine),
     );
-    const trial = (): Probe | null => onEachRoute(prober, passing, (probes) => {
-      prober.run(DELAYED_ACK_NS + prober.rttNs);
-      for (const entry of middle()) if (entry.ns.kernel.name === machine) entry.remove();
-      return prober.exchange(probes, speaker)[0] ?? null;
-    });
+    const trial = (): Probe | null =>
+      onEachRoute(prober, passing, (probes) => {
+        prober.run(DELAYED_ACK_NS + prober.rttNs);
+        for (const entry of middle()) if (entry.ns.kernel.name === machine) entry.remove();
+        return prober.exchange(probes, speaker)[0] ?? null;
+      });
     return despiteLuck(prober, passing, speaker, trial) === null;
   };
   return [...machines].map((machine) => ({

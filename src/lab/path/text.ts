@@ -98,7 +98,11 @@ function advice(
   isUdp: boolean,
 ): string[] {
   const lines: string[] = [];
-  const idleSec = Math.min(...[idle.clientFirst, idle.serverFirst].map((limit) => limit?.timeoutSeconds ?? limit?.seconds ?? Infinity));
+  const idleSec = Math.min(
+    ...[idle.clientFirst, idle.serverFirst].map(
+      (limit) => limit?.timeoutSeconds ?? limit?.seconds ?? Infinity,
+    ),
+  );
   if (idleSec < Infinity) {
     const intervalSec = Math.floor(idleSec - idleSec * KEEPALIVE_RESERVE) || idleSec / 2;
     const linux = isUdp ? "" : " Linux sends the first after 2 h.";

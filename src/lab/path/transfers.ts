@@ -1,8 +1,8 @@
 /** Sends large TCP transfers and large datagrams in each direction. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { MIB } from "../../engine/core/snmp.ts";
-import { SEC } from "../../engine/sim/sim.ts";
 import { routeCacheDump, routeFlushCache } from "../../engine/ctl/route.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import { type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { faultOf, observe } from "./discovery.ts";
@@ -37,14 +37,24 @@ function forgetPathMtus(namespaces: readonly NetNs[]): void {
 const familiesOf = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
 
 /** The namespaces in `unaware` start each transfer without a learned path MTU. */
-function stalledRoute(prober: Prober, routes: readonly Route[], sender: Side, unaware: readonly NetNs[]): Route | undefined {
+function stalledRoute(
+  prober: Prober,
+  routes: readonly Route[],
+  sender: Side,
+  unaware: readonly NetNs[],
+): Route | undefined {
   return routes.find((route) => {
     forgetPathMtus(unaware);
     return onEachRoute(prober, [route], ([probe]) => stalls(prober, probe, sender));
   });
 }
 
-function stallFault(prober: Prober, routes: readonly Route[], sender: Side, unaware: readonly NetNs[]): Fault | null {
+function stallFault(
+  prober: Prober,
+  routes: readonly Route[],
+  sender: Side,
+  unaware: readonly NetNs[],
+): Fault | null {
   const route = stalledRoute(prober, routes, sender, unaware);
   if (route === undefined) return null;
   forgetPathMtus(unaware);
@@ -69,15 +79,15 @@ function largestDatagram(
 ): { bytes: number; lostAt?: LimitOrigin } {
   const { lab, target } = prober;
   const { headerBytes, maxBytes } = isIp6(target.addr) ? DATAGRAM6 : DATAGRAM4;
-  const slowest = Math.min(...[...lab.segments.values()].map(({ options }) => options.bitsPerSecond || Infinity));
+  const slowest = Math.min(
+    ...[...lab.segments.values()].map(({ options }) => options.bitsPerSecond || Infinity),
+  );
   const transmissionNs = (8 * maxBytes * SEC) / slowest;
   const patienceNs = DATAGRAM_TRIES * (SEC + prober.flightNs + 2 * transmissionNs);
   const lossOf = (bytes: number): LimitOrigin | null =>
     onEachRoute(prober, routes, (probes) => {
       for (const probe of probes) {
-        const [lost, recorder] = traced(lab, () =>
-          prober.deliver([probe], sender, bytes, patienceNs),
-        );
+        const [lost, recorder] = traced(lab, () => prober.deliver([probe], sender, bytes, patienceNs));
         if (lost.length > 0) return dropOrigin(lab, packetsOf(probe, recorder).reverse());
       }
       return null;
@@ -118,12 +128,16 @@ export function checkTransfers(
     ...new Set(namespaces.filter((ns, i) => fragmentsOf(ns) > before[i]).map(({ kernel }) => kernel.name)),
   ];
   if (!prober.isUdp) {
-    const unaware = namespaces.filter((ns) => familiesOf(ns).every((family) => routeCacheDump(ns, family).length === 0));
+    const unaware = namespaces.filter((ns) =>
+      familiesOf(ns).every((family) => routeCacheDump(ns, family).length === 0),
+    );
     const response = stallFault(prober, routes, "server", unaware);
     const request = stallFault(prober, routes, "client", unaware);
     const mayRestOnCache = request === null && response === null && unaware.length < namespaces.length;
     if (mayRestOnCache && SIDES.some((sender) => stalledRoute(prober, routes, sender, namespaces)))
-      prober.warnings.add("large transfers pass only because of a path MTU that other traffic has learned, and stall once it expires");
+      prober.warnings.add(
+        "large transfers pass only because of a path MTU that other traffic has learned, and stall once it expires",
+      );
     const faults = [request, response].filter((one) => one !== null);
     return { request: request === null, response: response === null, fragmentedBy: fragmenting(), faults };
   }

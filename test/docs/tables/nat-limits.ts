@@ -25,7 +25,9 @@ function cell(value: number | undefined, origin: LimitOrigin | null | undefined)
 
 function row(preset: string): string[] {
   const lab = createLab({ source: labOf(preset) });
-  const [tcp, udp] = ["80", "53/udp"].map((port) => lab.check({ from: "app", to: `203.0.113.9:${port}` }).path!);
+  const [tcp, udp] = ["80", "53/udp"].map(
+    (port) => lab.check({ from: "app", to: `203.0.113.9:${port}` }).path!,
+  );
   const times = [tcp.idle.clientFirst, tcp.halfClosed, udp.idle.serverFirst, udp.idle.stream];
   return [
     code(preset),
@@ -38,5 +40,8 @@ function row(preset: string): string[] {
 
 export function generate(): string {
   const times = ["TCP idle", "Half-closed", "UDP idle", "UDP stream"].map((name) => `${name} (s)`);
-  return table(["Preset", ...times, "Datagram (bytes)", "Connections", "New per second"], PRESET_NAMES.map(row));
+  return table(
+    ["Preset", ...times, "Datagram (bytes)", "Connections", "New per second"],
+    PRESET_NAMES.map(row),
+  );
 }

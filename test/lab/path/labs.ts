@@ -5,7 +5,8 @@ const block = (commands: readonly string[]): string => `\n\`\`\`console\n${comma
 
 export const SERVER = "10.3.0.80";
 export const MASQUERADE = "iptables -t nat -A POSTROUTING -o eth1 -j MASQUERADE";
-export const timeout = (name: string, seconds: number): string => `sysctl -qw net.netfilter.nf_conntrack_${name}=${seconds}`;
+export const timeout = (name: string, seconds: number): string =>
+  `sysctl -qw net.netfilter.nf_conntrack_${name}=${seconds}`;
 
 /** `app`, two routers, and the servers `srv` and `srv2`. `r2` holds the further keys of the second router. */
 export const chain = (commands: readonly string[], r2 = "forward: true"): string => `---

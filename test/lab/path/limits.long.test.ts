@@ -8,23 +8,32 @@ const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
 const UDP = { to: `${SERVER}:53/udp` };
 
 test("a NAT with two ports does not pass by luck", () => {
-  const commands = [`r1$ ${MASQUERADE} -p tcp --to-ports 5000-5001`, `r1$ ${timeout("tcp_timeout_established", 50)}`];
+  const commands = [
+    `r1$ ${MASQUERADE} -p tcp --to-ports 5000-5001`,
+    `r1$ ${timeout("tcp_timeout_established", 50)}`,
+  ];
   for (const seed of [1, 2]) {
     const { path } = createLab({ source: chain(commands), seed }).check({ from: "app", to: `${SERVER}:80` });
-    expect(path).toMatchObject({ idle: { clientFirst: { seconds: 50, machine: "r1" } }, connections: { count: 2 } });
+    expect(path).toMatchObject({
+      idle: { clientFirst: { seconds: 50, machine: "r1" } },
+      connections: { count: 2 },
+    });
   }
 });
 
 test("a rate limit is neither a fault nor a limit on open connections", () => {
   const rule = "srv$ iptables -A INPUT -p tcp --syn -m recent";
-  const { verdict, path } = check(chain([`${rule} --set`, `${rule} --update --seconds 30 --hitcount 6 -j REJECT`]));
+  const { verdict, path } = check(
+    chain([`${rule} --set`, `${rule} --update --seconds 30 --hitcount 6 -j REJECT`]),
+  );
   expect(verdict).toBe("true");
   expect(path).toMatchObject({ connections: { machine: "app" }, rate: { machine: "srv", measured: true } });
   expect(path!.rate!.perSecond).toBeCloseTo(5 / 30, 1);
 });
 
 test("finds a backend that fails and gets few of the connections", () => {
-  const rule = "r1$ iptables -t nat -A PREROUTING -m statistic --mode random --probability 0.02 -j DNAT --to 10.3.0.81";
+  const rule =
+    "r1$ iptables -t nat -A PREROUTING -m statistic --mode random --probability 0.02 -j DNAT --to 10.3.0.81";
   const result = check(chain([rule, "srv2$ iptables -A INPUT -j DROP"]));
   expect(result).toMatchObject({ verdict: "false", path: { backends: ["srv:80"] } });
 });
@@ -52,8 +61,16 @@ test("UDP has a largest datagram, two idle times, and a table that evicts", () =
 });
 
 test.each([
-  ["app", "10.99.0.2:80", { clientFirst: null, serverFirst: { seconds: 51, timeoutSeconds: 30, machine: "r2" } }],
-  ["srv", "10.99.0.1:80", { clientFirst: { seconds: 51, timeoutSeconds: 30, machine: "r2" }, serverFirst: null }],
+  [
+    "app",
+    "10.99.0.2:80",
+    { clientFirst: null, serverFirst: { seconds: 51, timeoutSeconds: 30, machine: "r2" } },
+  ],
+  [
+    "srv",
+    "10.99.0.1:80",
+    { clientFirst: { seconds: 51, timeoutSeconds: 30, machine: "r2" }, serverFirst: null },
+  ],
 ])("from %s, a tunnel lasts for WireGuard's two last keepalives and the NAT's timeout", (from, to, idle) => {
   const tunnel = `tunnels:
   wg0:
@@ -63,11 +80,16 @@ test.each([
     keepalive: off
 `;
   const source = chain(["app$ nc -lk -p 80 &", "app$ ping -c 1 10.99.0.2"], "nat: gcp-nat");
-  expect(check(source.replace("machines:", `${tunnel}$&`), { from, to }).path).toMatchObject({ idle, undecided: [] });
+  expect(check(source.replace("machines:", `${tunnel}$&`), { from, to }).path).toMatchObject({
+    idle,
+    undecided: [],
+  });
   const arrives = (seconds: number): boolean => {
     const lab = createLab({ source: source.replace("machines:", `${tunnel}$&`) });
     lab.shell("srv", `(sleep 0.1; echo two; sleep ${seconds}; echo late) | nc -l -p 82 &`);
-    return lab.shell("app", "sleep 0.01; (echo one; sleep 90) | timeout 90 nc 10.99.0.2 82").stdout.includes("late");
+    return lab
+      .shell("app", "sleep 0.01; (echo one; sleep 90) | timeout 90 nc 10.99.0.2 82")
+      .stdout.includes("late");
   };
   expect([49, 53].map(arrives)).toEqual([true, false]);
 });
@@ -78,13 +100,23 @@ test("a server that ends during the check leaves it undecided", () => {
   expect(result.path!.undecided).toContain("serverFirst");
 });
 
+test("names the router whose ports other clients used up in snat-ports-exhausted", () => {
+  const { warnings } = check(problem("snat-ports-exhausted"), { from: "n3", to: "203.0.113.80:80" });
+  expect(warnings.join()).toContain("r refused connections before the check: no source port is free");
+});
+
 const CONTAINER = ["n1$ docker run -d --name c --network app alpine sleep 600"];
 const NODE = "192.168.1.11:8080";
 
 test.each([
   ["idle-connection-reset", "n1/c", "db:5432", { idle: { clientFirst: { seconds: 900, netns: "lb-app" } } }],
   ["half-closed-connection", "n1/c", "report:80", { halfClosed: { seconds: 60, netns: "lb-app" } }],
-  ["idle-cloud-gateway", "n1", "db:5432", { idle: { clientFirst: { seconds: 350, machine: "gw", symptom: "reset" } } }],
+  [
+    "idle-cloud-gateway",
+    "n1",
+    "db:5432",
+    { idle: { clientFirst: { seconds: 350, machine: "gw", symptom: "reset" } } },
+  ],
   ["client-address-lost", "client", NODE, { clientAddress: { kept: false } }],
   ["ipv6-client-hidden", "client", "[2001:db8:1::11]:8080", { clientAddress: { kept: false } }],
   ["conntrack-full", "client", NODE, { connections: { count: 50, machine: "n1" } }],
@@ -96,7 +128,6 @@ test.each([
 
 test.each([
   ["mtu-black-hole", "n1/ctr-shell.1", "web:80", "mtu"],
-  ["snat-ports-exhausted", "n3", "203.0.113.80:80", "ports-exhausted"],
   ["hairpin-nat", "laptop", "203.0.113.1:80", "hairpin"],
   ["localhost-hangs", "n1", "[::1]:8080", "no-listener"],
   ["vxlan-port-closed", "client", NODE, "firewall"],

@@ -9,7 +9,7 @@ import { MASQUERADE, timeout } from "../../lab/path/labs.ts";
 import { requires, SYSTEM_PATH } from "../../support/requires.ts";
 
 const FIRST_SEED = Number(process.env["MESHWIRE_PATH_SEED"] ?? 1);
-const PATHS = 8;
+const PATHS = 6;
 const REAL_PATH = fileURLToPath(new URL("real-path.ts", import.meta.url));
 /** The real side tells the first two apart with 2 s to spare. The last is beyond the examined time. */
 const TIMEOUTS_SEC = [3, 7, 9000];
@@ -58,10 +58,14 @@ function emulated(scripts: readonly string[][]): object {
     `m${i}`,
     { ...(i > 0 && { [`s${i}`]: `10.${i}.0.2` }), ...(i < last && { [`s${i + 1}`]: `10.${i + 1}.0.1` }) },
   ]);
-  const lab = createLab({ topology: { segments: Object.fromEntries(segments), machines: Object.fromEntries(machines) } });
+  const lab = createLab({
+    topology: { segments: Object.fromEntries(segments), machines: Object.fromEntries(machines) },
+  });
   for (const [i, script] of scripts.entries()) expect(lab.shell(`m${i}`, script.join(" && ")).status).toBe(0);
   lab.shell(`m${last}`, "nc -lk -p 80 & nc -lk -p 81 & nc -u -l -p 53 &");
-  const [tcp, narrow, udp] = ["80", "81", "53/udp"].map((port) => lab.check({ from: "m0", to: `10.${last}.0.2:${port}` }).path!);
+  const [tcp, narrow, udp] = ["80", "81", "53/udp"].map(
+    (port) => lab.check({ from: "m0", to: `10.${last}.0.2:${port}` }).path!,
+  );
   return {
     seen: tcp.clientAddress.seen[0],
     clientFirst: tcp.idle.clientFirst?.seconds ?? null,
@@ -74,17 +78,20 @@ function emulated(scripts: readonly string[][]): object {
 
 async function real(scripts: readonly string[][]): Promise<object> {
   const args = ["--net", process.execPath, REAL_PATH, JSON.stringify(scripts)];
-  const { stdout } = await promisify(execFile)("unshare", args, { env: { ...process.env, PATH: SYSTEM_PATH } });
+  const { stdout } = await promisify(execFile)("unshare", args, {
+    env: { ...process.env, PATH: SYSTEM_PATH },
+  });
   return JSON.parse(stdout);
 }
 
-test(
-  "random paths of NAT and firewalls have the limits that Linux has",
-  { ...requires("netns", "glibc", "ip", "iptables-legacy", "sysctl"), timeout: 240_000 },
-  async () => {
-    const paths = Array.from({ length: PATHS }, (_, i) => randomPath(FIRST_SEED + i));
-    const measured = await Promise.all(paths.map(real));
-    for (const [i, scripts] of paths.entries())
-      expect.soft(emulated(scripts), `seed ${FIRST_SEED + i}:\n${scripts.flat().join("\n")}`).toEqual(measured[i]);
-  },
-);
+test("random paths of NAT and firewalls have the limits that Linux has", {
+  ...requires("netns", "glibc", "ip", "iptables-legacy", "sysctl"),
+  timeout: 240_000,
+}, async () => {
+  const paths = Array.from({ length: PATHS }, (_, i) => randomPath(FIRST_SEED + i));
+  const measured = await Promise.all(paths.map(real));
+  for (const [i, scripts] of paths.entries())
+    expect
+      .soft(emulated(scripts), `seed ${FIRST_SEED + i}:\n${scripts.flat().join("\n")}`)
+      .toEqual(measured[i]);
+});

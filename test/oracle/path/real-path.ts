@@ -36,7 +36,9 @@ for (let i = 1; i <= last; i++) {
 for (const [i, script] of scripts.entries()) run(i, ['iptables() { iptables-legacy -w "$@"; }', ...script]);
 
 enterNetns(namespaces[last]);
-const listeners = new Map([80, 81].map((port) => [port, createServer({ allowHalfOpen: true }).listen(port, host)]));
+const listeners = new Map(
+  [80, 81].map((port) => [port, createServer({ allowHalfOpen: true }).listen(port, host)]),
+);
 const udpServer = createSocket("udp4").bind(53, host);
 await Promise.all([...listeners.values(), udpServer].map((one) => once(one, "listening")));
 enterNetns(namespaces[0]);
@@ -93,7 +95,8 @@ for (const [name, start] of Object.entries(TRIALS)) {
     const speak = await start();
     results.push(sleep(seconds * 1000).then(speak));
   }
-  const limitOf = (failed: number): number | null => (failed < 0 ? null : ((SILENCES_SEC[failed - 1] ?? 0) + SILENCES_SEC[failed]) / 2);
+  const limitOf = (failed: number): number | null =>
+    failed < 0 ? null : ((SILENCES_SEC[failed - 1] ?? 0) + SILENCES_SEC[failed]) / 2;
   limits.push(Promise.all(results).then((passed) => [name, limitOf(passed.indexOf(false))]));
 }
 const times = Object.fromEntries(await Promise.all(limits));
