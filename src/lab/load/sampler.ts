@@ -8,7 +8,7 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { ProgramEvent } from "../../host/program-event.ts";
 import type { Lab } from "../lab.ts";
-import { boundedCapture } from "../prompt/bounded-capture.ts";
+import { boundedCapture } from "../live/bounded-capture.ts";
 import type { Request } from "./client.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
 import { requestCause } from "./request-cause.ts";

@@ -8,7 +8,7 @@ import { endedCommand, MAX_REPLAYED, replayFaults } from "../explain/replay.ts";
 import type { CommandResult } from "../file/command-result.ts";
 import type { LabFileCommand } from "../file/parse.ts";
 import { LabFileRun, loadLabFile } from "../file/run.ts";
-import { boundedCapture } from "../prompt/bounded-capture.ts";
+import { boundedCapture } from "../live/bounded-capture.ts";
 import type { SweepResult, SweepRun } from "./result.ts";
 
 /** A lab file with the files that it reads. */
