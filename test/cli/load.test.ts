@@ -61,7 +61,9 @@ it("prints the command that explains a broken URL", () => {
 it("does not pass after a command has failed", () => {
   const { status, stderr } = load("web --max-failed 0 --at", "1s web$ false", "--at", "2s web$ true");
   expect(status).toBe(2);
-  expect(stderr).toMatch(/^Undecided: `web\$ false` at 1s failed with status 1/);
+  expect(stderr).toMatch(
+    /^note: gw: .* aws-nat: quota=none rest=0s\nUndecided: `web\$ false` at 1s failed with status 1/,
+  );
 });
 
 it("says what --keep-alive leaves out", () => {

@@ -38,7 +38,7 @@ export type DropEvent = keyof typeof DROPS;
 /** The idle timer of a mapping. */
 export interface GatewayTimer {
   /** The key that sets it. */
-  readonly key: "tcp" | "transitory" | "udp" | "icmp" | "other";
+  readonly key: "tcp" | "half-closed" | "transitory" | "udp" | "icmp" | "other";
   readonly timeoutNs: number;
   /** If the mapping, or the one that it replaces, has ended: the time since then, in ns. */
   readonly endedAgoNs?: number;

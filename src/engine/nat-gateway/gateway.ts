@@ -106,7 +106,19 @@ export class NatGateway {
   private install(): void {
     const { ns, outside, settings } = this;
     const { name, notes } = ns.kernel;
-    for (const note of unofferedKeyNotes(name, settings.preset, settings.options)) notes.add(note);
+    for (const note of unofferedKeyNotes(name, settings)) notes.add(note);
+    if (
+      settings.traits.publicLimits !== null &&
+      settings.public.length > 0 &&
+      settings.options.filtering === undefined
+    )
+      notes.add(
+        `${name}: a security group is assumed to open every port of the \`public\` addresses; set \`filtering: port\` to admit only \`open\` ports`,
+      );
+    if (this.ip6?.isUsed && !settings.traits.carriesIp6)
+      notes.add(
+        `${name}: ${settings.preset} has no public IPv6 address; a load balancer or the hosts' own addresses are assumed to carry IPv6`,
+      );
     for (const { publicAddr } of settings.public)
       if (!this.hasAddress(publicAddr)) addressAdd(outside, { local: publicAddr, prefixLen: 32 });
     const rules = usesRules(settings) ? linuxRules(settings, outside) : [];

@@ -19,6 +19,7 @@ import type { Skb } from "../core/skb.ts";
 import { ipRouteMeHarder } from "../ipv4/ip-output.ts";
 import { IPPROTO_ICMP, ipDaddr, ipIsFragment, ipProtocol, ipSaddr } from "../wire/ipv4.ts";
 import { dropPacket } from "./decision.ts";
+import { enforceMtu } from "./mtu.ts";
 import { rewriteEnd } from "./packet.ts";
 import { screen } from "./screen.ts";
 import type { SessionTable } from "./session-table.ts";
@@ -96,11 +97,13 @@ export class GatewayHooks {
     if (translator.isReplying) return NF_ACCEPT;
     if (skb === this.admitted && skb.iif !== 0) {
       this.admitted = null;
+      if (!this.fitsMtu(skb, ipDaddr(skb.view, skb.netOff))) return NF_STOLEN;
       if (this.hairpinAddr !== 0) rewriteEnd(skb, skb.netOff, true, this.hairpinAddr, this.hairpinPort);
       return NF_ACCEPT;
     }
     const isLocal = skb.iif === 0;
     if (outDev !== outside) return !isLocal && inDev === outside ? this.cross(skb, false) : NF_ACCEPT;
+    if (!isLocal && inDev !== outside && !this.fitsMtu(skb, ipSaddr(skb.view, skb.netOff))) return NF_STOLEN;
     return (isLocal ? this.isTrackedLocal(skb) : inDev !== outside) ? this.cross(skb, true) : NF_ACCEPT;
   }
 
@@ -127,9 +130,18 @@ export class GatewayHooks {
     return NF_ACCEPT;
   }
 
+  /** Applies the provider's MTU, unless the host has its own address. Returns false if the packet is consumed. */
+  private fitsMtu(skb: Skb, insideAddr: number): boolean {
+    const { mtu } = this.table.settings.traits;
+    if (mtu === null || this.translator.oneToOne(insideAddr, true) !== 0) return true;
+    return enforceMtu(this.outside.ns, skb, mtu);
+  }
+
   private screens(skb: Skb, isOutbound: boolean): boolean {
     const addr = isOutbound ? ipSaddr(skb.view, skb.netOff) : ipDaddr(skb.view, skb.netOff);
-    const bypassesPreset = this.translator.stateless(addr, isOutbound) !== 0;
+    const { translator } = this;
+    const bypassesPreset =
+      translator.unfiltered(addr, isOutbound) !== 0 || translator.publicLimits(addr, isOutbound) !== null;
     return screen(this.outside.ns, skb, this.table.settings, bypassesPreset) === NF_ACCEPT;
   }
 

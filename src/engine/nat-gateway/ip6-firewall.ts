@@ -10,6 +10,8 @@ import { replaceRules } from "./linux-rules.ts";
 const protocolOf = ({ proto }: Opening): number => (proto === IPPROTO_ICMP ? IPPROTO_ICMPV6 : proto);
 
 export class Ip6Firewall {
+  /** Whether the gateway started with an address that is not link-local. */
+  readonly isUsed: boolean;
   private readonly outside: NetDevice;
   private rules: readonly string[] = [];
 
@@ -18,12 +20,11 @@ export class Ip6Firewall {
     const { ns } = outside;
     this.outside = outside;
     ns.sysctl.set("net.ipv6.conf.all.forwarding", "1");
-    if (
-      ns
-        .devices()
-        .flatMap(addresses6Of)
-        .some(({ local }) => ip6Scope(local) > IP6_SCOPE_LINK)
-    )
+    this.isUsed = ns
+      .devices()
+      .flatMap(addresses6Of)
+      .some(({ local }) => ip6Scope(local) > IP6_SCOPE_LINK);
+    if (this.isUsed)
       ns.kernel.notes.add(
         `${ns.kernel.name}: the gateway is assumed to route IPv6 untranslated, and to admit only replies and \`open\` ports; its preset and other keys apply to IPv4`,
       );

@@ -4,11 +4,12 @@
  */
 import type { NatOptions, NatPreset } from "./options.ts";
 import { behaviourOf, PRESETS } from "./presets.ts";
+import type { GatewaySettings } from "./settings.ts";
 
 type Key = keyof NatOptions;
 
 const OWN_ROUTER: readonly Key[] = [
-  ...(["open", "public", "tcp", "transitory", "udp", "icmp", "other"] as const),
+  ...(["open", "public", "tcp", "half-closed", "transitory", "udp", "icmp", "other"] as const),
   ...(["quota", "ports", "hairpin", "fragments", "errors", "protocols"] as const),
 ];
 
@@ -32,11 +33,17 @@ export const isOffered = (preset: NatPreset, key: string): boolean =>
   OFFERED[preset].some((offered) => offered === key);
 
 /** Returns a note for each key that makes the gateway of `machine` do what its provider's cannot. */
-export function unofferedKeyNotes(machine: string, preset: NatPreset, options: NatOptions): string[] {
+export function unofferedKeyNotes(machine: string, settings: GatewaySettings): string[] {
+  const { preset, options } = settings;
   if (OWN_ROUTERS.includes(preset)) return [];
   const defaults: NatOptions = { ...behaviourOf(preset), open: {}, public: {}, like: preset };
+  // The open ports of hosts with their own addresses are rules of a security group, which every cloud has.
+  const isSecurityGroup =
+    options.filtering !== undefined &&
+    settings.open.every(({ insideAddr }) => settings.public.some((pair) => pair.insideAddr === insideAddr));
   return (Object.keys(options) as Key[])
     .filter((key) => key !== "outside" && !isOffered(preset, key))
+    .filter((key) => key !== "open" || !isSecurityGroup)
     .filter((key) => JSON.stringify(options[key]) !== JSON.stringify(defaults[key]))
     .map(
       (key) =>

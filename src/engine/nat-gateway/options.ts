@@ -31,12 +31,14 @@ export interface NatBehaviour {
   readonly exhausted: "drop" | "reject" | "unreachable";
   /** The idle timeout of established TCP connections. */
   readonly tcp: string;
+  /** The idle timeout after one end has sent a FIN, or `tcp` for the value of that key. */
+  readonly "half-closed": string;
   /** The idle timeout of TCP connections that are opening or closed. */
   readonly transitory: string;
-  /** The idle timeout of UDP. The second value of a pair applies to streams. */
-  readonly udp: string | readonly [string, string];
-  /** A UDP flow is a stream after its first reply, its second exchange, or 2 s of two-way traffic. */
-  readonly stream: "reply" | "exchanges" | "lasting";
+  /** The idle timeout of UDP. The second value applies to streams, and the third to a flow of one packet. */
+  readonly udp: string | readonly [string, string] | readonly [string, string, string];
+  /** A UDP flow is a stream after its first reply, a packet after that reply, its second exchange, or 2 s of two-way traffic. */
+  readonly stream: "reply" | "confirmed" | "exchanges" | "lasting";
   /** The idle timeout of ICMP queries. */
   readonly icmp: string;
   /** The idle timeout of other protocols. */

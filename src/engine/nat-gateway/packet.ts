@@ -23,6 +23,11 @@ export function hasPorts(proto: number): boolean {
   return proto === IPPROTO_TCP || proto === IPPROTO_UDP || proto === IPPROTO_ICMP;
 }
 
+/** Packs an endpoint into the 53 bits of an exact integer. The protocols with ports are all below 32. */
+export function endpointKey(proto: number, addr: number, port: number): number {
+  return ((addr >>> 0) * 0x10000 + port) * 32 + proto;
+}
+
 /**
  * The endpoints of a packet. `addr` and `port` are the end that the gateway translates: the source of an outbound
  * packet, or the destination of an inbound one. Addresses are int32, and missing ports are 0.

@@ -1,17 +1,29 @@
 /** Selects the public port of a new outbound session (RFC 4787 4.1 and 4.2, RFC 6888 REQ-4 and REQ-8). */
 import type { Prng } from "../../util/prng.ts";
+import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import { type Flow, hasPorts } from "./packet.ts";
 import type { SessionTable } from "./session-table.ts";
+import type { GatewaySettings } from "./settings.ts";
 
 /** The key whose limit leaves no port. */
 export type PortLimit = "ports" | "quota" | "per-destination";
 
-/** The number of ports that are tried for an unused one before any is shared between destinations. */
-const UNUSED_ATTEMPTS = 128;
+/** The keys that decide when a gateway runs out of ports. */
+export const PORT_KEYS = ["ports", "quota", "per-destination", "rest"] as const;
+
+/** The number of ports that are tried before any is shared between destinations, and before a full search. */
+const QUICK_ATTEMPTS = 128;
+
+function mappingOf({ mapping, options, traits }: GatewaySettings, proto: number): GatewaySettings["mapping"] {
+  return proto === IPPROTO_TCP && traits.mapsTcpByPort && options.mapping === undefined ? "port" : mapping;
+}
 
 /** A port can serve several destinations at once if the remote endpoint always tells the sessions apart. */
-export const sharesPorts = ({ mapping, filtering }: SessionTable["settings"]): boolean =>
-  mapping === "port" && filtering === "port";
+export const sharesPorts = (settings: GatewaySettings, proto: number): boolean =>
+  mappingOf(settings, proto) === "port" && settings.filtering === "port";
+
+const destinationOf = ({ proto, remoteAddr, remotePort }: Flow): string =>
+  `${proto} ${remoteAddr} ${remotePort}`;
 
 export class PortAllocator {
   private readonly table: SessionTable;
@@ -30,17 +42,18 @@ export class PortAllocator {
     const mapped = this.mappedPort(flow, publicAddr);
     if (mapped !== null) return mapped;
     const { quota, "per-destination": perDestination } = table.settings;
-    if (this.heldPorts(table.byRemote, flow.proto, flow.remoteAddr, flow.remotePort, perDestination) !== null)
+    const { held } = table;
+    held.release(table.kernel.sim.now);
+    if (held.toRemote(flow.proto, flow.remoteAddr, flow.remotePort).size >= perDestination)
       return "per-destination";
-    const own = this.heldPorts(table.byHost, flow.proto, flow.addr, 0, quota);
-    if (own === null) return this.newPort(flow, publicAddr) ?? "ports";
-    if (!sharesPorts(this.table.settings)) return "quota";
-    return [...own].find((port) => this.isFreeToRemote(flow, publicAddr, port)) ?? "quota";
+    if (held.ofHost(flow.proto, flow.addr).size < quota) return this.newPort(flow, publicAddr) ?? "ports";
+    if (!sharesPorts(table.settings, flow.proto)) return "quota";
+    return this.ownPort(flow, publicAddr) ?? "quota";
   }
 
   /** Returns the port of the inside endpoint's mapping that also covers this destination. */
   private mappedPort({ proto, addr, port, remoteAddr }: Flow, publicAddr: number): number | null {
-    const { mapping } = this.table.settings;
+    const mapping = mappingOf(this.table.settings, proto);
     if (mapping === "port") return null;
     for (const { ends, isLive, holdsPort, isAdmitted } of this.table.byInside.at(proto, addr, port)) {
       const covers = mapping === "any" || (ends.remoteAddr === remoteAddr && !isAdmitted);
@@ -49,21 +62,22 @@ export class PortAllocator {
     return null;
   }
 
-  /** Returns the ports that a group holds if there are at least `limit`, otherwise null. */
-  private heldPorts(
-    groups: SessionTable["byHost"],
-    proto: number,
-    addr: number,
-    port: number,
-    limit: number,
-  ): Set<number> | null {
-    const sessions = groups.at(proto, addr, port);
-    if (sessions.size < limit) return null;
-    const ports = new Set<number>();
-    for (const session of sessions)
-      if (session.holdsPort) ports.add(session.ends.publicPort);
-      else groups.remove(session);
-    return ports.size < limit ? null : ports;
+  /** Returns a port that the host holds only for other destinations. */
+  private ownPort(flow: Flow, publicAddr: number): number | null {
+    const { held } = this.table;
+    const own = held.ofHost(flow.proto, flow.addr);
+    const fits = (port: number): boolean => own.has(port) && this.isFreeToRemote(flow, publicAddr, port);
+    let attempts = 0;
+    for (const port of own.keys()) {
+      if (fits(port)) return port;
+      if (++attempts === QUICK_ATTEMPTS)
+        return held.search(
+          `quota ${publicAddr} ${flow.addr} ${destinationOf(flow)}`,
+          () => [...own.keys()],
+          fits,
+        );
+    }
+    return null;
   }
 
   private newPort(flow: Flow, publicAddr: number): number | null {
@@ -72,16 +86,19 @@ export class PortAllocator {
     if ((keeps || isGateway) && this.isUnused(flow, publicAddr, flow.port)) return flow.port;
     const count = last - first + 1;
     const start = this.prng.below(count);
-    const attempts = sharesPorts(this.table.settings) ? Math.min(count, UNUSED_ATTEMPTS) : count;
-    for (let i = 0; i < attempts; i++) {
-      const port = first + ((start + i) % count);
-      if (this.isUnused(flow, publicAddr, port)) return port;
-    }
-    for (let i = 0; i < count && sharesPorts(this.table.settings); i++) {
-      const port = first + ((start + i) % count);
-      if (this.isFreeToRemote(flow, publicAddr, port) && !this.isForwarded(flow, port)) return port;
-    }
-    return null;
+    const portAt = (i: number): number => first + ((start + i) % count);
+    const attempts = Math.min(count, QUICK_ATTEMPTS);
+    for (let i = 0; i < attempts; i++) if (this.isUnused(flow, publicAddr, portAt(i))) return portAt(i);
+    const shares = sharesPorts(this.table.settings, flow.proto);
+    const fits = (port: number): boolean => {
+      if (port < first || port > last) return false;
+      if (!shares) return this.isUnused(flow, publicAddr, port);
+      return this.isFreeToRemote(flow, publicAddr, port) && !this.isForwarded(flow, port);
+    };
+    for (let i = 0; shares && i < attempts; i++) if (fits(portAt(i))) return portAt(i);
+    if (attempts === count) return null;
+    const scope = `ports ${publicAddr} ${shares ? destinationOf(flow) : flow.proto}`;
+    return this.table.held.search(scope, () => Array.from({ length: count }, (_, i) => portAt(i)), fits);
   }
 
   private isUnused(flow: Flow, publicAddr: number, port: number): boolean {

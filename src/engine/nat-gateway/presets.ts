@@ -19,6 +19,7 @@ const DEFAULTS: NatBehaviour = {
   rest: "0s",
   exhausted: "drop",
   tcp: "7440s",
+  "half-closed": "tcp",
   transitory: "240s",
   udp: "120s",
   stream: "reply",
@@ -102,7 +103,8 @@ export const PRESETS: Readonly<Record<NatPreset, Preset>> = {
         fragments: "drop",
       },
     },
-    assumed: { udp: "240s", protocols: ["tcp", "udp"] },
+    // Only earlier editions of the page on outbound connections give the times of `rest`.
+    assumed: { rest: ["240s", "15s", "0s"], udp: "240s", protocols: ["tcp", "udp"] },
   },
   "gcp-nat": {
     summary: "Google Cloud NAT",
@@ -130,7 +132,9 @@ export const PRESETS: Readonly<Record<NatPreset, Preset>> = {
       },
       "Default timeouts of pf in FreeBSD, read 2026": {
         tcp: "24h",
-        udp: ["30s", "60s"],
+        "half-closed": "900s",
+        udp: ["30s", "60s", "60s"],
+        stream: "confirmed",
         icmp: "20s",
         other: "60s",
       },

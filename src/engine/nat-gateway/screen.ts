@@ -31,7 +31,7 @@ function passesFragment(ns: NetNs, skb: Skb, fragments: GatewaySettings["fragmen
 /**
  * Checks a packet that crosses the gateway, and reassembles it if it is a fragment. Unless the result is NF_ACCEPT,
  * the packet is consumed. A cloud's one-to-one addresses bypass its NAT gateway, so with `bypassesPreset` only the
- * keys that the user has set apply.
+ * keys that the user has set apply, and the protocols of such an address.
  */
 export function screen(ns: NetNs, skb: Skb, settings: GatewaySettings, bypassesPreset: boolean): Verdict {
   const { preset, options } = settings;
@@ -47,7 +47,10 @@ export function screen(ns: NetNs, skb: Skb, settings: GatewaySettings, bypassesP
   const l4 = netOff + ipHeaderLen(view, netOff);
   if (proto === IPPROTO_ICMP && l4 + ICMP_HLEN <= tail && icmpIsError(icmpType(view, l4)))
     return settings.errors ? NF_ACCEPT : dropPacket(skb, preset, "icmp-error", { key: "errors" });
-  const protocols = bypassesPreset && options.protocols === undefined ? null : settings.protocols;
+  const protocols =
+    bypassesPreset && options.protocols === undefined
+      ? (settings.traits.publicLimits?.protocols ?? null)
+      : settings.protocols;
   if (protocols !== null && !protocols.has(proto))
     return dropPacket(skb, preset, "protocol", { key: "protocols" });
   const zeroChecksum = settings["zero-checksum"];

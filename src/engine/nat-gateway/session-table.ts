@@ -5,7 +5,8 @@
 import { hash4 } from "../../util/hash.ts";
 import { HashIndex } from "../../util/hash-index.ts";
 import type { Kernel } from "../core/kernel.ts";
-import { hasPorts } from "./packet.ts";
+import { HeldPorts } from "./held-ports.ts";
+import { endpointKey, hasPorts } from "./packet.ts";
 import { Session, type SessionEnds, type SessionOwner } from "./session.ts";
 import type { GatewaySettings } from "./settings.ts";
 
@@ -90,11 +91,6 @@ class EndpointGroups {
   }
 }
 
-/** Packs an endpoint into the 53 bits of an exact integer. The protocols with ports are all below 32. */
-function endpointKey(proto: number, addr: number, port: number): number {
-  return ((addr >>> 0) * 0x10000 + port) * 32 + proto;
-}
-
 export class SessionTable implements SessionOwner {
   readonly kernel: Kernel;
   settings: GatewaySettings;
@@ -103,9 +99,8 @@ export class SessionTable implements SessionOwner {
   /** The sessions of dynamic mappings. Those of open ports are in no group. */
   readonly byInside = new EndpointGroups((ends) => [ends.insideAddr, ends.insidePort]);
   readonly byPublic = new EndpointGroups((ends) => [ends.publicAddr, ends.publicPort]);
-  readonly byRemote = new EndpointGroups((ends) => [ends.remoteAddr, ends.remotePort]);
-  readonly byHost = new EndpointGroups((ends) => [ends.insideAddr, 0]);
-  private readonly groups = [this.byInside, this.byPublic, this.byRemote, this.byHost];
+  held = new HeldPorts();
+  private readonly groups = [this.byInside, this.byPublic];
   private readonly sessions = new Map<number, Session>();
   private nextId = 0;
   private sweepAt = FIRST_SWEEP;
@@ -132,7 +127,17 @@ export class SessionTable implements SessionOwner {
     this.outbound.add(session);
     this.inbound.add(session);
     if (isDynamic && hasPorts(ends.proto)) for (const group of this.groups) group.add(session);
+    if (this.hasSharedPort(session)) this.held.add(session);
     return session;
+  }
+
+  /** Reports whether a session's port counts towards the limits of the shared address. */
+  hasSharedPort(session: Session): boolean {
+    const { proto, publicAddr, publicPort } = session.ends;
+    const { settings } = this;
+    if (settings.mapping === "none" || settings.public.some((pair) => pair.publicAddr === publicAddr))
+      return false;
+    return this.byPublic.at(proto, publicAddr, publicPort).has(session);
   }
 
   /** Changes the settings. New timeouts also apply to live sessions, counted from their last packets. */
@@ -140,6 +145,14 @@ export class SessionTable implements SessionOwner {
     for (const session of this.sessions.values()) session.settle();
     this.settings = settings;
     for (const session of this.sessions.values()) session.applyTimeout();
+    this.recount();
+  }
+
+  /** Counts the held ports anew, which also discards stale deadlines and searches. */
+  private recount(): void {
+    this.held = new HeldPorts();
+    for (const session of this.sessions.values())
+      if (session.holdsPort && this.hasSharedPort(session)) this.held.add(session);
   }
 
   private sweep(): void {
@@ -151,5 +164,6 @@ export class SessionTable implements SessionOwner {
       this.sessions.delete(session.id);
     }
     this.sweepAt = Math.max(FIRST_SWEEP, 2 * this.sessions.size);
+    this.recount();
   }
 }

@@ -16,6 +16,7 @@ import type { GatewaySettings } from "./settings.ts";
 export interface SessionOwner extends OwnerTable {
   readonly kernel: Kernel;
   readonly settings: GatewaySettings;
+  readonly held: { review(session: Session): void };
 }
 
 /** The protocol and the three endpoints of a session. Addresses are int32, and missing ports are 0. */
@@ -37,6 +38,8 @@ export const OUTBOUND = 1;
 export const INBOUND = 2;
 /** The changes of direction in two exchanges of a request and its reply. */
 const TWO_EXCHANGES = 3;
+/** The changes of direction after which a UDP flow is a stream. */
+const STREAM_TURNS = { reply: 1, confirmed: 2, exchanges: TWO_EXCHANGES } as const;
 
 export class Session implements FlowOwner {
   flows = 0;
@@ -50,6 +53,9 @@ export class Session implements FlowOwner {
   isFlushed = false;
   /** Whether the remote endpoint started the session, through a mapping that was made for another one. */
   isAdmitted = false;
+  /** The provider's upper limit for the key `tcp`. Set it before the first packet. */
+  maxIdleNs = Number.POSITIVE_INFINITY;
+  private hasSecondPacket = false;
   private readonly createdNs: number;
   private lastOutNs = 0;
   private lastInNs = 0;
@@ -112,6 +118,7 @@ export class Session implements FlowOwner {
   track(direction: number, tcpFlags: number): void {
     const { kernel } = this.owners;
     const hadReply = this.turns > 0;
+    if (!this.hasSecondPacket && this.ends.proto === IPPROTO_UDP) this.countDatagram();
     if (direction !== this.lastDirection && this.turns < TWO_EXCHANGES) {
       // Evicting the other direction's cached flow sends the next change of direction here as well.
       kernel.flowCache.forget(this);
@@ -134,6 +141,7 @@ export class Session implements FlowOwner {
   admitBy(peer: Session): void {
     this.isAdmitted = true;
     this.lastOutNs = peer.lastOutNs;
+    this.owners.held.review(this);
   }
 
   /** Makes an expiry that has already happened final, so that new settings do not undo it. */
@@ -146,6 +154,7 @@ export class Session implements FlowOwner {
     if (this.endedNs !== Number.POSITIVE_INFINITY) return;
     this.owners.kernel.flowCache.forget(this);
     this.timeoutNs = this.configuredTimeoutNs();
+    this.owners.held.review(this);
   }
 
   /** Ends the session now, and frees its port without a rest. */
@@ -154,6 +163,7 @@ export class Session implements FlowOwner {
     kernel.flowCache.forget(this);
     this.endedNs = Math.min(this.expiresNs, kernel.sim.now);
     this.isFlushed = true;
+    this.owners.held.review(this);
   }
 
   private static refreshCached(session: Session, { lastNs }: PendingCounters, direction: number): void {
@@ -161,10 +171,19 @@ export class Session implements FlowOwner {
     else session.lastInNs = Math.max(session.lastInNs, lastNs);
   }
 
+  /** If the first datagram has a timeout of its own, the second must not bypass the session in the flow cache. */
+  private countDatagram(): void {
+    const { udp } = this.owners.settings;
+    this.hasSecondPacket = this.lastDirection !== 0 || udp[0] === udp[2];
+    if (udp[0] === udp[2]) return;
+    if (this.hasSecondPacket) this.applyTimeout();
+    else if (rec !== null) rec.abort("first datagram of a session");
+  }
+
   private establishes(tcpFlags: number, hadReply: boolean): boolean {
     if (this.ends.proto === IPPROTO_TCP) return (tcpFlags & TCP_SYN) === 0 && this.turns > 0;
     const { kernel, settings } = this.owners;
-    if (settings.stream !== "lasting") return this.turns >= (settings.stream === "reply" ? 1 : TWO_EXCHANGES);
+    if (settings.stream !== "lasting") return this.turns >= STREAM_TURNS[settings.stream];
     if (!hadReply) return false;
     const streamNs = this.createdNs + STREAM_AFTER_NS;
     if (rec !== null) rec.expireAt(streamNs + 1);
@@ -173,6 +192,7 @@ export class Session implements FlowOwner {
 
   private close(direction: number, tcpFlags: number): void {
     if ((tcpFlags & TCP_FIN) !== 0) this.fins |= direction;
+    if (this.timerKey() === "half-closed") this.applyTimeout();
     const isReset = (tcpFlags & TCP_RST) !== 0;
     if (this.closedNs !== Number.POSITIVE_INFINITY || (!isReset && this.fins !== (OUTBOUND | INBOUND)))
       return;
@@ -183,15 +203,26 @@ export class Session implements FlowOwner {
 
   private timerKey(): GatewayTimer["key"] {
     const { proto } = this.ends;
-    if (proto === IPPROTO_TCP)
-      return this.isEstablished && this.closedNs === Number.POSITIVE_INFINITY ? "tcp" : "transitory";
+    if (proto === IPPROTO_TCP) return this.tcpTimerKey();
     if (proto === IPPROTO_UDP) return "udp";
     return proto === IPPROTO_ICMP ? "icmp" : "other";
+  }
+
+  private tcpTimerKey(): GatewayTimer["key"] {
+    if (!this.isEstablished || this.closedNs !== Number.POSITIVE_INFINITY) return "transitory";
+    const { tcp, "half-closed": halfClosed, options } = this.owners.settings;
+    if (this.fins === 0 || halfClosed === null) return "tcp";
+    // A preset's value must not outlast a `tcp` that the user has shortened.
+    return halfClosed < tcp || options["half-closed"] !== undefined ? "half-closed" : "tcp";
   }
 
   private configuredTimeoutNs(): number {
     const { settings } = this.owners;
     const key = this.timerKey();
-    return key === "udp" ? settings.udp[this.isEstablished ? 1 : 0] : settings[key];
+    if (key === "tcp") return Math.min(settings.tcp, this.maxIdleNs);
+    if (key !== "udp") return settings[key] ?? settings.tcp;
+    const [singleNs, streamNs, firstNs] = settings.udp;
+    if (this.isEstablished) return streamNs;
+    return this.hasSecondPacket ? singleNs : firstNs;
   }
 }

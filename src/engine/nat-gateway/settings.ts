@@ -15,6 +15,7 @@ import {
 } from "./hosts.ts";
 import type { NatBehaviour, NatOptions, NatPreset } from "./options.ts";
 import { behaviourOf, PRESET_NAMES } from "./presets.ts";
+import { type Traits, traitsOf } from "./traits.ts";
 
 /** An invalid key or value of a gateway. */
 export class GatewayKeyError extends UsageError {
@@ -70,9 +71,10 @@ const BEHAVIOUR = {
   rest: durations(3, aDelay),
   exhausted: oneOf(["drop", "reject", "unreachable"]),
   tcp: aTimeout,
+  "half-closed": (value: unknown, name: string) => (value === "tcp" ? null : aTimeout(value, name)),
   transitory: aTimeout,
-  udp: durations(2, aTimeout),
-  stream: oneOf(["reply", "exchanges", "lasting"]),
+  udp: durations(3, aTimeout),
+  stream: oneOf(["reply", "confirmed", "exchanges", "lasting"]),
   icmp: aTimeout,
   other: aTimeout,
   refresh: oneOf(["out", "both", "each"]),
@@ -92,6 +94,7 @@ export const GATEWAY_KEYS: readonly string[] = ["like", "outside", "public", "op
 /** The keys of {@link NatBehaviour} with durations in ns and Infinity for no limit. Null `protocols` means all. */
 export interface GatewaySettings extends Behaviour {
   readonly preset: NatPreset;
+  readonly traits: Traits;
   /** The keys as the user gave them. */
   readonly options: NatOptions;
   readonly hosts: HostLookup;
@@ -143,6 +146,7 @@ export function gatewaySettings(options: NatOptions, hosts: HostLookup): Gateway
   return {
     ...behaviour,
     preset,
+    traits: traitsOf(preset),
     options,
     hosts,
     public: translations,

@@ -17,7 +17,7 @@ import {
   ICMP_PKT_FILTERED,
   setIcmpCheck,
 } from "../wire/icmp.ts";
-import { IPPROTO_ICMP, IPPROTO_TCP, ipHeaderLen } from "../wire/ipv4.ts";
+import { IPPROTO_ICMP, IPPROTO_TCP, IPPROTO_UDP, ipHeaderLen } from "../wire/ipv4.ts";
 import { TCP_RST } from "../wire/tcp.ts";
 import { dropPacket, type GatewayRecord, type GatewayTimer, type PassEvent } from "./decision.ts";
 import type { Opening } from "./hosts.ts";
@@ -26,6 +26,7 @@ import { PortAllocator, type PortLimit } from "./ports.ts";
 import { INBOUND, OUTBOUND, type Session } from "./session.ts";
 import { recordEnd, recordRefusal } from "./session-history.ts";
 import type { SessionTable } from "./session-table.ts";
+import type { Traits } from "./traits.ts";
 
 export class Translator {
   /** The packet being translated. After a translation, `addr` and `port` are the new values. */
@@ -58,10 +59,44 @@ export class Translator {
     return 0;
   }
 
-  /** Like {@link oneToOne}, but only if the address passes all packets without a session. */
-  stateless(addr: number, isInside: boolean): number {
+  /** Like {@link oneToOne}, but only if the address admits every sender. */
+  unfiltered(addr: number, isInside: boolean): number {
     const { mapping, options } = this.table.settings;
     return mapping === "none" || options.filtering !== undefined ? 0 : this.oneToOne(addr, isInside);
+  }
+
+  /** Returns the translated address of a flow that passes without a session, otherwise 0. */
+  private stateless(flow: Flow, isInside: boolean): number {
+    const { mapping, traits } = this.table.settings;
+    if (mapping === "none") return traits.tracksOpenPorts ? 0 : this.untracked(flow, isInside);
+    if (flow.proto === IPPROTO_TCP && traits.publicLimits !== null) return 0;
+    return this.unfiltered(flow.addr, isInside);
+  }
+
+  /** Returns the translated address of a flow whose inside port is open to everyone, otherwise 0. */
+  private untracked({ proto, addr, port }: Flow, isInside: boolean): number {
+    if (proto !== IPPROTO_TCP && proto !== IPPROTO_UDP) return 0;
+    const translated = this.oneToOne(addr, isInside) || addr;
+    const host = isInside ? addr : translated;
+    // Only a session can tell that the replies to a host's private address must stay untranslated.
+    if (!isInside && this.oneToOne(addr, true) !== 0) return 0;
+    const { open } = this.table.settings;
+    for (let i = 0; i < open.length; i++) {
+      const one = open[i];
+      if (one.proto !== proto || one.insideAddr !== host) continue;
+      if ((one.port || port) === port && (one.insidePort || port) === port) return translated;
+    }
+    return 0;
+  }
+
+  private get statelessEvent(): PassEvent {
+    return this.table.settings.mapping === "none" ? "opened" : "one-to-one";
+  }
+
+  /** Returns the provider's limits for a one-to-one address, or null. */
+  publicLimits(addr: number, isInside: boolean): Traits["publicLimits"] {
+    const { publicLimits } = this.table.settings.traits;
+    return publicLimits !== null && this.oneToOne(addr, isInside) !== 0 ? publicLimits : null;
   }
 
   /** Reads a packet into {@link flow}. Drops it and returns false if it is too short. */
@@ -77,8 +112,8 @@ export class Translator {
     if (flow.isIcmpError) return this.related(skb, true);
     const known = table.outbound.find(flow.proto, flow.addr, flow.port, flow.remoteAddr, flow.remotePort);
     if (known !== null && this.continues(known)) return this.pass(skb, known, OUTBOUND, "known");
-    const staticAddr = this.stateless(flow.addr, true);
-    if (staticAddr !== 0) return this.translate(skb, true, staticAddr, flow.port, "one-to-one");
+    const staticAddr = this.stateless(flow, true);
+    if (staticAddr !== 0) return this.translate(skb, true, staticAddr, flow.port, this.statelessEvent);
     if (!this.mayOpen()) return this.refuse(skb, known, OUTBOUND, false);
     const { sharedAddr } = this;
     const publicAddr = this.oneToOne(flow.addr, true) || sharedAddr || flow.addr;
@@ -92,6 +127,7 @@ export class Translator {
       { proto, insideAddr, insidePort, publicAddr, publicPort, remoteAddr, remotePort },
       true,
     );
+    session.maxIdleNs = this.publicLimits(publicAddr, false)?.outboundIdleNs ?? Number.POSITIVE_INFINITY;
     return this.pass(skb, session, OUTBOUND, hasExpired ? "remapped" : "mapped", timer);
   }
 
@@ -101,9 +137,11 @@ export class Translator {
     if (flow.isIcmpError) return this.related(skb, false);
     const known = table.inbound.find(flow.proto, flow.addr, flow.port, flow.remoteAddr, flow.remotePort);
     if (known !== null && this.continues(known)) return this.pass(skb, known, INBOUND, "known");
-    const staticAddr = this.stateless(flow.addr, false);
-    if (staticAddr !== 0) return this.translate(skb, false, staticAddr, flow.port, "one-to-one");
+    const staticAddr = this.stateless(flow, false);
+    if (staticAddr !== 0) return this.translate(skb, false, staticAddr, flow.port, this.statelessEvent);
     if (!this.mayOpen()) return this.refuse(skb, known, INBOUND, false);
+    const host = this.unfiltered(flow.addr, false);
+    if (host !== 0) return this.pass(skb, this.admit(host, flow.port, false), INBOUND, "one-to-one");
     const opening = this.opening();
     if (opening !== undefined)
       return this.pass(
@@ -112,8 +150,8 @@ export class Translator {
         INBOUND,
         "opened",
       );
-    // The gateway answers pings to its own address.
-    if (flow.proto === IPPROTO_ICMP && flow.addr === this.sharedAddr) return NF_ACCEPT;
+    if (flow.proto === IPPROTO_ICMP && flow.addr === this.sharedAddr && table.settings.traits.answersPings)
+      return NF_ACCEPT;
     const mapping = [...table.byPublic.at(flow.proto, flow.addr, flow.port)];
     const peer = this.admittingPeer(mapping);
     if (peer === undefined) {
@@ -140,6 +178,7 @@ export class Translator {
     const { proto, addr, port, remoteAddr, remotePort } = quoted;
     return (
       this.oneToOne(addr, true) !== 0 ||
+      this.stateless(quoted, true) !== 0 ||
       this.table.outbound.find(proto, addr, port, remoteAddr, remotePort) !== null
     );
   }
@@ -152,7 +191,7 @@ export class Translator {
       return dropPacket(skb, table.settings.preset, "no-mapping");
     const index = isOutbound ? table.outbound : table.inbound;
     const known = index.find(quoted.proto, quoted.addr, quoted.port, quoted.remoteAddr, quoted.remotePort);
-    let addr = this.stateless(quoted.addr, isOutbound);
+    let addr = this.stateless(quoted, isOutbound);
     let { port } = quoted;
     if (known?.isLive) {
       addr = isOutbound ? known.ends.publicAddr : known.ends.insideAddr;
@@ -213,10 +252,12 @@ export class Translator {
 
   private admit(insideAddr: number, insidePort: number, isDynamic: boolean): Session {
     const { proto, addr: publicAddr, port: publicPort, remoteAddr, remotePort } = this.flow;
-    return this.table.add(
+    const session = this.table.add(
       { proto, insideAddr, insidePort, publicAddr, publicPort, remoteAddr, remotePort },
       isDynamic,
     );
+    session.maxIdleNs = this.publicLimits(publicAddr, false)?.inboundIdleNs ?? Number.POSITIVE_INFINITY;
+    return session;
   }
 
   private pass(
@@ -260,7 +301,9 @@ export class Translator {
 
   /** Drops a packet that has no live session. `ended` is the session that it would have used. */
   private refuse(skb: Skb, ended: Session | null, direction: number, isMapped: boolean): Verdict {
-    const { preset, expired } = this.table.settings;
+    const { preset, options } = this.table.settings;
+    const bypassesPreset = this.publicLimits(this.flow.addr, direction === OUTBOUND) !== null;
+    const { expired } = bypassesPreset ? options : this.table.settings;
     const { proto, isOpening, tcpFlags } = this.flow;
     const resets = expired === "reset-sender" || (expired === "reset-inside" && direction === OUTBOUND);
     const sendsReset = resets && proto === IPPROTO_TCP && !isOpening && (tcpFlags & TCP_RST) === 0;

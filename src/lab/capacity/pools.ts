@@ -131,14 +131,10 @@ function gatewayPools(ns: NetNs): Pool[] {
   const gateway = natGatewayOf(ns);
   if (gateway === null || gateway.settings.mapping === "none") return [];
   const { table, settings } = gateway;
-  const hasSharedPort = (session: Session): boolean => {
-    const { proto, publicAddr, publicPort } = session.ends;
-    if (settings.public.some((pair) => pair.publicAddr === publicAddr)) return false;
-    return session.holdsPort && table.byPublic.at(proto, publicAddr, publicPort).has(session);
-  };
-  const sessions = table.all().filter(hasSharedPort);
+  const sessions = table.all().filter((session) => session.holdsPort && table.hasSharedPort(session));
   const destinationOf = ({ ends }: Session): string => `${ends.proto} ${ends.remoteAddr} ${ends.remotePort}`;
-  const scopeOf = sharesPorts(settings) ? destinationOf : ({ ends }: Session) => `${ends.proto}`;
+  const scopeOf = (session: Session): string =>
+    sharesPorts(settings, session.ends.proto) ? destinationOf(session) : `${session.ends.proto}`;
   const pools = (name: PortLimit, limit: number, keyOf: (session: Session) => string): Pool[] =>
     [...indexBy(sessions, keyOf)].map(([key, group]) => ({
       kind: "nat-ports",

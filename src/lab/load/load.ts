@@ -6,6 +6,7 @@ import type { Machine } from "../../host/machine.ts";
 import type { MachineObserver } from "../../host/observer.ts";
 import { urlText } from "../../userland/net/curl/request.ts";
 import { UsageError } from "../../util/errors.ts";
+import { assumedPortNotes } from "../capacity/assumptions.ts";
 import { placeText } from "../diagnosis/failure.ts";
 import type { Lab } from "../lab.ts";
 import { checkedWait } from "../limits.ts";
@@ -87,6 +88,7 @@ class Load {
   run(onProgress: (sent: number) => void): LoadResult {
     const { lab, plan } = this;
     const since = lab.notes.mark();
+    const sinceNs = lab.sim.now;
     const earlier = lab.doubts("delivered", since);
     const earlierObstacles = clusterObstacles(lab);
     for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
@@ -102,6 +104,7 @@ class Load {
     }
     const figures = this.tally.figures();
     const isDown = figures.outages.at(-1)?.recovered === false;
+    for (const note of assumedPortNotes(lab, sinceNs)) lab.notes.add(note);
     const exhaustions = isDown ? [] : this.outlook.exhaustions((pool) => this.client.owns(pool));
     const schedule = this.schedule.finish();
     const obstacles = staysDown(figures)

@@ -1,10 +1,10 @@
 /** Names the machine and the setting behind a failed probe, from its traced packets and the history of state. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { StateEvent } from "../../engine/core/state-history.ts";
+import { assumedKeys } from "../../engine/nat-gateway/assumed.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { usesRules } from "../../engine/nat-gateway/linux-rules.ts";
-import { behaviourOf, sourceOf } from "../../engine/nat-gateway/presets.ts";
-import { BEHAVIOUR_KEYS } from "../../engine/nat-gateway/settings.ts";
+import { behaviourOf } from "../../engine/nat-gateway/presets.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import type { Recorder } from "../../engine/pcap/recorder.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
@@ -40,10 +40,13 @@ export function packetsOf({ client, seenAddr, seenPort }: Probe, recorder: Recor
 export function assumedValues(ns: NetNs, keys: readonly string[]): AssumedValue[] {
   const settings = natGatewayOf(ns)?.settings;
   if (settings === undefined || usesRules(settings)) return [];
-  const { preset, options } = settings;
-  return BEHAVIOUR_KEYS.filter((key) => keys.includes(key))
-    .filter((key) => options[key] === undefined && sourceOf(preset, key) === null)
-    .map((key) => ({ machine: ns.kernel.name, preset, key, value: String(behaviourOf(preset)[key]) }));
+  const { preset } = settings;
+  return assumedKeys(settings, keys).map((key) => ({
+    machine: ns.kernel.name,
+    preset,
+    key,
+    value: String(behaviourOf(preset)[key]),
+  }));
 }
 
 export function originIn(ns: NetNs, setting: string, keys: readonly string[] = []): LimitOrigin {

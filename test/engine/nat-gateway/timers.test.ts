@@ -10,7 +10,7 @@ describe.each([
   ["azure-nat", 240, 240, "R", "R"],
   ["azure-lb", 240, 240, null, null],
   ["gcp-nat", 1200, 30, null, null],
-  ["pfsense", DAY, 30, null, null],
+  ["pfsense", DAY, 60, null, null],
   ["cgnat", 7440, 120, null, null],
   ["aws-sg", 5 * DAY, 30, null, null],
   ["gcp-firewall", 600, 600, null, null],
@@ -54,7 +54,8 @@ test.each([
   ["home", 2, 120],
   ["aws-sg", 1, 30],
   ["aws-sg", 2, 180],
-  ["pfsense", 1, 60],
+  ["pfsense", 1, 30],
+  ["pfsense", 2, 60],
 ] as const)("%s keeps a UDP flow of %i exchanges for %i s", (preset, exchanges, timeoutSec) => {
   const { net, gw, out, back } = site(preset);
   for (let i = 0; i < exchanges; i++) {

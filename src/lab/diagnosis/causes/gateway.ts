@@ -1,5 +1,6 @@
 /** A NAT gateway with a preset drops the packet. Remedies are settings that its provider offers, or changes on the hosts. */
 
+import { assumedText } from "../../../engine/nat-gateway/assumed.ts";
 import { type GatewayRecord, gatewayText } from "../../../engine/nat-gateway/decision.ts";
 import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
@@ -22,6 +23,23 @@ const MAX_QUOTA = 64_000;
 export function gatewaySetting(lab: Failure["lab"], machine: string, key: string, value: string): Remedy[] {
   const gateway = gatewayOn(lab, machine);
   return gateway !== null && canSet(gateway, key) ? [remedy(setGateway(machine, key, value))] : [];
+}
+
+/** Returns the keys whose values led to a decision. */
+function decidingKeys({ event, key, timer }: GatewayRecord): string[] {
+  if (event === "flushed") return ["expired"];
+  if (event === "filtered") return ["mapping", "filtering"];
+  if (timer !== undefined)
+    return timer.key === "tcp" || timer.key === "half-closed" ? [timer.key, "expired"] : [timer.key];
+  if (key === undefined) return [];
+  return event === "ports-exhausted" ? [key, "rest"] : [key];
+}
+
+/** Adds the assumed values behind a gateway's decision to its fault. */
+function withAssumptions({ lab }: Failure, found: Fault, record: GatewayRecord): Fault {
+  const gateway = gatewayOn(lab, found.machine);
+  const assumed = gateway && assumedText(gateway.settings, decidingKeys(record));
+  return assumed === null ? found : { ...found, message: `${found.message}. This rests on ${assumed}` };
 }
 
 function expiredFault(failure: Failure, machine: string, record: GatewayRecord): Fault {
@@ -70,13 +88,17 @@ function remappedFault(failure: Failure): Fault | null {
     const index = decisions.findIndex((decision) => decision?.event === "remapped");
     const stop = path.stops.findLast(({ count }) => count <= index);
     if (stop !== undefined && path !== failure.packets[0].path)
-      return expiredFault(failure, stop.at.machine, decisions[index]!);
+      return withAssumptions(
+        failure,
+        expiredFault(failure, stop.at.machine, decisions[index]!),
+        decisions[index]!,
+      );
   }
   return null;
 }
 
 export function gatewayFault(failure: Failure): Fault | null {
-  const { lab, machine, reason, packet, connection, wire } = failure;
+  const { lab, machine, reason, packet, wire } = failure;
   const gateway = gatewayOn(lab, machine);
   const record = eventsOf(packet.path.trace.records, "gateway").at(-1)?.decision;
   // For IPv6, a gateway is a firewall in the mangle table.
@@ -84,6 +106,12 @@ export function gatewayFault(failure: Failure): Fault | null {
     return unmappedFault(failure, gateway);
   if (gateway === null || record === undefined || !reason.startsWith("NAT_"))
     return reason === "NO_SOCKET" ? remappedFault(failure) : null;
+  const found = dropFault(failure, gateway, record);
+  return found && withAssumptions(failure, found, record);
+}
+
+function dropFault(failure: Failure, gateway: NatGateway, record: GatewayRecord): Fault | null {
+  const { lab, machine, reason, connection, wire } = failure;
   const set = (key: string, value: string) => gatewaySetting(lab, machine, key, value);
   const detail = gatewayText(record);
   switch (reason) {

@@ -1,0 +1,33 @@
+/** The MTU of a provider's gateway, which can be below that of its links. */
+import { DROP } from "../core/drop-reason.ts";
+import { rec } from "../core/flow-cache/recorder.ts";
+import type { NetNs } from "../core/net-ns.ts";
+import type { Skb } from "../core/skb.ts";
+import { icmpSend } from "../ipv4/icmp.ts";
+import { tcpmssMangle } from "../netfilter/xt/target/tcpmss-mangle.ts";
+import { ICMP_DEST_UNREACH, ICMP_FRAG_NEEDED } from "../wire/icmp.ts";
+import { IP_DF, IP_HLEN, IPPROTO_TCP, ipFragOff, ipHeaderLen, ipProtocol } from "../wire/ipv4.ts";
+import { TCP_HLEN, TCP_SYN, tcpDoff, tcpFlags } from "../wire/tcp.ts";
+
+function clampMss(ns: NetNs, skb: Skb, mss: number): void {
+  const { view, netOff, tail } = skb;
+  const tcp = netOff + ipHeaderLen(view, netOff);
+  if (tcp + TCP_HLEN > tail || (tcpFlags(view, tcp) & TCP_SYN) === 0) return;
+  if (rec !== null) rec.abort("MSS clamping");
+  if (tcpDoff(view, tcp) > TCP_HLEN) tcpmssMangle(ns, skb, mss);
+}
+
+/** Clamps the MSS of TCP, and rejects other packets with DF that exceed `mtu`. Returns false if it dropped the packet. */
+export function enforceMtu(ns: NetNs, skb: Skb, mtu: number): boolean {
+  const { view, netOff, tail } = skb;
+  if (ipProtocol(view, netOff) === IPPROTO_TCP) {
+    clampMss(ns, skb, mtu - IP_HLEN - TCP_HLEN);
+    return true;
+  }
+  const length = skb.fragMaxSize || tail - netOff;
+  if (rec !== null) rec.limitLength(mtu - length);
+  if (length <= mtu || (ipFragOff(view, netOff) & IP_DF) === 0) return true;
+  icmpSend(ns, skb, ICMP_DEST_UNREACH, ICMP_FRAG_NEEDED, mtu);
+  skb.drop(DROP.PKT_TOO_BIG, mtu);
+  return false;
+}

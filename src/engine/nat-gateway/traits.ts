@@ -1,0 +1,47 @@
+/** The behaviour of providers that no key changes. The manual gives the source of each. */
+import { SEC } from "../sim/sim.ts";
+import { IPPROTO_ESP, IPPROTO_ICMP, IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
+import type { NatPreset } from "./options.ts";
+
+/** The limits of a host's own public address. */
+interface PublicLimits {
+  readonly protocols: ReadonlySet<number>;
+  /** The longest idle timeouts of TCP connections that the host opens, and that it accepts. */
+  readonly outboundIdleNs: number;
+  readonly inboundIdleNs: number;
+}
+
+export interface Traits {
+  /** In bytes. Null if only the links limit it. */
+  readonly mtu: number | null;
+  readonly answersPings: boolean;
+  /** Whether TCP has a mapping for each destination, so that the preset's `mapping` applies only to UDP. */
+  readonly mapsTcpByPort: boolean;
+  readonly tracksOpenPorts: boolean;
+  readonly carriesIp6: boolean;
+  readonly publicLimits: PublicLimits | null;
+}
+
+const USUAL: Traits = {
+  mtu: null,
+  answersPings: true,
+  mapsTcpByPort: false,
+  tracksOpenPorts: true,
+  carriesIp6: true,
+  publicLimits: null,
+};
+
+const AZURE_PUBLIC: PublicLimits = {
+  protocols: new Set([IPPROTO_TCP, IPPROTO_UDP, IPPROTO_ICMP, IPPROTO_ESP]),
+  outboundIdleNs: 240 * SEC,
+  inboundIdleNs: 1800 * SEC,
+};
+
+const TRAITS: Readonly<Partial<Record<NatPreset, Partial<Traits>>>> = {
+  "aws-nat": { mtu: 8500, answersPings: false },
+  "aws-sg": { tracksOpenPorts: false },
+  "azure-nat": { carriesIp6: false, publicLimits: AZURE_PUBLIC },
+  "azure-lb": { mapsTcpByPort: true, publicLimits: AZURE_PUBLIC },
+};
+
+export const traitsOf = (preset: NatPreset): Traits => ({ ...USUAL, ...TRAITS[preset] });
