@@ -119,6 +119,8 @@ export function judgeLoad(
     if (ofDumps !== null) doubts.push(ofDumps.doubt);
     const missed = ofDumps ?? unknown;
     if (maxOutageNs === undefined || (missed !== null && missed.afterNs < maxOutageNs)) continue;
+    // The real command might have ended the outage in time.
+    if (schedule.skippedNs < outage.startMs * MS + maxOutageNs) continue;
     const subject = `the outage at ${secondsText(outage.startMs)}`;
     if (!outage.recovered)
       violations.push(

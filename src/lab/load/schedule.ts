@@ -19,6 +19,8 @@ export class Schedule {
   private readonly started = new Map<TimedCommand, RunningCommand>();
   private readonly unfinished = new Set<TimedCommand>();
   private readonly failures: Doubt[] = [];
+  /** The time of the first command that is not modelled. */
+  private skippedNs = Infinity;
 
   constructor(live: LiveLab, commands: readonly TimedCommand[], log: EventLog) {
     this.live = live;
@@ -52,7 +54,7 @@ export class Schedule {
   }
 
   /** Returns the doubts about the commands. Results are read only now, so they include the errors of background jobs. */
-  finish(): { readonly failed: Doubt[]; readonly unfinished: Doubt[] } {
+  finish(): { readonly failed: Doubt[]; readonly unfinished: Doubt[]; readonly skippedNs: number } {
     for (const [command, running] of this.started)
       this.attempt(command, () => {
         const result = running.result();
@@ -67,6 +69,7 @@ export class Schedule {
       });
     return {
       failed: this.failures,
+      skippedNs: this.skippedNs,
       unfinished: [...this.unfinished].map((command) => ({
         kind: "skipped",
         what: `${nameOf(command)} was still running when the load ended`,
@@ -89,6 +92,7 @@ export class Schedule {
   }
 
   private fail(command: TimedCommand, how: string, kind: Doubt["kind"] = "failed"): void {
+    if (kind === "not-modelled") this.skippedNs = Math.min(this.skippedNs, command.atNs);
     this.failures.push({ kind, what: `${nameOf(command)} ${how}`, remedy: "correct or remove the command" });
   }
 }
