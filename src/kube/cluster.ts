@@ -31,6 +31,7 @@ import { type PodControl, Rollout } from "./control/rollout.ts";
 import { completeService } from "./control/services.ts";
 import { apiEndpoints, systemObjects } from "./control/system-objects.ts";
 import { ZONE_LABEL } from "./control/topology.ts";
+import { Volumes } from "./control/volumes.ts";
 import {
   allowsNode,
   completeWorkload,
@@ -88,6 +89,7 @@ export class Cluster implements NodeContext, PlaneContext {
   readonly sim: Sim;
   /** All objects except the pods. */
   readonly store = new Store();
+  readonly volumes = new Volumes(this.store);
   readonly exposure: Exposure;
   readonly nodes: KubeNode[] = [];
   pods: Pod[] = [];
@@ -122,7 +124,7 @@ export class Cluster implements NodeContext, PlaneContext {
     this.prng = prng;
     this.images = images;
     this.notes = notes;
-    this.exposure = new Exposure(notes, this.store);
+    this.exposure = new Exposure(notes, this.store, this.volumes);
     this.nftParser = nftParser;
     this.network = new Feed(sim, isSameNetwork);
     this.plane =
@@ -323,6 +325,7 @@ export class Cluster implements NodeContext, PlaneContext {
   delete(object: KubeObject, graceSec?: number): void {
     if (isCore(object, "Pod")) this.retirePod(this.podOf(object)!, graceSec);
     else this.store.delete(object);
+    this.volumes.release(object);
     if (isWorkload(object)) for (const pod of podsOf(object, this.pods)) this.deletePod(pod);
     if (!isCore(object, "Namespace")) return;
     const inside = [...this.store.list(), ...this.pods.map((pod) => pod.object)];
@@ -487,7 +490,10 @@ export class Cluster implements NodeContext, PlaneContext {
     const byNode = indexBy(this.pods, ({ nodeName }) => nodeName);
     for (const pod of this.pods) {
       if (pod.nodeName === null) {
-        pod.nodeName = pod.spec.nodeName || schedule(pod, nodes, byNode);
+        const pins = this.volumes.pinsOf(pod);
+        const candidates = nodes.filter(({ name }) => pins.every(({ node }) => node === name));
+        pod.nodeName = pod.spec.nodeName || schedule(pod, candidates, byNode);
+        this.volumes.bind(pod);
         addToGroup(byNode, pod.nodeName, pod);
       }
       if (!nodes.some((node) => allowsNode(pod.spec, node)))

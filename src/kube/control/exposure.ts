@@ -9,10 +9,12 @@ import type { KubeObject, Service } from "../api/schema.ts";
 import type { Labels } from "../api/selector.ts";
 import type { Store } from "../api/store.ts";
 import { mayBreakAffinity, mayBreakAntiAffinity } from "./affinity.ts";
+import type { Volumes } from "./volumes.ts";
 
 /**
  * - `traffic`, `start`, `stop`: a pod of the object receives a packet, starts, or stops. `change` is a start or a stop.
  * - `misplaced`, `crowded`: one has run where its affinity, or its anti-affinity, may forbid it.
+ * - `moved`: one has run with a volume from another node.
  * - `namespace`, `traefik`: a pod of the object's namespace, or a Traefik pod, receives a packet.
  * - `zones`: a node has a zone.
  * - `balancer`: a node tracks a connection to the address and a port of the object's load balancer.
@@ -24,6 +26,7 @@ export type Occasion =
   | "change"
   | "misplaced"
   | "crowded"
+  | "moved"
   | "namespace"
   | "traefik"
   | "zones"
@@ -50,13 +53,15 @@ const isBalancerOf = ({ spec, status }: Service, address: string, port: number):
 export class Exposure {
   private readonly notes: Notes;
   private readonly store: Store;
+  private readonly volumes: Volumes;
   private readonly running = new Set<Pod>();
   private readonly watched = new WeakSet<NetNs>();
   private balancers: readonly Service[] = [];
 
-  constructor(notes: Notes, store: Store) {
+  constructor(notes: Notes, store: Store, volumes: Volumes) {
     this.notes = notes;
     this.store = store;
+    this.volumes = volumes;
   }
 
   /** Returns meetings that need all of the occasions. */
@@ -115,6 +120,7 @@ export class Exposure {
     this.ofPod("namespace", pod).meetIn(pod.ns!);
     if (pod.spec.containers.some(({ image }) => /traefik[^/]*$/.test(image)))
       this.ofPod("traefik", pod).meetIn(pod.ns!);
+    if (this.volumes.hasMoved(pod)) this.ofPod("moved", pod).meetAlways();
     if (mayBreakAffinity(pod, this.nodeLabels(pod))) this.ofPod("misplaced", pod).meetAlways();
   }
 

@@ -182,15 +182,24 @@ const titleOf = (part: string, { kind, metadata }: KubeObject): string =>
 export const notesOf = (object: KubeObject, settings: ClusterSettings): string[] =>
   [...notes(object, settings)].map(([part, instead]) => `not modelled: ${titleOf(part, object)}; ${instead}`);
 
+/** Most volumes never move, so this one is not printed when the object is applied. */
+function* volumeNotes(object: KubeObject): Generator<Note> {
+  const hasPods = ["Pod", ...WORKLOAD_KINDS].includes(object.kind);
+  if (hasPods && /"(?:persistentVolumeClaim|volumeClaimTemplates)":/.test(JSON.stringify(object)))
+    yield ["the persistent volumes", "they follow their pods", "failover", "moved", "change", "traffic"];
+}
+
 /** Returns the parts of an object that are not modelled and could change a verdict. */
 export function omissionsIn(object: KubeObject, settings: ClusterSettings, exposure: Exposure): Omission[] {
   const whole = hostOmission(object, settings);
-  const parts = [...notes(object, settings)].map(([part, , effect, ...occasions]) => ({
-    what: titleOf(part, object),
-    isPlural: isPlural(part),
-    effect,
-    meetings: occasions.length > 0 ? exposure.of(object, occasions) : undefined,
-  }));
+  const parts = [...notes(object, settings), ...volumeNotes(object)].map(
+    ([part, , effect, ...occasions]) => ({
+      what: titleOf(part, object),
+      isPlural: isPlural(part),
+      effect,
+      meetings: occasions.length > 0 ? exposure.of(object, occasions) : undefined,
+    }),
+  );
   const meetings = isPluginPolicy(object) ? exposure.of(object, ["namespace"]) : undefined;
   return [
     ...(whole === null ? [] : [{ ...whole, meetings }]),

@@ -31,7 +31,8 @@ export interface PodControl {
   syncAfter(delayNs: number): void;
 }
 
-const scaled = (amount: number | string, total: number, round: (n: number) => number): number =>
+/** Resolves a number of pods, or a percentage of `total`. */
+export const scaled = (amount: number | string, total: number, round: (n: number) => number): number =>
   typeof amount === "number" ? amount : round((Number.parseInt(amount, 10) * total) / 100);
 const totalOf = (revisions: readonly Revision[]): number =>
   revisions.reduce((sum, { replicas }) => sum + replicas, 0);

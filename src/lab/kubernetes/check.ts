@@ -33,7 +33,7 @@ import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
-import { checkControlPlane } from "./control-check.ts";
+import { checkControlPlane, optionalPortWarnings } from "./control-check.ts";
 import { addProbePod, deviationOf, removeProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
@@ -389,6 +389,8 @@ export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?:
   const check = new ClusterCheck(new ClusterState(lab, members));
   check.run();
   const { doubts, warnings } = check;
+  if (built !== null && control.length === 0)
+    for (const warning of optionalPortWarnings(lab, built)) warnings.add(warning);
   if (family === 6)
     doubts.push(skipped("pods and Services were checked over IPv4 only", "leave out --family"));
   // A loss without a cause usually follows from one of the others.

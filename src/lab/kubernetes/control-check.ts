@@ -37,6 +37,28 @@ export function controlProbes({ nodes, members }: Cluster): ControlProbe[] {
   });
 }
 
+/** The ports that the lab does not use, and that only some real clusters need. */
+const OPTIONAL_PORTS = [
+  { port: 2379, on: "members", use: "members need it to join and manage an embedded etcd" },
+  { port: 10250, on: "nodes", use: "metrics-server needs it, and outside k3s so do kubectl logs and exec" },
+] as const;
+
+/** Returns a warning about the first blocked path to each optional port. Virtual time passes. */
+export function optionalPortWarnings(lab: Lab, cluster: Cluster): string[] {
+  return OPTIONAL_PORTS.flatMap(({ port, on, use }) => {
+    const probes = cluster.members
+      .flatMap((member) => cluster[on].map((peer) => nodeProbe(member, peer, port)))
+      .filter(({ node, peer }) => node !== peer && node.isRunning && peer.isRunning);
+    const warnings = runProbes(lab, probes).flatMap((loss, i) => {
+      const { node, peer } = probes[i];
+      return loss === null
+        ? []
+        : `${node.name} cannot reach ${port}/tcp of ${peer.name} (${loss.reason}); ${use}`;
+    });
+    return warnings.slice(0, 1);
+  });
+}
+
 /** Virtual time passes, if the control plane is in the lab. */
 export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
   const findings: Finding[] = [];

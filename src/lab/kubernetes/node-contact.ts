@@ -34,8 +34,11 @@ export function silenceText({ plane }: Cluster, node: KubeNode): string | null {
 }
 
 /** Returns why a pod has no replacement, or null. */
-function podObstacle({ lifecycle, sim }: Cluster, pod: Pod): string | null {
+function podObstacle({ lifecycle, sim, volumes }: Cluster, pod: Pod): string | null {
   const { owner, nodeName, labName } = pod;
+  const [pin] = volumes.pinsOf(pod);
+  if (nodeName === null && pin !== undefined)
+    return `the pod ${labName} is Pending, because the volume of its claim ${pin.claim} exists only on ${pin.node}`;
   if (nodeName === null)
     return `the pod ${labName} is Pending, because no ready and schedulable node fits it`;
   if (!pod.isLost || owner.startsWith("DaemonSet/")) return null;

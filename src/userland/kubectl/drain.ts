@@ -3,7 +3,7 @@
 import type { Coroutine } from "../../host/process.ts";
 import type { Pod } from "../../kube/api/pod.ts";
 import type { KubeObject } from "../../kube/api/schema.ts";
-import { selects } from "../../kube/control/affinity.ts";
+import { allowedDisruptions, coveredBy } from "../../kube/control/disruption.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { type Invocation, targetsOf } from "./arguments.ts";
 import { awaitDeletion, patchObject, settle } from "./change.ts";
@@ -59,15 +59,16 @@ function rejectBudgets({ cluster, line }: Invocation, nodes: readonly KubeObject
   const pods = cluster.pods.filter(
     (pod) => !isDaemon(pod) && nodes.some(({ metadata }) => metadata.name === pod.nodeName),
   );
+  const seen = new Set<Pod>();
   for (const budget of cluster.store.list().filter(({ kind }) => kind === "PodDisruptionBudget")) {
-    const { name, namespace } = budget.metadata;
-    const selector: unknown = Object(budget).spec?.selector;
-    const covers = (pod: Pod): boolean =>
-      pod.namespace === namespace && selects(selector, pod.object.metadata.labels) !== false;
-    if (selector != null && pods.some(covers))
+    const leaving = coveredBy(budget, pods);
+    // The API server refuses to evict a pod that has two budgets.
+    const overlaps = leaving.some((pod) => seen.has(pod));
+    if (overlaps || leaving.length > allowedDisruptions(budget, cluster.store, cluster.pods))
       throw new NotModelledError(
-        `kubectl drain with the PodDisruptionBudget ${name}; --disable-eviction ignores it`,
+        `kubectl drain that may wait for the PodDisruptionBudget ${budget.metadata.name}; --disable-eviction ignores it`,
       );
+    for (const pod of leaving) seen.add(pod);
   }
 }
 

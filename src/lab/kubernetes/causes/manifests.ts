@@ -83,6 +83,14 @@ export class ServiceManifest {
     );
     const pods = selected.filter(({ namespace }) => namespace === metadata.namespace);
     const subject = `its selector ${labelText(spec.selector!)} matches`;
+    const leaving = this.cluster.pods.find(
+      (pod) =>
+        pod.isTerminating &&
+        pod.namespace === metadata.namespace &&
+        selects(this.service, pod.object.metadata.labels),
+    );
+    if (pods.length === 0 && leaving?.isLost)
+      return { reason: `none of its pods is ready; ${leaving.name} is lost`, isMistake: true };
     if (pods.length === 0 && selected.length > 0)
       return {
         reason: `${subject} only pods in another namespace, ${selected[0].namespace}`,
