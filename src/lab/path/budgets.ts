@@ -81,7 +81,10 @@ export function closeAndBudget(
     const perSecond = isReused || isEvicted ? Infinity : count / lingerSec;
     return [{ capacity: capacityOf(pool), count, perSecond, lingerSec }];
   });
-  if (!isUdp) return budgets;
+  // The pools lack the ports of UDP, and those of the client that stands outside of dumps.
+  if (!isUdp && [...open.values()].some(({ kind, ns }) => kind === "local-ports" && ns === from))
+    return budgets;
+  const lingerSec = isUdp ? 0 : TIME_WAIT_SEC;
   const capacity = capacityOf({ ns: from, setting: "net.ipv4.ip_local_port_range", kind: "local-ports" });
-  return [...budgets, { capacity, count: localPorts, perSecond: Infinity, lingerSec: 0 }];
+  return [...budgets, { capacity, count: localPorts, perSecond: localPorts / lingerSec, lingerSec }];
 }

@@ -78,7 +78,7 @@ export class RateSearch {
   private trial(perSecond: number, maxCount = SEARCH_CONNECTIONS): Capacity | null {
     const { prober } = this;
     const { sim } = this.prober.lab;
-    const seconds = Math.max(MIN_TRIAL_SEC, 1.5 * this.lingerSec, Math.min(MAX_TRIAL_SEC, 200 / perSecond));
+    const seconds = Math.max(MIN_TRIAL_SEC, 1.2 * this.lingerSec, Math.min(MAX_TRIAL_SEC, 200 / perSecond));
     const count = Math.min(maxCount, Math.ceil(perSecond * seconds));
     // Rate limits and the outer flows of tunnels remember the previous trial.
     prober.run(Math.max(PAUSES_NS[1], prober.pauseNs, this.lingerSec * SEC));
