@@ -1,5 +1,6 @@
 /** Lets hours pass. The heartbeats of a cluster would take most of a check's time, so they pause where that is safe. */
 
+import { conntrackCount } from "../../engine/ctl/conntrack.ts";
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
@@ -11,10 +12,19 @@ import { entriesOf, portOf } from "./entries.ts";
 
 const SHARED_TUNNELS: readonly string[] = ["wireguard", "gre", "gretap", "ipip"];
 
+const hasSharedTunnel = (lab: Lab): boolean =>
+  lab.devices().some(({ ops, isUp }) => isUp && SHARED_TUNNELS.includes(ops.kind)) ||
+  namespacesOf(lab).some((ns) => xfrmStateDump(ns).some(({ isTunnel }) => isTunnel));
+
+function hasStatefulRouter({ gateways, machines, orchestrators }: Lab): boolean {
+  const nodes = new Set(orchestrators.nodes().map(({ name }) => name));
+  const others = [...machines.values()].filter(({ name, isOn }) => isOn && !nodes.has(name));
+  return gateways.size > 0 || others.some(({ hostNs }) => conntrackCount(hostNs) > 0);
+}
+
 /** Heartbeats keep their own connections open, and any tunnel that they share with the probes. */
 function needsHeartbeats(lab: Lab, durationNs: number): boolean {
-  if (lab.devices().some(({ ops, isUp }) => isUp && SHARED_TUNNELS.includes(ops.kind))) return true;
-  if (namespacesOf(lab).some((ns) => xfrmStateDump(ns).some(({ isTunnel }) => isTunnel))) return true;
+  if (hasSharedTunnel(lab) && hasStatefulRouter(lab)) return true;
   return [...entriesOf(lab, IPPROTO_TCP)]
     .filter(({ dst }) => lab.orchestrators.isControlPort(portOf(dst)))
     .some((entry) => Math.max(...entry.timeoutsSec()) * SEC <= durationNs);
