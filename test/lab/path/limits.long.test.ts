@@ -6,6 +6,8 @@ import { chain, MASQUERADE, problem, SERVER, timeout } from "./labs.ts";
 const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
   createLab({ source }).check({ from: "app", to: `${SERVER}:80`, ...options });
 const UDP = { to: `${SERVER}:53/udp` };
+/** Two keepalive timers of 10 s, which can each run a little late, and a timeout of 30 s. */
+const TUNNEL_SEC = expect.toBeOneOf([50, 51]);
 
 test("a NAT with two ports does not pass by luck", () => {
   const commands = [
@@ -64,12 +66,12 @@ test.each([
   [
     "app",
     "10.99.0.2:80",
-    { clientFirst: null, serverFirst: { seconds: 51, timeoutSeconds: 30, machine: "r2" } },
+    { clientFirst: null, serverFirst: { seconds: TUNNEL_SEC, timeoutSeconds: 30, machine: "r2" } },
   ],
   [
     "srv",
     "10.99.0.1:80",
-    { clientFirst: { seconds: 51, timeoutSeconds: 30, machine: "r2" }, serverFirst: null },
+    { clientFirst: { seconds: TUNNEL_SEC, timeoutSeconds: 30, machine: "r2" }, serverFirst: null },
   ],
 ])("from %s, a tunnel lasts for WireGuard's two last keepalives and the NAT's timeout", (from, to, idle) => {
   const tunnel = `tunnels:
