@@ -51,6 +51,10 @@ lab$ wait 33ms
 lab$ capture start late
 lab$ wait 2s
 lab$ capture stop
+lab$ capture start local
+n1$ curl -s -o /dev/null 127.0.0.1:8080
+lab$ wait 1s
+lab$ capture stop
 lab$ capture start lost
 router$ iptables -A FORWARD -p tcp --sport 8080 -j DROP
 client$ curl -s -m 2 10.2.0.10:8080; true
@@ -82,6 +86,14 @@ describe("connections.pcapng", () => {
     const wanted = matching(framesOf("out", name, CLIENT), "ip host 10.1.0.99 or (ip6 and ip6[6] = 44)");
     expect(wanted.length).toBeGreaterThan(1);
     expect(framesOf("out", name, CONNECTIONS).map(onWire)).toEqual(wanted.map(onWire));
+  });
+
+  test("keeps a connection whole that the client's host masquerades into a bridge", () => {
+    const frames = framesOf("out/local", CONNECTIONS);
+    const bridge = framesOf("out/local/n1__host__docker_gwbridge.pcap");
+    expect(matching(bridge, "dst host 127.0.0.1")).not.toEqual([]);
+    expect(frames).toHaveLength(matching(bridge, "tcp").length);
+    expect(matching(frames, "host 172.18.0.1 and host 172.18.0.2")).toEqual(frames);
   });
 
   test("is not written for control traffic alone", () => {

@@ -58,17 +58,34 @@ export class ClientView {
   }
 
   private isArrival(frame: IndexedFrame, flow: ClientFlow): boolean {
-    if (!this.isAtClient(frame, flow)) return false;
+    if (!this.isAtClient(frame, flow) || this.isPastNat(frame, flow)) return false;
     const { frames } = frame.copy!.packet;
     // Later frames on the same interface can be further fragments or segments.
     let isLastInterface = false;
     for (let i = frames.length - 1; frames[i] !== frame; i--) {
       const later = frames[i];
-      if (!this.isAtClient(later, flow)) continue;
+      if (!this.isAtClient(later, flow) || this.isPastNat(later, flow)) continue;
       isLastInterface ||= later.sighting.interfaceId === frame.sighting.interfaceId;
       if (!isLastInterface || leadsTo(frame, later)) return false;
     }
     return true;
+  }
+
+  /** With br_netfilter, a bridge shows a reply with SNAT undone. Only the frame on its port then matches the request. */
+  private isPastNat(frame: IndexedFrame, flow: ClientFlow): boolean {
+    const { frames } = frame.copy!.packet;
+    for (let i = 0; frames[i] !== frame; i++) {
+      const earlier = frames[i];
+      if (earlier.sighting.interfaceId === frame.sighting.interfaceId) continue;
+      if (this.isAtClient(earlier, flow) && leadsTo(earlier, frame) && this.mirrorsRequest(earlier))
+        return !this.mirrorsRequest(frame);
+    }
+    return false;
+  }
+
+  private mirrorsRequest(frame: IndexedFrame): boolean {
+    const ends = this.endpointsOf(frame);
+    return ends !== null && this.find(flowKey(this.namespaceOf(frame), reversed(ends)))?.isReply === false;
   }
 
   /** Returns null for control traffic, and for a request that the client sent before the capture. */
