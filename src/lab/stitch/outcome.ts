@@ -1,7 +1,7 @@
 /** Decides how a connection ended, and which packet shows it. */
 import { TCP_ACK, TCP_FIN, TCP_RST } from "../../engine/wire/tcp.ts";
 import { type Connection, isSignal, isSyn, type Packet } from "./connections.ts";
-import { type Frames, PING, REJECTION } from "./frames.ts";
+import { type Frames, PING, REJECTION, SEGMENT } from "./frames.ts";
 import type { Routes } from "./routes.ts";
 import { acknowledged, MIN_RTO_NS } from "./segments.ts";
 import type { Outcome } from "./types.ts";
@@ -12,6 +12,8 @@ export interface Ending {
   readonly outcome: Outcome;
   /** Null without a failure. */
   readonly key: Packet | null;
+  /** The first transmission of stalled TCP data. The key can be a later one. */
+  readonly original?: Packet;
   /** The frame of a reply that reached the client from an endpoint that it had not called. */
   readonly strayFrame?: number | undefined;
 }
@@ -34,7 +36,20 @@ export class Exchange {
     this.packets = packets;
     this.request = packets.find(({ isReply, first }) => !isReply && frames.kind[first] < REJECTION);
     this.reply = packets.find(({ isReply, first }) => isReply && !isSignal(frames, first));
-    this.ending = isRewritten ? UNKNOWN : (this.brokenTransfer() ?? this.openingEnding());
+    const ending = isRewritten ? UNKNOWN : (this.brokenTransfer() ?? this.openingEnding());
+    const tail = ending === ANSWERED ? this.stoppedTail() : [];
+    this.ending = tail.length >= STALL_TRANSMISSIONS ? { outcome: "stalled", key: tail[0] } : ending;
+  }
+
+  /** Returns the last datagrams or pings of one direction that all stopped, so that nothing shows a recovery. */
+  stoppedTail(): Packet[] {
+    const { frames, packets } = this;
+    if (frames.kind[packets[0].first] === SEGMENT) return [];
+    const [requests, replies] = [false, true].map((side) => {
+      const sent = packets.filter(({ isReply, first }) => isReply === side && !isSignal(frames, first));
+      return sent.slice(sent.findLastIndex((packet) => !this.hasStopped(packet)) + 1);
+    });
+    return replies.length > requests.length ? replies : requests;
   }
 
   /** Reports whether a packet was seen as near to its receiver as the captures reach, or is known to have arrived. */
@@ -90,7 +105,7 @@ export class Exchange {
         (one) => one.isReply !== key.isReply && isReset(one) && !this.hasStopped(one),
       );
       const stall = after.indexOf(sent[STALL_TRANSMISSIONS - 1]);
-      if (stall >= 0 && (reset < 0 || stall < reset)) return { outcome: "stalled", key };
+      if (stall >= 0 && (reset < 0 || stall < reset)) return this.stallOf(sent);
       // A client that has closed resets what still arrives, such as TLS's closing alert.
       const hasClosed =
         key.isReply &&
@@ -99,7 +114,18 @@ export class Exchange {
     }
     const unheard = this.unacknowledged(acks.filter((packet) => !this.hasStopped(packet)));
     const sent = unheard.find(({ length }) => length >= STALL_TRANSMISSIONS);
-    return sent === undefined ? null : { outcome: "stalled", key: sent[0] };
+    return sent === undefined ? null : this.stallOf(sent);
+  }
+
+  /** A place that a retransmission passed, as after path MTU discovery, is not where the data stalls. */
+  private stallOf(sent: readonly Packet[]): Ending {
+    const { place } = this.frames;
+    let [key] = sent;
+    for (const repeat of sent) {
+      const stop = place[key.last];
+      if (place[repeat.last] !== stop && repeat.path.some((frame) => place[frame] === stop)) key = repeat;
+    }
+    return { outcome: "stalled", key, original: sent[0] };
   }
 
   /** Returns the transmissions of the first byte that `acks` do not cover, for each direction that has one. The earlier is first. */

@@ -3,7 +3,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { plural } from "../../util/plural.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Clocks } from "./clocks.ts";
-import type { Frames } from "./frames.ts";
+import { DATAGRAM, type Frames } from "./frames.ts";
 import type { Shortfalls } from "./losses.ts";
 import type { Exchange } from "./outcome.ts";
 import type { Routes } from "./routes.ts";
@@ -134,6 +134,12 @@ export class Remarks {
     const kept = frames.files.map(() => 0);
     for (const exchange of exchanges) {
       if (exchange.ending.outcome !== "answered") continue;
+      const [unrecovered] = exchange.stoppedTail();
+      if (unrecovered !== undefined && frames.kind[unrecovered.first] === DATAGRAM)
+        this.doubt(
+          `the final datagram of an answered UDP connection got no farther than ${frames.fileName(frames.fileOf(unrecovered.last))}`,
+          "capture until it has been sent three times",
+        );
       for (const packet of exchange.packets)
         if (packet.missingAt >= 0) lost++;
         else if (exchange.hasStopped(packet)) kept[frames.fileOf(packet.last)]++;

@@ -114,8 +114,8 @@ export class SignReader {
     return i < 1 ? 0 : this.frames.timeNs[packets[i].first] - this.frames.timeNs[packets[i - 1].first];
   }
 
-  private idleNs({ packets, ending: { key } }: Exchange): number {
-    return key === null ? 0 : this.silenceBefore(packets, packets.indexOf(key));
+  private idleNs({ packets, ending: { key, original } }: Exchange): number {
+    return key === null ? 0 : this.silenceBefore(packets, packets.indexOf(original ?? key));
   }
 
   private addSilences(exchange: Exchange): void {
