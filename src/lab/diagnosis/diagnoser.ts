@@ -30,6 +30,7 @@ import { morePorts, natFault } from "./causes/nat.ts";
 import { duplicateAddressFault, isFiltered, neighbourFault } from "./causes/neighbour.ts";
 import { noListenerFault } from "./causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "./causes/node-address.ts";
+import { drainedServerFault, removedServerFault } from "./causes/real-server.ts";
 import { missingRouteFault, routingFault } from "./causes/routing.ts";
 import { sourceNatFault } from "./causes/source-nat.ts";
 import { fullNeighbourFault, limitFault } from "./causes/table-limit.ts";
@@ -115,6 +116,8 @@ const DETECTORS: readonly Detector[] = [
   stage("rules"),
   firewallFault,
   checksumFault,
+  removedServerFault,
+  drainedServerFault,
   linkFault,
   stage("backends"),
   routingFault,

@@ -42,7 +42,7 @@ function reasonOf({ path }: MarkedPacket, { verdict, reason }: PacketDrop): stri
   if (verdict === null) return capitalize(reason);
   const rule =
     ruleStepOf(verdict)!.number === 0
-      ? `No rule accepts it, so the ${reason} applies`
+      ? `No rule accepts it, so the ${reason.replace(/;|$/, " applies$&")}`
       : `It matches ${reason}`;
   const tunnel = eventsOf(path.trace.records, "tunnel").at(-1);
   return tunnel?.isEncap

@@ -176,7 +176,9 @@ function removedTaskFault({ lab, journey }: Failure): Fault | null {
     const ns = namespaceOf(lab, machine, netns);
     const isBalanced =
       (before.dst !== after.dst && decisions.some((step) => step.kind === "ipvs" && step.field === "dst")) ||
-      (journey.fate.reason === "IPVS_DEST_GONE" && netns === journey.fate.netns);
+      (journey.fate.reason === "IPVS_DEST_GONE" &&
+        machine === journey.fate.machine &&
+        netns === journey.fate.netns);
     if (ns === undefined || !isBalanced) continue;
     const isKnown = serviceList(ns).some(({ dests }) =>
       dests.some(({ addr, weight }) => addr === parseIp4(after.dst) && weight > 0),
