@@ -6,6 +6,7 @@
  * happens when the kernel replaces a table. A user-defined chain is compiled when the first packet jumps to it, because
  * most of kube-proxy's thousands never see one.
  */
+
 import type { Prng } from "../../util/prng.ts";
 import { NF_INET_NUMHOOKS } from "../core/hooks.ts";
 import type { NetDevice } from "../core/net-device.ts";
@@ -13,6 +14,7 @@ import type { Skb } from "../core/skb.ts";
 import { ip6NetHandles } from "../libxtables/ip6-hosts.ts";
 import { ipDaddr, ipSaddr } from "../wire/inet.ts";
 import { ipMaskedEqual } from "./address-mask.ts";
+import type { AllowanceReader } from "./allowance.ts";
 import { interfaceMatches } from "./interface-pattern.ts";
 import { IPT_INV_DSTIP, IPT_INV_SRCIP, type IpSpec, isVerdict, type RuleSpec } from "./rule-spec.ts";
 import type { Chain, Rule, Table } from "./x-tables.ts";
@@ -82,6 +84,8 @@ class InterfaceRow {
 }
 
 export class CompiledTable {
+  /** The matches that count traffic. */
+  readonly allowances: { readonly rule: Rule; readonly read: AllowanceReader }[] = [];
   /** It has room for every chain. The operand of a jump is -1 until {@link link} resolves it. */
   readonly rules: Int32Array;
   readonly matches: CompiledMatch[] = [];
@@ -195,6 +199,7 @@ function emitRule(program: CompiledTable, rule: Rule, indexed: number): void {
     const running = compileXtMatch(match, rule.chain.table.ns, program.getPrng);
     if (running === null) continue;
     program.matches.push(running);
+    if (running.test.allowance) program.allowances.push({ rule, read: running.test.allowance });
     if (match !== ported) others.push(running);
   }
   const allEnd = program.matches.length;

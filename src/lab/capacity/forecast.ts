@@ -5,7 +5,7 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { type Pool, poolId } from "./pools.ts";
 
-const HORIZON_NS = 24 * 3600 * SEC;
+export const HORIZON_NS = 24 * 3600 * SEC;
 /** An entry that lasts longer belongs to a connection that is open, or whose end was not seen. */
 const LONG_LIVED_NS = 200 * SEC;
 /** Such entries leak if a period adds this many, and this share of its requests. Fewer are chance. */

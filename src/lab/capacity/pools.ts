@@ -1,12 +1,16 @@
 /** Reads the tables and port ranges that connections use up, with their limits and their entries. */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { ipv4Of } from "../../engine/ipv4/ipv4-net.ts";
+import { ipvsOf } from "../../engine/ipvs/ip-vs.ts";
+import { ipvsWheel } from "../../engine/ipvs/wheel.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { type PortLimit, sharesPorts } from "../../engine/nat-gateway/ports.ts";
 import type { Session } from "../../engine/nat-gateway/session.ts";
 import { type Conn, IPS_SRC_NAT } from "../../engine/netfilter/conntrack/conn.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { NF_NAT_RANGE_MAP_IPS, NF_NAT_RANGE_PROTO_SPECIFIED } from "../../engine/netfilter/nat/nat-range.ts";
+import { JIFFY_NS } from "../../engine/sim/timer-wheel.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
 import { TcpTimewaitSock } from "../../engine/tcp/tcp-minisocks.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
@@ -20,7 +24,7 @@ const DEFAULT_NAT_PORTS = 64_512;
 
 /** A limited number of entries or ports. Most port ranges are a separate pool for each destination. */
 export interface Pool {
-  readonly kind: "conntrack" | "local-ports" | "nat-ports";
+  readonly kind: "conntrack" | "local-ports" | "nat-ports" | "ipvs";
   readonly ns: NetNs;
   /** The sysctl, gateway key or rule that sets the limit. */
   readonly setting: string;
@@ -152,11 +156,36 @@ function gatewayPools(ns: NetNs): Pool[] {
   ];
 }
 
-/** Returns the pools that have entries. Invented machines say nothing about the real network, and are left out. */
-export function readPools(lab: Lab): Pool[] {
+/** A service refuses connections when all its real servers are at their thresholds. Closed connections count too. */
+export function ipvsPools(ns: NetNs): Pool[] {
+  if (ns.ipvs === null) return [];
+  const { services, conns } = ipvsOf(ns);
+  const { sim } = ns.kernel;
+  return services.flatMap(({ key, dests }): Pool | [] => {
+    const servers = dests.filter(({ weight }) => weight > 0);
+    if (servers.length === 0 || servers.some(({ upperThreshold }) => upperThreshold === 0)) return [];
+    const own = conns.list().filter(({ dest, template }) => !template && servers.includes(dest!));
+    return {
+      kind: "ipvs",
+      ns,
+      setting: "ipvsadm --u-threshold",
+      key: JSON.stringify(key),
+      limit: servers.reduce((sum, { upperThreshold }) => sum + upperThreshold, 0),
+      freeNs: own.map(({ expires }) => sim.now + (expires - ipvsWheel.jiffiesNow(sim)) * JIFFY_NS),
+    };
+  });
+}
+
+/** Invented machines say nothing about the real network, and are left out. */
+export function realNamespaces(lab: Lab): NetNs[] {
   return lab.spec.machines
     .filter(({ name, isInvented, isOutside }) => !isInvented && !isOutside && lab.machine(name).isOn)
-    .flatMap(({ name }) => lab.machine(name).kernel.namespaces)
+    .flatMap(({ name }) => lab.machine(name).kernel.namespaces);
+}
+
+/** Returns the conntrack tables and port ranges that have entries. */
+export function readPools(lab: Lab): Pool[] {
+  return realNamespaces(lab)
     .flatMap((ns) => [...conntrackPools(ns), ...localPortPools(ns), ...gatewayPools(ns)])
     .filter(({ limit, freeNs }) => limit < Infinity && freeNs.length > 0);
 }

@@ -89,14 +89,14 @@ export interface LoadInterval {
   readonly backends: readonly number[];
 }
 
-/** A table or port range that would fill after the end of the load, at the same rate. */
+/** A table, port range or firewall limit that would run out after the end of the load, at the same rate. */
 export interface Exhaustion {
-  readonly kind: "conntrack" | "local-ports" | "nat-ports";
+  readonly kind: "conntrack" | "local-ports" | "nat-ports" | "ipvs" | "rule-packets" | "rule-bytes";
   /** A machine, or a namespace such as `web.1 on n1`. */
   readonly place: string;
   /** The sysctl, gateway key or rule that sets the limit. */
   readonly setting: string;
-  /** The number of entries or ports. */
+  /** The number of entries, ports, packets or bytes. */
   readonly limit: number;
   /** It is calculated from the last seconds of the load. */
   readonly atMs: number;

@@ -29,6 +29,9 @@ const POOL_NOUNS: Readonly<Record<Exhaustion["kind"], string>> = {
   conntrack: "conntrack entries",
   "local-ports": "source ports",
   "nat-ports": "NAT ports",
+  ipvs: "IPVS connections",
+  "rule-packets": "packets allowed by the firewall",
+  "rule-bytes": "bytes allowed by the firewall",
 };
 
 export const poolText = ({ kind, limit, place }: Exhaustion): string =>

@@ -66,6 +66,35 @@ describe("the forecast", () => {
     expect(load(conntrackMax(200), options).verdict).toBe(verdict);
   });
 
+  const syn = "iptables -A INPUT -p tcp --syn";
+  const nft = "nft add table t; nft add chain t c '{ type filter hook input priority 0; }'; nft add rule t c";
+
+  it.each([
+    `a$ ${syn} -m limit --limit 1/s --limit-burst 80 -j ACCEPT; ${syn} -j REJECT`,
+    `a$ ${syn} -m hashlimit --hashlimit-name h --hashlimit-above 1/s --hashlimit-burst 80 -j REJECT`,
+    `a$ ${syn} -m recent --set; ${syn} -m recent --rcheck --seconds 200 --hitcount 160 -j REJECT`,
+    `a$ ${nft} tcp flags syn limit rate over 1/second burst 80 packets reject`,
+    "a$ ipvsadm -A -t 10.5.0.11:81; ipvsadm -a -t 10.5.0.11:81 -r 10.5.0.11:80 -m -x 160",
+  ])("passes only a rate that lasts after %s", (commands) => {
+    const options = { url: commands.includes("ipvsadm") ? "a:81" : "a", maxFailed: 0 };
+    const { verdict, exhaustions } = load(commands, options);
+    expect(verdict).toBe("undecided");
+    const [outage] = load(commands, { ...options, duration: "90s" }).outages;
+    expect(Math.abs(exhaustions[0].atMs - outage.startMs)).toBeLessThanOrEqual(2000);
+    expect(load(commands, { ...options, rate: 0.5 }).verdict).toBe("true");
+  });
+
+  it.each([
+    `${syn} -m quota ! --quota 9600 -j DROP`,
+    `${nft} tcp flags syn quota over 9600 bytes drop`,
+  ])("counts the bytes of %s", (rule) => {
+    expect(load(`a$ ${rule}`, {}).exhaustions).toMatchObject([{ kind: "rule-bytes", atMs: 80_000 }]);
+  });
+
+  it("ignores a limit on logging", () => {
+    expect(load(`a$ ${syn} -m limit --limit 1/s --limit-burst 80 -j LOG`, {}).exhaustions).toEqual([]);
+  });
+
   it("follows entries that last for days", () => {
     const { exhaustions } = load("gw$ sysctl -w net.netfilter.nf_conntrack_tcp_timeout_time_wait=432000", {});
     expect(exhaustions.map(({ kind }) => kind)).toEqual(["nat-ports", "conntrack"]);

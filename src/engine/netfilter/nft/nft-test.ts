@@ -11,6 +11,7 @@ import type { Opaque } from "../../core/opaque.ts";
 import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import { parseMac } from "../../wire/address.ts";
+import type { Allowance } from "../allowance.ts";
 import { ctOf } from "../conntrack/conntrack.ts";
 import { Tuple } from "../conntrack/tuple.ts";
 import { ConnectionCounter } from "../xt/match/connlimit.ts";
@@ -132,6 +133,12 @@ export class NftLimit implements NftTest, TokenBucket {
     this.tokens -= this.costOf(lenBytes);
   }
 
+  allowance(nowNs: number): Allowance {
+    const spent = Math.max(0, this.maxTokens - this.tokens - (nowNs - this.last));
+    const unit = this.countsBytes ? "bytes" : "packets";
+    return { unit, size: this.maxTokens / this.cost, used: spent / this.cost };
+  }
+
   private costOf(lenBytes: number): number {
     return Math.floor(this.countsBytes ? this.cost * lenBytes : this.cost);
   }
@@ -157,6 +164,10 @@ export class NftQuota implements NftTest {
     if (rec !== null) rec.abort("a quota");
     this.counted += tail - data;
     return this.counted > this.bytes === this.over;
+  }
+
+  allowance(): Allowance {
+    return { unit: "bytes", size: this.bytes, used: this.used };
   }
 
   /** The bytes consumed so far. */

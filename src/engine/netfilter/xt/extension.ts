@@ -13,6 +13,7 @@ import type { Reads } from "../../core/reads.ts";
 import type { Skb } from "../../core/skb.ts";
 import type { Extension, Family } from "../../libxtables/options.ts";
 import type { IpFamily } from "../../wire/ip-address.ts";
+import type { AllowanceReader } from "../allowance.ts";
 import type { IpSpec, RuleSpec } from "../rule-spec.ts";
 import type { TableName } from "../x-tables.ts";
 
@@ -28,7 +29,10 @@ export function matchIf(matched: boolean): MatchResult {
 }
 
 /** Tests a packet whose `data` points at the IP header. Created once per rule and called for each packet. */
-export type MatchFn = (skb: Skb, ns: NetNs, inDev: NetDevice | null, outDev: NetDevice | null) => MatchResult;
+export interface MatchFn {
+  (skb: Skb, ns: NetNs, inDev: NetDevice | null, outDev: NetDevice | null): MatchResult;
+  allowance?: AllowanceReader;
+}
 
 /** The verdict of a non-terminating target: continue with the next rule. */
 export const XT_CONTINUE = -1;

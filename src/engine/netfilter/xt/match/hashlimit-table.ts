@@ -8,6 +8,7 @@ import { hash4 } from "../../../../util/hash.ts";
 import { HZ } from "../../../sim/timer-wheel.ts";
 import { formatIp4 } from "../../../wire/address.ts";
 import { ipNetwork } from "../../../wire/ip-address.ts";
+import type { Allowance } from "../../allowance.ts";
 import { fullIp6Text } from "../../nf-log.ts";
 import { HASH_DIP, HASH_DPT, HASH_SIP, HASH_SPT, type HashlimitConfig } from "./hashlimit-config.ts";
 
@@ -105,6 +106,16 @@ export class HashlimitTable {
     if (bucket.credit < cost) return false;
     bucket.credit -= cost;
     return true;
+  }
+
+  /** Returns the burst of the emptiest bucket, or null in byte mode and rate-match mode. */
+  allowance(now: number): Allowance | null {
+    if (this.config.bytes || this.config.rateMatch) return null;
+    let spent = 0;
+    for (const first of this.buckets.values())
+      for (let b: Bucket | null = first; b !== null; b = b.next)
+        spent = Math.max(spent, b.cap - b.credit - (now - b.prev) * CREDITS_PER_JIFFY);
+    return { unit: "packets", size: this.cap / this.cost, used: spent / this.cost };
   }
 
   /** Returns the contents of /proc/net/ipt_hashlimit/NAME. */

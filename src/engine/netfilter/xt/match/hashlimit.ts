@@ -36,7 +36,7 @@ function matcher({ config, table }: HashlimitMatch, ns: NetNs): MatchFn {
   const buckets = hashlimitTable(ns, table, config.fullMask)!;
   const byPort = (buckets.mode & (HASH_SPT | HASH_DPT)) !== 0;
   const { wheel, sim } = ns.kernel;
-  return (skb) => {
+  const test: MatchFn = (skb) => {
     const { view, data, tail } = skb;
     let ports = 0;
     if (byPort && protoHasPorts(ipProtocol(view, data))) {
@@ -54,6 +54,8 @@ function matcher({ config, table }: HashlimitMatch, ns: NetNs): MatchFn {
     );
     return within === null ? MATCH_HOTDROP : matchIf(within !== config.above);
   };
+  test.allowance = () => buckets.allowance(wheel.jiffiesNow(sim));
+  return test;
 }
 
 /** Rejects rates that overflow the kernel's arithmetic. */

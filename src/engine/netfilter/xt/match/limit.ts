@@ -10,6 +10,7 @@ import type { NetNs } from "../../../core/net-ns.ts";
 import { parameterProblem } from "../../../libxtables/options.ts";
 import { numberOption } from "../../../libxtables/values.ts";
 import { HZ, JIFFY_NS } from "../../../sim/timer-wheel.ts";
+import type { Allowance } from "../../allowance.ts";
 import { type MatchFn, matchIf, type XtMatch } from "../extension.ts";
 
 export interface LimitMatch {
@@ -104,6 +105,12 @@ class CreditBucket implements TokenBucket {
     return this.credit >= this.cost;
   }
 
+  allowance(nowNs: number): Allowance {
+    const earned = (Math.floor(nowNs / JIFFY_NS) - this.lastTick) * CREDITS_PER_JIFFY;
+    const spent = Math.max(0, this.cap - this.credit - earned);
+    return { unit: "packets", size: this.cap / this.cost, used: spent / this.cost };
+  }
+
   take(): void {
     this.credit -= this.cost;
   }
@@ -111,12 +118,14 @@ class CreditBucket implements TokenBucket {
 
 function limitMatch(spec: LimitMatch, { kernel: { sim } }: NetNs): MatchFn {
   const bucket = new CreditBucket(spec, sim.now);
-  return (skb) => {
+  const test: MatchFn = (skb) => {
     const conforms = bucket.conforms(sim.now);
     if (conforms) bucket.take();
     if (rec !== null) rec.limited(bucket, skb.data, conforms);
     return matchIf(conforms);
   };
+  test.allowance = (nowNs) => bucket.allowance(nowNs);
+  return test;
 }
 
 export const LIMIT: XtMatch<LimitMatch> = {

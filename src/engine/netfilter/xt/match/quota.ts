@@ -1,7 +1,7 @@
 /** The quota match (libxt_quota.c, net/netfilter/xt_quota.c) matches until a number of bytes has passed. */
 import { U64_MAX, u64Text } from "../../../libxtables/names.ts";
 import { numberOption } from "../../../libxtables/values.ts";
-import { matchIf, type XtMatch } from "../extension.ts";
+import { type MatchFn, matchIf, type XtMatch } from "../extension.ts";
 import { not } from "../packet.ts";
 
 export interface QuotaMatch {
@@ -29,10 +29,12 @@ export const QUOTA: XtMatch<QuotaMatch> = {
   print: ({ bytes }) => ` quota: ${u64Text(bytes)} bytes`,
   run: ({ bytes, invert }) => {
     let left = bytes;
-    return ({ data, tail }) => {
+    const test: MatchFn = ({ data, tail }) => {
       const within = left >= tail - data;
       left = within ? left - (tail - data) : 0;
       return matchIf(within !== invert);
     };
+    test.allowance = () => ({ unit: "bytes", size: bytes, used: bytes - left });
+    return test;
   },
 };

@@ -81,6 +81,11 @@ export class RecentList {
     return false;
   }
 
+  /** Returns the highest number of timestamps that one address has at or after `since`. */
+  mostHits(since: number): number {
+    return Math.max(0, ...this.entries.map(({ stamps }) => stamps.filter((stamp) => stamp >= since).length));
+  }
+
   /** Removes the least recently used address if it has not been seen since `since`. */
   reap(since: number): void {
     const entry = this.oldest();

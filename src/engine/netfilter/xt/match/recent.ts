@@ -9,12 +9,14 @@ import type { Skb } from "../../../core/skb.ts";
 import { host6Option } from "../../../libxtables/ip6-hosts.ts";
 import { type Family, type ParsedOption, parameterProblem } from "../../../libxtables/options.ts";
 import { hostOption, numberOption, truncateBytes } from "../../../libxtables/values.ts";
+import { SEC } from "../../../sim/sim.ts";
 import { HZ } from "../../../sim/timer-wheel.ts";
 import { formatIp4 } from "../../../wire/address.ts";
 import { ipDaddr, ipSaddr, ipTtl } from "../../../wire/inet.ts";
 import { parseIp6 } from "../../../wire/ip-address.ts";
+import type { Allowance } from "../../allowance.ts";
 import { checkProcName, rejectRule, rejectRuleWithLog } from "../checks.ts";
-import { matchIf, type XtMatch } from "../extension.ts";
+import { type MatchFn, matchIf, type XtMatch } from "../extension.ts";
 import { not } from "../packet.ts";
 import { sharedOf } from "../shared-state.ts";
 import { RecentList } from "./recent-list.ts";
@@ -86,6 +88,12 @@ function matches(
     entry.ttl = ttl;
   }
   return found;
+}
+
+function allowanceOf({ seconds, hitCount }: RecentMatch, list: RecentList, { kernel }: NetNs): Allowance {
+  const windowSec = seconds || Infinity;
+  const used = list.mostHits(kernel.wheel.jiffiesNow(kernel.sim) - windowSec * HZ);
+  return { unit: "packets", size: hitCount, used, windowNs: windowSec * SEC };
 }
 
 const DEFAULTS: Omit<RecentMatch, "op" | "mask6"> = {
@@ -191,6 +199,9 @@ export const RECENT: XtMatch<RecentMatch> = {
   },
   run: (spec, ns) => {
     const list = recentList(ns, spec.list)!;
-    return (skb, _, __, outDev) => matchIf(matches(spec, list, skb, ns, outDev) !== spec.invert);
+    const test: MatchFn = (skb, _, __, outDev) =>
+      matchIf(matches(spec, list, skb, ns, outDev) !== spec.invert);
+    if (spec.hitCount > 0) test.allowance = () => allowanceOf(spec, list, ns);
+    return test;
   },
 };
