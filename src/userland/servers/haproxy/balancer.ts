@@ -102,11 +102,9 @@ export class Balancer {
     const free = usable.length === 1 ? usable : usable.filter((server) => server !== failed);
     if (balance === "first") return free[0];
     const load = (server: ProxiedServer): number => {
-      const { connections, position: last } = this.stateOf(server);
+      const { streams, position: last } = this.stateOf(server);
       const position = last + 1 / server.weight;
-      return balance === "leastconn" && connections > 0
-        ? 1e9 * (connections / server.weight) + position
-        : position;
+      return balance === "leastconn" && streams > 0 ? 1e9 * (streams / server.weight) + position : position;
     };
     const best = free.reduce((a, b) => (load(b) < load(a) ? b : a));
     this.stateOf(best).position += 1 / best.weight;

@@ -18,6 +18,8 @@ export class ServerState {
   streak = 0;
   /** Number of connections that carry a stream. */
   connections = 0;
+  /** Number of streams that have chosen the server, including those that are still connecting. */
+  streams = 0;
   /** The rounds of the weighted round robin that the server has had. Each stream adds 1/weight. */
   position = 0;
   readonly idle: ConnectionPool;

@@ -53,6 +53,7 @@ export class Stream {
   private readonly pool: ServerPool;
   private readonly traffic: Traffic;
   private connection: ServerConnection | null = null;
+  private assigned: ProxiedServer | null = null;
 
   /** `head` is the request head, or "" in TCP mode. */
   constructor(session: Session, pool: ServerPool, head: string, traffic: Traffic) {
@@ -94,15 +95,15 @@ export class Stream {
     const tried = new Map<ProxiedServer, FailedServer>();
     for (let left = pool.retries; server !== null; left--) {
       record.server = server.name;
+      this.assign(server);
       const result = yield* this.attempt(server, mayReuse);
       if (typeof result !== "string") {
         Object.assign(record, { isConnected: true, connectedNs: this.nowNs, termination: "--" });
         balancer.stateOf(server).acquire();
-        const { connections, returnedNs, ignoresHello } = balancer.stateOf(server);
+        const { returnedNs, ignoresHello } = balancer.stateOf(server);
         meetAll(pool.gaps, {
           ends,
           request: null,
-          serverConnections: connections,
           ignoresHello,
           serverUpNs: this.nowNs - returnedNs,
         });
@@ -180,8 +181,19 @@ export class Stream {
       else closeSocket(process, sk);
       state.connections--;
     }
+    this.assign(null);
     record.endNs = this.nowNs;
     listener.onServed?.(record);
+  }
+
+  /** Moves the stream's load to a server. It counts before the server answers, and between retries (sess_change_server). */
+  private assign(server: ProxiedServer | null): void {
+    const { balancer, ends } = this.session;
+    if (this.assigned !== null) balancer.stateOf(this.assigned).streams--;
+    this.assigned = server;
+    if (server === null) return;
+    const serverConnections = ++balancer.stateOf(server).streams;
+    meetAll(this.pool.gaps, { ends, request: null, serverConnections });
   }
 
   private recordFailure(servers: readonly FailedServer[]): void {

@@ -59,7 +59,6 @@ export const HAPROXY_SUPPORT = new SettingTable([
 
   notModelled("none", "bind alpn, bind npn, server alpn, server check-alpn", "connections use HTTP/1.1"),
   notModelled("none", "bind verify, server crt", "no client sends a certificate"),
-  notModelled("none", "balance random", "servers take turns"),
   notModelled(
     "none",
     "option http-server-close, option httpclose, no option http-keep-alive, http-reuse",
@@ -113,6 +112,7 @@ export const HAPROXY_SUPPORT = new SettingTable([
   ),
   notModelled("filters", "a check of another protocol in mode http", "checks only open a TCP connection"),
   notModelled("failover", "option ssl-hello-chk", "checks run a whole handshake, and accept any answer"),
+  notModelled("failover", "balance random", "servers take turns, whatever their load"),
   notModelled("failover", "retry-on", "only failed connections are tried again"),
   notModelled(
     "failover",
