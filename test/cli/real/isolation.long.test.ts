@@ -15,6 +15,7 @@ chmodSync(directory, 0o777);
 const program = join(directory, "proxy");
 writeFileSync(program, '#!/bin/bash\nif [ "$1" = -v ]; then echo 1.0; else . "$1"; fi\n', { mode: 0o755 });
 const REAL = `haproxy=${program}`;
+const PATIENCE = { timeout: 90_000, interval: 200 };
 
 const inside = (script: string, before = "true"): string =>
   runLab(directory, { commands: `client$ ${before}; haproxy ./script`, files: { script } }, REAL).outputs[0];
@@ -73,12 +74,14 @@ describe("a real program", requires("tap", "sandbox", "bash"), () => {
     await new Promise((resolve) =>
       child.stderr.on("data", (text) => /is running/.test(text) && resolve(null)),
     );
+    // The script can exit before its child has executed `sleep`.
+    const daemon = await vi.waitUntil(
+      () => descendantsOf(String(child.pid)).find((pid) => readProc(`${pid}/comm`) === "sleep\n"),
+      PATIENCE,
+    );
     const pids = descendantsOf(String(child.pid));
-    const daemon = pids.find((pid) => readProc(`${pid}/comm`) === "sleep\n");
     expect(readProc(`${daemon}/status`)).toMatch(/^Uid:\t[1-9]/m);
     child.kill("SIGKILL");
-    await expect
-      .poll(() => pids.filter((pid) => readProc(`${pid}/cmdline`) !== ""), { timeout: 20_000 })
-      .toEqual([]);
+    await expect.poll(() => pids.filter((pid) => readProc(`${pid}/cmdline`) !== ""), PATIENCE).toEqual([]);
   });
 });

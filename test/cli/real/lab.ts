@@ -13,11 +13,12 @@ export interface ProxyLab {
   readonly orchestrator?: "docker" | "kubernetes";
 }
 
+/** No timeout may expire because the computer is busy. */
 export const HAPROXY = `defaults
   mode http
-  timeout connect 1s
-  timeout client 20s
-  timeout server 20s
+  timeout connect 90s
+  timeout client 90s
+  timeout server 90s
 listen site
   bind :80`;
 

@@ -6,7 +6,11 @@ import { meshwire, tempDirectory } from "../program.ts";
 import { HAPROXY, type ProxyLab, runLab, writeLab } from "./lab.ts";
 
 const directory = tempDirectory();
-const STATUS = "client$ curl -s -m 2 -o /dev/null -w '%{http_code} %{exitcode}'";
+const CURL = "curl -s -o /dev/null -w '%{http_code} %{exitcode}'";
+const STATUS = `client$ ${CURL}`;
+/** Repeats a command until it prints that text, and shows its last output. No fixed wait suits a busy computer. */
+const eventually = (command: string, text: string): string =>
+  `client$ for i in $(seq 90); do out=$(${command}); [ "$out" = "${text}" ] && break; sleep 1; done; echo "$out"`;
 const answering = (text: string): string =>
   `${HAPROXY}\n  http-request return status 200 content-type text/plain lf-string "${text}"`;
 
@@ -22,12 +26,12 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
     const commands = `lb$ haproxy -D -p pid -f one
       client$ curl -s lb
       lb$ haproxy -D -f two -sf $(cat pid)
-      lab$ wait 2s
+      lb$ for i in $(seq 90); do kill -0 $(cat pid) || break; sleep 1; done
       client$ curl -s lb; curl -s lb; curl -s lb
       lb$ iptables -A INPUT -j REJECT
       ${STATUS} lb
       lab$ crash lb
-      ${STATUS} lb`;
+      ${STATUS} -m 2 lb`;
     const files = { one: global + answering("%[src]"), two: answering("2") };
     const lab = expectOutputs({ commands, files }, ["haproxy"], ["10.8.0.99", "222", "000 7", "000 28"]);
     expect(lab.notes.lines.join()).toMatch(/real haproxy \d.* not repeatable/);
@@ -42,8 +46,7 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
       lb$ nginx -c n; haproxy -D -f h
       client$ curl -s lb | grep Hostname
       lb$ sed -i s/13:82/11:80/ n; nginx -c n -s reload
-      lab$ wait 2s
-      client$ curl -s lb | grep Hostname
+      ${eventually("curl -s lb | grep Hostname", "Hostname: a")}
       client$ curl -s 'lb/data?size=300000' | wc -c`;
     expectOutputs({ commands, files }, ["haproxy", "nginx"], ["Hostname: lb", "Hostname: a", "300000"]);
   });
@@ -73,13 +76,12 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
     const files = { n: "server { listen 80; location / { proxy_pass http://app; } }" };
     const commands = `lb$ docker network create inner; docker run -d --name app --network inner whoami
       lb$ docker run -d --name edge --network inner -p 80:80 -v /root/n:/etc/nginx/conf.d/default.conf nginx
-      lab$ wait 2s
-      ${STATUS} lb/first
-      lb$ docker pause edge; sleep 1
-      ${STATUS} lb
+      ${eventually(`${CURL} lb/first`, "200 0")}
+      lb$ docker pause edge
+      ${eventually(`${CURL} -m 2 lb`, "000 28")}
       lb$ docker unpause edge
       ${STATUS} lb
-      lb$ docker stop edge; docker logs edge; docker ps -a
+      lb$ docker stop -t 90 edge; docker logs edge; docker ps -a
       ${STATUS} lb`;
     const { outputs, transcript } = runLab(directory, { commands, files, orchestrator: "docker" }, "nginx");
     expect(outputs, transcript).toEqual(["200 0", "000 28", "200 0", "000 7"]);
@@ -92,8 +94,7 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
       containers: [{ name: p, image: haproxy, env: [{ name: WORD, value: "it's" }],
         ports: [{ containerPort: 80, hostPort: 80 }], volumeMounts: [{ name: c, mountPath: /usr/local/etc/haproxy }] }] } }`;
     const commands = `lb$ kubectl apply -f map.json; kubectl apply -f pod.yml
-      lab$ wait 3s
-      client$ curl -s lb`;
+      ${eventually("curl -s lb", "it's")}`;
     const data = { "haproxy.cfg": `${answering("%[env(WORD)]")}\n` };
     const map = JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "c" }, data });
     const files = { "pod.yml": pod, "map.json": map };
@@ -108,10 +109,10 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
       server node 10.8.0.13:30080 check port 32000 inter 1s rise 1
       server spare 10.8.0.12:80 backup`;
     const commands = `lb$ kubectl apply -f service.yml; sleep 2
-      a$ haproxy -D -f h; sleep 2
-      client$ curl -s -m 2 a:8080 | grep Hostname
-      lb$ kubectl run web --image traefik/whoami; sleep 5
-      client$ curl -s -m 2 a:8080 | grep Hostname`;
+      a$ haproxy -D -f h
+      ${eventually("curl -s -m 2 a:8080 | grep Hostname", "Hostname: b")}
+      lb$ kubectl run web --image traefik/whoami
+      ${eventually("curl -s -m 2 a:8080 | grep Hostname", "Hostname: web")}`;
     const lab: ProxyLab = { commands, files: { h, "service.yml": service }, orchestrator: "kubernetes" };
     for (const programs of [[], ["haproxy"]]) expectOutputs(lab, programs, ["Hostname: b", "Hostname: web"]);
   });
@@ -140,7 +141,7 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
   routers: { r: { rule: 'Path("/")', service: s, middlewares: [m] } }
   middlewares: { m: { rateLimit: { average: 1, period: 1h } } }
   services: { s: { loadBalancer: { servers: [{ url: "http://a" }] } } }`;
-    const commands = `lb$ traefik --providers.file.filename=c.yml &\nlab$ wait 4s\n${STATUS} lb\n${STATUS} lb`;
+    const commands = `lb$ traefik --providers.file.filename=c.yml &\n${eventually(`${CURL} lb`, "200 0")}\n${STATUS} lb`;
     expectOutputs({ commands, files: { "c.yml": config } }, ["traefik"], ["200 0", "429 0"]);
   });
 });
