@@ -35,6 +35,7 @@ import { Volumes } from "./control/volumes.ts";
 import {
   allowsNode,
   completeWorkload,
+  fitsLostNode,
   type NodeView,
   ownerName,
   podsOf,
@@ -493,6 +494,7 @@ export class Cluster implements NodeContext, PlaneContext {
         const pins = this.volumes.pinsOf(pod);
         const candidates = nodes.filter(({ name }) => pins.every(({ node }) => node === name));
         pod.nodeName = pod.spec.nodeName || schedule(pod, candidates, byNode);
+        if (pod.nodeName !== null && fitsLostNode(pod, candidates, byNode)) this.exposure.doubtPlacement(pod);
         this.volumes.bind(pod);
         addToGroup(byNode, pod.nodeName, pod);
       }

@@ -89,6 +89,18 @@ export class Exposure {
       if (mayBreakAntiAffinity(pod, placed, this.nodeLabels)) this.ofPod("crowded", pod).meetAlways();
   }
 
+  /** Called when a pod got a ready node, although a lost one fits it too. */
+  doubtPlacement(pod: Pod): void {
+    const what = `the scheduling of ${pod.owner || `Pod/${pod.name}`} in the namespace ${pod.namespace} onto an unreachable node`;
+    this.notes.add(`not modelled: ${what}, which its tolerations allow`);
+    this.notes.omit({
+      what,
+      effect: "failover",
+      remedy: "limit its tolerations of NoSchedule to the keys of your own taints",
+      meetings: this.ofPod("traffic", pod),
+    });
+  }
+
   meetZones(): void {
     this.meetings("zones", undefined, "").meetAlways();
   }

@@ -4,9 +4,8 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Pod } from "../api/pod.ts";
 import { ZONE_LABEL } from "./topology.ts";
-import type { NodeView } from "./workloads.ts";
+import { type NodeView, UNREACHABLE } from "./workloads.ts";
 
-const UNREACHABLE = "node.kubernetes.io/unreachable";
 const REGION_LABEL = "topology.kubernetes.io/region";
 const DEFAULT_TOLERATION_NS = 300 * SEC;
 /** The inverses of node-eviction-rate and secondary-node-eviction-rate. */

@@ -249,7 +249,9 @@ export class Rollout {
     );
     const byName = new Map(own.map((pod) => [pod.name, pod]));
     const members = names.map((name) => byName.get(name));
-    for (const pod of own) if (!members.includes(pod)) this.remove(pod);
+    // OrderedReady stops at a pod whose node is lost: it creates no later pod, and neither shrinks nor updates.
+    const blocker = spec.podManagementPolicy === "Parallel" ? -1 : members.findIndex((pod) => pod?.isLost);
+    if (blocker < 0) for (const pod of own) if (!members.includes(pod)) this.remove(pod);
     // Pods without probes are ready at once, so their order does not show.
     const isOrdered =
       spec.podManagementPolicy !== "Parallel" &&
@@ -258,9 +260,9 @@ export class Rollout {
       );
     for (const [i, pod] of members.entries()) {
       if (pod === undefined) this.create(i < partition ? this.stable! : this.current, null, names[i]);
-      if (isOrdered && !this.isAvailable(pod)) break;
+      if (i === blocker || (isOrdered && !this.isAvailable(pod))) break;
     }
-    if (type === "OnDelete") return;
+    if (type === "OnDelete" || blocker >= 0) return;
     let spare =
       (scaled(maxUnavailable, wanted, Math.floor) || 1) -
       members.filter((pod) => !this.isAvailable(pod)).length;

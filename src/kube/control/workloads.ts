@@ -6,6 +6,9 @@ import type { PodSpec, Workload } from "../api/schema.ts";
 import { type Labels, matches } from "../api/selector.ts";
 import { MAX_PODS_PER_NODE, MAX_REPLICAS } from "../api/settings.ts";
 
+export const UNREACHABLE = "node.kubernetes.io/unreachable";
+const UNSCHEDULABLE = "node.kubernetes.io/unschedulable";
+
 /** A node, as the controllers see it. */
 export interface NodeView {
   readonly name: string;
@@ -62,11 +65,8 @@ const collides = (a: HostPort, b: HostPort): boolean =>
 const hasPortConflict = (ports: readonly HostPort[], others: readonly Pod[]): boolean =>
   ports.some((a) => others.some(({ spec }) => hostPortsOf(spec).some((b) => collides(a, b))));
 
-const toleratesCordon = ({ tolerations = [] }: PodSpec): boolean =>
-  tolerations.some(
-    ({ key, effect }) =>
-      (!key || key === "node.kubernetes.io/unschedulable") && (!effect || effect === "NoSchedule"),
-  );
+const toleratesNoSchedule = ({ tolerations = [] }: PodSpec, taint: string): boolean =>
+  tolerations.some(({ key, effect }) => (!key || key === taint) && (!effect || effect === "NoSchedule"));
 
 /** The weights of a workload's pods in a zone and on a node. Each outweighs all pods of the next criterion. */
 const ZONE_WEIGHT = MAX_PODS_PER_NODE + 1;
@@ -91,7 +91,12 @@ export function schedule(
       inZone.set(zone, (inZone.get(zone) ?? 0) + (podsByNode.get(name) ?? []).filter(isSibling).length);
   let best: { name: string; load: number } | undefined;
   for (const node of nodes) {
-    if (!node.isReady || !allowsNode(spec, node) || (node.isCordoned && !toleratesCordon(spec))) continue;
+    if (
+      !node.isReady ||
+      !allowsNode(spec, node) ||
+      (node.isCordoned && !toleratesNoSchedule(spec, UNSCHEDULABLE))
+    )
+      continue;
     const there = podsByNode.get(node.name) ?? [];
     if (there.length >= MAX_PODS_PER_NODE || hasPortConflict(ports, there)) continue;
     let load = (inZone.get(node.zone) ?? 0) * ZONE_WEIGHT;
@@ -100,4 +105,15 @@ export function schedule(
     if (best === undefined || load < best.load) best = { name: node.name, load };
   }
   return best?.name ?? null;
+}
+
+/** Reports whether the real scheduler, which sees only a lost node's taints, could choose such a node for a pod. */
+export function fitsLostNode(
+  pod: Pod,
+  nodes: readonly NodeView[],
+  podsByNode: ReadonlyMap<string | null, readonly Pod[]>,
+): boolean {
+  if (pod.spec.nodeName || !toleratesNoSchedule(pod.spec, UNREACHABLE)) return false;
+  const lost = nodes.filter(({ isReady }) => !isReady).map((node) => ({ ...node, isReady: true }));
+  return schedule(pod, lost, podsByNode) !== null;
 }

@@ -1,9 +1,31 @@
 /** A pod looks up a name that the cluster's DNS does not have. */
 
+import type { Pod } from "../../../kube/api/pod.ts";
 import { DOMAIN } from "../../../kube/api/settings.ts";
+import type { Cluster } from "../../../kube/cluster.ts";
 import { DNS_PORT, type Lookup, unresolvedFault } from "../../diagnosis/causes/dns.ts";
 import { type DiagnosisContext, type Fault, fault } from "../../diagnosis/failure.ts";
-import { builtCluster } from "../built.ts";
+import { builtCluster, selects } from "../built.ts";
+import { silenceText } from "../node-contact.ts";
+
+/** Returns why a name of the form `HOST.SERVICE[.NAMESPACE]` has no record, if its pod is not ready. */
+function unreadyMemberReason(cluster: Cluster, client: Pod, name: string): string | null {
+  const [host, subdomain = "", namespace = client.namespace, ...more] = name.split(".");
+  const service = cluster.store.get("Service", namespace, subdomain);
+  if (more.length > 0 || service?.spec.clusterIP !== "None" || service.spec.publishNotReadyAddresses)
+    return null;
+  const pod = cluster.pods.find(
+    (one) => one.spec.hostname === host && one.spec.subdomain === subdomain && selects({ service }, one),
+  );
+  if (pod === undefined || (pod.isReady && !pod.isTerminating)) return null;
+  const rule = `the headless Service ${subdomain} lists only ready pods`;
+  const node = cluster.nodeOf(pod.nodeName);
+  if (node === undefined || node.isReady)
+    return `${rule}, and ${pod.labName} has the status ${pod.condition}`;
+  const state =
+    silenceText(cluster, node) ?? `${node.name} is ${node.isRunning ? "NotReady" : "not running"}`;
+  return `${rule}. The pod ${pod.labName} is on ${node.name}, and ${state}`;
+}
 
 export function serviceNameFault(context: DiagnosisContext, lookup: Lookup): Fault | null {
   const { name, machine, netns, silentServer } = lookup;
@@ -14,19 +36,23 @@ export function serviceNameFault(context: DiagnosisContext, lookup: Lookup): Fau
   const pod = cluster?.pods.find(({ nodeName, ns }) => nodeName === machine && ns?.name === netns);
   if (cluster === null || pod === undefined) return null;
   const relative = name.replace(new RegExp(`\\.svc(\\.${DOMAIN})?\\.?$`), "");
+  const unresolved = (reason: string): Fault =>
+    fault("dns", machine, `The name ${name} does not resolve in the pod ${pod.name}: ${reason}`);
+  const unready = silentServer === null ? unreadyMemberReason(cluster, pod, relative) : null;
+  if (unready !== null) return unresolved(unready);
   const [short, namespace = pod.namespace, ...more] = relative.split(".");
   const namesakes = cluster.store.list("Service").filter(({ metadata }) => metadata.name === short);
   const isClusterName = more.length === 0 && (relative !== name || !name.includes("."));
   const exists = namesakes.some(({ metadata }) => metadata.namespace === namespace);
   if (silentServer !== null || !isClusterName) return unresolvedFault(context, lookup);
-  if (exists) {
-    const message = `The name ${name} does not resolve in the pod ${pod.name}: its Service is headless and has no ready pod, or the pod does not use the cluster's name server`;
-    return fault("dns", machine, message);
-  }
+  if (exists)
+    return unresolved(
+      "its Service is headless and has no ready pod, or the pod does not use the cluster's name server",
+    );
   const other = namesakes.at(0)?.metadata.namespace;
   const reason =
     other === undefined
       ? "no Service has that name"
       : `that Service is in the namespace ${other}, so call it ${short}.${other}`;
-  return fault("dns", machine, `The name ${name} does not resolve in the pod ${pod.name}: ${reason}`);
+  return unresolved(reason);
 }
