@@ -1,5 +1,5 @@
 /** Decides how a connection ended, and which packet shows it. */
-import { TCP_ACK, TCP_FIN, TCP_RST } from "../../engine/wire/tcp.ts";
+import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../../engine/wire/tcp.ts";
 import { type Connection, isSignal, isSyn, type Packet } from "./connections.ts";
 import { type Frames, PING, REJECTION, SEGMENT } from "./frames.ts";
 import type { Routes } from "./routes.ts";
@@ -37,8 +37,7 @@ export class Exchange {
     this.request = packets.find(({ isReply, first }) => !isReply && frames.kind[first] < REJECTION);
     this.reply = packets.find(({ isReply, first }) => isReply && !isSignal(frames, first));
     const ending = isRewritten ? UNKNOWN : (this.brokenTransfer() ?? this.openingEnding());
-    const tail = ending === ANSWERED ? this.stoppedTail() : [];
-    this.ending = tail.length >= STALL_TRANSMISSIONS ? { outcome: "stalled", key: tail[0] } : ending;
+    this.ending = ending === ANSWERED ? (this.brokenHandshake() ?? this.tailEnding()) : ending;
   }
 
   /** Returns the last datagrams or pings of one direction that all stopped, so that nothing shows a recovery. */
@@ -89,6 +88,26 @@ export class Exchange {
 
   private isOwn(frame: number): boolean {
     return this.routes.owns(this.frames.fileOf(frame), this.frames.formOf(frame).daddr);
+  }
+
+  private tailEnding(): Ending {
+    const tail = this.stoppedTail();
+    return tail.length >= STALL_TRANSMISSIONS ? { outcome: "stalled", key: tail[0] } : ANSWERED;
+  }
+
+  /** A server that only repeats its SYN-ACK has not accepted the connection, even if the client has. */
+  private brokenHandshake(): Ending | null {
+    const { frames, packets, reply } = this;
+    if (!reply?.isRepeated) return null;
+    const segments = packets.filter(({ first }) => !isSignal(frames, first));
+    const replies = segments.filter(({ isReply }) => isReply);
+    const isOpen = replies.some(({ first }) => (frames.flags[first] & TCP_SYN) === 0);
+    if (isOpen || replies.length < STALL_TRANSMISSIONS) return null;
+    const acks = segments.filter(({ isReply, first }) => !isReply && !isSyn(frames, first));
+    if (acks.length === 0) return UNKNOWN;
+    // Lost SYN-ACKs explain the repeats before the first acknowledgement.
+    if (acks.length < STALL_TRANSMISSIONS) return null;
+    return acks.every((ack) => this.hasStopped(ack)) ? { outcome: "stalled", key: acks[0] } : UNKNOWN;
   }
 
   /** Finds TCP data that stalled or was reset. Data that never arrived explains more than data whose acknowledgements did not. */

@@ -1,4 +1,4 @@
-/** Replays the unanswered requests that stopped in a dumped machine, to predict the rule that dropped them. */
+/** Replays the unanswered and refused requests that stopped in a dumped machine, to predict the rule that dropped them. */
 import { inject } from "../../engine/api/send.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
@@ -36,10 +36,13 @@ interface Candidate {
   readonly frame: number;
 }
 
+const isRefused = ({ connection }: Candidate): boolean => connection.outcome === "refused";
+
 function candidatesOf({ frames, exchanges, connections }: Stitched): Candidate[] {
   return connections.flatMap((connection, i) => {
     const { outcome, key } = exchanges[i].ending;
-    if (outcome !== "unanswered" || key === null || key.isReply || key.missingAt >= 0) return [];
+    if (outcome !== "unanswered" && outcome !== "refused") return [];
+    if (key === null || key.isReply || key.missingAt >= 0) return [];
     const frame =
       key.path[key.path.findLastIndex((one) => frames.fileOf(one) !== frames.fileOf(key.last)) + 1];
     // Dumps lack conntrack entries, which a later segment needs.
@@ -61,7 +64,9 @@ export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
   const firsts = groupBy(all, ({ connection }) => `${connection.stop!.file} ${connection.dst}`).map(
     ([one]) => one,
   );
-  const chosen = [...new Set([...firsts, ...all])].slice(0, MAX_PREDICTIONS);
+  const chosen = [...new Set([...firsts, ...all])]
+    .sort((a, b) => Number(isRefused(a)) - Number(isRefused(b)))
+    .slice(0, MAX_PREDICTIONS);
   if (all.length > chosen.length)
     notes.push(`Only ${chosen.length} of ${all.length} requests were replayed. Select others with --filter.`);
   const byFrame = new Map(chosen.map(({ frame, connection }) => [frame, connection]));
@@ -69,7 +74,8 @@ export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
     const connection = byFrame.get(read.frame)!;
     const result = replay(frames, dumps, read);
     if (typeof result === "string") notes.push(`No prediction for ${connectionText(connection)}: ${result}.`);
-    else connection.prediction = result;
+    // A closed port refuses without a rule, which leaves nothing to predict.
+    else if (connection.outcome !== "refused" || result.rule !== undefined) connection.prediction = result;
   }
 }
 

@@ -67,7 +67,7 @@ export class Remarks {
         );
       if (missed[file] > 0)
         this.notes.push(
-          `The capture of ${name} missed ${plural(missed[file], "packet")} that the network did not lose there.`,
+          `${name} lacks ${plural(missed[file], "packet")} that the network did not lose there. Either the capture has gaps, or the traffic took another path.`,
         );
     }
   }
