@@ -3,10 +3,10 @@ import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { localPortCount, type Pool, poolId, readPools } from "../capacity/pools.ts";
-import { originIn } from "./origin.ts";
+import { assumedValues, originIn } from "./origin.ts";
 import type { Probe } from "./probe.ts";
 import type { Prober } from "./prober.ts";
-import type { Capacity } from "./types.ts";
+import type { AssumedValue, Capacity } from "./types.ts";
 
 /** A pool that fewer of the connections use has only met the lab's own traffic. */
 const MIN_SHARE = 0.02;
@@ -22,6 +22,8 @@ export interface Budget {
   readonly perSecond: number;
   /** The time for which a closed connection keeps its entry. */
   readonly lingerSec: number;
+  /** The assumed values of a gateway behind `lingerSec`. */
+  readonly assumedTimers?: readonly AssumedValue[];
 }
 
 export const poolsById = ({ lab }: Prober): Map<string, Pool> =>
@@ -79,7 +81,9 @@ export function closeAndBudget(
     const isReused = count > localPorts && (isUdp || pool.gatewayKey === undefined);
     const isEvicted = isUdp && pool.kind === "conntrack";
     const perSecond = isReused || isEvicted ? Infinity : count / lingerSec;
-    return [{ capacity: capacityOf(pool), count, perSecond, lingerSec }];
+    const timers = isUdp ? ["udp", "rest"] : ["rest"];
+    const assumedTimers = pool.gatewayKey === undefined ? [] : assumedValues(pool.ns, timers);
+    return [{ capacity: capacityOf(pool), count, perSecond, lingerSec, assumedTimers }];
   });
   // The pools lack the ports of UDP, and those of the client that stands outside of dumps.
   if (!isUdp && [...open.values()].some(({ kind, ns }) => kind === "local-ports" && ns === from))

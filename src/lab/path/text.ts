@@ -32,7 +32,9 @@ const figure = (value: number): string => String(value).replace(/(?<!\.\d*)\B(?=
 function originText(origin: LimitOrigin): string {
   if (origin.machine === "") return origin.setting;
   const setting = origin.setting.replace(/^net\.(?:netfilter|ipv4)\./, "");
-  return `${placeText(origin)}, ${setting}${origin.assumed.length > 0 ? " (assumed value)" : ""}`;
+  const keys = origin.assumed.map(({ key }) => `\`${key}\``);
+  const assumed = keys.every((key) => setting.includes(key)) ? "value" : keys.join(", ");
+  return `${placeText(origin)}, ${setting}${keys.length > 0 ? ` (assumed ${assumed})` : ""}`;
 }
 
 function timeText(limit: TimeLimit | null, examinedSec: number): string {

@@ -33,6 +33,21 @@ test("a rate limit is neither a fault nor a limit on open connections", () => {
   expect(path!.rate!.perSecond).toBeCloseTo(5 / 30, 1);
 });
 
+test("a large burst does not hide a rate limit", () => {
+  const rule = "srv$ iptables -A INPUT -p tcp --syn";
+  const source = chain([`${rule} -m limit --limit 10/s --limit-burst 7000 -j ACCEPT`, `${rule} -j DROP`]);
+  const { verdict, path } = check(source, { minRate: 12 });
+  expect(verdict).toBe("false");
+  expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
+});
+
+test("a gateway's rate names its assumed rest", () => {
+  expect(check(chain([], "nat: { like: azure-lb, quota: 64 }")).path).toMatchObject({
+    connections: { assumed: [] },
+    rate: { assumed: [{ key: "rest" }] },
+  });
+});
+
 test("finds a backend that fails and gets few of the connections", () => {
   const rule =
     "r1$ iptables -t nat -A PREROUTING -m statistic --mode random --probability 0.02 -j DNAT --to 10.3.0.81";
@@ -84,6 +99,7 @@ test.each([
   const source = chain(["app$ nc -lk -p 80 &", "app$ ping -c 1 10.99.0.2"], "nat: gcp-nat");
   expect(check(source.replace("machines:", `${tunnel}$&`), { from, to }).path).toMatchObject({
     idle,
+    stateLoss: [{ machine: "r2", clientFirst: from === "app", serverFirst: from === "srv" }],
     undecided: [],
   });
   const arrives = (seconds: number): boolean => {
