@@ -14,6 +14,7 @@ import { ingressFault, ingressTargetFault } from "./causes/ingress.ts";
 import { serviceNameFault } from "./causes/names.ts";
 import { networkPolicyFault } from "./causes/network-policy.ts";
 import { managedRuleFault, serviceFault, unroutedServiceFault } from "./causes/services.ts";
+import { sharedEndpointFault } from "./causes/shared-endpoint.ts";
 import { MACHINE_KEY } from "./conventions.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 
@@ -42,6 +43,7 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
         serviceFault,
         networkPolicyFault,
         unroutedServiceFault,
+        sharedEndpointFault,
         flannelFault,
         bridgeFault,
         masqueradeFault,
