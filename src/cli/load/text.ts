@@ -1,6 +1,7 @@
 /** Prints the results of `meshwire load`: the history of a single run, or a table of several. */
 
 import { goDuration } from "../../engine/sim/time-units.ts";
+import { endsTooSoon } from "../../lab/load/chance.ts";
 import {
   type LoadReport,
   type LoadRun,
@@ -44,7 +45,8 @@ export function headingOf(
 const moreLines = (hidden: number): string[] =>
   hidden > 0 ? [`  and ${hidden} more; --json lists them`] : [];
 
-function historyLines({ events, outages }: LoadRun, output: Output): string[] {
+function historyLines({ events, outages, timeline }: LoadRun, output: Output): string[] {
+  const isCutShort = endsTooSoon({ outages, timeline });
   const history = historyOf({
     events: events.filter(({ kind }, i) => i < MAX_REACTIONS || kind === "command"),
     outages: outages.slice(0, MAX_LISTED),
@@ -57,7 +59,7 @@ function historyLines({ events, outages }: LoadRun, output: Output): string[] {
       ...evidence.slice(1, 3).map((line) => `- ${line}`),
     ]);
     return [
-      output.red(wrap(`${time}${outageTitle(entry)}: ${failuresText(entry)}`, `${INDENT}  `)),
+      output.red(wrap(`${time}${outageTitle(entry, isCutShort)}: ${failuresText(entry)}`, `${INDENT}  `)),
       ...(causes.length > 0 ? causes : [`${NO_CAUSE}.`]).map((line) =>
         wrap(`${INDENT}  ${line}`, `${INDENT}    `),
       ),

@@ -15,8 +15,11 @@ export const latencyText = (
   key: keyof LoadResult["requestMs"],
 ): string => (failed === sent ? "-" : `${numberText(requestMs[key])} ms`);
 
-export const outageTitle = (outage: Outage): string =>
-  outage.recovered ? `Outage of ${secondsText(lengthMs(outage))}` : "Outage without recovery";
+/** `isCutShort` says that the load ended too soon to show whether its last outage recovers. */
+export function outageTitle(outage: Outage, isCutShort: boolean): string {
+  if (outage.recovered) return `Outage of ${secondsText(lengthMs(outage))}`;
+  return isCutShort ? "Outage near the end of the load" : "Outage without recovery";
+}
 
 export function failuresText({ failed, sent, kinds }: Outage): string {
   const counts = Object.entries(kinds).map(([kind, count]) =>

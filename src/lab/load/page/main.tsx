@@ -1,8 +1,10 @@
 /** The script of the page of `meshwire load`: a table of the runs, and the plots and history of one. */
+
 import { type JSX, render } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { useSize } from "../../report/page/use-size.ts";
 import { Drawing } from "../../sweep/page/drawing.tsx";
+import { endsTooSoon } from "../chance.ts";
 import {
   type LoadReport,
   type LoadRun,
@@ -103,7 +105,7 @@ function History({ run, width }: { run: LoadRun; width: number }): JSX.Element {
               <div>{entry.kind === "command" ? <code>{eventText(entry)}</code> : eventText(entry)}</div>
             ) : (
               <div>
-                <strong class="bad">{outageTitle(entry)}</strong>
+                <strong class="bad">{outageTitle(entry, endsTooSoon(run))}</strong>
                 <p>{failuresText(entry)}.</p>
                 {entry.causes.length === 0 && <p class="soft">{NO_CAUSE}.</p>}
                 {entry.causes.map(({ message, evidence }) => (
