@@ -1,5 +1,6 @@
 /** Measures with `diff` what a fix opens besides the failed request, and what it closes. */
 
+import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { tunnelLeak } from "../check/tunnel-leaks.ts";
 import type { Fault } from "../diagnosis/failure.ts";
@@ -98,6 +99,22 @@ function editsFilter({ remedy: { steps, effect } }: Move): boolean {
 const rangeText = ({ sources, destinations, ports, protocol }: ReachRanges) =>
   `${ports[0]}/${protocol} of ${destinations[0]} from ${sources[0]}`;
 
+/** Measures with the conntrack limits of `after` in both labs. A full table is no policy, and hides what the rules allow. */
+function withSameCapacity<T>(before: Lab, after: Lab, measure: () => T): T {
+  const tables = [...before.machines]
+    .filter(([name, { isOn }]) => isOn && after.machine(name).isOn)
+    .map(([name, { hostNs }]) => {
+      const { limits } = conntrackOf(hostNs);
+      return { limits, old: limits.max, now: conntrackOf(after.machine(name).hostNs).limits.max };
+    });
+  for (const { limits, now } of tables) limits.max = now;
+  try {
+    return measure();
+  } finally {
+    for (const { limits, old } of tables) limits.max = old;
+  }
+}
+
 /** Compares a lab before and after `moves`. `client` is the machine that ran the request. */
 export function exposureOf(
   before: Lab,
@@ -114,7 +131,7 @@ export function exposureOf(
   const senders = [from, ...outsiders.slice(0, MAX_OUTSIDERS)];
   const rerouted = steps.filter((one) => isKind(one, "route", "interface")).map((one) => one.machine);
   const diffs = [...new Set([...senders, ...rerouted])].map((sender) =>
-    diffReach(before, after, { from: sender, onProgress }),
+    withSameCapacity(before, after, () => diffReach(before, after, { from: sender, onProgress })),
   );
   const opened = diffs
     .slice(0, senders.length)
