@@ -125,18 +125,29 @@ function deliveredFault(
 /** curl's exit status for an HTTP error with `--fail`. */
 const CURL_HTTP_ERROR = 22;
 
+/** Returns the 5xx status that a command received, if any. */
+function serverErrorOf(lab: Lab, command: FinishedCommand): number | undefined {
+  const own = command.clients.at(-1)?.serverError;
+  if (own !== undefined || command.clients.every(({ ns }) => ns !== null)) return own;
+  // The shell does not see every program in a container. The machine does, but cannot tell whose it was.
+  const error = lab.machine(command.machine).serverError;
+  if (error === null || error.startNs < command.startNs || hasBackgroundClient(lab, command))
+    return undefined;
+  return error.status;
+}
+
 /** Treats a 5xx response to curl as `curl -f` would, because a proxy reports a lost backend in that way. */
 export function serverErrorFaults(
   lab: Lab,
   diagnoserOf: () => Diagnoser,
   command: FinishedCommand,
 ): Fault[] | null {
-  const { machine, result, text, clients, startNs } = command;
+  const { result, text, clients } = command;
   if (result.status !== 0 || text === "" || !clients.some(({ name }) => name === "curl")) return null;
-  const error = lab.machine(machine).serverError;
-  if (error === null || error.startNs < startNs || hasBackgroundClient(lab, command)) return null;
+  const status = serverErrorOf(lab, command);
+  if (status === undefined) return null;
   const faults = commandFaults(diagnoserOf, { ...command, result: { ...result, status: CURL_HTTP_ERROR } });
-  const message = `The server replies with HTTP status ${error.status}`;
+  const message = `The server replies with HTTP status ${status}`;
   return faults.map((one) => (isKnown(one) ? one : { ...one, message }));
 }
 

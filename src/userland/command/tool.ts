@@ -79,6 +79,8 @@ export interface ToolContext {
   print(text: string): void;
   /** Writes to standard error without buffering. If absent, both streams use `print`. */
   printError?(text: string): void;
+  /** Records a 5xx response that the exit status will not show. */
+  reportServerError?(status: number): void;
   /**
    * Runs another command in `ns`, for nsenter and docker exec. `userland` defaults to the caller's. The
    * output goes to the caller's streams unless `streams` intercepts it.

@@ -362,8 +362,10 @@ function* runCurl(args: CurlArgs, context: ToolContext): Coroutine<ToolOutput> {
       transfer = yield* transferOne(args, target, shared, context, true);
     }
     result.status = transfer.status;
-    if (transfer.status === 0 && transfer.httpCode >= 500)
+    if (transfer.status === 0 && transfer.httpCode >= 500) {
+      context.reportServerError?.(transfer.httpCode);
       context.machine.serverError = { status: transfer.httpCode, startNs: transfer.startNs };
+    }
     if (args.writeOut !== "") add(writeOut(args.writeOut, transfer, context.machine.versions.curl.version));
   }
   shared.connections.close();

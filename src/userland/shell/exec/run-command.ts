@@ -229,6 +229,7 @@ function toolContext(shell: RunningShell, process: Process, io: Io, whole: Whole
     buffering: requestedBuffering(shell),
     print: (text) => io.out.write(text),
     printError: (text) => io.err.write(text),
+    reportServerError: (status) => shell.context.programs?.reportServerError(status),
     exec: (argv, inNs, userland, streams = {}) =>
       execWords(shell, argv, inNs, overrideStreams(io, streams), userland),
     // V8 adds the properties after a spread one by one.

@@ -27,6 +27,8 @@ export interface ProgramRun extends Invocation {
   isFollowed: boolean;
   /** It belongs to a job of an earlier command line. */
   isLeftover: boolean;
+  /** The latest 5xx status that its command line had accepted when it ended. */
+  serverError?: number;
 }
 
 /** The runs that have ended since a terminal's output was last read. */
@@ -35,7 +37,7 @@ export class ProgramLog {
   private readonly counts = new Map<string, number>();
 
   add(run: ProgramRun): void {
-    const key = `${run.role} ${run.status} ${run.isShown} ${run.isLeftover}`;
+    const key = `${run.role} ${run.status} ${run.isShown} ${run.isLeftover} ${run.serverError}`;
     const count = this.counts.get(key) ?? 0;
     this.counts.set(key, count + 1);
     if (count < MAX_ALIKE) this.runs.push(run);
@@ -65,6 +67,7 @@ export class ProgramRecorder {
   /** The highest index of a program that has failed. */
   private lastFailed = -1;
   private lastClient = -1;
+  private serverError: number | null = null;
 
   constructor(terminal: RecordedTerminal, isOver: () => boolean) {
     this.isOver = isOver;
@@ -130,7 +133,12 @@ export class ProgramRecorder {
       if (run.index >= from && run.isLeftover === this.isOver()) run.guard ??= operator;
   }
 
+  reportServerError(status: number): void {
+    this.serverError = status;
+  }
+
   private keep(run: ProgramRun): void {
+    if (this.serverError !== null) run.serverError = this.serverError;
     if (run.status !== 0) this.lastFailed = Math.max(this.lastFailed, run.index);
     if (run.role === "client") this.lastClient = Math.max(this.lastClient, run.index);
     if (run.status !== 0 || run.role === "client") this.terminal.programs.add(run);
