@@ -127,6 +127,15 @@ export class StateHistory {
     return slot;
   }
 
+  /** Keeps the ended entries of a protocol from explaining later packets, which then count as new flows. */
+  disown(proto: number): void {
+    for (const slot of this.endsOf(proto).slots) {
+      if (slot.proto !== proto) continue;
+      slot.original.set(0, 0, 0, 0);
+      slot.reply.set(0, 0, 0, 0);
+    }
+  }
+
   /** Returns the events from `sinceNs` on, oldest first. TCP connections that had closed leave none. */
   events(sinceNs = 0): StateEvent[] {
     return [this.tcpEnds, this.otherEnds, this.refusals]

@@ -131,8 +131,12 @@ export function checkReach(lab: Lab, nodes: readonly ClusterNode[], overlays: re
   );
   const failed = rounds
     .flatMap((round) => {
-      for (const { isOn, hostNs } of encrypted.length > 0 ? lab.machines.values() : [])
-        if (isOn) conntrackDelete(hostNs, { proto: IPPROTO_ESP }, 0);
+      for (const { isOn, hostNs } of encrypted.length > 0 ? lab.machines.values() : []) {
+        if (!isOn) continue;
+        conntrackDelete(hostNs, { proto: IPPROTO_ESP }, 0);
+        // This deletion is the check's own, so it must not become the cause of a lost probe.
+        hostNs.history.disown(IPPROTO_ESP);
+      }
       const losses = probeNodes(
         lab,
         round.map(({ probe }) => probe),
