@@ -9,6 +9,10 @@ import type { FileTree } from "./sandbox.ts";
 
 const HOME = "/root";
 const NOT_COPIED = /^\/(?:(?:proc|sys|dev|var\/lib\/docker)\/|var\/log\/.*[^/]$|etc\/(?:passwd|group)$)/;
+const HOME_PATH = /[\s"'(](\/root\/[\w./*-]+)/g;
+/** An argument that starts with the home directory, or that follows a keyword which takes a file. */
+const FILE_ARGUMENT =
+  /(?:[\s"'(](?=\/root\/)|(?:include|crt|crt-list|-f|file|filename|errorfile \d+|certificate|_key):?[ \t]+["']?)([\w./*-]+)/gi;
 const DIRECTORIES =
   `${HOME} /tmp /run/haproxy /var/run/haproxy /var/empty /var/lib/haproxy /var/lib/nginx /var/cache/nginx
   /var/log/nginx /usr/share/nginx`.split(/\s+/);
@@ -27,7 +31,42 @@ const PACKAGE_FILES: FileTree = new Map([
 
 export const workingDirectory = ({ env }: ToolContext): string => env?.get("PWD") ?? HOME;
 
-export function labFiles(context: ToolContext): FileTree {
+/** Returns the paths below the home directory that a file's path, a directory or a pattern with `*` stands for. */
+function homePaths(path: string, { files }: ToolContext): string[] {
+  if (!path.startsWith(`${HOME}/`)) return [];
+  const [prefix, ...rest] = posix.basename(path).split("*");
+  const isPattern = rest.length > 0;
+  if (!isPattern && files.get(path) !== undefined) return [path];
+  const directory = isPattern ? posix.dirname(path) : path;
+  return files.fileSystem
+    .unlisted(`${directory}/`.slice(HOME.length + 1))
+    .filter((name) => name !== "" && !name.endsWith("/"))
+    .filter((name) => !isPattern || (name.startsWith(prefix) && name.endsWith(rest.at(-1)!)))
+    .map((name) => posix.join(directory, name));
+}
+
+/**
+ * Returns the files next to the lab file that the arguments or the configuration name. The machine does not list them, and
+ * their directory can be too large to copy.
+ */
+function namedFiles(context: ToolContext, args: readonly string[], listed: FileTree): FileTree {
+  const cwd = workingDirectory(context);
+  const found = new Map<string, string>();
+  const words = [...args.map((arg) => arg.replace(/^-.*?=/, "")), ...wordsIn(listed, HOME_PATH)];
+  const pending = new Set(words.map((word) => posix.resolve(cwd, word)));
+  for (const name of pending)
+    for (const path of homePaths(name, context)) {
+      const text = context.files.get(path);
+      if (text === undefined || found.has(path)) continue;
+      found.set(path, text);
+      // HAProxy resolves a path from the working directory, and nginx from that of its configuration.
+      for (const word of wordsIn(new Map([[path, text]]), FILE_ARGUMENT))
+        for (const base of [cwd, posix.dirname(path)]) pending.add(posix.resolve(base, word));
+    }
+  return found;
+}
+
+export function labFiles(context: ToolContext, args: readonly string[]): FileTree {
   const { files } = context;
   const tree = new Map([[`${workingDirectory(context)}/`, ""]]);
   const generated = ["/etc/hosts", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt"];
@@ -35,7 +74,7 @@ export function labFiles(context: ToolContext): FileTree {
     const path = name.startsWith("/") ? name : posix.join(HOME, name);
     if (!NOT_COPIED.test(path)) tree.set(path, files.get(name) ?? "");
   }
-  return tree;
+  return new Map([...tree, ...namedFiles(context, args, tree)]);
 }
 
 /**
@@ -75,10 +114,11 @@ function certificates(files: FileTree, context: ToolContext): [string, string][]
 /** Returns a function that reads the current files of a program's sandbox. `own` are those of its command line. */
 export function sandboxFiles(
   context: ToolContext,
+  args: readonly string[],
   own: FileTree,
   edit = (text: string): string => text,
 ): () => FileTree {
-  const initial = labFiles(context);
+  const initial = labFiles(context, args);
   const accounts = [...ACCOUNTS, ...wordsIn(initial, /\b(?:user|group)[ \t]+([\w \t-]+)/g)];
   const added = new Map([
     ...own,
@@ -87,7 +127,7 @@ export function sandboxFiles(
   ]);
   const issued = certificates(initial, context);
   return () => {
-    const current = labFiles(context);
+    const current = labFiles(context, args);
     return new Map([
       ...[...PACKAGE_FILES, ...current].map(([path, text]) => [path, edit(text)] as const),
       ...added,

@@ -33,7 +33,7 @@ export class Instance {
     this.context = context;
     this.sandbox = sandbox;
     this.process = context.process;
-    this.files = sandboxFiles(context, launch.files ?? new Map(), launch.edit);
+    this.files = sandboxFiles(context, launch.args, launch.files ?? new Map(), launch.edit);
     sandbox.setFiles(this.files());
     for (const [path, target] of Object.entries(launch.links ?? {})) sandbox.link(path, target);
   }

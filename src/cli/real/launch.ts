@@ -70,7 +70,7 @@ function launchNginx(argv: readonly string[], context: ToolContext): Launch {
   const args = argv.map((word, i) =>
     argv[i - 1] === "-c" ? posix.resolve(workingDirectory(context), word) : word,
   );
-  const words = wordsIn(labFiles(context), /\b(ngx_stream_module|ssl_certificate|ssl_protocols)\b/g);
+  const words = wordsIn(labFiles(context, args), /\b(ngx_stream_module|ssl_certificate|ssl_protocols)\b/g);
   const usesDefaultTls = words.includes("ssl_certificate") && !words.includes("ssl_protocols");
   // The image has this module built in, and Debian loads it from a file of its own.
   if (!words.includes("ngx_stream_module") && existsSync(STREAM_MODULE))

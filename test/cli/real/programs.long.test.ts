@@ -1,5 +1,7 @@
 /** The installed proxies on machines, in containers and in pods. */
 import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { requires } from "../../support/requires.ts";
 import { meshwire, tempDirectory } from "../program.ts";
@@ -58,6 +60,17 @@ describe("real proxies", requires("tap", "sandbox", "haproxy", "nginx"), () => {
     });
     const result = meshwire(directory, ["load", lab, "http://lb/", "--from", "client", "--real", "haproxy"]);
     expect(result).toMatchObject({ status: 2, stderr: expect.stringContaining("'retrys'") });
+  });
+
+  test("a program reads the files next to the lab file, and those that they include", () => {
+    mkdirSync(join(directory, "sites"));
+    writeFileSync(join(directory, "main.conf"), "events {} http { include sites/*.conf; }");
+    writeFileSync(join(directory, "sites/a.conf"), "server { listen 81; return 200; }");
+    writeFileSync(join(directory, "lb.cfg"), `${HAPROXY}\n  server s 127.0.0.1:81\n`);
+    const commands = "lb$ nginx -c /root/main.conf; haproxy -D -f lb.cfg\nclient$ curl -fsS lb\n[0]";
+    const lab = writeLab(directory, { commands, files: {} });
+    const result = meshwire(directory, ["run", lab, "--real", "haproxy", "--real", "nginx"]);
+    expect(result.status, result.stdout + result.stderr).toBe(0);
   });
 
   test("nginx serves HTTPS without ssl_protocols", () => {
