@@ -176,7 +176,7 @@ function* respond(
 }
 
 /** The ports on which the image that this server stands in for would speak TLS. */
-const TLS_PORTS: readonly number[] = [443, 8443, 9443];
+const TLS_PORTS: readonly number[] = [443, 6443, 8443, 9443];
 
 /** Completes a TLS handshake on those ports. On others, it answers as a plain HTTP server does, and returns false. */
 function* answerHello(process: Process, sk: TcpSock, received: string): Coroutine<boolean> {

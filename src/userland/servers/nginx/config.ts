@@ -124,14 +124,17 @@ export function* loadConfig(
   const stream = within(directives, "stream");
   const named = new Set(definedVariables(directives));
   if (http !== null) checkVariables(http.directives, named);
+  const hasSeveralWorkers = directives.some(
+    ({ name, args }) => name === "worker_processes" && args[0] !== "1",
+  );
   const upstreams = new Upstreams(process);
   const streamUpstreams = new Upstreams(process);
   if (http !== null) {
-    yield* upstreams.read(http);
+    yield* upstreams.read(http, hasSeveralWorkers);
     yield* resolveProxyHosts(http.directives, upstreams, false);
   }
   if (stream !== null) {
-    yield* streamUpstreams.read(stream);
+    yield* streamUpstreams.read(stream, hasSeveralWorkers);
     yield* resolveProxyHosts(stream.directives, streamUpstreams, true);
   }
   const streams = stream === null ? [] : own(stream, "server").map((one) => inner(stream, one));

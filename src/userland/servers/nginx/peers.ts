@@ -28,9 +28,16 @@ export interface PeerSpec {
 
 export type Method = "round-robin" | "least-conn" | "ip-hash" | "hash" | "ring" | "random";
 
+/** A server counts as stalled once nginx has waited longer than this for it. */
+const STALL_NS = SEC;
+
 export class Peer {
   readonly spec: PeerSpec;
   connections = 0;
+  /** The time since which nginx has waited for the server, or Infinity. */
+  awaitedNs = Infinity;
+  /** True from a failure that followed a stall until the next success. */
+  failedSlowly = false;
   private current = 0;
   private effective: number;
   private fails = 0;
@@ -78,9 +85,19 @@ export class Peer {
     if (now - this.checkedNs > this.spec.failNs) this.checkedNs = now;
   }
 
+  isStalled(now: number): boolean {
+    return now - this.awaitedNs > STALL_NS;
+  }
+
+  endWait(): void {
+    this.awaitedNs = Infinity;
+  }
+
   release(isGood: boolean, { kernel, observer }: Machine): void {
     const { maxFails, addr, port } = this.spec;
     const wasFailed = this.fails >= maxFails;
+    this.failedSlowly = !isGood && (this.failedSlowly || this.isStalled(kernel.sim.now));
+    this.endWait();
     this.count(isGood, kernel.sim.now);
     if (!this.isAlone && wasFailed !== this.fails >= maxFails)
       observer?.event({
@@ -128,6 +145,8 @@ function ringOf(peers: readonly Peer[]): RingPoint[] {
 const MAX_REHASHES = 20;
 
 export class PeerGroup {
+  /** Called when `least_conn` or `max_fails` avoids a stalled server. */
+  onStall: (() => void) | null = null;
   readonly peers: readonly Peer[];
   private readonly method: Method;
   private ring: readonly RingPoint[] | null = null;
@@ -150,8 +169,10 @@ export class PeerGroup {
       const isAlone = this.peers.length === 1 && !this.peers[0].spec.isDown;
       const free = group.filter((peer) => !tried.has(peer) && (isAlone || peer.isFree(now)));
       if (free.length === 0) continue;
+      if (!isAlone && this.peers.some((peer) => peer.failedSlowly && !peer.isFree(now))) this.onStall?.();
       const peer = this.choose(group, free, key, client, now);
       peer.connections++;
+      peer.awaitedNs = Math.min(peer.awaitedNs, now);
       return peer;
     }
     return null;
@@ -179,6 +200,7 @@ export class PeerGroup {
     }
     if (this.method === "ring") return this.byRing(free, key);
     if (this.method === "least-conn") {
+      if (free.length > 1 && free.some((peer) => peer.isStalled(now))) this.onStall?.();
       const load = ({ connections, spec }: Peer): number => connections / spec.weight;
       const least = Math.min(...free.map(load));
       return smoothRoundRobin(

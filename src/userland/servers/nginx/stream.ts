@@ -171,6 +171,7 @@ function* forward(
       );
       continue;
     }
+    peer.endWait();
     try {
       const isSecure = settingOf(server, "proxy_ssl", "off") === "on";
       if (isSecure) {
@@ -209,6 +210,7 @@ export const datagramServer = (
       context.gaps.enter(server, {});
       if (!isAllowed(server, client)) return null;
       const peer = upstream?.group.next(new Set(), formatIp(client), client, sim.now) ?? null;
+      peer?.endWait();
       return peer === null ? null : { ...peer.spec, onEnd: () => peer.release(true, process.machine) };
     });
   };

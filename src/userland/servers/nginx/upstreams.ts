@@ -14,6 +14,7 @@ import { Workers } from "../../../host/http/workers.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import type { Prng } from "../../../util/prng.ts";
+import { realRemedy } from "../replaceable.ts";
 import { type Method, PeerGroup, type PeerSpec } from "./peers.ts";
 import { own, type Scope, settingOf, timeNs, timeOf } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
@@ -95,7 +96,7 @@ export class Upstreams {
   private readonly random = (below: number): number => this.prng.below(below);
 
   /** Reads the `upstream` blocks of a section. */
-  *read(section: Scope): Coroutine<void> {
+  *read(section: Scope, hasSeveralWorkers: boolean): Coroutine<void> {
     for (const directive of own(section, "upstream")) {
       if (this.named.has(directive.args[0]))
         throw emerg(`duplicate upstream "${directive.args[0]}"`, directive.at);
@@ -115,16 +116,27 @@ export class Upstreams {
       if (specs.length === 0) throw emerg("no servers are inside upstream", directive.at);
       this.blocks.add(directive.args[0]);
       const isRing = method?.args[1] === "consistent";
+      const group = new PeerGroup(
+        specs,
+        isRing ? "ring" : (METHODS[method?.name ?? ""] ?? "round-robin"),
+        this.random,
+      );
+      if (hasSeveralWorkers && own(scope, "zone").length === 0) group.onStall = () => this.meetWorkers();
       this.named.set(directive.args[0], {
-        group: new PeerGroup(
-          specs,
-          isRing ? "ring" : (METHODS[method?.name ?? ""] ?? "round-robin"),
-          this.random,
-        ),
+        group,
         key: method?.name === "hash" ? method.args[0] : "",
         pool: this.poolOf({ ...scope, up: null }),
       });
     }
+  }
+
+  /** Each real worker knows only its own connections and failures, so the others keep choosing a stalled server. */
+  private meetWorkers(): void {
+    const setting = "the upstream state of each worker of nginx";
+    const remedy = `add a \`zone\` to the upstream, or ${realRemedy("nginx")}`;
+    this.process.machine.kernel
+      .noteIfMet(setting, "one worker counts all connections and failures", "failover", remedy)
+      .meet();
   }
 
   /** Closes the idle connections to all servers. */
