@@ -338,7 +338,12 @@ const COMMANDS: readonly LimitCase[] = [
     "for i in {1..SIZE}; do sleep 99 & done; wait; echo $i",
     10,
   ),
-  command("text of awk", MAX_TEXT, "64 MiB", `awk 'BEGIN { print length(sprintf("%*s", SIZE - 1, "") "x") }'`),
+  command(
+    "text of awk",
+    MAX_TEXT,
+    "64 MiB",
+    `awk 'BEGIN { print length(sprintf("%*s", SIZE - 1, "") "x") }'`,
+  ),
   command(
     "elements of awk",
     MAX_ELEMENTS,
