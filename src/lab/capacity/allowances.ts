@@ -1,8 +1,11 @@
 /** Reads the bursts, hit counts and quotas of firewall rules, and calculates when steady traffic uses them up. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { Allowance } from "../../engine/netfilter/allowance.ts";
-import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
-import { NftLimit, NftQuota } from "../../engine/netfilter/nft/nft-test.ts";
+import { isAlive } from "../../engine/netfilter/nft/nft-dynamic-set.ts";
+import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
+import { elementsOf, lookupOf, type NftElement } from "../../engine/netfilter/nft/nft-set.ts";
+import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
+import { NftLimit, NftQuota, type NftTest } from "../../engine/netfilter/nft/nft-test.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import type { Lab } from "../lab.ts";
 import { iptablesView, type RuleView, rulesIn } from "../rules/view.ts";
@@ -31,14 +34,38 @@ function iptablesAllowances(ns: NetNs, readNs: number): RuleAllowance[] {
     });
 }
 
+type Reading = Omit<RuleAllowance, "rule">;
+
+function readTest(test: NftTest | undefined, id: object, readNs: number): Reading[] {
+  const counts = test instanceof NftLimit || test instanceof NftQuota;
+  return counts ? [{ ...test.allowance(readNs), id, readNs }] : [];
+}
+
+/** Returns the highest count of each expression that the elements of a set have. */
+function readElements(elements: readonly NftElement[], readNs: number): Reading[] {
+  const readings = elements
+    .filter((element) => isAlive(element, readNs))
+    .flatMap(({ life }) => life?.tests.flatMap((test, i) => readTest(test, life.states[i], readNs)) ?? []);
+  const highest = new Map<object, Reading>();
+  for (const one of readings) if (one.used >= (highest.get(one.id)?.used ?? 0)) highest.set(one.id, one);
+  return [...highest.values()];
+}
+
+function readStatement(table: NftTable, statement: NftStatement, readNs: number): Reading[] {
+  if (statement.kind === "test") return readTest(statement.test, statement.test, readNs);
+  if (statement.kind === "named")
+    return readTest(table.object(statement.object, statement.name)?.test, statement, readNs);
+  const lookup = lookupOf(statement);
+  return lookup === null ? [] : readElements(elementsOf(table, lookup), readNs);
+}
+
 function nftablesAllowances(ns: NetNs, readNs: number): RuleAllowance[] {
   const chains = nftOf(ns).tables.flatMap((table) => table.chains);
   return chains.flatMap((chain) =>
     chain.rules.flatMap(({ statements }, i) =>
       statements
-        .flatMap((one) => (one.kind === "test" ? one.test : []))
-        .filter((test) => test instanceof NftLimit || test instanceof NftQuota)
-        .map((test) => ({ ...test.allowance(readNs), id: test, rule: rulesIn(ns, chain)[i], readNs })),
+        .flatMap((statement) => readStatement(chain.table, statement, readNs))
+        .map((reading) => ({ ...reading, rule: rulesIn(ns, chain)[i] })),
     ),
   );
 }

@@ -1,4 +1,5 @@
 /** `meshwire check --from --to`: measures the limits of one path by experiment, and gives the verdict. */
+import { NAT_NO_PORT } from "../../engine/netfilter/conntrack/conn-history.ts";
 import { MS } from "../../engine/sim/sim.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
@@ -44,6 +45,14 @@ function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {
     if (!mayBeProxy(owner.comm)) return [];
     return `the path ends at ${owner.comm}; if it is a proxy, its own timeouts and the path to its backends were not checked`;
   });
+}
+
+/** The engine lacks nf_nat_used_tuple_harder, which evicts an entry in TIME_WAIT when ports run out. */
+function portReuseWarnings({ target }: Prober, path: PathLimits | null): string[] {
+  if (target.protocol !== "tcp" || path?.rate?.setting !== NAT_NO_PORT.setting) return [];
+  return [
+    "the rate is that of Linux 6.1; newer kernels can reuse NAT ports in TIME_WAIT, and may sustain a much higher rate",
+  ];
 }
 
 /** A gateway that sets no limit might set one with other values, so every gateway on the path counts. */
@@ -101,7 +110,9 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
       [...assumedOn(routes, path), ...assumedBehind(lab, faults)],
       ({ machine, key }) => `${machine} ${key}`,
     ),
-    warnings: [...new Set([...proxyWarnings(lab, routes), ...prober.warnings])],
+    warnings: [
+      ...new Set([...proxyWarnings(lab, routes), ...portReuseWarnings(prober, path), ...prober.warnings]),
+    ],
   };
 }
 

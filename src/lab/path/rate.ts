@@ -99,7 +99,7 @@ export class RateSearch {
   private bisect(passed: number, failed: number, refusal: Capacity): PathLimits["rate"] {
     if (failed / passed < RESOLUTION) return this.limitAt(passed, refusal);
     const middle = Math.max(failed / 8, Math.sqrt(passed * failed));
-    const found = this.trial(middle);
+    const found = this.trial(middle, SEARCH_CONNECTIONS, true);
     return found === null ? this.bisect(middle, failed, refusal) : this.bisect(passed, middle, found);
   }
 

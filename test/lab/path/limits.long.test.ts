@@ -41,6 +41,26 @@ test("a large burst does not hide a rate limit", () => {
   expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
 });
 
+const LIMIT = "rate over 10/second burst 3000 packets";
+test.each([
+  ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
+  ["set", "add set ip f s { type ipv4_addr; flags dynamic; };", `update @s { ip saddr limit ${LIMIT} }`],
+  ["named limit", `add limit ip f l { ${LIMIT}; };`, 'limit name "l"'],
+])("the burst of an nftables %s does not hide its rate", (_, declaration, match) => {
+  const source = chain([
+    `srv$ nft 'add table ip f; ${declaration} add chain ip f i { type filter hook input priority 0; }'`,
+    `srv$ nft 'add rule ip f i ct state new ${match} drop'`,
+  ]);
+  const { verdict, path } = check(source, { minRate: 12 });
+  expect(verdict).toBe("false");
+  expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
+});
+
+test("a rate that NAT ports limit names the kernel version", () => {
+  const rule = "r1$ iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 5000-5009";
+  expect(check(chain([rule])).warnings.join()).toContain("the rate is that of Linux 6.1");
+});
+
 test("a gateway's rate names its assumed rest", () => {
   expect(check(chain([], "nat: { like: azure-lb, quota: 64 }")).path).toMatchObject({
     connections: { assumed: [] },
