@@ -19,7 +19,7 @@ export class Instance {
   readonly context: ToolContext;
   readonly sandbox: Sandbox;
   /** The first message with which the program would exit, or "". */
-  complaint = "";
+  fatalError = "";
   private readonly launch: Launch;
   private readonly files: () => FileTree;
   private process: Process;
@@ -138,7 +138,7 @@ export class Instance {
     if (context === null || this.printed > MAX_OUTPUT) return;
     this.printed += stdout.length + stderr.length;
     checkInstallation(stderr);
-    this.complaint ||= FATAL.exec(stdout + stderr)?.[0] ?? "";
+    this.fatalError ||= FATAL.exec(stdout + stderr)?.[0] ?? "";
     if (stdout !== "") context.print(stdout);
     if (stderr !== "") (context.printError ?? context.print)(stderr);
   }

@@ -149,8 +149,8 @@ class RealPrograms implements EventSink {
     if (this.originMs === null) this.scheduleTick();
     this.synchronize();
     const result = yield* instance.serve(status);
-    if (result !== 0 && instance.complaint !== "")
-      this.failure ??= `the real ${name} ${version} on ${context.machine.name} exited: ${instance.complaint}`;
+    if (result !== 0 && instance.fatalError !== "")
+      this.failure ??= `the real ${name} ${version} on ${context.machine.name} exited: ${instance.fatalError}`;
     return result;
   }
 }

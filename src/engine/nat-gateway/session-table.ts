@@ -148,7 +148,7 @@ export class SessionTable implements SessionOwner {
     this.recount();
   }
 
-  /** Counts the held ports anew, which also discards stale deadlines and searches. */
+  /** Counts the held ports again, which also discards stale deadlines and searches. */
   private recount(): void {
     this.held = new HeldPorts();
     for (const session of this.sessions.values())

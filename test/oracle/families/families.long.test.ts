@@ -24,7 +24,7 @@ test.each(OPAQUE_ROWS)("%s is not modelled for IPv6", (rule) => {
   live.shell(MACHINE, expand(6, commandOf(rule)));
   expect(note).not.toHaveBeenCalled();
   live.shell(MACHINE, "nc -z -w 1 ::1 21");
-  expect(note.mock.calls[0][0]).toMatch(/-[mj] \w+ for IPv6/);
+  expect(note.mock.calls[0][0].what).toMatch(/-[mj] \w+ for IPv6/);
 });
 
 /** Linux stops tracking when the last rule that needs it is deleted, and meshwire does not. */

@@ -52,10 +52,11 @@ export const NGINX_SUPPORT = new SettingTable([
   noEffect(
     `accept_mutex*, aio*, debug_*, directio*, env, load_module, lock_file, master_process, multi_accept, open_*,
     pcre_jit, pid, read_ahead, sendfile*, thread_pool, timer_resolution, use, user, worker_cpu_affinity,
-    worker_priority, worker_processes, worker_rlimit_*, working_directory, zone, *_hash_bucket_size,
+    worker_priority, worker_rlimit_*, working_directory, *_hash_bucket_size,
     *_hash_max_size, *_pool_size, *_temp_path, listen bind, listen ipv6only, listen reuseport`,
     "they configure processes, memory and file access",
   ),
+  noEffect("worker_processes, zone", "several workers without a zone leave a failover undecided"),
   noEffect(
     "log_not_found, log_subrequest, rewrite_log, uninitialized_variable_warn",
     "they change only the log",
