@@ -17,7 +17,7 @@ test.each([
   ["10\u00b5s", 10_000, 10_000, 0],
   ["10\u03bcs", 10_000, 10_000, 0],
   ["2h", 7.2e12, 7.2e12, 7.2e12],
-  ["1min", 6e10, expect.stringContaining('unknown unit "min"'), 0],
+  ["1min", 6e10, expect.stringContaining('unknown unit "min"'), 6e10],
   ["1d", 8.64e13, expect.stringContaining('unknown unit "d"'), 8.64e13],
 ])("parses %s in a lab file, in docker and in haproxy", (text, page, docker, haproxy) => {
   expect([pageTime(text), go(text), haproxyTime(text)]).toEqual([page, docker, haproxy]);
