@@ -15,6 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
+import { sharedCore } from "./shared-core.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const LABS = join(ROOT, "bench/workloads");
@@ -57,10 +58,9 @@ function checkOut(commit: string, scratch: string): string {
 
 /** Runs the program of a checkout on the last core that this process may use. Throws if the program fails. */
 async function cpuSeconds(checkout: string, args: readonly string[], scratch: string): Promise<number> {
-  const [, core] = /^Cpus_allowed_list:.*?(\d+)$/m.exec(readFileSync("/proc/self/status", "utf8"))!;
   const { stderr } = await promisify(execFile)(
     "taskset",
-    ["-c", core, process.execPath, "--import", CPU_AT_EXIT, join(checkout, PROGRAM), ...args],
+    ["-c", sharedCore(), process.execPath, "--import", CPU_AT_EXIT, join(checkout, PROGRAM), ...args],
     {
       cwd: mkdtempSync(join(scratch, "run-")),
       // The code cache depends on earlier runs, so both programs must have the same history.

@@ -36,6 +36,7 @@ const PACKAGES = {
   conntrack: "conntrack",
   curl: "curl",
   ethtool: "ethtool",
+  "g++": "g++",
   grep: "grep",
   haproxy: "haproxy",
   ip: "iproute2",
@@ -52,8 +53,10 @@ const PACKAGES = {
   "redis-server": "redis-server",
   ss: "iproute2",
   sysctl: "procps",
+  taskset: "util-linux",
   tc: "iproute2",
   tcpdump: "tcpdump",
+  time: "time",
   tshark: "tshark",
   turnserver: "coturn",
   turnutils_natdiscovery: "coturn",
@@ -140,6 +143,12 @@ const FEATURES = {
     programs: [],
     isPresent: () => succeeds("sh", "-c", "command -v traefik"),
   },
+  "ns-3": {
+    name: "ns-3",
+    debianPackage: "libns3-dev",
+    programs: [],
+    isPresent: () => existsSync("/usr/include/ns3/simulator.h"),
+  },
   glibc: {
     name: "glibc",
     advice: "run on a Linux distribution that has it",
@@ -182,9 +191,11 @@ export function findMissing(...requirements: Requirement[]): Missing[] {
   });
 }
 
-/** Returns the Debian packages of the programs that are not installed. `.ci/run` installs them. */
+/** Returns the Debian packages of the programs and libraries that are not installed. `.ci/run` installs them. */
 export const missingPackages = (): string[] => [
-  ...new Set(findMissing(...(Object.keys(PACKAGES) as Program[])).map(({ debianPackage }) => debianPackage!)),
+  ...new Set(
+    findMissing(...(Object.keys(PACKAGES) as Program[]), "ns-3").map(({ debianPackage }) => debianPackage!),
+  ),
 ];
 
 /** Describes what is missing and how to get it, in one line. */
