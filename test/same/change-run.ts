@@ -3,6 +3,8 @@
  * frames and counters that follow.
  *
  *     a 10.0.1.2 -- eth0 10.0.1.1  r  10.0.2.1 eth1 -- b 10.0.2.2, c 10.0.2.3
+ *
+ * With IPv6, the holder of 10.0.N.H also has fd0N::H.
  */
 import { networkView } from "../../src/engine/api/network.ts";
 import type { NetworkView, UdpSocket } from "../../src/engine/api/types.ts";
@@ -19,6 +21,7 @@ type Script = string;
 
 /** A configuration, and the traffic that passes through it. */
 export interface Topology {
+  readonly hasIpv6?: boolean;
   readonly setup: Script;
   /** UDP flows to port 7, as the sender's namespace and the destination address. */
   readonly flows: readonly (readonly [from: string, to: string])[];
@@ -49,6 +52,24 @@ machines:
 `,
 );
 
+const nic6 = (net: number, host: number): string =>
+  `{ address: 10.0.${net}.${host}, address6: "fd0${net}::${host}" }`;
+
+const LAB6 = loadLabFile(
+  "changes6.md",
+  `---
+segments:
+  left: { subnet: 10.0.1.0/24, subnet6: "fd01::/64" }
+  right: { subnet: 10.0.2.0/24, subnet6: "fd02::/64" }
+machines:
+  a: { left: ${nic6(1, 2)} }
+  r: { left: ${nic6(1, 1)}, right: ${nic6(2, 1)}, forward: true }
+  b: { right: ${nic6(2, 2)} }
+  c: { right: ${nic6(2, 3)} }
+---
+`,
+);
+
 /** Enough for every machine on a tunnel's path to record its part, one after the other. */
 const WARM_ROUNDS = 10;
 const ROUNDS = 3;
@@ -63,25 +84,28 @@ export class ChangeRun {
   readonly servers = new Map<string, UdpSocket>();
   /** The number of packets that `r` replayed in the last round before the change. */
   replayed = 0;
+  payloadBytes = 600;
   private readonly row: Row;
   private readonly senders: (() => void)[];
 
   constructor(row: Row, flowCache: boolean) {
     this.row = row;
-    this.live = new LabFileRun(LAB, { traces: false, recordRun: false, flowCache }).live;
+    const file = row.topology.hasIpv6 ? LAB6 : LAB;
+    this.live = new LabFileRun(file, { traces: false, recordRun: false, flowCache }).live;
     this.net = networkView(this.live.lab);
     this.host = this.live.netns("r", "host");
     for (const kernel of this.live.lab.kernels.values()) kernel.flowCache.warmupPackets = 0;
     this.shell(`${row.topology.setup}\n${row.setup}`);
+    const wildcard = row.topology.hasIpv6 ? "::" : undefined;
     for (const place of row.topology.servers) {
-      const server = this.net.at(place).openUdp({ port: 7 });
+      const server = this.net.at(place).openUdp({ port: 7, address: wildcard });
       server.onDatagram(({ data, ...from }) => this.attempt(() => server.send(data, from)));
       this.servers.set(place, server);
     }
     this.senders = row.topology.flows.map(([from, address], i) => {
-      const client = this.net.at(from).openUdp({ port: 5000 + i });
+      const client = this.net.at(from).openUdp({ port: 5000 + i, address: wildcard });
       client.onDatagram(() => {});
-      return () => client.send("x".repeat(600), { address, port: 7 });
+      return () => client.send("x".repeat(this.payloadBytes), { address, port: 7 });
     });
   }
 

@@ -1,10 +1,21 @@
 /** The configurations of `r` that the rows of the invalidation table start from. `change-run.ts` draws the network. */
-import type { Row, Topology } from "./change-run.ts";
+import { MS } from "../../src/engine/sim/sim.ts";
+import type { ChangeRun, Row, Topology } from "./change-run.ts";
 
 /** Returns a function that makes a row from a change and any further setup. */
-const rowsOf =
+export const rowsOf =
   (topology: Topology) =>
   (change: Row["change"], setup = ""): Row => ({ topology, setup, change });
+
+/** Returns a change that keeps the flows alive for a number of seconds. */
+export const trickle =
+  (seconds: number) =>
+  (run: ChangeRun): void => {
+    for (let step = 0; step < 10; step++) {
+      run.net.wait(seconds * 100 * MS);
+      run.send(2);
+    }
+  };
 
 const COUNTERS = "ip -s link; ip -s neigh; nstat -as";
 
@@ -117,6 +128,18 @@ export const encrypted = rowsOf({
     ip xfrm state add ${sa(256)}; ip xfrm policy add ${POLICY}`,
   status: `${COUNTERS}; ip -s xfrm state; ip -s xfrm policy; cat /proc/net/xfrm_stat`,
 });
+
+/** Returns the commands that encrypt VXLAN between two addresses of either family. */
+export function encryptVxlan(local: string, remote: string): string[] {
+  const [out, back] = [`src ${local} dst ${remote}`, `src ${remote} dst ${local}`];
+  const esp = "proto esp spi 256 mode transport";
+  return [
+    ...[out, back].map(
+      (ends) => `ip xfrm state add ${ends} ${esp} aead 'rfc4106(gcm(aes))' 0x${"11".repeat(20)} 64`,
+    ),
+    `ip xfrm policy add ${out} proto udp dport 4789 dir out tmpl ${out} ${esp}`,
+  ];
+}
 
 const privateKey = (id: number): string => Buffer.alloc(32, id).toString("base64");
 export const wgPeer = (id: number): string => `wg set wg0 peer $(echo ${privateKey(id)} | wg pubkey)`;

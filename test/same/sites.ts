@@ -29,6 +29,8 @@ export interface Site {
   readonly places: Readonly<Record<Role, readonly Place[]>>;
   /** Replaces {@link CHANGES}. */
   readonly changes?: readonly Change[];
+  /** The mean number of rounds between two changes. The default is 8. */
+  readonly roundsPerChange?: number;
   /** A further command that prints counters. */
   readonly status?: string;
 }

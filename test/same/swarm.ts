@@ -114,7 +114,7 @@ export class SwarmWorld {
     const { prng } = this;
     const { lab } = this.run.live;
     for (let round = 0; round < this.rounds; round++) {
-      if (prng.below(8) === 0) this.change();
+      if (prng.below(this.site.roundsPerChange ?? 8) === 0) this.change();
       if (this.short !== null) this.playShort(this.short);
       for (const conversation of this.conversations)
         for (let i = prng.pick([0, 1, 1, 3]); i > 0; i--)
