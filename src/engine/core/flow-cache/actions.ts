@@ -127,7 +127,7 @@ export interface SegmentTracker {
    * path.
    */
   read(skb: Skb, off: number): boolean;
-  /** Reports whether the segment is the next in sequence, so that the slow path would certainly accept it. */
+  /** Reports whether the segment is within the window, so that the slow path would certainly accept it. */
   expects(context: unknown, conn: FlowOwner, dir: number): boolean;
   follow(context: unknown, conn: FlowOwner, dir: number): void;
 }

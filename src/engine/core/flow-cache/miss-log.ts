@@ -8,7 +8,7 @@ export const MISS = {
   PAUSES: "NIC pauses",
   BRIDGE_PORT: "a NIC that is a bridge port",
   UPSTREAM: "a tunnel packet that an earlier step did not replay",
-  IRREGULAR: "a packet that is out of order, or at the edge of a rate limit",
+  IRREGULAR: "a packet that is outside the TCP window, or at the edge of a rate limit",
   TOO_LONG: "a packet that exceeds the MTU",
   RECORDING: "a new or changed flow",
   NOT_DELIVERED: "a packet that is dropped or waits for ARP",

@@ -1,13 +1,15 @@
 /**
  * TCP tracking for packets that hit the flow cache (core/flow-cache). It has the same effect as `tcpPacket`,
- * but handles only in-order, in-window segments of an established connection.
+ * but handles only in-window segments of an established connection. They include retransmissions and SACKs.
  */
 
 import type { SegmentTracker } from "../../core/flow-cache/actions.ts";
-import { TCP_HLEN, tcpDoff } from "../../wire/tcp.ts";
+import { TCP_HLEN } from "../../wire/tcp.ts";
 import { type Conn, type CtDir, IP_CT_DIR_ORIGINAL, TCP_CONNTRACK_ESTABLISHED } from "./conn.ts";
 import type { Conntrack } from "./conntrack-net.ts";
 import {
+  highestSack,
+  IP_CT_TCP_FLAG_SACK_PERM,
   MAX_ACK_WINDOW,
   TCP_ACK_SET,
   TcpSegment,
@@ -15,20 +17,24 @@ import {
   tcpCountRetransmission,
   tcpLifetime,
 } from "./tcp-window.ts";
-
-/** NOP, NOP, Timestamps: the usual options of a data segment (RFC 7323, appendix A). */
-const ONLY_TIMESTAMPS = 0x0101080a;
-const TIMESTAMPS_HLEN = 32;
+import type { TcpPeer } from "./track.ts";
 
 const segment = new TcpSegment();
+/** The highest edge of the segment's ACK and SACK blocks, which are parsed once for all connections on its path. */
+const highest = { sack: 0 };
+
+/** Returns the highest acknowledged sequence number. SACK blocks count only if the receiver has permitted them. */
+function ackFor(receiver: TcpPeer): number {
+  return (receiver.flags & IP_CT_TCP_FLAG_SACK_PERM) !== 0 ? highest.sack : segment.ack;
+}
 
 export const tcpFollower: SegmentTracker = {
   read({ view, tail }, off) {
     segment.read(view, off, tail);
-    if (segment.win === 0) return false;
-    const headerLen = tcpDoff(view, off);
-    if (headerLen === TCP_HLEN) return true;
-    return headerLen === TIMESTAMPS_HLEN && view.getInt32(off + TCP_HLEN) === ONLY_TIMESTAMPS;
+    const { win, headerLen } = segment;
+    if (win === 0 || headerLen < TCP_HLEN || off + headerLen > tail) return false;
+    highest.sack = headerLen === TCP_HLEN ? segment.ack : highestSack(segment);
+    return true;
   },
 
   expects(context, owner, dir) {
@@ -37,11 +43,12 @@ export const tcpFollower: SegmentTracker = {
     const sender = dir === IP_CT_DIR_ORIGINAL ? tcp.orig : tcp.repl;
     const receiver = dir === IP_CT_DIR_ORIGINAL ? tcp.repl : tcp.orig;
     const ackWindow = sender.maxWin > MAX_ACK_WINDOW ? sender.maxWin : MAX_ACK_WINDOW;
+    const sack = ackFor(receiver);
     return (
-      segment.seq === sender.end &&
+      ((segment.end - (sender.end - receiver.maxWin - 1)) | 0) > 0 &&
       ((segment.end - sender.maxEnd) | 0) <= 0 &&
-      ((segment.ack - receiver.end) | 0) <= 0 &&
-      ((segment.ack - (receiver.end - ackWindow - 1)) | 0) > 0 &&
+      ((sack - receiver.end) | 0) <= 0 &&
+      ((sack - (receiver.end - ackWindow - 1)) | 0) > 0 &&
       conn.timeoutNs > (context as Conntrack).now
     );
   },
@@ -51,8 +58,9 @@ export const tcpFollower: SegmentTracker = {
     const ct = context as Conntrack;
     const tcp = conn.tcp!;
     const { seq, ack, end, win } = segment;
-    if (dir === IP_CT_DIR_ORIGINAL) tcpAdvance(tcp.orig, tcp.repl, segment, end, ack, ack);
-    else tcpAdvance(tcp.repl, tcp.orig, segment, end, ack, ack);
+    const sender = dir === IP_CT_DIR_ORIGINAL ? tcp.orig : tcp.repl;
+    const receiver = dir === IP_CT_DIR_ORIGINAL ? tcp.repl : tcp.orig;
+    tcpAdvance(sender, receiver, segment, end, ack, ackFor(receiver));
     tcpCountRetransmission(tcp, dir as CtDir, seq, ack, end, win);
     tcp.lastIndex = TCP_ACK_SET;
     tcp.lastDir = dir as CtDir;

@@ -114,7 +114,7 @@ export function tcpSenderOptions(segment: TcpSegment, peer: TcpPeer): void {
 }
 
 /** Returns the highest acknowledged sequence number, including SACK blocks (tcp_sack). */
-function highestSack(segment: TcpSegment): number {
+export function highestSack(segment: TcpSegment): number {
   const { view, off } = segment;
   let sack = segment.ack;
   if (hasTimestampAlone(view, off)) return sack;

@@ -76,7 +76,6 @@ export const TCPOPTSTRIP: XtTarget<TcpoptstripTarget> = {
       finish: () => ({ name: "TCPOPTSTRIP", options }),
     };
   },
-  cacheable: true,
   reads: () => "path",
   save: ({ options }) => (options.length === 0 ? "" : ` --strip-options ${options.join(",")}`),
   print: ({ options }, numeric) => {
