@@ -33,9 +33,11 @@ import {
   SERVICE,
   sa,
   sets,
+  trickle,
   wgKey,
   wgPeer,
 } from "./change-topologies.ts";
+import { DEPRECATED_SOURCE, IPV6_EVENTS } from "./ipv6-rows.ts";
 
 const OTHER_MAC = "02:00:00:00:00:99";
 const VIA_C = "10.0.5.5 via 10.0.2.3";
@@ -337,6 +339,7 @@ export const CALLERS: Readonly<Record<string, string | Readonly<Record<string, R
     ),
     "a MAC address moves to another VTEP": overlay(announce("c/host/vx", REMOTE_MAC), "ping -c 1 10.0.2.3"),
   },
+  "engine/ipv6/addrconf.ts": { "the source address of a tunnel is deprecated": DEPRECATED_SOURCE },
   "engine/xfrm/xfrm-net.ts": "xfrmStateDel",
   "engine/xfrm/xfrm-output.ts": {
     "an SA reaches its packet limit": encrypted("", `ip xfrm state add ${sa(257)} limit packet-hard 13`),
@@ -345,16 +348,6 @@ export const CALLERS: Readonly<Record<string, string | Readonly<Record<string, R
     "a faulty offload is turned on": overlay("ethtool -K eth1 tx on"),
   },
 };
-
-/** Returns a change that keeps the flows alive for a number of seconds. */
-const trickle =
-  (seconds: number): Row["change"] =>
-  (run) => {
-    for (let step = 0; step < 10; step++) {
-      run.net.wait(seconds * 100 * MS);
-      run.send(2);
-    }
-  };
 
 /** Further changes to rules, tunnels, sets and limits. Most need no invalidation, because a replay checks for them. */
 const EVENTS: Readonly<Record<string, Row>> = {
@@ -384,5 +377,6 @@ const EVENTS: Readonly<Record<string, Row>> = {
 export const ROWS: readonly (readonly [name: string, row: Row])[] = [
   ...Object.entries(OPERATIONS),
   ...Object.entries(EVENTS),
+  ...Object.entries(IPV6_EVENTS),
   ...Object.values(CALLERS).flatMap((rows) => (typeof rows === "string" ? [] : Object.entries(rows))),
 ];

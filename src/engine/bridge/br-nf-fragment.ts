@@ -4,6 +4,7 @@
  */
 
 import { DROP } from "../core/drop-reason.ts";
+import { rec } from "../core/flow-cache/recorder.ts";
 import type { Skb } from "../core/skb.ts";
 import { type FragmentOutput, ipDoFragment } from "../ipv4/ip-do-fragment.ts";
 import { ip6Fragment } from "../ipv6/ip6-output.ts";
@@ -16,6 +17,7 @@ import { IP_DF, ipFragOff } from "../wire/ipv4.ts";
  */
 export function brNfIpFragment<To>(skb: Skb, devMtu: number, to: To, xmit: FragmentOutput<To>): boolean {
   const mtu = skb.fragMaxSize > 0 && skb.fragMaxSize < devMtu ? skb.fragMaxSize : devMtu;
+  if (rec !== null && skb.gsoSize === 0) rec.limitLength(mtu - skb.length);
   if (skb.length <= mtu || skb.gsoSize !== 0) return false;
   if (skb.protocol === ETH_P_IPV6) {
     ip6Fragment(skb, devMtu, ETH_HLEN, to, xmit);

@@ -22,7 +22,7 @@ export interface Ipv6Ops {
   deviceMtu(dev: NetDevice): number;
   /** Returns the automatic flow label of a local packet that has its header. */
   flowLabel(ns: NetNs, skb: Skb): number;
-  localOut(ns: NetNs, skb: Skb): boolean;
+  localOut(ns: NetNs, skb: Skb, routeHash: number): boolean;
   output(skb: Skb): boolean;
   /** Sends an ICMPv6 error about a packet without consuming it. */
   icmpSend(ns: NetNs, skb: Skb, type: number, code: number, info: number): void;

@@ -5,6 +5,7 @@
  */
 
 import { SysError } from "../../util/errors.ts";
+import { rec } from "../core/flow-cache/recorder.ts";
 import { FLOWI_FLAG_LOOSE_OIF, FLOWI_FLAG_REACHABLE } from "../core/flowi.ts";
 import { SEC } from "../sim/sim.ts";
 import { prefixToMask } from "../wire/address.ts";
@@ -182,6 +183,7 @@ export function isRouterDown({ dev, gateway, paths }: FibAlias): boolean {
   if (paths.length > 0) return paths.every(isRouterDown);
   const n = gateway === 0 ? null : neighLookup(dev!.ns, dev!, gateway);
   if (n?.nudState !== NUD_FAILED) return false;
+  if (rec !== null) rec.abort("a route that depends on neighbour state");
   if (n.dev.ns.kernel.sim.now > n.updatedNs + ROUTER_PROBE_NS) neighProbeOnce(n);
   return true;
 }

@@ -2,7 +2,6 @@
 
 import { FLOW_NONE } from "../core/flow-cache/flow-id.ts";
 import { applyLazyEncap } from "../core/flow-cache/lazy-encap.ts";
-import { rec } from "../core/flow-cache/recorder.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
 import { ETH_P_IP, ETH_P_IPV6 } from "../wire/ethernet.ts";
@@ -10,7 +9,7 @@ import { IP_HLEN } from "../wire/ipv4.ts";
 import { IP6_HLEN } from "../wire/ipv6.ts";
 
 /** Room for a tunnel's headers over IPv6, and for ESP or VXLAN around them. */
-const OUTER_HEADROOM = 160;
+const OUTER_HEADROOM = 144;
 
 /** Returns the least length of the IP header after an EtherType, or 0 if the namespace has no such IP family. */
 export function innerHeaderLen(ns: NetNs, type: number): number {
@@ -18,9 +17,10 @@ export function innerHeaderLen(ns: NetNs, type: number): number {
   return type === ETH_P_IPV6 && ns.ipv6 !== null ? IP6_HLEN : 0;
 }
 
-/** Prepares a packet of either family for an IPv6 underlay, where no flow is cached. It may replace the buffer. */
+/** Makes room for the headers of an IPv6 underlay. It may replace the buffer. */
 export function udpTunnel6Prepare(skb: Skb): void {
-  if (rec !== null) rec.abort("IPv6");
+  if (skb.data >= OUTER_HEADROOM) return;
+  // Pending rewrites and flow IDs stand for offsets in the old buffer.
   applyLazyEncap(skb);
   skb.flow = FLOW_NONE;
   skb.pool.cowHead(skb, OUTER_HEADROOM);

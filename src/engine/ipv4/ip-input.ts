@@ -10,7 +10,7 @@ import {
   RTN_UNICAST,
 } from "../core/dst.ts";
 import type { PendingCounters } from "../core/flow-cache/actions.ts";
-import { rec } from "../core/flow-cache/recorder.ts";
+import { type FlowRecorder, rec } from "../core/flow-cache/recorder.ts";
 import { NF_ACCEPT, NF_INET_LOCAL_IN, NF_INET_PRE_ROUTING, nfHook } from "../core/hooks.ts";
 import { IFF_LOOPBACK, type NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
@@ -239,8 +239,7 @@ function ipLocalDeliverFinish(skb: Skb): void {
   const transport = net.protocols[protocol];
   if (transport !== null) {
     snmpInc(ns, MIB.IpInDelivers);
-    if (rec !== null && protocol === IPPROTO_TCP) rec.deliver(transportRcv, transport, skb);
-    else if (rec !== null && protocol === IPPROTO_ESP) rec.handOff(transportRcv, transport, skb);
+    if (rec !== null) recordDelivery(rec, transport, protocol, skb);
     transport.rcv(skb);
     return;
   }
@@ -271,6 +270,17 @@ function dropByPolicy(ns: NetNs, skb: Skb, protocol: number): void {
  */
 function transportRcv(skb: Skb, transport: NetProtocol): void {
   transport.rcv(skb);
+}
+
+/** Ends a recorded path at TCP or ESP. A UDP path continues to its socket. */
+export function recordDelivery(
+  recorder: FlowRecorder,
+  transport: NetProtocol,
+  protocol: number,
+  skb: Skb,
+): void {
+  if (protocol === IPPROTO_TCP) recorder.deliver(transportRcv, transport, skb);
+  else if (protocol === IPPROTO_ESP) recorder.handOff(transportRcv, transport, skb);
 }
 
 /** Sends ICMP time exceeded about the first fragment of a datagram, unless it is only passing through (ip_expire). */

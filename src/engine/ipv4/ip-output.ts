@@ -89,7 +89,7 @@ export function ipFinishHeader(skb: Skb): void {
  * rule dropped it (EPERM). An encrypted tunnel passes a non-zero `routeHash` for `FlowCache.sendTunnel`.
  */
 export function ipLocalOut(ns: NetNs, skb: Skb, routeHash = 0): boolean {
-  if (skb.protocol === ETH_P_IPV6 && ns.ipv6 !== null) return ns.ipv6.localOut(ns, skb);
+  if (skb.protocol === ETH_P_IPV6 && ns.ipv6 !== null) return ns.ipv6.localOut(ns, skb, routeHash);
   const { kernel } = ns;
   const { flowCache } = kernel;
   kernel.enter();

@@ -117,7 +117,11 @@ function age(in6: Inet6Device, ifa: Inet6Addr): void {
   const ageNs = in6.dev.ns.kernel.sim.now - stampNs;
   const isDeprecated = ageNs >= preferredSec * SEC;
   const nextSec = isDeprecated ? validSec : Math.min(preferredSec, validSec);
-  if (isDeprecated) ifa.flags |= IFA_F_DEPRECATED;
+  if (isDeprecated) {
+    ifa.flags |= IFA_F_DEPRECATED;
+    // A tunnel without a local address selects its source for every packet.
+    in6.dev.ns.kernel.invalidateFlows();
+  }
   if (ageNs >= validSec * SEC) inet6DelAddress(in6, ifa);
   else if (nextSec !== FOREVER) timer.armAt(stampNs + nextSec * SEC);
 }

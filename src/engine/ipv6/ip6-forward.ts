@@ -1,6 +1,7 @@
 /** IPv6 forwarding (ip6_forward in net/ipv6/ip6_output.c). */
 
 import { DROP, type DropReason } from "../core/drop-reason.ts";
+import { rec } from "../core/flow-cache/recorder.ts";
 import { NF_ACCEPT, NF_INET_FORWARD, nfHook } from "../core/hooks.ts";
 import { IFF_LOOPBACK, IFF_NOARP } from "../core/net-device.ts";
 import { IPSKB_FORWARDED, PACKET_HOST, type Skb } from "../core/skb.ts";
@@ -36,6 +37,7 @@ export function ip6Forward(net: Ipv6Net, skb: Skb): void {
   if (net.xfrmRouteForward !== null) mtu = net.xfrmRouteForward(ns, skb, mtu);
   if (mtu === 0) return;
   mtu = Math.max(mtu, IPV6_MIN_MTU);
+  if (rec !== null) rec.limitLength(mtu - skb.length);
   if (skb.length > mtu && !ip6MayFragment(skb, mtu)) {
     snmpInc(net, MIB_IN_TOO_BIG);
     snmpInc(net, MIB.IpFragFails);

@@ -15,6 +15,7 @@ import {
 } from "../core/skb.ts";
 import { MIB, snmpInc, snmpUpdPo } from "../core/snmp.ts";
 import { IP_DEFRAG_LOCAL_DELIVER } from "../inet/ip-fragment.ts";
+import { recordDelivery } from "../ipv4/ip-input.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { skbSetRoute } from "../ipv4/route/route.ts";
 import { icmpType } from "../wire/icmp.ts";
@@ -59,7 +60,6 @@ const TABLE_FULL = ipv6Opaque("an address beyond the limits of the address table
 
 /** Validates a received packet with `data` at its header, and runs PRE_ROUTING (ipv6_rcv). Consumes the packet. */
 export function ip6Rcv(skb: Skb, dev: NetDevice): void {
-  if (rec !== null) rec.abort("IPv6");
   if (skb.pktType === PACKET_OTHERHOST) {
     dev.rxOtherhost++;
     skb.drop(DROP.OTHERHOST);
@@ -199,6 +199,7 @@ function ip6ProtocolDeliver(net: Ipv6Net, skb: Skb): void {
   const isRaw = ipv4Of(ns).raw !== null && ipv4Of(ns).rawDeliver?.(skb, proto) === true;
   const transport = net.protocols[proto];
   if (transport !== null || isRaw || proto === NEXTHDR_NONE) snmpInc(net, MIB.IpInDelivers);
+  if (rec !== null && transport !== null) recordDelivery(rec, transport, proto, skb);
   if (transport !== null) transport.rcv(skb);
   else if (isRaw || proto === NEXTHDR_NONE) skb.consume();
   else {

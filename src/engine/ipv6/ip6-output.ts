@@ -1,8 +1,9 @@
-/** IPv6 output and fragmentation (net/ipv6/ip6_output.c). The flow cache and offloads do not apply. */
+/** IPv6 output and fragmentation (net/ipv6/ip6_output.c). Offloads do not apply. */
 
 import { hash4 } from "../../util/hash.ts";
 import { DROP } from "../core/drop-reason.ts";
 import type { Dst } from "../core/dst.ts";
+import { FLOW_RECORDED, FLOW_REPLAYED } from "../core/flow-cache/key.ts";
 import { rec } from "../core/flow-cache/recorder.ts";
 import { NF_ACCEPT, NF_DROP, NF_INET_LOCAL_OUT, NF_INET_POST_ROUTING, nfHook } from "../core/hooks.ts";
 import { IFF_LOOPBACK } from "../core/net-device.ts";
@@ -66,16 +67,33 @@ export function ip6MakeFlowLabel(ns: NetNs, skb: Skb): number {
 
 /**
  * Sends a routed local packet with `data` at its header (ip6_local_out). Consumes the packet. Returns false if a
- * netfilter rule dropped it.
+ * netfilter rule dropped it. `routeHash` is as for `ipLocalOut`.
  */
-export function ip6LocalOut(ns: NetNs, skb: Skb): boolean {
-  if (rec !== null) rec.abort("IPv6");
-  ns.kernel.enter();
-  snmpUpdPo(ipv6Of(ns), MIB.IpOutRequests, MIB.IpExtOutOctets, skb.length);
-  const verdict = nfHook(ns, NF_INET_LOCAL_OUT, skb, null, skb.dst!.dev);
-  const passed = verdict === NF_ACCEPT ? ip6Output(skb) : verdict !== NF_DROP;
-  ns.kernel.leave();
+export function ip6LocalOut(ns: NetNs, skb: Skb, routeHash = 0): boolean {
+  const { kernel } = ns;
+  const { flowCache } = kernel;
+  kernel.enter();
+  const flow =
+    routeHash === 0
+      ? flowCache.send(ns, skb, socketRouteHash(skb))
+      : flowCache.sendTunnel(ns, skb, routeHash);
+  let passed = true;
+  if (flow !== FLOW_REPLAYED) {
+    snmpUpdPo(ipv6Of(ns), MIB.IpOutRequests, MIB.IpExtOutOctets, skb.length);
+    const verdict = nfHook(ns, NF_INET_LOCAL_OUT, skb, null, skb.dst!.dev);
+    passed = verdict === NF_ACCEPT ? ip6Output(skb) : verdict !== NF_DROP;
+    if (flow === FLOW_RECORDED) flowCache.stopRecording();
+  }
+  kernel.leave();
   return passed;
+}
+
+/**
+ * Hashes what a socket has decided besides the headers. The next hop depends on which routers answer, the device on
+ * the zone of the address, and the MTU on IPV6_MTU_DISCOVER.
+ */
+function socketRouteHash({ nextHop, dst, ipcb }: Skb): number {
+  return hash4(nextHop, dst!.idev.ifindex, ipcb, 0, 0);
 }
 
 /** Runs POST_ROUTING and sends the packet along `skb.dst` (ip6_output). The result is that of {@link ip6LocalOut}. */
@@ -97,6 +115,7 @@ export function ip6Output(skb: Skb): boolean {
   if (net.xfrmOutput?.(ns, skb, mark)) return true;
   const probes = (skb.ipcb & IPSKB_PMTU_PROBE) !== 0;
   const mtu = probes ? dev.mtu : dstMtu(ns, skb.dst!, ipDaddr(skb.view, skb.data));
+  if (rec !== null) rec.limitLength(mtu - skb.length);
   if (skb.length > mtu || (skb.fragMaxSize !== 0 && skb.length > skb.fragMaxSize))
     ip6Fragment(skb, mtu, 0, null, ip6FinishOutput2);
   else ip6FinishOutput2(skb);

@@ -1,6 +1,7 @@
 /** IPv6 route lookups and address classification (net/ipv6/route.c). */
 
 import { type Dst, type RouteType, RTN_ANYCAST, RTN_LOCAL, RTN_MULTICAST, RTN_UNICAST } from "../core/dst.ts";
+import { type FlowRecorder, rec } from "../core/flow-cache/recorder.ts";
 import type { Flowi } from "../core/flowi.ts";
 import { FLOWI_FLAG_REACHABLE } from "../core/flowi.ts";
 import type { NetDevice } from "../core/net-device.ts";
@@ -10,6 +11,7 @@ import type { Skb } from "../core/skb.ts";
 import { errnoOf, type FibAlias, RT_SCOPE_UNIVERSE, RT_TABLE_LOCAL } from "../inet/fib.ts";
 import { fibLookup } from "../inet/fib-rules.ts";
 import { isRouterDown } from "../inet/fib-table.ts";
+import { neighLookup } from "../inet/neighbour.ts";
 import { dissectFlow, flowHash } from "../ipv4/route/fib-multipath.ts";
 import { ipDaddr, ipSaddr, ipTos } from "../wire/inet.ts";
 import { IP6_LOOPBACK, type IpAddr, ipHash, ipIsMulticast, ipNeedsZone } from "../wire/ip-address.ts";
@@ -48,7 +50,17 @@ export function ip6Lookup(net: Ipv6Net, fl: Flowi, label = 0): FibAlias | null {
     return null;
   }
   fl.isMultipath = found.owner !== null && found.dev!.ifindex !== fl.oif;
-  return fl.isMultipath ? selectPath(net, fl, found, label) : found;
+  const path = fl.isMultipath ? selectPath(net, fl, found, label) : found;
+  if (rec !== null && (fl.flags & FLOWI_FLAG_REACHABLE) !== 0) recordRouter(rec, path);
+  return path;
+}
+
+/** Makes a flow depend on the router that a host has chosen, even if its path ends before the neighbour layer. */
+function recordRouter(recorder: FlowRecorder, { dev, gateway }: FibAlias): void {
+  if (gateway === 0 || dev!.hardHeaderLen === 0) return;
+  const router = neighLookup(dev!.ns, dev!, gateway);
+  if (router === null) recorder.abort("a route that depends on neighbour state");
+  else recorder.hop(router);
 }
 
 /** Routes a received unicast whose header is at `netOff`. Returns null with the errno in `net.fl.error`. */

@@ -16,7 +16,6 @@ import type { UdpSock } from "../socket/udp-sock.ts";
 import { ipEcnDecapsulate } from "../wire/ecn.ts";
 import { ETH_HLEN, ethSrcHi, ethSrcLo } from "../wire/ethernet.ts";
 import { ipSaddr, ipTos } from "../wire/inet.ts";
-import { IP6_HLEN } from "../wire/ipv6.ts";
 import { UDP_HLEN, udpCheck } from "../wire/udp.ts";
 import { VXLAN_HF_VNI, VXLAN_HLEN, vxlanFlags, vxlanReserved, vxlanVni } from "../wire/vxlan.ts";
 import type { VxlanSock } from "./vxlan-private.ts";
@@ -51,7 +50,6 @@ export function vxlanRcv(sk: UdpSock, skb: Skb): boolean {
   skb.data = off + VXLAN_HLEN;
   ethTypeTrans(skb, dev);
   const headerLen = innerHeaderLen(dev.ns, skb.protocol);
-  if (rec !== null && headerLen === IP6_HLEN) rec.abort("IPv6");
   if (ethSrcHi(view, skb.macOff) === dev.addrHi && ethSrcLo(view, skb.macOff) === dev.addrLo) {
     skb.drop(DROP.VXLAN_SOURCE_MAC);
     return true;

@@ -55,10 +55,8 @@ export function vxlanXmit(skb: Skb, dev: NetDevice): void {
     arpReduce(vxlan, skb);
     return;
   }
-  if (dev.ns.ipv6 !== null && ethType(view, data) === ETH_P_IPV6) {
-    if (rec !== null) rec.abort("IPv6");
-    if (vxlan.cfg.proxy && neighReduce(vxlan, skb)) return;
-  }
+  const is6 = dev.ns.ipv6 !== null && ethType(view, data) === ETH_P_IPV6;
+  if (is6 && vxlan.cfg.proxy && neighReduce(vxlan, skb)) return;
   const { sim } = dev.ns.kernel;
   const dstHi = ethDstHi(view, data);
   const entry = vxlan.fdb.findMac(dstHi, ethDstLo(view, data), sim) ?? vxlan.fdb.findMac(0, 0, sim);
@@ -105,6 +103,7 @@ function vxlanXmitOne(vxlan: VxlanDev, skb: Skb, rdst: VxlanRdst): void {
 
 /** IPv6 has no offloads, so those of an inner IPv4 packet end here. */
 function buildWithoutOffloads(vxlan: VxlanDev, skb: Skb, rdst: VxlanRdst, dst: Dst, srcPort: number): void {
+  if (rec !== null) rec.abort("an offload that a tunnel over IPv6 lacks");
   skbFinishOffloads(skb, skb.netOff, null, (frame) => vxlanBuildSkb(vxlan, frame, rdst, dst, srcPort));
 }
 
@@ -219,8 +218,8 @@ function vxlanBuildSkb(vxlan: VxlanDev, skb: Skb, rdst: VxlanRdst, dst: Dst, src
   } else {
     const id = ipSelectIdent(net, saddr, rdst.ip, IPPROTO_UDP, skb.gsoSegs);
     ipBuildHeader(skb, saddr, rdst.ip, IPPROTO_UDP, tos, ttl, df, id);
-    if (rec !== null) rec.encap(skb.data);
   }
+  if (rec !== null) rec.encap(skb.data);
   if (skb.trace !== null) skb.trace.add(TRACE_VXLAN_ENCAP, rdst.ip, rdst.vni, dev);
   skb.macOff = -1;
   skb.dev = dst.dev;

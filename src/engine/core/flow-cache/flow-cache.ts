@@ -7,7 +7,8 @@
 import { Ring } from "../../../util/ring.ts";
 import { SEC } from "../../sim/sim.ts";
 import { ETH_HLEN, ETH_P_IP } from "../../wire/ethernet.ts";
-import { IP_HLEN, IPPROTO_ESP, ipCheck, ipProtocol } from "../../wire/ipv4.ts";
+import { ipProtocol } from "../../wire/inet.ts";
+import { IP_HLEN, IPPROTO_ESP, ipCheck } from "../../wire/ipv4.ts";
 import { addRxCounters, netifReceiveSkb } from "../dev.ts";
 import type { Kernel } from "../kernel.ts";
 import type { NetDevice } from "../net-device.ts";
@@ -29,6 +30,7 @@ import {
   type FlowPlace,
   type FlowResult,
   flowChecksumOk,
+  isHandledIp6,
   KEY_HASHED,
   KEY_LOCAL,
   KEY_TUNNEL,
@@ -71,7 +73,7 @@ interface SendingSock {
   readonly boundDev?: unknown;
 }
 
-/** Returns the reason why a received IPv4 packet without a flow ID has no key. */
+/** Returns the reason why a received IP packet without a flow ID has no key. */
 function keylessReason({ view, data, tail }: Skb): string {
   return tail - data >= IP_HLEN && ipProtocol(view, data) === IPPROTO_ESP ? MISS.UPSTREAM : MISS.NOT_PLAIN;
 }
@@ -178,9 +180,9 @@ export class FlowCache implements RecordingSink {
 
   /**
    * The lookup point for a locally generated packet, with `data` at its complete IP header. Consumes the
-   * packet if the result is FLOW_REPLAYED.
+   * packet if the result is FLOW_REPLAYED. `routeHash` identifies the packet's route, if its headers do not.
    */
-  send(ns: NetNs, skb: Skb): FlowResult {
+  send(ns: NetNs, skb: Skb, routeHash = 0): FlowResult {
     if (skb.hasFlowId) return this.lookupById(skb, PLACE_WITHIN);
     const { key } = this;
     const sk = skb.sk as SendingSock | null;
@@ -192,9 +194,8 @@ export class FlowCache implements RecordingSink {
     if (this.warmupPackets > 0) this.warmUp(skb);
     if (!this.isActiveFor(skb)) return this.miss(skb, MISS.OFF);
     if (skb.mark !== 0 || sk.boundDev !== null) return this.miss(skb, MISS.SOCKET);
-    if (skb.csumLevel <= 0 || !key.read(skb, skb.data, KEY_LOCAL, ns.id))
-      return this.miss(skb, MISS.NOT_PLAIN);
-    return this.replayOrRecord(this.store.table.find(key), skb, false, sk.txHash ?? 0);
+    if (skb.csumLevel <= 0 || !key.read(skb, KEY_LOCAL, ns.id)) return this.miss(skb, MISS.NOT_PLAIN);
+    return this.replayOrRecord(this.store.table.find(key), skb, false, (sk.txHash ?? 0) ^ routeHash);
   }
 
   /**
@@ -206,7 +207,7 @@ export class FlowCache implements RecordingSink {
     if (this.warmupPackets > 0) this.warmupPackets--;
     if (rec !== null || !this.isActiveFor(skb)) return this.miss(skb, MISS.OFF);
     const kind = KEY_LOCAL | KEY_TUNNEL | (skb.hash === 0 ? 0 : KEY_HASHED);
-    if (!key.read(skb, skb.data, kind, ns.id)) return this.miss(skb, MISS.NOT_PLAIN);
+    if (!key.read(skb, kind, ns.id)) return this.miss(skb, MISS.NOT_PLAIN);
     return this.replayOrRecord(this.store.table.find(key), skb, false, routeHash);
   }
 
@@ -295,7 +296,8 @@ export class FlowCache implements RecordingSink {
     if (!this.isActiveFor(skb)) return MISS.OFF;
     if (this.kernel.rxPauses !== null) return MISS.PAUSES;
     if (dev.rxHandler !== null) return MISS.BRIDGE_PORT;
-    return skb.protocol === ETH_P_IP && skb.pktType === PACKET_HOST ? null : MISS.NOT_PLAIN;
+    const isIp = skb.protocol === ETH_P_IP || isHandledIp6(dev, skb.protocol);
+    return isIp && skb.pktType === PACKET_HOST ? null : MISS.NOT_PLAIN;
   }
 
   /** Prepares a packet and the counters for the slow path. */

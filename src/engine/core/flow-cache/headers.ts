@@ -7,18 +7,17 @@
  *   | Ethernet | IP | UDP | VXLAN | Ethernet | IP | TCP or UDP ...
  *   '------ copied from the FrameShape ------'-- written from the H_* words
  *
- * Checksums are updated incrementally (RFC 1624).
+ * Checksums are updated incrementally (RFC 1624). Either IP header may be IPv6. The handle of an IPv6 address has
+ * the same ones' complement sum as the address, so the checksum deltas are computed alike for both families.
  */
 
 import { csumFold, pseudoHeaderSum } from "../../wire/checksum.ts";
+import { ipDaddr, ipHeaderLen, ipProtocol, ipSaddr, ipTtl, isIp6Header } from "../../wire/inet.ts";
+import { writeIp6 } from "../../wire/ip-address.ts";
 import {
   IP_HLEN,
   IPPROTO_ESP,
   IPPROTO_TCP,
-  ipDaddr,
-  ipProtocol,
-  ipSaddr,
-  ipTtlProto,
   setIpCheck,
   setIpDaddr,
   setIpId,
@@ -26,6 +25,14 @@ import {
   setIpTotLen,
   setIpTtlProto,
 } from "../../wire/ipv4.ts";
+import {
+  IP6_DADDR,
+  IP6_HLEN,
+  IP6_HOP_LIMIT,
+  IP6_NEXT_HEADER,
+  IP6_PAYLOAD_LEN,
+  IP6_SADDR,
+} from "../../wire/ipv6.ts";
 import { l4Ports, l4Sport, setL4Ports, setL4Sport } from "../../wire/ports.ts";
 import { TCP_CHECK, TCP_HLEN } from "../../wire/tcp.ts";
 import { setUdpCheck, setUdpLen, UDP_CHECK, UDP_HLEN, udpCheck } from "../../wire/udp.ts";
@@ -46,29 +53,38 @@ export const H_WORDS = 8;
 
 const CHANGED_IP = 1;
 const CHANGED_L4 = 2;
+/** These replace CHANGED_IP for IPv6, whose addresses are too costly to write at every hop. */
+const CHANGED_HOP_LIMIT = 4;
+const CHANGED_ADDRESSES6 = 8;
 
-/** The length of the outer IP, UDP, VXLAN and inner Ethernet headers. */
-const TUNNEL_HLEN = 50;
+/** The length of the UDP, VXLAN and Ethernet headers between the two IP headers. */
+const TUNNEL_HLEN = 30;
+const PORTS_BYTES = 4;
 /** The length of an Ethernet header with two VLAN tags. */
 const LINK_HLEN_MAX = 22;
-const SHAPE_WORDS = (LINK_HLEN_MAX + TUNNEL_HLEN + 8) / 4;
+const SHAPE_WORDS = (LINK_HLEN_MAX + IP6_HLEN + TUNNEL_HLEN + 8) / 4;
 /** The number of bytes that a {@link HeaderCopy} copies. */
 const COPIED_BYTES = 160;
 
-/**
- * For each byte of the IP header and ports, 1 if it is constant within a flow. Length, ID and checksum are
- * not.
- */
-const CONSTANT_BYTES = [1, 1, 0, 0, 0, 0, 1, 1, 1, 1, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1];
+/** The offsets of the 16-bit fields of an IP header that vary within a flow: length, ID and checksum. */
+const VARYING_FIELDS = [2, 4, 10];
+const VARYING_FIELDS6 = [IP6_PAYLOAD_LEN];
 
-/**
- * Reports whether the byte at `off` is the same in all packets of a flow. `off` counts from the outermost IP
- * header.
- */
-export function isConstantByte(off: number, isTunnel: boolean): boolean {
-  const inTunnel = off - TUNNEL_HLEN;
-  if (!isTunnel || off < CONSTANT_BYTES.length) return CONSTANT_BYTES[off] === 1;
-  return inTunnel < 0 ? off >= IP_HLEN + UDP_HLEN : CONSTANT_BYTES[inTunnel] === 1;
+function varyingFields(view: DataView, ip: number): readonly number[] {
+  return isIp6Header(view, ip) ? VARYING_FIELDS6 : VARYING_FIELDS;
+}
+
+/** Reports whether a byte is the same in all packets of a flow. `off` counts from the IP header at `ip`. */
+export function isConstantByte(view: DataView, ip: number, off: number, isTunnel: boolean): boolean {
+  const headerLen = ipHeaderLen(view, ip);
+  if (off < headerLen + PORTS_BYTES) return off >= 0 && !varyingFields(view, ip).includes(off & ~1);
+  if (!isTunnel || off < headerLen + UDP_HLEN) return false;
+  const outerLen = headerLen + TUNNEL_HLEN;
+  return off < outerLen || isConstantByte(view, ip + outerLen, off - outerLen, false);
+}
+
+function ipTtlProto(view: DataView, ip: number): number {
+  return (ipTtl(view, ip) << 8) | ipProtocol(view, ip);
 }
 
 /** The headers of a packet, or of a {@link HeaderCopy}. */
@@ -86,11 +102,15 @@ export class FrameShape {
   inner = 0;
   /** The offset of the tunnel's IP header, or -1 if there is none. */
   outer = -1;
+  /** Whether the inner and the outer header are IPv6. */
+  isInner6 = false;
+  isOuter6 = false;
   /** Whether the outer UDP header has a checksum. */
   hasOuterChecksum = false;
-  /** The partial sum of the outer IP header, without length, ID and checksum. */
+  /** The partial sum of the outer IPv4 header, without length, ID and checksum. */
   outerSum = 0;
-  /** The offset of the inner transport checksum. */
+  /** The offsets of the inner transport header and of its checksum. */
+  l4 = 0;
   check = 0;
   isTcp = false;
   /** Whether that checksum is unfinished, and whether this is a GSO packet, whose outer checksum is too. */
@@ -118,12 +138,16 @@ export class FrameShape {
     this.start = start;
     this.inner = inner;
     this.outer = outer;
+    this.isInner6 = isIp6Header(view, inner);
+    this.isOuter6 = outer >= 0 && isIp6Header(view, outer);
+    this.l4 = inner + ipHeaderLen(view, inner);
     this.isTcp = ipProtocol(view, inner) === IPPROTO_TCP;
     this.isGso = gsoSize !== 0;
-    this.isPartial = this.isGso || csumStart === inner + IP_HLEN;
-    this.check = inner + IP_HLEN + (this.isTcp ? TCP_CHECK : UDP_CHECK);
+    this.isPartial = this.isGso || csumStart === this.l4;
+    this.check = this.l4 + (this.isTcp ? TCP_CHECK : UDP_CHECK);
     const link = (outer < 0 ? inner : outer) - start;
-    if (link < 0 || link > LINK_HLEN_MAX || (outer >= 0 && inner - outer !== TUNNEL_HLEN)) return false;
+    if (link < 0 || link > LINK_HLEN_MAX) return false;
+    if (outer >= 0 && inner - outer !== ipHeaderLen(view, outer) + TUNNEL_HLEN) return false;
     if ((inner & 1) !== 0) return false;
     const first = start >> 2;
     this.count = start === inner ? 0 : ((inner - 1) >> 2) - first + 1;
@@ -139,9 +163,12 @@ export class FrameShape {
    * `words`.
    */
   private readOuter(view: DataView, outer: number, at: number): void {
-    this.hasOuterChecksum = udpCheck(view, outer + IP_HLEN) !== 0;
-    // IP length, ID and checksum; UDP source port, length and checksum.
-    for (const off of [2, 4, 10, IP_HLEN, IP_HLEN + 4, IP_HLEN + UDP_CHECK]) this.view.setUint16(at + off, 0);
+    const headerLen = ipHeaderLen(view, outer);
+    this.hasOuterChecksum = udpCheck(view, outer + headerLen) !== 0;
+    for (const off of varyingFields(view, outer)) this.view.setUint16(at + off, 0);
+    // UDP source port, length and checksum.
+    for (const off of [0, 4, UDP_CHECK]) this.view.setUint16(at + headerLen + off, 0);
+    if (this.isOuter6) return;
     for (let off = 0; off < IP_HLEN; off += 2) this.outerSum += this.view.getUint16(at + off);
   }
 
@@ -150,6 +177,7 @@ export class FrameShape {
       this.start !== other.start ||
       this.inner !== other.inner ||
       this.outer !== other.outer ||
+      this.l4 !== other.l4 ||
       this.hasOuterChecksum !== other.hasOuterChecksum ||
       this.isTcp !== other.isTcp ||
       this.isPartial !== other.isPartial ||
@@ -168,6 +196,9 @@ export class FrameShape {
     copy.outer = this.outer;
     copy.hasOuterChecksum = this.hasOuterChecksum;
     copy.outerSum = this.outerSum;
+    copy.isInner6 = this.isInner6;
+    copy.isOuter6 = this.isOuter6;
+    copy.l4 = this.l4;
     copy.check = this.check;
     copy.isTcp = this.isTcp;
     copy.isPartial = this.isPartial;
@@ -189,7 +220,7 @@ export class InnerFields {
     this.ttlProto = ipTtlProto(view, inner);
     this.saddr = ipSaddr(view, inner);
     this.daddr = ipDaddr(view, inner);
-    this.ports = l4Ports(view, inner + IP_HLEN);
+    this.ports = l4Ports(view, inner + ipHeaderLen(view, inner));
   }
 
   equals(view: DataView, inner: number): boolean {
@@ -197,7 +228,7 @@ export class InnerFields {
       this.ttlProto === ipTtlProto(view, inner) &&
       this.saddr === ipSaddr(view, inner) &&
       this.daddr === ipDaddr(view, inner) &&
-      this.ports === l4Ports(view, inner + IP_HLEN)
+      this.ports === l4Ports(view, inner + ipHeaderLen(view, inner))
     );
   }
 }
@@ -218,7 +249,7 @@ export function describeFlow(
   const ttlProto = ipTtlProto(view, inner);
   const saddr = ipSaddr(view, inner);
   const daddr = ipDaddr(view, inner);
-  const ports = l4Ports(view, inner + IP_HLEN);
+  const ports = l4Ports(view, shape.l4);
   const addressDelta = checksumDelta(arrived.saddr, saddr) + checksumDelta(arrived.daddr, daddr);
   const ip = foldSum(addressDelta + ttlProto + (~arrived.ttlProto & 0xffff));
   // An unfinished checksum covers the addresses but not the ports, and is not complemented.
@@ -233,28 +264,37 @@ export function describeFlow(
   const samePorts = before.ports === ports && arrived.ports === ports;
   const hasL4Checksum = (ttlProto & 0xff) !== IPPROTO_ESP;
   flow[f + H_CHANGED] =
-    (sameAddresses && sameTtl ? 0 : CHANGED_IP) |
+    ipChanges(shape, sameAddresses, sameTtl) |
     (!hasL4Checksum || (sameAddresses && samePorts) ? 0 : CHANGED_L4);
   flow[f + H_TTL_PROTO] = ttlProto;
   flow[f + H_SADDR] = saddr;
   flow[f + H_DADDR] = daddr;
   flow[f + H_PORTS] = ports;
   flow[f + H_CSUM_DELTAS] = ip | (l4 << 16);
-  flow[f + H_OUTER_SPORT] = outer < 0 ? 0 : l4Sport(view, outer + IP_HLEN);
+  flow[f + H_OUTER_SPORT] = outer < 0 ? 0 : l4Sport(view, inner - TUNNEL_HLEN);
   flow[f + H_OUTER_SUM] = outer < 0 ? 0 : outerUdpSum(view, shape);
+}
+
+/** Returns the CHANGED_* bits of the inner IP header. */
+function ipChanges({ isInner6 }: FrameShape, sameAddresses: boolean, sameTtl: boolean): number {
+  if (!isInner6) return sameAddresses && sameTtl ? 0 : CHANGED_IP;
+  return (sameAddresses ? 0 : CHANGED_ADDRESSES6) | (sameTtl ? 0 : CHANGED_HOP_LIMIT);
 }
 
 /**
  * Returns the constant part of the outer UDP checksum, which covers the pseudo-header, the UDP, VXLAN and
  * inner Ethernet headers, and the inner packet. The inner checksums are valid, so the inner segment sums to
- * the complement of its pseudo-header (local checksum offload) and the inner IP header sums to zero.
+ * the complement of its pseudo-header (local checksum offload). An inner IPv4 header sums to zero. In an inner
+ * IPv6 header, the addresses and the length cancel those of the pseudo-header.
  */
-function outerUdpSum(view: DataView, { outer, inner, isGso }: FrameShape): number {
-  if (isGso) return pseudoHeaderSum(ipSaddr(view, outer), ipDaddr(view, outer), ipProtocol(view, outer), 0);
-  let sum = ipProtocol(view, outer);
-  for (let off = 12; off < IP_HLEN + 4; off += 2) sum += view.getUint16(outer + off);
-  for (let at = outer + IP_HLEN + UDP_HLEN; at < inner; at += 2) sum += view.getUint16(at);
-  for (let off = 12; off < IP_HLEN; off += 2) sum += ~view.getUint16(inner + off) & 0xffff;
+function outerUdpSum(view: DataView, { outer, inner, isGso, isInner6 }: FrameShape): number {
+  let sum = pseudoHeaderSum(ipSaddr(view, outer), ipDaddr(view, outer), ipProtocol(view, outer), 0);
+  if (isGso) return sum;
+  const udp = inner - TUNNEL_HLEN;
+  for (let at = udp; at < udp + PORTS_BYTES; at += 2) sum += view.getUint16(at);
+  for (let at = udp + UDP_HLEN; at < inner; at += 2) sum += view.getUint16(at);
+  if (isInner6) for (const off of [0, 2, IP6_NEXT_HEADER]) sum += view.getUint16(inner + off);
+  else for (let off = 12; off < IP_HLEN; off += 2) sum += ~view.getUint16(inner + off) & 0xffff;
   return sum + (~ipProtocol(view, inner) & 0xffff);
 }
 
@@ -301,29 +341,38 @@ export function writeHeaders(
     setIpCheck(view, inner, changedIpCheck(flow, f, ipCheck));
     setIpSaddr(view, inner, flow[f + H_SADDR]);
     setIpDaddr(view, inner, flow[f + H_DADDR]);
-  }
+  } else if (shape.isInner6) writeIp6Fields(view, inner, flow, f, changed);
   if ((changed & CHANGED_L4) !== 0) {
-    setL4Ports(view, inner + IP_HLEN, flow[f + H_PORTS]);
+    setL4Ports(view, shape.l4, flow[f + H_PORTS]);
     view.setUint16(shape.check, changedL4Check(flow, f, l4Check, shape));
   }
   const template = shape.words;
   const first = shape.start >> 2;
   for (let i = 0; i < count; i++) words[first + i] = template[i];
   if (outer < 0) return;
-  const total = tail - outer;
-  setIpTotLen(view, outer, total);
-  writeIdent(shape, view, total, id);
-  const udp = outer + IP_HLEN;
-  const udpLen = total - IP_HLEN;
+  const udp = inner - TUNNEL_HLEN;
+  const udpLen = tail - udp;
+  if (shape.isOuter6) view.setUint16(outer + IP6_PAYLOAD_LEN, udpLen);
+  else {
+    setIpTotLen(view, outer, tail - outer);
+    writeIdent(shape, view, tail - outer, id);
+  }
   setL4Sport(view, udp, flow[f + H_OUTER_SPORT]);
   setUdpLen(view, udp, udpLen);
   if (!shape.hasOuterChecksum) return;
-  const innerLen = tail - inner - IP_HLEN;
+  const innerLen = shape.isInner6 ? 0 : tail - shape.l4;
   const sum = flow[f + H_OUTER_SUM] + udpLen;
   setUdpCheck(view, udp, shape.isGso ? foldSum(sum) : csumFold(sum + udpLen + (~innerLen & 0xffff)));
 }
 
-/** Writes the ID and checksum of the outer IP header. `total` is the value of its length field. */
+function writeIp6Fields(view: DataView, ip: number, flow: Int32Array, f: number, changed: number): void {
+  if ((changed & CHANGED_HOP_LIMIT) !== 0) view.setUint8(ip + IP6_HOP_LIMIT, flow[f + H_TTL_PROTO] >> 8);
+  if ((changed & CHANGED_ADDRESSES6) === 0) return;
+  writeIp6(view, ip + IP6_SADDR, flow[f + H_SADDR]);
+  writeIp6(view, ip + IP6_DADDR, flow[f + H_DADDR]);
+}
+
+/** Writes the ID and checksum of the outer IPv4 header. `total` is the value of its length field. */
 export function writeIdent({ outer, outerSum }: FrameShape, view: DataView, total: number, id: number): void {
   setIpId(view, outer, id);
   setIpCheck(view, outer, csumFold(outerSum + total + id));
@@ -349,8 +398,8 @@ export class HeaderCopy implements Headers {
    * Reports whether the copy equals the packet from the start of the frame to the end of the transport
    * header.
    */
-  matches({ view, tail }: Headers, { start, inner, isTcp }: FrameShape): boolean {
-    const end = Math.min(tail, inner + IP_HLEN + (isTcp ? TCP_HLEN : UDP_HLEN));
+  matches({ view, tail }: Headers, { start, l4, isTcp }: FrameShape): boolean {
+    const end = Math.min(tail, l4 + (isTcp ? TCP_HLEN : UDP_HLEN));
     for (let at = start; at + 1 < end; at += 2)
       if (this.view.getUint16(at) !== view.getUint16(at)) return false;
     return true;

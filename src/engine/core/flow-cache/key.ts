@@ -2,9 +2,20 @@
  * The flow cache's key: every header field that can affect a forwarding decision and that differs between
  * flows. Packets that are not plain, steady-state TCP or UDP have no key.
  */
+
 import { csumFold, inetChecksum } from "../../wire/checksum.ts";
-import { ETH_HLEN, ETH_P_IP, ethDstHi, ethDstLo, ethType } from "../../wire/ethernet.ts";
+import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6, ethDstHi, ethDstLo, ethType } from "../../wire/ethernet.ts";
+import { isIp6Header, l4ChecksumOk } from "../../wire/inet.ts";
+import { readIp6 } from "../../wire/ip-address.ts";
 import { IP_DF, IP_HLEN, IPPROTO_TCP, IPPROTO_UDP, ipDaddr, ipProtocol, ipSaddr } from "../../wire/ipv4.ts";
+import {
+  IP6_DADDR,
+  IP6_HLEN,
+  IP6_HOP_LIMIT,
+  IP6_PAYLOAD_LEN,
+  IP6_SADDR,
+  ip6NextHeader,
+} from "../../wire/ipv6.ts";
 import { l4Ports } from "../../wire/ports.ts";
 import { TCP_ACK, TCP_HLEN, TCP_PSH, tcpCheck, tcpOffsetFlags } from "../../wire/tcp.ts";
 import { UDP_HLEN, udpCheck, udpLen } from "../../wire/udp.ts";
@@ -50,6 +61,8 @@ export type FlowResult = typeof FLOW_MISS | typeof FLOW_RECORDED | typeof FLOW_R
 const OFFSET_BITS = 12;
 /** The first byte of an IPv4 header without options. */
 const PLAIN_HEADER = 0x45;
+/** The first byte of an IPv6 multicast address. */
+const IP6_MULTICAST = 0xff;
 /** The other ones' complement form of a zero checksum, which an incremental update would not preserve. */
 const NEGATIVE_ZERO = 0xffff;
 /** A mask for the lowest two bits of both ports. */
@@ -57,12 +70,30 @@ const PORT_LOW_BITS = 0x00030003;
 /** A mask for the TCP flags and reserved bits, except PSH. */
 const TCP_FLAGS_EXCEPT_PSH = 0xfff & ~TCP_PSH;
 
+/** Reports whether an EtherType is IPv6, in a network that has it. Other networks must not create address handles. */
+export function isHandledIp6(dev: NetDevice, type: number): boolean {
+  return type === ETH_P_IPV6 && dev.ns.ipv6 !== null;
+}
+
+/** Reports whether the transport header at `l4` is that of steady-state TCP, or of UDP with a checksum. */
+function isPlainTransport({ view, tail }: Skb, proto: number, l4: number): boolean {
+  if (proto === IPPROTO_UDP) return udpLen(view, l4) === tail - l4 && udpCheck(view, l4) !== 0;
+  return (
+    proto === IPPROTO_TCP &&
+    tail - l4 >= TCP_HLEN &&
+    (tcpOffsetFlags(view, l4) & TCP_FLAGS_EXCEPT_PSH) === TCP_ACK &&
+    tcpCheck(view, l4) !== NEGATIVE_ZERO
+  );
+}
+
 export class FlowKey {
-  /** Addresses and ports as int32. With KEY_BY_ID, `src` is the upstream flow ID. */
+  /** Addresses and ports as int32. An IPv6 address is its handle. With KEY_BY_ID, `src` is the upstream flow ID. */
   src = 0;
   dst = 0;
   ports = 0;
   kind = 0;
+  /** The first word of an IPv6 header, with the version, traffic class and flow label. It is 0 for IPv4. */
+  flowInfo = 0;
   /** The device or namespace, combined with the offset of the IP header. */
   place = 0;
   hash = 0;
@@ -71,10 +102,16 @@ export class FlowKey {
   isCacheable = false;
 
   /**
-   * Reads the key from the IP header at `data`, and reports whether the packet is cacheable. `kind` has the
+   * Reads the key from the IP header at `skb.data`, and reports whether the packet is cacheable. `kind` has the
    * KEY_* flags, and `where` is the ifindex or namespace ID.
    */
-  read(skb: Skb, data: number, kind: number, where: number): boolean {
+  read(skb: Skb, kind: number, where: number): boolean {
+    return skb.protocol === ETH_P_IPV6
+      ? this.read6(skb, skb.data, kind, where)
+      : this.read4(skb, skb.data, kind, where);
+  }
+
+  private read4(skb: Skb, data: number, kind: number, where: number): boolean {
     const { view, tail } = skb;
     this.frame = null;
     const lenBytes = tail - data;
@@ -95,15 +132,8 @@ export class FlowKey {
     if (csumFold(upper + lower) !== 0 || (third & 0xffff) === NEGATIVE_ZERO) return false;
     const proto = ttlProto & 0xff;
     const l4 = data + IP_HLEN;
-    if (proto === IPPROTO_TCP) {
-      if (lenBytes < IP_HLEN + TCP_HLEN || (tcpOffsetFlags(view, l4) & TCP_FLAGS_EXCEPT_PSH) !== TCP_ACK)
-        return false;
-      if (tcpCheck(view, l4) === NEGATIVE_ZERO) return false;
-    } else if (proto !== IPPROTO_UDP || udpLen(view, l4) !== lenBytes - IP_HLEN) return false;
-    else if (udpCheck(view, l4) === 0) return false;
-    this.src = src;
-    this.dst = dst;
-    this.ports = l4Ports(view, l4);
+    if (!isPlainTransport(skb, proto, l4)) return false;
+    this.flowInfo = 0;
     this.kind =
       (first & 0xff0000) |
       (ttlProto & 0xff00) |
@@ -111,23 +141,50 @@ export class FlowKey {
       kind |
       (offloadClass(skb) << KEY_OFFLOAD_SHIFT) |
       (proto === IPPROTO_TCP ? KEY_TCP : 0);
-    const place = (where << OFFSET_BITS) | data;
-    this.place = place;
-    // Clients use consecutive ports, so four of them hash to adjacent slots for cache locality.
-    const mixed = src ^ Math.imul(dst, 0x9e3779b1) ^ Math.imul(this.ports & ~PORT_LOW_BITS, 0x85ebca6b);
-    const hash = Math.imul(mixed ^ place, 0xc2b2ae35);
-    this.hash = ((hash ^ (hash >>> 15)) & ~7) | (((this.ports ^ (this.ports >>> 16)) & 3) << 1);
+    this.setTuple(src, dst, l4Ports(view, l4), (where << OFFSET_BITS) | data);
     return true;
   }
 
+  /** A packet with an extension header has no key, because its next header is neither TCP nor UDP. */
+  private read6(skb: Skb, data: number, kind: number, where: number): boolean {
+    const { view, tail } = skb;
+    this.frame = null;
+    const l4 = data + IP6_HLEN;
+    if (tail - l4 < UDP_HLEN || !isIp6Header(view, data)) return false;
+    if (view.getUint16(data + IP6_PAYLOAD_LEN) !== tail - l4) return false;
+    // Joining or leaving a group invalidates no flows.
+    if (view.getUint8(data + IP6_DADDR) === IP6_MULTICAST) return false;
+    const proto = ip6NextHeader(view, data);
+    if (!isPlainTransport(skb, proto, l4)) return false;
+    this.flowInfo = view.getInt32(data);
+    this.kind = (view.getUint8(data + IP6_HOP_LIMIT) << 8) | kind | (proto === IPPROTO_TCP ? KEY_TCP : 0);
+    const src = readIp6(view, data + IP6_SADDR);
+    const dst = readIp6(view, data + IP6_DADDR);
+    this.setTuple(src, dst, l4Ports(view, l4), (where << OFFSET_BITS) | data);
+    // A sender may use any number of labels, which must not share one probe sequence.
+    this.hash ^= this.flowInfo << 1;
+    return true;
+  }
+
+  private setTuple(src: number, dst: number, ports: number, place: number): void {
+    this.src = src;
+    this.dst = dst;
+    this.ports = ports;
+    this.place = place;
+    // Clients use consecutive ports, so four of them hash to adjacent slots for cache locality.
+    const mixed = src ^ Math.imul(dst, 0x9e3779b1) ^ Math.imul(ports & ~PORT_LOW_BITS, 0x85ebca6b);
+    const hash = Math.imul(mixed ^ place, 0xc2b2ae35);
+    this.hash = ((hash ^ (hash >>> 15)) & ~7) | (((ports ^ (ports >>> 16)) & 3) << 1);
+  }
+
   /** Reads the key from the Ethernet frame at `data`. Only frames addressed to the device are cacheable. */
-  readFrame(skb: Skb, { addrHi, addrLo, ifindex }: NetDevice): boolean {
+  readFrame(skb: Skb, dev: NetDevice): boolean {
     const { view, data } = skb;
-    this.isCacheable =
-      ethDstHi(view, data) === addrHi &&
-      ethDstLo(view, data) === addrLo &&
-      ethType(view, data) === ETH_P_IP &&
-      this.read(skb, data + ETH_HLEN, 0, ifindex);
+    const type = ethType(view, data);
+    const ip = data + ETH_HLEN;
+    if (ethDstHi(view, data) !== dev.addrHi || ethDstLo(view, data) !== dev.addrLo) this.isCacheable = false;
+    else if (type === ETH_P_IP) this.isCacheable = this.read4(skb, ip, 0, dev.ifindex);
+    else this.isCacheable = isHandledIp6(dev, type) && this.read6(skb, ip, 0, dev.ifindex);
     this.frame = skb;
     return this.isCacheable;
   }
@@ -137,7 +194,7 @@ export class FlowKey {
    * possible.
    */
   readPulled(skb: Skb, ifindex: number): boolean {
-    return this.frame === skb ? this.isCacheable : this.read(skb, skb.data, 0, ifindex);
+    return this.frame === skb ? this.isCacheable : this.read(skb, 0, ifindex);
   }
 
   /** Sets the key of a packet that carries an upstream flow ID. */
@@ -147,6 +204,7 @@ export class FlowKey {
     this.dst = 0;
     this.ports = 0;
     this.kind = KEY_BY_ID;
+    this.flowInfo = 0;
     this.place = where;
     this.hash = flowIdSerial(upstreamFlowId);
   }
@@ -157,6 +215,7 @@ export class FlowKey {
     this.dst = other.dst;
     this.ports = other.ports;
     this.kind = other.kind;
+    this.flowInfo = other.flowInfo;
     this.place = other.place;
     this.hash = other.hash;
   }
@@ -168,6 +227,7 @@ export class FlowKey {
 export function flowChecksumOk(skb: Skb, data: number): boolean {
   const { view, tail } = skb;
   if (skb.csumLevel > 0) return true;
+  if (isIp6Header(view, data)) return l4ChecksumOk(view, data, data + IP6_HLEN, tail - data - IP6_HLEN);
   // The pseudo-header's addresses directly precede the transport header, so they are summed in place.
   const pseudo = ipProtocol(view, data) + tail - data - IP_HLEN;
   return inetChecksum(view, data + 12, tail - data - 12, pseudo) === 0;

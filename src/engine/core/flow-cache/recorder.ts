@@ -9,7 +9,8 @@
  * kernel log lines and configuration changes.
  */
 
-import { IP_HLEN, IPPROTO_ESP, IPPROTO_TCP, ipCheck, ipId, ipProtocol } from "../../wire/ipv4.ts";
+import { ipHeaderLen, ipProtocol } from "../../wire/inet.ts";
+import { IPPROTO_ESP, IPPROTO_TCP, ipCheck, ipId } from "../../wire/ipv4.ts";
 import { tcpCheck } from "../../wire/tcp.ts";
 import { udpCheck } from "../../wire/udp.ts";
 import type { Kernel } from "../kernel.ts";
@@ -266,8 +267,9 @@ export class FlowRecorder {
    */
   reads(off: number, bits: number): void {
     const isTunnel = this.outer >= 0 || (this.innerKnown && !this.isEncrypted);
+    const ip = this.outer >= 0 ? this.outer : this.inner;
     for (let i = 0; i < 4; i++)
-      if (((bits >>> (24 - 8 * i)) & 0xff) !== 0 && !isConstantByte(off + i, isTunnel))
+      if (((bits >>> (24 - 8 * i)) & 0xff) !== 0 && !isConstantByte(this.view!, ip, off + i, isTunnel))
         this.abort("match on a field that varies within the flow");
   }
 
@@ -444,10 +446,8 @@ export class FlowRecorder {
     this.arrived.read(view, inner);
     this.before.read(view, inner);
     this.ipCheck = ipCheck(view, inner);
-    this.l4Check =
-      ipProtocol(view, inner) === IPPROTO_TCP
-        ? tcpCheck(view, inner + IP_HLEN)
-        : udpCheck(view, inner + IP_HLEN);
+    const l4 = inner + ipHeaderLen(view, inner);
+    this.l4Check = ipProtocol(view, inner) === IPPROTO_TCP ? tcpCheck(view, l4) : udpCheck(view, l4);
   }
 
   private ownerIndex(owner: FlowOwner): number {

@@ -32,10 +32,12 @@ export const E_HEADERS = 18;
 export const E_HASH = E_HEADERS + H_WORDS;
 /** The bucket of the generator for outer IP IDs. */
 export const E_IDENT = E_HASH + 1;
-/** The transmit hash of the sending socket. */
+/** The transmit hash of the sending socket, combined with the hash of its route. */
 export const E_TX_HASH = E_HASH + 2;
 /** Packets replayed before those in {@link E_PACKETS}. */
 export const E_REPLAYS = E_HASH + 3;
+/** `FlowKey.flowInfo`, the part of the key that only IPv6 has. */
+const E_FLOW_INFO = E_HASH + 4;
 export const ENTRY_WORDS = 32;
 
 /**
@@ -133,7 +135,7 @@ export class FlowTable {
   private free = 0;
 
   /** Returns the entry for a key, or 0 if there is none. */
-  find({ hash, src, dst, ports, kind, place }: FlowKey): number {
+  find({ hash, src, dst, ports, kind, flowInfo, place }: FlowKey): number {
     const { slots, mask } = this.indexOf(kind);
     const { words } = this;
     for (let i = hash & mask; ; i = (i + 1) & mask) {
@@ -145,6 +147,7 @@ export class FlowTable {
         words[e + E_SRC] === src &&
         words[e + E_DST] === dst &&
         words[e + E_KIND] === kind &&
+        words[e + E_FLOW_INFO] === flowInfo &&
         words[e + E_PLACE] === place
       )
         return e;
@@ -162,7 +165,7 @@ export class FlowTable {
   }
 
   /** Allocates an entry for a key. The caller fills in the other fields. */
-  add({ hash, src, dst, ports, kind, place }: FlowKey): number {
+  add({ hash, src, dst, ports, kind, flowInfo, place }: FlowKey): number {
     let e = this.free;
     if (e !== 0) this.free = this.words[e];
     else {
@@ -176,6 +179,7 @@ export class FlowTable {
     words[e + E_DST] = dst;
     words[e + E_PORTS] = ports;
     words[e + E_KIND] = kind;
+    words[e + E_FLOW_INFO] = flowInfo;
     words[e + E_PLACE] = place;
     words[e + E_HASH] = hash;
     this.count++;

@@ -2,7 +2,6 @@
  * Runs the segment trackers and rate limits of a flow. A replay first checks the packet with all of them, then
  * updates them.
  */
-import { IP_HLEN } from "../../wire/ipv4.ts";
 import type { Skb } from "../skb.ts";
 import type { FlowActions } from "./actions.ts";
 import { type FlowTable, T_EXPIRES } from "./table.ts";
@@ -22,7 +21,7 @@ export function isExpected(
     if (conforms) table.times[(e >> 1) + T_EXPIRES] = nowNs;
     return false;
   }
-  if (trackers.length > 0 && !trackers[0].tracker.read(skb, shape.inner + IP_HLEN)) return false;
+  if (trackers.length > 0 && !trackers[0].tracker.read(skb, shape.l4)) return false;
   for (let i = 0; i < trackers.length; i++) {
     const { tracker, context, owner, dir } = trackers[i];
     if (!tracker.expects(context, table.ownerOf(e, owner, owners), dir)) return false;

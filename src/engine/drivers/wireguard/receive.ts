@@ -8,6 +8,7 @@ import type { Skb } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
 import { MIB, snmpInc } from "../../core/snmp.ts";
 import { TRACE_WIREGUARD_IN } from "../../core/trace.ts";
+import { inetOfSkb } from "../../inet/inet-net.ts";
 import type { UdpSock } from "../../socket/udp-sock.ts";
 import { ipEcnDecapsulate } from "../../wire/ecn.ts";
 import { ETH_P_IP, ETH_P_IPV6 } from "../../wire/ethernet.ts";
@@ -54,8 +55,9 @@ export function wgReceive(sk: UdpSock, skb: Skb): boolean {
 
 /** The end of a cached path. */
 function receiveReplayed(skb: Skb, sk: UdpSock): void {
+  const underlay = inetOfSkb(sk.ns, skb);
   wgReceive(sk, skb);
-  snmpInc(sk.ns, MIB.UdpInDatagrams);
+  snmpInc(underlay, MIB.UdpInDatagrams);
 }
 
 /** Handles a handshake message. Returns false if it is for other keys, replayed or rate-limited. */

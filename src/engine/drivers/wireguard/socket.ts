@@ -9,7 +9,6 @@ import { DROP } from "../../core/drop-reason.ts";
 import { RTN_LOCAL } from "../../core/dst.ts";
 import { FLOW_NONE } from "../../core/flow-cache/flow-id.ts";
 import type { LazyCipher } from "../../core/flow-cache/lazy-encap.ts";
-import { applyLazyCipher } from "../../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../../core/skb.ts";
 import { IPSKB_IGNORE_DF } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
@@ -94,10 +93,7 @@ export function sendTo(
   skb.lazyCipherOff = udp + UDP_HLEN;
   skb.innerFlow = skb.flow;
   skb.flow = FLOW_NONE;
-  if (is6) {
-    applyLazyCipher(skb);
-    skb.ipcb |= IPSKB_IGNORE_DF;
-  }
+  if (is6) skb.ipcb |= IPSKB_IGNORE_DF;
   // Behind a virtual device, the inherited flow hash may select a VXLAN source port or a next hop.
   const flowHash = dst.dev.ops.kind === "nic" ? 0 : skb.hash;
   const routeHash = hash4(skb.nextHop, dst.dev.ifindex, source, flowHash, fwmark) | 1;
