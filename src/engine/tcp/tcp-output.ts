@@ -106,7 +106,8 @@ export function tcpTransmit(
   const defers = tcpOffloads(sk, dst, NETIF_F_HW_CSUM | NETIF_F_GSO);
   if (!defers) {
     const total = headerLen + len;
-    const sum = csumPartial(view, off, total, pseudoHeaderSum(sk.saddr, sk.daddr, IPPROTO_TCP, total));
+    const summed = sk.queue.isAllZeros ? headerLen : total;
+    const sum = csumPartial(view, off, summed, pseudoHeaderSum(sk.saddr, sk.daddr, IPPROTO_TCP, total));
     setTcpCheck(view, off, csumFold(sum));
   } else if (len > mss) {
     skb.gsoSize = mss;

@@ -6,6 +6,7 @@
  *   head          sent            tail
  *    | in flight   | not yet sent  |
  */
+import { isZeroBlock } from "../../util/zero-block.ts";
 import { TCP_FIN, TCP_PSH, TCP_SYN } from "../wire/tcp.ts";
 
 /** Bits of a record's state (TCPCB_*). */
@@ -50,6 +51,10 @@ export class TcpWriteQueue {
   flags = new Uint8Array(INITIAL_RECORDS);
   state = new Uint8Array(INITIAL_RECORDS);
   sentNs = new Float64Array(INITIAL_RECORDS);
+  /** Whether all unacknowledged bytes come from zero blocks. The byte ring is then unused. */
+  isAllZeros = false;
+  /** The number of bytes from zero blocks at the end of the stream. */
+  private trailingZeros = 0;
   private bytes = NO_BYTES;
   /** Sequence number of the first data byte of the connection. */
   private origin = 0;
@@ -112,7 +117,14 @@ export class TcpWriteQueue {
    */
   store(seq: number, data: Uint8Array, from: number, count: number, una: number): void {
     const used = (seq - una) | 0;
+    this.trailingZeros = isZeroBlock(data) ? Math.min(this.trailingZeros, used) + count : 0;
+    if (this.trailingZeros === used + count) {
+      this.isAllZeros = true;
+      return;
+    }
     if (used + count > this.bytes.length) this.growBytes(used + count, una, used);
+    if (this.isAllZeros) this.bytes.fill(0);
+    this.isAllZeros = false;
     const mask = this.bytes.length - 1;
     const start = (seq - this.origin) & mask;
     const first = Math.min(count, this.bytes.length - start);
@@ -122,6 +134,10 @@ export class TcpWriteQueue {
 
   /** Copies `count` bytes from sequence number `seq` to `out[at]`. */
   copy(seq: number, count: number, out: Uint8Array, at: number): void {
+    if (this.isAllZeros) {
+      out.fill(0, at, at + count);
+      return;
+    }
     const { bytes } = this;
     const start = (seq - this.origin) & (bytes.length - 1);
     const first = Math.min(count, bytes.length - start);

@@ -7,6 +7,7 @@ import { tcpDiscard } from "../../../engine/tcp/tcp.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { closeSocket, readableTcp, recvTcp, recvUdp, sendTcp } from "../../../host/socket.ts";
+import { zeroBlock } from "../../../util/zero-block.ts";
 
 /** CPU time per byte sent. It limits a sender to about 1 Gbit/s, like a small virtual machine. */
 const NS_PER_BYTE = 1_000_000 / 131072;
@@ -34,10 +35,10 @@ export abstract class Stream {
   /** Jitter in seconds (RFC 1889 A.8). */
   jitter = 0;
 
-  constructor(index: number, blockSize: number) {
+  constructor(index: number, block: Uint8Array) {
     this.socket = index * 2 + 5;
     this.id = index === 0 ? 1 : index + 2;
-    this.block = new Uint8Array(blockSize);
+    this.block = block;
   }
 
   abstract get retransmits(): number;
@@ -60,7 +61,7 @@ export class TcpStream extends Stream {
   readonly sk: TcpSock;
 
   constructor(index: number, blockSize: number, sk: TcpSock) {
-    super(index, blockSize);
+    super(index, zeroBlock(blockSize));
     this.sk = sk;
   }
 
@@ -93,7 +94,7 @@ export class UdpStream extends Stream {
   private transit = Number.NaN;
 
   constructor(index: number, blockSize: number, sk: UdpSock) {
-    super(index, blockSize);
+    super(index, new Uint8Array(blockSize));
     this.sk = sk;
   }
 
