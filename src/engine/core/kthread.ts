@@ -36,6 +36,7 @@ const KSOFTIRQD = 2;
 export class Kthreads implements EventSink {
   /** The CPU time for each frame that waits for decryption. With 0, waking a thread takes no time either. */
   frameNs = FRAME_NS;
+  readonly continuesArrivals = true;
   private readonly kernel: Kernel;
   private phase: 0 | 1 | 2 = IDLE;
   /** The packets queued for kworker, and the callback for each. */

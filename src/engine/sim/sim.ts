@@ -11,6 +11,8 @@ export const SEC = 1_000_000_000;
 
 /** A long-lived event handler. `arg` is the value passed to {@link Sim.schedule}. */
 export interface EventSink {
+  /** True if its events only process frames that arrived earlier. Deferred counters then need no flush. */
+  readonly continuesArrivals?: boolean;
   onEvent(arg: unknown): void;
 }
 
@@ -317,7 +319,7 @@ export class Sim {
       this.hold(owner, sink, arg);
       return true;
     }
-    if (this.dirtyCount > 0) this.flushCounters();
+    if (this.dirtyCount > 0 && sink.continuesArrivals !== true) this.flushCounters();
     sink.onEvent(arg);
     return true;
   }

@@ -28,14 +28,15 @@ export function espOutput(x: XfrmState, skb: Skb, seq: number): void {
   const padBytes = cipherBytes - textBytes - TRAILER;
   const { icvBytes } = x;
   skb.pool.expand(skb, skb.tail - skb.data + padBytes + TRAILER + icvBytes);
-  const { view, bytes } = skb;
+  const { view } = skb;
   let at = skb.put(padBytes + TRAILER + icvBytes);
   for (let i = 1; i <= padBytes; i++) view.setUint8(at++, i);
   view.setUint8(at++, padBytes);
   view.setUint8(at++, ipProtocol(view, skb.data));
   const ip = skb.data;
   const off = skb.push(ESP_HEADER);
-  bytes.copyWithin(off, ip, ip + headerLen);
+  // For a few words, a loop is faster than `copyWithin`.
+  for (let i = 0; i < headerLen; i += 4) view.setInt32(off + i, view.getInt32(ip + i));
   skb.csumLevel = 0;
   skb.netOff = off;
   skb.transOff = off + headerLen;
@@ -44,7 +45,8 @@ export function espOutput(x: XfrmState, skb: Skb, seq: number): void {
   writeEsp(view, esp, x.spec.spi, seq, x.ivSaltHi, x.ivSaltLo ^ seq);
   // A packet that the flow cache replays is usually decrypted before anything reads it.
   if (skb.hasFlowId && skb.trace === null) {
-    skb.lazyCipher = sealerOf(x);
+    x.sealer ??= new EspSealer(x);
+    skb.lazyCipher = x.sealer;
     skb.lazyCipherOff = esp;
   } else seal(x, skb, esp);
 }
@@ -56,7 +58,9 @@ function setPayloadProtocol(view: DataView, ip: number, protocol: number): void 
 
 /** The deferred encryption of an outbound SA. */
 class EspSealer implements LazyCipher {
-  readonly x: XfrmState;
+  private readonly x: XfrmState;
+  /** The last inbound SA that had the same key. */
+  private partner: XfrmState | null = null;
 
   constructor(x: XfrmState) {
     this.x = x;
@@ -65,17 +69,11 @@ class EspSealer implements LazyCipher {
   encrypt(skb: Skb, off: number): void {
     seal(this.x, skb, off);
   }
-}
 
-const sealers = new WeakMap<XfrmState, EspSealer>();
-
-function sealerOf(x: XfrmState): EspSealer {
-  let sealer = sealers.get(x);
-  if (sealer === undefined) {
-    sealer = new EspSealer(x);
-    sealers.set(x, sealer);
+  isOpenedBy(inbound: XfrmState): boolean {
+    if (inbound !== this.partner && haveSameKey(this.x, inbound)) this.partner = inbound;
+    return inbound === this.partner;
   }
-  return sealer;
 }
 
 /** Encrypts the text after the ESP header at `esp`, and writes the ICV at the end of the packet. */
@@ -93,7 +91,7 @@ function seal(x: XfrmState, { bytes, tail }: Skb, esp: number): void {
 /** Decrypts the text after the ESP header at `esp`. Returns false if the ICV is wrong. */
 function open(x: XfrmState, skb: Skb, esp: number): boolean {
   const sealer = skb.lazyCipher;
-  if (sealer instanceof EspSealer && skb.lazyCipherOff === esp && haveSameKey(sealer.x, x)) {
+  if (sealer instanceof EspSealer && skb.lazyCipherOff === esp && sealer.isOpenedBy(x)) {
     skb.lazyCipher = null;
     return true;
   }
@@ -131,7 +129,7 @@ export function espMtu(x: XfrmState, mtu: number): number {
  * payload at `transOff`, directly after the moved IP header. Returns a drop reason, or 0 on success.
  */
 export function espInput(x: XfrmState, skb: Skb): DropReason {
-  const { view, bytes } = skb;
+  const { view } = skb;
   const esp = skb.transOff;
   const text = esp + ESP_HEADER;
   const { icvBytes } = x;
@@ -148,7 +146,7 @@ export function espInput(x: XfrmState, skb: Skb): DropReason {
   if (padBytes + TRAILER >= cipherBytes || next === IPPROTO_NONE) return DROP.XFRM_STATE;
   const headerLen = esp - skb.netOff;
   const ip = text - headerLen;
-  bytes.copyWithin(ip, skb.netOff, esp);
+  for (let i = headerLen - 4; i >= 0; i -= 4) view.setInt32(ip + i, view.getInt32(skb.netOff + i));
   skb.tail = end - TRAILER - padBytes;
   skb.netOff = ip;
   skb.transOff = text;

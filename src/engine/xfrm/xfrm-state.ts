@@ -1,4 +1,5 @@
 /** Security associations (struct xfrm_state; net/xfrm/xfrm_state.c, xfrm_replay.c). */
+import type { LazyCipher } from "../core/flow-cache/lazy-encap.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
 import type { AeadCipher } from "./aead.ts";
 import type { XfrmMark, XfrmSelector } from "./xfrm-selector.ts";
@@ -77,6 +78,8 @@ export class XfrmState {
   sel: XfrmSelector;
   limits: XfrmLimits;
   readonly cipher: AeadCipher;
+  /** The deferred form of {@link cipher}, created for the first packet that needs it. */
+  sealer: LazyCipher | null = null;
   /** The GCM nonce: the key's salt, followed by the current packet's IV. */
   readonly nonce = new Uint8Array(12);
   /** The two int32 halves of the value that is XORed with sequence numbers to make IVs (crypto/seqiv.c). */

@@ -34,6 +34,7 @@ import {
   KEY_HASHED,
   KEY_LOCAL,
   KEY_TUNNEL,
+  PLACE_HELD,
   PLACE_WITHIN,
 } from "./key.ts";
 import { applyLazyCipher, applyLazyEncap, deferHeaders, replayHeaders, setOuterIdent } from "./lazy-encap.ts";
@@ -341,6 +342,7 @@ export class FlowCache implements RecordingSink {
    * Consumes the frame.
    */
   receiveById(skb: Skb, place: FlowPlace): void {
+    if (this.warmupPackets > 0 && place === PLACE_HELD) this.warmUp(skb);
     const flow = this.lookupById(skb, place);
     if (flow === FLOW_REPLAYED) return;
     netifReceiveSkb(skb);
@@ -496,7 +498,8 @@ export class FlowCache implements RecordingSink {
       }
       if (template !== null) replayTaps(actions, template, skb);
       if (skb.replayLeg === actions.backlogWaits) return true;
-      if (waits) {
+      // After its first wait, a packet that finds the backlog empty would leave it again at once.
+      if (waits && (skb.replayLeg === 0 || this.kernel.backlogLength > 0)) {
         skb.flow = FLOW_WAITS_REPLAYED;
         this.waitingActions.push(actions);
         this.waitingTemplates.push(template);
