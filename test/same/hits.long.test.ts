@@ -1,5 +1,8 @@
 /** The comparisons prove nothing about packets that miss the cache, so these tests count the hits on each path. */
+
 import { describe, expect, test } from "vitest";
+import type { Kernel } from "../../src/engine/core/kernel.ts";
+import { conntrackList } from "../../src/engine/ctl/conntrack.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { encryptVxlan } from "./change-topologies.ts";
 
@@ -30,6 +33,14 @@ function vxlan(path: Path, inner: Family, outer: Family, own: number): string[] 
     `ip addr add ${prefix(inner, 9, own)} dev vx && ip link set vx up`,
     ...(path === "encrypted VXLAN" ? encryptVxlan(local, remote) : []),
   ];
+}
+
+/** Describes the TCP windows that conntrack has tracked. SACKs widen them, and no tool prints them. */
+function windows({ initNs }: Kernel, family: Family): string {
+  const peers = conntrackList(initNs, { family }).flatMap(({ conn: { tcp } }) =>
+    tcp === null ? [] : [tcp.orig, tcp.repl],
+  );
+  return peers.map(({ end, maxEnd, maxWin }) => `${end} ${maxEnd} ${maxWin}\n`).join("");
 }
 
 /** Runs iperf3 from `a` over a lossy link to `b`. Returns all output, and the lowest hit rate of a machine. */
@@ -68,7 +79,9 @@ tunnels:
   shell("b", "iperf3 -s -D; sleep 3");
   const report = shell("a", `iperf3 -c ${address(inner, NETS[path], 2)} -n 4M ${options}`);
   return {
-    output: [report, ...kernels.map(({ name }) => shell(name, STATUS))].join(""),
+    output: [report, ...kernels.map((kernel) => shell(kernel.name, STATUS) + windows(kernel, inner))].join(
+      "",
+    ),
     hitRate: Math.min(
       ...kernels.map(({ flowCache: { replayed, missed } }) => replayed / (replayed + missed)),
     ),

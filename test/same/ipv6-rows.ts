@@ -1,4 +1,6 @@
 /** The rows of the invalidation table that change a machine while it has cached IPv6 flows. */
+import { RawSock } from "../../src/engine/socket/raw-sock.ts";
+import { IPPROTO_ESP } from "../../src/engine/wire/ipv4.ts";
 import type { Row, Topology } from "./change-run.ts";
 import { encryptVxlan, rowsOf, trickle } from "./change-topologies.ts";
 
@@ -18,16 +20,19 @@ const ROUTER: Topology = {
 };
 
 const vxlan = (host: number, ends: string): string =>
-  `ip link add vx type vxlan id 1 ${ends} dstport 4789; ip addr add fd09::${host}/64 dev vx nodad; ip link set vx up`;
+  `ip link add vx type vxlan id 1 ${ends} dstport 4789; ip addr add fd09::${host}/64 dev vx nodad; ` +
+  `ip addr add 10.0.9.${host}/24 dev vx; ip link set vx up`;
 
-/** VXLAN from `r` to fd05::5. The device of `r` has no fixed source address. */
+/** VXLAN from `r` to fd05::5. The device of `r` has no fixed source address. Duplicate detection ends first. */
 const OVERLAY: Topology = {
   ...ROUTER,
   setup: `${ROUTER.setup}
     ${vxlan(1, "remote fd05::5")}
-    b$ ${vxlan(2, "local fd05::5 remote fd02::1")}`,
+    b$ ${vxlan(2, "local fd05::5 remote fd02::1")}
+    sleep 3`,
   flows: [
     ["a", "fd09::2"],
+    ["a", "10.0.9.2"],
     ["r", "fd09::2"],
   ],
 };
@@ -48,7 +53,7 @@ const TWO_ROUTERS = `${sysctl("conf.all.forwarding=0")}; ip -6 route add fd05::/
 
 const failOver: Row["change"] = (run) => {
   run.shell("b$ ip6tables -A INPUT -j DROP");
-  trickle(60)(run);
+  for (let i = 0; i < 6; i++) trickle(10)(run);
   trickle(80)(run);
   run.shell("b$ ip6tables -F; ping -c 1 fd02::1");
 };
@@ -93,5 +98,11 @@ export const IPV6_EVENTS: Readonly<Record<string, Row>> = {
     run.payloadBytes = 900;
   }, "ip6tables -A OUTPUT -p udp --dport 4789 -m u32 --u32 '74>>16=0:700'"),
   "an IPv6 rule reads ciphertext": encrypted("ip6tables -A INPUT -p 50 -m string --algo bm --string xxxx"),
+  "a raw IPv6 socket reads ciphertext": encrypted((run) => {
+    const socket = new RawSock(run.host, IPPROTO_ESP);
+    socket.dualStack = true;
+    run.send(2);
+    run.log.push(socket.receive()!.packet.join());
+  }),
   "an IPv6 error quotes ciphertext": encrypted("ip6tables -A INPUT -p 50 -j REJECT"),
 };
