@@ -19,6 +19,7 @@ import {
   verify,
 } from "node:crypto";
 import { usePlatformChaCha } from "../engine/drivers/wireguard/cipher.ts";
+import { usePlatformCurve } from "../engine/drivers/wireguard/noise.ts";
 import type { AeadCipher } from "../engine/xfrm/aead.ts";
 import { usePlatformCiphers } from "../engine/xfrm/aes-gcm.ts";
 import { type Primitives, usePrimitives } from "../host/tls/primitives.ts";
@@ -188,6 +189,10 @@ const PRIMITIVES: Primitives = {
 
 export function useNativeCrypto(): void {
   usePrimitives(PRIMITIVES);
+  usePlatformCurve({
+    getPublicKey: (secret) => PRIMITIVES.x25519(secret).public,
+    getSharedSecret: (secret, other) => PRIMITIVES.x25519(secret).secretWith(other),
+  });
   usePlatformCiphers((key) => aead(NAMES[key.length as keyof typeof NAMES], key));
   // Builds with BoringSSL or in FIPS mode lack this cipher.
   if (crypto.getCipherInfo("chacha20-poly1305") !== undefined)

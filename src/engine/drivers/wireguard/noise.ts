@@ -50,12 +50,26 @@ export function clampKey(key: Uint8Array): Uint8Array {
   return clamped;
 }
 
-export const publicKeyOf = (privateKey: Uint8Array): Uint8Array => x25519.getPublicKey(privateKey);
+/** X25519 (RFC 7748). */
+interface Curve {
+  getPublicKey(privateKey: Uint8Array): Uint8Array;
+  /** Throws for a public key of low order. */
+  getSharedSecret(privateKey: Uint8Array, publicKey: Uint8Array): Uint8Array;
+}
+
+let curve: Curve = x25519;
+
+/** Registers the platform's X25519. The output does not change. */
+export function usePlatformCurve(platform: Curve): void {
+  curve = platform;
+}
+
+export const publicKeyOf = (privateKey: Uint8Array): Uint8Array => curve.getPublicKey(privateKey);
 
 /** Returns the X25519 shared secret, or null if the public key is invalid. */
 export function sharedSecret(privateKey: Uint8Array, publicKey: Uint8Array): Uint8Array | null {
   try {
-    return x25519.getSharedSecret(privateKey, publicKey);
+    return curve.getSharedSecret(privateKey, publicKey);
   } catch {
     return null;
   }
