@@ -13,25 +13,19 @@ import { faultOf } from "../../lab/bench/figures.ts";
 import type { BenchPageData } from "../../lab/bench/page/data.ts";
 import { failUsage } from "../../lab/bench/target.ts";
 import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { SysError } from "../../util/errors.ts";
 import { prepareOutputFile, readText, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import type { Terminal } from "../io/terminal.ts";
-import type { TaskTerminal } from "../launch/task.ts";
-import { jobProgress, runJobs } from "../launch/thread-pool.ts";
+import { runJobs } from "../launch/thread-pool.ts";
 import { printNote } from "../setup.ts";
-import { baselineText, comparisonText, notesOf } from "./comparison.ts";
+import { baselineText, notesOf } from "./comparison.ts";
 import { EXACT_FIGURES } from "./exact.ts";
-import { kernelLauncher, measureKernel } from "./kernel/kernel.ts";
-import { type BenchResult, measure, openTraffic } from "./measure.ts";
-import { reportText } from "./report.ts";
-import { type BenchRun, isTimed } from "./run.ts";
-import { type Measurement, type SetUp, type SetUpFlags, setUpsOf, withSetUp } from "./set-up.ts";
+import { kernelLauncher } from "./kernel/kernel.ts";
+import type { BenchRun } from "./run.ts";
+import { SectionPrinter } from "./section-printer.ts";
+import { type SetUp, type SetUpFlags, setUpsOf } from "./set-up.ts";
+import { timeEmulator, timeKernel } from "./timed.ts";
 
-/** Shorter rounds end while V8 still compiles the packet path. */
-const ROUND_NS = 200_000_000;
-/** A comparison spends less time on the figures that follow the packet rate. */
-const COMPARISON_ROUND_NS = 15_000_000;
 const DEFAULT_TOLERANCE_PERCENT = 5;
 
 export interface BenchFlags extends SetUpFlags {
@@ -47,53 +41,33 @@ export interface BenchFlags extends SetUpFlags {
   readonly json?: string;
 }
 
-/** CPU times are measured while no other thread runs: `cpuNs` counts the whole process, and cores share their caches. */
+/** Measures and prints the figures in the order of their sections. */
 async function measureAll(
   setUps: readonly SetUp[],
   flags: BenchFlags,
   terminal: Terminal,
 ): Promise<{ runs: BenchRun[]; doubts: Doubt[] }> {
-  const { flows, bytes = null, captureCost: captures } = flags;
-  // Only the first pass prints the labs' notes.
-  const quiet: TaskTerminal = { ...terminal, err() {} };
-  const inTurn = <T>(measurement: Measurement<T>): T[] =>
-    setUps.map((setUp, i) =>
-      withSetUp(setUp, { ...quiet, progress: jobProgress(quiet, i, setUps.length) }, measurement),
-    );
-  const roundNs = setUps.length === 1 ? ROUND_NS : COMPARISON_ROUND_NS;
-  const timeEmulator =
-    (rateRoundNs: number): Measurement<BenchResult | null> =>
-    (start, progress) => {
-      const started = start();
-      try {
-        return measure(started.live, started, { flows, bytes, captures, roundNs, rateRoundNs }, progress);
-      } catch (error) {
-        if (error instanceof SysError) return null;
-        throw error;
-      }
-    };
-  const timeKernel: Measurement<Pick<BenchRun, "kernel">> = (start, progress) => {
-    const started = start();
-    progress("measuring in the kernel");
-    return { kernel: measureKernel(started.live, started, openTraffic(started, { flows, bytes }).traffic) };
-  };
+  const { flows, bytes = null, captureCost: captures, kernel: needsKernel = false } = flags;
   const needsEmulator = setUps.length === 1 || captures || bytes !== null || flags.json !== undefined;
   const countsFlows = flags.baseline !== undefined;
   const jobs = setUps.map((setUp) => ({ setUp, flows, bytes, countsFlows }));
-  const exact = await runJobs(EXACT_FIGURES, jobs, flags.jobs, terminal);
-  // A discarded pass lets the first set-up find V8 in the same state as the others do.
-  if (needsEmulator && setUps.length > 1) withSetUp(setUps.at(-1)!, quiet, timeEmulator(roundNs));
-  const emulator = needsEmulator ? inTurn(timeEmulator(ROUND_NS)) : [];
-  for (const { prefix } of setUps.filter((_, i) => emulator[i] === null))
-    printNote(
-      `${prefix}the emulator was not timed, because its parallel connections broke under load`,
-      terminal,
-    );
-  const kernel = flags.kernel ? inTurn(timeKernel) : [];
-  return {
-    runs: exact.map(({ figures }, i) => ({ ...figures, ...emulator[i], ...kernel[i] })),
-    doubts: exact.flatMap(({ doubts }) => doubts),
-  };
+  const results = await runJobs(EXACT_FIGURES, jobs, flags.jobs, terminal);
+  const exact = results.map(({ figures }) => figures);
+  const doubts = results.flatMap((result) => result.doubts);
+  const printer = new SectionPrinter(terminal, needsKernel);
+  printer.print(exact);
+  if (needsKernel || needsEmulator) printer.warn(exact, doubts);
+  try {
+    const kernel = needsKernel ? timeKernel(setUps, { flows, bytes }, terminal) : [];
+    printer.print(exact.map((figures, i) => ({ ...figures, ...kernel[i] })));
+    const emulator = needsEmulator ? timeEmulator(setUps, { flows, bytes, captures }, terminal) : [];
+    const runs = exact.map((figures, i) => ({ ...figures, ...emulator[i], ...kernel[i] }));
+    printer.print(runs);
+    return { runs, doubts };
+  } catch (error) {
+    printer.abandon();
+    throw error;
+  }
 }
 
 function jsonText(runs: readonly BenchRun[]): string {
@@ -151,7 +125,6 @@ export async function benchLabFile(file: string, flags: BenchFlags, terminal: Te
   for (const path of [json, report]) if (path !== undefined) prepareOutputFile(path);
   const { runs, doubts: labDoubts } = await measureAll(setUps, flags, terminal);
   const notes = notesOf(runs);
-  terminal.out(runs.length === 1 && isTimed(runs[0]) ? reportText(runs[0]) : comparisonText(runs));
   for (const note of [...notes, ...(baseline?.notes ?? [])]) printNote(note, terminal);
   if (json !== undefined) writeFile(json, jsonText(runs));
   if (report !== undefined)

@@ -21,7 +21,7 @@ export interface CacheUse {
 const MIN_SHARE = 0.005;
 
 /** Runs `work` and counts its lookups on all machines. */
-function countLookups(lab: Lab, work: () => void): { hits: number; lookups: number } {
+export function countLookups(lab: Lab, work: () => void): { hits: number; lookups: number } {
   const caches = [...lab.kernels.values()].map(({ flowCache }) => flowCache);
   const total = (key: "replayed" | "missed"): number => caches.reduce((sum, cache) => sum + cache[key], 0);
   const [replayed, missed] = [total("replayed"), total("missed")];

@@ -7,6 +7,7 @@ import {
   faultOf,
   figureOf,
   KINDS,
+  type Kind,
   kindsInOrder,
   relativeText,
   SAME_BOTH_WAYS,
@@ -46,9 +47,12 @@ function tableLines(runs: readonly BenchRun[], figures: readonly Figure[]): stri
 }
 
 /** Returns, for each kind of figure, a table of those that differ and a sentence with the others. */
-export function comparisonText(runs: readonly BenchRun[]): string {
+export function comparisonText(
+  runs: readonly BenchRun[],
+  kinds: readonly Kind[] = kindsInOrder(runs),
+): string {
   const ends = new Set(runs.map(({ from, to }) => `${from} -> ${to}`));
-  const sections = kindsInOrder(runs).flatMap((kind) => {
+  const sections = kinds.flatMap((kind) => {
     const { differing, equalText } = contrast(runs, kind);
     const hasResponses = kind === "Path" && runs.some(({ responsePath }) => responsePath);
     const rest = `${equalText} ${hasResponses ? SAME_BOTH_WAYS : ""}`.trim();

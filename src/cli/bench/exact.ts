@@ -39,6 +39,8 @@ export const EXACT_FIGURES: Task<ExactJob, { figures: SetUpFigures; doubts: read
           ...measureNetwork(started, progress, job.isPaced),
           ...(job.countsFlows ? { flows: openFlows(), flowsWanted: job.flows } : {}),
         };
+        // This rejects a payload above the MSS before any figure is printed.
+        if ((job.bytes ?? 0) > (figures.path.mssBytes ?? Infinity)) openFlows();
         return { figures, doubts: started.lab.doubts("delivered", since) };
       } catch (error) {
         // If no packet arrives, this throws a better error, which names the drop.

@@ -11,19 +11,14 @@ import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { type DropCount, lossText, traceDelivery } from "../../lab/bench/delivery.ts";
 import { failUsage, namespaceName } from "../../lab/bench/target.ts";
-import {
-  BATCH,
-  type Endpoints,
-  MAX_FLOWS,
-  type Traffic,
-  withoutRandomFaults,
-} from "../../lab/bench/traffic.ts";
+import { type Endpoints, MAX_FLOWS, type Traffic, withoutRandomFaults } from "../../lab/bench/traffic.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { SysError } from "../../util/errors.ts";
 import { median } from "../../util/median.ts";
 import { type CacheUse, measureCacheUse } from "./cache-use.ts";
-import { cpuNs, warmUp } from "./cpu-time.ts";
+import { cpuNs } from "./cpu-time.ts";
+import { isNoisy, steadyRounds, timeRounds } from "./rounds.ts";
 import { type PlaceTime, timePlaces } from "./stopwatch.ts";
 import { TcpTraffic } from "./tcp-traffic.ts";
 import { UdpTraffic } from "./udp-traffic.ts";
@@ -35,8 +30,8 @@ export interface BenchOptions {
   readonly captures: boolean;
   /** CPU time per round. */
   readonly roundNs: number;
-  /** The same for the packet rate, which is measured first. Default: `roundNs`. */
-  readonly rateRoundNs?: number;
+  /** Whether `roundNs` is too short to warm up V8. The packet rate then has its own warm-up and rounds. */
+  readonly isBrief?: boolean;
 }
 
 export interface BenchResult {
@@ -77,12 +72,6 @@ export interface BenchResult {
 }
 
 const UDP_BYTES = 18;
-const ROUNDS = 5;
-/** Rounds are noisy if they differ by more than this fraction of their median. */
-const MAX_SPREAD = 0.25;
-const FIRST_PACKETS = 12;
-/** The first packets take at most as long as this many rounds. */
-const FIRST_PACKETS_ROUNDS = 20;
 /** Batches per capture. The recorded frames are then discarded to bound memory use. */
 const CAPTURED_BATCHES = 100;
 const CACHE_BATCHES = 50;
@@ -97,26 +86,6 @@ const RULES = 1000;
 /** A slower link holds a batch for so long that control traffic times out. Its rate does not affect a packet's CPU time. */
 const MIN_BITS_PER_SECOND = 10e6;
 
-/** Returns the CPU time per packet in each of several rounds after a warm-up. */
-function timeRounds(traffic: Traffic, roundNs: number, work: () => void, isCold = false): number[] {
-  const round = (): number => {
-    const before = traffic.counts.packets;
-    const start = cpuNs();
-    let spent = 0;
-    while (spent < roundNs) {
-      work();
-      spent = cpuNs() - start;
-    }
-    return spent / (traffic.counts.packets - before);
-  };
-  // The first packets of each flow are slower, so send them before measuring.
-  const until = cpuNs() + FIRST_PACKETS_ROUNDS * roundNs;
-  for (let left = FIRST_PACKETS * traffic.flows; left > 0 && cpuNs() < until; left -= BATCH)
-    traffic.sendBatch();
-  warmUp(round, isCold);
-  return Array.from({ length: ROUNDS }, round);
-}
-
 function rateOf(
   rounds: readonly number[],
 ): Pick<BenchResult, "nsPerPacket" | "spread" | "noisy" | "packetsPerSecond"> {
@@ -124,7 +93,7 @@ function rateOf(
   return {
     nsPerPacket: ns,
     spread: { minNs, maxNs },
-    noisy: maxNs - minNs > MAX_SPREAD * ns,
+    noisy: isNoisy(rounds),
     packetsPerSecond: 1e9 / ns,
   };
 }
@@ -238,7 +207,7 @@ export function measure(
   progress: (text: string) => void,
 ): BenchResult {
   const { lab } = live;
-  const { flows, captures, roundNs, rateRoundNs = roundNs } = options;
+  const { flows, captures, roundNs, isBrief = false } = options;
   const isUdp = endpoints.target.protocol === "udp";
   progress("tracing the first packets");
   const { traffic, setupDrops } = openTraffic(endpoints, options);
@@ -251,7 +220,8 @@ export function measure(
     sendBatches(traffic, CAPTURED_BATCHES);
     capture.stop();
   };
-  const rounds = timeRounds(traffic, rateRoundNs, captures ? recorded : sendBatch, true);
+  const work = captures ? recorded : sendBatch;
+  const rounds = isBrief ? steadyRounds(traffic, work) : timeRounds(traffic, roundNs, work, true);
   traffic.drain();
   const counts = { ...traffic.counts };
   const working = traffic.flows;
@@ -264,12 +234,7 @@ export function measure(
   // New rules empty the flow cache, which refills sooner while the flows are few.
   progress("measuring with more rules");
   const plainRounds = (): number[] => timeRounds(traffic, roundNs, sendBatch);
-  const perRule = ruleCost(
-    live,
-    endpoints,
-    captures || rateRoundNs !== roundNs ? plainRounds() : rounds,
-    plainRounds,
-  );
+  const perRule = ruleCost(live, endpoints, captures || isBrief ? plainRounds() : rounds, plainRounds);
   progress("measuring with more flows");
   const added =
     Math.min(Math.max(FLOW_MULTIPLIER * flows, isUdp ? MIN_UDP_FLOWS : MIN_TCP_FLOWS), MAX_FLOWS) - flows;

@@ -14,7 +14,7 @@ import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { CacheUse } from "./cache-use.ts";
 import type { BenchResult } from "./measure.ts";
-import type { BenchRun } from "./run.ts";
+import { type BenchRun, isTimed } from "./run.ts";
 import type { PlaceTime } from "./stopwatch.ts";
 
 /** Entries below this fraction of the total time are omitted. */
@@ -121,7 +121,8 @@ function kernelLines(run: BenchRun): string[] {
   ];
 }
 
-export function reportText(run: BenchRun & BenchResult): string {
+/** Returns the sections that have been measured. A later measurement only adds text at the end. */
+export function reportText(run: BenchRun): string {
   const { backends, requests } = run.network;
   const lines = [
     wrap(`${run.from} -> ${run.to}${run.to.startsWith(run.address) ? "" : ` (${run.address})`}`),
@@ -134,8 +135,8 @@ export function reportText(run: BenchRun & BenchResult): string {
       figureLine(`Answered by ${backend.name}`, `${count(backend.requests)} of ${count(requests)}`),
     ),
     ...kernelLines(run),
-    ...heading("Emulator"),
-    ...emulatorLines(run, run.to.endsWith("/udp") ? "udp" : "tcp"),
   ];
+  if (isTimed(run))
+    lines.push(...heading("Emulator"), ...emulatorLines(run, run.to.endsWith("/udp") ? "udp" : "tcp"));
   return `${lines.join("\n")}\n`;
 }

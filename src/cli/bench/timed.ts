@@ -1,0 +1,71 @@
+/**
+ * Measures the CPU times of all set-ups. No other thread may run meanwhile: `cpuNs` counts the whole process, and cores
+ * share their caches.
+ */
+import { SysError } from "../../util/errors.ts";
+import type { Terminal } from "../io/terminal.ts";
+import { jobProgress } from "../launch/thread-pool.ts";
+import { printNote } from "../setup.ts";
+import { measureKernel } from "./kernel/kernel.ts";
+import { type BenchOptions, type BenchResult, measure, openTraffic } from "./measure.ts";
+import type { BenchRun } from "./run.ts";
+import { type Measurement, type SetUp, withSetUp } from "./set-up.ts";
+
+/** Shorter rounds end while V8 still compiles the packet path. */
+const ROUND_NS = 200_000_000;
+/** A comparison spends less time on the figures that follow the packet rate. */
+const COMPARISON_ROUND_NS = 15_000_000;
+
+/** The labs' notes are dropped, because they were printed with the exact figures. */
+function inTurn<T>(setUps: readonly SetUp[], terminal: Terminal, measurement: Measurement<T>): T[] {
+  return setUps.map((setUp, i) =>
+    withSetUp(setUp, { err() {}, progress: jobProgress(terminal, i, setUps.length) }, measurement),
+  );
+}
+
+export function timeKernel(
+  setUps: readonly SetUp[],
+  options: Pick<BenchOptions, "flows" | "bytes">,
+  terminal: Terminal,
+): Pick<BenchRun, "kernel">[] {
+  return inTurn(setUps, terminal, (start, progress) => {
+    const started = start();
+    progress("measuring in the kernel");
+    return { kernel: measureKernel(started.live, started, openTraffic(started, options).traffic) };
+  });
+}
+
+function emulatorMeasurement(options: BenchOptions): Measurement<BenchResult | null> {
+  return (start, progress) => {
+    const started = start();
+    try {
+      return measure(started.live, started, options, progress);
+    } catch (error) {
+      if (error instanceof SysError) return null;
+      throw error;
+    }
+  };
+}
+
+/** A set-up whose connections break gets a note, and null as its result. */
+export function timeEmulator(
+  setUps: readonly SetUp[],
+  options: Pick<BenchOptions, "flows" | "bytes" | "captures">,
+  terminal: Terminal,
+): (BenchResult | null)[] {
+  const isBrief = setUps.length > 1;
+  const measurement = emulatorMeasurement({
+    ...options,
+    isBrief,
+    roundNs: isBrief ? COMPARISON_ROUND_NS : ROUND_NS,
+  });
+  // A discarded pass lets the first set-up find V8 in the same state as the others do.
+  if (isBrief) inTurn(setUps.slice(0, 1), terminal, measurement);
+  const results = inTurn(setUps, terminal, measurement);
+  for (const { prefix } of setUps.filter((_, i) => results[i] === null))
+    printNote(
+      `${prefix}the emulator was not timed, because its parallel connections broke under load`,
+      terminal,
+    );
+  return results;
+}
