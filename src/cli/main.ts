@@ -6,6 +6,11 @@ import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
 import { processTerminal } from "./io/terminal.ts";
 import { joinMainThread } from "./launch/lab-thread.ts";
 
+export { setCodeForThreads } from "./launch/thread-code.ts";
+
+/** The threads of a pool call this instead of `main`. */
+export const loadTasks = (): Promise<typeof import("./commands/thread.ts")> => import("./commands/thread.ts");
+
 /** Runs a command line (without `node` and the script name) and resolves to the exit status. */
 export async function main(argv: readonly string[]): Promise<number> {
   const context: CommandContext = { terminal: joinMainThread() ?? processTerminal(), status: OK, seed: null };

@@ -69,3 +69,28 @@ test.each(NODES)("a run writes the cache and replaces a corrupt or outdated one 
     expect(readFileSync(file).length).toBeGreaterThan(500_000);
   }
 });
+
+/** Makes each thread of a pool report whether V8 accepted bytecode for the bundle. */
+const SPY = join(directory, "spy.cjs");
+writeFileSync(
+  SPY,
+  `const { prototype } = require("node:vm").Script;
+const run = prototype.runInThisContext;
+if (!require("node:worker_threads").isMainThread)
+  prototype.runInThisContext = function () {
+    require("node:fs").writeSync(2, this.cachedDataRejected === false ? "cached;" : "compiled;");
+    return run.call(this);
+  };`,
+);
+
+test.each(NODES)("the threads of a sweep start from bytecode, with or without a cache file (%s)", (node) => {
+  const cache = mkdtempSync(join(directory, "cache-"));
+  const unwritable = join(LAB_FILE, "cache");
+  for (const NODE_COMPILE_CACHE of [cache, cache, unwritable]) {
+    const out = mkdtempSync(join(directory, "sweep-"));
+    const args = ["-r", SPY, BIN, "sweep", LAB_FILE, "--set", "seed=1,2", "--jobs", "2", "--out", out];
+    const result = spawnSync(node, args, { encoding: "utf8", env: { ...process.env, NODE_COMPILE_CACHE } });
+    expect(result).toMatchObject({ status: 0, stderr: expect.stringMatching(/^(cached;)+$/) });
+    expect(readFileSync(cacheFile(cache)).length).toBeGreaterThan(500_000);
+  }
+});

@@ -41,7 +41,6 @@ const LIBRARY = {
     "engine/index": "src/engine/index.ts",
     pcap: "src/pcap.ts",
     vitest: "src/vitest.ts",
-    "cli/thread": "src/cli/commands/thread.ts",
     // tinypool starts its threads from this path, relative to the bundle that contains it.
     "cli/entry/worker": "node_modules/tinypool/dist/entry/worker.js",
     // A separate chunk lets an application import an error class without the engine.

@@ -1,4 +1,4 @@
-/** The entry point of the threads of a `ThreadPool`, with the tasks of all commands. */
+/** The tasks of all commands, for the threads of a `ThreadPool`. */
 
 import { EXACT_FIGURES } from "../bench/exact.ts";
 import { taskHandler } from "../launch/task.ts";

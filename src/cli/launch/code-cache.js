@@ -10,6 +10,7 @@ import {
   readFileSync,
   readSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } from "node:fs";
 import { createRequire } from "node:module";
@@ -21,7 +22,7 @@ import * as zlib from "node:zlib";
 
 // A cache file starts with the hash of the bundle, the CPU time of the run that wrote the file, and a CRC-32 of the
 // bytecode. V8 does not validate the bytecode, so a corrupt file could crash it.
-const HASH_BYTES = 64;
+export const HASH_BYTES = 64;
 const CRC_OFFSET = HASH_BYTES + 8;
 const HEADER_BYTES = CRC_OFFSET + 8;
 
@@ -35,14 +36,17 @@ const MAX_RUN_MS = 20_000;
 const WRAPPER_START = "(function(exports,require,module,__filename,__dirname){";
 const WRAPPER_END = "\n})";
 
-/** @typedef {{ main: (argv: readonly string[]) => Promise<number> }} CliExports */
+/** @typedef {typeof import("../main.ts")} CliExports */
+/** @typedef {{ hash: string, bytecode: Uint8Array }} CompiledCode */
 
 /**
  * Evaluates the bundle. Call `saveCache` after the command has run, so that the cache includes the functions that it used.
+ * Its argument is the number of threads that shared the work.
  * @param {string} path an ASCII-only CommonJS file that ends with a comment containing its hash
- * @returns {{ exports: CliExports, saveCache: () => void }}
+ * @param {CompiledCode | null} inherited the main thread's code, which a thread uses if there is no cache file
+ * @returns {{ exports: CliExports, saveCache: (threads?: number) => void }}
  */
-export function loadCached(path) {
+export function loadCached(path, inherited = null) {
   const require = createRequire(path);
   const debug = process.env.MESHWIRE_DEBUG !== undefined;
   // Node.js applies source maps only to files that it loads itself.
@@ -53,25 +57,29 @@ export function loadCached(path) {
   const start = process.cpuUsage();
   const { source, hash } = readWrapped(path);
   const cached = readCache(file, hash);
-  const script = new Script(source, { filename: path, cachedData: cached?.bytecode });
+  // A checkout may have been rebuilt since the main thread started.
+  const code = cached ?? (inherited?.hash === hash ? inherited : null);
+  const script = new Script(source, { filename: path, cachedData: code?.bytecode });
   const cachedMs = script.cachedDataRejected === true ? undefined : cached?.ms;
   const module = { exports: /** @type {CliExports} */ ({}) };
   script.runInThisContext()(module.exports, require, module, path, dirname(path));
+  if (cached === null)
+    module.exports.setCodeForThreads(() => ({ hash, bytecode: script.createCachedData() }));
 
-  // The CPU time of other threads does not show how much this one has compiled.
+  // The threads run the labs, so one of them writes the cache.
   let hasWorker = false;
   process.once("worker", () => {
     hasWorker = true;
   });
 
-  const saveCache = () => {
+  const saveCache = (threads = 1) => {
     if (hasWorker) return;
     const { user, system } = process.cpuUsage(start);
     // A run without the cache spends about half of its time compiling.
-    const ms = (user + system) / (cachedMs === undefined ? 2000 : 1000);
+    const ms = (user + system) / threads / (cachedMs === undefined ? 2000 : 1000);
     const isImprovement =
       cachedMs === undefined || (cachedMs < COMPLETE_MS && ms >= REPLACE_FACTOR * cachedMs);
-    if (isImprovement && ms <= MAX_RUN_MS) writeCache(file, hash, ms, script.createCachedData());
+    if (isImprovement && ms <= MAX_RUN_MS) writeCache(file, hash, ms, script);
   };
   return { exports: module.exports, saveCache };
 }
@@ -141,19 +149,35 @@ function readCache(file, hash) {
  * @param {string} file
  * @param {string} hash
  * @param {number} ms
+ * @param {Script} script
+ */
+function writeCache(file, hash, ms, script) {
+  const temporary = `${file}.${process.pid}`;
+  try {
+    mkdirSync(dirname(file), { recursive: true });
+    // Serializing takes time, so it comes after the steps that fail in a read-only directory.
+    const fd = openSync(temporary, "wx");
+    try {
+      writeFileSync(fd, withHeader(hash, ms, script.createCachedData()));
+      renameSync(temporary, file);
+    } finally {
+      closeSync(fd);
+      rmSync(temporary, { force: true });
+    }
+  } catch {
+    // The cache is optional: without it, the next run compiles the bundle again.
+  }
+}
+
+/**
+ * @param {string} hash
+ * @param {number} ms
  * @param {Buffer} bytecode
  */
-function writeCache(file, hash, ms, bytecode) {
+function withHeader(hash, ms, bytecode) {
   const header = Buffer.alloc(HEADER_BYTES);
   header.write(hash, "latin1");
   header.writeDoubleLE(ms, HASH_BYTES);
   header.writeUInt32LE(zlib.crc32(bytecode), CRC_OFFSET);
-  const temporary = `${file}.${process.pid}`;
-  try {
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(temporary, Buffer.concat([header, bytecode]), { flag: "wx" });
-    renameSync(temporary, file);
-  } catch {
-    // The cache is optional: without it, the next run compiles the bundle again.
-  }
+  return Buffer.concat([header, bytecode]);
 }

@@ -6,20 +6,25 @@ import { MessageChannel } from "node:worker_threads";
 import { Tinypool } from "tinypool";
 import { PACKAGE_ROOT } from "../package-root.ts";
 import { type Reply, type Request, resultOf, type Task, type TaskTerminal } from "./task.ts";
+import { codeForThreads } from "./thread-code.ts";
 
-export const THREAD_FILE = join(PACKAGE_ROOT, "dist", "cli", "thread.js");
+export const BUNDLE = join(PACKAGE_ROOT, "dist", "cli", "main.cjs");
+const THREAD_FILE = join(PACKAGE_ROOT, "src", "cli", "launch", "pool-thread.js");
 
 /** Larger young generations are no faster for labs, and each thread has its own. */
 const YOUNG_GENERATION_MB = 32;
 
 export class ThreadPool {
   private readonly pool: Tinypool;
+  private started = 0;
+  private answered = 0;
 
   /** `memoryMb` limits the heap of each thread. The default is that of Node.js. */
   constructor(threads: number, memoryMb?: number) {
     this.pool = new Tinypool({
       filename: pathToFileURL(THREAD_FILE).href,
       name: "handle",
+      workerData: { bundle: BUNDLE, inherited: codeForThreads() },
       minThreads: threads,
       maxThreads: threads,
       resourceLimits: {
@@ -39,19 +44,27 @@ export class ThreadPool {
   ): Promise<Reply<Result>> {
     const channel = progress === undefined ? undefined : new MessageChannel();
     channel?.port1.on("message", progress!);
+    this.started++;
     try {
-      return await this.pool.run({ name, job, port: channel?.port2 } satisfies Request, {
+      const reply = await this.pool.run({ name, job, port: channel?.port2 } satisfies Request, {
         signal: signal ?? null,
         // tinypool's type for this list does not match the overloads of `postMessage`.
         transferList: (channel === undefined ? [] : [channel.port2]) as never,
       });
+      this.answered++;
+      return reply;
     } finally {
       channel?.port1.removeAllListeners("message").close();
     }
   }
 
-  close(): Promise<void> {
-    return this.pool.destroy();
+  /** Ends all threads, also those that are busy. If every job was answered, one thread first caches its bytecode. */
+  async close(): Promise<void> {
+    const { pool } = this;
+    if (this.started > 0 && this.answered === this.started)
+      // The cache is optional, and the thread may reach its memory limit.
+      await pool.run(pool.threads.length, { name: "saveCache" }).catch(() => {});
+    await pool.destroy();
   }
 }
 
@@ -71,7 +84,7 @@ export async function runJobs<Job, Result>(
 ): Promise<Result[]> {
   const threads = threadCount(jobs.length, maxThreads);
   const progressOf = (index: number) => jobProgress(terminal, index, jobs.length);
-  // A new thread spends seconds on loading and optimising the engine again.
+  // A new thread spends seconds on optimising the engine again.
   if (threads <= 1) return jobs.map((job, i) => task.run(job, { ...terminal, progress: progressOf(i) }));
   const pool = new ThreadPool(threads);
   const results: Result[] = [];

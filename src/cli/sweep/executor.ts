@@ -2,7 +2,8 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { JobOutput, SweepJob } from "../../lab/sweep/run-job.ts";
-import { THREAD_FILE } from "../launch/thread-pool.ts";
+import { HASH_BYTES } from "../launch/code-cache.js";
+import { BUNDLE } from "../launch/thread-pool.ts";
 import { packageVersion } from "../package-root.ts";
 
 export interface Limits {
@@ -23,6 +24,6 @@ export interface Executor {
 export const digest = (data: string | Uint8Array): string =>
   createHash("sha256").update(data).digest("hex").slice(0, 32);
 
-/** Identifies this build. The thread's file names the chunks that it imports by their hashes, so it changes with any of them. */
+/** Identifies this build. The bundle ends with its own hash. */
 export const buildVersion = (): string =>
-  `${packageVersion()}+${digest(readFileSync(THREAD_FILE)).slice(0, 8)}`;
+  `${packageVersion()}+${digest(readFileSync(BUNDLE).subarray(-HASH_BYTES)).slice(0, 8)}`;
