@@ -6,16 +6,16 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { median } from "../src/util/median.ts";
 import type { Row } from "./measure.ts";
 
 const NODES = 10;
 const FIRST = 2;
 /** Noisy neighbours change a single run by a third, and the result is the difference of two. */
-const ROUNDS = 25;
-const PROGRAM = fileURLToPath(new URL("../src/cli/bin.js", import.meta.url));
-const CPU_AT_EXIT = new URL("cpu-at-exit.js", import.meta.url).href;
+const ROUNDS = 5;
+/** Benchmarks run in the root of the checkout. */
+const PROGRAM = "src/cli/bin.js";
+const CPU_AT_EXIT = "./bench/cpu-at-exit.js";
 
 /** Returns a lab file with ten machines, of which the first `joining + 1` form a swarm. */
 export function joinPage(joining: number): string {

@@ -1,11 +1,10 @@
 /** Measures whole lab files, from parsing to the last command. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { LabFileRun, loadLabFile } from "../src/lab/file/run.ts";
 import { perUnit, type Row } from "./measure.ts";
 
-const PAGE = join(fileURLToPath(new URL("..", import.meta.url)), "captures", "ingress.md");
+/** Benchmarks run in the root of the checkout. */
+const PAGE = "captures/ingress.md";
 
 function pageRow(traces: boolean): Row {
   const source = readFileSync(PAGE, "utf8");
@@ -15,9 +14,11 @@ function pageRow(traces: boolean): Row {
     if (run.failures > 0) throw new Error(`${run.failures} commands of captures/ingress.md failed`);
     return 1;
   });
-  return { group: "labs", name: `captures/ingress.md${traces ? ", with comments" : ""}`, ns, note: "a run" };
+  return { group: "labs", name: `captures/ingress.md${traces ? ", with comments" : ""}`, ns, note: "" };
 }
 
 export function labRows(): Row[] {
+  // A lab runs so much code that the first row would otherwise still pay for compiling it.
+  pageRow(true);
   return [pageRow(false), pageRow(true)];
 }

@@ -1,9 +1,14 @@
-/**
- * Measures CPU time per packet as the median of several rounds, and the machine's speed with a fixed loop.
- */
+/** Measures CPU time within one process, checks the work, and measures the machine's speed with a fixed loop. */
 import Benchmark from "benchmark";
+import { countLookups } from "../src/cli/bench/cache-use.ts";
 import { cpuNs } from "../src/cli/bench/cpu-time.ts";
+import { MS, SEC, US } from "../src/engine/sim/sim.ts";
+import type { Lab } from "../src/lab/lab.ts";
 import { median } from "../src/util/median.ts";
+
+/** Enough for V8 to optimise one small function, and the whole packet path. */
+export const CALL_WARM_UP_NS = 100 * MS;
+const PATH_WARM_UP_NS = 700 * MS;
 
 /** One line of the result. */
 export interface Row {
@@ -13,13 +18,15 @@ export interface Row {
   readonly ns: number;
   /** Sizes, memory use and the like. */
   readonly note: string;
+  /** The fraction of flow cache lookups that hit. Absent if the work does not use the cache. */
+  readonly cacheHitRate?: number;
 }
 
 /**
- * Returns the median CPU ns per unit of `round`, which returns its number of units. An extra round warms up.
+ * Returns the median CPU ns per unit of `round`, which returns its number of units. Further rounds warm up first.
  */
-export function perUnit(rounds: number, round: () => number): number {
-  round();
+export function perUnit(rounds: number, round: () => number, warmUpNs = PATH_WARM_UP_NS): number {
+  warmUpFor(warmUpNs, round);
   const results: number[] = [];
   for (let i = 0; i < rounds; i++) {
     const start = cpuNs();
@@ -29,14 +36,65 @@ export function perUnit(rounds: number, round: () => number): number {
   return median(results);
 }
 
-/**
- * Returns the wall time of one call of `fn` in ns, from benchmark.js's best sample. For small functions only.
- */
-export function perCall(fn: () => void): number {
-  const bench = new Benchmark("call", fn, { minTime: 0.02, maxTime: 0.5, minSamples: 20 });
-  bench.run();
+/** Without `process`, benchmark.js reads `Date.now`. This one returns CPU time, which other load changes far less. */
+const CpuBenchmark = Benchmark.runInContext({
+  process: null,
+  Date: { now: () => cpuNs() / MS },
+}) as typeof Benchmark;
+const SAMPLE_NS = 8 * MS;
+const CALL_SAMPLES = 5;
+const CALLS = 200;
+
+export function warmUpFor(durationNs: number, work: () => void): void {
+  for (const until = cpuNs() + durationNs; cpuNs() < until; ) work();
+}
+
+/** Returns benchmark.js's mean CPU time of `work` in ns. */
+function meanNs(work: () => void, minSamples: number): number {
+  const start = cpuNs();
+  work();
+  // Left to itself, benchmark.js would discard several samples that are slightly too short.
+  const initCount = Math.ceil(SAMPLE_NS / Math.max(cpuNs() - start, US));
+  const options = { initCount, minSamples, minTime: SAMPLE_NS / 2 / SEC, maxTime: 0 };
+  const bench = new CpuBenchmark(work, options).run();
   if (bench.error !== undefined) throw bench.error;
-  return Math.min(...bench.stats.sample) * 1e9;
+  return bench.stats.mean * SEC;
+}
+
+/** Returns the CPU ns of one call of a small function, after a warm-up. */
+export function perCall(fn: () => void): number {
+  // benchmark.js compiles a new loop for each sample, which is slower than the smallest functions.
+  const calls = (): void => {
+    for (let i = 0; i < CALLS; i++) fn();
+  };
+  warmUpFor(CALL_WARM_UP_NS, calls);
+  return meanNs(calls, CALL_SAMPLES) / CALLS;
+}
+
+export type Timing = Pick<Row, "ns" | "cacheHitRate">;
+
+/** Returns the result of `measureNs`, with the hit rate of the lab's flow caches during it. */
+export function withHitRate(lab: Lab, measureNs: () => number): Timing {
+  let ns = 0;
+  const { hits, lookups } = countLookups(lab, () => {
+    ns = measureNs();
+  });
+  return hits === 0 ? { ns } : { ns, cacheHitRate: hits / lookups };
+}
+
+/** Takes one sample of `send`, which has been warmed up. It returns its number of packets, which is the same in each call. */
+export function perPacket(lab: Lab, send: () => number): Timing {
+  const packets = send();
+  return withHitRate(lab, () => meanNs(send, 1) / packets);
+}
+
+export function expectAll(name: string, wanted: number, got: number): void {
+  if (got !== wanted) throw new Error(`${name}: ${got} of ${wanted} packets arrived`);
+}
+
+export function expectNoLeak(lab: Lab): void {
+  lab.wait(SEC);
+  if (lab.pool.outstanding !== 0) throw new Error(`${lab.pool.outstanding} packet buffers leaked`);
 }
 
 const CALIBRATION_STEPS = 20_000_000;
@@ -48,15 +106,19 @@ const CALIBRATION_STEPS = 20_000_000;
 export function calibrate(): number {
   const table = new Int32Array(1024);
   let state = 1;
-  const step = perUnit(3, () => {
-    for (let i = 0; i < CALIBRATION_STEPS; i++) {
-      state ^= state << 13;
-      state ^= state >>> 17;
-      state ^= state << 5;
-      table[state & 1023] += state;
-    }
-    return CALIBRATION_STEPS;
-  });
+  const step = perUnit(
+    3,
+    () => {
+      for (let i = 0; i < CALIBRATION_STEPS; i++) {
+        state ^= state << 13;
+        state ^= state >>> 17;
+        state ^= state << 5;
+        table[state & 1023] += state;
+      }
+      return CALIBRATION_STEPS;
+    },
+    CALL_WARM_UP_NS,
+  );
   if (table[0] === 1 && state === 0) throw new Error("calibration went wrong");
   return step;
 }

@@ -1,66 +1,105 @@
-/**
- * `npm run bench [-- --json FILE]`: prints the table and writes the numbers. README.md describes the rows.
- */
-import "../src/cli/launch/v8-flags.js";
-import { writeFileSync } from "node:fs";
-import { IngressLab } from "./ingress-lab.ts";
-import { joinRows } from "./joins.ts";
-import { labRows } from "./labs.ts";
-import { calibrate, type Row } from "./measure.ts";
-import { scaleRows } from "./scale.ts";
-import { stageRows } from "./stages.ts";
-import { streamRows } from "./streams.ts";
+/** `npm run bench`: runs each benchmark in several processes, and prints its table. README.md describes the method. */
+import { spawnSync } from "node:child_process";
+import { appendFileSync, writeFileSync } from "node:fs";
+import { cpus } from "node:os";
+import { parseArgs } from "node:util";
+import { ROOT } from "../src/cli/build/stale.js";
+import { wrap } from "../src/util/wrap.ts";
+import { bundleProgram, V8_FLAGS } from "./bundle.ts";
+import { BENCHMARKS, isPath, type Name, OTHERS, PATHS } from "./catalogue.ts";
+import { calibrate } from "./measure.ts";
+import { LEGEND, PROCESSES, type Summary, summarize, tableLines } from "./table.ts";
 
-/** Groups whose unit is a packet. */
-const PACKET_GROUPS = new Set(["end to end", "leg"]);
+const USAGE = "usage: npm run bench [-- [--list] [--json FILE] [all | NAME...]]";
+const OPTIONS = {
+  json: { type: "string" },
+  list: { type: "boolean" },
+  help: { type: "boolean", short: "h" },
+} as const;
+const NAME_COLUMNS = 12;
 
-function duration(ns: number): string {
-  return ns < 1e6 ? `${ns.toFixed(ns < 100 ? 1 : 0)} ns` : `${(ns / 1e6).toFixed(1)} ms`;
+const namesOf = (benchmarks: object): Name[] => Object.keys(benchmarks) as Name[];
+const describe = (name: Name): string => `  ${name.padEnd(NAME_COLUMNS)}${BENCHMARKS[name]}`;
+
+function print(...lines: string[]): void {
+  for (const line of lines) console.log(line);
 }
 
-/** Columns: name, CPU time, thousands of packets a second, multiples of the calibration step, note; 80 wide. */
-function columns(name: string, time: string, rate: string, steps: string, note: string): string {
-  const line = `${name.padEnd(40)}${time.padStart(10)}${rate.padStart(9)}${steps.padStart(7)}  ${note}`;
-  return `${line.trimEnd()}\n`;
+function exitWith(status: number, ...lines: string[]): never {
+  for (const line of lines) console.error(wrap(line));
+  process.exit(status);
 }
 
-function line({ group, name, ns, note }: Row, stepNs: number): string {
-  const rate = PACKET_GROUPS.has(group) ? `${(1e6 / ns).toFixed(0)} k/s` : "";
-  return columns(name, duration(ns), rate, ns < 1e6 ? (ns / stepNs).toFixed(0) : "", note);
+function selectedNames(given: readonly string[]): Name[] {
+  const all = namesOf(BENCHMARKS);
+  const unknown = given.find((name) => name !== "all" && !Object.hasOwn(BENCHMARKS, name));
+  if (unknown !== undefined) throw new Error(`no benchmark ${unknown}; available: ${all.join(" ")}`);
+  if (given.length === 0) return namesOf(PATHS);
+  return all.filter((name) => given.includes(name) || given.includes("all"));
 }
 
-function jsonPath(argv: readonly string[]): string | null {
-  if (argv.length === 0) return null;
-  if (argv.length === 2 && argv[0] === "--json") return argv[1];
-  process.stderr.write("usage: npm run bench [-- --json FILE]\n");
-  process.exit(2);
-}
-
-function print(rows: readonly Row[], stepNs: number): void {
-  let group = "";
-  for (const row of rows) {
-    if (row.group !== group) process.stdout.write(`\n${row.group}\n`);
-    group = row.group;
-    process.stdout.write(line(row, stepNs));
+function readArguments(): { file: string | undefined; lists: boolean; names: Name[] } {
+  try {
+    const { values, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true });
+    const names = selectedNames(positionals);
+    const lists = values.list ?? values.help ?? false;
+    // Fail before the measurements if the file cannot be written.
+    if (values.json !== undefined && !lists) appendFileSync(values.json, "");
+    return { file: values.json, lists, names };
+  } catch (error) {
+    return exitWith(2, (error as Error).message, USAGE);
   }
 }
 
-function main(): void {
-  const file = jsonPath(process.argv.slice(2));
-  const stepNs = calibrate();
-  process.stdout.write(`node ${process.versions.node}, calibration step ${stepNs.toFixed(2)} ns\n`);
-  process.stdout.write(columns("", "CPU", "rate", "steps", ""));
-  const all: Row[] = [];
-  const lab = new IngressLab();
-  for (const part of [() => streamRows(lab), () => stageRows(lab), () => scaleRows(lab), labRows, joinRows]) {
-    const rows = part();
-    print(rows, stepNs);
-    all.push(...rows);
-  }
-  const lost = lab.settle();
-  if (lost !== 0) throw new Error(`${lost} packet buffers leaked`);
-  if (file !== null)
-    writeFileSync(file, `${JSON.stringify({ node: process.versions.node, stepNs, rows: all }, null, 1)}\n`);
+/** Measures benchmarks that share their processes, and prints their table. */
+function report(program: string, names: readonly Name[], rateTitle: string): Summary[] {
+  const processes = Array.from({ length: PROCESSES }, () => {
+    const { status, stdout } = spawnSync(process.execPath, [...V8_FLAGS, program, ...names], {
+      cwd: ROOT,
+      encoding: "utf8",
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    if (status !== 0) exitWith(1, `the measurement of ${names.join(", ")} failed`);
+    return JSON.parse(stdout);
+  });
+  const rows = summarize(processes);
+  print("", ...tableLines(rows, rateTitle));
+  return rows;
 }
 
-main();
+async function run(names: readonly Name[], file: string | undefined): Promise<void> {
+  const { node } = process.versions;
+  print(wrap(`${cpus()[0]?.model ?? process.arch}, Node.js ${node}`));
+  const program = await bundleProgram("bench/sample.ts");
+  const rows: Summary[] = [];
+  const paths = names.filter(isPath);
+  if (paths.length > 0) {
+    print(
+      "",
+      "60-byte UDP frames of 64 flows, from a client's NIC to a socket, through:",
+      ...paths.map(describe),
+    );
+    rows.push(...report(program, paths, "packets/s"));
+    print("", "These are peak rates of warm code: each process reports its best sample.");
+  }
+  for (const name of names.filter((one) => !isPath(one))) {
+    print("", `${name}: ${BENCHMARKS[name]}`);
+    rows.push(...report(program, [name], "per second"));
+  }
+  print("", ...LEGEND, "`npm run bench -- --list` lists all benchmarks.");
+  if (file !== undefined)
+    writeFileSync(file, `${JSON.stringify({ node, stepNs: calibrate(), rows }, null, 1)}\n`);
+}
+
+const { file, lists, names } = readArguments();
+if (lists)
+  print(
+    USAGE,
+    "",
+    "By default:",
+    ...namesOf(PATHS).map(describe),
+    "",
+    "By name:",
+    ...namesOf(OTHERS).map(describe),
+  );
+else await run(names, file);

@@ -11,18 +11,16 @@ import { iptDoTable } from "../src/engine/netfilter/ip-tables.ts";
 import { xtOf } from "../src/engine/netfilter/x-tables.ts";
 import { IPPROTO_UDP } from "../src/engine/wire/ipv4.ts";
 import { IngressLab } from "./ingress-lab.ts";
-import { perCall, perUnit, type Row } from "./measure.ts";
+import { CALL_WARM_UP_NS, perCall, perUnit, type Row, withHitRate } from "./measure.ts";
 
 const CHAINS = [1, 10, 100, 1000, 10_000];
+const INDEXED_RULES = 10_000;
 const FLOWS = [1000, 10_000, 50_000];
 const TABLE_ENTRIES = [1000, 10_000, 100_000, 1_000_000];
 
-/** Measures a chain of rules that do not match, in the client's INPUT. */
-function chainRow(lab: IngressLab, rules: number): Row {
-  const lines = Array.from(
-    { length: rules },
-    (_, i) => `-A INPUT -s 10.0.${i >> 8}.${i & 255}/32 -p udp -m udp --dport 7 -j DROP`,
-  );
+/** Returns the ns for a chain of rules that do not match, in the client's INPUT. */
+function chainNs(lab: IngressLab, rules: number, matchOf: (index: number) => string): number {
+  const lines = Array.from({ length: rules }, (_, i) => `-A INPUT ${matchOf(i)} -j DROP`);
   lab.live
     .filesOf("client")
     .set("rules", ["*filter", ":INPUT ACCEPT [0:0]", ...lines, "COMMIT", ""].join("\n"));
@@ -38,7 +36,20 @@ function chainRow(lab: IngressLab, rules: number): Row {
       throw new Error("a rule matched");
   });
   skb.consume();
-  return { group: "rules", name: `chain of ${rules}`, ns: ns1, note: `${(ns1 / rules).toFixed(1)} ns/rule` };
+  return ns1;
+}
+
+/** Port ranges cannot be indexed. Other rules would be indexed only in the longer chains, which then beat the short ones. */
+export function ruleRows(lab: IngressLab): Row[] {
+  return CHAINS.map((rules) => {
+    const ns = chainNs(lab, rules, (i) => `-p udp -m udp --dport ${20_000 + i}:${40_000 + i}`);
+    return { group: "rules", name: `linear scan, chain of ${rules}`, ns, note: "" };
+  });
+}
+
+export function ruleIndexRows(lab: IngressLab): Row[] {
+  const ns = chainNs(lab, INDEXED_RULES, (i) => `-s 10.0.${i >> 8}.${i & 255}/32 -p udp -m udp --dport 7`);
+  return [{ group: "rules", name: "index lookup", ns, note: `${INDEXED_RULES} source addresses` }];
 }
 
 let collect: (() => void) | null = null;
@@ -64,14 +75,14 @@ function flowRow(flows: number): Row {
   const before = usedBytes();
   lab.send(frames, flows);
   const bytes = (usedBytes() - before) / flows;
-  const ns = perUnit(3, () => {
+  const round = (): number => {
     lab.send(frames, Math.max(flows, 20_000));
     return Math.max(flows, 20_000);
-  });
+  };
   return {
     group: "flows",
     name: `end to end, ${flows} flows in turn`,
-    ns,
+    ...withHitRate(lab.lab, () => perUnit(3, round)),
     note: `${bytes.toFixed(0)} B/flow`,
   };
 }
@@ -91,13 +102,14 @@ function tableRow(entries: number): Row {
   }
   const bytes = (usedBytes() - before) / entries;
   let at = 0;
-  const ns = perUnit(3, () => {
+  const round = (): number => {
     for (let i = 0; i < 200_000; i++) {
       at = (at + 7919) % entries;
       if (table.find(at, 0x0a000001, 1024 + (at & 0x7fff), 53, IPPROTO_UDP) === null) throw new Error("lost");
     }
     return 200_000;
-  });
+  };
+  const ns = perUnit(3, round, CALL_WARM_UP_NS);
   return {
     group: "flows",
     name: `conntrack lookup, ${entries} entries`,
@@ -106,7 +118,5 @@ function tableRow(entries: number): Row {
   };
 }
 
-export function scaleRows(lab: IngressLab): Row[] {
-  const chains = CHAINS.map((rules) => chainRow(lab, rules));
-  return [...chains, ...FLOWS.map(flowRow), ...TABLE_ENTRIES.map(tableRow)];
-}
+export const flowRows = (): Row[] => FLOWS.map(flowRow);
+export const conntrackRows = (): Row[] => TABLE_ENTRIES.map(tableRow);

@@ -3,7 +3,6 @@
  * state unchanged for the next one.
  */
 
-import { cpuNs } from "../src/cli/bench/cpu-time.ts";
 import { brFdbFind } from "../src/engine/bridge/br-fdb-local.ts";
 import { bridgeOf } from "../src/engine/bridge/br-private.ts";
 import { ethTypeTrans } from "../src/engine/core/dev.ts";
@@ -28,9 +27,8 @@ import { udpOf } from "../src/engine/socket/udp-sock.ts";
 import { inetChecksum } from "../src/engine/wire/checksum.ts";
 import { ETH_HLEN } from "../src/engine/wire/ethernet.ts";
 import { ipDaddr, ipProtocol, ipSaddr, ipTotLen } from "../src/engine/wire/ipv4.ts";
-import { median } from "../src/util/median.ts";
 import type { IngressLab } from "./ingress-lab.ts";
-import { perCall, type Row } from "./measure.ts";
+import { perCall, perUnit, type Row, withHitRate } from "./measure.ts";
 
 const PORT = 10_000;
 const LEG_PACKETS = 20_000;
@@ -220,20 +218,19 @@ function eventStage(lab: IngressLab): Stage {
  * Measures CPU ns per packet on one part of the path. `inject` feeds a frame in; `arrived` counts the output.
  */
 function leg(
+  { lab }: IngressLab,
   name: string,
   frames: readonly Uint8Array[],
   inject: (frame: Uint8Array) => void,
   arrived: () => number,
 ): Row {
-  const results: number[] = [];
-  for (let round = 0; round <= LEG_ROUNDS; round++) {
+  const round = (): number => {
     const before = arrived();
-    const start = cpuNs();
     for (let i = 0; i < LEG_PACKETS; i++) inject(frames[i % frames.length]);
-    if (round > 0) results.push((cpuNs() - start) / LEG_PACKETS);
     if (arrived() - before < LEG_PACKETS) throw new Error(`${name}: packets were lost`);
-  }
-  return { group: "leg", name, ns: median(results), note: "" };
+    return LEG_PACKETS;
+  };
+  return { group: "leg", name, ...withHitRate(lab, () => perUnit(LEG_ROUNDS, round)), note: "" };
 }
 
 /** Returns copies of the frames of that length that a device receives while `work` runs. */
@@ -272,11 +269,11 @@ export function legRows(lab: IngressLab): Row[] {
   };
   const receive = (dev: NetDevice) => (frame: Uint8Array) => nicReceive(dev, pool.from(frame));
   const rows = [
-    leg("manager, NIC to NIC: known flows", frames, receive(front), () => caught),
-    leg("overlay bridge to NIC: all layers", inner, receive(port), () => caught),
+    leg(lab, "manager, NIC to NIC: known flows", frames, receive(front), () => caught),
+    leg(lab, "overlay bridge to NIC: all layers", inner, receive(port), () => caught),
   ];
   link.transmit = transmit;
-  rows.push(leg("worker, NIC to socket: all layers", wrapped, receive(worker), () => lab.delivered));
+  rows.push(leg(lab, "worker, NIC to socket: all layers", wrapped, receive(worker), () => lab.delivered));
   lab.lab.wait(MS);
   return rows;
 }
@@ -286,6 +283,7 @@ export function stageRows(lab: IngressLab): Row[] {
   const dev = lab.lab.nicOn("lan", "manager")!;
   const sbox = lab.lab.machine("manager").netns("ingress_sbox");
   const stages: Stage[] = [
+    { name: "empty call", note: "included in each row", run: () => blackHole++ },
     ...wireStages(lab, dev),
     ...routeStages(lab, dev),
     ...trackStages(lab, dev),
@@ -295,16 +293,15 @@ export function stageRows(lab: IngressLab): Row[] {
     ...lookupStages(lab, sbox),
     eventStage(lab),
   ];
-  const loopNs = perCall(() => {
-    blackHole++;
-  });
+  // Once the timing loop has called two functions, V8 inlines none, so all rows pay the same for the call.
+  perCall(() => blackHole--);
   const rows = stages.map(({ name, run, note }) => ({
     group: "stage",
     name,
-    ns: Math.max(0, perCall(run) - loopNs),
+    ns: perCall(run),
     note: note ?? "",
   }));
   for (const skb of packets.splice(0)) skb.consume();
   if (Number.isNaN(blackHole)) throw new Error("a stage gave no number");
-  return [...rows, ...legRows(lab)];
+  return rows;
 }

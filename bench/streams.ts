@@ -4,10 +4,8 @@
 
 import { cpuNs } from "../src/cli/bench/cpu-time.ts";
 import { MS } from "../src/engine/sim/sim.ts";
-import { median } from "../src/util/median.ts";
-import { floorRow } from "./floor.ts";
 import { IngressLab } from "./ingress-lab.ts";
-import { perUnit, type Row } from "./measure.ts";
+import { expectAll, perUnit, type Row, type Timing, withHitRate } from "./measure.ts";
 
 const FLOWS = 64;
 const ROUNDS = 5;
@@ -15,32 +13,28 @@ const PACKETS = 50_000;
 /** Fewer with captures, which store every frame of thirteen interfaces. */
 const CAPTURED_PACKETS = 20_000;
 const NEW_FLOWS = 50_000;
-const NEW_FLOW_LABS = 3;
 
-function row(name: string, ns: number, note: string): Row {
-  return { group: "end to end", name, ns, note };
-}
-
-function expectAll(name: string, wanted: number, got: number): void {
-  if (got !== wanted) throw new Error(`${name}: ${got} of ${wanted} packets arrived`);
+function row(name: string, timing: Timing, note: string): Row {
+  return { group: "end to end", name, ...timing, note };
 }
 
 /** Runs one kind of traffic with captures off and on. `send` returns the number of packets that arrived. */
 function bothWays(lab: IngressLab, name: string, send: (count: number) => number): Row[] {
-  const off = perUnit(ROUNDS, () => send(PACKETS));
+  const off = withHitRate(lab.lab, () => perUnit(ROUNDS, () => send(PACKETS)));
   let frames = 0;
-  const on = perUnit(ROUNDS, () => {
+  const sendCaptured = (): number => {
     let packets = 0;
     const seen = lab.captured(() => {
       packets = send(CAPTURED_PACKETS);
     });
     frames = seen / packets;
     return packets;
-  });
-  return [row(name, off, ""), row(`${name}, captured`, on, `${frames.toFixed(1)} frames`)];
+  };
+  const on = withHitRate(lab.lab, () => perUnit(ROUNDS, sendCaptured));
+  return [row(name, off, ""), row(`${name}, captured`, on, `${frames.toFixed(1)} frames per packet`)];
 }
 
-function oneWay(lab: IngressLab, frameBytes: number): Row[] {
+export function oneWay(lab: IngressLab, frameBytes: number): Row[] {
   const name = `UDP, ${frameBytes} B frames, one way`;
   const frames = lab.frames(FLOWS, frameBytes);
   return bothWays(lab, name, (count) => {
@@ -51,7 +45,7 @@ function oneWay(lab: IngressLab, frameBytes: number): Row[] {
   });
 }
 
-function echo(lab: IngressLab): Row[] {
+export function echo(lab: IngressLab): Row[] {
   const clients = lab.udpClients(FLOWS);
   const payload = new Uint8Array(18);
   const rows = bothWays(lab, "UDP echo, sockets at both ends", (count) => {
@@ -64,7 +58,7 @@ function echo(lab: IngressLab): Row[] {
 }
 
 /** Sends TCP segments of 1400 bytes between sockets. ACKs count as packets. */
-function tcpData(lab: IngressLab): Row[] {
+export function tcpData(lab: IngressLab): Row[] {
   const pairs = lab.tcpPairs(FLOWS);
   const data = new Uint8Array(1400);
   const buffer = new Uint8Array(65_536);
@@ -84,24 +78,23 @@ function tcpData(lab: IngressLab): Row[] {
 
 /**
  * Measures first packets, which create three conntrack entries and an IPVS entry and traverse all nat tables.
- * Each round has a new lab.
  */
-function newFlows(captured: boolean): Row {
-  const results: number[] = [];
-  for (let i = 0; i < NEW_FLOW_LABS; i++) {
-    const lab = new IngressLab();
-    const frames = lab.frames(NEW_FLOWS, 60);
-    const before = lab.delivered;
+function firstPackets(captured: boolean): Timing {
+  const lab = new IngressLab();
+  const frames = lab.frames(NEW_FLOWS, 60);
+  const before = lab.delivered;
+  const timing = withHitRate(lab.lab, () => {
     const start = cpuNs();
     if (captured) lab.captured(() => lab.send(frames, NEW_FLOWS));
     else lab.send(frames, NEW_FLOWS);
-    results.push((cpuNs() - start) / NEW_FLOWS);
-    expectAll("new flows", NEW_FLOWS, lab.delivered - before);
-  }
-  return row(`first packets of new UDP flows${captured ? ", captured" : ""}`, median(results), "50 k flows");
+    return (cpuNs() - start) / NEW_FLOWS;
+  });
+  expectAll("new flows", NEW_FLOWS, lab.delivered - before);
+  return timing;
 }
 
-export function streamRows(lab: IngressLab): Row[] {
-  const rows = [...oneWay(lab, 60), ...oneWay(lab, 1400), ...echo(lab), ...tcpData(lab)];
-  return [...rows, floorRow(), newFlows(false), newFlows(true)];
+export function newFlows(captured: boolean): Row {
+  // The first lab warms up.
+  firstPackets(captured);
+  return row(`first packets of new UDP flows${captured ? ", captured" : ""}`, firstPackets(captured), "");
 }

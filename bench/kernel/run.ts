@@ -4,19 +4,15 @@
  * the method.
  */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { cpus, release } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { build } from "esbuild";
-import { CLI } from "../../src/cli/build/bundle.js";
-import { ROOT } from "../../src/cli/build/stale.js";
 import { median } from "../../src/util/median.ts";
+import { bundleProgram, V8_FLAGS } from "../bundle.ts";
 import { compilePackets, missing } from "./requirements.ts";
 import { type Measurement, ROWS, type RowName } from "./rows.ts";
 
 const USAGE = "usage: npm run bench:kernel [-- [--json FILE] [--default-v8] [ROW...]]";
-const V8_FLAGS = join(ROOT, "src/cli/launch/v8-flags.js");
 const COLUMNS = ["Row", "Unit", "Kernel", "meshwire", "Ratio", "Rounds", "Cold ratio", "Warm-up", "Traffic"];
 
 function refuse(...lines: string[]): never {
@@ -34,18 +30,6 @@ function readArguments(): { file: string | undefined; defaultV8: boolean; names:
   } catch (error) {
     return refuse((error as Error).message, USAGE);
   }
-}
-
-/** Bundles the program of a row as the `meshwire` command is bundled, and returns its path. */
-async function bundleRows(): Promise<string> {
-  // Only a file below node_modules or the checkout finds koffi.
-  const cache = join(ROOT, "node_modules/.cache");
-  mkdirSync(cache, { recursive: true });
-  const outdir = mkdtempSync(join(cache, "bench-kernel-"));
-  process.on("exit", () => rmSync(outdir, { recursive: true }));
-  const entryPoints = { row: "bench/kernel/measure-row.ts" };
-  await build({ ...CLI, entryPoints, outdir, absWorkingDir: ROOT, bundle: true, sourcemap: false });
-  return join(outdir, "row.cjs");
 }
 
 const printCells = (cells: readonly string[]): boolean => process.stdout.write(`| ${cells.join(" | ")} |\n`);
@@ -74,7 +58,7 @@ async function main(): Promise<void> {
   if (lacking.length > 0) refuse("bench:kernel needs", ...lacking.map((line) => `  ${line}`));
   const packets = compilePackets();
   // The command tunes V8 and the library does not.
-  const program = [...(defaultV8 ? [] : ["--import", V8_FLAGS]), await bundleRows()];
+  const program = [...(defaultV8 ? [] : V8_FLAGS), await bundleProgram("bench/kernel/measure-row.ts")];
   const flags = defaultV8 ? "its defaults, as in the library" : "the flags of the meshwire command";
   process.stdout.write(
     `${cpus()[0].model}, Linux ${release()}, Node.js ${process.versions.node}\nV8 with ${flags}\n\n`,

@@ -1,0 +1,41 @@
+/** One process of `npm run bench`: measures some paths, or one other benchmark, and prints the rows as JSON. */
+import { useNativeCrypto } from "../src/cli/native-crypto.ts";
+import { isPath, type OtherName } from "./catalogue.ts";
+import { floorRow } from "./floor.ts";
+import { IngressLab } from "./ingress-lab.ts";
+import { joinRows } from "./joins.ts";
+import { labRows } from "./labs.ts";
+import { expectNoLeak, type Row } from "./measure.ts";
+import { pathRows } from "./paths.ts";
+import { conntrackRows, flowRows, ruleIndexRows, ruleRows } from "./scale.ts";
+import { legRows, stageRows } from "./stages.ts";
+import { echo, newFlows, oneWay, tcpData } from "./streams.ts";
+
+function inMesh(measure: (mesh: IngressLab) => Row[]): Row[] {
+  const mesh = new IngressLab();
+  const rows = measure(mesh);
+  expectNoLeak(mesh.lab);
+  return rows;
+}
+
+const MEASURES: Record<OtherName, () => Row[]> = {
+  udp: () => inMesh((mesh) => [...oneWay(mesh, 60), ...oneWay(mesh, 1400)]),
+  echo: () => inMesh(echo),
+  tcp: () => inMesh(tcpData),
+  floor: () => [floorRow()],
+  "new-flows": () => [newFlows(false), newFlows(true)],
+  stages: () => inMesh(stageRows),
+  legs: () => inMesh(legRows),
+  rules: () => inMesh(ruleRows),
+  "rule-index": () => inMesh(ruleIndexRows),
+  flows: flowRows,
+  conntrack: conntrackRows,
+  labs: labRows,
+  joins: joinRows,
+};
+
+useNativeCrypto();
+const names = process.argv.slice(2);
+process.stdout.write(
+  JSON.stringify(names.every(isPath) ? pathRows(names) : MEASURES[names[0] as OtherName]()),
+);

@@ -1,0 +1,47 @@
+/** The command line and the default rows of `npm run bench`. */
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { BENCHMARKS, PATHS, type PathName } from "../../bench/catalogue.ts";
+import { pathRows } from "../../bench/paths.ts";
+import { tempDirectory } from "../cli/program.ts";
+
+const RUN = fileURLToPath(new URL("../../bench/run.ts", import.meta.url));
+const directory = tempDirectory();
+const bench = (...args: string[]) =>
+  spawnSync(process.execPath, [RUN, ...args], { cwd: directory, encoding: "utf8" });
+
+test("each path delivers its packets, once from the flow cache and once without it", () => {
+  const names = Object.keys(PATHS) as PathName[];
+  expect(pathRows(names).map(({ name, cacheHitRate }) => [name, cacheHitRate !== undefined])).toEqual([
+    ...names.map((name) => [name, true]),
+    ...names.map((name) => [`${name}, flow cache off`, false]),
+  ]);
+});
+
+test("--list names every benchmark in 80 columns", () => {
+  const { stdout } = bench("--list");
+  expect(stdout.match(/(?<=^ {2})\S+/gm)).toEqual(Object.keys(BENCHMARKS));
+  expect(stdout).not.toMatch(/.{81}/);
+});
+
+test.each(["natt", "--fast", "--json missing/out.json"])("%s is rejected before any measurement", (args) => {
+  expect(bench(...args.split(" "))).toMatchObject({
+    status: 2,
+    stdout: "",
+    stderr: expect.stringContaining("usage:"),
+  });
+});
+
+test("a benchmark runs by name, and writes JSON", () => {
+  const { status, stdout } = bench("rule-index", "--json", "out.json");
+  expect(status).toBe(0);
+  expect(stdout).not.toMatch(/.{81}/);
+  const number = expect.any(Number);
+  expect(JSON.parse(readFileSync(join(directory, "out.json"), "utf8"))).toMatchObject({
+    stepNs: number,
+    rows: [{ group: "rules", name: "index lookup", ns: number, marginPercent: number }],
+  });
+});
