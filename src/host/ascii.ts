@@ -4,6 +4,8 @@
  */
 import { byteText, utf8Encode } from "../util/utf8.ts";
 
+const MAX_ARGUMENTS = 8192;
+
 export function asciiBytes(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
@@ -11,10 +13,11 @@ export function asciiBytes(text: string): Uint8Array {
 }
 
 export function asciiText(bytes: Uint8Array): string {
-  let text = "";
   // Spreading the bytes would use their iterator, which is several times slower.
-  for (let i = 0; i < bytes.length; i += 8192)
-    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(i, i + 8192));
+  if (bytes.length <= MAX_ARGUMENTS) return Reflect.apply(String.fromCharCode, null, bytes);
+  let text = "";
+  for (let i = 0; i < bytes.length; i += MAX_ARGUMENTS)
+    text += asciiText(bytes.subarray(i, i + MAX_ARGUMENTS));
   return text;
 }
 

@@ -17,25 +17,36 @@ export interface HttpHead {
 
 /** Parses a head without its final empty line. Returns null if a line is malformed. */
 export function parseHead(text: string): HttpHead | null {
-  const [line, ...rest] = text.split(/\r?\n/);
-  const fields = /^(\S+) +(\S+)(?: +(.*))?$/.exec(line);
-  if (fields === null || rest.some((one) => one.indexOf(":") < 1)) return null;
-  const headers = rest.map((one): Header => {
-    const at = one.indexOf(":");
-    return [one.slice(0, at), one.slice(at + 1).trim()];
-  });
+  const lines = text.split(/\r?\n/);
+  const fields = /^(\S+) +(\S+)(?: +(.*))?$/.exec(lines[0]);
+  if (fields === null) return null;
+  const headers: Header[] = [];
+  for (let i = 1; i < lines.length; i++) {
+    const line = lines[i];
+    const at = line.indexOf(":");
+    if (at < 1) return null;
+    headers.push([line.slice(0, at), line.slice(at + 1).trim()]);
+  }
   return { startLine: [fields[1], fields[2], fields[3] ?? ""], headers };
 }
 
 /** Returns the first value of a header. Names are case-insensitive. */
 export function headerOf(headers: readonly Header[], name: string): string | undefined {
-  const lower = name.toLowerCase();
-  return headers.find(([own]) => own.toLowerCase() === lower)?.[1];
+  // Destructuring would create an iterator for each header until V8 has optimized this function.
+  for (let i = 0; i < headers.length; i++) {
+    const own = headers[i][0];
+    if (own.length === name.length && own.toLowerCase() === name.toLowerCase()) return headers[i][1];
+  }
+  return undefined;
 }
 
 /** Formats a head, including the final empty line. Headers with an empty value are omitted. */
-export const formatHead = (line: string, headers: readonly Header[]): string =>
-  `${line}\r\n${headers.map(([name, value]) => (value === "" ? "" : `${name}: ${value}\r\n`)).join("")}\r\n`;
+export function formatHead(line: string, headers: readonly Header[]): string {
+  const lines = [line];
+  for (const header of headers) if (header[1] !== "") lines.push(`${header[0]}: ${header[1]}`);
+  lines.push("\r\n");
+  return lines.join("\r\n");
+}
 
 /** Reports whether a message allows another on its connection. `version` is, for example, `HTTP/1.1`. */
 export function isPersistent(version: string, headers: readonly Header[]): boolean {

@@ -69,7 +69,7 @@ export interface HttpHandler {
   readonly maxRequests?: number;
 }
 
-type RequestRead = Omit<HttpRequest, "proxied"> | ReadFailure | "no host";
+type RequestRead = HttpRequest | ReadFailure | "no host";
 
 /** Serves the requests of a connection with `handler`, after any PROXY header has been read. */
 export function* serveHttp(
@@ -130,7 +130,7 @@ function* readRequest(
     body += asciiText(part);
   }
   const keepAlive = !isTooLarge && isPersistent(startLine[2], headers);
-  return { ...head, sk, client: sk, body, isTooLarge, framing, keepAlive };
+  return { startLine, headers, sk, client: sk, proxied: null, body, isTooLarge, framing, keepAlive };
 }
 
 /**

@@ -94,7 +94,7 @@ export function* connectStream(
   options: StreamOptions,
 ): Coroutine<TcpSock> {
   const deadlineNs = process.machine.kernel.sim.now + (options.timeoutNs ?? Infinity);
-  const sk = yield* dialHost(process, [addr].flat(), port, options);
+  const sk = yield* dialHost(process, typeof addr === "number" ? [addr] : addr, port, options);
   try {
     if (options.tls !== undefined) yield* startTls(process, sk, options.tls, deadlineNs);
     return sk;

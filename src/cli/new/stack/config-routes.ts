@@ -3,7 +3,7 @@
 import { parametersOf, type Section, sectionsOf } from "../../../userland/servers/haproxy/config.ts";
 import { substituted } from "../../../userland/servers/nginx/files.ts";
 import { type Location, serverOf } from "../../../userland/servers/nginx/locations.ts";
-import { own, settingOf } from "../../../userland/servers/nginx/scope.ts";
+import { newScope, own, settingOf } from "../../../userland/servers/nginx/scope.ts";
 import { type ConfigFiles, type Directive, readConfig } from "../../../userland/servers/nginx/syntax.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { fnmatch } from "../../../util/fnmatch.ts";
@@ -44,7 +44,7 @@ function proxiedPaths({ pattern, text, scope, inner }: Location): string[] {
 function nginxSites(directive: Directive): Site[] {
   if (directive.block === null) return [];
   if (directive.name !== "server") return directive.block.flatMap(nginxSites);
-  const { scope, names, locations } = serverOf({ up: null, directives: [] }, directive);
+  const { scope, names, locations } = serverOf(newScope(null, []), directive);
   const listens = own(scope, "listen").map(({ args }) => args);
   const listeners = (listens.length > 0 ? listens : [["80"]]).map(([address = "", ...parameters]) => ({
     address,

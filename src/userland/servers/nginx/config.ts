@@ -9,7 +9,7 @@ import { Gaps } from "./gaps.ts";
 import { resolveNames } from "./host-names.ts";
 import { addressText, DEFAULT_LISTEN, type Listen, mergeListens, parseListen } from "./listen.ts";
 import { type ServerBlock, serverOf } from "./locations.ts";
-import { inner, own, type Scope, settingOf } from "./scope.ts";
+import { inner, newScope, own, type Scope, settingOf } from "./scope.ts";
 import type { Site } from "./site.ts";
 import { checkCertificate, checkKeys } from "./ssl.ts";
 import { type ConfigFiles, type Directive, emerg, readConfig } from "./syntax.ts";
@@ -29,7 +29,7 @@ export interface NginxConfig {
 
 const within = (directives: readonly Directive[], name: string): Scope | null => {
   const found = directives.find((one) => one.name === name);
-  return found === undefined ? null : inner({ up: null, directives }, found);
+  return found === undefined ? null : inner(newScope(null, directives), found);
 };
 
 interface Bound extends Listen {

@@ -80,12 +80,15 @@ export const hostOf = ({ headers }: HttpHead): string =>
 
 /** Returns the decoded path and the query string of a request. */
 export function targetOf({ startLine }: HttpHead): { uri: string; args: string } {
-  const [path, ...rest] = startLine[1].replace(/^https?:\/\/[^/]*/, "").split("?");
-  return { uri: normalizePath(path), args: rest.join("?") };
+  const target = startLine[1].replace(/^https?:\/\/[^/]*/, "");
+  const mark = target.indexOf("?");
+  if (mark < 0) return { uri: normalizePath(target), args: "" };
+  return { uri: normalizePath(target.slice(0, mark)), args: target.slice(mark + 1) };
 }
 
 /** Decodes a path, merges slashes, and resolves `.` and `..` (ngx_http_parse_complex_uri). */
 function normalizePath(text: string): string {
+  if (text[0] === "/" && !/%|\/[./]/.test(text)) return text;
   const decoded = text.replace(/%([0-9a-f]{2})/gi, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );

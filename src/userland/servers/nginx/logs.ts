@@ -58,6 +58,7 @@ export class Logs {
     const rules = nearest(exchange.scope, "access_log");
     const logs = rules.length === 0 ? [[ACCESS]] : rules.map(({ args }) => args);
     for (const [file, name = "combined"] of logs) {
+      if (file === "off") continue;
       const format = http.directives.find((one) => one.name === "log_format" && one.args[0] === name);
       const parts = format?.args.slice(1) ?? [COMBINED];
       const named = /^escape=(.*)$/.exec(parts[0])?.[1];

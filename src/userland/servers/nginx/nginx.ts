@@ -12,7 +12,7 @@ import { loadConfig, type NginxConfig } from "./config.ts";
 import { configFiles, renderTemplates } from "./files.ts";
 import { Logs } from "./logs.ts";
 import { Master, VERSION } from "./master.ts";
-import { settingOf } from "./scope.ts";
+import { newScope, settingOf } from "./scope.ts";
 import type { ConfigFiles } from "./syntax.ts";
 
 interface NginxArgs {
@@ -133,11 +133,7 @@ function* serve(
     ({ name, args: [value] }) => name === "daemon" && value === "off",
   );
   const logs = new Logs(context, isForeground);
-  logs.errorFile = settingOf(
-    config.http ?? { up: null, directives: config.directives },
-    "error_log",
-    logs.errorFile,
-  );
+  logs.errorFile = settingOf(config.http ?? newScope(null, config.directives), "error_log", logs.errorFile);
   const hostname = hostnameIn(context);
   const started = new Master(config, { hostname, files: configured, logs });
   const { daemons } = files.fileSystem;

@@ -5,9 +5,16 @@ import type { Directive } from "./syntax.ts";
 export interface Scope {
   readonly up: Scope | null;
   readonly directives: readonly Directive[];
+  /** The results of {@link nearest} and {@link timeNs}, which every request needs again. */
+  readonly nearestByName: Map<string, readonly Directive[]>;
+  readonly nsByText: Map<string, number>;
 }
 
-export const inner = (up: Scope | null, { block }: Directive): Scope => ({ up, directives: block ?? [] });
+export function newScope(up: Scope | null, directives: readonly Directive[]): Scope {
+  return { up, directives, nearestByName: new Map(), nsByText: up?.nsByText ?? new Map() };
+}
+
+export const inner = (up: Scope | null, { block }: Directive): Scope => newScope(up, block ?? []);
 
 /** Returns the directives with this name in the block itself. */
 export const own = ({ directives }: Scope, name: string): readonly Directive[] =>
@@ -15,11 +22,14 @@ export const own = ({ directives }: Scope, name: string): readonly Directive[] =
 
 /** Returns the directives with this name from the innermost block that has any. */
 export function nearest(scope: Scope | null, name: string): readonly Directive[] {
-  for (let at = scope; at !== null; at = at.up) {
-    const found = own(at, name);
-    if (found.length > 0) return found;
+  if (scope === null) return [];
+  let found = scope.nearestByName.get(name);
+  if (found === undefined) {
+    found = own(scope, name);
+    if (found.length === 0) found = nearest(scope.up, name);
+    scope.nearestByName.set(name, found);
   }
-  return [];
+  return found;
 }
 
 /** Returns the first argument of the nearest directive with this name. */
@@ -34,8 +44,12 @@ export function timeNs(text: string): number {
   return parseDuration(whole.replace(/\s/g, ""), "time");
 }
 
-export const timeOf = (scope: Scope | null, name: string, fallback: string): number =>
-  timeNs(settingOf(scope, name, fallback));
+export function timeOf(scope: Scope | null, name: string, fallback: string): number {
+  const text = settingOf(scope, name, fallback);
+  const ns = scope?.nsByText.get(text) ?? timeNs(text);
+  scope?.nsByText.set(text, ns);
+  return ns;
+}
 
 export const sizeOf = (scope: Scope, name: string, fallback: string): number =>
   bytesOf(settingOf(scope, name, fallback));

@@ -88,7 +88,7 @@ export function nginxSite(site: Site, context: NginxContext): HttpHandler {
         exchange.variables.set(name, text);
       const reply = yield* new RequestPhases(server, exchange, context).run(site.isSecure);
       context.logAccess(exchange);
-      return { ...reply, idleNs: idleNsOf(exchange.scope) };
+      return { idleNs: idleNsOf(exchange.scope), ...reply };
     },
   };
 }

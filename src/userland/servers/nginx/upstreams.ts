@@ -16,7 +16,7 @@ import { NotModelledError } from "../../../util/errors.ts";
 import type { Prng } from "../../../util/prng.ts";
 import { realRemedy } from "../replaceable.ts";
 import { type Method, PeerGroup, type PeerSpec } from "./peers.ts";
-import { own, type Scope, settingOf, timeNs, timeOf } from "./scope.ts";
+import { newScope, own, type Scope, settingOf, timeNs, timeOf } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
 
 const METHODS: Readonly<Record<string, Method>> = {
@@ -100,7 +100,7 @@ export class Upstreams {
     for (const directive of own(section, "upstream")) {
       if (this.named.has(directive.args[0]))
         throw emerg(`duplicate upstream "${directive.args[0]}"`, directive.at);
-      const scope = { up: section, directives: directive.block ?? [] };
+      const scope = newScope(section, directive.block ?? []);
       const specs: PeerSpec[] = [];
       const method = scope.directives.find(({ name }) => Object.hasOwn(METHODS, name));
       for (const server of own(scope, "server")) {
@@ -125,7 +125,7 @@ export class Upstreams {
       this.named.set(directive.args[0], {
         group,
         key: method?.name === "hash" ? method.args[0] : "",
-        pool: this.poolOf({ ...scope, up: null }),
+        pool: this.poolOf(newScope(null, scope.directives)),
       });
     }
   }
