@@ -29,8 +29,12 @@ if (!existsSync(BUNDLE))
   );
 
 const argv = process.argv.slice(2);
+/** @param {string} option */
+const has = (option) => argv.some((arg) => arg.split("=")[0] === option);
+const recordsPackets =
+  argv[0] === "run" ? has("--captures") || has("--report") : argv[0] === "load" && has("--captures");
 // A run that records packets must complete its files after a signal, so it gets a thread (`lab-thread.ts`).
-if (isMainThread && argv[0] === "run" && argv.some((arg) => /^--(captures|report)(=|$)/.test(arg))) {
+if (isMainThread && recordsPackets) {
   // That thread sets the V8 flags. Set earlier, they would keep it from using the cached bytecode of Node.js itself.
   process.exitCode = await createRequire(BUNDLE)("./supervisor.cjs").supervise(argv);
 } else {

@@ -4,7 +4,14 @@
  */
 import { once } from "node:events";
 import { constants } from "node:os";
-import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
+import {
+  getEnvironmentData,
+  isMainThread,
+  parentPort,
+  setEnvironmentData,
+  Worker,
+  workerData,
+} from "node:worker_threads";
 import { InterruptedError } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
 
@@ -28,12 +35,16 @@ interface ThreadData {
 type Message = readonly [method: "out" | "err" | "progress", text: string];
 
 const thread = isMainThread ? undefined : (workerData?.labThread as ThreadData | undefined);
+/** The shared memory, which the lab thread's own threads inherit. `v8-flags.js` also reads this key. */
+const SHARED_KEY = "labThread";
+const inherited = getEnvironmentData(SHARED_KEY) as Int32Array | undefined;
 
 /** Starts the program again in a thread, prints its output, and resolves to its exit status. */
 export async function runInLabThread(argv: readonly string[], terminal: Terminal): Promise<number> {
   const shared = new Int32Array(new SharedArrayBuffer(8));
   shared[STATUS] = RUNNING;
   const labThread: ThreadData = { shared, colours: COLOURS.map((colour) => terminal[colour](TEXT)) };
+  setEnvironmentData(SHARED_KEY, shared);
   const worker = new Worker(process.argv[1], {
     argv: [...argv],
     workerData: { labThread },
@@ -81,8 +92,8 @@ export function joinMainThread(): Terminal | null {
   };
 }
 
-/** Throws InterruptedError in the lab thread if the program has received a signal. */
+/** Throws InterruptedError in the lab thread and its threads if the program has received a signal. */
 export function throwIfInterrupted(): void {
-  const signal = thread === undefined ? 0 : Atomics.load(thread.shared, SIGNAL);
+  const signal = inherited === undefined ? 0 : Atomics.load(inherited, SIGNAL);
   if (signal !== 0) throw new InterruptedError(signal);
 }

@@ -4,7 +4,7 @@
  */
 import { createRequire } from "node:module";
 import { setFlagsFromString } from "node:v8";
-import { workerData } from "node:worker_threads";
+import { getEnvironmentData } from "node:worker_threads";
 
 // Once a flag has changed, V8 rejects the cached bytecode of Node.js itself. Every lab needs these modules.
 for (const name of ["node:child_process", "node:crypto"]) createRequire(import.meta.url)(name);
@@ -40,7 +40,7 @@ if (/^1[34]\./.test(v8))
 
 // A run that records packets (`lab-thread.ts`). Frames outlive the young generation, so the heap would grow to four times
 // its live size. Such a run also spends its time on copying and writing, where the top-tier compiler rarely pays off.
-if (workerData?.labThread !== undefined) {
+if (getEnvironmentData("labThread") !== undefined) {
   flags.push("--heap-growing-percent=40");
   if (/^1[34]\./.test(v8)) flags.push("--invocation-count-for-turbofan=300000");
 }

@@ -16,8 +16,10 @@ import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";
 import { CaptureFiles } from "../capture/capture-files.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
+import { InterruptedError } from "../failure.ts";
 import type { readInputs } from "../io/lab-or-dumps.ts";
-import type { Task } from "../launch/task.ts";
+import { throwIfInterrupted } from "../launch/lab-thread.ts";
+import type { Task, TaskTerminal } from "../launch/task.ts";
 import { withLag } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
 import { readWithSender } from "../setup.ts";
@@ -119,43 +121,60 @@ function withAdvice(
   );
 }
 
-export const LOAD_RUN: Task<LoadJob, JobOutput> = {
+function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
+  const { parameters, setUp, failure, captureDirectory } = job;
+  const { loaded, plan } = prepare(job);
+  const progress = (text: string): void => terminal.progress([runName(job), text].filter(Boolean).join(": "));
+  progress("running the lab file");
+  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+  const { lab } = run.live;
+  const settings = captureSettings(lab, job.flags);
+  const real = useRealPrograms(lab, job.flags.real);
+  if (captureDirectory !== undefined) lab.sim.checkpoint = throwIfInterrupted;
+  try {
+    run.run();
+  } catch (error) {
+    real?.close();
+    throw error;
+  }
+  const capture =
+    captureDirectory === undefined
+      ? null
+      : new NetworkCapture(lab, "load", { promiscuous: false, traces: !settings.isPlain });
+  const files = capture && new CaptureFiles(captureDirectory!, capture, settings);
+  if (!settings.isPlain) capture?.stream([files!]);
+  try {
+    real?.resetLag();
+    const measured = runLoad(run.live, plan, (sent) => progress(`request ${sent + 1} of ${plan.requests}`));
+    real?.close();
+    const result = real === null ? measured : withLag(measured, plan, real.lagMs);
+    capture?.stop();
+    const written = files?.close(null);
+    return {
+      run: { parameters, setUp, failure, ...result },
+      notes: [...lab.notes.lines, ...(written?.notes ?? [])],
+      capture: written?.connections ?? written?.merged ?? written?.firstInterface ?? undefined,
+    };
+  } catch (error) {
+    real?.close();
+    capture?.stop();
+    if (error instanceof InterruptedError) files?.close(null);
+    else files?.discard();
+    if (error instanceof BrokenUrlError && real?.failure !== undefined) throw new UsageError(real.failure, 2);
+    throw error instanceof BrokenUrlError ? withAdvice(error, job, plan) : error;
+  }
+}
+
+/** After a signal, the result is null. An error would end the other threads before they have completed their files. */
+export const LOAD_RUN: Task<LoadJob, JobOutput | null> = {
   name: "load",
   run(job, terminal) {
-    const { parameters, setUp, failure, captureDirectory } = job;
-    const { loaded, plan } = prepare(job);
-    const progress = (text: string): void =>
-      terminal.progress([runName(job), text].filter(Boolean).join(": "));
-    progress("running the lab file");
-    const run = new LabFileRun(loaded, { traces: false, recordRun: false });
-    const { lab } = run.live;
-    const settings = captureSettings(lab, job.flags);
-    const real = useRealPrograms(lab, job.flags.real);
-    run.run();
-    const capture =
-      captureDirectory === undefined
-        ? null
-        : new NetworkCapture(lab, "load", { promiscuous: false, traces: !settings.isPlain });
-    const files = capture && new CaptureFiles(captureDirectory!, capture, settings);
-    if (!settings.isPlain) capture?.stream([files!]);
     try {
-      real?.resetLag();
-      const measured = runLoad(run.live, plan, (sent) => progress(`request ${sent + 1} of ${plan.requests}`));
-      real?.close();
-      const result = real === null ? measured : withLag(measured, plan, real.lagMs);
-      capture?.stop();
-      const written = files?.close(null);
-      return {
-        run: { parameters, setUp, failure, ...result },
-        notes: [...lab.notes.lines, ...(written?.notes ?? [])],
-        capture: written?.connections ?? written?.merged ?? written?.firstInterface ?? undefined,
-      };
+      throwIfInterrupted();
+      return runJob(job, terminal);
     } catch (error) {
-      real?.close();
-      files?.discard();
-      if (error instanceof BrokenUrlError && real?.failure !== undefined)
-        throw new UsageError(real.failure, 2);
-      throw error instanceof BrokenUrlError ? withAdvice(error, job, plan) : error;
+      if (error instanceof InterruptedError) return null;
+      throw error;
     }
   },
 };

@@ -22,6 +22,7 @@ import { assertWritableDirectory, prepareOutputFile, writeFile } from "../io/fil
 import { htmlPage } from "../io/html-page.ts";
 import { readInputs } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runJobs } from "../launch/thread-pool.ts";
 import { printNote, readWithSender } from "../setup.ts";
 import { type JobOutput, LOAD_RUN, type LoadFlags, type LoadJob, prepare } from "./job.ts";
@@ -132,7 +133,9 @@ export async function loadFiles(
   const [paths, url] = [words.slice(0, -1), words.at(-1)!];
   const jobs = jobsOf(paths, url, flags);
   for (const path of [flags.json, flags.report]) if (path !== undefined) prepareOutputFile(path);
-  const outputs = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);
+  const results = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);
+  throwIfInterrupted();
+  const outputs = results.filter((output) => output !== null);
   const runs = outputs.map(({ run }) => run);
   const { loaded, plan } = prepare(jobs[0]);
   const file = paths.join(", ");

@@ -8,6 +8,8 @@ import { type CaptureFlags, captureSettings } from "../capture/capture-settings.
 import { FileError } from "../failure.ts";
 
 export class ShellCaptures {
+  /** Whether the files of a capture could not be written. */
+  hasFailed = false;
   private readonly live: LiveLab;
   private readonly captures: CaptureSet;
   /** The merged files that have been written, by capture name. */
@@ -49,8 +51,9 @@ export class ShellCaptures {
       const lines = [...notes, `Wrote ${plural(fileCount, "file")} to ${directory}`];
       return `${lines.join("\n")}\n${viewingAdvice(written)}`;
     } catch (error) {
-      if (error instanceof FileError) return `${error.message}\n`;
-      throw error;
+      if (!(error instanceof FileError)) throw error;
+      this.hasFailed = true;
+      return `${error.message}\n`;
     }
   }
 }

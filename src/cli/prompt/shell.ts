@@ -13,7 +13,7 @@ import { wrap } from "../../util/wrap.ts";
 import type { CaptureFlags } from "../capture/capture-settings.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
-import { InterruptedError } from "../failure.ts";
+import { BAD_INPUT, InterruptedError, OK } from "../failure.ts";
 import { readLabFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { printNotes, runSetup } from "../setup.ts";
@@ -64,11 +64,12 @@ async function runShell(
   const history = new History(isInteractive ? historyFile(process.env, process.platform) : "");
   const dispatcher = new Dispatcher(run.live, transcript, history, terminal);
   const output = options.stream?.isStdout === true ? process.stderr : process.stdout;
-  return await savingCaptures(captures, terminal, (signal) =>
+  const status = await savingCaptures(captures, terminal, (signal) =>
     isInteractive
       ? runPrompt(file, run, { frozen: options.freeze, dispatcher, signal }, terminal, output)
       : runScript(process.stdin, new ScriptRunner(run.live, dispatcher, terminal, signal), signal),
   );
+  return status === OK && captures.hasFailed ? BAD_INPUT : status;
 }
 
 /**
