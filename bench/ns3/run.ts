@@ -60,8 +60,10 @@ async function compare(scratch: string): Promise<void> {
   for (const name of positionals.length > 0 ? positionals : ROWS.keys()) {
     const row = ROWS.get(name)!;
     const amount = amounts[row.kind];
-    // A first run reads both programs from the disk, builds meshwire, and fills its bytecode cache.
+    // A first run reads both programs from the disk, and builds meshwire.
     await measureAll(sides, { ...row, amount: 1 }, scratch);
+    // meshwire rewrites its bytecode cache after the longest run so far, which the measured run must not be.
+    await measureAll([MESHWIRE], { ...row, amount }, scratch);
     const [ns3, meshwire] = await measureAll(sides, { ...row, amount }, scratch);
     const ratio = ns3.cpuSeconds / meshwire.cpuSeconds;
     printLine(name, "ns-3", ...cellsOf(ns3));
