@@ -31,3 +31,19 @@ test.each([
     isReplayed,
   ]);
 });
+
+test("short connections do not end the warm-up, and a transfer after them does", () => {
+  const commands = [
+    'b$ echo "events {} http { server { listen 80; return 200 ok; } }" > n.conf; nginx -c /root/n.conf',
+    "a$ for i in $(seq 20); do curl -s 10.9.0.2; done",
+    "b$ iperf3 -s -D",
+    "a$ iperf3 -c 10.9.0.2 -n 1M",
+  ];
+  const text = `${LAB}\`\`\`console\n${commands.join("\n")}\n\`\`\`\n`;
+  const run = new LabFileRun(loadLabFile("lab.md", text), { traces: false, recordRun: false });
+  const { flowCache } = run.live.lab.machine("b").kernel;
+  flowCache.warmupPackets = 20;
+  const isActive: boolean[] = [];
+  run.run(() => isActive.push(flowCache.warmupPackets === 0));
+  expect(isActive).toEqual([false, false, false, true]);
+});

@@ -16,7 +16,7 @@ const PACKETS_PER_SLOT = 4;
 /** The first packet of a flow to be recorded, counting from 1. */
 const FIRST_UDP = 2;
 /** TCP starts later: the first packets of a connection all differ, and most connections are short. */
-const FIRST_TCP = 8;
+export const FIRST_TCP = 8;
 const FIRST_BY_ID = 1;
 /** Every packet up to this one is tried. After it, only powers of two are. */
 const LAST_CONSECUTIVE = 5;

@@ -15,6 +15,7 @@ import type { NetDevice } from "../net-device.ts";
 import type { NetNs } from "../net-ns.ts";
 import { PACKET_HOST, type Skb } from "../skb.ts";
 import type { FlowActions } from "./actions.ts";
+import { FIRST_TCP } from "./admission.ts";
 import {
   type CaptureTemplate,
   hasRecordedSender,
@@ -31,6 +32,7 @@ import {
   type FlowResult,
   flowChecksumOk,
   isHandledIp6,
+  isTcpSyn,
   KEY_HASHED,
   KEY_LOCAL,
   KEY_TUNNEL,
@@ -276,6 +278,8 @@ export class FlowCache implements RecordingSink {
   /** Counts a packet of the warm-up, with `data` at its IP header. */
   private warmUp(skb: Skb): void {
     this.warmupPackets--;
+    // Short connections are never recorded, so their packets in both directions would only pay for lookups.
+    if (isTcpSyn(skb)) this.warmupPackets = Math.min(this.warmupPackets + 2 * FIRST_TCP, WARMUP_PACKETS);
     const lenBytes = skb.tail - skb.gsoExcess - skb.data;
     if (lenBytes < LARGE_BYTES) return;
     this.largePackets = lenBytes === this.largeBytes ? this.largePackets + 1 : 1;

@@ -17,7 +17,7 @@ import {
   ip6NextHeader,
 } from "../../wire/ipv6.ts";
 import { l4Ports } from "../../wire/ports.ts";
-import { TCP_ACK, TCP_HLEN, TCP_PSH, tcpCheck, tcpOffsetFlags } from "../../wire/tcp.ts";
+import { TCP_ACK, TCP_HLEN, TCP_PSH, TCP_SYN, tcpCheck, tcpOffsetFlags } from "../../wire/tcp.ts";
 import { UDP_HLEN, udpCheck, udpLen } from "../../wire/udp.ts";
 import type { NetDevice } from "../net-device.ts";
 import type { Skb } from "../skb.ts";
@@ -84,6 +84,15 @@ function isPlainTransport({ view, tail }: Skb, proto: number, l4: number): boole
     (tcpOffsetFlags(view, l4) & TCP_FLAGS_EXCEPT_PSH) === TCP_ACK &&
     tcpCheck(view, l4) !== NEGATIVE_ZERO
   );
+}
+
+/** Reports whether the packet at `skb.data` is an initial SYN without IP options or extension headers. */
+export function isTcpSyn({ view, data, tail, protocol }: Skb): boolean {
+  const isIp6 = protocol === ETH_P_IPV6;
+  const l4 = data + (isIp6 ? IP6_HLEN : IP_HLEN);
+  if (tail - l4 < TCP_HLEN || (tcpOffsetFlags(view, l4) & (TCP_SYN | TCP_ACK)) !== TCP_SYN) return false;
+  if (isIp6) return ip6NextHeader(view, data) === IPPROTO_TCP;
+  return view.getUint8(data) === PLAIN_HEADER && ipProtocol(view, data) === IPPROTO_TCP;
 }
 
 export class FlowKey {
