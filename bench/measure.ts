@@ -88,6 +88,15 @@ export function perPacket(lab: Lab, send: () => number): Timing {
   return withHitRate(lab, () => meanNs(send, 1) / packets);
 }
 
+/**
+ * Runs the measurements in turns, so that none gets warmer code than another, and returns the best result of each.
+ * Other load and late compilations only ever add time.
+ */
+export function bestInTurns<T extends Timing>(passes: number, measurements: readonly (() => T)[]): T[] {
+  const results = Array.from({ length: passes }, () => measurements.map((measure) => measure()));
+  return results.reduce((best, pass) => pass.map((result, i) => (result.ns < best[i].ns ? result : best[i])));
+}
+
 export function expectAll(name: string, wanted: number, got: number): void {
   if (got !== wanted) throw new Error(`${name}: ${got} of ${wanted} packets arrived`);
 }

@@ -8,7 +8,7 @@ import { LabFileRun, loadLabFile } from "../src/lab/file/run.ts";
 import type { Lab } from "../src/lab/lab.ts";
 import type { PathName } from "./catalogue.ts";
 import { IngressLab } from "./ingress-lab.ts";
-import { expectAll, expectNoLeak, perPacket, type Row, warmUpFor } from "./measure.ts";
+import { bestInTurns, expectAll, expectNoLeak, perPacket, type Row, warmUpFor } from "./measure.ts";
 
 const FLOWS = 64;
 const FRAME_BYTES = 60;
@@ -19,7 +19,6 @@ const FIRST_CLIENT_PORT = 10_000;
 const PACKETS_PER_CALL = 4 * FLOWS;
 /** The rows share most of their code, so they warm up together, in turns. */
 const WARM_UP_NS = 1000 * MS;
-/** The rows are also timed in turns, so that a burst of other load spoils one sample of each and not one whole row. */
 const PASSES = 5;
 
 interface Path {
@@ -172,12 +171,13 @@ export function pathRows(names: readonly PathName[]): Row[] {
   warmUpFor(WARM_UP_NS, () => {
     for (const { send } of cases) send();
   });
-  const passes = Array.from({ length: PASSES }, () => cases.map(({ lab, send }) => perPacket(lab, send)));
-  const rows = cases.map(({ name }, i) => {
-    // Other load and late compilations only ever add time.
-    const ns = Math.min(...passes.map((pass) => pass[i].ns));
-    return { group: "paths", name, ...passes[0][i], ns, note: "" };
-  });
+  const samplers = cases.map(
+    ({ lab, send }) =>
+      () =>
+        perPacket(lab, send),
+  );
+  const timings = bestInTurns(PASSES, samplers);
+  const rows = cases.map(({ name }, i) => ({ group: "paths", name, ...timings[i], note: "" }));
   for (const { lab } of paths) expectNoLeak(lab);
   return rows;
 }

@@ -23,7 +23,7 @@ const MEASURES: Record<OtherName, () => Row[]> = {
   echo: () => inMesh(echo),
   tcp: () => inMesh(tcpData),
   floor: () => [floorRow()],
-  "new-flows": () => [newFlows(false), newFlows(true)],
+  "new-flows": newFlows,
   stages: () => inMesh(stageRows),
   legs: () => inMesh(legRows),
   rules: () => inMesh(ruleRows),

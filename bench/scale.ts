@@ -79,6 +79,8 @@ function flowRow(flows: number): Row {
     lab.send(frames, Math.max(flows, 20_000));
     return Math.max(flows, 20_000);
   };
+  // The cache admits many flows gradually, which must not count in the hit rate.
+  perUnit(3, round);
   return {
     group: "flows",
     name: `end to end, ${flows} flows in turn`,

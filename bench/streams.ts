@@ -5,13 +5,14 @@
 import { cpuNs } from "../src/cli/bench/cpu-time.ts";
 import { MS } from "../src/engine/sim/sim.ts";
 import { IngressLab } from "./ingress-lab.ts";
-import { expectAll, perUnit, type Row, type Timing, withHitRate } from "./measure.ts";
+import { bestInTurns, expectAll, perUnit, type Row, type Timing, withHitRate } from "./measure.ts";
 
 const FLOWS = 64;
 const ROUNDS = 5;
 const PACKETS = 50_000;
 /** Fewer with captures, which store every frame of thirteen interfaces. */
 const CAPTURED_PACKETS = 20_000;
+const NEW_FLOW_LABS = 3;
 const NEW_FLOWS = 50_000;
 
 function row(name: string, timing: Timing, note: string): Row {
@@ -93,8 +94,8 @@ function firstPackets(captured: boolean): Timing {
   return timing;
 }
 
-export function newFlows(captured: boolean): Row {
-  // The first lab warms up.
-  firstPackets(captured);
-  return row(`first packets of new UDP flows${captured ? ", captured" : ""}`, firstPackets(captured), "");
+export function newFlows(): Row[] {
+  const name = "first packets of new UDP flows";
+  const [plain, captured] = bestInTurns(NEW_FLOW_LABS, [() => firstPackets(false), () => firstPackets(true)]);
+  return [row(name, plain, ""), row(`${name}, captured`, captured, "")];
 }
