@@ -18,6 +18,9 @@ flags.push("--no-incremental-marking");
 // Nearly everything that start-up allocates survives, so doubling the young generation would copy it again and again.
 flags.push("--semi-space-growth-factor=4");
 
+// A new thread would otherwise collect its whole heap twice while it loads. 64 MB is the smallest `--memory` of a sweep.
+flags.push("--initial-old-space-size=64");
+
 // A capture keeps its first packets. V8 would conclude that all traces are long-lived, and allocate them in the old generation.
 flags.push("--no-allocation-site-pretenuring");
 
