@@ -3,6 +3,7 @@ import type { NetDevice } from "./core/net-device.ts";
 import { addressesOf } from "./ctl/address.ts";
 import { in6DevOf } from "./ipv6/inet6-device.ts";
 import type { EmulatedNetwork } from "./network.ts";
+import { ip6IsLinkLocal, isIp6 } from "./wire/ip-address.ts";
 
 /** Joins the names of an address that had several owners, such as two machines behind different NAT gateways. */
 const SEPARATOR = "_or_";
@@ -32,9 +33,11 @@ export class HostNames {
     this.addVirtual();
   }
 
-  /** Returns the addresses that have a name, or null if there are none. */
+  /** Returns the addresses that have a name, or null if there are none. Like DNS, it omits fe80::/10. */
   addressesNamed(name: string): number[] | null {
-    const named = [...this.names].filter(([, names]) => names.split(SEPARATOR).includes(name));
+    const named = [...this.names].filter(
+      ([addr, names]) => names.split(SEPARATOR).includes(name) && !(isIp6(addr) && ip6IsLinkLocal(addr)),
+    );
     return named.length === 0 ? null : named.map(([addr]) => addr);
   }
 

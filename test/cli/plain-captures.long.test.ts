@@ -104,3 +104,28 @@ test("load completes the files of all its threads on Ctrl-C, and starts no other
   const frames = readdirSync(at("threads")).flatMap((name) => framesOf("threads", name, "all.pcapng"));
   expect(frames.length).toBeGreaterThan(0);
 });
+
+test.each([
+  ["host b", "host 10.1.0.2 or host fd01::2"],
+  ["ip6 dst host b", "dst host fd01::2"],
+  ["ip host b", "ip host 10.1.0.2"],
+])("the filter '%s' selects the frames of '%s'", (named, numeric) => {
+  const lab = `---
+segments: { lan: { subnet: 10.1.0.0/24, subnet6: "fd01::/64" } }
+machines:
+  a: { lan: { address: 10.1.0.1, address6: "fd01::1" } }
+  b: { lan: { address: 10.1.0.2, address6: "fd01::2" } }
+---
+\`\`\`console
+a$ ping -c 1 10.1.0.2; ping -c 1 fd01::2
+\`\`\`
+`;
+  writeFileSync(at("dual.md"), lab);
+  const [actual, expected] = [named, numeric].map((filter) => {
+    const args = [BIN, "run", "dual.md", "--captures=dual", PLAIN, `--capture-filter=${filter}`];
+    expect(spawnSync(process.execPath, args, { cwd: directory }).status).toBe(0);
+    return framesOf("dual", "run", FILES[0]);
+  });
+  expect(expected.length).toBeGreaterThan(0);
+  expect(actual).toEqual(expected);
+});

@@ -5,6 +5,7 @@ import { protocolNumber } from "../../engine/libxtables/names.ts";
 import { servicePort } from "../../engine/libxtables/services.ts";
 import { parseIp4, parseIp6Words, parseMac, prefixToMask } from "../../engine/wire/address.ts";
 import { ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
+import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import {
   type Direction,
   etherType,
@@ -31,8 +32,8 @@ export interface Qualifiers {
 
 /** Host names and interface data that a filter needs from its caller. */
 export interface FilterEnv {
-  /** Returns a host's int32 addresses, or null if the name has not been resolved. */
-  readonly hosts: (name: string) => readonly number[] | null;
+  /** Returns a host's addresses of both families, or null if the name has not been resolved. */
+  readonly hosts: (name: string) => readonly IpAddr[] | null;
   /** The interface's int32 netmask, or 0 if it has none or the input is a file. */
   readonly netmask: number;
 }
@@ -64,9 +65,20 @@ export function idTest(q: Qualifiers, token: FilterToken, env: FilterEnv): Test 
   if (q.type === "proto") return protoName(q, token);
   if (q.type === "net") throw new FilterError(`unknown network '${text}'`, column);
   if (LINK_WORDS.has(q.proto)) throw new FilterError(`unknown ether host '${text}'`, column);
+  return hostNameTest(q, token, env);
+}
+
+/** Matches each address of a host that the protocol qualifier allows (gen_scode). */
+function hostNameTest(q: Qualifiers, token: FilterToken, env: FilterEnv): Test {
+  const { text, column } = token;
   const addrs = env.hosts(text);
   if (addrs === null) throw new UnknownHostError(text, column);
-  const tests = addrs.map((addr) => addressTest(q, addr, -1, column));
+  const allowed = addrs.filter((addr) => q.proto === "" || isIp6(addr) === (q.proto === "ip6"));
+  if (allowed.length === 0)
+    throw new FilterError(`unknown host '${text}' for specified address family`, column);
+  const tests = allowed.map((addr) =>
+    isIp6(addr) ? netTest6(q, { ...token, text: formatIp(addr) }, 128) : addressTest(q, addr, -1, column),
+  );
   return (f) => tests.some((test) => test(f));
 }
 
