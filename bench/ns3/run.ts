@@ -54,7 +54,7 @@ async function compare(scratch: string): Promise<void> {
   if (values.json !== undefined) accessSync(dirname(values.json), constants.W_OK);
   const sides = [buildNs3(scratch), MESHWIRE];
   console.log(`Through three routers: ${amounts.bulk} MiB of TCP, or ${amounts.short} short connections.`);
-  console.log("The ratio is ns-3's CPU time over meshwire's. bench/README.md has the caveats.\n");
+  console.log("The ratio is ns-3's CPU time over meshwire's. performance.md has the caveats.\n");
   printLine("Row", "Program", "CPU s", "Memory MB", "pcap MB", "Frames", "Ratio");
   const rows = [];
   for (const name of positionals.length > 0 ? positionals : ROWS.keys()) {

@@ -26,7 +26,7 @@ const TOP: Descriptions = {
   "assume-harmless": [
     "list",
     "None",
-    "Settings that are not modelled and that [verdicts](settings.md#verdicts) may ignore. Copy each name from its `Undecided` message.",
+    "Settings that are not modelled and that [verdicts](statuses.md#a-setting-is-not-modelled) may ignore. Copy each name from its `Undecided` message.",
   ],
   pace: ["duration", "0", "The delay between commands, such as `2s`. Gives tasks time to start."],
   "encryption-cost": [
