@@ -3,10 +3,10 @@
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import type { UdpSock } from "../../../engine/socket/udp-sock.ts";
-import { tcpDiscard } from "../../../engine/tcp/tcp.ts";
+import { tcpDiscard, tcpRecvmsg } from "../../../engine/tcp/tcp.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
-import { closeSocket, readableTcp, recvTcp, recvUdp, sendTcp } from "../../../host/socket.ts";
+import { closeSocket, readableTcp, sendTcp } from "../../../host/socket.ts";
 import { zeroBlock } from "../../../util/zero-block.ts";
 
 /** CPU time per byte sent. It limits a sender to about 1 Gbit/s, like a small virtual machine. */
@@ -45,7 +45,7 @@ export abstract class Stream {
   abstract get queue(): WaitQueue;
   abstract send(): Coroutine<void>;
   /** Reads pending data, and reports whether there was any. */
-  abstract receive(counts: boolean): Coroutine<boolean>;
+  abstract receive(counts: boolean): boolean;
 
   counts(): Counts {
     const { bytes, packets, lost, retransmits } = this;
@@ -79,10 +79,11 @@ export class TcpStream extends Stream {
     this.bytes += this.block.length;
   }
 
-  *receive(counts: boolean): Coroutine<boolean> {
+  receive(counts: boolean): boolean {
     if (!readableTcp(this.sk)) return false;
-    // Without data, `recvTcp` reports the end of the stream or the error.
-    const length = tcpDiscard(this.sk, this.block.length) || (yield* recvTcp(this.sk)).length;
+    // Without data, `tcpRecvmsg` reports the end of the stream or the error.
+    const length =
+      tcpDiscard(this.sk, this.block.length) || (tcpRecvmsg(this.sk, this.block.length)?.length ?? 0);
     if (counts) this.bytes += length;
     return length > 0;
   }
@@ -114,8 +115,8 @@ export class UdpStream extends Stream {
     this.bytes += this.block.length;
   }
 
-  *receive(counts: boolean): Coroutine<boolean> {
-    const datagram = yield* recvUdp(this.sk, 0);
+  receive(counts: boolean): boolean {
+    const datagram = this.sk.receive();
     if (datagram === null) return false;
     const { data } = datagram;
     if (counts && data.length >= 12) this.count(data);

@@ -49,6 +49,16 @@ export function* transmit(test: Test, rate: number): Coroutine<void> {
   }
 }
 
+/** Reads once from each stream, and reports whether any had data. */
+function readStreams({ streams, meter }: Test, counted: boolean, nowNs: number): boolean {
+  let hasData = false;
+  for (const stream of streams) {
+    if (counted) meter.tick(nowNs);
+    if (stream.receive(counted)) hasData = true;
+  }
+  return hasData;
+}
+
 /** Receives until the test ends. If `counted` is false, it only drains the sockets to unblock the sender. */
 export function* receive(test: Test, counted = true): Coroutine<void> {
   const { streams, meter, control, endNs } = test;
@@ -56,12 +66,7 @@ export function* receive(test: Test, counted = true): Coroutine<void> {
   const queues = [control.wq, ...streams.map(({ queue }) => queue)];
   const fromBytes = bytesOf(test);
   while (!isOver(test, fromBytes)) {
-    let idle = true;
-    for (const stream of streams) {
-      if (counted) meter.tick(sim.now);
-      if (yield* stream.receive(counted)) idle = false;
-    }
-    if (!idle) continue;
+    if (readStreams(test, counted, sim.now)) continue;
     const untilNs = Math.min(endNs, counted ? meter.nextNs : endNs);
     yield untilNs === Number.POSITIVE_INFINITY
       ? { queues }
