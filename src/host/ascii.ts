@@ -2,9 +2,11 @@
  * Byte strings, which hold one byte per character (ISO 8859-1). Programs use them on sockets. `toByteString`
  * and `fromByteString` convert from and to the UTF-8 text of files, pipes and arguments.
  */
-import { byteText, utf8Encode } from "../util/utf8.ts";
+import { byteText, decodeAscii, utf8Encode } from "../util/utf8.ts";
 
 const MAX_ARGUMENTS = 8192;
+/** From this length on, the platform's codec is worth a try. */
+const CODEC_MIN_BYTES = 512;
 
 export function asciiBytes(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
@@ -13,6 +15,8 @@ export function asciiBytes(text: string): Uint8Array {
 }
 
 export function asciiText(bytes: Uint8Array): string {
+  const ascii = bytes.length >= CODEC_MIN_BYTES ? decodeAscii(bytes) : null;
+  if (ascii !== null) return ascii;
   // Spreading the bytes would use their iterator, which is several times slower.
   if (bytes.length <= MAX_ARGUMENTS) return Reflect.apply(String.fromCharCode, null, bytes);
   let text = "";

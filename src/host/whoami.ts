@@ -164,15 +164,22 @@ function* respond(
   if (size > 0) {
     yield* sendTcp(sk, asciiBytes(head("application/octet-stream", size, staysOpen)));
     yield* spend(BODY_NS);
-    yield* sendTcp(
-      sk,
-      Uint8Array.from({ length: size }, (_, i) => 65 + (i % 26)),
-    );
+    yield* sendTcp(sk, repeatedAlphabet(size));
   } else yield* sendTcp(sk, asciiBytes(head("text/plain; charset=utf-8", body.length, staysOpen) + body));
   yield* spend(SHUTDOWN_NS);
   const bytes = size > 0 ? size : body.length;
   options.onServed?.({ peer: sk.daddr, atNs: process.machine.kernel.sim.now, request, status: 200, bytes });
   return staysOpen ? "keep-alive" : "close";
+}
+
+const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+/** Fills the body by doubling, because a call for each byte would cost more than its transfer. */
+function repeatedAlphabet(size: number): Uint8Array {
+  const bytes = new Uint8Array(size);
+  bytes.set(asciiBytes(ALPHABET.slice(0, size)));
+  for (let filled = ALPHABET.length; filled < size; filled *= 2) bytes.copyWithin(filled, 0, filled);
+  return bytes;
 }
 
 /** The ports on which the image that this server stands in for would speak TLS. */

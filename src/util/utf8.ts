@@ -97,12 +97,15 @@ export const joinedText = (text: string): string =>
 export const bytewise = (text: string): string =>
   /^[\x00-\x7f\udc80-\udcff]*$/.test(text) ? text : Array.from(utf8Encode(text), byteCharacter).join("");
 
+/** Decodes with the platform's codec. Returns null if a byte is not ASCII. */
+export function decodeAscii(bytes: Uint8Array): string | null {
+  const text = decoder.decode(bytes);
+  return text.length === bytes.length && !text.includes(REPLACEMENT) ? text : null;
+}
+
 function decode(bytes: Uint8Array, otherwise: (byte: number) => string): string {
   const { length } = bytes;
-  if (length > SHORT) {
-    const text = decoder.decode(bytes);
-    return text.length === length && !text.includes(REPLACEMENT) ? text : decodeLong(bytes, otherwise);
-  }
+  if (length > SHORT) return decodeAscii(bytes) ?? decodeLong(bytes, otherwise);
   // V8 spreads a plain array much faster than a typed one.
   const codes = new Array<number>(length);
   let all = 0;
