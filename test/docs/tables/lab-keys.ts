@@ -22,7 +22,7 @@ const TOP: Descriptions = {
   kubernetes: ["map", "None", "The settings of the [Kubernetes cluster](kubernetes.md#the-lab-file)."],
   pins: ["map", "None", "[Overrides](pins.md) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
-  undecided: ["list", "None", "Gaps, each with `what` and `remedy`. They turn exit status 0 into 2."],
+  undecided: ["list", "None", "Missing inputs, each with `what` and `remedy`. They prevent a pass."],
   "assume-harmless": [
     "list",
     "None",
@@ -35,7 +35,7 @@ const TOP: Descriptions = {
     "The [CPU time](../how-to/benchmark.md#the-cost-of-encryption) for a packet of an encrypted overlay, from 0 to `1ms`.",
   ],
   parameters: ["map", "None", "Values for `<name>`, which `--set` and sweeps vary."],
-  sweep: ["map", "None", "The profiles, seeds and measures of a sweep."],
+  sweep: ["map", "None", "The settings of a [sweep](sweeps.md#parameters)."],
 };
 
 const SEGMENT: Descriptions = {
@@ -45,8 +45,8 @@ const SEGMENT: Descriptions = {
     "The segment's addresses. One machine's segments cannot overlap.",
   ],
   gateway: ["address", "The subnet's first address", "The next hop of its machines' default routes."],
-  subnet6: ["IPv6 prefix", "None", "As `subnet`."],
-  gateway6: ["address", "The prefix's `::1`", "As `gateway`."],
+  subnet6: ["IPv6 prefix", "None", "The IPv6 addresses."],
+  gateway6: ["address", "The prefix's `::1`", "The next hop for IPv6."],
   ra: [
     "boolean",
     "`false`",
