@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { compileFilter, FilterError, UnknownHostError } from "../../src/analysis/filter/filter.ts";
+import { LINKTYPE_IPV4, LINKTYPE_IPV6, LINKTYPE_RAW } from "../../src/engine/pcap/link-type.ts";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { NotModelledError } from "../../src/util/errors.ts";
 
@@ -145,4 +146,32 @@ test("compilation throws only FilterError, and predicates accept arbitrary bytes
     ),
     { numRuns: 2000 },
   );
+});
+
+describe("packets without a link header", () => {
+  const udp = "0400003500080000";
+  const address6 = (host: string) => `fd09${host.padStart(28, "0")}`;
+  const ip4 = Buffer.from(`4500001c00000000401100000a0900010a090002${udp}`, "hex");
+  const ip6 = Buffer.from(`6000000000081140${address6("1")}${address6("2")}${udp}`, "hex");
+  const matches = (filter: string, packet: Buffer, linkType: number, snapLen = packet.length) => {
+    const bytes = Uint8Array.from(packet.subarray(0, snapLen));
+    return compileFilter(filter)(bytes, new DataView(bytes.buffer), 0, packet.length, linkType);
+  };
+
+  test.each([
+    ["ip", true, false],
+    ["ip6", false, true],
+    ["udp port 53", true, true],
+    ["not port 53", false, false],
+    ["dst host fd09::2", false, true],
+  ])("'%s' follows the IP version", (filter, matches4, matches6) => {
+    for (const type of [LINKTYPE_RAW, LINKTYPE_IPV4]) expect(matches(filter, ip4, type)).toBe(matches4);
+    for (const type of [LINKTYPE_RAW, LINKTYPE_IPV6]) expect(matches(filter, ip6, type)).toBe(matches6);
+  });
+
+  test.each([0, 20, 43])("a load beyond a snapshot length of %i rejects the packet", (snapLen) => {
+    expect(matches("port 53", ip6, LINKTYPE_RAW, snapLen)).toBe(false);
+    expect(matches("not port 53", ip6, LINKTYPE_RAW, snapLen)).toBe(false);
+    expect(matches("len = 48", ip6, LINKTYPE_RAW, snapLen)).toBe(true);
+  });
 });

@@ -8,10 +8,11 @@ import {
   PACKET_OUTGOING,
   type PacketType,
 } from "../../engine/core/skb.ts";
+import { rawEtherType } from "../../engine/pcap/cooked-frame.ts";
 import type { CapturedFrame } from "../../engine/pcap/frame.ts";
 import { LINKTYPE_RAW } from "../../engine/pcap/link-type.ts";
 import { formatMac } from "../../engine/wire/address.ts";
-import { ETH_HLEN } from "../../engine/wire/ethernet.ts";
+import { ETH_HLEN, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import type { Dissector } from "./dissect.ts";
 
 const SLL2_HLEN = 20;
@@ -41,7 +42,8 @@ export function cookedText(
   const text = dissector.frameText(frame.bytes, frame.origLen, linkType);
   if (link && linkType === LINKTYPE_RAW) {
     const length = frame.origLen + SLL2_HLEN;
-    return `${stamp}${where}ifindex ${ifindex} ethertype IPv4 (0x0800), length ${length}: ${text.replace("ip: ", "")}`;
+    const kind = rawEtherType(frame.bytes[0]) === ETH_P_IPV6 ? "IPv6 (0x86dd)" : "IPv4 (0x0800)";
+    return `${stamp}${where}ifindex ${ifindex} ethertype ${kind}, length ${length}: ${text.replace("ip: ", "")}`;
   }
   if (!link || frame.bytes.length < ETH_HLEN) return stamp + where + text;
   const view = new DataView(frame.bytes.buffer, frame.bytes.byteOffset, frame.bytes.length);

@@ -1,8 +1,10 @@
 /** Compiles tcpdump filter expressions (pcap-filter(7)) to predicates. */
 
-import { SLL_HLEN, SLL2_HLEN } from "../../engine/pcap/cooked-frame.ts";
+import { rawEtherType, SLL_HLEN, SLL2_HLEN } from "../../engine/pcap/cooked-frame.ts";
 import {
   LINKTYPE_ETHERNET,
+  LINKTYPE_IPV4,
+  LINKTYPE_IPV6,
   LINKTYPE_LINUX_SLL,
   LINKTYPE_LINUX_SLL2,
   LINKTYPE_RAW,
@@ -258,20 +260,23 @@ function loadFrame(
   lenBytes: number,
   linkType: number,
 ): void {
+  // A frame from a file ends at the snapshot length.
+  const capturedBytes = Math.min(lenBytes, view.byteLength - off);
   let headerLen = ETH_HLEN;
   frame.type = 0;
-  if (linkType === LINKTYPE_RAW) {
+  if (linkType === LINKTYPE_RAW || linkType === LINKTYPE_IPV4 || linkType === LINKTYPE_IPV6) {
     headerLen = 0;
-    frame.type = ETH_P_IP;
+    if (capturedBytes > 0) frame.type = rawEtherType(view.getUint8(off));
   } else if (linkType === LINKTYPE_LINUX_SLL || linkType === LINKTYPE_LINUX_SLL2) {
     headerLen = linkType === LINKTYPE_LINUX_SLL ? SLL_HLEN : SLL2_HLEN;
-    if (lenBytes >= headerLen) frame.type = view.getUint16(linkType === LINKTYPE_LINUX_SLL ? off + 14 : off);
+    if (capturedBytes >= headerLen)
+      frame.type = view.getUint16(linkType === LINKTYPE_LINUX_SLL ? off + 14 : off);
   }
   frame.view = view;
   frame.off = off + headerLen - ETH_HLEN;
-  frame.lenBytes = lenBytes - headerLen + ETH_HLEN;
+  frame.lenBytes = capturedBytes - headerLen + ETH_HLEN;
   frame.length = lenBytes;
-  frame.first = frame.type === 0 ? 0 : ETH_HLEN;
+  frame.first = headerLen === ETH_HLEN ? 0 : ETH_HLEN;
   frame.tags = 0;
   frame.aborted = false;
 }

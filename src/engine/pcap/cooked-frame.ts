@@ -13,7 +13,8 @@ export const SLL_HLEN = 16;
 export const SLL2_HLEN = 20;
 const MAC_BYTES = 6;
 
-const rawEtherType = (packet: Uint8Array): number => (packet[0] >> 4 === 6 ? ETH_P_IPV6 : ETH_P_IP);
+/** Returns the EtherType of an IP packet without a link header, from the version in its first byte. */
+export const rawEtherType = (firstByte: number): number => (firstByte >> 4 === 6 ? ETH_P_IPV6 : ETH_P_IP);
 
 /** Converts a frame of `linkType` that `dev` captured. */
 export function cookedFrame(
@@ -26,7 +27,7 @@ export function cookedFrame(
   const packet = isRaw ? bytes : bytes.subarray(ETH_HLEN);
   const cooked = new Uint8Array(SLL2_HLEN + packet.length);
   const view = new DataView(cooked.buffer);
-  view.setUint16(0, isRaw ? rawEtherType(packet) : (bytes[12] << 8) | bytes[13]);
+  view.setUint16(0, isRaw ? rawEtherType(packet[0]) : (bytes[12] << 8) | bytes[13]);
   view.setUint32(4, dev.ifindex);
   view.setUint16(8, deviceType(dev));
   cooked[10] = type;
@@ -44,7 +45,7 @@ export function cookedGrePacket(packet: Uint8Array, type: PacketType): Uint8Arra
   const view = new DataView(cooked.buffer);
   view.setUint16(0, type);
   view.setUint16(2, ARPHRD_IPGRE);
-  view.setUint16(SLL_HLEN - 2, rawEtherType(packet));
+  view.setUint16(SLL_HLEN - 2, rawEtherType(packet[0]));
   cooked.set(packet, SLL_HLEN);
   return cooked;
 }
