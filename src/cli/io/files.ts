@@ -26,9 +26,9 @@ import { unixText } from "../../util/plain-text.ts";
 import { decodeText, encodeText } from "../../util/text-encoding.ts";
 import { byteText } from "../../util/utf8.ts";
 import { FileError, systemErrorText } from "../failure.ts";
-import { PACKAGE_ROOT } from "../package-root.ts";
 import { appendWhole, type Content, replaceFile, writeNewFile, writeTarget } from "./atomic-write.ts";
 import { FileGuard } from "./file-guard.ts";
+import { rejectIfOnlyShipped } from "./shipped-files.ts";
 
 const guard = new FileGuard();
 
@@ -120,6 +120,7 @@ export const readText = (path: string): string => unixText(readAsSaved(path));
 
 /** Keeps the byte order mark and the line endings, for a file that may be written back. */
 function readAsSaved(path: string): string {
+  rejectIfOnlyShipped(path);
   const { text } = decodeText(readBytes(path));
   addInput(path);
   return text;
@@ -133,6 +134,7 @@ const CHUNK_BYTES = 64 * 1024;
 
 /** Yields the contents of a file in chunks. */
 export function* readChunks(path: string): Generator<Uint8Array> {
+  rejectIfOnlyShipped(path);
   addInput(path);
   yield* chunksOf(path);
 }
@@ -151,16 +153,9 @@ function* chunksOf(path: string, openFd?: number): Generator<Uint8Array> {
   }
 }
 
-/**
- * Returns the text of a lab file. The documentation names examples relative to the package root, so if the
- * file exists only there, the error gives that path.
- */
+/** Returns the text of a lab file. */
 export function readLabText(file: string): string {
-  const own = resolve(PACKAGE_ROOT, file);
-  if (!existsSync(file) && existsSync(own))
-    throw new FileError(
-      `${file}: No such file or directory; the copy that ships with meshwire is ${relative("", own)}`,
-    );
+  rejectIfOnlyShipped(file);
   const hasDumps = (): boolean =>
     statSync(file).isDirectory() && readdirSync(file).some((name) => isMeantAsDump(join(file, name)));
   if (withFileErrors(file, hasDumps))
