@@ -74,7 +74,9 @@ function printExplanation(
   }
   if (verdict === "undecided") {
     output.out(
-      "\nThe command fails in the lab, but the dumps cannot decide why, and it may work\non the real host.\n",
+      hasDumps
+        ? "\nThe command fails in the lab, but the dumps cannot decide why, and it may work\non the real host.\n"
+        : "\nThe command fails in the lab, but the cause is undecided, and it may work on a\nreal system.\n",
     );
     printFacts(facts, output);
     output.out(`\n${formatDoubts(doubts)}`);
