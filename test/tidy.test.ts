@@ -18,11 +18,11 @@ const LAYERS: Readonly<Record<string, string>> = {
     "errors, go-template, process, raft < rpc < api < profile, random < network < gossip, manager < agent, decode < dockerd",
   "src/kube": "api < control, proxy < node < plane < *",
   "src/cli":
-    "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, explain, live, load, new, pcap, reach, run, stitch, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
+    "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, example, explain, live, load, new, pcap, reach, run, stitch, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
-    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < bench < path < prompt < load < api < report, sweep < stitch",
+    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < bench < path < example < prompt < load < api < report, sweep < stitch",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */

@@ -1,6 +1,8 @@
 /** Exit statuses, and the messages for errors that end the program. */
+
 import { CaptureError } from "../engine/pcap/capture-error.ts";
-import { NotModelledError, ScenarioError, UsageError } from "../util/errors.ts";
+import { EndpointError, NotModelledError, ScenarioError, UsageError } from "../util/errors.ts";
+import { wrap } from "../util/wrap.ts";
 
 export const OK = 0;
 export const EXPECTATION_FAILED = 1;
@@ -50,6 +52,7 @@ export function systemErrorText(error: unknown): string | null {
 export function inputErrorText(error: unknown): string | null {
   if (error instanceof ScenarioError || error instanceof CaptureError || error instanceof ThreadInputError)
     return error.message;
+  if (error instanceof EndpointError) return wrap(`meshwire: ${error.message}`);
   if (error instanceof NotModelledError || error instanceof UsageError || error instanceof FileError)
     return `${error.message.startsWith("meshwire") ? "" : "meshwire: "}${error.message}`;
   return null;

@@ -1,5 +1,7 @@
 /** The entry point of the program: runs a command line and turns errors into exit statuses. */
+
 import { type Command, CommanderError } from "commander";
+import { EndpointError } from "../util/errors.ts";
 import type { CommandContext } from "./commands/common.ts";
 import { buildProgram } from "./commands/index.ts";
 import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
@@ -20,8 +22,16 @@ export async function main(argv: readonly string[]): Promise<number> {
     return context.status;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? OK : BAD_INPUT;
-    return reportFailure(error, context.terminal, argv, context.seed);
+    const report = (failure: unknown): number => reportFailure(failure, context.terminal, argv, context.seed);
+    const status = report(error);
+    if (error instanceof EndpointError) await printExample(context).catch(report);
+    return status;
   }
+}
+
+async function printExample({ line, terminal }: CommandContext): Promise<void> {
+  const { exampleLines } = await import("./example/example.ts");
+  for (const text of exampleLines(line!, terminal)) terminal.err(`${text}\n`);
 }
 
 /** Drops the arguments after an unknown command, so that it is rejected even if `--help` follows. */

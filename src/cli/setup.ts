@@ -6,21 +6,31 @@ import type { ParameterValues } from "../lab/file/parameters.ts";
 import type { LabFileRun, LoadedLabFile } from "../lab/file/run.ts";
 import { OUTSIDE } from "../lab/import/outside.ts";
 import { quotedWord } from "../userland/shell/runtime/tracing.ts";
-import { UsageError } from "../util/errors.ts";
+import { EndpointError, UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
+import { isMeantAsDump } from "./io/files.ts";
 import { readInputs, readLabOrDumps } from "./io/lab-or-dumps.ts";
 import type { Terminal } from "./io/terminal.ts";
+
+/** Separates the files from the command or URL that follows them, if there is one. */
+export function splitRequest(words: readonly string[]): { paths: string[]; request: string | undefined } {
+  const last = words.at(-1)!;
+  const hasOnlyFiles = words.length === 1 || (existsSync(last) && isMeantAsDump(last));
+  return hasOnlyFiles
+    ? { paths: [...words], request: undefined }
+    : { paths: words.slice(0, -1), request: last };
+}
 
 /** Splits the arguments of `trace` or `explain`. Throws UsageError if the command is missing or not in quotes. */
 export function filesAndCommand(
   name: string,
   words: readonly string[],
 ): { paths: string[]; command: string } {
-  if (words.length < 2)
-    throw new UsageError(`${name}: expected a lab file and a command, such as \`lab.md 'curl n1:8080'\``, 2);
-  const paths = words.slice(0, -1);
+  const { paths, request } = splitRequest(words);
+  if (request === undefined)
+    throw new EndpointError(`${name}: give a command in quotes after the lab file or the dumps`);
   const start = paths.findIndex((word, i) => i > 0 && isKnownCommand(word) && !existsSync(word));
-  if (start < 0) return { paths, command: words.at(-1)! };
+  if (start < 0) return { paths, command: request };
   const quoted = [...words.slice(0, start), words.slice(start).map(quotedWord).join(" ")].map(quotedWord);
   throw new UsageError(`${name}: put the command in quotes: ${quoted.join(" ")}`, 2);
 }
@@ -45,11 +55,12 @@ export function readWithSender(
     inputs,
   );
   const { machines } = loaded.spec;
+  const names = machines.map(({ name }) => name);
+  const available = `available: ${names.join(", ")}`;
   if (from === undefined && !machines.some(({ isOutside }) => isOutside))
-    throw new UsageError(
-      `required option '--from <machine[/netns]>' not specified (see meshwire ${command} --help)`,
-      2,
-    );
+    throw new EndpointError(`${command}: name the client with --from; ${available}`);
+  const [machine] = (from ?? OUTSIDE).split("/");
+  if (!names.includes(machine)) throw new EndpointError(`unknown machine ${machine}; ${available}`);
   return { loaded, from: from ?? OUTSIDE };
 }
 

@@ -138,6 +138,13 @@ export class UsageError extends Error {
   }
 }
 
+/** A command lacks a valid client or target. The command line adds an example for the user's lab. */
+export class EndpointError extends UsageError {
+  constructor(message: string) {
+    super(message, 2);
+  }
+}
+
 /** A real feature that meshwire does not model. It ends the run with exit status 2. */
 export class NotModelledError extends Error {
   /** The feature, as the message names it. */

@@ -198,10 +198,16 @@ describe("the command line", () => {
     ["rnu ok.md", "meshwire: unknown command 'rnu' (Did you mean run?) (see meshwire --help)"],
     [
       "trace ok.md true",
-      "meshwire: required option '--from <machine[/netns]>' not specified (see meshwire trace --help)",
+      "meshwire: trace: name the client with --from; available: a, m\nFor example:\n  meshwire trace ok.md --from a true",
     ],
-    ["trace ok.md --from z true", "meshwire: unknown machine z; available: a, m"],
-    ["trace ok.md --from a/box true", "meshwire: a has no namespace box; available: host"],
+    [
+      "trace ok.md --from z true",
+      "meshwire: unknown machine z; available: a, m\nFor example:\n  meshwire trace ok.md --from a true",
+    ],
+    [
+      "trace ok.md --from a/box true",
+      "meshwire: a has no namespace box; available: host\nFor example:\n  meshwire trace ok.md --from a true",
+    ],
     ["trace ok.md --from a curl m", "meshwire: trace: put the command in quotes: ok.md 'curl m'"],
     ...["bench", "load", "sweep"].map((name): [string, string] => [
       `${name} ok.md --seed 1 --set seed=2`,

@@ -92,7 +92,7 @@ test("invalid arguments give one error each, and the script continues", () => {
     ["check a", "check: unexpected argument `a`; the options are those of `meshwire check --to`"],
     [
       "check",
-      "check: no machine is part of a swarm or a Kubernetes cluster\nTo find the idle timeouts and other limits of one path, run:\n  check --from MACHINE --to ADDRESS:PORT",
+      "check: no machine is part of a swarm or a Kubernetes cluster\nTo find the idle timeouts and other limits of one path, use --from and --to.\nThe lab has no server. To start one, add this command to the lab:\n  b$ whoami --port 8000 &",
     ],
     ["report", "report: expected one file name; usage: report FILE"],
     ["report .", "report: .: Is a directory"],

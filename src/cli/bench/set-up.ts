@@ -2,14 +2,14 @@
 
 import { defaultSource, defaultTarget } from "../../lab/bench/defaults.ts";
 import { setUpText, variedNames } from "../../lab/bench/figures.ts";
-import { failUsage, parseTarget, sourceOf, targetOf } from "../../lab/bench/target.ts";
+import { failEndpoint, failUsage, parseTarget, sourceOf, targetOf } from "../../lab/bench/target.ts";
 import type { Endpoints } from "../../lab/bench/traffic.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { comparedRuns } from "../../lab/sweep/plan.ts";
 import type { SweepRun } from "../../lab/sweep/result.ts";
-import { UsageError } from "../../util/errors.ts";
+import { EndpointError, UsageError } from "../../util/errors.ts";
 import { readLabFile } from "../io/files.ts";
 import type { TaskTerminal } from "../launch/task.ts";
 import { printNotes } from "../setup.ts";
@@ -72,6 +72,7 @@ export function withSetUp<T>(setUp: SetUp, terminal: TaskTerminal, measurement: 
       progress,
     );
   } catch (error) {
+    if (error instanceof EndpointError) failEndpoint(setUp.prefix + error.message);
     if (error instanceof UsageError) failUsage(setUp.prefix + error.message);
     throw error;
   }

@@ -4,29 +4,23 @@ import type { LabCheck } from "../../lab/check/check-lab.ts";
 import { checkExposure, familyOf } from "../../lab/check/exposure.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { commandsOf } from "../../lab/diagnosis/remedy.ts";
+import { pathHint } from "../../lab/example/text.ts";
 import { addOutside } from "../../lab/file/dumps.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { checkPath } from "../../lab/path/check-path.ts";
 import { type GivenOptions, PATH_FLAGS, planPath } from "../../lab/path/plan.ts";
-import {
-  byCause,
-  pathHint,
-  printCheck,
-  printPath,
-  printProblems,
-  printWarnings,
-} from "../../lab/prompt/check-text.ts";
+import { byCause, printCheck, printPath, printProblems, printWarnings } from "../../lab/prompt/check-text.ts";
 import { reachText } from "../../lab/reach/text.ts";
 import type { ReachQuery } from "../../lab/reach/types.ts";
 import { type Judgement, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import { readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { readWithSender, runSetup } from "../setup.ts";
+import { commandWords } from "../typed-line.ts";
 
 type HostOptions = Pick<ReachQuery, "family" | "entrance" | "publicAddress">;
 
@@ -83,12 +77,17 @@ function checkNodes(
   if (json !== undefined) assertWritableFile(json);
   runSetup(run, terminal);
   const { lab } = run.live;
-  const settings = Object.entries(set ?? {}).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
-  const command = ["meshwire", "check", ...files, ...settings].map(quotedWord).join(" ");
+  const command = [
+    commandWords("check"),
+    ...files.map((file) => [file]),
+    ...Object.entries(set ?? {}).map(([name, value]) => ["--set", `${name}=${value}`]),
+    ...(seed === null ? [] : [["--seed", `${seed}`]]),
+  ];
+  const hint = (): string => pathHint(lab, command, run.results);
   const result = hasOnlyHosts
     ? printExposure(lab, host, terminal)
-    : documentOf(printCheck(lab, terminal, command, familyOf(host)));
-  terminal.out(`${pathHint(lab, command)}\n`);
+    : documentOf(printCheck(lab, terminal, hint, familyOf(host)));
+  terminal.out(`${hint()}\n`);
   return result;
 }
 

@@ -7,6 +7,7 @@ import { parseValue } from "../../lab/file/value-range.ts";
 import { unixText } from "../../util/plain-text.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import type { Terminal } from "../io/terminal.ts";
+import type { TypedLine } from "../typed-line.ts";
 
 /** The output of a command, and the results that it leaves for `main`. */
 export interface CommandContext {
@@ -15,6 +16,8 @@ export interface CommandContext {
   status: number;
   /** The lab's seed, once it is known. It is printed if the command fails with an internal error. */
   seed: number | null;
+  /** The command line, once it is parsed. */
+  line?: TypedLine;
 }
 
 export const LAB_FILE_HELP = "lab file (Markdown)";
@@ -80,7 +83,7 @@ export function parseAssignment(
 export function setOption(): Option {
   return new Option(
     "--set <name=value>",
-    "set a parameter of the lab file, or `profile` (repeatable)",
+    "set a parameter of the lab file, or the Docker release with `profile` (repeatable)",
   ).argParser((text, before: ParameterValues | undefined) => {
     const [[name, value]] = Object.entries(parseAssignment(text));
     if (name === "seed") throw new InvalidArgumentError("Use --seed.");

@@ -3,10 +3,12 @@
  * help. It imports its implementation only when it runs, so that help and usage errors appear at once.
  */
 
+import { join } from "node:path";
 import { Command, Help } from "commander";
 import { OK } from "../failure.ts";
 import { processTerminal } from "../io/terminal.ts";
-import { packageVersion } from "../package-root.ts";
+import { PACKAGE_ROOT, packageVersion } from "../package-root.ts";
+import { watchTypedLine } from "../typed-line.ts";
 import { addBench } from "./bench.ts";
 import { addCheck } from "./check.ts";
 import { addCollect } from "./collect.ts";
@@ -42,8 +44,9 @@ export function buildProgram(
 ): Command {
   const program = new Command("meshwire")
     .description(
-      "A packet-level emulator of Docker Swarm, Kubernetes and Linux networking. To start, run `meshwire new my-lab.md` and then `meshwire run my-lab.md`.",
+      "A packet-level emulator of Docker Swarm, Kubernetes and Linux networking. A lab file is a Markdown file that describes machines and the commands to run on them. To start, run `meshwire new my-lab.md` and then `meshwire run my-lab.md`.",
     )
+    .addHelpText("after", `\nThe manual starts at:\n  ${join(PACKAGE_ROOT, "src", "docs", "README.md")}`)
     .version(packageVersion())
     .exitOverride()
     .configureHelp({
@@ -60,6 +63,9 @@ export function buildProgram(
   program.commandsGroup("Help:").helpCommand("help [command]", "show the options of a command");
   for (const command of program.commands) {
     handleRepeats(command, context.terminal);
+    watchTypedLine(command, (line) => {
+      context.line = line;
+    });
     command.configureOutput({ outputError: usageErrorWriter(`meshwire ${command.name()}`) });
   }
   return program;

@@ -41,9 +41,16 @@ interface Input extends DumpFile {
   readonly isUnnamed: boolean;
 }
 
+/** The inputs that were read, by their list of paths. */
+const earlierInputs = new Map<string, Input[]>();
+
+/** Returns what {@link readInputs} has read from these paths, or else reads them. */
+export const rereadInputs = (paths: readonly string[]): Input[] =>
+  earlierInputs.get(JSON.stringify(paths)) ?? readInputs(paths);
+
 /** Reads each file once, because it may be a pipe. */
 export function readInputs(paths: readonly string[]): Input[] {
-  return paths
+  const inputs = paths
     .flatMap((path) => (path === STDIN ? [path] : expand(path)))
     .map((path) => {
       const isStdin = path === STDIN;
@@ -61,6 +68,8 @@ export function readInputs(paths: readonly string[]): Input[] {
         isUnnamed: isStdin || !paths.includes(path),
       };
     });
+  earlierInputs.set(JSON.stringify(paths), inputs);
+  return inputs;
 }
 
 /** `command` names the caller in the UsageError for a mix of both kinds. `withOutside` adds a client to dumps. */

@@ -1,6 +1,6 @@
 /** Work that can run on any thread, and the messages that carry its jobs and their outcomes. */
 import type { MessagePort } from "node:worker_threads";
-import { InvariantError } from "../../util/errors.ts";
+import { EndpointError, InvariantError } from "../../util/errors.ts";
 import { inputErrorText, ThreadInputError } from "../failure.ts";
 import { inputNames, protectInputs } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -24,6 +24,7 @@ export interface Request {
 type Outcome<Result> =
   | { readonly result: Result }
   | { readonly badInput: string }
+  | { readonly badEndpoint: string }
   | { readonly bug: unknown };
 
 export type Reply<Result> = Outcome<Result> & {
@@ -36,6 +37,7 @@ function outcomeOf(run: () => unknown): Outcome<unknown> {
   try {
     return { result: run() };
   } catch (error) {
+    if (error instanceof EndpointError) return { badEndpoint: error.message };
     const badInput = inputErrorText(error);
     return badInput === null ? { bug: error } : { badInput };
   }
@@ -58,5 +60,6 @@ export function taskHandler(tasks: readonly Task<unknown, unknown>[]): (request:
 export function resultOf<Result>(reply: Reply<Result>): Result {
   protectInputs(reply.inputs);
   if ("result" in reply) return reply.result;
+  if ("badEndpoint" in reply) throw new EndpointError(reply.badEndpoint);
   throw "bug" in reply ? reply.bug : new ThreadInputError(reply.badInput);
 }

@@ -23,6 +23,7 @@ import type { Task, TaskTerminal } from "../launch/task.ts";
 import { withLag } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
 import { readWithSender } from "../setup.ts";
+import { commandWords } from "../typed-line.ts";
 
 /** Kubernetes notices a lost node only after 50 s. */
 const KUBERNETES_DURATION = "90s";
@@ -116,7 +117,7 @@ function withAdvice(
     curlOf(plan),
   ];
   return new UsageError(
-    `${setUp && `${setUp}: `}${message}:\n  meshwire explain ${words.map(quotedWord).join(" ")}`,
+    `${setUp && `${setUp}: `}${message}:\n  ${[...commandWords("explain"), ...words].map(quotedWord).join(" ")}`,
     2,
   );
 }

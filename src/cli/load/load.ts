@@ -18,13 +18,14 @@ import { comparedRuns } from "../../lab/sweep/plan.ts";
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { badArgument } from "../../util/arguments.ts";
+import { EndpointError } from "../../util/errors.ts";
 import { assertWritableDirectory, prepareOutputFile, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import { readInputs } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runJobs } from "../launch/thread-pool.ts";
-import { printNote, readWithSender } from "../setup.ts";
+import { printNote, readWithSender, splitRequest } from "../setup.ts";
 import { type JobOutput, LOAD_RUN, type LoadFlags, type LoadJob, prepare } from "./job.ts";
 import { seedRanges, seedsText } from "./seeds.ts";
 import { headingOf, printReport, printSuccess, printViolations } from "./text.ts";
@@ -128,9 +129,8 @@ export async function loadFiles(
   flags: LoadFlags,
   terminal: Terminal,
 ): Promise<number> {
-  if (words.length < 2)
-    throw badArgument("load", "expected a lab file and a URL, such as `lab.md http://n1:8080/`");
-  const [paths, url] = [words.slice(0, -1), words.at(-1)!];
+  const { paths, request: url } = splitRequest(words);
+  if (url === undefined) throw new EndpointError("load: give a URL after the lab file or the dumps");
   const jobs = jobsOf(paths, url, flags);
   for (const path of [flags.json, flags.report]) if (path !== undefined) prepareOutputFile(path);
   const results = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);

@@ -7,7 +7,6 @@ import { LabFileRun } from "../../lab/file/run.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
 import { CommandTrace, type TraceFormat } from "../../lab/prompt/command-trace.ts";
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { UsageError } from "../../util/errors.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -28,11 +27,6 @@ export function traceCommand(words: readonly string[], options: TraceOptions, te
   if (options.json !== undefined) assertWritableFile(options.json);
   const { loaded, from } = readWithSender("trace", paths, options);
   const [machine, netns] = from.split("/");
-  if (!loaded.spec.machines.some(({ name }) => name === machine))
-    throw new UsageError(
-      `unknown machine ${machine}; available: ${loaded.spec.machines.map(({ name }) => name).join(", ")}`,
-      2,
-    );
   const run = new LabFileRun(withSurroundings(loaded, machine, command, options), {
     traces: true,
     recordRun: false,

@@ -5,7 +5,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { parseIp6Words } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPort, type IpAddr, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import { getAddrInfo, ResolveError } from "../../host/dns/resolver.ts";
-import { SysError, UsageError } from "../../util/errors.ts";
+import { EndpointError, SysError, UsageError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
 import { resolverAt } from "../live/live-lab.ts";
 
@@ -24,19 +24,23 @@ export function failUsage(message: string): never {
   throw new UsageError(message, 2);
 }
 
+export function failEndpoint(message: string): never {
+  throw new EndpointError(message);
+}
+
 /** Returns the namespace that `MACHINE` or `MACHINE/NETNS` names. */
 export function sourceOf(lab: Lab, text: string): NetNs {
   const [name, netns] = text.split("/");
   const machine = lab.machines.get(name);
   if (machine === undefined)
-    return failUsage(`unknown machine ${name}; available: ${[...lab.machines.keys()].join(", ")}`);
-  if (!machine.isOn) failUsage(`${name} is powered off at the end of the lab file`);
+    return failEndpoint(`unknown machine ${name}; available: ${[...lab.machines.keys()].join(", ")}`);
+  if (!machine.isOn) failEndpoint(`${name} is powered off at the end of the lab file`);
   try {
     return netns === undefined ? machine.hostNs : machine.netns(netns);
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
     const names = machine.kernel.namespaces.map((ns) => ns.name);
-    return failUsage(`${name} has no namespace ${netns}; available: ${names.join(", ")}`);
+    return failEndpoint(`${name} has no namespace ${netns}; available: ${names.join(", ")}`);
   }
 }
 
@@ -44,17 +48,17 @@ export function sourceOf(lab: Lab, text: string): NetNs {
 export function parseTarget(text: string): Omit<Target, "addr"> & { host: string } {
   const parts = /^(?:([\w.-]+)|\[([^\]]*)\]):(\d+)(?:\/(tcp|udp))?$/.exec(text);
   if (parts === null)
-    return failUsage(
+    return failEndpoint(
       `--to ${text}: expected ADDRESS:PORT or NAME:PORT, with /udp for UDP and IPv6 in brackets`,
     );
   const [, name, bracketed, digits, protocol] = parts;
   const host = name ?? bracketed;
   if (name === undefined && parseIp6Words(host) === null)
-    failUsage(`--to ${text}: ${host} is not an IPv6 address without a zone`);
+    failEndpoint(`--to ${text}: ${host} is not an IPv6 address without a zone`);
   if (/^[\d.]+$/.test(host) && parseIp(host) === null)
-    failUsage(`--to ${text}: ${host} is not an IPv4 address`);
+    failEndpoint(`--to ${text}: ${host} is not an IPv4 address`);
   const port = Number(digits);
-  if (port < 1 || port > MAX_PORT) failUsage(`--to ${text}: the port must be from 1 to ${MAX_PORT}`);
+  if (port < 1 || port > MAX_PORT) failEndpoint(`--to ${text}: the port must be from 1 to ${MAX_PORT}`);
   return { host, port, protocol: protocol === "udp" ? "udp" : "tcp" };
 }
 
@@ -94,12 +98,12 @@ function lookUp(lab: Lab, from: NetNs, name: string): number | undefined {
 export function targetOf(lab: Lab, text: string, from: NetNs): Target {
   const { host, port, protocol } = parseTarget(text);
   if (host.includes(":") && !lab.hasIpv6)
-    failUsage(`--to ${text}: no machine of the lab has an IPv6 address`);
+    failEndpoint(`--to ${text}: no machine of the lab has an IPv6 address`);
   const addr =
     parseIp(host) ??
     lookUp(lab, from, host) ??
     machineAddress(lab, host, from.kernel.name) ??
-    failUsage(
+    failEndpoint(
       `--to ${text}: ${namespaceName(from)} cannot resolve ${host}; use an address, a machine, or a sender on the service's network`,
     );
   return { addr, port, protocol };

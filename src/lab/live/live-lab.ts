@@ -25,7 +25,7 @@ import type { Io } from "../../userland/shell/runtime/streams.ts";
 import { type InnerShell, TerminalInput, Tty } from "../../userland/shell/runtime/tty.ts";
 import { commandLabel } from "../../userland/shell/syntax/command-label.ts";
 import { hasLines, parseShell } from "../../userland/shell/syntax/parser.ts";
-import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
+import { EndpointError, NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { Lab, type LabSpec } from "../lab.ts";
 import { checkedWait, limitedWait } from "../limits.ts";
 import { bootMachine, newShellState } from "./autostart.ts";
@@ -414,7 +414,7 @@ export class LiveLab {
     } catch (error) {
       if (!(error instanceof SysError)) throw error;
       const names = machine.kernel.namespaces.map(({ name }) => name);
-      throw new UsageError(`${machineName} has no namespace ${netns}; available: ${names.join(", ")}`, 2);
+      throw new EndpointError(`${machineName} has no namespace ${netns}; available: ${names.join(", ")}`);
     }
   }
 

@@ -13,6 +13,7 @@ import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { SysError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { targetText } from "../bench/target.ts";
+import type { Endpoints } from "../bench/traffic.ts";
 import { skipped } from "../check/finding.ts";
 import { type Fault, fault } from "../diagnosis/failure.ts";
 import { Observation } from "../diagnosis/observation.ts";
@@ -191,11 +192,11 @@ class Search {
 }
 
 /** Returns an outcome for each choice that the rules and load balancers can make. No time passes. */
-function outcomesOf({ lab, from, target, isUdp }: Prober): readonly ReachOutcome[] {
+export function outcomesOf({ lab, from, target }: Endpoints): readonly ReachOutcome[] {
   const sk = new UdpSock(from);
   try {
     const { source } = skRouteOutput(sk, target.addr, false, target.port);
-    const service = [isUdp ? IPPROTO_UDP : IPPROTO_TCP, target.port] as const;
+    const service = [target.protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP, target.port] as const;
     return tryWith(lab, [], { from: () => from, source, address: target.addr, service })?.outcomes ?? [];
   } catch (error) {
     if (!(error instanceof SysError)) throw error;

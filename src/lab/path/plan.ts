@@ -1,7 +1,7 @@
 /** Validates the options of a path check, for the command line, the prompt and the library. */
 import { SEC } from "../../engine/sim/sim.ts";
 import { parseDuration, TIME_UNITS } from "../../engine/sim/time-units.ts";
-import { failUsage, parseTarget } from "../bench/target.ts";
+import { failEndpoint, failUsage, parseTarget } from "../bench/target.ts";
 import type { PathOptions } from "./types.ts";
 
 const MAX_IDLE_DAYS = 7;
@@ -39,8 +39,8 @@ export function planPath(
     if (value > 0 && value <= max) return value;
     return failUsage(`check: ${nameOf(key)} ${given[key]}: expected ${expected}`);
   };
-  const to = given.to ?? failUsage(`check: name the server with ${nameOf("to")} ADDRESS:PORT[/udp]`);
-  const from = given.from ?? failUsage(`check: name the client with ${nameOf("from")} MACHINE[/NETNS]`);
+  const to = given.to ?? failEndpoint(`check: name the server with ${nameOf("to")} ADDRESS:PORT[/udp]`);
+  const from = given.from ?? failEndpoint(`check: name the client with ${nameOf("from")} MACHINE[/NETNS]`);
   parseTarget(to);
   const idleNs = minimum(
     "minIdle",

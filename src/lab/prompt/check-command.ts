@@ -1,9 +1,11 @@
 /** The prompt's `check`, which examines the cluster, or one path from the current machine. */
+
 import { failUsage } from "../bench/target.ts";
+import { pathHint } from "../example/text.ts";
 import type { Lab } from "../lab.ts";
 import { checkPath } from "../path/check-path.ts";
 import { type GivenOptions, PATH_FLAGS, planPath } from "../path/plan.ts";
-import { pathHint, printCheck, printPath } from "./check-text.ts";
+import { printCheck, printPath } from "./check-text.ts";
 import type { Output } from "./output.ts";
 
 export const CHECK_OPTIONS: readonly string[] = Object.values(PATH_FLAGS);
@@ -25,8 +27,9 @@ function parseOptions(args: string): GivenOptions {
 /** Throws UsageError. */
 export function runCheck(lab: Lab, machine: string, args: string, output: Output): void {
   if (args === "") {
-    printCheck(lab, output, "check");
-    output.out(`${pathHint(lab, "check")}\n`);
+    const hint = (): string => pathHint(lab, [["check"]]);
+    printCheck(lab, output, hint);
+    output.out(`${hint()}\n`);
     return;
   }
   const plan = planPath({ ...(machine !== "lab" && { from: machine }), ...parseOptions(args) });

@@ -3,12 +3,11 @@
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
-import { COLUMNS, wrap } from "../../util/wrap.ts";
+import { wrap } from "../../util/wrap.ts";
 import { checkLab, type LabCheck } from "../check/check-lab.ts";
 import type { Finding } from "../check/finding.ts";
 import type { Lab } from "../lab.ts";
 import type { PathResult } from "../path/check-path.ts";
-import { examplePath } from "../path/example.ts";
 import { conclusionText, limitsText } from "../path/text.ts";
 import { formatDoubts } from "../verdict.ts";
 import { printCause, printUntriedFix } from "./cause-text.ts";
@@ -57,22 +56,12 @@ export function printPath(result: PathResult, output: Output): void {
   output.out(conclusionText(result));
 }
 
-/** Suggests a path check. `command` is what the user typed. */
-export function pathHint(lab: Lab, command: string): string {
-  const flags = examplePath(lab);
-  const separator = `  ${command} ${flags}`.length > COLUMNS ? " \\\n    " : " ";
-  return `To find the idle timeouts and other limits of one path, run:\n  ${command}${separator}${flags}`;
-}
-
-/** Checks the clusters of a lab, and prints and returns the result. Virtual time passes. */
-export function printCheck(lab: Lab, output: Output, command: string, family?: IpFamily): LabCheck {
+/** Checks the clusters of a lab, and prints and returns the result. Without one, the error ends with `hint`. Virtual time passes. */
+export function printCheck(lab: Lab, output: Output, hint: () => string, family?: IpFamily): LabCheck {
   const result = checkLab(lab, family);
   const { nodes, findings, verdict, doubts, warnings } = result;
   if (nodes.length === 0)
-    throw new UsageError(
-      `check: no machine is part of a swarm or a Kubernetes cluster\n${pathHint(lab, command)}`,
-      2,
-    );
+    throw new UsageError(`check: no machine is part of a swarm or a Kubernetes cluster\n${hint()}`, 2);
   const problems = byCause(findings);
   printProblems(findings, output);
   printWarnings(warnings, output);

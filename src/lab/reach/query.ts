@@ -11,7 +11,7 @@ import {
   ipOfNumber,
   parseIpSpan,
 } from "../../engine/wire/ip-number.ts";
-import { UsageError } from "../../util/errors.ts";
+import { EndpointError, UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { routableAddresses } from "../import/families.ts";
 import type { Lab } from "../lab.ts";
@@ -58,13 +58,12 @@ export function senderOf(lab: Lab, from: string): NetNs {
   const [name, netns = "host"] = from.split(/\/(.*)/s);
   const machine = lab.machines.get(name);
   if (machine === undefined)
-    fail(`unknown machine ${name}; available: ${[...lab.machines.keys()].join(", ")}`);
-  if (!machine.isOn) fail(`${name} is powered off, so it cannot send`);
-  const { namespaces } = machine.kernel;
-  return (
-    machine.kernel.findNs(netns) ??
-    fail(`${name} has no namespace ${netns}; available: ${namespaces.map((ns) => ns.name).join(", ")}`)
-  );
+    throw new EndpointError(`unknown machine ${name}; available: ${[...lab.machines.keys()].join(", ")}`);
+  if (!machine.isOn) throw new EndpointError(`${name} is powered off, so it cannot send`);
+  const ns = machine.kernel.findNs(netns);
+  if (ns) return ns;
+  const names = machine.kernel.namespaces.map((one) => one.name);
+  throw new EndpointError(`${name} has no namespace ${netns}; available: ${names.join(", ")}`);
 }
 
 function portRange(word: string): Range | null {
@@ -166,9 +165,9 @@ export function parseAddresses(text: string, option: string, labs: readonly Lab[
       );
       if (own.length > 0) return own;
       const hint = suggestion(word, [...(labs[0]?.machines.keys() ?? [])]);
-      return fail(
-        `${option}: expected an IP address, a range, a prefix, a machine or any, found \`${word}\`${hint}`,
-      );
+      const message = `${option}: expected an IP address, a range, a prefix, a machine or any, found \`${word}\`${hint}`;
+      if (option === "--to") throw new EndpointError(message);
+      return fail(message);
     }),
   );
 }

@@ -1,0 +1,103 @@
+/** Completes a command line that lacks a valid client or target, from a run of its lab. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { SEC } from "../../engine/sim/sim.ts";
+import { sourceOf } from "../../lab/bench/target.ts";
+import { likelyClients, type OwnRequest, ownRequests } from "../../lab/example/candidates.ts";
+import { awaitServers, unlessRejected } from "../../lab/example/paths.ts";
+import { noServerText, pastableCommand } from "../../lab/example/text.ts";
+import { withSurroundings } from "../../lab/file/dump-request.ts";
+import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import { OUTSIDE } from "../../lab/import/outside.ts";
+import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { namespacesOf } from "../../lab/reach/sandbox.ts";
+import { placeOf } from "../../lab/reach/traced-rules.ts";
+import { comparedRuns } from "../../lab/sweep/plan.ts";
+import { nearest } from "../../util/suggestion.ts";
+import { wrap } from "../../util/wrap.ts";
+import { readLabOrDumps, rereadInputs } from "../io/lab-or-dumps.ts";
+import type { Terminal } from "../io/terminal.ts";
+import { runSetup, splitRequest } from "../setup.ts";
+import { commandWords, type TypedLine } from "../typed-line.ts";
+import { commandEnds, type Ends, pathEnds, queryEnds, type Scratch, urlEnds } from "./ends.ts";
+
+interface Syntax {
+  readonly ends: (scratch: Scratch) => Ends;
+  /** Its last operand is a command or a URL. */
+  readonly hasRequest?: true;
+  /** Its `--set` takes lists of values. */
+  readonly compares?: true;
+}
+
+const SYNTAX: Readonly<Record<string, Syntax | undefined>> = {
+  trace: { ends: commandEnds, hasRequest: true },
+  explain: { ends: commandEnds, hasRequest: true },
+  load: { ends: urlEnds, hasRequest: true, compares: true },
+  check: { ends: pathEnds },
+  bench: { ends: pathEnds, compares: true },
+  reach: { ends: queryEnds },
+  diff: { ends: queryEnds },
+};
+
+/** Loads the lab of a command line. Of several set-ups, it takes the first. */
+function loadLab({ name, values }: TypedLine, paths: readonly string[], { compares }: Syntax): LoadedLabFile {
+  const { seed = null, set } = values;
+  const inputs = rereadInputs(paths);
+  const loaded = readLabOrDumps(name, paths, seed, compares ? undefined : set, true, inputs);
+  if (!compares || set === undefined) return loaded;
+  const [{ point }] = comparedRuns(loaded.declarations, loaded.spec.seed, set);
+  const parameters = Object.keys(point.parameters).length > 0 ? point.parameters : undefined;
+  return readLabOrDumps(name, paths, point.seed, parameters, true, inputs);
+}
+
+/** Returns the client that `from` names or misspells, or else the likely ones. */
+function clientsFor(lab: Lab, requests: readonly OwnRequest[], from: string | undefined): NetNs[] {
+  if (from === undefined) return likelyClients(lab, requests);
+  const places = namespacesOf(lab).map(placeOf);
+  const [machine] = from.split("/");
+  const names = [from, lab.machines.has(from) ? from : (nearest(from, places) ?? machine)];
+  const [named] = names.flatMap((name) => unlessRejected(() => sourceOf(lab, name)) ?? []);
+  return named === undefined ? likelyClients(lab, requests) : [named];
+}
+
+/** Returns the lines that follow the error. Throws if the lab cannot be loaded or run. */
+export function exampleLines(line: TypedLine, terminal: Terminal): string[] {
+  const { name, operands, options, values } = line;
+  const syntax = SYNTAX[name];
+  if (syntax === undefined) return [];
+  const { paths, request } = syntax.hasRequest
+    ? splitRequest(operands)
+    : { paths: operands, request: undefined };
+  const labPaths = name === "diff" ? paths.slice(0, 1) : paths;
+  if (syntax.ends === queryEnds && rereadInputs(labPaths).some(({ text }) => isRuleFile(text))) return [];
+  const plain = loadLab(line, labPaths, syntax);
+  const loaded = syntax.hasRequest ? withSurroundings(plain, OUTSIDE, request ?? "", values) : plain;
+  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+  // The suggested command will print the lab's notes.
+  runSetup(run, { ...terminal, err() {} });
+  const { lab } = run.live;
+  const endNs = lab.sim.now;
+  awaitServers(lab);
+  const startupSec = Math.floor((lab.sim.now - endNs) / SEC);
+  const requests = ownRequests(run.results);
+  const describesOutside = lab.clients !== null && (values["source"] ?? values["entrance"]) !== undefined;
+  const clients = clientsFor(lab, requests, describesOutside ? OUTSIDE : values["from"]);
+  if (clients.length === 0) return [noServerText(lab, undefined)];
+  const {
+    from,
+    target,
+    remark = [],
+  } = syntax.ends({ lab, run, requests, clients, startupSec, line, request });
+  const failed = lab.doubts("closed").find(({ kind }) => kind === "failed");
+  const remarks = [remark, failed === undefined ? [] : wrap(`note: ${failed.what}`)].flat();
+  if (target === null) return remarks;
+  const command = pastableCommand([
+    commandWords(name),
+    ...paths.map((path) => [path]),
+    ...options.filter(([flag]) => flag !== "--from" && flag !== "--to"),
+    ["--from", placeOf(from)],
+    ...target,
+  ]);
+  return ["For example:", command, ...remarks];
+}
