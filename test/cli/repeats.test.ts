@@ -25,6 +25,10 @@ test.each([
     { source: "b,c", sourcePorts: "1,2" },
   ],
   ["diff x --from a --protocol tcp --protocol udp --run a --run b", { protocol: undefined, run: ["a", "b"] }],
+  [
+    "load x --real a --real b --site a --site b --allow-service a --allow-service b",
+    { real: ["a", "b"], site: ["a", "b"], allowService: ["a", "b"] },
+  ],
   ["run x --set a=1 --set b=2", { set: { a: 1, b: 2 } }],
 ])("values add up: %s", async (line, flags) => {
   expect(await parse(line)).toMatchObject({ ...flags, notes: "" });
@@ -34,6 +38,8 @@ test.each([
   "reach x --from a --from b --open 1",
   "reach x --from a --from b --only-open 1",
   "diff x --from a --from b",
+  "check x --to a:1 --to b:1 --keeps-address",
+  "check x --min-rate 9 --min-rate 1",
   "bench x --baseline a --baseline b",
   "bench x --baseline a --to a --to b",
   "sweep x --expect a --expect b",

@@ -19,9 +19,9 @@ const MAX_BYTES = 65_507;
 
 export function addBench(program: Command, context: CommandContext): void {
   addLabCommand(program, "bench")
-    .summary("measure and compare what a network path costs")
+    .summary("measure a path's throughput, latency and overhead")
     .description(
-      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency, and the emulator's CPU time (in a comparison, only with --json, --bytes or --capture-cost). The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
+      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency, and the emulator's CPU time. With several values in --set, it compares them, and measures CPU time only with --json, --bytes or --capture-cost. The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
     )
     .argument("<lab>", LAB_FILE_HELP)
     .option("--from <machine[/netns]>", "sending machine or namespace (default: the only client)")
@@ -41,10 +41,15 @@ export function addBench(program: Command, context: CommandContext): void {
     .option("--baseline <file>", "fail if the path or the network is worse than in an earlier --json")
     .option("--tolerance <percent>", "allowed change from the baseline (default: 5)", parsePercent)
     .option("--report <file>", "write an HTML page with plots")
-    .option("--flows <n>", "TCP connections or UDP source ports, for CPU times", integerUpTo(MAX_FLOWS), 64)
+    .option(
+      "--flows <n>",
+      "TCP connections or UDP source ports while measuring CPU time",
+      integerUpTo(MAX_FLOWS),
+      64,
+    )
     .option(
       "--bytes <n>",
-      "payload per packet, for CPU times (default: 18 for UDP, the MSS for TCP)",
+      "payload per packet while measuring CPU time (default: 18 for UDP, the MSS for TCP)",
       integerUpTo(MAX_BYTES),
     )
     .option("--capture-cost", "capture on all interfaces while measuring CPU times", false)

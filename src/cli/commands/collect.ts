@@ -5,9 +5,9 @@ import type { CommandContext } from "./common.ts";
 export function addCollect(program: Command, context: CommandContext): void {
   program
     .command("collect")
-    .summary("print a script that dumps a real node")
+    .summary("print a script that saves a host's network configuration")
     .description(
-      "Print a shell script that dumps the network configuration of a real node. Run the script there as root, then pass the dump to `meshwire check` or name it under `import:` in a lab file.",
+      "Print a shell script that dumps the network configuration of a real node. Save the script, run it there as root, and pass the dump to `check`, `reach`, `explain` or `trace`, or name it under `import:` in a lab file.",
     )
     .action(async () => {
       const { ORCHESTRATORS } = await import("../../lab/registry.ts");

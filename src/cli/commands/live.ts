@@ -28,12 +28,14 @@ export function addLive(program: Command, context: CommandContext): void {
   addLabCommand(program, "live")
     .summary("keep a lab running for real programs")
     .description(
-      "Run a lab file, then keep the lab running on the wall clock until Ctrl-C. With a command, run it on your computer and exit with its status when it ends.",
+      "Run a lab file, then keep the lab running in real time until Ctrl-C. With a command, run it on your computer and exit with its status when it ends.",
     )
     .argument("<lab>", LAB_FILE_HELP)
     .argument("[command...]", "real program and its arguments, after `--`")
-    .option("--from <machine[/netns]>", "where the connections of the following --forward start", (text) =>
-      origins.push(text),
+    .option(
+      "--from <machine[/netns]>",
+      "the machine that opens the connections of each later --forward (repeatable)",
+      (text) => origins.push(text),
     )
     .option(
       "--forward <ports>",

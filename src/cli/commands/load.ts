@@ -34,15 +34,25 @@ export function addLoad(program: Command, context: CommandContext): void {
     .usage("[options] <files...> <url>")
     .argument("<files-and-url...>", "one lab file or node dumps, then the URL")
     .option("--rate <n>", "requests per second (default: 10)", parseNumber)
-    .option("--duration <time>", "virtual time (default: 60s, or 90s for --each-failure on Kubernetes)")
+    .option(
+      "--duration <time>",
+      "length of the run in virtual time (default: 60s, or 90s for --each-failure on Kubernetes)",
+    )
     .option("--timeout <time>", "time limit of one request (default: 2s)")
     .option("--keep-alive", "reuse connections")
     .option("--host <name>", "name for the Host header and TLS")
     .option("-k, --insecure", "accept any certificate")
-    .option("--at <command>", "run a command, such as '10s lab$ crash n2' (repeatable)", collect)
-    .option("--each-failure", "try each crash, link cut and NAT flush, at 10s")
+    .option(
+      "--at <command>",
+      "run a command at a given time, such as '10s lab$ crash n2' (repeatable)",
+      collect,
+    )
+    .option(
+      "--each-failure",
+      "repeat the run for each possible crash, link cut and NAT flush; each starts at 10s",
+    )
     .addOption(
-      new Option("--sites", "like --each-failure, and also lose and isolate each site").implies({
+      new Option("--sites", "like --each-failure, and also crash and isolate each site as a whole").implies({
         eachFailure: true,
       }),
     )
@@ -51,7 +61,11 @@ export function addLoad(program: Command, context: CommandContext): void {
         .argParser(collect)
         .implies({ eachFailure: true }),
     )
-    .option("--allow-service <name>", "accept this service as a fallback (repeatable)", collect)
+    .option(
+      "--allow-service <name>",
+      "count a response from this other service as a success (repeatable)",
+      collect,
+    )
     .option("--max-outage <time>", "fail if an outage is longer, or does not recover")
     .option("--max-failed <n>", "fail if more requests fail", parseNumber)
     .option(

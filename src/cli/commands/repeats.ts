@@ -1,35 +1,49 @@
 /** Handles an option that is given more than once. Commander alone would silently keep the last value. */
 
-import type { Command, OptionValues } from "commander";
+import type { Command, Option, OptionValues } from "commander";
 import { wrap } from "../../util/wrap.ts";
 import type { Terminal } from "../io/terminal.ts";
 
 const QUERY_LISTS = ["to", "ports", "source", "source-ports", "open", "only-open"];
-/** The options whose parsers collect their values, by command. */
-const COLLECTED: Readonly<Record<string, readonly string[]>> = {
-  live: ["from", "forward", "tap"],
-  diff: ["run"],
-  load: ["at"],
-  pcap: ["gossip-key"],
-  stitch: ["dumps"],
-};
 /** The options that say what an assertion is about. */
-const SUBJECTS = ["from", "to", "baseline", "expect", "shard", "host", "max-outage", "max-failed"];
+const SUBJECTS = [
+  "from",
+  "to",
+  "baseline",
+  "expect",
+  "shard",
+  "host",
+  "max-outage",
+  "max-failed",
+  "min-idle",
+  "min-connections",
+  "min-rate",
+];
+const ASSERTIONS = [
+  "open",
+  "onlyOpen",
+  "baseline",
+  "maxOutage",
+  "maxFailed",
+  "minIdle",
+  "minConnections",
+  "minRate",
+  "keepsAddress",
+];
 
-const hasAssertion = (
-  command: string,
-  { open, onlyOpen, baseline, maxOutage, maxFailed }: OptionValues,
-): boolean =>
-  command === "diff" ||
-  command === "sweep" ||
-  (open ?? onlyOpen ?? baseline ?? maxOutage ?? maxFailed) !== undefined;
+const hasAssertion = (command: string, values: OptionValues): boolean =>
+  command === "diff" || command === "sweep" || ASSERTIONS.some((key) => values[key] !== undefined);
+
+/** The parser of a repeatable option collects its values. `--set` can still name one parameter twice. */
+const collects = (option: Option): boolean =>
+  option.description.includes("repeatable") && option.name() !== "set";
 
 /** Makes lists add up. Of other values the last one applies, unless that would drop an assertion. */
 export function handleRepeats(command: Command, terminal: Terminal): void {
   const isQuery = ["reach", "diff"].includes(command.name());
   for (const option of command.options) {
     const name = option.name();
-    if (!option.required || COLLECTED[command.name()]?.includes(name)) continue;
+    if (!option.required || collects(option)) continue;
     const values: string[] = [];
     const set = (value?: string): Command => command.setOptionValue(option.attributeName(), value);
     command.on(`option:${name}`, (value: string) => values.push(value));

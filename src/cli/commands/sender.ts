@@ -11,8 +11,11 @@ export const withSenderOptions = (command: Command, action = "run the command in
   command
     .option(
       "--from <machine[/netns]>",
-      `machine or namespace to ${action} (default: for dumps, the client \`outside\`)`,
+      `machine or namespace to ${action}; required for a lab file (default: for dumps, \`outside\`, a client that meshwire adds)`,
     )
-    .option("--source <address>", "the address of `outside`")
-    .option("--entrance <device>", "the device on which `outside` arrives")
-    .option("--public-address <public[=private]>", "for dumps, the addresses of 1:1 NAT");
+    .option("--source <address>", "for dumps, the source address of `outside`")
+    .option("--entrance <device>", "for dumps, the interface on which the packets of `outside` arrive")
+    .option(
+      "--public-address <public[=private]>",
+      "for dumps, a host's public address, if its provider translates it (1:1 NAT)",
+    );

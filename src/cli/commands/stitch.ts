@@ -12,7 +12,11 @@ export function addStitch(program: Command, context: CommandContext): void {
     )
     .argument("<files...>", "pcap or pcapng files, optionally gzipped, as FILE or NAME=FILE")
     .option("--filter <expression>", "examine only the connections that match a tcpdump filter")
-    .option("--unfiltered", "state that no capture had a filter", false)
+    .option(
+      "--unfiltered",
+      "declare that tcpdump ran without a filter, so that a missing packet counts as evidence",
+      false,
+    )
     .option(
       "--dumps <path>",
       "node dump, or directory of dumps, to predict the dropping rule; repeatable",

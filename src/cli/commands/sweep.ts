@@ -84,7 +84,7 @@ export function addSweep(program: Command, context: CommandContext): void {
         .conflicts(GRID_OPTIONS),
     )
     .option("--json <file>", "write the result of --bisect or --shrink as JSON")
-    .option("--shard <i/n>", "run only the I-th of N parts of the grid", parseShard)
+    .option("--shard <i/n>", "split the combinations into N parts, and run only part I", parseShard)
     .option("--junit <file>", "write the results as JUnit XML")
     .option("--expect <file>", "fail only for verdicts that differ from an earlier results.csv")
     .option(

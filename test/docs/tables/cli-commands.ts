@@ -26,13 +26,14 @@ function optionRow(option: Option): string[] {
 const optionsOf = ({ options }: Command): Option[] => options.filter(({ hidden }) => !hidden);
 const keyOf = (option: Option): string => optionRow(option).join();
 
-/** Returns the options that are the same in several commands, by `keyOf`. */
+/** Returns the options that are the same in every command that has them, by `keyOf`. */
 function sharedOptions(commands: readonly Command[]): Map<string, Option> {
   const options = commands.flatMap(optionsOf);
   const uses = (option: Option): number => options.filter((other) => keyOf(other) === keyOf(option)).length;
-  return new Map(
-    options.filter((option) => uses(option) >= MIN_SHARED).map((option) => [keyOf(option), option]),
-  );
+  const hasOneMeaning = (option: Option): boolean =>
+    options.every((other) => other.long !== option.long || keyOf(other) === keyOf(option));
+  const shared = options.filter((option) => uses(option) >= MIN_SHARED && hasOneMeaning(option));
+  return new Map(shared.map((option) => [keyOf(option), option]));
 }
 
 function section(command: Command, shared: ReadonlyMap<string, Option>): string {
