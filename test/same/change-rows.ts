@@ -37,6 +37,7 @@ import {
   wgKey,
   wgPeer,
 } from "./change-topologies.ts";
+import { FIB_EVENTS } from "./fib-rows.ts";
 import { DEPRECATED_SOURCE, IPV6_EVENTS } from "./ipv6-rows.ts";
 
 const OTHER_MAC = "02:00:00:00:00:99";
@@ -378,5 +379,6 @@ export const ROWS: readonly (readonly [name: string, row: Row])[] = [
   ...Object.entries(OPERATIONS),
   ...Object.entries(EVENTS),
   ...Object.entries(IPV6_EVENTS),
+  ...Object.entries(FIB_EVENTS),
   ...Object.values(CALLERS).flatMap((rows) => (typeof rows === "string" ? [] : Object.entries(rows))),
 ];

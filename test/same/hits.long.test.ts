@@ -21,8 +21,15 @@ type Path = keyof typeof NETS;
 
 const TRACKING =
   "nft 'add table inet t; add chain inet t c { type filter hook prerouting priority 0; ct state established counter; }'";
+/** ufw, firewalld and hardening guides put such rules before the one for established connections. */
+const SCREENING = [
+  "ip6tables -t raw -A PREROUTING -m rt --rt-type 0 -j DROP",
+  "ip6tables -t raw -A PREROUTING -m frag",
+  "ip6tables -t raw -A PREROUTING -m rpfilter --invert",
+  "nft add rule inet t c fib saddr . mark . iif oif missing counter",
+].join(" && ");
 const STATUS =
-  "nft list ruleset; conntrack -L; conntrack -L -f ipv6; nstat -as; ip -s link; cat /proc/net/snmp6";
+  "nft list ruleset; ip6tables-save -c; conntrack -L; conntrack -L -f ipv6; nstat -as; ip -s link; cat /proc/net/snmp6";
 
 function vxlan(path: Path, inner: Family, outer: Family, own: number): string[] {
   const [local, remote] = [own, 3 - own].map((n) =>
@@ -71,7 +78,7 @@ tunnels:
     return text;
   };
   const kernels = [...live.lab.kernels.values()];
-  for (const { name } of kernels) shell(name, TRACKING);
+  for (const { name } of kernels) shell(name, `${TRACKING} && ${SCREENING}`);
   if (path === "NAT")
     shell("r", `${inner === 4 ? "iptables" : "ip6tables"} -t nat -A POSTROUTING -j MASQUERADE`);
   shell("a", vxlan(path, inner, outer, 1).join(" && "));

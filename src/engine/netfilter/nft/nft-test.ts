@@ -286,7 +286,6 @@ export class NftFib implements NftTest {
   }
 
   matches(skb: Skb, ns: NetNs, inDev: NetDevice | null, outDev: NetDevice | null): boolean {
-    if (rec !== null) rec.abort("a fib lookup");
     const { result, values, exists, names, negate } = this.query;
     if (result === "type") return values.includes(fibType(this.query, skb, ns, inDev, outDev)) !== negate;
     const found = fibDevice(this.query, skb, ns, inDev, outDev);

@@ -94,6 +94,7 @@ export const FRAG: XtMatch<FragMatch> = {
     const size = length === null ? "" : ` length:${invertLength ? "!" : ""}${length}`;
     return ` frag ${listed}${size}${flagsText(spec, ([, word]) => ` ${word}`)}`;
   },
+  cacheable: true,
   pure: true,
   reads: () => "path",
   run: (spec) => (skb) => matchIf(matches(spec, skb)),

@@ -92,6 +92,7 @@ export const RPFILTER: XtMatch<RpfilterMatch> = {
       finish: () => ({ name: "rpfilter", flags }),
     };
   },
+  cacheable: true,
   pure: true,
   reads: () => "path",
   save: ({ flags }) => formatOptions(flags, "--"),

@@ -35,6 +35,7 @@ export const RT: XtMatch<RtMatch> = {
   },
   save: ({ type, invert }) => (type === null ? "" : `${not(invert)} --rt-type ${type}`),
   print: ({ type, invert }) => ` rt${type === null ? "" : ` type:${invert ? "!" : ""}${type}`}`,
+  cacheable: true,
   pure: true,
   reads: () => "path",
   // IPv6 input reports a packet with a routing header as not modelled, so none gets here.
