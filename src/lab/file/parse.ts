@@ -106,6 +106,8 @@ export const dumpsOnly = (subject: string): string =>
 
 function whyNoFrontMatter(text: string): string {
   if (pastedDump(text) !== null) return dumpsOnly("this is a node dump");
+  if (text.includes("\0\0"))
+    return "this is binary data, not a lab file. For a capture, use `meshwire stitch`";
   return isRuleFile(text)
     ? RULES_ONLY
     : "no front matter: a lab file must start with `segments:` and `machines:` between two `---` lines";

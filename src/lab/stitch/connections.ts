@@ -87,6 +87,8 @@ class Tracker {
   private readonly bindings = new Map<number, Binding>();
   /** The latest request from each endpoint, as long as its connection had no reply. */
   private readonly calls = new Map<number, { connection: Connection; frame: number }>();
+  /** The connections that consist only of errors, by their pair of endpoints. */
+  private readonly unsent = new Map<number, Connection>();
 
   constructor(frames: Frames) {
     this.frames = frames;
@@ -95,7 +97,9 @@ class Tracker {
   add(id: number, path: readonly number[]): void {
     const frames = this.frames;
     const isError = frames.kind[path[0]] >= REJECTION;
-    const match = this.known(path) ?? (isError ? null : (this.strayReply(path) ?? this.open(path[0])));
+    const match =
+      this.known(path) ??
+      (isError ? this.unsentRequest(path[0]) : (this.strayReply(path) ?? this.open(path[0])));
     if (match === null) return;
     const { connection, isReply } = match;
     connection.packets.push(new Packet(id, path, isReply));
@@ -124,6 +128,15 @@ class Tracker {
       return { connection, isReply };
     }
     return null;
+  }
+
+  /** If ARP fails, no capture shows the request. The client only sends itself an error that quotes it. */
+  private unsentRequest(error: number): Match | null {
+    const { frames } = this;
+    if (frames.kind[error] !== REJECTION || !frames.isToSelf(error)) return null;
+    const { pair } = frames.formOf(error);
+    if (!this.unsent.has(pair)) this.unsent.set(pair, this.open(error).connection);
+    return { connection: this.unsent.get(pair)!, isReply: true };
   }
 
   /** A NAT gives the port of an expired mapping to another client. */

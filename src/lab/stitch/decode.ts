@@ -1,5 +1,6 @@
 /** Fills the columns of {@link Frames} from capture files. It trusts IP lengths, ignores checksums, and keeps no bytes. */
 import { compileFilter } from "../../analysis/filter/filter.ts";
+import { FilterError } from "../../analysis/filter/lexer.ts";
 import { type CapturedHeaderName, type Header, walkCaptured } from "../../engine/packet/headers.ts";
 import type { CapturedFrame, CaptureInterface } from "../../engine/pcap/frame.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL } from "../../engine/pcap/link-type.ts";
@@ -58,6 +59,15 @@ export function decodeFiles(sources: readonly Source[], filter: string): Frames 
   return decoder.frames;
 }
 
+function compileSelection(filter: string): ReturnType<typeof compileFilter> {
+  try {
+    return compileFilter(filter);
+  } catch (error) {
+    if (!(error instanceof FilterError)) throw error;
+    throw new UsageError(`--filter: ${error.message}; use tcpdump's syntax, such as 'tcp port 80'`, 2);
+  }
+}
+
 class Decoder {
   readonly frames = new Frames();
   readonly fragments = new FragmentCollector(this.frames);
@@ -72,7 +82,7 @@ class Decoder {
   private view: DataView = this.filteredView;
 
   constructor(filter: string) {
-    this.filter = filter === "" ? null : compileFilter(filter);
+    this.filter = filter === "" ? null : compileSelection(filter);
   }
 
   addFile(source: Source): void {

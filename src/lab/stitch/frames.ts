@@ -92,6 +92,8 @@ export class Frames {
   readonly fragments = new Map<number, number[]>();
   /** The first fragments whose file lacks a later one. */
   readonly incomplete = new Set<number>();
+  /** The TCP segments that advertise no room for data. */
+  readonly zeroWindows = new Set<number>();
   count = 0;
   /** The payload bytes that every datagram and ping shows despite the snap lengths. */
   commonBytes = 4 * CONTENT_WORDS;
@@ -142,6 +144,11 @@ export class Frames {
 
   directionOf(frame: number): Direction {
     return this.placeOf(frame).direction;
+  }
+
+  isToSelf(frame: number): boolean {
+    const { outerSaddr, outerDaddr } = this.formOf(frame);
+    return outerSaddr === outerDaddr;
   }
 
   fileName(file: number): string {

@@ -168,6 +168,7 @@ export class Exchange {
   /** Decides whether the client got a reply. */
   private openingEnding(): Ending {
     const { frames, packets, request } = this;
+    if (frames.kind[packets[0].first] === REJECTION) return { outcome: "refused", key: packets[0] };
     if (request === undefined) return packets.every(({ missingAt }) => missingAt >= 0) ? UNKNOWN : ANSWERED;
     const requests = packets.filter(({ isReply, first }) => !isReply && !isSignal(frames, first));
     const hasHandshake = isSyn(frames, request.first);

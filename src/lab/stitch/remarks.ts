@@ -1,5 +1,6 @@
 /** Lists what the captures leave undecided (doubts), and what does not change the verdict (notes). */
 import { SEC } from "../../engine/sim/sim.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Clocks } from "./clocks.ts";
@@ -8,10 +9,14 @@ import type { Shortfalls } from "./losses.ts";
 import type { Exchange } from "./outcome.ts";
 import type { Routes } from "./routes.ts";
 import type { ConnectionResult } from "./types.ts";
-import { connectionText } from "./wording.ts";
+import { unfinishedOf } from "./unfinished.ts";
+import { connectionText, UNFINISHED_TEXTS } from "./wording.ts";
 
 /** The reply to a request this close to the end may simply have come too late. */
 const LAST_MOMENT_NS = SEC;
+
+const andOthers = ({ length }: readonly unknown[]): string =>
+  length > 1 ? ` and ${plural(length - 1, "other connection")}` : "";
 
 export class Remarks {
   readonly doubts: Doubt[] = [];
@@ -39,7 +44,7 @@ export class Remarks {
     ] of frames.files.entries()) {
       const { root, isContradictory } = clocks.of(file);
       const isAlone = frames.files.every((_, other) => other === file || clocks.of(other).root !== root);
-      if (isAlone || (root === file && root !== 0))
+      if ((isAlone && frames.files.length > 1) || (root === file && root !== 0))
         this.doubt(
           `${name} shares no unique packet with ${isAlone ? "another file" : frames.fileName(0)}`,
           "capture on all machines at once, with a ping between them; packets cannot be followed through a proxy",
@@ -81,15 +86,32 @@ export class Remarks {
     const early = unknown.filter((i) => timeNs[exchanges[i].packets[0].first] < endNs - LAST_MOMENT_NS);
     // If nothing else was examined, a pass would rest on nothing.
     const open = unknown.length === results.length ? unknown : early;
+    const hasReply = open.some((i) => exchanges[i].packets.some(({ isReply }) => isReply));
     if (open.length > 0)
       this.doubt(
-        `the files do not show the outcome of ${connectionText(results[open[0]])}${open.length > 1 ? ` and ${plural(open.length - 1, "other connection")}` : ""}`,
+        `the files ${hasReply ? "do not show the outcome of" : "show no reply to"} ${connectionText(results[open[0]])}${andOthers(open)}`,
         "capture for longer at both ends, or leave out one-way traffic with --filter",
       );
     if (unknown.length > open.length)
       this.notes.push(
         `${plural(unknown.length - open.length, "connection")} started in the last second, and had no outcome yet.`,
       );
+  }
+
+  addUnfinished(exchanges: readonly Exchange[], results: readonly ConnectionResult[]): void {
+    const { frames } = this;
+    const all = exchanges.flatMap((exchange, i) => {
+      const unfinished = unfinishedOf(frames, exchange);
+      return unfinished === null ? [] : { ...unfinished, connection: results[i] };
+    });
+    for (const group of groupBy(all, ({ kind }) => kind)) {
+      const [{ kind, frame, connection }] = group;
+      const where = `frame ${frames.numberOf(frame)} of ${frames.fileName(frames.fileOf(frame))}`;
+      this.doubt(
+        `${UNFINISHED_TEXTS[kind]}, in ${connectionText(connection)} (${where})${andOthers(group)}`,
+        "read the logs of both programs; if this is normal for them, leave them out with --filter",
+      );
+    }
   }
 
   /** Adds the files that would locate a failure more exactly if they were witnesses. */

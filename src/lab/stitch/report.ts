@@ -45,8 +45,8 @@ const frameCount = (packets: readonly Packet[]): number =>
 function failureGroups({ connections }: Stitched): number[][] {
   const failed = [...connections.keys()].filter((i) => connections[i].stop !== null);
   return groupBy(failed, (i) => {
-    const { protocol, dst, outcome, stop, signs, prediction } = connections[i];
-    return JSON.stringify([protocol, dst, outcome, stop, Object.keys(signs), prediction]);
+    const { protocol, dst, outcome, stop, signal, signs, prediction } = connections[i];
+    return JSON.stringify([protocol, dst, outcome, stop, signal?.icmp, Object.keys(signs), prediction]);
   });
 }
 

@@ -3,8 +3,9 @@ import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../en
 import { groupBy, indexBy } from "../../util/group-by.ts";
 import type { Clocks } from "./clocks.ts";
 import type { Packet } from "./connections.ts";
-import { dstText, type Frames, srcText } from "./frames.ts";
+import { dstText, type Frames, REJECTION, srcText } from "./frames.ts";
 import type { Exchange } from "./outcome.ts";
+import { signalOf } from "./signal.ts";
 import type {
   ConnectionResult,
   FileResult,
@@ -64,19 +65,20 @@ export function linkResults(frames: Frames, exchanges: readonly Exchange[]): Lin
 }
 
 export function stopOf(frames: Frames, { isReply, last, missingAt }: Packet): Stop {
+  const file = frames.fileName(frames.fileOf(last));
+  // The error stands for a request that never left the machine.
+  if (frames.kind[last] === REJECTION && frames.isToSelf(last))
+    return { reply: false, file, direction: null, missingAt: null };
   return {
     reply: isReply,
-    file: frames.fileName(frames.fileOf(last)),
+    file,
     direction: frames.directionOf(last),
     missingAt: missingAt < 0 ? null : frames.fileName(missingAt),
   };
 }
 
-export function connectionResult(
-  frames: Frames,
-  { request, packets, ending }: Exchange,
-  signs: Signs,
-): ConnectionResult {
+export function connectionResult(frames: Frames, exchange: Exchange, signs: Signs): ConnectionResult {
+  const { request, packets, ending } = exchange;
   const all = (request?.path ?? []).map((frame) => frames.formOf(frame));
   const forms = groupBy(all, ({ src, dst, tunnel, vni }) => `${src} ${dst} ${tunnel} ${vni}`).map(
     ([form]): FormResult => ({ src: srcText(form), dst: dstText(form), tunnel: form.tunnel, vni: form.vni }),
@@ -91,6 +93,7 @@ export function connectionResult(
     outcome: ending.outcome,
     forms,
     stop,
+    signal: signalOf(frames, exchange),
     signs,
     prediction: null,
   };

@@ -106,9 +106,15 @@ export function stitch(
       "stitch the files of each side of it separately",
     );
   remarks.addUnknown(exchanges, connections);
+  remarks.addUnfinished(exchanges, connections);
   remarks.addWitnesses(exchanges, routes);
   remarks.addFragments(exchanges);
   remarks.addRecovered(exchanges);
+  if (sources.length === 1 && connections.every(({ stop }) => stop === null))
+    remarks.doubt(
+      "one file cannot show the packets that were lost elsewhere",
+      "capture at both ends at once",
+    );
   return {
     frames,
     exchanges,

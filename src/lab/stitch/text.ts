@@ -7,7 +7,7 @@ import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { durationText } from "../report/duration-text.ts";
 import { formatDoubts } from "../verdict.ts";
 import type { Packet } from "./connections.ts";
-import { dstText, type Form, type Frames, srcText } from "./frames.ts";
+import { dstText, type Form, type Frames, REJECTION, srcText } from "./frames.ts";
 import { PROTOCOL_NAMES } from "./results.ts";
 import { servicePort } from "./routes.ts";
 import type { Stitched } from "./stitch.ts";
@@ -21,6 +21,7 @@ const OFFSET_DIGITS = 7;
 const indented = (text: string, indent = "  "): string => wrap(indent + text, indent);
 
 function clockLines({ files }: Stitched): string[] {
+  if (files.length === 1) return [];
   const rows = files.map(({ name, frames, offsetNs, driftPpm, uncertaintyNs }, file) => {
     if (file === 0 || offsetNs === null)
       return [name, `${frames}`, file === 0 ? "reference" : "unknown", "", ""];
@@ -40,8 +41,14 @@ function linkLines({ links, files }: Stitched): string[] {
     ...(["min", "p50", "p99"] as const).map((key) => (delayNs === null ? "-" : durationText(delayNs[key]))),
   ]);
   const hasOneWay = files.some(({ offsetNs, uncertaintyNs }) => offsetNs !== null && uncertaintyNs === null);
+  const header = ["Link", "Packets", "Lost", "Min delay", "Median", "p99"];
+  let table = aligned([header, ...rows]);
+  if (table.some(({ length }) => length > COLUMNS)) {
+    const figures = aligned([header, ...rows.map((row) => row.with(0, ""))]);
+    table = figures.flatMap((line, i) => (i === 0 ? line : [wrap(rows[i - 1][0]), line]));
+  }
   return [
-    ...aligned([["Link", "Packets", "Lost", "Min delay", "Median", "p99"], ...rows]),
+    ...table,
     "One-way delays assume that both directions are equally fast.",
     ...(hasOneWay ? ["A clock that was fitted in one direction assumes no delay."] : []),
   ];
@@ -83,10 +90,10 @@ function nextStepLines(frames: Frames, { last, isReply, missingAt }: Packet): st
   ];
   // Inside a machine, NAT may change the destination, and a tunnel ends.
   if (frames.directionOf(last) === "in")
-    return advice(
-      `in the containers and network namespaces of ${name}, if it has any`,
-      `host ${formatIp(form.saddr)}`,
-    );
+    return [
+      indented(`Check the firewall, the routes and rp_filter of ${name}.`),
+      ...advice("in its containers, if it has any", `host ${formatIp(form.saddr)}`),
+    ];
   const target = formatIp(form.outerDaddr);
   const port = servicePort(form, isReply);
   const service = port === 0 ? `proto ${form.outerProto}` : `${PROTOCOL_NAMES[form.outerProto]} port ${port}`;
@@ -101,7 +108,8 @@ function connectionLines(connections: readonly ConnectionResult[]): string[] {
   // One connection of each kind goes first, so that a rare sign is not cut off.
   const kinds = groupBy(
     connections,
-    ({ outcome, signs, prediction }) => `${outcome} ${Object.keys(signs)} ${prediction?.message}`,
+    ({ outcome, signal, signs, prediction }) =>
+      `${outcome} ${signal?.icmp} ${Object.keys(signs)} ${prediction?.message}`,
   );
   const listed = [...new Set([...kinds.map(([one]) => one), ...connections])].slice(0, MAX_LISTED);
   const lines = listed.flatMap((one) => [
@@ -112,14 +120,21 @@ function connectionLines(connections: readonly ConnectionResult[]): string[] {
   return more === 0 ? lines : [...lines, `  and ${more} more, which --json lists`];
 }
 
+/** Another capture adds nothing if the sender of the RST or error is known, or if the stop inside a machine is explained. */
+function isLocated({ stop, signal, signs, prediction }: ConnectionResult): boolean {
+  if (signal?.file === stop!.file && stop!.direction === null) return signal.from !== null;
+  if (stop!.direction !== "in") return false;
+  return signal?.file === stop!.file || (signs.mtu ?? signs.wrongSource ?? prediction?.rule) !== undefined;
+}
+
 function failureParagraphs({ frames, connections, exchanges }: Stitched): string[][] {
   const failed = [...connections.keys()].filter((i) => connections[i].stop !== null);
   return groupBy(failed, (i) => stopHeadline(connections[i].stop!)).flatMap((group) => {
     const key = exchanges[group[0]].ending.key!;
     return [
       [wrap(stopHeadline(connections[group[0]].stop!)), ...connectionLines(group.map((i) => connections[i]))],
-      hopLines(frames, key),
-      nextStepLines(frames, key),
+      frames.kind[key.first] === REJECTION ? [] : hopLines(frames, key),
+      group.every((i) => isLocated(connections[i])) ? [] : nextStepLines(frames, key),
     ];
   });
 }
@@ -153,5 +168,10 @@ export function stitchText(stitched: Stitched): string {
     ...failureParagraphs(stitched),
     remappedLines(stitched),
   ];
-  return joined([...paragraphs, [...noteLines(stitched), wrap(summary)]]) + formatDoubts(doubts);
+  const isAnswered = connections.some(({ outcome }) => outcome === "answered");
+  const isQuiet = isAnswered && connections.every(({ stop }) => stop === null);
+  const scope = isQuiet
+    ? ["An error in a reply, such as HTTP 503 or DNS SERVFAIL, counts as an answer."]
+    : [];
+  return joined([...paragraphs, [...noteLines(stitched), ...scope, wrap(summary)]]) + formatDoubts(doubts);
 }

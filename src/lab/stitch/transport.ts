@@ -4,7 +4,7 @@ import { icmpCode, icmpIsError, icmpType } from "../../engine/wire/icmp.ts";
 import { icmpv6IsError } from "../../engine/wire/icmpv6.ts";
 import { ipId, ipProtocol, ipTotLen } from "../../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
-import { TCP_HLEN, tcpAckSeq, tcpDoff, tcpFlags, tcpSeq } from "../../engine/wire/tcp.ts";
+import { TCP_HLEN, tcpAckSeq, tcpDoff, tcpFlags, tcpSeq, tcpWindow } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import {
   CONTENT_WORDS,
@@ -55,6 +55,7 @@ export function readContent(
     frames.detail[frame] = Math.max(0, packetEnd - off - tcpDoff(view, off));
     frames.content[at] = tcpSeq(view, off);
     frames.content[at + 1] = tcpAckSeq(view, off);
+    if (off + TCP_HLEN <= end && tcpWindow(view, off) === 0) frames.zeroWindows.add(frame);
     const option = timestampOption(view, off, Math.min(end, off + tcpDoff(view, off)));
     if (option >= 0) {
       frames.content[at + 2] = view.getInt32(option + 2);

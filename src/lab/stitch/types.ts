@@ -42,6 +42,17 @@ export interface Signs {
   readonly wrongSource?: { readonly from: string };
 }
 
+/** The first sighting of the RST or ICMP error that answered a failed packet. */
+export interface Signal {
+  /** Null for a RST. */
+  readonly icmp: string | null;
+  /** The sender of an ICMP error outside a tunnel. A RST has the peer's address, whoever sent it. */
+  readonly from: string | null;
+  readonly file: string;
+  readonly frame: number;
+  readonly direction: Direction;
+}
+
 export interface ConnectionResult {
   readonly protocol: string;
   readonly src: string;
@@ -49,6 +60,7 @@ export interface ConnectionResult {
   readonly outcome: Outcome;
   readonly forms: readonly FormResult[];
   readonly stop: Stop | null;
+  readonly signal: Signal | null;
   readonly signs: Signs;
   prediction: Fate | null;
 }

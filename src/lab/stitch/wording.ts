@@ -4,7 +4,8 @@ import { tunnelText } from "../../engine/trace/tunnels.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { durationText } from "../report/duration-text.ts";
 import { dstText, type Form, type Place, srcText } from "./frames.ts";
-import type { ConnectionResult, Signs, Stop } from "./types.ts";
+import type { ConnectionResult, Signal, Signs, Stop } from "./types.ts";
+import type { Unfinished } from "./unfinished.ts";
 
 export const connectionText = ({ protocol, src, dst }: ConnectionResult): string =>
   `${protocol} ${src} > ${dst}`;
@@ -14,13 +15,36 @@ export const interfaceText = ({ name, ifindex }: Place): string =>
   ifindex === 0 ? name.replace(/\p{Cc}/gu, "?") : `if${ifindex}`;
 
 /** Returns `leaving n1, and missing at n2`, to follow the words "last seen". */
-export function stopText({ file, direction, missingAt }: Stop): string {
+export function stopText({ file, direction, missingAt }: Omit<Stop, "reply">): string {
   const where = `${direction === null ? "at" : direction === "in" ? "entering" : "leaving"} ${file}`;
   return missingAt === null ? where : `${where}, and missing at ${missingAt}`;
 }
 
 export const stopHeadline = (stop: Stop): string =>
   `${stop.reply ? "Reply" : "Request"} last seen ${stopText(stop)}`;
+
+export const UNFINISHED_TEXTS: Readonly<Record<Unfinished["kind"], string>> = {
+  "zero-window": "the receiver stopped reading, and its TCP window stayed at 0",
+  aborted: "a RST from the server's side ended the connection",
+  empty: "the server closed the connection without a response",
+  silent: "the client sent data, and no response followed",
+};
+
+const CLOSED_PORT = "nothing listens on the port, or a firewall rejects it";
+const USUAL_CAUSES: Readonly<Record<string, string>> = {
+  "network unreachable": "that machine has no route",
+  "host unreachable": "the next hop does not answer ARP or neighbour discovery",
+  "port unreachable": CLOSED_PORT,
+  "administratively prohibited": "a firewall rule rejects the packet",
+  "time exceeded": "the routes form a loop, or this is a traceroute",
+};
+
+function signalText({ icmp, from, file, frame, direction }: Signal, isRefusal: boolean): string {
+  const what = icmp === null ? "A RST" : `ICMP "${icmp}"${from === null ? "" : ` from ${from}`}`;
+  const seen = `${what} was first seen ${stopText({ file, direction, missingAt: null })} (frame ${frame}).`;
+  const cause = icmp === null ? CLOSED_PORT : USUAL_CAUSES[icmp];
+  return isRefusal && cause ? `${seen} This usually means that ${cause}.` : seen;
+}
 
 function idleText({ idleNs, survivedNs }: NonNullable<Signs["idle"]>): string {
   const silence = `The packet followed ${durationText(idleNs)} of silence`;
@@ -36,12 +60,15 @@ function predictionText({ kind, machine, netns, message }: Fate): string {
   return `The dump predicts that the packet ends at ${where}: ${message}.`;
 }
 
-/** Returns a sentence or two for each sign, and for the prediction. */
+/** Returns a sentence or two for the RST or ICMP error, for each sign, and for the prediction. */
 export function evidenceTexts({
+  outcome,
+  signal,
   signs: { mtu, idle, remapped, wrongSource },
   prediction,
 }: ConnectionResult): string[] {
   return [
+    signal && signalText(signal, outcome === "refused"),
     mtu &&
       `Packets of ${mtu.passedBytes} bytes pass, but those of ${mtu.lostBytes} bytes do not. This suggests an MTU black hole.`,
     idle && idleText(idle),
