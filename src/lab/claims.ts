@@ -27,6 +27,7 @@ const THREATS: Readonly<Record<Claim, Threats>> = {
   delivered: { anywhere: ["any", "filters"], met: ["any", "filters"], opaque: true },
   timely: { anywhere: ["any", "filters", "failover"], met: ["any", "filters", "failover"], opaque: true },
   // A lab file may show on purpose what the emulator does with an opaque object.
+  // `file/placeholder-responses.ts` judges the status 501 of a proxy.
   expected: { anywhere: [], met: ["any", "filters"], opaque: false },
   failed: { anywhere: [], met: ["any"], opaque: true },
 };

@@ -1,5 +1,6 @@
 /** Runs the commands of a lab file in order and compares their output with the expected output. */
 
+import type { Omission } from "../../engine/core/notes.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { withoutProgress } from "../../userland/net/curl/progress.ts";
 import type { InnerShell } from "../../userland/shell/runtime/tty.ts";
@@ -26,6 +27,7 @@ import { isLegacyStatus } from "./legacy-status.ts";
 import { MatchLimitError } from "./line-pattern.ts";
 import type { Declarations, ParameterValues } from "./parameters.ts";
 import { type LabFile, type LabFileCommand, parseLabFile } from "./parse.ts";
+import { expectedPlaceholders, placeholderDoubts } from "./placeholder-responses.ts";
 import { commandAfterUnknownPrompt } from "./prompt.ts";
 import { resolvePrompts } from "./prompt-machine.ts";
 import { SourceText } from "./source-text.ts";
@@ -144,6 +146,8 @@ export class LabFileRun {
   private readonly notModelled: ScenarioError[] = [];
   /** The doubts that leave the run itself undecided, and not only the questions about its lab. */
   private readonly doubts: Doubt[];
+  /** The directives whose status 501 the lab file shows on purpose. */
+  private readonly shownPlaceholders = new Set<Omission>();
   /** Whether a command of the lab file, or the pause before it, is running. */
   private isInCommand = false;
   /** Whether a command missed its expectation before anything that is not modelled could explain that. */
@@ -196,6 +200,7 @@ export class LabFileRun {
   /** Judges the run as if it had this number of failures. */
   judgeFailures(count: number): Judgement {
     const doubts = this.live.lab.doubts(count > 0 ? "failed" : "expected");
+    if (count === 0) doubts.push(...placeholderDoubts(this.live.lab.notes, this.shownPlaceholders));
     if (this.disturbance !== null) return judge(false, [...this.doubts, ...doubts, this.disturbance]);
     return judge(count > 0 && this.isRefuted, [...this.doubts, ...doubts]);
   }
@@ -241,6 +246,7 @@ export class LabFileRun {
       const { file } = this.labFile.source;
       const skipped = skippedFeatureDoubts(file, command, lab.notes.skippedSince(since));
       if (result.ok === false) this.isRefuted ||= lab.doubts("failed").length === 0;
+      for (const shown of expectedPlaceholders(result, lab.notes, since)) this.shownPlaceholders.add(shown);
       this.doubts.push(...skipped);
       lab.notes.failSteps(skipped.length > 0 ? skipped : commandDoubts(file, result));
       return result;

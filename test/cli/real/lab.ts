@@ -60,5 +60,5 @@ export function runLab(directory: string, lab: ProxyLab, ...programs: string[]) 
     .filter(({ command }) => command.machine === "client")
     .map(({ result }) => result.text.trim());
   const transcript = run.results.map(({ command, result }) => `$ ${command.text}\n${result.text}`).join("");
-  return { outputs, transcript, lab: run.live.lab };
+  return { outputs, transcript, lab: run.live.lab, judgement: run.judgement };
 }

@@ -3,13 +3,13 @@
  * (ngx_http_core_run_phases).
  */
 
-import { noteOpaque } from "../../../engine/core/opaque.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatRfc1123, wallTimeAt } from "../../../engine/sim/wall-clock.ts";
 import type { HttpHandler, HttpReply } from "../../../host/http/http-server.ts";
 import type { Ends } from "../../../host/http/proxy-protocol.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
 import { tlsOf } from "../../../host/tls/session.ts";
+import { notePlaceholderResponse } from "../placeholder-response.ts";
 import { realRemedy } from "../replaceable.ts";
 import { isAllowed } from "./client-address.ts";
 import { Exchange, hostOf, type ServerInfo, targetOf } from "./exchange.ts";
@@ -156,9 +156,9 @@ class RequestPhases {
     const unsupported = this.unsupportedDirective();
     if (unsupported !== undefined) {
       const what = `${unsupported.name} of nginx (${unsupported.at})`;
-      noteOpaque(exchange.request.sk.ns, what, "the request is answered with 501");
+      const body = notePlaceholderResponse(exchange.request.sk.ns, "nginx", what);
       exchange.process.machine.kernel.notes.add(`for ${unsupported.name}, ${realRemedy("nginx")}`);
-      return textReply(exchange, 501, `meshwire: not modelled: ${what}\n`, "text/plain");
+      return textReply(exchange, 501, body, "text/plain");
     }
     if (isAllowed(exchange.scope, exchange.request.client.daddr)) return yield* this.content();
     this.context.log("error", `access forbidden by rule, ${requestDetails(exchange, "")}`);

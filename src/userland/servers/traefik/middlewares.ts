@@ -1,10 +1,11 @@
 /** Traefik's middlewares, which process a request between its router and its service (pkg/middlewares). */
-import { noteOpaque } from "../../../engine/core/opaque.ts";
+
 import { asciiText } from "../../../host/ascii.ts";
 import { type Header, headerOf } from "../../../host/http/http-message.ts";
 import type { HttpRequest } from "../../../host/http/http-server.ts";
 import { schemeOf } from "../../../host/tls/session.ts";
 import { fromBase64 } from "../../../util/base64.ts";
+import { notePlaceholderResponse } from "../placeholder-response.ts";
 import { comesFrom, goRegExp } from "./rule.ts";
 import { entriesAt, isOn, listAt, type Tree, textAt } from "./tree.ts";
 
@@ -155,10 +156,9 @@ const INERT = new Set([
 
 /** Answers a request whose real answer is unknown, which leaves the lab's verdicts undecided. */
 export function notModelled({ request }: RequestState, what: string): PlainAnswer {
-  noteOpaque(request.sk.ns, `${what} of traefik`, "the request is answered with 501");
   return {
     status: 501,
-    body: `meshwire: not modelled: ${what} of traefik\n`,
+    body: notePlaceholderResponse(request.sk.ns, "traefik", `${what} of traefik`),
     headers: [["Content-Type", "text/plain"]],
   };
 }
