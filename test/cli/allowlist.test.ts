@@ -21,6 +21,8 @@ test.each([
   ["a.php", '<?php\nif ($a == "§") {\nreturn "§";\n}'],
   ["a.json", '{"kind":"Secret","apiVersion":"v1","data":{"a":"§"}}'],
   ["a.sh", "cat >a <<END\n§\nEND\nsed -i s/A/§/ a\nB=$(login §)\n[ $B = § ]\nwget --password § a\ncat <<< §"],
+  ["a.sh", "env | grep -q §\ngrep -qe§ -e 'ok §' --regexp=§ /a\npgrep -f 'app §'\nA=§\ngrep $A /a"],
+  ["a.sh", '[ -n "$(env | grep "a §")" ]\nping $(grep § /a)\ncurl "a/`grep § /a`"'],
   ["a.conf", "server { fastcgi_param A §; secure_link_md5 '$uri §'; content_by_lua_block { a = '§' } }"],
   ["a.cfg", "listen a\n stats auth me:§\n tcp-check send AUTH\\ §\n http-check send hdr A §"],
   ["a.pem", "§\n-----BEGIN CERTIFICATE-----\n§\n-----END CERTIFICATE-----"],
@@ -40,6 +42,8 @@ test.each([
   ),
   service("command: redis-server --port %{A:-7000} --tcp-keepalive 60 --bind 127.0.0.1"),
   service("healthcheck: { test: wget -q --proxy=off localhost:81 }"),
+  service("healthcheck: { test: curl -si localhost | grep -qm1 'HTTP/1.1 200 OK' && pgrep redis-server }"),
+  service("command: sh -c 'ss -ltn | grep -E :8080; grep -c 10.0.0.1 /etc/hosts app.log'"),
   service("command: python3 -m http.server 8000"),
   service(
     "entrypoint: [sh, -c]\n    command: [\"echo 'server { listen 81; }' >/a; nginx -g 'daemon off;'\"]",

@@ -1,6 +1,7 @@
 /** The allowed parts of a container's variables, arguments and scripts. */
 import { allowedHaproxy, isHaproxyConfig } from "./haproxy.ts";
 import { allowedNginx, isNginxConfig } from "./nginx.ts";
+import { allowedSearchArgument, SEARCH_PROGRAM } from "./patterns.ts";
 import type { Placeholders } from "./placeholders.ts";
 import { allowedTraefik, TRAEFIK_OPTION } from "./traefik.ts";
 import {
@@ -16,7 +17,9 @@ import {
   unquoted,
 } from "./values.ts";
 
-const WORD = String.raw`"(?:\\[\s\S]|[^"\\])*"|'[^']*'|\\.|\$\$?\{[^}]*\}|\$\$?\(\([^)]*\)\)|\$\$?\([^()]*\)`;
+/** A command substitution in double quotes can have quotes of its own. */
+const SUBSTITUTION = String.raw`\$\([^()]*\)`;
+const WORD = String.raw`"(?:\\[\s\S]|${SUBSTITUTION}|(?!${SUBSTITUTION})[^"\\])*"|'[^']*'|\\.|\$\$?\{[^}]*\}|\$\$?\(\([^)]*\)\)|\$\$?\([^()]*\)`;
 const HERE_DOCUMENT = String.raw`<<-? ?["']?(?<mark>\w+)["']?.*\n[\s\S]*?\n[ \t]*\k<mark>\b`;
 const SCRIPT_TOKENS = new RegExp(
   String.raw`^#!.*|\\\n|(?<comment>#.*)|\d?>&\d|&>|(?<end>[\n;&|()])|(?<word>${HERE_DOCUMENT}|\d?[<>]+|(?:${WORD}|[^\s;&|()<>])+)`,
@@ -32,8 +35,8 @@ const PREFIX = anyOf(
 /** The programs whose arguments are addresses, paths and times. */
 const TRANSPARENT =
   anyOf(String.raw`nginx haproxy whoami agnhost dnsmasq httpd nc ncat netcat socat ping6? dig nslookup getent
-  iperf3? ip ip6?tables nft tc sysctl ss netstat tcpdump ufw ipset sleep seq exit set trap wait kill pgrep pidof for case test \[\[?
-  cat cd chmod cp envsubst grep head hostname date ln ls mkdir mv rm tail tee touch apk apt-get`);
+  iperf3? ip ip6?tables nft tc sysctl ss netstat tcpdump ufw ipset sleep seq exit set trap wait kill pidof for case test \[\[?
+  cat cd chmod cp envsubst head hostname date ln ls mkdir mv rm tail tee touch apk apt-get`);
 const SHELL = /^(?:ba|da|a|z)?sh$/;
 /** The options of curl and wget that a URL, a path or a number follows. */
 const CLIENT_OPTION =
@@ -63,6 +66,12 @@ function allowedText(text: string, state: Placeholders): string {
   return text.startsWith("HTTP/1.") ? text : allowedSetting("", text, state);
 }
 
+const NESTED_SEARCH = /\b[efp]?grep (?:"[^"]*"|'[^']*'|[^|;&)`])*/g;
+
+/** Filters only the calls of grep in a text, such as those in the command substitutions of an allowed word. */
+export const allowedSearches = (word: string, state: Placeholders): string =>
+  word.replace(NESTED_SEARCH, (search) => allowedScript(search, state));
+
 /** Filters an argument that is not an option. `option` is the option before it, or "". */
 function allowedOperand(program: string, option: string, value: string, state: Placeholders): string {
   const path = option.replace(/^-+/, "");
@@ -79,7 +88,9 @@ function allowedOperand(program: string, option: string, value: string, state: P
       QUANTITY.test(value) ||
       CLIENT_OPTION.test(option) ||
       /^https?:/.test(value);
-    return isTarget ? allowedRoute(value, state) : state.sent(value, state.hideLiteral(value));
+    return isTarget
+      ? allowedRoute(allowedSearches(value, state), state)
+      : state.sent(value, state.hideLiteral(value));
   }
   if (
     SUBCOMMAND.test(value) ||
@@ -98,9 +109,10 @@ function allowedArgument(program: string, word: string, previous: string, state:
   if (SHELL.test(program) && /^-[a-z]+$/.test(word)) return word;
   if (SHELL.test(program) && /^-[a-z]*c[a-z]*$/.test(previous)) return allowedScript(word, state);
   // These name variables without sending their values anywhere.
-  if (/^(?:envsubst|test|\[+)$/.test(program) && word.includes("$")) return word;
+  if (/^(?:envsubst|test|\[+)$/.test(program) && word.includes("$")) return allowedSearches(word, state);
   if (/^(?:!?=+|<<<)$/.test(previous)) return allowedOperand(program, "", word, state);
-  if (TRANSPARENT.test(program)) return allowedRoute(word, state);
+  if (SEARCH_PROGRAM.test(program)) return allowedSearchArgument(program, word, state);
+  if (TRANSPARENT.test(program)) return allowedRoute(allowedSearches(word, state), state);
   if (program === "echo" || program === "printf") return allowedText(word, state);
   if (program === "sed" && /^s([/|#,@]).*\1.*\1g?$/.test(word))
     return word

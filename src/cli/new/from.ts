@@ -3,6 +3,7 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, relative, sep } from "node:path";
 import { formatDoubts, judge } from "../../lab/verdict.ts";
 import { wrap } from "../../util/wrap.ts";
+import { hasReplacedPattern } from "../allowlist/patterns.ts";
 import { FileError, OK } from "../failure.ts";
 import { createFile, readStdin, readText, STDIN, withFileErrors } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
@@ -23,6 +24,14 @@ function readSource(path: string): Pick<Input, "path" | "text"> {
   const found = withFileErrors(path, () => statSync(path));
   if (found.isDirectory()) return { path, text: null };
   return { path: found.isFile() ? path : PIPE_NAME, text: readText(path) };
+}
+
+function patternNotes(files: ReadonlyMap<string, string>): string[] {
+  const names = [...files].filter(([, text]) => hasReplacedPattern(text)).map(([name]) => name);
+  if (names.length === 0) return [];
+  return [
+    `A placeholder replaces a pattern of grep in the lab's copy of ${names.join(", ")}. Restore the pattern if a container needs it and it is not a secret.`,
+  ];
 }
 
 /** Returns the exit status. Throws FileError if the input is invalid, or if the lab file exists or cannot be written. */
@@ -49,7 +58,8 @@ export function createLabFrom(file: string, from: string, terminal: Terminal): n
   }));
   const copies = privateCopies(plan, directory);
   const files = new Map([...plan.files, ...copies.files]);
-  const assumptions = [...plan.assumptions, ...copies.notes];
+  const notes = [...copies.notes, ...patternNotes(files)];
+  const assumptions = [...plan.assumptions, ...notes];
   createFile(
     file,
     renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts, files, assumptions }),
@@ -57,7 +67,7 @@ export function createLabFrom(file: string, from: string, terminal: Terminal): n
   terminal.out(
     sh`Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${file}\n  npx meshwire reach ${file} --from client\n`,
   );
-  for (const note of copies.notes) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
+  for (const note of notes) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
   if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   return OK;
 }

@@ -8,7 +8,10 @@ import { externalName } from "../../../userland/docker/stack/networks.ts";
 import { dictOf, durationOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
+import { allowedSearches } from "../../allowlist/commands.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
+import { hasReplacedPattern } from "../../allowlist/patterns.ts";
+import { Placeholders } from "../../allowlist/placeholders.ts";
 import { FileError } from "../../failure.ts";
 import { withFileErrors } from "../../io/files.ts";
 import { type Input, type LabPlan, nodeAddress, type Section, sh } from "../plan.ts";
@@ -143,6 +146,12 @@ function stackName({ compose, services }: Stack): string {
 
 const OVERRIDES = "lab-overrides.yml";
 
+/** Reports whether a health check searches for a placeholder, which comes from a variable or from a copy of the stack file. */
+function checksPlaceholder({ keys }: Service, isCopied: boolean): boolean {
+  const script = textsOf(dictOf(keys.healthcheck).test).join(" ");
+  return hasReplacedPattern(isCopied ? allowedSearches(script, new Placeholders()) : script);
+}
+
 function deployWithStandIns(draft: Draft, input: Input, images: Record<string, ImageTopology>): void {
   const { stack, assumptions } = draft;
   const files = [addFiles(draft, input)];
@@ -159,10 +168,14 @@ function deployWithStandIns(draft: Draft, input: Input, images: Record<string, I
     );
   }
   addDeployment(draft, files);
+  const isCopied = draft.files.has(files[0]);
   draft.setup.push({
-    text: "These health checks need the real programs, and are assumed to pass.",
+    text: "These health checks need the real programs or a replaced pattern, and are assumed to pass.",
     steps: stack.services
-      .filter((service) => isDeclared(service) && service.keys.healthcheck)
+      .filter(
+        (service) =>
+          service.keys.healthcheck && (isDeclared(service) || checksPlaceholder(service, isCopied)),
+      )
       .map(({ name }) => ({
         machine: draft.nodes[0],
         command: sh`docker service update -d --no-healthcheck --update-parallelism 0 ${`${draft.name}_${name}`}`,
