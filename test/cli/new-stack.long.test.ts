@@ -179,12 +179,32 @@ test("invalid stacks and existing files are errors", () => {
     labFor({ services: { web: { image: "traefik", command: "--providers.swarm --.le.acme" } } }),
   ).toThrow("field not found");
   expect(() => labFor({ services: { web: { build: "." } } })).toThrow(
-    "stack.yml: the service web has no image",
+    /stack.yml: .*\n- web: `image` is missing/,
   );
-  expect(() => labFor({ services: { web: { ports: 80 } } })).toThrow("must be a list");
+  expect(() => labFor({ services: { web: { image: "nginx", ports: 80 } } })).toThrow("must be a list");
   expect(() => labFor({ services: { web: { image: "nginx" } } }, {}, "app/stack.yml")).toThrow(
     "already exists",
   );
+});
+
+test("one error lists what only Docker Compose accepts, with the fixes", () => {
+  const depends_on = { db: { condition: "service_healthy" } };
+  const services = {
+    db: { build: "." },
+    web: { image: "nginx", depends_on },
+    copy: { extends: "web", depends_on },
+  };
+  expect(() => labFor({ services })).toThrow(
+    /`docker stack deploy` rejects.*- copy: `extends`.*- web, copy: `depends_on`.*list.*- db: `image`.*push/s,
+  );
+});
+
+test("a health check does not fail because its pattern was replaced", () => {
+  const healthcheck = { test: "curl -s localhost | grep -q DOCTYPE", interval: "1s" };
+  const { failed, text } = labFor({ services: { web: { image: "nginx", ports: ["80:80"], healthcheck } } });
+  expect(text).not.toContain("DOCTYPE");
+  expect(text).toContain("pattern of grep");
+  expect(failed).toEqual([]);
 });
 
 test("a lab that is only undecided has status 2, even with --update", () => {

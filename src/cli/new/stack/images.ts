@@ -2,7 +2,6 @@
 import { repositoryOf } from "../../../host/images/images.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
-import { UsageError } from "../../../util/errors.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
 import { standInDoubts } from "../images.ts";
 import type { Service } from "./load.ts";
@@ -48,8 +47,6 @@ function checkInputs({ name, keys, proxy, missing }: Service, { assumptions, dou
       what: `the configuration ${target} of the service ${name} was not found`,
       remedy: "mount it from a relative path, and create the lab again",
     });
-  if (keys.image === undefined)
-    throw new UsageError(`the service ${name} has no image, and a stack cannot build one`, 1);
   if (proxy === "nginx" && /\/(?:html|www)\b/.test(JSON.stringify(keys.volumes)))
     assumptions.push(`No program fills the volumes of ${name}, so requests for static files can fail.`);
 }

@@ -15,6 +15,7 @@ import { PLACEHOLDER, Placeholders } from "../../allowlist/placeholders.ts";
 import { allowedInterpolation } from "../../allowlist/stack.ts";
 import { readText } from "../../io/files.ts";
 import { builtInImage, type ProxyName, proxyIn } from "../images.ts";
+import { rejectComposeOnly } from "./compose-only.ts";
 import { parseEnvFile } from "./env-file.ts";
 
 export interface Service {
@@ -116,9 +117,10 @@ function proxyFiles(keys: Dict, compose: ComposeFile): Pick<Service, "files" | "
   return { files: found.flat(), missing };
 }
 
-/** Throws UsageError with the message of `docker stack deploy`. */
+/** Throws UsageError if `docker stack deploy` would reject the file. */
 export function loadStack(path: string, text: string): Stack {
   const written = composeYaml(text, TEXTS_29.compose);
+  rejectComposeOnly(written);
   const given = readEnv(join(dirname(path), ".env"));
   const real = interpolate(path, written, variablesOf(written, given));
   // The lab file sets the variables, so it must not get those that neither the stack nor a proxy needs.
