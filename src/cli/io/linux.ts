@@ -1,10 +1,8 @@
 /** The Linux system calls for TAP and TUN devices and pipes, which Node.js lacks. They go through koffi, an optional peer dependency. */
 import { constants, fchmodSync } from "node:fs";
-import { createRequire } from "node:module";
 import { getSystemErrorName } from "node:util";
 import { UsageError } from "../../util/errors.ts";
-
-type Koffi = typeof import("koffi").default;
+import { type Koffi, loadKoffi } from "./koffi.ts";
 
 /** These system calls have the same numbers on all architectures that Node.js supports. */
 const SYS_PIDFD_OPEN = 434;
@@ -53,11 +51,7 @@ export class Linux {
       throw fail(
         option === "--tap" ? "TAP devices need Linux; --forward works on any system" : "this needs Linux",
       );
-    try {
-      return new Linux(createRequire(import.meta.url)("koffi"), fail);
-    } catch {
-      throw fail("cannot load the package koffi; install it with `npm install koffi`");
-    }
+    return new Linux(loadKoffi(option, import.meta.url), fail);
   }
 
   /** Creates a pipe that a child of another user can open again, as /dev/stdout. Throws UsageError. */

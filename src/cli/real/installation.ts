@@ -29,18 +29,23 @@ function findProgram(text: string): InstalledProgram {
 }
 
 function versionOf(program: InstalledProgram, namespace: TunNamespace, bwrap: string): string {
-  const { versionArgument, installation } = PROXIES.get(program.name)!;
+  const { versionArgument, versionPattern, installation } = PROXIES.get(program.name)!;
   const sandbox = new Sandbox(namespace, bwrap, program, program.name);
   const status = sandbox.run({ args: [versionArgument], env: new Map(), cwd: "/" });
   blockUntil(() => {
     sandbox.poll();
     return status() !== null;
   }, VERSION_LIMIT_MS);
-  const [line] = (sandbox.shell.stdout.read() + sandbox.shell.stderr.read()).split("\n");
+  const output = sandbox.shell.stdout.read() + sandbox.shell.stderr.read();
+  const [line] = output.split("\n");
   sandbox.shell.close();
   if (status() !== 0)
     throw realError(`${program.path} does not run in the sandbox (${line}); install ${installation}`);
-  return /\d+\.\d\S*/.exec(line)?.[0] ?? "of unknown version";
+  const version = versionPattern.exec(output)?.[1];
+  if (version !== undefined) return version;
+  throw realError(
+    `${program.path} is not ${program.name}, according to its output for \`${versionArgument}\`; correct the path, or install ${installation}`,
+  );
 }
 
 /** `texts` are the values of the option. Throws UsageError. */

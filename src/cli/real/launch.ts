@@ -28,6 +28,8 @@ export interface Launch {
 
 interface ProxyKind {
   readonly versionArgument: string;
+  /** Matches what the program prints for that argument, and captures the version. */
+  readonly versionPattern: RegExp;
   readonly installation: string;
   /** Returns null if the model must run instead. */
   launch(argv: readonly string[], context: ToolContext): Launch | null;
@@ -105,18 +107,32 @@ function launchTraefik(
 }
 
 export const PROXIES: ReadonlyMap<string, ProxyKind> = new Map([
-  ["haproxy", { versionArgument: "-v", installation: "the package haproxy", launch: launchHaproxy }],
+  [
+    "haproxy",
+    {
+      versionArgument: "-v",
+      versionPattern: /^HA-?Proxy version (\S+)/m,
+      installation: "the package haproxy",
+      launch: launchHaproxy,
+    },
+  ],
   [
     "nginx",
     {
       versionArgument: "-v",
+      versionPattern: /^(?:nginx|Angie) version: (?:\S+\/)?(\S+)/m,
       installation: "the packages nginx and libnginx-mod-stream",
       launch: launchNginx,
     },
   ],
   [
     "traefik",
-    { versionArgument: "version", installation: "traefik from conda-forge", launch: launchTraefik },
+    {
+      versionArgument: "version",
+      versionPattern: /^Version:\s+(\S+)\s+Codename:/m,
+      installation: "traefik from conda-forge",
+      launch: launchTraefik,
+    },
   ],
 ]);
 

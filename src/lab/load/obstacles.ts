@@ -1,5 +1,6 @@
 /** Names what keeps the last outage of a load from ending. */
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import { hasRealPrograms } from "../../userland/servers/replaceable.ts";
 import type { Lab } from "../lab.ts";
 import type { LoadEvent } from "./types.ts";
 
@@ -32,6 +33,8 @@ export function obstaclesOf(
       : [`the URL leads only to ${entrance}, and nothing takes over its address`]),
     ...new Set(clusterObstacles(lab).filter((one) => !earlier.includes(one))),
   ];
+  // A real proxy does not report its decisions, so a lack of events proves nothing.
+  if (hasRealPrograms(lab.sim)) return obstacles;
   const isUnnoticed = events.length > 0 && events.every(({ kind }) => kind.startsWith("command"));
   if (obstacles.length > 0 || !isUnnoticed) return obstacles;
   return ["no backend was removed and no address moved before the load ended"];

@@ -17,6 +17,8 @@ export function replaceModels(sim: Sim, replacement: Replacement): void {
   replacements.set(sim, replacement);
 }
 
+export const hasRealPrograms = (sim: Sim): boolean => replacements.has(sim);
+
 /** The remedy for a setting that only the real program knows. */
 export const realRemedy = (name: string): string =>
   `use \`meshwire run\` or \`meshwire load\` with \`--real ${name}\``;

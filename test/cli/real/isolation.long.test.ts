@@ -13,7 +13,9 @@ const directory = tempDirectory();
 // Permissions must not be what protects the test's files.
 chmodSync(directory, 0o777);
 const program = join(directory, "proxy");
-writeFileSync(program, '#!/bin/bash\nif [ "$1" = -v ]; then echo 1.0; else . "$1"; fi\n', { mode: 0o755 });
+writeFileSync(program, '#!/bin/bash\nif [ "$1" = -v ]; then echo HAProxy version 1.0; else . "$1"; fi\n', {
+  mode: 0o755,
+});
 const REAL = `haproxy=${program}`;
 const PATIENCE = { timeout: 90_000, interval: 200 };
 

@@ -1,4 +1,6 @@
+import { mkdirSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { loadKoffi } from "../../../src/cli/io/koffi.ts";
 import { findInstallation } from "../../../src/cli/real/installation.ts";
 import { lagCouldDecide } from "../../../src/cli/real/lag.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
@@ -11,6 +13,14 @@ const directory = tempDirectory();
 test("an unknown or missing program gets one error", () => {
   expect(() => findInstallation(["envoy"])).toThrow("--real: unknown program envoy; use haproxy");
   expect(() => findInstallation([`haproxy=${directory}/none`])).toThrow("install the package haproxy");
+});
+
+test("the error for koffi tells a missing package from a broken one", () => {
+  const load = () => loadKoffi("--real", `${directory}/main.js`);
+  expect(load).toThrow(/--real needs .* not installed.*npm install koffi/s);
+  mkdirSync(`${directory}/node_modules`);
+  writeFileSync(`${directory}/node_modules/koffi.js`, 'throw new Error("wrong architecture")');
+  expect(load).toThrow("It failed to load: wrong architecture");
 });
 
 test("a setting that the model lacks suggests the option", () => {

@@ -1,6 +1,5 @@
 /** `meshwire bench --kernel`: measures the benchmark's traffic in a copy of the lab in this computer's kernel. */
 import { spawnSync } from "node:child_process";
-import { createRequire } from "node:module";
 import { release } from "node:os";
 import { join } from "node:path";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
@@ -11,6 +10,7 @@ import { failUsage, namespaceName } from "../../../lab/bench/target.ts";
 import { type Endpoints, FIRST_PORT, type Traffic } from "../../../lab/bench/traffic.ts";
 import type { LiveLab } from "../../../lab/live/live-lab.ts";
 import { NotModelledError } from "../../../util/errors.ts";
+import { loadKoffi } from "../../io/koffi.ts";
 import {
   NO_NAMESPACES,
   probeUserNamespace,
@@ -46,11 +46,7 @@ export function kernelLauncher(platform: string = process.platform): string[] {
   if (platform !== "linux") fail(`needs Linux, and this system is ${platform}`);
   for (const [name, debianPackage] of Object.entries(PROGRAMS))
     if (systemProgram(name) === undefined) fail(`the program ${name} is missing; install ${debianPackage}`);
-  try {
-    createRequire(CHILD)("koffi");
-  } catch {
-    fail("cannot load the package koffi; install it with `npm install koffi`");
-  }
+  loadKoffi("--kernel", CHILD);
   const unshare = systemProgram("unshare")!;
   return [unshare, ...unshareOptions(probeUserNamespace(unshare) ?? fail(NO_NAMESPACES))];
 }
