@@ -18,15 +18,14 @@ import {
   latencyText,
   NO_CAUSE,
   outageTitle,
-  outlookTexts,
   percentText,
   timeOf,
 } from "../../lab/load/wording.ts";
 import type { Output } from "../../lab/prompt/output.ts";
 import { aligned } from "../../util/aligned.ts";
-import { addToGroup } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
+import { outlookParagraphs } from "./outlook.ts";
 import { seedsOf, seedsText } from "./seeds.ts";
 
 const MAX_LISTED = 20;
@@ -113,17 +112,9 @@ function tableLines(runs: readonly LoadRun[], output: Output): string[] {
   });
 }
 
-/** Prints each sentence once, with the runs that it applies to unless those are all. */
 function outlookLines(runs: readonly LoadRun[]): string[] {
-  const names = new Map<string, string[]>();
-  for (const run of runs) for (const text of outlookTexts(run)) addToGroup(names, text, runName(run));
-  const lines = [...names]
-    .slice(0, MAX_LISTED)
-    .flatMap(([text, some]) => [
-      wrap(text.replace(/\p{Cc}+/gu, " "), "  "),
-      ...(some.length < runs.length ? [wrap(`  Runs: ${some.join("; ")}`, "    ")] : []),
-    ]);
-  return [...lines, ...moreLines(names.size - MAX_LISTED)];
+  const paragraphs = outlookParagraphs(runs);
+  return [...paragraphs.slice(0, MAX_LISTED), ...moreLines(paragraphs.length - MAX_LISTED)];
 }
 
 export function printSuccess(runs: readonly LoadRun[], output: Output): void {
