@@ -28,6 +28,16 @@ test("the dump of a real node forwards its published port to the task", () => {
   expect(rows).toMatchObject([{ outcomes: [{ verdict: "open", at: "swarm-worker1/ctr-web.1", port: 80 }] }]);
 });
 
+test("a diff of cluster nodes says that it omits named sources, which --source any compares", () => {
+  const banned = DUMP.replace(/^\*filter\n(:.*\n)*/m, "$&-A INPUT -s 192.0.2.7 -j DROP\n");
+  const [before, after] = [DUMP, banned].map((text) =>
+    labOf(loadDumps([{ name: "n.dump", text }], null, true)),
+  );
+  const query = { from: "outside", to: "192.168.200.11", ports: "7946" };
+  expect(JSON.stringify(diffReach(before, after, query))).toContain("sources that rules name (--source any)");
+  expect(diffReach(before, after, { ...query, source: "any" }).verdict).toBe("false");
+});
+
 test("a restarted daemon orders its rules as in that dump", () => {
   const source = `---
 profile: docker-29
