@@ -59,3 +59,11 @@ test("each chunked request on a persistent connection gets its own response, and
     "printf 'POST / HTTP/1.1\\r\\nHost: a\\r\\nTransfer-Encoding: chunked\\r\\n\\r\\nzz\\r\\n' | nc -q 1 10.0.0.2 80 | head -1";
   expect(lab.shell("pc", bad).stdout).toBe("HTTP/1.1 400 Bad Request\r\n");
 });
+
+test("curl decodes a chunked response that is split anywhere, and does not wait for the close", () => {
+  const head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const pieces = [`${head}3\r\ny`, ..."es\r\n2;a\r\nno\r\n0\r\nA: b\r\n\r\n"];
+  const writes = pieces.map((piece) => `printf ${JSON.stringify(piece)}; sleep 0.1`).join("; ");
+  lab.shell("pc", `(sleep 2; ${writes}; sleep 60) | nc -l -p 91 > /dev/null & sleep 1`);
+  expect(lab.shell("pc", "curl -sS -m 20 10.0.0.1:91")).toMatchObject({ stdout: "yesno", status: 0 });
+});

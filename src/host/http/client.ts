@@ -1,10 +1,10 @@
 /** Reads HTTP/1.1 responses from a connected socket, for curl and wget (RFC 9112). */
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { SysError } from "../../util/errors.ts";
-import { asciiText } from "../ascii.ts";
+import { asciiBytes, asciiText } from "../ascii.ts";
 import { type Coroutine, work } from "../process.ts";
 import { recvTcp } from "../socket.ts";
-import { decodeChunked } from "./chunked.ts";
+import { BodyDecoder } from "./body-decoder.ts";
 
 export interface HttpResponse {
   readonly status: number;
@@ -41,7 +41,7 @@ export interface HttpReader {
 }
 
 /** Reads like {@link readMore}, but returns a socket error instead of throwing it. */
-function* readMoreOrError(reader: HttpReader): Coroutine<string | SysError | null> {
+function* readMoreOrError(reader: HttpReader): Coroutine<Uint8Array | SysError | null> {
   try {
     return yield* readMore(reader);
   } catch (error) {
@@ -50,16 +50,10 @@ function* readMoreOrError(reader: HttpReader): Coroutine<string | SysError | nul
   }
 }
 
-/** Reads more data. Returns "" at the end of the stream and null at the deadline. */
-function* readMore(reader: HttpReader): Coroutine<string | null> {
+/** Reads more data. Returns no bytes at the end of the stream and null at the deadline. */
+function* readMore(reader: HttpReader): Coroutine<Uint8Array | null> {
   const left = reader.deadlineNs - reader.sk.ns.kernel.sim.now;
-  const data = yield* recvTcp(
-    reader.sk,
-    65536,
-    left === Number.POSITIVE_INFINITY ? undefined : Math.max(left, 0),
-  );
-  if (data === null) return null;
-  return asciiText(data);
+  return yield* recvTcp(reader.sk, 65536, left === Number.POSITIVE_INFINITY ? undefined : Math.max(left, 0));
 }
 
 const isInterim = (status: number): boolean => status >= 100 && status < 200 && status !== 101;
@@ -72,9 +66,9 @@ function* readHead(
   while (!reader.pending.includes("\r\n\r\n")) {
     const data = yield* readMore({ ...reader, deadlineNs });
     if (data === null) return "timeout";
-    if (data === "") return "empty";
+    if (data.length === 0) return "empty";
     reader.firstNs ??= reader.sk.ns.kernel.sim.now;
-    reader.pending += data;
+    reader.pending += asciiText(data);
   }
   return reader.pending.slice(0, reader.pending.indexOf("\r\n\r\n") + 4);
 }
@@ -113,23 +107,19 @@ export function* readResponse(
   const response: HttpResponse = { status, head, body: "", length, missing: 0, error: null, close };
   if (headOnly || status === 204 || status === 304) return response;
   const chunked = /^transfer-encoding:\s*chunked/im.test(head);
-  const isComplete = (): boolean => chunked && decodeChunked(parts.join(""))?.rest !== null;
-  const parts = [reader.pending];
-  let size = reader.pending.length;
-  const wanted = length ?? Number.POSITIVE_INFINITY;
-  reader.onProgress?.(size, length);
-  while (length !== null ? size < wanted : !isComplete()) {
+  const decoder = new BodyDecoder(chunked ? "chunked" : (length ?? "close"));
+  const parts = [asciiText(decoder.decode(asciiBytes(reader.pending)))];
+  reader.onProgress?.(reader.pending.length, length);
+  while (!decoder.isComplete && !decoder.isInvalid) {
     const data = yield* readMoreOrError(reader);
     if (data === null || data instanceof SysError) response.error = data ?? "timeout";
-    if (data === null || data === "" || data instanceof SysError) break;
+    if (data === null || data instanceof SysError || data.length === 0) break;
     yield* work(reader.readNs);
-    parts.push(data);
+    parts.push(asciiText(decoder.decode(data)));
     reader.onProgress?.(data.length, length);
-    size += data.length;
   }
   reader.pending = "";
-  const body = parts.join("");
-  response.body = chunked ? (decodeChunked(body)?.body ?? "") : body.slice(0, Math.min(wanted, body.length));
-  response.missing = length === null ? 0 : Math.max(wanted - size, 0);
+  response.body = decoder.isInvalid ? "" : parts.join("");
+  response.missing = chunked || length === null ? 0 : length - response.body.length;
   return response;
 }
