@@ -297,6 +297,8 @@ export interface ClusterNode {
   readonly isManager: boolean | null;
   /** The VXLAN UDP port. */
   readonly dataPort: number;
+  /** The UDP port of WireGuard, if the cluster uses that in place of VXLAN. */
+  readonly wireguardPort?: number;
   /** The other ports that its peers must reach, such as `7946/udp`. */
   readonly controlPorts: readonly string[];
   /** Returns the remedy that makes it advertise another address, or null if there is none. */

@@ -8,6 +8,7 @@ import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
 import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
 import { omissionsIn } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
+import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import { isServiceLb } from "../../kube/node/ingress-controller.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
@@ -45,6 +46,7 @@ function nodeOf({ name, machine, address, lease }: KubeNode, { settings }: Clust
     isTranslated: false,
     isManager,
     dataPort: FLANNEL_PORT,
+    wireguardPort: settings.flannel === "wireguard" ? WIREGUARD_PORT : undefined,
     controlPorts: isManager ? memberPorts.map((port) => `${port}/tcp`) : [],
     readvertise: (_, publicIp) =>
       remedy(

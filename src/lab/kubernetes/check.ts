@@ -33,7 +33,8 @@ import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
-import { checkControlPlane, optionalPortWarnings } from "./control-check.ts";
+import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
+import { withNatFindings } from "./nat-check.ts";
 import { addProbePod, deviationOf, removeProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
@@ -390,11 +391,13 @@ export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?:
   check.run();
   const { doubts, warnings } = check;
   if (built !== null && control.length === 0)
-    for (const warning of optionalPortWarnings(lab, built)) warnings.add(warning);
+    for (const warning of [...etcdAddressWarnings(lab, built), ...optionalPortWarnings(lab, built)])
+      warnings.add(warning);
   if (family === 6)
     doubts.push(skipped("pods and Services were checked over IPv4 only", "leave out --family"));
   // A loss without a cause usually follows from one of the others.
   const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
-  const findings = [...control, ...(known.length > 0 ? known : check.findings)];
+  const pods = known.length > 0 ? known : check.findings;
+  const findings = built === null ? pods : withNatFindings(lab, built, control, pods);
   return { nodes: members.map(({ name }) => name), findings, doubts, warnings: [...warnings] };
 }

@@ -16,12 +16,17 @@ interface ControlProbe extends Probe {
   readonly peer: KubeNode;
 }
 
-export function nodeProbe(node: KubeNode, peer: KubeNode, port: number): ControlProbe {
+export function nodeProbe(
+  node: KubeNode,
+  peer: KubeNode,
+  port: number,
+  address: number = peer.publicAddress,
+): ControlProbe {
   const probe = {
     node,
     peer,
     from: node.machine.hostNs,
-    address: peer.publicAddress,
+    address,
     proto: IPPROTO_TCP,
     port,
   };
@@ -57,6 +62,20 @@ export function optionalPortWarnings(lab: Lab, cluster: Cluster): string[] {
     });
     return warnings.slice(0, 1);
   });
+}
+
+/** Returns a warning if members reach each other only at their public addresses. Virtual time passes. */
+export function etcdAddressWarnings(lab: Lab, { members }: Cluster): string[] {
+  const running = members.filter(({ isRunning }) => isRunning);
+  const probes = running
+    .flatMap((member) => running.map((peer) => nodeProbe(member, peer, PEER_PORT, peer.address)))
+    .filter(({ node, peer }) => node !== peer && peer.address !== peer.publicAddress);
+  const index = runProbes(lab, probes).findIndex((loss) => loss !== null);
+  if (index < 0) return [];
+  const { node, peer } = probes[index];
+  return [
+    `${node.name} reaches ${PEER_PORT}/tcp of ${peer.name} only at its public address, which the embedded etcd of k3s does not use; keep k3s servers in one site, or connect them with a VPN`,
+  ];
 }
 
 /** Virtual time passes, if the control plane is in the lab. */

@@ -32,6 +32,12 @@ function gatewayBefore(lab: Lab, machine: string, target: Attachment): Attachmen
   )?.to;
 }
 
+/** Returns the name of the NAT gateway that hides a private address from a machine, or undefined. */
+export function hidingGateway(lab: Lab, machine: string, address: number): string | undefined {
+  const owner = ownerOf(lab, address);
+  return owner && gatewayBefore(lab, machine, owner)?.machine;
+}
+
 /** Returns the public address at which a host behind a gateway can be reached, and the commands that open it; null if there is none. */
 function exposure(lab: Lab, outside: Attachment, host: Attachment, ports: string[]): [number, Step[]] | null {
   const gateway = gatewayOn(lab, outside.machine);
@@ -47,7 +53,7 @@ function exposure(lab: Lab, outside: Attachment, host: Attachment, ports: string
 /** Returns the remedies that make a node advertise an address which `peer` can reach. */
 export function addressRemedies(context: DiagnosisContext, node: ClusterNode, peer: string): Remedy[] {
   const { lab } = context;
-  const ports = [`${node.dataPort}/udp`, ...node.controlPorts];
+  const ports = [`${node.wireguardPort ?? node.dataPort}/udp`, ...node.controlPorts];
   return underlayOf(lab, node.address)
     .filter((own) => own.machine === node.name && pathFrom(lab, peer, own).length > 0)
     .map((own) => ({ own, gateway: gatewayBefore(lab, peer, own) }))
@@ -124,7 +130,7 @@ export function nodeAddressFault(failure: Failure): Fault | null {
   const isBetweenNodes =
     wire.isTunnel ||
     lab.orchestrators.isControlPort(connection.dport) ||
-    connection.dport === nodes[0]?.dataPort;
+    connection.dport === (nodes[0]?.wireguardPort ?? nodes[0]?.dataPort);
   const isNode = (name: string) => nodes.some((node) => node.name === name);
   const isStopped = UNREACHABLE.test(reason) || (reason === "NETFILTER_DROP" && !isNode(machine));
   const sender = journey.hops.findLast((hop) => isNode(hop.machine));

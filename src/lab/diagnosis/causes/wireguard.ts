@@ -13,6 +13,7 @@ import { type Failure, type Fault, fault } from "../failure.ts";
 import { ipRoute, type Remedy, remedy, step, wait } from "../remedy.ts";
 import { hopText, ownerOf, pathsTo, routeTo, segmentOf, subnetText } from "../underlay.ts";
 import { downLinkFault, successorOf } from "./link.ts";
+import { hidingGateway } from "./node-address.ts";
 
 /** The time until a peer repeats a handshake that failed, with its jitter, in seconds. */
 const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
@@ -157,6 +158,16 @@ function keepalive(lab: Lab, peer: WgPeer): Remedy[] {
   return reverse === undefined ? [] : [setPeer(reverse, "persistent-keepalive 25")];
 }
 
+/** Returns the end of a tunnel whose handshake has to succeed. A peer behind NAT cannot be called, but it can call. */
+function callerOf(lab: Lab, peer: WgPeer): WgPeer {
+  const canCall = ({ wg, endpoint: { addr } }: WgPeer) =>
+    addr !== 0 && hidingGateway(lab, machineOf(wg), addr) === undefined;
+  if (canCall(peer)) return peer;
+  const remote = devicesOf(lab).find((wg) => ownKey(wg) === peerKey(peer));
+  const reverse = remote && peerFor(remote, peer.wg);
+  return reverse !== undefined && reverse.keepaliveSec > 0 && canCall(reverse) ? reverse : peer;
+}
+
 /** Explains a packet that waits for a session with its peer. */
 function handshakeFault(failure: Failure, peer: WgPeer): Fault {
   const { addr, port } = peer.endpoint;
@@ -188,7 +199,7 @@ export function wireguardFault(failure: Failure): Fault | null {
       `No WireGuard peer of ${nameOf(wg)} has ${formatIp(daddr)} in its allowed IPs`,
       wg.peers.map((one) => allow(lab, one, daddr)),
     );
-  if (peer.endpoint.addr !== 0) return handshakeFault(failure, peer);
+  if (peer.endpoint.addr !== 0) return handshakeFault(failure, callerOf(lab, peer));
   const message = `${nameOf(wg)} has no endpoint for the WireGuard peer of ${formatIp(daddr)}, and that peer has sent nothing`;
   return fault("link-down", machine, message, keepalive(lab, peer));
 }

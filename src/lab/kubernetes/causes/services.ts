@@ -4,6 +4,7 @@ import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
+import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { type Listener, listenersOf, listenerText } from "../../diagnosis/listeners.ts";
 import { hasUnexpectedSource } from "../../diagnosis/outcome.ts";
@@ -223,7 +224,8 @@ function unknownServiceFault(
   const isDeclared = here.length === 0 && cluster.lab.orchestrators.virtualAddresses().includes(address);
   if (isDeclared || ports.includes(`${dport}/${protocol}`))
     return outdated(node, `${node.name} lacks the rules of a Service`);
-  if (node.owns(address)) return null;
+  // ServiceLB gives a Service the addresses of the nodes, whose other ports remain their own.
+  if (cluster.nodes.some((one) => one.owns(address))) return null;
   if (here.length > 0) {
     const request = protocol === "icmp" ? "ICMP, so ping gets no reply" : `${dport}/${protocol}`;
     const owner = here[0].service === "" ? "a Service" : `the Service ${here[0].service}`;
@@ -276,6 +278,9 @@ export function serviceFault(cluster: ClusterState, failure: Failure): Fault | n
         ? emptyFault(cluster, node, frontend)
         : bypassFault(cluster, failure, hop, frontend);
     const endpoint = { address: parseIp4(hop.after.dst)!, port: hop.after.dport! };
+    // A pod of ServiceLB passes the request on to the cluster IP, which a later hop looks up.
+    const { ns } = cluster.podWith(endpoint.address)?.dev ?? {};
+    if (builtCluster(cluster.lab)?.pods.some((pod) => pod.ns === ns && isServiceLb(pod))) continue;
     const isUnclaimed = !packet.isReply && !wire.isTunnel && AT_DESTINATION.test(reason);
     return (
       staleFlowFault(failure, hop, frontend) ??
