@@ -26,12 +26,14 @@ interface Shared {
   readonly b: number;
   readonly forth: Map<number, Sample>;
   readonly back: Map<number, Sample>;
-  /** Those whose direction is unknown. */
+  /** Those whose direction is unknown. They are taken to go in the direction that `leadNs` suggests. */
   readonly either: Map<number, Sample>;
+  /** How much later `a` saw the first of them all than `b`, by their own clocks. */
+  readonly leadNs: number;
   routers: number;
 }
 
-type Edge = Fit & Pick<Shared, "a" | "b" | "routers">;
+type Edge = Fit & Pick<Shared, "a" | "b" | "routers" | "leadNs">;
 
 function addSample(samples: Map<number, Sample>, timeNs: number, transitNs: number): void {
   const period = Math.floor(timeNs / SAMPLE_PERIOD_NS);
@@ -50,20 +52,33 @@ function edgesOf(frames: Frames, packets: readonly (readonly number[])[], order:
     const key = a.file * files.length + b.file;
     const routers = Math.abs(order.routers(a, b));
     if (!pairs.has(key))
-      pairs.set(key, { a: a.file, b: b.file, forth: new Map(), back: new Map(), either: new Map(), routers });
+      pairs.set(key, {
+        a: a.file,
+        b: b.file,
+        forth: new Map(),
+        back: new Map(),
+        either: new Map(),
+        routers,
+        leadNs: order.leadNs(a, b),
+      });
     const pair = pairs.get(key)!;
     pair.routers = Math.min(pair.routers, routers);
     const sign = order.compare(a, b);
-    if (sign > 0) addSample(pair.back, timeNs[a.first], timeNs[a.first] - timeNs[b.last]);
-    else addSample(sign < 0 ? pair.forth : pair.either, timeNs[a.last], timeNs[b.first] - timeNs[a.last]);
+    const known = sign > 0 ? pair.back : pair.forth;
+    const samples = sign === 0 ? pair.either : known;
+    if ((sign || pair.leadNs) > 0) addSample(samples, timeNs[a.first], timeNs[a.first] - timeNs[b.last]);
+    else addSample(samples, timeNs[a.last], timeNs[b.first] - timeNs[a.last]);
   };
   for (const packet of packets) eachVisitPair(frames, packet, add);
-  const edges = [...pairs.values()].map(({ a, b, routers, forth, back, either }): Edge => {
-    const fit = fitClocks(inTimeOrder(forth.size + back.size > 0 ? forth : either), inTimeOrder(back));
-    return { a, b, routers, ...fit };
+  const edges = [...pairs.values()].map(({ a, b, routers, leadNs, forth, back, either }): Edge => {
+    const guessed = leadNs > 0 ? [forth, either] : [either, back];
+    const [fromA, fromB] = (forth.size + back.size > 0 ? [forth, back] : guessed).map(inTimeOrder);
+    return { a, b, routers, leadNs, ...fitClocks(fromA, fromB) };
   });
   const doubt = ({ delayNs }: Edge): number => delayNs ?? Number.MAX_VALUE;
-  return edges.sort((x, y) => doubt(x) - doubt(y) || x.routers - y.routers);
+  return edges.sort(
+    (x, y) => doubt(x) - doubt(y) || x.routers - y.routers || Math.abs(x.leadNs) - Math.abs(y.leadNs),
+  );
 }
 
 export class Clocks {

@@ -1,5 +1,5 @@
 /** Decides which of two files saw a packet first, without trusting their clocks. */
-import { US } from "../../engine/sim/sim.ts";
+import { SEC, US } from "../../engine/sim/sim.ts";
 import type { Frames } from "./frames.ts";
 import { WordTable } from "./word-table.ts";
 
@@ -47,10 +47,13 @@ export class HopOrder {
   private readonly frames: Frames;
   private readonly keys = new WordTable(4);
   private readonly polls: Poll[] = [];
+  /** The time of each file's first frame before the clocks were corrected. */
+  private readonly firstNs: readonly number[];
 
   /** `packets` must each be a single packet. */
   constructor(frames: Frames, packets: readonly (readonly number[])[]) {
     this.frames = frames;
+    this.firstNs = frames.files.map(({ first }) => frames.timeNs[first]);
     const vote = this.vote.bind(this);
     for (const packet of packets) eachVisitPair(frames, packet, vote);
   }
@@ -79,7 +82,11 @@ export class HopOrder {
     const isByFile = packet.every((frame, i) => i === 0 || packet[i - 1] < frame);
     const byFile = isByFile ? packet.slice() : packet.toSorted((a, b) => a - b);
     const visits = visitsOf(this.frames, byFile);
-    const along = (a: Visit, b: Visit): number => this.compare(a, b) || timeNs[a.first] - timeNs[b.first];
+    const along = (a: Visit, b: Visit): number =>
+      this.compare(a, b) ||
+      timeNs[a.first] - timeNs[b.first] ||
+      this.leadNs(a, b) ||
+      this.tunnelOrder(a, b, byFile);
     if (visits.length !== 2) visits.sort(along);
     else if (along(visits[0], visits[1]) > 0) visits.reverse();
     let to = 0;
@@ -87,6 +94,28 @@ export class HopOrder {
       for (let i = byFile.indexOf(first); i < byFile.length && byFile[i] <= last; i++)
         packet[to++] = byFile[i];
     return packet;
+  }
+
+  /** Returns how much later `a` was than `b`, if each file's own clock is right. */
+  leadNs(a: Visit, b: Visit): number {
+    const { files, timeNs } = this.frames;
+    const ownNs = ({ file, first }: Visit): number =>
+      this.firstNs[file] + timeNs[first] - timeNs[files[file].first];
+    return (files[a.file].baseSec - files[b.file].baseSec) * SEC + ownNs(a) - ownNs(b);
+  }
+
+  /**
+   * Orders two visits with one timestamp, as in the files of a lab's machine. The packet enters a tunnel there, unless
+   * it was in one before.
+   */
+  private tunnelOrder(a: Visit, b: Visit, packet: readonly number[]): number {
+    const isTunnelled = ({ first }: Visit): boolean => this.frames.formOf(first).tunnel !== null;
+    const entering = Number(isTunnelled(a)) - Number(isTunnelled(b));
+    if (entering === 0) return 0;
+    const isLeaving = visitsOf(this.frames, packet).some(
+      (other) => isTunnelled(other) && this.routers(other, a) === 0 && this.leadNs(other, a) < 0,
+    );
+    return isLeaving ? -entering : entering;
   }
 
   /** Returns NaN outside a tunnel. */

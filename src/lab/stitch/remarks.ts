@@ -5,6 +5,7 @@ import { plural } from "../../util/plural.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Clocks } from "./clocks.ts";
 import { DATAGRAM, type Frames } from "./frames.ts";
+import { type HopOrder, visitsOf } from "./hop-order.ts";
 import type { Shortfalls } from "./losses.ts";
 import type { Exchange } from "./outcome.ts";
 import type { Routes } from "./routes.ts";
@@ -132,6 +133,21 @@ export class Remarks {
           `${name} may not have been capturing when a connection failed`,
           `ping ${name} throughout the capture`,
         );
+    }
+  }
+
+  /** Adds the failures whose last two sightings have no order but that of clocks which nothing has checked. */
+  addUnordered(exchanges: readonly Exchange[], order: HopOrder, clocks: Clocks): void {
+    for (const { ending } of exchanges) {
+      const visits = visitsOf(this.frames, ending.key?.path ?? []).slice(-2);
+      if (visits.length < 2) continue;
+      const [a, b] = visits;
+      if (order.compare(a, b) !== 0 || clocks.delayNs(a.file, b.file) > 0) continue;
+      const [before, last] = visits.map(({ file }) => this.frames.fileName(file));
+      this.doubt(
+        `a packet that was last seen at ${last} may have passed ${before} later: the files have no directions, and their clocks do not prove the order`,
+        "capture with `-i any`, or with a ping that passes both",
+      );
     }
   }
 

@@ -11,7 +11,7 @@ const INITIAL_TTLS = [64, 128, 255];
 const OVERDUE_FACTOR = 1.5;
 const OVERDUE_SLACK_NS = MS;
 /** The kinds of keys in `Routes.next`. */
-const [BY_FORM, BY_DESTINATION, BY_OWNER, BY_MAPPING] = [0, 1, 2, 3];
+const [BY_FORM, BY_DESTINATION, BY_OWNER, BY_MAPPING, BY_SERVICE] = [0, 1, 2, 3, 4];
 
 /** A file that should have seen a packet next. */
 export interface Expectation {
@@ -57,9 +57,9 @@ export class Routes {
       this.services[frames.fileOf(frame)].add(serviceKey(form, false)).add(serviceKey(form, true));
     }
     for (const { packets } of connections)
-      for (const { path } of packets)
+      for (const { path, isReply } of packets)
         for (let i = 1; i < path.length; i++)
-          if (frames.fileOf(path[i - 1]) !== frames.fileOf(path[i])) this.learn(path, i);
+          if (frames.fileOf(path[i - 1]) !== frames.fileOf(path[i])) this.learn(path, i, isReply);
   }
 
   /** Returns the best witness for a packet after its last frame, or null if no file lies ahead of it. */
@@ -72,8 +72,12 @@ export class Routes {
     const learned = this.filesAt(BY_FORM, from, frames.form[last]);
     const carriers =
       learned.length > 0 || !packet.isReply ? learned : this.filesAt(BY_MAPPING, from, form.dst);
-    const others = this.filesAt(BY_DESTINATION, from, form.outerDaddr);
-    const owners = this.owns(from, form.outerDaddr) ? [] : this.filesAt(BY_OWNER, 0, form.outerDaddr);
+    // The machine that has the address passes on only some ports, such as a published one or that of a tunnel.
+    const hasArrived = this.owns(from, form.outerDaddr);
+    const others = hasArrived
+      ? this.filesAt(BY_SERVICE, from, form.outerDaddr, serviceKey(form, packet.isReply))
+      : this.filesAt(BY_DESTINATION, from, form.outerDaddr);
+    const owners = hasArrived ? [] : this.filesAt(BY_OWNER, 0, form.outerDaddr);
     if (carriers.length + others.length + owners.length === 0) return null;
     // A load balancer sends other connections to the same address elsewhere.
     const files = (carriers.length > 0 ? carriers : others)
@@ -132,17 +136,17 @@ export class Routes {
     return from * this.frames.files.length + to;
   }
 
-  private filesAt(kind: number, file: number, value: number): readonly number[] {
-    return this.next.get(this.keys.of(kind, file, value)) ?? NO_FILES;
+  private filesAt(kind: number, file: number, value: number, service = 0): readonly number[] {
+    return this.next.get(this.keys.of(kind, file, value, service)) ?? NO_FILES;
   }
 
-  private remember(kind: number, file: number, value: number, next: number): void {
-    const files = this.filesAt(kind, file, value);
-    if (!files.includes(next)) this.next.set(this.keys.of(kind, file, value), files.concat(next));
+  private remember(kind: number, file: number, value: number, next: number, service = 0): void {
+    const files = this.filesAt(kind, file, value, service);
+    if (!files.includes(next)) this.next.set(this.keys.of(kind, file, value, service), files.concat(next));
   }
 
   /** Learns from a packet that reached another file with `path[i]`. */
-  private learn(path: readonly number[], i: number): void {
+  private learn(path: readonly number[], i: number, isReply: boolean): void {
     const { frames } = this;
     const from = path[i - 1];
     const to = path[i];
@@ -153,6 +157,7 @@ export class Routes {
     const { outerSaddr, outerDaddr } = frames.formOf(from);
     this.remember(BY_FORM, file, frames.form[from], frames.fileOf(to));
     this.remember(BY_DESTINATION, file, outerDaddr, frames.fileOf(to));
+    this.remember(BY_SERVICE, file, outerDaddr, frames.fileOf(to), serviceKey(frames.formOf(from), isReply));
     // Replies return through a NAT that lies between two files.
     const arrived = frames.formOf(to);
     if (arrived.tunnel === null && arrived.saddr !== frames.formOf(from).saddr)

@@ -108,6 +108,7 @@ export function stitch(
   remarks.addUnknown(exchanges, connections);
   remarks.addUnfinished(exchanges, connections);
   remarks.addWitnesses(exchanges, routes);
+  remarks.addUnordered(exchanges, order, clocks);
   remarks.addFragments(exchanges);
   remarks.addRecovered(exchanges);
   if (sources.length === 1 && connections.every(({ stop }) => stop === null))
