@@ -19,6 +19,9 @@ import { indexBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";
 import { isSourceNat, positionText, type RuleView, rulesOf } from "../rules/view.ts";
 
+/** The timer wheel adds up to 4 s to this, depending on the moment of the close. */
+export const TIME_WAIT_SEC = 60;
+
 /** Source NAT without a range uses the ports from 1024. */
 const DEFAULT_NAT_PORTS = 64_512;
 

@@ -15,7 +15,7 @@ import { connectStream } from "../../host/tls/client.ts";
 import { TlsError } from "../../host/tls/session.ts";
 import { localhostAddresses } from "../../userland/net/curl/connections.ts";
 import { type Errno, SysError } from "../../util/errors.ts";
-import { localPortsKey, type Pool } from "../capacity/pools.ts";
+import { localPortCount, localPortsKey, type Pool, TIME_WAIT_SEC } from "../capacity/pools.ts";
 import type { Cause } from "../diagnosis/types.ts";
 import type { Lab } from "../lab.ts";
 import { resolverAt } from "../live/live-lab.ts";
@@ -99,6 +99,16 @@ export class Client {
   /** Reports whether a pool is that of the client's own source ports. */
   owns({ kind, ns, key }: Pool): boolean {
     return kind === "local-ports" && ns === this.latest?.ns && key === localPortsKey(this.latest);
+  }
+
+  /** Explains why the load can exceed the rate that `check --to` finds for the client's ports. */
+  portNotes(): string[] {
+    if (this.latest === null || this.plan.keepAlive) return [];
+    const ports = localPortCount(this.latest.ns);
+    if (this.plan.rate * TIME_WAIT_SEC <= ports) return [];
+    return [
+      `the load lets the server close first; at this rate, a client that closes first can use up its ${ports} source ports, as \`check --to\` shows`,
+    ];
   }
 
   /** Ends a request whose time is up, and closes its connection. */

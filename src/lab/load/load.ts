@@ -104,7 +104,7 @@ class Load {
     }
     const figures = this.tally.figures();
     const isDown = figures.outages.at(-1)?.recovered === false;
-    for (const note of assumedPortNotes(lab, sinceNs)) lab.notes.add(note);
+    for (const note of [...assumedPortNotes(lab, sinceNs), ...this.client.portNotes()]) lab.notes.add(note);
     const exhaustions = isDown ? [] : this.outlook.exhaustions((pool) => this.client.owns(pool));
     const schedule = this.schedule.finish();
     const obstacles = staysDown(figures)

@@ -2,7 +2,7 @@
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { indexBy } from "../../util/group-by.ts";
-import { localPortCount, type Pool, poolId, readPools } from "../capacity/pools.ts";
+import { localPortCount, type Pool, poolId, readPools, TIME_WAIT_SEC } from "../capacity/pools.ts";
 import { assumedValues, originIn } from "./origin.ts";
 import type { Probe } from "./probe.ts";
 import type { Prober } from "./prober.ts";
@@ -10,9 +10,6 @@ import type { AssumedValue, Capacity } from "./types.ts";
 
 /** A pool that fewer of the connections use has only met the lab's own traffic. */
 const MIN_SHARE = 0.02;
-
-/** The timer wheel adds up to 4 s to this, depending on the moment of the close. */
-const TIME_WAIT_SEC = 60;
 
 /** What one pool allows. */
 export interface Budget {

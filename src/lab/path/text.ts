@@ -119,6 +119,10 @@ function advice(
     );
   if (connections?.measured || rate?.measured)
     lines.push("To go beyond a capacity, reuse connections or raise its setting.");
+  if (!isUdp && rate?.setting === "net.ipv4.ip_local_port_range")
+    lines.push(
+      "The rate applies to a client that closes first, which keeps its port in TIME-WAIT. `load` lets the server close first, so it can exceed this rate.",
+    );
   if (!clientAddress.kept)
     lines.push("If the server needs the client's address, avoid SNAT or send it in a header.");
   return lines;
