@@ -11,7 +11,7 @@ import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { newWork, parseWork } from "../../src/web/work.ts";
 import { QUIET } from "../package/browser.ts";
 import { programPath, requires } from "../support/requires.ts";
-import { labFile } from "./labs.ts";
+import { labFile, START_PAGE_FILES } from "./labs.ts";
 
 const AXE = readFileSync(fileURLToPath(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 const TIMEOUT_MS = 60_000;
@@ -66,6 +66,16 @@ describe("the site in a browser", requires("chromium"), () => {
       .poll(journal, { timeout: TIMEOUT_MS })
       .toContainEqual(expect.objectContaining({ text: expect.stringContaining(text), interrupted: false }));
   }
+
+  test("the start page downloads only the files whose size is limited", async () => {
+    await open();
+    await see(".gallery h1", "meshwire");
+    const requests: string[] = [];
+    page.on("request", (request) => requests.push(request.url().replace(server.url, "")));
+    await page.reload({ waitUntil: "networkidle" });
+    await see(".gallery h1", "meshwire");
+    expect(requests.sort()).toEqual(["", ...START_PAGE_FILES]);
+  });
 
   test("captures open their report, and Back returns to the start page", async () => {
     await open();

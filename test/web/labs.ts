@@ -14,3 +14,6 @@ ${prose}
 ${commands}
 \`\`\`
 `;
+
+/** What the gallery of labs downloads after index.html. */
+export const START_PAGE_FILES = ["site.json", "web/page.js", "web/style.css"];

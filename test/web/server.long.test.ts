@@ -12,7 +12,7 @@ import { serveSite } from "../../src/cli/web/server.ts";
 import { siteFiles } from "../../src/cli/web/site-files.ts";
 import { loadSource } from "../../src/web/worker/lab-source.ts";
 import { meshwire, tempDirectory } from "../cli/program.ts";
-import { labFile } from "./labs.ts";
+import { labFile, START_PAGE_FILES } from "./labs.ts";
 
 const directory = tempDirectory();
 const files = siteFiles({ labs: galleryLabs(), home: null });
@@ -40,8 +40,15 @@ test("a port that is in use gets an error that names the option", async () => {
   );
 });
 
+const gzippedBytes = (names: readonly string[]): number =>
+  names.reduce((sum, name) => sum + gzipSync(files.get(name)!).length, 0);
+
+test("the start page has at most 219 kB after gzip", () => {
+  expect(gzippedBytes(["index.html", ...START_PAGE_FILES])).toBeLessThan(219_000);
+});
+
 test("the whole site has at most 1.9 MB after gzip", () => {
-  expect([...files].reduce((sum, [, text]) => sum + gzipSync(text).length, 0)).toBeLessThan(1_900_000);
+  expect(gzippedBytes([...files.keys()])).toBeLessThan(1_900_000);
 });
 
 test("every lab of the gallery has a title and commands", () => {

@@ -72,6 +72,7 @@ const PAGES = {
   jsx: "automatic",
   jsxImportSource: "preact",
   minify: true,
+  alias: { "linkify-it": "./src/web/page/no-linkify.ts" },
 };
 
 /**
