@@ -1,6 +1,7 @@
 /** Lab files, capture files and node dumps of earlier releases keep working. The fixtures must never be edited. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
+import { gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { pcapText } from "../../src/analysis/dissect/dissect.ts";
 import { buildProgram } from "../../src/cli/commands/index.ts";
@@ -74,8 +75,14 @@ describe("a node dump collected by the first release", () => {
   });
 });
 
-describe("commit 3af2f6dd", () => {
-  const text = (name: string): string => read(`release-3af2f6dd/${name}`).toString();
+describe.each([
+  { commit: "3af2f6dd", extension: "dump" },
+  { commit: "a423de28", extension: "dump.gz" },
+])("commit $commit", ({ commit, extension }) => {
+  const text = (name: string): string => {
+    const bytes = read(`release-${commit}/${name}`);
+    return (name.endsWith(".gz") ? gunzipSync(bytes) : bytes).toString();
+  };
   const names = JSON.parse(text("names.json"));
   const lab = createLab({
     source: `---
@@ -86,7 +93,7 @@ machines:
   n2: { import: n2.dump, listen: { ctr-web.1: { http: 80 } } }
 ---
 `,
-    files: { "n1.dump": text("n1.dump"), "n2.dump": text("n2.dump") },
+    files: { "n1.dump": text(`n1.${extension}`), "n2.dump": text(`n2.${extension}`) },
   });
 
   test.each(Object.entries({ main, engine, pcap, lab }))("%s keeps all its members", (name, members) => {

@@ -6,7 +6,7 @@ import { delimiter, dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { escapeRegex } from "../../src/util/escape-regex.ts";
 import { requires } from "../support/requires.ts";
-import { type Block, isLabFile, manualPages, type Page, readPage } from "./pages.ts";
+import { type Block, findPaths, isLabFile, manualPages, type Page, readPage } from "./pages.ts";
 import { addDirectory, installInto } from "./project.ts";
 
 let project: string;
@@ -58,8 +58,8 @@ function runProgram(directory: string, { language, text }: Block, next: Block | 
   expectCommand(directory, `${runner} ${file}`, next?.label === "output" ? next.text : "...");
 }
 
-const PAGES = [...manualPages(), readPage("test/captures/release-3af2f6dd/programs.md")].filter((page) =>
-  page.blocks.some((block) => isProgram(block) || isSession(block, page)),
+const PAGES = [...manualPages(), ...findPaths("test/captures/release-*/programs.md").map(readPage)].filter(
+  (page) => page.blocks.some((block) => isProgram(block) || isSession(block, page)),
 );
 
 /** Reports whether a page has `meshwire live` start the real curl. */
