@@ -1,11 +1,13 @@
-/** The rows of `cross.long.test.ts`: each kind of input, with a request and a fault that breaks it. */
+/** The rows of the cross tests: each kind of input, with a request and a fault that breaks it. */
+import { block } from "../lab/import/round-trip/collect.ts";
+import { HAPROXY } from "./real/lab.ts";
 
 export interface Example {
   /** The front matter. It has a machine `client`. */
   readonly topology: string;
   readonly files?: Readonly<Record<string, string>>;
   readonly setUp: string;
-  /** `MACHINE$ COMMAND` */
+  /** Lines of the form `MACHINE$ COMMAND`. */
   readonly fault: string;
   /** The words that every diagnosis of the fault has. */
   readonly cause: RegExp;
@@ -18,6 +20,15 @@ export interface Example {
   /** Gives the commands the output of this command on n1, in place of the lab file. */
   readonly rules?: string;
 }
+
+export function labText({ topology, files = {}, setUp, fault }: Example, isBroken: boolean): string {
+  const embedded = Object.entries(files).map(([name, text]) => `~~~text ${name}\n${text}\n~~~\n`);
+  const commands = block([setUp, ...(isBroken ? [fault] : []), "lab$ wait 2s"]);
+  return `---\n${topology}\n---\n${embedded.join("")}${commands}`;
+}
+
+export const endpoint = (address: string, port: number | undefined): string =>
+  `${address.includes(":") ? `[${address}]` : address}:${port}`;
 
 /** `bench` limits a transfer in virtual time, so on a slow link it sends few packets. */
 const LINK = "bandwidth: 200kbit, queue: 30000";
@@ -47,6 +58,11 @@ machines:
   port: 8080,
 };
 
+const pod = (name: string, node: string) => `apiVersion: v1
+kind: Pod
+metadata: { name: ${name}, labels: { app: web } }
+spec: { nodeName: ${node}, containers: [{ name: web, image: traefik/whoami }] }`;
+
 const policy = (app: string) => `apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: web }
@@ -62,10 +78,7 @@ machines:
   n1: { lan: 10.1.0.1, kubernetes: true }
   n2: { lan: 10.1.0.2, kubernetes: true }`,
   files: {
-    "web.yaml": `apiVersion: v1
-kind: Pod
-metadata: { name: web, labels: { app: web } }
-spec: { nodeName: n2, containers: [{ name: web, image: traefik/whoami }] }
+    "web.yaml": `${pod("web", "n2")}
 ---
 apiVersion: v1
 kind: Service
@@ -85,6 +98,29 @@ spec: { defaultBackend: { service: { name: web, port: { number: 80 } } } }`,
   url: "http://10.1.0.1/",
   address: "10.1.0.1",
   port: 80,
+};
+
+/** n2 loses the API server, so it goes on sending requests to a pod that has been replaced. */
+const CONTROL_PLANE: Example = {
+  ...KUBERNETES,
+  topology: KUBERNETES.topology.replace(/^kubernetes: .*/m, "kubernetes: { control-plane: n1 }"),
+  files: {
+    "old.yaml": pod("old", "n1"),
+    "new.yaml": pod("new", "n1"),
+    "service.yaml": `apiVersion: v1
+kind: Service
+metadata: { name: web }
+spec: { type: NodePort, selector: { app: web }, ports: [{ port: 80, nodePort: 30080 }] }`,
+  },
+  setUp: "n1$ kubectl apply -f old.yaml -f service.yaml\nlab$ wait 5s",
+  fault: `n1$ iptables -I INPUT -s 10.1.0.2 -p tcp --dport 6443 -j DROP
+lab$ wait 60s
+n1$ kubectl apply -f new.yaml; kubectl delete pod old
+lab$ wait 60s`,
+  cause: /firewall of n1 drops 6443\/tcp/,
+  url: "http://10.1.0.2:30080/",
+  address: "10.1.0.2",
+  port: 30080,
 };
 
 /** On the slow link, a transfer between the sites stalls. This one loses nothing, so the rate is soon steady. */
@@ -120,6 +156,24 @@ n1$ docker network create -d overlay --ingress --opt com.docker.network.driver.m
   cause: /firewall of n1 drops 51820\/udp/,
   url: "http://203.0.113.11:8080/",
   address: "203.0.113.11",
+  port: 8080,
+};
+
+const NAT: Example = {
+  topology: `segments:
+  vpc: { subnet: 10.1.0.0/24, ${SITE_LINK} }
+  net: { subnet: 203.0.113.0/24, latency: 10ms }
+  dmz: { subnet: 10.2.0.0/24 }
+machines:
+  client: { vpc: 10.1.0.9 }
+  gw: { vpc: 10.1.0.1, net: 203.0.113.2, nat: gcp-nat }
+  fw: { dmz: 10.2.0.1, net: 203.0.113.3, nat: { like: linux, open: { 8080/tcp: "n1:80" } } }
+  n1: { dmz: 10.2.0.10 }`,
+  setUp: "n1$ whoami --port 80 &",
+  fault: "fw$ iptables -I FORWARD -p tcp --dport 80 -j DROP",
+  cause: /firewall of fw drops \d+\/tcp/,
+  url: "http://203.0.113.3:8080/",
+  address: "203.0.113.3",
   port: 8080,
 };
 
@@ -177,10 +231,31 @@ n1$ iptables -A INPUT -p tcp --dport 80 -j ACCEPT; iptables -P INPUT DROP`,
 export const EXAMPLES = {
   Swarm: SWARM,
   Kubernetes: KUBERNETES,
+  "control plane": CONTROL_PLANE,
   sites: SITES,
+  NAT,
   "dual stack": DUAL_STACK,
   HTTPS,
   "dump of a host": { ...HOST, dumps: ["n1"] },
   "dumps of a swarm": { ...SWARM, dumps: ["n1", "n2"] },
   "rule file": { ...HOST, rules: "iptables-save" },
 } satisfies Record<string, Example>;
+
+const proxy = (command: string, config: string): Example => ({
+  ...SWARM,
+  files: { "proxy.conf": config },
+  setUp: `${SWARM.setUp}\nn1$ ${command} proxy.conf`,
+  fault: "n2$ iptables -I FORWARD -p tcp --dport 8080 -j REJECT --reject-with tcp-reset",
+  cause: /firewall of n2 rejects 8080\/tcp/,
+  url: "http://10.1.0.1/",
+  port: 80,
+});
+
+/** The programs that `--real` replaces, in front of the routing mesh. */
+export const PROXIES = {
+  nginx: proxy(
+    "nginx -c",
+    "events {} http { server { listen 80; location / { proxy_pass http://10.1.0.2:8080; } } }",
+  ),
+  haproxy: proxy("haproxy -D -f", `${HAPROXY}\n  retries 0\n  server n2 10.1.0.2:8080`),
+};

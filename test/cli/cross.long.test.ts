@@ -7,12 +7,8 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
 import { setUpsOf } from "../../src/cli/bench/set-up.ts";
-import { buildProgram } from "../../src/cli/commands/index.ts";
-import { reportFailure } from "../../src/cli/failure.ts";
-import type { Terminal } from "../../src/cli/io/terminal.ts";
 import { faultOf } from "../../src/lab/bench/figures.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
-import { colours } from "../../src/lab/prompt/output.ts";
 import type { Report } from "../../src/lab/report/model.ts";
 import { sweep, sweepCsv } from "../../src/lab/sweep/library.ts";
 import type { LabStatus } from "../../src/web/messages.ts";
@@ -20,14 +16,10 @@ import { newWork } from "../../src/web/work.ts";
 import { hostPorts, hostWalk } from "../../src/web/worker/host.ts";
 import { Session } from "../../src/web/worker/session.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
-import { EXAMPLES, type Example } from "./cross-inputs.ts";
-import { tempDirectory } from "./program.ts";
-
-/** `status` is 0 if the request works and 1 if it fails. With 2, the command gives no verdict. */
-interface Answer {
-  readonly status: number;
-  readonly text: string;
-}
+import { requires } from "../support/requires.ts";
+import { EXAMPLES, type Example, endpoint, labText, PROXIES } from "./cross-inputs.ts";
+import { type Answer, answerOf, meshwire } from "./cross-program.ts";
+import { meshwire as spawn, tempDirectory } from "./program.ts";
 
 interface Input extends Example {
   readonly curl: string;
@@ -47,12 +39,6 @@ const newDirectory = () => mkdtempSync(join(directory, "d"));
 function write(name: string, text: string, parent = newDirectory()): string {
   writeFileSync(join(parent, name), text);
   return join(parent, name);
-}
-
-function labText({ topology, files = {}, setUp, fault }: Example, isBroken: boolean): string {
-  const embedded = Object.entries(files).map(([name, text]) => `~~~text ${name}\n${text}\n~~~\n`);
-  const commands = block([setUp, ...(isBroken ? [fault] : []), "lab$ wait 2s"]);
-  return `---\n${topology}\n---\n${embedded.join("")}${commands}`;
 }
 
 function prepare(example: Example, healthy?: Input): Input {
@@ -79,26 +65,6 @@ function prepare(example: Example, healthy?: Input): Input {
     truth: Math.min(live.shell("client", curl).status, 1),
   };
 }
-
-/** Collects the output of an action that returns an exit status, and reports its error as the program does. */
-async function answerOf(action: (terminal: Terminal) => number | Promise<number>): Promise<Answer> {
-  let text = "";
-  const out = (more: string) => void (text += more);
-  const outAndDrain = async (more: string) => out(more);
-  const terminal = { out, err: out, outAndDrain, progress() {}, ...colours(false) };
-  try {
-    return { status: await action(terminal), text };
-  } catch (error) {
-    return { status: reportFailure(error, terminal, []), text };
-  }
-}
-
-const meshwire = (...args: string[]): Promise<Answer> =>
-  answerOf(async (terminal) => {
-    const context = { terminal, status: 0, seed: null };
-    await buildProgram(context).parseAsync(args, { from: "user" });
-    return context.status;
-  });
 
 const query = ({ from, rules, address, port }: Input) => [
   ...from,
@@ -136,8 +102,9 @@ function sweepLab({ withRequest }: Input): Answer {
 }
 
 /** Runs the job that decides the command's status. The command would also time the emulator, or need a second set-up. */
-function bench({ path, from, address, port }: Input): Promise<Answer> {
-  const to = `${address.includes(":") ? `[${address}]` : address}:${port}`;
+function bench(input: Input): Promise<Answer> {
+  const { path, from } = input;
+  const to = endpoint(input.address, input.port);
   if (from.length === 0) return meshwire("bench", path, "--to", to);
   return answerOf((terminal) => {
     const [setUp] = setUpsOf(path, { from: "client", to });
@@ -182,6 +149,8 @@ const COMMANDS = {
   trace,
   explain: ({ path, from, curl }) => meshwire("explain", path, ...from, curl),
   check: ({ path }) => meshwire("check", path),
+  "check --to": ({ path, from, address, port }) =>
+    meshwire("check", path, ...from, "--to", endpoint(address, port)),
   reach: (input) => meshwire("reach", input.path, ...query(input), "--open", `${input.port}/tcp`),
   diff: (input) => meshwire("diff", input.healthy, input.path, ...query(input)),
   bench,
@@ -194,8 +163,11 @@ const COMMANDS = {
 
 type CommandName = keyof typeof COMMANDS;
 type Expected = readonly [status: number, text: RegExp];
-/** What a command says about the broken example, or about both. null is a combination that cannot be entered. */
-type Cell = { readonly broken: Expected } | { readonly both: Expected } | null;
+/** What a command says about each example, or about both. null is a combination that cannot be entered. */
+type Cell =
+  | { readonly healthy?: Expected | "too slow"; readonly broken?: Expected }
+  | { readonly both: Expected }
+  | null;
 type Cells = Partial<Record<CommandName, Cell>>;
 
 const refuses = (text: RegExp, ...names: CommandName[]): Cells =>
@@ -212,6 +184,7 @@ const WITHOUT_CAUSE: Cells = {
 
 const NEEDS_LAB: CommandName[] = ["run", "bench", "sweep", "report"];
 const DROPPED_BY_POLICY: Cell = { broken: [1, /dropped.*INPUT policy/] };
+const UNSEEN_NETWORK: Cell = { healthy: [2, /tcp works, .* the dumps do not show the network/] };
 
 const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
   // The fault is behind the Ingress controller, where a connection from the client ends.
@@ -219,17 +192,24 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
     reach: { both: [0, /open n2\/pod-traefik.* The path ends at traefik/] },
     diff: { both: [0, /Nothing changes for connections from client.* The path ends at traefik/] },
     bench: { both: [0, /the path ends at traefik; .* use `load`/] },
+    "check --to": { both: [0, /path ends at traefik/] },
   },
+  "control plane": { bench: { broken: [2, /no packets from client\S* reach .* no ARP reply/] } },
+  // The survey of the working path takes half a minute.
+  sites: { "check --to": { healthy: "too slow" } },
+  NAT: { check: { both: [2, /no machine is part of a swarm .* --to /] } },
   // The port belongs to a program of the host, and not to the cluster.
   HTTPS: { check: { both: [0, /ports of host programs were not checked \(443\/tcp on n1\)/] } },
   "dump of a host": {
     ...refuses(/is a node dump, not a lab file.* import: /, ...NEEDS_LAB),
+    "check --to": UNSEEN_NETWORK,
     check: { broken: [0, /the firewall denies it over IPv4/] },
     browser: DROPPED_BY_POLICY,
   },
   "dumps of a swarm": {
     ...refuses(/is a directory of node dumps, not a lab file.* import: /, ...NEEDS_LAB),
     diff: { broken: [1, /8080\/tcp lost before open.* IPVS never balances connections from source port 20/] },
+    "check --to": UNSEEN_NETWORK,
     browser: null,
   },
   "rule file": {
@@ -239,6 +219,7 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
       "trace",
       "explain",
       "check",
+      "check --to",
       "load",
     ),
     browser: DROPPED_BY_POLICY,
@@ -258,12 +239,42 @@ describe.each(Object.keys(EXAMPLES) as (keyof typeof EXAMPLES)[])("%s", (kind) =
   test.each(
     (Object.keys(COMMANDS) as CommandName[]).filter((name) => cells[name] !== null),
   )("%s", async (name) => {
-    const cell = cells[name] ?? { broken: [1, example.cause] };
-    const expected: Expected[] = "both" in cell ? [cell.both, cell.both] : [[0, /^/], cell.broken];
-    for (const [i, [status, text]] of expected.entries()) {
+    const cell = cells[name] ?? {};
+    const expected: (Expected | "too slow")[] =
+      "both" in cell ? [cell.both, cell.both] : [cell.healthy ?? [0, /^/], cell.broken ?? [1, example.cause]];
+    for (const [i, one] of expected.entries()) {
+      if (one === "too slow") continue;
+      const [status, text] = one;
       const answer = await COMMANDS[name](inputs[i]);
       expect(answer.text.replace(/\s+/g, " ")).toMatch(text);
       expect(answer.status, answer.text).toBe(status);
+    }
+  });
+});
+
+describe.each(Object.entries(PROXIES))("--real %s", (program, example) => {
+  const guard = requires("tap", "sandbox", program as keyof typeof PROXIES);
+
+  test("run and load give the results of the built-in proxy", guard, () => {
+    const healthy = prepare(example);
+    const inputs = [healthy, prepare(example, healthy)];
+    expect(inputs.map(({ truth }) => truth)).toEqual([0, 1]);
+    for (const { withRequest, truth } of inputs)
+      expect(spawn(directory, ["run", withRequest, "--real", program])).toMatchObject({
+        status: truth,
+        stderr: expect.stringContaining(`real ${program}`),
+      });
+
+    const timing = ["--rate", "0.5", "--duration", "4s", "--timeout", "30s", "--at", `1.9s ${example.fault}`];
+    for (const real of [[], ["--real", program]]) {
+      const json = join(newDirectory(), "load.json");
+      const load = ["load", healthy.path, ...healthy.from, example.url, ...timing, ...real];
+      expect(spawn(directory, [...load, "--max-failed", "0", "--json", json])).toMatchObject({ status: 1 });
+      expect(JSON.parse(readFileSync(json, "utf8")).runs[0]).toMatchObject({
+        sent: 2,
+        failed: 1,
+        outages: [{ causes: [{ message: expect.stringMatching(example.cause) }] }],
+      });
     }
   });
 });
