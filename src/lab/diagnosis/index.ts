@@ -38,6 +38,10 @@ const hasFailed = ({ outcome, packets, keyPacket }: Observed) =>
     packets.some((one) => isFragmentationNeeded(one) && one.path.arrived)
   );
 
+/** Reports whether the last data of a TCP connection came from its client. */
+const awaitsResponse = ({ packets }: Observed): boolean =>
+  packets.findLast(({ summary }) => summary.tcp?.dataBytes)?.isReply === false;
+
 /** Returns the connections that explain a command's failure: its own if any failed, or else those that it led to. */
 function failedConnections(
   own: readonly Observed[],
@@ -46,8 +50,12 @@ function failedConnections(
 ): Observed[] {
   const isConclusive = (one: Observed) => hasFailed(one) && one.outcome !== "lossy";
   const revised = own.map((one) => ({ ...one, ...verdictOfFailed(one.packets, one) }));
-  if (result.status === 0)
-    return own.map((one, i) => (one.outcome === "one-way" ? revised[i] : one)).filter(isConclusive);
+  if (result.status === 0) {
+    const failed = own.map((one, i) => (one.outcome === "one-way" ? revised[i] : one)).filter(isConclusive);
+    if (failed.length > 0 || !own.some(awaitsResponse)) return failed;
+    // A TCP proxy that loses its server closes the client's connection normally, or leaves it open.
+    return requests.filter(({ outcome }) => outcome === "stalled");
+  }
   const ranks = [
     own.filter(isConclusive),
     own.filter(hasFailed),

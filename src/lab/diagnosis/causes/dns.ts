@@ -46,6 +46,8 @@ export function unresolvedFault(context: DiagnosisContext, lookup: Lookup): Faul
   const host = underlayOf(context.lab).find(
     (one) => one.machine === name.split(".")[0] && pathFrom(context.lab, machine, one).length > 0,
   );
+  if (host !== undefined && netns !== "host")
+    reason += `. Containers do not know the names of machines, so use ${formatIp(host.addr)}`;
   return fault("dns", machine, `${subject} does not resolve on ${machine}: ${reason}`, [
     ...serverRemedies(context, lookup),
     ...(host === undefined || netns !== "host"

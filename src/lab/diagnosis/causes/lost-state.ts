@@ -22,7 +22,12 @@ export function keepalives({ lab, request, connection }: Failure, timeoutS: numb
   const ends = connection.protocol === "tcp" ? [request.hops[0], request.hops.at(-1)!] : [];
   return ends
     .flatMap(({ machine, netns }) => namespaceOf(lab, machine, netns) ?? [])
-    .map((ns) => remedy(sysctl(ns, "net.ipv4.tcp_keepalive_time", seconds)));
+    .map((ns) => {
+      const change = remedy(sysctl(ns, "net.ipv4.tcp_keepalive_time", seconds));
+      if (lab.orchestrators.roleOf(ns.name) !== "container") return change;
+      const persistence = `A restart of ${ns.name} on ${ns.kernel.name} undoes the kernel parameter. Make it permanent with \`--sysctl\`, or under \`sysctls\` in its Compose file or pod manifest.`;
+      return { ...change, persistence };
+    });
 }
 
 /** Returns the remedy that changes a timeout; none if it is fixed. */
