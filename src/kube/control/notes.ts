@@ -6,6 +6,7 @@ import { KINDS, kindOf, WORKLOAD_KINDS } from "../api/kinds.ts";
 import { containersOf, preStopOf } from "../api/pod.ts";
 import type { KubeObject, Objects, Service, Workload } from "../api/schema.ts";
 import type { ClusterSettings } from "../api/settings.ts";
+import { sysctlsOf } from "../api/sysctls.ts";
 import { FOR_CONTROLLER, unsupportedAnnotations } from "./annotations.ts";
 import type { Exposure, Occasion } from "./exposure.ts";
 import { ingressClassOf } from "./ingress.ts";
@@ -91,7 +92,8 @@ function* spreadNotes(constraints: readonly Record<string, unknown>[]): Generato
 }
 
 function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<Note> {
-  const json = JSON.stringify([metadata?.annotations, spec]);
+  const securityContext = { sysctls: sysctlsOf(spec).skipped };
+  const json = JSON.stringify([metadata?.annotations, { ...spec, securityContext }]);
   const hasStopHook = containersOf(spec).some((container) => !preStopOf(container).isExact);
   const hooks = [
     "the lifecycle hooks",

@@ -16,6 +16,7 @@ import { Feed, type Snapshot } from "../api/feed.ts";
 import { containersOf, hostPortsOf, type Pod } from "../api/pod.ts";
 import { type ClusterSettings, cidrText, DNS_IMAGE, DNS_OFFSET } from "../api/settings.ts";
 import type { Store } from "../api/store.ts";
+import { sysctlsOf } from "../api/sysctls.ts";
 import { clusterTimer } from "../api/timers.ts";
 import type { NftParser } from "../proxy/nftables.ts";
 import { KubeProxy } from "../proxy/proxy.ts";
@@ -294,6 +295,7 @@ export class KubeNode {
     pod.ns = pod.spec.hostNetwork
       ? machine.hostNs
       : this.network.addPod(`pod-${pod.labName}`, pod.address, hostPortsOf(pod.spec));
+    for (const { name, value } of sysctlsOf(pod.spec).applied) pod.ns.sysctl.set(name, value);
     this.startContainers(pod);
   }
 

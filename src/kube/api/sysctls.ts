@@ -1,0 +1,26 @@
+/** The sysctls in a pod's `securityContext`. */
+
+import type { PodSpec } from "./schema.ts";
+
+interface Sysctl {
+  readonly name: string;
+  readonly value: string;
+}
+
+/** The modelled sysctls, with their largest values. kubelet allows them by default since Kubernetes 1.29. */
+const MAXIMA: ReadonlyMap<string, number> = new Map([
+  ["net.ipv4.tcp_keepalive_time", 2_000_000],
+  ["net.ipv4.tcp_keepalive_intvl", 2_000_000],
+  ["net.ipv4.tcp_keepalive_probes", 255],
+]);
+
+/** Divides a pod's sysctls into those that its namespace gets, and those that are not modelled. */
+export function sysctlsOf(spec: PodSpec): { applied: Sysctl[]; skipped: Sysctl[] } {
+  const all: Sysctl[] = [Object(spec).securityContext?.sysctls ?? []].flat().map(Object);
+  const isApplied = ({ name, value }: Sysctl): boolean =>
+    !spec.hostNetwork &&
+    typeof value === "string" &&
+    /^[1-9]\d*$/.test(value) &&
+    Number(value) <= (MAXIMA.get(name) ?? 0);
+  return { applied: all.filter(isApplied), skipped: all.filter((one) => !isApplied(one)) };
+}
