@@ -33,7 +33,10 @@ export class Skip {
   run(): void {
     const forecast = waitForecast(this.lab, this.endNs - this.lab.sim.now);
     try {
-      while (!this.advance(Number.POSITIVE_INFINITY)) forecast();
+      while (!this.advance(Number.POSITIVE_INFINITY)) {
+        this.lab.sim.checkpoint?.();
+        forecast();
+      }
     } finally {
       this.stop();
     }

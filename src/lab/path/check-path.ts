@@ -41,9 +41,9 @@ function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {
     const { owner } = backend;
     if (owner === null) return [];
     if (isRelay(lab, backend))
-      return `the path ends at ${owner.comm}, which sees the address above and calls the container from its own`;
+      return `the path ends at ${owner.comm}, which sees the address above and calls the container from its own; to check the rest, call the container directly`;
     if (!mayBeProxy(owner.comm)) return [];
-    return `the path ends at ${owner.comm}; if it is a proxy, its own timeouts and the path to its backends were not checked`;
+    return `the path ends at ${owner.comm}; if it is a proxy, its own timeouts and the path to its backends were not checked; check that path with --from ${placeOf(backend.ns)}`;
   });
 }
 

@@ -8,7 +8,7 @@ import { dropOrigin, packetsOf, stateOrigin, statesOf, traced } from "./origin.t
 import { type Probe, type Side, TcpProbe } from "./probe.ts";
 import type { Prober } from "./prober.ts";
 import { despiteLuck, entriesOn, namespacesOn, onEachRoute, type Route } from "./routes.ts";
-import { passTime } from "./silence.ts";
+import { passTime, stayIdle } from "./silence.ts";
 import type { LimitOrigin, LimitSymptom, TimeLimit } from "./types.ts";
 
 /** The idle time that RFC 5382 requires of a NAT. */
@@ -76,7 +76,7 @@ export class IdleSearch {
       this.prepare(probes);
       const startNs = lab.sim.now;
       const ports = probes.map(({ seenPort }) => seenPort);
-      passTime(lab, Math.round(seconds * SEC));
+      stayIdle(prober, Math.round(seconds * SEC));
       const [[lost], recorder] = traced(lab, () =>
         this.silence === "halfClosed" ? prober.deliver(probes, speaker) : prober.exchange(probes, speaker),
       );

@@ -36,7 +36,14 @@ const CONNECT_NS = 9 * SEC;
 export const DATAGRAM_TRIES = 4;
 
 /** An experiment could not finish. The message is a clause that gives the reason. */
-export class Unfinished extends Error {}
+export class Unfinished extends Error {
+  readonly remedy: string;
+
+  constructor(message: string, remedy = "keep the client and the servers running, or assert less") {
+    super(message);
+    this.remedy = remedy;
+  }
+}
 
 export class Prober implements Endpoints {
   readonly lab: Lab;
@@ -49,6 +56,8 @@ export class Prober implements Endpoints {
   pauseNs = 0;
   /** Set if the scheduler chooses another backend only while connections are open, as `lc` does. */
   keepsOthersOpen = false;
+  /** The events that busy background jobs have caused during idle trials. */
+  backgroundEvents = 0;
   /** The footprint of all probes since the last {@link clear}. */
   footprint = new Footprint();
   private readonly probes = new Map<number, Probe>();

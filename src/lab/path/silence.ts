@@ -9,6 +9,12 @@ import { checkedWait, limitedWait } from "../limits.ts";
 import { Skip } from "../live/skip.ts";
 import { namespacesOf } from "../reach/sandbox.ts";
 import { entriesOf, portOf } from "./entries.ts";
+import { type Prober, Unfinished } from "./prober.ts";
+
+/** Heartbeats and health checks stay below this many events per machine and second. */
+const ROUTINE_EVENTS = 200;
+/** The events above that rate, in all idle trials of a check. */
+const MAX_BACKGROUND_EVENTS = 2_000_000;
 
 const SHARED_TUNNELS: readonly string[] = ["wireguard", "gre", "gretap", "ipip"];
 
@@ -35,4 +41,32 @@ export function passTime(lab: Lab, durationNs: number): void {
   if (lab.orchestrators.daemons().length === 0 || needsHeartbeats(lab, durationNs))
     limitedWait(lab, durationNs);
   else new Skip(lab, checkedWait(lab, durationNs, true)).run();
+}
+
+/** Throws Unfinished once other traffic has used up its events. */
+export function checkBackground(prober: Prober): void {
+  if (prober.backgroundEvents <= MAX_BACKGROUND_EVENTS) return;
+  prober.lab.sim.leave();
+  throw new Unfinished(
+    "the lab has too much other traffic to run for hours",
+    "add commands to the lab file that stop its background jobs",
+  );
+}
+
+/** Passes the silence of an idle trial. Throws Unfinished if other traffic would make the trials take minutes. */
+export function stayIdle(prober: Prober, durationNs: number): void {
+  const { lab, backgroundEvents } = prober;
+  const { sim } = lab;
+  const { checkpoint, now, scheduled } = sim;
+  sim.checkpoint = () => {
+    checkpoint?.();
+    const routine = (ROUTINE_EVENTS * lab.machines.size * (sim.now - now)) / SEC;
+    prober.backgroundEvents = backgroundEvents + Math.max(0, sim.scheduled - scheduled - routine);
+    checkBackground(prober);
+  };
+  try {
+    passTime(lab, durationNs);
+  } finally {
+    sim.checkpoint = checkpoint;
+  }
 }

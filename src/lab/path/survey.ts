@@ -10,7 +10,7 @@ import { PATH_FLAGS, type PathPlan } from "./plan.ts";
 import { type Prober, Unfinished } from "./prober.ts";
 import { RateSearch } from "./rate.ts";
 import { backendName, entriesOn, isRelay, onEachRoute } from "./routes.ts";
-import { passTime } from "./silence.ts";
+import { checkBackground, passTime } from "./silence.ts";
 import { checkStateLoss } from "./state-loss.ts";
 import { checkTransfers } from "./transfers.ts";
 import type { PathAssertion, PathLimits, PathRow, TimeLimit } from "./types.ts";
@@ -25,8 +25,6 @@ export const ROW_LABELS: Readonly<Record<PathRow, string>> = {
   rate: "New connections",
   stateLoss: "Loss of state",
 };
-
-const UNFINISHED_REMEDY = "keep the client and the servers running, or assert less";
 
 export class Survey {
   readonly faults: Fault[] = [];
@@ -150,10 +148,11 @@ export class Survey {
   private attempt<T>(name: string, experiment: () => T): T | null {
     this.progress(`trying: ${name}`);
     try {
+      checkBackground(this.prober);
       return experiment();
     } catch (error) {
       if (!(error instanceof Unfinished)) throw error;
-      this.doubts.push(skipped(error.message, UNFINISHED_REMEDY));
+      this.doubts.push(skipped(error.message, error.remedy));
       return null;
     }
   }

@@ -109,6 +109,7 @@ function advice(
     const intervalSec = Math.floor(idleSec - idleSec * KEEPALIVE_RESERVE) || idleSec / 2;
     const linux = isUdp ? "" : " Linux sends the first after 2 h.";
     lines.push(`Send keepalives at least every ${figure(intervalSec)} s.${linux}`);
+    lines.push("This check sends no keepalives. To test yours, use `meshwire run`.");
   }
   if (halfClosed !== null && halfClosed.seconds < idleSec)
     lines.push(`Do not half-close a connection if the response can take ${figure(halfClosed.seconds)} s.`);
