@@ -1,6 +1,6 @@
 /** `meshwire stitch`: reads the captures and dumps, and writes the results. */
 import { existsSync, statSync } from "node:fs";
-import { basename, dirname, relative, sep } from "node:path";
+import { basename, dirname, join, relative, sep } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { loadDumps } from "../../lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
@@ -12,7 +12,10 @@ import { packetResults } from "../../lab/stitch/results.ts";
 import { captureName, type Stitched, type StitchOptions, stitch } from "../../lab/stitch/stitch.ts";
 import { stitchText } from "../../lab/stitch/text.ts";
 import { type Judgement, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";
+import { wrap } from "../../util/wrap.ts";
+import { BAD_INPUT, inputErrorText } from "../failure.ts";
 import { prepareOutputFile, readChunks, withFileErrors, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import { readInputs } from "../io/lab-or-dumps.ts";
@@ -33,8 +36,13 @@ function sourceOf(argument: string, isReadAgain: boolean): Source {
   const named = existsSync(argument) ? null : /^([^=/]+)=(.+)$/s.exec(argument);
   const path = named?.[2] ?? argument;
   const name = named?.[1] ?? captureName(basename(path));
-  const isPipe = withFileErrors(path, () => statSync(path).isFIFO());
-  const kept = isPipe && isReadAgain ? Array.from(readChunks(path), (chunk) => chunk.slice()) : null;
+  const stats = withFileErrors(path, () => statSync(path));
+  if (stats.isDirectory())
+    throw new UsageError(
+      `${path}: Is a directory; name its capture files, as in ${join(quotedWord(path), "*.pcap")}`,
+      2,
+    );
+  const kept = stats.isFIFO() && isReadAgain ? Array.from(readChunks(path), (chunk) => chunk.slice()) : null;
   return { name, path, read: () => kept ?? readChunks(path) };
 }
 
@@ -93,6 +101,22 @@ function writeReport(path: string, stitched: Stitched, pcapng: string | undefine
 
 /** Returns the exit status, which is 1 if a connection failed. */
 export function stitchFiles(files: readonly string[], flags: StitchFlags, terminal: Terminal): number {
+  try {
+    return stitchAndWrite(files, flags, terminal);
+  } catch (error) {
+    const text = inputErrorText(error);
+    if (text === null) throw error;
+    terminal.err(
+      `${text
+        .split("\n")
+        .map((line) => wrap(line))
+        .join("\n")}\n`,
+    );
+    return BAD_INPUT;
+  }
+}
+
+function stitchAndWrite(files: readonly string[], flags: StitchFlags, terminal: Terminal): number {
   const { json, pcapng, report, packets } = flags;
   if (packets && json === undefined)
     throw new UsageError("--packets adds to the JSON; pass --json FILE too", 2);
@@ -114,5 +138,7 @@ export function stitchFiles(files: readonly string[], flags: StitchFlags, termin
   if (json !== undefined) writeFile(json, () => jsonChunks(stitched, judgement, packets));
   if (pcapng !== undefined) writeFile(pcapng, () => mergedCapture(stitched));
   if (report !== undefined) writeReport(report, stitched, pcapng);
+  if (pcapng !== undefined) terminal.out(`Capture: npx meshwire wireshark ${quotedWord(pcapng)}\n`);
+  if (report !== undefined) terminal.out(`Report: ${report} (open it in a browser)\n`);
   return VERDICT_STATUS[judgement.verdict];
 }

@@ -78,7 +78,7 @@ export const REDIRECT = 7;
 export const CONTENT_WORDS = 4;
 const FIRST_FRAMES = 1024;
 
-function doubled<T extends Uint8Array | Int32Array | Float64Array>(column: T): T {
+function doubled<T extends Uint8Array | Uint16Array | Int32Array | Float64Array>(column: T): T {
   const larger = new (column.constructor as new (length: number) => T)(2 * column.length);
   larger.set(column);
   return larger;
@@ -94,6 +94,8 @@ export class Frames {
   readonly incomplete = new Set<number>();
   /** The TCP segments that advertise no room for data. */
   readonly zeroWindows = new Set<number>();
+  /** The least length of each HTTP response that continues after its first segment. */
+  readonly announcedBytes = new Map<number, number>();
   count = 0;
   /** The payload bytes that every datagram and ping shows despite the snap lengths. */
   commonBytes = 4 * CONTENT_WORDS;
@@ -113,6 +115,8 @@ export class Frames {
   id = new Int32Array(FIRST_FRAMES);
   /** TCP's flags. */
   flags = new Uint8Array(FIRST_FRAMES);
+  /** The message that a TCP segment starts (see `messages.ts`), or 0. */
+  message = new Uint16Array(FIRST_FRAMES);
   /** The payload length of TCP and UDP, the sequence number of a ping, or the type and code of an error. */
   detail = new Int32Array(FIRST_FRAMES);
   /** TCP's sequence number, acknowledgement and two timestamps, or the first bytes of another payload. */
@@ -122,6 +126,7 @@ export class Frames {
   add(): number {
     if (this.count === this.kind.length) {
       this.timeNs = doubled(this.timeNs);
+      this.message = doubled(this.message);
       for (const name of ["place", "form", "outerBytes", "id", "detail", "content"] as const)
         this[name] = doubled(this[name]);
       for (const name of ["kind", "selected", "ttl", "outerTtl", "flags"] as const)

@@ -7,15 +7,8 @@ import type { Frames } from "./frames.ts";
 import { reread } from "./read.ts";
 import { stopOf, withFragments } from "./results.ts";
 import type { Stitched } from "./stitch.ts";
-import { unfinishedOf } from "./unfinished.ts";
-import {
-  changesBetween,
-  connectionText,
-  evidenceTexts,
-  interfaceText,
-  stopText,
-  UNFINISHED_TEXTS,
-} from "./wording.ts";
+import { symptomsOf } from "./symptoms.ts";
+import { changesBetween, connectionText, evidenceTexts, interfaceText, stopText } from "./wording.ts";
 
 const FRAMES_PER_CHUNK = 2048;
 
@@ -24,18 +17,19 @@ export function mergedOrder({ count, timeNs }: Frames): number[] {
   return Array.from({ length: count }, (_, frame) => frame).sort((a, b) => timeNs[a] - timeNs[b]);
 }
 
-/** Returns the comments for the last frames of lost packets and of key packets, and for unfinished connections. */
+/** Returns the comments for the last frames of lost packets and of key packets, and for symptoms. */
 function lastSightings({ frames, exchanges, connections }: Stitched): Map<number, string[]> {
   const comments = new Map<number, string[]>();
+  const add = (frame: number, text: string): void => {
+    comments.set(frame, [...new Set(comments.get(frame)).add(text)]);
+  };
   for (const [i, { packets, ending }] of exchanges.entries()) {
     const line = (packet: Packet): string => `last seen ${stopText(stopOf(frames, packet))}`;
     for (const packet of packets) if (packet.missingAt >= 0) comments.set(packet.last, [line(packet)]);
-    const unfinished = unfinishedOf(frames, exchanges[i]);
-    if (unfinished !== null) {
-      const { frame, kind } = unfinished;
-      comments.set(frame, [...(comments.get(frame) ?? []), `undecided: ${UNFINISHED_TEXTS[kind]}`]);
-    }
+    for (const { frame, text, isDoubt } of symptomsOf(frames, exchanges[i]))
+      add(frame, `${isDoubt ? "undecided" : "note"}: ${text}`);
     const { key, outcome } = ending;
+    if (outcome === "unknown") add(packets[0].last, "undecided: the files do not show the outcome");
     if (key !== null)
       comments.set(key.last, [
         line(key),

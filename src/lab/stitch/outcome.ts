@@ -25,7 +25,7 @@ export class Exchange {
   readonly packets: readonly Packet[];
   /** The first packet from the client, if any was captured. */
   readonly request: Packet | undefined;
-  readonly ending: Ending;
+  ending: Ending;
   private readonly reply: Packet | undefined;
   private readonly frames: Frames;
   private readonly routes: Routes;

@@ -71,6 +71,8 @@ export class RecordReader {
       for (const chunk of unpackedChunks(this.source)) yield* this.stream.push(chunk);
       yield* this.stream.finish();
     } catch (error) {
+      if (error instanceof CaptureError && error.what.startsWith("neither"))
+        throw new CaptureError(error.file, 0, `${error.what}; record one with \`tcpdump -w FILE\``);
       const isCut = error instanceof CaptureError && error.what.startsWith("truncated");
       if (!isCut || this.stream.interfaces.length === 0) throw error;
       this.isTruncated = true;

@@ -9,9 +9,9 @@ import { type HopOrder, visitsOf } from "./hop-order.ts";
 import type { Shortfalls } from "./losses.ts";
 import type { Exchange } from "./outcome.ts";
 import type { Routes } from "./routes.ts";
+import { symptomsOf } from "./symptoms.ts";
 import type { ConnectionResult } from "./types.ts";
-import { unfinishedOf } from "./unfinished.ts";
-import { connectionText, UNFINISHED_TEXTS } from "./wording.ts";
+import { connectionText } from "./wording.ts";
 
 /** The reply to a request this close to the end may simply have come too late. */
 const LAST_MOMENT_NS = SEC;
@@ -91,7 +91,7 @@ export class Remarks {
     if (open.length > 0)
       this.doubt(
         `the files ${hasReply ? "do not show the outcome of" : "show no reply to"} ${connectionText(results[open[0]])}${andOthers(open)}`,
-        "capture for longer at both ends, or leave out one-way traffic with --filter",
+        `capture for longer at both ends, or leave out one-way traffic with ${this.exclusionOf(exchanges[open[0]])}`,
       );
     if (unknown.length > open.length)
       this.notes.push(
@@ -99,19 +99,33 @@ export class Remarks {
       );
   }
 
-  addUnfinished(exchanges: readonly Exchange[], results: readonly ConnectionResult[]): void {
+  private exclusionOf({ request }: Exchange): string {
+    if (request === undefined || this.frames.kind[request.first] !== DATAGRAM) return "--filter";
+    const forms = request.path.map((frame) => this.frames.formOf(frame));
+    const [{ dport }] = forms;
+    // The filter would still select the connection by another of its headers.
+    const isPlain = forms.every((form) => form.dport === dport && form.tunnel === null);
+    return isPlain ? `--filter 'not udp port ${dport}'` : "--filter";
+  }
+
+  addSymptoms(exchanges: readonly Exchange[], results: readonly ConnectionResult[]): void {
     const { frames } = this;
-    const all = exchanges.flatMap((exchange, i) => {
-      const unfinished = unfinishedOf(frames, exchange);
-      return unfinished === null ? [] : { ...unfinished, connection: results[i] };
-    });
-    for (const group of groupBy(all, ({ kind }) => kind)) {
-      const [{ kind, frame, connection }] = group;
+    const all = exchanges.flatMap((exchange, i) =>
+      symptomsOf(frames, exchange).map((symptom) => ({ ...symptom, connection: results[i] })),
+    );
+    // A proxy passes an error on, so the earliest names its origin.
+    all.sort((a, b) => frames.timeNs[a.frame] - frames.timeNs[b.frame]);
+    for (const group of groupBy(all, ({ text, isDoubt }) => `${isDoubt} ${text}`)) {
+      const [{ text, isDoubt, frame, connection }] = group;
       const where = `frame ${frames.numberOf(frame)} of ${frames.fileName(frames.fileOf(frame))}`;
-      this.doubt(
-        `${UNFINISHED_TEXTS[kind]}, in ${connectionText(connection)} (${where})${andOthers(group)}`,
-        "read the logs of both programs; if this is normal for them, leave them out with --filter",
-      );
+      const others = andOthers([...new Set(group.map((one) => one.connection))]);
+      const which = `${connectionText(connection)} (${where})${others}`;
+      if (isDoubt)
+        this.doubt(
+          `${text}, in ${which}`,
+          "read the logs of both programs; if this is normal for them, leave them out with --filter",
+        );
+      else this.notes.push(`In ${which}, ${text}.`);
     }
   }
 

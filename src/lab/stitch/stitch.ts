@@ -12,6 +12,7 @@ import { findLosses } from "./losses.ts";
 import { Exchange } from "./outcome.ts";
 import { Remarks } from "./remarks.ts";
 import { connectionResult, fileResults, linkResults } from "./results.ts";
+import { judgeRetries } from "./retries.ts";
 import { Routes } from "./routes.ts";
 import { readSegments } from "./segments.ts";
 import { SignReader } from "./signs.ts";
@@ -86,6 +87,7 @@ export function stitch(
   const routes = new Routes(frames, tracked, unfiltered);
   const shortfalls = findLosses(frames, routes, tracked);
   const all = tracked.map((connection) => new Exchange(frames, routes, connection));
+  judgeRetries(frames, all, unfiltered);
   const signs = new SignReader(frames, all);
 
   // The other connections have served as evidence up to here.
@@ -106,14 +108,14 @@ export function stitch(
       "stitch the files of each side of it separately",
     );
   remarks.addUnknown(exchanges, connections);
-  remarks.addUnfinished(exchanges, connections);
+  remarks.addSymptoms(exchanges, connections);
   remarks.addWitnesses(exchanges, routes);
   remarks.addUnordered(exchanges, order, clocks);
   remarks.addFragments(exchanges);
   remarks.addRecovered(exchanges);
   if (sources.length === 1 && connections.every(({ stop }) => stop === null))
     remarks.doubt(
-      "one file cannot show the packets that were lost elsewhere",
+      "one file cannot show a request that was lost before it got there",
       "capture at both ends at once",
     );
   return {

@@ -170,8 +170,6 @@ export function stitchText(stitched: Stitched): string {
   ];
   const isAnswered = connections.some(({ outcome }) => outcome === "answered");
   const isQuiet = isAnswered && connections.every(({ stop }) => stop === null);
-  const scope = isQuiet
-    ? ["An error in a reply, such as HTTP 503 or DNS SERVFAIL, counts as an answer."]
-    : [];
+  const scope = isQuiet ? ["An error reply counts as an answer, and errors inside TLS are not visible."] : [];
   return joined([...paragraphs, [...noteLines(stitched), ...scope, wrap(summary)]]) + formatDoubts(doubts);
 }

@@ -18,6 +18,7 @@ import {
   SEGMENT,
   TOO_BIG,
 } from "./frames.ts";
+import { readMessage } from "./messages.ts";
 
 const ICMP_KINDS: Readonly<Record<number, number>> = { 0: PONG, 5: REDIRECT, 8: PING };
 const ICMPV6_KINDS: Readonly<Record<number, number>> = { 2: TOO_BIG, 128: PING, 129: PONG };
@@ -56,6 +57,7 @@ export function readContent(
     frames.content[at] = tcpSeq(view, off);
     frames.content[at + 1] = tcpAckSeq(view, off);
     if (off + TCP_HLEN <= end && tcpWindow(view, off) === 0) frames.zeroWindows.add(frame);
+    readMessage(frames, frame, view, off + tcpDoff(view, off), Math.min(end, packetEnd));
     const option = timestampOption(view, off, Math.min(end, off + tcpDoff(view, off)));
     if (option >= 0) {
       frames.content[at + 2] = view.getInt32(option + 2);

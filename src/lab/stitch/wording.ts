@@ -28,6 +28,7 @@ export const UNFINISHED_TEXTS: Readonly<Record<Unfinished["kind"], string>> = {
   aborted: "a RST from the server's side ended the connection",
   empty: "the server closed the connection without a response",
   silent: "the client sent data, and no response followed",
+  truncated: "the server closed the connection before the end of its HTTP response",
 };
 
 const CLOSED_PORT = "nothing listens on the port, or a firewall rejects it";
