@@ -92,6 +92,7 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
   const path = routes.length === 0 ? null : survey.run();
   const all = distinct([...discovery.faults, ...survey.faults], ({ code, machine }) => `${code} ${machine}`);
   const faults = all.filter(({ undecided }) => undecided === undefined);
+  const proxies = proxyWarnings(lab, routes);
   const hasFailed = faults.length > 0 || survey.assertions.some(({ holds }) => holds === false);
   return {
     ...judge(hasFailed && lab.doubts("failed", since).length === 0, [
@@ -106,13 +107,12 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
     path,
     faults,
     assertions: survey.assertions,
+    endsAtProxy: proxies.length > 0,
     assumed: distinct(
       [...assumedOn(routes, path), ...assumedBehind(lab, faults)],
       ({ machine, key }) => `${machine} ${key}`,
     ),
-    warnings: [
-      ...new Set([...proxyWarnings(lab, routes), ...portReuseWarnings(prober, path), ...prober.warnings]),
-    ],
+    warnings: [...new Set([...proxies, ...portReuseWarnings(prober, path), ...prober.warnings])],
   };
 }
 

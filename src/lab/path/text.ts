@@ -145,12 +145,14 @@ export function limitsText(result: PathResult): string {
 }
 
 /** Returns the advice, the assumptions, the assertions and the doubts. */
-export function conclusionText({ path, to, assumed, warnings, assertions, doubts }: PathResult): string {
+export function conclusionText(result: PathResult): string {
+  const { path, to, assumed, warnings, assertions, doubts, endsAtProxy } = result;
   const assumptions = groupBy(assumed, ({ machine }) => machine).map((group) => {
     const values = group.map(({ key, value }) => `${key}=${value}`).join(", ");
     return `This rests on assumed values of ${group[0].preset} on ${group[0].machine}: ${values}.`;
   });
-  const passed = doubts.length === 0 ? "holds" : "holds in the lab";
+  const scope = endsAtProxy ? " up to that server, and was not tested behind it" : "";
+  const passed = (doubts.length === 0 ? "holds" : "holds in the lab") + scope;
   const lines = [
     ...(path === null ? [] : advice(path, to.endsWith("/udp"))),
     ...assumptions,

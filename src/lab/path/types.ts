@@ -122,6 +122,8 @@ export interface PathCheck extends Judgement {
   readonly path: PathLimits | null;
   readonly causes: readonly Cause[];
   readonly assertions: readonly PathAssertion[];
+  /** True if the server may be a proxy. The limits and assertions cover nothing behind it. */
+  readonly endsAtProxy: boolean;
   /** The assumed values on which the limits and the verdict rest. */
   readonly assumed: readonly AssumedValue[];
   readonly warnings: readonly string[];

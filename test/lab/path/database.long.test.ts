@@ -52,7 +52,8 @@ test("the advice for a container names it, and the address of a machine", () => 
 
 test("a path that ends at a pooler says where to go on", () => {
   const lab = createLab({ source: sourceOf("app$ docker run -d --name pool edoburu/pgbouncer") });
-  const { warnings } = lab.check({ from: "app", to: "172.17.0.2:5432" });
+  const { warnings, endsAtProxy } = lab.check({ from: "app", to: "172.17.0.2:5432" });
+  expect(endsAtProxy).toBe(true);
   expect(warnings.join()).toMatch(/ends at pgbouncer.*--from app\/pool/);
 });
 
