@@ -164,10 +164,7 @@ const COMMANDS = {
 type CommandName = keyof typeof COMMANDS;
 type Expected = readonly [status: number, text: RegExp];
 /** What a command says about each example, or about both. null is a combination that cannot be entered. */
-type Cell =
-  | { readonly healthy?: Expected | "too slow"; readonly broken?: Expected }
-  | { readonly both: Expected }
-  | null;
+type Cell = { readonly healthy?: Expected; readonly broken?: Expected } | { readonly both: Expected } | null;
 type Cells = Partial<Record<CommandName, Cell>>;
 
 const refuses = (text: RegExp, ...names: CommandName[]): Cells =>
@@ -195,8 +192,6 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
     "check --to": { both: [0, /path ends at traefik/] },
   },
   "control plane": { bench: { broken: [2, /no packets from client\S* reach .* no ARP reply/] } },
-  // The survey of the working path takes half a minute.
-  sites: { "check --to": { healthy: "too slow" } },
   NAT: { check: { both: [2, /no machine is part of a swarm .* --to /] } },
   // The port belongs to a program of the host, and not to the cluster.
   HTTPS: { check: { both: [0, /ports of host programs were not checked \(443\/tcp on n1\)/] } },
@@ -240,11 +235,9 @@ describe.each(Object.keys(EXAMPLES) as (keyof typeof EXAMPLES)[])("%s", (kind) =
     (Object.keys(COMMANDS) as CommandName[]).filter((name) => cells[name] !== null),
   )("%s", async (name) => {
     const cell = cells[name] ?? {};
-    const expected: (Expected | "too slow")[] =
+    const expected: Expected[] =
       "both" in cell ? [cell.both, cell.both] : [cell.healthy ?? [0, /^/], cell.broken ?? [1, example.cause]];
-    for (const [i, one] of expected.entries()) {
-      if (one === "too slow") continue;
-      const [status, text] = one;
+    for (const [i, [status, text]] of expected.entries()) {
       const answer = await COMMANDS[name](inputs[i]);
       expect(answer.text.replace(/\s+/g, " ")).toMatch(text);
       expect(answer.status, answer.text).toBe(status);

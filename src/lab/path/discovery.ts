@@ -5,6 +5,7 @@ import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { skRouteOutput } from "../../engine/socket/sock-route.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
+import { hopsOf } from "../../engine/trace/hops.ts";
 import { placeText } from "../../engine/trace/journey-text.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { stateText } from "../../engine/trace/state-text.ts";
@@ -23,6 +24,7 @@ import type { ReachOutcome } from "../reach/types.ts";
 import { isOpen } from "../reach/wording.ts";
 import { tryWith } from "../rules/trial.ts";
 import type { Doubt } from "../verdict.ts";
+import { Footprint } from "./entries.ts";
 import { mayLimitRate } from "./meters.ts";
 import { packetsOf, statesOf } from "./origin.ts";
 import { type Probe, SIDES } from "./probe.ts";
@@ -135,13 +137,17 @@ class Search {
     this.recent++;
     try {
       const probe = prober.open();
-      const refusal = exhaustionOf(prober.lab, packetsOf(probe, observation.capture.recorder));
+      const packets = packetsOf(probe, observation.capture.recorder);
+      const refusal = exhaustionOf(prober.lab, packets);
       if (refusal !== undefined) {
         observation.stop();
         this.drain(refusal);
         return;
       }
-      const isNew = probe.isAnswered && !this.routes.has(routeKey(prober.lab, probe));
+      const request = packets.find(({ arrived }) => arrived);
+      if (probe.isAnswered && request !== undefined)
+        new Footprint(prober.statelessNats).add(probe.client).learn(prober.lab, hopsOf(request));
+      const isNew = probe.isAnswered && !this.routes.has(routeKey(prober, probe));
       if (isNew) this.addRoute(probe, observation);
       if (probe.isAnswered) this.seen.set(formatIp(probe.seenAddr), probe.seenAddr === probe.client.saddr);
       else if (this.countsFailures) this.addFault(probe, observation);
@@ -167,7 +173,7 @@ class Search {
   private addRoute(probe: Probe, observation: Observation): void {
     const { prober } = this;
     const { lab } = prober;
-    const route = routeOf(lab, probe, packetsOf(probe, observation.capture.recorder));
+    const route = routeOf(prober, probe, packetsOf(probe, observation.capture.recorder));
     const startNs = lab.sim.now;
     if (SIDES.some((side) => prober.deliver([probe], side).length > 0)) {
       this.addFault(probe, observation);

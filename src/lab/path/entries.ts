@@ -1,4 +1,5 @@
 /** Finds the conntrack, gateway and IPVS entries of connections, by following their translations. */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { ipvsOf } from "../../engine/ipvs/ip-vs.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
@@ -7,6 +8,7 @@ import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { HZ } from "../../engine/sim/timer-wheel.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
+import type { PathHop } from "../../engine/trace/hops.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../lab.ts";
@@ -97,11 +99,24 @@ export function* entriesOf(lab: Lab, proto: number, sources?: ReadonlySet<number
   }
 }
 
+/** A translation that leaves no entry, such as a cloud's public address for an untracked port. It keeps the source port. */
+export interface StatelessNat {
+  readonly saddr: IpAddr;
+  readonly nextSaddr: IpAddr;
+  readonly nextDst: number;
+}
+
 /** The endpoints that some connections have anywhere on their paths. It remembers those of entries that expire. */
 export class Footprint {
   private readonly sources = new Set<number>();
   private readonly destinations = new Set<number>();
+  private readonly statelessNats: StatelessNat[];
   private proto = 0;
+
+  /** All footprints of a path share `statelessNats`. */
+  constructor(statelessNats: StatelessNat[]) {
+    this.statelessNats = statelessNats;
+  }
 
   add({ protocol, saddr, sport, daddr, dport }: Sock): this {
     this.proto = protocol;
@@ -114,6 +129,25 @@ export class Footprint {
     return this.sources.has(endpoint(saddr, sport));
   }
 
+  /** Learns the translations of a traced request that no entry explains. They would hide all entries behind them. */
+  learn(lab: Lab, hops: readonly PathHop[]): void {
+    this.follow(lab);
+    for (const { before, after } of hops) {
+      const nextDst = endpoint(after.daddr, after.dport);
+      const isSourceKnown =
+        before.saddr === after.saddr || this.sources.has(endpoint(after.saddr, after.sport));
+      if (isSourceKnown && this.destinations.has(nextDst)) continue;
+      this.statelessNats.push({ saddr: before.saddr, nextSaddr: after.saddr, nextDst });
+      this.follow(lab);
+    }
+  }
+
+  private followStateless({ saddr, nextSaddr, nextDst }: StatelessNat): void {
+    this.destinations.add(nextDst);
+    for (const source of this.sources)
+      if (source === endpoint(saddr, portOf(source))) this.sources.add(endpoint(nextSaddr, portOf(source)));
+  }
+
   /** Returns the entries that the connections have now, and learns their translations. */
   follow(lab: Lab): Entry[] {
     const { sources, destinations } = this;
@@ -121,6 +155,7 @@ export class Footprint {
     for (let known = 0; known < sources.size + destinations.size; ) {
       known = sources.size + destinations.size;
       found = [];
+      for (const nat of this.statelessNats) this.followStateless(nat);
       for (const entry of entriesOf(lab, this.proto, sources)) {
         if (!sources.has(entry.src) || !destinations.has(entry.dst)) continue;
         sources.add(entry.nextSrc);

@@ -17,7 +17,7 @@ import type { Target } from "../bench/target.ts";
 import type { Endpoints } from "../bench/traffic.ts";
 import type { Lab } from "../lab.ts";
 import { namespacesOf } from "../reach/sandbox.ts";
-import { Footprint } from "./entries.ts";
+import { Footprint, type StatelessNat } from "./entries.ts";
 import {
   MAGIC,
   MESSAGE_BYTES,
@@ -58,8 +58,9 @@ export class Prober implements Endpoints {
   keepsOthersOpen = false;
   /** The events that busy background jobs have caused during idle trials. */
   backgroundEvents = 0;
+  readonly statelessNats: StatelessNat[] = [];
   /** The footprint of all probes since the last {@link clear}. */
-  footprint = new Footprint();
+  footprint = new Footprint(this.statelessNats);
   private readonly probes = new Map<number, Probe>();
   private readonly woken: Pollable[] = [];
   private readonly listeners = new Map<Sock, Waiter>();
@@ -150,7 +151,7 @@ export class Prober implements Endpoints {
 
   /** Ends a probe and removes its entries. */
   discard(probe: Probe): void {
-    const footprint = new Footprint().add(probe.client);
+    const footprint = new Footprint(this.statelessNats).add(probe.client);
     probe.abort();
     this.run(this.flightNs);
     for (const entry of footprint.follow(this.lab)) entry.remove();
@@ -168,7 +169,7 @@ export class Prober implements Endpoints {
     for (const sk of tcpOf(this.from).sockets())
       if (sk instanceof TcpTimewaitSock && footprint.has(sk)) sk.kill();
     probes.clear();
-    this.footprint = new Footprint();
+    this.footprint = new Footprint(this.statelessNats);
     this.watchListeners();
   }
 

@@ -53,8 +53,8 @@ export const namespacesOn = (routes: readonly Route[]): NetNs[] => [
   ...new Set(routes.flatMap(({ namespaces }) => namespaces)),
 ];
 
-export function routeKey(lab: Lab, { backend, client }: Probe): string {
-  const places = new Footprint()
+export function routeKey({ lab, statelessNats }: Prober, { backend, client }: Probe): string {
+  const places = new Footprint(statelessNats)
     .add(client)
     .follow(lab)
     .map(({ ns }) => placeOf(ns));
@@ -62,14 +62,15 @@ export function routeKey(lab: Lab, { backend, client }: Probe): string {
 }
 
 /** `packets` are those of an answered probe, from its first one on. */
-export function routeOf(lab: Lab, probe: Probe, packets: readonly PacketPath[]): Route {
+export function routeOf(prober: Prober, probe: Probe, packets: readonly PacketPath[]): Route {
+  const { lab } = prober;
   const paths = packets.filter(({ arrived }) => arrived).map(hopsOf);
   const hops = paths.flat();
   const nsOf = ({ machine, netns }: PathHop): NetNs | undefined => namespaceOf(lab, machine, netns);
   const translating = (paths[0] ?? []).filter(({ before, after }) => before.saddr !== after.saddr);
   const relays = isRelay(lab, probe.backend!) ? [placeOf(probe.backend!.ns)] : [];
   return {
-    key: routeKey(lab, probe),
+    key: routeKey(prober, probe),
     backend: probe.backend!,
     seenAddr: probe.seenAddr,
     changesPort: probe.seenPort !== probe.client.sport,
@@ -125,7 +126,7 @@ function openSome(prober: Prober, wanted: Map<string, Route>): Probe[] {
     prober.run(prober.pauseNs);
     // The first probes must not wait so long for the others that their own entries expire.
     const probe = prober.open(probes.length > 0 ? 2 * prober.flightNs : undefined);
-    if (probe.isAnswered && wanted.delete(routeKey(lab, probe))) {
+    if (probe.isAnswered && wanted.delete(routeKey(prober, probe))) {
       probes.push(probe);
       firstNs = Math.min(firstNs, lab.sim.now);
     } else if (!probe.isAnswered || !prober.keepsOthersOpen) prober.discard(probe);

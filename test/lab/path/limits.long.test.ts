@@ -23,6 +23,26 @@ test("a NAT with two ports does not pass by luck", () => {
   }
 });
 
+const STATELESS = "nft 'add table ip s; add chain ip s c { type filter hook prerouting priority -300; }'";
+test.each([
+  [
+    "destination",
+    "10.9.0.1",
+    `daddr 10.9.0.1 ip daddr set ${SERVER}`,
+    `saddr ${SERVER} ip saddr set 10.9.0.1`,
+  ],
+  ["source", SERVER, "saddr 10.1.0.10 ip saddr set 10.1.0.99", "daddr 10.1.0.99 ip daddr set 10.1.0.10"],
+])("a stateless translation of the %s does not hide the state behind it", (_, address, ...rules) => {
+  const source = chain([
+    `r1$ ${STATELESS}`,
+    ...rules.map((rule) => `r1$ nft add rule ip s c ip ${rule}`),
+    `r2$ ${MASQUERADE} --random-fully`,
+  ]);
+  expect(check(source, { to: `${address}:80` }).path!.stateLoss).toEqual([
+    { machine: "r2", clientFirst: false, serverFirst: false },
+  ]);
+});
+
 test("a rate limit is neither a fault nor a limit on open connections", () => {
   const rule = "srv$ iptables -A INPUT -p tcp --syn -m recent";
   const { verdict, path } = check(
