@@ -193,6 +193,8 @@ export interface Orchestrator {
   servicesAt?(ns: NetNs): readonly string[];
   /** Returns what keeps it from restoring its services now, such as a lost quorum. Each is a clause. */
   obstacles?(): readonly string[];
+  /** Returns the virtual times, in ns, of the evictions that could help requests which enter at these machines. */
+  pendingEvictions?(entrances: readonly string[]): readonly number[];
   /** Returns the names that its events use for nodes in the names of tasks, each with the name of the machine. */
   nodeAliases?(): readonly (readonly [alias: string, machine: string])[];
   /** Returns the names of the workloads whose update is under way. */

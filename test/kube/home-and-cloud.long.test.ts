@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { checkLab } from "../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { conclusionsOf } from "../../src/lab/load/comparison.ts";
 
 const PAGE = readFileSync(new URL("../../src/docs/how-to/plan-k3s.md", import.meta.url), "utf8");
 const HEALTHY = PAGE.replace(/client\$ curl.*\n.*\n/, "");
@@ -59,4 +60,45 @@ test("the loss of the home leaves Traefik without endpoints for almost 6 minutes
   expect(result.verdict).toBe("true");
   expect(result.failed).toBeGreaterThan(330);
   expect(JSON.stringify(result)).toContain("The Service kube-system/traefik has no endpoints");
+});
+
+test("a firewall may admit WireGuard by its source port", () => {
+  const rule = "iptables -A OUTPUT -p udp --dport 51820";
+  expect(causesOf(after(`a1$ ${rule} --sport 51820 -j ACCEPT; ${rule} -j DROP`))).toEqual([]);
+});
+
+test("a port forward on one of two home routers is enough", () => {
+  const source = HEALTHY.replace(/like: aws-sg\n.*\n/, "like: home\n      hairpin: true\n");
+  expect(causesOf(source.replace("public-ip: 203.0.113.10", "public-ip: 203.0.113.2"))).toEqual([]);
+});
+
+test("check finds the fragments of jumbo frames in WireGuard, and the MTU that avoids them", () => {
+  const jumbo = (source: string) => source.replaceAll("0/24 }", "0/24, mtu: 9000 }");
+  expect(check(jumbo(HEALTHY)).findings[0].cause.message).toContain("An MTU of 1420 fits flannel-wg");
+  const fix = ["server", "a1", "a2"].map((node) => `${node}$ ip link set flannel-wg mtu 1420`);
+  expect(causesOf(jumbo(after(fix.join("\n"))))).toEqual([]);
+});
+
+test("two sites may use the same subnet", () => {
+  expect(causesOf(HEALTHY.replaceAll("192.168.1.", "172.31.0."))).toEqual([]);
+});
+
+test("a site must not use the range of the pods", () => {
+  const causes = causesOf(HEALTHY.replaceAll("192.168.1.", "10.42.0."));
+  expect(causes).toEqual(["subnet-overlap on a1", "subnet-overlap on a2"]);
+});
+
+function loadWith(failure: string) {
+  const at = [`10s lab$ ${failure}`];
+  const plan = { url: "http://203.0.113.10/", from: "client", rate: 1, duration: "90s", at };
+  return { ...createLab({ source: PAGE }).load(plan), parameters: {}, setUp: "", failure };
+}
+
+test("an outage that an eviction may end is not called a single point of failure", () => {
+  const runs = ["cut home router", "crash vpc", "crash server"].map(loadWith);
+  const [text] = conclusionsOf(runs, 2000);
+  expect(text).toContain("(no recovery within 80.0 s): crash vpc, crash server.");
+  expect(text).toMatch(/--duration [78]m\): cut home router\./);
+  expect(JSON.stringify(runs[0].outages)).not.toContain("node-address");
+  expect(JSON.stringify(runs[0].outages)).toContain("The link of router to segment home is cut");
 });

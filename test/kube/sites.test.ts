@@ -89,6 +89,8 @@ test.each([
   ["control-plane: []", "true", "expected the name of a node"],
   ["control-plane: [n1, n1]", "true", "listed twice"],
   ["flannel: host-gw", "true", "wireguard"],
+  ["flannel: wireguard-native", "true", "write `wireguard`"],
+  ["", "{ node-external-ip: 203.0.113.1 }", "use `public-ip`"],
   ["", "{ interface: wg0 }", "n1 has no NIC or tunnel `wg0`"],
 ])("a lab file with `%s` and the node %s is rejected", (keys, node, message) => {
   const source = sitesSource({ keys }).replace("kubernetes: true", `kubernetes: ${node}`);

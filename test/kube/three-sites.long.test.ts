@@ -38,3 +38,19 @@ test.each(ROWS)("%s", (_, commands, ...published) => {
     published,
   );
 });
+
+test("an isolated site has only the obstacles of the URL's cluster, and no eviction helps it", () => {
+  const loadWith = (at: string[]) =>
+    createLab({ source: read("captures/three-sites.md").replace("[swarm, kube]", "[kube]") }).load({
+      url: "http://kube3:30080/",
+      from: "client",
+      rate: 5,
+      duration: "90s",
+      at,
+    });
+  const isolated = loadWith(["5s lab$ cut south core"]);
+  expect(isolated.obstacles.join()).toContain("is evicted in");
+  expect(isolated.evictionMs).toBeUndefined();
+  const { obstacles } = loadWith(["5s lab$ cut south core", "5s lab$ cut east core"]);
+  expect(obstacles).toEqual([expect.stringContaining("the control plane")]);
+});

@@ -7,7 +7,7 @@ import type { ContainerSpec } from "../api/schema.ts";
 
 /** Returns null if the image is unknown and the container has no ports. */
 export function imageOf(
-  { image, ports = [] }: ContainerSpec,
+  { image, ports = [], command = [], args = [] }: ContainerSpec,
   images: ImageTable,
   notes: Pick<Notes, "add">,
 ): ImageSpec | null {
@@ -17,10 +17,12 @@ export function imageOf(
     ...new Set(ports.flatMap(({ protocol, containerPort }) => (protocol === wanted ? containerPort : []))),
   ]);
   const listed = [...tcp.map((port) => `${port}/tcp`), ...udp.map((port) => `${port}/udp`)].join(", ");
+  // A declared image runs the script, which then lacks the image's own programs.
+  const hasScript = /(^|\/)(ba|a)?sh$/.test(command[0] ?? args[0] ?? "");
   const effect =
     listed === ""
       ? "its pods do not start; give it a `containerPort`, or"
-      : `a built-in server is assumed on its containerPort ${listed}; to confirm that,`;
+      : `a built-in server is assumed on its containerPort ${listed}; to confirm that,${hasScript ? " remove its shell script from the manifest, and" : ""}`;
   notes.add(`the image ${image} is unknown, so ${effect} declare it under \`images:\` in the lab file`);
   return listed === "" ? null : assumedImage(image, tcp, udp);
 }

@@ -171,7 +171,8 @@ function dropOf({ vni, lengthBytes }: Probe, observed: Observed): Deviation | nu
 function fragmentation(probe: Probe, { packets: [{ path }] }: Observed): Deviation | null {
   const event = eventsOf(path.trace.records, "fragment").at(-1);
   const vni = probe.vni ?? lastVni(path);
-  if (event === undefined || vni === undefined) return null;
+  const isInWireguard = eventsOf(path.trace.records, "tunnel").some(({ type }) => type === "wireguard");
+  if (event === undefined || (vni === undefined && !isInWireguard)) return null;
   const { dev, mtu } = event;
   // The probe's socket fragments a packet that a VXLAN device with an IPv6 underlay would drop.
   const isLost = isIp6(probe.address) && (probe.lengthBytes ?? 0) > mtu && dev.ns === probe.from;

@@ -22,6 +22,7 @@ import {
   interfacesWith,
   isPrivate,
   ownerOf,
+  segmentOf,
   underlayOf,
 } from "../diagnosis/underlay.ts";
 import { gapsOf, gapText } from "../import/gaps.ts";
@@ -73,6 +74,17 @@ function obstacleOf(
         MODEL_NAT,
       )
     : null;
+}
+
+/** Returns another machine on a node's link. The subnet does not suffice, because two sites can use the same one. */
+function neighbourOf(lab: Lab, { name, address }: NodeState): Attachment | undefined {
+  const inSubnet = underlayOf(lab).filter((one) => contains(one, address));
+  const own = inSubnet.find(({ machine }) => machine === name);
+  const segment = own && segmentOf(lab, own.dev);
+  return inSubnet.find(
+    ({ machine, dev }) =>
+      machine !== name && (segment === undefined || (segmentOf(lab, dev) ?? segment) === segment),
+  );
 }
 
 class ClusterCheck {
@@ -289,9 +301,7 @@ class ClusterCheck {
   private serviceChecks(node: NodeState, distinct: readonly Frontend[]): Check[] {
     const client = this.clients.get(node)?.dev.ns ?? node.ns;
     // A firewall further away may be intended.
-    const neighbour = underlayOf(this.cluster.lab).find(
-      (other) => other.machine !== node.name && contains(other, node.address),
-    );
+    const neighbour = neighbourOf(this.cluster.lab, node);
     return distinct.flatMap((any) => {
       const frontend = node.frontendAt.get(placeOf(any));
       const { kind, protocol, address, port, service, endpoints } = frontend ?? any;

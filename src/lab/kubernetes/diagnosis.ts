@@ -9,7 +9,13 @@ import { builtCluster } from "./built.ts";
 import { bridgeFault } from "./causes/bridge.ts";
 import { ClusterState } from "./causes/cluster-state.ts";
 import { controlPlaneFault } from "./causes/control-plane.ts";
-import { fitFlannel, flannelFault, forwardPolicyFault, masqueradeFault } from "./causes/flannel.ts";
+import {
+  fitFlannel,
+  flannelFault,
+  forwardPolicyFault,
+  masqueradeFault,
+  podOverlapFault,
+} from "./causes/flannel.ts";
 import { ingressFault, ingressTargetFault } from "./causes/ingress.ts";
 import { serviceNameFault } from "./causes/names.ts";
 import { networkPolicyFault } from "./causes/network-policy.ts";
@@ -38,6 +44,7 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
   return {
     detectors: {
       cluster: [
+        podOverlapFault,
         controlPlaneFault,
         lostRuleFault,
         serviceFault,

@@ -24,7 +24,7 @@ const schema = z.strictObject({
   ingress: z.enum(["traefik"]).optional(),
   "network-policy": z.boolean().optional(),
   [CONTROL_PLANE]: z.unknown().optional(),
-  flannel: z.enum(["vxlan", "wireguard"]).optional(),
+  flannel: z.string().optional(),
 });
 
 /** The default of each range, and the longest prefix that it can have. */
@@ -40,6 +40,16 @@ function interfaceOf(value: unknown): string | undefined {
   return typeof name === "string" ? name : undefined;
 }
 
+/** The lab's names for the options of a k3s node. */
+const K3S_OPTIONS = { "node-external-ip": PUBLIC_IP, "flannel-iface": "interface", "node-ip": "interface" };
+
+function nodeKeyHint(value: unknown): string {
+  const found = Object.entries(K3S_OPTIONS).find(([option]) => Object.hasOwn(Object(value), option));
+  return found === undefined
+    ? "the mapping can also have `interface: NAME`"
+    : `use \`${found[1]}\` in place of \`${found[0]}\``;
+}
+
 export const SYNTAX: LabFileSyntax = {
   machineKey: MACHINE_KEY,
   machineKeyProblem: (value) =>
@@ -49,7 +59,7 @@ export const SYNTAX: LabFileSyntax = {
       Object.keys(value).length ===
         Number(publicIpOf(value) !== null) + Number(interfaceOf(value) !== undefined))
       ? null
-      : `expected true, false or { ${PUBLIC_IP}: ADDRESS }, found \`${JSON.stringify(value)}\`; the mapping can also have \`interface: NAME\``,
+      : `expected true, false or { ${PUBLIC_IP}: ADDRESS }, found \`${JSON.stringify(value)}\`; ${nodeKeyHint(value)}`,
   labKeys: { [MACHINE_KEY]: schema.optional() },
   knownKeys: { [MACHINE_KEY]: Object.keys(schema.shape) },
   hint(output, { name, imported }) {
@@ -88,6 +98,20 @@ function readMembers(
   return names;
 }
 
+const BACKEND_HINTS = new Map([
+  ["wireguard-native", "; write `wireguard` for this backend of k3s"],
+  ["host-gw", "; that backend is not modelled, and needs all nodes on one segment"],
+]);
+
+/** Throws ScenarioError. */
+function readBackend(given: string | undefined, locations: FrontMatterLocations): ClusterSettings["flannel"] {
+  if (given === undefined || given === "vxlan" || given === "wireguard") return given;
+  throw locations.errorAtValue(
+    [MACHINE_KEY, "flannel"],
+    `\`flannel\`: expected \`vxlan\` or \`wireguard\`, found \`${given}\`${BACKEND_HINTS.get(given) ?? ""}`,
+  );
+}
+
 /** Returns why flannel cannot start on a node, or null. */
 function interfaceProblem(
   data: FrontMatter,
@@ -124,6 +148,7 @@ export function readCluster(
 ): ClusterSpec | null {
   const given = (data[MACHINE_KEY] ?? {}) as z.infer<typeof schema>;
   const nodes = machines.filter(runsKubernetes);
+  const flannel = readBackend(given.flannel, locations);
   const rangeOf = (key: keyof typeof RANGES): Cidr => {
     const [fallback, longest] = RANGES[key];
     const range = parseCidr(given[key] ?? fallback);
@@ -155,7 +180,7 @@ export function readCluster(
   const ip6Only = nodes.find(({ nics }) => nics[0].address === 0);
   if (ip6Only !== undefined) throw fail(ip6Only, "a node needs an IPv4 address on its first NIC");
   for (const node of nodes) {
-    const problem = interfaceProblem(data, node, given.flannel ?? "vxlan");
+    const problem = interfaceProblem(data, node, flannel ?? "vxlan");
     if (problem !== null) throw fail(node, problem);
   }
   const controlPlane = readMembers(given[CONTROL_PLANE], nodes, locations);
@@ -173,7 +198,7 @@ export function readCluster(
       ingress: given.ingress,
       networkPolicy: given["network-policy"],
       controlPlane,
-      flannel: given.flannel,
+      flannel,
     },
     nodes: new Map(nodes.map((node) => [node.name, optionsOf(node)])),
   };

@@ -17,7 +17,7 @@ import { diagnosisOf } from "./diagnosis.ts";
 import { DUMPS } from "./dumps.ts";
 import { importedInventory } from "./imported.ts";
 import { readCluster, SYNTAX } from "./keys.ts";
-import { obstaclesOf } from "./node-contact.ts";
+import { obstaclesOf, pendingEvictionsOf } from "./node-contact.ts";
 import { frontendsOf } from "./proxy-rules.ts";
 import { SplitWatch } from "./split-watch.ts";
 
@@ -80,6 +80,12 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     obstacles() {
       const cluster = builtCluster(lab);
       return cluster === null ? [] : obstaclesOf(cluster);
+    },
+    pendingEvictions(entrances) {
+      const cluster = builtCluster(lab);
+      // A lost node does not learn of the new pods.
+      const isCutOff = entrances.some((name) => cluster?.nodeOf(name)?.isReady === false);
+      return cluster === null || isCutOff ? [] : pendingEvictionsOf(cluster);
     },
     updatingWorkloads: () => builtCluster(lab)?.inProgress() ?? [],
     idleWorkloads: () => idlePods(lab),

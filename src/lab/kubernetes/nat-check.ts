@@ -5,15 +5,27 @@ import type { Cluster } from "../../kube/cluster.ts";
 import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import type { Finding } from "../check/finding.ts";
-import { runProbes } from "../check/probe.ts";
+import { type ProbeLoss, runProbes } from "../check/probe.ts";
 import { hidingGateway } from "../diagnosis/causes/node-address.ts";
 import { type Fault, isSameFault } from "../diagnosis/failure.ts";
 import { gatewayOn } from "../diagnosis/provider-settings.ts";
 import type { Lab } from "../lab.ts";
+import { onlyValue } from "../rules/conditions.ts";
+import { dropRule, rulesOf } from "../rules/view.ts";
 
 interface BlockedTunnel extends Finding {
   /** The opposite direction of `where`. */
   readonly reverse: string;
+}
+
+/** Reports whether the firewall that dropped a probe has a rule for WireGuard's source port, which probes do not use. */
+function admitsBySourcePort({ packets, keyPacket }: ProbeLoss): boolean {
+  const packet = packets.at(keyPacket);
+  const drop = packet && dropRule(packet.path);
+  if (drop === undefined) return false;
+  return rulesOf(drop.ns, drop.stage).some(
+    (rule) => rule.action === "ACCEPT" && onlyValue(rule, "sport") === WIREGUARD_PORT,
+  );
 }
 
 /**
@@ -40,7 +52,7 @@ function blockedTunnels(lab: Lab, { nodes, settings }: Cluster): BlockedTunnel[]
   const causes: Fault[] = [];
   return runProbes(lab, outward).flatMap((loss, i) => {
     // WireGuard discards a probe that arrives.
-    if (loss === null || loss.cause.startsWith("WIREGUARD_")) return [];
+    if (loss === null || loss.cause.startsWith("WIREGUARD_") || admitsBySourcePort(loss)) return [];
     const { node, peer } = outward[i];
     causes.push(loss.fault);
     return {

@@ -55,6 +55,19 @@ function podObstacle({ lifecycle, sim, volumes }: Cluster, pod: Pod): string | n
     : `${subject} is evicted in ${Math.ceil((evictionNs - sim.now) / SEC)} s, when its tolerationSeconds end`;
 }
 
+/** Returns the times, in ns, of the evictions after which a pod can start on another node. */
+export function pendingEvictionsOf({ plane, pods, lifecycle, volumes }: Cluster): number[] {
+  if (plane.outage !== null) return [];
+  return [...pods]
+    .filter(
+      ({ isLost, isTerminating, owner }) =>
+        isLost && !isTerminating && /^(Deployment|ReplicaSet)\//.test(owner),
+    )
+    .filter((pod) => volumes.pinsOf(pod).length === 0)
+    .map((pod) => lifecycle.evictionNs(pod) ?? Infinity)
+    .filter(Number.isFinite);
+}
+
 /** Returns the reasons why a cluster has not recovered, as clauses. */
 export function obstaclesOf(cluster: Cluster): string[] {
   const { outage } = cluster.plane;

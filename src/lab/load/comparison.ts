@@ -6,6 +6,7 @@ import { lengthMs, secondsText } from "./wording.ts";
 
 /** When `--each-failure` runs its command. */
 export const FAILURE_MS = 10_000;
+const MINUTE_MS = 60_000;
 
 export interface LoadRun extends LoadResult {
   readonly parameters: Readonly<Record<string, string | number | boolean>>;
@@ -33,7 +34,7 @@ export const staysDown = (run: Pick<LoadResult, "outages" | "timeline">): boolea
 export const longestMs = ({ outages }: LoadResult): number => Math.max(0, ...outages.map(lengthMs));
 
 export function longestOutageText(run: LoadResult): string {
-  if (staysDown(run)) return "no recovery";
+  if (staysDown(run)) return run.evictionMs === undefined ? "no recovery" : "no recovery yet";
   const others = run.outages.length - 1;
   return run.failed === 0 ? "none" : `${secondsText(longestMs(run))}${others > 0 ? `, ${others} more` : ""}`;
 }
@@ -49,7 +50,10 @@ function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
     outages.some(({ startMs, recovered }) => !recovered && startMs + timeoutMs < FAILURE_MS);
   if (runs.some(startsEarly))
     return "Single points of failure are undecided, because requests fail without any failure.";
-  const down = runs.filter(staysDown);
+  const down = runs.filter((run) => staysDown(run) && run.evictionMs === undefined);
+  const waiting = runs.filter(({ evictionMs }) => evictionMs !== undefined);
+  // A further minute lets the new pods start.
+  const minutes = Math.ceil(Math.max(...waiting.map(({ evictionMs }) => evictionMs!)) / MINUTE_MS) + 1;
   const list = (some: readonly LoadRun[]): string => some.map(({ failure }) => failure).join(", ");
   const [certain, doubted] = [
     down.filter(({ doubts }) => doubts.length === 0),
@@ -60,11 +64,14 @@ function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
   const late = runs.filter((run) => endsTooSoon(run) && run.outages.length <= 2);
   const recurring = runs.filter((run) => !staysDown(run) && run.outages.length > 1);
   return [
-    down.length + late.length === 0
+    down.length + waiting.length + late.length === 0
       ? `No single point of failure was found${recurring.length === 0 ? ": every outage recovered" : ""}.`
       : "",
     certain.length > 0 ? `Single points of failure (no recovery within ${waited}): ${list(certain)}.` : "",
     doubted.length > 0 ? `Possible single points of failure (undecided): ${list(doubted)}.` : "",
+    waiting.length > 0
+      ? `Requests still fail after ${waited}, but may recover once Kubernetes evicts the lost pods (try --duration ${minutes}m): ${list(waiting)}.`
+      : "",
     recurring.length > 0 ? `Requests fail again after a recovery: ${list(recurring)}.` : "",
     late.length > 0
       ? `Undecided, because the load ended too soon after the last failed request (try another duration): ${list(late)}.`

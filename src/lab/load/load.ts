@@ -16,7 +16,7 @@ import { exhaustionDoubts, judgeLoad } from "./assertions.ts";
 import { Client, Request } from "./client.ts";
 import { staysDown } from "./comparison.ts";
 import { EventLog } from "./event-log.ts";
-import { clusterObstacles, obstaclesOf } from "./obstacles.ts";
+import { clusterObstacles, lastEvictionNs, obstaclesOf } from "./obstacles.ts";
 import { ServiceWatch } from "./other-service.ts";
 import { Outlook } from "./outlook.ts";
 import { type LoadPlan, startNsOf } from "./plan.ts";
@@ -90,7 +90,7 @@ class Load {
     const since = lab.notes.mark();
     const sinceNs = lab.sim.now;
     const earlier = lab.doubts("delivered", since);
-    const earlierObstacles = clusterObstacles(lab);
+    const earlierObstacles = clusterObstacles(lab.orchestrators.all);
     for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
     const watch = lab.orchestrators.first((one) => one.watchLoad?.());
     try {
@@ -107,8 +107,10 @@ class Load {
     for (const note of [...assumedPortNotes(lab, sinceNs), ...this.client.portNotes()]) lab.notes.add(note);
     const exhaustions = isDown ? [] : this.outlook.exhaustions((pool) => this.client.owns(pool));
     const schedule = this.schedule.finish();
+    const clusters = this.services.clusters();
+    const evictionNs = staysDown(figures) ? lastEvictionNs(lab, clusters, this.client.addresses) : null;
     const obstacles = staysDown(figures)
-      ? obstaclesOf(lab, this.client.addresses, earlierObstacles, this.log.events)
+      ? obstaclesOf(lab, clusters, this.client.addresses, earlierObstacles, this.log.events)
       : [];
     const unknown = watch?.unknownReaction(Math.max(0, ...figures.outages.map(lengthMs)) * MS) ?? null;
     const judged = (counted: Figures, more: readonly Doubt[]): ReturnType<typeof judgeLoad> =>
@@ -129,6 +131,7 @@ class Load {
       ...(isDecided ? strict : judged(this.lenientTally.figures(), substitutes)),
       seed: lab.spec.seed,
       obstacles,
+      ...(evictionNs === null ? {} : { evictionMs: (evictionNs - sinceNs) / MS }),
       exhaustions,
       connections: this.client.connections,
       events: this.log.events,

@@ -3,6 +3,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { ProgramEvent } from "../../host/program-event.ts";
 import type { Cause } from "../diagnosis/types.ts";
 import type { Lab } from "../lab.ts";
+import type { Orchestrator } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Request } from "./client.ts";
 import type { LoadPlan } from "./plan.ts";
@@ -14,6 +15,7 @@ export class ServiceWatch {
   private readonly allowed: readonly string[];
   private readonly firstCommandNs: number;
   private readonly byNamespace = new Map<NetNs, readonly string[]>();
+  private readonly serving = new Set<Orchestrator>();
   private readonly original = new Set<string>();
   private readonly others = new Set<string>();
   /** When the first request or backend was lost after a command. An earlier change of service is deliberate. */
@@ -28,9 +30,19 @@ export class ServiceWatch {
   /** Returns the services of a server. It has none outside a task or pod, and is then never doubted. */
   servicesAt(ns: NetNs): readonly string[] {
     const services =
-      this.byNamespace.get(ns) ?? this.lab.orchestrators.collect((one) => one.servicesAt?.(ns));
+      this.byNamespace.get(ns) ??
+      this.lab.orchestrators.collect((one) => {
+        const own = one.servicesAt?.(ns) ?? [];
+        if (own.length > 0) this.serving.add(one);
+        return own;
+      });
     this.byNamespace.set(ns, services);
     return services;
+  }
+
+  /** Returns the orchestrators whose services received requests, or all if none did. */
+  clusters(): readonly Orchestrator[] {
+    return this.serving.size > 0 ? [...this.serving] : this.lab.orchestrators.all;
   }
 
   afterReaction({ kind }: ProgramEvent): void {

@@ -117,6 +117,8 @@ export interface LoadResult extends Judgement {
   readonly outages: readonly Outage[];
   /** What keeps the last outage from ending, as clauses. Empty if it recovered, or if nothing was found. */
   readonly obstacles: readonly string[];
+  /** When Kubernetes will have evicted the pods of lost nodes. Present only if that could end the last outage. */
+  readonly evictionMs?: number;
   /** Earliest first. Empty if the last outage did not recover. */
   readonly exhaustions: readonly Exhaustion[];
   /** The seed of the lab. The figures and the verdict cover no other. */

@@ -44,8 +44,8 @@ const exhaustionText = (one: Exhaustion): string =>
   `At this rate, ${poolText(one)} run out after about ${Math.round(one.atMs / 1000)} s (limit: ${one.setting}).`;
 
 /** Returns the sentences about what follows the end of a load. */
-export const outlookTexts = ({ obstacles, exhaustions }: LoadResult): string[] => [
-  ...obstacles.map((text) => `No recovery: ${text}.`),
+export const outlookTexts = ({ obstacles, evictionMs, exhaustions }: LoadResult): string[] => [
+  ...obstacles.map((text) => `No recovery${evictionMs === undefined ? "" : " yet"}: ${text}.`),
   ...exhaustions.map(exhaustionText),
 ];
 

@@ -190,6 +190,8 @@ export const kubectl: Tool<CommandLine, ToolOutput> = {
   *run(line, context) {
     const [name, ...words] = line.words;
     const available = VERB_NAMES.join(", ");
+    if (line.unknown.some((flag) => /^(-k|--kustomize)\b/.test(flag)))
+      throw new NotModelledError("kubectl -k; save the output of a real `kubectl kustomize`, and use -f");
     if (line.unknown.length > 0 && (name === undefined || VERB_NAMES.includes(name)))
       throw new NotModelledError(
         ["kubectl", ...line.words.slice(0, name === "create" ? 2 : 1), line.unknown[0]].join(" "),

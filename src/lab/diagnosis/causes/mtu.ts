@@ -15,7 +15,16 @@ import { isRemote } from "../internet.ts";
 import { type MarkedPacket, wasLost } from "../outcome.ts";
 import { gatewayOn } from "../provider-settings.ts";
 import { ipLink, iptables, type Remedy, remedy, step } from "../remedy.ts";
-import { namespaceOf, overlaps, ownerOf, pathFrom, pathMtu, segmentOf, underlayOf } from "../underlay.ts";
+import {
+  attachmentsIn,
+  namespaceOf,
+  overlaps,
+  ownerOf,
+  pathFrom,
+  pathMtu,
+  segmentOf,
+  underlayOf,
+} from "../underlay.ts";
 import { crossedEsp, lastVni } from "../wire-packet.ts";
 import { acceptBeforeDrop, addressesToAccept } from "./firewall.ts";
 import { gatewaySetting } from "./gateway.ts";
@@ -40,7 +49,15 @@ interface Bottleneck {
 export const isFragmentationNeeded = ({ summary: { icmp } }: MarkedPacket): boolean =>
   icmp?.mtu !== undefined;
 
-const fragmentationOf = ({ packet }: Failure) => eventsOf(packet.path.trace.records, "fragment").at(-1);
+function fragmentationOf({ packet }: Failure) {
+  const events = eventsOf(packet.path.trace.records, "fragment");
+  const last = events.at(-1);
+  // A later router with conntrack reassembles the packet and fragments it again, whatever its own MTU.
+  return (
+    events.findLast(({ dev, mtu, lengthBytes }) => dev.mtu === mtu && lengthBytes === last!.lengthBytes) ??
+    last
+  );
+}
 
 /** Returns the interface that limits a packet to `mtu`. That is a later one than `dev` if the MTU is a learned path MTU. */
 function bottleneckOf({ lab, wire }: Failure, dev: NetDevice, mtu: number): Bottleneck {
@@ -69,14 +86,21 @@ function wireguardPart(
   );
   const isOwn = wgOf(dev) !== null;
   if (!isOwn && entered?.isEncap !== true) return null;
-  const all = [0, IP6_LOOPBACK].flatMap((like) => underlayOf(lab, like)).filter((host) => wgOf(host.dev));
+  const underlay = [0, IP6_LOOPBACK].flatMap((like) => underlayOf(lab, like));
+  // The devices of a pod network share their name, but no subnet.
+  const internal = [...lab.machines.values()]
+    .flatMap(({ isOn, hostNs }) => (isOn ? attachmentsIn(hostNs) : []))
+    .filter((host) => lab.orchestrators.isInternalDevice(host.dev));
+  const all = [...underlay, ...internal].filter((host) => wgOf(host.dev));
   const near = all.find((host) =>
     isOwn
       ? host.dev === dev
       : wgOf(host.dev)!.peers.some(({ endpoint }) => endpoint.addr === entered!.remote),
   );
   if (near === undefined) return null;
-  const devices = all.filter((host) => host === near || overlaps(host, near)).map((host) => host.dev);
+  const devices = all
+    .filter((host) => (internal.includes(near) ? host.dev.name === near.dev.name : overlaps(host, near)))
+    .map((host) => host.dev);
   const paths = devices.flatMap((own) =>
     wgOf(own)!.peers.map(({ endpoint }) => pathMtu(lab, own.ns.kernel.name, endpoint.addr)),
   );

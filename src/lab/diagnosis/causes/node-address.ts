@@ -16,6 +16,7 @@ import {
   ownerOf,
   pathFrom,
   routeTo,
+  segmentOf,
   underlayOf,
 } from "../underlay.ts";
 import { portForward } from "./port-forward.ts";
@@ -124,9 +125,17 @@ export function wrongSourceFault(context: Failure): Fault | null {
     : fault("node-address", translator, message, [rule, ...rejoin]);
 }
 
+/** Reports whether a packet was dropped on the segment of its destination, so that its address was good enough. */
+function hasReachedLink({ lab, ns, wire }: Failure): boolean {
+  const devices = [ns && routeTo(ns, wire.daddr)?.dst.dev, ownerOf(lab, wire.daddr)?.dev];
+  const [near, far] = devices.map((dev) => dev && segmentOf(lab, dev));
+  return near !== undefined && near === far;
+}
+
 export function nodeAddressFault(failure: Failure): Fault | null {
   const { lab, reason, wire, journey, connection, nodes, machine } = failure;
   if (reason === "VXLAN_WRONG_VTEP") return wrongSourceFault(failure);
+  if (reason.startsWith("NEIGH_") && hasReachedLink(failure)) return null;
   const isBetweenNodes =
     wire.isTunnel ||
     lab.orchestrators.isControlPort(connection.dport) ||

@@ -21,7 +21,14 @@ import {
   type Step,
   step,
 } from "../../diagnosis/remedy.ts";
-import { attachmentsIn, contains, isRouter, ownerOf, subnetText } from "../../diagnosis/underlay.ts";
+import {
+  attachmentsIn,
+  contains,
+  isRouter,
+  ownerOf,
+  segmentOf,
+  subnetText,
+} from "../../diagnosis/underlay.ts";
 import { dropRule } from "../../rules/view.ts";
 import { builtCluster } from "../built.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
@@ -136,6 +143,20 @@ function wireguardRouteFault(node: NodeState, address: number): Fault | null {
   if ((matchingRoute(node.ns, address)?.prefixLen ?? 0) > 0) return null;
   const message = `${node.name} lacks flannel's route to the pods of other nodes, through ${WIREGUARD_DEVICE}`;
   return fault("no-route", node.name, message, node.restart("flanneld"));
+}
+
+/** Finds that a node looks for a pod on its own segment, which has the same addresses. */
+export function podOverlapFault(
+  cluster: ClusterState,
+  { lab, machine, reason, wire }: Failure,
+): Fault | null {
+  const [node, peer] = [cluster.node(machine), cluster.nodeWith(wire.daddr)];
+  if (node === undefined || peer === undefined || !reason.startsWith("NEIGH_")) return null;
+  const link = attachmentsIn(node.ns).find((own) => segmentOf(lab, own.dev) && contains(own, wire.daddr));
+  // flannel's route wins over a wider subnet.
+  if (link === undefined || link.prefixLen < peer.subnet!.prefixLen) return null;
+  const message = `The pod subnet ${subnetText(peer.subnet!)} of ${peer.name} overlaps the network ${subnetText(link)} on ${link.dev.name} of ${machine}. Choose another range with the key \`pods\` (in k3s, --cluster-cidr)`;
+  return fault("subnet-overlap", machine, message);
 }
 
 /** Compares flannel's state on the way of a lost packet with the node that has its destination. */
