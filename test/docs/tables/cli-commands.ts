@@ -18,9 +18,15 @@ function defaultOf({ mandatory, defaultValue, defaultValueDescription }: Option)
   return defaultValueDescription ?? code(String(defaultValue));
 }
 
+/** Adds the allowed values to a description, as `--help` does. */
+function withChoices(text: string, { argChoices }: Argument | Option): string {
+  if (argChoices === undefined) return sentence(text);
+  return `${sentence(text)} Values: ${argChoices.map((choice) => code(choice)).join(", ")}.`;
+}
+
 function optionRow(option: Option): string[] {
   const [, text, stated] = /^(.*?)(?: \(default: (.*)\))?$/s.exec(option.description)!;
-  return [code(option.flags), stated ?? defaultOf(option), sentence(text)];
+  return [code(option.flags), stated ?? defaultOf(option), withChoices(text, option)];
 }
 
 const optionsOf = ({ options }: Command): Option[] => options.filter(({ hidden }) => !hidden);
@@ -48,7 +54,7 @@ function section(command: Command, shared: ReadonlyMap<string, Option>): string 
   const rows = [
     ...command.registeredArguments
       .filter((argument) => argument.name() !== "lab")
-      .map((argument) => [code(argumentUsage(argument)), "", sentence(argument.description)]),
+      .map((argument) => [code(argumentUsage(argument)), "", withChoices(argument.description, argument)]),
     ...own.map(optionRow),
   ];
   return [
