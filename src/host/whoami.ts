@@ -54,6 +54,8 @@ export interface WhoamiOptions extends Pick<UdpEchoOptions, "bind"> {
   readonly udpPorts?: readonly number[];
   /** The keepalive of accepted connections. The default is none. */
   readonly keepAlive?: KeepAlive | undefined;
+  /** The time after which it closes a connection without a request. The default is no limit. */
+  readonly idleNs?: number | undefined;
   /** The default is 128, as in the recorded server. */
   readonly backlog?: number;
   /** Called after each response. */
@@ -144,8 +146,8 @@ function* respond(
 ): Coroutine<"ended" | "close" | "keep-alive"> {
   let request = "";
   while (!request.includes("\r\n\r\n") && !request.includes("\n\n") && request.length < REQUEST_MAX) {
-    const data = yield* recvTcp(sk, REQUEST_MAX - request.length);
-    if (data.length === 0) return "ended";
+    const data = yield* recvTcp(sk, REQUEST_MAX - request.length, options.idleNs);
+    if (data === null || data.length === 0) return "ended";
     request += asciiText(data);
     if (!startsWithTls(request) || tlsOf(sk) !== null) continue;
     if (!(yield* answerHello(process, sk, request))) return "ended";

@@ -18,7 +18,7 @@ import {
   programOf,
   startsServer,
 } from "../images/image-spec.ts";
-import { keepAliveOf } from "../images/keepalive.ts";
+import { idleOptionsOf } from "../images/keepalive.ts";
 import { type Program, sleep, waitFor } from "../process.ts";
 import { udpEcho } from "../udp-echo.ts";
 import { type WhoamiOptions, whoami, whoamiFlags } from "../whoami.ts";
@@ -33,6 +33,8 @@ export type CommandRunner = (argv: readonly string[]) => Program;
 
 /** What a container is told to run. */
 export interface MainOptions {
+  /** The name of the image. */
+  readonly image: string;
   readonly spec: ImageSpec;
   readonly cmdline: CommandLine;
   /** Variables as `NAME=VALUE`. */
@@ -57,11 +59,11 @@ export interface MainContainer {
  * Returns the container's main program. `run` starts commands other than built-in servers; throws
  * NotModelledError if it is needed but null.
  */
-export function mainProgram(container: MainContainer, run: CommandRunner | null): Program {
+export function mainProgram(container: MainContainer, files: Files, run: CommandRunner | null): Program {
   const { spec, cmdline, isOpen } = container.options;
   if (container.isConfigured && startsServer(spec, cmdline)) return configured(container, run!);
   if (container.usesStandIn || startsServer(spec, cmdline))
-    return reportBindError(recordGuess(serverProgram(container), container.options), container);
+    return reportBindError(recordGuess(serverProgram(container, files), container.options), container);
   const argv = programOf(spec, cmdline);
   // A shell with a terminal or an open stdin waits for input forever.
   if (isOpen === true && /(?:^|\/)(?:ba|a|z|)sh$/.test(argv.join(" "))) return forever;
@@ -109,8 +111,8 @@ function recordGuess(program: Program, { spec, cmdline, env, mounts }: MainOptio
   };
 }
 
-function serverProgram(container: MainContainer): Program {
-  const { spec, env, cmdline } = container.options;
+function serverProgram(container: MainContainer, files: Files): Program {
+  const { image, spec, env, cmdline, mounts } = container.options;
   const { hostname, log } = container;
   const argv = argvOf(spec, cmdline);
   const [first, ...others] = spec.tcp;
@@ -148,7 +150,7 @@ function serverProgram(container: MainContainer): Program {
       extraPorts,
       backlog: backlogOf(programName(spec, cmdline)),
       bind: { addr: wildcardOf(programName(spec, cmdline), process.ns.kernel), dev: null },
-      keepAlive: keepAliveOf(programName(spec, cmdline), argv, process.ns),
+      ...idleOptionsOf({ image, program: programName(spec, cmdline), argv, env, files, mounts }, process.ns),
     })(process);
 }
 

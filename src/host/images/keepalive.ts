@@ -1,16 +1,15 @@
-/** The TCP keepalive that real servers enable on accepted connections. Their stand-ins enable the same. */
+/** The TCP keepalives and idle timeouts of real servers. Their stand-ins have the same. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import { GO_KEEP_ALIVE, type KeepAlive } from "../socket.ts";
+import { originalOf, type ServerSettings, type ServerStart, serverSettingsOf } from "./server-settings.ts";
 
-type Setting = (commandLine: string, ns: NetNs) => KeepAlive | undefined;
+type Setting = (settings: ServerSettings, ns: NetNs) => KeepAlive | undefined;
 
 /** SO_KEEPALIVE alone, so that the sysctls of the container set the timers. */
 const sysctls: Setting = () => ({});
 const go: Setting = () => GO_KEEP_ALIVE;
-
-const numberAfter = (commandLine: string, option: string, fallback: number): number =>
-  Number(new RegExp(`${option}[= ](\\d+)`).exec(commandLine)?.[1] ?? fallback);
 
 /** MongoDB and Elasticsearch lower the idle time to five minutes. */
 const idleAtMost300 = (ns: NetNs): number => Math.min(tcpOf(ns).keepaliveTimeSec, 300);
@@ -18,22 +17,30 @@ const idleAtMost300 = (ns: NetNs): number => Math.min(tcpOf(ns).keepaliveTimeSec
 const SERVERS: ReadonlyMap<string, Setting> = new Map([
   [
     "postgres",
-    (commandLine) => ({
-      idleSec: numberAfter(commandLine, "tcp[_-]keepalives[_-]idle", 0),
-      intervalSec: numberAfter(commandLine, "tcp[_-]keepalives[_-]interval", 0),
-      probes: numberAfter(commandLine, "tcp[_-]keepalives[_-]count", 0),
+    (settings) => ({
+      idleSec: settings.get("tcp-keepalives-idle"),
+      intervalSec: settings.get("tcp-keepalives-interval"),
+      probes: settings.get("tcp-keepalives-count"),
     }),
   ],
   [
     "redis-server",
-    (commandLine) => {
-      const idleSec = numberAfter(commandLine, "--tcp-keepalive", 300);
+    (settings) => {
+      const idleSec = settings.get("tcp-keepalive") ?? 300;
       return idleSec === 0 ? undefined : { idleSec, intervalSec: Math.floor(idleSec / 3) || 1, probes: 3 };
     },
   ],
   ["mongod", (_, ns) => ({ idleSec: idleAtMost300(ns), intervalSec: 1 })],
   ["eswrapper", (_, ns) => ({ idleSec: idleAtMost300(ns) })],
-  ["mysqld", sysctls],
+  [
+    "mysqld",
+    // Only MariaDB has these settings.
+    (settings) => ({
+      idleSec: settings.get("tcp-keepalive-time"),
+      intervalSec: settings.get("tcp-keepalive-interval"),
+      probes: settings.get("tcp-keepalive-probes"),
+    }),
+  ],
   ["memcached", sysctls],
   ["cassandra", sysctls],
   ["httpd-foreground", sysctls],
@@ -43,6 +50,20 @@ const SERVERS: ReadonlyMap<string, Setting> = new Map([
   ["node_exporter", go],
 ]);
 
-/** Returns the keepalive of the server `program` that runs as `argv` in `ns`, or undefined if it enables none. */
-export const keepAliveOf = (program: string, argv: readonly string[], ns: NetNs): KeepAlive | undefined =>
-  SERVERS.get(program)?.(argv.join(" "), ns);
+const MYSQL_WAIT_TIMEOUT_SEC = 28_800;
+
+/** Returns the time after which the server itself closes an idle connection, or 0 if it never does. */
+function idleTimeoutSec(program: string, settings: ServerSettings): number {
+  if (program === "redis-server") return settings.get("timeout") ?? 0;
+  return program === "mysqld" ? (settings.get("wait-timeout") ?? MYSQL_WAIT_TIMEOUT_SEC) : 0;
+}
+
+/** Returns the keepalive and the idle timeout of a server that runs in `ns`. Each is undefined if it has none. */
+export function idleOptionsOf(start: ServerStart, ns: NetNs): { keepAlive?: KeepAlive; idleNs?: number } {
+  const program = originalOf(start.program);
+  const settings = serverSettingsOf(start);
+  return {
+    keepAlive: SERVERS.get(program)?.(settings, ns),
+    idleNs: idleTimeoutSec(program, settings) * SEC || undefined,
+  };
+}

@@ -106,7 +106,14 @@ export class PodContainer implements ContainerStatus {
       target: mountPath.replace(/\/$/, ""),
     }));
     const env = [...variables].map(([name, value]) => `${name}=${value}`);
-    this.options = { spec: image, cmdline, env, mounts, isOpen: spec.stdin === true || spec.tty === true };
+    this.options = {
+      image: spec.image,
+      spec: image,
+      cmdline,
+      env,
+      mounts,
+      isOpen: spec.stdin === true || spec.tty === true,
+    };
     const visible = [...imageFiles(image)].filter(
       ([path]) => !mounts.some(({ target }) => path.startsWith(`${target}/`)),
     );
@@ -143,7 +150,7 @@ export class PodContainer implements ContainerStatus {
     const main = host.machine.spawn(
       name,
       host.pod.ns!,
-      this.builtIn ?? host.pod.attached ?? mainProgram(container, run),
+      this.builtIn ?? host.pod.attached ?? mainProgram(container, this.files, run),
     );
     const signals = new MainSignals(main, {
       server: isServer || isMissing ? name : null,

@@ -83,6 +83,7 @@ export interface ContainerOptions {
   readonly labels: ReadonlyMap<string, string>;
   /** Name of the container's network namespace in the lab. */
   readonly nsName: string;
+  readonly nsAliases?: readonly string[];
   readonly hostPorts: readonly PortConfig[];
   /** Ports that the image or the user exposes, such as `80/tcp`, including those of `hostPorts`. */
   readonly exposed: readonly string[];
@@ -228,7 +229,7 @@ export class Container {
     this.state = "running";
     this.startedNs = this.machine.kernel.sim.now;
     this.pids = new PidNs();
-    const program = this.attachedMain ?? mainProgram(this, run);
+    const program = this.attachedMain ?? mainProgram(this, this.fileSystem!, run);
     this.attachedMain = null;
     this.main = this.machine.spawn(programName(spec, cmdline), ns, program);
     this.main.user = this.user;

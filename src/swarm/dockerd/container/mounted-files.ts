@@ -72,7 +72,7 @@ function filesOnDisk(files: FileSystem, directory: string): string[] {
 export class MountedFiles extends FileSystem {
   private readonly mounts: readonly ResolvedMount[];
   private readonly injected = new Set<string>();
-  /** For the proxies, which search mounted directories for their configuration. */
+  /** For the proxies and MySQL, which search mounted directories for their configuration. */
   private readonly onDisk: ReadonlyMap<string, Set<string>>;
 
   /** Mounts hide the files of the image. */
@@ -84,11 +84,11 @@ export class MountedFiles extends FileSystem {
       requiresParent: !image.closed,
     });
     this.mounts = mounts;
+    const searched = mounts.filter(
+      ({ target }) => image.runs !== undefined || /^\/etc\/my(?:sql|\.cnf)/.test(target),
+    );
     this.onDisk = new Map(
-      (image.runs === undefined ? [] : mounts).map(({ target, files, nameOf }) => [
-        target,
-        new Set(filesOnDisk(files, `${nameOf("")}/`)),
-      ]),
+      searched.map(({ target, files, nameOf }) => [target, new Set(filesOnDisk(files, `${nameOf("")}/`))]),
     );
   }
 

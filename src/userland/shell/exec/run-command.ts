@@ -82,6 +82,9 @@ export function runProgram(shell: RunningShell, words: readonly string[], io: Io
   return recorded(shell, words, io, lookUpAndRun);
 }
 
+/** Their images have these programs, but a stand-in runs only as the main program. */
+const DATABASE_SERVER = /^(?:redis-server|valkey-server|mysqld|mariadbd|mongod|postgres)$/;
+
 function* lookUpAndRun(
   shell: RunningShell,
   words: readonly string[],
@@ -108,6 +111,12 @@ function* lookUpAndRun(
   const tool = shell.context.userland?.tools.get(name) ?? shell.context.tools.get(name);
   if (tool !== undefined) return yield* runExternal(shell, name, tool, argv, io, record);
   if (UNMODELLED.has(name)) throw new NotModelledError(`the command ${name}`);
+  if (shell.context.userland !== undefined && DATABASE_SERVER.test(name))
+    shell.context.machine.kernel.noteNotModelled(
+      `${name} in a script`,
+      "it does not start, so make it the container's command",
+      "none",
+    );
   const isFile = name !== words[0];
   const what =
     shell.state.dialect !== "bash" ? "not found" : isFile ? "No such file or directory" : "command not found";
