@@ -159,9 +159,13 @@ export class Kernel {
     for (const ns of this.namespaces) init(ns);
   }
 
-  /** Returns the namespace with that name, or else the one whose file has that path or name. */
+  /** Returns the namespace with that name, the one whose file has that path or name, or the newest with that alias. */
   findNs(name: string): NetNs | undefined {
-    return this.namespaces.find((ns) => ns.name === name) ?? this.namespaces.find((ns) => ns.isCalled(name));
+    return (
+      this.namespaces.find((ns) => ns.name === name) ??
+      this.namespaces.find((ns) => ns.isCalled(name)) ??
+      this.namespaces.findLast((ns) => ns.aliases.includes(name))
+    );
   }
 
   /**

@@ -46,6 +46,8 @@ export class NetNs {
   readonly kernel: Kernel;
   /** The name in the lab, such as `host`, `ingress_sbox`, `ovl-mynet` or `ctr-web.1`. */
   name: string;
+  /** The names of its pod, task or workload. Replicas share the last. */
+  aliases: readonly string[] = [];
   /** The path for `nsenter --net=`, or "" for the host namespace. */
   path: string;
   /** An ID that is unique within the machine. The host namespace is 0. */

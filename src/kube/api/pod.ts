@@ -88,6 +88,11 @@ export class Pod {
     return labName(this.object);
   }
 
+  /** The name in the lab of its owner, or its own if it has none. */
+  get workloadName(): string {
+    return labName({ metadata: { name: this.owner.split("/")[1] ?? this.name, namespace: this.namespace } });
+  }
+
   get spec(): PodSpec {
     return this.object.spec;
   }

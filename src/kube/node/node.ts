@@ -295,6 +295,7 @@ export class KubeNode {
     pod.ns = pod.spec.hostNetwork
       ? machine.hostNs
       : this.network.addPod(`pod-${pod.labName}`, pod.address, hostPortsOf(pod.spec));
+    if (!pod.spec.hostNetwork) pod.ns.aliases = [pod.labName, pod.workloadName];
     for (const { name, value } of sysctlsOf(pod.spec).applied) pod.ns.sysctl.set(name, value);
     this.startContainers(pod);
   }

@@ -89,12 +89,13 @@ export class Sandbox {
    * Creates the namespace and populates the endpoints that have joined. Load balancers do this at once,
    * containers at start.
    */
-  createNs(name: string): NetNs {
+  createNs(name: string, aliases: readonly string[] = []): NetNs {
     if (this.shared !== null) {
       this.ns = this.shared.ns;
       return this.ns;
     }
     const ns = this.machine.kernel.createNs(name, this.key);
+    ns.aliases = aliases;
     setupNamespace(ns, this.names.profile.hasIp6Loopback);
     this.ns = ns;
     for (const endpoint of this.endpoints) this.populate(endpoint);

@@ -142,14 +142,14 @@ function joinNetworks(
   attachments: readonly Attachment[],
 ): string | null {
   const early = controller.profile.joins === "before-start";
-  if (!early) sandbox.createNs(options.nsName);
+  if (!early) sandbox.createNs(options.nsName, options.nsAliases);
   try {
     for (const attachment of attachments) controller.connect(sandbox, name, attachment);
   } catch (error) {
     if (!(error instanceof DockerError)) throw error;
     return error.message;
   }
-  if (early) sandbox.createNs(options.nsName);
+  if (early) sandbox.createNs(options.nsName, options.nsAliases);
   return null;
 }
 

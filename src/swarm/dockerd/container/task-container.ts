@@ -108,6 +108,7 @@ export function taskContainerOptions(dockerd: Dockerd, task: TaskObject): Omit<C
   const image = dockerd.findImage(spec.image)!;
   const { env, mounts, hostname } = expandSpec(dockerd, task);
   const hostPorts = task.ports.filter((port) => port.mode === "host");
+  const slotName = `${task.serviceName}.${task.slot > 0 ? task.slot : machine.name}`;
   return {
     name: taskContainerName(task),
     named: true,
@@ -117,7 +118,8 @@ export function taskContainerOptions(dockerd: Dockerd, task: TaskObject): Omit<C
     env,
     hostname,
     labels: taskLabels(task),
-    nsName: `ctr-${task.serviceName}.${task.slot > 0 ? task.slot : machine.name}`,
+    nsName: `ctr-${slotName}`,
+    nsAliases: [slotName, task.serviceName],
     hostPorts,
     mounts: volumes.resolveMounts(mounts),
     ...filesOf(dockerd, task),
