@@ -92,6 +92,7 @@ export function gatewayText({ preset, event, timer, key, reset, change }: Gatewa
   }
   if (event === "remapped") text += "; the last mapping expired";
   if (timer?.endedAgoNs !== undefined) text += ` ${seconds(timer.endedAgoNs)} ago`;
-  const cause = timer === undefined || event === "flushed" ? key : seconds(timer.timeoutNs);
+  const phase = timer?.key === "transitory" ? "transitory, " : "";
+  const cause = timer === undefined || event === "flushed" ? key : phase + seconds(timer.timeoutNs);
   return `${text} (${preset}${cause === undefined ? "" : `: ${cause}`})${reset ? ", sent RST" : ""}`;
 }

@@ -1,5 +1,6 @@
 /** Measures with `diff` what a fix opens besides the failed request, and what it closes. */
 
+import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
 import { tunnelLeak } from "../check/tunnel-leaks.ts";
@@ -99,19 +100,25 @@ function editsFilter({ remedy: { steps, effect } }: Move): boolean {
 const rangeText = ({ sources, destinations, ports, protocol }: ReachRanges) =>
   `${ports[0]}/${protocol} of ${destinations[0]} from ${sources[0]}`;
 
-/** Measures with the conntrack limits of `after` in both labs. A full table is no policy, and hides what the rules allow. */
+/** Measures with the conntrack limits and NAT quotas of `after` in both labs. A full table is no policy, and hides what the rules allow. */
 function withSameCapacity<T>(before: Lab, after: Lab, measure: () => T): T {
-  const tables = [...before.machines]
-    .filter(([name, { isOn }]) => isOn && after.machine(name).isOn)
-    .map(([name, { hostNs }]) => {
-      const { limits } = conntrackOf(hostNs);
-      return { limits, old: limits.max, now: conntrackOf(after.machine(name).hostNs).limits.max };
-    });
+  const running = [...before.machines].filter(([name, { isOn }]) => isOn && after.machine(name).isOn);
+  const gateways = running.flatMap(([name, { hostNs }]) => {
+    const table = natGatewayOf(hostNs)?.table;
+    const quota = natGatewayOf(after.machine(name).hostNs)?.settings.quota;
+    return table === undefined || quota === undefined ? [] : { table, old: table.settings, quota };
+  });
+  const tables = running.map(([name, { hostNs }]) => {
+    const { limits } = conntrackOf(hostNs);
+    return { limits, old: limits.max, now: conntrackOf(after.machine(name).hostNs).limits.max };
+  });
   for (const { limits, now } of tables) limits.max = now;
+  for (const { table, old, quota } of gateways) table.settings = { ...old, quota };
   try {
     return measure();
   } finally {
     for (const { limits, old } of tables) limits.max = old;
+    for (const { table, old } of gateways) table.settings = old;
   }
 }
 

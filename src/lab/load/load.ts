@@ -105,7 +105,7 @@ class Load {
     const figures = this.tally.figures();
     const isDown = figures.outages.at(-1)?.recovered === false;
     for (const note of [...assumedPortNotes(lab, sinceNs), ...this.client.portNotes()]) lab.notes.add(note);
-    const exhaustions = isDown ? [] : this.outlook.exhaustions((pool) => this.client.owns(pool));
+    const exhaustions = isDown ? [] : this.outlook.exhaustions(sinceNs, (pool) => this.client.owns(pool));
     const schedule = this.schedule.finish();
     const clusters = this.services.clusters();
     const evictionNs = staysDown(figures) ? lastEvictionNs(lab, clusters, this.client.addresses) : null;

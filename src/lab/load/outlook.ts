@@ -19,6 +19,9 @@ const MIN_PERIOD_NS = SEC / 2;
 
 const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
 
+const hasRefused = ({ history }: Pool["ns"], key: Pool["gatewayKey"], sinceNs: number): boolean =>
+  history.events(sinceNs).some(({ kind, setting }) => kind === "refused" && setting === key);
+
 export class Outlook {
   private readonly lab: Lab;
   private readonly plan: LoadPlan;
@@ -59,18 +62,19 @@ export class Outlook {
   }
 
   /** Call it when the last request has ended. It returns the first pool of each kind and place to fill. */
-  exhaustions(isExempt: (pool: Pool) => boolean): Exhaustion[] {
+  exhaustions(sinceNs: number, isExempt: (pool: Pool) => boolean): Exhaustion[] {
     const { lab, plan, requests } = this;
     const lengthNs = startNsOf(requests, plan.rate);
     if (lengthNs < MIN_PERIOD_NS) return [];
     const pools = poolsOf(lab).filter((pool) => !isExempt(pool));
     const all = forecast(this.first, pools, { endNs: lab.sim.now, lengthNs, requests }).map(
-      ({ pool: { kind, ns, setting, limit }, afterNs }): Exhaustion => ({
+      ({ pool: { kind, ns, setting, limit, gatewayKey }, afterNs }): Exhaustion => ({
         kind,
         place: placeText({ machine: ns.kernel.name, netns: ns.name }),
         setting,
         limit,
         atMs: Math.round(msOf(plan.durationNs + afterNs)),
+        ...(hasRefused(ns, gatewayKey, sinceNs) ? { isRepeated: true } : {}),
       }),
     );
     all.push(...this.ruleExhaustions());

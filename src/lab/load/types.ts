@@ -91,6 +91,8 @@ export interface LoadInterval {
 
 /** A table, port range or firewall limit that would run out after the end of the load, at the same rate. */
 export interface Exhaustion {
+  /** Present if these ports of a NAT gateway have already run out during the load. */
+  readonly isRepeated?: true;
   readonly kind: "conntrack" | "local-ports" | "nat-ports" | "ipvs" | "rule-packets" | "rule-bytes";
   /** A machine, or a namespace such as `web.1 on n1`. */
   readonly place: string;

@@ -41,7 +41,7 @@ export const poolText = ({ kind, limit, place }: Exhaustion): string =>
   `the ${limit} ${POOL_NOUNS[kind]} of ${place}`;
 
 const exhaustionText = (one: Exhaustion): string =>
-  `At this rate, ${poolText(one)} run out after about ${Math.round(one.atMs / 1000)} s (limit: ${one.setting}).`;
+  `At this rate, ${poolText(one)} run out${one.isRepeated ? " again" : ""} after about ${Math.round(one.atMs / 1000)} s (limit: ${one.setting}).`;
 
 /** Returns the sentences about what follows the end of a load. */
 export const outlookTexts = ({ obstacles, evictionMs, exhaustions }: LoadResult): string[] => [
