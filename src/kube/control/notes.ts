@@ -91,6 +91,9 @@ function* spreadNotes(constraints: readonly Record<string, unknown>[]): Generato
     yield [...note, "change"];
 }
 
+/** The sysctls that decide how long idle connections last. */
+const IDLE_SYSCTL = /\bnet[./](?:ipv4[./]tcp_keepalive_|netfilter[./]nf_conntrack_\w*timeout)/;
+
 function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<Note> {
   const securityContext = { sysctls: sysctlsOf(spec).skipped };
   const json = JSON.stringify([metadata?.annotations, { ...spec, securityContext }]);
@@ -105,8 +108,15 @@ function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<
   if (json.includes('"postStart":')) yield [...hooks, "start"];
   for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield [...note, "traffic"];
   yield* spreadNotes([Object(spec).topologySpreadConstraints ?? []].flat().map(Object));
-  if (spec.initContainers?.some(({ restartPolicy }) => restartPolicy !== "Always"))
-    yield ["the init containers", "they are skipped", "none"];
+  const skipped = spec.initContainers?.filter(({ restartPolicy }) => restartPolicy !== "Always") ?? [];
+  if (IDLE_SYSCTL.test(JSON.stringify(skipped.map(({ command, args }) => [command, args]))))
+    yield [
+      "the init containers",
+      "they are skipped, so move their sysctls to `securityContext.sysctls`",
+      "any",
+      "traffic",
+    ];
+  else if (skipped.length > 0) yield ["the init containers", "they are skipped", "none"];
 }
 
 function* serviceNotes(service: Service): Generator<Note> {

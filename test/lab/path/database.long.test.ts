@@ -79,3 +79,63 @@ test.each([
   expect(cluster.run(`kubectl exec a -- sysctl -n ${name}`).trim()).toBe(seconds);
   expect(cluster.lab.notes).toHaveLength(notes);
 });
+
+const REDIS = "-v /root/db.conf:/etc/redis.conf redis redis-server /etc/redis.conf";
+const MARIADB = "-v /root/db.conf:/etc/mysql/conf.d/db.cnf mariadb";
+
+test.each([
+  [REDIS, "# timeout 60", true],
+  [REDIS, 'tcp-keepalive 60\nTCP-KEEPALIVE "0"', false],
+  [`${REDIS} --tcp-keepalive 60`, "tcp-keepalive 0", true],
+  [REDIS, "timeout 390", false],
+  [REDIS, "timeout 410", true],
+  ["-e REDIS_EXTRA_FLAGS='--tcp-keepalive 0' bitnami/redis", "", false],
+  ["-e REDIS_EXTRA_FLAGS='--tcp-keepalive 0' redis", "", true],
+  [MARIADB, "", false],
+  [MARIADB, "[mysqld]\ntcp_keepalive_time = 60\n[other]\nwait_timeout=9", true],
+  [`${MARIADB} --wait_timeout=390`, "[mysqld]\ntcp_keepalive_time = 60", false],
+])("an idle connection to `%s` with %j survives: %s", (args, config, survives) => {
+  const source = sourceOf().replace(SERVER, "$&, docker: true");
+  const lab = createLab({ source, files: { "db.conf": config } });
+  lab.shell("srv", `docker run -d -p 7000:${args.includes("redis") ? 6379 : 3306} ${args}; sleep 1`);
+  expect(lab.shell("app", `curl -s ${SERVER}:7000`).status).toBe(0);
+  expect(lab.shell("app", `${QUERY} | socat - TCP:${SERVER}:7000`).stdout.includes("200 OK")).toBe(survives);
+});
+
+test("a database that a script starts is noted", () => {
+  const lab = createLab({ source: sourceOf("app$ docker run -d redis sh -c redis-server; sleep 1") });
+  expect(lab.notes.join()).toContain("redis-server in a script");
+});
+
+test("a path starts at a swarm service or a Deployment by its name", () => {
+  const source = sourceOf(
+    "app$ docker swarm init",
+    "app$ docker service create --name shop alpine sleep 99d",
+  );
+  expect(createLab({ source }).check({ from: "app/shop", to: `${SERVER}:1` }).from).toContain("shop");
+  const cluster = new ClusterLab();
+  cluster.run("kubectl create deployment shop --image app --replicas 2");
+  expect(cluster.lab.check({ from: "n1/shop", to: "10.1.0.1:1" }).from).toContain("shop");
+});
+
+test.each([
+  ["2000 2009", "2000\t2009"],
+  ["2009 2000", "32768\t60999"],
+])("a pod with the port range %s has %j", (value, range) => {
+  const cluster = new ClusterLab();
+  const name = "net.ipv4.ip_local_port_range";
+  cluster.apply(pod("a", `securityContext: { sysctls: [{ name: ${name}, value: ${value} }] }`));
+  expect(cluster.run(`kubectl exec a -- sysctl -n ${name}`)).toBe(range);
+});
+
+test.each([
+  ["net.ipv4.tcp_keepalive_time=60", 1],
+  ["net.core.somaxconn=1024", 0],
+])("an init container that sets %s leaves %i doubts", (setting, count) => {
+  const cluster = new ClusterLab();
+  cluster.apply(
+    pod("a", `nodeName: n1, initContainers: [{ name: i, image: alpine, command: [sysctl, -w, ${setting}] }]`),
+  );
+  cluster.run("whoami --port 80 &", "client");
+  expect(cluster.lab.check({ from: "n1/a", to: "10.1.0.1:80" }).doubts).toHaveLength(count);
+});
