@@ -3,7 +3,13 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import { GO_KEEP_ALIVE, type KeepAlive } from "../socket.ts";
-import { originalOf, type ServerSettings, type ServerStart, serverSettingsOf } from "./server-settings.ts";
+import {
+  hasUnreadConfig,
+  originalOf,
+  type ServerSettings,
+  type ServerStart,
+  serverSettingsOf,
+} from "./server-settings.ts";
 
 type Setting = (settings: ServerSettings, ns: NetNs) => KeepAlive | undefined;
 
@@ -62,6 +68,12 @@ function idleTimeoutSec(program: string, settings: ServerSettings): number {
 export function idleOptionsOf(start: ServerStart, ns: NetNs): { keepAlive?: KeepAlive; idleNs?: number } {
   const program = originalOf(start.program);
   const settings = serverSettingsOf(start);
+  if (hasUnreadConfig(start))
+    ns.kernel.noteNotModelled(
+      `a configuration file of ${program}`,
+      "if it sets keepalives or an idle timeout, give those as arguments",
+      "none",
+    );
   return {
     keepAlive: SERVERS.get(program)?.(settings, ns),
     idleNs: idleTimeoutSec(program, settings) * SEC || undefined,

@@ -23,6 +23,10 @@ const FORKS: ReadonlyMap<string, string> = new Map([
 /** Returns the program whose settings a fork shares, or else the program itself. */
 export const originalOf = (program: string): string => FORKS.get(program) ?? program;
 
+const DATABASES: readonly string[] = ["redis-server", "mysqld", "mongod", "postgres"];
+
+export const isDatabase = (program: string): boolean => DATABASES.includes(originalOf(program));
+
 const OPTION = /(?:^| )(?:--|-c ?)([\w-]+)[= ](\d+)/g;
 const LINE = /^[ \t]*([\w-]+)[ \t=]+["']?(\d+)/gm;
 
@@ -56,6 +60,19 @@ function configTexts(start: ServerStart): string[] {
   if (program !== "redis-server") return [];
   const path = start.argv.find((word) => word.endsWith(".conf"));
   return path === undefined ? [] : [start.files.get(path) ?? ""];
+}
+
+const CONFIG_PATH = /^\/etc\/my(?:sql|\.cnf)|(?:redis|valkey|postgresql)\.conf$/;
+/** Matches a missing file, the placeholder of a filtered copy, and a reference to another file. */
+const INCOMPLETE = /^\s*(?:redacted\d*\s*)?$|(?:^|\n)\s*include\s/;
+
+/** Reports whether a database has a configuration file whose settings {@link serverSettingsOf} may lack. */
+export function hasUnreadConfig(start: ServerStart): boolean {
+  const { program, argv, mounts } = start;
+  if (!isDatabase(program) || program === "mongod") return false;
+  const texts = configTexts(start);
+  if (texts.length > 0) return texts.some((text) => INCOMPLETE.test(text));
+  return [...argv, ...mounts.map(({ target }) => target)].some((word) => CONFIG_PATH.test(word));
 }
 
 /** Bitnami's images append these variables to the command line. */

@@ -102,6 +102,18 @@ test.each([
   expect(lab.shell("app", `${QUERY} | socat - TCP:${SERVER}:7000`).stdout.includes("200 OK")).toBe(survives);
 });
 
+test.each([
+  [REDIS, "timeout 60", false],
+  [REDIS, "timeout 60\ninclude /etc/more.conf", true],
+  ["redis redis-server /etc/missing.conf", "", true],
+  ["-v /root/db.conf:/etc/postgresql.conf postgres", "tcp_keepalives_idle = 60", true],
+  [MARIADB, "[mysqld]\nskip-name-resolve", false],
+])("`%s` with %j has a note on an unread file: %s", (args, config, isNoted) => {
+  const source = sourceOf(`app$ docker run -d ${args}; sleep 1`);
+  const { notes } = createLab({ source, files: { "db.conf": config } });
+  expect(notes.join().includes("a configuration file")).toBe(isNoted);
+});
+
 test("a database that a script starts is noted", () => {
   const lab = createLab({ source: sourceOf("app$ docker run -d redis sh -c redis-server; sleep 1") });
   expect(lab.notes.join()).toContain("redis-server in a script");

@@ -1,5 +1,7 @@
 /** Replaces the parts of a stack that need real programs or plugins. */
+
 import { stringify } from "yaml";
+import { isDatabase } from "../../../host/images/server-settings.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import type { Service, Stack } from "./load.ts";
 import { configText } from "./routes.ts";
@@ -14,7 +16,8 @@ export function overridesOf(
     const argv = [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
     const changes: Record<string, unknown> = {};
     if (isStandIn(service)) {
-      if (/^[^-]/.test(argv[0] ?? "")) changes.entrypoint = "stand-in";
+      // A database keeps its command, which selects its keepalives and idle timeout.
+      if (/^[^-]/.test(argv[0] ?? "") && !isDatabase(argv[0])) changes.entrypoint = "stand-in";
     } else if (
       proxy === undefined &&
       ports.length === 0 &&

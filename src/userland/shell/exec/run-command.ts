@@ -8,6 +8,7 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { MS } from "../../../engine/sim/sim.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
+import { isDatabase } from "../../../host/images/server-settings.ts";
 import { type Coroutine, KilledError, type Process, sleep } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { lacksBuiltin } from "../../command/dialect.ts";
@@ -82,9 +83,6 @@ export function runProgram(shell: RunningShell, words: readonly string[], io: Io
   return recorded(shell, words, io, lookUpAndRun);
 }
 
-/** Their images have these programs, but a stand-in runs only as the main program. */
-const DATABASE_SERVER = /^(?:redis-server|valkey-server|mysqld|mariadbd|mongod|postgres)$/;
-
 function* lookUpAndRun(
   shell: RunningShell,
   words: readonly string[],
@@ -111,7 +109,8 @@ function* lookUpAndRun(
   const tool = shell.context.userland?.tools.get(name) ?? shell.context.tools.get(name);
   if (tool !== undefined) return yield* runExternal(shell, name, tool, argv, io, record);
   if (UNMODELLED.has(name)) throw new NotModelledError(`the command ${name}`);
-  if (shell.context.userland !== undefined && DATABASE_SERVER.test(name))
+  // The image has this program, but a stand-in runs only as the main program.
+  if (shell.context.userland !== undefined && isDatabase(name))
     shell.context.machine.kernel.noteNotModelled(
       `${name} in a script`,
       "it does not start, so make it the container's command",
