@@ -1,4 +1,5 @@
 /** Recognizes HTTP/1 and TLS messages by the first bytes of a TCP segment. Nothing is reassembled. */
+import { asciiText } from "../../host/ascii.ts";
 import type { Frames } from "./frames.ts";
 
 /** The values of `Frames.message`. An HTTP response has its status, and a fatal alert has `TLS_ALERT` plus its description. */
@@ -19,7 +20,6 @@ const [MINOR_VERSION, RECORD_LENGTH, RECORD_BODY] = [2, 3, 5];
 const [CLIENT_HELLO, FATAL] = [1, 2];
 const ALERT_BYTES = 2;
 const MAX_HEADER_BYTES = 512;
-const latin1 = new TextDecoder("latin1");
 
 /** Sets the `message` of a segment whose captured payload lies between `off` and `end`. */
 export function readMessage(frames: Frames, frame: number, view: DataView, off: number, end: number): void {
@@ -39,7 +39,7 @@ export function readMessage(frames: Frames, frame: number, view: DataView, off: 
 }
 
 function readResponse(frames: Frames, frame: number, bytes: Uint8Array): void {
-  const [header] = latin1.decode(bytes).split("\r\n\r\n", 1);
+  const [header] = asciiText(bytes).split("\r\n\r\n", 1);
   const status = /^HTTP\/1\.[01] ([1-5]\d\d)/.exec(header);
   if (status === null) return;
   frames.message[frame] = Number(status[1]);
