@@ -260,10 +260,16 @@ export function createFile(path: string, content: string): void {
  * do not allow new directories, such as /proc.
  */
 export function makeDirectory(path: string): void {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return;
+  const exists = (): boolean => statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  if (exists()) return;
   const parent = dirname(path);
   if (parent !== path) makeDirectory(parent);
-  mkdirSync(path);
+  try {
+    mkdirSync(path);
+  } catch (error) {
+    // Parallel runs create their common parent at the same time.
+    if (!exists()) throw error;
+  }
 }
 
 /** Writes a file, creating its parent directories. */
