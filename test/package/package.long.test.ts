@@ -151,7 +151,7 @@ test("the error for a missing lab file points to the package's lab of that name"
   expect(installed.meshwire("run", "captures/ingress.md")).toMatchObject({
     status: 2,
     stderr: expect.stringMatching(
-      /No such file or directory.* node_modules\/meshwire\/captures\/ingress\.md\b/,
+      /No such file or directory.* node_modules\/meshwire\/captures\/ingress\.md\b/s,
     ),
   });
 });
