@@ -38,7 +38,8 @@ function run(script = "src/cli/bin.js") {
   return { status, stdout, stderr };
 }
 
-const writeMain = (code: string) => writeFileSync(join(checkout, "src/cli/main.ts"), code);
+const writeMain = (code: string) =>
+  writeFileSync(join(checkout, "src/cli/main.ts"), `${code}\nexport function setCodeForThreads() {}`);
 
 test("the command rebuilds only after an edit, and never runs a stale bundle", () => {
   const builtMs = () => statSync(join(checkout, "dist/cli/main.cjs")).mtimeMs;
