@@ -46,7 +46,7 @@ export interface Signs {
 export interface Signal {
   /** Null for a RST. */
   readonly icmp: string | null;
-  /** The sender of an ICMP error outside a tunnel. A RST has the peer's address, whoever sent it. */
+  /** The sender of an ICMP error outside a tunnel. A RST has the peer's address, even if a firewall sent it. */
   readonly from: string | null;
   readonly file: string;
   readonly frame: number;
