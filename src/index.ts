@@ -1,10 +1,6 @@
 /** `meshwire`: labs with Docker Swarm and a shell on each machine, and the packet API of `meshwire/engine`. */
 export * from "./engine/index.ts";
-export type { LabHandle, LabOptions } from "./lab/api/create-lab.ts";
-export { createLab } from "./lab/api/create-lab.ts";
-export type { BenchFigures, NetworkFigures, PathFigures } from "./lab/bench/types.ts";
 export type { Cause, CauseCode, FixCommand } from "./lab/diagnosis/types.ts";
-export type { ExplainProgress, Explanation, Fix } from "./lab/explain/types.ts";
 export type { CommandResult } from "./lab/file/command-result.ts";
 export type {
   ImageTopology,
@@ -14,11 +10,15 @@ export type {
   TunnelTopology,
 } from "./lab/file/topology.ts";
 export type { ShellResult } from "./lab/live/results.ts";
-export type * from "./lab/load/types.ts";
-export type * from "./lab/path/types.ts";
 export type * from "./lab/reach/types.ts";
-export { bisect, changedVerdicts, shrink, sweep, sweepCsv, sweepJunit } from "./lab/sweep/library.ts";
-export type { SweepResult, SweepRun, Verdict } from "./lab/sweep/result.ts";
-export type * from "./lab/sweep/types.ts";
 export type { Doubt, Judgement } from "./lab/verdict.ts";
+export type { LabHandle, LabOptions } from "./library/create-lab.ts";
+export { createLab } from "./library/create-lab.ts";
+export type { BenchFigures, NetworkFigures, PathFigures } from "./questions/bench/types.ts";
+export type { ExplainProgress, Explanation, Fix } from "./questions/explain/types.ts";
+export type * from "./questions/load/types.ts";
+export type * from "./questions/path/types.ts";
+export { bisect, changedVerdicts, shrink, sweep, sweepCsv, sweepJunit } from "./questions/sweep/library.ts";
+export type { SweepResult, SweepRun, Verdict } from "./questions/sweep/result.ts";
+export type * from "./questions/sweep/types.ts";
 export { ScenarioError } from "./util/errors.ts";

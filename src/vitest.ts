@@ -4,10 +4,10 @@ import { expect } from "vitest";
 import type { Fate, Headers, Journey } from "./engine/trace/journey.ts";
 import { aJourney, formatJourney, placeText } from "./engine/trace/journey-text.ts";
 import { formatIp6Words, parseIp6Words } from "./engine/wire/address.ts";
-import type { LabHandle } from "./lab/api/create-lab.ts";
 import { reachText } from "./lab/reach/text.ts";
 import type { ReachQuery } from "./lab/reach/types.ts";
 import { type Doubt, formatDoubts, type Judgement, judge } from "./lab/verdict.ts";
+import type { LabHandle } from "./library/create-lab.ts";
 import { anInteger, aString, badArgument, partialOptions } from "./util/arguments.ts";
 
 /** The fields of a drop that `toBeDropped` compares. `at` is `MACHINE` or `MACHINE/NETNS`. */

@@ -11,7 +11,7 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), "..");
  * that share a row do not import each other. `*` stands for the directory's other files.
  */
 const LAYERS: Readonly<Record<string, string>> = {
-  src: "util < engine < host, analysis < swarm, kube < userland < lab < * < web < cli",
+  src: "util < engine < host, analysis < swarm, kube < userland < lab < questions < report, prompt, library < * < web < cli",
   "src/engine":
     "wire, sim < libxtables < core < sched < inet < ipv4 < ipv6 < socket < tcp < xfrm < netfilter < iptables < drivers < vxlan < bridge < ipvs < ctl < iptables-cli < nat-gateway < packet < pcap < trace < * < api < index.ts",
   "src/swarm":
@@ -22,7 +22,8 @@ const LAYERS: Readonly<Record<string, string>> = {
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
-    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file < explain < bench < path < example < prompt < load < api < report, sweep < stitch",
+    "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file",
+  "src/questions": "dump-request.ts, ends.ts < explain < bench < path < load, sweep < stitch",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */
@@ -83,7 +84,7 @@ function hits(
 const LIBRARY = SRC.filter(({ path }) => !/^src\/(cli|web)\//.test(path));
 
 /** Each page is a bundle of its own, so pages share components whatever their layers. */
-const isPage = (path: string) => /^src\/lab\/\w+\/page\//.test(path);
+const isPage = (path: string) => /^src\/(questions\/\w+|report)\/page\//.test(path);
 
 describe.each(Object.keys(LAYERS))("the layers of %s", (directory) => {
   const isInside = (path: string) => path.startsWith(`${directory}/`);
@@ -110,7 +111,9 @@ describe.each(Object.keys(LAYERS))("the layers of %s", (directory) => {
 });
 
 describe("the lab outside lab/swarm", () => {
-  const files = SRC.filter(({ path }) => /^src\/lab\/(?!swarm\/)/.test(path));
+  const files = SRC.filter(({ path }) =>
+    /^src\/(lab\/(?!swarm\/)|questions|report|prompt|library)/.test(path),
+  );
 
   it("reaches Docker only through the registry", () => {
     const docker = files.flatMap((source) =>
@@ -164,6 +167,7 @@ describe("imports of values", () => {
     const graph = new Map<string, Set<string>>();
     for (const source of SRC)
       for (const target of valueImports(source)) {
+        if (isPage(source.path) && isPage(target)) continue;
         const paths = [source.path.split("/"), target.split("/")];
         const depth = paths[0].findIndex((part, i) => part !== paths[1][i]) + 1;
         const [from, to] = paths.map((parts) => parts.slice(0, depth).join("/"));
@@ -175,9 +179,9 @@ describe("imports of values", () => {
 
 describe("the report's browser page", () => {
   it("imports only the report's data types and the wire accessors", () => {
-    const page = SRC.filter(({ path }) => path.startsWith("src/lab/report/page/"));
+    const page = SRC.filter(({ path }) => path.startsWith("src/report/page/"));
     const allowed =
-      /^src\/(lab\/report\/page|engine\/wire)\/|^src\/(lab\/report\/(model|drop|duration-text)|engine\/(trace\/journey|packet\/headers))\.ts$/;
+      /^src\/(report\/page|engine\/wire)\/|^src\/(report\/(model|drop)|util\/duration-text|engine\/(trace\/journey|packet\/headers))\.ts$/;
     expect(page.flatMap((source) => imports(source).filter((target) => !allowed.test(target)))).toEqual([]);
   });
 });

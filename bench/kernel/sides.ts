@@ -8,7 +8,7 @@ import { KernelTwin } from "../../src/cli/bench/kernel/twin.ts";
 import type { NetDevice } from "../../src/engine/core/net-device.ts";
 import type { NetNs } from "../../src/engine/core/net-ns.ts";
 import { MS } from "../../src/engine/sim/sim.ts";
-import { namespaceName } from "../../src/lab/bench/target.ts";
+import { namespaceName } from "../../src/questions/ends.ts";
 import { ENTRY_ADDRESS, IngressLab, TCP_PORT, UDP_PORTS } from "../ingress-lab.ts";
 import { MESSAGE_BYTES, WRITE_BYTES } from "../tcp-workloads.ts";
 import type { Tcpdumps } from "./tcpdumps.ts";

@@ -1,7 +1,7 @@
 /** The messages between the page and its workers. */
 import type { Cause, FixCommand } from "../lab/diagnosis/types.ts";
-import type { ExplainProgress, Explanation, Request } from "../lab/explain/types.ts";
-import type { Report, ReportCapture } from "../lab/report/model.ts";
+import type { ExplainProgress, Explanation, Request } from "../questions/explain/types.ts";
+import type { Report, ReportCapture } from "../report/model.ts";
 import type { JournalEntry, LabSource, Work } from "./work.ts";
 
 /** An error in a lab file. */

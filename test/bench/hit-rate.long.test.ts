@@ -4,9 +4,9 @@ import { measureCacheUse } from "../../src/cli/bench/cache-use.ts";
 import { networkView } from "../../src/engine/api/network.ts";
 import { MS } from "../../src/engine/sim/sim.ts";
 import { xfrmOf } from "../../src/engine/xfrm/xfrm-net.ts";
-import { defaultSource, defaultTarget } from "../../src/lab/bench/defaults.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
+import { defaultSource, defaultTarget } from "../../src/questions/bench/defaults.ts";
 import { PROFILE_NAMES } from "../../src/swarm/profile/profiles.ts";
 
 function swarm(profile: string, commands: string): LiveLab {

@@ -13,8 +13,8 @@ import {
 import { KernelTwin } from "../../src/cli/bench/kernel/twin.ts";
 import { TcpTraffic } from "../../src/cli/bench/tcp-traffic.ts";
 import { UdpTraffic } from "../../src/cli/bench/udp-traffic.ts";
-import { sourceOf, targetOf } from "../../src/lab/bench/target.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { sourceOf, targetOf } from "../../src/questions/ends.ts";
 import { programPath, requires } from "../support/requires.ts";
 
 const FLOWS = 4;

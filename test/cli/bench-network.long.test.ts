@@ -4,10 +4,10 @@ import { describe, expect, test } from "vitest";
 import { comparisonText } from "../../src/cli/bench/comparison.ts";
 import type { BenchRun } from "../../src/cli/bench/run.ts";
 import { createLab } from "../../src/index.ts";
-import { changesOf, mismatchDoubts, readBaseline } from "../../src/lab/bench/baseline.ts";
-import { measureNetwork } from "../../src/lab/bench/network.ts";
-import { sourceOf, targetOf } from "../../src/lab/bench/target.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { changesOf, mismatchDoubts, readBaseline } from "../../src/questions/bench/baseline.ts";
+import { measureNetwork } from "../../src/questions/bench/network.ts";
+import { sourceOf, targetOf } from "../../src/questions/ends.ts";
 import { numberText } from "../../src/util/number-text.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");

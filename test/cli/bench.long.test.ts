@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { type BenchResult, measure } from "../../src/cli/bench/measure.ts";
 import { emulatorLines } from "../../src/cli/bench/report.ts";
-import { dropCountJson } from "../../src/lab/bench/delivery.ts";
-import { sourceOf, targetOf } from "../../src/lab/bench/target.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { dropCountJson } from "../../src/questions/bench/delivery.ts";
+import { sourceOf, targetOf } from "../../src/questions/ends.ts";
 import { importedSite } from "../same/sites.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 

@@ -2,9 +2,9 @@
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { LoadResult } from "../../src/lab/load/types.ts";
-import type { PathLimits } from "../../src/lab/path/types.ts";
-import { chain, SERVER } from "../lab/path/labs.ts";
+import type { LoadResult } from "../../src/questions/load/types.ts";
+import type { PathLimits } from "../../src/questions/path/types.ts";
+import { chain, SERVER } from "../questions/path/labs.ts";
 import { withJson } from "./cross-program.ts";
 import { tempDirectory } from "./program.ts";
 

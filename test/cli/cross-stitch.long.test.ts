@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Headers, Hop, Journey } from "../../src/engine/trace/journey.ts";
-import type { ConnectionResult, FormResult, LinkResult, Outcome } from "../../src/lab/stitch/types.ts";
+import type { ConnectionResult, FormResult, LinkResult, Outcome } from "../../src/questions/stitch/types.ts";
 import { block } from "../lab/import/round-trip/collect.ts";
 import { EXAMPLES, type Example, endpoint, labText } from "./cross-inputs.ts";
 import { meshwire, withJson } from "./cross-program.ts";

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import type { LoadRun } from "../../src/lab/load/comparison.ts";
+import type { LoadRun } from "../../src/questions/load/comparison.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();

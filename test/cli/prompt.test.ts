@@ -11,8 +11,8 @@ import { Transcript } from "../../src/cli/prompt/transcript.ts";
 import { NODE_WALL_CLOCK } from "../../src/cli/wall-clock.ts";
 import { SEC } from "../../src/engine/sim/sim.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
-import { Dispatcher } from "../../src/lab/prompt/dispatcher.ts";
-import { oneLine } from "../../src/lab/prompt/one-line.ts";
+import { Dispatcher } from "../../src/prompt/dispatcher.ts";
+import { oneLine } from "../../src/prompt/one-line.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "meshwire-prompt-"));
 afterAll(() => rmSync(directory, { recursive: true }));

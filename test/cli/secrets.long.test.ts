@@ -6,7 +6,7 @@ import { readLabFile } from "../../src/cli/io/files.ts";
 import { ownLab } from "../../src/cli/web/own-lab.ts";
 import { resultDocument } from "../../src/lab/file/result-document.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
-import { ReportBuilder } from "../../src/lab/report/report.ts";
+import { ReportBuilder } from "../../src/report/report.ts";
 import { labFile } from "../web/labs.ts";
 import { runLabFrom } from "./new-lab.ts";
 import { leaksIn, MANIFESTS, planted, STACK } from "./planted.ts";

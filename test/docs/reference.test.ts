@@ -33,7 +33,7 @@ function exportsOf(file: string): string[] {
   ];
 }
 
-// The table of NAT limits takes seconds, so test/lab/path/presets.long.test.ts compares it.
+// The table of NAT limits takes seconds, so test/questions/path/presets.long.test.ts compares it.
 test.each(
   manualPages().filter(({ text }) => /<!-- generated(?!: nat-limits)/.test(text)),
 )("the generated parts of $path are up to date (npm run docs)", async (page) => {

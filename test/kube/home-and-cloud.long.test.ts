@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { checkLab } from "../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
-import { conclusionsOf } from "../../src/lab/load/comparison.ts";
+import { conclusionsOf } from "../../src/questions/load/comparison.ts";
 
 const PAGE = readFileSync(new URL("../../src/docs/how-to/plan-k3s.md", import.meta.url), "utf8");
 const HEALTHY = PAGE.replace(/client\$ curl.*\n.*\n/, "");

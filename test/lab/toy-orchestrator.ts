@@ -82,12 +82,12 @@ function toyOf(kind: OrchestratorKind, lab: Lab, image: string): Orchestrator {
 
 (ORCHESTRATORS as OrchestratorKind[]).unshift(toyKind());
 
-const { createLab } = await import("../../src/lab/api/create-lab.ts");
+const { createLab } = await import("../../src/library/create-lab.ts");
 const { checkLab } = await import("../../src/lab/check/check-lab.ts");
 const { tcpConnections } = await import("../../src/lab/diagnosis/summary.ts");
 const { LabFileRun, loadLabFile } = await import("../../src/lab/file/run.ts");
-const { complete } = await import("../../src/lab/prompt/complete.ts");
-const { MapBuilder } = await import("../../src/lab/report/network-map.ts");
+const { complete } = await import("../../src/prompt/complete.ts");
+const { MapBuilder } = await import("../../src/report/network-map.ts");
 
 const labFile = (keys: string, ...commands: string[]): string => `---
 segments:

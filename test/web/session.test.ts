@@ -1,6 +1,6 @@
 /** Tests the worker's session without a browser, on a wall clock that the test advances. */
 import { expect, test } from "vitest";
-import { explainRequest } from "../../src/lab/explain/explain.ts";
+import { explainRequest } from "../../src/questions/explain/explain.ts";
 import type { LabStatus, WorkerMessage } from "../../src/web/messages.ts";
 import { newWork, parseWork, type Work } from "../../src/web/work.ts";
 import { loadSource } from "../../src/web/worker/lab-source.ts";

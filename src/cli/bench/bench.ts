@@ -1,5 +1,6 @@
 /** `meshwire bench`: measures the path, the network and the emulator for each set-up of a lab file. */
 
+import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
 import {
   type Baseline,
   changesOf,
@@ -7,12 +8,11 @@ import {
   hadFreeEncryption,
   mismatchDoubts,
   readBaseline,
-} from "../../lab/bench/baseline.ts";
-import { dropCountJson } from "../../lab/bench/delivery.ts";
-import { faultOf } from "../../lab/bench/figures.ts";
-import type { BenchPageData } from "../../lab/bench/page/data.ts";
-import { failUsage } from "../../lab/bench/target.ts";
-import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+} from "../../questions/bench/baseline.ts";
+import { dropCountJson } from "../../questions/bench/delivery.ts";
+import { faultOf } from "../../questions/bench/figures.ts";
+import type { BenchPageData } from "../../questions/bench/page/data.ts";
+import { failUsage } from "../../questions/ends.ts";
 import { prepareOutputFile, readText, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import type { Terminal } from "../io/terminal.ts";

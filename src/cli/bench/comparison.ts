@@ -1,6 +1,6 @@
 /** The text that compares set-ups with each other, and with a baseline. */
 
-import type { Change } from "../../lab/bench/baseline.ts";
+import type { Change } from "../../questions/bench/baseline.ts";
 import {
   contrast,
   type Figure,
@@ -14,7 +14,7 @@ import {
   setUpText,
   titleOf,
   variedNames,
-} from "../../lab/bench/figures.ts";
+} from "../../questions/bench/figures.ts";
 import { aligned } from "../../util/aligned.ts";
 import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";

@@ -1,9 +1,9 @@
 /** Measures the figures of a set-up that do not depend on the real clock, so that any thread can do it. */
 import { basename } from "node:path";
-import type { SetUpFigures } from "../../lab/bench/figures.ts";
-import { measureNetwork } from "../../lab/bench/network.ts";
-import { namespaceName, targetText } from "../../lab/bench/target.ts";
 import type { Doubt } from "../../lab/verdict.ts";
+import type { SetUpFigures } from "../../questions/bench/figures.ts";
+import { measureNetwork } from "../../questions/bench/network.ts";
+import { namespaceName, targetText } from "../../questions/ends.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { Task } from "../launch/task.ts";
 import { type BenchOptions, openTraffic } from "./measure.ts";

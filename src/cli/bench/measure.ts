@@ -9,11 +9,16 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { DROP_DESCRIPTIONS } from "../../engine/trace/drop-text.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { type DropCount, lossText, traceDelivery } from "../../lab/bench/delivery.ts";
-import { failUsage, namespaceName } from "../../lab/bench/target.ts";
-import { type Endpoints, MAX_FLOWS, type Traffic, withoutRandomFaults } from "../../lab/bench/traffic.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { type DropCount, lossText, traceDelivery } from "../../questions/bench/delivery.ts";
+import {
+  type Endpoints,
+  MAX_FLOWS,
+  type Traffic,
+  withoutRandomFaults,
+} from "../../questions/bench/traffic.ts";
+import { failUsage, namespaceName } from "../../questions/ends.ts";
 import { SysError } from "../../util/errors.ts";
 import { median } from "../../util/median.ts";
 import { type CacheUse, measureCacheUse } from "./cache-use.ts";

@@ -1,6 +1,6 @@
 /** Formats the result of one set-up as text. */
 
-import { type DropCount, lossText } from "../../lab/bench/delivery.ts";
+import { type DropCount, lossText } from "../../questions/bench/delivery.ts";
 import {
   figureOf,
   KINDS,
@@ -8,8 +8,8 @@ import {
   quantityText,
   SAME_BOTH_WAYS,
   shownFigures,
-} from "../../lab/bench/figures.ts";
-import type { Protocol } from "../../lab/bench/target.ts";
+} from "../../questions/bench/figures.ts";
+import type { Protocol } from "../../questions/ends.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { CacheUse } from "./cache-use.ts";

@@ -1,6 +1,6 @@
 /** Times traffic in rounds, after V8 has optimised its path. Each round gives a CPU time per packet, in ns. */
 import { MS } from "../../engine/sim/sim.ts";
-import { BATCH, type Traffic } from "../../lab/bench/traffic.ts";
+import { BATCH, type Traffic } from "../../questions/bench/traffic.ts";
 import { median } from "../../util/median.ts";
 import { cpuNs, warmUp } from "./cpu-time.ts";
 

@@ -1,5 +1,5 @@
 /** The result of one set-up. */
-import type { SetUpFigures } from "../../lab/bench/figures.ts";
+import type { SetUpFigures } from "../../questions/bench/figures.ts";
 import type { KernelResult } from "./kernel/kernel.ts";
 import type { BenchResult } from "./measure.ts";
 

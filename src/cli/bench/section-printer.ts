@@ -1,6 +1,7 @@
 /** Prints each section of a benchmark's text as soon as it has been measured. */
-import { contrast, faultOf } from "../../lab/bench/figures.ts";
+
 import type { Doubt } from "../../lab/verdict.ts";
+import { contrast, faultOf } from "../../questions/bench/figures.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { printNote } from "../setup.ts";
 import { comparisonText } from "./comparison.ts";

@@ -1,14 +1,14 @@
 /** The set-ups of a benchmark: the lab file with each combination of the values of `--set`. */
 
-import { defaultSource, defaultTarget } from "../../lab/bench/defaults.ts";
-import { setUpText, variedNames } from "../../lab/bench/figures.ts";
-import { failEndpoint, failUsage, parseTarget, sourceOf, targetOf } from "../../lab/bench/target.ts";
-import type { Endpoints } from "../../lab/bench/traffic.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
-import { comparedRuns } from "../../lab/sweep/plan.ts";
-import type { SweepRun } from "../../lab/sweep/result.ts";
+import { defaultSource, defaultTarget } from "../../questions/bench/defaults.ts";
+import { setUpText, variedNames } from "../../questions/bench/figures.ts";
+import type { Endpoints } from "../../questions/bench/traffic.ts";
+import { failEndpoint, failUsage, parseTarget, sourceOf, targetOf } from "../../questions/ends.ts";
+import { comparedRuns } from "../../questions/sweep/plan.ts";
+import type { SweepRun } from "../../questions/sweep/result.ts";
 import { EndpointError, UsageError } from "../../util/errors.ts";
 import { readLabFile } from "../io/files.ts";
 import type { TaskTerminal } from "../launch/task.ts";

@@ -8,8 +8,8 @@ import { type Hook, type HookEntry, type HookFn, NF_INET_NUMHOOKS } from "../../
 import type { NetDevice, Tap } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addTap, removeTap } from "../../engine/pcap/tap.ts";
-import { namespaceName } from "../../lab/bench/target.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { namespaceName } from "../../questions/ends.ts";
 
 export interface PlaceTime {
   /** The namespace, as `machine/netns`. */

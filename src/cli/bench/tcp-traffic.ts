@@ -5,9 +5,8 @@ import { tcpBind, tcpClose, tcpConnect, tcpNewSock, tcpReadInto } from "../../en
 import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
-import { isPeerOf, tcpListeners } from "../../lab/bench/connection.ts";
-import { type Delivery, type DropCount, traceDelivery } from "../../lab/bench/delivery.ts";
-import { failUsage } from "../../lab/bench/target.ts";
+import { isPeerOf, tcpListeners } from "../../questions/bench/connection.ts";
+import { type Delivery, type DropCount, traceDelivery } from "../../questions/bench/delivery.ts";
 import {
   BATCH,
   type Counts,
@@ -18,7 +17,8 @@ import {
   REPLY_TIMEOUT_NS,
   type Traffic,
   waitUntilQuiet,
-} from "../../lab/bench/traffic.ts";
+} from "../../questions/bench/traffic.ts";
+import { failUsage } from "../../questions/ends.ts";
 
 const BACKLOG = 4096;
 const buffer = new Uint8Array(65_536);

@@ -3,7 +3,7 @@ import type { Sock } from "../../engine/socket/sock.ts";
 import { sockOf } from "../../engine/socket/sock.ts";
 import { UdpSock, udpOf } from "../../engine/socket/udp-sock.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { type Delivery, type DropCount, traceDelivery } from "../../lab/bench/delivery.ts";
+import { type Delivery, type DropCount, traceDelivery } from "../../questions/bench/delivery.ts";
 import {
   BATCH,
   type Counts,
@@ -14,7 +14,7 @@ import {
   REPLY_TIMEOUT_NS,
   type Traffic,
   waitUntilQuiet,
-} from "../../lab/bench/traffic.ts";
+} from "../../questions/bench/traffic.ts";
 import { SysError } from "../../util/errors.ts";
 
 export class UdpTraffic implements Traffic {

@@ -57,10 +57,10 @@ const LIBRARY = {
  */
 const PAGES = {
   entryPoints: Object.entries({
-    report: "src/lab/report",
-    sweep: "src/lab/sweep",
-    bench: "src/lab/bench",
-    load: "src/lab/load",
+    report: "src/report",
+    sweep: "src/questions/sweep",
+    bench: "src/questions/bench",
+    load: "src/questions/load",
     web: "src/web",
   }).flatMap(([name, directory]) => [
     { in: `${directory}/page/main.tsx`, out: `${name}/page` },

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { SEC } from "../../engine/sim/sim.ts";
 import { parseDuration } from "../../engine/sim/time-units.ts";
-import type { Shard } from "../../lab/sweep/plan.ts";
+import type { Shard } from "../../questions/sweep/plan.ts";
 import type { SweepFlags } from "../sweep/sweep.ts";
 import {
   type CommandContext,

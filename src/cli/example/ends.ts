@@ -2,20 +2,20 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
-import { machineAddress, type Protocol, parseTarget, targetText } from "../../lab/bench/target.ts";
 import { ranClient } from "../../lab/diagnosis/command-line.ts";
-import { likelyClients } from "../../lab/example/candidates.ts";
+import type { LabFileRun } from "../../lab/file/run.ts";
+import { parseAddresses, wordsOf } from "../../lab/reach/query.ts";
+import { placeOf } from "../../lab/reach/traced-rules.ts";
+import { likelyClients } from "../../prompt/example/candidates.ts";
 import {
   examplePaths,
   type PartialTarget,
   type PathSearch,
   unlessRejected,
-} from "../../lab/example/paths.ts";
-import { clientCommand, curlCommand, isHttps, statusAt, workingPage } from "../../lab/example/requests.ts";
-import { noServerText, type WordGroup } from "../../lab/example/text.ts";
-import type { LabFileRun } from "../../lab/file/run.ts";
-import { parseAddresses, wordsOf } from "../../lab/reach/query.ts";
-import { placeOf } from "../../lab/reach/traced-rules.ts";
+} from "../../prompt/example/paths.ts";
+import { clientCommand, curlCommand, isHttps, statusAt, workingPage } from "../../prompt/example/requests.ts";
+import { noServerText, type WordGroup } from "../../prompt/example/text.ts";
+import { machineAddress, type Protocol, parseTarget, targetText } from "../../questions/ends.ts";
 import { nearest } from "../../util/suggestion.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { TypedLine } from "../typed-line.ts";

@@ -2,18 +2,18 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { sourceOf } from "../../lab/bench/target.ts";
-import { likelyClients, type OwnRequest, ownRequests } from "../../lab/example/candidates.ts";
-import { awaitServers, unlessRejected } from "../../lab/example/paths.ts";
-import { noServerText, pastableCommand } from "../../lab/example/text.ts";
-import { withSurroundings } from "../../lab/file/dump-request.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespacesOf } from "../../lab/reach/sandbox.ts";
 import { placeOf } from "../../lab/reach/traced-rules.ts";
-import { comparedRuns } from "../../lab/sweep/plan.ts";
+import { likelyClients, type OwnRequest, ownRequests } from "../../prompt/example/candidates.ts";
+import { awaitServers, unlessRejected } from "../../prompt/example/paths.ts";
+import { noServerText, pastableCommand } from "../../prompt/example/text.ts";
+import { withSurroundings } from "../../questions/dump-request.ts";
+import { sourceOf } from "../../questions/ends.ts";
+import { comparedRuns } from "../../questions/sweep/plan.ts";
 import { nearest } from "../../util/suggestion.ts";
 import { wrap } from "../../util/wrap.ts";
 import { readLabOrDumps, rereadInputs } from "../io/lab-or-dumps.ts";

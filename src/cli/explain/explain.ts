@@ -1,15 +1,15 @@
 /** `meshwire explain`: prints why a command fails after a lab file, and a fix that was tried. */
 
-import { explainRequest } from "../../lab/explain/explain.ts";
-import { openedText } from "../../lab/explain/opened-text.ts";
-import type { Explanation, Fix } from "../../lab/explain/types.ts";
-import { withSurroundings } from "../../lab/file/dump-request.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
-import { commandText, printCause } from "../../lab/prompt/cause-text.ts";
-import { printWarnings } from "../../lab/prompt/check-text.ts";
-import type { Output } from "../../lab/prompt/output.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { commandText, printCause } from "../../prompt/cause-text.ts";
+import { printWarnings } from "../../prompt/check-text.ts";
+import type { Output } from "../../prompt/output.ts";
+import { withSurroundings } from "../../questions/dump-request.ts";
+import { explainRequest } from "../../questions/explain/explain.ts";
+import { openedText } from "../../questions/explain/opened-text.ts";
+import type { Explanation, Fix } from "../../questions/explain/types.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";

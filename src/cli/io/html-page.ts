@@ -1,7 +1,7 @@
 /** Combines data with the script and style sheet that the build has made for a page. */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { type PageContent, pageDocument } from "../../lab/report/document.ts";
+import { type PageContent, pageDocument } from "../../report/document.ts";
 import { PACKAGE_ROOT } from "../package-root.ts";
 import { readText } from "./files.ts";
 

@@ -2,15 +2,15 @@
 
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { withSurroundings } from "../../lab/file/dump-request.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
-import { FAILURE_MS, type LoadRun, runName } from "../../lab/load/comparison.ts";
-import { BrokenUrlError, runLoad } from "../../lab/load/load.ts";
-import { type LoadPlan, planLoad } from "../../lab/load/plan.ts";
-import type { LoadOptions } from "../../lab/load/types.ts";
-import type { SweepRun } from "../../lab/sweep/result.ts";
+import { withSurroundings } from "../../questions/dump-request.ts";
+import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
+import { BrokenUrlError, runLoad } from "../../questions/load/load.ts";
+import { type LoadPlan, planLoad } from "../../questions/load/plan.ts";
+import type { LoadOptions } from "../../questions/load/types.ts";
+import type { SweepRun } from "../../questions/sweep/result.ts";
 import { urlText } from "../../userland/net/curl/request.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";

@@ -2,20 +2,20 @@
 
 import { join } from "node:path";
 import { MS } from "../../engine/sim/sim.ts";
-import { setUpText, variedNames } from "../../lab/bench/figures.ts";
 import type { LabSpec } from "../../lab/lab.ts";
+import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { setUpText, variedNames } from "../../questions/bench/figures.ts";
 import {
   conclusionsOf,
   FAILURE_MS,
   type LoadReport,
   type LoadRun,
   runName,
-} from "../../lab/load/comparison.ts";
-import { singleFailures, startNsOf } from "../../lab/load/plan.ts";
-import { parseSite, type Site, siteFailures, sitesBySegment } from "../../lab/load/sites.ts";
-import { RECOVERY_NS } from "../../lab/load/tally.ts";
-import { comparedRuns } from "../../lab/sweep/plan.ts";
-import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+} from "../../questions/load/comparison.ts";
+import { singleFailures, startNsOf } from "../../questions/load/plan.ts";
+import { parseSite, type Site, siteFailures, sitesBySegment } from "../../questions/load/sites.ts";
+import { RECOVERY_NS } from "../../questions/load/tally.ts";
+import { comparedRuns } from "../../questions/sweep/plan.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { badArgument } from "../../util/arguments.ts";
 import { EndpointError } from "../../util/errors.ts";

@@ -1,6 +1,6 @@
 /** Prints what follows the end of a load, with one paragraph for the sentences that differ only in a few names. */
-import { type LoadRun, runName } from "../../lab/load/comparison.ts";
-import { outlookTexts } from "../../lab/load/wording.ts";
+import { type LoadRun, runName } from "../../questions/load/comparison.ts";
+import { outlookTexts } from "../../questions/load/wording.ts";
 import { addToGroup, indexBy } from "../../util/group-by.ts";
 import { wrap } from "../../util/wrap.ts";
 

@@ -1,8 +1,8 @@
 /** Says which seeds the runs of a load cover, and how far their outages differ. */
 
-import { setUpText, variedNames } from "../../lab/bench/figures.ts";
-import { type LoadRun, longestMs, runName, staysDown } from "../../lab/load/comparison.ts";
-import { secondsText } from "../../lab/load/wording.ts";
+import { setUpText, variedNames } from "../../questions/bench/figures.ts";
+import { type LoadRun, longestMs, runName, staysDown } from "../../questions/load/comparison.ts";
+import { secondsText } from "../../questions/load/wording.ts";
 import { indexBy } from "../../util/group-by.ts";
 
 export const seedsOf = (runs: readonly LoadRun[]): number[] =>

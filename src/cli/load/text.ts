@@ -1,7 +1,8 @@
 /** Prints the results of `meshwire load`: the history of a single run, or a table of several. */
 
 import { goDuration } from "../../engine/sim/time-units.ts";
-import { endsTooSoon } from "../../lab/load/chance.ts";
+import type { Output } from "../../prompt/output.ts";
+import { endsTooSoon } from "../../questions/load/chance.ts";
 import {
   type LoadReport,
   type LoadRun,
@@ -9,8 +10,8 @@ import {
   runName,
   staysDown,
   worstFirst,
-} from "../../lab/load/comparison.ts";
-import type { LoadPlan } from "../../lab/load/plan.ts";
+} from "../../questions/load/comparison.ts";
+import type { LoadPlan } from "../../questions/load/plan.ts";
 import {
   eventText,
   failuresText,
@@ -20,8 +21,7 @@ import {
   outageTitle,
   percentText,
   timeOf,
-} from "../../lab/load/wording.ts";
-import type { Output } from "../../lab/prompt/output.ts";
+} from "../../questions/load/wording.ts";
 import { aligned } from "../../util/aligned.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";

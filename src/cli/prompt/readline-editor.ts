@@ -1,7 +1,7 @@
 /** The prompt's line editor on a real terminal. */
 import { createInterface, type Interface } from "node:readline";
 import { Readable } from "node:stream";
-import type { EditorEvents, LineEditor } from "../../lab/prompt/screen.ts";
+import type { EditorEvents, LineEditor } from "../../prompt/screen.ts";
 
 export class ReadlineEditor implements LineEditor {
   private readonly input = new Readable({ read: () => {} });

@@ -2,8 +2,8 @@
 import { setImmediate } from "node:timers/promises";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
-import type { Dispatcher, Job } from "../../lab/prompt/dispatcher.ts";
-import { LabWait } from "../../lab/prompt/lab-wait.ts";
+import type { Dispatcher, Job } from "../../prompt/dispatcher.ts";
+import { LabWait } from "../../prompt/lab-wait.ts";
 import { needsContinuation } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { OK } from "../failure.ts";

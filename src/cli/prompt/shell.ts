@@ -7,7 +7,7 @@ import { constants } from "node:os";
 import { createInterface } from "node:readline";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
-import { Dispatcher } from "../../lab/prompt/dispatcher.ts";
+import { Dispatcher } from "../../prompt/dispatcher.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { CaptureFlags } from "../capture/capture-settings.ts";

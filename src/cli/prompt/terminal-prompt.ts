@@ -2,10 +2,10 @@
 import { StringDecoder } from "node:string_decoder";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { WallClock } from "../../lab/live/paced-clock.ts";
-import type { Dispatcher } from "../../lab/prompt/dispatcher.ts";
-import { Prompt } from "../../lab/prompt/prompt.ts";
-import { PromptGroup } from "../../lab/prompt/prompt-group.ts";
-import type { Screen } from "../../lab/prompt/screen.ts";
+import type { Dispatcher } from "../../prompt/dispatcher.ts";
+import { Prompt } from "../../prompt/prompt.ts";
+import { PromptGroup } from "../../prompt/prompt-group.ts";
+import type { Screen } from "../../prompt/screen.ts";
 import { COLUMNS } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
 import { ReadlineEditor } from "./readline-editor.ts";

@@ -1,10 +1,10 @@
 /** Decides whether a verdict survives the lab's lag behind the wall clock, on which real programs run their timers. */
 import { MS } from "../../engine/sim/sim.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
-import type { LoadPlan } from "../../lab/load/plan.ts";
-import type { LoadResult } from "../../lab/load/types.ts";
-import { lengthMs } from "../../lab/load/wording.ts";
 import type { Doubt } from "../../lab/verdict.ts";
+import type { LoadPlan } from "../../questions/load/plan.ts";
+import type { LoadResult } from "../../questions/load/types.ts";
+import { lengthMs } from "../../questions/load/wording.ts";
 
 /** A shorter lag is taken to trigger no timeout of a program or a client. */
 const HARMLESS_LAG_MS = 250;

@@ -2,8 +2,8 @@
 
 import { dirname, join, relative, sep } from "node:path";
 import type { LabFileRun } from "../../lab/file/run.ts";
-import type { Report } from "../../lab/report/model.ts";
-import { ReportBuilder } from "../../lab/report/report.ts";
+import type { Report } from "../../report/model.ts";
+import { ReportBuilder } from "../../report/report.ts";
 import { fileNames } from "../io/file-name.ts";
 import { writeFileWithParents } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";

@@ -1,7 +1,7 @@
 /** The interface between a sweep and what runs its jobs: threads of this process, or workers on a queue. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { JobOutput, SweepJob } from "../../lab/sweep/run-job.ts";
+import type { JobOutput, SweepJob } from "../../questions/sweep/run-job.ts";
 import { HASH_BYTES } from "../launch/code-cache.js";
 import { BUNDLE } from "../launch/thread-pool.ts";
 import { packageVersion } from "../package-root.ts";

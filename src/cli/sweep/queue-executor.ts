@@ -3,7 +3,7 @@
  * again, after a restart or a lost connection, never queues it twice.
  */
 import type { Job, Queue, QueueEvents } from "bullmq";
-import type { JobOutput, SweepJob } from "../../lab/sweep/run-job.ts";
+import type { JobOutput, SweepJob } from "../../questions/sweep/run-job.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { buildVersion, digest, type Executor } from "./executor.ts";

@@ -1,6 +1,6 @@
 /** Connects to the Redis server of a queue. BullMQ and ioredis are optional peers, so they are loaded only here. */
 import type { Redis } from "ioredis";
-import type { SweepJob } from "../../lab/sweep/run-job.ts";
+import type { SweepJob } from "../../questions/sweep/run-job.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { Terminal } from "../io/terminal.ts";
 

@@ -1,7 +1,7 @@
 /** results.jsonl: one line per finished run, appended at once, so that an interrupted sweep can resume. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { runKey, type SweepResult, type SweepRun } from "../../lab/sweep/result.ts";
+import { runKey, type SweepResult, type SweepRun } from "../../questions/sweep/result.ts";
 import { UsageError } from "../../util/errors.ts";
 import { appendFile, readOwnOutput, writeFile } from "../io/files.ts";
 import { buildVersion, digest } from "./executor.ts";

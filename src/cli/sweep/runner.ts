@@ -1,6 +1,6 @@
 /** Submits the runs of a lab file to an executor, and supplies the files that they read. */
-import type { SweepResult, SweepRun } from "../../lab/sweep/result.ts";
-import type { SweepInput } from "../../lab/sweep/run-job.ts";
+import type { SweepResult, SweepRun } from "../../questions/sweep/result.ts";
+import type { SweepInput } from "../../questions/sweep/run-job.ts";
 import { SysError } from "../../util/errors.ts";
 import { digest, type Executor } from "./executor.ts";
 

@@ -1,11 +1,17 @@
 /** `meshwire sweep --bisect` and `--shrink`. */
 
 import { Notes } from "../../engine/core/notes.ts";
-import type { SweepPlan } from "../../lab/sweep/plan.ts";
-import { failureTitle, parametersText, type SweepResult, tally, tallyText } from "../../lab/sweep/result.ts";
-import { bisectSearch, type Search, shrinkSearch } from "../../lab/sweep/search.ts";
-import type { Boundary, Shrunk } from "../../lab/sweep/types.ts";
 import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import type { SweepPlan } from "../../questions/sweep/plan.ts";
+import {
+  failureTitle,
+  parametersText,
+  type SweepResult,
+  tally,
+  tallyText,
+} from "../../questions/sweep/result.ts";
+import { bisectSearch, type Search, shrinkSearch } from "../../questions/sweep/search.ts";
+import type { Boundary, Shrunk } from "../../questions/sweep/types.ts";
 import { EXPECTATION_FAILED, OK } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";

@@ -1,6 +1,6 @@
 /** The text that a sweep prints: its progress, tables of pass rates and measures, and the failures with their replay commands. */
 
-import type { MeasureChange } from "../../lab/sweep/measure-changes.ts";
+import type { MeasureChange } from "../../questions/sweep/measure-changes.ts";
 import {
   axesOf,
   failureGroups,
@@ -10,8 +10,8 @@ import {
   type SweepResult,
   tally,
   tallyText,
-} from "../../lab/sweep/result.ts";
-import type { VerdictChange } from "../../lab/sweep/types.ts";
+} from "../../questions/sweep/result.ts";
+import type { VerdictChange } from "../../questions/sweep/types.ts";
 import { aligned } from "../../util/aligned.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";

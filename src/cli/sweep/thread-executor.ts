@@ -1,6 +1,6 @@
 /** Runs jobs on worker threads, with a time and a memory limit for each. */
 
-import type { JobOutput, SweepJob } from "../../lab/sweep/run-job.ts";
+import type { JobOutput, SweepJob } from "../../questions/sweep/run-job.ts";
 import { resultOf } from "../launch/task.ts";
 import { ThreadPool } from "../launch/thread-pool.ts";
 import type { Executor, Limits } from "./executor.ts";

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
 import * as z from "zod";
-import type { JobOutput } from "../../lab/sweep/run-job.ts";
+import type { JobOutput } from "../../questions/sweep/run-job.ts";
 import { OK } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { buildVersion, type Limits } from "./executor.ts";

@@ -1,12 +1,12 @@
 /** `meshwire trace`: runs a lab file and one more command, and prints the paths of that command's packets. */
 
 import { isMistyped } from "../../lab/diagnosis/command-line.ts";
-import { withSurroundings } from "../../lab/file/dump-request.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
-import { CommandTrace, type TraceFormat } from "../../lab/prompt/command-trace.ts";
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { CommandTrace, type TraceFormat } from "../../prompt/command-trace.ts";
+import { withSurroundings } from "../../questions/dump-request.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";

@@ -1,6 +1,6 @@
 /** Opens the report of dropped capture files. Its script loads only then, so that the start page stays small. */
 import { render } from "preact";
-import type { Report } from "../../lab/report/model.ts";
+import type { Report } from "../../report/model.ts";
 import type { PageMessage } from "../messages.ts";
 import { startWorker } from "./lab-client.ts";
 

@@ -1,6 +1,6 @@
 /** The menus above the map that break and repair machines and links. Each action is a console command. */
 import { useState } from "preact/hooks";
-import type { MapSegment, NetworkMap } from "../../lab/report/model.ts";
+import type { MapSegment, NetworkMap } from "../../report/model.ts";
 import type { LabClient } from "./lab-client.ts";
 import { Menu, type MenuItem } from "./menu.tsx";
 import { openTerminal } from "./terminal-panel.tsx";

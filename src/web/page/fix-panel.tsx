@@ -1,9 +1,9 @@
 /** Searches for the fix of a failed request, shows it, and applies it. */
 
 import { useEffect } from "preact/hooks";
-import { openedText } from "../../lab/explain/opened-text.ts";
-import type { Explanation, Fix } from "../../lab/explain/types.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
+import { openedText } from "../../questions/explain/opened-text.ts";
+import type { Explanation, Fix } from "../../questions/explain/types.ts";
 import type { RequestSummary } from "../messages.ts";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";

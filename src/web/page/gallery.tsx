@@ -1,7 +1,7 @@
 /** The start page: the labs of the site, and the work that this browser has stored. */
 
 import { useState } from "preact/hooks";
-import { countText } from "../../lab/report/page/view.ts";
+import { countText } from "../../report/page/view.ts";
 import type { HostFile } from "../messages.ts";
 import { type GalleryLab, matchingLabs, type Site } from "../site.ts";
 import { titleOf } from "../work.ts";

@@ -1,6 +1,6 @@
 /** The prose of the lab file, with a button for each of its commands. */
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
-import { useSize } from "../../lab/report/page/use-size.ts";
+import { useSize } from "../../report/page/use-size.ts";
 import { nextGuideIndex } from "../work.ts";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";

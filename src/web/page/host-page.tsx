@@ -1,8 +1,8 @@
 /** The ports of a dump or a rule file, and the path of the selected row's packet. The file is never stored. */
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { firstRequest, PathPanel, useArrowKeys } from "../../lab/report/page/app.tsx";
-import { MapPanel } from "../../lab/report/page/map/panel.tsx";
-import { CaptureView } from "../../lab/report/page/view.ts";
+import { firstRequest, PathPanel, useArrowKeys } from "../../report/page/app.tsx";
+import { MapPanel } from "../../report/page/map/panel.tsx";
+import { CaptureView } from "../../report/page/view.ts";
 import type { HostFile, HostWalk, PageMessage, PortRow, PortTable } from "../messages.ts";
 import { startWorker } from "./lab-client.ts";
 import { wholePath } from "./live-map.tsx";

@@ -1,5 +1,5 @@
 /** The page's side of a running lab: it owns the workers, and holds the state that the components show. */
-import type { ExplainProgress, Explanation } from "../../lab/explain/types.ts";
+import type { ExplainProgress, Explanation } from "../../questions/explain/types.ts";
 import type { FixQuery, LabStatus, PageMessage, WorkerMessage } from "../messages.ts";
 import type { Work } from "../work.ts";
 import { TerminalSet } from "./terminal-set.ts";

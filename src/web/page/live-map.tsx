@@ -1,9 +1,9 @@
 /** The report's map of the running lab, and the panel of the request whose path it shows. */
 import { useCallback, useMemo, useState } from "preact/hooks";
-import { firstRequest, useArrowKeys } from "../../lab/report/page/app.tsx";
-import { MapPanel } from "../../lab/report/page/map/panel.tsx";
-import { type Selection, selectionOf } from "../../lab/report/page/selection.ts";
-import { CaptureView, lastStep } from "../../lab/report/page/view.ts";
+import { firstRequest, useArrowKeys } from "../../report/page/app.tsx";
+import { MapPanel } from "../../report/page/map/panel.tsx";
+import { type Selection, selectionOf } from "../../report/page/selection.ts";
+import { CaptureView, lastStep } from "../../report/page/view.ts";
 import type { LiveView } from "../messages.ts";
 import { FaultBar } from "./fault-bar.tsx";
 import type { LabClient } from "./lab-client.ts";

@@ -1,9 +1,9 @@
 /** The selected request: its outcome, the cause and the fix if it failed, and the steps of its packets. */
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { PathPanel } from "../../lab/report/page/app.tsx";
-import { PathSummary } from "../../lab/report/page/path-summary.tsx";
-import type { Selection } from "../../lab/report/page/selection.ts";
-import { type CaptureView, OUTCOME_LABELS } from "../../lab/report/page/view.ts";
+import { PathPanel } from "../../report/page/app.tsx";
+import { PathSummary } from "../../report/page/path-summary.tsx";
+import type { Selection } from "../../report/page/selection.ts";
+import { type CaptureView, OUTCOME_LABELS } from "../../report/page/view.ts";
 import type { RequestSummary } from "../messages.ts";
 import { unfolded } from "./command-text.tsx";
 import { FixPanel } from "./fix-panel.tsx";

@@ -1,7 +1,8 @@
 /** Stitches the capture files that the user dropped on the start page. */
-import type { Report } from "../../lab/report/model.ts";
-import { stitchReport } from "../../lab/stitch/report.ts";
-import { captureName, stitch } from "../../lab/stitch/stitch.ts";
+
+import { captureName, stitch } from "../../questions/stitch/stitch.ts";
+import type { Report } from "../../report/model.ts";
+import { stitchReport } from "../../report/stitch/report.ts";
 
 const CHUNK_BYTES = 1 << 20;
 

@@ -17,9 +17,9 @@ import { arrivalsOf } from "../../lab/reach/hosts/host-scope.ts";
 import { ruleHostOf } from "../../lab/reach/hosts/rule-host.ts";
 import { DESTINATION, has, SOURCE } from "../../lab/reach/ranges.ts";
 import { scopeOf } from "../../lab/reach/scope.ts";
-import { reportCapture } from "../../lab/report/capture.ts";
-import type { ReportCapture } from "../../lab/report/model.ts";
-import { MapBuilder } from "../../lab/report/network-map.ts";
+import { reportCapture } from "../../report/capture.ts";
+import type { ReportCapture } from "../../report/model.ts";
+import { MapBuilder } from "../../report/network-map.ts";
 import type { HostFile, HostProbe, PortTable } from "../messages.ts";
 import { portTable } from "./port-table.ts";
 

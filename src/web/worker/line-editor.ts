@@ -1,5 +1,5 @@
 /** A line editor for xterm.js, which has none. It has the common keys of GNU Readline. */
-import type { EditorEvents, LineEditor, Screen } from "../../lab/prompt/screen.ts";
+import type { EditorEvents, LineEditor, Screen } from "../../prompt/screen.ts";
 
 /** An escape sequence, a control character, or a run of text. */
 const KEY = /\x1b(?:\[[\d;]*[A-Za-z~]|O.|.)?|[\x00-\x1f\x7f]|[^\x00-\x1f\x7f]+/gs;

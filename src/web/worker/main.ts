@@ -1,7 +1,7 @@
 /** The entry point of the Web Worker. One worker runs the lab, and another searches for a fix. */
 
-import { explainRequest } from "../../lab/explain/explain.ts";
 import type { WallClock } from "../../lab/live/paced-clock.ts";
+import { explainRequest } from "../../questions/explain/explain.ts";
 import type { PageMessage, Send } from "../messages.ts";
 import { capturesReport } from "./captures.ts";
 import { hostPorts, hostWalk } from "./host.ts";

@@ -11,10 +11,10 @@ import { typedResult } from "../../lab/file/typed-result.ts";
 import { boundedCapture } from "../../lab/live/bounded-capture.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
-import { reportCapture } from "../../lab/report/capture.ts";
-import type { ReportCapture } from "../../lab/report/model.ts";
-import { MapBuilder } from "../../lab/report/network-map.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
+import { reportCapture } from "../../report/capture.ts";
+import type { ReportCapture } from "../../report/model.ts";
+import { MapBuilder } from "../../report/network-map.ts";
 import type { LiveView, RequestSummary } from "../messages.ts";
 import type { JournalEntry } from "../work.ts";
 

@@ -1,5 +1,5 @@
 /** Repeats a request after its fix until it takes the path that failed, because a load balancer may choose another. */
-import type { Connection, ReportCapture } from "../../lab/report/model.ts";
+import type { Connection, ReportCapture } from "../../report/model.ts";
 import type { LoggedRequest, RequestLog } from "./request-log.ts";
 
 const MAX_TRIES = 12;

@@ -1,7 +1,7 @@
 /** Records each command of a session in the journal and, if it sends requests, in the request log. */
 import { SEC } from "../../engine/sim/sim.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
-import type { CommandLog, Job } from "../../lab/prompt/dispatcher.ts";
+import type { CommandLog, Job } from "../../prompt/dispatcher.ts";
 import { UsageError } from "../../util/errors.ts";
 import type { JournalEntry } from "../work.ts";
 import { withInput } from "./journal.ts";

@@ -8,8 +8,8 @@ import { boundedCapture, MAX_RECORDED_FRAMES } from "../../lab/live/bounded-capt
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { WallClock } from "../../lab/live/paced-clock.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
-import type { Job } from "../../lab/prompt/dispatcher.ts";
-import { PromptGroup } from "../../lab/prompt/prompt-group.ts";
+import type { Job } from "../../prompt/dispatcher.ts";
+import { PromptGroup } from "../../prompt/prompt-group.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import type { LabStatus, PageMessage, Send } from "../messages.ts";
 import { type JournalEntry, nextGuideIndex, type Work } from "../work.ts";

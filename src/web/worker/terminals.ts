@@ -1,9 +1,9 @@
 /** Creates the prompts behind the page's terminals: one for each machine, and one for the lab console. */
-import { type CommandLog, Dispatcher } from "../../lab/prompt/dispatcher.ts";
-import { colours } from "../../lab/prompt/output.ts";
-import { Prompt } from "../../lab/prompt/prompt.ts";
-import type { PromptGroup } from "../../lab/prompt/prompt-group.ts";
-import type { Screen } from "../../lab/prompt/screen.ts";
+import { type CommandLog, Dispatcher } from "../../prompt/dispatcher.ts";
+import { colours } from "../../prompt/output.ts";
+import { Prompt } from "../../prompt/prompt.ts";
+import type { PromptGroup } from "../../prompt/prompt-group.ts";
+import type { Screen } from "../../prompt/screen.ts";
 import { COLUMNS } from "../../util/wrap.ts";
 import type { Send } from "../messages.ts";
 import { AnsiLineEditor } from "./line-editor.ts";

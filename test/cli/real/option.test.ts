@@ -4,7 +4,7 @@ import { loadKoffi } from "../../../src/cli/io/koffi.ts";
 import { findInstallation } from "../../../src/cli/real/installation.ts";
 import { lagCouldDecide } from "../../../src/cli/real/lag.ts";
 import { SEC } from "../../../src/engine/sim/sim.ts";
-import type { Outage } from "../../../src/lab/load/types.ts";
+import type { Outage } from "../../../src/questions/load/types.ts";
 import { tempDirectory } from "../program.ts";
 import { HAPROXY, runLab } from "./lab.ts";
 

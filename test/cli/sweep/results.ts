@@ -7,7 +7,7 @@ import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { BIN } from "../program.ts";
 
-export const LAB = fileURLToPath(new URL("../../lab/sweep/path-mtu.md", import.meta.url));
+export const LAB = fileURLToPath(new URL("../../questions/sweep/path-mtu.md", import.meta.url));
 
 /** Returns the sorted lines of a sweep's log. */
 export function logLines(directory: string): string[] {

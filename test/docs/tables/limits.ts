@@ -21,9 +21,14 @@ import {
   MAX_WAIT_EVENTS,
 } from "../../../src/lab/limits.ts";
 import { COMMAND_LIMIT_NS } from "../../../src/lab/live/terminal.ts";
-import { MAX_LOAD_HOURS, MAX_OPEN_REQUESTS, MAX_RATE, MAX_REQUESTS } from "../../../src/lab/load/plan.ts";
-import { MAX_FRAMES } from "../../../src/lab/stitch/decode.ts";
-import { MAX_FILES } from "../../../src/lab/stitch/stitch.ts";
+import {
+  MAX_LOAD_HOURS,
+  MAX_OPEN_REQUESTS,
+  MAX_RATE,
+  MAX_REQUESTS,
+} from "../../../src/questions/load/plan.ts";
+import { MAX_FRAMES } from "../../../src/questions/stitch/decode.ts";
+import { MAX_FILES } from "../../../src/questions/stitch/stitch.ts";
 import { MAX_CONTAINERS, MAX_PUBLISHED_PORTS, MAX_REPLICAS } from "../../../src/swarm/dockerd/limits.ts";
 import { MAX_NESTING, MAX_PROCESSES, MAX_TEXT, MAX_WORDS } from "../../../src/userland/command/limits.ts";
 import { MAX_ITERATIONS } from "../../../src/userland/shell/exec/compound.ts";

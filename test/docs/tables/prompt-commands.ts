@@ -1,5 +1,5 @@
 /** The table of the commands that the interactive shell handles itself. */
-import { PROMPT_COMMANDS } from "../../../src/lab/prompt/help.ts";
+import { PROMPT_COMMANDS } from "../../../src/prompt/help.ts";
 import { code, sentence, table } from "../markdown.ts";
 
 export function generate(): string {

@@ -8,7 +8,12 @@ import { SERIALS } from "../../../src/engine/wire/ip6-table.ts";
 import { MAX_MANIFEST_OBJECTS } from "../../../src/kube/api/manifest.ts";
 import { MAX_REPLICAS as MAX_PODS, MAX_PODS_PER_NODE } from "../../../src/kube/api/settings.ts";
 import { MAX_CLUSTER_WAIT_DAYS, MAX_LAB_DAYS, MAX_MACHINES } from "../../../src/lab/limits.ts";
-import { MAX_LOAD_HOURS, MAX_OPEN_REQUESTS, MAX_RATE, MAX_REQUESTS } from "../../../src/lab/load/plan.ts";
+import {
+  MAX_LOAD_HOURS,
+  MAX_OPEN_REQUESTS,
+  MAX_RATE,
+  MAX_REQUESTS,
+} from "../../../src/questions/load/plan.ts";
 import { MAX_CONTAINERS, MAX_PUBLISHED_PORTS, MAX_REPLICAS } from "../../../src/swarm/dockerd/limits.ts";
 import { MAX_NESTING, MAX_PROCESSES, MAX_TEXT, MAX_WORDS } from "../../../src/userland/command/limits.ts";
 import { MAX_ITERATIONS } from "../../../src/userland/shell/exec/compound.ts";

@@ -2,12 +2,12 @@
 import { expect, test } from "vitest";
 import { sweep } from "../../../src/index.ts";
 import { tcpConnections } from "../../../src/lab/diagnosis/summary.ts";
-import { failedRequests } from "../../../src/lab/explain/replay.ts";
-import { Trial } from "../../../src/lab/explain/trial.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
-import { CommandTrace } from "../../../src/lab/prompt/command-trace.ts";
-import { ReportBuilder } from "../../../src/lab/report/report.ts";
-import { officesLab, swarmLab } from "../report/labs.ts";
+import { CommandTrace } from "../../../src/prompt/command-trace.ts";
+import { failedRequests } from "../../../src/questions/explain/replay.ts";
+import { Trial } from "../../../src/questions/explain/trial.ts";
+import { ReportBuilder } from "../../../src/report/report.ts";
+import { officesLab, swarmLab } from "../../report/labs.ts";
 
 type Layout = (commands: readonly string[]) => string;
 type Brief = Readonly<Record<"code" | "machine" | "message", string>>;

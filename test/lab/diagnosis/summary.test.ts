@@ -1,8 +1,8 @@
 /** The summary line of a captured connection: its outcome, and where and why packets were dropped. */
 import { expect, test } from "vitest";
 import { connectionLine, tcpConnections } from "../../../src/lab/diagnosis/summary.ts";
-import { failedRequests } from "../../../src/lab/explain/replay.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { failedRequests } from "../../../src/questions/explain/replay.ts";
 
 const TWO_OFFICES = `---
 seed: 3

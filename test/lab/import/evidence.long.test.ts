@@ -3,11 +3,11 @@
 import { describe, expect, it } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
-import { explainRequest } from "../../../src/lab/explain/explain.ts";
-import { withSurroundings } from "../../../src/lab/file/dump-request.ts";
 import { type DumpFile, loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
-import { swarm, web } from "../explain/reported/sites.ts";
+import { withSurroundings } from "../../../src/questions/dump-request.ts";
+import { explainRequest } from "../../../src/questions/explain/explain.ts";
+import { swarm, web } from "../../questions/explain/reported/sites.ts";
 import { block, COLLECT, snapshotsOf } from "./round-trip/collect.ts";
 import { judgeSnapshot } from "./round-trip/judge.ts";
 

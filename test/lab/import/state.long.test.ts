@@ -4,13 +4,13 @@ import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { checkDumpedState } from "../../../src/lab/check/dumped-state.ts";
 import { checkExposure } from "../../../src/lab/check/exposure.ts";
-import { explainRequest } from "../../../src/lab/explain/explain.ts";
-import { withSurroundings } from "../../../src/lab/file/dump-request.ts";
 import { addOutside, loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { collectScript } from "../../../src/lab/import/collect-script.ts";
+import { withSurroundings } from "../../../src/questions/dump-request.ts";
+import { explainRequest } from "../../../src/questions/explain/explain.ts";
+import { TWO_HOSTS } from "../../questions/explain/reported/sites.ts";
 import { requires, SYSTEM_PATH } from "../../support/requires.ts";
-import { TWO_HOSTS } from "../explain/reported/sites.ts";
 import { dumpText, ETH0, load } from "./dump-text.ts";
 import { block, COLLECT } from "./round-trip/collect.ts";
 

@@ -7,7 +7,7 @@ import { packetPaths } from "../../../src/engine/trace/packet-paths.ts";
 import { createLab } from "../../../src/index.ts";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
-import { complete } from "../../../src/lab/prompt/complete.ts";
+import { complete } from "../../../src/prompt/complete.ts";
 
 const pod = (name: string, node: string, container: string) =>
   `{ apiVersion: v1, kind: Pod, metadata: { name: ${name}, labels: { app: ${name} } }, spec: { nodeName: ${node}, containers: [{ name: main, ${container} }] } }`;

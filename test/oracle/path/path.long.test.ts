@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { Prng } from "../../../src/util/prng.ts";
-import { MASQUERADE, timeout } from "../../lab/path/labs.ts";
+import { MASQUERADE, timeout } from "../../questions/path/labs.ts";
 import { requires, SYSTEM_PATH } from "../../support/requires.ts";
 
 const FIRST_SEED = Number(process.env["MESHWIRE_PATH_SEED"] ?? 1);

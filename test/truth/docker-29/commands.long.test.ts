@@ -6,7 +6,7 @@ import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../src/lab/fi
 import type { Lab } from "../../../src/lab/lab.ts";
 import { diffReach } from "../../../src/lab/reach/diff.ts";
 import { reach } from "../../../src/lab/reach/reach.ts";
-import { explainProblem, PROBLEMS } from "../../lab/explain/problems.ts";
+import { explainProblem, PROBLEMS } from "../../questions/explain/problems.ts";
 
 const DUMP = readFileSync(`${import.meta.dirname}/worker.dump`, "utf8");
 

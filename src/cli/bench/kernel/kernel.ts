@@ -6,9 +6,9 @@ import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { sockOf } from "../../../engine/socket/sock.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
-import { failUsage, namespaceName } from "../../../lab/bench/target.ts";
-import { type Endpoints, FIRST_PORT, type Traffic } from "../../../lab/bench/traffic.ts";
 import type { LiveLab } from "../../../lab/live/live-lab.ts";
+import { type Endpoints, FIRST_PORT, type Traffic } from "../../../questions/bench/traffic.ts";
+import { failUsage, namespaceName } from "../../../questions/ends.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { loadKoffi } from "../../io/koffi.ts";
 import {

@@ -10,8 +10,8 @@ import { namespaceOf } from "../../../../src/lab/diagnosis/underlay.ts";
 import { LabFileRun, loadLabFile } from "../../../../src/lab/file/run.ts";
 import { collectScript } from "../../../../src/lab/import/collect-script.ts";
 import { ORCHESTRATORS } from "../../../../src/lab/registry.ts";
-import { REPORTED } from "../../explain/hit-rate.ts";
-import { PROBLEMS } from "../../explain/problems.ts";
+import { REPORTED } from "../../../questions/explain/hit-rate.ts";
+import { PROBLEMS } from "../../../questions/explain/problems.ts";
 
 export interface Snapshot {
   /** The causes in the lab, each as `CODE on MACHINE`. A healthy lab has none. */

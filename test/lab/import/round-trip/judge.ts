@@ -1,7 +1,8 @@
 /** Explains the request of a lab from its dumps, and compares the answer with the lab's. */
-import { explainRequest } from "../../../../src/lab/explain/explain.ts";
-import { withSurroundings } from "../../../../src/lab/file/dump-request.ts";
+
 import { loadDumps } from "../../../../src/lab/file/dumps.ts";
+import { withSurroundings } from "../../../../src/questions/dump-request.ts";
+import { explainRequest } from "../../../../src/questions/explain/explain.ts";
 import type { Snapshot } from "./collect.ts";
 
 /** Returns the questions that users could ask: with the dumps of all machines, of the servers, and of one server. */

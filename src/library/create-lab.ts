@@ -1,0 +1,229 @@
+/** `createLab`: the library's handle on a lab. It uses no file system and no clock except the lab's own. */
+
+import { captureHandle } from "../engine/api/capture.ts";
+import { checkNotInHandler } from "../engine/api/context.ts";
+import { networkView } from "../engine/api/network.ts";
+import type { Capture, NetworkView } from "../engine/api/types.ts";
+import { memoryReader } from "../host/fs/machine-files.ts";
+import type { CommandResult } from "../lab/file/command-result.ts";
+import { LabFileRun, type LoadedLabFile, loadLabFile } from "../lab/file/run.ts";
+import { SourceText } from "../lab/file/source-text.ts";
+import { type Topology, topologySource, withTopologyErrors } from "../lab/file/topology.ts";
+import { withActualOutput } from "../lab/file/update.ts";
+import type { Lab, LabProfile } from "../lab/lab.ts";
+import type { ShellResult } from "../lab/live/results.ts";
+import { diffReach } from "../lab/reach/diff.ts";
+import { reach } from "../lab/reach/reach.ts";
+import type { DiffOptions, ReachDiff, ReachOptions, ReachResult } from "../lab/reach/types.ts";
+import { PROFILE_NAMES, PROFILES } from "../lab/registry.ts";
+import type { Judgement } from "../lab/verdict.ts";
+import type { BenchFigures } from "../questions/bench/types.ts";
+import { explainRequest } from "../questions/explain/explain.ts";
+import type { ExplainProgress, Explanation } from "../questions/explain/types.ts";
+import type { LoadOptions, LoadResult } from "../questions/load/types.ts";
+import type { PathCheck, PathOptions } from "../questions/path/types.ts";
+import {
+  aBoolean,
+  aFunction,
+  anInteger,
+  anObject,
+  aString,
+  badArgument,
+  optional,
+  options,
+  partialOptions,
+  recordOf,
+} from "../util/arguments.ts";
+import { suggestion } from "../util/suggestion.ts";
+import { benchLab } from "./bench.ts";
+import { checkLabPath } from "./check.ts";
+import { sendLoad } from "./load.ts";
+import { diffOptions, reachOptions } from "./reach.ts";
+
+/** The options of `createLab`. Give either `source` or `topology`. */
+export interface LabOptions {
+  /** The text of a lab file. */
+  readonly source?: string;
+  /** The front matter of a lab file, as an object. */
+  readonly topology?: Topology;
+  /** Overrides the seed of the lab file. */
+  readonly seed?: number;
+  /** The Docker release, such as `docker-29`; overrides that of the lab file. */
+  readonly profile?: string;
+  /** The name of the lab file in error messages. */
+  readonly file?: string;
+  /** The contents of files that the lab or its commands read, by name. */
+  readonly files?: Readonly<Record<string, string>>;
+  /** false builds the lab without running the file's commands. */
+  readonly run?: boolean;
+  /** false turns the flow cache off. The results are the same, only slower. */
+  readonly flowCache?: boolean;
+  /** @deprecated Use `flowCache`, which wins if both are given. */
+  readonly flowPath?: boolean;
+}
+
+/** A running lab. */
+export interface LabHandle extends NetworkView {
+  /** The results of the lab file's commands. */
+  readonly results: readonly CommandResult[];
+  /** The names of the captures so far. */
+  readonly captures: readonly string[];
+  /** Runs a command line on a machine, or on the console `lab`. Throws UsageError and NotModelledError. */
+  shell(machine: string, command: string, options?: { netns?: string }): ShellResult;
+  /**
+   * Explains why a command fails after the commands of the lab file, and searches for a fix. It uses fresh runs of the
+   * lab file, so it neither sees nor changes this lab. Throws UsageError and NotModelledError.
+   */
+  explain(
+    machine: string,
+    command: string,
+    options?: { netns?: string; onProgress?: (progress: ExplainProgress) => void },
+  ): Explanation;
+  /**
+   * Lists what happens to every new TCP and UDP connection from one place. It takes no virtual time, and changes nothing
+   * in the lab. Throws UsageError.
+   */
+  reach(options: ReachOptions): ReachResult;
+  /** Lists the connections whose outcome differs in the lab `after`. It changes neither lab. Throws UsageError. */
+  diff(after: LabHandle, options: DiffOptions): ReachDiff;
+  /**
+   * Sends HTTP requests at a fixed rate while commands run, and returns the outages. Virtual time passes, and the
+   * commands change this lab. Throws UsageError, also if the URL fails from the start, and NotModelledError.
+   */
+  load(options: LoadOptions): LoadResult;
+  /**
+   * Measures the path, goodput and request latency from `MACHINE[/NETNS]` to `HOST:PORT[/udp]`, with the defaults of
+   * `meshwire bench`. Virtual time passes. Throws UsageError, also if nothing reaches a server.
+   * `doubts` is present if something that was not examined could change the figures.
+   */
+  bench(options?: { from?: string; to?: string }): BenchFigures & Partial<Pick<Judgement, "doubts">>;
+  /**
+   * Finds the idle timeouts, capacities and other limits of one path by experiment. Hours of virtual time pass in this
+   * lab. A path that fails is a false verdict. Throws UsageError for a bad option, an unknown client or an unknown name.
+   */
+  check(options: PathOptions): PathCheck;
+  /** Returns the capture of that name. Throws UsageError if there is none. */
+  capture(name: string): Capture;
+  /** Starts to capture on every interface. Throws UsageError if the name is taken. */
+  startCapture(name: string, options?: { promiscuous?: boolean; comments?: boolean }): Capture;
+  /** Returns the verdict of `meshwire run`. Settings that later traffic has met also leave it undecided. */
+  judge(): Judgement;
+  /** Throws ScenarioError for the first pin that could not be applied or was never used. */
+  checkPins(): void;
+  /** Returns the lab file with the actual output in place of the expected output. */
+  updatedSource(): string;
+}
+
+/** The lab behind each handle, which `diff` needs of its argument. */
+const labs = new WeakMap<LabHandle, Lab>();
+
+const labOptions = options(
+  {
+    source: optional(aString),
+    topology: optional(anObject),
+    seed: optional(anInteger(0)),
+    profile: optional(aString),
+    file: optional(aString),
+    files: optional(recordOf(aString)),
+    run: optional(aBoolean),
+    flowCache: optional(aBoolean),
+    flowPath: optional(aBoolean),
+  },
+  true,
+);
+const shellOptions = partialOptions({ netns: aString });
+const explainOptions = partialOptions({ netns: aString, onProgress: aFunction });
+const captureOptions = partialOptions({ promiscuous: aBoolean, comments: aBoolean });
+
+function reachMembers(lab: Lab): Pick<LabHandle, "reach" | "diff"> {
+  return {
+    reach(callOptions) {
+      checkNotInHandler(lab, "reach");
+      return reach(lab, reachOptions(callOptions));
+    },
+    diff(after, callOptions) {
+      const other = labs.get(after);
+      if (other === undefined) throw badArgument("diff: after", "expected the result of createLab()");
+      for (const side of [lab, other]) checkNotInHandler(side, "diff");
+      return diffReach(lab, other, diffOptions(callOptions));
+    },
+  };
+}
+
+function profileNamed(name: string): LabProfile {
+  const profile = PROFILES.find((candidate) => candidate.name === name);
+  if (profile !== undefined) return profile;
+  throw badArgument("createLab", `unknown profile \`${name}\`${suggestion(name, PROFILE_NAMES)}`);
+}
+
+function load(
+  source: string,
+  { file = "lab.md", files = {}, seed, profile }: ReturnType<typeof labOptions>,
+): LoadedLabFile {
+  const loaded = loadLabFile(file, source, seed ?? null, memoryReader(new Map(Object.entries(files))));
+  const spec = profile === undefined ? loaded.spec : { ...loaded.spec, profile: profileNamed(profile) };
+  return { ...loaded, spec };
+}
+
+/**
+ * Builds a lab and runs the commands of its lab file. Throws ScenarioError for a bad lab file, and UsageError for
+ * a bad option or topology.
+ */
+export function createLab(settings: LabOptions): LabHandle {
+  const checked = labOptions(settings, "createLab");
+  const { topology, file = "lab.md" } = checked;
+  if ((topology === undefined) === (checked.source === undefined))
+    throw badArgument("createLab", "expected either `source`, the text of a lab file, or `topology`");
+  const source = checked.source ?? topologySource(topology!);
+  const flowCache = checked.flowCache ?? checked.flowPath;
+  const build = () => {
+    const loaded = load(source, checked);
+    return {
+      loaded,
+      run: new LabFileRun(loaded, { traces: true, recordRun: false, flowCache }),
+    };
+  };
+  const { loaded, run } = topology === undefined ? build() : withTopologyErrors(source, build);
+  if (checked.run !== false) run.run();
+  const { live } = run;
+  const members: Omit<LabHandle, keyof NetworkView | "captures"> = {
+    results: run.results,
+    shell(machine, command, callOptions) {
+      checkNotInHandler(live.lab, "shell");
+      const { netns = "host" } = shellOptions(callOptions, "shell");
+      return live.shell(aString(machine, "shell: machine"), aString(command, "shell: command"), netns);
+    },
+    explain(machine, command, callOptions) {
+      const { netns = "host", onProgress } = explainOptions(callOptions, "explain");
+      const request = {
+        machine: aString(machine, "explain: machine"),
+        netns,
+        command: aString(command, "explain: command"),
+      };
+      return explainRequest(loaded, request, onProgress as ((progress: ExplainProgress) => void) | undefined);
+    },
+    ...reachMembers(live.lab),
+    bench: (callOptions) => benchLab(live.lab, callOptions),
+    check: (callOptions) => checkLabPath(live.lab, callOptions),
+    load: (callOptions) => sendLoad(live, callOptions),
+    capture: (name) => captureHandle(live.lab, live.capture(name)),
+    startCapture(name, callOptions) {
+      const { promiscuous = false, comments = true } = captureOptions(callOptions, "startCapture");
+      return captureHandle(
+        live.lab,
+        live.startCapture(aString(name, "startCapture: name"), promiscuous, [], comments),
+      );
+    },
+    judge: () => run.judgement,
+    checkPins: () => run.checkPins(),
+    updatedSource: () => withActualOutput(new SourceText(file, source), run.results),
+  };
+  const captures = { enumerable: true, get: () => live.captures.map(({ name }) => name) };
+  const handle = Object.defineProperty(
+    Object.assign(networkView(live.lab), members),
+    "captures",
+    captures,
+  ) as LabHandle;
+  labs.set(handle, live.lab);
+  return handle;
+}

@@ -1,0 +1,36 @@
+/** Prints causes and the commands of fixes, for `explain`, `trace`, `check` and `run`. */
+
+import { commandsOf, type Remedy } from "../lab/diagnosis/remedy.ts";
+import type { Cause, FixCommand } from "../lab/diagnosis/types.ts";
+import { COLUMNS, wrap } from "../util/wrap.ts";
+import type { Output } from "./output.ts";
+
+/** Prints the code, the machine, the certainty and the message of a cause, under a heading such as `Cause`. */
+export function printCause(
+  { code, machine, message, certainty = "suspected" }: Omit<Cause, "certainty"> & Partial<Cause>,
+  heading: string,
+  output: Output,
+): void {
+  const mark = code === "unknown" ? "" : ` (${certainty})`;
+  output.out(`${output.red(`${heading}: ${code} on ${machine}${mark}`)}\n${wrap(`  ${message}.`)}\n`);
+}
+
+/** Prints a remedy that no run has verified. */
+export function printUntriedFix(fix: Remedy, output: Output): void {
+  const { disruption } = fix;
+  output.out(
+    `${wrap(`  fix (not tried${disruption === undefined ? "" : `; it ${disruption}`}):`, "    ")}\n`,
+  );
+  for (const command of commandsOf(fix)) output.out(`${commandText(command, "    ")}\n`);
+}
+
+/** Formats a command with its prompt. A long one continues after a backslash, so that it can be pasted. */
+export function commandText({ machine, command }: FixCommand, indent: string): string {
+  const lines = [`${indent}${machine}$`];
+  for (const word of command.match(/(?:'[^']*'|[^\s'])+/g) ?? []) {
+    const line = lines.at(-1)!;
+    const fits = line.length + word.length + " \\".length < COLUMNS || machine === "lab";
+    lines.splice(-1, 1, ...(fits ? [`${line} ${word}`] : [`${line} \\`, `${indent}    ${word}`]));
+  }
+  return lines.join("\n");
+}

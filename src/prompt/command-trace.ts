@@ -1,0 +1,176 @@
+/** Captures the packets of one command and prints their paths, for `meshwire trace` and the prompt's `trace`. */
+
+import { Dissector, PLAIN } from "../analysis/dissect/dissect.ts";
+import { conversationLines, tableLines } from "../analysis/trace/conversation-text.ts";
+import { PacketTrace } from "../engine/core/trace.ts";
+import { NetworkCapture } from "../engine/network-capture.ts";
+import { viewOf } from "../engine/packet/decode.ts";
+import { SEC } from "../engine/sim/sim.ts";
+import { type Conversation, conversations } from "../engine/trace/conversations.ts";
+import type { Journey } from "../engine/trace/journey.ts";
+import { journeysOf, liveTraces } from "../engine/trace/journey-of.ts";
+import { frameComments, interfaceLabel } from "../engine/trace/merge.ts";
+import { type PacketPath, packetPaths } from "../engine/trace/packet-paths.ts";
+import { formatIpPort } from "../engine/wire/ip-address.ts";
+import { IPPROTO_TCP, ipHeaderLen } from "../engine/wire/ipv4.ts";
+import { TCP_HLEN, tcpOffsetFlags } from "../engine/wire/tcp.ts";
+import { causeOf } from "../lab/diagnosis/index.ts";
+import { type EndedCommand, Observation } from "../lab/diagnosis/observation.ts";
+import type { Cause } from "../lab/diagnosis/types.ts";
+import type { Lab } from "../lab/lab.ts";
+import { type Doubt, formatDoubts } from "../lab/verdict.ts";
+import { printCause } from "./cause-text.ts";
+import type { Output } from "./output.ts";
+
+/** The time allowed for packets that follow the end of a command, such as the last ACK. */
+const SETTLE_NS = SEC / 10;
+
+export interface TraceFormat {
+  /** Prints every frame on every interface, with its trace. */
+  readonly verbose: boolean;
+  /** Prints the first request as a table. */
+  readonly table: boolean;
+}
+
+function hasTcpData({ stops, bytes }: PacketPath): boolean {
+  if (stops[0].ends.proto !== IPPROTO_TCP) return false;
+  const view = viewOf(bytes);
+  const tcp = ipHeaderLen(view, 0);
+  return bytes.length > tcp + TCP_HLEN && bytes.length > tcp + (tcpOffsetFlags(view, tcp) >> 12) * 4;
+}
+
+export class CommandTrace {
+  /** What dumps cannot decide about the finished command. */
+  doubts: readonly Doubt[] = [];
+  /** Marks the start of the command's traffic. */
+  readonly since: number;
+  private readonly lab: Lab;
+  /** Holds every frame, because all are printed. */
+  private readonly capture: NetworkCapture;
+  private readonly observation: Observation;
+  /** The origins of the packets that were already under way when the capture started. */
+  private readonly earlier = new Set<PacketTrace>();
+  /** The packets that were still under way when the capture stopped. */
+  private pending: ReadonlySet<PacketTrace> = new Set();
+  private machine = "";
+
+  /** Waits for the last packets of the previous command, then starts capturing. */
+  constructor(lab: Lab) {
+    this.lab = lab;
+    lab.wait(SETTLE_NS);
+    this.since = lab.notes.mark();
+    lab.pool.eachLive((skb) => {
+      skb.trace ??= new PacketTrace();
+      this.earlier.add(skb.trace.origin);
+    });
+    this.capture = new NetworkCapture(lab, "trace", { promiscuous: false, traces: true });
+    this.observation = new Observation(lab);
+  }
+
+  /**
+   * Waits for the last packets of the traced command and stops capturing. Returns the causes of its failure; none if it
+   * worked. Any probes are sent inside `withoutRecording`.
+   */
+  finish(command: EndedCommand, withoutRecording = (work: () => void) => work()): Cause[] {
+    const { observation } = this;
+    this.machine = command.machine;
+    let diagnosis = observation.diagnose(command);
+    this.lab.wait(SETTLE_NS);
+    this.capture.stop();
+    this.pending = liveTraces(this.lab.pool);
+    withoutRecording(() => {
+      diagnosis = observation.probe(diagnosis);
+    });
+    observation.stop();
+    this.doubts = diagnosis.doubts;
+    return this.doubts.length > 0 || this.lab.doubts("failed", this.since).length > 0
+      ? []
+      : diagnosis.faults.map(causeOf);
+  }
+
+  /** Stops capturing at once. */
+  stop(): void {
+    this.capture.stop();
+    this.observation.stop();
+  }
+
+  journeys(): Journey[] {
+    return this.requests().flatMap((request) => journeysOf(request, this.pending));
+  }
+
+  print({ verbose, table }: TraceFormat, causes: readonly Cause[], output: Output): void {
+    if (verbose) this.printFrames(output);
+    else this.printRequests(table, output);
+    const known = causes.filter(({ code }) => code !== "unknown");
+    for (const cause of known) {
+      output.out("\n");
+      printCause(cause, "Cause", output);
+    }
+    if (known.length > 0) output.out("`meshwire explain` searches for a fix.\n");
+    if (this.doubts.length > 0) output.out(`\n${formatDoubts(this.doubts)}`);
+  }
+
+  /** Returns the captured conversations, except those of control planes. */
+  private requests(): Conversation[] {
+    const all = conversations(packetPaths(this.capture.recorder)).filter(({ packets }) => {
+      const { sport, daddr, dport } = packets[0].path.stops[0].ends;
+      if (this.lab.orchestrators.isHealthCheck(sport, formatIpPort(daddr, dport))) return false;
+      return ![sport, dport].some((port) => this.lab.orchestrators.isControlPort(port));
+    });
+    const own = all.flatMap((conversation) => this.ownPart(conversation));
+    const hasOwn = own.some(({ packets }) => packets[0].path.stops[0].at.machine === this.machine);
+    return hasOwn ? own : [...all.flatMap((conversation) => this.reusedPart(conversation)), ...own];
+  }
+
+  /** Returns a TCP connection that had a packet under way, from the first new data of the command's machine. */
+  private reusedPart({ packets }: Conversation): Conversation[] {
+    const later = packets.filter(({ path }) => !this.earlier.has(path.trace.origin));
+    const first = later.findIndex(
+      ({ path }) => path.stops[0].at.machine === this.machine && hasTcpData(path),
+    );
+    if (later[0] === packets[0] || first < 0) return [];
+    return [
+      {
+        packets: later
+          .slice(first)
+          .map(({ path, isReply }) => ({ path, isReply: isReply !== later[first].isReply })),
+      },
+    ];
+  }
+
+  /** Leaves out the packets that were sent before the command, their replies, and the rest of their TCP connections. */
+  private ownPart(conversation: Conversation): Conversation[] {
+    const later = conversation.packets.filter(({ path }) => !this.earlier.has(path.trace.origin));
+    if (later[0] === conversation.packets[0]) return [{ packets: later }];
+    const first = later.findIndex(
+      ({ path, isReply }) => !isReply && path.stops[0].ends.proto !== IPPROTO_TCP,
+    );
+    return first < 0 ? [] : [{ packets: later.slice(first) }];
+  }
+
+  private printRequests(table: boolean, output: Output): void {
+    const requests = this.requests();
+    const styles = { dim: output.dim, bad: output.red };
+    for (const request of table ? requests.slice(0, 1) : requests)
+      output.out(`\n${(table ? tableLines(request) : conversationLines(request, styles)).join("\n")}\n`);
+    if (requests.length === 0) output.out("\nThe command sent no packets.\n");
+    else if (!table) output.out("\nUse -v to see every frame and the rules that it matched.\n");
+    else if (requests.length > 1)
+      output.out(`\nThis is the first of ${requests.length} requests. Omit --table to see all.\n`);
+  }
+
+  private printFrames(output: Output): void {
+    const { recorder, startedNs } = this.capture;
+    const dissector = new Dissector({ ...PLAIN, stamp: 1 });
+    const comments = frameComments(recorder);
+    for (let i = 0; i < recorder.frameCount; i++) {
+      const micros = ((recorder.frameTimeNs(i) - startedNs) / 1000).toFixed(3).padStart(12);
+      const label = interfaceLabel(recorder.interfaces[recorder.frameInterface(i)]);
+      const direction = recorder.frameOutgoing(i) ? "out" : "in ";
+      const frame = dissector.text(recorder.frameAt(i), recorder.frameLinkType(i));
+      output.out(`${micros} us  ${direction} ${label}  ${frame}\n`);
+      for (const line of comments[i].split("\n").filter((text) => text !== ""))
+        output.out(`${" ".repeat(21)}${output.dim(line)}\n`);
+    }
+  }
+}

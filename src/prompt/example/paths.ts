@@ -1,0 +1,121 @@
+/** Finds a client and a server that connect. The probes run in the sandbox of `reach`, so the lab does not change. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { MS } from "../../engine/sim/sim.ts";
+import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
+import { awaitWorkloads } from "../../lab/check/check-lab.ts";
+import { addressesIn, interfacesWith } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { reach } from "../../lab/reach/reach.ts";
+import { placeOf } from "../../lab/reach/traced-rules.ts";
+import type { ReachOutcome } from "../../lab/reach/types.ts";
+import { isOpen } from "../../lab/reach/wording.ts";
+import { type Protocol, sourceOf, type Target, targetOf, targetText } from "../../questions/ends.ts";
+import { outcomesOf } from "../../questions/path/discovery.ts";
+import { UsageError } from "../../util/errors.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { hasServer, knownTargets, type OwnRequest, SYSTEM_PORTS, serversIn } from "./candidates.ts";
+
+/** A server that the last command started in the background needs this long to listen. */
+const START_NS = 50 * MS;
+/** The targets of one list that are probed from each client. */
+const MAX_TARGETS = 6;
+/** The classes of packets after which the search from one client ends. */
+const MAX_CLASSES = 1500;
+
+/** The parts of a target that are already chosen. */
+export interface PartialTarget {
+  /** A name or an address, with IPv6 in brackets. */
+  readonly host?: string | undefined;
+  readonly port?: number | undefined;
+  readonly protocol?: Protocol | undefined;
+}
+
+export interface PathSearch extends PartialTarget {
+  readonly lab: Lab;
+  readonly requests: readonly OwnRequest[];
+  readonly clients: readonly NetNs[];
+}
+
+export interface ExamplePath {
+  readonly from: NetNs;
+  readonly target: Target;
+  readonly connects: boolean;
+}
+
+export function awaitServers(lab: Lab): void {
+  awaitWorkloads(lab);
+  lab.wait(START_NS);
+}
+
+/** Returns null if `attempt` throws UsageError. */
+export function unlessRejected<T>(attempt: () => T): T | null {
+  try {
+    return attempt();
+  } catch (error) {
+    if (error instanceof UsageError) return null;
+    throw error;
+  }
+}
+
+const owns = (ns: NetNs, { addr }: Target): boolean => addressesIn(ns).some((own) => own.addr === addr);
+
+const isServed = (lab: Lab, outcome: ReachOutcome): boolean =>
+  isOpen(outcome) && serversIn(lab, sourceOf(lab, outcome.at)).some(({ port }) => port === outcome.port);
+
+/** Finds the targets that only the rules show, such as port forwards and virtual IPs. Container networks come last. */
+function discoveredTargets(lab: Lab, from: NetNs, addr: number | undefined): Target[] {
+  const query = { from: placeOf(from), ...(addr !== undefined && { to: formatIp(addr) }) };
+  const result = unlessRejected(() =>
+    reach(lab, { ...query, onProgress: (classes) => classes < MAX_CLASSES }),
+  );
+  const found = (result?.rows ?? []).flatMap(({ destinations, ports, protocol, outcomes }) => {
+    const served = outcomes.find((one) => isServed(lab, one));
+    if (served === undefined) return [];
+    return destinations.map((range) => {
+      const target = { addr: parseIp(range.split("-")[0])!, port: Number.parseInt(ports[0], 10), protocol };
+      const isInner =
+        owns(sourceOf(lab, served.at), target) ||
+        interfacesWith(lab, target.addr).some(({ dev }) => lab.orchestrators.isInternalDevice(dev));
+      return { target, rank: Number(isInner) + Number(protocol === "udp") };
+    });
+  });
+  return found.sort((a, b) => a.rank - b.rank).map(({ target }) => target);
+}
+
+/** Yields the targets to probe from a client. The search for unknown ones is slow, so it runs only when it is needed. */
+function* targetsFrom({ lab, requests, host, port, protocol }: PathSearch, from: NetNs): Generator<Target> {
+  const addr = host === undefined ? undefined : unlessRejected(() => targetOf(lab, `${host}:1`, from).addr);
+  if (addr === null) return;
+  if (addr !== undefined && port !== undefined) return yield { addr, port, protocol: protocol ?? "tcp" };
+  if (!hasServer(lab)) return;
+  const matching = (targets: readonly Target[]): Target[] =>
+    groupBy(targets, targetText)
+      .map(([first]) => first)
+      .filter((one) => one.port === (port ?? one.port) && one.protocol === (protocol ?? one.protocol))
+      .sort((a, b) => Number(SYSTEM_PORTS.includes(a.port)) - Number(SYSTEM_PORTS.includes(b.port)))
+      .slice(0, MAX_TARGETS);
+  yield* matching(knownTargets(lab, requests, from).map((one) => ({ ...one, addr: addr ?? one.addr })));
+  yield* matching(discoveredTargets(lab, from, addr));
+}
+
+/** A good example crosses the network to the lab's own service, and has rank 0. */
+function rankOf({ from, target }: ExamplePath): number {
+  if (owns(from, target)) return 3;
+  if (SYSTEM_PORTS.includes(target.port)) return 2;
+  return from.kernel.namespaces.some((ns) => owns(ns, target)) ? 1 : 0;
+}
+
+/** Yields the paths that connect, the best examples first, and then those that fail. */
+export function* examplePaths(search: PathSearch): Generator<ExamplePath> {
+  const { lab } = search;
+  const deferred: ExamplePath[] = [];
+  for (const from of search.clients)
+    for (const target of targetsFrom(search, from)) {
+      const outcomes = outcomesOf({ lab, from, target });
+      const connects = outcomes.length > 0 && outcomes.every((one) => isServed(lab, one));
+      const path = { from, target, connects };
+      if (connects && rankOf(path) === 0) yield path;
+      else deferred.push(path);
+    }
+  yield* deferred.sort((a, b) => Number(b.connects) - Number(a.connects) || rankOf(a) - rankOf(b));
+}

@@ -1,0 +1,59 @@
+/** Finds a request that works by sending it. This changes the lab, so the caller must discard it. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
+import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { type OwnRequest, SYSTEM_PORTS } from "./candidates.ts";
+import type { ExamplePath } from "./paths.ts";
+
+/** The requests of the lab file that are tried on one port. */
+const MAX_OWN_PAGES = 4;
+
+export interface Page {
+  readonly url: string;
+  /** The value of the Host header, if it differs from the URL's. */
+  readonly host?: string | undefined;
+}
+
+export const isHttps = ({ url }: Page): boolean => url.startsWith("https:");
+
+export function curlCommand(page: Page): string {
+  const header = page.host === undefined ? [] : ["-H", `Host:${page.host}`];
+  return ["curl", isHttps(page) ? "-fsSk" : "-fsS", "-m", "2", ...header, page.url].map(quotedWord).join(" ");
+}
+
+/** Returns a page that the server of a path delivers without an error. `host` overrides the Host header. */
+export function workingPage(
+  live: LiveLab,
+  requests: readonly OwnRequest[],
+  { from, target: { addr, port, protocol }, connects }: ExamplePath,
+  host?: string,
+): Page | undefined {
+  if (!connects || protocol === "udp" || SYSTEM_PORTS.includes(port)) return undefined;
+  const server = formatIpPort(addr, port);
+  const own = requests.flatMap(({ url, host: header }): Page[] => {
+    if (url?.port !== port) return [];
+    const name = /^[a-z]/i.test(url.host) ? url.host : undefined;
+    return [{ url: `${url.scheme}://${server}${url.path}`, host: host ?? header ?? name }];
+  });
+  const pages = [
+    ...["http", "https"].map((scheme) => ({ url: `${scheme}://${server}/`, host })),
+    ...groupBy(own, curlCommand)
+      .slice(0, MAX_OWN_PAGES)
+      .map(([first]) => first),
+  ];
+  return pages.find((page) => statusAt(live, from, curlCommand(page)) === 0);
+}
+
+export const statusAt = (live: LiveLab, from: NetNs, command: string): number =>
+  live.shell(from.kernel.name, command, from.name).status;
+
+/** Returns a command line that calls the server of a path in its protocol. */
+export function clientCommand(live: LiveLab, requests: readonly OwnRequest[], path: ExamplePath): string {
+  const page = workingPage(live, requests, path);
+  if (page !== undefined) return curlCommand(page);
+  const { addr, port, protocol } = path.target;
+  const client = protocol === "udp" ? "echo hello | nc -u" : "nc -zv";
+  return `${client} -w 2 ${formatIp(addr)} ${port}`;
+}

@@ -1,0 +1,63 @@
+/** Formats suggested commands, and the advice for a lab in which none can work. */
+
+import type { CommandResult } from "../../lab/file/command-result.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { placeOf } from "../../lab/reach/traced-rules.ts";
+import { targetText } from "../../questions/ends.ts";
+import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
+import { COLUMNS, wrap } from "../../util/wrap.ts";
+import { hasServer, likelyClients, ownRequests, serversIn } from "./candidates.ts";
+import { awaitServers, examplePaths } from "./paths.ts";
+
+const CONTINUATION = " \\";
+const EXAMPLE_PORT = 8000;
+
+/** Words that stay on one line, such as an option and its value. */
+export type WordGroup = readonly string[];
+
+/** Returns an indented command for a shell. Only a group that is too long by itself exceeds the terminal's width. */
+export function pastableCommand(groups: readonly WordGroup[]): string {
+  const [first, ...rest] = groups.map((words) => words.map(quotedWord).join(" "));
+  const lines = [`  ${first}`];
+  for (const [i, text] of rest.entries()) {
+    const joined = `${lines.at(-1)} ${text}`;
+    const reserved = i === rest.length - 1 ? 0 : CONTINUATION.length;
+    if (joined.length + reserved <= COLUMNS) lines[lines.length - 1] = joined;
+    else lines.push(`    ${text}`);
+  }
+  return lines.join(`${CONTINUATION}\n`);
+}
+
+/** Says that `client` has no server to call, and how to add one. `kind` is a noun such as `HTTP server`. */
+export function noServerText(lab: Lab, client: string | undefined, kind = "server"): string {
+  const isDumped = lab.spec.machines.some(({ imported }) => imported?.standIns !== undefined);
+  const absence = isDumped ? `The dumps show no ${kind}.` : `The lab has no ${kind}.`;
+  const problem = hasServer(lab) ? `No ${kind} was found that answers ${client ?? "a client"}.` : absence;
+  if (isDumped) return wrap(`${problem} Start one on the host, and collect its dump again.`, "");
+  const hosts = likelyClients(lab, []).filter(({ name }) => name === "host");
+  const host = hosts.find(({ kernel }) => kernel.name !== (client ?? hosts[0].kernel.name)) ?? hosts[0];
+  if (host === undefined) return "No machine is running. Start one with `lab$ boot MACHINE`.";
+  const taken = new Set(serversIn(lab, host).map(({ port }) => port));
+  let port = EXAMPLE_PORT;
+  while (taken.has(port)) port++;
+  const advice = wrap(`${problem} To start one, add this command to the lab:`, "");
+  return `${advice}\n  ${host.kernel.name}$ whoami --port ${port} &`;
+}
+
+/** Suggests a path check, which starts with `command`. `results` are those of the lab file. Virtual time passes. */
+export function pathHint(
+  lab: Lab,
+  command: readonly WordGroup[],
+  results: readonly CommandResult[] = [],
+): string {
+  awaitServers(lab);
+  const requests = ownRequests(results);
+  const [path] = examplePaths({ lab, requests, clients: likelyClients(lab, requests) });
+  const purpose = "To find the idle timeouts and other limits of one path";
+  if (path === undefined) return `${purpose}, use --from and --to.\n${noServerText(lab, undefined)}`;
+  const ends = [
+    ["--from", placeOf(path.from)],
+    ["--to", targetText(path.target)],
+  ];
+  return `${path.connects ? purpose : "To find out why one path fails"}, run:\n${pastableCommand([...command, ...ends])}`;
+}

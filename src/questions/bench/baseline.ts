@@ -1,0 +1,160 @@
+/** Compares the path and network figures with those of an earlier `meshwire bench --json`. */
+
+import type { ParameterValues } from "../../lab/file/parameters.ts";
+import type { Doubt } from "../../lab/verdict.ts";
+import { badArgument } from "../../util/arguments.ts";
+import { plural } from "../../util/plural.ts";
+import { changeText, exceedsTolerance } from "../../util/tolerance.ts";
+import {
+  FIGURES,
+  type Figure,
+  figureOf,
+  KINDS,
+  quantityText,
+  type SetUpFigures,
+  setUpText,
+  variedNames,
+} from "./figures.ts";
+
+/** The version of the JSON result. */
+export const FORMAT_VERSION = 1;
+
+const COMPARED = FIGURES.filter(({ kind }) => KINDS[kind].isExact);
+const REMEDY = "write the baseline again with --json";
+
+export interface Baseline {
+  /** The earlier result of each set-up, in their order. */
+  readonly runs: readonly SetUpFigures[];
+  /** What differs between the set-ups and those of the file. */
+  readonly notes: readonly string[];
+  /** The results of the file that nothing is compared with. */
+  readonly doubts: readonly Doubt[];
+}
+
+function parseRuns(text: string, file: string): SetUpFigures[] {
+  let json: { version?: unknown; runs?: unknown } | null;
+  try {
+    json = JSON.parse(text);
+  } catch {
+    throw badArgument(file, "expected the JSON that `meshwire bench --json` writes");
+  }
+  const { version = FORMAT_VERSION, runs = [json] } = json ?? {};
+  if (version !== FORMAT_VERSION)
+    throw badArgument(
+      file,
+      `this release cannot read version ${JSON.stringify(version)}; upgrade meshwire, or ${REMEDY}`,
+    );
+  if (!Array.isArray(runs) || runs.length === 0)
+    throw badArgument(file, `\`runs\` lists no results; ${REMEDY}`);
+  return runs.map((run, i) => {
+    const missing = COMPARED.find((figure) => !figure.isOptional && figureOf(run, figure) === undefined);
+    if (missing === undefined) return { ...run, parameters: run.parameters ?? {} };
+    throw badArgument(
+      file,
+      `${runs.length > 1 ? `run ${i + 1} has ` : ""}no number \`${missing.key}\`; ${REMEDY}`,
+    );
+  });
+}
+
+/**
+ * Finds the earlier result of each set-up by the parameters that vary, here or in the file. Throws UsageError, which
+ * names `file`, for a bad file and for a set-up without exactly one result.
+ */
+export function readBaseline(
+  text: string,
+  file: string,
+  setUps: readonly { parameters: ParameterValues }[],
+): Baseline {
+  const all = parseRuns(text, file);
+  const names = [...new Set([...variedNames(all), ...variedNames(setUps)])];
+  const runs = setUps.map(({ parameters }) => {
+    const wanted = setUpText(parameters, names);
+    const found = all.filter((run) => setUpText(run.parameters, names) === wanted);
+    if (found.length === 1) return found[0];
+    throw badArgument(
+      file,
+      `${plural(found.length, "result")} for ${wanted || "this lab"}; ${REMEDY} and the same --set`,
+    );
+  });
+  const others = variedNames([runs[0], setUps[0]]);
+  const lacksFigures = COMPARED.some((figure) => runs.some((run) => figureOf(run, figure) === undefined));
+  const notes = lacksFigures
+    ? [`${file} lacks figures of responses, so they are not compared; ${REMEDY}`]
+    : [];
+  if (others.length > 0)
+    notes.push(
+      `${file} has ${setUpText(runs[0].parameters, others)}, and this run has ${setUpText(setUps[0].parameters, others)}`,
+    );
+  if (all.length <= runs.length) return { runs, notes, doubts: [] };
+  const what = `${file} has ${plural(all.length - runs.length, "set-up")} that this run leaves out`;
+  return {
+    runs,
+    notes: [...notes, what],
+    doubts: [{ kind: "skipped", what, remedy: "select set-ups with --set" }],
+  };
+}
+
+/** Returns how an earlier result shows that it is of another lab or path, or null. */
+function mismatchOf(before: SetUpFigures, now: SetUpFigures): string | null {
+  const isSameTarget =
+    before.to === now.to || String(before.address ?? before.to).replace("/tcp", "") === now.address;
+  if (before.to !== undefined && (before.from !== now.from || !isSameTarget))
+    return `from ${before.from} to ${before.to}, and this run from ${now.from} to ${now.to}`;
+  // A lab may be renamed, or gain and lose machines, and still be the same lab.
+  if (
+    before.lab == null ||
+    before.lab.file === now.lab?.file ||
+    String(before.lab.machines) === String(now.lab?.machines)
+  )
+    return null;
+  return `in ${before.lab.file}, which has other machines than ${now.lab?.file}`;
+}
+
+/** Returns a doubt if the baseline was measured in another lab or between other endpoints. */
+export function mismatchDoubts(baseline: Baseline, runs: readonly SetUpFigures[], file: string): Doubt[] {
+  const [how] = runs.flatMap((run, i) => mismatchOf(baseline.runs[i], run) ?? []);
+  if (how === undefined) return [];
+  return [
+    {
+      kind: "skipped",
+      what: `${file} was measured ${how}`,
+      remedy: `use the same lab, --from and --to, or ${REMEDY}`,
+    },
+  ];
+}
+
+/** Reports whether a result is of a release whose benchmark gave encryption no time. Those measured one direction. */
+export const hadFreeEncryption = ({ network }: SetUpFigures): boolean =>
+  network.responseBitsPerSecond === undefined;
+
+/** A figure that differs from the baseline by more than the tolerance. */
+export interface Change {
+  readonly isWorse: boolean;
+  readonly text: string;
+}
+
+function changeOf(figure: Figure, before: number | null, now: number | null, percent: number): Change[] {
+  const text = `${figure.label}: ${quantityText(before, figure)} -> ${quantityText(now, figure)}`;
+  if (before === null || now === null)
+    return before === now ? [] : [{ isWorse: true, text: `${text} (not comparable)` }];
+  if (!exceedsTolerance(before, now, percent)) return [];
+  return [{ isWorse: now > before !== (figure.isMoreBetter === true), text: text + changeText(before, now) }];
+}
+
+/** Returns the figures that have changed by more than `percent`. */
+export function changesOf(before: SetUpFigures, now: SetUpFigures, percent: number): Change[] {
+  const changes = COMPARED.filter((figure) => figureOf(before, figure) !== undefined).flatMap((figure) =>
+    changeOf(figure, figureOf(before, figure) ?? null, figureOf(now, figure) ?? null, percent),
+  );
+  if (now.path.fragmented && !before.path.fragmented)
+    changes.push({ isWorse: true, text: "Full packets are now fragmented" });
+  if (now.responsePath?.fragmented && before.responsePath?.fragmented === false)
+    changes.push({ isWorse: true, text: "Full responses are now fragmented" });
+  // A refused connection or a lost backend is a fault, so the tolerance does not apply.
+  const works = ({ flows, flowsWanted }: SetUpFigures): string => `${flows} of ${flowsWanted}`;
+  if ((now.flows ?? 0) < Math.min(before.flows ?? 0, now.flowsWanted ?? 0))
+    changes.push({ isWorse: true, text: `Parallel flows that work: ${works(before)} -> ${works(now)}` });
+  const [had, has] = [before, now].map(({ network }) => network.backends?.length ?? 0);
+  if (has < had) changes.push({ isWorse: true, text: `Backends that answer: ${had} -> ${has}` });
+  return changes;
+}

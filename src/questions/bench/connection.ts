@@ -1,0 +1,259 @@
+/**
+ * Connections to the target whose two ends the benchmark drives. It takes each from the server's socket before the
+ * server wakes up, so the times are those of the network alone, and health checks still reach the server.
+ */
+
+import { viewOf } from "../../engine/packet/decode.ts";
+import { type Sock, sockOf, TCP_ESTABLISHED, TCP_LISTEN } from "../../engine/socket/sock.ts";
+import { type Datagram, UdpSock } from "../../engine/socket/udp-sock.ts";
+import { tcpClose, tcpConnect, tcpNewSock, tcpPoll, tcpReadInto } from "../../engine/tcp/tcp.ts";
+import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
+import { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import { UDP_HLEN } from "../../engine/wire/udp.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { SysError } from "../../util/errors.ts";
+import type { Endpoints } from "./traffic.ts";
+
+/** The payload of a full UDP datagram in bytes: the size that QUIC expects every path to carry. */
+const DATAGRAM_BYTES = 1200;
+/** The first word of each datagram, which tells it from the lab's own. The second numbers the connection. */
+const MAGIC = 0x6d776265;
+const buffer = new Uint8Array(1 << 20);
+
+export abstract class Connection {
+  abstract readonly client: Sock;
+  /** The server's socket, once the connection has reached it. */
+  backend: Sock | null = null;
+  /** The payload bytes that each end has read. */
+  serverBytes = 0;
+  clientBytes = 0;
+  hasFailed = false;
+  /** Makes the server the sender of {@link send}. Set it once the server has read something. */
+  isReversed = false;
+
+  /** The payload of a full packet, in bytes. */
+  abstract get packetBytes(): number;
+  /** Whether the receiver holds data that it cannot read yet, because earlier data is missing. */
+  abstract get hasGap(): boolean;
+  /** Whether {@link poll} has something to do. */
+  abstract get isReady(): boolean;
+  /** The segments that the sender has retransmitted. */
+  abstract get resent(): number;
+  abstract close(): void;
+  protected abstract read(): void;
+  protected abstract write(bytes: number, isReply: boolean): void;
+
+  /** The payload bytes that the receiver of {@link send} has read. */
+  get receivedBytes(): number {
+    return this.isReversed ? this.clientBytes : this.serverBytes;
+  }
+
+  /** Reads what has arrived at both ends. */
+  poll(): void {
+    if (this.isReady) this.attempt(() => this.read());
+  }
+
+  /** Sends to the server. TCP queues the bytes until it can send them. */
+  send(bytes: number): void {
+    this.attempt(() => this.write(bytes, false));
+  }
+
+  /** Sends to the client, after the server has read something. */
+  reply(bytes: number): void {
+    this.attempt(() => this.write(bytes, true));
+  }
+
+  protected attempt(call: () => void): void {
+    try {
+      call();
+    } catch (error) {
+      if (!(error instanceof SysError)) throw error;
+      this.hasFailed = true;
+    }
+  }
+}
+
+/** Recognizes the unread other end of a connection. NAT changes addresses and ports, but not the client's sequence numbers. */
+export const isPeerOf = (client: TcpSock, server: TcpSock): boolean =>
+  server.copiedSeq === ((client.iss + 1) | 0);
+
+export class TcpConnection extends Connection {
+  readonly client: TcpSock;
+  private readonly listeners: readonly TcpSock[];
+  private server: TcpSock | null = null;
+  private unsent = 0;
+  /** The sender's `sndUna` when its send buffer was last found full. */
+  private fullAt: number | null = null;
+
+  constructor({ from, target }: Endpoints, listeners: readonly TcpSock[]) {
+    super();
+    this.listeners = listeners;
+    this.client = tcpNewSock(from);
+    this.client.usesPins = false;
+    this.client.noDelay = true;
+    this.attempt(() => tcpConnect(this.client, target.addr, target.port));
+  }
+
+  get packetBytes(): number {
+    return this.sender.mssCache;
+  }
+
+  get resent(): number {
+    return this.sender.totalRetrans;
+  }
+
+  get hasGap(): boolean {
+    return (this.isReversed ? this.client : this.server)?.ofoHead != null;
+  }
+
+  get isReady(): boolean {
+    if (this.hasFailed) return false;
+    if (tcpPoll(this.client) || this.canSend) return true;
+    return this.server === null ? this.listeners.some(this.holdsPeer) : tcpPoll(this.server);
+  }
+
+  close(): void {
+    for (const sk of [this.client, this.server]) {
+      if (sk === null) continue;
+      sk.lingerReset = this.unsent > 0;
+      tcpClose(sk);
+    }
+  }
+
+  get sender(): TcpSock {
+    return this.isReversed ? this.server! : this.client;
+  }
+
+  private get canSend(): boolean {
+    return this.unsent > 0 && this.sender.state === TCP_ESTABLISHED && this.sender.sndUna !== this.fullAt;
+  }
+
+  private readonly isPeer = (server: TcpSock): boolean => isPeerOf(this.client, server);
+  private readonly holdsPeer = ({ acceptQueue }: TcpSock): boolean => acceptQueue.some(this.isPeer);
+
+  protected read(): void {
+    const listener = this.server === null ? this.listeners.find(this.holdsPeer) : undefined;
+    if (listener !== undefined) {
+      [this.server] = listener.acceptQueue.splice(listener.acceptQueue.findIndex(this.isPeer), 1);
+      this.server.noDelay = true;
+      this.backend = listener;
+    }
+    this.clientBytes += this.readAll(this.client);
+    if (this.server !== null) this.serverBytes += this.readAll(this.server);
+    this.write(0, false);
+  }
+
+  private readAll(sk: TcpSock): number {
+    let total = 0;
+    for (let bytes = tcpReadInto(sk, buffer); bytes > 0; bytes = tcpReadInto(sk, buffer)) total += bytes;
+    // What remains is an error or the end of the stream.
+    if (tcpPoll(sk)) this.hasFailed = true;
+    return total;
+  }
+
+  protected write(bytes: number, isReply: boolean): void {
+    if (isReply) tcpSendmsg(this.server!, buffer.subarray(0, bytes), 0);
+    else this.unsent += bytes;
+    while (this.canSend) {
+      const data = buffer.subarray(0, Math.min(this.unsent, buffer.length));
+      const queued = tcpSendmsg(this.sender, data, 0);
+      this.unsent -= queued;
+      if (queued < data.length) this.fullAt = this.sender.sndUna;
+    }
+  }
+}
+
+class UdpConnection extends Connection {
+  readonly client: UdpSock;
+  readonly packetBytes = DATAGRAM_BYTES;
+  readonly hasGap = false;
+  readonly resent = 0;
+  private readonly servers: readonly UdpSock[];
+  private readonly payload = new DataView(new ArrayBuffer(DATAGRAM_BYTES));
+  private request: Datagram | null = null;
+
+  constructor({ from, target }: Endpoints, servers: readonly UdpSock[], id: number) {
+    super();
+    this.servers = servers;
+    this.payload.setInt32(0, MAGIC);
+    this.payload.setInt32(4, id);
+    this.client = new UdpSock(from);
+    this.client.usesPins = false;
+    this.attempt(() => this.client.connect(target.addr, target.port));
+  }
+
+  get isReady(): boolean {
+    const { err, receiveQueue } = this.client;
+    return (
+      !this.hasFailed && (err !== null || receiveQueue.length > 0 || this.servers.some(this.holdsDatagram))
+    );
+  }
+
+  close(): void {
+    this.client.close();
+  }
+
+  private readonly holdsDatagram = ({ receiveQueue }: UdpSock): boolean => {
+    for (let skb = receiveQueue.head; skb !== null; skb = skb.next) {
+      const at = skb.transOff + UDP_HLEN;
+      if (skb.tail < at + 8 || skb.view.getInt32(at) !== MAGIC) continue;
+      if (skb.view.getInt32(at + 4) === this.payload.getInt32(4)) return true;
+    }
+    return false;
+  };
+
+  protected read(): void {
+    for (const server of this.servers.filter(this.holdsDatagram)) {
+      this.backend = server;
+      // Anything ahead of the datagram is what the server has left unread.
+      while (this.holdsDatagram(server)) {
+        this.request = server.receive()!;
+        if (this.request.data.length >= 8 && viewOf(this.request.data).getInt32(0) === MAGIC)
+          this.serverBytes += this.request.data.length;
+      }
+    }
+    for (let reply = this.client.receive(); reply !== null; reply = this.client.receive())
+      this.clientBytes += reply.data.length;
+  }
+
+  protected write(bytes: number, isReply: boolean): void {
+    if (isReply || this.isReversed) (this.backend as UdpSock).reply(buffer.subarray(0, bytes), this.request!);
+    else this.client.send(new Uint8Array(this.payload.buffer, 0, bytes));
+  }
+}
+
+const boundSockets = (lab: Lab): Sock[] =>
+  [...lab.kernels.values()]
+    .flatMap(({ namespaces }) => namespaces)
+    .flatMap((ns) => sockOf(ns).boundSockets());
+
+export const tcpListeners = (lab: Lab): TcpSock[] =>
+  boundSockets(lab)
+    .filter((sk) => sk instanceof TcpSock)
+    .filter(({ state }) => state === TCP_LISTEN);
+
+/** Returns a function that starts a connection to the target. Any socket that listens now can be its server. */
+export function connector(endpoints: Endpoints): () => Connection {
+  if (endpoints.target.protocol === "tcp") {
+    const listeners = tcpListeners(endpoints.lab);
+    return () => new TcpConnection(endpoints, listeners);
+  }
+  const servers = boundSockets(endpoints.lab).filter((sk) => sk instanceof UdpSock);
+  let count = 0;
+  return () => new UdpConnection(endpoints, servers, count++);
+}
+
+/** Runs the lab and polls a connection until `done`. Returns false if it fails or `limitNs` passes first. */
+export function pollUntil(lab: Lab, connection: Connection, done: () => boolean, limitNs: number): boolean {
+  const endNs = lab.sim.now + limitNs;
+  const isReady = (): boolean => connection.isReady;
+  while (!done()) {
+    if (connection.hasFailed) return false;
+    if (!lab.runUntil(isReady, endNs - lab.sim.now)) {
+      lab.wait(endNs - lab.sim.now);
+      return false;
+    }
+    connection.poll();
+  }
+  return true;
+}

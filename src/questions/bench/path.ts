@@ -1,0 +1,205 @@
+/** Traces a connection to each backend, and counts what its packets pass. The figures are exact. */
+
+import type { Segment } from "../../engine/drivers/segment.ts";
+import { NetworkCapture } from "../../engine/network-capture.ts";
+import { viewOf } from "../../engine/packet/decode.ts";
+import type { Recorder } from "../../engine/pcap/recorder.ts";
+import type { Sock } from "../../engine/socket/sock.ts";
+import { eventsOf, readEvent, translationOf } from "../../engine/trace/events.ts";
+import { hopsOf } from "../../engine/trace/hops.ts";
+import { outermostIp } from "../../engine/trace/inner-packet.ts";
+import { interfaceLabel } from "../../engine/trace/merge.ts";
+import { placeOf } from "../../engine/trace/packet-fate.ts";
+import { type PacketPath, packetPaths } from "../../engine/trace/packet-paths.ts";
+import { ETH_P_IP, ETH_P_IPV6, ethType } from "../../engine/wire/ethernet.ts";
+import { ipTotLen } from "../../engine/wire/inet.ts";
+import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { type Connection, pollUntil } from "./connection.ts";
+import { REPLY_TIMEOUT_NS, withoutRandomFaults } from "./traffic.ts";
+import type { PathFigures } from "./types.ts";
+
+/** The path to one backend. */
+export interface BackendPath {
+  readonly backend: Sock;
+  readonly figures: PathFigures;
+  /** The time from the start of a connection to the response. */
+  readonly requestNs: number;
+  /** The rate of its slowest segment; Infinity if none has a limit. */
+  readonly bitsPerSecond: number;
+  /** The ports of segments that it passes. */
+  readonly ports: Segment["ports"];
+}
+
+/** The payload of a request, and of its response. */
+export const REQUEST_BYTES = 100;
+/** WireGuard pads to 16 bytes and ESP to 4, so one of 16 consecutive sizes needs no padding. */
+const PROBE_SIZES = 16;
+/** A full packet is sent once for each tunnel that may have to report its MTU. */
+const FULL_PACKETS = 3;
+const VLAN_HLEN = 4;
+/** The search for backends ends after this many connections without news, and two more for each backend. */
+const QUIET_CONNECTIONS = 16;
+/** The number of connections, for each backend, in which a load balancer is expected to choose a given one. */
+export const TRIES_PER_BACKEND = 16;
+
+/** Sends `bytes`, and reports whether the other end has read them. */
+function deliver(lab: Lab, connection: Connection, bytes: number): boolean {
+  const total = connection.receivedBytes + bytes;
+  connection.send(bytes);
+  return pollUntil(lab, connection, () => connection.receivedBytes >= total, REPLY_TIMEOUT_NS);
+}
+
+/** Returns the bytes that tunnels add to a packet on the interface where they add most. */
+function overheadOf({ stops, bytes }: PacketPath, recorder: Recorder): number {
+  const lengths = stops.map(({ frame }) => {
+    const view = viewOf(recorder.frameBytes(frame));
+    const ip = outermostIp(recorder.frameLinkType(frame));
+    return ipTotLen(view, ip > 0 && ![ETH_P_IP, ETH_P_IPV6].includes(ethType(view, 0)) ? ip + VLAN_HLEN : ip);
+  });
+  return Math.max(0, Math.max(...lengths) - ipTotLen(viewOf(bytes), 0));
+}
+
+/** Returns the packets that the client sent, and those that reached it. */
+function packetsOf(
+  { client }: Connection,
+  recorder: Recorder,
+): { sent: PacketPath[]; received: PacketPath[] } {
+  const isAtClient = ({ machine, netns }: { machine: string; netns: string }): boolean =>
+    machine === client.ns.kernel.name && netns === client.ns.name;
+  const packets = packetPaths(recorder).filter(({ stops }) => stops[0].ends.proto === client.protocol);
+  return {
+    sent: packets.filter((packet) => {
+      const [hop] = hopsOf(packet);
+      return isAtClient(hop) && hop.before.sport === client.sport;
+    }),
+    received: packets.filter((packet) => {
+      const hop = hopsOf(packet).at(-1)!;
+      return isAtClient(hop) && hop.after.dport === client.sport;
+    }),
+  };
+}
+
+function linksOf(lab: Lab, interfaces: ReadonlySet<string>): Pick<BackendPath, "bitsPerSecond" | "ports"> {
+  const segments = [...lab.segments.values()];
+  const ports = segments
+    .flatMap((one) => one.ports)
+    .filter(({ dev }) => interfaces.has(interfaceLabel(placeOf(dev)!)));
+  const rates = segments
+    .filter((one) => ports.some((port) => one.ports.includes(port)))
+    .map(({ options }) => options.bitsPerSecond || Infinity);
+  return { ports, bitsPerSecond: Math.min(...rates) };
+}
+
+/** Returns null if the capture lacks a packet because it was lost. */
+function analyse(
+  lab: Lab,
+  connection: Connection,
+  recorder: Recorder,
+  requestNs: number,
+): BackendPath | null {
+  const { sent, received } = packetsOf(connection, recorder);
+  const [first, ...rest] = connection.isReversed ? received : sent;
+  const later = rest.filter(({ arrived }) => arrived);
+  if (first?.arrived !== true || later.length === 0) return null;
+  const isFragmented = ({ trace }: PacketPath): boolean => eventsOf(trace.records, "fragment").length > 0;
+  const interfaces = new Set(first.stops.map(({ at }) => interfaceLabel(at)));
+  const translations = first.trace.records
+    .map((record) => translationOf(readEvent(record)))
+    .filter((change) => change !== null && String(change.from) !== String(change.to));
+  // A few packets differ, such as a retransmission, for which a tunnel chooses a new source port.
+  const rules = later.map(({ trace }) => trace.rulesEvaluated).sort((a, b) => a - b);
+  const figures = {
+    namespaces: new Set(first.stops.map(({ at }) => `${at.machine}/${at.netns}`)).size,
+    interfaces: interfaces.size,
+    translations: translations.length,
+    conntrackEntries: [...sent.slice(0, 1), ...received.slice(0, 1)].flatMap(({ trace }) =>
+      eventsOf(trace.records, "conntrack"),
+    ).length,
+    rulesFirst: first.trace.rulesEvaluated,
+    rulesEstablished: rules[rules.length >> 1],
+    overheadBytes: Math.min(
+      ...[first, ...later]
+        .filter((packet) => !isFragmented(packet))
+        .map((packet) => overheadOf(packet, recorder)),
+    ),
+    mssBytes: connection.client.protocol === IPPROTO_TCP ? connection.packetBytes : null,
+    fragmented: isFragmented(later.at(-1)!),
+  };
+  return { backend: connection.backend!, figures, requestNs, ...linksOf(lab, interfaces) };
+}
+
+/** Opens a connection, and returns its path if `isWanted` accepts its backend. */
+function trace(
+  lab: Lab,
+  connect: () => Connection,
+  isWanted: (backend: Sock) => boolean,
+  isReversed = false,
+): BackendPath | null {
+  const capture = new NetworkCapture(lab, "bench", { promiscuous: false, traces: true });
+  const startNs = lab.sim.now;
+  const connection = connect();
+  try {
+    if (!deliver(lab, connection, REQUEST_BYTES) || !isWanted(connection.backend!)) return null;
+    connection.reply(REQUEST_BYTES);
+    // A UDP target need not have a way back.
+    const isAnswered = pollUntil(lab, connection, () => connection.clientBytes > 0, REPLY_TIMEOUT_NS);
+    const requestNs = isAnswered ? lab.sim.now - startNs : Infinity;
+    connection.isReversed = isReversed;
+    for (let i = 0; i < PROBE_SIZES; i++) deliver(lab, connection, REQUEST_BYTES + i);
+    for (let i = 0; i < FULL_PACKETS; i++) deliver(lab, connection, connection.packetBytes);
+    capture.stop();
+    return analyse(lab, connection, capture.recorder, requestNs);
+  } finally {
+    capture.stop();
+    connection.close();
+  }
+}
+
+/** Returns the path to each backend that answers. */
+export function tracePaths(lab: Lab, connect: () => Connection): BackendPath[] {
+  const seen = new Set<Sock>();
+  const paths = new Map<Sock, BackendPath>();
+  // The first connection to a backend also waits for ARP and for the handshakes of tunnels.
+  const isWanted = (backend: Sock): boolean => seen.size === seen.add(backend).size && !paths.has(backend);
+  for (let quiet = 0; quiet < QUIET_CONNECTIONS + 2 * seen.size; quiet++) {
+    const known = seen.size + paths.size;
+    const path = withoutRandomFaults(lab, () => trace(lab, connect, isWanted));
+    if (path !== null) paths.set(path.backend, path);
+    if (seen.size + paths.size > known) quiet = 0;
+  }
+  return [...paths.values()];
+}
+
+/** Returns the path back from each backend of `paths` that has one. */
+export function traceResponses(
+  lab: Lab,
+  connect: () => Connection,
+  paths: readonly BackendPath[],
+): BackendPath[] {
+  const wanted = new Set(paths.filter(({ requestNs }) => requestNs < Infinity).map(({ backend }) => backend));
+  const found: BackendPath[] = [];
+  for (let left = TRIES_PER_BACKEND * paths.length; left > 0 && wanted.size > 0; left--) {
+    const path = withoutRandomFaults(lab, () => trace(lab, connect, (backend) => wanted.has(backend), true));
+    if (path !== null && wanted.delete(path.backend)) found.push(path);
+  }
+  return found;
+}
+
+/** Returns the worst value of each figure. There must be at least one path. */
+export function worstFigures(paths: readonly BackendPath[]): PathFigures {
+  const all = paths.map(({ figures }) => figures);
+  const most = (key: Exclude<keyof PathFigures, "mssBytes" | "fragmented">): number =>
+    Math.max(...all.map((figures) => figures[key]));
+  return {
+    namespaces: most("namespaces"),
+    interfaces: most("interfaces"),
+    translations: most("translations"),
+    conntrackEntries: most("conntrackEntries"),
+    rulesFirst: most("rulesFirst"),
+    rulesEstablished: most("rulesEstablished"),
+    overheadBytes: most("overheadBytes"),
+    mssBytes: all[0].mssBytes === null ? null : Math.min(...all.map(({ mssBytes }) => mssBytes!)),
+    fragmented: all.some(({ fragmented }) => fragmented),
+  };
+}

@@ -1,0 +1,81 @@
+/** Prepares a lab of dumps for one request of `explain` or `trace`. */
+
+import { MS } from "../engine/sim/sim.ts";
+import { parseIpNumber } from "../engine/wire/ip-number.ts";
+import { addOutside } from "../lab/file/dumps.ts";
+import { LabFileRun, type LoadedLabFile } from "../lab/file/run.ts";
+import { OUTSIDE } from "../lab/import/outside.ts";
+import { portHolder, type StandInChooser } from "../lab/import/stand-ins.ts";
+import type { SurroundingOptions, Surroundings } from "../lab/import/surroundings.ts";
+import type { MachineSpec } from "../lab/lab.ts";
+import { reach } from "../lab/reach/reach.ts";
+import { ORCHESTRATORS } from "../lab/registry.ts";
+import { UsageError } from "../util/errors.ts";
+
+const choose: StandInChooser = (listener, netns) =>
+  ORCHESTRATORS.flatMap(({ dumps }) =>
+    dumps.portHolders?.test(listener.program)
+      ? portHolder(listener)
+      : (dumps.standIn?.(listener, netns) ?? []),
+  )[0] ?? null;
+
+const servicesQuery: Surroundings["servicesQuery"] = (dump) =>
+  ORCHESTRATORS.find(({ dumps }) => dumps.isNode(dump))?.dumps.servicesQuery;
+
+/** The search runs once for each port, in a lab of its own. */
+function clientSearch(loaded: LoadedLabFile): Surroundings["otherClients"] {
+  const known = new Map<string, string[]>();
+  return (protocol, source, to, port) => {
+    const key = `${protocol} ${to} ${port}`;
+    if (!known.has(key)) {
+      const { lab } = new LabFileRun(loaded, { traces: false, recordRun: false }).live;
+      lab.wait(100 * MS);
+      const query = { from: OUTSIDE, source: "any", sourcePorts: "32768-60999" };
+      const admitted = reach(lab, { ...query, protocol, to, ports: `${port}` }).rows.filter(({ outcomes }) =>
+        outcomes.some(({ verdict }) => ["open", "leaves", "unknown"].includes(verdict)),
+      );
+      known.set(key, [...new Set(admitted.flatMap(({ sources }) => sources))]);
+    }
+    const hasSource = (range: string): boolean => {
+      const [own, first, last = first] = [source, ...range.split("-")].map((text) => parseIpNumber(text)!);
+      return first <= own && own <= last;
+    };
+    return known.get(key)!.some(hasSource) ? [] : known.get(key)!;
+  };
+}
+
+/** Adds the stand-ins for a command of `machine`. A lab file stays as it is. Throws UsageError for a misplaced option. */
+export function withSurroundings(
+  loaded: LoadedLabFile,
+  machine: string,
+  command: string,
+  { source, entrance, publicAddress }: SurroundingOptions = {},
+): LoadedLabFile {
+  const hosts = loaded.spec.machines.filter(({ imported }) => imported?.standIns !== undefined);
+  if (hosts.length === 0) {
+    if ((source ?? entrance ?? publicAddress) === undefined) return loaded;
+    throw new UsageError("--source, --entrance and --public-address need dumps instead of a lab file", 2);
+  }
+  const isFromOutside = machine === OUTSIDE;
+  if (!isFromOutside && (source ?? entrance) !== undefined)
+    throw new UsageError("--source and --entrance describe the client `outside`; leave out --from", 2);
+  const plain = addOutside(loaded);
+  const router = plain.spec.machines.find(({ isInvented }) => isInvented);
+  const machines = plain.spec.machines.map(
+    (one): MachineSpec =>
+      one.imported === undefined
+        ? { ...one, forward: one.forward || (one === router && publicAddress !== undefined) }
+        : { ...one, imported: { ...one.imported, entrance, standIns: { except: [], choose } } },
+  );
+  const otherClients = clientSearch(plain);
+  const surroundings = {
+    command,
+    isFromOutside,
+    source,
+    entrance,
+    publicAddress,
+    otherClients,
+    servicesQuery,
+  };
+  return { ...plain, spec: { ...plain.spec, machines, surroundings } };
+}

@@ -1,0 +1,191 @@
+/** Measures with `diff` what a fix opens besides the failed request, and what it closes. */
+
+import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
+import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
+import { ipNumber, ipOfNumber } from "../../engine/wire/ip-number.ts";
+import { tunnelLeak } from "../../lab/check/tunnel-leaks.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { isKind, RULE_KINDS } from "../../lab/diagnosis/remedy.ts";
+import type { Trail } from "../../lab/diagnosis/trail.ts";
+import { interfacesWith, isRouter, namespaceOf, ownerOf, underlayOf } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { diffReach } from "../../lab/reach/diff.ts";
+import { parseAddresses, parsePorts } from "../../lab/reach/query.ts";
+import { addressTexts, has, portTexts, type Ranges, single, subtract } from "../../lab/reach/ranges.ts";
+import { reach } from "../../lab/reach/reach.ts";
+import type { ReachChange, ReachOutcome, ReachRanges } from "../../lab/reach/types.ts";
+import { endText, isOpen, reachesSocket } from "../../lab/reach/wording.ts";
+import type { Move, Outcome } from "./rank.ts";
+
+/** The most machines besides the client to measure from, and the most classes of packets from each. */
+const MAX_OUTSIDERS = 4;
+const MAX_CLASSES = 2000;
+
+const onProgress = (classes: number) => classes < MAX_CLASSES;
+
+/** Returns the running machines outside the cluster. Those on a segment that no earlier one is on come first, and routers last. */
+function outsidersOf(lab: Lab, client: string): string[] {
+  const nodes = lab.orchestrators.nodes().map(({ name }) => name);
+  const all = lab.spec.machines.filter(
+    ({ name }) => name !== client && !nodes.includes(name) && lab.machine(name).isOn,
+  );
+  const hosts = all.filter(({ name }) => !isRouter(lab, name));
+  const firsts = hosts.filter(
+    ({ nics }, i) => hosts.findIndex((other) => other.nics[0]?.segment === nics[0]?.segment) === i,
+  );
+  return [...new Set([...firsts, ...hosts, ...all])].map(({ name }) => name);
+}
+
+const setsOf = ({ destinations, ports }: ReachChange) =>
+  [parseAddresses(destinations.join(), ""), parsePorts(ports.join(), "")] as const;
+
+function covers(change: ReachChange, { connection: { protocol, address, dport } }: Trail): boolean {
+  const [destinations, ports] = setsOf(change);
+  return change.protocol === protocol && has(destinations, ipNumber(address)) && has(ports, dport);
+}
+
+/** Returns the parts of a change other than the address and port that the request called. */
+function besides(change: ReachChange, trail: Trail): ReachChange[] {
+  if (!covers(change, trail)) return [change];
+  const [destinations, ports] = setsOf(change);
+  const address = single(trail.connection.address);
+  return [
+    { ...change, destinations: addressTexts(subtract(destinations, address)) },
+    {
+      ...change,
+      destinations: addressTexts(address),
+      ports: portTexts(subtract(ports, single(trail.connection.dport))),
+    },
+  ].filter((part) => part.destinations.length > 0 && part.ports.length > 0);
+}
+
+/** A missing route or a lost reply is a fault. These outcomes are what someone has configured. */
+const isKeptOut = ({ verdict, reason }: ReachOutcome): boolean =>
+  ["closed", "rejected", "open"].includes(verdict) ||
+  (verdict === "dropped" && /^(NETFILTER_DROP|NAT_)/.test(reason ?? ""));
+
+/** Reports whether the faulty machine translated a request for another machine and one of these ports. */
+const hasCaptured = (lab: Lab, { machine, trails = [] }: Fault, ports: Ranges) =>
+  trails.some(
+    ({ connection: { address, dport }, request }) =>
+      has(ports, dport) &&
+      ownerOf(lab, address)?.machine !== machine &&
+      request.hops.some((hop) => hop.machine === machine && hop.before.dst !== hop.after.dst),
+  );
+
+/** Reports whether a connection that worked in `lab` fails after `moves`. */
+function isLost(lab: Lab, change: ReachChange, moves: readonly Move[]): boolean {
+  const [destinations, ports] = setsOf(change);
+  const all = underlayOf(lab, ipOfNumber(destinations[0]));
+  const hosts = all.filter(({ addr }) => has(destinations, ipNumber(addr)));
+  const [{ fault }] = moves;
+  // What a rule answered in place of other machines never worked.
+  if (hasCaptured(lab, fault, ports) && hosts.every(({ machine }) => machine !== fault.machine)) return false;
+  // A disruptive fix announces that containers get new addresses, or that a duplicate goes away.
+  const isStable = hosts.some(({ addr }) => interfacesWith(lab, addr).length === 1);
+  if (!isStable && moves.some(({ remedy }) => remedy.disruption)) return false;
+  const hasExited = ({ at, port }: ReachOutcome) =>
+    has(ports, port!) && change.after.every((now) => now.verdict === "closed" && now.at === at);
+  return change.change === "lost" && !change.before.filter(isOpen).every(hasExited);
+}
+
+/** Reports whether a move changes rules or ports with which the user keeps traffic out. */
+function editsFilter({ remedy: { steps, effect } }: Move): boolean {
+  if (effect === "reconnects") return false;
+  return steps
+    .filter(({ owner }) => owner === "user")
+    .some((one) => isKind(one, ...RULE_KINDS) || (one.kind === "gateway" && one.object === "open"));
+}
+
+const rangeText = ({ sources, destinations, ports, protocol }: ReachRanges) =>
+  `${ports[0]}/${protocol} of ${destinations[0]} from ${sources[0]}`;
+
+/** Measures with the conntrack limits and NAT quotas of `after` in both labs. A full table is no policy, and hides what the rules allow. */
+function withSameCapacity<T>(before: Lab, after: Lab, measure: () => T): T {
+  const running = [...before.machines].filter(([name, { isOn }]) => isOn && after.machine(name).isOn);
+  const gateways = running.flatMap(([name, { hostNs }]) => {
+    const table = natGatewayOf(hostNs)?.table;
+    const quota = natGatewayOf(after.machine(name).hostNs)?.settings.quota;
+    return table === undefined || quota === undefined ? [] : { table, old: table.settings, quota };
+  });
+  const tables = running.map(([name, { hostNs }]) => {
+    const { limits } = conntrackOf(hostNs);
+    return { limits, old: limits.max, now: conntrackOf(after.machine(name).hostNs).limits.max };
+  });
+  for (const { limits, now } of tables) limits.max = now;
+  for (const { table, old, quota } of gateways) table.settings = { ...old, quota };
+  try {
+    return measure();
+  } finally {
+    for (const { limits, old } of tables) limits.max = old;
+    for (const { table, old } of gateways) table.settings = old;
+  }
+}
+
+/** Compares a lab before and after `moves`. `client` is the machine that ran the request. */
+export function exposureOf(
+  before: Lab,
+  after: Lab,
+  moves: readonly Move[],
+  client: string,
+): Pick<Outcome, "opens" | "notes" | "harm"> {
+  const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
+  const steps = moves.flatMap(({ remedy }) => remedy.steps).filter(({ owner }) => owner === "user");
+  const { machine, netns } = trails[0]?.request.hops[0] ?? { machine: client, netns: "host" };
+  const isGone = [before, after].some((lab) => !namespaceOf(lab, machine, netns));
+  const from = isGone ? client : `${machine}/${netns}`.replace(/\/host$/, "");
+  const outsiders = outsidersOf(after, from).filter((name) => before.machine(name).isOn);
+  const senders = [from, ...outsiders.slice(0, MAX_OUTSIDERS)];
+  const rerouted = steps.filter((one) => isKind(one, "route", "interface")).map((one) => one.machine);
+  const diffs = [...new Set([...senders, ...rerouted])].map((sender) =>
+    withSameCapacity(before, after, () => diffReach(before, after, { from: sender, onProgress })),
+  );
+  const opened = diffs
+    .slice(0, senders.length)
+    .map(({ changes }) =>
+      changes.filter(
+        (change) =>
+          change.change === "opened" ||
+          change.after.some((now) => isOpen(now) && !change.before.some(({ port }) => port === now.port)),
+      ),
+    );
+  const wanted = new Set(
+    opened
+      .flat()
+      .filter((change) => trails.some((trail) => covers(change, trail)))
+      .flatMap((change) => change.after.map(endText)),
+  );
+  const opens = [
+    ...trails.reduce((rest, trail) => rest.flatMap((change) => besides(change, trail)), opened[0]),
+    ...opened.slice(1).flat(),
+  ];
+  const reachesAnother = (change: ReachChange) =>
+    change.before.every(isKeptOut) &&
+    change.after.some((now) => reachesSocket(now) && !wanted.has(endText(now)));
+  // All services behind a tunnel come back with it, and the rules for one are limited to its port.
+  const isJudged = moves.some(editsFilter) && !trails.some(({ isCarrier }) => isCarrier);
+  const isExposing = ({ remedy: { effect } }: Move) =>
+    effect === "exposes" || (effect === "removes" && opens.length > 0);
+  const lost = diffs.flatMap(({ changes }) => changes).find((change) => isLost(before, change, moves));
+  // Nobody means to admit a request and lose its reply, so the fix must also serve the server's other ports.
+  const to = trails[0]?.request.hops[0].before.dst;
+  const similar = to && !isGone ? reach(after, { from, to, protocol: "tcp", onProgress }).rows : [];
+  const unanswered = similar.find(({ outcomes }) => outcomes.some(({ verdict }) => verdict === "unanswered"));
+  const skipped = [
+    ...(isGone ? ["the client's container, which has exited"] : []),
+    ...outsiders.slice(MAX_OUTSIDERS),
+  ];
+  return {
+    opens,
+    harm:
+      moves.some(isExposing) || (isJudged && opens.some(reachesAnother))
+        ? "it also exposes another service"
+        : ((lost && `it closes ${rangeText(lost)}`) ??
+          tunnelLeak(before, after, rerouted, trails) ??
+          (unanswered && `${rangeText(unanswered)} still gets no reply`)),
+    notes: [
+      ...new Set(diffs.flatMap(({ notes }) => notes)),
+      ...(skipped.length === 0 ? [] : [`The fix was not measured from ${skipped.join(", ")}.`]),
+    ],
+  };
+}

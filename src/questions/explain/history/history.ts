@@ -1,0 +1,159 @@
+/**
+ * The commands of a lab file are the history of its configuration. This records what each changed, so that an experiment
+ * can undo it without any knowledge of the fault.
+ */
+
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { type Fault, fault, placeText } from "../../../lab/diagnosis/failure.ts";
+import { remedy, type Step } from "../../../lab/diagnosis/remedy.ts";
+import type { Trail } from "../../../lab/diagnosis/trail.ts";
+import { addressesIn, contains, interfacesWith, namespaceOf } from "../../../lab/diagnosis/underlay.ts";
+import type { LabFileCommand } from "../../../lab/file/parse.ts";
+import type { Lab } from "../../../lab/lab.ts";
+import type { Suspect } from "../suspects/visit.ts";
+import { hostEntries, type Setting, settingsOf } from "./settings.ts";
+
+/** Matches the command lines that configure the network by hand. What an orchestrator sets up is no suspect. */
+const CONFIGURES =
+  /(?<![\w-])(ip|sysctl|tc|bridge|brctl|wg|ifconfig|route|ip6?tables\S*|nft|ufw)\s|\/proc\/sys\/|\/etc\/hosts|\.sh\b/;
+
+const MAX_CLAUSES = 3;
+
+/** The last change of a setting. `before` is its latest earlier value, even if it was absent in between. */
+interface Change {
+  readonly ns: NetNs;
+  readonly line: number;
+  readonly before: Setting | undefined;
+  readonly after: Setting | undefined;
+}
+
+/** A suspect that undoes what one line of the lab file did, with the same for each of its changes if it made several. */
+export interface Revert extends Suspect {
+  readonly line: number;
+  readonly parts: readonly Revert[];
+}
+
+/** Deleting the old address last keeps the routes of the interface. */
+const undoOf = ({ before, after }: Change): Step[] =>
+  [before?.set ?? [], before?.set && !before.isAdditive ? [] : (after?.unset ?? [])].flat();
+
+function changeText({ before, after }: Change): string {
+  if (after === undefined) return `no longer has ${before!.text}`;
+  return `has ${after.text}${before?.set === undefined ? "" : ` instead of ${before.text}`}`;
+}
+
+export class History {
+  /** The changes of each namespace, by the key of their setting. */
+  private readonly changes = new Map<NetNs, Map<string, Change>>();
+  private readonly lastLines = new Map<string, number>();
+
+  /** Runs a command with `execute`, and records what it changes on its machine. */
+  record(lab: Lab, { machine, text, line }: LabFileCommand, execute: () => void): void {
+    const isRecorded = CONFIGURES.test(text);
+    const earlier = isRecorded ? snapshotOf(lab, machine) : null;
+    execute();
+    if (earlier === null) return;
+    this.lastLines.set(machine, line);
+    for (const [ns, now] of snapshotOf(lab, machine)) {
+      const old = earlier.get(ns) ?? new Map<string, Setting>();
+      const changes = this.changes.get(ns) ?? new Map<string, Change>();
+      this.changes.set(ns, changes);
+      for (const key of new Set([...old.keys(), ...now.keys()]))
+        if (old.get(key)?.text !== now.get(key)?.text)
+          changes.set(key, {
+            ns,
+            line,
+            before: old.get(key) ?? changes.get(key)?.before,
+            after: now.get(key),
+          });
+    }
+  }
+
+  /** Returns the last line that configures a machine; 0 if there is none. */
+  lastLineOn(machine: string): number {
+    return this.lastLines.get(machine) ?? 0;
+  }
+
+  /** Returns the reverts for a failure: first those on the machines that its packets passed, and the latest first. */
+  reverts(lab: Lab, faults: readonly Fault[]): Revert[] {
+    const trails = faults.flatMap((found) => found.trails ?? []);
+    const hops = trails.flatMap(({ request, reply }) => [...request.hops, ...(reply?.hops ?? [])]);
+    const passed = [...new Set([...faults, ...hops].map(({ machine }) => machine))];
+    const all = [...this.changes]
+      .filter(([ns]) => namespaceOf(lab, ns.kernel.name, ns.name) === ns)
+      .flatMap(([, changes]) => [...changes.values()])
+      .filter((change) => change.before?.text !== change.after?.text && undoOf(change).length > 0)
+      .filter((change) => !hasMoved(lab, change));
+    const revertOf = (changes: readonly Change[]): Revert => {
+      const [{ line, ns }] = changes;
+      const later = passed.find((machine) => machine !== ns.kernel.name && this.lastLineOn(machine) > line);
+      // Parameters that one line sets usually belong together.
+      const isWhole = changes.length === 1 || changes.every(({ after }) => after?.set?.[0].kind === "sysctl");
+      const parts = isWhole ? [] : changes.map((change) => revertOf([change]));
+      const doubt = doubtOf(changes[0], trails[0], later);
+      return { ...faultOf(lab, changes), trails, doubt, isUnusual: false, line, parts };
+    };
+    const rank = ({ machine }: Revert) => Number(passed.includes(machine));
+    return [...new Set(all.map(({ line }) => line))]
+      .map((line) => revertOf(all.filter((change) => change.line === line)))
+      .sort((a, b) => rank(b) - rank(a) || b.line - a.line);
+  }
+}
+
+function snapshotOf(lab: Lab, name: string): Map<NetNs, Map<string, Setting>> {
+  const machine = lab.machines.get(name);
+  return new Map(
+    (machine?.isOn ? machine.kernel.namespaces : []).map((ns) => {
+      const hosts = ns.name === "host" ? hostEntries(ns, machine!.files.get("/etc/hosts")) : [];
+      return [ns, new Map([...settingsOf(ns), ...hosts].map((setting) => [setting.key, setting]))];
+    }),
+  );
+}
+
+/** Returns another host that has an address. Container bridges do not count, because every host has the same ones. */
+const otherOwner = (lab: Lab, ns: NetNs, addr: number): string | undefined =>
+  interfacesWith(lab, addr).find(
+    ({ dev }) => dev.ns !== ns && dev.ns.name === "host" && !lab.orchestrators.isContainerBridge(dev),
+  )?.machine;
+
+/** Reports whether a removed address is now elsewhere or has a successor. The fault is then with the machine that still uses it. */
+function hasMoved(lab: Lab, { ns, before, after }: Change): boolean {
+  if (before?.address === undefined || after !== undefined) return false;
+  const { addr, dev } = before.address;
+  const isNew = addressesIn(ns).some((own) => own.addr === addr || (own.dev === dev && contains(own, addr)));
+  return isNew || otherOwner(lab, ns, addr) !== undefined;
+}
+
+/** Returns the sign that a change was intended. `later` is another machine on the path that a later line configures. */
+function doubtOf(
+  { before, after }: Change,
+  trail: Trail | undefined,
+  later: string | undefined,
+): string | undefined {
+  if (
+    before === undefined &&
+    after?.address !== undefined &&
+    after.address.addr === trail?.connection.address
+  )
+    return "the fault may be with the machine that answers the request without this address";
+  return later !== undefined && (after ?? before)!.code === "no-route"
+    ? `later lines configure ${later}, so the fault may be that they do not allow for this change`
+    : undefined;
+}
+
+/** Describes the changes that one line made. The first is the one that the others usually follow from. */
+function faultOf(lab: Lab, changes: readonly Change[]): Fault {
+  const [{ ns, line, before, after }] = changes;
+  const machine = ns.kernel.name;
+  const clauses = changes.map(
+    (change) => `${placeText({ machine, netns: change.ns.name })} ${changeText(change)}`,
+  );
+  const twin = after?.address && otherOwner(lab, ns, after.address.addr);
+  const message = `Since line ${line} of the lab file, ${clauses.slice(0, MAX_CLAUSES).join(", and ")}`;
+  const undo = remedy(...changes.map(undoOf));
+  return twin === undefined
+    ? fault((after ?? before)!.code, machine, message, [undo])
+    : fault("no-neighbour", machine, `${message}. ${twin} has the same address`, [
+        { ...undo, disruption: `moves all traffic for the address to ${twin}` },
+      ]);
+}

@@ -1,0 +1,176 @@
+/** Lists the settings of a namespace, each with the commands that make and remove it. */
+
+import type { NetDevice } from "../../../engine/core/net-device.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { fdbDump } from "../../../engine/ctl/fdb.ts";
+import { qdiscsOf } from "../../../engine/ctl/qdisc.ts";
+import { routeDump } from "../../../engine/ctl/route.ts";
+import { ruleDump } from "../../../engine/ctl/rule.ts";
+import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
+import { RTPROT_KERNEL } from "../../../engine/inet/fib.ts";
+import { RTPROT_RA } from "../../../engine/ipv6/fib6.ts";
+import { formatMac } from "../../../engine/wire/address.ts";
+import { formatIp, formatIpPrefix, type IpFamily, ipFamily } from "../../../engine/wire/ip-address.ts";
+import { allowedOf, peerKey } from "../../../lab/diagnosis/causes/wireguard.ts";
+import { parameterCode } from "../../../lab/diagnosis/parameters.ts";
+import { ipAddr, ipLink, ipRoute, type Step, step, sysctl } from "../../../lab/diagnosis/remedy.ts";
+import type { CauseCode } from "../../../lab/diagnosis/types.ts";
+import { addressesIn, subnetText } from "../../../lab/diagnosis/underlay.ts";
+import { DEFAULT_IP_OPTIONS } from "../../../userland/net/ip/ip-options.ts";
+import { ruleText } from "../../../userland/net/ip/ip-rule.ts";
+import { parseRouteFilter } from "../../../userland/net/ip/route-filter.ts";
+import { routeText } from "../../../userland/net/ip/route-format.ts";
+
+export interface Setting {
+  /** Settings with the same key replace each other. */
+  readonly key: string;
+  readonly code: CauseCode;
+  /** A noun phrase that follows "has". It includes the value. */
+  readonly text: string;
+  /** The steps that make and remove it; absent if that is never a repair. */
+  readonly set?: Step[];
+  readonly unset?: Step[];
+  /** Making it leaves another value in place. */
+  readonly isAdditive?: true;
+  /** Present if the setting is an address of an interface. */
+  readonly address?: { readonly addr: number; readonly dev: NetDevice };
+}
+
+/** Counters, and the parameters that `ip_forward` sets. A detector knows when forwarding is off. */
+const DERIVED_PARAMETERS = /_count$|forward|all\.accept_redirects/;
+/** The devices that a tunnel module creates when it loads. They stay down. */
+const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
+
+function parameters(ns: NetNs): Setting[] {
+  const names = ns.sysctl.names().filter((name) => name.startsWith("net.") && !DERIVED_PARAMETERS.test(name));
+  return names.map((key) => {
+    const value = ns.sysctl.get(key).replaceAll("\t", " ");
+    return { key, code: parameterCode(key), text: `${key} set to ${value}`, set: sysctl(ns, key, value) };
+  });
+}
+
+/** Describes a setting that is only ever removed. */
+const defect = (code: CauseCode, text: string, unset: Step[]): Setting => ({ key: text, code, text, unset });
+
+function deviceSettings(dev: NetDevice): Setting[] {
+  const { ns, name, mtu, master } = dev;
+  const attribute = (code: CauseCode, option: string, noun: string, value: string | number): Setting => ({
+    key: `${name} ${option}`,
+    code,
+    text: `the ${noun} ${value} on ${name}`,
+    set: ipLink(ns, name, `${option} ${value}`),
+  });
+  const [qdisc] = qdiscsOf(dev);
+  const unqueue = step("interface", ns, name, `tc qdisc del dev ${name} root`);
+  const isDown = !dev.isUp && !FALLBACK_DEVICES.test(name);
+  return [
+    attribute("mtu", "mtu", "MTU", mtu),
+    attribute("no-neighbour", "address", "MAC address", formatMac(dev.addrHi, dev.addrLo)),
+    master && attribute("link-down", "master", "master", master.name),
+    isDown && defect("link-down", `the interface ${name} down`, ipLink(ns, name, "up")),
+    qdisc && defect("loss", `a ${qdisc.kind} queueing discipline on ${name}`, unqueue),
+  ].flatMap((setting) => setting || []);
+}
+
+const peers = (dev: NetDevice): Setting[] =>
+  (wgOf(dev)?.peers ?? []).map((peer) => {
+    const start = `wg set ${dev.name} peer ${peerKey(peer)}`;
+    const allowed = allowedOf(peer).join(",");
+    return {
+      key: start,
+      code: "no-route",
+      text: `a WireGuard peer of ${dev.name} with the allowed IPs ${allowed || "(none)"}`,
+      set: step("wireguard", dev.ns, peerKey(peer), `${start} allowed-ips ${allowed || "''"}`),
+      unset: step("wireguard", dev.ns, peerKey(peer), `${start} remove`),
+    };
+  });
+
+/** An address brings its connected route, so that route is a setting of its own only while it is missing. */
+const addresses = (ns: NetNs): Setting[] =>
+  addressesIn(ns).flatMap((own): Setting[] => {
+    const { dev, addr, prefixLen } = own;
+    const [cidr, subnet] = [formatIpPrefix(addr, prefixLen), subnetText(own)];
+    const address: Setting = {
+      isAdditive: true,
+      key: `${dev.name} ${addr}`,
+      code: "no-route",
+      text: `the address ${cidr} on ${dev.name}`,
+      set: ipAddr(ns, "add", cidr, dev.name),
+      unset: ipAddr(ns, "del", cidr, dev.name),
+      address: own,
+    };
+    const isRouted = routeDump(ns, ipFamily(addr)).some(
+      (route) => route.dev === dev && formatIpPrefix(route.dst, route.prefixLen) === subnet,
+    );
+    if (isRouted || !dev.isUp || cidr === formatIpPrefix(addr)) return [address];
+    const unset = ipRoute(ns, "add", subnet, `dev ${dev.name} src ${formatIp(addr)}`);
+    return [address, defect("no-route", `no route to the subnet ${subnet} of ${dev.name}`, unset)];
+  });
+
+const IP = { 4: "ip", 6: "ip -6" };
+
+function routes(ns: NetNs, family: IpFamily): Setting[] {
+  const filter = parseRouteFilter(["table", "all"], ns, DEFAULT_IP_OPTIONS.tables, family);
+  return routeDump(ns, family)
+    .filter(({ protocol }) => protocol !== RTPROT_KERNEL && protocol !== RTPROT_RA)
+    .map((route) => {
+      const words = routeText(route, filter, DEFAULT_IP_OPTIONS).split(/\s+/);
+      const text = words.filter((word) => !["", "linkdown", "dead"].includes(word)).join(" ");
+      return {
+        key: `route${family} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
+        code: "no-route",
+        text: `the route \`${text}\``,
+        set: step("route", ns, "routes", `${IP[family]} route replace ${text}`),
+        unset: step("route", ns, "routes", `${IP[family]} route del ${text}`),
+      };
+    });
+}
+
+const rules = (ns: NetNs, family: IpFamily): Setting[] =>
+  ruleDump(ns, family).map((rule) => {
+    const text = ruleText(ns, rule, DEFAULT_IP_OPTIONS)
+      .replace(":\t", " ")
+      .replaceAll(" [detached]", "")
+      .trim();
+    return {
+      key: `rule${family} ${text}`,
+      code: "no-route",
+      text: `the policy rule \`priority ${text}\``,
+      set: step("route", ns, "rules", `${IP[family]} rule add priority ${text}`),
+      unset: step("route", ns, "rules", `${IP[family]} rule del priority ${text}`),
+    };
+  });
+
+/** Returns the entries that someone has added: those of a VXLAN device, and those that pin another device's address. */
+const fdbEntries = (ns: NetNs): Setting[] =>
+  fdbDump(ns).flatMap(({ dev, macHi, macLo, master, dst, state }): Setting[] => {
+    const isOwn = dev.addrHi === macHi && dev.addrLo === macLo;
+    if (state === "" || (dst === null && (master === null || isOwn))) return [];
+    const entry = `${formatMac(macHi, macLo)} dev ${dev.name}`;
+    const text = `${entry} ${dst === null ? "master" : `dst ${formatIp(dst)}`}`;
+    return [
+      {
+        isAdditive: true,
+        key: `fdb ${entry} ${dst === null}`,
+        code: "no-neighbour",
+        text: `the forwarding database entry \`${text}\``,
+        set: step("interface", ns, entry, `bridge fdb append ${text} ${state}`),
+        unset: step("interface", ns, entry, `bridge fdb del ${text}`),
+      },
+    ];
+  });
+
+/** Returns the entries of a machine's /etc/hosts. */
+export const hostEntries = (ns: NetNs, file: string = ""): Setting[] =>
+  [...file.matchAll(/^([\da-f.:]+)[ \t]+([\w.-]+)/gm)].map(([, address, name]) => {
+    const unset = step("file", ns, "hosts", `sed -i '/^${address}[[:space:]]*${name}/d' /etc/hosts`);
+    return defect("dns", `the entry \`${address} ${name}\` in /etc/hosts`, unset);
+  });
+
+/** Returns the settings in an order in which they can be made. Netfilter's rules are missing: traces name those. */
+export function settingsOf(ns: NetNs): Setting[] {
+  const perDevice = (list: (dev: NetDevice) => Setting[]) => () => ns.devices().flatMap(list);
+  const lists = [parameters, perDevice(deviceSettings), addresses, fdbEntries, perDevice(peers)];
+  const routing = (family: IpFamily) => [...routes(ns, family), ...rules(ns, family)];
+  return [...lists.flatMap((list) => list(ns)), ...routing(4), ...(ns.ipv6 === null ? [] : routing(6))];
+}

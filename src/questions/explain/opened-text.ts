@@ -1,0 +1,16 @@
+/** Describes what else a verified fix opens, for the terminal and the browser. */
+import { endText, isOpen, shortList } from "../../lab/reach/wording.ts";
+import type { Fix } from "./types.ts";
+
+/** Returns a heading, and one line for each range of connections that the fix opens. */
+export function openedText({ opens, notes }: Fix): { heading: string; lines: string[] } {
+  const lines = opens.map(({ protocol, sources, destinations, ports, after }) => {
+    const services = shortList(ports.map((range) => `${range}/${protocol}`));
+    return `${services} of ${shortList(destinations)} from ${shortList(sources)}, to ${shortList(after.filter(isOpen).map(endText))}`;
+  });
+  const none =
+    notes.length > 0
+      ? "No other opened port was found, but note:"
+      : "It opens no other TCP or UDP port to the client or to machines outside the cluster.";
+  return { heading: lines.length > 0 ? "It also opens:" : none, lines };
+}

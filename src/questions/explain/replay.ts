@@ -1,0 +1,97 @@
+/**
+ * Diagnoses commands of a lab file in a copy of the lab. A diagnosis needs the lab as it was at the failure and may send
+ * probes, so the lab file runs again up to there. A run without failures costs nothing.
+ */
+
+import { clientsOf, hidesFailure, ranClient } from "../../lab/diagnosis/command-line.ts";
+import type { Observed } from "../../lab/diagnosis/diagnoser.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { diagnoseCommand, type EndedCommand } from "../../lab/diagnosis/observation.ts";
+import type { CommandResult } from "../../lab/file/command-result.ts";
+import { fillWildcards } from "../../lab/file/expectation.ts";
+import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+
+/** The most commands of one run that are diagnosed in a copy. */
+export const MAX_REPLAYED = 10;
+
+/** A command of a lab file, and the known causes of its failure. */
+export interface FailedRequest {
+  readonly command: CommandResult["command"];
+  readonly faults: readonly Fault[];
+}
+
+/** Describes a command of a lab file for its diagnosis. */
+export const endedCommand = ({ command, result, atNs, ok, bindings }: CommandResult): EndedCommand => ({
+  machine: command.machine,
+  text: fillWildcards(command.text, (name) => bindings.get(name)),
+  result,
+  startNs: atNs,
+  isUnexpected: ok === false,
+});
+
+/**
+ * Returns the faults of the commands at `indexes` of `results`, which must ascend. `checkpoint` is called regularly, and
+ * can throw to end the run. `isUnexpected` means that a later check has shown that one of these commands went wrong.
+ */
+export function replayFaults(
+  loaded: LoadedLabFile,
+  results: readonly CommandResult[],
+  indexes: readonly number[],
+  checkpoint: (() => void) | null = null,
+  isUnexpected = false,
+): (readonly Fault[])[] {
+  let copy: LabFileRun | null = null;
+  let next = 0;
+  return indexes.map((index) => {
+    const run = copy ?? new LabFileRun(loaded, { traces: false, recordRun: false });
+    run.live.lab.sim.checkpoint = checkpoint;
+    // The captures of the lab file are not needed again.
+    for (const { command } of results.slice(next, index))
+      if (command.machine !== "lab" || !command.text.startsWith("capture ")) run.runOne(command);
+    const since = run.live.lab.notes.mark();
+    const { faults, depth } = diagnoseCommand(run.live.lab, () => ({
+      ...endedCommand(run.runOne(results[index].command)),
+      ...(isUnexpected && { isUnexpected }),
+    }));
+    [copy, next] = depth === "probed" ? [null, 0] : [run, index + 1];
+    return run.live.lab.doubts("failed", since).length > 0 ? [] : faults;
+  });
+}
+
+/** Reports whether a command is a request that may have failed, and one of `connections` failed while it ran. */
+function isSuspect(
+  { command, result, atNs, tookNs, ok }: CommandResult,
+  connections: readonly Observed[],
+): boolean {
+  const hasFailed = result.status !== 0;
+  if (hasFailed || ok === false ? !ranClient(result) : !hidesFailure(command.text, clientsOf(result)))
+    return false;
+  return connections.some(({ outcome, packets: [{ path }] }) => {
+    const { timeNs } = path.stops[0];
+    return (
+      outcome !== "answered" &&
+      (hasFailed || outcome !== "lossy") &&
+      atNs <= timeNs &&
+      timeNs <= atNs + tookNs
+    );
+  });
+}
+
+/**
+ * Returns the commands among `results` whose failure involves one of `connections` and has a known cause. `checkpoint`
+ * is called regularly, and can throw to end the run.
+ */
+export function failedRequests(
+  loaded: LoadedLabFile,
+  results: readonly CommandResult[],
+  connections: readonly Observed[],
+  checkpoint: () => void,
+): FailedRequest[] {
+  const suspects = results
+    .flatMap((result, i) => (isSuspect(result, connections) ? [i] : []))
+    .slice(0, MAX_REPLAYED);
+  return replayFaults(loaded, results, suspects, checkpoint).flatMap((all, i) => {
+    const faults = all.filter(({ code }) => code !== "unknown");
+    return faults.length === 0 ? [] : [{ command: results[suspects[i]].command, faults }];
+  });
+}

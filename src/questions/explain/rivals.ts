@@ -1,0 +1,65 @@
+/**
+ * A fix that works proves only that it is sufficient. So the other changes are tried as well, each alone: the reverts of
+ * the lab file's commands, and the suspects. One that works can be the only explanation, a better one, or a rival.
+ */
+
+import { forRealHosts, isSameFault } from "../../lab/diagnosis/failure.ts";
+import { onlyWaits } from "../../lab/diagnosis/remedy.ts";
+import { type Baseline, tunnelsOf } from "./baseline.ts";
+import type { Revert } from "./history/history.ts";
+import { agree, isEndOfPath, isExperiment, type Move, ROUTING } from "./rank.ts";
+import type { Search } from "./search.ts";
+import type { Suspect } from "./suspects/visit.ts";
+
+/** Two more explanations are enough to show that the first is not the only one. */
+const MAX_FOUND = 3;
+
+/** Reports whether undoing `suspect` would explain the failure better than the `fix` so far. */
+function isRoot(
+  suspect: Suspect | Revert,
+  fix: readonly Move[],
+  { history, trails, trial }: Baseline,
+): boolean {
+  if (fix.length === 0) return true;
+  if (fix.some((move) => isExperiment(move) && move.fault.doubt === undefined)) return false;
+  const isSame = fix.every(({ fault }) => agree(fault, suspect));
+  // A rule that changed the packet comes before the firewall that judged it.
+  if (!("line" in suspect)) return !isSame && suspect.code === "firewall" && fix[0].fault.code === "firewall";
+  // Without a route into a tunnel, other traffic would travel in cleartext.
+  const journeys = trails.flatMap(({ request, reply }) => [request, reply]);
+  if (!ROUTING.includes(suspect.code) || journeys.some((one) => tunnelsOf(trial.lab, one).length > 0))
+    return false;
+  if (isSame) return fix.every(({ remedy }) => remedy.steps.every(({ kind }) => kind === "route"));
+  // The latest change is the likeliest, and what nobody has touched since was probably right before it.
+  return fix.every(({ fault }) => history.lastLineOn(fault.machine) <= suspect.line);
+}
+
+const isConclusive = ({ fault, remedy, basis }: Move) =>
+  onlyWaits(remedy) ||
+  fault.isFromCluster ||
+  fault.state !== undefined ||
+  basis === "unusual" ||
+  (basis === "detector" && !isEndOfPath(fault));
+
+export function tryRivals(search: Search): void {
+  const { baseline, fix } = search;
+  if (fix.length > 0 && isConclusive(fix[0])) return;
+  const works = (fault: Suspect) => {
+    const basis = isRoot(fault, fix, baseline) ? "root" : "rival";
+    const [remedy] = forRealHosts(baseline.trial.lab, fault).remedies;
+    const outcome = remedy && search.tryOut([{ fault, remedy, basis }]);
+    return outcome?.verified && outcome;
+  };
+  const reverts = baseline.history.reverts(baseline.trial.lab, baseline.attempt.faults);
+  const untested = baseline.attempt.suspects.filter(
+    (one) => fix.length > 0 && !one.isUnusual && !one.isRoutine,
+  );
+  let found = 0;
+  for (const candidate of [...reverts, ...untested] as (Suspect | Revert)[]) {
+    const whole = !fix.some(({ fault }) => isSameFault(fault, candidate)) && works(candidate);
+    if (whole && "parts" in candidate && candidate.parts.some(works)) search.outcomes.delete(whole);
+    if (whole && ++found === MAX_FOUND) return;
+  }
+  // A line can make both the faulty setting and one that the request needs.
+  if (found === 0 && fix.length === 0) reverts.flatMap(({ parts }) => parts).some(works);
+}

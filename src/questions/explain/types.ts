@@ -1,0 +1,56 @@
+/** The input and the result of `explain`, as plain JSON. */
+
+import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
+import type { ReachChange } from "../../lab/reach/types.ts";
+import type { Judgement } from "../../lab/verdict.ts";
+
+/** A command to run after the commands of a lab file. */
+export interface Request {
+  readonly machine: string;
+  /** The network namespace to run it in. Default: the host's. */
+  readonly netns?: string | undefined;
+  readonly command: string;
+}
+
+export interface Fix {
+  /** The commands to append to the lab file, in order. */
+  readonly commands: readonly FixCommand[];
+  /** The request worked after these commands in a fresh run. If false, they remove a cause but are not enough. */
+  readonly verified: boolean;
+  /** How the commands disrupt running services; empty if they do not. */
+  readonly disruptions: readonly string[];
+  /** The checked commands of the lab file that no longer give their expected result after the fix. */
+  readonly breaks: readonly FixCommand[];
+  /** The other connections that work after the fix, from the client and from machines outside the cluster. */
+  readonly opens: readonly ReachChange[];
+  /** What `opens` does not cover, and the faults that remain. */
+  readonly notes: readonly string[];
+  /** The steps that a restart undoes, and where to make them permanent. */
+  readonly persistence: readonly string[];
+}
+
+export interface Explanation extends Judgement {
+  /** The command works in the lab. `verdict` also weighs the doubts about that lab. */
+  readonly ok: boolean;
+  /** What was observed: where each failed connection went wrong, and the decisions on its way. */
+  readonly facts: readonly string[];
+  /** For dumps: the crowded tables, drop counters and kernel messages on the path. Absent if there are none. */
+  readonly warnings?: readonly string[];
+  /** In the order in which they were found: each can hide the next. Empty if the command works. */
+  readonly causes: readonly Cause[];
+  /** null if the command works, or if no harmless candidate helped. */
+  readonly fix: Fix | null;
+  /** The exit status of the command, and its standard output and standard error, without any fix. */
+  readonly status: number;
+  readonly output: string;
+  /** The number of candidate fixes that were tried. */
+  readonly tries: number;
+}
+
+/** Announces a candidate fix before it is tried. */
+export interface ExplainProgress {
+  /** The number of this try, from 1, and the most that the search makes. */
+  readonly tries: number;
+  readonly maxTries: number;
+  readonly commands: readonly FixCommand[];
+}

@@ -1,0 +1,140 @@
+/** Judges the figures of a load by `maxOutage` and `maxFailed`. */
+
+import { MS } from "../../engine/sim/sim.ts";
+import type { Lab } from "../../lab/lab.ts";
+import type { UnknownReaction } from "../../lab/orchestrator.ts";
+import { type Doubt, judge } from "../../lab/verdict.ts";
+import { plural } from "../../util/plural.ts";
+import { endsTooSoon, mayLastUntil } from "./chance.ts";
+import type { LoadPlan } from "./plan.ts";
+import type { Schedule } from "./schedule.ts";
+import type { Figures } from "./tally.ts";
+import type { Exhaustion, LoadResult, Outage } from "./types.ts";
+import { lengthMs, poolText, secondsText } from "./wording.ts";
+
+const NO_DAEMONS: Doubt = {
+  kind: "not-modelled",
+  what: "imported nodes run no daemons, so nothing reacts to a failure",
+  remedy: "build the cluster in a lab file",
+};
+
+/** A real cluster might have ended an outage that imported nodes do not. */
+function missedByDumps(lab: Lab, outage: Outage): UnknownReaction | null {
+  const imported = lab.spec.machines.flatMap(({ name, imported }) => (imported ? name : []));
+  const isMissed = !outage.recovered && lab.orchestrators.nodes().some(({ name }) => imported.includes(name));
+  return isMissed ? { afterNs: 0, doubt: NO_DAEMONS } : null;
+}
+
+/** A detached command ends at once, but the rest of its update may still lose requests. */
+function updateDoubts({ orchestrators }: Lab): Doubt[] {
+  return [...new Set(orchestrators.collect((one) => one.updatingWorkloads?.()))].map((name) => ({
+    kind: "skipped",
+    what: `the update of ${name} was still running when the load ended`,
+    remedy: "use a longer duration",
+  }));
+}
+
+/** Finds outages within the limit that would exceed it together, and that only a few lucky requests separate. */
+function splitDoubts(
+  outages: readonly Outage[],
+  { commands, timeoutNs, maxOutageNs = Infinity }: LoadPlan,
+): Doubt[] {
+  let first = outages[0];
+  for (const [i, next] of outages.slice(1).entries()) {
+    const previous = outages[i];
+    const hasOwnCommand = commands.some(
+      ({ atNs }) => previous.endMs * MS < atNs && atNs <= next.startMs * MS + timeoutNs,
+    );
+    if (hasOwnCommand || !mayLastUntil(previous, next.startMs)) first = next;
+    else if ((next.endMs - first.startMs) * MS > maxOutageNs)
+      return [
+        {
+          kind: "skipped",
+          what: "several outages may be one that exceeds the limit, because the few requests between them may have succeeded by chance",
+          remedy: "use a higher rate",
+        },
+      ];
+  }
+  return [];
+}
+
+const lacksOnlyServer = ({ causes }: Outage): boolean =>
+  causes.length > 0 && causes.every(({ code }) => code === "no-listener" || code === "no-backend");
+
+const OWN_PORTS: Doubt = {
+  kind: "skipped",
+  what: "some requests were not sent, because the client had no free source port",
+  remedy: "widen its net.ipv4.ip_local_port_range, or lower the rate or the timeout",
+};
+
+const lacksOnlyPorts = ({ kinds, failed }: Outage): boolean => kinds["no source port"] === failed;
+
+/** The time of an exhaustion is an estimate, so the suggested duration is longer by this factor. */
+const DURATION_MARGIN = 1.5;
+
+export function exhaustionDoubts(plan: LoadPlan, exhaustions: readonly Exhaustion[]): Doubt[] {
+  if (!plan.isOpenEnded || (plan.maxOutageNs ?? plan.maxFailed) === undefined) return [];
+  return exhaustions.slice(0, 1).map((first) => ({
+    kind: "skipped",
+    what: `the load ended before ${poolText(first)} ran out`,
+    remedy: `use a duration of ${Math.ceil((first.atMs * DURATION_MARGIN) / 60_000)}m, or that of the real load`,
+  }));
+}
+
+/** `earlier` are the lab's doubts before the load, `since` marks its start, and `uncovered` is what it left open. */
+export function judgeLoad(
+  lab: Lab,
+  plan: LoadPlan,
+  figures: Figures,
+  schedule: ReturnType<Schedule["finish"]>,
+  earlier: readonly Doubt[],
+  since: number,
+  uncovered: readonly Doubt[],
+  unknown: UnknownReaction | null,
+): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
+  const { maxOutageNs, maxFailed, commands } = plan;
+  const { outages, failed } = figures;
+  const ofLab = lab.doubts("timely", since);
+  // What an update brought and the lab ignores, such as a probe, might have kept requests from a broken server.
+  const isPartlyModelled = lab
+    .doubts("delivered", lab.notes.mark())
+    .some(({ kind, what }) => kind === "not-modelled" && !earlier.some((one) => one.what === what));
+  const unproven = lab.doubts("failed", since);
+  // The real proxy's outage could be longer or shorter.
+  const isLengthKnown = ofLab.length === lab.doubts("delivered", since).length;
+  const certain = outages
+    .filter((outage) => !lacksOnlyPorts(outage))
+    .filter(
+      (outage) => unproven.length === 0 && isLengthKnown && !(isPartlyModelled && lacksOnlyServer(outage)),
+    );
+  const unfinished = schedule.unfinished.length > 0 ? schedule.unfinished : updateDoubts(lab);
+  const doubts = [...schedule.failed, ...unfinished, ...ofLab];
+  doubts.push(...uncovered, ...(outages.some(lacksOnlyPorts) ? [OWN_PORTS] : []));
+  if (unknown !== null) doubts.push(unknown.doubt);
+  const violations: string[] = [];
+  if (maxFailed !== undefined && certain.reduce((sum, one) => sum + one.failed, 0) > maxFailed)
+    violations.push(`${plural(failed, "request")} failed, and the limit is ${maxFailed}`);
+  for (const outage of certain) {
+    const ofDumps = commands.some(({ machine }) => machine === "lab") ? missedByDumps(lab, outage) : null;
+    if (ofDumps !== null) doubts.push(ofDumps.doubt);
+    const missed = ofDumps ?? unknown;
+    if (maxOutageNs === undefined || (missed !== null && missed.afterNs < maxOutageNs)) continue;
+    // The real command might have ended the outage in time.
+    if (schedule.skippedNs < outage.startMs * MS + maxOutageNs) continue;
+    const subject = `the outage at ${secondsText(outage.startMs)}`;
+    if (!outage.recovered)
+      violations.push(
+        `${subject} did not recover${endsTooSoon(figures) ? ": the load ended less than 5 s after it; try a longer duration" : ""}`,
+      );
+    else if (Math.round(lengthMs(outage) * MS) > maxOutageNs)
+      violations.push(
+        `${subject} lasted ${secondsText(lengthMs(outage))}, and the limit is ${secondsText(maxOutageNs / MS)}`,
+      );
+  }
+  if (violations.length === 0) doubts.push(...splitDoubts(outages, plan));
+  const judgement = judge(violations.length > 0, doubts);
+  const failedSteps = [...earlier.filter(({ kind }) => kind === "failed"), ...schedule.failed];
+  const { verdict } =
+    (maxOutageNs ?? maxFailed) === undefined ? judge(false, [...failedSteps, ...unproven]) : judgement;
+  return { ok: verdict === "true", verdict, violations, doubts: judgement.doubts };
+}

@@ -1,0 +1,235 @@
+/** The HTTP client of a load. Each connection is a process, so a slow response delays no other request. */
+import { SEC } from "../../engine/sim/sim.ts";
+import { WaitQueue } from "../../engine/sim/wait-queue.ts";
+import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import { asciiBytes } from "../../host/ascii.ts";
+import { getAddrInfo, machineConfig, ResolveError } from "../../host/dns/resolver.ts";
+import { configFromFiles } from "../../host/dns/resolver-files.ts";
+import { DEFAULT_PORTS, formatHead, isPersistent, responseFraming } from "../../host/http/http-message.ts";
+import { MessageReader } from "../../host/http/message-reader.ts";
+import { LOAD_HEADER } from "../../host/observer.ts";
+import { type Coroutine, type Process, waitFor } from "../../host/process.ts";
+import { closeSocket, hasPeerClosed, readableTcp, sendTcp } from "../../host/socket.ts";
+import { connectStream } from "../../host/tls/client.ts";
+import { TlsError } from "../../host/tls/session.ts";
+import { localPortCount, localPortsKey, type Pool, TIME_WAIT_SEC } from "../../lab/capacity/pools.ts";
+import type { Cause } from "../../lab/diagnosis/types.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { resolverAt } from "../../lab/live/live-lab.ts";
+import { localhostAddresses } from "../../userland/net/curl/connections.ts";
+import { type Errno, SysError } from "../../util/errors.ts";
+import { OwnPorts } from "./own-ports.ts";
+import type { LoadPlan } from "./plan.ts";
+import type { RequestFailure } from "./types.ts";
+
+const SIGKILL = 9;
+/** The time that a server has to close first, so that the TIME-WAIT is its own and holds no port of the client. */
+const LINGER_NS = SEC;
+
+const SOCKET_FAILURES: Partial<Record<Errno, RequestFailure>> = {
+  ECONNREFUSED: "refused",
+  ECONNRESET: "reset",
+  EPIPE: "reset",
+  EADDRINUSE: "no source port",
+  EADDRNOTAVAIL: "no source port",
+};
+
+/** Its times are those of the lab's clock. */
+export class Request {
+  readonly index: number;
+  readonly startNs: number;
+  endNs: number | null = null;
+  /** Until the request ends, the failure that a timeout would be. */
+  failure: RequestFailure | null = "client down";
+  /** 0 until it has a connection. */
+  sport = 0;
+  backend = "unknown";
+  /** Where the backend runs, and the services that it belongs to. */
+  server: { readonly machine: string; readonly services: readonly string[] } | null = null;
+  cause: Cause | null = null;
+  process: Process | null = null;
+
+  constructor(index: number, startNs: number) {
+    this.index = index;
+    this.startNs = startNs;
+  }
+}
+
+interface IdleConnection {
+  readonly process: Process;
+  readonly assigned: WaitQueue;
+  request: Request | null;
+}
+
+export class Client {
+  connections = 0;
+  /** The latest addresses of the URL. */
+  addresses: readonly IpAddr[] = [];
+  private latest: TcpSock | null = null;
+  private readonly ports = new OwnPorts();
+  private readonly lab: Lab;
+  private readonly plan: LoadPlan;
+  private readonly onEnd: (request: Request) => void;
+  private readonly idle: IdleConnection[] = [];
+
+  constructor(lab: Lab, plan: LoadPlan, onEnd: (request: Request) => void) {
+    this.lab = lab;
+    this.plan = plan;
+    this.onEnd = onEnd;
+  }
+
+  send(request: Request): void {
+    const connection = this.idle.pop();
+    if (connection !== undefined) {
+      connection.request = request;
+      request.process = connection.process;
+      connection.assigned.wake();
+      return;
+    }
+    const machine = this.lab.machine(this.plan.machine);
+    const ns = machine.isOn ? machine.kernel.findNs(this.plan.netns) : undefined;
+    if (ns === undefined) return;
+    request.process = machine.spawn("load", ns, (process) => this.converse(process, request));
+    request.process.resolver =
+      resolverAt(this.lab, machine, ns) ??
+      configFromFiles(machine.files, machineConfig(machine), machine.kernel.hasIpv6);
+  }
+
+  /** Reports whether a pool is that of the client's own source ports. */
+  owns({ kind, ns, key }: Pool): boolean {
+    return kind === "local-ports" && ns === this.latest?.ns && key === localPortsKey(this.latest);
+  }
+
+  /** Explains why the load can exceed the rate that `check --to` finds for the client's ports. */
+  portNotes(): string[] {
+    if (this.latest === null || this.plan.keepAlive) return [];
+    const ports = localPortCount(this.latest.ns);
+    if (this.plan.rate * TIME_WAIT_SEC <= ports) return [];
+    return [
+      `the load lets the server close first; at this rate, a client that closes first can use up its ${ports} source ports, as \`check --to\` shows`,
+    ];
+  }
+
+  /** Ends a request whose time is up, and closes its connection. */
+  expire(request: Request): void {
+    this.end(request, request.failure);
+    request.process?.kill(SIGKILL);
+  }
+
+  closeIdle(): void {
+    for (const { process } of this.idle.splice(0)) process.kill(SIGKILL);
+  }
+
+  private end(request: Request, failure: RequestFailure | null): void {
+    request.endNs = this.lab.sim.now;
+    request.failure = failure;
+    this.onEnd(request);
+  }
+
+  private *converse(process: Process, first: Request): Coroutine<number> {
+    let request = first;
+    let sk: TcpSock | null = null;
+    try {
+      sk = yield* this.connect(process, request);
+      const reader = new MessageReader(sk);
+      while (yield* this.exchange(reader, request)) {
+        const next = yield* this.awaitRequest(process, sk);
+        if (next === null) break;
+        request = next;
+      }
+      yield* awaitClose(sk);
+      closeSocket(process, sk);
+    } catch (error) {
+      if (!(error instanceof SysError || error instanceof ResolveError)) throw error;
+      if (request.endNs === null) this.end(request, failureOf(error) ?? request.failure);
+    } finally {
+      if (sk !== null && !hasPeerClosed(sk)) this.ports.closedFirst(sk);
+    }
+    return 0;
+  }
+
+  private *connect(process: Process, request: Request): Coroutine<TcpSock> {
+    const { url, host = url.host, insecure } = this.plan;
+    request.failure = "dns";
+    const name = url.host.replace(/[[\]]/g, "");
+    const addresses =
+      localhostAddresses(process.machine, process.ns, name) ??
+      (yield* getAddrInfo(process, name, process.ns.ipv6 === null ? 4 : 0));
+    this.addresses = addresses;
+    request.failure = "connect timeout";
+    const sk = yield* connectStream(process, addresses, url.port, {
+      noDelay: true,
+      usesPins: false,
+      onSent: (sport) => {
+        request.sport = sport;
+      },
+      tls:
+        url.scheme === "https" ? { host: host.replace(/:\d+$|[[\]]/g, ""), verifies: !insecure } : undefined,
+    });
+    this.connections++;
+    this.latest = sk;
+    return sk;
+  }
+
+  /** Sends a request and ends it. Returns true if the connection can carry another. */
+  private *exchange(reader: MessageReader, request: Request): Coroutine<boolean> {
+    const { url, host, keepAlive } = this.plan;
+    request.failure = "response timeout";
+    request.sport = reader.sk.sport;
+    const text = formatHead(`GET ${url.path} HTTP/1.1`, [
+      ["Host", host ?? (url.port === DEFAULT_PORTS[url.scheme] ? url.host : `${url.host}:${url.port}`)],
+      ["User-Agent", "meshwire"],
+      ["Connection", keepAlive ? "" : "close"],
+      [LOAD_HEADER, `${request.index}${keepAlive ? "; keep-alive" : ""}`],
+    ]);
+    yield* sendTcp(reader.sk, asciiBytes(text));
+    const head = yield* skipResponse(reader);
+    if (typeof head === "string") {
+      this.end(request, head === "invalid" ? "invalid response" : "closed");
+      return false;
+    }
+    const status = Number(head.startLine[1]);
+    this.end(request, status < 400 ? null : `status ${status}`);
+    return keepAlive && isPersistent(head.startLine[0], head.headers);
+  }
+
+  /** Returns the next request for an idle connection, or null once the server has closed it. */
+  private *awaitRequest(process: Process, sk: TcpSock): Coroutine<Request | null> {
+    const connection: IdleConnection = { process, assigned: new WaitQueue(), request: null };
+    this.idle.push(connection);
+    try {
+      while (connection.request === null && !readableTcp(sk)) yield { queues: [connection.assigned, sk.wq] };
+      return connection.request;
+    } finally {
+      const index = connection.request === null ? this.idle.indexOf(connection) : -1;
+      if (index >= 0) this.idle.splice(index, 1);
+    }
+  }
+}
+
+function* awaitClose(sk: TcpSock): Coroutine<void> {
+  const { sim } = sk.ns.kernel;
+  const deadlineNs = sim.now + LINGER_NS;
+  while (!hasPeerClosed(sk) && sim.now < deadlineNs) yield* waitFor(sk.wq, deadlineNs - sim.now);
+}
+
+/** Returns null for an error that only says that the current step did not finish. */
+function failureOf(error: SysError | ResolveError): RequestFailure | null {
+  if (error instanceof TlsError) return "tls";
+  if (error instanceof ResolveError || error.code === "ETIMEDOUT") return null;
+  return SOCKET_FAILURES[error.code] ?? "unreachable";
+}
+
+/** Reads a final response without keeping its body, and returns its head. */
+function* skipResponse(reader: MessageReader): ReturnType<MessageReader["readHead"]> {
+  for (;;) {
+    const head = yield* reader.readHead("response", () => undefined);
+    if (typeof head === "string") return head;
+    for (reader.startBody(responseFraming(head, "GET")); !reader.isBodyComplete; ) {
+      const part = yield* reader.readBody(undefined);
+      if (typeof part === "string") return part;
+    }
+    if (Number(head.startLine[1]) >= 200) return head;
+  }
+}

@@ -1,0 +1,218 @@
+/** Runs a load: it advances the lab's clock from one request, timeout or command to the next. */
+
+import { MS } from "../../engine/sim/sim.ts";
+import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import type { Machine } from "../../host/machine.ts";
+import type { MachineObserver } from "../../host/observer.ts";
+import { assumedPortNotes } from "../../lab/capacity/assumptions.ts";
+import { placeText } from "../../lab/diagnosis/failure.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { checkedWait } from "../../lab/limits.ts";
+import type { LiveLab } from "../../lab/live/live-lab.ts";
+import type { Doubt } from "../../lab/verdict.ts";
+import { urlText } from "../../userland/net/curl/request.ts";
+import { UsageError } from "../../util/errors.ts";
+import { exhaustionDoubts, judgeLoad } from "./assertions.ts";
+import { Client, Request } from "./client.ts";
+import { staysDown } from "./comparison.ts";
+import { EventLog } from "./event-log.ts";
+import { clusterObstacles, lastEvictionNs, obstaclesOf } from "./obstacles.ts";
+import { ServiceWatch } from "./other-service.ts";
+import { Outlook } from "./outlook.ts";
+import { type LoadPlan, startNsOf } from "./plan.ts";
+import { Sampler } from "./sampler.ts";
+import { Schedule } from "./schedule.ts";
+import { type Figures, Tally } from "./tally.ts";
+import type { LoadResult, RequestFailure } from "./types.ts";
+import { lengthMs } from "./wording.ts";
+
+/** The longest step of the clock. A failure must be diagnosed before the lab changes. */
+const STEP_NS = 100 * MS;
+/** A URL is broken if this many requests fail from the start. A single one may have met random loss. */
+const FIRST_REQUESTS = 3;
+/** A server that the last command started with `&` does not listen yet. */
+const SETTLE_NS = 100 * MS;
+const PROGRESS_REQUESTS = 200;
+
+/** The URL fails before any command has run. */
+export class BrokenUrlError extends UsageError {
+  constructor({ url }: LoadPlan, failure: RequestFailure) {
+    super(`${urlText(url)} fails before any event (${failure}); \`explain\` finds the cause`, 2);
+  }
+}
+
+const backendOf = ({ ns, sport }: TcpSock): string =>
+  ns === ns.kernel.initNs
+    ? `${ns.kernel.name}:${sport}`
+    : placeText({ machine: ns.kernel.name, netns: ns.name });
+
+class Load {
+  private readonly lab: Lab;
+  private readonly plan: LoadPlan;
+  private readonly startNs: number;
+  private readonly client: Client;
+  private readonly log: EventLog;
+  private readonly schedule: Schedule;
+  private readonly sampler: Sampler;
+  private readonly tally: Tally;
+  /** Counts the responses of other services as successes. Only it can refute an assertion. */
+  private readonly lenientTally: Tally;
+  private readonly services: ServiceWatch;
+  private readonly outlook: Outlook;
+  /** The requests from `counted` up to `sent`, by number. */
+  private readonly open = new Map<number, Request>();
+  private sent = 0;
+  private counted = 0;
+  private readonly justFailed: Request[] = [];
+  /** The lab may still be reacting to its file, so the start is traced too. */
+  private hasReaction = true;
+  private lastTookNs = 0;
+  private mayBeBroken = true;
+
+  constructor(live: LiveLab, plan: LoadPlan) {
+    this.lab = live.lab;
+    this.plan = plan;
+    this.startNs = live.lab.sim.now;
+    this.client = new Client(live.lab, plan, (request) => {
+      if (request.failure !== null) this.justFailed.push(request);
+    });
+    this.log = new EventLog(live.lab);
+    this.schedule = new Schedule(live, plan.commands, this.log);
+    this.sampler = new Sampler(live.lab, plan);
+    this.tally = new Tally(plan);
+    this.lenientTally = new Tally(plan);
+    this.services = new ServiceWatch(live.lab, plan);
+    this.outlook = new Outlook(live.lab, plan);
+  }
+
+  run(onProgress: (sent: number) => void): LoadResult {
+    const { lab, plan } = this;
+    const since = lab.notes.mark();
+    const sinceNs = lab.sim.now;
+    const earlier = lab.doubts("delivered", since);
+    const earlierObstacles = clusterObstacles(lab.orchestrators.all);
+    for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
+    const watch = lab.orchestrators.first((one) => one.watchLoad?.());
+    try {
+      while (this.counted < this.plan.requests) this.step(onProgress);
+    } finally {
+      watch?.stop();
+      for (const machine of lab.machines.values()) machine.observer = null;
+      for (const request of this.open.values()) if (request.endNs === null) this.client.expire(request);
+      this.client.closeIdle();
+      this.sampler.release(Infinity);
+    }
+    const figures = this.tally.figures();
+    const isDown = figures.outages.at(-1)?.recovered === false;
+    for (const note of [...assumedPortNotes(lab, sinceNs), ...this.client.portNotes()]) lab.notes.add(note);
+    const exhaustions = isDown ? [] : this.outlook.exhaustions(sinceNs, (pool) => this.client.owns(pool));
+    const schedule = this.schedule.finish();
+    const clusters = this.services.clusters();
+    const evictionNs = staysDown(figures) ? lastEvictionNs(lab, clusters, this.client.addresses) : null;
+    const obstacles = staysDown(figures)
+      ? obstaclesOf(lab, clusters, this.client.addresses, earlierObstacles, this.log.events)
+      : [];
+    const unknown = watch?.unknownReaction(Math.max(0, ...figures.outages.map(lengthMs)) * MS) ?? null;
+    const judged = (counted: Figures, more: readonly Doubt[]): ReturnType<typeof judgeLoad> =>
+      judgeLoad(
+        lab,
+        plan,
+        counted,
+        schedule,
+        earlier,
+        since,
+        [...exhaustionDoubts(plan, exhaustions), ...more],
+        unknown,
+      );
+    const strict = judged(figures, []);
+    const substitutes = this.services.doubts();
+    const isDecided = substitutes.length === 0 || (strict.ok && !isDown);
+    return {
+      ...(isDecided ? strict : judged(this.lenientTally.figures(), substitutes)),
+      seed: lab.spec.seed,
+      obstacles,
+      ...(evictionNs === null ? {} : { evictionMs: (evictionNs - sinceNs) / MS }),
+      exhaustions,
+      connections: this.client.connections,
+      events: this.log.events,
+      ...figures,
+    };
+  }
+
+  private observerOf(machine: Machine): MachineObserver {
+    return {
+      event: (event, scope) => {
+        if (scope === undefined && !machine.isOn) return;
+        this.log.addReaction(event, scope === undefined ? machine.name : null);
+        this.sampler.afterReaction(event);
+        this.services.afterReaction(event);
+        this.hasReaction = true;
+      },
+      served: (sk, index) => {
+        const request = this.open.get(index);
+        if (request?.endNs !== null) return;
+        request.backend = backendOf(sk);
+        request.server = { machine: machine.name, services: this.services.servicesAt(sk.ns) };
+      },
+    };
+  }
+
+  private step(onProgress: (sent: number) => void): void {
+    const { lab, plan, schedule, sampler, startNs } = this;
+    const sendNs = this.sent < plan.requests ? startNs + startNsOf(this.sent, plan.rate) : Infinity;
+    const oldest = this.open.get(this.counted);
+    const deadlineNs = (oldest?.startNs ?? Infinity) + plan.timeoutNs;
+    const now = Math.min(sendNs, deadlineNs, startNs + schedule.nextNs, lab.sim.now + STEP_NS);
+    lab.wait(now - lab.sim.now);
+    if (now === deadlineNs && oldest?.endNs === null) this.client.expire(oldest);
+    for (const request of this.justFailed.splice(0)) sampler.examine(request);
+    while (this.open.get(this.counted)?.endNs != null) this.count(this.open.get(this.counted)!);
+    sampler.release(this.open.get(this.counted)?.startNs ?? now);
+    // A command also breaks the requests that are under way.
+    if (this.hasReaction || sampler.expectsFailure || now + this.lastTookNs >= startNs + schedule.nextNs)
+      sampler.anticipate();
+    this.hasReaction = false;
+    if (now - startNs <= plan.durationNs) schedule.poll(now - startNs);
+    while (startNs + schedule.nextNs <= now) {
+      sampler.beforeCommand([...this.open.values()].filter(({ endNs }) => endNs === null));
+      schedule.startNext();
+    }
+    if (now < sendNs) return;
+    if (this.sent % PROGRESS_REQUESTS === 0) onProgress(this.sent);
+    this.outlook.beforeRequest(this.sent);
+    const request = new Request(this.sent++, now);
+    this.open.set(request.index, request);
+    this.client.send(request);
+  }
+
+  private count(request: Request): void {
+    this.open.delete(this.counted++);
+    const cause = this.services.examine(request);
+    this.tally.add(cause === null ? request : { ...request, failure: "other service", cause });
+    this.lenientTally.add(request);
+    if (request.failure === null) this.lastTookNs = request.endNs! - request.startNs;
+    if (!this.mayBeBroken) return;
+    const { plan, counted } = this;
+    const { failure, startNs, endNs } = request;
+    const quietNs = plan.commands[0]?.atNs ?? plan.durationNs;
+    // A command can break a request that is waiting for a slow response.
+    const failedNs =
+      (failure === "connect timeout" || plan.commands.length === 0 ? startNs : endNs!) - this.startNs;
+    if (failure === null || failedNs >= quietNs) this.mayBeBroken = false;
+    else if (counted === FIRST_REQUESTS || startNsOf(counted, plan.rate) >= quietNs)
+      throw new BrokenUrlError(plan, failure);
+  }
+}
+
+/** Sends the requests and runs the commands of a plan. Throws UsageError and NotModelledError. */
+export function runLoad(
+  live: LiveLab,
+  plan: LoadPlan,
+  onProgress: (sent: number) => void = () => {},
+): LoadResult {
+  live.netns(plan.machine, plan.netns);
+  checkedWait(live.lab, plan.durationNs + plan.timeoutNs);
+  live.onNotModelled ??= (error) => live.noteBackgroundError(error);
+  live.lab.wait(SETTLE_NS);
+  return new Load(live, plan).run(onProgress);
+}

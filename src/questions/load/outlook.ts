@@ -1,0 +1,84 @@
+/** Finds the tables, port ranges and firewall limits that would run out if the last seconds of a load went on. */
+
+import { SEC } from "../../engine/sim/sim.ts";
+import { type RuleAllowance, readAllowances, usedUpAfterNs } from "../../lab/capacity/allowances.ts";
+import { forecast } from "../../lab/capacity/forecast.ts";
+import { ipvsPools, type Pool, readPools, realNamespaces } from "../../lab/capacity/pools.ts";
+import { placeText } from "../../lab/diagnosis/failure.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { positionText } from "../../lab/rules/view.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { type LoadPlan, startNsOf } from "./plan.ts";
+import { msOf, RECOVERY_NS } from "./tally.ts";
+import type { Exhaustion } from "./types.ts";
+
+/** The period covers a recovery, and enough requests for a round robin to reach every backend. */
+const PERIOD_REQUESTS = 20;
+/** A shorter period shows only how the load starts. */
+const MIN_PERIOD_NS = SEC / 2;
+
+const poolsOf = (lab: Lab): Pool[] => [...readPools(lab), ...realNamespaces(lab).flatMap(ipvsPools)];
+
+const hasRefused = ({ history }: Pool["ns"], key: Pool["gatewayKey"], sinceNs: number): boolean =>
+  history.events(sinceNs).some(({ kind, setting }) => kind === "refused" && setting === key);
+
+export class Outlook {
+  private readonly lab: Lab;
+  private readonly plan: LoadPlan;
+  /** The number of requests in the period. */
+  private readonly requests: number;
+  private first: readonly Pool[] = [];
+  /** Both readings precede a request, so that a bucket has had the same time to refill. */
+  private middleAllowances: readonly RuleAllowance[] = [];
+  private lastAllowances: readonly RuleAllowance[] = [];
+
+  constructor(lab: Lab, plan: LoadPlan) {
+    this.lab = lab;
+    this.plan = plan;
+    const wanted = Math.max(PERIOD_REQUESTS, Math.floor((plan.rate * RECOVERY_NS) / SEC));
+    this.requests = Math.min(wanted, Math.ceil(plan.requests / 2));
+  }
+
+  beforeRequest(index: number): void {
+    if (index === this.plan.requests - this.requests) this.first = poolsOf(this.lab);
+    if (index === Math.floor(this.plan.requests / 2)) this.middleAllowances = readAllowances(this.lab);
+    if (index === this.plan.requests - 1) this.lastAllowances = readAllowances(this.lab);
+  }
+
+  private ruleExhaustions(): Exhaustion[] {
+    const { requests, rate } = this.plan;
+    return this.lastAllowances.flatMap((last): Exhaustion | [] => {
+      const afterNs = usedUpAfterNs(last, this.middleAllowances);
+      if (afterNs === null) return [];
+      const { rule, unit, size } = last;
+      return {
+        kind: `rule-${unit}`,
+        place: placeText({ machine: rule.ns.kernel.name, netns: rule.ns.name }),
+        setting: `rule ${positionText(rule)}`,
+        limit: Math.round(size),
+        atMs: Math.round(msOf(startNsOf(requests - 1, rate) + afterNs)),
+      };
+    });
+  }
+
+  /** Call it when the last request has ended. It returns the first pool of each kind and place to fill. */
+  exhaustions(sinceNs: number, isExempt: (pool: Pool) => boolean): Exhaustion[] {
+    const { lab, plan, requests } = this;
+    const lengthNs = startNsOf(requests, plan.rate);
+    if (lengthNs < MIN_PERIOD_NS) return [];
+    const pools = poolsOf(lab).filter((pool) => !isExempt(pool));
+    const all = forecast(this.first, pools, { endNs: lab.sim.now, lengthNs, requests }).map(
+      ({ pool: { kind, ns, setting, limit, gatewayKey }, afterNs }): Exhaustion => ({
+        kind,
+        place: placeText({ machine: ns.kernel.name, netns: ns.name }),
+        setting,
+        limit,
+        atMs: Math.round(msOf(plan.durationNs + afterNs)),
+        ...(hasRefused(ns, gatewayKey, sinceNs) ? { isRepeated: true } : {}),
+      }),
+    );
+    all.push(...this.ruleExhaustions());
+    all.sort((a, b) => a.atMs - b.atMs);
+    return groupBy(all, ({ kind, place }) => `${kind} ${place}`).map(([earliest]) => earliest);
+  }
+}

@@ -1,0 +1,232 @@
+/** The script of the page of `meshwire load`: a table of the runs, and the plots and history of one. */
+
+import { type JSX, render } from "preact";
+import { useRef, useState } from "preact/hooks";
+import { useSize } from "../../../report/page/use-size.ts";
+import { Drawing } from "../../sweep/page/drawing.tsx";
+import { endsTooSoon } from "../chance.ts";
+import {
+  type LoadReport,
+  type LoadRun,
+  longestOutageText,
+  runName,
+  staysDown,
+  worstFirst,
+} from "../comparison.ts";
+import {
+  eventText,
+  failuresText,
+  historyOf,
+  latencyText,
+  NO_CAUSE,
+  outageTitle,
+  outlookTexts,
+  percentText,
+  secondsText,
+  timeOf,
+} from "../wording.ts";
+import {
+  backendColour,
+  backendPlot,
+  LATENCY,
+  type Legend,
+  latencyPlot,
+  markersOf,
+  REQUESTS,
+  requestPlot,
+} from "./plots.ts";
+
+function Figures({ run }: { run: LoadRun }): JSX.Element {
+  const { sent, failed } = run;
+  const figures = [
+    ["Failed requests", `${failed} of ${sent}`, failed > 0],
+    ["Longest outage", longestOutageText(run), failed > 0],
+    ...(["p50", "p95", "p99"] as const).map(
+      (key) => [`Latency ${key}`, latencyText(run, key), false] as const,
+    ),
+  ] as const;
+  return (
+    <dl>
+      {figures.map(([name, value, isBad]) => (
+        <div key={name}>
+          <dt class="soft">{name}</dt>
+          <dd class={isBad ? "bad" : ""}>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+function Plots({ run, width }: { run: LoadRun; width: number }): JSX.Element {
+  const backends: Legend = run.backends.map(({ name, requests }, i) => [
+    `${name} (${percentText(requests, run.sent - run.failed)})`,
+    backendColour(i),
+  ]);
+  const plots = [
+    ["Requests per second", REQUESTS, requestPlot],
+    ["Latency of successful requests (ms)", LATENCY, latencyPlot],
+    ["Backends", backends, backendPlot],
+  ] as const;
+  return (
+    <>
+      {plots.map(([title, legend, plot]) => (
+        <div key={title}>
+          <div class="legend">
+            <h3>{title}</h3>
+            {legend.map(([name, background]) => (
+              <span key={name}>
+                <i style={{ background }} />
+                {name}
+              </span>
+            ))}
+          </div>
+          <Drawing draw={() => plot(run, width)} inputs={[run, width]} />
+        </div>
+      ))}
+    </>
+  );
+}
+
+function History({ run, width }: { run: LoadRun; width: number }): JSX.Element {
+  const markers = markersOf(run, width);
+  const history = historyOf(run);
+  if (history.length === 0)
+    return <p class="soft">Nothing happened. Add a failure with --at or --each-failure.</p>;
+  return (
+    <ol>
+      {history.map((entry, i) => {
+        const marker = markers.findIndex(([first]) => first === entry);
+        const isCommand = markers[marker]?.some(({ kind }) => kind === "command");
+        return (
+          <li key={i} class={"atMs" in entry ? "" : "outage"}>
+            <span>{marker >= 0 && <b class={isCommand ? "marker command" : "marker"}>{marker + 1}</b>}</span>
+            <span class="soft number">{secondsText(timeOf(entry))}</span>
+            {"atMs" in entry ? (
+              <div>{entry.kind === "command" ? <code>{eventText(entry)}</code> : eventText(entry)}</div>
+            ) : (
+              <div>
+                <strong class="bad">{outageTitle(entry, endsTooSoon(run))}</strong>
+                <p>{failuresText(entry)}.</p>
+                {entry.causes.length === 0 && <p class="soft">{NO_CAUSE}.</p>}
+                {entry.causes.map(({ message, evidence }) => (
+                  <div key={message}>
+                    <p>Cause: {message}.</p>
+                    {evidence.length > 0 && (
+                      <details>
+                        <summary>Packets</summary>
+                        <pre>{evidence.join("\n")}</pre>
+                      </details>
+                    )}
+                  </div>
+                ))}
+              </div>
+            )}
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+function Runs({
+  runs,
+  shown,
+  show,
+}: {
+  runs: readonly LoadRun[];
+  shown: LoadRun;
+  show(run: LoadRun): void;
+}): JSX.Element {
+  return (
+    <div class="runs">
+      <table>
+        <thead>
+          <tr>
+            <th>{shown.failure === null ? "Set-up" : "Failure"}, worst first</th>
+            <th class="number">Failed</th>
+            <th class="number">Longest outage</th>
+            <th class="number">p99</th>
+            <th>Failed requests over time</th>
+          </tr>
+        </thead>
+        <tbody>
+          {runs.map((run) => (
+            <tr key={runName(run)} class={run === shown ? "shown" : ""}>
+              <td>
+                <button type="button" aria-pressed={run === shown} onClick={() => show(run)}>
+                  {runName(run)}
+                </button>
+              </td>
+              <td class="number">{run.failed}</td>
+              <td class={staysDown(run) ? "number bad" : "number"}>{longestOutageText(run)}</td>
+              <td class="number">{latencyText(run, "p99")}</td>
+              <td>
+                <svg viewBox={`0 0 ${run.timeline.length} 1`} preserveAspectRatio="none" aria-hidden="true">
+                  <path
+                    d={run.timeline
+                      .map(({ failed, sent }, i) => `M${i} 1v${failed && -Math.max(0.2, failed / sent)}h1V1z`)
+                      .join("")}
+                  />
+                </svg>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function Page({ file, heading, runs, conclusions }: LoadReport): JSX.Element {
+  const ranked = worstFirst(runs);
+  const [run, show] = useState(ranked[0]);
+  const box = useRef<HTMLDivElement>(null);
+  const width = useSize(box).w;
+  return (
+    <>
+      <header>
+        <h1>Load on {file}</h1>
+        <p class="soft">{heading}</p>
+        {runs.length > 1 && (
+          <section>
+            {conclusions.map((text) => (
+              <p key={text}>
+                <strong>{text}</strong>
+              </p>
+            ))}
+            <Runs runs={ranked} shown={run} show={show} />
+          </section>
+        )}
+      </header>
+      <main>
+        <section>
+          <h2>{runName(run) || "Results"}</h2>
+          <Figures run={run} />
+          {run.violations.map((text) => (
+            <p key={text} class="bad">
+              Assertion failed: {text}.
+            </p>
+          ))}
+          {outlookTexts(run).map((text) => (
+            <p key={text}>{text}</p>
+          ))}
+          {run.doubts.map(({ what, remedy }) => (
+            <p key={what}>
+              <strong>Undecided:</strong> {what}. To decide, {remedy}.
+            </p>
+          ))}
+          <div ref={box}>
+            <Plots run={run} width={width} />
+          </div>
+        </section>
+      </main>
+      <aside>
+        <h2>Events and outages</h2>
+        <History run={run} width={width} />
+      </aside>
+    </>
+  );
+}
+
+const data = JSON.parse(document.getElementById("load")!.textContent!) as LoadReport;
+render(<Page {...data} />, document.getElementById("page")!);

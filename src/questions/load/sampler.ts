@@ -1,0 +1,144 @@
+/**
+ * Diagnoses a sample of the failed requests. Tracing every packet would take too much time and memory, so it traces
+ * only short windows: after a command, a reaction of the lab, or a failure that has no cause yet.
+ */
+
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetworkCapture } from "../../engine/network-capture.ts";
+import { SEC } from "../../engine/sim/sim.ts";
+import type { ProgramEvent } from "../../host/program-event.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { boundedCapture } from "../../lab/live/bounded-capture.ts";
+import type { Request } from "./client.ts";
+import { type LoadPlan, startNsOf } from "./plan.ts";
+import { requestCause } from "./request-cause.ts";
+import { RECOVERY_NS } from "./tally.ts";
+import type { RequestFailure } from "./types.ts";
+
+const WINDOW_FRAMES = 12_000;
+/** A window covers this time, and enough requests for a round robin to reach the broken backend. */
+const WINDOW_NS = 2 * SEC;
+const WINDOW_REQUESTS = 10;
+const MAX_WINDOWS = 100;
+const MAX_HELD_WINDOWS = 3;
+/** Reactions may use only some of the windows, because most precede no failure. */
+const MAX_REACTION_WINDOWS = 30;
+/** The diagnoses of one kind of failure that may find no cause. */
+const ATTEMPTS = 3;
+/** Tracing waits this long for an isolated failure to recur. */
+const WATCH_NS = 65 * SEC;
+/** Failures that outlast a change of backends by this time may have another cause. */
+const SETTLE_NS = SEC;
+
+interface Window {
+  readonly capture: NetworkCapture;
+  /** Requests that start later may not be in the capture as a whole. */
+  admitsUntilNs: number;
+}
+
+export class Sampler {
+  private readonly lab: Lab;
+  private readonly plan: LoadPlan;
+  private windows: Window[] = [];
+  private opened = 0;
+  private readonly attempts = new Map<RequestFailure | null, number>();
+  private lastFailure: Request | null = null;
+  private readonly nics = new Map<NetDevice, string>();
+  private hasRunCommand = false;
+  /** Requests that started earlier met a fault that a command may have removed. */
+  private changedNs = 0;
+  /** The first failure that starts later is diagnosed again. */
+  private settledNs = Infinity;
+  private watchesUntilNs = 0;
+
+  constructor(lab: Lab, plan: LoadPlan) {
+    this.lab = lab;
+    this.plan = plan;
+  }
+
+  /** A diagnosis reads the lab's state, so some of the `open` requests get theirs before the command changes it. */
+  beforeCommand(open: readonly Request[]): void {
+    for (const { name, ports } of this.lab.segments.values())
+      for (const { dev } of ports) this.nics.set(dev, name);
+    const sample = this.hasRunCommand ? [open[0], open[open.length >> 1], open.at(-1)] : [];
+    for (const request of new Set(sample)) {
+      if (request === undefined || request.startNs < this.changedNs) continue;
+      this.diagnose(request);
+      if (request.cause !== null) this.changedNs = this.lab.sim.now;
+    }
+    this.hasRunCommand = true;
+    this.attempts.clear();
+    this.trace(MAX_WINDOWS);
+  }
+
+  afterReaction({ kind, source }: ProgramEvent): void {
+    const { now } = this.lab.sim;
+    if (kind === "backend-added") this.settledNs = now + SETTLE_NS;
+    // nginx has no health checks: it tries the backend with a user's request after each fail_timeout.
+    if (kind === "backend-removed" && source === "nginx") this.watchesUntilNs = now + WATCH_NS;
+  }
+
+  get expectsFailure(): boolean {
+    return this.lab.sim.now < this.watchesUntilNs;
+  }
+
+  /** Traces the next requests, in case they fail. */
+  anticipate(): void {
+    this.trace(MAX_REACTION_WINDOWS);
+  }
+
+  /** Sets the cause of a request that has just failed, if its kind of failure still needs one. */
+  examine(request: Request): void {
+    const { index, startNs, failure } = request;
+    const last = this.lastFailure;
+    if (last !== null && index > last.index + 1 && startNs - last.startNs >= RECOVERY_NS) {
+      this.attempts.clear();
+      this.watchesUntilNs = startNs + WATCH_NS;
+    }
+    if (startNs >= this.settledNs) {
+      this.attempts.clear();
+      this.settledNs = Infinity;
+    }
+    this.lastFailure = request;
+    const attempts = this.attempts.get(failure) ?? 0;
+    if (attempts >= ATTEMPTS || failure === "client down" || startNs < this.changedNs) return;
+    if (!this.diagnose(request)) {
+      this.trace(MAX_WINDOWS);
+      return;
+    }
+    this.attempts.set(failure, (request.cause?.code ?? "unknown") === "unknown" ? attempts + 1 : ATTEMPTS);
+  }
+
+  /** Discards the windows that no request needs, given the start of the oldest open one. */
+  release(oldestNs: number): void {
+    if (this.windows.length === 0) return;
+    for (const window of this.windows) {
+      if (window.capture.recorder.frameCount > WINDOW_FRAMES / 2)
+        window.admitsUntilNs = Math.min(window.admitsUntilNs, this.lab.sim.now - 1);
+      if (window.admitsUntilNs < oldestNs) window.capture.stop();
+    }
+    this.windows = this.windows.filter(({ admitsUntilNs }) => admitsUntilNs >= oldestNs);
+  }
+
+  /** Returns false if the request was not traced. */
+  private diagnose(request: Request): boolean {
+    const window = this.windows.find(
+      ({ capture, admitsUntilNs }) =>
+        capture.startedNs <= request.startNs && request.startNs <= admitsUntilNs,
+    );
+    if (window === undefined) return false;
+    request.cause = requestCause(this.lab, this.plan, request, window.capture, this.nics);
+    return true;
+  }
+
+  private trace(maxWindows: number): void {
+    const { now } = this.lab.sim;
+    const admitsUntilNs = now + Math.max(WINDOW_NS, startNsOf(WINDOW_REQUESTS, this.plan.rate));
+    const last = this.windows.at(-1);
+    if (last !== undefined && last.admitsUntilNs >= now) last.admitsUntilNs = admitsUntilNs;
+    else if (this.opened < maxWindows && this.windows.length < MAX_HELD_WINDOWS) {
+      this.opened++;
+      this.windows.push({ capture: boundedCapture(this.lab, "load", WINDOW_FRAMES), admitsUntilNs });
+    }
+  }
+}

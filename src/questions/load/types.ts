@@ -1,0 +1,133 @@
+/** The options and results of a load, as plain data. Times count from the start of the load. */
+import type { ProgramEvent } from "../../host/program-event.ts";
+import type { Cause } from "../../lab/diagnosis/types.ts";
+import type { Doubt, Judgement } from "../../lab/verdict.ts";
+
+/** Durations have a unit, such as `10s` or `500ms`. */
+export interface LoadOptions {
+  /** An `http://` or `https://` URL. */
+  readonly url: string;
+  /** `MACHINE` or `MACHINE/NETNS`. */
+  readonly from: string;
+  /** Requests per second. Default: 10. */
+  readonly rate?: number;
+  /** Default: `60s`. Without it, an assertion is undecided if a table or port range would fill later. */
+  readonly duration?: string;
+  /** The time for a whole request, including DNS and handshakes. Default: `2s`. */
+  readonly timeout?: string;
+  /** Reuses idle connections. */
+  readonly keepAlive?: boolean;
+  /** The name for the Host header and TLS. Default: that of the URL. */
+  readonly host?: string;
+  /** Accepts any certificate. */
+  readonly insecure?: boolean;
+  /** Commands to run during the load, such as `10s lab$ crash n2`. */
+  readonly at?: readonly string[];
+  /** Services that may answer in place of those that served the URL before a failure. */
+  readonly allowService?: readonly string[];
+  /** Asserts that every outage recovers, and lasts at most this long. */
+  readonly maxOutage?: string;
+  /** Asserts that at most this many requests fail. */
+  readonly maxFailed?: number;
+}
+
+export type RequestFailure =
+  | "dns"
+  | "connect timeout"
+  | "response timeout"
+  | "refused"
+  | "unreachable"
+  | "no source port"
+  | "reset"
+  | "closed"
+  | "tls"
+  | "invalid response"
+  | "client down"
+  | "other service"
+  | `status ${number}`;
+
+/** Failed requests that are consecutive, or start less than 5 s apart. */
+export interface Outage {
+  /** The start of its first failed request. */
+  readonly startMs: number;
+  /** The start of the request after its last failed one. */
+  readonly endMs: number;
+  /** All requests between those times. */
+  readonly sent: number;
+  readonly failed: number;
+  /** Whether 5 s of successful requests follow. */
+  readonly recovered: boolean;
+  readonly kinds: Readonly<Partial<Record<RequestFailure, number>>>;
+  /** The diagnoses of a sample of the failed requests. Empty if none was traced. */
+  readonly causes: readonly Cause[];
+}
+
+/** A scheduled command, or a reaction of the lab. */
+export interface LoadEvent extends Omit<ProgramEvent, "kind"> {
+  readonly atMs: number;
+  /** For a command, `source` is its machine and `subject` its text. */
+  readonly kind: ProgramEvent["kind"] | "command" | "command-ended";
+  /** The machines that took this decision within a second. */
+  readonly machines: readonly string[];
+}
+
+/** The durations of successful requests; 0 if there were none. */
+export interface RequestTimes {
+  readonly p50: number;
+  readonly p95: number;
+  readonly p99: number;
+}
+
+/** The requests that started in one interval. */
+export interface LoadInterval {
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly sent: number;
+  readonly failed: number;
+  readonly requestMs: RequestTimes;
+  /** Successful requests, in the order of the run's `backends`. */
+  readonly backends: readonly number[];
+}
+
+/** A table, port range or firewall limit that would run out after the end of the load, at the same rate. */
+export interface Exhaustion {
+  /** Present if these ports of a NAT gateway have already run out during the load. */
+  readonly isRepeated?: true;
+  readonly kind: "conntrack" | "local-ports" | "nat-ports" | "ipvs" | "rule-packets" | "rule-bytes";
+  /** A machine, or a namespace such as `web.1 on n1`. */
+  readonly place: string;
+  /** The sysctl, gateway key or rule that sets the limit. */
+  readonly setting: string;
+  /** The number of entries, ports, packets or bytes. */
+  readonly limit: number;
+  /** It is calculated from the last seconds of the load. */
+  readonly atMs: number;
+}
+
+export interface LoadResult extends Judgement {
+  /** True if the verdict is `true`. Without assertions, only a command that fails makes it undecided. */
+  readonly ok: boolean;
+  /** The assertions that failed, as clauses. */
+  readonly violations: readonly string[];
+  /** What may make the figures wrong, whether or not an assertion depends on it. */
+  readonly doubts: readonly Doubt[];
+  readonly sent: number;
+  readonly failed: number;
+  /** The connections that the client established. */
+  readonly connections: number;
+  readonly requestMs: RequestTimes;
+  readonly outages: readonly Outage[];
+  /** What keeps the last outage from ending, as clauses. Empty if it recovered, or if nothing was found. */
+  readonly obstacles: readonly string[];
+  /** When Kubernetes will have evicted the pods of lost nodes. Present only if that could end the last outage. */
+  readonly evictionMs?: number;
+  /** Earliest first. Empty if the last outage did not recover. */
+  readonly exhaustions: readonly Exhaustion[];
+  /** The seed of the lab. The figures and the verdict cover no other. */
+  readonly seed: number;
+  /** The commands, and the first 1,000 reactions. */
+  readonly events: readonly LoadEvent[];
+  /** The servers that answered the successful requests, behind any proxies. */
+  readonly backends: readonly { readonly name: string; readonly requests: number }[];
+  readonly timeline: readonly LoadInterval[];
+}

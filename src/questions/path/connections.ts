@@ -1,0 +1,158 @@
+/** Finds how many connections the client can hold, by opening them. */
+import { SEC } from "../../engine/sim/sim.ts";
+import { ipFamily } from "../../engine/wire/ip-address.ts";
+import { localPortCount } from "../../lab/capacity/pools.ts";
+import { type Budget, closeAndBudget, poolsById } from "./budgets.ts";
+import { PAUSES_NS } from "./discovery.ts";
+import { EXAMINED_SEC } from "./idle.ts";
+import { countLimits, mayLimitRate } from "./meters.ts";
+import { dropOrigin, packetsOf, stateOrigin, traced } from "./origin.ts";
+import { MESSAGE_BYTES, type Probe, SIDES } from "./probe.ts";
+import { type Prober, Unfinished } from "./prober.ts";
+import { namespacesOn, type Route } from "./routes.ts";
+import type { Capacity, PathLimits } from "./types.ts";
+
+/** A capacity up to this is always tried. */
+export const TRIED_CONNECTIONS = 2000;
+/** NAT searches only a part of a large range for a free port, and another backend may still have room. */
+const MAX_REFUSALS = 48;
+/** The keepalives that may be spent while a rate limit admits the connections. */
+const MAX_KEEPALIVES = 100_000;
+
+export interface Holding {
+  readonly limit: PathLimits["connections"];
+  /** The number of connections that were open at once. */
+  readonly held: number;
+  /** Whether the path refused connections, if only for a while. */
+  readonly wasRefused: boolean;
+  readonly budgets: readonly Budget[];
+}
+
+/** Returns the reason why connections fail now. The latest of them has started at `sinceNs`. */
+export function refusalOf(
+  prober: Prober,
+  routes: readonly Route[],
+  failed: Probe,
+  sinceNs: number,
+): Capacity {
+  const { lab } = prober;
+  const events = namespacesOn(routes).flatMap(({ history }) => history.events(sinceNs));
+  const event = events.find(({ kind }) => kind === "refused");
+  const measurement = { measured: true, symptom: failed.symptomAt("client") };
+  if (event !== undefined) return { ...stateOrigin(lab, event), ...measurement };
+  for (let i = 1; ; i++) {
+    const [probe, recorder] = traced(lab, () => prober.open(2 * prober.flightNs));
+    if (!probe.isAnswered || i === MAX_REFUSALS)
+      return { ...dropOrigin(lab, packetsOf(probe, recorder)), ...measurement };
+  }
+}
+
+class Holder {
+  held: Probe[] = [];
+  keepalives = 0;
+  private readonly prober: Prober;
+  private readonly routes: readonly Route[];
+  private readonly keepaliveNs: number;
+  private refreshedNs: number;
+
+  constructor(prober: Prober, routes: readonly Route[], idleSec: number) {
+    this.prober = prober;
+    this.routes = routes;
+    this.keepaliveNs = (idleSec * SEC) / 2;
+    this.refreshedNs = prober.lab.sim.now;
+  }
+
+  /** Opens connections until there are `wanted`. Returns the refusal that ends that sooner. */
+  fill(wanted: number): Capacity | null {
+    const { prober } = this;
+    // A host limits the rate of its ICMP errors, so only the first refusals show them.
+    let firstRefused: Probe | null = null;
+    for (let refusals = 0; this.held.length < wanted; ) {
+      this.keepAlive();
+      const startNs = prober.lab.sim.now;
+      const probe = prober.open(2 * prober.flightNs);
+      refusals = probe.isAnswered ? 0 : refusals + 1;
+      if (refusals === 1) firstRefused = probe;
+      if (probe.isAnswered) this.held.push(probe);
+      else if (refusals === MAX_REFUSALS) return refusalOf(prober, this.routes, firstRefused!, startNs);
+    }
+    return null;
+  }
+
+  wait(durationNs: number): void {
+    for (let leftNs = durationNs; leftNs > 0; leftNs -= this.keepaliveNs / 2) {
+      this.prober.run(Math.min(leftNs, this.keepaliveNs / 2));
+      this.keepAlive();
+    }
+  }
+
+  /** A full conntrack table admits a new UDP flow in place of an older one. Returns the limit if that broke any. */
+  dropEvicted(sinceNs: number): Capacity | null {
+    const { prober, routes, held } = this;
+    const events = namespacesOn(routes).flatMap(({ history }) => history.events(sinceNs));
+    const eviction = events.find(({ kind }) => kind === "evicted");
+    if (eviction === undefined || !prober.isUdp) return null;
+    // The newest come first, because a reply to an evicted flow can evict another.
+    this.held = held
+      .toReversed()
+      .filter((probe) => prober.deliver([probe], "server", MESSAGE_BYTES, 4 * prober.flightNs).length === 0);
+    if (this.held.length === held.length) return null;
+    return { ...stateOrigin(prober.lab, eviction), measured: true, symptom: "silence" };
+  }
+
+  private keepAlive(): void {
+    const { prober, held } = this;
+    if (prober.lab.sim.now < this.refreshedNs + this.keepaliveNs) return;
+    this.refreshedNs = prober.lab.sim.now;
+    this.keepalives += held.length;
+    for (const probe of held) {
+      for (const side of SIDES) probe.send(side, MESSAGE_BYTES);
+      prober.run(0);
+    }
+  }
+}
+
+/** Tries at least `minimum` connections. `idleSec` is the shortest timeout of their entries. */
+export function holdConnections(
+  prober: Prober,
+  routes: readonly Route[],
+  minimum: number,
+  idleSec: number,
+): Holding {
+  const { sim } = prober.lab;
+  const family = ipFamily(prober.target.addr);
+  const namespaces = namespacesOn(routes);
+  const localPorts = localPortCount(prober.from);
+  const counts = namespaces.flatMap((ns) => countLimits(ns, family)).filter((count) => count < localPorts);
+  // Each backend can have a limit of its own.
+  const wanted = Math.max(TRIED_CONNECTIONS + 1, minimum, Math.max(0, ...counts) * routes.length + 1);
+  const metered = namespaces.filter((ns) => mayLimitRate(ns, family)).map(({ kernel }) => kernel.name);
+  const before = poolsById(prober);
+  const startNs = sim.now;
+  const holder = new Holder(prober, routes, idleSec);
+  let refusal = holder.fill(wanted);
+  const wasRefused = refusal !== null;
+  // A rate limit admits more connections after a pause, and a limit on their number does not.
+  const pauses = [...PAUSES_NS];
+  while (refusal !== null && metered.includes(refusal.machine) && pauses.length > 0) {
+    const count = holder.held.length;
+    holder.wait(pauses[0]);
+    refusal = holder.fill(wanted);
+    if (holder.held.length === count) pauses.shift();
+    else if (sim.now - startNs > EXAMINED_SEC * SEC || holder.keepalives > MAX_KEEPALIVES) refusal = null;
+    else if (count > Math.max(TRIED_CONNECTIONS, minimum)) refusal = null;
+  }
+  refusal = holder.dropEvicted(startNs) ?? refusal;
+  const held = holder.held.length;
+  if (held === 0) throw new Unfinished("new connections no longer reach the server");
+  const budgets = closeAndBudget(prober, holder.held, before).sort((a, b) => a.count - b.count);
+  prober.clear();
+  if (refusal !== null) return { limit: { count: held, ...refusal }, held, wasRefused, budgets };
+  const smallest = budgets.find(({ count }) => count >= held);
+  return {
+    limit: smallest ? { count: smallest.count, ...smallest.capacity } : null,
+    held,
+    wasRefused,
+    budgets,
+  };
+}

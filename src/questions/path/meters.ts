@@ -1,0 +1,42 @@
+/** Finds the rules that count packets or connections. Only an experiment shows whether they apply to a path. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { serviceList } from "../../engine/ctl/ipvs.ts";
+import type { NftStatement } from "../../engine/netfilter/nft/nft-rule.ts";
+import { NftConnLimit, NftLimit } from "../../engine/netfilter/nft/nft-test.ts";
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import type { Field } from "../../lab/rules/conditions.ts";
+import { type RuleView, rulesOf } from "../../lab/rules/view.ts";
+
+const RATE_MATCHES: readonly Field[] = ["limit", "hashlimit", "recent"];
+
+const filtersOf = (ns: NetNs, family: IpFamily): RuleView[] => [
+  ...rulesOf(ns, "filter", family),
+  ...rulesOf(ns, "mangle", family),
+];
+
+export function mayLimitRate(ns: NetNs, family: IpFamily): boolean {
+  const isMeter = (one: NftStatement): boolean =>
+    one.kind === "dynamic" || one.kind === "named" || (one.kind === "test" && one.test instanceof NftLimit);
+  return filtersOf(ns, family).some(({ conditions, origin }) =>
+    origin.tool === "nft"
+      ? origin.rule!.statements.some(isMeter)
+      : conditions.some(({ field }) => RATE_MATCHES.includes(field)),
+  );
+}
+
+function nftCounts(statement: NftStatement): number[] {
+  const own = statement.kind === "test" ? [statement.test] : [];
+  const tests = statement.kind === "dynamic" ? statement.change.states.map(({ make }) => make()) : own;
+  return tests.flatMap((test) => (test instanceof NftConnLimit ? test.limit : []));
+}
+
+/** Returns the numbers of connections that rules and IPVS thresholds allow. */
+export function countLimits(ns: NetNs, family: IpFamily): number[] {
+  const ofRules = filtersOf(ns, family).flatMap(({ origin }) =>
+    origin.tool === "nft"
+      ? origin.rule!.statements.flatMap(nftCounts)
+      : origin.rule!.spec.matches.flatMap((match) => (match.name === "connlimit" ? match.limit : [])),
+  );
+  const servers = ns.ipvs === null ? [] : serviceList(ns).flatMap(({ dests }) => dests);
+  return [...ofRules, ...servers.map(({ upperThreshold }) => upperThreshold)];
+}

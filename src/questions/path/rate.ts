@@ -1,0 +1,159 @@
+/** Finds the rate of short connections that a path sustains. The client closes each after one response. */
+import { SEC } from "../../engine/sim/sim.ts";
+import { type RuleAllowance, readAllowances, usedUpAfterNs } from "../../lab/capacity/allowances.ts";
+import { type Holding, refusalOf, TRIED_CONNECTIONS } from "./connections.ts";
+import { PAUSES_NS } from "./discovery.ts";
+import type { Probe } from "./probe.ts";
+import { type Prober, Unfinished } from "./prober.ts";
+import { namespacesOn, type Route } from "./routes.ts";
+import type { Capacity, PathLimits } from "./types.ts";
+
+/** The connections of one trial in the search, and of the trial of an assertion. */
+const SEARCH_CONNECTIONS = 3 * TRIED_CONNECTIONS;
+const ASSERTED_CONNECTIONS = 100_000;
+const TOO_LONG = `the trial would take more than ${ASSERTED_CONNECTIONS} connections`;
+/** A trial lasts at least this long, so that the burst of a rate limit hardly counts. */
+const MIN_TRIAL_SEC = 120;
+const MAX_TRIAL_SEC = 3600;
+/** A connection may need one retransmission of its SYN. */
+const DEADLINE_NS = 1.5 * SEC;
+/** A calculated rate stands if trials this far below and above it agree. */
+const TOLERANCE = 0.1;
+/** The bisection ends at this ratio between its bounds. */
+const RESOLUTION = 1.03;
+/** The bounds of the search, in connections per second. */
+const SLOWEST = 1 / MAX_TRIAL_SEC;
+const FASTEST = 1000;
+
+const rounded = (perSecond: number): number =>
+  perSecond >= 100 ? Math.floor(perSecond) : Number(perSecond.toPrecision(3));
+
+export class RateSearch {
+  private readonly prober: Prober;
+  private readonly routes: readonly Route[];
+  private readonly holding: Holding;
+  /** The time after which every pool that can fill has reached its steady state. */
+  private readonly lingerSec: number;
+  /** The rate limits that refused a connection once a prolonged trial had used up their bursts. */
+  private readonly refusals = new Map<RuleAllowance["id"], Capacity>();
+
+  constructor(prober: Prober, routes: readonly Route[], holding: Holding) {
+    this.prober = prober;
+    this.routes = routes;
+    this.holding = holding;
+    const filling = holding.budgets.filter(({ perSecond }) => perSecond < Infinity);
+    this.lingerSec = Math.min(MAX_TRIAL_SEC, Math.max(0, ...filling.map(({ lingerSec }) => lingerSec)));
+  }
+
+  /** Returns the lowest rate that the pools allow. */
+  calculated(): PathLimits["rate"] {
+    const [lowest] = this.holding.budgets
+      .filter(({ perSecond }) => perSecond < Infinity)
+      .sort((a, b) => a.perSecond - b.perSecond);
+    return lowest === undefined ? null : this.limitAt(lowest.perSecond, lowest.capacity);
+  }
+
+  limit(): PathLimits["rate"] {
+    const calculated = this.calculated();
+    const isMetered = this.bursts().some(({ used }) => used > this.holding.held / 2);
+    if (!this.holding.wasRefused && !isMetered) return calculated;
+    const proposed = Math.max(SLOWEST, calculated?.perSecond ?? FASTEST);
+    const below = this.trial(proposed * (1 - TOLERANCE), SEARCH_CONNECTIONS, true);
+    if (below !== null) return this.bisect(SLOWEST, proposed, below);
+    if (calculated === null || proposed * this.lingerSec > 10 * SEARCH_CONNECTIONS) return calculated;
+    const above = this.trial(proposed * (1 + TOLERANCE));
+    return above === null ? calculated : this.limitAt(proposed, above);
+  }
+
+  /** Tries an asserted rate. Throws Unfinished if the trial ends before the tables could fill. */
+  sustains(perSecond: number): boolean {
+    if (this.trial(perSecond, ASSERTED_CONNECTIONS, true) !== null) return false;
+    if (perSecond * this.lingerSec <= ASSERTED_CONNECTIONS) return true;
+    throw new Unfinished(TOO_LONG);
+  }
+
+  /** A gateway's rate also depends on the time for which a closed connection keeps its port. */
+  private limitAt(perSecond: number, capacity: Capacity): PathLimits["rate"] {
+    const timers =
+      this.holding.budgets.find(
+        ({ capacity: { machine, setting } }) => machine === capacity.machine && setting === capacity.setting,
+      )?.assumedTimers ?? [];
+    return { perSecond: rounded(perSecond), ...capacity, assumed: [...capacity.assumed, ...timers] };
+  }
+
+  private bursts(): RuleAllowance[] {
+    const namespaces = namespacesOn(this.routes);
+    return readAllowances(this.prober.lab).filter(
+      ({ unit, rule }) => unit === "packets" && namespaces.includes(rule.ns),
+    );
+  }
+
+  /** Returns the bursts that have shrunk since the reading `earlier`, the first to end first. */
+  private shrinking(earlier: readonly RuleAllowance[]): { id: RuleAllowance["id"]; leftNs: number }[] {
+    return this.bursts()
+      .map((burst) => ({ id: burst.id, leftNs: usedUpAfterNs(burst, earlier) ?? Infinity }))
+      .filter(({ leftNs }) => leftNs < Infinity)
+      .sort((a, b) => a.leftNs - b.leftNs);
+  }
+
+  private bisect(passed: number, failed: number, refusal: Capacity): PathLimits["rate"] {
+    if (failed / passed < RESOLUTION) return this.limitAt(passed, refusal);
+    const middle = Math.max(failed / 8, Math.sqrt(passed * failed));
+    const found = this.trial(middle, SEARCH_CONNECTIONS, true);
+    return found === null ? this.bisect(middle, failed, refusal) : this.bisect(passed, middle, found);
+  }
+
+  /**
+   * Returns the reason why a connection fails at this rate, or null if none does. With `outlastsBursts`, it goes on
+   * while the burst of a rate limit shrinks, because only its end shows whether the excess is dropped.
+   */
+  private trial(perSecond: number, maxCount = SEARCH_CONNECTIONS, outlastsBursts = false): Capacity | null {
+    const { prober } = this;
+    const { sim } = this.prober.lab;
+    const seconds = Math.max(MIN_TRIAL_SEC, 1.2 * this.lingerSec, Math.min(MAX_TRIAL_SEC, 200 / perSecond));
+    let count = Math.min(maxCount, Math.ceil(perSecond * seconds));
+    // Rate limits and the outer flows of tunnels remember the previous trial.
+    prober.run(Math.max(PAUSES_NS[1], prober.pauseNs, this.lingerSec * SEC));
+    const firstNs = sim.now;
+    const pending: { probe: Probe; startNs: number }[] = [];
+    let readAt = Math.floor(count / 2);
+    let earlier: RuleAllowance[] = [];
+    let awaited: RuleAllowance["id"] | undefined;
+    const refused = (probe: Probe, sinceNs: number): Capacity => {
+      const refusal = refusalOf(prober, this.routes, probe, sinceNs);
+      if (awaited !== undefined) this.refusals.set(awaited, refusal);
+      return refusal;
+    };
+    try {
+      for (let started = 0; started < count || pending.length > 0; ) {
+        const nextNs = started < count ? firstNs + (started * SEC) / perSecond : Infinity;
+        const dueNs = (pending[0]?.startNs ?? Infinity) + DEADLINE_NS + 2 * prober.flightNs;
+        prober.run(Math.min(nextNs, dueNs) - sim.now);
+        if (nextNs < dueNs) {
+          const probe = prober.start();
+          probe.onAnswered = () => probe.close();
+          if (probe.errors.client !== null) return refused(probe, sim.now);
+          pending.push({ probe, startNs: sim.now });
+          started++;
+          if (started === readAt) earlier = this.bursts();
+          if (started < count) continue;
+          const bursts = this.shrinking(earlier);
+          const known = bursts.find(({ id }) => this.refusals.has(id));
+          if (known !== undefined) return this.refusals.get(known.id)!;
+          if (!outlastsBursts || bursts.length === 0) continue;
+          awaited = bursts[0].id;
+          readAt = count + Math.ceil((perSecond * bursts[0].leftNs) / SEC);
+          count = Math.ceil(readAt * (1 + TOLERANCE));
+          if (count > ASSERTED_CONNECTIONS) throw new Unfinished(TOO_LONG);
+          continue;
+        }
+        const { probe, startNs } = pending.shift()!;
+        if (!probe.isAnswered) return refused(probe, startNs);
+        prober.forget(probe);
+      }
+      return null;
+    } finally {
+      prober.clear();
+    }
+  }
+}

@@ -1,0 +1,72 @@
+/** Lets hours pass. The heartbeats of a cluster would take most of a check's time, so they pause where that is safe. */
+
+import { conntrackCount } from "../../engine/ctl/conntrack.ts";
+import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
+import { SEC } from "../../engine/sim/sim.ts";
+import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { checkedWait, limitedWait } from "../../lab/limits.ts";
+import { Skip } from "../../lab/live/skip.ts";
+import { namespacesOf } from "../../lab/reach/sandbox.ts";
+import { entriesOf, portOf } from "./entries.ts";
+import { type Prober, Unfinished } from "./prober.ts";
+
+/** Heartbeats and health checks stay below this many events per machine and second. */
+const ROUTINE_EVENTS = 200;
+/** The events above that rate, in all idle trials of a check. */
+const MAX_BACKGROUND_EVENTS = 2_000_000;
+
+const SHARED_TUNNELS: readonly string[] = ["wireguard", "gre", "gretap", "ipip"];
+
+const hasSharedTunnel = (lab: Lab): boolean =>
+  lab.devices().some(({ ops, isUp }) => isUp && SHARED_TUNNELS.includes(ops.kind)) ||
+  namespacesOf(lab).some((ns) => xfrmStateDump(ns).some(({ isTunnel }) => isTunnel));
+
+function hasStatefulRouter({ gateways, machines, orchestrators }: Lab): boolean {
+  const nodes = new Set(orchestrators.nodes().map(({ name }) => name));
+  const others = [...machines.values()].filter(({ name, isOn }) => isOn && !nodes.has(name));
+  return gateways.size > 0 || others.some(({ hostNs }) => conntrackCount(hostNs) > 0);
+}
+
+/** Heartbeats keep their own connections open, and any tunnel that they share with the probes. */
+function needsHeartbeats(lab: Lab, durationNs: number): boolean {
+  if (hasSharedTunnel(lab) && hasStatefulRouter(lab)) return true;
+  return [...entriesOf(lab, IPPROTO_TCP)]
+    .filter(({ dst }) => lab.orchestrators.isControlPort(portOf(dst)))
+    .some((entry) => Math.max(...entry.timeoutsSec()) * SEC <= durationNs);
+}
+
+/** Throws UsageError if the lab is too busy to run for so long. */
+export function passTime(lab: Lab, durationNs: number): void {
+  if (lab.orchestrators.daemons().length === 0 || needsHeartbeats(lab, durationNs))
+    limitedWait(lab, durationNs);
+  else new Skip(lab, checkedWait(lab, durationNs, true)).run();
+}
+
+/** Throws Unfinished once other traffic has used up its events. */
+export function checkBackground(prober: Prober): void {
+  if (prober.backgroundEvents <= MAX_BACKGROUND_EVENTS) return;
+  prober.lab.sim.leave();
+  throw new Unfinished(
+    "the lab has too much other traffic to run for hours",
+    "add commands to the lab file that stop its background jobs",
+  );
+}
+
+/** Passes the silence of an idle trial. Throws Unfinished if other traffic would make the trials take minutes. */
+export function stayIdle(prober: Prober, durationNs: number): void {
+  const { lab, backgroundEvents } = prober;
+  const { sim } = lab;
+  const { checkpoint, now, scheduled } = sim;
+  sim.checkpoint = () => {
+    checkpoint?.();
+    const routine = (ROUTINE_EVENTS * lab.machines.size * (sim.now - now)) / SEC;
+    prober.backgroundEvents = backgroundEvents + Math.max(0, sim.scheduled - scheduled - routine);
+    checkBackground(prober);
+  };
+  try {
+    passTime(lab, durationNs);
+  } finally {
+    sim.checkpoint = checkpoint;
+  }
+}

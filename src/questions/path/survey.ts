@@ -1,0 +1,159 @@
+/** Runs the experiments on a path that has a working backend, and judges the assertions. */
+import { skipped } from "../../lab/check/finding.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import type { Doubt } from "../../lab/verdict.ts";
+import { instantLink, withLinks } from "./conditions.ts";
+import { type Holding, holdConnections } from "./connections.ts";
+import { type Discovery, DRAIN_NS } from "./discovery.ts";
+import { EXAMINED_SEC, IdleSearch, type Silence } from "./idle.ts";
+import { PATH_FLAGS, type PathPlan } from "./plan.ts";
+import { type Prober, Unfinished } from "./prober.ts";
+import { RateSearch } from "./rate.ts";
+import { backendName, entriesOn, isRelay, onEachRoute } from "./routes.ts";
+import { checkBackground, passTime } from "./silence.ts";
+import { checkStateLoss } from "./state-loss.ts";
+import { checkTransfers } from "./transfers.ts";
+import type { PathAssertion, PathLimits, PathRow, TimeLimit } from "./types.ts";
+
+export const ROW_LABELS: Readonly<Record<PathRow, string>> = {
+  largeTransfer: "Large transfers",
+  clientFirst: "Idle, client speaks",
+  serverFirst: "Idle, server speaks",
+  stream: "Same, after a stream",
+  halfClosed: "Half-closed",
+  connections: "Open connections",
+  rate: "New connections",
+  stateLoss: "Loss of state",
+};
+
+export class Survey {
+  readonly faults: Fault[] = [];
+  readonly doubts: Doubt[] = [];
+  readonly assertions: PathAssertion[] = [];
+  private readonly undecided: PathRow[] = [];
+  private readonly prober: Prober;
+  private readonly discovery: Discovery;
+  private readonly plan: PathPlan;
+  private readonly progress: (text: string) => void;
+
+  constructor(prober: Prober, discovery: Discovery, plan: PathPlan, progress: (text: string) => void) {
+    this.prober = prober;
+    this.discovery = discovery;
+    this.plan = plan;
+    this.progress = progress;
+  }
+
+  run(): PathLimits {
+    const { prober, plan } = this;
+    const { routes, seen } = this.discovery;
+    const isRelayed = routes.some(({ backend }) => isRelay(prober.lab, backend));
+    const kept = !isRelayed && [...seen.values()].every((isOwn) => isOwn);
+    if (plan.keepsAddress) this.assert(PATH_FLAGS.keepsAddress, () => kept);
+    const transfers = this.row("largeTransfer", () => checkTransfers(prober, routes));
+    const { faults, ...largeTransfer } = transfers ?? {
+      request: false,
+      response: false,
+      fragmentedBy: [],
+      faults: [],
+    };
+    this.faults.push(...faults);
+    return {
+      backends: [...new Set(routes.map(({ backend }) => backendName(backend)))].sort(),
+      clientAddress: {
+        kept,
+        seen: [...seen.keys()].sort(),
+        changedBy: [...new Set(routes.flatMap(({ changedBy }) => changedBy))],
+      },
+      largeTransfer,
+      idle: this.idle(),
+      halfClosed: prober.isUdp ? null : this.timeLimit("halfClosed", EXAMINED_SEC),
+      stateLoss: this.row("stateLoss", () => checkStateLoss(prober, routes)) ?? [],
+      // Full tables can disturb the cluster, so these experiments come last.
+      ...withLinks(prober.lab, instantLink, () => this.capacities()),
+      undecided: this.undecided,
+    };
+  }
+
+  private timeLimit(silence: Silence, maxSec: number): TimeLimit | null {
+    return this.row(silence, () => new IdleSearch(this.prober, this.discovery.routes, silence).limit(maxSec));
+  }
+
+  private idle(): PathLimits["idle"] {
+    const { minIdleSec } = this.plan;
+    const examinedSeconds = Math.max(EXAMINED_SEC, minIdleSec);
+    const clientFirst = this.timeLimit("clientFirst", examinedSeconds);
+    const serverFirst = this.timeLimit("serverFirst", examinedSeconds);
+    if (minIdleSec > 0)
+      this.assert(`${PATH_FLAGS.minIdle} ${minIdleSec}s`, () => {
+        if ([clientFirst, serverFirst].some((limit) => limit !== null && limit.seconds < minIdleSec))
+          return false;
+        return (["clientFirst", "serverFirst"] as const).every(
+          (silence) => new IdleSearch(this.prober, this.discovery.routes, silence).trial(minIdleSec) === null,
+        );
+      });
+    const idle = { clientFirst, serverFirst, examinedSeconds };
+    if (!this.prober.isUdp || serverFirst === null) return idle;
+    return { ...idle, stream: this.timeLimit("stream", examinedSeconds) };
+  }
+
+  private hold(): Holding {
+    const { prober } = this;
+    const { sim } = prober.lab;
+    const { routes } = this.discovery;
+    let shortestSec = EXAMINED_SEC;
+    let rttNs = 0;
+    passTime(prober.lab, DRAIN_NS);
+    onEachRoute(prober, routes, (probes) => {
+      const startNs = sim.now;
+      prober.exchange(probes, "client");
+      rttNs = Math.max(rttNs, sim.now - startNs);
+      for (const entry of entriesOn(prober, routes))
+        shortestSec = Math.min(shortestSec, ...entry.timeoutsSec());
+      return null;
+    });
+    prober.rttNs = rttNs;
+    prober.run(prober.pauseNs);
+    return holdConnections(prober, routes, this.plan.minConnections, Math.max(1, shortestSec));
+  }
+
+  private capacities(): Pick<PathLimits, "connections" | "rate"> {
+    const { minConnections, minRate } = this.plan;
+    const { routes, faults } = this.discovery;
+    const holding = this.row("connections", () => this.hold());
+    if (minConnections > 0)
+      this.assert(`${PATH_FLAGS.minConnections} ${minConnections}`, () => {
+        if (holding === null) return null;
+        if (holding.held >= minConnections || holding.limit?.measured) return holding.held >= minConnections;
+        throw new Unfinished(`a rate limit admitted only ${holding.held} connections during the trial`);
+      });
+    const search = holding && new RateSearch(this.prober, routes, holding);
+    if (search === null) this.undecided.push("rate");
+    // With a backend that fails, every trial would.
+    const rate = search && this.row("rate", () => (faults.length > 0 ? search.calculated() : search.limit()));
+    if (minRate > 0) this.assert(`${PATH_FLAGS.minRate} ${minRate}`, () => search?.sustains(minRate) ?? null);
+    return { connections: holding?.limit ?? null, rate };
+  }
+
+  private row<T>(row: PathRow, measure: () => T): T | null {
+    const doubts = this.doubts.length;
+    const result = this.attempt(ROW_LABELS[row].toLowerCase(), measure);
+    if (this.doubts.length > doubts) this.undecided.push(row);
+    return result;
+  }
+
+  private assert(name: string, test: () => boolean | null): void {
+    this.assertions.push({ name, holds: this.attempt(name, test) });
+  }
+
+  private attempt<T>(name: string, experiment: () => T): T | null {
+    this.progress(`trying: ${name}`);
+    try {
+      checkBackground(this.prober);
+      return experiment();
+    } catch (error) {
+      if (!(error instanceof Unfinished)) throw error;
+      this.doubts.push(skipped(error.message, error.remedy));
+      return null;
+    }
+  }
+}

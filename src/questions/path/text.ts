@@ -1,0 +1,165 @@
+/** Words the limits of a path. */
+import { placeText } from "../../engine/trace/journey-text.ts";
+import { shortList } from "../../lab/reach/wording.ts";
+import { formatDoubts } from "../../lab/verdict.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { plural } from "../../util/plural.ts";
+import { wrap } from "../../util/wrap.ts";
+import type { PathResult } from "./check-path.ts";
+import { EXAMINED_SEC } from "./idle.ts";
+import { ROW_LABELS } from "./survey.ts";
+import type {
+  Capacity,
+  LargeTransfer,
+  LimitOrigin,
+  LimitSymptom,
+  PathLimits,
+  PathRow,
+  TimeLimit,
+} from "./types.ts";
+
+const LABEL_COLUMNS = 22;
+/** A keepalive interval leaves this much of the limit as a reserve. */
+const KEEPALIVE_RESERVE = 1 / 7;
+const SYMPTOMS: Readonly<Record<LimitSymptom, string>> = {
+  reset: "a reset",
+  error: "an error",
+  silence: "silence",
+};
+
+const figure = (value: number): string => String(value).replace(/(?<!\.\d*)\B(?=(\d{3})+\b)/g, ",");
+
+function originText(origin: LimitOrigin): string {
+  if (origin.machine === "") return origin.setting;
+  const setting = origin.setting.replace(/^net\.(?:netfilter|ipv4)\./, "");
+  const keys = origin.assumed.map(({ key }) => `\`${key}\``);
+  const assumed = keys.every((key) => setting.includes(key)) ? "value" : keys.join(", ");
+  return `${placeText(origin)}, ${setting}${keys.length > 0 ? ` (assumed ${assumed})` : ""}`;
+}
+
+function timeText(limit: TimeLimit | null, examinedSec: number): string {
+  if (limit === null) return `no limit within ${figure(examinedSec)} s`;
+  const timeout = limit.timeoutSeconds === undefined ? "" : `, which is ${figure(limit.timeoutSeconds)} s`;
+  return `${figure(limit.seconds)} s, then ${SYMPTOMS[limit.symptom]}: ${originText(limit)}${timeout}`;
+}
+
+const capacityText = (amount: string, limit: Capacity): string =>
+  `${amount}${limit.measured ? "" : " (calculated)"}, then ${SYMPTOMS[limit.symptom]}: ${originText(limit)}`;
+
+function addressText({ kept, seen, changedBy }: PathLimits["clientAddress"]): string {
+  const changes = changedBy.length === 0 ? "" : ` (changed on ${shortList(changedBy)})`;
+  return `${kept ? "kept" : "lost"}: the server sees ${shortList(seen)}${changes}`;
+}
+
+function transferText({ request, response, datagramBytes, lostAt, fragmentedBy }: LargeTransfer): string {
+  const fragments = fragmentedBy.length === 0 ? "" : `; fragmented by ${shortList(fragmentedBy)}`;
+  if (datagramBytes !== undefined) {
+    const sizes = `datagrams up to ${figure(datagramBytes.request)} bytes, replies up to ${figure(datagramBytes.response)}`;
+    return `${sizes}${lostAt === undefined ? fragments : `: ${originText(lostAt)}`}`;
+  }
+  if (request === response) return `${request ? "pass" : "stall"} in both directions${fragments}`;
+  return `${request ? "responses stall, requests pass" : "requests stall, responses pass"}${fragments}`;
+}
+
+function lossText(machines: PathLimits["stateLoss"]): string {
+  if (machines.length === 0) return "no machine in the middle keeps state";
+  const effectOf = ({ clientFirst, serverFirst }: (typeof machines)[number]): string => {
+    if (clientFirst === serverFirst) return clientFirst ? "is harmless" : "breaks open connections";
+    return `breaks connections whose ${clientFirst ? "server" : "client"} speaks next`;
+  };
+  return groupBy(machines, effectOf)
+    .map((group) => `on ${shortList(group.map(({ machine }) => machine))} ${effectOf(group[0])}`)
+    .join("; ");
+}
+
+function rows(path: PathLimits, isUdp: boolean): string[] {
+  const { idle, connections, rate } = path;
+  const texts: Record<PathRow, string | null> = {
+    largeTransfer: transferText(path.largeTransfer),
+    clientFirst: timeText(idle.clientFirst, idle.examinedSeconds),
+    serverFirst: timeText(idle.serverFirst, idle.examinedSeconds),
+    stream: idle.stream === undefined ? null : timeText(idle.stream, idle.examinedSeconds),
+    halfClosed: isUdp ? null : timeText(path.halfClosed, EXAMINED_SEC),
+    connections:
+      connections === null ? "no limit found" : capacityText(figure(connections.count), connections),
+    rate: rate === null ? "no limit found" : capacityText(`${figure(rate.perSecond)}/s`, rate),
+    stateLoss: lossText(path.stateLoss),
+  };
+  const line = (label: string, text: string): string =>
+    wrap(label.padEnd(LABEL_COLUMNS) + text, " ".repeat(LABEL_COLUMNS));
+  return [
+    line("Client address", addressText(path.clientAddress)),
+    ...(Object.entries(texts) as [PathRow, string | null][]).flatMap(([row, text]) =>
+      text === null ? [] : line(ROW_LABELS[row], path.undecided.includes(row) ? "undecided" : text),
+    ),
+  ];
+}
+
+function advice(
+  { idle, halfClosed, largeTransfer, clientAddress, rate, connections }: PathLimits,
+  isUdp: boolean,
+): string[] {
+  const lines: string[] = [];
+  const idleSec = Math.min(
+    ...[idle.clientFirst, idle.serverFirst].map(
+      (limit) => limit?.timeoutSeconds ?? limit?.seconds ?? Infinity,
+    ),
+  );
+  if (idleSec < Infinity) {
+    const intervalSec = Math.floor(idleSec - idleSec * KEEPALIVE_RESERVE) || idleSec / 2;
+    const linux = isUdp ? "" : " Linux sends the first after 2 h.";
+    lines.push(`Send keepalives at least every ${figure(intervalSec)} s.${linux}`);
+    lines.push("This check sends no keepalives. To test yours, use `meshwire run`.");
+  }
+  if (halfClosed !== null && halfClosed.seconds < idleSec)
+    lines.push(`Do not half-close a connection if the response can take ${figure(halfClosed.seconds)} s.`);
+  const { datagramBytes, lostAt } = largeTransfer;
+  if (datagramBytes !== undefined && lostAt !== undefined)
+    lines.push(
+      `Keep datagrams within ${figure(Math.min(datagramBytes.request, datagramBytes.response))} bytes.`,
+    );
+  if (connections?.measured || rate?.measured)
+    lines.push("To go beyond a capacity, reuse connections or raise its setting.");
+  if (!isUdp && rate?.setting === "net.ipv4.ip_local_port_range")
+    lines.push(
+      "The rate applies to a client that closes first, which keeps its port in TIME-WAIT. `load` lets the server close first, so it can exceed this rate.",
+    );
+  if (!clientAddress.kept)
+    lines.push("If the server needs the client's address, avoid SNAT or send it in a header.");
+  return lines;
+}
+
+function headline({ from, to, path, faults, verdict }: PathResult): string {
+  if (path === null)
+    return `${from} -> ${to} ${verdict === "false" ? "fails" : "gets no response in the lab"}.`;
+  const backends = path.backends.length === 1 ? path.backends[0] : plural(path.backends.length, "backend");
+  return faults.length === 0
+    ? `${from} -> ${to} works, to ${backends}.`
+    : `${from} -> ${to} fails in part. Small requests reach ${backends}.`;
+}
+
+/** Returns the headline and the table, each followed by an empty line. */
+export function limitsText(result: PathResult): string {
+  const table = result.path === null ? "" : `${rows(result.path, result.to.endsWith("/udp")).join("\n")}\n\n`;
+  return `${wrap(headline(result))}\n\n${table}`;
+}
+
+/** Returns the advice, the assumptions, the assertions and the doubts. */
+export function conclusionText(result: PathResult): string {
+  const { path, to, assumed, warnings, assertions, doubts, endsAtProxy } = result;
+  const assumptions = groupBy(assumed, ({ machine }) => machine).map((group) => {
+    const values = group.map(({ key, value }) => `${key}=${value}`).join(", ");
+    return `This rests on assumed values of ${group[0].preset} on ${group[0].machine}: ${values}.`;
+  });
+  const scope = endsAtProxy ? " up to that server, and was not tested behind it" : "";
+  const passed = (doubts.length === 0 ? "holds" : "holds in the lab") + scope;
+  const lines = [
+    ...(path === null ? [] : advice(path, to.endsWith("/udp"))),
+    ...assumptions,
+    ...warnings.map((warning) => `warning: ${warning}`),
+    ...assertions.map(
+      ({ name, holds }) => `Assertion ${name} ${holds === null ? "is undecided" : holds ? passed : "fails"}.`,
+    ),
+  ];
+  return lines.map((line) => `${wrap(line)}\n`).join("") + formatDoubts(doubts);
+}

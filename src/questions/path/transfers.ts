@@ -1,0 +1,154 @@
+/** Sends large TCP transfers and large datagrams in each direction. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { MIB } from "../../engine/core/snmp.ts";
+import { routeCacheDump, routeFlushCache } from "../../engine/ctl/route.ts";
+import { SEC } from "../../engine/sim/sim.ts";
+import { type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { faultOf, observe } from "./discovery.ts";
+import { dropOrigin, packetsOf, traced } from "./origin.ts";
+import { MESSAGE_BYTES, otherSide, type Probe, SIDES, type Side } from "./probe.ts";
+import { DATAGRAM_TRIES, PATIENCE_NS, type Prober } from "./prober.ts";
+import { backendName, namespacesOn, onEachRoute, type Route } from "./routes.ts";
+import type { LargeTransfer, LimitOrigin } from "./types.ts";
+
+const TRANSFER_BYTES = 1 << 20;
+/** The IP and UDP headers, and the largest payload. */
+const DATAGRAM4 = { headerBytes: 28, maxBytes: 65_507 };
+const DATAGRAM6 = { headerBytes: 48, maxBytes: 65_527 };
+
+/** A slow transfer is no stalled one, so it may take as long as it makes progress. */
+function stalls(prober: Prober, probe: Probe, sender: Side): boolean {
+  const received = (): number => probe.receivedBytes[otherSide(sender)];
+  const total = received() + TRANSFER_BYTES;
+  probe.send(sender, TRANSFER_BYTES);
+  for (let before = -1; before < received(); ) {
+    before = received();
+    if (prober.run(PATIENCE_NS, () => received() >= total)) return false;
+  }
+  return true;
+}
+
+/** A path MTU that one transfer has learned lowers the MSS of the next, and would hide a black hole from it. */
+function forgetPathMtus(namespaces: readonly NetNs[]): void {
+  for (const ns of namespaces) for (const family of familiesOf(ns)) routeFlushCache(ns, family);
+}
+
+const familiesOf = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
+
+/** The namespaces in `unaware` start each transfer without a learned path MTU. */
+function stalledRoute(
+  prober: Prober,
+  routes: readonly Route[],
+  sender: Side,
+  unaware: readonly NetNs[],
+): Route | undefined {
+  return routes.find((route) => {
+    forgetPathMtus(unaware);
+    return onEachRoute(prober, [route], ([probe]) => stalls(prober, probe, sender));
+  });
+}
+
+function stallFault(
+  prober: Prober,
+  routes: readonly Route[],
+  sender: Side,
+  unaware: readonly NetNs[],
+): Fault | null {
+  const route = stalledRoute(prober, routes, sender, unaware);
+  if (route === undefined) return null;
+  forgetPathMtus(unaware);
+  // Only a transfer that has stalled is repeated in a capture.
+  const observation = observe(prober);
+  try {
+    return onEachRoute(prober, [route], ([probe]) => {
+      stalls(prober, probe, sender);
+      const what = `A large transfer ${sender === "client" ? "to" : "from"} ${backendName(route.backend)} stalls`;
+      return faultOf(prober, observation, probe, what);
+    });
+  } finally {
+    observation.stop();
+  }
+}
+
+/** A black hole loses whole datagrams but passes fragments, so the sizes around each MTU are tried in order. */
+function largestDatagram(
+  prober: Prober,
+  routes: readonly Route[],
+  sender: Side,
+): { bytes: number; lostAt?: LimitOrigin } {
+  const { lab, target } = prober;
+  const { headerBytes, maxBytes } = isIp6(target.addr) ? DATAGRAM6 : DATAGRAM4;
+  const slowest = Math.min(
+    ...[...lab.segments.values()].map(({ options }) => options.bitsPerSecond || Infinity),
+  );
+  const transmissionNs = (8 * maxBytes * SEC) / slowest;
+  const patienceNs = DATAGRAM_TRIES * (SEC + prober.flightNs + 2 * transmissionNs);
+  const lossOf = (bytes: number): LimitOrigin | null =>
+    onEachRoute(prober, routes, (probes) => {
+      for (const probe of probes) {
+        const [lost, recorder] = traced(lab, () => prober.deliver([probe], sender, bytes, patienceNs));
+        if (lost.length > 0) return dropOrigin(lab, packetsOf(probe, recorder).reverse());
+      }
+      return null;
+    });
+  const fitting = namespacesOn(routes).flatMap((ns) => ns.devices().map(({ mtu }) => mtu - headerBytes));
+  const sizes = [...fitting, ...fitting.map((bytes) => bytes + 1), maxBytes].filter(
+    (bytes) => bytes <= maxBytes,
+  );
+  let passed = MESSAGE_BYTES;
+  for (const size of new Set(sizes.sort((a, b) => a - b))) {
+    let lostAt = lossOf(size);
+    if (lostAt === null) {
+      passed = size;
+      continue;
+    }
+    for (let failed = size; failed - passed > 1; ) {
+      const middle = (passed + failed) >> 1;
+      const loss = lossOf(middle);
+      if (loss === null) passed = middle;
+      else [failed, lostAt] = [middle, loss];
+    }
+    return { bytes: passed, lostAt };
+  }
+  return { bytes: passed };
+}
+
+const fragmentsOf = (ns: NetNs): number =>
+  ns.mib[MIB.IpFragCreates] + (ns.ipv6?.mibOf(ns)[MIB.IpFragCreates] ?? 0);
+
+/** Also returns the causes of stalled TCP transfers. */
+export function checkTransfers(
+  prober: Prober,
+  routes: readonly Route[],
+): LargeTransfer & { faults: Fault[] } {
+  const namespaces = namespacesOn(routes);
+  const before = namespaces.map(fragmentsOf);
+  const fragmenting = (): string[] => [
+    ...new Set(namespaces.filter((ns, i) => fragmentsOf(ns) > before[i]).map(({ kernel }) => kernel.name)),
+  ];
+  if (!prober.isUdp) {
+    const unaware = namespaces.filter((ns) =>
+      familiesOf(ns).every((family) => routeCacheDump(ns, family).length === 0),
+    );
+    const response = stallFault(prober, routes, "server", unaware);
+    const request = stallFault(prober, routes, "client", unaware);
+    const mayRestOnCache = request === null && response === null && unaware.length < namespaces.length;
+    if (mayRestOnCache && SIDES.some((sender) => stalledRoute(prober, routes, sender, namespaces)))
+      prober.warnings.add(
+        "large transfers pass only because of a path MTU that other traffic has learned, and stall once it expires",
+      );
+    const faults = [request, response].filter((one) => one !== null);
+    return { request: request === null, response: response === null, fragmentedBy: fragmenting(), faults };
+  }
+  const [request, response] = SIDES.map((sender) => largestDatagram(prober, routes, sender));
+  const { lostAt } = request.bytes <= response.bytes ? request : response;
+  return {
+    request: request.lostAt === undefined,
+    response: response.lostAt === undefined,
+    datagramBytes: { request: request.bytes, response: response.bytes },
+    ...(lostAt && { lostAt }),
+    fragmentedBy: fragmenting(),
+    faults: [],
+  };
+}

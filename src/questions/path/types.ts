@@ -1,0 +1,130 @@
+/** The options and the result of a path check, as plain JSON. */
+import type { Cause } from "../../lab/diagnosis/types.ts";
+import type { Judgement } from "../../lab/verdict.ts";
+
+/** The options of `check`. They follow the flags of `meshwire check`. */
+export interface PathOptions {
+  /** The client, as `MACHINE[/NETNS]`. */
+  readonly from: string;
+  /** The server, as `ADDRESS:PORT[/udp]` or `NAME:PORT[/udp]`. */
+  readonly to: string;
+  /** Asserts that a connection survives this much silence, such as `10m`, whichever end speaks next. */
+  readonly minIdle?: string;
+  /** Asserts that the client can hold this many connections. */
+  readonly minConnections?: number;
+  /** Asserts that the client can sustain this many new connections per second. */
+  readonly minRate?: number;
+  /** Asserts that every backend sees the client's own address. */
+  readonly keepsAddress?: boolean;
+}
+
+/** A value of a NAT preset that its provider does not document. */
+export interface AssumedValue {
+  readonly machine: string;
+  readonly preset: string;
+  readonly key: string;
+  readonly value: string;
+}
+
+/** The place and the setting behind a limit. */
+export interface LimitOrigin {
+  /** "" if no drop and no table entry shows the place. */
+  readonly machine: string;
+  readonly netns: string;
+  /** A sysctl, the key of a gateway, a rule, or the reason of a drop. */
+  readonly setting: string;
+  readonly assumed: readonly AssumedValue[];
+}
+
+/** What the sender sees past a limit. `error` is a failed system call, or an ICMP error. */
+export type LimitSymptom = "reset" | "error" | "silence";
+
+export interface TimeLimit extends LimitOrigin {
+  readonly seconds: number;
+  /** The value of the setting, if it is shorter: a tunnel's own packets have extended the limit. */
+  readonly timeoutSeconds?: number;
+  readonly symptom: LimitSymptom;
+}
+
+export interface Capacity extends LimitOrigin {
+  /** False if the figure was calculated from the sizes and timeouts of tables. */
+  readonly measured: boolean;
+  readonly symptom: LimitSymptom;
+}
+
+export interface LargeTransfer {
+  /** Whether 1 MB arrives over TCP, or datagrams of all tried sizes over UDP. */
+  readonly request: boolean;
+  readonly response: boolean;
+  /** For UDP: the payload up to which datagrams arrive. */
+  readonly datagramBytes?: { readonly request: number; readonly response: number };
+  /** For UDP: where a larger datagram is lost. */
+  readonly lostAt?: LimitOrigin;
+  /** The machines that fragmented packets. */
+  readonly fragmentedBy: readonly string[];
+}
+
+/** The limits of the worst backend that works. A null limit means that none was found. */
+export interface PathLimits {
+  /** The backends that answer, as `MACHINE[/NETNS]:PORT`. */
+  readonly backends: readonly string[];
+  readonly clientAddress: {
+    readonly kept: boolean;
+    readonly seen: readonly string[];
+    /** Each as `MACHINE[/NETNS]`, in the order of the path. */
+    readonly changedBy: readonly string[];
+  };
+  readonly largeTransfer: LargeTransfer;
+  readonly idle: {
+    readonly clientFirst: TimeLimit | null;
+    readonly serverFirst: TimeLimit | null;
+    /** For UDP: `serverFirst` after several exchanges instead of one. */
+    readonly stream?: TimeLimit | null;
+    readonly examinedSeconds: number;
+  };
+  /** Always null for UDP. */
+  readonly halfClosed: TimeLimit | null;
+  readonly connections: (Capacity & { readonly count: number }) | null;
+  readonly rate: (Capacity & { readonly perSecond: number }) | null;
+  /** For each machine in the middle that has state: whether a connection survives its loss, by the next speaker. */
+  readonly stateLoss: readonly {
+    readonly machine: string;
+    readonly clientFirst: boolean;
+    readonly serverFirst: boolean;
+  }[];
+  /** The rows whose experiments could not finish. Their values mean nothing, and `doubts` has the reason. */
+  readonly undecided: readonly PathRow[];
+}
+
+export type PathRow =
+  | "largeTransfer"
+  | "clientFirst"
+  | "serverFirst"
+  | "stream"
+  | "halfClosed"
+  | "connections"
+  | "rate"
+  | "stateLoss";
+
+export interface PathAssertion {
+  /** The flag and its value, such as `--min-idle 600s`. */
+  readonly name: string;
+  /** Null if it is undecided. */
+  readonly holds: boolean | null;
+}
+
+/** The result of `check`. The verdict is false if a backend fails, a TCP transfer stalls or an assertion fails. */
+export interface PathCheck extends Judgement {
+  readonly from: string;
+  /** The address that was called, as `ADDRESS:PORT/PROTOCOL`. */
+  readonly to: string;
+  /** Null if no backend answers. */
+  readonly path: PathLimits | null;
+  readonly causes: readonly Cause[];
+  readonly assertions: readonly PathAssertion[];
+  /** True if the server may be a proxy. The limits and assertions cover nothing behind it. */
+  readonly endsAtProxy: boolean;
+  /** The assumed values on which the limits and the verdict rest. */
+  readonly assumed: readonly AssumedValue[];
+  readonly warnings: readonly string[];
+}

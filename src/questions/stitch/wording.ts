@@ -1,0 +1,115 @@
+/** The phrases that the text, the frame comments and the report share. */
+import type { Decision, Fate } from "../../engine/trace/journey.ts";
+import { tunnelText } from "../../engine/trace/tunnels.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import { durationText } from "../../util/duration-text.ts";
+import { dstText, type Form, type Place, srcText } from "./frames.ts";
+import type { ConnectionResult, Signal, Signs, Stop } from "./types.ts";
+import type { Unfinished } from "./unfinished.ts";
+
+export const connectionText = ({ protocol, src, dst }: ConnectionResult): string =>
+  `${protocol} ${src} > ${dst}`;
+
+/** Returns "" if the file does not name the interface. A name comes from the file, so it may have control characters. */
+export const interfaceText = ({ name, ifindex }: Place): string =>
+  ifindex === 0 ? name.replace(/\p{Cc}/gu, "?") : `if${ifindex}`;
+
+/** Returns `leaving n1, and missing at n2`, to follow the words "last seen". */
+export function stopText({ file, direction, missingAt }: Omit<Stop, "reply">): string {
+  const where = `${direction === null ? "at" : direction === "in" ? "entering" : "leaving"} ${file}`;
+  return missingAt === null ? where : `${where}, and missing at ${missingAt}`;
+}
+
+export const stopHeadline = (stop: Stop): string =>
+  `${stop.reply ? "Reply" : "Request"} last seen ${stopText(stop)}`;
+
+export const UNFINISHED_TEXTS: Readonly<Record<Unfinished["kind"], string>> = {
+  "zero-window": "the receiver stopped reading, and its TCP window stayed at 0",
+  aborted: "a RST from the server's side ended the connection",
+  empty: "the server closed the connection without a response",
+  silent: "the client sent data, and no response followed",
+  truncated: "the server closed the connection before the end of its HTTP response",
+};
+
+const CLOSED_PORT = "nothing listens on the port, or a firewall rejects it";
+const USUAL_CAUSES: Readonly<Record<string, string>> = {
+  "network unreachable": "that machine has no route",
+  "host unreachable": "the next hop does not answer ARP or neighbour discovery",
+  "port unreachable": CLOSED_PORT,
+  "administratively prohibited": "a firewall rule rejects the packet",
+  "time exceeded": "the routes form a loop, or this is a traceroute",
+};
+
+function signalText({ icmp, from, file, frame, direction }: Signal, isRefusal: boolean): string {
+  const what = icmp === null ? "A RST" : `ICMP "${icmp}"${from === null ? "" : ` from ${from}`}`;
+  const seen = `${what} was first seen ${stopText({ file, direction, missingAt: null })} (frame ${frame}).`;
+  const cause = icmp === null ? CLOSED_PORT : USUAL_CAUSES[icmp];
+  return isRefusal && cause ? `${seen} This usually means that ${cause}.` : seen;
+}
+
+function idleText({ idleNs, survivedNs }: NonNullable<Signs["idle"]>): string {
+  const silence = `The packet followed ${durationText(idleNs)} of silence`;
+  if (survivedNs === null) return `${silence}, so a NAT or firewall may have forgotten the connection.`;
+  const survived = `${silence}, and ${durationText(survivedNs)} did no harm on this path`;
+  return survivedNs < idleNs ? `${survived}. An idle timeout may lie between the two.` : `${survived}.`;
+}
+
+function predictionText({ kind, machine, netns, message }: Fate): string {
+  const where = netns === "host" ? machine : `${netns} on ${machine}`;
+  if (kind === "arrived")
+    return `The dump does not explain the loss: in the emulator, the packet arrives at ${where}.`;
+  return `The dump predicts that the packet ends at ${where}: ${message}.`;
+}
+
+/** Returns a sentence or two for the RST or ICMP error, for each sign, and for the prediction. */
+export function evidenceTexts({
+  outcome,
+  signal,
+  signs: { mtu, idle, remapped, wrongSource },
+  prediction,
+}: ConnectionResult): string[] {
+  return [
+    signal && signalText(signal, outcome === "refused"),
+    mtu &&
+      `Packets of ${mtu.passedBytes} bytes pass, but those of ${mtu.lostBytes} bytes do not. This suggests an MTU black hole.`,
+    idle && idleText(idle),
+    remapped && `The translated source changed from ${remapped.from} to ${remapped.to}.`,
+    wrongSource && `The reply came from ${wrongSource.from}, which the client had not called.`,
+    prediction && predictionText(prediction),
+  ].filter((text) => typeof text === "string");
+}
+
+function tunnelChange(
+  { tunnel: type, vni, outerProto, outerSaddr, outerDaddr, tunnelPort }: Form,
+  isEncap: boolean,
+): Decision[] {
+  if (type === null) return [];
+  const remote = isEncap ? outerDaddr : outerSaddr;
+  const id = vni === null ? {} : { vni };
+  const text = tunnelText({ type, isEncap, proto: outerProto, remote, port: tunnelPort, ...id });
+  return [
+    { kind: "tunnel", type, action: isEncap ? "encap" : "decap", remote: formatIp(remote), text, ...id },
+  ];
+}
+
+function translation(field: "src" | "dst", from: string, to: string): Decision[] {
+  const text = `nat ${field === "src" ? "source" : "destination"} ${from} -> ${to}`;
+  return from === to ? [] : [{ kind: "nat", field, from, to, text }];
+}
+
+/** Returns what happened to a packet between two sightings, in the words of the emulator's frame comments. */
+export function changesBetween(before: Form, after: Form): Decision[] {
+  if (before === after) return [];
+  const inner = [
+    ...translation("dst", dstText(before), dstText(after)),
+    ...translation("src", srcText(before), srcText(after)),
+  ];
+  if (before.tunnel !== after.tunnel || before.vni !== after.vni || before.outerDaddr === after.outerSaddr)
+    return [...tunnelChange(before, false), ...inner, ...tunnelChange(after, true)];
+  if (before.tunnel === null) return inner;
+  return [
+    ...inner,
+    ...translation("dst", formatIp(before.outerDaddr), formatIp(after.outerDaddr)),
+    ...translation("src", formatIp(before.outerSaddr), formatIp(after.outerSaddr)),
+  ];
+}

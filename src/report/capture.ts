@@ -1,0 +1,358 @@
+/** Converts one capture into report data: its connections, their packets, and as many frames as a browser can show. */
+
+import { Dissector, PLAIN } from "../analysis/dissect/dissect.ts";
+import { packetText } from "../analysis/trace/packet-text.ts";
+import type { PacketTrace } from "../engine/core/trace.ts";
+import type { NetworkCapture } from "../engine/network-capture.ts";
+import type { Recorder } from "../engine/pcap/recorder.ts";
+import { SEC } from "../engine/sim/sim.ts";
+import { journeyOf, liveTraces } from "../engine/trace/journey-of.ts";
+import { namesClient, ranClient } from "../lab/diagnosis/command-line.ts";
+import {
+  type ConnectionPacket,
+  type Connection as Conversation,
+  connectionsOf,
+  isIcmpError,
+  isResolution,
+} from "../lab/diagnosis/connections.ts";
+import { Diagnoser } from "../lab/diagnosis/diagnoser.ts";
+import { vetted } from "../lab/diagnosis/observation.ts";
+import {
+  type MarkedPacket,
+  markPackets,
+  type Verdict,
+  verdictOf,
+  verdictOfFailed,
+} from "../lab/diagnosis/outcome.ts";
+import { connectionSymptom } from "../lab/diagnosis/symptom.ts";
+import type { CommandResult } from "../lab/file/command-result.ts";
+import type { Lab } from "../lab/lab.ts";
+import { reportCauses } from "./causes.ts";
+import { frameTable, type KeptFrame } from "./frame-table.ts";
+import {
+  CONTAINER_PREFIX,
+  type Connection,
+  type Outcome,
+  type Packet,
+  type ReportCapture,
+  type ReportCause,
+} from "./model.ts";
+import type { MapBuilder } from "./network-map.ts";
+import { stepsOf } from "./packet-steps.ts";
+
+/** The number of frames that a browser renders without a noticeable delay. */
+const MAX_FRAMES = 10_000;
+/** A long conversation keeps this many packets from its start and from its end. */
+const HEAD_PACKETS = 400;
+const TAIL_PACKETS = 100;
+/** The number of connections that {@link diagnoseStrays} examines. */
+const MAX_DIAGNOSES = 30;
+const DNS_PORT = 53;
+const NO_REPLY: readonly Outcome[] = ["refused", "unanswered"];
+/** Programs for which ICMP errors are the expected replies. */
+const PROBES = /\b(traceroute|tracepath)\b/;
+const ANSWERED: Verdict = { outcome: "answered", keyPacket: -1 };
+/** The kernel sends three ARP requests, one second apart. */
+const ARP_WAIT_NS = 3 * SEC;
+
+/** A conversation with its outcome and the command that caused it. */
+interface Analysis {
+  readonly conversation: Conversation;
+  readonly packets: readonly MarkedPacket[];
+  readonly verdict: Verdict;
+  readonly command: number;
+  readonly isBackground: boolean;
+  /** Set by {@link diagnoseStrays}. */
+  cause: ReportCause | null;
+}
+
+/**
+ * Returns the report data of a capture. `commands` are the commands that have run so far. If `isWanted` is given, only
+ * the requests that it accepts are included, and background traffic is omitted.
+ */
+export function reportCapture(
+  lab: Lab,
+  capture: NetworkCapture,
+  map: MapBuilder,
+  commands: readonly CommandResult[],
+  pcapng: string | null,
+  isWanted: ((startNs: number, conversation: Conversation) => boolean) | null = null,
+): ReportCapture {
+  const { recorder } = capture;
+  const found = connectionsOf(recorder).map((one) => analyse(lab, recorder, one, commands));
+  const all =
+    isWanted === null
+      ? found
+      : found.filter((one) => !one.isBackground && isWanted(startOf(one.packets[0]), one.conversation));
+  diagnoseStrays(lab, recorder, all, commands);
+  const writer = new CaptureWriter(recorder, liveTraces(lab.pool), map);
+  for (const one of byPriority(all)) writer.select(one);
+  const { packets, connections, frames } = writer.write(all);
+  return {
+    name: capture.name,
+    startNs: capture.startedNs,
+    endNs: capture.stoppedNs ?? lab.sim.now,
+    pcapng,
+    recorded:
+      isWanted === null
+        ? recorder.frameCount + recorder.omittedFrames
+        : all.reduce((sum, one) => sum + frameCount(one.packets), 0),
+    requests: all.filter((one) => !one.isBackground).length,
+    map: map.map(),
+    frames: frameTable(recorder, frames),
+    packets,
+    connections,
+  };
+}
+
+function analyse(
+  lab: Lab,
+  recorder: Recorder,
+  conversation: Conversation,
+  commands: readonly CommandResult[],
+): Analysis {
+  const packets = markPackets(conversation);
+  const command = commandOf(lab, conversation, commands);
+  const observed = verdictOf(lab, recorder, conversation, packets);
+  const hasFailed = (commands[command]?.result.status ?? 0) !== 0;
+  const isProbe = observed.outcome === "refused" && PROBES.test(commands[command]?.command.text ?? "");
+  const verdict = isProbe ? ANSWERED : hasFailed ? verdictOfFailed(packets, observed) : observed;
+  return {
+    conversation,
+    packets,
+    verdict,
+    command,
+    cause: null,
+    isBackground: isBackground(lab, conversation, verdict, commands[command]),
+  };
+}
+
+/** Diagnoses the failed connections that no command waited for, from the state of the lab at the end of the capture. */
+function diagnoseStrays(
+  lab: Lab,
+  recorder: Recorder,
+  all: readonly Analysis[],
+  commands: readonly CommandResult[],
+): void {
+  const strays = all.filter(({ isBackground, verdict, conversation, command, packets }) => {
+    const { atNs = 0, tookNs = 0 } = commands[command] ?? {};
+    const isFailed = !isBackground && verdict.keyPacket >= 0 && !isResolution(conversation.protocol);
+    return isFailed && startOf(packets[verdict.keyPacket]) > atNs + tookNs + ARP_WAIT_NS;
+  });
+  if (strays.length === 0) return;
+  const diagnoser = new Diagnoser(lab, recorder);
+  for (const one of strays.slice(0, MAX_DIAGNOSES)) {
+    const fault = diagnoser.faultOf({ connection: one.conversation, packets: one.packets, ...one.verdict });
+    one.cause = reportCauses(vetted(lab, [fault], one.conversation.at))[0] ?? null;
+  }
+}
+
+const startOf = ({ path }: ConnectionPacket) => path.stops[0].timeNs;
+
+function frameCount(packets: readonly ConnectionPacket[]): number {
+  return packets.reduce((sum, { path }) => sum + path.frames.length, 0);
+}
+
+/**
+ * Returns the index of the command that started a conversation, or -1. Among the commands of its machine, it prefers:
+ * 1. one that names the address, even if it has just ended, because a packet that waits for ARP appears late;
+ * 2. a network client that was running;
+ * 3. a network client that was started in the background;
+ * 4. any command that was running.
+ */
+function commandOf(
+  lab: Lab,
+  { at, packets, target, dport }: Conversation,
+  commands: readonly CommandResult[],
+): number {
+  const timeNs = startOf(packets[0]);
+  const address = addressOf(target);
+  const runsThere = ({ machine, text }: CommandResult["command"]) =>
+    machine === at.machine ||
+    (at.netns !== "host" &&
+      lab.orchestrators.conventions.some(
+        ({ commands }) => commands.isExecRemote && commands.exec.test(text),
+      ));
+  const wasRunning = ({ command, atNs, tookNs }: CommandResult, graceNs: number) =>
+    runsThere(command) && atNs <= timeNs && timeNs <= atNs + tookNs + graceNs;
+  const isClient = ({ command, result }: CommandResult) => ranClient(result) || namesClient(command.text);
+  const criteria: ((one: CommandResult) => boolean)[] = [
+    (one) => wasRunning(one, ARP_WAIT_NS) && one.command.text.includes(address),
+    (one) => wasRunning(one, 0) && isClient(one),
+    (one) =>
+      dport !== DNS_PORT &&
+      wasRunning(one, Number.POSITIVE_INFINITY) &&
+      isClient(one) &&
+      /&\s*$/.test(one.command.text),
+    (one) => wasRunning(one, 0),
+  ];
+  for (const matches of criteria) {
+    const found = commands.findLastIndex(matches);
+    if (found >= 0) return found;
+  }
+  return -1;
+}
+
+/** Reports whether an orchestrator or a kernel started the conversation, rather than a command of the user. */
+function isBackground(
+  { orchestrators }: Lab,
+  conversation: Conversation,
+  { outcome }: Verdict,
+  command?: CommandResult,
+): boolean {
+  const { protocol, sport, dport, packets } = conversation;
+  if (isResolution(protocol)) return outcome !== "unanswered" || command === undefined;
+  if (protocol.startsWith("proto ") || packets.every(({ summary }) => isIcmpError(summary))) return true;
+  if (orchestrators.isHealthCheck(sport, conversation.target)) return true;
+  // A failed join is a finding, although it is management traffic.
+  const usedBy = orchestrators.controlPorts.find(({ port }) => port === dport)?.usedBy;
+  if (NO_REPLY.includes(outcome) && usedBy?.test(command?.command.text ?? "")) return false;
+  const isClusterPort = (port: number) =>
+    orchestrators.isControlPort(port) || orchestrators.conventions.some(({ dataPort }) => dataPort === port);
+  if (isClusterPort(sport) || isClusterPort(dport)) return true;
+  // A daemon resolves the name of the image registry.
+  if (command === undefined) return dport === DNS_PORT;
+  return orchestrators.isCommand("management", command.command.text);
+}
+
+/** Sorts failed requests first, then other requests, then background traffic. */
+function byPriority(all: readonly Analysis[]): Analysis[] {
+  const rank = (one: Analysis) => (one.isBackground ? 2 : 0) + (one.verdict.keyPacket >= 0 ? 0 : 1);
+  return [...all].sort((a, b) => rank(a) - rank(b));
+}
+
+/** Selects the packets that fit into the frame budget and converts them to the report's model. */
+class CaptureWriter {
+  private readonly recorder: Recorder;
+  private readonly live: ReadonlySet<PacketTrace>;
+  private readonly map: MapBuilder;
+  private readonly selected = new Map<Analysis, readonly MarkedPacket[]>();
+  private framesLeft = MAX_FRAMES;
+
+  constructor(recorder: Recorder, live: ReadonlySet<PacketTrace>, map: MapBuilder) {
+    this.recorder = recorder;
+    this.live = live;
+    this.map = map;
+  }
+
+  /** Selects the first packets, the last packets and the key packet of a conversation, until the budget runs out. */
+  select(analysis: Analysis): void {
+    const { packets, verdict } = analysis;
+    const wanted = packets.filter(
+      (_, i) => i === verdict.keyPacket || i < HEAD_PACKETS || i >= packets.length - TAIL_PACKETS,
+    );
+    const selected: MarkedPacket[] = [];
+    for (const packet of wanted) {
+      const size = Math.max(1, packet.path.frames.length);
+      if (size > this.framesLeft) break;
+      this.framesLeft -= size;
+      selected.push(packet);
+    }
+    this.selected.set(analysis, selected);
+  }
+
+  write(all: readonly Analysis[]): { packets: Packet[]; connections: Connection[]; frames: KeptFrame[] } {
+    const included = all.filter((one) => this.selected.get(one)!.length > 0);
+    const entries = included.flatMap((one, connection) =>
+      this.selected.get(one)!.map((packet) => ({ packet, connection })),
+    );
+    const frames = this.framesOf(entries.map(({ packet }) => packet));
+    const keyOf = (frame: number, packet: number) => (frame < 0 ? `uncaptured ${packet}` : frame);
+    const rows = new Map(frames.map(({ index, packet }, row) => [keyOf(index, packet), row]));
+    const packets = entries.map(({ packet, connection }, i) =>
+      this.packetOf(packet, connection, (frame) => rows.get(keyOf(frame, i))!),
+    );
+    const indexes = new Map(entries.map(({ packet }, i) => [packet, i]));
+    const connections = included.map((one) => this.connectionOf(one, indexes));
+    return { packets, connections, frames };
+  }
+
+  private framesOf(packets: readonly MarkedPacket[]): KeptFrame[] {
+    const { recorder, map } = this;
+    const kept = packets.flatMap(({ path }, packet): KeptFrame[] => {
+      const { frames } = path;
+      const { at, timeNs } = path.stops[0];
+      if (frames.length === 0)
+        return [{ index: -1, unseen: { ...path, timeNs }, device: map.device(at), packet }];
+      return frames.map((index) => {
+        const device = map.device(recorder.interfaces[recorder.frameInterface(index)]);
+        return { index, unseen: null, device, packet };
+      });
+    });
+    const timeOf = ({ index, unseen }: KeptFrame) => unseen?.timeNs ?? recorder.frameTimeNs(index);
+    return kept.sort((a, b) => timeOf(a) - timeOf(b) || a.index - b.index);
+  }
+
+  private packetOf(packet: MarkedPacket, connection: number, frame: (recorded: number) => number): Packet {
+    const { map } = this;
+    const { path, isReply, mark } = packet;
+    const { frames } = path;
+    const journey = journeyOf(path, this.live);
+    const { machine, netns, interface: name } = journey.fate;
+    const endDevice = map.device(name === undefined ? path.stops.at(-1)!.at : { machine, netns, name });
+    return {
+      connection,
+      isReply,
+      label: labelOf(this.recorder, packet),
+      mark,
+      journey,
+      steps: stepsOf(path, journey, {
+        frame,
+        device: ({ at }) => map.device(at),
+        endDevice,
+      }),
+      endDevice,
+      endNs: frames.length === 0 ? startOf(packet) : this.recorder.frameTimeNs(frames.at(-1)!),
+    };
+  }
+
+  private connectionOf(analysis: Analysis, indexes: ReadonlyMap<MarkedPacket, number>): Connection {
+    const { conversation, packets, verdict, command } = analysis;
+    const { protocol, source, target, at } = conversation;
+    const selected = this.selected.get(analysis)!;
+    const packet = packets[verdict.keyPacket];
+    const facts = { connection: conversation, packets, outcome: verdict.outcome, packet };
+    return {
+      protocol,
+      source,
+      target,
+      namespace: this.map.map().devices[this.map.device(at)].namespace,
+      targetName: this.nameOf(addressOf(target)),
+      outcome: verdict.outcome,
+      keyPacket: indexes.get(packet) ?? -1,
+      isBackground: analysis.isBackground,
+      cause: analysis.cause,
+      symptom: indexes.has(packet)
+        ? connectionSymptom({ ...facts, journey: journeyOf(packet.path, this.live) })
+        : null,
+      command,
+      packets: selected.map((kept) => indexes.get(kept)!),
+      omittedFrames: frameCount(packets) - frameCount(selected),
+    };
+  }
+
+  /** Returns the owner of an address: a service for a virtual IP, otherwise a machine or container. */
+  private nameOf(address: string): string {
+    if (address.startsWith("127.")) return "localhost";
+    const { devices, namespaces, machines, services } = this.map.map();
+    const service = services.find(({ vips }) => vips.some((vip) => vip.startsWith(`${address} `)));
+    if (service !== undefined) return `service ${service.name}`;
+    const dev = devices.find(({ addresses }) => addresses.some((one) => one.startsWith(`${address}/`)));
+    if (dev === undefined) return "";
+    const { name, machine } = namespaces[dev.namespace];
+    return name === "host"
+      ? machines[machine].name
+      : `${name.replace(CONTAINER_PREFIX, "")} on ${machines[machine].name}`;
+  }
+}
+
+function labelOf(recorder: Recorder, { path, summary }: ConnectionPacket): string {
+  if (summary.protocol !== "arp") return packetText(path.bytes);
+  const bytes = recorder.frameBytes(path.frames[0]);
+  return new Dissector({ ...PLAIN, stamp: 1 }).frameText(bytes, bytes.length);
+}
+
+/** Removes the port, if any, from an endpoint. */
+function addressOf(endpoint: string): string {
+  return endpoint.replace(/^(?:\[(.*)\]|([^:]*)):\d+$/, "$1$2");
+}

@@ -1,0 +1,121 @@
+/** Lists the failed requests of a run, most severe first. */
+
+import { connectionId, isResolution } from "../lab/diagnosis/connections.ts";
+import { commandSymptom } from "../lab/diagnosis/symptom.ts";
+import { dropOf, isLost } from "./drop.ts";
+import type { Connection, Finding, ReportCapture, ReportCause, ReportCommand } from "./model.ts";
+
+const DNS = ":53";
+
+interface Ranked {
+  readonly finding: Finding;
+  readonly cause: string;
+  /**
+   * Sort order. 0: dropped in transit; 1: rejected by the destination, or no reply; 2: succeeded despite
+   * packet loss; 3: the command failed, and no packet explains why.
+   */
+  readonly rank: number;
+  /** The commands in which it occurred, and the connections that belong to no command. */
+  readonly occurrences: Set<string>;
+}
+
+/** Returns one finding per request and cause, followed by the failed commands that no packet explains. */
+export function findingsOf(
+  captures: readonly ReportCapture[],
+  commands: readonly ReportCommand[],
+  isRequest: (command: number) => boolean,
+): Finding[] {
+  const found = new Map<string, Ranked>();
+  const unresolved = unresolvedNextHops(captures);
+  const reported = new Set<number>();
+  captures.forEach((data, capture) => {
+    data.connections.forEach((connection, i) => {
+      const { isBackground, symptom, protocol, target, command } = connection;
+      if (isBackground || symptom === null || (isResolution(protocol) && unresolved.has(target))) return;
+      reported.add(command);
+      const request = commands[command]?.text ?? target;
+      const cause = `${capture} ${dropKey(data, connection)}`;
+      const key = `${request} ${cause}`;
+      const finding = {
+        capture,
+        connection: i,
+        command,
+        cause: causeOf(commands[command], connection),
+        symptom,
+        count: 1,
+      };
+      const known = found.get(key) ?? {
+        finding,
+        cause,
+        rank: rankOf(data, connection),
+        occurrences: new Set<string>(),
+      };
+      known.occurrences.add(command >= 0 ? `command ${command}` : `connection ${i}`);
+      found.set(key, known);
+    });
+  });
+  commands.forEach((command, i) => {
+    if (command.status === 0 || reported.has(i) || !isRequest(i)) return;
+    const [capture, connection] = lastConnectionOf(captures, i);
+    const last = captures[capture]?.connections[connection];
+    const symptom =
+      last?.symptom ?? commandSymptom(command.tookNs, last ? lateNs(captures[capture], last, command) : null);
+    const finding = { capture, connection, command: i, cause: causeOf(command, last), symptom, count: 1 };
+    found.set(`command ${i}`, { finding, cause: "", rank: 3, occurrences: new Set([""]) });
+  });
+  // A failure without a command is omitted if a command failed for the same cause.
+  const causes = new Set(
+    [...found.values()].flatMap(({ finding, cause }) => (finding.command < 0 ? [] : [cause])),
+  );
+  const distinct = [...found.values()].filter(
+    ({ finding, cause }) => finding.command >= 0 || !causes.has(cause),
+  );
+  const sorted = distinct.sort((a, b) => a.rank - b.rank);
+  return sorted.map(({ finding, occurrences }) => ({ ...finding, count: occurrences.size }));
+}
+
+/** Returns the cause of a connection's failure, or else the first cause of its command. */
+function causeOf(command: ReportCommand | undefined, connection: Connection | undefined): ReportCause | null {
+  const causes = command?.causes ?? [];
+  const id = connection && connectionId(connection);
+  return causes.find((cause) => cause.connection === id) ?? causes[0] ?? connection?.cause ?? null;
+}
+
+/** Returns the time from the end of a command to the first reply; it is not positive unless the reply came late. */
+function lateNs({ packets }: ReportCapture, connection: Connection, { atNs, tookNs }: ReportCommand): number {
+  const reply = connection.packets.map((i) => packets[i]).find(({ isReply }) => isReply);
+  return (reply?.endNs ?? 0) - atNs - tookNs;
+}
+
+/** Returns the capture and index of a command's last connection other than DNS, or [-1, -1]. */
+function lastConnectionOf(captures: readonly ReportCapture[], command: number): [number, number] {
+  for (const [capture, { connections }] of captures.entries()) {
+    const last = connections.findLastIndex(
+      (other) => other.command === command && !other.isBackground && !other.target.endsWith(DNS),
+    );
+    if (last >= 0) return [capture, last];
+  }
+  return [-1, -1];
+}
+
+/**
+ * Returns the addresses that a packet was waiting for ARP to resolve. Their ARP requests need no finding of
+ * their own.
+ */
+function unresolvedNextHops(captures: readonly ReportCapture[]): ReadonlySet<string | undefined> {
+  return new Set(captures.flatMap(({ packets }) => packets.map(({ journey }) => journey.fate.nextHop)));
+}
+
+/** Returns a text that is equal for connections that failed in the same way. */
+function dropKey({ packets }: ReportCapture, { namespace, outcome, keyPacket, target }: Connection): string {
+  const packet = packets[keyPacket];
+  const drop = dropOf(packet);
+  return drop === null
+    ? `${namespace} ${outcome} ${target}`
+    : `${namespace} ${packet.endDevice} ${drop.message} ${packet.mark === "reset"}`;
+}
+
+function rankOf({ packets }: ReportCapture, { outcome, keyPacket }: Connection): number {
+  if (outcome === "lossy") return 2;
+  return isLost(packets[keyPacket]) ? 0 : 1;
+}

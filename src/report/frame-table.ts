@@ -1,0 +1,61 @@
+/** Builds the frame table of a capture: one array per column, with each frame's tcpdump text and bytes. */
+import { Dissector, PLAIN } from "../analysis/dissect/dissect.ts";
+import { LINKTYPE_RAW } from "../engine/pcap/link-type.ts";
+import type { Recorder, UnseenPacket } from "../engine/pcap/recorder.ts";
+import { toBase64 } from "../util/base64.ts";
+import { FRAME_IN, FRAME_OUT, FRAME_UNCAPTURED, type FrameTable } from "./model.ts";
+
+/** The byte budget for all frames of a capture. Each frame still keeps at least `MIN_SNAP_BYTES`. */
+const BUDGET_BYTES = 6_000_000;
+const MIN_SNAP_BYTES = 160;
+
+/** A frame that the report includes. */
+export interface KeptFrame {
+  /** Index in the recorder; -1 for a packet that no device captured. */
+  readonly index: number;
+  readonly unseen: UnseenPacket | null;
+  readonly device: number;
+  readonly packet: number;
+}
+
+export function frameTable(recorder: Recorder, kept: readonly KeptFrame[]): FrameTable {
+  const dissector = new Dissector({ ...PLAIN, stamp: 1 });
+  const snapBytes = Math.max(MIN_SNAP_BYTES, Math.floor(BUDGET_BYTES / Math.max(1, kept.length)));
+  const table = {
+    number: [] as number[],
+    timeNs: [] as number[],
+    device: [] as number[],
+    direction: [] as number[],
+    packet: [] as number[],
+    lengthBytes: [] as number[],
+    text: [] as string[],
+    keptBytes: [] as number[],
+  };
+  const pieces: Uint8Array[] = [];
+  for (const { index, unseen, device, packet } of kept) {
+    const bytes = unseen?.bytes ?? recorder.frameBytes(index);
+    const linkType = unseen === null ? recorder.frameLinkType(index) : LINKTYPE_RAW;
+    const outgoing = unseen === null && recorder.frameOutgoing(index);
+    table.number.push(index + 1);
+    table.timeNs.push(unseen?.timeNs ?? recorder.frameTimeNs(index));
+    table.device.push(device);
+    table.direction.push(unseen !== null ? FRAME_UNCAPTURED : outgoing ? FRAME_OUT : FRAME_IN);
+    table.packet.push(packet);
+    table.lengthBytes.push(bytes.length);
+    table.text.push(dissector.frameText(bytes, bytes.length, linkType));
+    const piece = bytes.subarray(0, snapBytes);
+    table.keptBytes.push(piece.length);
+    pieces.push(piece);
+  }
+  return { ...table, bytes: toBase64(joined(pieces)) };
+}
+
+export function joined(pieces: readonly Uint8Array[]): Uint8Array {
+  const all = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    all.set(piece, at);
+    at += piece.length;
+  }
+  return all;
+}

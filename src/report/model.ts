@@ -1,0 +1,255 @@
+/**
+ * The data of a report: a run as plain JSON. `src/report` writes it, and the HTML page reads it.
+ *
+ * A number that is named after a list (`device`, `packet`) is an index in that list; -1 means none. Times are
+ * nanoseconds since the lab started. Increase {@link REPORT_VERSION} with every incompatible change.
+ */
+
+import type { Journey } from "../engine/trace/journey.ts";
+import type { Cause, FixCommand, Outcome, PacketMark, Symptom } from "../lab/diagnosis/types.ts";
+import type { MapService, NamespaceRole } from "../lab/inventory.ts";
+import type { Doubt } from "../util/doubt.ts";
+
+export type { Outcome, PacketMark };
+
+export const REPORT_VERSION = 5;
+
+export interface Report {
+  readonly version: number;
+  /** The first heading of the lab file. */
+  readonly title: string;
+  readonly file: string;
+  readonly seed: number;
+  readonly commands: readonly ReportCommand[];
+  readonly captures: readonly ReportCapture[];
+  /** Failed requests, most severe first. */
+  readonly findings: readonly Finding[];
+  /** Present if the frames come from real captures. `measurements` has the clocks, links and notes as text. */
+  readonly stitched?: { readonly measurements: string; readonly doubts: readonly Doubt[] };
+}
+
+export interface ReportCommand {
+  readonly machine: string;
+  readonly text: string;
+  /** Long output is truncated. */
+  readonly output: string;
+  readonly status: number;
+  readonly atNs: number;
+  readonly tookNs: number;
+  /** The causes of its failure; empty if it worked, if it is not a request, or if none is known. */
+  readonly causes: readonly ReportCause[];
+}
+
+export interface ReportCause extends Cause {
+  /** The connection that failed, as `tcp SOURCE -> TARGET`; null if the command opened none. */
+  readonly connection: string | null;
+  /** The most likely fix, which has not been tried; null if there is none. */
+  readonly remedy: {
+    readonly commands: readonly FixCommand[];
+    readonly disruption?: string | undefined;
+  } | null;
+}
+
+/** A capture, with the network map at the time it stopped. */
+export interface ReportCapture {
+  readonly name: string;
+  /** The frames come from real captures, and not from a lab. */
+  readonly isReal?: boolean;
+  readonly startNs: number;
+  readonly endNs: number;
+  /**
+   * The path of the pcapng file relative to the report; "" if none was written; null for traffic outside the
+   * lab file's captures.
+   */
+  readonly pcapng: string | null;
+  /** The number of captured frames; `frames` may hold fewer. */
+  readonly recorded: number;
+  /** The number of connections that are not background traffic; `connections` may hold fewer. */
+  readonly requests: number;
+  readonly map: NetworkMap;
+  readonly frames: FrameTable;
+  readonly packets: readonly Packet[];
+  readonly connections: readonly Connection[];
+}
+
+export interface NetworkMap {
+  readonly segments: readonly MapSegment[];
+  readonly machines: readonly MapMachine[];
+  readonly namespaces: readonly MapNamespace[];
+  readonly devices: readonly MapDevice[];
+  readonly tunnels: readonly MapTunnel[];
+  readonly services: readonly MapService[];
+}
+
+export interface MapTunnel {
+  /** `wireguard`, `ipip`, `gre` … */
+  readonly type: string;
+  /** Its devices, on two machines. */
+  readonly ends: readonly [number, number];
+}
+
+export interface MapSegment {
+  readonly name: string;
+  /** `192.168.200.0/24` */
+  readonly subnet: string;
+  /** `200 us, 1000 Mbit/s, MTU 1500` */
+  readonly properties: string;
+}
+
+export type { MapService, NamespaceRole };
+
+export interface MapMachine {
+  readonly name: string;
+  /** The title of the orchestrator that it runs, or "". */
+  readonly orchestrator: string;
+  /** The machine has IP forwarding enabled and runs no orchestrator. */
+  readonly router: boolean;
+  readonly gateway: MapGateway | null;
+  readonly isOn: boolean;
+  /** `8080->80/tcp (web)` */
+  readonly published: readonly string[];
+}
+
+/** A NAT gateway or stateful firewall. */
+export interface MapGateway {
+  readonly preset: string;
+  /** False for a firewall. */
+  readonly translates: boolean;
+  /** The segment on its outside. */
+  readonly outside: number;
+  /** Its public addresses with their hosts: `203.0.113.11 = m1`. */
+  readonly oneToOne: readonly string[];
+}
+
+/** The output of a command such as `ip route`. A long one is truncated. */
+export interface Listing {
+  readonly title: string;
+  readonly lines: readonly string[];
+}
+
+export interface MapNamespace {
+  readonly machine: number;
+  /** `host`, `ingress_sbox`, `ovl-mynet`, `ctr-web.1` … */
+  readonly name: string;
+  readonly role: NamespaceRole;
+  /** A description for the tooltip, such as the image of a container. */
+  readonly note: string;
+  /** Its routes and rules; empty if it was removed or its machine is off. */
+  readonly listings: readonly Listing[];
+}
+
+export interface MapDevice {
+  readonly namespace: number;
+  readonly name: string;
+  /** `nic`, `veth`, `bridge`, `vxlan` … */
+  readonly kind: string;
+  /** `192.168.200.10/24` */
+  readonly addresses: readonly string[];
+  readonly mac: string;
+  readonly mtu: number;
+  readonly isUp: boolean;
+  /** The other end of a veth pair. */
+  readonly peer: number;
+  /** The bridge of which it is a port. */
+  readonly bridge: number;
+  readonly segment: number;
+  /** The device was removed or renamed before the capture stopped. */
+  readonly isRemoved: boolean;
+}
+
+/**
+ * The direction of a frame at its device. UNCAPTURED is a packet that was dropped before any device captured
+ * it.
+ */
+export const FRAME_IN = 0;
+export const FRAME_OUT = 1;
+export const FRAME_UNCAPTURED = 2;
+/** A real capture that records no directions saw the frame. */
+export const FRAME_SEEN = 3;
+
+/** Starts the name of the namespace of a task or a pod. */
+export const CONTAINER_PREFIX = /^(ctr|pod)-/;
+
+/** Frames in time order, with one array per column. */
+export interface FrameTable {
+  /** The 1-based frame number in the pcapng file; 0 for an uncaptured packet. */
+  readonly number: readonly number[];
+  readonly timeNs: readonly number[];
+  readonly device: readonly number[];
+  /** A `FRAME_*` constant. */
+  readonly direction: readonly number[];
+  readonly packet: readonly number[];
+  readonly lengthBytes: readonly number[];
+  /** The frame as tcpdump prints it. */
+  readonly text: readonly string[];
+  /** The number of bytes kept of each frame. `bytes` holds them concatenated, in base64. */
+  readonly keptBytes: readonly number[];
+  readonly bytes: string;
+}
+
+/** One step of the walk along a packet's journey: a captured frame and the decisions that follow it. */
+export interface Step {
+  /** Index in the journey's hops. */
+  readonly hop: number;
+  /** Index of the step's first decision in that hop. Its decisions end where the hop's next step starts. */
+  readonly decision: number;
+  /** -1 for the processing that precedes the hop's first frame, such as local output. */
+  readonly frame: number;
+  readonly device: number;
+}
+
+export interface Packet {
+  readonly connection: number;
+  /** The packet travels towards the client. */
+  readonly isReply: boolean;
+  /** `SYN`, `PSH ACK, 78 bytes`, `echo request` … */
+  readonly label: string;
+  readonly mark: PacketMark;
+  /** The journey of the copy that got farthest. Its `replies` are empty: they are packets of the connection. */
+  readonly journey: Journey;
+  readonly steps: readonly Step[];
+  /** The device at which the journey ended. */
+  readonly endDevice: number;
+  readonly endNs: number;
+  /** Real captures lose sight of it, but cannot show what dropped it. The message of its fate says where. */
+  readonly isLastSeen?: boolean;
+}
+
+export interface Connection {
+  /** `tcp`, `udp`, `icmp`, `arp` … */
+  readonly protocol: string;
+  /** The endpoints as the client sees them: `192.168.200.1:43210`. */
+  readonly source: string;
+  readonly target: string;
+  /** The namespace of the first packet. */
+  readonly namespace: number;
+  /** The machine, container or service that has the target address; "" if unknown. */
+  readonly targetName: string;
+  /** Only real captures have `reset` and `unknown`. */
+  readonly outcome: Outcome | "reset" | "unknown";
+  /** The packet that explains the failure; -1 if there was none. */
+  readonly keyPacket: number;
+  /** Docker or a kernel started it: swarm management, gossip, ARP. */
+  readonly isBackground: boolean;
+  /** The cause of its failure, if its command has none: the connection outlived it. Otherwise null. */
+  readonly cause: ReportCause | null;
+  /** What happened to its key packet; null if it has none. */
+  readonly symptom: Symptom | null;
+  /** The command that started it. */
+  readonly command: number;
+  readonly packets: readonly number[];
+  /** The number of its frames that the report omits. */
+  readonly omittedFrames: number;
+}
+
+/** A failed request. Repeats with the same cause are counted in one finding. */
+export interface Finding {
+  readonly capture: number;
+  /** -1 if none of its packets was captured. */
+  readonly connection: number;
+  readonly command: number;
+  /** The root cause; null if none is known. */
+  readonly cause: ReportCause | null;
+  readonly symptom: Symptom;
+  readonly count: number;
+}

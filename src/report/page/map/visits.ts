@@ -1,0 +1,51 @@
+/** The hops of a packet as the map shows them: where each one is, and how it changed the packet. */
+import type { Decision } from "../../../engine/trace/journey.ts";
+import type { NetworkMap, Packet } from "../../model.ts";
+
+/** A translation, or the entry to or exit from a tunnel. */
+export interface Mark {
+  readonly kind: "translation" | "tunnel";
+  /** `DNAT`, `IPVS`, `VXLAN` … */
+  readonly name: string;
+  /** `DNAT 172.18.0.2:8080`, `into VXLAN` … */
+  readonly text: string;
+  /** The decision as the list of steps has it. */
+  readonly title: string;
+}
+
+export interface Visit {
+  /** Index in the journey's hops. */
+  readonly hop: number;
+  readonly machine: number;
+  readonly namespace: number;
+  /** The devices of its steps, in order. */
+  readonly devices: readonly number[];
+  readonly marks: readonly Mark[];
+}
+
+export const tunnelName = (type: string): string => (type === "wireguard" ? "WireGuard" : type.toUpperCase());
+
+function marksOf(decision: Decision): Mark[] {
+  const title = decision.text;
+  if (decision.kind === "tunnel") {
+    const name = tunnelName(decision.type);
+    return [
+      { kind: "tunnel", name, text: `${decision.action === "encap" ? "into" : "out of"} ${name}`, title },
+    ];
+  }
+  if (!("field" in decision) || decision.from === decision.to) return [];
+  const name = decision.kind === "ipvs" ? "IPVS" : decision.field === "src" ? "SNAT" : "DNAT";
+  return [{ kind: "translation", name, text: `${name} ${decision.to}`, title }];
+}
+
+export function visitsOf({ machines, namespaces }: NetworkMap, packet: Packet | undefined): Visit[] {
+  return (packet?.journey.hops ?? []).flatMap((at, hop) => {
+    const machine = machines.findIndex(({ name }) => name === at.machine);
+    const find = (name: string) => namespaces.findIndex((ns) => ns.machine === machine && ns.name === name);
+    const namespace = find(at.netns) >= 0 ? find(at.netns) : find("host");
+    const devices = packet!.steps.flatMap((step) =>
+      step.hop === hop && step.device >= 0 ? [step.device] : [],
+    );
+    return namespace < 0 ? [] : [{ hop, machine, namespace, devices, marks: at.decisions.flatMap(marksOf) }];
+  });
+}

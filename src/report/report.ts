@@ -1,0 +1,109 @@
+/**
+ * Builds the {@link Report} of a run. Call `after` after each command and `finish` at the end: the builder
+ * must take the network map when a capture stops, because later commands change it.
+ */
+
+import { NetworkCapture } from "../engine/network-capture.ts";
+import { ranClient } from "../lab/diagnosis/command-line.ts";
+import { Observation } from "../lab/diagnosis/observation.ts";
+import type { CommandResult } from "../lab/file/command-result.ts";
+import type { LabFileRun } from "../lab/file/run.ts";
+import { headingOf } from "../lab/file/title.ts";
+import { reportCapture } from "./capture.ts";
+import { CommandCauses } from "./causes.ts";
+import { findingsOf } from "./findings.ts";
+import {
+  REPORT_VERSION,
+  type Report,
+  type ReportCapture,
+  type ReportCause,
+  type ReportCommand,
+} from "./model.ts";
+import { MapBuilder } from "./network-map.ts";
+
+const MAX_OUTPUT_CHARS = 4000;
+const UNCAPTURED = "outside the captures";
+
+export class ReportBuilder {
+  private readonly run: LabFileRun;
+  private readonly captures = new Map<NetworkCapture, ReportCapture>();
+  private readonly pcapngOf: (capture: string) => string;
+  /**
+   * A capture of the whole run, for failures outside the lab file's own captures; null if the run is already
+   * captured whole.
+   */
+  private readonly wholeRun: NetworkCapture | null;
+  private readonly causes: CommandCauses;
+
+  /**
+   * `pcapngOf` returns the path of a capture's pcapng file relative to the report, or "" if there is none.
+   * A caller that sets `capturesWholeRun` to false can pass a capture of its own to {@link finish}.
+   */
+  constructor(
+    run: LabFileRun,
+    pcapngOf: (capture: string) => string = () => "",
+    capturesWholeRun = run.live.captures.length === 0,
+  ) {
+    this.run = run;
+    this.pcapngOf = pcapngOf;
+    this.wholeRun = capturesWholeRun
+      ? new NetworkCapture(run.live.lab, UNCAPTURED, { promiscuous: false, traces: true })
+      : null;
+    this.wholeRun?.streamAndSelect();
+    this.causes = new CommandCauses(run);
+  }
+
+  /**
+   * Diagnoses the last command if it failed, and converts the captures that stopped since the last call. `typed` is a
+   * capture with the packets of a command that is not part of the lab file.
+   */
+  after(typed: NetworkCapture | null = null): void {
+    const { live, results } = this.run;
+    this.causes.diagnoseLast(typed && new Observation(live.lab, typed));
+    for (const capture of live.captures) {
+      if (capture.stoppedNs === null || this.captures.has(capture)) continue;
+      const map = new MapBuilder(live.lab);
+      this.captures.set(capture, reportCapture(live.lab, capture, map, results, this.pcapngOf(capture.name)));
+    }
+  }
+
+  /** Returns the requests made outside the lab file's captures as one more capture, if there are any. */
+  private uncapturedTraffic(wholeRun: NetworkCapture | null): ReportCapture[] {
+    const { run } = this;
+    if (wholeRun === null) return [];
+    const captured = [...this.captures.values()];
+    const isOutside = (timeNs: number) =>
+      !captured.some(({ startNs, endNs }) => startNs <= timeNs && timeNs <= endNs);
+    const map = new MapBuilder(run.live.lab);
+    const capture = reportCapture(run.live.lab, wholeRun, map, run.results, null, isOutside);
+    return capture.connections.some(({ isBackground }) => !isBackground) ? [capture] : [];
+  }
+
+  /** Returns the report so far. A capture given as `wholeRun` keeps running, so the call can be repeated. */
+  finish(wholeRun = this.wholeRun): Report {
+    this.wholeRun?.stop();
+    this.after();
+    const { labFile, results, live } = this.run;
+    const captures = [...this.captures.values(), ...this.uncapturedTraffic(wholeRun)];
+    const commands = results.map((result) => commandOf(result, this.causes.of(result)));
+    return {
+      version: REPORT_VERSION,
+      title: headingOf(labFile.source.text) ?? labFile.source.file,
+      file: labFile.source.file,
+      seed: live.lab.seed,
+      commands,
+      captures,
+      findings: findingsOf(captures, commands, (i) => ranClient(results[i].result)),
+    };
+  }
+}
+
+function commandOf(
+  { command, result, atNs, tookNs }: CommandResult,
+  causes: readonly ReportCause[],
+): ReportCommand {
+  const output =
+    result.text.length > MAX_OUTPUT_CHARS ? `${result.text.slice(0, MAX_OUTPUT_CHARS)}…` : result.text;
+  const { machine, text } = command;
+  return { machine, text, output, status: result.status, atNs, tookNs, causes };
+}

@@ -1,0 +1,167 @@
+/** Tests the data of a report: the location, cause and path of each failed request. */
+
+import { expect, test } from "vitest";
+import { pageDocument } from "../../src/report/document.ts";
+import { dropOf, dropRule } from "../../src/report/drop.ts";
+import type { Report } from "../../src/report/model.ts";
+import { decisionsAt } from "../../src/report/page/view.ts";
+import { officesLab, reportOf, SWARM, swarmLab } from "./labs.ts";
+
+/**
+ * Returns `OUTCOME LOCATION MESSAGE` for each finding, with `reply` before the location if the reply was
+ * dropped.
+ */
+function findings({ findings: found, captures }: Report): string[] {
+  return found.map(({ capture, connection }) => {
+    const { connections, packets, map } = captures[capture] ?? {};
+    const { outcome, keyPacket } = connections?.[connection] ?? {};
+    const packet = packets?.[keyPacket ?? -1];
+    if (packet === undefined) return "nothing recorded";
+    const drop = dropOf(packet);
+    if (drop === null) return `${outcome}: ${packet.label}`;
+    const location = `${drop.machine}/${drop.netns}/${map.devices[packet.endDevice].name}`;
+    return `${outcome} ${packet.isReply ? "reply " : ""}${location} ${drop.message}`;
+  });
+}
+
+test.each([
+  ["```sh a.sh\n# comment\n```\n# The `real` title\n", "The real title"],
+  ["````text\n```\n# comment\n```\n````\n~~~text\n# comment\n~~~\n", "t.md"],
+])("the title of %j is %s", (body, title) => {
+  const source = officesLab([]).replace("seed: 3", "# comment").replace("# Two offices\n", body);
+  expect(reportOf(source).title).toBe(title);
+});
+
+const CURL = "desk$ curl -m 2 10.1.0.10";
+
+test.each([
+  ["a request that succeeds", [CURL], []],
+  ["a traceroute", ["desk$ traceroute -n 10.1.0.10"], []],
+  [
+    "a closed port",
+    ["desk$ curl 10.1.0.10:99"],
+    ["refused web/host/eth0 no socket is listening on that port"],
+  ],
+  [
+    "a REJECT rule",
+    ["r1$ iptables -A FORWARD -p tcp --dport 80 -j REJECT", CURL],
+    [
+      "refused r1/host/eth1 rule 1 of filter FORWARD: -p tcp -m tcp --dport 80 -j REJECT --reject-with icmp-port-unreachable",
+    ],
+  ],
+  [
+    "an unused address on the local segment",
+    ["desk$ curl 10.2.0.77"],
+    ["refused desk/host/eth0 no ARP reply from 10.2.0.77"],
+  ],
+  [
+    "a client that times out before ARP does",
+    ["desk$ curl -m 1 10.2.0.77"],
+    ["unanswered: ARP, Request who-has 10.2.0.77 tell 10.2.0.50, length 28"],
+  ],
+  [
+    "a DROP rule in OUTPUT",
+    ["desk$ iptables -A OUTPUT -p tcp -j DROP", CURL],
+    ["unanswered desk/host/eth0 rule 1 of filter OUTPUT: -p tcp -j DROP"],
+  ],
+  [
+    "a missing return route",
+    ["web$ ip route del default", CURL],
+    ["unanswered reply web/host/docker0 no route to the destination"],
+  ],
+  [
+    "a path MTU black hole",
+    ["r1$ iptables -A OUTPUT -p icmp -j DROP", "desk$ curl -m 4 '10.1.0.10/data?size=5000'"],
+    ["stalled reply r1/host/eth0 fragmentation needed: packet exceeds MTU 1400 on eth1 and DF is set"],
+  ],
+  [
+    "a fragmented datagram to a closed port",
+    ["desk$ seq 900 | nc -u -w1 10.1.0.10 98"],
+    ["refused web/host/eth0 no socket is listening on that port"],
+  ],
+  ["a missing route", ["desk$ ip route del default", CURL], ["nothing recorded"]],
+])("lists the findings for %s", (_, commands, expected) => {
+  expect(findings(reportOf(officesLab(commands)))).toEqual(expected);
+});
+
+test("the DNS queries of a restarting dockerd are background traffic", () => {
+  const commands = [
+    "n1$ docker service create -d --name web --mode global redis",
+    "lab$ wait 10s",
+    "n2$ systemctl restart docker",
+    "lab$ wait 5s",
+  ];
+  const report = reportOf(swarmLab(commands).replace("seed: 5", "seed: 5\nprofile: docker-28"));
+  expect(report.captures[0].connections.some(({ target }) => target.endsWith(":53"))).toBe(true);
+  expect(findings(report)).toEqual([]);
+});
+
+test("data that is lost while its receiver closes does not stall the connection", () => {
+  const lab = `---
+seed: 2
+segments: { lan: { subnet: 10.1.0.0/24, latency: 20ms, loss: 2% } }
+machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
+---
+\`\`\`console
+b$ iperf3 -s -1 > /dev/null &
+a$ iperf3 -c 10.1.0.2 -n 1M > /dev/null
+\`\`\`
+`;
+  const { captures, commands } = reportOf(lab);
+  expect(commands.map(({ status }) => status)).toEqual([0, 0]);
+  expect(new Set(captures[0].connections.map(({ outcome }) => outcome))).toEqual(
+    new Set(["answered", "lossy"]),
+  );
+});
+
+test("a request through the routing mesh is followed into the tunnel, where a rule drops it", () => {
+  const report = reportOf(SWARM);
+  expect(findings(report)).toEqual([
+    "unanswered n2/host/eth0 rule 1 of filter INPUT: -p udp -m udp --dport 4789 -j DROP",
+  ]);
+  const [{ connection, command }] = report.findings;
+  const { connections, packets, map, frames } = report.captures[0];
+  expect(report.commands[command].text).toBe("curl -m 2 192.168.5.1");
+  const packet = packets[connections[connection].keyPacket];
+  const { steps, journey } = packet;
+  const captured = steps.filter(({ frame }) => frame >= 0);
+  expect(captured.map(({ device }) => map.devices[device].name).join(" ")).toMatch(
+    /^eth0 eth0 docker_gwbridge veth\w+ eth1 eth0 veth0 vxlan0 eth0 eth0$/,
+  );
+  expect(captured.map(({ frame }) => frames.device[frame])).toEqual(captured.map(({ device }) => device));
+  expect(journey.fate).toMatchObject({ kind: "dropped", machine: "n2", chain: "INPUT", rule: 1 });
+  expect(dropRule(packet)?.packets).toBe(1);
+  const walked = steps.flatMap((_, step) => decisionsAt(packet, step));
+  expect(walked).toEqual(journey.hops.flatMap(({ decisions }) => decisions));
+  const atIngress = decisionsAt(packet, steps.indexOf(captured[1]));
+  expect(atIngress.map(({ text }) => text)).toContain(
+    "nat PREROUTING -> DOCKER-INGRESS #1 DNAT to 172.18.0.2:80",
+  );
+  expect(frames.text[steps.at(-1)!.frame]).toContain("VXLAN");
+  const { isReply } =
+    packets[
+      connections.find(({ outcome, isBackground }) => outcome === "answered" && !isBackground)!.packets[1]
+    ];
+  expect(isReply).toBe(true);
+});
+
+test("a long run keeps some of its connections and counts all of them", () => {
+  const [{ requests, connections }] = reportOf(
+    officesLab(["desk$ for i in $(seq 400); do curl -s 10.1.0.10; done"]),
+  ).captures;
+  const shown = connections.filter(({ isBackground }) => !isBackground).length;
+  expect({ requests, isSampled: shown > 100 && shown < 400 }).toEqual({ requests: 400, isSampled: true });
+});
+
+test("text from the lab cannot inject markup into the document", () => {
+  const markup = "</script><script>alert(1)</script><!--\u2028";
+  const report = { ...reportOf(officesLab([])), title: markup };
+  const html = pageDocument(
+    { name: "report", title: report.title, data: report, fallback: "" },
+    { script: "", style: "", scriptHash: "sha256-x" },
+  );
+  expect(html.match(/<script/g)).toHaveLength(2);
+  expect(html.slice(html.indexOf("<body>"))).not.toContain("\u2028");
+  const json = /id="report">([^<]*)</.exec(html)![1];
+  expect(JSON.parse(json)).toEqual(report);
+});
