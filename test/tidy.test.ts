@@ -23,7 +23,8 @@ const LAYERS: Readonly<Record<string, string>> = {
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
     "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file",
-  "src/questions": "dump-request.ts, ends.ts < explain < bench < path < load, sweep < stitch",
+  "src/questions":
+    "output.ts, dump-request.ts, ends.ts < cause-text.ts < explain < bench < path < sweep < load < stitch < *",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */

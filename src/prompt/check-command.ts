@@ -1,12 +1,12 @@
 /** The prompt's `check`, which examines the cluster, or one path from the current machine. */
 
 import type { Lab } from "../lab/lab.ts";
+import { printCheck, printPath } from "../questions/check-text.ts";
 import { failUsage } from "../questions/ends.ts";
+import type { Output } from "../questions/output.ts";
 import { checkPath } from "../questions/path/check-path.ts";
 import { type GivenOptions, PATH_FLAGS, planPath } from "../questions/path/plan.ts";
-import { printCheck, printPath } from "./check-text.ts";
 import { pathHint } from "./example/text.ts";
-import type { Output } from "./output.ts";
 
 export const CHECK_OPTIONS: readonly string[] = Object.values(PATH_FLAGS);
 

@@ -5,12 +5,12 @@
 
 import type { LiveLab } from "../lab/live/live-lab.ts";
 import type { ShellResult } from "../lab/live/results.ts";
+import { CommandTrace, type TraceFormat } from "../questions/command-trace.ts";
+import type { Output } from "../questions/output.ts";
 import { UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
 import { runCheck } from "./check-command.ts";
-import { CommandTrace, type TraceFormat } from "./command-trace.ts";
 import { HELP, PROMPT_COMMANDS, type PromptCommand, TRACE_OPTIONS } from "./help.ts";
-import type { Output } from "./output.ts";
 import { runReach } from "./reach-command.ts";
 
 /** A command for a machine's shell or the lab console. The caller runs it and then calls `finish` or `abort`. */

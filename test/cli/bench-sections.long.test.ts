@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type BenchFlags, benchLabFile } from "../../src/cli/bench/bench.ts";
 import type { Terminal } from "../../src/cli/io/terminal.ts";
-import { colours } from "../../src/prompt/output.ts";
+import { colours } from "../../src/questions/output.ts";
 import { tempDirectory } from "./program.ts";
 
 const FILE = join(tempDirectory(), "lab.md");

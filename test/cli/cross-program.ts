@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { reportFailure } from "../../src/cli/failure.ts";
 import type { Terminal } from "../../src/cli/io/terminal.ts";
-import { colours } from "../../src/prompt/output.ts";
+import { colours } from "../../src/questions/output.ts";
 
 /** `status` is 0 if the request works and 1 if it fails. With 2, the command gives no verdict. */
 export interface Answer {

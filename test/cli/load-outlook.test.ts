@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { outlookParagraphs } from "../../src/cli/load/outlook.ts";
 import type { LoadRun } from "../../src/questions/load/comparison.ts";
+import { outlookParagraphs } from "../../src/questions/load/outlook-text.ts";
 
 const run = (failure: string, ...obstacles: string[]) =>
   ({ setUp: "mode=a", failure, obstacles, exhaustions: [] }) as unknown as LoadRun;

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import { checkLab } from "../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
-import { CommandTrace } from "../../src/prompt/command-trace.ts";
+import { CommandTrace } from "../../src/questions/command-trace.ts";
 
 const HOMES = `---
 segments:

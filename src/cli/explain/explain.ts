@@ -3,13 +3,13 @@
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { commandText, printCause } from "../../prompt/cause-text.ts";
-import { printWarnings } from "../../prompt/check-text.ts";
-import type { Output } from "../../prompt/output.ts";
+import { commandText, printCause } from "../../questions/cause-text.ts";
+import { printWarnings } from "../../questions/check-text.ts";
 import { withSurroundings } from "../../questions/dump-request.ts";
 import { explainRequest } from "../../questions/explain/explain.ts";
 import { openedText } from "../../questions/explain/opened-text.ts";
 import type { Explanation, Fix } from "../../questions/explain/types.ts";
+import type { Output } from "../../questions/output.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";

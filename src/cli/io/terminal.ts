@@ -2,7 +2,7 @@
  * Standard output and standard error. Colours and progress appear only on a terminal, and NO_COLOR is
  * honoured (no-color.org).
  */
-import { colours, type Output } from "../../prompt/output.ts";
+import { colours, type Output } from "../../questions/output.ts";
 import { utf8Encode } from "../../util/utf8.ts";
 import { BAD_INPUT, systemErrorText } from "../failure.ts";
 

@@ -13,8 +13,10 @@ import {
   runName,
 } from "../../questions/load/comparison.ts";
 import { singleFailures, startNsOf } from "../../questions/load/plan.ts";
+import { seedRanges, seedsText } from "../../questions/load/seeds-text.ts";
 import { parseSite, type Site, siteFailures, sitesBySegment } from "../../questions/load/sites.ts";
 import { RECOVERY_NS } from "../../questions/load/tally.ts";
+import { headingOf, printReport, printSuccess, printViolations } from "../../questions/load/text.ts";
 import { comparedRuns } from "../../questions/sweep/plan.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { badArgument } from "../../util/arguments.ts";
@@ -27,8 +29,6 @@ import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runJobs } from "../launch/thread-pool.ts";
 import { printNote, readWithSender, splitRequest } from "../setup.ts";
 import { type JobOutput, LOAD_RUN, type LoadFlags, type LoadJob, prepare } from "./job.ts";
-import { seedRanges, seedsText } from "./seeds.ts";
-import { headingOf, printReport, printSuccess, printViolations } from "./text.ts";
 
 const FORMAT_VERSION = 1;
 const COINCIDENCE_MS = 5;

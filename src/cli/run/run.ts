@@ -12,7 +12,7 @@ import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { resultDocument } from "../../lab/file/result-document.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { printCause, printUntriedFix } from "../../prompt/cause-text.ts";
+import { printCause, printUntriedFix } from "../../questions/cause-text.ts";
 import { failedRequests } from "../../questions/explain/replay.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";

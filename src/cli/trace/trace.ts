@@ -5,7 +5,7 @@ import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
 import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { CommandTrace, type TraceFormat } from "../../prompt/command-trace.ts";
+import { CommandTrace, type TraceFormat } from "../../questions/command-trace.ts";
 import { withSurroundings } from "../../questions/dump-request.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { assertWritableFile, writeFile } from "../io/files.ts";

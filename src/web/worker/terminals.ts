@@ -1,9 +1,9 @@
 /** Creates the prompts behind the page's terminals: one for each machine, and one for the lab console. */
 import { type CommandLog, Dispatcher } from "../../prompt/dispatcher.ts";
-import { colours } from "../../prompt/output.ts";
 import { Prompt } from "../../prompt/prompt.ts";
 import type { PromptGroup } from "../../prompt/prompt-group.ts";
 import type { Screen } from "../../prompt/screen.ts";
+import { colours } from "../../questions/output.ts";
 import { COLUMNS } from "../../util/wrap.ts";
 import type { Send } from "../messages.ts";
 import { AnsiLineEditor } from "./line-editor.ts";

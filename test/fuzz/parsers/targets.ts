@@ -11,7 +11,7 @@ import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { loadRuleFiles } from "../../../src/lab/file/rule-host.ts";
 import { LabFileRun, type LoadedLabFile } from "../../../src/lab/file/run.ts";
 import { readCapture } from "../../../src/pcap.ts";
-import { colours } from "../../../src/prompt/output.ts";
+import { colours } from "../../../src/questions/output.ts";
 import { TOOLS } from "../../../src/userland/registry.ts";
 import { BUILTINS } from "../../../src/userland/shell/builtins/index.ts";
 import { UTILITIES } from "../../../src/userland/text/table.ts";

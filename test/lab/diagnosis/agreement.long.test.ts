@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { sweep } from "../../../src/index.ts";
 import { tcpConnections } from "../../../src/lab/diagnosis/summary.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
-import { CommandTrace } from "../../../src/prompt/command-trace.ts";
+import { CommandTrace } from "../../../src/questions/command-trace.ts";
 import { failedRequests } from "../../../src/questions/explain/replay.ts";
 import { Trial } from "../../../src/questions/explain/trial.ts";
 import { ReportBuilder } from "../../../src/report/report.ts";

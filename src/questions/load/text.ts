@@ -1,7 +1,6 @@
 /** Prints the results of `meshwire load`: the history of a single run, or a table of several. */
 
 import { goDuration } from "../../engine/sim/time-units.ts";
-import type { Output } from "../../prompt/output.ts";
 import { endsTooSoon } from "../../questions/load/chance.ts";
 import {
   type LoadReport,
@@ -25,8 +24,9 @@ import {
 import { aligned } from "../../util/aligned.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
-import { outlookParagraphs } from "./outlook.ts";
-import { seedsOf, seedsText } from "./seeds.ts";
+import type { Output } from "../output.ts";
+import { outlookParagraphs } from "./outlook-text.ts";
+import { seedsOf, seedsText } from "./seeds-text.ts";
 
 const MAX_LISTED = 20;
 const MAX_REACTIONS = 40;
