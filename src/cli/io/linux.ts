@@ -1,5 +1,5 @@
 /** The Linux system calls for TAP and TUN devices and pipes, which Node.js lacks. They go through koffi, an optional peer dependency. */
-import { constants, fchmodSync } from "node:fs";
+import { constants, fchmodSync, readdirSync } from "node:fs";
 import { getSystemErrorName } from "node:util";
 import { UsageError } from "../../util/errors.ts";
 import { type Koffi, loadKoffi } from "./koffi.ts";
@@ -13,7 +13,10 @@ const IFNAMSIZ = 16;
 const TUNSETIFF = 0x400454ca;
 const DEVICE_FLAGS = { tun: 0x0001, tap: 0x0002 };
 const IFF_NO_PI = 0x1000;
+const F_GETFD = 1;
+const F_SETFD = 2;
 const F_SETFL = 4;
+const FD_CLOEXEC = 1;
 const O_CLOEXEC = 0o2000000;
 
 export class Linux {
@@ -64,6 +67,23 @@ export class Linux {
 
   setNonBlocking(fd: number): void {
     this.fcntl(fd, F_SETFL, constants.O_NONBLOCK);
+  }
+
+  /**
+   * Calls `start` while no child inherits a descriptor that it is not given. Node.js ensures that only for its own and
+   * for low numbers, not for one such as the 200 of a script's `exec 200>lock`.
+   */
+  withoutInheritance<T>(start: () => T): T {
+    const inherited = readdirSync("/proc/self/fd")
+      .map(Number)
+      .filter((fd) => fd > 2 && this.fcntl(fd, F_GETFD, 0) === 0);
+    for (const fd of inherited) this.fcntl(fd, F_SETFD, FD_CLOEXEC);
+    try {
+      return start();
+    } finally {
+      // The user's own command, as in `live -- COMMAND`, may need them.
+      for (const fd of inherited) this.fcntl(fd, F_SETFD, 0);
+    }
   }
 
   /** Returns a duplicate of a child process's file descriptor. Throws UsageError. */

@@ -5,6 +5,7 @@ import { SIGNALS } from "../../host/signals.ts";
 import type { ToolContext } from "../../userland/command/tool.ts";
 import { sandboxFiles, workingDirectory } from "./files.ts";
 import { checkInstallation, type Launch } from "./launch.ts";
+import { MEMORY_GIB } from "./limits.ts";
 import type { FileTree, Sandbox } from "./sandbox.ts";
 
 const POLL_NS = 10 * MS;
@@ -58,11 +59,18 @@ export class Instance {
   private *wait(status: () => number | null, context: ToolContext | null): Coroutine<number> {
     for (;;) {
       this.sandbox.poll();
+      if (this.sandbox.isOutOfMemory) this.noteOutOfMemory();
       const result = status();
       if ((this.controller ?? context) === context) this.copyOutput(context);
       if (result !== null) return result;
       yield* sleep(POLL_NS);
     }
+  }
+
+  /** The limit is meshwire's and not the lab's, so the failures that follow prove nothing. */
+  private noteOutOfMemory(): void {
+    const setting = `a real ${this.name} with more than ${MEMORY_GIB} GiB of memory`;
+    this.context.machine.kernel.noteMet(setting, "it was killed", "any");
   }
 
   /** Waits for the first command. If it leaves a daemon behind, a new emulated process stands for that. */

@@ -9,6 +9,7 @@ import { NotModelledError } from "../../util/errors.ts";
 import { findInstallation, type Installation } from "./installation.ts";
 import { Instance } from "./instance.ts";
 import { type Launch, PROXIES } from "./launch.ts";
+import { canLimitProcesses } from "./limits.ts";
 import { Link } from "./link.ts";
 import { TunNamespace } from "./namespace.ts";
 import { Sandbox } from "./sandbox.ts";
@@ -131,6 +132,8 @@ class RealPrograms implements EventSink {
       throw new NotModelledError(`more than ${MAX_INSTANCES} real programs at a time`);
     this.started.add(name);
     this.lab.notes.add(`the real ${name} ${version} runs on the wall clock, so this run is not repeatable`);
+    if (!canLimitProcesses())
+      this.lab.notes.add("the sandbox cannot limit the number of processes before Linux 5.14");
     context.machine.pki.realServers = ANY_KEY;
     const startMs = performance.now();
     const hasOthers = this.instances.some(({ sandbox }) => sandbox.isAlive);

@@ -6,6 +6,8 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { posix } from "node:path";
 import { toByteString } from "../../host/ascii.ts";
 import { SIGNALS } from "../../host/signals.ts";
+import type { Linux } from "../io/linux.ts";
+import { exceedsMemory, limitCommand } from "./limits.ts";
 import type { TunNamespace } from "./namespace.ts";
 import { seccompFilter } from "./seccomp.ts";
 import { quoted, REPLY_FD, type Shell } from "./shell.ts";
@@ -13,10 +15,15 @@ import { quoted, REPLY_FD, type Shell } from "./shell.ts";
 /** The only directories of the host that a program sees. They are read-only. */
 const SYSTEM_DIRECTORIES = ["bin", "sbin", "lib", "lib64"].flatMap((name) => [`/${name}`, `/usr/${name}`]);
 const ROOT_BYTES = 512 * 1024 * 1024;
+/** The size of /dev/shm, as in Docker. */
+const SHM_BYTES = 64 * 1024 * 1024;
+const MEMORY_CHECK_MS = 200;
 const PROGRAM_DIRECTORY = "/meshwire";
 const PATH = `${PROGRAM_DIRECTORY}:/usr/sbin:/usr/bin:/sbin:/bin`;
 const FILTER_FD = REPLY_FD + 1;
-const PROGRAM_FD = REPLY_FD + 2;
+const INFO_FD = REPLY_FD + 2;
+const PROGRAM_FD = REPLY_FD + 3;
+const INFO_BYTES = 4096;
 
 const OPTIONS = [
   // The network namespace is already a private one, over which the program has no capability.
@@ -25,6 +32,9 @@ const OPTIONS = [
   ["--cap-drop", "ALL", "--cap-add", "CAP_SYS_CHROOT", "--seccomp", `${FILTER_FD}`],
   ["--die-with-parent", "--new-session", "--clearenv", "--setenv", "PATH", PATH],
   ["--size", `${ROOT_BYTES}`, "--tmpfs", "/", "--proc", "/proc", "--dev", "/dev"],
+  // /dev is a tmpfs without a size.
+  ["--size", `${SHM_BYTES}`, "--tmpfs", "/dev/shm", "--remount-ro", "/dev"],
+  ["--info-fd", `${INFO_FD}`],
   ...SYSTEM_DIRECTORIES.map((directory) => ["--ro-bind-try", directory, directory]),
 ].flat();
 
@@ -58,11 +68,22 @@ const escaped = (text: string): string =>
     (byte) => `\\0${byte.charCodeAt(0).toString(8).padStart(3, "0")}`,
   );
 
+/** Returns the host's PID of the sandbox's init, which bubblewrap has written to its `--info-fd`. */
+function readInitPid(linux: Linux, fd: number): number {
+  const info = Buffer.alloc(INFO_BYTES);
+  linux.read(fd, info, INFO_BYTES);
+  return JSON.parse(info.toString().replaceAll("\0", ""))["child-pid"];
+}
+
 export class Sandbox {
   readonly shell: Shell;
   /** False once the program and all its children have exited. */
   isAlive = true;
+  /** True if the sandbox was killed because its processes together exceeded the limit. */
+  isOutOfMemory = false;
   private readonly name: string;
+  private readonly initPid: number;
+  private nextMemoryCheckMs = 0;
   /** The exit status of each command, or null while it runs. */
   private readonly statuses: (number | null)[] = [];
   private files: FileTree = new Map();
@@ -78,15 +99,25 @@ export class Sandbox {
     const copied = /^\/(?:usr|opt)\//.test(path) ? [] : [openSync(path, "r")];
     const mount = copied.length === 0 ? ["--ro-bind", path] : ["--perms", "0555", "--file", `${PROGRAM_FD}`];
     const host = ["--hostname", /^\w[\w.-]{0,62}$/.test(hostname) ? hostname : name];
-    const command = [bwrap, ...OPTIONS, ...host, ...mount, `${PROGRAM_DIRECTORY}/${name}`, "/bin/sh"];
-    this.shell = namespace.start(command, [filter.reader, ...copied]);
-    linux.close(filter.reader);
-    for (const fd of copied) closeSync(fd);
-    this.shell.call(
-      SIGNAL_FUNCTION,
-      (reason) =>
-        `cannot create a sandbox (${reason}); install bubblewrap 0.8 or later, and allow user namespaces`,
+    const command = [bwrap, ...OPTIONS, ...host, ...mount, `${PROGRAM_DIRECTORY}/${name}`];
+    const info = linux.pipe();
+    this.shell = namespace.start(
+      [...command, ...limitCommand(), "/bin/sh"],
+      [filter.reader, info.writer, ...copied],
     );
+    linux.close(filter.reader);
+    linux.close(info.writer);
+    for (const fd of copied) closeSync(fd);
+    try {
+      this.shell.call(
+        SIGNAL_FUNCTION,
+        (reason) =>
+          `cannot create a sandbox (${reason}); install bubblewrap 0.8 or later, and allow user namespaces`,
+      );
+      this.initPid = readInitPid(linux, info.reader);
+    } finally {
+      linux.close(info.reader);
+    }
   }
 
   /** Applies the differences from the previous tree. A path that cannot be written is skipped. */
@@ -139,5 +170,14 @@ export class Sandbox {
     for (const [, index, status] of replies.matchAll(/^exit (\d+) (\d{1,3})$/gm))
       if (statuses[Number(index)] === null) statuses[Number(index)] = Number(status);
     if (shell.replies.hasEnded || replies.includes("empty")) this.isAlive = false;
+    if (this.isAlive && performance.now() >= this.nextMemoryCheckMs) this.checkMemory();
+  }
+
+  private checkMemory(): void {
+    this.nextMemoryCheckMs = performance.now() + MEMORY_CHECK_MS;
+    if (!exceedsMemory(this.initPid)) return;
+    this.isOutOfMemory = true;
+    this.isAlive = false;
+    this.shell.close();
   }
 }

@@ -8,16 +8,31 @@ interface Architecture {
   readonly socket: number;
   /** add_key, request_key and keyctl reach the user's keyrings, and syslog reads the kernel's log. */
   readonly refused: readonly number[];
+  /** memfd_create, shmget, msgget and semget allocate memory that counts against no process. */
+  readonly unlimited: readonly number[];
   /** setuid, setgid, setgroups and chown succeed without effect, because a sandbox has only one ID. */
   readonly skipped: readonly number[];
 }
 
 const ARCHITECTURES: Partial<Record<NodeJS.Architecture, Architecture>> = {
-  x64: { audit: 0xc000003e, socket: 41, refused: [248, 249, 250, 103], skipped: [105, 106, 116, 92, 260] },
-  arm64: { audit: 0xc00000b7, socket: 198, refused: [217, 218, 219, 116], skipped: [146, 144, 159, 54] },
+  x64: {
+    audit: 0xc000003e,
+    socket: 41,
+    refused: [248, 249, 250, 103],
+    unlimited: [319, 29, 68, 64],
+    skipped: [105, 106, 116, 92, 260],
+  },
+  arm64: {
+    audit: 0xc00000b7,
+    socket: 198,
+    refused: [217, 218, 219, 116],
+    unlimited: [279, 194, 186, 190],
+    skipped: [146, 144, 159, 54],
+  },
 };
 /** A ring could open sockets without the system call. */
 const IO_URING_SETUP = 425;
+const MEMFD_SECRET = 447;
 const FIRST_X32_CALL = 0x40000000;
 /** AF_UNIX, AF_INET, AF_INET6 and AF_NETLINK. Others, such as AF_VSOCK, can lead out of a network namespace. */
 const FAMILIES = [1, 2, 10, 16];
@@ -54,6 +69,7 @@ export function seccompFilter(): Uint32Array {
     instruction("jumpIfAtLeast", FIRST_X32_CALL, 0, 1),
     instruction("return", ERRNO | ENOSYS),
     returnIf([...architecture.refused, IO_URING_SETUP], ERRNO | ENOSYS),
+    returnIf([...architecture.unlimited, MEMFD_SECRET], ERRNO | ENOSYS),
     returnIf(architecture.skipped, ERRNO),
     returnUnless(architecture.socket, ALLOW),
     instruction("load", FIELDS.firstArgument),

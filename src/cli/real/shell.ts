@@ -73,7 +73,7 @@ export class Shell {
   private unsent = Buffer.alloc(0);
   private isClosed = false;
 
-  /** The command line must end in a shell. It inherits no variable, directory or terminal. Throws UsageError. */
+  /** The command line must end in a shell. It inherits no variable, directory, descriptor or terminal. Throws UsageError. */
   constructor(linux: Linux, [program, ...args]: readonly string[], { id, descriptors = [] }: ShellOptions) {
     this.linux = linux;
     const [stdin, ...outputs] = Array.from({ length: REPLY_FD + 1 }, () => linux.pipe());
@@ -82,7 +82,9 @@ export class Shell {
     this.input = stdin.writer;
     [this.stdout, this.stderr, this.replies] = outputs.map(({ reader }) => new Output(linux, reader));
     const stdio = [...theirs, ...descriptors];
-    this.child = spawn(program, args, { stdio, env: {}, cwd: "/", detached: true, uid: id, gid: id });
+    this.child = linux.withoutInheritance(() =>
+      spawn(program, args, { stdio, env: {}, cwd: "/", detached: true, uid: id, gid: id }),
+    );
     // `call` reports a shell that has not started.
     this.child.on("error", () => {}).unref();
     for (const fd of theirs) linux.close(fd);

@@ -1,10 +1,19 @@
 /** The guards of the sandbox. A script stands for a proxy whose configuration runs commands. */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { canLimitProcesses } from "../../../src/cli/real/limits.ts";
 import { requires } from "../../support/requires.ts";
 import { BIN, tempDirectory } from "../program.ts";
 import { runLab, writeLab } from "./lab.ts";
@@ -65,7 +74,49 @@ describe("a real program", requires("tap", "sandbox", "bash"), () => {
     const output = inside("cat /proc/self/status /proc/self/mounts");
     expect(output).toMatch(/CapPrm:\t0+40000\n.*NoNewPrivs:\t1\nSeccomp:\t2/s);
     const writable = [...output.matchAll(/^\S+ (\S+) \S+ rw/gm)].map(([, path]) => path);
-    expect(new Set(writable.filter((path) => !path.startsWith("/dev")))).toEqual(new Set(["/", "/proc"]));
+    expect(new Set(writable.filter((path) => !path.startsWith("/dev/")))).toEqual(new Set(["/", "/proc"]));
+  });
+
+  test("inherits none of the caller's descriptors", () => {
+    const path = join(directory, "open");
+    writeFileSync(path, "planted");
+    chmodSync(path, 0o666);
+    const script = "cat <&200; echo changed >&200; ls -l /proc/[0-9]*/fd/; echo ended";
+    const lab = writeLab(directory, { commands: "lb$ haproxy ./script", files: { script } });
+    const fd = openSync(path, "r+");
+    onTestFinished(() => closeSync(fd));
+    const { stdout } = spawnSync(process.execPath, [BIN, "run", lab, "--real", REAL], {
+      stdio: ["ignore", "pipe", ...Array<"ignore">(198).fill("ignore"), fd],
+      encoding: "utf8",
+    });
+    expect(stdout).toContain("ended");
+    expect(stdout).not.toContain(path);
+    expect(stdout).not.toContain("planted");
+    expect(readFileSync(path, "utf8")).toBe("planted");
+  });
+
+  test("cannot raise its limits, or allocate more than they allow", () => {
+    const output = inside("ulimit -Hd; ulimit -Hv; ulimit -d unlimited; dd bs=3G count=1 </dev/null");
+    expect(output).toMatch(/^2097152\n8388608\n.*Operation not permitted.*memory exhausted/s);
+  });
+
+  test.runIf(canLimitProcesses())("has a limit on processes that counts only its own", () => {
+    // Unlike bash, dash does not retry a fork that has failed.
+    const loop = "for i in $(seq 520); do sleep 60 & echo $i >/count; done";
+    const started = Number(
+      inside(`sh -c '${loop}' 2>/dev/null; read -r n </count; echo $n; kill -- -1`).split("\n")[0],
+    );
+    expect(started).toBeGreaterThan(500);
+    expect(started).toBeLessThan(512);
+  });
+
+  test("is killed if its processes together have too much memory", () => {
+    // The subshells share these 64 MB, which count for each.
+    const script = "printf -v text %64000000s; for i in {1..40}; do (sleep 30; :) & done; wait";
+    const commands = "client$ haproxy ./script; echo $?";
+    const { outputs, lab } = runLab(directory, { commands, files: { script } }, REAL);
+    expect(outputs).toEqual(["137"]);
+    expect(lab.notes.lines.join("\n")).toContain("a real haproxy with more than 2 GiB of memory");
   });
 
   test("is not root on the host, and ends when meshwire is killed", async () => {
