@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { deliverSignals, temporaryPath } from "../temporary-files.js";
 import { noticeComment, notices } from "./notices.js";
 import { CLI_BUNDLE, DIST, ROOT } from "./stale.js";
 
@@ -156,12 +157,15 @@ export async function bundle() {
   for (const file of files) {
     const temporary = `${file.path}.${process.pid}`;
     mkdirSync(dirname(file.path), { recursive: true });
+    const remove = temporaryPath(temporary);
     writeFileSync(temporary, file.contents);
     utimesSync(temporary, started, started);
     renameSync(temporary, file.path);
+    remove();
   }
   for (const path of readdirSync(CHUNKS).map((name) => join(CHUNKS, name)))
     if (path.endsWith(".js") && !files.some((file) => file.path === path)) rmSync(path, { force: true });
+  await deliverSignals();
 }
 
 /**

@@ -1,8 +1,10 @@
 /** `npm run build`: writes the bundles, the library's type declarations and the third-party licences to `dist`. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
+import { temporaryPath } from "../temporary-files.js";
 import { bundleOrExit } from "./bundle.js";
 import { DIST, ROOT } from "./stale.js";
 
@@ -10,7 +12,8 @@ import { DIST, ROOT } from "./stale.js";
 function writeTypes() {
   for (const name of readdirSync(DIST, { recursive: true, encoding: "utf8" }))
     if (name.endsWith(".d.ts")) rmSync(join(DIST, name));
-  const emitted = mkdtempSync(join(tmpdir(), "meshwire-types-"));
+  const emitted = join(tmpdir(), `meshwire-types-${randomUUID()}`);
+  const remove = temporaryPath(emitted);
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
   const project = join(ROOT, "src/cli/build/tsconfig.types.json");
   execFileSync(process.execPath, [tsc, "-p", project, "--outDir", emitted], { stdio: "inherit" });
@@ -25,7 +28,7 @@ function writeTypes() {
     mkdirSync(dirname(target), { recursive: true });
     writeFileSync(target, text);
   }
-  rmSync(emitted, { recursive: true });
+  remove();
 }
 
 await bundleOrExit();

@@ -16,6 +16,7 @@ import {
 } from "node:fs";
 import { join, parse } from "node:path";
 import { assertUnusedFile, makeDirectory } from "../io/files.ts";
+import { temporaryPath } from "../temporary-files.js";
 import { MANIFEST, manifestText, ownFiles } from "./manifest.ts";
 
 const STAGING = /^\.meshwire-partial-(\d+)$/;
@@ -32,6 +33,7 @@ export class StagedDirectory {
   private readonly directory: string;
   private readonly staging: string;
   private fileCount = 0;
+  private removeStaging: (() => void) | null = null;
   private readonly descriptors = new Map<string, number>();
 
   constructor(directory: string) {
@@ -45,6 +47,7 @@ export class StagedDirectory {
       makeDirectory(this.directory);
       for (const name of readdirSync(this.directory).filter(isAbandoned))
         rmSync(join(this.directory, name), { recursive: true });
+      this.removeStaging ??= temporaryPath(this.staging);
       mkdirSync(this.staging);
     }
     const path = join(this.staging, String(this.fileCount++));
@@ -104,7 +107,8 @@ export class StagedDirectory {
   /** Removes the files that have not been committed. */
   discard(): void {
     this.closeFiles();
-    if (this.fileCount > 0) rmSync(this.staging, { recursive: true, force: true });
+    this.removeStaging?.();
+    this.removeStaging = null;
   }
 
   private closeFiles(): void {

@@ -22,6 +22,7 @@ import {
 } from "node:fs";
 import { basename, dirname, isAbsolute, join, sep } from "node:path";
 import { SysError } from "../../util/errors.ts";
+import { temporaryPath } from "../temporary-files.js";
 
 type Chunk = string | Uint8Array;
 /** A function yields content that is too large to hold. It may reuse a chunk's bytes for the next. */
@@ -98,12 +99,12 @@ export function replaceFile(path: string, content: Content): void {
 
 function renameIntoPlace(target: string, content: Content, old: Stats | null): void {
   const temporary = join(dirname(target), `.meshwire-${Math.random().toString(36).slice(2)}.tmp`);
-  writeNewFile(temporary, content, old);
+  const remove = temporaryPath(temporary);
   try {
+    writeNewFile(temporary, content, old);
     renameSync(temporary, target);
-  } catch (error) {
-    rmSync(temporary, { force: true });
-    throw error;
+  } finally {
+    remove();
   }
 }
 

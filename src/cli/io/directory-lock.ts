@@ -8,7 +8,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { FileError } from "../failure.ts";
-import { handleSignals } from "../signals.ts";
+import { temporaryPath } from "../temporary-files.js";
 import { withFileErrors } from "./files.ts";
 
 const LOCK_NAME = /^\.meshwire-([1-9]\d*)@(.*)\.lock$/;
@@ -41,30 +41,25 @@ function otherHolder(directory: string, own: string): string | null {
   return null;
 }
 
-function hold(lock: string): () => void {
+function hold(lock: string, remove: () => void): () => void {
   const renewal = setInterval(() => utimes(lock, new Date(), new Date(), () => {}), RENEW_MS).unref();
-  const restoreSignals = handleSignals((signal) => {
-    release();
-    process.kill(process.pid, signal);
-  });
-  const release = (): void => {
+  return () => {
     clearInterval(renewal);
-    restoreSignals();
-    rmSync(lock, { force: true });
+    remove();
   };
-  return release;
 }
 
 /** Resolves to a function that releases the lock. Rejects with FileError, which ends with `advice` if the directory is in use. */
 export async function lockDirectory(directory: string, advice: string): Promise<() => void> {
   const lock = join(directory, `.meshwire-${process.pid}@${HOST}.lock`);
   for (let attempt = 1; ; attempt++) {
+    const remove = temporaryPath(lock);
     const holder = withFileErrors(directory, () => {
       writeFileSync(lock, "");
       return otherHolder(directory, lock);
     });
-    if (holder === null) return hold(lock);
-    rmSync(lock, { force: true });
+    if (holder === null) return hold(lock, remove);
+    remove();
     if (attempt === ATTEMPTS) throw new FileError(`${directory} is in use by ${holder}; ${advice}`);
     await setTimeout(Math.random() * MAX_DELAY_MS);
   }

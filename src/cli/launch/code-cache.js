@@ -10,7 +10,6 @@ import {
   readFileSync,
   readSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from "node:fs";
 import { createRequire } from "node:module";
@@ -19,6 +18,7 @@ import { dirname, join } from "node:path";
 import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
 import * as zlib from "node:zlib";
+import { temporaryPath } from "../temporary-files.js";
 
 // A cache file starts with the hash of the bundle, the CPU time of the run that wrote the file, and a CRC-32 of the
 // bytecode. V8 does not validate the bytecode, so a corrupt file could crash it.
@@ -155,6 +155,7 @@ function writeCache(file, hash, ms, script) {
   const temporary = `${file}.${process.pid}`;
   try {
     mkdirSync(dirname(file), { recursive: true });
+    const remove = temporaryPath(temporary);
     // Serializing takes time, so it comes after the steps that fail in a read-only directory.
     const fd = openSync(temporary, "wx");
     try {
@@ -162,7 +163,7 @@ function writeCache(file, hash, ms, script) {
       renameSync(temporary, file);
     } finally {
       closeSync(fd);
-      rmSync(temporary, { force: true });
+      remove();
     }
   } catch {
     // The cache is optional: without it, the next run compiles the bundle again.

@@ -1,5 +1,5 @@
 /**
- * Runs a command line in a worker thread, so that Ctrl-C and SIGTERM can end it in an orderly way. A lab runs
+ * Runs a command line in a worker thread, so that a signal can end it in an orderly way. A lab runs
  * synchronously, and Node.js delivers signals only to an idle main thread.
  */
 import { once } from "node:events";
@@ -14,6 +14,8 @@ import {
 } from "node:worker_threads";
 import { InterruptedError } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { handleSignals } from "../signals.ts";
+import { watchSignals } from "../temporary-files.js";
 
 /** The cells of the shared memory: the number of the first signal, and the thread's exit status. */
 const [SIGNAL, STATUS] = [0, 1];
@@ -45,27 +47,30 @@ export async function runInLabThread(argv: readonly string[], terminal: Terminal
   shared[STATUS] = RUNNING;
   const labThread: ThreadData = { shared, colours: COLOURS.map((colour) => terminal[colour](TEXT)) };
   setEnvironmentData(SHARED_KEY, shared);
+  const stopWatching = watchSignals();
+  const restoreSignals = handleSignals((signal) => {
+    Atomics.compareExchange(shared, SIGNAL, 0, constants.signals[signal]);
+    setTimeout(restoreSignals, REPEAT_MS).unref();
+  });
   const worker = new Worker(process.argv[1], {
     argv: [...argv],
     workerData: { labThread },
     resourceLimits: LIMITS,
   });
   worker.on("message", ([method, text]: Message) => terminal[method](text));
-  const interrupt = (signal: NodeJS.Signals) => {
-    Atomics.compareExchange(shared, SIGNAL, 0, constants.signals[signal]);
-    setTimeout(() => process.off(signal, interrupt), REPEAT_MS).unref();
-  };
-  // The program exits early if its output is closed (`| head`). The files are completed nevertheless.
+  // The program exits early if its output is closed (`| head`). The files are completed before temporary ones are removed.
   const finish = () => {
     Atomics.wait(shared, STATUS, RUNNING);
     process.exitCode = shared[STATUS];
   };
-  process.on("SIGINT", interrupt).on("SIGTERM", interrupt).on("exit", finish);
+  process.prependListener("exit", finish);
   try {
     const [status] = await once(worker, "exit");
     return status;
   } finally {
-    process.off("SIGINT", interrupt).off("SIGTERM", interrupt).off("exit", finish);
+    process.off("exit", finish);
+    restoreSignals();
+    stopWatching();
   }
 }
 

@@ -1,10 +1,11 @@
-/** Runs the jobs of a {@link Task} on worker threads. It handles no signal, so Ctrl-C ends all threads at once. */
+/** Runs the jobs of a {@link Task} on worker threads. Ctrl-C ends all threads at once. */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { MessageChannel } from "node:worker_threads";
 import { Tinypool } from "tinypool";
 import { PACKAGE_ROOT } from "../package-root.ts";
+import { watchSignals } from "../temporary-files.js";
 import { type Reply, type Request, resultOf, type Task, type TaskTerminal } from "./task.ts";
 import { codeForThreads } from "./thread-code.ts";
 
@@ -16,6 +17,7 @@ const YOUNG_GENERATION_MB = 32;
 
 export class ThreadPool {
   private readonly pool: Tinypool;
+  private readonly stopWatching = watchSignals();
   private started = 0;
   private answered = 0;
 
@@ -65,6 +67,7 @@ export class ThreadPool {
       // The cache is optional, and the thread may reach its memory limit.
       await pool.run(pool.threads.length, { name: "saveCache" }).catch(() => {});
     await pool.destroy();
+    this.stopWatching();
   }
 }
 

@@ -84,9 +84,9 @@ async function savingCaptures(
   const restoreSignals = handleSignals((name) =>
     controller.abort(new InterruptedError(constants.signals[name])),
   );
-  // The program exits at once if its output is closed (`| head`).
+  // The program exits at once if its output is closed (`| head`). This must precede the removal of temporary files.
   const onExit = () => captures.end();
-  process.on("exit", onExit);
+  process.prependListener("exit", onExit);
   try {
     return await action(controller.signal);
   } finally {

@@ -1,11 +1,14 @@
 /** Runs Wireshark or tshark with meshwire's profile, in a temporary configuration directory. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { accessSync, constants, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { accessSync, constants, mkdirSync, writeFileSync } from "node:fs";
 import { constants as osConstants, tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { UsageError } from "../../util/errors.ts";
 import { BAD_INPUT } from "../failure.ts";
 import { withFileErrors } from "../io/files.ts";
+import { handleSignals } from "../signals.ts";
+import { temporaryPath } from "../temporary-files.js";
 import { type CaptureTraits, PROFILE_NAME, profileFiles, WINDOW_SETTINGS } from "./profile.ts";
 
 /** The installers for macOS and Windows do not add these directories to PATH. */
@@ -51,10 +54,11 @@ export function startViewer(
   traits: CaptureTraits,
   stdin: "pipe" | "inherit",
 ): Viewer {
-  const directory = withFileErrors(tmpdir(), () => writeConfiguration(traits));
+  const directory = join(tmpdir(), `meshwire-wireshark-${randomUUID()}`);
+  const remove = temporaryPath(directory);
+  withFileErrors(tmpdir(), () => writeConfiguration(directory, traits));
   // The handlers come first, so that no signal orphans the viewer.
-  const forward = (signal: NodeJS.Signals) => child.kill(signal);
-  process.on("SIGINT", forward).on("SIGTERM", forward);
+  const restoreSignals = handleSignals((signal) => child.kill(signal));
   const child = spawn(program, ["-C", PROFILE_NAME, ...args], {
     stdio: [stdin, "inherit", "inherit"],
     env: { ...process.env, WIRESHARK_CONFIG_DIR: directory },
@@ -63,18 +67,17 @@ export function startViewer(
     child.on("error", () => resolve(BAD_INPUT));
     child.on("exit", (code, signal) => resolve(code ?? 128 + osConstants.signals[signal!]));
   }).finally(() => {
-    process.off("SIGINT", forward).off("SIGTERM", forward);
-    rmSync(directory, { recursive: true, force: true });
+    restoreSignals();
+    remove();
   });
   return { child, status };
 }
 
-/** Creates a configuration directory that has only the profile, and returns its path. */
-function writeConfiguration(traits: CaptureTraits): string {
-  const directory = mkdtempSync(join(tmpdir(), "meshwire-wireshark-"));
+/** Creates a configuration directory that has only the profile. */
+function writeConfiguration(directory: string, traits: CaptureTraits): void {
+  mkdirSync(directory, { mode: 0o700 });
   const profile = join(directory, "profiles", PROFILE_NAME);
   mkdirSync(profile, { recursive: true });
   for (const [name, text] of Object.entries(profileFiles(traits))) writeFileSync(join(profile, name), text);
   writeFileSync(join(directory, "recent_common"), WINDOW_SETTINGS);
-  return directory;
 }
