@@ -27,18 +27,13 @@ import {
 import { connectionSymptom } from "../lab/diagnosis/symptom.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
 import type { Lab } from "../lab/lab.ts";
+import { groupBy } from "../util/group-by.ts";
 import { reportCauses } from "./causes.ts";
 import { frameTable, type KeptFrame } from "./frame-table.ts";
-import {
-  CONTAINER_PREFIX,
-  type Connection,
-  type Outcome,
-  type Packet,
-  type ReportCapture,
-  type ReportCause,
-} from "./model.ts";
+import type { Connection, Outcome, Packet, ReportCapture, ReportCause } from "./model.ts";
 import type { MapBuilder } from "./network-map.ts";
 import { stepsOf } from "./packet-steps.ts";
+import { targetName } from "./target-name.ts";
 
 /** The number of frames that a browser renders without a noticeable delay. */
 const MAX_FRAMES = 10_000;
@@ -177,7 +172,11 @@ function commandOf(
     runsThere(command) && atNs <= timeNs && timeNs <= atNs + tookNs + graceNs;
   const isClient = ({ command, result }: CommandResult) => ranClient(result) || namesClient(command.text);
   const criteria: ((one: CommandResult) => boolean)[] = [
-    (one) => wasRunning(one, ARP_WAIT_NS) && one.command.text.includes(address),
+    // The command that writes resolv.conf names the resolver too.
+    (one) =>
+      wasRunning(one, ARP_WAIT_NS) &&
+      one.command.text.includes(address) &&
+      (dport !== DNS_PORT || isClient(one)),
     (one) => wasRunning(one, 0) && isClient(one),
     (one) =>
       dport !== DNS_PORT &&
@@ -215,9 +214,19 @@ function isBackground(
   return orchestrators.isCommand("management", command.command.text);
 }
 
-/** Sorts failed requests first, then other requests, then background traffic. */
+/** Groups the failed requests that differ only in their source port and their time. */
+function repeatedFailures(all: readonly Analysis[]): Analysis[][] {
+  const failed = all.filter(({ isBackground, verdict }) => !isBackground && verdict.keyPacket >= 0);
+  return groupBy(failed, ({ command, verdict, conversation: { at, protocol, target } }) =>
+    [command, at.machine, at.netns, protocol, target, verdict.outcome].join(" "),
+  );
+}
+
+/** Sorts one failed request of each kind first, then their repeats, other requests, and background traffic. */
 function byPriority(all: readonly Analysis[]): Analysis[] {
-  const rank = (one: Analysis) => (one.isBackground ? 2 : 0) + (one.verdict.keyPacket >= 0 ? 0 : 1);
+  const firsts = new Set(repeatedFailures(all).map(([first]) => first));
+  const rank = (one: Analysis) =>
+    firsts.has(one) ? -1 : (one.isBackground ? 2 : 0) + (one.verdict.keyPacket >= 0 ? 0 : 1);
   return [...all].sort((a, b) => rank(a) - rank(b));
 }
 
@@ -263,7 +272,12 @@ class CaptureWriter {
       this.packetOf(packet, connection, (frame) => rows.get(keyOf(frame, i))!),
     );
     const indexes = new Map(entries.map(({ packet }, i) => [packet, i]));
-    const connections = included.map((one) => this.connectionOf(one, indexes));
+    const isOmitted = ({ packets, verdict }: Analysis) => !indexes.has(packets[verdict.keyPacket]);
+    const omitted = new Map(repeatedFailures(all).map((group) => [group[0], group.filter(isOmitted).length]));
+    const connections = included.map((one) => ({
+      ...this.connectionOf(one, indexes),
+      omittedRepeats: omitted.get(one) ?? 0,
+    }));
     return { packets, connections, frames };
   }
 
@@ -311,13 +325,15 @@ class CaptureWriter {
     const { protocol, source, target, at } = conversation;
     const selected = this.selected.get(analysis)!;
     const packet = packets[verdict.keyPacket];
+    const sent = selected.filter(({ isReply }) => !isReply).flatMap(({ path }) => path.stops);
+    const path = [...new Set(sent.map((stop) => this.map.device(stop.at)))];
     const facts = { connection: conversation, packets, outcome: verdict.outcome, packet };
     return {
       protocol,
       source,
       target,
       namespace: this.map.map().devices[this.map.device(at)].namespace,
-      targetName: this.nameOf(addressOf(target)),
+      targetName: targetName(this.map.map(), addressOf(target), path),
       outcome: verdict.outcome,
       keyPacket: indexes.get(packet) ?? -1,
       isBackground: analysis.isBackground,
@@ -329,20 +345,6 @@ class CaptureWriter {
       packets: selected.map((kept) => indexes.get(kept)!),
       omittedFrames: frameCount(packets) - frameCount(selected),
     };
-  }
-
-  /** Returns the owner of an address: a service for a virtual IP, otherwise a machine or container. */
-  private nameOf(address: string): string {
-    if (address.startsWith("127.")) return "localhost";
-    const { devices, namespaces, machines, services } = this.map.map();
-    const service = services.find(({ vips }) => vips.some((vip) => vip.startsWith(`${address} `)));
-    if (service !== undefined) return `service ${service.name}`;
-    const dev = devices.find(({ addresses }) => addresses.some((one) => one.startsWith(`${address}/`)));
-    if (dev === undefined) return "";
-    const { name, machine } = namespaces[dev.namespace];
-    return name === "host"
-      ? machines[machine].name
-      : `${name.replace(CONTAINER_PREFIX, "")} on ${machines[machine].name}`;
   }
 }
 

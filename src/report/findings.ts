@@ -2,6 +2,7 @@
 
 import { connectionId, isResolution } from "../lab/diagnosis/connections.ts";
 import { commandSymptom } from "../lab/diagnosis/symptom.ts";
+import type { ProgramRun } from "../userland/shell/runtime/program-log.ts";
 import { dropOf, isLost } from "./drop.ts";
 import type { Connection, Finding, ReportCapture, ReportCause, ReportCommand } from "./model.ts";
 
@@ -15,23 +16,73 @@ interface Ranked {
    * packet loss; 3: the command failed, and no packet explains why.
    */
   readonly rank: number;
-  /** The commands in which it occurred, and the connections that belong to no command. */
-  readonly occurrences: Set<string>;
+  /** The number of failed connections, by the index of their command. */
+  readonly failures: Map<number, number>;
+  /** The connections only prepare a request, which may need several: DNS queries or ARP requests. */
+  readonly isLookup: boolean;
 }
 
-/** Returns one finding per request and cause, followed by the failed commands that no packet explains. */
+/**
+ * Returns one finding per request and cause, followed by the failed commands that no packet explains. `clientsOf` returns
+ * the network clients that a command ran.
+ */
 export function findingsOf(
   captures: readonly ReportCapture[],
   commands: readonly ReportCommand[],
-  isRequest: (command: number) => boolean,
+  clientsOf: (command: number) => readonly ProgramRun[],
 ): Finding[] {
+  const { found, reported } = connectionFindings(captures, commands);
+  const failedClients = (command: number) => Math.max(1, failureCount(clientsOf(command)));
+  commands.forEach((command, i) => {
+    if (command.status === 0 || reported.has(i) || clientsOf(i).length === 0) return;
+    const [capture, connection] = lastConnectionOf(captures, i);
+    const last = captures[capture]?.connections[connection];
+    const symptom =
+      last?.symptom ?? commandSymptom(command.tookNs, last ? lateNs(captures[capture], last, command) : null);
+    const finding = { capture, connection, command: i, cause: causeOf(command, last), symptom, count: 1 };
+    found.set(`command ${i}`, {
+      finding,
+      cause: "",
+      rank: 3,
+      failures: new Map([[i, failedClients(i)]]),
+      isLookup: false,
+    });
+  });
+  // A failure without a command is omitted if a command failed for the same cause.
+  const causes = new Set(
+    [...found.values()].flatMap(({ finding, cause }) => (finding.command < 0 ? [] : [cause])),
+  );
+  const distinct = [...found.values()].filter(
+    ({ finding, cause }) => finding.command >= 0 || !causes.has(cause),
+  );
+  const sorted = distinct.sort((a, b) => a.rank - b.rank);
+  return sorted.map(({ finding, failures, isLookup }) => {
+    const counts = [...failures].map(([command, count]) =>
+      isLookup && command >= 0 ? Math.min(count, failedClients(command)) : count,
+    );
+    return { ...finding, count: counts.reduce((sum, count) => sum + count) };
+  });
+}
+
+const failureCount = (runs: readonly ProgramRun[]): number =>
+  runs.reduce((sum, { status, omittedRepeats = 0 }) => (status === 0 ? sum : sum + 1 + omittedRepeats), 0);
+
+/** Returns the findings of the failed connections, and the commands that started those. */
+function connectionFindings(
+  captures: readonly ReportCapture[],
+  commands: readonly ReportCommand[],
+): { found: Map<string, Ranked>; reported: Set<number> } {
   const found = new Map<string, Ranked>();
   const unresolved = unresolvedNextHops(captures);
   const reported = new Set<number>();
+  const seen = new Set<string>();
   captures.forEach((data, capture) => {
     data.connections.forEach((connection, i) => {
       const { isBackground, symptom, protocol, target, command } = connection;
       if (isBackground || symptom === null || (isResolution(protocol) && unresolved.has(target))) return;
+      const id = identityOf(data, connection);
+      if (seen.has(id)) return;
+      seen.add(id);
       reported.add(command);
       const request = commands[command]?.text ?? target;
       const cause = `${capture} ${dropKey(data, connection)}`;
@@ -48,30 +99,20 @@ export function findingsOf(
         finding,
         cause,
         rank: rankOf(data, connection),
-        occurrences: new Set<string>(),
+        failures: new Map<number, number>(),
+        isLookup: isResolution(protocol) || (protocol === "udp" && target.endsWith(DNS)),
       };
-      known.occurrences.add(command >= 0 ? `command ${command}` : `connection ${i}`);
+      known.failures.set(command, (known.failures.get(command) ?? 0) + 1 + (connection.omittedRepeats ?? 0));
       found.set(key, known);
     });
   });
-  commands.forEach((command, i) => {
-    if (command.status === 0 || reported.has(i) || !isRequest(i)) return;
-    const [capture, connection] = lastConnectionOf(captures, i);
-    const last = captures[capture]?.connections[connection];
-    const symptom =
-      last?.symptom ?? commandSymptom(command.tookNs, last ? lateNs(captures[capture], last, command) : null);
-    const finding = { capture, connection, command: i, cause: causeOf(command, last), symptom, count: 1 };
-    found.set(`command ${i}`, { finding, cause: "", rank: 3, occurrences: new Set([""]) });
-  });
-  // A failure without a command is omitted if a command failed for the same cause.
-  const causes = new Set(
-    [...found.values()].flatMap(({ finding, cause }) => (finding.command < 0 ? [] : [cause])),
-  );
-  const distinct = [...found.values()].filter(
-    ({ finding, cause }) => finding.command >= 0 || !causes.has(cause),
-  );
-  const sorted = distinct.sort((a, b) => a.rank - b.rank);
-  return sorted.map(({ finding, occurrences }) => ({ ...finding, count: occurrences.size }));
+  return { found, reported };
+}
+
+/** Identifies a connection in all captures, which may overlap. */
+function identityOf({ packets, map }: ReportCapture, connection: Connection): string {
+  const { machine, name } = map.namespaces[connection.namespace];
+  return `${connectionId(connection)} ${machine} ${name} ${packets[connection.keyPacket].endNs}`;
 }
 
 /** Returns the cause of a connection's failure, or else the first cause of its command. */

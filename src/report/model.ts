@@ -240,6 +240,8 @@ export interface Connection {
   readonly packets: readonly number[];
   /** The number of its frames that the report omits. */
   readonly omittedFrames: number;
+  /** The number of further connections of its command that failed in the same way, and that the report omits. */
+  readonly omittedRepeats?: number;
 }
 
 /** A failed request. Repeats with the same cause are counted in one finding. */
@@ -251,5 +253,6 @@ export interface Finding {
   /** The root cause; null if none is known. */
   readonly cause: ReportCause | null;
   readonly symptom: Symptom;
+  /** The number of requests. */
   readonly count: number;
 }

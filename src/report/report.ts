@@ -4,7 +4,7 @@
  */
 
 import { NetworkCapture } from "../engine/network-capture.ts";
-import { ranClient } from "../lab/diagnosis/command-line.ts";
+import { clientsOf } from "../lab/diagnosis/command-line.ts";
 import { Observation } from "../lab/diagnosis/observation.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
 import type { LabFileRun } from "../lab/file/run.ts";
@@ -93,7 +93,7 @@ export class ReportBuilder {
       seed: live.lab.seed,
       commands,
       captures,
-      findings: findingsOf(captures, commands, (i) => ranClient(results[i].result)),
+      findings: findingsOf(captures, commands, (i) => clientsOf(results[i].result)),
     };
   }
 }

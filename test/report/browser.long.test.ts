@@ -144,6 +144,41 @@ describe("in a browser", requires("chromium"), () => {
     expect(Math.min(...starts)).toBeGreaterThan(0);
   });
 
+  test("no label of the timeline is cut, at any width", async () => {
+    await open(
+      THREE_SITES.replace(
+        "user$ curl -s",
+        "w1$ iptables -I INPUT -p udp --dport 4789 -j DROP\nuser$ curl -m 2",
+      ),
+    );
+    const cutLabels = `(() => {
+      const box = document.querySelector(".high").getBoundingClientRect();
+      return [...document.querySelectorAll(".sequence text")].filter((text) => {
+        const { left, right } = text.getBoundingClientRect();
+        const isHidden = text.closest(".heads") && (right < box.left + 90 || left > box.right);
+        return !isHidden && (left < box.left || right > box.right);
+      }).map((text) => text.textContent);
+    })()`;
+    await see(".sequence .label", "retransmission");
+    for (const width of [1920, 1300, 800, 360]) {
+      await page.setViewportSize({ width, height: 800 });
+      await page.evaluate(
+        "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve)))",
+      );
+      await expect.poll(() => page.evaluate(cutLabels), { timeout: TIMEOUT_MS }).toEqual([]);
+    }
+  });
+
+  test("the list of failures counts each request of a loop", async () => {
+    await open(
+      officesLab([
+        "desk$ for i in $(seq 600); do curl 10.1.0.10:98; curl 10.1.0.10:99; done",
+        "desk$ curl 10.1.0.10:97",
+      ]),
+    );
+    expect(await text("nav h3")).toBe("1,201 requests failed");
+  });
+
   test("a capture of more than 10,000 frames is sampled and keeps the failed request", async () => {
     const many = "pc$ for i in $(seq 80); do curl -s 192.168.5.1 > /dev/null; done";
     await open(SWARM.replace("pc$ curl -s 192.168.5.1\n", `${many}\n`));

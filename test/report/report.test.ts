@@ -84,6 +84,38 @@ test.each([
   expect(findings(reportOf(officesLab(commands)))).toEqual(expected);
 });
 
+const loop = (count: number, command: string): string =>
+  `desk$ for i in $(seq ${count}); do ${command}; done`;
+const DEAD_RESOLVER = "desk$ echo nameserver 10.1.0.10 > /etc/resolv.conf";
+
+test.each([
+  ["a loop", [loop(5, "curl 10.1.0.10:99")], 5],
+  ["a loop and a repeated command", [loop(3, "curl 10.1.0.10:99"), loop(3, "curl 10.1.0.10:99")], 6],
+  ["a loop in which half fail", [loop(4, "curl 10.1.0.10:$((80 + i % 2))")], 2],
+  ["a loop without a route", ["desk$ ip route del default", loop(205, "curl 10.1.0.10")], 205],
+  ["a request with several DNS queries", [DEAD_RESOLVER, "desk$ curl shop.example"], 1],
+  ["a loop without DNS", [DEAD_RESOLVER, loop(3, "curl shop.example")], 3],
+  ["a loop without an ARP reply", [loop(3, "curl 10.2.0.77")], 3],
+])("counts the failed requests of %s", (_, commands, expected) => {
+  expect(reportOf(officesLab(commands)).findings.reduce((sum, { count }) => sum + count, 0)).toBe(expected);
+});
+
+test("an address that every node has is named after the node that the request reached", () => {
+  const service = ["n1$ docker service create -d -p 80:80 --mode global whoami", "lab$ wait 5s"];
+  const requests = [
+    "n1$ ping -c1 172.18.0.2",
+    "n2$ ping -c1 172.18.0.2",
+    "pc$ ip route add 172.18.0.0/16 dev eth0",
+    "pc$ ping -c1 172.18.0.2",
+  ];
+  const [{ connections }] = reportOf(swarmLab([...service, ...requests])).captures;
+  const names = connections
+    .filter(({ target }) => target.startsWith("172.18.0.2"))
+    .filter(({ protocol }) => protocol === "icmp")
+    .map(({ targetName }) => targetName);
+  expect(names).toEqual(["ingress_sbox on n1", "ingress_sbox on n2", ""]);
+});
+
 test("the DNS queries of a restarting dockerd are background traffic", () => {
   const commands = [
     "n1$ docker service create -d --name web --mode global redis",

@@ -117,6 +117,7 @@ function Filters({
           type="search"
           value={filter.text}
           placeholder="address, rule, flag, payload"
+          size={28}
           onInput={(event) => set({ text: event.currentTarget.value })}
         />
       </label>

@@ -16,8 +16,8 @@ export function Findings({ report, views, selected, onSelect }: FindingsProps) {
   const { findings } = report;
   if (findings.length === 0) return <NoFindings report={report} />;
   const main = findings[Math.max(0, selected)];
-  const lossy = findings.filter((one) => connectionOf(views, one)?.outcome === "lossy").length;
-  const failed = findings.length - lossy;
+  const lossy = requestCount(findings.filter((one) => connectionOf(views, one)?.outcome === "lossy"));
+  const failed = requestCount(findings) - lossy;
   return (
     <section class={failed === 0 ? "findings lossy" : "findings"} aria-labelledby="findings-title">
       <FindingView report={report} views={views} finding={main} />
@@ -33,7 +33,10 @@ export function Findings({ report, views, selected, onSelect }: FindingsProps) {
               <li key={i}>
                 <button type="button" aria-pressed={finding === main} onClick={() => onSelect(i)}>
                   <code>{requestText(report, views, finding)}</code>
-                  <small>{findingText(finding).headline}</small>
+                  <small>
+                    {findingText(finding).headline}
+                    {finding.count > 1 && ` (${countText(finding.count, "time")})`}
+                  </small>
                 </button>
               </li>
             ))}
@@ -68,10 +71,10 @@ function NoFindings({ report }: { report: Report }) {
         <h2>The captures do not decide whether a request failed.</h2>
       </section>
     );
-  const requestCount = report.captures.reduce((sum, { requests }) => sum + requests, 0);
+  const connections = report.captures.reduce((sum, { requests }) => sum + requests, 0);
   const text =
-    requestCount > 0
-      ? `No request failed (${countText(requestCount, "connection")}).`
+    connections > 0
+      ? `No request failed (${countText(connections, "connection")}).`
       : report.captures.length > 0
         ? "The capture contains no requests."
         : "Nothing was captured.";
@@ -81,6 +84,9 @@ function NoFindings({ report }: { report: Report }) {
     </section>
   );
 }
+
+const requestCount = (findings: readonly Finding[]): number =>
+  findings.reduce((sum, { count }) => sum + count, 0);
 
 const connectionOf = (views: readonly CaptureView[], { capture, connection }: Finding) =>
   views[capture]?.data.connections[connection];

@@ -3,7 +3,7 @@
  * and retransmissions.
  */
 
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { dropOf, isLost } from "../drop.ts";
 import type { Connection, Packet } from "../model.ts";
 import { buttonProps } from "./button.ts";
@@ -24,26 +24,40 @@ const TIME_DIGITS = 5;
 const MIN_COLUMN = 84;
 const MAX_COLUMN = 220;
 const ROW = 34;
+/** The height of each further line of a label. */
+const LINE = 13;
+const LABEL_MARGIN = 8;
 const HEAD = 44;
 const GAP_ROW = 24;
 const TURN = 7;
 /** Pauses of at least this length are marked. */
 const MIN_PAUSE_NS = 50_000_000;
 const MAX_ROWS = 120;
+const MIN_LINE_CHARS = 10;
 const CHAR_WIDTH = 6.7;
 const HEAD_CHAR_WIDTH = 7.3;
 
 interface Row {
   readonly packet: number;
   readonly y: number;
+  readonly height: number;
   readonly pauseNs: number;
+  /** The label, wrapped to the visible width. */
+  readonly lines: readonly string[];
+}
+
+/** The x coordinates of the visible part of the diagram. It starts with the time column, which does not scroll. */
+interface Visible {
+  readonly left: number;
+  readonly right: number;
 }
 
 /** The namespaces of the diagram, in the order in which the packets reach them. */
 class Columns {
   readonly places: readonly string[];
   private readonly view: CaptureView;
-  private readonly column: number;
+  /** The width of one column. */
+  readonly column: number;
 
   constructor(view: CaptureView, numbers: readonly number[], available: number) {
     const places = new Set<string>();
@@ -53,7 +67,10 @@ class Columns {
     this.view = view;
     const lengths = this.places.flatMap((place) => place.split(" on ")).map(({ length }) => length);
     const narrowest = Math.max(MIN_COLUMN, Math.max(...lengths) * HEAD_CHAR_WIDTH + 8);
-    this.column = Math.max(narrowest, Math.min(MAX_COLUMN, (available - TIME_WIDTH) / places.size));
+    const room = available - TIME_WIDTH;
+    // If the diagram must scroll, whole columns fill the visible width, so that no heading is cut.
+    const count = Math.max(1, Math.min(places.size, Math.floor(room / narrowest)));
+    this.column = Math.max(narrowest, Math.min(count < places.size ? room : MAX_COLUMN, room / count));
   }
 
   get width(): number {
@@ -76,7 +93,16 @@ function visiblePackets({ packets }: Connection, selected: number): readonly num
   return packets.slice(first, first + MAX_ROWS);
 }
 
-function rowsOf(view: CaptureView, numbers: readonly number[]): Row[] {
+/** Breaks a label after spaces, and inside a word only if that fills a line. */
+function labelLines(packet: Packet, available: number): string[] {
+  const length = Math.max(
+    MIN_LINE_CHARS,
+    Math.floor((available - TIME_WIDTH - 2 * LABEL_MARGIN) / CHAR_WIDTH),
+  );
+  return labelOf(packet).match(new RegExp(`\\S.{0,${length - 1}}(?= |$)|\\S{${length}}`, "g")) ?? [];
+}
+
+function rowsOf(view: CaptureView, numbers: readonly number[], available: number): Row[] {
   let y = 0;
   let last = Number.NaN;
   return numbers.map((packet) => {
@@ -84,25 +110,29 @@ function rowsOf(view: CaptureView, numbers: readonly number[]): Row[] {
     const pauseNs = time - last >= MIN_PAUSE_NS ? time - last : 0;
     if (pauseNs > 0) y += GAP_ROW;
     last = time;
-    const row = { packet, y, pauseNs };
-    y += ROW;
+    const lines = labelLines(view.data.packets[packet], available);
+    const row = { packet, y, height: ROW + (lines.length - 1) * LINE, pauseNs, lines };
+    y += row.height;
     return row;
   });
 }
 
 export function Sequence({ view, connection, packet, step, onPacket }: SequenceProps) {
   const box = useRef<HTMLDivElement>(null);
-  const available = useSize(box).w;
+  const scrollBar = (box.current?.offsetWidth ?? 0) - (box.current?.clientWidth ?? 0);
+  const available = useSize(box).w - scrollBar;
   const { packets } = view.data;
   const shown = visiblePackets(connection, packet);
   const columns = new Columns(view, shown, available);
-  const rows = rowsOf(view, shown);
-  const width = Math.max(columns.width, ...rows.map((row) => textEnd(packets[row.packet], columns)));
-  const height = (rows.at(-1)?.y ?? 0) + ROW;
+  const rows = rowsOf(view, shown, available);
+  const width = Math.max(columns.width, available);
+  const height = (rows.at(-1)?.y ?? 0) + (rows.at(-1)?.height ?? 0);
+  const [left, setLeft] = useState(0);
+  const visible = { left, right: left + available };
   const start = view.timeOf(packets[connection.packets[0]], 0);
   const y = rows.find((row) => row.packet === packet)?.y ?? 0;
   const at = columns.x(packets[packet]?.steps[step]?.device ?? -1);
-  useEffect(() => showRow(box.current, at, y), [packet, at, y]);
+  useEffect(() => showRow(box.current, at, y, columns.column), [packet, at, y, columns.column]);
 
   return (
     <>
@@ -119,9 +149,10 @@ export function Sequence({ view, connection, packet, step, onPacket }: SequenceP
         tabIndex={0}
         role="group"
         aria-label="Packet timeline. Use the up and down arrow keys to select a packet."
+        onScroll={(event) => setLeft(event.currentTarget.scrollLeft)}
         onKeyDown={(event) => onArrowKey(event, connection, packet, onPacket)}
       >
-        <ColumnHeadings columns={columns} width={width} />
+        <ColumnHeadings columns={columns} width={width} left={left} />
         <svg
           class="sequence"
           viewBox={`0 0 ${width} ${height}`}
@@ -133,6 +164,7 @@ export function Sequence({ view, connection, packet, step, onPacket }: SequenceP
             const x = columns.middle(i);
             return <line key={place} class="lifeline" x1={x} x2={x} y1={0} y2={height} />;
           })}
+          <rect x={left} width={TIME_WIDTH} height={height} class="time-column" />
           {rows.map((row) => (
             <PacketRow
               key={row.packet}
@@ -141,7 +173,7 @@ export function Sequence({ view, connection, packet, step, onPacket }: SequenceP
               time={view.timeOf(packets[row.packet], 0) - start}
               columns={columns}
               step={row.packet === packet ? step : -1}
-              width={width}
+              visible={visible}
               onPacket={onPacket}
             />
           ))}
@@ -166,19 +198,20 @@ function onArrowKey(
 }
 
 /** Scrolls to the selected packet. If another packet has the focus, the focus moves too. */
-function showRow(box: HTMLElement | null, x: number, y: number): void {
+function showRow(box: HTMLElement | null, x: number, y: number, column: number): void {
   if (box === null) return;
   if (document.activeElement !== box && box.contains(document.activeElement))
     box.querySelector<SVGElement>("[aria-pressed=true]")?.focus({ preventScroll: true });
-  if (x < box.scrollLeft + TIME_WIDTH || x > box.scrollLeft + box.clientWidth)
-    box.scrollLeft = x - box.clientWidth / 2;
+  const isVisible = x >= box.scrollLeft + TIME_WIDTH && x <= box.scrollLeft + box.clientWidth;
+  const left = isVisible ? box.scrollLeft : x - (box.clientWidth + TIME_WIDTH) / 2;
+  box.scrollLeft = Math.round(left / column) * column;
   const available = box.clientHeight - HEAD;
   if (y < box.scrollTop || y + ROW > box.scrollTop + available)
     box.scrollTop = Math.max(0, y - available / 2);
 }
 
 /** Draws the column headings, which stay visible while the packets scroll. */
-function ColumnHeadings({ columns, width }: { columns: Columns; width: number }) {
+function ColumnHeadings({ columns, width, left }: { columns: Columns; width: number; left: number }) {
   return (
     <svg
       class="sequence heads"
@@ -200,6 +233,7 @@ function ColumnHeadings({ columns, width }: { columns: Columns; width: number })
           </g>
         );
       })}
+      <rect x={left} width={TIME_WIDTH} height={HEAD} class="time-column" />
     </svg>
   );
 }
@@ -209,13 +243,6 @@ function labelOf({ label, mark }: Packet): string {
   return mark === "" || mark === "icmp error" ? label : `${label}, ${mark}`;
 }
 
-/** Returns the x coordinate at which a packet's label ends. */
-function textEnd(packet: Packet, columns: Columns): number {
-  const [from, to] = [packet.steps[0], packet.steps.at(-1)!].map(({ device }) => columns.x(device));
-  const length = labelOf(packet).length * CHAR_WIDTH;
-  return (to < from ? 0 : from) + length + 16;
-}
-
 interface RowProps {
   readonly row: Row;
   readonly packet: Packet;
@@ -223,11 +250,11 @@ interface RowProps {
   readonly columns: Columns;
   /** The selected step; -1 if another packet is selected. */
   readonly step: number;
-  readonly width: number;
+  readonly visible: Visible;
   readonly onPacket: (packet: number) => void;
 }
 
-function PacketRow({ row, packet, time, columns, step, width, onPacket }: RowProps) {
+function PacketRow({ row, packet, time, columns, step, visible, onPacket }: RowProps) {
   const { steps, endDevice, mark, isReply } = packet;
   const drop = dropOf(packet);
   const xs = steps.map(({ device }) => columns.x(device));
@@ -241,11 +268,11 @@ function PacketRow({ row, packet, time, columns, step, width, onPacket }: RowPro
     mark.replace(" ", "-"),
     step >= 0 ? "here" : "",
   ];
-  const y = row.y + 22;
+  const y = row.y + row.height - 12;
   return (
     <>
       {row.pauseNs > 0 && (
-        <text x={width / 2} y={row.y - 4} text-anchor="middle" class="pause">
+        <text x={(visible.left + visible.right) / 2} y={row.y - 4} text-anchor="middle" class="pause">
           {`${durationText(row.pauseNs)} later`}
         </text>
       )}
@@ -256,11 +283,24 @@ function PacketRow({ row, packet, time, columns, step, width, onPacket }: RowPro
         tabindex={step >= 0 ? 0 : -1}
         aria-label={`${text}${isReply ? ", reply" : ""}${fate}, at ${durationText(time)}`}
       >
-        <rect x={0} y={row.y} width={width} height={ROW} class="row" />
-        <Arrow xs={xs} y={y} text={text} hasArrived={drop === null || mark === "reset"} />
+        <rect
+          x={visible.left}
+          y={row.y}
+          width={visible.right - visible.left}
+          height={row.height}
+          class="row"
+        />
+        <Arrow
+          xs={xs}
+          y={y}
+          lines={row.lines}
+          visible={visible}
+          hasArrived={drop === null || mark === "reset"}
+        />
         {step >= 0 && <circle cx={xs[Math.min(step, xs.length - 1)]} cy={y} r={6} class="now" />}
+        <rect x={visible.left} y={row.y} width={TIME_WIDTH} height={row.height} class="time-column" />
       </g>
-      <text x={TIME_WIDTH - 14} y={y + 4} text-anchor="end" class="at">
+      <text x={visible.left + TIME_WIDTH - 14} y={y + 4} text-anchor="end" class="at">
         {durationText(time, TIME_DIGITS)}
       </text>
     </>
@@ -274,12 +314,14 @@ function PacketRow({ row, packet, time, columns, step, width, onPacket }: RowPro
 function Arrow({
   xs,
   y,
-  text,
+  lines,
+  visible,
   hasArrived,
 }: {
   xs: readonly number[];
   y: number;
-  text: string;
+  lines: readonly string[];
+  visible: Visible;
   hasArrived: boolean;
 }) {
   const [from, to] = [xs[0], xs.at(-1)!];
@@ -289,6 +331,13 @@ function Arrow({
   const endY = turn === to ? y : y + TURN;
   const heading = turn === to ? direction : -direction;
   const head = `M${to - heading * 9},${endY - 4.5} L${to},${endY} L${to - heading * 9},${endY + 4.5}`;
+  // The label starts at the sender, and moves as far as it must to stay visible.
+  const length = Math.max(...lines.map((line) => line.length)) * CHAR_WIDTH;
+  const wanted = direction > 0 ? from + LABEL_MARGIN : from - LABEL_MARGIN - length;
+  const labelX = Math.max(
+    visible.left + TIME_WIDTH + LABEL_MARGIN,
+    Math.min(wanted, visible.right - LABEL_MARGIN - length),
+  );
   return (
     <>
       <line x1={from} x2={turn} y1={y} y2={y} />
@@ -302,14 +351,11 @@ function Arrow({
       ) : (
         <path d={`M${to - 5},${endY - 5} l10,10 m0,-10 l-10,10`} class="cross" />
       )}
-      <text
-        class="label"
-        x={direction > 0 ? from + 8 : Math.max(from - 8, text.length * CHAR_WIDTH + 8)}
-        y={y - 7}
-        text-anchor={direction > 0 ? "start" : "end"}
-      >
-        {text}
-      </text>
+      {lines.map((line, i) => (
+        <text key={i} class="label" x={labelX} y={y - 7 - (lines.length - 1 - i) * LINE}>
+          {line}
+        </text>
+      ))}
     </>
   );
 }

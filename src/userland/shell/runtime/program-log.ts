@@ -1,6 +1,7 @@
 /** Records the clients and the failed programs of a terminal, which the exit status of a command line does not show. */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
+import { addToGroup } from "../../../util/group-by.ts";
 import { unwrapped } from "./planned-programs.ts";
 import { type Invocation, type Role, roleOf } from "./program-roles.ts";
 
@@ -29,24 +30,28 @@ export interface ProgramRun extends Invocation {
   isLeftover: boolean;
   /** The latest 5xx status that its command line had accepted when it ended. */
   serverError?: number;
+  /** The number of later runs like it that the log has not kept. */
+  omittedRepeats?: number;
 }
 
 /** The runs that have ended since a terminal's output was last read. */
 export class ProgramLog {
   runs: ProgramRun[] = [];
-  private readonly counts = new Map<string, number>();
+  private readonly alike = new Map<string, ProgramRun[]>();
 
   add(run: ProgramRun): void {
     const key = `${run.role} ${run.status} ${run.isShown} ${run.isLeftover} ${run.serverError}`;
-    const count = this.counts.get(key) ?? 0;
-    this.counts.set(key, count + 1);
-    if (count < MAX_ALIKE) this.runs.push(run);
+    const last = this.alike.get(key)?.[MAX_ALIKE - 1];
+    if (last === undefined) {
+      addToGroup(this.alike, key, run);
+      this.runs.push(run);
+    } else last.omittedRepeats = (last.omittedRepeats ?? 0) + 1;
   }
 
   take(): ProgramRun[] {
     const { runs } = this;
     this.runs = [];
-    this.counts.clear();
+    this.alike.clear();
     return runs;
   }
 }
