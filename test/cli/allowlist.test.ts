@@ -23,6 +23,17 @@ test.each([
   ["a.sh", "cat >a <<END\n§\nEND\nsed -i s/A/§/ a\nB=$(login §)\n[ $B = § ]\nwget --password § a\ncat <<< §"],
   ["a.sh", "env | grep -q §\ngrep -qe§ -e 'ok §' --regexp=§ /a\npgrep -f 'app §'\nA=§\ngrep $A /a"],
   ["a.sh", '[ -n "$(env | grep "a §")" ]\nping $(grep § /a)\ncurl "a/`grep § /a`"'],
+  ["a.sh", "curl a/§ 10.0.0.1:81/a#§ 'a?§'\nB=§\ncurl http://a/$B\nwget -O- a/§.json\napp --hook /a/§"],
+  [
+    "a.sh",
+    "iperf3 -c a --username §\ntcpdump -M § -i a\nncat --proxy-auth a:§ b 1\ndnsmasq --txt-record=a,§",
+  ],
+  [
+    "a.sh",
+    "socat - EXEC:§\nsocat - TCP:a:1,socksuser=§\nnc -l -p 1 -e echo §\ntrap 'login §' EXIT\nhttpd -m §",
+  ],
+  ["a.sh", "ip xfrm state add aead 'gcm(aes)' § 128\niptables -A INPUT -m comment --comment §\nfor a in §"],
+  ["a.sh", "sysctl -w net.ipv4.tcp_fastopen_key=§\nnginx -g 'env A=§;'\n[ § = $A ]\napk add -X http://a/§ b"],
   ["a.conf", "server { fastcgi_param A §; secure_link_md5 '$uri §'; content_by_lua_block { a = '§' } }"],
   ["a.cfg", "listen a\n stats auth me:§\n tcp-check send AUTH\\ §\n http-check send hdr A §"],
   ["a.pem", "§\n-----BEGIN CERTIFICATE-----\n§\n-----END CERTIFICATE-----"],
@@ -44,6 +55,11 @@ test.each([
   service("healthcheck: { test: wget -q --proxy=off localhost:81 }"),
   service("healthcheck: { test: curl -si localhost | grep -qm1 'HTTP/1.1 200 OK' && pgrep redis-server }"),
   service("command: sh -c 'ss -ltn | grep -E :8080; grep -c 10.0.0.1 /etc/hosts app.log'"),
+  service(
+    "command: sh -c 'dig +short -p 54 @dns tasks.web; nc -z -w 1 $$HOST %{PORT:-80} >/dev/null; ping -c1 db'",
+  ),
+  service("command: socat -d TCP-LISTEN:81,fork,reuseaddr TCP:db:5432,connect-timeout=2"),
+  service("command: sh -c 'ip route add 10.0.0.0/8 dev eth0; iptables -t nat -A OUTPUT -p tcp -j ACCEPT'"),
   service("command: python3 -m http.server 8000"),
   service(
     "entrypoint: [sh, -c]\n    command: [\"echo 'server { listen 81; }' >/a; nginx -g 'daemon off;'\"]",
@@ -56,6 +72,18 @@ test("the variables of nginx keep the values that route requests", () => {
   const text = `map $http_upgrade $mode { default upgrade; '' close; }
 server { set $next api:81; location / { proxy_set_header Connection $mode; proxy_pass http://$next; } }`;
   expect(allowed({ "a.conf": text })).toBe(text);
+});
+
+test("a request keeps only the parts of its path that a route names", () => {
+  const files = {
+    "a.sh": "curl web/orders/swordfish",
+    "a.conf": "server { location /orders/ { return 204; } }",
+  };
+  expect(allowed(files)).toContain("curl web/orders/redacted1");
+});
+
+test("a tool keeps no word that its model does not read, however plain", () => {
+  expect(allowed({ "a.sh": "dig -y swordfish a\nnc -P swordfish a 1" })).not.toContain("swordfish");
 });
 
 test("a response keeps its variables", () => {

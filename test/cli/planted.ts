@@ -61,6 +61,12 @@ services:
   cache:
     image: redis
     command: sh -c 'A=§ exec redis-server --port 6379 --requirepass §'
+  tools:
+    image: alpine
+    environment: [PUSH=§, BEAT=http://api:3000/push/§]
+    command: >-
+      sh -c 'wget -q http://api:3000/§/$$PUSH "$$BEAT"; env | grep -q /§; sleep 1d;
+      dig -y hmac:a:§ @192.0.2.1 a; socat - PROXY:a:b:1,proxyauth=me:§; nc -P § a 1'
   traefik:
     image: traefik:v3.1
     command: --providers.swarm.exposedbydefault=false --entrypoints.web.address=:80
@@ -129,7 +135,7 @@ spec:
           args: [--mood, §, §]
           ports: [{ containerPort: 3000 }]
           env: [{ name: A, value: § }, { name: B, value: "pg://me:§@db" }]
-          readinessProbe: { httpGet: { port: 3000, path: "/?a=§", httpHeaders: [{ name: X-A, value: § }] } }
+          readinessProbe: { httpGet: { port: 3000, path: "/§?a=§", httpHeaders: [{ name: X-A, value: § }] } }
           livenessProbe: { exec: { command: [sh, -c, "check §"] } }
         - name: nginx
           image: nginx

@@ -3,6 +3,8 @@ import { allowedHaproxy, isHaproxyConfig } from "./haproxy.ts";
 import { allowedNginx, isNginxConfig } from "./nginx.ts";
 import { allowedSearchArgument, SEARCH_PROGRAM } from "./patterns.ts";
 import type { Placeholders } from "./placeholders.ts";
+import { allowedRequest } from "./requests.ts";
+import { allowedToolArguments, isNetworkTool } from "./tools.ts";
 import { allowedTraefik, TRAEFIK_OPTION } from "./traefik.ts";
 import {
   allowedHeader,
@@ -32,11 +34,15 @@ const ARGUMENT_TOKENS = new RegExp(String.raw`(?<word>(?:${WORD}|\S)+)`, "g");
 const PREFIX = anyOf(
   String.raw`if then elif else while until do ! \{ exec env export nohup sudo tini dumb-init -- CMD`,
 );
-/** The programs whose arguments are addresses, paths and times. */
-const TRANSPARENT =
-  anyOf(String.raw`nginx haproxy whoami agnhost dnsmasq httpd nc ncat netcat socat ping6? dig nslookup getent
-  iperf3? ip ip6?tables nft tc sysctl ss netstat tcpdump ufw ipset sleep seq exit set trap wait kill pidof for case test \[\[?
-  cat cd chmod cp envsubst head hostname date ln ls mkdir mv rm tail tee touch apk apt-get`);
+/** The programs whose models read all arguments, which are paths, times and processes. */
+const FILE_TOOL = anyOf(
+  "sleep seq exit wait kill pidof cat cd chmod cp envsubst head ln ls mkdir mv rm tail tee touch",
+);
+/** The other programs whose models open the files that they are given. */
+const READS_FILES = anyOf(
+  String.raw`(?:ba|da|a|z)?sh \. source \S+\.sh awk chown cut find jq sed sort stat tar wc traefik`,
+);
+const REDIRECTION = /^\d?[<>]+$|^<</;
 const SHELL = /^(?:ba|da|a|z)?sh$/;
 /** The options of curl and wget that a URL, a path or a number follows. */
 const CLIENT_OPTION =
@@ -48,11 +54,16 @@ const OPTION =
   /^(?:--[a-z](?:[\w.[\]-]|\$\{[^}]*\})*=?|-[a-z]|-(?:port|name|listen|bind|addr|host|verbose))$/i;
 const ASSIGNMENT = /^([a-z_-](?:[\w.[\]-]|\$\{[^}]*\})*)=(?!=*$)(.*)$/is;
 
+/** Filters the value of a variable that allowed text refers to. */
+export function allowedVariableValue(value: string, state: Placeholders): string {
+  if (isNginxConfig(value) || isHaproxyConfig(value)) return allowedText(value, state);
+  return /^(?:https?:\/\/|[\w.-]+:\d+\/)\S+$/.test(value)
+    ? allowedRequest(value, state)
+    : allowedRoute(value, state);
+}
+
 export function allowedVariable(name: string, value: string, state: Placeholders): string {
-  if (state.neededVariables.has(name) || name === "WHOAMI_NAME")
-    return isNginxConfig(value) || isHaproxyConfig(value)
-      ? allowedText(value, state)
-      : allowedRoute(value, state);
+  if (state.neededVariables.has(name) || name === "WHOAMI_NAME") return allowedVariableValue(value, state);
   if (name.startsWith("TRAEFIK_")) return allowedTraefik(name.split("_").slice(1).join("."), value, state);
   if (/^-.*(?:port|listen|bind|addr)/.test(value)) return allowedCommandLine(value, "", state);
   return state.assigned(name, value, allowedSetting(name, value, state));
@@ -88,21 +99,47 @@ function allowedOperand(program: string, option: string, value: string, state: P
       QUANTITY.test(value) ||
       CLIENT_OPTION.test(option) ||
       /^https?:/.test(value);
-    return isTarget
-      ? allowedRoute(allowedSearches(value, state), state)
-      : state.sent(value, state.hideLiteral(value));
+    if (!isTarget) return state.sent(value, state.hideLiteral(value));
+    const isFileOrFormat =
+      /^(?:-[a-zA-Z]*[oOw]|--(?:output[a-z-]*|cacert|write-out))$/.test(option) && !value.includes("://");
+    const filter =
+      isFileOrFormat && (program === "curl" || /^[-./]/.test(value)) ? allowedRoute : allowedRequest;
+    return filter(allowedSearches(value, state), state);
   }
   if (
     SUBCOMMAND.test(value) ||
     QUANTITY.test(value) ||
-    FILE_PATH.test(value) ||
+    (FILE_PATH.test(value) && (READS_FILES.test(program) || value.endsWith(".sh"))) ||
     /^[\w-]+\.(?:sh|py|js)$/.test(value)
   )
     return value;
   return allowedSetting(option, value, state);
 }
 
-function allowedArgument(program: string, word: string, previous: string, state: Placeholders): string {
+function allowedOfTool(program: string, args: readonly string[], index: number, state: Placeholders): string {
+  // The rest of BusyBox's `nc -e` is a command.
+  const command = program === "nc" ? args.indexOf("-e") + 1 : 0;
+  if (command > 0 && index >= command)
+    return allowedArguments(args.slice(command), "", state)[index - command];
+  if (command > 0 && index === command - 1) return args[index];
+  const own = [...args.keys()].filter(
+    (i) =>
+      (command === 0 || i < command - 1) &&
+      !REDIRECTION.test(args[i]) &&
+      !/^\d?[<>]+$/.test(args[i - 1] ?? ""),
+  );
+  const words = own.map((i) => allowedSearches(args[i], state));
+  return allowedToolArguments(program, words, state)[own.indexOf(index)] ?? state.hide(args[index]);
+}
+
+/** Filters one of `args`, which are the words after the name of the program. */
+function allowedArgument(
+  program: string,
+  args: readonly string[],
+  index: number,
+  state: Placeholders,
+): string {
+  const [word, previous = ""] = [args[index], args[index - 1]];
   if (word.startsWith("<<") && word.includes("\n"))
     return word.replace(/(?<=\n).*(?=\n)/s, (body) => allowedText(body, state));
   if (/^\d?[<>]+$/.test(word) || /^\d?(?:<|>+)$/.test(previous)) return word;
@@ -111,8 +148,12 @@ function allowedArgument(program: string, word: string, previous: string, state:
   // These name variables without sending their values anywhere.
   if (/^(?:envsubst|test|\[+)$/.test(program) && word.includes("$")) return allowedSearches(word, state);
   if (/^(?:!?=+|<<<)$/.test(previous)) return allowedOperand(program, "", word, state);
-  if (SEARCH_PROGRAM.test(program)) return allowedSearchArgument(program, word, state);
-  if (TRANSPARENT.test(program)) return allowedRoute(allowedSearches(word, state), state);
+  if (SEARCH_PROGRAM.test(program)) return allowedSearchArgument(program, word, args.slice(0, index), state);
+  if (program === "trap") return /^[A-Z\d]{1,7}$/.test(word) ? word : allowedScript(word, state);
+  if (program === "nginx" && previous === "-g")
+    return word.replace(/(?<!^daemon|^worker_processes) [^;]+/g, (rest) => ` ${state.hide(rest)}`);
+  if (FILE_TOOL.test(program)) return allowedRoute(allowedSearches(word, state), state);
+  if (isNetworkTool(program)) return allowedOfTool(program, args, index, state);
   if (program === "echo" || program === "printf") return allowedText(word, state);
   if (program === "sed" && /^s([/|#,@]).*\1.*\1g?$/.test(word))
     return word
@@ -136,6 +177,7 @@ export function allowedArguments(words: readonly string[], image: string, state:
   const own =
     /(?:^|\/)(traefik|whoami|nginx|haproxy|agnhost|socat|curl)(?:[:@][^/]*)?$/.exec(image)?.[1] ?? "";
   let program: string | null = null;
+  let start = 0;
   return words.map((word, i) => {
     const previous = words[i - 1] ?? "";
     const base = word.slice(word.lastIndexOf("/") + 1);
@@ -149,12 +191,17 @@ export function allowedArguments(words: readonly string[], image: string, state:
         /^(?:[a-z.][a-z_.-]*[\d.]{0,4}|\[+|[\w.-]+\.(?:sh|py|js)|\w+\d-foreground)$/.test(base) &&
         !word.includes(":");
       program = isProgram && !base.includes("entrypoint") && !SUBCOMMAND.test(base) ? base : own;
-      if (isProgram || TRANSPARENT.test(word)) return word;
+      const isName = isProgram || FILE_TOOL.test(word) || isNetworkTool(word);
+      start = isName ? i + 1 : i;
+      if (isName) return word;
     } else if (SHELL.test(base) && /^-\w*c$/.test(words[i + 1] ?? "")) {
       program = base;
+      start = i + 1;
       return word;
     }
-    return word === own ? word : allowedArgument(program, word, previous, state);
+    if (word !== own) return allowedArgument(program, words.slice(start), i - start, state);
+    if (i === start) start++;
+    return word;
   });
 }
 

@@ -134,6 +134,7 @@ export function allowedFiles(
   const mounts = references.flatMap(({ mounted }) => mounted);
   const allowed = ({ name, text, yaml }: (typeof parsed)[number]): string => {
     state.file = name;
+    state.route(`/${name}`);
     const path = posix.normalize(name);
     if (envFiles.has(path)) return allowedEnvFile(text, state);
     const config = allowedConfig(name, text, yaml, state);

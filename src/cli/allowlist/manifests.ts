@@ -2,6 +2,7 @@
 import { dictOf, listOf } from "../../userland/docker/stack/normalise.ts";
 import { allowedArguments, allowedVariable } from "./commands.ts";
 import type { Placeholders } from "./placeholders.ts";
+import { allowedRequest } from "./requests.ts";
 import { allowedHeader, allowedRoute, allowedSetting, anyOf } from "./values.ts";
 import { keysOf, type Path, type ValueFilter, valueAt } from "./yaml.ts";
 
@@ -55,6 +56,7 @@ function allowedPodValue(root: unknown, path: Path, value: string, state: Placeh
   if (field === "value" && parent === "env") return allowedVariable(name, value, state);
   if (field === "value" && parent === "httpHeaders") return allowedHeader(name, value, state);
   if (field === "image") return value;
+  if (field === "path" && parent === "httpGet") return allowedRequest(value, state);
   const isAllowed =
     POD_FIELD.test(field) ||
     keys.slice(0, -1).some((key) => POD_SECTION.test(key) && !keys.includes("options"));
@@ -76,7 +78,7 @@ export const manifestFilter =
         : allowedSetting(field, value, state);
     if (/^(?:ConfigMap|Secret)$/.test(kind) && /^(?:data|stringData|binaryData)$/.test(keys[0]))
       return allowedEntry(keys, kind, value, filterFile);
-    if (NETWORK_KIND.test(kind) && keys[0] !== "metadata") return value;
+    if (NETWORK_KIND.test(kind) && keys[0] !== "metadata") return state.route(value);
     if (POD_KIND.test(kind) && keys[0] === "spec") return allowedPodValue(root, path, value, state);
     return keys.join(".") === "status.phase" ? value : allowedSetting(field, value, state);
   };

@@ -19,8 +19,16 @@ const isCommon = (pattern: string): boolean =>
     .split(/\\?\||[ ()^]|\$$/)
     .every((word) => [COMMON_WORD, SWITCH, ADDRESS].some((allowed) => allowed.test(word)));
 
-export function allowedSearchArgument(program: string, word: string, state: Placeholders): string {
-  if (OPTION.test(word) || FILE_PATH.test(word) || FILE_NAME.test(word)) return word;
+/** `before` has the earlier arguments. */
+export function allowedSearchArgument(
+  program: string,
+  word: string,
+  before: readonly string[],
+  state: Placeholders,
+): string {
+  const isPattern =
+    /^-[a-zA-Z]*e$|^--regexp$/.test(before.at(-1) ?? "") || before.every((one) => /^-(?!f$)|^\d+$/.test(one));
+  if (OPTION.test(word) || (!isPattern && (FILE_PATH.test(word) || FILE_NAME.test(word)))) return word;
   if (program === "pgrep" && PROGRAM_NAME.test(word)) return word;
   const [, option = "", pattern = word] = OPTION_WITH_VALUE.exec(word) ?? [];
   return isCommon(pattern) ? word : option + state.hideLiteral(pattern);

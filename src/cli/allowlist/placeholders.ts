@@ -15,6 +15,8 @@ export class Placeholders {
   readonly neededVariables = new Set<string>();
   /** The labels that Traefik's constraints select. */
   readonly neededLabels = new Set<string>();
+  /** The segments of the paths that routes and files have. A request keeps only those. */
+  readonly routedSegments = new Set<string>();
   /** The variables whose values a lab would send, although no result depends on them. */
   readonly sentVariables = new Set<string>();
   /** The files with a replaced value that a lab would send, so that its report would show the value. */
@@ -32,6 +34,12 @@ export class Placeholders {
 
   keep(text: string): string {
     for (const [, name] of text.matchAll(VARIABLE)) this.neededVariables.add(name);
+    return text;
+  }
+
+  /** Notes the paths in a route, or the name of a file. */
+  route(text: string): string {
+    for (const [segment] of text.matchAll(/(?<=\/)[\w.~-]+/g)) this.routedSegments.add(segment);
     return text;
   }
 
@@ -68,7 +76,8 @@ export class Placeholders {
 
   /** Repeats `filter` until it finds no more needs, because a definition can come before its use. */
   settle<Result>(filter: () => Result): Result {
-    const needs = (): number => this.neededVariables.size + this.neededLabels.size + this.sentVariables.size;
+    const needs = (): number =>
+      this.neededVariables.size + this.neededLabels.size + this.sentVariables.size + this.routedSegments.size;
     for (;;) {
       const before = needs();
       this.replaced.clear();

@@ -2,10 +2,16 @@
 
 import { dictOf, listOf } from "../../userland/docker/stack/normalise.ts";
 import { interpolated, variablesIn } from "../../userland/docker/stack/variables.ts";
-import { allowedArguments, allowedCommandLine, allowedScript, allowedVariable } from "./commands.ts";
+import {
+  allowedArguments,
+  allowedCommandLine,
+  allowedScript,
+  allowedVariable,
+  allowedVariableValue,
+} from "./commands.ts";
 import { PLACEHOLDER, type Placeholders } from "./placeholders.ts";
 import { allowedTraefik } from "./traefik.ts";
-import { allowedRoute, allowedSetting, anyOf } from "./values.ts";
+import { allowedSetting, anyOf } from "./values.ts";
 import { filterData, keysOf, type Path, type ValueFilter, valueAt } from "./yaml.ts";
 
 const SERVICE_KEY =
@@ -84,7 +90,7 @@ export function allowedInterpolation(
       const count = (whole: string, part: string): number => whole.split(part).length;
       const forms = [
         value,
-        allowedRoute(value, state),
+        allowedVariableValue(value, state),
         allowedCommandLine(value, "", state),
         allowedTraefik("users", value, state),
         allowedTraefik("rule", value, state),

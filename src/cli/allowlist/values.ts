@@ -37,13 +37,15 @@ export function allowedSetting(name: string, value: string, state: Placeholders)
 
 /** A password can contain an unescaped slash, and the address of a database can lack a scheme. */
 const USER_INFO = /(?<=:\/\/)(?:[^\s/:]*:(?!\d+\/)\S+|[^\s/]+)(?=@)|^[\w.-]+:[^\s/]+(?=@)/g;
-const URL_PATH = /(?<=(?::\/\/|@)[\w.-]{1,253}\.[a-z]{2,20}(?::\d{1,5})?\/)(?:\$\{\w+\}|[^\s?}`"'])+/g;
-/** Another segment of a public URL may be a token, as in a webhook. */
-const PLAIN_SEGMENT = /^(?:[a-z._-]{0,20}|v\d+)$|[$(*%]/;
+const URL_PATH = /(?<=(?::\/\/|@)[\w.-]{1,253}(?::\d{1,5})?\/)(?:\$\{\w+\}|[^\s?}`"'])+/g;
+/** Another segment of a URL may be a token, as in a webhook. */
+const PLAIN_SEGMENT = /^(?:[a-z._-]{0,20}|[a-z]{1,8}\d{1,2}|\d{3}\.html)$|[$(*%]/;
 
 /** Keeps text that routes requests, without the credentials, tokens and query values of its URLs. */
 export function allowedRoute(text: string, state: Placeholders): string {
-  const segment = (one: string): string => (PLAIN_SEGMENT.test(one) ? one : state.hide(one));
+  if (!text.includes("://")) state.route(text.replace(/\?.*/s, "").replace(USER_INFO, ""));
+  const segment = (one: string): string =>
+    PLAIN_SEGMENT.test(one) || state.routedSegments.has(one) ? one : state.hide(one);
   const parameter = (one: string): string =>
     /^(?:\$[a-z_\d]+|%\[.*)$/.test(one) || SWITCH.test(one) ? one : state.hide(one);
   const allowed = text

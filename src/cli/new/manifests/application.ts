@@ -16,6 +16,7 @@ import { Store } from "../../../kube/api/store.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { FileError } from "../../failure.ts";
 import { readText, withFileErrors } from "../../io/files.ts";
+import { valuesIn, withoutValues } from "../invalid-file.ts";
 import type { Input } from "../plan.ts";
 import { createdByCluster } from "./exported.ts";
 
@@ -30,6 +31,7 @@ export interface Template {
 }
 
 interface ManifestFile {
+  readonly text: string;
   readonly path: string;
   readonly manifests: readonly Manifest[];
   /** The advice if kubectl rejects one of them. */
@@ -127,13 +129,14 @@ export class Application {
     const manifests = parsed.filter(
       ({ given }) => isMapping(given) && ("kind" in given || "apiVersion" in given),
     );
-    return { path, manifests, remedy };
+    return { path, text, manifests, remedy };
   }
 
   /** `name` is null if the lab needs a copy of the objects. */
-  private addFile({ path, manifests, remedy }: ManifestFile, name: string | null): void {
+  private addFile({ path, text, manifests, remedy }: ManifestFile, name: string | null): void {
     const [problem] = manifests.flatMap((one) => this.add(one, path, name === null) ?? []);
-    if (problem !== undefined) this.doubt("failed", `kubectl rejects ${problem}`, remedy);
+    if (problem !== undefined)
+      this.doubt("failed", `kubectl rejects ${withoutValues(problem, valuesIn(path, text)).text}`, remedy);
     if (name !== null && manifests.length > 0) this.names.push(name);
   }
 

@@ -57,7 +57,7 @@ function guess(name: string, use: string, index: number): string {
   return /Host\w*(?:\(`|:)[^`]*§(?![.-])/.test(use) ? `${word}.example` : word;
 }
 
-const readEnv = (path: string): Dict =>
+export const readEnv = (path: string): Dict =>
   existsSync(path) && statSync(path).isFile() ? parseEnvFile(readText(path)) : {};
 
 function variablesOf(written: Dict, given: Dict): Map<string, string> {

@@ -1,5 +1,5 @@
 /** Plans a lab around a Swarm stack file. */
-import { basename, dirname, relative, resolve, sep } from "node:path";
+import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { stringify } from "yaml";
 import { repositoryOf } from "../../../host/images/images.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
@@ -14,10 +14,11 @@ import { hasReplacedPattern } from "../../allowlist/patterns.ts";
 import { Placeholders } from "../../allowlist/placeholders.ts";
 import { FileError } from "../../failure.ts";
 import { withFileErrors } from "../../io/files.ts";
+import { valuesIn, withoutValues } from "../invalid-file.ts";
 import { type Input, type LabPlan, nodeAddress, type Section, sh } from "../plan.ts";
 import { oneLine } from "../render.ts";
 import { declareImages } from "./images.ts";
-import { loadStack, type Service, type Stack } from "./load.ts";
+import { loadStack, readEnv, type Service, type Stack } from "./load.ts";
 import { overridesOf } from "./overrides.ts";
 import { place } from "./placement.ts";
 import { requestsTo } from "./requests.ts";
@@ -244,6 +245,16 @@ export function readStack(input: Input): LabPlan | null {
   try {
     return withFileErrors(path, () => planStack(input, loadStack(path, text)));
   } catch (error) {
-    throw error instanceof UsageError ? new FileError(`${path}: ${error.message.trim()}`) : error;
+    if (!(error instanceof UsageError)) throw error;
+    const envFile = join(dirname(path), ".env");
+    const variables = Object.entries(readEnv(envFile)).map(([name, value]) => ({
+      place: `${path}, with ${name} of ${envFile}`,
+      value: String(value),
+    }));
+    const { text: reason, place = path } = withoutValues(error.message.trim(), [
+      ...valuesIn(path, text),
+      ...variables,
+    ]);
+    throw new FileError(`${place}: ${reason}`);
   }
 }
