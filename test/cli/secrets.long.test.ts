@@ -1,16 +1,32 @@
-/** Searches generated labs, reports, JSON and sites for planted secrets, and checks that the results stay the same. */
-import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+/**
+ * Plants a value in each kind of input, and searches every kind of output for it. An option that names a file fails
+ * the first test until `RUNS` uses it, or `INPUTS` lists it.
+ */
+import { createHash } from "node:crypto";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
+import { buildProgram } from "../../src/cli/commands/index.ts";
 import { readLabFile } from "../../src/cli/io/files.ts";
 import { ownLab } from "../../src/cli/web/own-lab.ts";
 import { resultDocument } from "../../src/lab/file/result-document.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { ReportBuilder } from "../../src/report/report.ts";
+import { loadSource } from "../../src/web/worker/lab-source.ts";
+import { requires } from "../support/requires.ts";
 import { labFile } from "../web/labs.ts";
 import { runLabFrom } from "./new-lab.ts";
 import { leaksIn, MANIFESTS, planted, STACK } from "./planted.ts";
-import { tempDirectory } from "./program.ts";
+import { KEYS, keysIn, TUNNELS } from "./planted-keys.ts";
+import { meshwire, tempDirectory } from "./program.ts";
 
 const root = tempDirectory();
 
@@ -22,6 +38,160 @@ function saved(files: Record<string, string>): string {
   }
   return directory;
 }
+
+const [FROM, SERVER] = [["--from", "a"], "10.9.0.2:80"];
+const CAPTURE = "out/run/run/all.pcapng";
+const words = (line: string): string[] => line.split(" ");
+
+/** The arguments of each run, and its standard input. Every run writes below `out`. */
+const RUNS: readonly { readonly args: readonly string[]; readonly input?: string }[] = [
+  { args: words("run lab.md --captures out/run --report out/run.html --json out/run.json") },
+  { args: [...words(`check lab.md --to ${SERVER} --json out/check.json`), ...FROM] },
+  {
+    args: [...words("trace lab.md -v --json out/trace.json"), ...FROM, "wg showconf wg0; ping -c 1 10.9.0.2"],
+  },
+  { args: [...words("explain lab.md --json out/explain.json"), ...FROM, "ping -c 1 10.5.0.7"] },
+  { args: [...words("reach lab.md --ports 80 --json out/reach.json"), ...FROM] },
+  { args: [...words("diff lab.md lab.md --ports 80 --json out/diff.json"), ...FROM] },
+  {
+    args: [
+      ...words(
+        `load lab.md http://${SERVER} --duration 1s --captures out/load --report out/load.html --json out/load.json`,
+      ),
+      ...FROM,
+    ],
+  },
+  {
+    args: [
+      ...words(
+        `bench lab.md --to ${SERVER} --set seed=1,2 --jobs 1 --report out/bench.html --json out/bench.json`,
+      ),
+      ...FROM,
+    ],
+  },
+  { args: words("sweep lab.md --set count=1,2 --jobs 1 --out out/sweep --junit out/junit.xml") },
+  { args: words("sweep lab.md --set count=1,2 --jobs 1 --bisect count --json out/bisect.json") },
+  {
+    args: words(
+      `stitch ${CAPTURE} --pcapng out/stitch.pcapng --report out/stitch.html --json out/stitch.json`,
+    ),
+  },
+  { args: words(`pcap ${CAPTURE}`) },
+  {
+    args: words("shell lab.md --stream out/shell.pcapng --captures out/shell"),
+    input:
+      "@lab capture start one\n@a cat wg0.conf; wg show all dump; ip xfrm state; ping -c 1 10.5.0.5\n@lab capture stop\n",
+  },
+  {
+    args: [
+      ...words("live lab.md --stream out/live.pcapng --forward 0:10.9.0.2:80"),
+      ...FROM,
+      "--",
+      process.execPath,
+      "-v",
+    ],
+  },
+  { args: words("web lab.md --export out/site") },
+  { args: words("new out/new.md --from app/stack.yml") },
+];
+/** The options whose files are only read. */
+const INPUTS = [
+  "new --from",
+  "stitch --dumps",
+  "bench --baseline",
+  "sweep --expect",
+  "web --whole",
+  "extcap --lab",
+];
+/** These pass a stream or a result of the runs above to another program. `collect` reads no file of the user. */
+const RELAYS = ["wireshark", "worker", "extcap", "extcap --fifo", "collect"];
+
+test("every command, and every option that names an output, is in a run", () => {
+  const used = RUNS.flatMap(({ args }) => [args[0], ...args.map((word) => `${args[0]} ${word}`)]);
+  const offered = buildProgram().commands.flatMap((command) => [
+    command.name(),
+    ...command.options
+      .filter(({ flags }) => /[<[](?:file|dir|path)/.test(flags))
+      .map(({ long }) => `${command.name()} ${long}`),
+  ]);
+  expect(offered.filter((one) => ![...used, ...INPUTS, ...RELAYS].includes(one))).toEqual([]);
+});
+
+describe("a lab with the user's keys", () => {
+  const app = Object.entries(STACK).map(([name, text]) => [`app/${name}`, text]);
+  let directory = "";
+  let printed: string[] = [];
+  beforeAll(() => {
+    directory = saved({ ...TUNNELS, ...Object.fromEntries(app), "out/.keep": "" });
+    printed = RUNS.map(({ args, input }) => {
+      const { status, stdout, stderr } = meshwire(directory, args, input);
+      expect(status, `${args.join(" ")}\n${stdout}${stderr}`).toBeLessThan(args[0] === "run" ? 1 : 3);
+      return stdout + stderr;
+    });
+  }, 120_000);
+
+  test("no output holds a planted value", () => {
+    expect(keysIn(Buffer.from(Object.values(TUNNELS).join("\n")))).toEqual(Object.keys(KEYS));
+    const named = RUNS.flatMap(({ args }) => args.filter((word) => word.startsWith("out/")));
+    expect(named.filter((path) => !existsSync(join(directory, path)))).toEqual([]);
+    const files = readdirSync(join(directory, "out"), { recursive: true, encoding: "utf8" })
+      .map((name) => join(directory, "out", name))
+      .filter((path) => statSync(path).isFile());
+    const outputs = [
+      ...files.map((path) => [path, readFileSync(path)] as const),
+      ...printed.map((text, i) => [RUNS[i].args[0], Buffer.from(text)] as const),
+    ];
+    const leaks = outputs.flatMap(([name, bytes]) =>
+      [...keysIn(bytes), ...leaksIn(bytes.toString("latin1"))].map((one) => `${name}: ${one}`),
+    );
+    expect(leaks).toEqual([]);
+  });
+
+  test("its site passes, and its share link holds no key", () => {
+    const { work } = ownLab(join(directory, "lab.md"), () => {});
+    expect(keysIn(Buffer.from(JSON.stringify(work)))).toEqual([]);
+    const run = new LabFileRun(loadSource(work), { traces: false, recordRun: false });
+    run.run();
+    expect(run.results.filter(({ ok }) => ok === false).map(({ diff }) => diff)).toEqual([]);
+  });
+
+  test("Wireshark decrypts its capture", requires("tshark"), () => {
+    const decrypted = (filter: string): string =>
+      meshwire(directory, ["wireshark", "--tshark", CAPTURE, "--", "-Y", filter]).stdout;
+    expect(decrypted("wg && icmp")).toContain("Echo (ping) reply");
+    expect(decrypted("esp && icmp")).toContain("Echo (ping) reply");
+  });
+
+  test("--update keeps the keys of the lab file", () => {
+    const changed = saved({
+      ...TUNNELS,
+      "lab.md": TUNNELS["lab.md"].replace("\n1 received", "\n7 received"),
+    });
+    meshwire(changed, ["run", "lab.md", "--update"]);
+    expect(readFileSync(join(changed, "lab.md"), "utf8")).toBe(TUNNELS["lab.md"]);
+  });
+});
+
+test("a key stays if the expected output depends on its characters", () => {
+  const key = KEYS.commandLine.toString("base64");
+  const digest = createHash("md5").update(`${key}\n`).digest("hex");
+  for (const check of [`cut -c 1-8 wg.key\n${key.slice(0, 8)}`, `md5sum < wg.key\n${digest}  -`]) {
+    const lab = join(saved({ "wg.key": `${key}\n`, "lab.md": labFile("", `a$ ${check}`) }), "lab.md");
+    const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
+    expect(run.runNext().ok).toBe(true);
+    expect(keysIn(Buffer.from(JSON.stringify(ownLab(lab, () => {}))))).toEqual([]);
+  }
+});
+
+test.each([
+  "services:\n  a: { image: a, environment: [A=§$ b] }",
+  "services:\n  a: { image: a, environment: { A: *§ } }",
+  "kind: Service\nspec: { ports: [{ port: 1, protocol: § }] }\napiVersion: v1\nmetadata: { name: a }",
+])("the error about %j gives the line, and not the value", (text) => {
+  const directory = saved(planted({ "a.yml": text }));
+  const create = () => runLabFrom(join(directory, "lab.md"), join(directory, "a.yml"));
+  expect(create).toThrow(/^(?!.*zq9x).*a\.yml:2: /s);
+});
 
 function reportAndJson(lab: string): string {
   const run = new LabFileRun(readLabFile(lab, null), { traces: true, recordRun: false });

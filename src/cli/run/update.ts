@@ -25,5 +25,6 @@ export function updateLabFile(run: LabFileRun, parameters: ParameterValues, term
     if (!(error instanceof ScenarioError)) throw error;
     throw new FileError(`${file} was not updated, because it would then have this error:\n${error.message}`);
   }
-  writeLabFile(file, source.withLines([]), text);
+  const { secrets } = run.loaded;
+  writeLabFile(file, secrets.labText, secrets.restore(text));
 }

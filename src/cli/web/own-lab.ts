@@ -4,6 +4,7 @@ import { basename, posix } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import { loadLabFile } from "../../lab/file/run.ts";
+import { LabSecrets } from "../../lab/file/secrets.ts";
 import { SysError, UsageError } from "../../util/errors.ts";
 import { plainText } from "../../util/plain-text.ts";
 import type { GalleryLab } from "../../web/site.ts";
@@ -23,7 +24,7 @@ const STACK_FILE = /\.ya?ml$/;
 const PASSES_FILES = /(?<![\w/-])(?:docker|kubectl) +[a-z-]|(?:\$\(|`) *(?:cat\b|<)/;
 
 export interface OwnLab extends GalleryLab {
-  /** The files in which placeholders replace values. */
+  /** The files in which placeholders or substitute keys replace values. */
   readonly redacted: readonly string[];
 }
 
@@ -114,12 +115,18 @@ export function ownLab(file: string, warn: (text: string) => void, whole: readon
   const unknown = chosen.find((one) => !files.has(one));
   if (unknown !== undefined)
     throw new UsageError(`--whole: the lab uses no file ${unknown}; give a path relative to ${file}`, 2);
+  const [siteText, ...contents] = LabSecrets.standalone([text, ...files.values()]);
   const source = withholdSecrets(
-    { name, text, files: Object.fromEntries(files) },
+    {
+      name,
+      text: siteText,
+      files: Object.fromEntries([...files.keys()].map((one, i) => [one, contents[i]])),
+    },
     { ...use, whole: new Set([...use.whole, ...chosen]) },
     warn,
   );
   const redacted = Object.keys(source.files).filter((one) => source.files[one] !== files.get(one));
+  if (siteText !== text) redacted.unshift(name);
   const work = newWork(source, use.commands.length);
   // Work that the browser has stored must not hide a change to the files.
   const hash = createHash("sha256").update(JSON.stringify(work)).digest("hex").slice(0, 8);

@@ -19,11 +19,11 @@ export interface WebOptions {
 }
 
 function contentsText({ work, redacted }: OwnLab): string {
-  const unchanged = Object.keys(work.files).filter((name) => !redacted.includes(name));
-  const lines = [`The site includes ${[work.name, ...unchanged].join(", ")} as written.`];
+  const unchanged = [work.name, ...Object.keys(work.files)].filter((name) => !redacted.includes(name));
+  const lines = unchanged.length === 0 ? [] : [`The site includes ${unchanged.join(", ")} as written.`];
   if (redacted.length > 0)
     lines.push(
-      `It includes ${redacted.join(", ")} with placeholders for the values that packets do not need.`,
+      `${lines.length === 0 ? "The site" : "It"} includes ${redacted.join(", ")} with placeholders for keys, and for the values that packets do not need.`,
     );
   lines.push("Every visitor can read these files. The Share button shows their text.");
   return lines.map((line) => `${wrap(line)}\n`).join("");

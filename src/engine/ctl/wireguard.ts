@@ -4,7 +4,9 @@ import { SysError } from "../../util/errors.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { AllowedIp } from "../drivers/wireguard/allowed-ips.ts";
 import { type WgDevice, wgOf } from "../drivers/wireguard/device.ts";
+import { clampKey } from "../drivers/wireguard/noise.ts";
 import { WgPeer } from "../drivers/wireguard/peer.ts";
+import type { KeyRing } from "../sim/key-ring.ts";
 import type { IpFamily } from "../wire/ip-address.ts";
 
 export interface WgPeerChange {
@@ -35,6 +37,8 @@ export interface WgChange {
   /** Whether to remove all existing peers first. */
   readonly replacesPeers?: boolean;
   readonly peers?: readonly WgPeerChange[];
+  /** Whether a command supplies the keys, which may then be the user's own. Otherwise the lab generated them. */
+  readonly hasGivenKeys?: boolean;
 }
 
 /** Returns a device's WireGuard state. Throws EOPNOTSUPP for another device kind. */
@@ -54,6 +58,7 @@ export function wgSet(dev: NetDevice, change: WgChange): void {
   const wg = wgGet(dev);
   const { kernel } = dev.ns;
   kernel.invalidateFlows();
+  if (change.hasGivenKeys !== true) addGeneratedKeys(kernel.sim.keys, change);
   kernel.enter();
   try {
     if (change.fwmark !== undefined) {
@@ -66,6 +71,8 @@ export function wgSet(dev: NetDevice, change: WgChange): void {
       const hadKey = wg.identity !== null;
       wg.setPrivateKey(change.privateKey);
       const { identity } = wg;
+      if (identity !== null && kernel.sim.keys.isGenerated(identity.privateKey))
+        kernel.sim.keys.addGenerated(identity.publicKey);
       const self = identity === null ? undefined : find(wg, identity.publicKey);
       if (self !== undefined) remove(self);
       if (!hadKey && identity !== null && dev.isUp) wg.startPeers();
@@ -73,6 +80,14 @@ export function wgSet(dev: NetDevice, change: WgChange): void {
     for (const peer of change.peers ?? []) setPeer(wg, peer);
   } finally {
     kernel.leave();
+  }
+}
+
+function addGeneratedKeys(ring: KeyRing, { privateKey, peers = [] }: WgChange): void {
+  if (privateKey !== undefined) ring.addGenerated(clampKey(privateKey));
+  for (const { publicKey, presharedKey } of peers) {
+    ring.addGenerated(publicKey);
+    if (presharedKey !== undefined) ring.addGenerated(presharedKey);
   }
 }
 

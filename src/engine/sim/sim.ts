@@ -4,6 +4,7 @@
  * the clock.
  */
 import { assert } from "../../util/assert.ts";
+import { KeyRing } from "./key-ring.ts";
 
 export const US = 1_000;
 export const MS = 1_000_000;
@@ -121,6 +122,8 @@ const MAX_BATCH = 64;
 export class Sim {
   /** The current virtual time, in ns since the start. */
   now = 0;
+  /** The WireGuard and IPsec keys of all machines. */
+  readonly keys = new KeyRing();
   /** The heap of event times, padded with Infinity so that comparisons need no bounds check. */
   private times = new Float64Array(INITIAL + ARITY).fill(Number.POSITIVE_INFINITY);
   /**

@@ -201,7 +201,7 @@ export class MergedWriter {
   /** Notes what a reader needs to look inside a tunnel. */
   private noteTunnel({ type, port, esp, keys }: Tunnel): void {
     if (type === "vxlan") this.vxlanPorts.add(port);
-    if (esp !== undefined) this.associations.add(esp.state.spec);
+    if (esp !== undefined && esp.state.spec.isKeySecret !== true) this.associations.add(esp.state.spec);
     if (type === "wireguard") this.missesHandshake = (this.missesHandshake ?? true) && keys === undefined;
     if (keys !== undefined) this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
   }

@@ -32,6 +32,10 @@ export interface XfrmStateSpec {
   readonly algorithm: string;
   /** The AES key, followed by 4 bytes of salt. */
   readonly key: Uint8Array;
+  /** The key as a command gave it, which listings show. `key` may be its substitute. */
+  readonly givenKey?: Uint8Array;
+  /** Whether `key` is the user's own, which no capture may hold. */
+  readonly isKeySecret?: boolean;
   /** The length of the integrity check value in bits: 64, 96 or 128. */
   readonly icvBits: number;
   readonly limits: XfrmLimits;

@@ -30,6 +30,7 @@ import { type LabFile, type LabFileCommand, parseLabFile } from "./parse.ts";
 import { expectedPlaceholders, placeholderDoubts } from "./placeholder-responses.ts";
 import { commandAfterUnknownPrompt } from "./prompt.ts";
 import { resolvePrompts } from "./prompt-machine.ts";
+import { LabSecrets } from "./secrets.ts";
 import { SourceText } from "./source-text.ts";
 import { describeTypography } from "./typography.ts";
 
@@ -42,6 +43,8 @@ export interface LoadedLabFile {
   /** The pasted commands that failed validation, with their errors. */
   readonly invalid: ReadonlyMap<LabFileCommand, ScenarioError>;
   readonly readAdjacent: FileReader;
+  /** The keys that substitutes replace in the lab file and in the files that it reads. */
+  readonly secrets: LabSecrets;
   /** The delay between commands. */
   readonly paceNs: number;
   /** The doubts that the front matter declares. */
@@ -64,12 +67,17 @@ export function loadLabFile(
   readAdjacent: FileReader = readFile,
   overrides: ParameterValues = {},
 ): LoadedLabFile {
-  const source = new SourceText(file, text);
+  const secrets = new LabSecrets(text);
+  const source = new SourceText(file, secrets.replacedLabText);
+  const given = Object.entries(overrides).map(([name, value]) => [
+    name,
+    typeof value === "string" ? secrets.replace(value) : value,
+  ]);
   const written = parseLabFile(source);
-  const frontMatter = parseFrontMatter(source, ...written.frontMatter, overrides);
+  const frontMatter = parseFrontMatter(source, ...written.frontMatter, Object.fromEntries(given));
   const { data, locations: places } = frontMatter;
   const parsed = applyParameters(written, frontMatter);
-  const dumps = (name: string) => parsed.files.get(name) ?? plain(readFile(name));
+  const dumps = (name: string) => parsed.files.get(name) ?? plain(secrets.reader(readFile)(name));
   const spec = labSpec(data, places, seed, dumps);
   const { commands, skipped } = resolvePrompts(parsed, promptNames(data, places));
   const labFile = { ...parsed, commands };
@@ -80,7 +88,8 @@ export function loadLabFile(
     locations: places,
     skipped,
     invalid,
-    readAdjacent,
+    readAdjacent: secrets.reader(readAdjacent),
+    secrets,
     paceNs: paceOf(data, places),
     undecided: (data.undecided ?? []).map((doubt) => ({ kind: "skipped", ...doubt })),
     declarations: frontMatter.declarations,
@@ -167,6 +176,7 @@ export class LabFileRun {
     this.bindings = loaded.parameters;
     this.doubts = [...loaded.undecided];
     this.live = build(loaded, options);
+    this.live.lab.sim.keys.substitutes = loaded.secrets.substitutes;
     this.live.lab.notes.failSteps(loaded.undecided);
     this.live.lab.notes.failSteps(loaded.skipped.map((line) => skippedBlockDoubt(labFile.source.file, line)));
     this.transcripts = this.live.lab.orchestrators.all.flatMap(({ transcript }) => transcript ?? []);

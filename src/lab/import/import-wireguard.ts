@@ -4,12 +4,10 @@
  * preshared keys.
  */
 
-import { blake2s } from "@noble/hashes/blake2.js";
 import { type WgPeerChange, wgGet, wgSet } from "../../engine/ctl/wireguard.ts";
-import { clampKey, publicKeyOf } from "../../engine/drivers/wireguard/noise.ts";
+import { substituteIdentity } from "../../engine/drivers/wireguard/wire-keys.ts";
 import { type IpFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { UsageError } from "../../util/errors.ts";
-import { utf8Encode } from "../../util/utf8.ts";
 import { type ImportedNs, lineOf } from "./imported-ns.ts";
 import { rows } from "./names.ts";
 import type { Problems } from "./problems.ts";
@@ -23,8 +21,8 @@ export interface Keepalive {
   isConnected(): boolean;
 }
 
-const privateKeyFor = (realPublicKey: string): Uint8Array => clampKey(blake2s(utf8Encode(realPublicKey)));
-export const substituteKey = (realPublicKey: string): Uint8Array => publicKeyOf(privateKeyFor(realPublicKey));
+export const substituteKey = (realPublicKey: string): Uint8Array =>
+  substituteIdentity(realPublicKey).publicKey;
 
 /** Returns the rows of `wg show DEVICE FIELD`. */
 const fieldOf = ({ dump }: ImportedNs, device: string, field: string): string[][] =>
@@ -89,7 +87,7 @@ function importDevice(at: ImportedNs, name: string, problems: Problems): Keepali
     return { publicKey, endpoint, allowedIps, keepaliveSec: endpoint === undefined ? keepaliveSec : 0 };
   });
   wgSet(dev, {
-    privateKey: ownKey === "(none)" ? undefined : privateKeyFor(ownKey),
+    privateKey: ownKey === "(none)" ? undefined : substituteIdentity(ownKey).privateKey,
     port: numberOf(settingOf(at, name, "listen-port")),
     fwmark: numberOf(settingOf(at, name, "fwmark"), 0xffffffff) | 0,
     peers,

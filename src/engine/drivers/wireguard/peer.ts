@@ -38,6 +38,7 @@ import {
   sharedSecret,
 } from "./noise.ts";
 import { type Endpoint, sendTo } from "./socket.ts";
+import { keysForCaptures, wireIdentity, wirePeerKeys } from "./wire-keys.ts";
 
 /** The granularity of initiation timestamps in ns. It is coarse so that they leak no timing (tai64n_now). */
 const TIMESTAMP_GRAIN = 1 << 24;
@@ -85,6 +86,11 @@ export class WgPeer {
     this.newHandshake = this.timer(() => this.initiate());
     this.zeroKeys = this.timer(() => this.forgetKeys());
     this.persistentKeepalive = this.timer(() => this.sendKeepalive());
+  }
+
+  /** Returns the keys for a handshake. The device must have a private key. */
+  wireKeys(): PeerKeys {
+    return wirePeerKeys(this.wg.sim.keys, this.wg.identity!, this.keys);
   }
 
   setPresharedKey(presharedKey: Uint8Array): void {
@@ -165,14 +171,15 @@ export class WgPeer {
     const index = wg.newIndex(this);
     const ephemeral = wg.randomKey();
     wg.sim.extraWork += HANDSHAKE_WORK;
-    const created = createInitiation(wg.identity, this.keys, ephemeral, index, timestampAt(now));
+    const [own, peer] = [wireIdentity(wg.sim.keys, wg.identity), this.wireKeys()];
+    const created = createInitiation(own, peer, ephemeral, index, timestampAt(now));
     if (created === null) {
       wg.byIndex.delete(index);
       return;
     }
     this.clearPending();
     this.handshake = { pending: created.pending, index };
-    this.sendHandshake(created.message, { own: wg.identity, peer: this.keys, ephemeral });
+    this.sendHandshake(created.message, keysForCaptures(wg.sim.keys, { own, peer, ephemeral }));
     this.arm(this.retransmitHandshake, REKEY_TIMEOUT_NS + this.jitter());
   }
 
@@ -181,7 +188,7 @@ export class WgPeer {
     const { wg } = this;
     this.lastSentHandshakeNs = wg.sim.now;
     const index = wg.newIndex(this);
-    const created = createResponse(this.keys, handshake, wg.randomKey(), index);
+    const created = createResponse(this.wireKeys(), handshake, wg.randomKey(), index);
     if (created === null) {
       wg.byIndex.delete(index);
       return;
@@ -194,7 +201,12 @@ export class WgPeer {
   handleResponse(message: Uint8Array, index: number): boolean {
     const { wg, handshake } = this;
     if (handshake?.index !== index || wg.identity === null) return false;
-    const keys = consumeResponse(wg.identity, this.keys, handshake.pending, message);
+    const keys = consumeResponse(
+      wireIdentity(wg.sim.keys, wg.identity),
+      this.wireKeys(),
+      handshake.pending,
+      message,
+    );
     if (keys === null) return false;
     this.handshake = null;
     this.beginSession(keys, index, true);

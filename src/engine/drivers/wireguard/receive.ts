@@ -32,6 +32,7 @@ import {
 } from "./messages.ts";
 import { consumeInitiation, hasValidMac } from "./noise.ts";
 import type { WgPeer } from "./peer.ts";
+import { wireIdentity, wirePublicKey } from "./wire-keys.ts";
 
 /** The socket's encap_rcv handler. Always consumes the packet. */
 export function wgReceive(sk: UdpSock, skb: Skb): boolean {
@@ -64,7 +65,7 @@ function receiveReplayed(skb: Skb, sk: UdpSock): void {
 function receiveHandshake(wg: WgDevice, skb: Skb, off: number, isInitiation: boolean): boolean {
   const { identity } = wg;
   const message = skb.bytes.slice(off, skb.tail);
-  if (identity === null || !hasValidMac(message, identity.publicKey)) return false;
+  if (identity === null || !hasValidMac(message, wireIdentity(wg.sim.keys, identity).publicKey)) return false;
   const peer = isInitiation ? handleInitiation(wg, skb, message) : handleResponse(wg, skb, message);
   if (peer === null) return false;
   countRx(wg.dev, message.length);
@@ -74,11 +75,16 @@ function receiveHandshake(wg: WgDevice, skb: Skb, off: number, isInitiation: boo
 }
 
 function handleInitiation(wg: WgDevice, skb: Skb, message: Uint8Array): WgPeer | null {
-  const found = consumeInitiation(wg.identity!, message, (publicKey) =>
-    wg.peers.find(({ keys }) => keys.publicKey.every((byte, i) => byte === publicKey[i])),
-  );
+  const ring = wg.sim.keys;
+  const found = consumeInitiation(wireIdentity(ring, wg.identity!), message, (publicKey) => {
+    const sender = wg.peers.find(({ keys }) =>
+      wirePublicKey(ring, keys.publicKey).every((byte, i) => byte === publicKey[i]),
+    );
+    return sender && { sender, keys: sender.wireKeys() };
+  });
   if (found === null) return null;
-  const { peer, timestamp, pending } = found;
+  const { timestamp, pending } = found;
+  const peer = found.peer.sender;
   const { now } = wg.sim;
   const isNew = compare(timestamp, peer.latestTimestamp) > 0;
   if (!isNew || now - peer.lastInitiationNs < INITIATION_PAUSE_NS) return null;

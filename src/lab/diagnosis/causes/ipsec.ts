@@ -96,7 +96,7 @@ function policyFault({ lab, ns, machine, packet, journey }: Failure): Fault | nu
 }
 
 const stateText = (state: XfrmStateSpec) =>
-  `${tunnelText(state)} spi 0x${(state.spi >>> 0).toString(16)} mode tunnel aead '${state.algorithm}' 0x${hex(state.key)} ${state.icvBits}`;
+  `${tunnelText(state)} spi 0x${(state.spi >>> 0).toString(16)} mode tunnel aead '${state.algorithm}' 0x${hex(state.givenKey ?? state.key)} ${state.icvBits}`;
 
 /** Finds that the machine lacks the state that the other end of the tunnel has for this direction. */
 function stateFault({ lab, machine, journey }: Failure): Fault | null {

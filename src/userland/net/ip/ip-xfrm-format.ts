@@ -140,7 +140,7 @@ export function stateText(x: XfrmState, ns: NetNs, stats: boolean): string {
   text += `\treplay-window ${spec.replayWindow} `;
   if (stats) text += `seq 0x${String(spec.seq >>> 0).padStart(8, "0")} `;
   text += `${flagText(spec.flags, stats)}\n${markText(spec.mark)}`;
-  text += `\taead ${spec.algorithm} 0x${keyText(spec.key)}${stats ? ` (${spec.key.length * 8} bits)` : ""} ${spec.icvBits}\n`;
+  text += `\taead ${spec.algorithm} 0x${keyText(ns.kernel.sim.keys.substitutes.shown(spec.givenKey ?? spec.key))}${stats ? ` (${spec.key.length * 8} bits)` : ""} ${spec.icvBits}\n`;
   if (ns.kernel.reportsXfrmLastUse && x.current.useTime !== 0)
     text += `\tlastused ${timeText(realSeconds(x.lastUsedNs))}\n`;
   const [seq, oseq] = [x.replaySeq, x.replayOseq].map((number) => `0x${(number >>> 0).toString(16)}`);

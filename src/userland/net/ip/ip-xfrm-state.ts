@@ -93,6 +93,8 @@ function parseState(reader: InetReader, context: ToolContext): XfrmStateSpec {
   const { saddr = 0, daddr = 0, spi = 0 } = id;
   const { algorithm = "", key, icvBits = 0, reqid = 0, mark = ANY_MARK, sel = ANY_SELECTOR } = partial;
   const { flags = 0, seq = 0, replayWindow = 0, limits = NO_LIMITS } = partial;
+  const ring = context.ns.kernel.sim.keys;
+  const original = ring.substitutes.original(key);
   return {
     ...partial,
     saddr,
@@ -105,7 +107,9 @@ function parseState(reader: InetReader, context: ToolContext): XfrmStateSpec {
     seq,
     replayWindow,
     algorithm,
-    key,
+    key: ring.onWire(original),
+    givenKey: key,
+    isKeySecret: ring.hasRealPeers && !ring.isGenerated(original),
     icvBits,
     limits,
   };

@@ -19,6 +19,8 @@ const ipsText = (peer: WgPeer, separator: string): string =>
     .map(({ addr, bits, family }) => `${formatIp(addr, family)}/${bits}`)
     .join(separator) || NONE;
 
+const shownKey = ({ sim }: WgDevice, key: Uint8Array): string => keyText(sim.keys.substitutes.shown(key));
+
 const hasPresharedKey = ({ keys }: WgPeer): boolean => keys.presharedKey.some((byte) => byte !== 0);
 
 const markText = (mark: number): string => (mark === 0 ? "off" : `0x${(mark >>> 0).toString(16)}`);
@@ -33,11 +35,11 @@ export function deviceText(wg: WgDevice): string {
   const { identity, port, fwmark, peers, sim } = wg;
   const lines = [`interface: ${wg.dev.name}`];
   if (identity !== null)
-    lines.push(`  public key: ${keyText(identity.publicKey)}`, `  private key: ${HIDDEN}`);
+    lines.push(`  public key: ${shownKey(wg, identity.publicKey)}`, `  private key: ${HIDDEN}`);
   if (port !== 0) lines.push(`  listening port: ${port}`);
   if (fwmark !== 0) lines.push(`  fwmark: ${markText(fwmark)}`);
   for (const peer of [...peers].sort(byHandshake)) {
-    lines.push("", `peer: ${keyText(peer.keys.publicKey)}`);
+    lines.push("", `peer: ${shownKey(peer.wg, peer.keys.publicKey)}`);
     if (hasPresharedKey(peer)) lines.push(`  preshared key: ${HIDDEN}`);
     if (peer.endpoint.addr !== 0) lines.push(`  endpoint: ${endpointText(peer)}`);
     lines.push(`  allowed ips: ${ipsText(peer, ", ")}`);
@@ -89,12 +91,12 @@ const PEER_PROPERTIES: Readonly<Record<string, (peer: WgPeer) => string>> = {
   "latest-handshakes": (peer) => String(handshakeSeconds(peer)),
   transfer: ({ rxBytes, txBytes }) => `${rxBytes}\t${txBytes}`,
   "persistent-keepalive": ({ keepaliveSec }) => (keepaliveSec === 0 ? "off" : String(keepaliveSec)),
-  "preshared-keys": (peer) => (hasPresharedKey(peer) ? keyText(peer.keys.presharedKey) : NONE),
+  "preshared-keys": (peer) => (hasPresharedKey(peer) ? shownKey(peer.wg, peer.keys.presharedKey) : NONE),
 };
 
 const DEVICE_PROPERTIES: Readonly<Record<string, (wg: WgDevice) => string>> = {
-  "public-key": ({ identity }) => (identity === null ? NONE : keyText(identity.publicKey)),
-  "private-key": ({ identity }) => (identity === null ? NONE : keyText(identity.privateKey)),
+  "public-key": (wg) => (wg.identity === null ? NONE : shownKey(wg, wg.identity.publicKey)),
+  "private-key": (wg) => (wg.identity === null ? NONE : shownKey(wg, wg.identity.privateKey)),
   "listen-port": ({ port }) => String(port),
   fwmark: ({ fwmark }) => markText(fwmark),
 };
@@ -110,8 +112,10 @@ export const PROPERTY_NAMES: readonly string[] = [
 export function propertyLines(wg: WgDevice, name: string): string[] | null {
   if (Object.hasOwn(DEVICE_PROPERTIES, name)) return [DEVICE_PROPERTIES[name](wg)];
   if (Object.hasOwn(PEER_PROPERTIES, name))
-    return wg.peers.map((peer) => `${keyText(peer.keys.publicKey)}\t${PEER_PROPERTIES[name](peer)}`);
-  if (name === "peers") return wg.peers.map(({ keys }) => keyText(keys.publicKey));
+    return wg.peers.map(
+      (peer) => `${shownKey(peer.wg, peer.keys.publicKey)}\t${PEER_PROPERTIES[name](peer)}`,
+    );
+  if (name === "peers") return wg.peers.map(({ keys }) => shownKey(wg, keys.publicKey));
   if (name !== "dump") return null;
   const device = ["private-key", "public-key", "listen-port", "fwmark"].map((key) =>
     DEVICE_PROPERTIES[key](wg),
@@ -129,17 +133,18 @@ function dumpLine(peer: WgPeer): string {
     "persistent-keepalive",
   ];
   const values = columns.map((name) => (name === "" ? ipsText(peer, ",") : PEER_PROPERTIES[name](peer)));
-  return [keyText(peer.keys.publicKey), ...values].join("\t");
+  return [shownKey(peer.wg, peer.keys.publicKey), ...values].join("\t");
 }
 
-export function configText({ identity, port, fwmark, peers }: WgDevice): string {
+export function configText(wg: WgDevice): string {
+  const { identity, port, fwmark, peers } = wg;
   const lines = ["[Interface]"];
   if (port !== 0) lines.push(`ListenPort = ${port}`);
   if (fwmark !== 0) lines.push(`FwMark = ${markText(fwmark)}`);
-  if (identity !== null) lines.push(`PrivateKey = ${keyText(identity.privateKey)}`);
+  if (identity !== null) lines.push(`PrivateKey = ${shownKey(wg, identity.privateKey)}`);
   for (const peer of peers) {
-    lines.push("", "[Peer]", `PublicKey = ${keyText(peer.keys.publicKey)}`);
-    if (hasPresharedKey(peer)) lines.push(`PresharedKey = ${keyText(peer.keys.presharedKey)}`);
+    lines.push("", "[Peer]", `PublicKey = ${shownKey(peer.wg, peer.keys.publicKey)}`);
+    if (hasPresharedKey(peer)) lines.push(`PresharedKey = ${shownKey(peer.wg, peer.keys.presharedKey)}`);
     if (wgAllowedIps(peer).length > 0) lines.push(`AllowedIPs = ${ipsText(peer, ", ")}`);
     if (peer.endpoint.addr !== 0) lines.push(`Endpoint = ${endpointText(peer)}`);
     if (peer.keepaliveSec > 0) lines.push(`PersistentKeepalive = ${peer.keepaliveSec}`);

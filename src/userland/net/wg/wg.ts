@@ -66,10 +66,25 @@ function showconf([name, ...more]: readonly string[], context: ToolContext): Too
   return output(configText(deviceNamed(name, context, "access")));
 }
 
+/** The lab's text has substitutes, and a device needs the keys that they stand for. */
+function withOriginalKeys(change: WgChange, { ns }: ToolContext): WgChange {
+  const { substitutes } = ns.kernel.sim.keys;
+  return {
+    ...change,
+    hasGivenKeys: true,
+    privateKey: change.privateKey && substitutes.original(change.privateKey),
+    peers: change.peers?.map((peer) => ({
+      ...peer,
+      publicKey: substitutes.original(peer.publicKey),
+      presharedKey: peer.presharedKey && substitutes.original(peer.presharedKey),
+    })),
+  };
+}
+
 function* set([name, ...args]: readonly string[], context: ToolContext, warn: Warn): Coroutine<ToolOutput> {
   if (name === undefined || args.length === 0) throw usage(SET_USAGE);
   const change = yield* parseSetArgs(args, context, warn);
-  wgSet(deviceNamed(name, context, "modify").dev, change);
+  wgSet(deviceNamed(name, context, "modify").dev, withOriginalKeys(change, context));
   return output("");
 }
 
@@ -89,7 +104,7 @@ const fromFile = (verb: "setconf" | "addconf" | "syncconf") =>
     if (text === undefined) throw usage("fopen: No such file or directory");
     let change: WgChange;
     try {
-      change = yield* parseConfigFile(text, verb !== "addconf", context, warn);
+      change = withOriginalKeys(yield* parseConfigFile(text, verb !== "addconf", context, warn), context);
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       throw usage(`${error.message}\nConfiguration parsing error`);
@@ -111,17 +126,24 @@ function randomKey({ ns, process }: ToolContext): Uint8Array {
   return Uint8Array.from({ length: KEY_LEN }, () => prng.below(256));
 }
 
-function pubkey(argv: readonly string[], { stdin }: ToolContext): ToolOutput {
+function pubkey(argv: readonly string[], { stdin, ns }: ToolContext): ToolOutput {
   if (argv.length > 0) throw usage("Usage: wg pubkey");
   const key = decodeKey(stdin.slice(0, 44));
   if (key === null) throw usage("wg: Key is not the correct length or format");
   if (stdin.slice(44).trim() !== "") throw usage(`wg: Trailing characters found after key`);
-  return output(`${keyText(publicKeyOf(clampKey(key)))}\n`);
+  const ring = ns.kernel.sim.keys;
+  const privateKey = clampKey(ring.substitutes.original(key));
+  const publicKey = publicKeyOf(privateKey);
+  if (ring.isGenerated(privateKey)) ring.addGenerated(publicKey);
+  return output(`${keyText(ring.substitutes.shown(publicKey))}\n`);
 }
 
-function generated(name: string, argv: readonly string[], key: Uint8Array): ToolOutput {
+function generated(name: string, argv: readonly string[], key: Uint8Array, { ns }: ToolContext): ToolOutput {
   if (argv.length > 0) throw usage(`Usage: wg ${name}`);
-  return output(`${keyText(key)}\n`);
+  const ring = ns.kernel.sim.keys;
+  ring.addGenerated(key);
+  ring.addGenerated(clampKey(key));
+  return output(`${keyText(ring.substitutes.shown(key))}\n`);
 }
 
 type Command = (
@@ -137,8 +159,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   setconf: fromFile("setconf"),
   addconf: fromFile("addconf"),
   syncconf: fromFile("syncconf"),
-  genkey: (argv, context) => generated("genkey", argv, clampKey(randomKey(context))),
-  genpsk: (argv, context) => generated("genpsk", argv, randomKey(context)),
+  genkey: (argv, context) => generated("genkey", argv, clampKey(randomKey(context)), context),
+  genpsk: (argv, context) => generated("genpsk", argv, randomKey(context), context),
   pubkey,
 };
 

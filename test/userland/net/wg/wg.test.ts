@@ -94,12 +94,13 @@ test("active tunnels rekey, and replies follow a roaming peer", () => {
   expect(lab.shell("b", "ping -c 1 -q 10.9.0.1").stdout).toContain("1 received");
 });
 
-test("a merged capture contains the handshake keys", () => {
+test("a merged capture has substitutes for typed keys", () => {
   const lab = connectedLab();
   const capture = lab.startCapture("ping");
   lab.shell("a", "ping -c 1 10.9.0.2");
   const text = Buffer.from(capture.pcapng()).toString("latin1");
-  expect(text).toContain(`LOCAL_STATIC_PRIVATE_KEY=${A.key}\nREMOTE_STATIC_PUBLIC_KEY=${B.pub}\n`);
+  expect(text.includes("LOCAL_STATIC_PRIVATE_KEY=")).toBe(true);
+  expect(text.includes(A.key)).toBe(false);
 });
 
 test("wg-quick prints its commands, installs a default route and cleans up", () => {

@@ -1,0 +1,88 @@
+/**
+ * Separates the keys that a lab generates, which anyone may see, from those that a user gives it. A given key has a
+ * substitute, which takes its place in the lab's text (`lab/file/secrets.ts`) and on the wire.
+ */
+import { blake2s } from "@noble/hashes/blake2.js";
+import { fromBase64 } from "../../util/base64.ts";
+import { concat } from "../../util/bytes.ts";
+import { utf8Encode } from "../../util/utf8.ts";
+
+/** A substitute starts with this word, in base64 or as text. It needs no substitute itself. */
+const MARK = "meshwire";
+const BINARY_MARK = fromBase64(MARK)!;
+const TEXT_MARK = utf8Encode(MARK);
+const LETTER_A = 0x61;
+const HASH_BYTES = 32;
+const SALT_BYTES = 4;
+
+const idOf = (key: Uint8Array): string => key.join();
+
+/** Returns a key of the same length that does not reveal `key`. A key of printable characters gets letters. */
+export function substituteFor(key: Uint8Array): Uint8Array {
+  const isText = key.every((byte) => byte >= 0x20 && byte < 0x7f);
+  const mark = isText ? TEXT_MARK : BINARY_MARK;
+  if (mark.every((byte, i) => key[i] === byte)) return key;
+  const blocks = Array.from({ length: Math.ceil(key.length / HASH_BYTES) }, (_, i) =>
+    blake2s(concat([i, key])),
+  );
+  const hash = concat(blocks).map((byte) => (isText ? LETTER_A + (byte % 26) : byte));
+  return concat([mark, hash]).slice(0, key.length);
+}
+
+/** The keys that substitutes have replaced in the text of one lab. */
+export class Substitutes {
+  private readonly byOriginal = new Map<string, Uint8Array>();
+  private readonly bySubstitute = new Map<string, Uint8Array>();
+
+  /** Decides how the lab's text shows a key from now on. */
+  set(original: Uint8Array, shown: Uint8Array): void {
+    this.byOriginal.set(idOf(original), shown);
+    if (idOf(shown) !== idOf(original)) this.bySubstitute.set(idOf(shown), original);
+  }
+
+  has(original: Uint8Array): boolean {
+    return this.byOriginal.has(idOf(original));
+  }
+
+  /** Returns a key as a command must print it. A key that was printed unchanged stays unchanged. */
+  shown(original: Uint8Array): Uint8Array {
+    if (!this.has(original)) this.set(original, original);
+    return this.byOriginal.get(idOf(original))!;
+  }
+
+  /** Returns the key that an argument or a file stands for. */
+  original(shown: Uint8Array): Uint8Array {
+    // A script can append the salt to a key for AES-GCM.
+    const unsalted = this.bySubstitute.get(idOf(shown.subarray(0, -SALT_BYTES)));
+    return (
+      this.bySubstitute.get(idOf(shown)) ??
+      (unsalted ? concat([unsalted, shown.subarray(-SALT_BYTES)]) : shown)
+    );
+  }
+}
+
+export class KeyRing {
+  substitutes = new Substitutes();
+  /** Whether real programs can be peers. They need the given keys on the wire, so captures then lack those keys. */
+  hasRealPeers = false;
+  private readonly generated = new Set<string>();
+
+  addGenerated(key: Uint8Array): void {
+    this.generated.add(idOf(key));
+  }
+
+  /** All zeros stand for no key, which is no secret either. */
+  isGenerated(key: Uint8Array): boolean {
+    return this.generated.has(idOf(key)) || key.every((byte) => byte === 0);
+  }
+
+  /** Reports whether a key encrypts packets itself, and not through a substitute. */
+  isUsedOnWire(key: Uint8Array): boolean {
+    return this.hasRealPeers || this.isGenerated(key);
+  }
+
+  /** Returns the symmetric key that encrypts packets in the place of `key`. */
+  onWire(key: Uint8Array): Uint8Array {
+    return this.isUsedOnWire(key) ? key : substituteFor(key);
+  }
+}
