@@ -83,7 +83,12 @@ test("a request keeps only the parts of its path that a route names", () => {
 });
 
 test("a tool keeps no word that its model does not read, however plain", () => {
-  expect(allowed({ "a.sh": "dig -y swordfish a\nnc -P swordfish a 1" })).not.toContain("swordfish");
+  expect(
+    allowed({
+      "a.sh":
+        "dig -y swordfish a\nnc -P swordfish a 1\nip sr hmac set 1 swordfish\n[ swordfish = $A ]\napk add -X http://a/swordfish b",
+    }),
+  ).not.toContain("swordfish");
 });
 
 test("a response keeps its variables", () => {

@@ -6,6 +6,7 @@ import { ADDRESS_TYPES } from "../../userland/net/socat/address.ts";
 import { TOOLS } from "../../userland/registry.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
 import { PLACEHOLDER, type Placeholders } from "./placeholders.ts";
+import { allowedRequest } from "./requests.ts";
 import { ADDRESS, allowedRoute, anyOf, QUANTITY, shapeOf } from "./values.ts";
 
 /** The tools whose parser examines every argument. The others in this list have no model, and so read none. */
@@ -18,7 +19,9 @@ const KEYWORDS =
   tc test \[\[? ufw`);
 /** Their arguments that free text or a key follows. */
 const BEFORE_TEXT =
-  /^(?:-*(?:comment|(?:hex-)?string|(?:log-)?prefix)|alias|(?:peer_)?cookie|[io]?key|secret|\S+\(\S+\))$/;
+  /^(?:-*(?:comment|(?:log-)?prefix)|--(?:hex-)?string|alias|(?:peer_)?cookie|[io]?key|secret|\S+\(\S+\))$/;
+/** The objects of `ip` that have keys and no model. */
+const KEYED_OBJECT = anyOf("macsec hmac l2tp");
 const KEYWORD =
   /^(?:[a-z]{1,20}\d{0,4}|[A-Z]{1,12}|\d{1,7}[a-zA-Z]{0,4}|0x[\da-f]{1,8}|[\da-f]{1,4}|[a-z]+\d[a-z]+|[A-Za-z]{1,3})$/;
 /** Captures the name of an option and its attached value. */
@@ -91,8 +94,11 @@ function allowedSocatAddress(word: string, state: Placeholders): string {
   return [state.keep(address), ...options.map(option)].join(",");
 }
 
-function allowedKeywords(word: string, previous: string, state: Placeholders): string {
-  if (BEFORE_TEXT.test(previous)) return unread(word, state);
+function allowedKeywords(args: readonly string[], index: number, state: Placeholders): string {
+  const [word, previous = "", next = ""] = [args[index], args[index - 1], args[index + 1]];
+  const isUnmodelled = args.slice(0, index).some((one) => KEYED_OBJECT.test(one));
+  if (isUnmodelled || BEFORE_TEXT.test(previous) || /^!?=+$/.test(next)) return unread(word, state);
+  if (/^[a-z]+:\/\//.test(word)) return allowedRequest(word, state);
   const route = word.replace(/(?<=comment |(?:_key|secret)=).+/s, (text) => state.hideLiteral(text));
   if (/^\.{0,2}\//.test(route)) return state.keep(route);
   return allowedRoute(route, state).replace(
@@ -113,6 +119,6 @@ export function allowedToolArguments(
 ): string[] {
   if (PARSED.test(program)) return allowedParsed(program, args, state);
   return args.map((word, i) =>
-    program === "socat" ? allowedSocatAddress(word, state) : allowedKeywords(word, args[i - 1] ?? "", state),
+    program === "socat" ? allowedSocatAddress(word, state) : allowedKeywords(args, i, state),
   );
 }
