@@ -42,5 +42,7 @@ if (isMainThread && recordsPackets) {
   await import("./launch/v8-flags.js");
   const { exports, saveCache } = loadCached(BUNDLE);
   process.exitCode = await exports.main(argv);
+  // The bundle has its own copy of this module, which must stop listening before the cache is written.
+  await (await import("./temporary-files.js")).deliverSignals();
   saveCache();
 }

@@ -7,7 +7,6 @@ import { buildProgram } from "./commands/index.ts";
 import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
 import { processTerminal } from "./io/terminal.ts";
 import { joinMainThread } from "./launch/lab-thread.ts";
-import { deliverSignals } from "./temporary-files.js";
 
 export { setCodeForThreads } from "./launch/thread-code.ts";
 
@@ -27,8 +26,6 @@ export async function main(argv: readonly string[]): Promise<number> {
     const status = report(error);
     if (error instanceof EndpointError) await printExample(context).catch(report);
     return status;
-  } finally {
-    await deliverSignals();
   }
 }
 

@@ -3,7 +3,7 @@
  * because the launcher uses it too.
  *
  * Node.js delivers a signal only to an idle main thread. So while that thread has a temporary file, a signal takes effect
- * at its next turn of the event loop: long synchronous work must follow {@link deliverSignals}, or run in a thread.
+ * at its next turn of the event loop: write files last, or do long synchronous work in a thread.
  */
 import { rmSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";

@@ -207,7 +207,7 @@ test("a health check does not fail because its pattern was replaced", () => {
   expect(failed).toEqual([]);
 });
 
-test("a lab that is only undecided has status 2, even with --update", async () => {
+test("a lab that is only undecided has status 2, even with --update", () => {
   const options = {
     seed: null,
     parameters: {},
@@ -220,8 +220,8 @@ test("a lab that is only undecided has status 2, even with --update", async () =
   const statusOf = (services: object, update: boolean) =>
     runLabFile(labFor({ services }).lab, { ...options, update }, { ...terminal, err() {} });
   const proxy = { image: "caddy", ports: ["80:80"] };
-  expect([await statusOf({ proxy }, false), await statusOf({ proxy }, true)]).toEqual([2, 2]);
-  expect(await statusOf({ proxy, db: { image: "redis", ports: ["81:81"] } }, false)).toBe(1);
+  expect([statusOf({ proxy }, false), statusOf({ proxy }, true)]).toEqual([2, 2]);
+  expect(statusOf({ proxy, db: { image: "redis", ports: ["81:81"] } }, false)).toBe(1);
 });
 
 test("the service behind a password is tested too", () => {

@@ -60,6 +60,6 @@ export function addRun(program: Command, context: CommandContext): void {
       const { seed = null, captures = null, json = null, report = null } = flags;
       const reportFile = report === null ? null : (await import("../run/report.ts")).reportFile;
       const options = { ...flags, seed, parameters: flags.set ?? {}, captures, json, report };
-      context.status = await runLabFile(file, options, context.terminal, reportFile);
+      context.status = runLabFile(file, options, context.terminal, reportFile);
     });
 }

@@ -32,7 +32,6 @@ import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runLagDoubt } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
 import { printNote } from "../setup.ts";
-import { deliverSignals } from "../temporary-files.js";
 import type { ReportFile } from "./report.ts";
 import { updateLabFile } from "./update.ts";
 
@@ -56,13 +55,13 @@ export interface RunOptions extends CaptureFlags {
 /** The type of `reportFile`. The caller passes it in, so that the report code is loaded only when needed. */
 export type ReportMaker = (path: string, run: LabFileRun, captures: string | null) => ReportFile;
 
-/** Resolves to the exit status. Rejects with ScenarioError and FileError. */
-export async function runLabFile(
+/** Returns the exit status. Throws ScenarioError and FileError. */
+export function runLabFile(
   file: string,
   options: RunOptions,
   terminal: Terminal,
   makeReport: ReportMaker | null = null,
-): Promise<number> {
+): number {
   const loaded = readLabFile(file, options.seed, options.parameters);
   checkOutputs(file, options);
   const recorded = options.captures !== null || options.report !== null;
@@ -116,11 +115,14 @@ export async function runLabFile(
   if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
   report?.write();
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
-  if (options.json !== null)
-    writeFile(options.json, `${JSON.stringify(resultDocument(file, run), null, 2)}\n`);
-  await deliverSignals();
-  // This may run the lab again, so the files are written first. That run would use the models.
-  if (real === null) printCauses(loaded, run, connections, terminal);
+  try {
+    // This may run the lab again. That run would use the models.
+    if (real === null) printCauses(loaded, run, connections, terminal);
+  } finally {
+    // After a write, the main thread holds signals back until it is idle, so no long work may follow.
+    if (options.json !== null)
+      writeFile(options.json, `${JSON.stringify(resultDocument(file, run), null, 2)}\n`);
+  }
   return conclude(file, run, options, terminal);
 }
 
