@@ -281,7 +281,8 @@ export class Sim {
   stepWithoutTimers(): boolean {
     while (this.nextNs() !== Number.POSITIVE_INFINITY && this.sinks[this.slots[0]] !== null)
       this.removeFirst();
-    return this.step();
+    // The queue can still hold timers that never expire.
+    return this.nextNs() !== Number.POSITIVE_INFINITY && this.step();
   }
 
   /** Resets the state that an interrupted event has left, so that the caller can catch the exception and go on. */
