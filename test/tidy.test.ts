@@ -18,13 +18,13 @@ const LAYERS: Readonly<Record<string, string>> = {
     "errors, go-template, process, raft < rpc < api < profile, random < network < gossip, manager < agent, decode < dockerd",
   "src/kube": "api < control, proxy < node < plane < *",
   "src/cli":
-    "*, build < io < setup.ts, allowlist, capture, launch, real < bench, check, example, explain, live, load, new, pcap, reach, run, stitch, sweep, trace < prompt, web < wireshark < commands < library.ts, main.ts",
+    "*, build < io < setup.ts, allowlist, capture, launch, real < ask < bench, example, live, load, new, pcap, reach, run, stitch, sweep < prompt, web < wireshark < commands < library.ts, main.ts",
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
     "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file",
   "src/questions":
-    "output.ts, dump-request.ts, ends.ts < cause-text.ts < explain < bench < path < sweep < load < stitch < *",
+    "output.ts, options.ts, sockets.ts < question.ts, cause-text.ts, dump-request.ts, ends.ts < start.ts, request.ts, check-text.ts, command-trace.ts < explain, path < bench, sweep < load, stitch < *",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */

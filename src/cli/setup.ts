@@ -1,95 +1,82 @@
-/** Runs the commands of a lab file as the setup for another operation, such as a trace or the prompt. */
+/** Reads the arguments that name a lab: its files, the request after them, and the set-ups of `--set`. */
 
 import { existsSync } from "node:fs";
 import { isKnownCommand } from "../lab/file/check-commands.ts";
-import type { ParameterValues } from "../lab/file/parameters.ts";
-import type { LabFileRun, LoadedLabFile } from "../lab/file/run.ts";
-import { OUTSIDE } from "../lab/import/outside.ts";
+import type { Declarations, ParameterValues } from "../lab/file/parameters.ts";
+import type { LoadedLabFile } from "../lab/file/run.ts";
+import { parseValue } from "../lab/file/value-range.ts";
+import { setUpText, variedNames } from "../questions/bench/figures.ts";
+import { comparedRuns } from "../questions/sweep/plan.ts";
 import { quotedWord } from "../userland/shell/runtime/tracing.ts";
-import { EndpointError, UsageError } from "../util/errors.ts";
-import { wrap } from "../util/wrap.ts";
+import { UsageError } from "../util/errors.ts";
 import { isMeantAsDump } from "./io/files.ts";
 import { readInputs, readLabOrDumps } from "./io/lab-or-dumps.ts";
-import type { Terminal } from "./io/terminal.ts";
 
-/** Separates the files from the command or URL that follows them, if there is one. */
-export function splitRequest(words: readonly string[]): { paths: string[]; request: string | undefined } {
-  const last = words.at(-1)!;
-  const hasOnlyFiles = words.length === 1 || (existsSync(last) && isMeantAsDump(last));
-  return hasOnlyFiles
-    ? { paths: [...words], request: undefined }
-    : { paths: words.slice(0, -1), request: last };
+/** The flags that every question about a lab has. */
+export type LabFlags = {
+  readonly seed?: number;
+  /** The text after each `NAME=` of `--set`. */
+  readonly set?: Readonly<Record<string, string>>;
+  readonly json?: string;
+};
+
+export interface LoadedSetUp {
+  readonly loaded: LoadedLabFile;
+  readonly parameters: ParameterValues;
+  /** The parameters that differ between the set-ups, such as `seed=2`. */
+  readonly label: string;
 }
 
-/** Splits the arguments of `trace` or `explain`. Throws UsageError if the command is missing or not in quotes. */
-export function filesAndCommand(
+/**
+ * Separates the files from the command or URL that follows them. With `--to`, there may be none. Throws UsageError
+ * for a command that is not in quotes.
+ */
+export function splitRequest(
   name: string,
   words: readonly string[],
-): { paths: string[]; command: string } {
-  const { paths, request } = splitRequest(words);
-  if (request === undefined)
-    throw new EndpointError(`${name}: give a command in quotes after the lab file or the dumps`);
+): { paths: string[]; request: string | undefined } {
+  const last = words.at(-1)!;
+  if (words.length === 1 || (existsSync(last) && isMeantAsDump(last)))
+    return { paths: [...words], request: undefined };
+  const paths = words.slice(0, -1);
   const start = paths.findIndex((word, i) => i > 0 && isKnownCommand(word) && !existsSync(word));
-  if (start < 0) return { paths, command: request };
+  if (start < 0) return { paths, request: last };
   const quoted = [...words.slice(0, start), words.slice(start).map(quotedWord).join(" ")].map(quotedWord);
   throw new UsageError(`${name}: put the command in quotes: ${quoted.join(" ")}`, 2);
 }
 
-/** Loads the input of a command with `--from`. Dumps get the machine `outside`, which is their default sender. */
-export function readWithSender(
-  command: string,
-  paths: readonly string[],
-  {
-    from,
-    seed,
-    set,
-  }: { readonly from?: string; readonly seed?: number | null; readonly set?: ParameterValues },
-  inputs = readInputs(paths),
-): { loaded: LoadedLabFile; from: string } {
-  const loaded = readLabOrDumps(
-    command,
-    paths,
-    seed ?? null,
-    set,
-    from === undefined || from.split("/")[0] === OUTSIDE,
-    inputs,
+/** A text parameter can hold commas, so its value is a list only if the lab file declares each item. */
+function isList({ parameters }: Declarations, name: string, text: string): boolean {
+  const declared = parameters.get(name);
+  if (name === "seed" || name === "profile" || typeof declared?.default !== "string") return true;
+  const values = Array.from({ length: declared.grid.length }, (_, i) => `${declared.grid.at(i)}`);
+  return (
+    !values.includes(text) && (text.includes("..") || text.split(",").every((item) => values.includes(item)))
   );
-  const { machines } = loaded.spec;
-  const names = machines.map(({ name }) => name);
-  const available = `available: ${names.join(", ")}`;
-  if (from === undefined && !machines.some(({ isOutside }) => isOutside))
-    throw new EndpointError(`${command}: name the client with --from; ${available}`);
-  const [machine] = (from ?? OUTSIDE).split("/");
-  if (!names.includes(machine)) throw new EndpointError(`unknown machine ${machine}; ${available}`);
-  return { loaded, from: from ?? OUTSIDE };
 }
 
-export function printNote(note: string, terminal: Pick<Terminal, "err">): void {
-  terminal.err(`${wrap(`note: ${note}`)}\n`);
-}
-
-/** Prints the lab's notes so far, and each later one when it is added. */
-export function printNotes({ live }: LabFileRun, terminal: Pick<Terminal, "err">): void {
-  live.onNotModelled = (error) => live.noteBackgroundError(error);
-  live.lab.notes.watch((note) => printNote(note, terminal));
-}
-
-/**
- * Runs the commands without a transcript. It shows progress and prints the notes, and the errors of
- * commands that cannot run.
- */
-export function runSetup(run: LabFileRun, terminal: Terminal, afterCommand: () => void = () => {}): void {
-  const { commands } = run.labFile;
-  const progress = () => {
-    const next = commands[run.results.length];
-    if (next !== undefined)
-      terminal.progress(`[${run.results.length + 1}/${commands.length}] ${next.machine}$ ${next.text}`);
-  };
-  printNotes(run, terminal);
-  progress();
-  run.run(({ problem }) => {
-    if (problem !== null) terminal.err(`${problem}\n`);
-    afterCommand();
-    progress();
-  });
+/** Loads one lab file or dumps for each combination of the values of `--set`. Throws for bad input. */
+export function readSetUps(
+  name: string,
+  paths: readonly string[],
+  { seed, set = {} }: LabFlags,
+  inputs = readInputs(paths),
+): LoadedSetUp[] {
+  const load = (own: number | undefined, values: ParameterValues): LoadedLabFile =>
+    readLabOrDumps(name, paths, own ?? null, Object.keys(values).length > 0 ? values : undefined, inputs);
+  const valuesOf = (entries: readonly [string, string][]): ParameterValues =>
+    Object.fromEntries(entries.map(([key, text]) => [key, parseValue(text)]));
+  const entries = Object.entries(set);
+  const mayVary = ([key, text]: [string, string]): boolean => key === "seed" || /,|\.\./.test(text);
+  const first = load(seed, valuesOf(entries.filter((entry) => !mayVary(entry))));
+  if (!entries.some(mayVary)) return [{ loaded: first, parameters: valuesOf(entries), label: "" }];
+  const lists = entries.filter((entry) => mayVary(entry) && isList(first.declarations, ...entry));
+  const fixed = valuesOf(entries.filter((entry) => !lists.includes(entry)));
+  const runs = comparedRuns(first.declarations, first.spec.seed, Object.fromEntries(lists));
+  const names = variedNames(runs);
+  return runs.map(({ point, parameters }) => ({
+    loaded: load(point.seed, { ...point.parameters, ...fixed }),
+    parameters: { ...parameters, ...fixed },
+    label: setUpText(parameters, names),
+  }));
 }

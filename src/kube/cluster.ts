@@ -368,6 +368,12 @@ export class Cluster implements NodeContext, PlaneContext {
     };
   }
 
+  get isRolling(): boolean {
+    return WORKLOAD_KINDS.some((kind) =>
+      this.store.list(kind).some((one) => this.rollouts.get(one)!.isRolling),
+    );
+  }
+
   /** Returns the workloads and single pods that are starting or rolling out, and have not stalled. */
   inProgress(): string[] {
     const pods = this.pods.filter(({ isCreating, isReplaced, isStaleEndpoint, containers, nodeName }) => {

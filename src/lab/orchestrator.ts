@@ -188,6 +188,12 @@ export interface Orchestrator {
   containers(machine: Machine): readonly LabContainer[];
   /** Returns the parts of its current objects that are not modelled. */
   omissions?(): readonly Omission[];
+  /** Returns the releases of its engines, such as `Docker 29.7.2`. */
+  releases?(): readonly string[];
+  /** Reports whether a task or pod is on its way up, and has not failed. */
+  isStarting?(): boolean;
+  /** Reports whether a rolling update is under way. */
+  isUpdating?(): boolean;
   idleWorkloads?(): readonly IdleWorkload[];
   /** Returns the names of the services that the task or pod in a namespace belongs to. */
   servicesAt?(ns: NetNs): readonly string[];

@@ -5,26 +5,24 @@ import { checkNotInHandler } from "../engine/api/context.ts";
 import { networkView } from "../engine/api/network.ts";
 import type { Capture, NetworkView } from "../engine/api/types.ts";
 import { memoryReader } from "../host/fs/machine-files.ts";
+import type { Cause } from "../lab/diagnosis/types.ts";
 import type { CommandResult } from "../lab/file/command-result.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../lab/file/run.ts";
 import { SourceText } from "../lab/file/source-text.ts";
 import { type Topology, topologySource, withTopologyErrors } from "../lab/file/topology.ts";
 import { withActualOutput } from "../lab/file/update.ts";
-import type { Lab, LabProfile } from "../lab/lab.ts";
+import type { LabProfile } from "../lab/lab.ts";
 import type { ShellResult } from "../lab/live/results.ts";
-import { diffReach } from "../lab/reach/diff.ts";
-import { reach } from "../lab/reach/reach.ts";
 import type { DiffOptions, ReachDiff, ReachOptions, ReachResult } from "../lab/reach/types.ts";
 import { PROFILE_NAMES, PROFILES } from "../lab/registry.ts";
 import type { Judgement } from "../lab/verdict.ts";
 import type { BenchFigures } from "../questions/bench/types.ts";
-import { explainRequest } from "../questions/explain/explain.ts";
 import type { ExplainProgress, Explanation } from "../questions/explain/types.ts";
 import type { LoadOptions, LoadResult } from "../questions/load/types.ts";
 import type { PathCheck, PathOptions } from "../questions/path/types.ts";
+import type { Subject } from "../questions/question.ts";
 import {
   aBoolean,
-  aFunction,
   anInteger,
   anObject,
   aString,
@@ -35,10 +33,7 @@ import {
   recordOf,
 } from "../util/arguments.ts";
 import { suggestion } from "../util/suggestion.ts";
-import { benchLab } from "./bench.ts";
-import { checkLabPath } from "./check.ts";
-import { sendLoad } from "./load.ts";
-import { diffOptions, reachOptions } from "./reach.ts";
+import { questionMethods } from "./questions.ts";
 
 /** The options of `createLab`. Give either `source` or `topology`. */
 export interface LabOptions {
@@ -80,12 +75,12 @@ export interface LabHandle extends NetworkView {
     options?: { netns?: string; onProgress?: (progress: ExplainProgress) => void },
   ): Explanation;
   /**
-   * Lists what happens to every new TCP and UDP connection from one place. It takes no virtual time, and changes nothing
-   * in the lab. Throws UsageError.
+   * Lists what happens to every new TCP and UDP connection from one place. It changes nothing in the lab, and takes
+   * virtual time only to ask a name server for a name in `to`. Throws UsageError.
    */
-  reach(options: ReachOptions): ReachResult;
+  reach(options?: Partial<ReachOptions>): ReachResult;
   /** Lists the connections whose outcome differs in the lab `after`. It changes neither lab. Throws UsageError. */
-  diff(after: LabHandle, options: DiffOptions): ReachDiff;
+  diff(after: LabHandle, options?: Partial<DiffOptions>): ReachDiff;
   /**
    * Sends HTTP requests at a fixed rate while commands run, and returns the outages. Virtual time passes, and the
    * commands change this lab. Throws UsageError, also if the URL fails from the start, and NotModelledError.
@@ -94,9 +89,15 @@ export interface LabHandle extends NetworkView {
   /**
    * Measures the path, goodput and request latency from `MACHINE[/NETNS]` to `HOST:PORT[/udp]`, with the defaults of
    * `meshwire bench`. Virtual time passes. Throws UsageError, also if nothing reaches a server.
-   * `doubts` is present if something that was not examined could change the figures.
+   * `doubts` is present if something that was not examined could change the figures. `causes` has the backends that
+   * always fail.
    */
-  bench(options?: { from?: string; to?: string }): BenchFigures & Partial<Pick<Judgement, "doubts">>;
+  bench(options?: {
+    from?: string;
+    to?: string;
+  }): BenchFigures &
+    Pick<Judgement, "verdict"> &
+    Partial<Pick<Judgement, "doubts">> & { causes: readonly Cause[] };
   /**
    * Finds the idle timeouts, capacities and other limits of one path by experiment. Hours of virtual time pass in this
    * lab. A path that fails is a false verdict. Throws UsageError for a bad option, an unknown client or an unknown name.
@@ -115,7 +116,7 @@ export interface LabHandle extends NetworkView {
 }
 
 /** The lab behind each handle, which `diff` needs of its argument. */
-const labs = new WeakMap<LabHandle, Lab>();
+const subjects = new WeakMap<LabHandle, Subject>();
 
 const labOptions = options(
   {
@@ -132,22 +133,12 @@ const labOptions = options(
   true,
 );
 const shellOptions = partialOptions({ netns: aString });
-const explainOptions = partialOptions({ netns: aString, onProgress: aFunction });
 const captureOptions = partialOptions({ promiscuous: aBoolean, comments: aBoolean });
 
-function reachMembers(lab: Lab): Pick<LabHandle, "reach" | "diff"> {
-  return {
-    reach(callOptions) {
-      checkNotInHandler(lab, "reach");
-      return reach(lab, reachOptions(callOptions));
-    },
-    diff(after, callOptions) {
-      const other = labs.get(after);
-      if (other === undefined) throw badArgument("diff: after", "expected the result of createLab()");
-      for (const side of [lab, other]) checkNotInHandler(side, "diff");
-      return diffReach(lab, other, diffOptions(callOptions));
-    },
-  };
+function subjectOf(handle: LabHandle): Subject {
+  const subject = subjects.get(handle);
+  if (subject === undefined) throw badArgument("diff: after", "expected the result of createLab()");
+  return subject;
 }
 
 function profileNamed(name: string): LabProfile {
@@ -186,6 +177,7 @@ export function createLab(settings: LabOptions): LabHandle {
   const { loaded, run } = topology === undefined ? build() : withTopologyErrors(source, build);
   if (checked.run !== false) run.run();
   const { live } = run;
+  const subject = { live, loaded };
   const members: Omit<LabHandle, keyof NetworkView | "captures"> = {
     results: run.results,
     shell(machine, command, callOptions) {
@@ -193,19 +185,7 @@ export function createLab(settings: LabOptions): LabHandle {
       const { netns = "host" } = shellOptions(callOptions, "shell");
       return live.shell(aString(machine, "shell: machine"), aString(command, "shell: command"), netns);
     },
-    explain(machine, command, callOptions) {
-      const { netns = "host", onProgress } = explainOptions(callOptions, "explain");
-      const request = {
-        machine: aString(machine, "explain: machine"),
-        netns,
-        command: aString(command, "explain: command"),
-      };
-      return explainRequest(loaded, request, onProgress as ((progress: ExplainProgress) => void) | undefined);
-    },
-    ...reachMembers(live.lab),
-    bench: (callOptions) => benchLab(live.lab, callOptions),
-    check: (callOptions) => checkLabPath(live.lab, callOptions),
-    load: (callOptions) => sendLoad(live, callOptions),
+    ...questionMethods(subject, subjectOf),
     capture: (name) => captureHandle(live.lab, live.capture(name)),
     startCapture(name, callOptions) {
       const { promiscuous = false, comments = true } = captureOptions(callOptions, "startCapture");
@@ -224,6 +204,6 @@ export function createLab(settings: LabOptions): LabHandle {
     "captures",
     captures,
   ) as LabHandle;
-  labs.set(handle, live.lab);
+  subjects.set(handle, subject);
   return handle;
 }

@@ -5,12 +5,12 @@
 
 import { CONSOLE_COMMAND_NAMES } from "../lab/live/lab-command.ts";
 import type { LiveLab } from "../lab/live/live-lab.ts";
+import { TRACE_FORMAT } from "../questions/trace.ts";
 import { TOOLS } from "../userland/registry.ts";
 import { BUILTINS } from "../userland/shell/builtins/index.ts";
 import { UTILITIES } from "../userland/text/table.ts";
-import { CHECK_OPTIONS } from "./check-command.ts";
-import { PROMPT_COMMANDS, TRACE_OPTIONS } from "./help.ts";
-import { REACH_OPTIONS } from "./reach-command.ts";
+import { promptFlags } from "./ask.ts";
+import { PROMPT_COMMANDS, PROMPT_QUESTIONS } from "./help.ts";
 
 /** Words that are followed by a command. */
 const BEFORE_COMMAND = /^(?:sudo|time|nohup|command|exec|watch|xargs|then|do|else|if|while|until|!|\{|\()$/;
@@ -88,12 +88,14 @@ function shellCandidates(
     ];
   if (command === "trace") {
     const start = args.findIndex((arg) => !arg.startsWith("-"));
-    if (start < 0 && word.startsWith("-")) return TRACE_OPTIONS;
+    if (start < 0 && word.startsWith("-")) return [...promptFlags(TRACE_FORMAT).keys()];
     return shellCandidates(live, name, start < 0 ? [] : args.slice(start), word);
   }
-  if (command === "check") return words.at(-1) === "--from" ? [...live.lab.machines.keys()] : CHECK_OPTIONS;
-  if (command === "reach")
-    return /^--(to|from)$/.test(words.at(-1)!) ? [...live.lab.machines.keys()] : REACH_OPTIONS;
+  const question = PROMPT_QUESTIONS.find((one) => one.name === command);
+  if (question !== undefined)
+    return [
+      ...(/^--(to|from)$/.test(words.at(-1)!) ? live.lab.machines : promptFlags(question.options)).keys(),
+    ];
   if (Object.hasOwn(PROMPT_COMMANDS, command)) return [];
   const devices = machine.hostNs.devices().map((dev) => dev.name);
   const last = words.at(-1)!;

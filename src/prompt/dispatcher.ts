@@ -1,17 +1,17 @@
 /**
- * Handles the commands that the prompt adds to those of the machines and the lab console: `trace`, `check`, `reach`,
+ * Handles the commands that the prompt adds to those of the machines and the lab console: `trace`, the questions,
  * `report`, `history` and `help`. The interactive prompt and piped scripts pass every command through here.
  */
 
 import type { LiveLab } from "../lab/live/live-lab.ts";
 import type { ShellResult } from "../lab/live/results.ts";
-import { CommandTrace, type TraceFormat } from "../questions/command-trace.ts";
+import { CommandTrace } from "../questions/command-trace.ts";
 import type { Output } from "../questions/output.ts";
+import { TRACE_FORMAT } from "../questions/trace.ts";
 import { UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
-import { runCheck } from "./check-command.ts";
-import { HELP, PROMPT_COMMANDS, type PromptCommand, TRACE_OPTIONS } from "./help.ts";
-import { runReach } from "./reach-command.ts";
+import { askAtPrompt, parseOptions } from "./ask.ts";
+import { HELP, PROMPT_COMMANDS, PROMPT_QUESTIONS } from "./help.ts";
 
 /** A command for a machine's shell or the lab console. The caller runs it and then calls `finish` or `abort`. */
 export interface Job {
@@ -41,7 +41,7 @@ export interface CommandLog {
   report(file: string): string;
 }
 
-function usageError(name: PromptCommand, problem: string): UsageError {
+function usageError(name: string, problem: string): UsageError {
   return new UsageError(wrap(`${name}: ${problem}; usage: ${PROMPT_COMMANDS[name].usage}`), 2);
 }
 
@@ -65,22 +65,21 @@ export class Dispatcher {
     if (/^\(\s*\)/.test(args)) return this.log.begin(machine, command);
     if (!Object.hasOwn(PROMPT_COMMANDS, name) || this.live.hasFunctionOrAlias(machine, name))
       return this.log.begin(machine, command);
-    switch (name as PromptCommand) {
+    const question = PROMPT_QUESTIONS.find((one) => one.name === name);
+    if (question !== undefined) {
+      this.log.withoutRecording(() => askAtPrompt(question, this.live, machine, args, this.output));
+      return null;
+    }
+    switch (name) {
       case "trace":
         return this.trace(machine, args);
-      case "check":
-        this.log.withoutRecording(() => runCheck(this.live.lab, machine, args, this.output));
-        return null;
-      case "reach":
-        this.output.out(runReach(this.live.lab, machine, args));
-        return null;
       case "report":
         this.report(args);
         return null;
       case "history":
         this.printHistory(args);
         return null;
-      case "help":
+      default:
         if (machine === "lab") return this.log.begin(machine, command);
         this.output.out(HELP);
         return null;
@@ -89,16 +88,10 @@ export class Dispatcher {
 
   private trace(machine: string, args: string): Job {
     const [, optionText, text] = /^((?:-\S+\s*)*)(.*)$/s.exec(args)!;
-    const options: readonly string[] = optionText.match(/\S+/g) ?? [];
-    const unknown = options.find((option) => !TRACE_OPTIONS.includes(option));
-    if (unknown !== undefined) throw usageError("trace", `unknown option ${unknown}`);
+    const format = parseOptions("trace", TRACE_FORMAT, optionText);
     if (text === "") throw usageError("trace", "missing command");
     if (machine === "lab")
       throw new UsageError("trace: the lab console sends no packets; use @MACHINE trace COMMAND", 2);
-    const format: TraceFormat = {
-      verbose: options.includes("-v") || options.includes("--verbose"),
-      table: options.includes("--table"),
-    };
     const trace = new CommandTrace(this.live.lab);
     const job = this.log.begin(machine, text);
     return {

@@ -1,20 +1,17 @@
 /** The syntax and help text of the commands that `meshwire shell` handles itself. */
 
-export const PROMPT_COMMANDS = {
-  trace: { usage: "trace [-v|--table] COMMAND", summary: "run a command and trace its packets hop by hop" },
-  check: {
-    usage: "check [--to HOST:PORT] ...",
-    summary: "probe the cluster, or find the limits of one path",
-  },
-  reach: { usage: "reach [--to MACHINE] ...", summary: "list the ports that this machine can reach" },
-  report: { usage: "report FILE", summary: "write an HTML report to a file on your computer" },
-  history: { usage: "history [COUNT]", summary: "list the commands typed, or the last COUNT" },
-  help: { usage: "help", summary: "print this help" },
-} as const;
+import { QUESTIONS } from "../questions/index.ts";
 
-export type PromptCommand = keyof typeof PROMPT_COMMANDS;
+export const PROMPT_QUESTIONS = QUESTIONS.filter(({ help }) => help.prompt !== undefined);
 
-export const TRACE_OPTIONS: readonly string[] = ["-v", "--verbose", "--table"];
+export const PROMPT_COMMANDS: Readonly<Record<string, { readonly usage: string; readonly summary: string }>> =
+  {
+    trace: { usage: "trace [-v|--table] COMMAND", summary: "run a command and trace its packets hop by hop" },
+    ...Object.fromEntries(PROMPT_QUESTIONS.map(({ name, help }) => [name, help.prompt!])),
+    report: { usage: "report FILE", summary: "write an HTML report to a file on your computer" },
+    history: { usage: "history [COUNT]", summary: "list the commands typed, or the last COUNT" },
+    help: { usage: "help", summary: "print this help" },
+  };
 
 const row = (usage: string, summary: string): string => `  ${usage.padEnd(28)}${summary}`;
 

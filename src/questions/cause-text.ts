@@ -1,5 +1,6 @@
 /** Prints causes and the commands of fixes, for `explain`, `trace`, `check` and `run`. */
 
+import type { Fault } from "../lab/diagnosis/failure.ts";
 import { commandsOf, type Remedy } from "../lab/diagnosis/remedy.ts";
 import type { Cause, FixCommand } from "../lab/diagnosis/types.ts";
 import { COLUMNS, wrap } from "../util/wrap.ts";
@@ -33,4 +34,13 @@ export function commandText({ machine, command }: FixCommand, indent: string): s
     lines.splice(-1, 1, ...(fits ? [`${line} ${word}`] : [`${line} \\`, `${indent}    ${word}`]));
   }
   return lines.join("\n");
+}
+
+/** Prints each fault with its first remedy, and an empty line. */
+export function printFaults(faults: readonly Fault[], output: Output): void {
+  for (const cause of faults) {
+    printCause(cause, "Cause", output);
+    if (cause.remedies.length > 0) printUntriedFix(cause.remedies[0], output);
+    output.out("\n");
+  }
 }

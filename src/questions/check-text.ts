@@ -1,13 +1,8 @@
-/** Prints the result of a check, for `meshwire check` and the prompt's `check`. */
+/** Prints the result of checking a cluster. */
 
-import type { IpFamily } from "../engine/wire/ip-address.ts";
-import { checkLab, type LabCheck } from "../lab/check/check-lab.ts";
+import type { LabCheck } from "../lab/check/check-lab.ts";
 import type { Finding } from "../lab/check/finding.ts";
-import type { Lab } from "../lab/lab.ts";
 import { formatDoubts } from "../lab/verdict.ts";
-import type { PathResult } from "../questions/path/check-path.ts";
-import { conclusionText, limitsText } from "../questions/path/text.ts";
-import { UsageError } from "../util/errors.ts";
 import { plural } from "../util/plural.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printUntriedFix } from "./cause-text.ts";
@@ -46,22 +41,8 @@ export function printWarnings(warnings: readonly string[], output: Output): void
   for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
 }
 
-export function printPath(result: PathResult, output: Output): void {
-  output.out(limitsText(result));
-  for (const cause of result.faults) {
-    printCause(cause, "Cause", output);
-    if (cause.remedies.length > 0) printUntriedFix(cause.remedies[0], output);
-    output.out("\n");
-  }
-  output.out(conclusionText(result));
-}
-
-/** Checks the clusters of a lab, and prints and returns the result. Without one, the error ends with `hint`. Virtual time passes. */
-export function printCheck(lab: Lab, output: Output, hint: () => string, family?: IpFamily): LabCheck {
-  const result = checkLab(lab, family);
-  const { nodes, findings, verdict, doubts, warnings } = result;
-  if (nodes.length === 0)
-    throw new UsageError(`check: no machine is part of a swarm or a Kubernetes cluster\n${hint()}`, 2);
+/** Prints the result of checking the clusters of a lab. */
+export function printCluster({ nodes, findings, verdict, doubts, warnings }: LabCheck, output: Output): void {
   const problems = byCause(findings);
   printProblems(findings, output);
   printWarnings(warnings, output);
@@ -75,5 +56,4 @@ export function printCheck(lab: Lab, output: Output, hint: () => string, family?
   output.out(
     `${wrap(warnings.length === 0 ? summary : `${summary}; ${plural(warnings.length, "warning")}`)}\n`,
   );
-  return result;
 }

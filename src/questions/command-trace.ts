@@ -27,9 +27,9 @@ const SETTLE_NS = SEC / 10;
 
 export interface TraceFormat {
   /** Prints every frame on every interface, with its trace. */
-  readonly verbose: boolean;
+  readonly verbose?: boolean;
   /** Prints the first request as a table. */
-  readonly table: boolean;
+  readonly table?: boolean;
 }
 
 function hasTcpData({ stops, bytes }: PacketPath): boolean {
@@ -98,7 +98,7 @@ export class CommandTrace {
     return this.requests().flatMap((request) => journeysOf(request, this.pending));
   }
 
-  print({ verbose, table }: TraceFormat, causes: readonly Cause[], output: Output): void {
+  print({ verbose, table = false }: TraceFormat, causes: readonly Cause[], output: Output): void {
     if (verbose) this.printFrames(output);
     else this.printRequests(table, output);
     const known = causes.filter(({ code }) => code !== "unknown");

@@ -1,4 +1,4 @@
-/** Prepares a lab of dumps for one request of `explain` or `trace`. */
+/** Adds to a lab of dumps the client and the stand-ins that a request needs. */
 
 import { MS } from "../engine/sim/sim.ts";
 import { parseIpNumber } from "../engine/wire/ip-number.ts";
@@ -11,6 +11,29 @@ import type { MachineSpec } from "../lab/lab.ts";
 import { reach } from "../lab/reach/reach.ts";
 import { ORCHESTRATORS } from "../lab/registry.ts";
 import { UsageError } from "../util/errors.ts";
+import { aText, type Option } from "./options.ts";
+
+const forDumps = (value: string, help: string): Option<string> => aText(value, `for dumps, ${help}`);
+
+export const PUBLIC_ADDRESS = forDumps(
+  "public[=private]",
+  "a host's public address, if its provider translates it (1:1 NAT)",
+);
+
+export const SURROUNDINGS = {
+  source: { ...forDumps("address", "the source address of `outside`"), only: "program" },
+  entrance: {
+    ...forDumps("device", "the interface on which the packets of `outside` arrive"),
+    only: "program",
+  },
+  publicAddress: { ...PUBLIC_ADDRESS, only: "program" },
+} satisfies Record<keyof SurroundingOptions, Option>;
+
+/** Gives dumps the client `outside`, unless `from` names another. */
+export function withClient(loaded: LoadedLabFile, from: string = OUTSIDE): LoadedLabFile {
+  const isDumped = loaded.spec.machines.some(({ imported }) => imported?.standIns !== undefined);
+  return isDumped && from.split("/")[0] === OUTSIDE ? addOutside(loaded) : loaded;
+}
 
 const choose: StandInChooser = (listener, netns) =>
   ORCHESTRATORS.flatMap(({ dumps }) =>

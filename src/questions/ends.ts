@@ -1,13 +1,25 @@
-/** Parses `--from` and `--to` and validates them against the lab. */
+/** Resolves `--from` and `--to` for every question. A name means what it means to a program on the client. */
 
 import type { NetNs } from "../engine/core/net-ns.ts";
 import { SEC } from "../engine/sim/sim.ts";
+import { skRouteOutput } from "../engine/socket/sock-route.ts";
+import { UdpSock } from "../engine/socket/udp-sock.ts";
 import { parseIp6Words } from "../engine/wire/address.ts";
 import { formatIp, formatIpPort, type IpAddr, isIp6, parseIp } from "../engine/wire/ip-address.ts";
-import { getAddrInfo, ResolveError } from "../host/dns/resolver.ts";
-import type { Lab } from "../lab/lab.ts";
-import { resolverAt } from "../lab/live/live-lab.ts";
+import { IPPROTO_TCP, IPPROTO_UDP } from "../engine/wire/ipv4.ts";
+import { getAddrInfo, listedAddresses, ResolveError } from "../host/dns/resolver.ts";
+import { type Fault, isKnown } from "../lab/diagnosis/failure.ts";
+import { diagnoseCommand } from "../lab/diagnosis/observation.ts";
+import { OUTSIDE } from "../lab/import/outside.ts";
+import type { Lab, LabSpec } from "../lab/lab.ts";
+import { type LiveLab, resolverOf } from "../lab/live/live-lab.ts";
+import type { ReachOutcome } from "../lab/reach/types.ts";
+import { isOpen } from "../lab/reach/wording.ts";
+import { tryWith } from "../lab/rules/trial.ts";
+import { parseSender, senderOf } from "../lab/sender.ts";
+import { aString } from "../util/arguments.ts";
 import { EndpointError, SysError, UsageError } from "../util/errors.ts";
+import { aText, type Option } from "./options.ts";
 
 export type Protocol = "tcp" | "udp";
 
@@ -15,6 +27,25 @@ export interface Target {
   readonly addr: IpAddr;
   readonly port: number;
   readonly protocol: Protocol;
+}
+
+/** A value of `--to`. */
+export interface Destination extends Omit<Target, "addr"> {
+  readonly text: string;
+  /** A name, or an address without brackets. */
+  readonly host: string;
+}
+
+export interface Endpoints {
+  readonly lab: Lab;
+  readonly from: NetNs;
+  readonly target: Target;
+}
+
+/** What a name stands for. There is no address only if `fault` says why the name server cannot be reached. */
+export interface Resolution {
+  readonly targets: readonly Target[];
+  readonly fault: Fault | null;
 }
 
 const MAX_PORT = 65_535;
@@ -28,24 +59,8 @@ export function failEndpoint(message: string): never {
   throw new EndpointError(message);
 }
 
-/** Returns the namespace that `MACHINE` or `MACHINE/NETNS` names. */
-export function sourceOf(lab: Lab, text: string): NetNs {
-  const [name, netns] = text.split("/");
-  const machine = lab.machines.get(name);
-  if (machine === undefined)
-    return failEndpoint(`unknown machine ${name}; available: ${[...lab.machines.keys()].join(", ")}`);
-  if (!machine.isOn) failEndpoint(`${name} is powered off at the end of the lab file`);
-  try {
-    return netns === undefined ? machine.hostNs : machine.netns(netns);
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    const names = machine.kernel.namespaces.map((ns) => ns.name);
-    return failEndpoint(`${name} has no namespace ${netns}; available: ${names.join(", ")}`);
-  }
-}
-
 /** Parses `HOST:PORT` or `HOST:PORT/udp`. An IPv6 address is in brackets. */
-export function parseTarget(text: string): Omit<Target, "addr"> & { host: string } {
+export function parseDestination(text: string): Destination {
   const parts = /^(?:([\w.-]+)|\[([^\]]*)\]):(\d+)(?:\/(tcp|udp))?$/.exec(text);
   if (parts === null)
     return failEndpoint(
@@ -59,8 +74,44 @@ export function parseTarget(text: string): Omit<Target, "addr"> & { host: string
     failEndpoint(`--to ${text}: ${host} is not an IPv4 address`);
   const port = Number(digits);
   if (port < 1 || port > MAX_PORT) failEndpoint(`--to ${text}: the port must be from 1 to ${MAX_PORT}`);
-  return { host, port, protocol: protocol === "udp" ? "udp" : "tcp" };
+  return { text, host, port, protocol: protocol === "udp" ? "udp" : "tcp" };
 }
+
+export const FROM: Option<string> = {
+  ...aText("machine[/netns]", "the client (default: the lab's only client; for dumps, `outside`)"),
+  role: "subject",
+};
+
+export const toOption = (help: string): Option<Destination> => ({
+  value: "host:port[/udp]",
+  help,
+  check: (value, name) => parseDestination(aString(value, name)),
+  role: "subject",
+});
+
+/**
+ * Returns `from`, or else the only machine that is neither a node nor a router. It needs no running lab, so a mistake
+ * is reported at once. Throws EndpointError.
+ */
+export function clientOf(spec: LabSpec, from: string | undefined): string {
+  if (from !== undefined) {
+    parseSender(spec, from);
+    return from;
+  }
+  if (spec.machines.some(({ isOutside }) => isOutside)) return OUTSIDE;
+  const clients = spec.machines.filter(
+    ({ orchestrator, forward, imported }) => orchestrator === undefined && !forward && imported === undefined,
+  );
+  if (clients.length === 1) return clients[0].name;
+  const choices = (clients.length === 0 ? spec.machines : clients).map(({ name }) => name).join(", ");
+  return failEndpoint(
+    `the lab has ${clients.length === 0 ? "no client machine" : "several clients"}; name the client with --from: ${choices}`,
+  );
+}
+
+/** Returns the namespace of `--from`, or of its default. Throws EndpointError. */
+export const clientNs = (lab: Lab, from: string | undefined): NetNs =>
+  senderOf(lab, clientOf(lab.spec, from));
 
 /** Returns the address of a machine, preferably on a segment of the machine `client`. */
 export function machineAddress({ spec }: Lab, name: string, client: string): number | undefined {
@@ -73,40 +124,89 @@ export function machineAddress({ spec }: Lab, name: string, client: string): num
   return nic?.address || nic?.address6;
 }
 
-/** Resolves a name as a program in the namespace would. Virtual time passes. */
-function lookUp(lab: Lab, from: NetNs, name: string): number | undefined {
+/** Returns the addresses that a program in the namespace gets for a name. Time passes only if it asks a name server. */
+export function lookUp(lab: Lab, from: NetNs, name: string): IpAddr[] | ResolveError {
   const machine = lab.machine(from.kernel.name);
-  let addresses: number[] = [];
-  const lookup = machine.spawn("bench", from, function* (self) {
-    self.resolver = resolverAt(lab, machine, from) ?? null;
+  const resolver = resolverOf(lab, machine, from);
+  const family = from.ipv6 === null ? 4 : 0;
+  const listed = listedAddresses(from, resolver, name, family);
+  if (listed.length > 0) return listed;
+  let found: IpAddr[] | ResolveError = new ResolveError("EAI_NONAME", name);
+  if (resolver.nameservers.length === 0) return found;
+  const lookup = machine.spawn("getent", from, function* (self) {
+    self.resolver = resolver;
     try {
-      addresses = yield* getAddrInfo(self, name, from.ipv6 === null ? 4 : 0);
+      found = yield* getAddrInfo(self, name, family);
     } catch (error) {
       if (!(error instanceof ResolveError)) throw error;
+      found = error;
     }
     return 0;
   });
   lab.runProcess(lookup, LOOKUP_TIMEOUT_NS);
-  // The benchmark cannot fall back to another address, and the routing mesh serves only IPv4.
-  const address = addresses.find((one) => !isIp6(one)) ?? addresses[0];
-  if (addresses.length > 1)
-    lab.notes.add(`${name} has ${addresses.length} addresses; the benchmark uses only ${formatIp(address)}`);
-  return address;
+  return found;
 }
 
-/** Returns the target that `text` names for a sender. A name that the sender cannot resolve may be that of a machine. */
-export function targetOf(lab: Lab, text: string, from: NetNs): Target {
-  const { host, port, protocol } = parseTarget(text);
+/** Returns the addresses of a literal or a name. A name that the client cannot resolve may be that of a machine. */
+export function addressesOf(lab: Lab, from: NetNs, host: string): IpAddr[] {
+  const literal = parseIp(host);
+  const found = literal === null ? lookUp(lab, from, host) : [literal];
+  return Array.isArray(found)
+    ? [...new Set(found)]
+    : [machineAddress(lab, host, from.kernel.name) ?? []].flat();
+}
+
+/** Returns an outcome for each choice that the rules and load balancers can make. No time passes. */
+export function outcomesOf({ lab, from, target }: Endpoints): readonly ReachOutcome[] {
+  const sk = new UdpSock(from);
+  try {
+    const { source } = skRouteOutput(sk, target.addr, false, target.port);
+    const service = [target.protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP, target.port] as const;
+    return tryWith(lab, [], { from: () => from, source, address: target.addr, service })?.outcomes ?? [];
+  } catch (error) {
+    if (!(error instanceof SysError)) throw error;
+    return [];
+  }
+}
+
+/** Leaves out an IP family that refuses every connection at once, because programs then use the other. IPv4 is first. */
+function usableTargets(lab: Lab, from: NetNs, name: string, all: readonly Target[]): Target[] {
+  const families = [false, true].map((isSix) => all.filter(({ addr }) => isIp6(addr) === isSix));
+  if (families.some(({ length }) => length === 0)) return [...all];
+  const outcomes = families.map((targets) => targets.flatMap((target) => outcomesOf({ lab, from, target })));
+  const refused = outcomes.findIndex(
+    (own, i) =>
+      outcomes[1 - i].some(isOpen) && own.every(({ verdict }) => ["closed", "rejected"].includes(verdict)),
+  );
+  if (refused < 0) return families.flat();
+  const addresses = families[refused].map(({ addr }) => formatIp(addr)).join(", ");
+  lab.notes.add(`${name} refuses port ${all[0].port} at ${addresses}, so clients use its other IP family`);
+  return families[1 - refused];
+}
+
+function lookupFault(live: LiveLab, from: NetNs, name: string): Fault | null {
+  const [machine, netns, text] = [from.kernel.name, from.name, `getent hosts -- ${name}`];
+  const { faults } = diagnoseCommand(live.lab, () => {
+    return { machine, netns, text, result: live.shell(machine, text, netns) };
+  });
+  return faults.find(isKnown) ?? null;
+}
+
+/** Returns all addresses of a destination that clients use. Throws EndpointError for an unknown name. */
+export function resolve(live: LiveLab, from: NetNs, { text, host, port, protocol }: Destination): Resolution {
+  const { lab } = live;
   if (host.includes(":") && !lab.hasIpv6)
     failEndpoint(`--to ${text}: no machine of the lab has an IPv6 address`);
-  const addr =
-    parseIp(host) ??
-    lookUp(lab, from, host) ??
-    machineAddress(lab, host, from.kernel.name) ??
+  const targets = addressesOf(lab, from, host).map((addr) => ({ addr, port, protocol }));
+  if (targets.length > 0) return { targets: usableTargets(lab, from, host, targets), fault: null };
+  const found = lookUp(lab, from, host);
+  const isUnanswered = !Array.isArray(found) && found.failed?.error != null;
+  const fault =
+    (isUnanswered ? lookupFault(live, from, host) : null) ??
     failEndpoint(
       `--to ${text}: ${namespaceName(from)} cannot resolve ${host}; use an address, a machine, or a sender on the service's network`,
     );
-  return { addr, port, protocol };
+  return { targets, fault };
 }
 
 export const targetText = ({ addr, port, protocol }: Target): string =>

@@ -1,4 +1,5 @@
 /** Established flows must use the flow cache on every standard path, under every Docker profile. */
+
 import { describe, expect, test, vi } from "vitest";
 import { measureCacheUse } from "../../src/cli/bench/cache-use.ts";
 import { networkView } from "../../src/engine/api/network.ts";
@@ -6,7 +7,8 @@ import { MS } from "../../src/engine/sim/sim.ts";
 import { xfrmOf } from "../../src/engine/xfrm/xfrm-net.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import type { LiveLab } from "../../src/lab/live/live-lab.ts";
-import { defaultSource, defaultTarget } from "../../src/questions/bench/defaults.ts";
+import { defaultTarget } from "../../src/questions/bench/defaults.ts";
+import { clientNs, clientOf } from "../../src/questions/ends.ts";
 import { PROFILE_NAMES } from "../../src/swarm/profile/profiles.ts";
 
 function swarm(profile: string, commands: string): LiveLab {
@@ -112,10 +114,12 @@ test("replayed ESP packets are encrypted only while they are captured", () => {
 test("bench finds the client and the published port, or lists the choices", () => {
   const live = swarm(PROFILE_NAMES[0], "");
   const { lab } = live;
-  expect(defaultSource(lab)).toBe("client");
-  expect(() => defaultTarget(lab, "client")).toThrow("no port is published");
+  expect(clientOf(lab.spec, undefined)).toBe("client");
+  expect(() => defaultTarget(lab, clientNs(lab, undefined))).toThrow("no port is published");
   live.shell("n1", "docker service create --name web -p 8080:80 whoami");
-  expect(defaultTarget(lab, "client")).toBe("10.9.0.10:8080");
+  expect(defaultTarget(lab, clientNs(lab, undefined))).toBe("10.9.0.10:8080");
   live.shell("n2", "docker run -d -p 53:53/udp whoami");
-  expect(() => defaultTarget(lab, "client")).toThrow("--to: 10.9.0.10:8080, 10.9.0.11:53/udp");
+  expect(() => defaultTarget(lab, clientNs(lab, undefined))).toThrow(
+    "--to: 10.9.0.10:8080, 10.9.0.11:53/udp",
+  );
 });

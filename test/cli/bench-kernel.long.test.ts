@@ -14,7 +14,7 @@ import { KernelTwin } from "../../src/cli/bench/kernel/twin.ts";
 import { TcpTraffic } from "../../src/cli/bench/tcp-traffic.ts";
 import { UdpTraffic } from "../../src/cli/bench/udp-traffic.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
-import { sourceOf, targetOf } from "../../src/questions/ends.ts";
+import { endpoints } from "../support/endpoints.ts";
 import { programPath, requires } from "../support/requires.ts";
 
 const FLOWS = 4;
@@ -41,11 +41,7 @@ lab$ wait 1s
   const run = new LabFileRun(loadLabFile("kernel.md", text), { traces: false, recordRun: false });
   run.run(({ command, ok }) => expect(ok, command.text).not.toBe(false));
   const { live } = run;
-  const ends = {
-    lab: live.lab,
-    from: sourceOf(live.lab, "a"),
-    target: targetOf(live.lab, to, sourceOf(live.lab, "a")),
-  };
+  const ends = endpoints(live, "a", to);
   const traffic = to.endsWith("udp") ? new UdpTraffic(ends, 18) : new TcpTraffic(ends, null);
   traffic.open(FLOWS, true);
   return { live, ends, traffic, job: () => ({ ...kernelJob(live, ends, traffic).job, roundNs: 1 }) };

@@ -1,4 +1,5 @@
 /** Tests the path and network figures of `meshwire bench` against values that follow from the topology. */
+
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { comparisonText } from "../../src/cli/bench/comparison.ts";
@@ -7,8 +8,9 @@ import { createLab } from "../../src/index.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { changesOf, mismatchDoubts, readBaseline } from "../../src/questions/bench/baseline.ts";
 import { measureNetwork } from "../../src/questions/bench/network.ts";
-import { sourceOf, targetOf } from "../../src/questions/ends.ts";
+import { settle } from "../../src/questions/start.ts";
 import { numberText } from "../../src/util/number-text.ts";
+import { endpoints } from "../support/endpoints.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
@@ -17,10 +19,8 @@ function measureLab(text: string, from: string, to: string, parameters = {}) {
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
   run.run();
   const { lab } = run.live;
-  const figures = measureNetwork(
-    { lab, from: sourceOf(lab, from), target: targetOf(lab, to, sourceOf(lab, from)) },
-    () => {},
-  );
+  settle(lab);
+  const figures = measureNetwork(endpoints(run.live, from, to), () => {});
   return { ...figures, notes: lab.notes.lines };
 }
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
 import { measure } from "../../src/cli/bench/measure.ts";
-import { setUpsOf, withSetUp } from "../../src/cli/bench/set-up.ts";
+import { endpointsOf, setUpsOf, withSetUp } from "../../src/cli/bench/set-up.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
 const quiet = { progress() {}, err() {} };
@@ -37,7 +37,7 @@ function exact(setUp: ReturnType<typeof swarm>, isPaced = true) {
   const notes: string[] = [];
   const job = { setUp, flows: 1, bytes: null, countsFlows: false, isPaced };
   const { figures } = EXACT_FIGURES.run(job, { ...quiet, err: (text) => void notes.push(text) });
-  return { figures, notes: notes.join("") };
+  return { figures: figures!, notes: notes.join("") };
 }
 
 test.each([
@@ -58,11 +58,12 @@ test("a note names a node that goes down", () => {
 });
 
 test("the timed flows lose nothing on a slow link", () => {
-  const result = withSetUp(swarm("bandwidth: 200kbit"), quiet, (start, progress) => {
-    const started = start();
+  const setUp = swarm("bandwidth: 200kbit");
+  const result = withSetUp(setUp, quiet, (start, progress) => {
+    const live = start();
     return measure(
-      started.live,
-      started,
+      live,
+      endpointsOf(live, setUp),
       { flows: 64, bytes: null, captures: false, roundNs: 1e6 },
       progress,
     );

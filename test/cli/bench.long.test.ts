@@ -7,8 +7,8 @@ import { type BenchResult, measure } from "../../src/cli/bench/measure.ts";
 import { emulatorLines } from "../../src/cli/bench/report.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { dropCountJson } from "../../src/questions/bench/delivery.ts";
-import { sourceOf, targetOf } from "../../src/questions/ends.ts";
 import { importedSite } from "../same/sites.ts";
+import { endpoints } from "../support/endpoints.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
 const NS = 1_000_000;
@@ -41,11 +41,7 @@ ${commands}
   const run = new LabFileRun(loadLabFile("bench.md", labText), { traces: false, recordRun: false });
   run.run();
   const { live } = run;
-  const ends = {
-    lab: live.lab,
-    from: sourceOf(live.lab, from),
-    target: targetOf(live.lab, to, sourceOf(live.lab, from)),
-  };
+  const ends = endpoints(live, from, to);
   const { flows = 4, bytes = null } = options;
   return measure(live, ends, { flows, bytes, captures: false, roundNs: NS }, () => {});
 }
@@ -240,11 +236,7 @@ describe("bench", () => {
       },
     );
     const { live } = run;
-    const ends = {
-      lab: live.lab,
-      from: sourceOf(live.lab, "client"),
-      target: targetOf(live.lab, "192.168.200.10:8080", sourceOf(live.lab, "client")),
-    };
+    const ends = endpoints(live, "client", "192.168.200.10:8080");
     const options = { flows: 1, bytes: null, captures: false, roundNs: NS };
     expect(() => measure(live, ends, options, () => {})).toThrow(/no socket is listening .* under `listen`/);
   });

@@ -15,15 +15,22 @@ export interface Example {
   /** Where the request's connection goes. */
   readonly address: string;
   readonly port: number;
+  /** The name by which the client calls the server, in place of `address`. */
+  readonly name?: string;
+  /** The lab file ends while its tasks are starting. */
+  readonly isStarting?: true;
   /** Gives the commands the dumps of these machines, in place of the lab file. */
   readonly dumps?: readonly string[];
   /** Gives the commands the output of this command on n1, in place of the lab file. */
   readonly rules?: string;
 }
 
-export function labText({ topology, files = {}, setUp, fault }: Example, isBroken: boolean): string {
+export function labText(
+  { topology, files = {}, setUp, fault, isStarting }: Example,
+  isBroken: boolean,
+): string {
   const embedded = Object.entries(files).map(([name, text]) => `~~~text ${name}\n${text}\n~~~\n`);
-  const commands = block([setUp, ...(isBroken ? [fault] : []), "lab$ wait 2s"]);
+  const commands = block([setUp, ...(isBroken ? [fault] : []), ...(isStarting ? [] : ["lab$ wait 2s"])]);
   return `---\n${topology}\n---\n${embedded.join("")}${commands}`;
 }
 
@@ -228,6 +235,46 @@ n1$ iptables -A INPUT -p tcp --dport 80 -j ACCEPT; iptables -P INPUT DROP`,
   port: 80,
 };
 
+/** The task gets traffic only after its first health check. */
+const STARTING: Example = {
+  ...SWARM,
+  files: {
+    "stack.yml": `version: "3.8"
+services:
+  web:
+    image: whoami
+    ports: ["8080:80"]
+    healthcheck: { test: ["CMD", "true"], interval: 30s }
+    deploy: { placement: { constraints: [node.hostname==n2] } }`,
+  },
+  setUp: SWARM.setUp.replace(/n1\$ docker service create.*/s, "n1$ docker stack deploy -c stack.yml s"),
+  isStarting: true,
+};
+
+const TWO_SERVERS = {
+  topology: `${LAN}
+machines:
+  client: { lan: 10.1.0.9 }
+  db: { lan: 10.1.0.1, docker: true }
+  n2: { lan: 10.1.0.2, docker: true }`,
+  fault: "n2$ iptables -I DOCKER-USER -j DROP",
+  cause: /firewall of n2 drops 80\/tcp/,
+  url: "http://db/",
+  name: "db",
+  address: "10.1.0.2",
+  port: 80,
+};
+const SERVERS = `db$ docker swarm init --advertise-addr 10.1.0.1; docker run -d -p 80:80 whoami
+n2$ docker run -d -p 80:80 whoami`;
+
+/** The machine that has the name still works. */
+const HOSTS_FILE: Example = { ...TWO_SERVERS, setUp: `${SERVERS}\nclient$ echo 10.1.0.2 db >/etc/hosts` };
+
+export const TWO_ADDRESSES: Example = {
+  ...TWO_SERVERS,
+  setUp: `${SERVERS}\nclient$ printf '10.1.0.1 db\\n10.1.0.2 db\\n' >/etc/hosts`,
+};
+
 export const EXAMPLES = {
   Swarm: SWARM,
   Kubernetes: KUBERNETES,
@@ -236,6 +283,8 @@ export const EXAMPLES = {
   NAT,
   "dual stack": DUAL_STACK,
   HTTPS,
+  "starting stack": STARTING,
+  "hosts file": HOSTS_FILE,
   "dump of a host": { ...HOST, dumps: ["n1"] },
   "dumps of a swarm": { ...SWARM, dumps: ["n1", "n2"] },
   "rule file": { ...HOST, rules: "iptables-save" },

@@ -2,13 +2,15 @@
  * Crosses the commands with the kinds of input. On a healthy and a broken example, each command agrees with curl in the
  * lab and names the same cause, unless `EXCEPTIONS` states what it says instead.
  */
+
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
 import { setUpsOf } from "../../src/cli/bench/set-up.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
-import { faultOf } from "../../src/questions/bench/figures.ts";
+import { VERDICT_STATUS } from "../../src/lab/verdict.ts";
+import { settle } from "../../src/questions/start.ts";
 import { sweep, sweepCsv } from "../../src/questions/sweep/library.ts";
 import type { Report } from "../../src/report/model.ts";
 import type { LabStatus } from "../../src/web/messages.ts";
@@ -17,7 +19,7 @@ import { hostPorts, hostWalk } from "../../src/web/worker/host.ts";
 import { Session } from "../../src/web/worker/session.ts";
 import { block, COLLECT } from "../lab/import/round-trip/collect.ts";
 import { requires } from "../support/requires.ts";
-import { EXAMPLES, type Example, endpoint, labText, PROXIES } from "./cross-inputs.ts";
+import { EXAMPLES, type Example, endpoint, labText, PROXIES, TWO_ADDRESSES } from "./cross-inputs.ts";
 import { type Answer, answerOf, meshwire } from "./cross-program.ts";
 import { meshwire as spawn, tempDirectory } from "./program.ts";
 
@@ -47,6 +49,7 @@ function prepare(example: Example, healthy?: Input): Input {
   const setUp = new LabFileRun(loadLabFile("lab.md", text), { traces: false, recordRun: false });
   setUp.run();
   const { live } = setUp;
+  settle(live.lab);
   const own = newDirectory();
   const saved = [
     ...(dumps ?? []).map((name) => write(`${name}.dump`, live.shell(name, COLLECT).stdout, own)),
@@ -59,16 +62,22 @@ function prepare(example: Example, healthy?: Input): Input {
     ...example,
     curl,
     path,
-    withRequest: isLab ? write("lab.md", text + block([`client$ ${curl} && echo ok`, "ok"])) : path,
+    withRequest: isLab
+      ? write(
+          "lab.md",
+          text +
+            block([...(example.isStarting ? ["lab$ wait 40s"] : []), `client$ ${curl} && echo ok`, "ok"]),
+        )
+      : path,
     healthy: healthy?.path ?? path,
     from: isLab ? ["--from", "client"] : [],
     truth: Math.min(live.shell("client", curl).status, 1),
   };
 }
 
-const query = ({ from, rules, address, port }: Input) => [
+const query = ({ from, rules, address, name = address, port }: Input) => [
   ...from,
-  ...(rules === undefined ? ["--to", address] : []),
+  ...(rules === undefined ? ["--to", name] : []),
   ...["--ports", `${port}`, "--protocol", "tcp"],
 ];
 
@@ -104,12 +113,14 @@ function sweepLab({ withRequest }: Input): Answer {
 /** Runs the job that decides the command's status. The command would also time the emulator, or need a second set-up. */
 function bench(input: Input): Promise<Answer> {
   const { path, from } = input;
-  const to = endpoint(input.address, input.port);
+  const to = endpoint(input.name ?? input.address, input.port);
   if (from.length === 0) return meshwire("bench", path, "--to", to);
   return answerOf((terminal) => {
     const [setUp] = setUpsOf(path, { from: "client", to });
-    const { figures } = EXACT_FIGURES.run({ setUp, flows: 1, bytes: null, countsFlows: false }, terminal);
-    return Number(faultOf(figures) !== null);
+    const job = { setUp, flows: 1, bytes: null, countsFlows: false };
+    const { verdict, causes } = EXACT_FIGURES.run(job, terminal);
+    terminal.out(causes.map(({ message }) => message).join());
+    return VERDICT_STATUS[verdict];
   });
 }
 
@@ -149,8 +160,8 @@ const COMMANDS = {
   trace,
   explain: ({ path, from, curl }) => meshwire("explain", path, ...from, curl),
   check: ({ path }) => meshwire("check", path),
-  "check --to": ({ path, from, address, port }) =>
-    meshwire("check", path, ...from, "--to", endpoint(address, port)),
+  "check --to": ({ path, from, address, name = address, port }) =>
+    meshwire("check", path, ...from, "--to", endpoint(name, port)),
   reach: (input) => meshwire("reach", input.path, ...query(input), "--open", `${input.port}/tcp`),
   diff: (input) => meshwire("diff", input.healthy, input.path, ...query(input)),
   bench,
@@ -175,8 +186,6 @@ const WITHOUT_CAUSE: Cells = {
   run: { broken: [1, /curl: \(\d+\) .* 1 not as expected/] },
   reach: { broken: [1, /Failed: --open: \d+\/tcp .*is (dropped|unanswered)/] },
   diff: { broken: [1, /\d+\/tcp lost before open/] },
-  bench: { broken: [2, /no packets from client\S* reach .* -j DROP/] },
-  load: { broken: [2, /fails before any event .* meshwire explain /] },
 };
 
 const NEEDS_LAB: CommandName[] = ["run", "bench", "sweep", "report"];
@@ -191,8 +200,11 @@ const EXCEPTIONS: Partial<Record<keyof typeof EXAMPLES, Cells>> = {
     bench: { both: [0, /the path ends at traefik; .* use `load`/] },
     "check --to": { both: [0, /path ends at traefik/] },
   },
-  "control plane": { bench: { broken: [2, /no packets from client\S* reach .* no ARP reply/] } },
   NAT: { check: { both: [2, /no machine is part of a swarm .* --to /] } },
+  // The prompt of the browser shows the lab as it is.
+  "starting stack": { browser: null },
+  // The server is no node of the swarm.
+  "hosts file": { check: { both: [0, /No problems found on db, the only node/] } },
   // The port belongs to a program of the host, and not to the cluster.
   HTTPS: { check: { both: [0, /ports of host programs were not checked \(443\/tcp on n1\)/] } },
   "dump of a host": {
@@ -241,6 +253,24 @@ describe.each(Object.keys(EXAMPLES) as (keyof typeof EXAMPLES)[])("%s", (kind) =
       const answer = await COMMANDS[name](inputs[i]);
       expect(answer.text.replace(/\s+/g, " ")).toMatch(text);
       expect(answer.status, answer.text).toBe(status);
+    }
+  });
+});
+
+describe("a name with two addresses, given to --to without --from", () => {
+  const labs = [false, true].map((isBroken) => write("lab.md", labText(TWO_ADDRESSES, isBroken)));
+
+  test.each([
+    "check",
+    "reach",
+    "explain",
+    "bench --set seed=1,2 --jobs 1",
+  ])("%s fails if one is dead", async (line) => {
+    const [name, ...flags] = line.split(" ");
+    for (const [status, lab] of labs.entries()) {
+      const answer = await meshwire(name, lab, "--to", "db:80", ...flags);
+      expect(answer.status, answer.text).toBe(status);
+      if (status === 1) expect(answer.text).toMatch(/DOCKER-USER|10.1.0.2 is dropped at n2/);
     }
   });
 });

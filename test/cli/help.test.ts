@@ -1,6 +1,8 @@
 /** Tests the help texts of all commands. */
+
 import { expect, test } from "vitest";
 import { buildProgram } from "../../src/cli/commands/index.ts";
+import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
 
 const program = buildProgram();
 
@@ -31,4 +33,18 @@ test("every command that runs a lab file has --seed and --set", () => {
     "extcap",
     "pcap",
   ]);
+});
+
+test.each(
+  program.commands.map((command) => command.name()),
+)("the help of %s has an example that it accepts", async (name) => {
+  const own = buildProgram();
+  const command = own.commands.find((one) => one.name() === name)!;
+  let help = "";
+  let isAccepted = false;
+  command.configureOutput({ writeOut: (text) => (help += text) }).action(() => void (isAccepted = true));
+  command.outputHelp();
+  const [, example] = /^Example:\n(.{1,80})$/m.exec(help)!;
+  await own.parseAsync(shellWords(example.split("|")[0]).slice(1), { from: "user" });
+  expect(isAccepted).toBe(true);
 });

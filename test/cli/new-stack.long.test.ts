@@ -212,7 +212,6 @@ test("a lab that is only undecided has status 2, even with --update", () => {
     seed: null,
     parameters: {},
     captures: null,
-    json: null,
     report: null,
     quiet: true,
     flowCache: true,

@@ -52,6 +52,7 @@ class Typist {
     const screen = { input: this.input, output: this.output, wall };
     const output = {
       out: (text: string) => void this.output.write(text),
+      err() {},
       red: String,
       green: String,
       dim: String,

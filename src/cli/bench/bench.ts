@@ -4,22 +4,25 @@ import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdi
 import {
   type Baseline,
   changesOf,
-  FORMAT_VERSION,
   hadFreeEncryption,
   mismatchDoubts,
   readBaseline,
 } from "../../questions/bench/baseline.ts";
 import { dropCountJson } from "../../questions/bench/delivery.ts";
-import { faultOf } from "../../questions/bench/figures.ts";
+import { faultOf, type SetUpFigures } from "../../questions/bench/figures.ts";
 import type { BenchPageData } from "../../questions/bench/page/data.ts";
+import { printCause } from "../../questions/cause-text.ts";
 import { failUsage } from "../../questions/ends.ts";
+import { printNote } from "../../questions/output.ts";
+import { type CommonKeys, commonKeys } from "../../questions/question.ts";
+import { wrap } from "../../util/wrap.ts";
 import { prepareOutputFile, readText, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
+import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runJobs } from "../launch/thread-pool.ts";
-import { printNote } from "../setup.ts";
 import { baselineText, notesOf } from "./comparison.ts";
-import { EXACT_FIGURES } from "./exact.ts";
+import { EXACT_FIGURES, type ExactResult } from "./exact.ts";
 import { kernelLauncher } from "./kernel/kernel.ts";
 import type { BenchRun } from "./run.ts";
 import { SectionPrinter } from "./section-printer.ts";
@@ -28,7 +31,7 @@ import { timeEmulator, timeKernel } from "./timed.ts";
 
 const DEFAULT_TOLERANCE_PERCENT = 5;
 
-export interface BenchFlags extends SetUpFlags {
+export type BenchFlags = SetUpFlags & {
   readonly jobs: number;
   readonly flows: number;
   readonly bytes?: number;
@@ -39,22 +42,20 @@ export interface BenchFlags extends SetUpFlags {
   readonly tolerance?: number;
   readonly report?: string;
   readonly json?: string;
-}
+  readonly verbose?: boolean;
+};
 
-/** Measures and prints the figures in the order of their sections. */
-async function measureAll(
+/** Prints the exact figures of the set-ups that work, and then measures and prints their CPU times. */
+function addTimes(
   setUps: readonly SetUp[],
+  exact: readonly SetUpFigures[],
+  doubts: readonly Doubt[],
   flags: BenchFlags,
   terminal: Terminal,
-): Promise<{ runs: BenchRun[]; doubts: Doubt[] }> {
+): BenchRun[] {
   const { flows, bytes = null, captureCost: captures, kernel: needsKernel = false } = flags;
-  const needsEmulator = setUps.length === 1 || captures || bytes !== null || flags.json !== undefined;
-  const countsFlows = flags.baseline !== undefined;
-  const jobs = setUps.map((setUp) => ({ setUp, flows, bytes, countsFlows }));
-  const results = await runJobs(EXACT_FIGURES, jobs, flags.jobs, terminal);
-  const exact = results.map(({ figures }) => figures);
-  const doubts = results.flatMap((result) => result.doubts);
-  const printer = new SectionPrinter(terminal, needsKernel);
+  const needsEmulator = setUps[0].prefix === "" || captures || bytes !== null || flags.json !== undefined;
+  const printer = new SectionPrinter(terminal, needsKernel, flags.verbose === true);
   printer.print(exact);
   if (needsKernel || needsEmulator) printer.warn(exact, doubts);
   try {
@@ -63,21 +64,44 @@ async function measureAll(
     const emulator = needsEmulator ? timeEmulator(setUps, { flows, bytes, captures }, terminal) : [];
     const runs = exact.map((figures, i) => ({ ...figures, ...emulator[i], ...kernel[i] }));
     printer.print(runs);
-    return { runs, doubts };
+    return runs;
   } catch (error) {
     printer.abandon();
     throw error;
   }
 }
 
-function jsonText(runs: readonly BenchRun[]): string {
-  const objects = runs.map((run) => ({
-    ...run,
-    losses: run.losses?.map(dropCountJson),
-    refusals: run.refusals?.map(dropCountJson),
-  }));
-  const json = { version: FORMAT_VERSION, ...(runs.length === 1 ? objects[0] : { runs: objects }) };
-  return `${JSON.stringify(json, null, 1)}\n`;
+/** `runs` are those of the results that have figures. */
+function documentOf(
+  common: CommonKeys,
+  results: readonly ExactResult[],
+  runs: readonly BenchRun[],
+): CommonKeys {
+  const timed = [...runs];
+  const objects = results.map(({ figures, parameters, from, to, address, causes }) => {
+    const run = figures && timed.shift()!;
+    if (run === null)
+      return { parameters, from, to, address, causes, path: null, responsePath: null, network: null };
+    return {
+      ...run,
+      causes,
+      losses: run.losses?.map(dropCountJson),
+      refusals: run.refusals?.map(dropCountJson),
+    };
+  });
+  return { ...common, ...(objects.length === 1 ? objects[0] : { runs: objects }) };
+}
+
+function printCauses(results: readonly ExactResult[], setUps: readonly SetUp[], terminal: Terminal): void {
+  for (const [i, { figures, from, to, causes, verdict }] of results.entries()) {
+    if (causes.length === 0) continue;
+    const outcome = figures === null ? "no request reaches a server" : "some requests always fail";
+    const scope = verdict === "false" ? "" : " in the lab";
+    terminal.out(`\n${wrap(`${setUps[i].prefix}${from} -> ${to} is broken${scope}: ${outcome}.`)}\n`);
+    for (const cause of causes) printCause(cause, "Cause", terminal);
+  }
+  if (results.some(({ causes }) => causes.length > 0))
+    terminal.out("`meshwire explain` searches for a fix.\n");
 }
 
 /** Returns the runs as the baseline's release would have measured them. */
@@ -112,49 +136,73 @@ function comparableRuns(
   });
 }
 
+/** Prints the changes against a baseline of the same set-ups, and returns whether a figure is worse. */
+function compare(
+  baseline: Baseline,
+  runs: readonly BenchRun[],
+  setUps: readonly SetUp[],
+  { baseline: file, tolerance = DEFAULT_TOLERANCE_PERCENT }: BenchFlags,
+  terminal: Terminal,
+): boolean {
+  const changes = comparableRuns(runs, setUps, baseline, tolerance, terminal).map((run, i) =>
+    changesOf(baseline.runs[i], run, tolerance),
+  );
+  terminal.out(baselineText(runs, changes, file!, tolerance));
+  return changes.flat().some(({ isWorse }) => isWorse);
+}
+
+function writeReport(path: string, data: BenchPageData, terminal: Terminal): void {
+  const fallback = "`meshwire bench --json` writes the same results.";
+  writeFile(path, htmlPage({ name: "bench", title: `Benchmark of ${data.file}`, data, fallback }));
+  terminal.out(`\nReport: ${path} (open it in a browser)\n`);
+}
+
 /** Runs the benchmark and prints its report. Resolves to the exit status, which is 1 if a path is broken or worse than the baseline. */
-export async function benchLabFile(file: string, flags: BenchFlags, terminal: Terminal): Promise<number> {
-  const { json, report, tolerance = DEFAULT_TOLERANCE_PERCENT } = flags;
+export async function benchLabFile(file: string, flags: BenchFlags, plain: Terminal): Promise<number> {
   if (flags.tolerance !== undefined && flags.baseline === undefined)
     failUsage("--tolerance needs --baseline");
   // Fail before the labs run.
   if (flags.kernel) kernelLauncher();
-  const setUps = setUpsOf(file, flags);
-  const baseline =
-    flags.baseline === undefined ? null : readBaseline(readText(flags.baseline), flags.baseline, setUps);
-  for (const path of [json, report]) if (path !== undefined) prepareOutputFile(path);
-  const { runs, doubts: labDoubts } = await measureAll(setUps, flags, terminal);
-  const notes = notesOf(runs);
-  for (const note of [...notes, ...(baseline?.notes ?? [])]) printNote(note, terminal);
-  if (json !== undefined) writeFile(json, jsonText(runs));
-  if (report !== undefined)
-    writeFile(
-      report,
-      htmlPage({
-        name: "bench",
-        title: `Benchmark of ${file}`,
-        data: { file, runs, notes } satisfies BenchPageData,
-        fallback: "`meshwire bench --json` writes the same results.",
-      }),
-    );
-  const isBroken = runs.some((run) => faultOf(run) !== null);
-  const mismatches = baseline === null ? [] : mismatchDoubts(baseline, runs, flags.baseline!);
-  if (baseline === null || mismatches.length > 0) {
-    // Without a comparison, what is not modelled stays a note. A failed set-up means that another lab was measured.
-    const failed = labDoubts.filter(({ kind }) => kind === "failed");
-    const { verdict, doubts } = judge(isBroken, [...failed, ...mismatches]);
-    terminal.err(formatDoubts(doubts));
-    return VERDICT_STATUS[verdict];
-  }
-  const changes = comparableRuns(runs, setUps, baseline, tolerance, terminal).map((run, i) =>
-    changesOf(baseline.runs[i], run, tolerance),
+  const all = setUpsOf(file, flags);
+  const stored =
+    flags.baseline === undefined ? null : readBaseline(readText(flags.baseline), flags.baseline, all);
+  const json = new JsonFile(flags.json, plain);
+  const { terminal } = json;
+  if (flags.report !== undefined) prepareOutputFile(flags.report);
+  const job = { flows: flags.flows, bytes: flags.bytes ?? null, countsFlows: stored !== null };
+  const results = await runJobs(
+    EXACT_FIGURES,
+    all.map((setUp) => ({ ...job, setUp })),
+    flags.jobs,
+    terminal,
   );
-  terminal.out(baselineText(runs, changes, flags.baseline!, tolerance));
-  const { verdict, doubts } = judge(isBroken || changes.flat().some(({ isWorse }) => isWorse), [
-    ...labDoubts,
+  const measured = <T>(items: readonly T[]): T[] => items.filter((_, i) => results[i].figures !== null);
+  const setUps = measured(all);
+  const labDoubts = results.flatMap(({ doubts }) => doubts);
+  const exact = results.flatMap(({ figures }) => figures ?? []);
+  const runs = exact.length === 0 ? [] : addTimes(setUps, exact, labDoubts, flags, terminal);
+  printCauses(results, all, terminal);
+  const notes = notesOf(runs);
+  for (const note of [...notes, ...(stored?.notes ?? [])]) printNote(note, terminal);
+  const baseline = stored && { ...stored, runs: measured(stored.runs) };
+  const mismatches = baseline === null ? [] : mismatchDoubts(baseline, runs, flags.baseline!);
+  const isCompared = baseline !== null && mismatches.length === 0 && runs.length > 0;
+  const isWorse = isCompared && compare(baseline, runs, setUps, flags, terminal);
+  // Without a comparison, what is not modelled stays a note. A failed set-up means that another lab was measured.
+  const isBroken = ({ figures, causes }: ExactResult): boolean =>
+    causes.length > 0 || faultOf(figures!) !== null;
+  const judgement = judge(isWorse || results.some(({ verdict }) => verdict === "false"), [
+    ...results.flatMap((one) =>
+      one.doubts.filter(({ kind }) => isCompared || isBroken(one) || kind === "failed"),
+    ),
+    ...mismatches,
     // With --set, the user has chosen what to compare.
-    ...(flags.set === undefined ? baseline.doubts : []),
+    ...(isCompared && flags.set === undefined ? baseline.doubts : []),
   ]);
-  terminal.err(formatDoubts(doubts));
-  return VERDICT_STATUS[verdict];
+  terminal.err(formatDoubts(judgement.doubts));
+  const allNotes = new Set([...results.flatMap((result) => result.notes), ...notes]);
+  json.write(() => documentOf(commonKeys(judgement, [...allNotes]), results, runs));
+  if (flags.report !== undefined && runs.length > 0)
+    writeReport(flags.report, { file, runs, notes }, terminal);
+  return VERDICT_STATUS[judgement.verdict];
 }

@@ -1,13 +1,14 @@
 /** Measures the figures of a set-up that do not depend on the real clock, so that any thread can do it. */
+
 import { basename } from "node:path";
-import type { Doubt } from "../../lab/verdict.ts";
+import { causeOf } from "../../lab/diagnosis/index.ts";
+import type { Cause } from "../../lab/diagnosis/types.ts";
 import type { SetUpFigures } from "../../questions/bench/figures.ts";
-import { measureNetwork } from "../../questions/bench/network.ts";
-import { namespaceName, targetText } from "../../questions/ends.ts";
-import { UsageError } from "../../util/errors.ts";
+import { BENCH } from "../../questions/bench/question.ts";
+import { answer, type CommonKeys } from "../../questions/question.ts";
 import type { Task } from "../launch/task.ts";
 import { type BenchOptions, openTraffic } from "./measure.ts";
-import { type SetUp, withSetUp } from "./set-up.ts";
+import { endpointsOf, type SetUp, withSetUp } from "./set-up.ts";
 
 interface ExactJob extends Pick<BenchOptions, "flows" | "bytes"> {
   readonly setUp: SetUp;
@@ -19,33 +20,35 @@ interface ExactJob extends Pick<BenchOptions, "flows" | "bytes"> {
   readonly isPaced?: boolean;
 }
 
-export const EXACT_FIGURES: Task<ExactJob, { figures: SetUpFigures; doubts: readonly Doubt[] }> = {
+/** Faults hold parts of their lab, so they leave the thread as plain causes. */
+export interface ExactResult
+  extends CommonKeys,
+    Pick<SetUpFigures, "parameters" | "from" | "to" | "address"> {
+  /** Null if no request reaches a server. */
+  readonly figures: SetUpFigures | null;
+  readonly causes: readonly Cause[];
+}
+
+export const EXACT_FIGURES: Task<ExactJob, ExactResult> = {
   name: "bench",
   run: (job, terminal) =>
     withSetUp(job.setUp, terminal, (start, progress) => {
-      const started = start();
-      for (const { kthreads } of started.lab.kernels.values())
+      const { setUp, isPaced = true } = job;
+      const live = start();
+      for (const { kthreads } of live.lab.kernels.values())
         kthreads.frameNs = job.encryptionNs ?? kthreads.frameNs;
-      const since = started.lab.notes.mark();
-      const openFlows = (): number => openTraffic(start(), job).traffic.flows;
-      try {
-        const figures = {
-          parameters: job.setUp.parameters,
-          from: namespaceName(started.from),
-          to: started.to,
-          address: targetText(started.target),
-          lab: { file: basename(job.setUp.file), machines: [...started.lab.machines.keys()].sort() },
-          paced: job.isPaced ?? true,
-          ...measureNetwork(started, progress, job.isPaced),
-          ...(job.countsFlows ? { flows: openFlows(), flowsWanted: job.flows } : {}),
-        };
-        // This rejects a payload above the MSS before any figure is printed.
-        if ((job.bytes ?? 0) > (figures.path.mssBytes ?? Infinity)) openFlows();
-        return { figures, doubts: started.lab.doubts("delivered", since) };
-      } catch (error) {
-        // If no packet arrives, this throws a better error, which names the drop.
-        if (error instanceof UsageError) openFlows();
-        throw error;
-      }
+      const openFlows = (): number => openTraffic(endpointsOf(start(), setUp), job).traffic.flows;
+      const { figures, faults, ...rest } = answer(BENCH, { live }, { ...setUp.flags, isPaced }, { progress });
+      const common = { ...rest, parameters: setUp.parameters, causes: faults.map(causeOf) };
+      if (figures === null) return { ...common, figures };
+      // This rejects a payload above the MSS before any figure is printed.
+      if ((job.bytes ?? 0) > (figures.path.mssBytes ?? Infinity)) openFlows();
+      const { parameters, from, to, address } = common;
+      const lab = { file: basename(setUp.file), machines: [...live.lab.machines.keys()].sort() };
+      const flows = job.countsFlows ? { flows: openFlows(), flowsWanted: job.flows } : {};
+      return {
+        ...common,
+        figures: { parameters, from, to, address, lab, paced: isPaced, ...figures, ...flows },
+      };
     }),
 };

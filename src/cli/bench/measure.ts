@@ -12,13 +12,10 @@ import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { type DropCount, lossText, traceDelivery } from "../../questions/bench/delivery.ts";
-import {
-  type Endpoints,
-  MAX_FLOWS,
-  type Traffic,
-  withoutRandomFaults,
-} from "../../questions/bench/traffic.ts";
+import { MAX_FLOWS, type Traffic } from "../../questions/bench/traffic.ts";
+import type { Endpoints } from "../../questions/ends.ts";
 import { failUsage, namespaceName } from "../../questions/ends.ts";
+import { steadyLink, withLinks } from "../../questions/path/conditions.ts";
 import { SysError } from "../../util/errors.ts";
 import { median } from "../../util/median.ts";
 import { type CacheUse, measureCacheUse } from "./cache-use.ts";
@@ -124,7 +121,7 @@ function openFlows(traffic: Traffic, { lab, target, from }: Endpoints, flows: nu
   const lost = (why: string) => failUsage(`no packets from ${namespaceName(from)} reach ${to}: ${why}`);
   try {
     // A flow that fails must be a refusal, because a baseline counts it as one.
-    const { losses } = withoutRandomFaults(lab, () => traffic.open(flows, true));
+    const { losses } = withLinks(lab, steadyLink, () => traffic.open(flows, true));
     if (traffic.receivers.length > 0 && traffic.flows > 0) return losses;
     return lost(losses.length === 0 ? "no reply" : lossText(losses[0]) + importHint(lab, losses[0]));
   } catch (error) {

@@ -77,8 +77,8 @@ function cacheLines({ hitRate, misses }: CacheUse): string[] {
   ];
 }
 
-/** Returns the emulator's figures. */
-export function emulatorLines(result: BenchResult, protocol: Protocol): string[] {
+/** Returns the emulator's figures. Only `isVerbose` lists where its time goes. */
+export function emulatorLines(result: BenchResult, protocol: Protocol, isVerbose = true): string[] {
   const { flows, bytes, spread, more } = result;
   const unit = protocol === "udp" ? "datagrams" : "segments";
   return [
@@ -88,9 +88,13 @@ export function emulatorLines(result: BenchResult, protocol: Protocol): string[]
     "",
     ...cacheLines(result.flowCache),
     "",
-    "Emulator time per packet by namespace and hook, with the flow cache disabled:",
-    ...profileLines(result.shares),
-    "",
+    ...(isVerbose
+      ? [
+          "Emulator time per packet by namespace and hook, with the flow cache disabled:",
+          ...profileLines(result.shares),
+          "",
+        ]
+      : []),
     "Emulator scaling:",
     `  each new ${protocol === "udp" ? "flow" : "connection"}: ${time(more.newFlowNs)}`,
     `  with ${count(more.flows)} flows: ${time(more.flowsNsPerPacket)} per packet`,
@@ -122,7 +126,7 @@ function kernelLines(run: BenchRun): string[] {
 }
 
 /** Returns the sections that have been measured. A later measurement only adds text at the end. */
-export function reportText(run: BenchRun): string {
+export function reportText(run: BenchRun, isVerbose: boolean): string {
   const { backends, requests } = run.network;
   const lines = [
     wrap(`${run.from} -> ${run.to}${run.to.startsWith(run.address) ? "" : ` (${run.address})`}`),
@@ -137,6 +141,9 @@ export function reportText(run: BenchRun): string {
     ...kernelLines(run),
   ];
   if (isTimed(run))
-    lines.push(...heading("Emulator"), ...emulatorLines(run, run.to.endsWith("/udp") ? "udp" : "tcp"));
+    lines.push(
+      ...heading("Emulator"),
+      ...emulatorLines(run, run.to.endsWith("/udp") ? "udp" : "tcp", isVerbose),
+    );
   return `${lines.join("\n")}\n`;
 }

@@ -1,16 +1,16 @@
 /** Generates TCP traffic. A batch sends one segment on each of its connections. */
+
 import { MIB } from "../../engine/core/snmp.ts";
 import { type Sock, TCP_ESTABLISHED } from "../../engine/socket/sock.ts";
 import { tcpBind, tcpClose, tcpConnect, tcpNewSock, tcpReadInto } from "../../engine/tcp/tcp.ts";
 import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
-import { isPeerOf, tcpListeners } from "../../questions/bench/connection.ts";
+import { isPeerOf } from "../../questions/bench/connection.ts";
 import { type Delivery, type DropCount, traceDelivery } from "../../questions/bench/delivery.ts";
 import {
   BATCH,
   type Counts,
-  type Endpoints,
   FIRST_PORT,
   freePort,
   pauseNs,
@@ -18,7 +18,9 @@ import {
   type Traffic,
   waitUntilQuiet,
 } from "../../questions/bench/traffic.ts";
+import type { Endpoints } from "../../questions/ends.ts";
 import { failUsage } from "../../questions/ends.ts";
+import { tcpListeners } from "../../questions/sockets.ts";
 
 const BACKLOG = 4096;
 const buffer = new Uint8Array(65_536);

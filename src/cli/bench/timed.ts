@@ -2,14 +2,15 @@
  * Measures the CPU times of all set-ups. No other thread may run meanwhile: `cpuNs` counts the whole process, and cores
  * share their caches.
  */
+
+import { printNote } from "../../questions/output.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { jobProgress } from "../launch/thread-pool.ts";
-import { printNote } from "../setup.ts";
 import { measureKernel } from "./kernel/kernel.ts";
 import { type BenchOptions, type BenchResult, measure, openTraffic } from "./measure.ts";
 import type { BenchRun } from "./run.ts";
-import { type Measurement, type SetUp, withSetUp } from "./set-up.ts";
+import { endpointsOf, type Measurement, type SetUp, withSetUp } from "./set-up.ts";
 
 /** Shorter rounds end while V8 still compiles the packet path. */
 const ROUND_NS = 200_000_000;
@@ -17,9 +18,13 @@ const ROUND_NS = 200_000_000;
 const COMPARISON_ROUND_NS = 15_000_000;
 
 /** The labs' notes are dropped, because they were printed with the exact figures. */
-function inTurn<T>(setUps: readonly SetUp[], terminal: Terminal, measurement: Measurement<T>): T[] {
+function inTurn<T>(
+  setUps: readonly SetUp[],
+  terminal: Terminal,
+  measurement: (setUp: SetUp) => Measurement<T>,
+): T[] {
   return setUps.map((setUp, i) =>
-    withSetUp(setUp, { err() {}, progress: jobProgress(terminal, i, setUps.length) }, measurement),
+    withSetUp(setUp, { err() {}, progress: jobProgress(terminal, i, setUps.length) }, measurement(setUp)),
   );
 }
 
@@ -28,18 +33,19 @@ export function timeKernel(
   options: Pick<BenchOptions, "flows" | "bytes">,
   terminal: Terminal,
 ): Pick<BenchRun, "kernel">[] {
-  return inTurn(setUps, terminal, (start, progress) => {
-    const started = start();
+  return inTurn(setUps, terminal, (setUp) => (start, progress) => {
+    const live = start();
+    const ends = endpointsOf(live, setUp);
     progress("measuring in the kernel");
-    return { kernel: measureKernel(started.live, started, openTraffic(started, options).traffic) };
+    return { kernel: measureKernel(live, ends, openTraffic(ends, options).traffic) };
   });
 }
 
-function emulatorMeasurement(options: BenchOptions): Measurement<BenchResult | null> {
-  return (start, progress) => {
-    const started = start();
+function emulatorMeasurement(options: BenchOptions): (setUp: SetUp) => Measurement<BenchResult | null> {
+  return (setUp) => (start, progress) => {
+    const live = start();
     try {
-      return measure(started.live, started, options, progress);
+      return measure(live, endpointsOf(live, setUp), options, progress);
     } catch (error) {
       if (error instanceof SysError) return null;
       throw error;

@@ -7,7 +7,6 @@ import { type Delivery, type DropCount, traceDelivery } from "../../questions/be
 import {
   BATCH,
   type Counts,
-  type Endpoints,
   FIRST_PORT,
   freePort,
   pauseNs,
@@ -15,6 +14,7 @@ import {
   type Traffic,
   waitUntilQuiet,
 } from "../../questions/bench/traffic.ts";
+import type { Endpoints } from "../../questions/ends.ts";
 import { SysError } from "../../util/errors.ts";
 
 export class UdpTraffic implements Traffic {

@@ -1,44 +1,33 @@
 /** Defines `meshwire bench`. */
+
 import { type Command, Option } from "commander";
+import { BENCH } from "../../questions/bench/question.ts";
 import type { BenchFlags } from "../bench/bench.ts";
 import {
-  addLabCommand,
   type CommandContext,
   integerUpTo,
   jobsOption,
   LAB_FILE_HELP,
-  parseAssignment,
   parsePercent,
-  rejectSecondSeed,
-  seedOption,
+  setUpOptions,
 } from "./common.ts";
+import { describeQuestion } from "./question.ts";
+import { asserting } from "./repeats.ts";
 
 const MAX_FLOWS = 50_000;
 /** The largest UDP payload over IPv4. */
 const MAX_BYTES = 65_507;
 
 export function addBench(program: Command, context: CommandContext): void {
-  addLabCommand(program, "bench")
-    .summary("measure a path's throughput, latency and overhead")
-    .description(
-      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency, and the emulator's CPU time. With several values in --set, it compares them, and measures CPU time only with --json, --bytes or --capture-cost. The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
-    )
+  setUpOptions(describeQuestion(program, BENCH))
     .argument("<lab>", LAB_FILE_HELP)
-    .option("--from <machine[/netns]>", "sending machine or namespace (default: the only client)")
-    .option(
-      "--to <host:port[/udp]>",
-      "destination address or name; TCP unless /udp is given (default: the only published port)",
-    )
-    .option(
-      "--set <name=values>",
-      "compare values of a parameter, `profile` or `seed`: A,B,C or FROM..TO[:STEP] (repeatable)",
-      parseAssignment,
-    )
-    .addOption(seedOption())
-    .hook("preAction", rejectSecondSeed)
     .addOption(jobsOption())
     .option("--kernel", "also measure a copy of the lab in this computer's Linux kernel")
-    .option("--baseline <file>", "fail if the path or the network is worse than in an earlier --json")
+    .addOption(
+      asserting(
+        new Option("--baseline <file>", "fail if the path or the network is worse than in an earlier --json"),
+      ),
+    )
     .option("--tolerance <percent>", "allowed change from the baseline (default: 5)", parsePercent)
     .option("--report <file>", "write an HTML page with plots")
     .option(
@@ -56,7 +45,7 @@ export function addBench(program: Command, context: CommandContext): void {
     .addOption(
       new Option("--captures", "the first name of --capture-cost").hideHelp().implies({ captureCost: true }),
     )
-    .option("--json <file>", "write the results as JSON")
+    .option("-v, --verbose", "also print the emulator's CPU time by namespace and hook")
     .action(async (file: string, { seed, ...flags }: BenchFlags & { readonly seed?: number }) => {
       const { benchLabFile } = await import("../bench/bench.ts");
       const set = seed === undefined ? flags.set : { seed: String(seed), ...flags.set };

@@ -1,10 +1,9 @@
 /** Defines `meshwire collect`. */
 import type { Command } from "commander";
-import type { CommandContext } from "./common.ts";
+import { type CommandContext, withExample } from "./common.ts";
 
 export function addCollect(program: Command, context: CommandContext): void {
-  program
-    .command("collect")
+  withExample(program.command("collect"), "| ssh server sudo sh > server.dump")
     .summary("print a script that saves a host's network configuration")
     .description(
       "Print a shell script that dumps the network configuration of a real node. Save the script, run it there as root, and pass the dump to `check`, `reach`, `explain` or `trace`, or name it under `import:` in a lab file.",

@@ -8,6 +8,7 @@ import { unixText } from "../../util/plain-text.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
 import type { Terminal } from "../io/terminal.ts";
 import type { TypedLine } from "../typed-line.ts";
+import { repeatable } from "./repeats.ts";
 
 /** The output of a command, and the results that it leaves for `main`. */
 export interface CommandContext {
@@ -115,11 +116,32 @@ export async function effectiveSeed(file: string, given: number | undefined): Pr
   return given ?? Number(/^seed:\s*(\d+)/m.exec(frontMatter)?.[1] ?? 1);
 }
 
-export const familyOption = (help = "examine one IP family (default: those of the sender)"): Option =>
-  new Option("--family <name>", help).choices(["ipv4", "ipv6"]);
+/** Adds `--seed`, and a `--set` whose lists of values each give a run. */
+export function setUpOptions(command: Command): Command {
+  return command
+    .addOption(seedOption())
+    .option(
+      "--set <name=values>",
+      "set a parameter of the lab file, `profile` or `seed`; A,B,C or FROM..TO[:STEP] compares values (repeatable)",
+      (text, before: Readonly<Record<string, string>> | undefined) => ({
+        ...before,
+        ...parseAssignment(text),
+      }),
+    )
+    .hook("preAction", rejectSecondSeed);
+}
+
+export const jsonOption = (): Option =>
+  new Option("--json <file>", "also write the result as JSON; - for standard output");
+
+/** `args` follow the command's name. */
+export const withExample = (command: Command, args: string): Command =>
+  command.addHelpText("after", `\nExample:\n  meshwire ${command.name()} ${args}`);
 
 export const realOption = (): Option =>
-  new Option(
-    "--real <name[=path]>",
-    "run the installed haproxy, nginx or traefik in place of its model (Linux; repeatable)",
-  ).argParser((text, earlier: readonly string[] = []) => [...earlier, text]);
+  repeatable(
+    new Option(
+      "--real <name[=path]>",
+      "run the installed haproxy, nginx or traefik in place of its model (Linux; repeatable)",
+    ).argParser((text, earlier: readonly string[] = []) => [...earlier, text]),
+  );

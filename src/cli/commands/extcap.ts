@@ -2,7 +2,7 @@
 import { Argument, type Command, Option } from "commander";
 import { UsageError } from "../../util/errors.ts";
 import { packageVersion } from "../package-root.ts";
-import { addLabCommand, type CommandContext } from "./common.ts";
+import { addLabCommand, type CommandContext, withExample } from "./common.ts";
 
 interface ExtcapFlags {
   readonly extcapInterfaces?: boolean;
@@ -27,7 +27,7 @@ const CALL_OPTIONS = [
 ];
 
 export function addExtcap(program: Command, context: CommandContext): void {
-  const command = addLabCommand(program, "extcap")
+  const command = withExample(addLabCommand(program, "extcap"), "install")
     .summary("add meshwire to Wireshark's interfaces")
     .description(
       "Install a script for your user that lists meshwire among Wireshark's capture interfaces. A capture on that interface runs a lab file.",

@@ -1,41 +1,56 @@
 /**
- * Builds the command line parser. Each command has a file in this directory that defines its arguments, options and
- * help. It imports its implementation only when it runs, so that help and usage errors appear at once.
+ * Builds the command line parser. A question defines its own options and help. Each other command has a file in this
+ * directory, and imports its implementation only when it runs.
  */
 
 import { join } from "node:path";
 import { Command, Help } from "commander";
+import { QUESTIONS } from "../../questions/index.ts";
+import type { Question } from "../../questions/question.ts";
 import { OK } from "../failure.ts";
 import { processTerminal } from "../io/terminal.ts";
 import { PACKAGE_ROOT, packageVersion } from "../package-root.ts";
 import { watchTypedLine } from "../typed-line.ts";
 import { addBench } from "./bench.ts";
-import { addCheck } from "./check.ts";
 import { addCollect } from "./collect.ts";
 import type { CommandContext } from "./common.ts";
-import { addExplain } from "./explain.ts";
 import { addExtcap } from "./extcap.ts";
 import { addLive } from "./live.ts";
 import { addLoad } from "./load.ts";
 import { addNew } from "./new.ts";
 import { addPcap } from "./pcap.ts";
+import { addQuestion } from "./question.ts";
 import { addDiff, addReach } from "./reach.ts";
 import { handleRepeats } from "./repeats.ts";
 import { addRun } from "./run.ts";
 import { addShell } from "./shell.ts";
 import { addStitch } from "./stitch.ts";
 import { addSweep, addWorker } from "./sweep.ts";
-import { addTrace } from "./trace.ts";
 import { addWeb } from "./web.ts";
 import { addWireshark } from "./wireshark.ts";
 
+type Definition = (program: Command, context: CommandContext) => void;
+
+/** The questions for which the program does more than start one lab: it reads rule files, or uses threads. */
+const OWN_DEFINITIONS: Readonly<Record<string, Definition>> = {
+  reach: addReach,
+  bench: addBench,
+  load: addLoad,
+};
+
+const questions = (group: Question["help"]["group"]): Definition[] =>
+  QUESTIONS.filter(({ help }) => help.group === group).map(
+    (question) =>
+      OWN_DEFINITIONS[question.name] ?? ((program, context) => addQuestion(question, program, context)),
+  );
+
 /** The commands by job, in the order in which `--help` lists them. */
-const COMMANDS: Readonly<Record<string, readonly ((program: Command, context: CommandContext) => void)[]>> = {
+const COMMANDS: Readonly<Record<string, readonly Definition[]>> = {
   "Build and run labs:": [addNew, addRun, addShell, addWeb, addLive],
-  "Find out why a request fails:": [addExplain, addTrace, addCheck],
-  "Examine your own servers:": [addCollect, addReach, addDiff],
-  "Measure and compare:": [addBench, addLoad, addSweep, addWorker],
-  "Read captures:": [addStitch, addWireshark, addExtcap, addPcap],
+  "Find out why a request fails:": questions("find"),
+  "Examine your own servers:": [addCollect, ...questions("servers"), addDiff],
+  "Measure and compare:": [...questions("measure"), addSweep, addWorker],
+  "Read captures:": [addStitch, ...questions("captures"), addWireshark, addExtcap, addPcap],
 };
 
 /** Returns the program with all commands. A caller that only reads their definitions needs no context. */

@@ -1,5 +1,5 @@
 /** Defines `meshwire live`. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import {
   addLabCommand,
@@ -11,7 +11,9 @@ import {
   setOption,
   streamOption,
   streamOutput,
+  withExample,
 } from "./common.ts";
+import { repeatable } from "./repeats.ts";
 
 interface LiveFlags {
   readonly real?: readonly string[];
@@ -25,27 +27,36 @@ export function addLive(program: Command, context: CommandContext): void {
   // Each --forward belongs to the --from before it, and commander does not keep the order of different options.
   const origins: string[] = [];
   const forwards: { text: string; origin: number }[] = [];
-  addLabCommand(program, "live")
+  withExample(addLabCommand(program, "live"), "my-lab.md --from client --forward 8080=192.168.200.10:8080")
     .summary("keep a lab running for real programs")
     .description(
       "Run a lab file, then keep the lab running in real time until Ctrl-C. With a command, run it on your computer and exit with its status when it ends.",
     )
     .argument("<lab>", LAB_FILE_HELP)
     .argument("[command...]", "real program and its arguments, after `--`")
-    .option(
-      "--from <machine[/netns]>",
-      "the machine that opens the connections of each later --forward (repeatable)",
-      (text) => origins.push(text),
+    .addOption(
+      repeatable(
+        new Option(
+          "--from <machine[/netns]>",
+          "the machine that opens the connections of each later --forward (repeatable)",
+        ).argParser((text) => origins.push(text)),
+      ),
     )
-    .option(
-      "--forward <ports>",
-      "forward a real port into the lab: [HOST:]PORT=ADDRESS:PORT[/udp]; HOST defaults to 127.0.0.1 (repeatable)",
-      (text) => forwards.push({ text, origin: Math.max(0, origins.length - 1) }),
+    .addOption(
+      repeatable(
+        new Option(
+          "--forward <ports>",
+          "forward a real port into the lab: [HOST:]PORT=ADDRESS:PORT[/udp]; HOST defaults to 127.0.0.1 (repeatable)",
+        ).argParser((text) => forwards.push({ text, origin: Math.max(0, origins.length - 1) })),
+      ),
     )
-    .option(
-      "--tap <segment=address>",
-      "run the command in a new network namespace with an interface on this segment (Linux; repeatable)",
-      (text: string, earlier: readonly string[] = []) => [...earlier, text],
+    .addOption(
+      repeatable(
+        new Option(
+          "--tap <segment=address>",
+          "run the command in a new network namespace with an interface on this segment (Linux; repeatable)",
+        ).argParser((text: string, earlier: readonly string[] = []) => [...earlier, text]),
+      ),
     )
     .addOption(streamOption())
     .addOption(realOption())

@@ -1,11 +1,10 @@
 /** Defines `meshwire new`. */
 import { type Command, Option } from "commander";
 import type { TemplateName } from "../new/new.ts";
-import type { CommandContext } from "./common.ts";
+import { type CommandContext, withExample } from "./common.ts";
 
 export function addNew(program: Command, context: CommandContext): void {
-  program
-    .command("new")
+  withExample(program.command("new"), "my-lab.md --from stack.yml")
     .summary("create a lab file from a template or your files")
     .description(
       "Create a lab file with a two-node swarm, a service and a client, or one that deploys your own files.",

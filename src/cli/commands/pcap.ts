@@ -1,6 +1,7 @@
 /** Defines `meshwire pcap`. */
-import { type Command, InvalidArgumentError } from "commander";
-import type { CommandContext } from "./common.ts";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { type CommandContext, withExample } from "./common.ts";
+import { repeatable } from "./repeats.ts";
 
 /** Parses a gossip key of 16, 24 or 32 bytes and appends it to the keys given so far. */
 function appendKey(text: string, previous: readonly string[] = []): string[] {
@@ -11,16 +12,18 @@ function appendKey(text: string, previous: readonly string[] = []): string[] {
 }
 
 export function addPcap(program: Command, context: CommandContext): void {
-  program
-    .command("pcap")
+  withExample(program.command("pcap"), "out/run/all.pcapng")
     .summary("print capture files as tcpdump does")
     .description("Print capture files, one line per frame, in the format of `tcpdump -nn -e -r`.")
     .argument("<files...>", "pcap or pcapng files; - for standard input")
     .option("--gossip", "decrypt and decode Docker's gossip (port 7946)", false)
-    .option(
-      "--gossip-key <hex>",
-      "gossip key, for a capture that has none; repeatable, implies --gossip",
-      appendKey,
+    .addOption(
+      repeatable(
+        new Option(
+          "--gossip-key <hex>",
+          "gossip key, for a capture that has none; repeatable, implies --gossip",
+        ).argParser(appendKey),
+      ),
     )
     .action(async (files: string[], { gossip, gossipKey }: { gossip: boolean; gossipKey?: string[] }) => {
       const { printCapture } = await import("../pcap/pcap.ts");

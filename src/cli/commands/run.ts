@@ -13,10 +13,12 @@ import {
   addLabCommand,
   type CommandContext,
   effectiveSeed,
+  jsonOption,
   LAB_FILE_HELP,
   realOption,
   seedOption,
   setOption,
+  withExample,
 } from "./common.ts";
 
 interface RunFlags extends CaptureFlags {
@@ -32,7 +34,7 @@ interface RunFlags extends CaptureFlags {
 }
 
 export function addRun(program: Command, context: CommandContext): void {
-  addLabCommand(program, "run")
+  withExample(addLabCommand(program, "run"), "my-lab.md --captures out --report report.html")
     .summary("run a lab file and check its output")
     .description("Run the commands in a lab file and compare their output with the expected output.")
     .argument("<lab>", LAB_FILE_HELP)
@@ -45,7 +47,7 @@ export function addRun(program: Command, context: CommandContext): void {
     .addOption(snaplenOption())
     .hook("preAction", requireCaptures)
     .option("--report <file>", "write an HTML report: failures, topology and packet paths")
-    .option("--json <file>", "write the results as JSON")
+    .addOption(jsonOption())
     .option("--update", "replace the expected output in the lab file with the actual output", false)
     .option("--quiet", "print only mismatches and errors", false)
     .option("--no-flow-cache", "disable the flow cache (same results, but slower)")
@@ -57,9 +59,9 @@ export function addRun(program: Command, context: CommandContext): void {
     .action(async (file: string, flags: RunFlags) => {
       const { runLabFile } = await import("../run/run.ts");
       context.seed = await effectiveSeed(file, flags.seed);
-      const { seed = null, captures = null, json = null, report = null } = flags;
+      const { seed = null, captures = null, report = null } = flags;
       const reportFile = report === null ? null : (await import("../run/report.ts")).reportFile;
-      const options = { ...flags, seed, parameters: flags.set ?? {}, captures, json, report };
+      const options = { ...flags, seed, parameters: flags.set ?? {}, captures, report };
       context.status = runLabFile(file, options, context.terminal, reportFile);
     });
 }

@@ -13,6 +13,7 @@ import {
   setOption,
   streamOption,
   streamOutput,
+  withExample,
 } from "./common.ts";
 
 interface ShellFlags extends CaptureFlags {
@@ -25,7 +26,7 @@ interface ShellFlags extends CaptureFlags {
 }
 
 export function addShell(program: Command, context: CommandContext): void {
-  addLabCommand(program, "shell")
+  withExample(addLabCommand(program, "shell"), "my-lab.md")
     .summary("open an interactive prompt in a lab")
     .description(
       "Run a lab file, then open an interactive prompt on its machines. If standard input is not a terminal, read commands from it as a script.",

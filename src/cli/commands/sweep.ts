@@ -1,4 +1,5 @@
 /** Defines `meshwire sweep` and `meshwire worker`. */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { SEC } from "../../engine/sim/sim.ts";
 import { parseDuration } from "../../engine/sim/time-units.ts";
@@ -8,12 +9,15 @@ import {
   type CommandContext,
   integerUpTo,
   jobsOption,
+  jsonOption,
   LAB_FILE_HELP,
   parseAssignment,
   parsePercent,
   rejectSecondSeed,
   seedOption,
+  withExample,
 } from "./common.ts";
+import { asserting } from "./repeats.ts";
 
 /** The longest delay of a timer, in whole days. */
 const MAX_TIMEOUT_SEC = 24 * 86_400;
@@ -54,8 +58,7 @@ function addThreadOptions(command: Command, timeoutSec: number): Command {
 }
 
 export function addSweep(program: Command, context: CommandContext): void {
-  const command = program
-    .command("sweep")
+  const command = withExample(program.command("sweep"), "my-lab.md --set seed=1..20")
     .summary("run a lab file with every combination of its parameters")
     .description(
       "Run a lab file with every combination of its parameters and seeds, and report which combinations produce the expected output.",
@@ -83,10 +86,20 @@ export function addSweep(program: Command, context: CommandContext): void {
         .default(false)
         .conflicts(GRID_OPTIONS),
     )
-    .option("--json <file>", "write the result of --bisect or --shrink as JSON")
-    .option("--shard <i/n>", "split the combinations into N parts, and run only part I", parseShard)
+    .addOption(jsonOption())
+    .addOption(
+      asserting(
+        new Option("--shard <i/n>", "split the combinations into N parts, and run only part I").argParser(
+          parseShard,
+        ),
+      ),
+    )
     .option("--junit <file>", "write the results as JUnit XML")
-    .option("--expect <file>", "fail only for verdicts that differ from an earlier results.csv")
+    .addOption(
+      asserting(
+        new Option("--expect <file>", "fail only for verdicts that differ from an earlier results.csv"),
+      ),
+    )
     .option(
       "--tolerance <percent>",
       "with --expect, also fail if a measure changes by more than this",
@@ -99,8 +112,7 @@ export function addSweep(program: Command, context: CommandContext): void {
 }
 
 export function addWorker(program: Command, context: CommandContext): void {
-  const command = program
-    .command("worker")
+  const command = withExample(program.command("worker"), "--queue redis://localhost:6379")
     .summary("run the jobs of sweeps from a queue")
     .description(
       "Run the jobs that `meshwire sweep --queue` submits, until interrupted. A job's own time limit applies if it is shorter.",

@@ -1,6 +1,6 @@
 /** Defines `meshwire web`. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type CommandContext, LAB_FILE_HELP } from "./common.ts";
+import { type CommandContext, LAB_FILE_HELP, withExample } from "./common.ts";
 
 function parsePort(text: string): number {
   if (!/^\d+$/.test(text) || Number(text) > 65_535)
@@ -9,8 +9,7 @@ function parsePort(text: string): number {
 }
 
 export function addWeb(program: Command, context: CommandContext): void {
-  program
-    .command("web")
+  withExample(program.command("web"), "my-lab.md")
     .summary("open labs in a browser")
     .description(
       "Serve a site on 127.0.0.1 that runs labs in the browser, with terminals and a live map. Without a lab file, it starts with a gallery of labs.",
@@ -20,7 +19,7 @@ export function addWeb(program: Command, context: CommandContext): void {
     .addOption(new Option("--export <dir>", "write the site as static files and exit").conflicts("port"))
     .option(
       "--whole <file...>",
-      "include these files unchanged; by default, placeholders replace values that may be secret",
+      "include these files whole, except for keys; by default, placeholders replace values that may be secret",
     )
     .action(async (file: string | undefined, flags: { port?: number; export?: string; whole?: string[] }) => {
       const { runWeb } = await import("../web/web.ts");

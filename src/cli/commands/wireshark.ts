@@ -1,7 +1,14 @@
 /** Defines `meshwire wireshark`. */
 import type { Command } from "commander";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
-import { addLabCommand, type CommandContext, effectiveSeed, seedOption, setOption } from "./common.ts";
+import {
+  addLabCommand,
+  type CommandContext,
+  effectiveSeed,
+  seedOption,
+  setOption,
+  withExample,
+} from "./common.ts";
 
 interface WiresharkFlags {
   readonly seed?: number;
@@ -10,7 +17,7 @@ interface WiresharkFlags {
 }
 
 export function addWireshark(program: Command, context: CommandContext): void {
-  addLabCommand(program, "wireshark")
+  withExample(addLabCommand(program, "wireshark"), "my-lab.md")
     .summary("open a capture or a running lab in Wireshark")
     .description(
       "Open a capture file in Wireshark with meshwire's columns, colours, filter buttons and keys. With a lab file, run the lab and show its frames as they happen. Your own Wireshark settings are not changed.",

@@ -15,7 +15,7 @@ import {
 } from "../../prompt/example/paths.ts";
 import { clientCommand, curlCommand, isHttps, statusAt, workingPage } from "../../prompt/example/requests.ts";
 import { noServerText, type WordGroup } from "../../prompt/example/text.ts";
-import { machineAddress, type Protocol, parseTarget, targetText } from "../../questions/ends.ts";
+import { machineAddress, type Protocol, parseDestination, targetText } from "../../questions/ends.ts";
 import { nearest } from "../../util/suggestion.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { TypedLine } from "../typed-line.ts";
@@ -26,8 +26,6 @@ const UNRESOLVED = 6;
 /** A lab at the end of its file, which may be changed at will. `clients` is not empty. */
 export interface Scratch extends PathSearch {
   readonly run: LabFileRun;
-  /** The whole seconds that its containers needed to start after the last command. */
-  readonly startupSec: number;
   readonly line: TypedLine;
   /** The command or URL that the user gave. */
   readonly request: string | undefined;
@@ -54,7 +52,7 @@ function partialTarget(text: string): PartialTarget {
   const [, host, digits] = /^(.*?)(?:(?:^|:)(\d*))?$/s.exec(authority)!;
   return {
     host: host || undefined,
-    port: unlessRejected(() => parseTarget(`host:${digits}`))?.port,
+    port: unlessRejected(() => parseDestination(`host:${digits}`))?.port,
     protocol,
   };
 }
@@ -117,18 +115,17 @@ function pingEnds(scratch: Scratch): Ends {
 
 /** For `trace` and `explain`. */
 export function commandEnds(scratch: Scratch): Ends {
-  const { run, requests, request, startupSec } = scratch;
+  const { run, requests, request } = scratch;
   if (request !== undefined) return { from: senderOf(scratch, request), target: [[request]] };
   const [path] = examplePaths(scratch);
   if (path === undefined) return pingEnds(scratch);
-  const pause = startupSec > 0 && path.connects ? `sleep ${startupSec}; ` : "";
-  const command = pause + clientCommand(run.live, requests, path);
+  const command = clientCommand(run.live, requests, path);
   return { from: path.from, target: [[command]], remark: failureRemark(path.connects) };
 }
 
 /** For `load`. */
 export function urlEnds(scratch: Scratch): Ends {
-  const { run, requests, request, line, clients, startupSec } = scratch;
+  const { run, requests, request, line, clients } = scratch;
   const { host, insecure } = line.values;
   if (request !== undefined)
     return { from: senderOf(scratch, curlCommand({ url: request, host })), target: [[request]] };
@@ -148,8 +145,7 @@ export function urlEnds(scratch: Scratch): Ends {
     const target = [[page.url]];
     if (page.host !== undefined && host === undefined) target.push(["--host", page.host]);
     if (isHttps(page) && !insecure) target.push(["--insecure"]);
-    const wait = `Its containers need time to start, so first end the lab with \`lab$ wait ${startupSec}s\`.`;
-    return { from: path.from, target, remark: startupSec > 0 ? wait : undefined };
+    return { from: path.from, target };
   }
   return { from: clients[0], target: null, remark: noServer(scratch, "HTTP server") };
 }

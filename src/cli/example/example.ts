@@ -1,24 +1,23 @@
 /** Completes a command line that lacks a valid client or target, from a run of its lab. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { SEC } from "../../engine/sim/sim.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { OUTSIDE } from "../../lab/import/outside.ts";
 import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { namespacesOf } from "../../lab/reach/sandbox.ts";
 import { placeOf } from "../../lab/reach/traced-rules.ts";
+import { senderOf } from "../../lab/sender.ts";
 import { likelyClients, type OwnRequest, ownRequests } from "../../prompt/example/candidates.ts";
-import { awaitServers, unlessRejected } from "../../prompt/example/paths.ts";
+import { unlessRejected } from "../../prompt/example/paths.ts";
 import { noServerText, pastableCommand } from "../../prompt/example/text.ts";
-import { withSurroundings } from "../../questions/dump-request.ts";
-import { sourceOf } from "../../questions/ends.ts";
-import { comparedRuns } from "../../questions/sweep/plan.ts";
+import { withClient, withSurroundings } from "../../questions/dump-request.ts";
+import { startLab, UNRECORDED } from "../../questions/start.ts";
 import { nearest } from "../../util/suggestion.ts";
 import { wrap } from "../../util/wrap.ts";
-import { readLabOrDumps, rereadInputs } from "../io/lab-or-dumps.ts";
+import { rereadInputs } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { runSetup, splitRequest } from "../setup.ts";
+import { readSetUps, splitRequest } from "../setup.ts";
 import { commandWords, type TypedLine } from "../typed-line.ts";
 import { commandEnds, type Ends, pathEnds, queryEnds, type Scratch, urlEnds } from "./ends.ts";
 
@@ -26,29 +25,24 @@ interface Syntax {
   readonly ends: (scratch: Scratch) => Ends;
   /** Its last operand is a command or a URL. */
   readonly hasRequest?: true;
-  /** Its `--set` takes lists of values. */
-  readonly compares?: true;
 }
+
+const SERVER_ONLY: Syntax = { ends: pathEnds };
 
 const SYNTAX: Readonly<Record<string, Syntax | undefined>> = {
   trace: { ends: commandEnds, hasRequest: true },
   explain: { ends: commandEnds, hasRequest: true },
-  load: { ends: urlEnds, hasRequest: true, compares: true },
+  load: { ends: urlEnds, hasRequest: true },
   check: { ends: pathEnds },
-  bench: { ends: pathEnds, compares: true },
+  bench: { ends: pathEnds },
   reach: { ends: queryEnds },
   diff: { ends: queryEnds },
 };
 
 /** Loads the lab of a command line. Of several set-ups, it takes the first. */
-function loadLab({ name, values }: TypedLine, paths: readonly string[], { compares }: Syntax): LoadedLabFile {
-  const { seed = null, set } = values;
-  const inputs = rereadInputs(paths);
-  const loaded = readLabOrDumps(name, paths, seed, compares ? undefined : set, true, inputs);
-  if (!compares || set === undefined) return loaded;
-  const [{ point }] = comparedRuns(loaded.declarations, loaded.spec.seed, set);
-  const parameters = Object.keys(point.parameters).length > 0 ? point.parameters : undefined;
-  return readLabOrDumps(name, paths, point.seed, parameters, true, inputs);
+function loadLab({ name, values: { seed, set = {} } }: TypedLine, paths: readonly string[]): LoadedLabFile {
+  const texts = Object.fromEntries(Object.entries(set).map(([key, value]) => [key, `${value}`]));
+  return withClient(readSetUps(name, paths, { seed, set: texts }, rereadInputs(paths))[0].loaded);
 }
 
 /** Returns the client that `from` names or misspells, or else the likely ones. */
@@ -57,38 +51,33 @@ function clientsFor(lab: Lab, requests: readonly OwnRequest[], from: string | un
   const places = namespacesOf(lab).map(placeOf);
   const [machine] = from.split("/");
   const names = [from, lab.machines.has(from) ? from : (nearest(from, places) ?? machine)];
-  const [named] = names.flatMap((name) => unlessRejected(() => sourceOf(lab, name)) ?? []);
+  const [named] = names.flatMap((name) => unlessRejected(() => senderOf(lab, name)) ?? []);
   return named === undefined ? likelyClients(lab, requests) : [named];
 }
 
 /** Returns the lines that follow the error. Throws if the lab cannot be loaded or run. */
 export function exampleLines(line: TypedLine, terminal: Terminal): string[] {
   const { name, operands, options, values } = line;
-  const syntax = SYNTAX[name];
-  if (syntax === undefined) return [];
+  const known = SYNTAX[name];
+  if (known === undefined) return [];
+  const syntax =
+    known.hasRequest && values["to"] !== undefined && operands.length === 1 ? SERVER_ONLY : known;
   const { paths, request } = syntax.hasRequest
-    ? splitRequest(operands)
+    ? splitRequest(name, operands)
     : { paths: operands, request: undefined };
   const labPaths = name === "diff" ? paths.slice(0, 1) : paths;
   if (syntax.ends === queryEnds && rereadInputs(labPaths).some(({ text }) => isRuleFile(text))) return [];
-  const plain = loadLab(line, labPaths, syntax);
+  const plain = loadLab(line, labPaths);
   const loaded = syntax.hasRequest ? withSurroundings(plain, OUTSIDE, request ?? "", values) : plain;
-  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+  const run = new LabFileRun(loaded, UNRECORDED);
   // The suggested command will print the lab's notes.
-  runSetup(run, { ...terminal, err() {} });
+  startLab(run, { ...terminal, err() {} });
   const { lab } = run.live;
-  const endNs = lab.sim.now;
-  awaitServers(lab);
-  const startupSec = Math.floor((lab.sim.now - endNs) / SEC);
   const requests = ownRequests(run.results);
   const describesOutside = lab.clients !== null && (values["source"] ?? values["entrance"]) !== undefined;
   const clients = clientsFor(lab, requests, describesOutside ? OUTSIDE : values["from"]);
   if (clients.length === 0) return [noServerText(lab, undefined)];
-  const {
-    from,
-    target,
-    remark = [],
-  } = syntax.ends({ lab, run, requests, clients, startupSec, line, request });
+  const { from, target, remark = [] } = syntax.ends({ lab, run, requests, clients, line, request });
   const failed = lab.doubts("closed").find(({ kind }) => kind === "failed");
   const remarks = [remark, failed === undefined ? [] : wrap(`note: ${failed.what}`)].flat();
   if (target === null) return remarks;

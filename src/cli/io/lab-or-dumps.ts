@@ -72,13 +72,12 @@ export function readInputs(paths: readonly string[]): Input[] {
   return inputs;
 }
 
-/** `command` names the caller in the UsageError for a mix of both kinds. `withOutside` adds a client to dumps. */
+/** `command` names the caller in the UsageError for a mix of both kinds. */
 export function readLabOrDumps(
   command: string,
   paths: readonly string[],
   seed: number | null,
   parameters?: ParameterValues,
-  withOutside = false,
   inputs = readInputs(paths),
 ): LoadedLabFile {
   const other = inputs.find(({ isDump }) => !isDump);
@@ -93,5 +92,5 @@ export function readLabOrDumps(
     );
   if (parameters !== undefined)
     throw new UsageError(`${command}: --set needs a lab file; dumps have no parameters`, 2);
-  return loadDumps(inputs, seed, withOutside);
+  return loadDumps(inputs, seed);
 }

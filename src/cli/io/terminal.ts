@@ -7,7 +7,6 @@ import { utf8Encode } from "../../util/utf8.ts";
 import { BAD_INPUT, systemErrorText } from "../failure.ts";
 
 export interface Terminal extends Output {
-  err(text: string): void;
   /** Writes to standard output with back pressure: resolves when the reader can accept more. */
   outAndDrain(text: string): Promise<void>;
   /** Shows a line that the next output overwrites. Does nothing unless standard error is a terminal. */

@@ -1,9 +1,12 @@
 /** Parses `--forward [HOST:]PORT=ADDRESS:PORT[/udp]` and checks it against the lab. */
+
 import type { AddressInfo } from "node:net";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { formatIpPort, type IpAddr, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIpPort, type IpAddr, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { senderOf } from "../../lab/sender.ts";
+import { lookUp } from "../../questions/ends.ts";
 import { UsageError } from "../../util/errors.ts";
 
 /** The name of the emulated processes that relay, as `ps` and `ss -p` show it. */
@@ -64,15 +67,16 @@ export function parseForward({ text, from }: ForwardOption, live: LiveLab): Forw
   const { machines, spec } = live.lab;
   const available = `available: ${[...machines.keys()].join(", ")}`;
   if (from === null) throw forwardError(text, `add --from MACHINE, where connections start; ${available}`);
-  const [name, netns = "host"] = from.split(/\/(.*)/);
-  const machine = machines.get(name);
-  if (machine === undefined) throw new UsageError(`--from: unknown machine ${name}; ${available}`, 2);
-  if (!machine.isOn || machine.isFrozen)
-    throw new UsageError(`--from: the lab file leaves ${name} ${machine.isOn ? "frozen" : "off"}`, 2);
-  // /etc/hosts has the address on a shared segment, but gives a machine's own name a loopback address.
+  const ns = senderOf(live.lab, from);
+  const { name } = ns.kernel;
+  const machine = live.lab.machine(name);
+  if (machine.isFrozen) throw new UsageError(`--from: the lab file leaves ${name} frozen`, 2);
+  // /etc/hosts gives a machine's own name a loopback address, which the routing mesh does not serve.
+  const found =
+    destination === name || parseIp(destination) !== null ? null : lookUp(live.lab, ns, destination);
   const address =
     parseIp(destination) ??
-    (destination === name ? undefined : machine.hosts.get(destination.toLowerCase())) ??
+    (Array.isArray(found) ? found.find((one) => !isIp6(one)) : undefined) ??
     spec.machines.find((one) => one.name === destination)?.nics[0]?.address;
   if (address === 0 && parseIp(destination) === null)
     throw forwardError(text, `${destination} has no IPv4 address on its first NIC; use [ADDRESS] for IPv6`);
@@ -84,7 +88,7 @@ export function parseForward({ text, from }: ForwardOption, live: LiveLab): Forw
     listenHost: ip6Host ?? host ?? LOOPBACK,
     listenPort: Number(listenPort),
     machine,
-    ns: live.netns(name, netns),
+    ns,
     address,
     port: Number(port),
   };

@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { MS } from "../../engine/sim/sim.ts";
 import type { LabSpec } from "../../lab/lab.ts";
 import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { pastableCommand } from "../../prompt/example/text.ts";
 import { setUpText, variedNames } from "../../questions/bench/figures.ts";
+import { SURROUNDINGS } from "../../questions/dump-request.ts";
 import {
   conclusionsOf,
   FAILURE_MS,
@@ -12,25 +14,30 @@ import {
   type LoadRun,
   runName,
 } from "../../questions/load/comparison.ts";
-import { singleFailures, startNsOf } from "../../questions/load/plan.ts";
+import { curlOf, singleFailures, startNsOf } from "../../questions/load/plan.ts";
 import { seedRanges, seedsText } from "../../questions/load/seeds-text.ts";
 import { parseSite, type Site, siteFailures, sitesBySegment } from "../../questions/load/sites.ts";
 import { RECOVERY_NS } from "../../questions/load/tally.ts";
 import { headingOf, printReport, printSuccess, printViolations } from "../../questions/load/text.ts";
+import { flagOf } from "../../questions/options.ts";
+import { printNote } from "../../questions/output.ts";
+import { combined } from "../../questions/question.ts";
 import { comparedRuns } from "../../questions/sweep/plan.ts";
+import { urlText } from "../../userland/net/curl/request.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { badArgument } from "../../util/arguments.ts";
-import { EndpointError } from "../../util/errors.ts";
+import { indexBy } from "../../util/group-by.ts";
 import { assertWritableDirectory, prepareOutputFile, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
-import { readInputs } from "../io/lab-or-dumps.ts";
+import { JsonFile } from "../io/json-file.ts";
+import { readInputs, readLabOrDumps } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runJobs } from "../launch/thread-pool.ts";
-import { printNote, readWithSender, splitRequest } from "../setup.ts";
+import { splitRequest } from "../setup.ts";
+import { commandWords } from "../typed-line.ts";
 import { type JobOutput, LOAD_RUN, type LoadFlags, type LoadJob, prepare } from "./job.ts";
 
-const FORMAT_VERSION = 1;
 const COINCIDENCE_MS = 5;
 export const MAX_LOAD_RUNS = 1000;
 
@@ -67,9 +74,9 @@ function withFailures(job: LoadJob): LoadJob[] {
   return failures.map(({ name, commands }) => ({ ...job, failure: name, commands }));
 }
 
-function jobsOf(paths: readonly string[], url: string, flags: LoadFlags): LoadJob[] {
+function jobsOf(paths: readonly string[], url: string | undefined, flags: LoadFlags): LoadJob[] {
   const inputs = readInputs(paths);
-  const { loaded } = readWithSender("load", paths, { from: flags.from, seed: flags.seed }, inputs);
+  const loaded = readLabOrDumps("load", paths, flags.seed ?? null, undefined, inputs);
   const setUps = comparedRuns(loaded.declarations, loaded.spec.seed, flags.set ?? {});
   const names = variedNames(setUps);
   const jobs = setUps.flatMap((one) =>
@@ -123,25 +130,51 @@ function notesOf(outputs: readonly JobOutput[], { keepAlive, at = [], eachFailur
   return notes;
 }
 
+/** Returns the command that explains why the requests of a run fail. */
+function explainCommand(job: LoadJob): string {
+  const { paths, flags, parameters } = job;
+  const { seed = flags.seed, ...values } = parameters;
+  const { given, plan } = prepare(job);
+  const shared = ["from", ...Object.keys(SURROUNDINGS)].filter((key) => given[key] !== undefined);
+  return pastableCommand([
+    commandWords("explain"),
+    ...paths.map((path) => [path]),
+    ...shared.map((key) => [flagOf(key), `${given[key]}`]),
+    ...(seed === undefined ? [] : [["--seed", `${seed}`]]),
+    ...Object.entries(values).flatMap(([name, value]) =>
+      flags.set?.[name] === undefined ? [] : [["--set", `${name}=${value}`]],
+    ),
+    [curlOf(plan)],
+  ]);
+}
+
+/** Without a working URL, every failure of a set-up gives the same run. */
+function withoutRepeatedDeadRuns(runs: readonly LoadRun[]): LoadRun[] {
+  return [...indexBy(runs, ({ setUp }) => setUp).values()].flatMap((own) =>
+    own.every(({ failsFromStart }) => failsFromStart) ? [{ ...own[0], failure: null }] : own,
+  );
+}
+
 /** `words` are the files, followed by the URL. Resolves to the exit status. */
 export async function loadFiles(
   words: readonly string[],
   flags: LoadFlags,
-  terminal: Terminal,
+  plain: Terminal,
 ): Promise<number> {
-  const { paths, request: url } = splitRequest(words);
-  if (url === undefined) throw new EndpointError("load: give a URL after the lab file or the dumps");
+  const { paths, request: url } = splitRequest("load", words);
   const jobs = jobsOf(paths, url, flags);
-  for (const path of [flags.json, flags.report]) if (path !== undefined) prepareOutputFile(path);
+  const json = new JsonFile(flags.json, plain);
+  const { terminal } = json;
+  if (flags.report !== undefined) prepareOutputFile(flags.report);
   const results = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);
   throwIfInterrupted();
   const outputs = results.filter((output) => output !== null);
-  const runs = outputs.map(({ run }) => run);
+  const runs = withoutRepeatedDeadRuns(outputs.map(({ run }) => run));
   const { loaded, plan } = prepare(jobs[0]);
   const file = paths.join(", ");
   const report: LoadReport = {
     file,
-    heading: `${headingOf(url, plan)}, ${seedsText(runs)}`,
+    heading: `${headingOf(url ?? urlText(plan.url), plan)}, ${seedsText(runs)}`,
     runs,
     conclusions: [
       ...siteLines(loaded.spec, plan.machine, flags),
@@ -149,11 +182,9 @@ export async function loadFiles(
       ...conclusionsOf(runs, plan.timeoutNs / MS),
     ],
   };
-  const { verdict } = judge(
-    runs.some((run) => run.verdict === "false"),
-    runs.flatMap(({ ok, doubts }) => (ok ? [] : doubts)),
-  );
-  for (const note of notesOf(outputs, flags)) printNote(note, terminal);
+  const common = combined(runs, [...notesOf(outputs, flags)]);
+  const { verdict } = common;
+  for (const note of common.notes) printNote(note, terminal);
   printReport(report, terminal);
   if (verdict === "false") printViolations(runs, terminal);
   else if (verdict === "true" && (flags.maxOutage ?? flags.maxFailed) !== undefined)
@@ -166,11 +197,9 @@ export async function loadFiles(
       ).doubts,
     ),
   );
-  if (flags.json !== undefined)
-    writeFile(
-      flags.json,
-      `${JSON.stringify({ version: FORMAT_VERSION, ok: verdict === "true", verdict, runs }, null, 1)}\n`,
-    );
+  const dead = outputs.findIndex(({ run }) => run.failsFromStart && run.verdict === "false");
+  if (dead >= 0) terminal.out(`To find a fix, run:\n${explainCommand(jobs[dead])}\n`);
+  json.write(() => ({ ...common, runs }));
   if (flags.report !== undefined) {
     const fallback = "`meshwire load --json` writes the same results.";
     writeFile(flags.report, htmlPage({ name: "load", title: `Load on ${file}`, data: report, fallback }));

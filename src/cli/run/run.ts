@@ -14,6 +14,8 @@ import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { printCause, printUntriedFix } from "../../questions/cause-text.ts";
 import { failedRequests } from "../../questions/explain/replay.ts";
+import { printNote } from "../../questions/output.ts";
+import { commonKeys } from "../../questions/question.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
@@ -21,17 +23,15 @@ import { type CaptureFlags, captureSettings } from "../capture/capture-settings.
 import { BAD_INPUT } from "../failure.ts";
 import {
   assertWritableDirectory,
-  assertWritableFile,
   assertWritableLabFile,
   prepareOutputFile,
   readLabFile,
-  writeFile,
 } from "../io/files.ts";
+import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { throwIfInterrupted } from "../launch/lab-thread.ts";
 import { runLagDoubt } from "../real/lag.ts";
 import { useRealPrograms } from "../real/real-programs.ts";
-import { printNote } from "../setup.ts";
 import type { ReportFile } from "./report.ts";
 import { updateLabFile } from "./update.ts";
 
@@ -42,7 +42,7 @@ export interface RunOptions extends CaptureFlags {
   readonly seed: number | null;
   readonly parameters: ParameterValues;
   readonly captures: string | null;
-  readonly json: string | null;
+  readonly json?: string;
   readonly update: boolean;
   readonly quiet: boolean;
   readonly report: string | null;
@@ -59,11 +59,13 @@ export type ReportMaker = (path: string, run: LabFileRun, captures: string | nul
 export function runLabFile(
   file: string,
   options: RunOptions,
-  terminal: Terminal,
+  plain: Terminal,
   makeReport: ReportMaker | null = null,
 ): number {
   const loaded = readLabFile(file, options.seed, options.parameters);
   checkOutputs(file, options);
+  const json = new JsonFile(options.json, plain);
+  const { terminal } = json;
   const recorded = options.captures !== null || options.report !== null;
   const traces = needsTraces(options);
   const run = new LabFileRun(loaded, { traces, recordRun: recorded, flowCache: options.flowCache });
@@ -120,8 +122,7 @@ export function runLabFile(
     if (real === null) printCauses(loaded, run, connections, terminal);
   } finally {
     // After a write, the main thread holds signals back until it is idle, so no long work may follow.
-    if (options.json !== null)
-      writeFile(options.json, `${JSON.stringify(resultDocument(file, run), null, 2)}\n`);
+    json.write(() => ({ ...commonKeys(run.judgement, notes), ...resultDocument(file, run) }));
   }
   return conclude(file, run, options, terminal);
 }
@@ -142,14 +143,13 @@ function conclude(file: string, run: LabFileRun, options: RunOptions, terminal: 
 
 /** Frame comments, the report and the connection summary need traces. Plain pcap files go without the summary. */
 function needsTraces({ captures, captureFormat, report, json, quiet }: RunOptions): boolean {
-  if (report !== null || json !== null) return true;
+  if (report !== null || json !== undefined) return true;
   return captures === null ? !quiet : captureFormat !== "pcap";
 }
 
 /** Fails before the run if an output file cannot be written. */
-function checkOutputs(file: string, { update, json, report, captures }: RunOptions): void {
+function checkOutputs(file: string, { update, report, captures }: RunOptions): void {
   if (update) assertWritableLabFile(file);
-  if (json !== null) assertWritableFile(json);
   if (report !== null) prepareOutputFile(report);
   if (captures !== null) assertWritableDirectory(captures);
 }
@@ -281,8 +281,13 @@ function countText({ results, failures, problems, judgement }: LabFileRun, isCom
 function printSummary(file: string, run: LabFileRun, skipped: readonly number[], terminal: Terminal): void {
   const seconds = (run.live.lab.sim.now / 1e9).toFixed(3);
   const count = `${file}: ${countText(run, skipped.length === 0)}`;
+  const { orchestrators, spec } = run.live.lab;
+  const releases = [...new Set(orchestrators.collect((one) => one.releases?.()))].join(", ");
+  terminal.out(
+    releases === "" ? "\n" : `\n${wrap(`Emulated ${releases} (profile: ${spec.profile?.name}).`)}\n`,
+  );
   // This line is never wrapped, because scripts search for it.
-  terminal.out(`\n${count} (seed ${run.live.lab.seed}, ${seconds} s)\n`);
+  terminal.out(`${count} (seed ${run.live.lab.seed}, ${seconds} s)\n`);
   if (run.results.length === 0 && skipped.length === 0)
     terminal.out("Put commands in ```console blocks, after a prompt such as `MACHINE$ `.\n");
   if (skipped.length === 0) return;

@@ -1,35 +1,39 @@
 /** `meshwire stitch`: reads the captures and dumps, and writes the results. */
+
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { loadDumps } from "../../lab/file/dumps.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
-import { type Judgement, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { VERDICT_STATUS } from "../../lab/verdict.ts";
+import { checkOptions } from "../../questions/options.ts";
+import type { Answer } from "../../questions/question.ts";
 import type { Source } from "../../questions/stitch/frames.ts";
 import { mergedCapture } from "../../questions/stitch/merged.ts";
-import { predict } from "../../questions/stitch/predict.ts";
+import { STITCH } from "../../questions/stitch/question.ts";
 import { packetResults } from "../../questions/stitch/results.ts";
-import { captureName, type Stitched, type StitchOptions, stitch } from "../../questions/stitch/stitch.ts";
-import { stitchText } from "../../questions/stitch/text.ts";
+import { captureName, type Stitched } from "../../questions/stitch/stitch.ts";
 import { stitchReport } from "../../report/stitch/report.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";
 import { wrap } from "../../util/wrap.ts";
+import { askAndPrint } from "../ask/ask.ts";
 import { BAD_INPUT, inputErrorText } from "../failure.ts";
 import { prepareOutputFile, readChunks, withFileErrors, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
+import { JsonFile } from "../io/json-file.ts";
 import { readInputs } from "../io/lab-or-dumps.ts";
 import type { Terminal } from "../io/terminal.ts";
 
 const JSON_CHUNK_CHARS = 1 << 16;
 
-export interface StitchFlags extends StitchOptions {
+export type StitchFlags = {
   readonly dumps?: readonly string[];
   readonly pcapng?: string;
   readonly report?: string;
   readonly json?: string;
   readonly packets: boolean;
-}
+};
 
 /** Parses `[NAME=]FILE`. A pipe cannot be read twice, so it is kept in memory if `isReadAgain`. */
 function sourceOf(argument: string, isReadAgain: boolean): Source {
@@ -56,8 +60,7 @@ function readDumps(paths: readonly string[]): LoadedLabFile {
 
 /** Yields the JSON in pieces, with an item of a list on each line. The whole could exceed the longest string. */
 function* jsonChunks(
-  stitched: Stitched,
-  { verdict, doubts }: Judgement,
+  { stitched, verdict, doubts }: Answer<{ stitched: Stitched }>,
   withPackets: boolean,
 ): Generator<string> {
   const { notes, files, links, connections, frames, exchanges } = stitched;
@@ -116,29 +119,25 @@ export function stitchFiles(files: readonly string[], flags: StitchFlags, termin
   }
 }
 
-function stitchAndWrite(files: readonly string[], flags: StitchFlags, terminal: Terminal): number {
-  const { json, pcapng, report, packets } = flags;
-  if (packets && json === undefined)
+function stitchAndWrite(files: readonly string[], flags: StitchFlags, plain: Terminal): number {
+  const { pcapng, report, packets } = flags;
+  if (packets && flags.json === undefined)
     throw new UsageError("--packets adds to the JSON; pass --json FILE too", 2);
   const sources = files.map((file) => sourceOf(file, (pcapng ?? report ?? flags.dumps) !== undefined));
   const dumps = flags.dumps && readDumps(flags.dumps);
-  for (const path of [json, pcapng, report]) if (path !== undefined) prepareOutputFile(path);
+  const json = new JsonFile(flags.json, plain);
+  const { terminal } = json;
+  for (const path of [pcapng, report]) if (path !== undefined) prepareOutputFile(path);
 
   // Most objects live to the end. V8 would answer that by growing its heap in large steps, which only costs memory.
   setFlagsFromString("--semi-space-growth-factor=1");
   setFlagsFromString("--heap-growing-percent=60");
-  terminal.progress("joining the captures");
-  const stitched = stitch(sources, flags);
-  if (dumps !== undefined) predict(stitched, dumps);
-  const judgement = judge(
-    stitched.connections.some(({ stop }) => stop !== null),
-    stitched.doubts,
-  );
-  terminal.out(stitchText(stitched));
-  if (json !== undefined) writeFile(json, () => jsonChunks(stitched, judgement, packets));
+  const found = askAndPrint(STITCH, { sources, dumps }, checkOptions(STITCH.options, flags), terminal);
+  const { stitched } = found;
+  json.writeChunks(() => jsonChunks(found, packets));
   if (pcapng !== undefined) writeFile(pcapng, () => mergedCapture(stitched));
   if (report !== undefined) writeReport(report, stitched, pcapng);
   if (pcapng !== undefined) terminal.out(`Capture: npx meshwire wireshark ${quotedWord(pcapng)}\n`);
   if (report !== undefined) terminal.out(`Report: ${report} (open it in a browser)\n`);
-  return VERDICT_STATUS[judgement.verdict];
+  return VERDICT_STATUS[found.verdict];
 }

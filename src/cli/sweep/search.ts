@@ -2,6 +2,8 @@
 
 import { Notes } from "../../engine/core/notes.ts";
 import { type Doubt, formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { printNote } from "../../questions/output.ts";
+import { commonKeys } from "../../questions/question.ts";
 import type { SweepPlan } from "../../questions/sweep/plan.ts";
 import {
   failureTitle,
@@ -12,17 +14,19 @@ import {
 } from "../../questions/sweep/result.ts";
 import { bisectSearch, type Search, shrinkSearch } from "../../questions/sweep/search.ts";
 import type { Boundary, Shrunk } from "../../questions/sweep/types.ts";
-import { EXPECTATION_FAILED, OK } from "../failure.ts";
-import { assertWritableFile, writeFile } from "../io/files.ts";
+import type { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
-import { printNote } from "../setup.ts";
 import type { Runner } from "./runner.ts";
 import { failureLines } from "./summary.ts";
 
 /** Runs a search, and prints a line for each of its steps. Adds the doubts of passing runs to `doubts`. */
-async function drive<T>(search: Search<T>, runner: Runner, terminal: Terminal, doubts: Doubt[]): Promise<T> {
-  const notes = new Notes();
-  notes.watch((note) => printNote(note, terminal));
+async function drive<T>(
+  search: Search<T>,
+  runner: Runner,
+  terminal: Terminal,
+  notes: Notes,
+  doubts: Doubt[],
+): Promise<T> {
   let step = search.next();
   while (!step.done) {
     const results: SweepResult[] = [];
@@ -60,28 +64,28 @@ export async function runSearch(
   file: string,
   plan: SweepPlan,
   runner: Runner,
-  { bisect, json }: { readonly bisect?: string; readonly json?: string },
-  terminal: Terminal,
+  bisect: string | undefined,
+  json: JsonFile,
 ): Promise<number> {
-  if (json !== undefined) assertWritableFile(json);
+  const { terminal } = json;
+  const notes = new Notes();
+  notes.watch((note) => printNote(note, terminal));
   const doubts: Doubt[] = [];
   const found = await drive<Boundary | Shrunk>(
     bisect === undefined ? shrinkSearch(plan) : bisectSearch(plan, bisect),
     runner,
     terminal,
+    notes,
     doubts,
   );
   const { failure } = found;
   const lines = "pass" in found ? boundaryLines(bisect!, found) : shrunkLines(found);
   if (failure !== null) lines.push("", `Failure at ${failureTitle(failure)}`, ...failureLines(file, failure));
   terminal.out(`\n${lines.join("\n")}\n`);
-  // A boundary is written as its two values only, so that scripts can compare it as a whole.
-  if (json !== undefined)
-    writeFile(
-      json,
-      `${JSON.stringify("pass" in found ? { pass: found.pass, fail: found.fail } : found, null, 2)}\n`,
-    );
-  terminal.out(formatDoubts(judge(false, doubts).doubts));
-  if (doubts.length > 0) return VERDICT_STATUS.undecided;
-  return failure === null || ("pass" in found && found.pass === null) ? EXPECTATION_FAILED : OK;
+  const isMissing = failure === null || ("pass" in found && found.pass === null);
+  const judgement = judge(isMissing && doubts.length === 0, doubts);
+  const result = "pass" in found ? { pass: found.pass, fail: found.fail } : found;
+  json.write(() => ({ ...commonKeys(judgement, notes.lines), ...result }));
+  terminal.out(formatDoubts(judgement.doubts));
+  return VERDICT_STATUS[judgement.verdict];
 }

@@ -5,7 +5,8 @@ import { basename, join } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { RESULT_COLUMNS } from "../../lab/file/parameters.ts";
 import { loadLabFile } from "../../lab/file/run.ts";
-import { formatDoubts, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { formatDoubts, type Judgement, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { type CommonKeys, commonKeys } from "../../questions/question.ts";
 import { sweepCsv } from "../../questions/sweep/csv.ts";
 import { type Expectations, readExpectations, verdictChanges } from "../../questions/sweep/expected.ts";
 import { sweepJunit } from "../../questions/sweep/junit.ts";
@@ -26,6 +27,7 @@ import {
   writeFile,
 } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
+import { JsonFile } from "../io/json-file.ts";
 import type { Terminal } from "../io/terminal.ts";
 import type { Executor } from "./executor.ts";
 import { QueueExecutor } from "./queue-executor.ts";
@@ -123,10 +125,10 @@ async function runMissing(
   });
 }
 
-/** Returns the highest status of the runs that are unexpected or undecided. */
-function statusOf(unexpected: readonly SweepResult[]): number {
+/** One run that is undecided leaves the sweep undecided. */
+function judgementOf(unexpected: readonly SweepResult[]): Judgement {
   const doubts = unexpected.flatMap(doubtsOfRun);
-  return VERDICT_STATUS[judge(unexpected.length > 0 && doubts.length === 0, doubts).verdict];
+  return judge(unexpected.length > 0 && doubts.length === 0, doubts);
 }
 
 /** Throws UsageError if the directory has a file with the name of a result that no sweep has written. */
@@ -187,13 +189,13 @@ function measuresVerdict(changed: number, { expect, tolerance }: SweepFlags): st
     : `Measures changed by more than ${tolerance}% in ${plural(changed, "run")}.`;
 }
 
-/** Prints the summary, writes the JUnit file, and returns the exit status. */
+/** Prints the summary, writes the JUnit file, and returns the verdict. */
 function summarize(
   { file, measures, expectations }: GridSweep,
   results: readonly SweepResult[],
   flags: SweepFlags,
   terminal: Terminal,
-): number {
+): CommonKeys {
   const { junit, expect, tolerance } = flags;
   const flagged = verdictChanges(results, expectations);
   const changes = flagged.filter(({ result, expected }) => result.verdict !== (expected ?? "pass"));
@@ -231,15 +233,11 @@ function summarize(
       ).doubts,
     ),
   );
-  return statusOf([...unexpected.keys()]);
+  return commonKeys(judgementOf([...unexpected.keys()]), [...runNotes]);
 }
 
-async function runGrid(
-  sweep: GridSweep,
-  runner: Runner,
-  flags: SweepFlags,
-  terminal: Terminal,
-): Promise<number> {
+async function runGrid(sweep: GridSweep, runner: Runner, flags: SweepFlags, json: JsonFile): Promise<number> {
+  const { terminal } = json;
   const { file, source, grid, out } = sweep;
   const runs = shardOf(grid, flags.shard ?? { index: 1, count: 1 });
   const log = new ResultLog(out, source, grid, runs, (name) => runner.hashOf(name));
@@ -261,9 +259,10 @@ async function runGrid(
       fallback: `${CSV_FILE} has the same results.`,
     }),
   );
-  const status = summarize(sweep, resultsOf(runs), flags, terminal);
+  const common = summarize(sweep, resultsOf(runs), flags, terminal);
   terminal.out(`Results: ${join(out, PAGE_FILE)}, ${CSV_FILE} and ${LOG_FILE}\n`);
-  return status;
+  json.write(() => ({ ...common, results: resultsOf(runs) }));
+  return VERDICT_STATUS[common.verdict];
 }
 
 /** Resolves to the exit status. Rejects with ScenarioError, UsageError and FileError. */
@@ -271,8 +270,7 @@ export async function runSweep(file: string, flags: SweepFlags, terminal: Termin
   const source = readLabText(file);
   const { plan, read } = prepare(file, source, flags);
   const isSearch = flags.bisect !== undefined || flags.shrink;
-  if (flags.json !== undefined && !isSearch)
-    throw badArgument("--json", `it needs --bisect or --shrink; a sweep writes ${LOG_FILE}`);
+  const json = new JsonFile(flags.json, terminal);
   const sweep = isSearch ? null : prepareGrid(file, source, plan, flags);
   const unlock = sweep && (await lockDirectory(sweep.out, "wait for that sweep, or choose another --out"));
   let executor: Executor | undefined;
@@ -280,8 +278,8 @@ export async function runSweep(file: string, flags: SweepFlags, terminal: Termin
     executor = await openExecutor(flags, terminal);
     const runner = new Runner(executor, { file, source }, read);
     return await (sweep === null
-      ? runSearch(file, plan, runner, flags, terminal)
-      : runGrid(sweep, runner, flags, terminal));
+      ? runSearch(file, plan, runner, flags.bisect, json)
+      : runGrid(sweep, runner, flags, json));
   } finally {
     await executor?.close();
     unlock?.();

@@ -3,6 +3,7 @@
 import { vxlanPortsInComment } from "../../engine/trace/merge.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
+import { runSetup } from "../../questions/start.ts";
 import { whileStreaming } from "../capture/live-capture.ts";
 import { PipeOutput } from "../capture/pipe-output.ts";
 import type { StreamOutput } from "../capture/stream-output.ts";
@@ -11,7 +12,6 @@ import { readLabFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { runLive } from "../live/live.ts";
 import { openShell } from "../prompt/shell.ts";
-import { runSetup } from "../setup.ts";
 import { startViewer } from "./viewer.ts";
 
 export interface ViewLabOptions {

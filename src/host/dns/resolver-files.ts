@@ -2,6 +2,7 @@
 
 import { parseIp4, parseIp6Words } from "../../engine/wire/address.ts";
 import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
+import { addToGroup } from "../../util/group-by.ts";
 import type { Files } from "../fs/file-system.ts";
 import { isIp6 } from "../ipv6.ts";
 import type { ResolverConfig } from "./resolver.ts";
@@ -79,15 +80,18 @@ export function formatHosts(
   );
 }
 
-/** Parses a hosts file. Names are converted to lower case, and the first address of a name wins. */
-function parseHosts(text: string): Map<string, number> {
+/** Parses a hosts file. Names are converted to lower case. */
+function parseHosts(text: string): Pick<ResolverConfig, "hosts" | "furtherHosts"> {
   const hosts = new Map<string, number>();
+  const furtherHosts = new Map<string, number[]>();
   for (const [address, ...names] of linesOf(text)) {
     const addr = parseIp4(address ?? "");
     if (addr === null) continue;
-    for (const name of names.map((one) => one.toLowerCase())) if (!hosts.has(name)) hosts.set(name, addr);
+    for (const name of new Set(names.map((one) => one.toLowerCase())))
+      if (!hosts.has(name)) hosts.set(name, addr);
+      else if (hosts.get(name) !== addr) addToGroup(furtherHosts, name, addr);
   }
-  return hosts;
+  return { hosts, furtherHosts };
 }
 
 const ip6NameserversIn = (conf: string): string[] =>
@@ -116,8 +120,6 @@ export function configFromFiles(files: Files, base: ResolverConfig, hasIpv6 = fa
           ip6Hosts: base.ip6Hosts ?? new Map(),
           hosts: base.hosts ?? new Map(),
         }),
-    ...(hosts === undefined
-      ? {}
-      : { hosts: parseHosts(hosts), ip6Hosts: ip6HostsIn(hosts), hasHostsFile: true }),
+    ...(hosts === undefined ? {} : { ...parseHosts(hosts), ip6Hosts: ip6HostsIn(hosts), hasHostsFile: true }),
   };
 }

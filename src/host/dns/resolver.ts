@@ -51,7 +51,9 @@ export interface ResolverConfig {
   readonly attempts?: number;
   /** Addresses (int32) by lower-case host name. */
   readonly hosts?: ReadonlyMap<string, number>;
-  /** The same for IPv6, as text, because a lab without IPv6 has no handles. */
+  /** The addresses on the later lines of a name, which getaddrinfo also returns. */
+  readonly furtherHosts?: ReadonlyMap<string, readonly number[]>;
+  /** The same as `hosts` for IPv6, as text, because a lab without IPv6 has no handles. */
   readonly ip6Hosts?: ReadonlyMap<string, string>;
   /** True if /etc/hosts was read from a file, so that `::1` has only the names in it. */
   readonly hasHostsFile?: boolean;
@@ -121,16 +123,21 @@ export function* resolveHost(process: Process, name: string, family: 0 | 4 = 0):
 }
 
 /** Returns the addresses of a name in /etc/hosts. */
-function listedAddresses(process: Process, name: string, family: FamilyHint): IpAddr[] {
-  const { hosts, ip6Hosts, hasHostsFile } = resolverConfigOf(process);
+export function listedAddresses(
+  ns: NetNs,
+  config: ResolverConfig,
+  name: string,
+  family: FamilyHint,
+): IpAddr[] {
+  const { hosts, furtherHosts, ip6Hosts, hasHostsFile } = config;
   const lower = name.toLowerCase();
   const ip4 = hosts?.get(lower) ?? (lower === "localhost" ? 0x7f000001 : undefined);
   const isLoopback = !hasHostsFile && (lower === "localhost" || LOOPBACK_NAMES.test(lower));
   const ip6 = ip6Hosts?.get(lower) ?? (isLoopback ? "::1" : undefined);
-  const addrs = ip4 === undefined || family === 6 ? [] : [ip4];
+  const addrs = ip4 === undefined || family === 6 ? [] : [ip4, ...(furtherHosts?.get(lower) ?? [])];
   if (ip6 === undefined || family === 4) return addrs;
-  if (addrs.length === 0) requireIp6(process.ns, `the IPv6 address of ${name}`);
-  return process.ns.ipv6 === null ? addrs : [...addrs, literalOf(ip6)!];
+  if (addrs.length === 0) requireIp6(ns, `the IPv6 address of ${name}`);
+  return ns.ipv6 === null ? addrs : [...addrs, literalOf(ip6)!];
 }
 
 /**
@@ -147,9 +154,9 @@ export function* getAddrInfo(process: Process, name: string, family: FamilyHint 
     return [literal];
   }
   if (family === 6) requireIp6(ns, `the IPv6 address of ${name}`);
-  const listed = listedAddresses(process, name, family);
-  if (listed.length > 0) return sortDestinations(ns, listed);
   const config = resolverConfigOf(process);
+  const listed = listedAddresses(ns, config, name, family);
+  if (listed.length > 0) return sortDestinations(ns, listed);
   const types = family === 0 ? [DNS_A, DNS_AAAA] : [family === 4 ? DNS_A : DNS_AAAA];
   let answered = false;
   for (const candidate of candidates(config, name)) {

@@ -49,7 +49,7 @@ export class Rollout {
   private revisions: Revision[] = [];
   /** The revision of the last finished rollout, which the pods below a StatefulSet's partition keep. */
   private stable: Revision | undefined;
-  private isRolling = false;
+  isRolling = false;
   private desired = 0;
   /** The number of wanted pods that have been created once. Any further pod replaces another. */
   private filled = 0;

@@ -2,16 +2,13 @@
 import { connectionLine, tcpConnections } from "../diagnosis/summary.ts";
 import type { LabFileRun } from "./run.ts";
 
-/** Returns the results of a run as JSON data. Times are in ns of virtual time since the lab started. */
+/** Returns the results of a run as JSON data, without the common keys. Times are in ns of virtual time since the lab started. */
 export function resultDocument(file: string, run: LabFileRun): object {
   const { lab, captures: windows } = run.live;
   return {
     lab: file,
     seed: lab.seed,
-    ok: run.judgement.verdict === "true",
-    ...(run.judgement.doubts.length > 0 && run.judgement),
     virtualNs: lab.sim.now,
-    notes: lab.notes.lines,
     commands: run.results.map(({ command, result, ok, diff, atNs, tookNs }) => ({
       machine: command.machine,
       command: command.text,

@@ -88,6 +88,8 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       return cluster === null || isCutOff ? [] : pendingEvictionsOf(cluster);
     },
     updatingWorkloads: () => builtCluster(lab)?.inProgress() ?? [],
+    isStarting: () => (builtCluster(lab)?.inProgress().length ?? 0) > 0,
+    isUpdating: () => builtCluster(lab)?.isRolling ?? false,
     idleWorkloads: () => idlePods(lab),
     containers: (machine) => inventories.flatMap(({ containers }) => containers(machine)),
     complete(machine, [command, ...args]) {

@@ -9,7 +9,8 @@ import { changedSettings } from "../../engine/nat-gateway/settings.ts";
 import { type InterfaceName, NetworkCapture } from "../../engine/network-capture.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
-import type { ResolverConfig } from "../../host/dns/resolver.ts";
+import { machineConfig, type ResolverConfig } from "../../host/dns/resolver.ts";
+import { configFromFiles } from "../../host/dns/resolver-files.ts";
 import { DEBIAN_ACCOUNTS } from "../../host/fs/accounts.ts";
 import type { FileSystem } from "../../host/fs/file-system.ts";
 import { type FileReader, MachineFiles } from "../../host/fs/machine-files.ts";
@@ -54,13 +55,18 @@ function newConsole(state: Console["state"], files: FileSystem): Console {
  * Returns the resolver configuration of the container that owns a namespace, so that service names resolve
  * there.
  */
-export function resolverAt({ orchestrators }: Lab, machine: Machine, ns: NetNs): ResolverConfig | undefined {
+function resolverAt({ orchestrators }: Lab, machine: Machine, ns: NetNs): ResolverConfig | undefined {
   if (ns === machine.hostNs) return undefined;
   return orchestrators
     .containers(machine)
     .find((container) => container.ns === ns)
     ?.resolver();
 }
+
+/** Returns the resolver configuration of a program that starts in a namespace. */
+export const resolverOf = (lab: Lab, machine: Machine, ns: NetNs): ResolverConfig =>
+  resolverAt(lab, machine, ns) ??
+  configFromFiles(machine.files, machineConfig(machine), machine.kernel.hasIpv6);
 
 /** Captures do not mark these console commands, which change nothing in the network. */
 const PASSIVE_COMMANDS: ReadonlySet<LabCommand["kind"]> = new Set([

@@ -3,13 +3,15 @@
 import { UsageError } from "../../util/errors.ts";
 import { NO_TRAFFIC } from "../claims.ts";
 import type { Lab } from "../lab.ts";
+import { isReserved } from "../listeners.ts";
+import { senderOf } from "../sender.ts";
 import type { Doubt } from "../verdict.ts";
 import { causesOf, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
 import { conditionText, coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { shared } from "./hosts/host-scope.ts";
 import { ipv6Doubts, ipv6Rows } from "./hosts/ipv6.ts";
 import { type Cause, type Facts, NO_TASK } from "./listeners.ts";
-import { PROTOCOLS, parseServices, publicAddresses, type Scope, senderOf, uplinkAddresses } from "./query.ts";
+import { PROTOCOLS, parseServices, publicAddresses, type Scope, uplinkAddresses } from "./query.ts";
 import { DESTINATION, intersect, PORT, portTexts, type Ranges, rangesOf, subtract } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
 import type { ReachCoverage, ReachOptions } from "./types.ts";
@@ -51,7 +53,16 @@ function lines(
   return [...new Set(texts)];
 }
 
-function failureOf(row: Row<Facts>, mustBeOpen: boolean): string | null {
+function failureOf(lab: Lab, row: Row<Facts>, mustBeOpen: boolean): string | null {
+  const reserved = row.facts.outcomes.find(
+    (one) =>
+      mustBeOpen &&
+      row.protocol === "tcp" &&
+      isOpen(one) &&
+      isReserved(lab, senderOf(lab, one.at), one.port!),
+  );
+  if (reserved !== undefined && doubtsOf(row, true).length === 0)
+    return `hangs at ${endText(reserved)}, where a daemon only reserves the port`;
   const wrong = row.facts.outcomes.filter((outcome) =>
     mustBeOpen ? !isOpen(outcome) : reachesSocket(outcome),
   );
@@ -121,8 +132,13 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Che
       );
     return {
       failed: [
-        ...lines("--only-open", others, (row) => failureOf(row, false), coverageOf(scope, options).coverage),
-        ...lines("--open", listed, (row) => failureOf(row, true)),
+        ...lines(
+          "--only-open",
+          others,
+          (row) => failureOf(lab, row, false),
+          coverageOf(scope, options).coverage,
+        ),
+        ...lines("--open", listed, (row) => failureOf(lab, row, true)),
       ],
       doubts: [
         ...lab.doubts(listed.length === 0 ? "closed" : "delivered", NO_TRAFFIC),

@@ -7,6 +7,7 @@ import { TCP_LISTEN } from "../../engine/socket/sock.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import { tcpSockets } from "../../userland/net/socket-table.ts";
 import type { Lab } from "../lab.ts";
+import { senderOf } from "../sender.ts";
 import { causesOf } from "./doubts.ts";
 import type { Exploration } from "./explore.ts";
 import { hostsWithoutIpv6State } from "./hosts/dumps.ts";
@@ -14,7 +15,6 @@ import { EPHEMERAL, isFromOutside } from "./hosts/host-scope.ts";
 import type { Facts } from "./listeners.ts";
 import type { Probed } from "./prober.ts";
 import type { Scope } from "./query.ts";
-import { senderOf } from "./query.ts";
 import {
   DESTINATION,
   familyOf,

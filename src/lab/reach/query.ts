@@ -53,19 +53,6 @@ export function fail(message: string): never {
   throw new UsageError(message, 2);
 }
 
-/** Returns the namespace of `MACHINE` or `MACHINE/NETNS`. */
-export function senderOf(lab: Lab, from: string): NetNs {
-  const [name, netns = "host"] = from.split(/\/(.*)/s);
-  const machine = lab.machines.get(name);
-  if (machine === undefined)
-    throw new EndpointError(`unknown machine ${name}; available: ${[...lab.machines.keys()].join(", ")}`);
-  if (!machine.isOn) throw new EndpointError(`${name} is powered off, so it cannot send`);
-  const ns = machine.kernel.findNs(netns);
-  if (ns) return ns;
-  const names = machine.kernel.namespaces.map((one) => one.name);
-  throw new EndpointError(`${name} has no namespace ${netns}; available: ${names.join(", ")}`);
-}
-
 function portRange(word: string): Range | null {
   if (word === "any") return [1, MAX_PORT];
   const [first, last = first] = /^\d+(-\d+)?$/.test(word) ? word.split("-").map(Number) : [0];

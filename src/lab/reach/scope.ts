@@ -3,10 +3,11 @@
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { ALL_ADDRESSES, FAMILIES, parseIpSpan } from "../../engine/wire/ip-number.ts";
 import type { Lab } from "../lab.ts";
+import { senderOf } from "../sender.ts";
 import { hostsWithoutIpv6State } from "./hosts/dumps.ts";
 import { EPHEMERAL, hostScopeOf, isFromOutside } from "./hosts/host-scope.ts";
 import { ruleHostOf } from "./hosts/rule-host.ts";
-import { fail, PROTOCOLS, parseAddresses, parsePorts, type Scope, senderOf, wordsOf } from "./query.ts";
+import { fail, PROTOCOLS, parseAddresses, parsePorts, type Scope, wordsOf } from "./query.ts";
 import { ofFamilies, overlaps, type Ranges, rangesOf, single, subtract, UNROUTED, union } from "./ranges.ts";
 import { namespacesOf } from "./sandbox.ts";
 import type { ReachQuery } from "./types.ts";

@@ -45,9 +45,11 @@ import { DUMPS } from "./dumps.ts";
 import { machineKeyProblem, readEngines } from "./engines.ts";
 import {
   containersOf,
+  hasStartingTask,
   idleWorkloadsOf,
   nodeIdsOf,
   publishedPortsOf,
+  releasesOf,
   servicesAt,
   servicesOf,
   updatingServicesOf,
@@ -133,6 +135,9 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     obstacles: () => swarmObstacles(lab),
     nodeAliases: () => nodeIdsOf(lab),
     updatingWorkloads: () => updatingServicesOf(lab),
+    releases: () => releasesOf(lab),
+    isStarting: () => hasStartingTask(lab),
+    isUpdating: () => updatingServicesOf(lab).length > 0,
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,
     check: (nodes, family) => checkSwarm(lab, nodes, family),

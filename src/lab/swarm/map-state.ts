@@ -3,9 +3,16 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
-import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
+import {
+  mayRun,
+  type PortConfig,
+  type ServiceObject,
+  stateRank,
+  type TaskObject,
+} from "../../swarm/api/objects.ts";
 import { isOnHost } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
+import type { Manager } from "../../swarm/manager/manager.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
 import { userlandOf } from "../../userland/docker/userland.ts";
 import type { IdleWorkload, MapService, MapTask } from "../inventory.ts";
@@ -77,6 +84,33 @@ function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks
   };
 }
 
+const managersOf = ({ machines }: Lab): Manager[] =>
+  [...machines.values()].flatMap(
+    (machine) => (machine.isOn && dockerdOf(machine)?.membership?.manager) || [],
+  );
+
+export function releasesOf({ machines }: Lab): string[] {
+  return [...machines.values()]
+    .flatMap((machine) => dockerdOf(machine) ?? [])
+    .map(({ fabric }) => `Docker ${fabric.profile.texts.versions.engine.version.split("+")[0]}`);
+}
+
+/** A task that no node accepts, or that replaces one which failed, may never start. Only a leader can start one. */
+export function hasStartingTask(lab: Lab): boolean {
+  const slotOf = ({ serviceId, slot, nodeId }: TaskObject): string => `${serviceId} ${slot || nodeId}`;
+  return managersOf(lab).some(({ leading, replica }) => {
+    if (leading === null) return false;
+    const tasks = [...replica.tasks.values()];
+    const failed = new Set(tasks.filter(({ status }) => /failed|rejected/.test(status.state)).map(slotOf));
+    return tasks.some((task) => {
+      const { state, err } = task.status;
+      return (
+        mayRun(task.desired) && stateRank(state) < stateRank("running") && !err && !failed.has(slotOf(task))
+      );
+    });
+  });
+}
+
 function idleTasks(replica: Replica, everywhere: readonly string[]): IdleWorkload[] {
   return [...replica.services.values()].flatMap((service) => {
     const { name, tasks, hostPorts } = serviceOf(service, replica);
@@ -130,9 +164,8 @@ export function idleWorkloadsOf(lab: Lab): IdleWorkload[] {
 }
 
 export function updatingServicesOf(lab: Lab): string[] {
-  return [...lab.machines.values()]
-    .flatMap((machine) => (machine.isOn && dockerdOf(machine)?.membership?.manager?.replica) || [])
-    .flatMap((replica) => [...replica.services.values()])
+  return managersOf(lab)
+    .flatMap(({ replica }) => [...replica.services.values()])
     .filter(
       ({ updateStatus }) => updateStatus?.state === "updating" || updateStatus?.state === "rollback_started",
     )

@@ -12,9 +12,9 @@ import type { Container } from "../../swarm/dockerd/container/container.ts";
 import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
-import { listenersOf } from "../diagnosis/listeners.ts";
 import { CONVERGE_S, disruptive, type Remedy, remedy, type Step, step, wait } from "../diagnosis/remedy.ts";
 import type { Lab } from "../lab.ts";
+import { listenersOf } from "../listeners.ts";
 
 export const MTU_OPTION = "com.docker.network.driver.mtu";
 /** The time that a rolling update takes for each task, in seconds. */

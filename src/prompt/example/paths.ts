@@ -1,22 +1,18 @@
 /** Finds a client and a server that connect. The probes run in the sandbox of `reach`, so the lab does not change. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { MS } from "../../engine/sim/sim.ts";
 import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
-import { awaitWorkloads } from "../../lab/check/check-lab.ts";
 import { addressesIn, interfacesWith } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { reach } from "../../lab/reach/reach.ts";
 import { placeOf } from "../../lab/reach/traced-rules.ts";
 import type { ReachOutcome } from "../../lab/reach/types.ts";
 import { isOpen } from "../../lab/reach/wording.ts";
-import { type Protocol, sourceOf, type Target, targetOf, targetText } from "../../questions/ends.ts";
-import { outcomesOf } from "../../questions/path/discovery.ts";
+import { senderOf } from "../../lab/sender.ts";
+import { addressesOf, outcomesOf, type Protocol, type Target, targetText } from "../../questions/ends.ts";
 import { UsageError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { hasServer, knownTargets, type OwnRequest, SYSTEM_PORTS, serversIn } from "./candidates.ts";
 
-/** A server that the last command started in the background needs this long to listen. */
-const START_NS = 50 * MS;
 /** The targets of one list that are probed from each client. */
 const MAX_TARGETS = 6;
 /** The classes of packets after which the search from one client ends. */
@@ -42,11 +38,6 @@ export interface ExamplePath {
   readonly connects: boolean;
 }
 
-export function awaitServers(lab: Lab): void {
-  awaitWorkloads(lab);
-  lab.wait(START_NS);
-}
-
 /** Returns null if `attempt` throws UsageError. */
 export function unlessRejected<T>(attempt: () => T): T | null {
   try {
@@ -60,7 +51,7 @@ export function unlessRejected<T>(attempt: () => T): T | null {
 const owns = (ns: NetNs, { addr }: Target): boolean => addressesIn(ns).some((own) => own.addr === addr);
 
 const isServed = (lab: Lab, outcome: ReachOutcome): boolean =>
-  isOpen(outcome) && serversIn(lab, sourceOf(lab, outcome.at)).some(({ port }) => port === outcome.port);
+  isOpen(outcome) && serversIn(lab, senderOf(lab, outcome.at)).some(({ port }) => port === outcome.port);
 
 /** Finds the targets that only the rules show, such as port forwards and virtual IPs. Container networks come last. */
 function discoveredTargets(lab: Lab, from: NetNs, addr: number | undefined): Target[] {
@@ -74,7 +65,7 @@ function discoveredTargets(lab: Lab, from: NetNs, addr: number | undefined): Tar
     return destinations.map((range) => {
       const target = { addr: parseIp(range.split("-")[0])!, port: Number.parseInt(ports[0], 10), protocol };
       const isInner =
-        owns(sourceOf(lab, served.at), target) ||
+        owns(senderOf(lab, served.at), target) ||
         interfacesWith(lab, target.addr).some(({ dev }) => lab.orchestrators.isInternalDevice(dev));
       return { target, rank: Number(isInner) + Number(protocol === "udp") };
     });
@@ -84,7 +75,8 @@ function discoveredTargets(lab: Lab, from: NetNs, addr: number | undefined): Tar
 
 /** Yields the targets to probe from a client. The search for unknown ones is slow, so it runs only when it is needed. */
 function* targetsFrom({ lab, requests, host, port, protocol }: PathSearch, from: NetNs): Generator<Target> {
-  const addr = host === undefined ? undefined : unlessRejected(() => targetOf(lab, `${host}:1`, from).addr);
+  const addr =
+    host === undefined ? undefined : (addressesOf(lab, from, host.replace(/[[\]]/g, ""))[0] ?? null);
   if (addr === null) return;
   if (addr !== undefined && port !== undefined) return yield { addr, port, protocol: protocol ?? "tcp" };
   if (!hasServer(lab)) return;

@@ -7,7 +7,7 @@ import { targetText } from "../../questions/ends.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { hasServer, likelyClients, ownRequests, serversIn } from "./candidates.ts";
-import { awaitServers, examplePaths } from "./paths.ts";
+import { examplePaths } from "./paths.ts";
 
 const CONTINUATION = " \\";
 const EXAMPLE_PORT = 8000;
@@ -44,13 +44,12 @@ export function noServerText(lab: Lab, client: string | undefined, kind = "serve
   return `${advice}\n  ${host.kernel.name}$ whoami --port ${port} &`;
 }
 
-/** Suggests a path check, which starts with `command`. `results` are those of the lab file. Virtual time passes. */
+/** Suggests a path check, which starts with `command`. `results` are those of the lab file. */
 export function pathHint(
   lab: Lab,
   command: readonly WordGroup[],
   results: readonly CommandResult[] = [],
 ): string {
-  awaitServers(lab);
   const requests = ownRequests(results);
   const [path] = examplePaths({ lab, requests, clients: likelyClients(lab, requests) });
   const purpose = "To find the idle timeouts and other limits of one path";

@@ -17,7 +17,7 @@ import {
 } from "./figures.ts";
 
 /** The version of the JSON result. */
-export const FORMAT_VERSION = 1;
+const FORMAT_VERSION = 1;
 
 const COMPARED = FIGURES.filter(({ kind }) => KINDS[kind].isExact);
 const REMEDY = "write the baseline again with --json";

@@ -4,15 +4,16 @@
  */
 
 import { viewOf } from "../../engine/packet/decode.ts";
-import { type Sock, sockOf, TCP_ESTABLISHED, TCP_LISTEN } from "../../engine/socket/sock.ts";
+import { type Sock, TCP_ESTABLISHED } from "../../engine/socket/sock.ts";
 import { type Datagram, UdpSock } from "../../engine/socket/udp-sock.ts";
 import { tcpClose, tcpConnect, tcpNewSock, tcpPoll, tcpReadInto } from "../../engine/tcp/tcp.ts";
 import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
-import { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { SysError } from "../../util/errors.ts";
-import type { Endpoints } from "./traffic.ts";
+import type { Endpoints } from "../ends.ts";
+import { tcpListeners, udpServers } from "../sockets.ts";
 
 /** The payload of a full UDP datagram in bytes: the size that QUIC expects every path to carry. */
 const DATAGRAM_BYTES = 1200;
@@ -222,23 +223,13 @@ class UdpConnection extends Connection {
   }
 }
 
-const boundSockets = (lab: Lab): Sock[] =>
-  [...lab.kernels.values()]
-    .flatMap(({ namespaces }) => namespaces)
-    .flatMap((ns) => sockOf(ns).boundSockets());
-
-export const tcpListeners = (lab: Lab): TcpSock[] =>
-  boundSockets(lab)
-    .filter((sk) => sk instanceof TcpSock)
-    .filter(({ state }) => state === TCP_LISTEN);
-
 /** Returns a function that starts a connection to the target. Any socket that listens now can be its server. */
 export function connector(endpoints: Endpoints): () => Connection {
   if (endpoints.target.protocol === "tcp") {
     const listeners = tcpListeners(endpoints.lab);
     return () => new TcpConnection(endpoints, listeners);
   }
-  const servers = boundSockets(endpoints.lab).filter((sk) => sk instanceof UdpSock);
+  const servers = udpServers(endpoints.lab);
   let count = 0;
   return () => new UdpConnection(endpoints, servers, count++);
 }

@@ -1,44 +1,52 @@
-/** Chooses the endpoints of `meshwire bench` when `--from` or `--to` is omitted. */
+/** Chooses the server of `meshwire bench` when `--to` is omitted. */
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { ipOfNumber } from "../../engine/wire/ip-number.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { failEndpoint, machineAddress, type Target, targetText } from "../ends.ts";
+import { publicAddresses } from "../../lab/reach/query.ts";
+import { isOpen } from "../../lab/reach/wording.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { failEndpoint, machineAddress, outcomesOf, type Target, targetText } from "../ends.ts";
 
-/** Returns the only machine that is neither a node nor a router. Throws UsageError if there is not just one. */
-export function defaultSource(lab: Lab): string {
-  const clients = lab.spec.machines
-    .filter(
-      ({ orchestrator, forward, imported }) =>
-        orchestrator === undefined && !forward && imported === undefined,
-    )
-    .map(({ name }) => name);
-  if (clients.length === 1) return clients[0];
-  return failEndpoint(
-    clients.length === 0
-      ? "the lab has no client machine; name the sender with --from MACHINE[/NETNS]"
-      : `the lab has several clients; choose one with --from: ${clients.join(", ")}`,
+/** Returns the addresses at which the machine `client` may reach another one. Public ones come first. */
+function addressesOf(lab: Lab, name: string, client: string): number[] {
+  const translated = publicAddresses(lab, name, client).map(([first]) => ipOfNumber(first));
+  return [...translated, machineAddress(lab, name, client) ?? []].flat();
+}
+
+/** Returns each published port at every manager or node that publishes it. `from` is the sender's machine. */
+function entrancesOf(lab: Lab, from: string): Target[][] {
+  const all = [...lab.machines.values()].flatMap((machine) =>
+    lab.orchestrators
+      .collect((one) => one.publishedPorts?.(machine))
+      .flatMap(({ protocol, port, address }) =>
+        (address ? [address] : addressesOf(lab, machine.name, from)).map((addr) => ({
+          addr,
+          port,
+          protocol,
+        })),
+      ),
   );
+  return groupBy(all, ({ port, protocol }) => `${port}/${protocol}`);
 }
 
-/** Returns each published port once, at the first manager or node that publishes it. `from` is the sender's machine. */
-export function publishedTargets(lab: Lab, from: string): Target[] {
-  const targets = new Map<string, Target>();
-  for (const machine of lab.machines.values())
-    for (const { protocol, port, address } of lab.orchestrators.collect((one) =>
-      one.publishedPorts?.(machine),
-    )) {
-      const addr = address || machineAddress(lab, machine.name, from);
-      const key = `${port}/${protocol}`;
-      if (addr !== undefined && !targets.has(key)) targets.set(key, { addr, port, protocol });
-    }
-  return [...targets.values()];
-}
+/** Returns each published port once, at the first machine that publishes it. */
+export const publishedTargets = (lab: Lab, from: string): Target[] =>
+  entrancesOf(lab, from).map(([first]) => first);
 
 /** Returns the only published port as a value for `--to`. Throws UsageError if there is not just one. */
-export function defaultTarget(lab: Lab, from: string): string {
-  const choices = publishedTargets(lab, from).map(targetText);
-  if (choices.length === 1) return choices[0];
-  return failEndpoint(
-    choices.length === 0
-      ? "no port is published at the end of the lab file; name the server with --to ADDRESS:PORT[/udp]"
-      : `the lab publishes several ports; choose one with --to: ${choices.join(", ")}`,
-  );
+export function defaultTarget(lab: Lab, from: NetNs): string {
+  const client = from.kernel.name;
+  const ports = entrancesOf(lab, client);
+  if (ports.length !== 1)
+    failEndpoint(
+      ports.length === 0
+        ? "no port is published at the end of the lab file; name the server with --to ADDRESS:PORT[/udp]"
+        : `the lab publishes several ports; choose one with --to: ${publishedTargets(lab, client).map(targetText).join(", ")}`,
+    );
+  const [first] = ports[0];
+  const forwarded = [...lab.gateways.keys()].flatMap((name) => machineAddress(lab, name, client) ?? []);
+  // Another node would hide a fault of the first, so only a gateway's port forward can take its place.
+  const candidates = [first, ...forwarded.map((addr) => ({ ...first, addr }))];
+  const works = (target: Target): boolean => outcomesOf({ lab, from, target }).some(isOpen);
+  return targetText((candidates.length > 1 && candidates.find(works)) || first);
 }

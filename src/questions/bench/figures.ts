@@ -146,6 +146,7 @@ export const SAME_BOTH_WAYS = "Figures of responses that are not listed equal th
 
 /** Rates and times that are closer than this fraction count as equal. */
 const EQUAL_SPREAD = 0.01;
+const LATENCY_KEY = "network.requestMs";
 
 /** Reports whether two figures agree in every set-up, as the percentiles do on a link without loss. */
 function repeats(runs: readonly SetUpFigures[], figure: Figure, other: Figure | undefined): boolean {
@@ -156,7 +157,7 @@ function repeats(runs: readonly SetUpFigures[], figure: Figure, other: Figure | 
   });
 }
 
-/** Returns the figures that differ between set-ups, and a paragraph with the others, which is "" if there are none. */
+/** Returns the figures for a table, which are those that differ between set-ups, and a paragraph with the others, which is "" if there are none. */
 export function contrast(
   runs: readonly SetUpFigures[],
   kind: Kind,
@@ -168,7 +169,9 @@ export function contrast(
   for (const figure of shownFigures(runs, kind)) {
     const values = runs.map((run) => figureOf(run, figure) ?? Number.NaN);
     const [min, max] = [Math.min(...values), Math.max(...values)];
-    if (max - min <= (kind === "Path" ? 0 : EQUAL_SPREAD * max)) {
+    // Readers look for the latency in the table, even if it is equal.
+    if (figure.key.startsWith(LATENCY_KEY)) differing.push(figure);
+    else if (max - min <= (kind === "Path" ? 0 : EQUAL_SPREAD * max)) {
       const from = numberText(min) === numberText(max) ? "" : `${numberText(min)} to `;
       if (from !== "") lead = `Equal within ${100 * EQUAL_SPREAD}%: `;
       equal.push(`${figure.label} = ${from}${quantityText(max, figure)}`);
@@ -193,7 +196,7 @@ export function kindsInOrder(runs: readonly SetUpFigures[]): Kind[] {
 }
 
 /** Returns why a path is of no use although packets reach the server, or null. UDP needs no responses. */
-export function faultOf({ path, network }: BenchFigures): string | null {
+export function faultOf({ path, network }: Pick<BenchFigures, "path" | "network">): string | null {
   if (path.mssBytes !== null && network.failedRequests === network.requests)
     return "no request gets a response";
   if (network.goodputBitsPerSecond !== 0 && network.responseBitsPerSecond !== 0) return null;

@@ -2,10 +2,11 @@
 import { SEGMENT_DEFAULTS } from "../../engine/drivers/segment.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
+import type { Endpoints } from "../ends.ts";
 import { type Connection, pollUntil, TcpConnection } from "./connection.ts";
 import { backlogNs, limitWindow, MAX_QUEUE_DELAY_NS } from "./pacing.ts";
 import { type BackendPath, REQUEST_BYTES, TRIES_PER_BACKEND } from "./path.ts";
-import { type Endpoints, REPLY_TIMEOUT_NS } from "./traffic.ts";
+import { REPLY_TIMEOUT_NS } from "./traffic.ts";
 
 /** Slow start ends well within this many round trips. */
 const WARM_UP_RTTS = 30;

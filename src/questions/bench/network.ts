@@ -1,15 +1,18 @@
 /** Measures goodput and request latency in virtual time, under the lab's bandwidth, latency and loss. */
+
 import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { MachineObserver } from "../../host/observer.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { failUsage, namespaceName } from "../ends.ts";
+import { UsageError } from "../../util/errors.ts";
+import type { Endpoints } from "../ends.ts";
+import { namespaceName } from "../ends.ts";
+import { LISTEN_NS } from "../start.ts";
 import { type Connection, connector } from "./connection.ts";
 import { measureGoodput } from "./goodput.ts";
 import { backlogNs } from "./pacing.ts";
 import { REQUEST_BYTES, tracePaths, traceResponses, worstFigures } from "./path.ts";
-import type { Endpoints } from "./traffic.ts";
 import type { BenchFigures, NetworkFigures } from "./types.ts";
 
 const REQUESTS = 1000;
@@ -103,10 +106,17 @@ function encryptionNs(lab: Lab): number {
   return kernel?.kthreads.frameNs ?? 0;
 }
 
-type ExactFigures = Pick<BenchFigures, "path" | "responsePath" | "network">;
+/** No backend could be traced, so there is nothing to measure. */
+export class NoPathError extends UsageError {
+  constructor(from: string) {
+    super(`no request from ${from} reaches a server twice; \`explain\` finds the cause`, 2);
+  }
+}
+
+export type ExactFigures = Pick<BenchFigures, "path" | "responsePath" | "network">;
 
 /**
- * Returns the figures that are the same on every machine. Throws UsageError if no backend can be traced. Without
+ * Returns the figures that are the same on every machine. Throws NoPathError. Without
  * `isPaced`, the transfers fill the queues, as they did for older baselines.
  */
 export function measureNetwork(
@@ -138,13 +148,12 @@ function measureFigures(
   isPaced: boolean,
 ): ExactFigures {
   const { lab, from } = endpoints;
-  // Give a server that the last command started in the background time to listen.
-  lab.wait(SEC);
+  // Stored baselines began one second after the lab file, and the time decides which packets meet random losses.
+  lab.wait(SEC - LISTEN_NS);
   const connect = connector(endpoints);
   progress("tracing the path");
   const paths = tracePaths(lab, connect);
-  if (paths.length === 0)
-    failUsage(`no request from ${namespaceName(from)} reaches a server twice; \`explain\` finds the cause`);
+  if (paths.length === 0) throw new NoPathError(namespaceName(from));
   const queues = [...lab.segments.values()].map(({ options }) => [options, options.queueBytes] as const);
   progress("measuring the goodput");
   const goodputBitsPerSecond = measureGoodput(endpoints, connect, paths, { isReversed: false, isPaced });

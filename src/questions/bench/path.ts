@@ -15,8 +15,9 @@ import { ETH_P_IP, ETH_P_IPV6, ethType } from "../../engine/wire/ethernet.ts";
 import { ipTotLen } from "../../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { steadyLink, withLinks } from "../path/conditions.ts";
 import { type Connection, pollUntil } from "./connection.ts";
-import { REPLY_TIMEOUT_NS, withoutRandomFaults } from "./traffic.ts";
+import { REPLY_TIMEOUT_NS } from "./traffic.ts";
 import type { PathFigures } from "./types.ts";
 
 /** The path to one backend. */
@@ -164,7 +165,7 @@ export function tracePaths(lab: Lab, connect: () => Connection): BackendPath[] {
   const isWanted = (backend: Sock): boolean => seen.size === seen.add(backend).size && !paths.has(backend);
   for (let quiet = 0; quiet < QUIET_CONNECTIONS + 2 * seen.size; quiet++) {
     const known = seen.size + paths.size;
-    const path = withoutRandomFaults(lab, () => trace(lab, connect, isWanted));
+    const path = withLinks(lab, steadyLink, () => trace(lab, connect, isWanted));
     if (path !== null) paths.set(path.backend, path);
     if (seen.size + paths.size > known) quiet = 0;
   }
@@ -180,7 +181,9 @@ export function traceResponses(
   const wanted = new Set(paths.filter(({ requestNs }) => requestNs < Infinity).map(({ backend }) => backend));
   const found: BackendPath[] = [];
   for (let left = TRIES_PER_BACKEND * paths.length; left > 0 && wanted.size > 0; left--) {
-    const path = withoutRandomFaults(lab, () => trace(lab, connect, (backend) => wanted.has(backend), true));
+    const path = withLinks(lab, steadyLink, () =>
+      trace(lab, connect, (backend) => wanted.has(backend), true),
+    );
     if (path !== null && wanted.delete(path.backend)) found.push(path);
   }
   return found;

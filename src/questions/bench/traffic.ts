@@ -8,7 +8,6 @@ import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { type Sock, sockOf } from "../../engine/socket/sock.ts";
 import type { Lab } from "../../lab/lab.ts";
-import type { Target } from "../ends.ts";
 import type { Delivery } from "./delivery.ts";
 
 /** The number of packets that are sent at the same instant. */
@@ -76,26 +75,9 @@ export function waitUntilQuiet(lab: Lab, counts: Counts, receive: () => void): v
   }
 }
 
-/** Runs `work` while the segments neither lose nor delay frames at random. */
-export function withoutRandomFaults<T>(lab: Lab, work: () => T): T {
-  const saved = [...lab.segments.values()].map(({ options }) => [options, { ...options }] as const);
-  for (const [options] of saved) Object.assign(options, { loss: 0, jitterNs: 0, reorder: 0 });
-  try {
-    return work();
-  } finally {
-    for (const [options, before] of saved) Object.assign(options, before);
-  }
-}
-
 /** Returns the first unbound port in the namespace, starting at `port`. */
 export function freePort(ns: NetNs, protocol: number, port: number): number {
   let free = port;
   while (sockOf(ns).isBound(protocol, free)) free++;
   return free;
-}
-
-export interface Endpoints {
-  readonly lab: Lab;
-  readonly from: NetNs;
-  readonly target: Target;
 }

@@ -42,7 +42,7 @@ function fixOf({ moves, verified, breaks, opens, notes, faults }: Outcome): Fix 
 
 /**
  * Runs a lab file and then `request`, and explains the result. Throws ScenarioError for a bad lab file, UsageError for
- * an unknown machine or a mistyped command, and NotModelledError.
+ * a mistyped command, and NotModelledError.
  */
 export function explainRequest(
   loaded: LoadedLabFile,
@@ -50,9 +50,6 @@ export function explainRequest(
   onProgress: (progress: ExplainProgress) => void = () => {},
   onNote: (note: string) => void = () => {},
 ): Explanation {
-  const machines = loaded.spec.machines.map(({ name }) => name);
-  if (!machines.includes(request.machine))
-    throw new UsageError(`unknown machine ${request.machine}; available: ${machines.join(", ")}`, 2);
   const baseline = new Baseline(loaded, request);
   const { trial, attempt } = baseline;
   const { result, faults, doubts } = attempt;

@@ -14,6 +14,7 @@ import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
 import { ORCHESTRATORS } from "../../lab/registry.ts";
 import { ScenarioError } from "../../util/errors.ts";
+import { settle } from "../start.ts";
 import type { History } from "./history/history.ts";
 import { endedCommand } from "./replay.ts";
 import { suspectsOf } from "./suspects/index.ts";
@@ -60,6 +61,7 @@ export class Trial {
       if (history === null) this.run.runNext();
       else history.record(this.lab, command, () => this.run.runNext());
     this.run.finish();
+    settle(this.lab);
     this.since = this.lab.notes.mark();
   }
 

@@ -4,6 +4,7 @@ import { MS } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { UnknownReaction } from "../../lab/orchestrator.ts";
 import { type Doubt, judge } from "../../lab/verdict.ts";
+import { urlText } from "../../userland/net/curl/request.ts";
 import { plural } from "../../util/plural.ts";
 import { endsTooSoon, mayLastUntil } from "./chance.ts";
 import type { LoadPlan } from "./plan.ts";
@@ -137,4 +138,31 @@ export function judgeLoad(
   const { verdict } =
     (maxOutageNs ?? maxFailed) === undefined ? judge(false, [...failedSteps, ...unproven]) : judgement;
   return { ok: verdict === "true", verdict, violations, doubts: judgement.doubts };
+}
+
+const OTHER_PROTOCOL: Doubt = {
+  kind: "guessed",
+  what: "the server accepts connections, but --to assumes that it serves / over HTTP",
+  remedy: "give a URL, or use `check --to` for another protocol",
+};
+
+/** Judges a load in which no request succeeded before the first command. That fails even without an assertion. */
+export function judgeDeadUrl(
+  lab: Lab,
+  { url, assumesHttp }: LoadPlan,
+  { outages: [outage] }: Figures,
+  since: number,
+): Pick<LoadResult, "ok" | "verdict" | "violations" | "doubts"> {
+  const kinds = Object.keys(outage.kinds);
+  const isGuess =
+    assumesHttp &&
+    outage.causes.every(
+      ({ code }) => code === "unknown" || code === "tls" || kinds[0].startsWith("status 4"),
+    ) &&
+    kinds.every((kind) => /^(status 4|invalid response|closed|reset|response timeout|tls)/.test(kind));
+  const unproven = [...lab.doubts("failed", since), ...(isGuess ? [OTHER_PROTOCOL] : [])];
+  const judgement = judge(unproven.length === 0, [...unproven, ...lab.doubts("delivered", since)]);
+  const violations =
+    unproven.length === 0 ? [`${urlText(url)} fails from the start (${kinds.join(", ")})`] : [];
+  return { ok: false, ...judgement, violations };
 }

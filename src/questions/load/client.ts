@@ -4,8 +4,7 @@ import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { IpAddr } from "../../engine/wire/ip-address.ts";
 import { asciiBytes } from "../../host/ascii.ts";
-import { getAddrInfo, machineConfig, ResolveError } from "../../host/dns/resolver.ts";
-import { configFromFiles } from "../../host/dns/resolver-files.ts";
+import { getAddrInfo, ResolveError } from "../../host/dns/resolver.ts";
 import { DEFAULT_PORTS, formatHead, isPersistent, responseFraming } from "../../host/http/http-message.ts";
 import { MessageReader } from "../../host/http/message-reader.ts";
 import { LOAD_HEADER } from "../../host/observer.ts";
@@ -16,7 +15,7 @@ import { TlsError } from "../../host/tls/session.ts";
 import { localPortCount, localPortsKey, type Pool, TIME_WAIT_SEC } from "../../lab/capacity/pools.ts";
 import type { Cause } from "../../lab/diagnosis/types.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { resolverAt } from "../../lab/live/live-lab.ts";
+import { resolverOf } from "../../lab/live/live-lab.ts";
 import { localhostAddresses } from "../../userland/net/curl/connections.ts";
 import { type Errno, SysError } from "../../util/errors.ts";
 import { OwnPorts } from "./own-ports.ts";
@@ -91,9 +90,7 @@ export class Client {
     const ns = machine.isOn ? machine.kernel.findNs(this.plan.netns) : undefined;
     if (ns === undefined) return;
     request.process = machine.spawn("load", ns, (process) => this.converse(process, request));
-    request.process.resolver =
-      resolverAt(this.lab, machine, ns) ??
-      configFromFiles(machine.files, machineConfig(machine), machine.kernel.hasIpv6);
+    request.process.resolver = resolverOf(this.lab, machine, ns);
   }
 
   /** Reports whether a pool is that of the client's own source ports. */

@@ -1,6 +1,6 @@
 /** Runs a load: it advances the lab's clock from one request, timeout or command to the next. */
 
-import { MS } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { MachineObserver } from "../../host/observer.ts";
@@ -9,10 +9,9 @@ import { placeText } from "../../lab/diagnosis/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { checkedWait } from "../../lab/limits.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { senderOf } from "../../lab/sender.ts";
 import type { Doubt } from "../../lab/verdict.ts";
-import { urlText } from "../../userland/net/curl/request.ts";
-import { UsageError } from "../../util/errors.ts";
-import { exhaustionDoubts, judgeLoad } from "./assertions.ts";
+import { exhaustionDoubts, judgeDeadUrl, judgeLoad } from "./assertions.ts";
 import { Client, Request } from "./client.ts";
 import { staysDown } from "./comparison.ts";
 import { EventLog } from "./event-log.ts";
@@ -23,23 +22,15 @@ import { type LoadPlan, startNsOf } from "./plan.ts";
 import { Sampler } from "./sampler.ts";
 import { Schedule } from "./schedule.ts";
 import { type Figures, Tally } from "./tally.ts";
-import type { LoadResult, RequestFailure } from "./types.ts";
+import type { LoadResult } from "./types.ts";
 import { lengthMs } from "./wording.ts";
 
 /** The longest step of the clock. A failure must be diagnosed before the lab changes. */
 const STEP_NS = 100 * MS;
-/** A URL is broken if this many requests fail from the start. A single one may have met random loss. */
+/** A URL is dead if all requests fail for this long from the start. A few may have met random loss or one bad backend. */
+const FIRST_NS = 10 * SEC;
 const FIRST_REQUESTS = 3;
-/** A server that the last command started with `&` does not listen yet. */
-const SETTLE_NS = 100 * MS;
 const PROGRESS_REQUESTS = 200;
-
-/** The URL fails before any command has run. */
-export class BrokenUrlError extends UsageError {
-  constructor({ url }: LoadPlan, failure: RequestFailure) {
-    super(`${urlText(url)} fails before any event (${failure}); \`explain\` finds the cause`, 2);
-  }
-}
 
 const backendOf = ({ ns, sport }: TcpSock): string =>
   ns === ns.kernel.initNs
@@ -67,7 +58,8 @@ class Load {
   /** The lab may still be reacting to its file, so the start is traced too. */
   private hasReaction = true;
   private lastTookNs = 0;
-  private mayBeBroken = true;
+  private mayBeDead = true;
+  private isDead = false;
 
   constructor(live: LiveLab, plan: LoadPlan) {
     this.lab = live.lab;
@@ -94,7 +86,7 @@ class Load {
     for (const machine of lab.machines.values()) machine.observer = this.observerOf(machine);
     const watch = lab.orchestrators.first((one) => one.watchLoad?.());
     try {
-      while (this.counted < this.plan.requests) this.step(onProgress);
+      while (this.counted < this.plan.requests && !this.isDead) this.step(onProgress);
     } finally {
       watch?.stop();
       for (const machine of lab.machines.values()) machine.observer = null;
@@ -102,6 +94,7 @@ class Load {
       this.client.closeIdle();
       this.sampler.release(Infinity);
     }
+    if (this.isDead) return this.deadResult(since);
     const figures = this.tally.figures();
     const isDown = figures.outages.at(-1)?.recovered === false;
     for (const note of [...assumedPortNotes(lab, sinceNs), ...this.client.portNotes()]) lab.notes.add(note);
@@ -139,6 +132,20 @@ class Load {
     };
   }
 
+  private deadResult(since: number): LoadResult {
+    const figures = this.tally.figures(this.counted);
+    return {
+      ...judgeDeadUrl(this.lab, this.plan, figures, since),
+      failsFromStart: true,
+      seed: this.lab.spec.seed,
+      obstacles: [],
+      exhaustions: [],
+      connections: this.client.connections,
+      events: this.log.events,
+      ...figures,
+    };
+  }
+
   private observerOf(machine: Machine): MachineObserver {
     return {
       event: (event, scope) => {
@@ -167,6 +174,7 @@ class Load {
     if (now === deadlineNs && oldest?.endNs === null) this.client.expire(oldest);
     for (const request of this.justFailed.splice(0)) sampler.examine(request);
     while (this.open.get(this.counted)?.endNs != null) this.count(this.open.get(this.counted)!);
+    if (this.isDead) return;
     sampler.release(this.open.get(this.counted)?.startNs ?? now);
     // A command also breaks the requests that are under way.
     if (this.hasReaction || sampler.expectsFailure || now + this.lastTookNs >= startNs + schedule.nextNs)
@@ -191,16 +199,16 @@ class Load {
     this.tally.add(cause === null ? request : { ...request, failure: "other service", cause });
     this.lenientTally.add(request);
     if (request.failure === null) this.lastTookNs = request.endNs! - request.startNs;
-    if (!this.mayBeBroken) return;
+    if (!this.mayBeDead) return;
     const { plan, counted } = this;
     const { failure, startNs, endNs } = request;
+    const nextNs = startNsOf(counted, plan.rate);
     const quietNs = plan.commands[0]?.atNs ?? plan.durationNs;
     // A command can break a request that is waiting for a slow response.
     const failedNs =
       (failure === "connect timeout" || plan.commands.length === 0 ? startNs : endNs!) - this.startNs;
-    if (failure === null || failedNs >= quietNs) this.mayBeBroken = false;
-    else if (counted === FIRST_REQUESTS || startNsOf(counted, plan.rate) >= quietNs)
-      throw new BrokenUrlError(plan, failure);
+    if (failure === null || failedNs >= quietNs) this.mayBeDead = false;
+    else if (nextNs >= quietNs || (nextNs >= FIRST_NS && counted >= FIRST_REQUESTS)) this.isDead = true;
   }
 }
 
@@ -210,9 +218,8 @@ export function runLoad(
   plan: LoadPlan,
   onProgress: (sent: number) => void = () => {},
 ): LoadResult {
-  live.netns(plan.machine, plan.netns);
+  senderOf(live.lab, `${plan.machine}/${plan.netns}`);
   checkedWait(live.lab, plan.durationNs + plan.timeoutNs);
   live.onNotModelled ??= (error) => live.noteBackgroundError(error);
-  live.lab.wait(SETTLE_NS);
   return new Load(live, plan).run(onProgress);
 }

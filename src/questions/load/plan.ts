@@ -1,23 +1,19 @@
-/** Checks the options of a load against a lab's specification, before anything runs. */
+/** The options of a load, and their checks against a lab's specification, before anything runs. */
+
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { goDuration, parseDuration } from "../../engine/sim/time-units.ts";
 import type { LabSpec } from "../../lab/lab.ts";
 import { parseLabCommand } from "../../lab/live/lab-command.ts";
-import { parseUrl, type Url } from "../../userland/net/curl/request.ts";
+import { parseSender } from "../../lab/sender.ts";
+import { parseUrl, type Url, urlText } from "../../userland/net/curl/request.ts";
+import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { parseShell } from "../../userland/shell/syntax/parser.ts";
-import {
-  aBoolean,
-  aNumber,
-  anInteger,
-  aString,
-  badArgument,
-  type Check,
-  listOf,
-  optional,
-  parsed,
-} from "../../util/arguments.ts";
+import { aNumber, anInteger, badArgument, parsed } from "../../util/arguments.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import { SURROUNDINGS } from "../dump-request.ts";
+import { clientOf, FROM, failEndpoint, failUsage, toOption } from "../ends.ts";
+import { aList, aSwitch, flagOf, type Option, type OptionTable, type Values } from "../options.ts";
 import type { LoadOptions } from "./types.ts";
 
 const MIN_RATE = 0.001;
@@ -26,6 +22,9 @@ export const MAX_LOAD_HOURS = 24;
 export const MAX_REQUESTS = 1_000_000;
 /** In an outage, each holds a socket and a process until its timeout. */
 export const MAX_OPEN_REQUESTS = 20_000;
+/** Kubernetes notices a lost node only after 50 s. */
+const KUBERNETES_NS = 90 * SEC;
+const HTTPS_PORTS: readonly number[] = [443, 8443];
 
 export interface TimedCommand {
   readonly atNs: number;
@@ -36,6 +35,8 @@ export interface TimedCommand {
 
 export interface LoadPlan {
   readonly url: Url;
+  /** True if the user named only a server, which may speak another protocol. */
+  readonly assumesHttp: boolean;
   readonly machine: string;
   readonly netns: string;
   readonly rate: number;
@@ -85,6 +86,70 @@ export function checkMachine({ machines }: LabSpec, machine: string, name: strin
     throw badArgument(name, `unknown machine \`${machine}\`${suggestion(machine, known)}`);
 }
 
+export const LOAD_OPTIONS = {
+  url: { value: "url", help: "the URL", check: aUrl },
+  from: FROM,
+  to: toOption("in place of a URL, request / from this server"),
+  ...SURROUNDINGS,
+  rate: {
+    value: "n",
+    help: "requests per second (default: 10)",
+    check: aNumber(MIN_RATE, MAX_RATE),
+    isNumber: true,
+  },
+  duration: {
+    value: "time",
+    help: "length of the run in virtual time (default: 60s, or 90s for --each-failure on Kubernetes)",
+    check: aSpan,
+  },
+  timeout: { value: "time", help: "time limit of one request (default: 2s)", check: aSpan },
+  keepAlive: aSwitch("reuse connections"),
+  host: { value: "name", help: "name for the Host header and TLS", check: aHost, role: "subject" },
+  insecure: { ...aSwitch("accept any certificate"), short: "k" },
+  at: aList("command", "run a command at a given time, such as '10s lab$ crash n2'"),
+  allowService: aList("name", "count a response from this other service as a success"),
+  maxOutage: {
+    value: "time",
+    help: "fail if an outage is longer, or does not recover",
+    check: aTime,
+    role: "assertion",
+  },
+  maxFailed: {
+    value: "n",
+    help: "fail if more requests fail",
+    check: anInteger(0),
+    isNumber: true,
+    role: "assertion",
+  },
+  eachFailure: {
+    ...aSwitch("repeat the run for each possible crash, link cut and NAT flush; each starts at 10s"),
+    only: "program",
+  },
+} satisfies Record<keyof LoadOptions, Option> & OptionTable;
+
+type Options = Values<typeof LOAD_OPTIONS>;
+
+function urlOf({ url, to }: Options): Url {
+  if (to === undefined) return url ?? failEndpoint("load: give a URL after the files, or --to HOST:PORT");
+  if (url !== undefined) failUsage("load: give either a URL or --to");
+  if (to.protocol === "udp") failUsage(`--to ${to.text}: load sends HTTP over TCP; use \`bench\` for UDP`);
+  return parseUrl(`${HTTPS_PORTS.includes(to.port) ? "https" : "http"}://${to.text.replace("/tcp", "")}/`)!;
+}
+
+/** Returns the command that sends one request of a load. */
+export function curlOf({ url, host, insecure, timeoutNs }: LoadPlan): string {
+  const name = host?.split(":")[0];
+  const target =
+    name === undefined
+      ? [urlText(url)]
+      : url.scheme === "http"
+        ? ["-H", `Host:${host}`, urlText(url)]
+        : ["--connect-to", `::${url.host}:`, urlText({ ...url, host: name })];
+  return ["curl", insecure ? "-fsSk" : "-fsS", "-m", `${timeoutNs / SEC}`, ...target.map(quotedWord)].join(
+    " ",
+  );
+}
+
 function checkCommand(
   spec: LabSpec,
   { atNs, machine, text }: TimedCommand,
@@ -106,16 +171,13 @@ function checkCommand(
 /** Throws UsageError. `nameOf` returns the name by which the caller knows an option. */
 export function planLoad(
   spec: LabSpec,
-  options: LoadOptions,
-  nameOf: (key: keyof LoadOptions) => string,
+  options: Options,
+  nameOf: (key: string) => string = flagOf,
 ): LoadPlan {
-  const read = <T>(key: keyof LoadOptions, check: Check<T>): T | undefined =>
-    optional(check)(options[key], nameOf(key));
-  const [machine, netns = "host"] = aString(options.from, nameOf("from")).split(/\/(.*)/s);
-  checkMachine(spec, machine, nameOf("from"));
-  const rate = read("rate", aNumber(MIN_RATE, MAX_RATE)) ?? 10;
-  const durationNs = read("duration", aSpan) ?? 60 * SEC;
-  const timeoutNs = read("timeout", aSpan) ?? 2 * SEC;
+  const { machine, netns } = parseSender(spec, clientOf(spec, options.from));
+  const isKubernetes = spec.machines.some(({ orchestrator }) => orchestrator === "kubernetes");
+  const { rate = 10, timeout: timeoutNs = 2 * SEC } = options;
+  const durationNs = options.duration ?? (options.eachFailure && isKubernetes ? KUBERNETES_NS : 60 * SEC);
   // Half a nanosecond absorbs the rounding error of a rate such as 0.1.
   const requestsIn = (ns: number): number => Math.ceil(((ns - 0.5) * rate) / SEC);
   const requests = requestsIn(durationNs);
@@ -129,24 +191,25 @@ export function planLoad(
       nameOf("rate"),
       `open requests could exceed the limit of ${MAX_OPEN_REQUESTS}; lower the rate or the timeout`,
     );
-  const commands = (read("at", listOf(aString)) ?? []).map((line) => aTimedCommand(line, nameOf("at")));
+  const commands = (options.at ?? []).map((line) => aTimedCommand(line, nameOf("at")));
   for (const command of commands) checkCommand(spec, command, startNsOf(requests - 1, rate), nameOf("at"));
   return {
-    url: aUrl(options.url, nameOf("url")),
+    url: urlOf(options),
+    assumesHttp: options.to !== undefined,
     machine,
     netns,
     rate,
     requests,
     durationNs,
     isOpenEnded: options.duration === undefined,
-    allowedServices: read("allowService", listOf(aString)) ?? [],
+    allowedServices: options.allowService ?? [],
     timeoutNs,
-    keepAlive: read("keepAlive", aBoolean) ?? false,
-    host: read("host", aHost),
-    insecure: read("insecure", aBoolean) ?? false,
+    keepAlive: options.keepAlive ?? false,
+    host: options.host,
+    insecure: options.insecure ?? HTTPS_PORTS.includes(options.to?.port ?? 0),
     commands: commands.sort((a, b) => a.atNs - b.atNs),
-    maxOutageNs: read("maxOutage", aTime),
-    maxFailed: read("maxFailed", anInteger(0)),
+    maxOutageNs: options.maxOutage,
+    maxFailed: options.maxFailed,
   };
 }
 

@@ -75,19 +75,22 @@ export class Tally {
     streak.causes.push(cause);
   }
 
-  figures(): Figures {
-    const { tookNs, perInterval } = this;
+  /** `count` is the number of requests, if the load ended early. */
+  figures(count = this.plan.requests): Figures {
+    const { perInterval } = this;
+    const tookNs = this.tookNs.subarray(0, count);
+    const endNs = count < this.plan.requests ? this.timeOf(count) : this.plan.durationNs;
     const served = [...this.served].sort(([a], [b]) => (a < b ? -1 : 1));
     return {
       ...summaryOf(tookNs),
-      outages: this.streaks.map((streak) => this.outageOf(streak)),
+      outages: this.streaks.map((streak) => this.outageOf(streak, endNs)),
       backends: served.map(([name, counts]) => ({
         name,
         requests: counts.reduce((sum, count) => sum + count),
       })),
       timeline: Array.from({ length: Math.ceil(tookNs.length / perInterval) }, (_, i) => ({
         startMs: msOf(this.timeOf(i * perInterval)),
-        endMs: msOf(this.timeOf((i + 1) * perInterval)),
+        endMs: msOf(Math.min(this.timeOf((i + 1) * perInterval), endNs)),
         ...summaryOf(tookNs.subarray(i * perInterval, (i + 1) * perInterval)),
         backends: served.map(([, counts]) => counts[i]),
       })),
@@ -98,7 +101,7 @@ export class Tally {
     return Math.min(startNsOf(request, this.plan.rate), this.plan.durationNs);
   }
 
-  private outageOf({ first, last, failed, kinds, causes }: Streak): Outage {
+  private outageOf({ first, last, failed, kinds, causes }: Streak, loadEndNs: number): Outage {
     const endNs = this.timeOf(last + 1);
     const known = causes.filter(({ code }) => code !== "unknown");
     return {
@@ -106,7 +109,7 @@ export class Tally {
       endMs: msOf(endNs),
       sent: last + 1 - first,
       failed,
-      recovered: endNs + RECOVERY_NS <= this.plan.durationNs,
+      recovered: endNs + RECOVERY_NS <= loadEndNs,
       kinds,
       causes: known.length > 0 ? known : causes,
     };

@@ -137,7 +137,9 @@ export function printReport({ heading, runs, conclusions }: LoadReport, output: 
 export function printViolations(runs: readonly LoadRun[], output: Output): void {
   const all = worstFirst(runs).flatMap((run) =>
     run.violations.map((text) =>
-      wrap(`Assertion failed${runs.length > 1 ? ` (${runName(run)})` : ""}: ${text}.`),
+      wrap(
+        `${run.failsFromStart ? "Failed" : "Assertion failed"}${runs.length > 1 ? ` (${runName(run)})` : ""}: ${text}.`,
+      ),
     ),
   );
   output.out(

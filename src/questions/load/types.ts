@@ -6,9 +6,11 @@ import type { Doubt, Judgement } from "../../lab/verdict.ts";
 /** Durations have a unit, such as `10s` or `500ms`. */
 export interface LoadOptions {
   /** An `http://` or `https://` URL. */
-  readonly url: string;
-  /** `MACHINE` or `MACHINE/NETNS`. */
-  readonly from: string;
+  readonly url?: string;
+  /** In place of `url`: a server, as `HOST:PORT`, from which `/` is requested. */
+  readonly to?: string;
+  /** `MACHINE` or `MACHINE/NETNS`. Default: the lab's only client. */
+  readonly from?: string;
   /** Requests per second. Default: 10. */
   readonly rate?: number;
   /** Default: `60s`. Without it, an assertion is undecided if a table or port range would fill later. */
@@ -107,6 +109,8 @@ export interface Exhaustion {
 export interface LoadResult extends Judgement {
   /** True if the verdict is `true`. Without assertions, only a command that fails makes it undecided. */
   readonly ok: boolean;
+  /** Present if no request succeeded before the first command. The load then fails, and ends after 10 s at most. */
+  readonly failsFromStart?: true;
   /** The assertions that failed, as clauses. */
   readonly violations: readonly string[];
   /** What may make the figures wrong, whether or not an assertion depends on it. */

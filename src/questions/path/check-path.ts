@@ -1,28 +1,31 @@
 /** `meshwire check --from --to`: measures the limits of one path by experiment, and gives the verdict. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
 import { NAT_NO_PORT } from "../../engine/netfilter/conntrack/conn-history.ts";
-import { MS } from "../../engine/sim/sim.ts";
-import { formatIpPort } from "../../engine/wire/ip-address.ts";
+import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
-import { awaitWorkloads } from "../../lab/check/check-lab.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { placeOf } from "../../lab/reach/traced-rules.ts";
-import { type Doubt, judge } from "../../lab/verdict.ts";
+import type { Doubt, Judgement } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { sourceOf, targetOf } from "../ends.ts";
+import { printFaults } from "../cause-text.ts";
+import { withClient } from "../dump-request.ts";
+import { clientNs, clientOf, type Destination, failEndpoint, resolve, type Target } from "../ends.ts";
+import type { Findings, Question } from "../question.ts";
+import { LISTEN_NS } from "../start.ts";
 import { steadyLink, withContainersKept, withLinks } from "./conditions.ts";
 import { discover } from "./discovery.ts";
 import { assumedValues } from "./origin.ts";
-import type { PathPlan } from "./plan.ts";
+import { PATH_OPTIONS, type PathPlan } from "./plan.ts";
 import { Prober } from "./prober.ts";
 import { isRelay, namespacesOn, type Route } from "./routes.ts";
 import { Survey } from "./survey.ts";
+import { conclusionText, limitsText } from "./text.ts";
 import type { AssumedValue, PathCheck, PathLimits } from "./types.ts";
 
-const START_NS = 200 * MS;
-
 /** A {@link PathCheck} whose causes still have their remedies. */
-export interface PathResult extends Omit<PathCheck, "causes"> {
+export interface PathResult extends Omit<PathCheck, "causes" | keyof Judgement> {
   readonly faults: readonly Fault[];
 }
 
@@ -82,50 +85,134 @@ function assumedBehind(lab: Lab, faults: readonly Fault[]): AssumedValue[] {
 const distinct = <T>(items: readonly T[], keyOf: (item: T) => string): T[] =>
   groupBy(items, keyOf).map(([first]) => first);
 
-function examine(prober: Prober, plan: PathPlan, progress: (text: string) => void): PathResult {
-  const { lab, from, target } = prober;
-  const since = lab.notes.mark();
+const distinctFaults = (faults: readonly Fault[]): Fault[] =>
+  distinct(faults, ({ code, machine }) => `${code} ${machine}`);
+
+type Examined = Findings<Omit<PathResult, "from" | "to">>;
+
+function examine(prober: Prober, plan: PathPlan, progress: (text: string) => void): Examined {
+  const { lab } = prober;
   progress("finding the backends");
   const discovery = discover(prober);
   const { routes } = discovery;
   const survey = new Survey(prober, discovery, plan, progress);
   const path = routes.length === 0 ? null : survey.run();
-  const all = distinct([...discovery.faults, ...survey.faults], ({ code, machine }) => `${code} ${machine}`);
+  const all = distinctFaults([...discovery.faults, ...survey.faults]);
   const faults = all.filter(({ undecided }) => undecided === undefined);
   const proxies = proxyWarnings(lab, routes);
-  const hasFailed = faults.length > 0 || survey.assertions.some(({ holds }) => holds === false);
   return {
-    ...judge(hasFailed && lab.doubts("failed", since).length === 0, [
-      ...lab.doubts("delivered", since),
+    isRefuted: faults.length > 0 || survey.assertions.some(({ holds }) => holds === false),
+    doubts: [
       ...all.flatMap(({ undecided }) => undecided ?? []),
       ...discovery.doubts,
       ...survey.doubts,
       ...unseenNetwork(lab, routes),
-    ]),
-    from: placeOf(from),
-    to: `${formatIpPort(target.addr, target.port)}/${target.protocol}`,
-    path,
-    faults,
-    assertions: survey.assertions,
-    endsAtProxy: proxies.length > 0,
-    assumed: distinct(
-      [...assumedOn(routes, path), ...assumedBehind(lab, faults)],
-      ({ machine, key }) => `${machine} ${key}`,
-    ),
-    warnings: [...new Set([...proxies, ...portReuseWarnings(prober, path), ...prober.warnings])],
+    ],
+    result: {
+      path,
+      faults,
+      assertions: survey.assertions,
+      endsAtProxy: proxies.length > 0,
+      assumed: distinct(
+        [...assumedOn(routes, path), ...assumedBehind(lab, faults)],
+        ({ machine, key }) => `${machine} ${key}`,
+      ),
+      warnings: [...new Set([...proxies, ...portReuseWarnings(prober, path), ...prober.warnings])],
+    },
   };
 }
 
-/** Checks one path of a running lab. Hours of virtual time pass. Throws UsageError for an unknown client or name. */
-export function checkPath(lab: Lab, plan: PathPlan, progress: (text: string) => void = () => {}): PathResult {
-  awaitWorkloads(lab);
-  // A server that the last command started in the background needs time to listen.
-  lab.wait(START_NS);
-  const from = sourceOf(lab, plan.from);
-  const prober = new Prober({ lab, from, target: targetOf(lab, plan.to, from) });
-  try {
-    return withContainersKept(lab, () => withLinks(lab, steadyLink, () => examine(prober, plan, progress)));
-  } finally {
-    prober.stop();
-  }
+/** Runs experiments once for each IP family, because their packets meet other rules and tables. */
+function inEachFamily<T>(
+  lab: Lab,
+  from: NetNs,
+  targets: readonly Target[],
+  work: (prober: Prober) => T,
+): T[] {
+  return groupBy(targets, ({ addr }) => `${isIp6(addr)}`).map((family) => {
+    const prober = new Prober(lab, from, family);
+    try {
+      return withContainersKept(lab, () => withLinks(lab, steadyLink, () => work(prober)));
+    } finally {
+      prober.stop();
+    }
+  });
 }
+
+/** Returns why connections to some of the targets or their backends fail. Random loss does not count. */
+export const findFaults = (lab: Lab, from: NetNs, targets: readonly Target[]): Fault[] =>
+  distinctFaults(inEachFamily(lab, from, targets, (prober) => discover(prober).faults).flat());
+
+/** The table and the assertions are those of the family that works worst, as long as it has a backend. */
+function worstOf(families: readonly Examined[]): Examined {
+  if (families.length === 1) return families[0];
+  const rank = ({ result: { path, assertions }, doubts }: Examined): number =>
+    path === null ? -1 : assertions.some(({ holds }) => holds === false) ? 2 : Number(doubts.length > 0);
+  const shown = rank(families[1]) > rank(families[0]) ? 1 : 0;
+  const results = families.map(({ result }) => result);
+  return {
+    isRefuted: families.some(({ isRefuted }) => isRefuted),
+    doubts: families.flatMap(({ doubts }) => doubts),
+    result: {
+      ...results[shown],
+      faults: distinctFaults(results.flatMap(({ faults }) => faults)),
+      warnings: [
+        ...new Set(results.flatMap(({ warnings }) => warnings)),
+        ...(results[shown].path === null
+          ? []
+          : [`both IP families were checked; the table shows IPv${shown ? 6 : 4}`]),
+      ],
+    },
+  };
+}
+
+function unresolved(fault: Fault): Examined {
+  const result = {
+    path: null,
+    faults: [fault],
+    assertions: [],
+    endsAtProxy: false,
+    assumed: [],
+    warnings: [],
+  };
+  return { result, isRefuted: true, doubts: [] };
+}
+
+const serverOf = ({ to }: PathPlan): Destination =>
+  to ?? failEndpoint("check: name the server with --to HOST:PORT[/udp]");
+
+/** The part of `check` that examines one path. Hours of virtual time pass. */
+export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help"> = {
+  name: "check",
+  options: PATH_OPTIONS,
+  claim: "delivered",
+
+  prepare(plain, plan) {
+    const loaded = withClient(plain, plan.from);
+    clientOf(loaded.spec, plan.from);
+    serverOf(plan);
+    return loaded;
+  },
+
+  ask({ live, client }, plan, { progress }) {
+    const { lab } = live;
+    const server = serverOf(plan);
+    // The start time decides which heartbeats meet a full queue. This pause keeps the results of earlier releases.
+    lab.wait(LISTEN_NS);
+    const from = clientNs(lab, plan.from ?? client);
+    const { targets, fault } = resolve(live, from, server);
+    const found =
+      fault === null
+        ? worstOf(inEachFamily(lab, from, targets, (prober) => examine(prober, plan, progress)))
+        : unresolved(fault);
+    const to =
+      targets.length === 1 ? formatIpPort(targets[0].addr, server.port) : `${server.host}:${server.port}`;
+    return { ...found, result: { from: placeOf(from), to: `${to}/${server.protocol}`, ...found.result } };
+  },
+
+  print(answer, output) {
+    output.out(limitsText(answer));
+    printFaults(answer.faults, output);
+    output.out(conclusionText(answer));
+  },
+};

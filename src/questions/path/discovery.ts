@@ -3,14 +3,11 @@
 import type { StateEvent } from "../../engine/core/state-history.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { skRouteOutput } from "../../engine/socket/sock-route.ts";
-import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { placeText } from "../../engine/trace/journey-text.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { stateText } from "../../engine/trace/state-text.ts";
 import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
-import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { skipped } from "../../lab/check/finding.ts";
 import { type Fault, fault } from "../../lab/diagnosis/failure.ts";
 import { Observation } from "../../lab/diagnosis/observation.ts";
@@ -18,12 +15,9 @@ import type { Lab } from "../../lab/lab.ts";
 import { namespacesOf } from "../../lab/reach/sandbox.ts";
 import type { ReachOutcome } from "../../lab/reach/types.ts";
 import { isOpen } from "../../lab/reach/wording.ts";
-import { tryWith } from "../../lab/rules/trial.ts";
 import type { Doubt } from "../../lab/verdict.ts";
-import { SysError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
-import type { Endpoints } from "../bench/traffic.ts";
-import { targetText } from "../ends.ts";
+import { outcomesOf, type Target, targetText } from "../ends.ts";
 import { Footprint } from "./entries.ts";
 import { mayLimitRate } from "./meters.ts";
 import { packetsOf, statesOf } from "./origin.ts";
@@ -58,18 +52,13 @@ export const observe = ({ lab }: Prober): Observation =>
   new Observation(lab, new NetworkCapture(lab, "check", { promiscuous: false, traces: true }));
 
 /** Diagnoses a probe that has just failed. `what` is the message if no cause is found. */
-export function faultOf(
-  { from, target }: Prober,
-  observation: Observation,
-  probe: Probe,
-  what: string,
-): Fault {
+export function faultOf({ from }: Prober, observation: Observation, probe: Probe, what: string): Fault {
   const machine = from.kernel.name;
   const { sport } = probe.client;
   const own = observation.connectionFault((one) => one.at.machine === machine && one.sport === sport);
   if (own !== null && own.code !== "unknown" && !own.needsProbes) return own;
   if (sport === 0 && probe.errors.client === "ENETUNREACH" && from.id === 0)
-    return observation.unroutedFault(machine, target.addr);
+    return observation.unroutedFault(machine, probe.target.addr);
   const error = probe.errors.client === null ? "" : ` (${probe.errors.client})`;
   const result = { stdout: "", stderr: "", text: "", status: 1, misuse: null, exited: false };
   const { faults } = observation.probe(observation.diagnose({ machine, netns: from.name, text: "", result }));
@@ -91,6 +80,7 @@ class Search {
   readonly routes = new Map<string, Route>();
   readonly seen = new Map<string, boolean>();
   readonly faults = new Map<string, Fault>();
+  readonly answering = new Set<Target>();
   /** False while a failure would only show that the search holds too many connections. */
   countsFailures = true;
   private readonly prober: Prober;
@@ -147,6 +137,7 @@ class Search {
       const request = packets.find(({ arrived }) => arrived);
       if (probe.isAnswered && request !== undefined)
         new Footprint(prober.statelessNats).add(probe.client).learn(prober.lab, hopsOf(request));
+      if (probe.isAnswered) this.answering.add(probe.target);
       const isNew = probe.isAnswered && !this.routes.has(routeKey(prober, probe));
       if (isNew) this.addRoute(probe, observation);
       if (probe.isAnswered) this.seen.set(formatIp(probe.seenAddr), probe.seenAddr === probe.client.saddr);
@@ -189,7 +180,7 @@ class Search {
       prober,
       observation,
       probe,
-      `A request to ${targetText(prober.target)} gets no response`,
+      `A request to ${targetText(probe.target)} gets no response`,
     );
     const key = `${found.code} ${found.machine}`;
     if (!this.faults.has(key)) this.faults.set(key, found);
@@ -197,25 +188,14 @@ class Search {
   }
 }
 
-/** Returns an outcome for each choice that the rules and load balancers can make. No time passes. */
-export function outcomesOf({ lab, from, target }: Endpoints): readonly ReachOutcome[] {
-  const sk = new UdpSock(from);
-  try {
-    const { source } = skRouteOutput(sk, target.addr, false, target.port);
-    const service = [target.protocol === "udp" ? IPPROTO_UDP : IPPROTO_TCP, target.port] as const;
-    return tryWith(lab, [], { from: () => from, source, address: target.addr, service })?.outcomes ?? [];
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    return [];
-  }
-}
-
 function sample(prober: Prober, outcomes: readonly ReachOutcome[]): Search {
   const search = new Search(prober);
+  const others = prober.targets.length - 1;
   const isHopeless = (): boolean =>
     search.routes.size === 0 && search.faults.size > 0 && !outcomes.some(isOpen);
   search.run(
-    (quiet) => quiet >= (isHopeless() ? outcomes.length + 1 : QUIET_CONNECTIONS + 2 * search.routes.size),
+    (quiet) =>
+      quiet >= (isHopeless() ? outcomes.length + 1 : QUIET_CONNECTIONS + 2 * search.routes.size) + others,
   );
   return search;
 }
@@ -224,7 +204,8 @@ export function discover(prober: Prober): Discovery {
   const earlier = new Map(
     namespacesOf(prober.lab).map((ns) => [ns, ns.history.events().findLast(isExhaustion)]),
   );
-  const outcomes = outcomesOf(prober);
+  const { lab, from, targets } = prober;
+  const outcomes = targets.flatMap((target) => outcomesOf({ lab, from, target }));
   let search = sample(prober, outcomes);
   for (const pauseNs of PAUSES_NS) {
     if (!search.mayBeThrottled) break;
@@ -244,6 +225,7 @@ export function discover(prober: Prober): Discovery {
   if (search.routes.size === 1) prober.keepsOthersOpen = false;
   for (const refusal of namespacesOn([...search.routes.values()]).flatMap((ns) => earlier.get(ns) ?? []))
     prober.warnings.add(`${placeText(refusal)} refused connections before the check: ${stateText(refusal)}`);
+  if (search.answering.size > 0) prober.targets = [...search.answering];
   const unused = unmet().filter(isOpen).length;
   if (unused > 0)
     prober.warnings.add(`the load balancer never chose ${plural(unused, "other backend")} for this client`);

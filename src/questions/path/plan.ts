@@ -1,65 +1,44 @@
-/** Validates the options of a path check, for the command line, the prompt and the library. */
+/** The options of a path check. */
 import { SEC } from "../../engine/sim/sim.ts";
 import { parseDuration, TIME_UNITS } from "../../engine/sim/time-units.ts";
-import { failEndpoint, failUsage, parseTarget } from "../ends.ts";
+import { anInteger, check, parsed } from "../../util/arguments.ts";
+import { FROM, toOption } from "../ends.ts";
+import { aSwitch, type Option, type Values } from "../options.ts";
 import type { PathOptions } from "./types.ts";
 
 const MAX_IDLE_DAYS = 7;
 const MAX_ASSERTED = 1_000_000;
 
-export const PATH_FLAGS = {
-  from: "--from",
-  to: "--to",
-  minIdle: "--min-idle",
-  minConnections: "--min-connections",
-  minRate: "--min-rate",
-  keepsAddress: "--keeps-address",
-} as const satisfies Record<keyof PathOptions, string>;
-
-/** A command line gives its numbers as text. */
-export type GivenOptions = { readonly [K in keyof PathOptions]?: PathOptions[K] | string };
-
-/** A minimum of 0 asserts nothing. */
-export interface PathPlan {
-  readonly from: string;
-  readonly to: string;
-  readonly minIdleSec: number;
-  readonly minConnections: number;
-  readonly minRate: number;
-  readonly keepsAddress: boolean;
-}
-
-/** Throws UsageError, which names an option with `nameOf`. */
-export function planPath(
-  given: GivenOptions,
-  nameOf: (key: keyof PathOptions) => string = (key) => PATH_FLAGS[key],
-): PathPlan {
-  const minimum = (key: keyof PathOptions, value: number, max: number, expected: string): number => {
-    if (given[key] === undefined) return 0;
-    if (value > 0 && value <= max) return value;
-    return failUsage(`check: ${nameOf(key)} ${given[key]}: expected ${expected}`);
-  };
-  const to = given.to ?? failEndpoint(`check: name the server with ${nameOf("to")} ADDRESS:PORT[/udp]`);
-  const from = given.from ?? failEndpoint(`check: name the client with ${nameOf("from")} MACHINE[/NETNS]`);
-  parseTarget(to);
-  const idleNs = minimum(
-    "minIdle",
-    parseDuration(given.minIdle ?? "") ?? 0,
-    MAX_IDLE_DAYS * TIME_UNITS.d,
-    `a duration up to ${MAX_IDLE_DAYS}d, such as 90s or 10m`,
-  );
-  const count = Number.isInteger(Number(given.minConnections)) ? Number(given.minConnections) : 0;
-  return {
-    from,
-    to,
-    minIdleSec: idleNs / SEC,
-    minConnections: minimum("minConnections", count, MAX_ASSERTED, `an integer from 1 to ${MAX_ASSERTED}`),
-    minRate: minimum(
-      "minRate",
-      Number(given.minRate),
-      MAX_ASSERTED,
-      `a number above 0, up to ${MAX_ASSERTED}`,
+/** `minIdle` is converted to seconds. */
+export const PATH_OPTIONS = {
+  from: FROM,
+  to: toOption("the server of one path"),
+  minIdle: {
+    value: "time",
+    help: "fail unless a connection survives this idle time, such as 10m",
+    check: parsed(`a duration up to ${MAX_IDLE_DAYS}d, such as 90s or 10m`, (text) => {
+      const ns = parseDuration(text) ?? 0;
+      return ns > 0 && ns <= MAX_IDLE_DAYS * TIME_UNITS.d ? ns / SEC : null;
+    }),
+    role: "assertion",
+  },
+  minConnections: {
+    value: "n",
+    help: "fail unless the client can hold this many connections",
+    check: anInteger(1, MAX_ASSERTED),
+    isNumber: true,
+    role: "assertion",
+  },
+  minRate: {
+    value: "n",
+    help: "fail unless the path sustains this many new connections per second",
+    check: check(`a number above 0, up to ${MAX_ASSERTED}`, (value) =>
+      typeof value === "number" && value > 0 && value <= MAX_ASSERTED ? value : null,
     ),
-    keepsAddress: given.keepsAddress === true,
-  };
-}
+    isNumber: true,
+    role: "assertion",
+  },
+  keepsAddress: { ...aSwitch("fail unless the server sees the client's address"), role: "assertion" },
+} satisfies Record<keyof PathOptions, Option>;
+
+export type PathPlan = Values<typeof PATH_OPTIONS>;

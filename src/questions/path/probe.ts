@@ -28,6 +28,7 @@ export interface Pollable {
 
 export abstract class Probe implements Waiter, Pollable {
   abstract readonly client: Sock;
+  readonly target: Target;
   /** The value by which the server's end is recognized. NAT does not change it. */
   id = 0;
   /** The server's socket, once the probe has reached it. */
@@ -42,7 +43,8 @@ export abstract class Probe implements Waiter, Pollable {
   private hasReplied = false;
   private readonly woken: Pollable[];
 
-  constructor(woken: Pollable[]) {
+  constructor(woken: Pollable[], target: Target) {
+    this.target = target;
     this.woken = woken;
   }
 
@@ -100,12 +102,12 @@ export class TcpProbe extends Probe {
   server: TcpSock | null = null;
   private readonly unsentBytes: Record<Side, number> = { client: 0, server: 0 };
 
-  constructor(woken: Pollable[], from: NetNs, { addr, port }: Target) {
-    super(woken);
+  constructor(woken: Pollable[], from: NetNs, target: Target) {
+    super(woken, target);
     this.client = tcpNewSock(from);
     this.client.usesPins = false;
     this.client.noDelay = true;
-    this.attempt("client", () => tcpConnect(this.client, addr, port));
+    this.attempt("client", () => tcpConnect(this.client, target.addr, target.port));
     this.id = (this.client.iss + 1) | 0;
   }
 
@@ -160,13 +162,13 @@ export class UdpProbe extends Probe {
   readonly client: UdpSock;
   private latest: Datagram | null = null;
 
-  constructor(woken: Pollable[], from: NetNs, { addr, port }: Target, id: number) {
-    super(woken);
+  constructor(woken: Pollable[], from: NetNs, target: Target, id: number) {
+    super(woken, target);
     this.id = id;
     this.client = new UdpSock(from);
     this.client.usesPins = false;
     this.client.wq.add(this);
-    this.attempt("client", () => this.client.connect(addr, port));
+    this.attempt("client", () => this.client.connect(target.addr, target.port));
   }
 
   /** The server replies to the source of the latest datagram. */

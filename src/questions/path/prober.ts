@@ -6,17 +6,15 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Waiter } from "../../engine/sim/wait-queue.ts";
-import { type Sock, sockOf } from "../../engine/socket/sock.ts";
+import type { Sock } from "../../engine/socket/sock.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import { TcpTimewaitSock } from "../../engine/tcp/tcp-minisocks.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { namespacesOf } from "../../lab/reach/sandbox.ts";
-import { tcpListeners } from "../bench/connection.ts";
-import type { Endpoints } from "../bench/traffic.ts";
-import type { Target } from "../ends.ts";
+import type { Endpoints, Target } from "../ends.ts";
+import { tcpListeners, udpServers } from "../sockets.ts";
 import { Footprint, type StatelessNat } from "./entries.ts";
 import {
   MAGIC,
@@ -48,7 +46,10 @@ export class Unfinished extends Error {
 export class Prober implements Endpoints {
   readonly lab: Lab;
   readonly from: NetNs;
+  /** The first address of the server. All have its family, protocol and port. */
   readonly target: Target;
+  /** The addresses that new connections call in turn. */
+  targets: readonly Target[];
   readonly warnings = new Set<string>();
   /** The longest round trip to a backend. */
   rttNs = 0;
@@ -64,12 +65,13 @@ export class Prober implements Endpoints {
   private readonly probes = new Map<number, Probe>();
   private readonly woken: Pollable[] = [];
   private readonly listeners = new Map<Sock, Waiter>();
-  private nextId = 0;
+  private started = 0;
 
-  constructor({ lab, from, target }: Endpoints) {
+  constructor(lab: Lab, from: NetNs, targets: readonly Target[]) {
     this.lab = lab;
     this.from = from;
-    this.target = target;
+    this.target = targets[0];
+    this.targets = targets;
     this.watchListeners();
   }
 
@@ -84,9 +86,10 @@ export class Prober implements Endpoints {
 
   /** Starts a connection with its first request. */
   start(): Probe {
-    const { woken, from, target } = this;
+    const { woken, from, targets } = this;
+    const target = targets[this.started++ % targets.length];
     const probe = this.isUdp
-      ? new UdpProbe(woken, from, target, this.nextId++)
+      ? new UdpProbe(woken, from, target, this.started - 1)
       : new TcpProbe(woken, from, target);
     this.probes.get(probe.id)?.abort();
     this.probes.set(probe.id, probe);
@@ -181,15 +184,9 @@ export class Prober implements Endpoints {
 
   private watchListeners(): void {
     const { lab } = this;
-    const sockets = this.isUdp
-      ? namespacesOf(lab).flatMap((ns) =>
-          sockOf(ns)
-            .boundSockets()
-            .filter((sk) => sk instanceof UdpSock),
-        )
-      : tcpListeners(lab);
+    const sockets = this.isUdp ? udpServers(lab) : tcpListeners(lab);
     for (const sk of sockets) {
-      if (this.listeners.has(sk) || this.onlyReservesPort(sk)) continue;
+      if (this.listeners.has(sk)) continue;
       const waiter: Waiter & Pollable = {
         onWake: () => this.woken.push(waiter),
         poll: () => {
@@ -201,13 +198,6 @@ export class Prober implements Endpoints {
       sk.wq.add(waiter);
       this.listeners.set(sk, waiter);
     }
-  }
-
-  /** An answer in place of a daemon that never answers would hide that clients hang. */
-  private onlyReservesPort({ owner, sport }: Sock): boolean {
-    const { orchestrators } = this.lab;
-    if (owner === null || orchestrators.isControlPort(sport)) return false;
-    return orchestrators.conventions.some(({ portHolder }) => portHolder === owner.comm);
   }
 
   private takeConnections(listener: TcpSock): void {

@@ -2,11 +2,12 @@
 import { skipped } from "../../lab/check/finding.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import type { Doubt } from "../../lab/verdict.ts";
+import { flagOf } from "../options.ts";
 import { instantLink, withLinks } from "./conditions.ts";
 import { type Holding, holdConnections } from "./connections.ts";
 import { type Discovery, DRAIN_NS } from "./discovery.ts";
 import { EXAMINED_SEC, IdleSearch, type Silence } from "./idle.ts";
-import { PATH_FLAGS, type PathPlan } from "./plan.ts";
+import type { PathPlan } from "./plan.ts";
 import { type Prober, Unfinished } from "./prober.ts";
 import { RateSearch } from "./rate.ts";
 import { backendName, entriesOn, isRelay, onEachRoute } from "./routes.ts";
@@ -48,7 +49,7 @@ export class Survey {
     const { routes, seen } = this.discovery;
     const isRelayed = routes.some(({ backend }) => isRelay(prober.lab, backend));
     const kept = !isRelayed && [...seen.values()].every((isOwn) => isOwn);
-    if (plan.keepsAddress) this.assert(PATH_FLAGS.keepsAddress, () => kept);
+    if (plan.keepsAddress) this.assert(flagOf("keepsAddress"), () => kept);
     const transfers = this.row("largeTransfer", () => checkTransfers(prober, routes));
     const { faults, ...largeTransfer } = transfers ?? {
       request: false,
@@ -79,12 +80,12 @@ export class Survey {
   }
 
   private idle(): PathLimits["idle"] {
-    const { minIdleSec } = this.plan;
+    const { minIdle: minIdleSec = 0 } = this.plan;
     const examinedSeconds = Math.max(EXAMINED_SEC, minIdleSec);
     const clientFirst = this.timeLimit("clientFirst", examinedSeconds);
     const serverFirst = this.timeLimit("serverFirst", examinedSeconds);
     if (minIdleSec > 0)
-      this.assert(`${PATH_FLAGS.minIdle} ${minIdleSec}s`, () => {
+      this.assert(`${flagOf("minIdle")} ${minIdleSec}s`, () => {
         if ([clientFirst, serverFirst].some((limit) => limit !== null && limit.seconds < minIdleSec))
           return false;
         return (["clientFirst", "serverFirst"] as const).every(
@@ -113,15 +114,15 @@ export class Survey {
     });
     prober.rttNs = rttNs;
     prober.run(prober.pauseNs);
-    return holdConnections(prober, routes, this.plan.minConnections, Math.max(1, shortestSec));
+    return holdConnections(prober, routes, this.plan.minConnections ?? 0, Math.max(1, shortestSec));
   }
 
   private capacities(): Pick<PathLimits, "connections" | "rate"> {
-    const { minConnections, minRate } = this.plan;
+    const { minConnections = 0, minRate = 0 } = this.plan;
     const { routes, faults } = this.discovery;
     const holding = this.row("connections", () => this.hold());
     if (minConnections > 0)
-      this.assert(`${PATH_FLAGS.minConnections} ${minConnections}`, () => {
+      this.assert(`${flagOf("minConnections")} ${minConnections}`, () => {
         if (holding === null) return null;
         if (holding.held >= minConnections || holding.limit?.measured) return holding.held >= minConnections;
         throw new Unfinished(`a rate limit admitted only ${holding.held} connections during the trial`);
@@ -130,7 +131,7 @@ export class Survey {
     if (search === null) this.undecided.push("rate");
     // With a backend that fails, every trial would.
     const rate = search && this.row("rate", () => (faults.length > 0 ? search.calculated() : search.limit()));
-    if (minRate > 0) this.assert(`${PATH_FLAGS.minRate} ${minRate}`, () => search?.sustains(minRate) ?? null);
+    if (minRate > 0) this.assert(`${flagOf("minRate")} ${minRate}`, () => search?.sustains(minRate) ?? null);
     return { connections: holding?.limit ?? null, rate };
   }
 

@@ -1,10 +1,12 @@
 /** Words the limits of a path. */
+
 import { placeText } from "../../engine/trace/journey-text.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { formatDoubts } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
+import type { Answer } from "../question.ts";
 import type { PathResult } from "./check-path.ts";
 import { EXAMINED_SEC } from "./idle.ts";
 import { ROW_LABELS } from "./survey.ts";
@@ -129,7 +131,7 @@ function advice(
   return lines;
 }
 
-function headline({ from, to, path, faults, verdict }: PathResult): string {
+function headline({ from, to, path, faults, verdict }: Answer<PathResult>): string {
   if (path === null)
     return `${from} -> ${to} ${verdict === "false" ? "fails" : "gets no response in the lab"}.`;
   const backends = path.backends.length === 1 ? path.backends[0] : plural(path.backends.length, "backend");
@@ -139,13 +141,13 @@ function headline({ from, to, path, faults, verdict }: PathResult): string {
 }
 
 /** Returns the headline and the table, each followed by an empty line. */
-export function limitsText(result: PathResult): string {
+export function limitsText(result: Answer<PathResult>): string {
   const table = result.path === null ? "" : `${rows(result.path, result.to.endsWith("/udp")).join("\n")}\n\n`;
   return `${wrap(headline(result))}\n\n${table}`;
 }
 
 /** Returns the advice, the assumptions, the assertions and the doubts. */
-export function conclusionText(result: PathResult): string {
+export function conclusionText(result: Answer<PathResult>): string {
   const { path, to, assumed, warnings, assertions, doubts, endsAtProxy } = result;
   const assumptions = groupBy(assumed, ({ machine }) => machine).map((group) => {
     const values = group.map(({ key, value }) => `${key}=${value}`).join(", ");

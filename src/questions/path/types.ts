@@ -4,8 +4,8 @@ import type { Judgement } from "../../lab/verdict.ts";
 
 /** The options of `check`. They follow the flags of `meshwire check`. */
 export interface PathOptions {
-  /** The client, as `MACHINE[/NETNS]`. */
-  readonly from: string;
+  /** The client, as `MACHINE[/NETNS]`. Default: the lab's only client. */
+  readonly from?: string;
   /** The server, as `ADDRESS:PORT[/udp]` or `NAME:PORT[/udp]`. */
   readonly to: string;
   /** Asserts that a connection survives this much silence, such as `10m`, whichever end speaks next. */
@@ -116,7 +116,7 @@ export interface PathAssertion {
 /** The result of `check`. The verdict is false if a backend fails, a TCP transfer stalls or an assertion fails. */
 export interface PathCheck extends Judgement {
   readonly from: string;
-  /** The address that was called, as `ADDRESS:PORT/PROTOCOL`. */
+  /** The address that was called, as `ADDRESS:PORT/PROTOCOL`. A name with several addresses stays a name. */
   readonly to: string;
   /** Null if no backend answers. */
   readonly path: PathLimits | null;

@@ -1,7 +1,10 @@
 /** The entry point of the Web Worker. One worker runs the lab, and another searches for a fix. */
 
 import type { WallClock } from "../../lab/live/paced-clock.ts";
-import { explainRequest } from "../../questions/explain/explain.ts";
+import { EXPLAIN } from "../../questions/explain/question.ts";
+import type { ExplainProgress } from "../../questions/explain/types.ts";
+import { answer } from "../../questions/question.ts";
+import { subjectOf } from "../../questions/start.ts";
 import type { PageMessage, Send } from "../messages.ts";
 import { capturesReport } from "./captures.ts";
 import { hostPorts, hostWalk } from "./host.ts";
@@ -40,9 +43,11 @@ function handle(message: PageMessage): void {
     });
   else if (message.kind === "find-fix") {
     const { lab, request } = message.query;
-    const explanation = explainRequest(loadSource(lab), request, (progress) =>
-      send({ kind: "fix-progress", progress }),
-    );
+    const explanation = answer(EXPLAIN, subjectOf(loadSource(lab), { err() {}, progress() {} }), {
+      from: `${request.machine}/${request.netns ?? "host"}`,
+      command: request.command,
+      onProgress: (progress: ExplainProgress) => send({ kind: "fix-progress", progress }),
+    });
     send({ kind: "fix", explanation });
   } else session?.handle(message);
 }

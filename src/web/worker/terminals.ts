@@ -24,7 +24,11 @@ export class Terminals {
       const screen = this.screenOf(machine);
       const lines: string[] = [];
       const history = { lines, add: (line: string) => void (/^\S/.test(line) && lines.push(line)) };
-      const dispatcher = new Dispatcher(group.live, log, history, { out: screen.write, ...colours(true) });
+      const dispatcher = new Dispatcher(group.live, log, history, {
+        out: screen.write,
+        err: screen.write,
+        ...colours(true),
+      });
       const prompt = new Prompt(group, screen, { machine, dispatcher, onExit: () => false, onError });
       this.prompts.set(machine, prompt);
       prompt.watch(machine);

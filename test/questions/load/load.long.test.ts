@@ -1,13 +1,14 @@
 /** Loads on labs whose outages follow from their events. */
+
 import { describe, expect, it } from "vitest";
 import { createLab, type LoadOptions } from "../../../src/index.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { withSurroundings } from "../../../src/questions/dump-request.ts";
 import { conclusionsOf } from "../../../src/questions/load/comparison.ts";
-import { runLoad } from "../../../src/questions/load/load.ts";
-import { planLoad } from "../../../src/questions/load/plan.ts";
+import { LOAD } from "../../../src/questions/load/question.ts";
 import { eventText } from "../../../src/questions/load/wording.ts";
+import { answer } from "../../../src/questions/question.ts";
 import { COLLECT } from "../../lab/import/round-trip/collect.ts";
 
 function labOf(commands: string, { key = "", files = {}, flowCache = true } = {}) {
@@ -170,7 +171,7 @@ describe("a cause", () => {
       const run = new LabFileRun(loaded, { traces: false, recordRun: false });
       run.run();
       const options = { url: "10.1.0.10", from: "outside", duration: "3s", at: [`1s n1$ ${command}`] };
-      return runLoad(run.live, planLoad(loaded.spec, options, String)).outages[0].causes;
+      return answer(LOAD, run, options).outages[0].causes;
     };
     expect(causes("iptables -A INPUT -j DROP")).toMatchObject([{ code: "firewall", machine: "n1" }]);
     expect(

@@ -1,8 +1,8 @@
 /** A name does not resolve: no server answers, or none knows the name. */
 
 import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { listensAt } from "../../listeners.ts";
 import { type DiagnosisContext, type Fault, fault } from "../failure.ts";
-import { listensAt } from "../listeners.ts";
 import { type Remedy, remedy, step } from "../remedy.ts";
 import { pathFrom, underlayOf } from "../underlay.ts";
 

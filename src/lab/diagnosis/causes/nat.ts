@@ -3,11 +3,11 @@
 import { NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
+import { listensAt } from "../../listeners.ts";
 import { mayMatch, tests } from "../../rules/conditions.ts";
 import { deletion, natReplacement } from "../../rules/edits.ts";
 import { isSourceNat, positionText, ruleAt, rulesAt, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
-import { listensAt } from "../listeners.ts";
 import { dnatTargets, hasDecision } from "../nat-rules.ts";
 import { hasUnexpectedSource } from "../outcome.ts";
 import { ipAddr, iptables, type Remedy, remedy, step, sysctl } from "../remedy.ts";

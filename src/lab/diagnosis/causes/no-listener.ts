@@ -1,9 +1,9 @@
 /** The request arrives, but no socket listens on its port. */
 
 import { type IpFamily, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { type Listener, listenersOf, listenerText, realListenersOf } from "../../listeners.ts";
 import { rulesAt, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
-import { type Listener, listenersOf, listenerText, realListenersOf } from "../listeners.ts";
 import { portText, protocolOf } from "../wire-packet.ts";
 
 const accepts = ({ protocol, addr }: Listener, { wire }: Failure): boolean =>

@@ -2,10 +2,10 @@
 
 import { formatIp, formatIpPort } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab.ts";
+import { listensAt } from "../../listeners.ts";
 import { natReplacement } from "../../rules/edits.ts";
 import { ruleAt } from "../../rules/view.ts";
 import type { Failure } from "../failure.ts";
-import { listensAt } from "../listeners.ts";
 import { gatewayOn } from "../provider-settings.ts";
 import { iptables, type Remedy, remedy, setGateway, step } from "../remedy.ts";
 import { type Attachment, pathFrom, underlayOf } from "../underlay.ts";

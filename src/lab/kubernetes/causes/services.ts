@@ -6,7 +6,6 @@ import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
 import { clusterOf } from "../../../kube/cluster.ts";
 import { isServiceLb } from "../../../kube/node/ingress-controller.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
-import { type Listener, listenersOf, listenerText } from "../../diagnosis/listeners.ts";
 import { hasUnexpectedSource } from "../../diagnosis/outcome.ts";
 import { ipRoute, remedy, step, sysctl } from "../../diagnosis/remedy.ts";
 import {
@@ -17,6 +16,7 @@ import {
   ownerOf,
 } from "../../diagnosis/underlay.ts";
 import { dumpedListeners } from "../../import/sockets.ts";
+import { type Listener, listenersOf, listenerText } from "../../listeners.ts";
 import { builtCluster } from "../built.ts";
 import { staleReason, staleText } from "../node-contact.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "../proxy-rules.ts";

@@ -2,10 +2,11 @@
 
 import type { Entrance } from "../../import/entrances.ts";
 import type { Lab } from "../../lab.ts";
+import { senderOf } from "../../sender.ts";
 import { type Entry, Sender } from "../entry.ts";
 import { type Exploration, explore, type Task } from "../explore.ts";
 import { Prober } from "../prober.ts";
-import { boxesOf, type Scope, senderOf } from "../query.ts";
+import { boxesOf, type Scope } from "../query.ts";
 import { rangesOf, SOURCE, spansOf, subtract } from "../ranges.ts";
 import { inSandbox } from "../sandbox.ts";
 import type { ReachOptions } from "../types.ts";

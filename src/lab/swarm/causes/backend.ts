@@ -13,9 +13,9 @@ import {
   fault,
   placeText,
 } from "../../diagnosis/failure.ts";
-import { listenersOf } from "../../diagnosis/listeners.ts";
 import { CONVERGE_S, disruptive, type Remedy, remedy, step, sysctl, wait } from "../../diagnosis/remedy.ts";
 import { namespaceOf } from "../../diagnosis/underlay.ts";
+import { listenersOf } from "../../listeners.ts";
 import {
   dockerRestart,
   isRunning,

@@ -5,9 +5,9 @@ import type { PortConfig, ServiceObject } from "../../../swarm/api/objects.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { noListenerFault, openPorts } from "../../diagnosis/causes/no-listener.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
-import { listenersOf } from "../../diagnosis/listeners.ts";
 import { type Remedy, remedy, step, wait } from "../../diagnosis/remedy.ts";
 import { portText, protocolOf } from "../../diagnosis/wire-packet.ts";
+import { listenersOf } from "../../listeners.ts";
 import {
   containersOn,
   dockerRestart,

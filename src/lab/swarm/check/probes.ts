@@ -7,8 +7,8 @@ import { type Deviation, endOf, type Probe, type ProbeLoss, runProbes } from "..
 import { listensOn } from "../../check/servers.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import type { Observed } from "../../diagnosis/diagnoser.ts";
-import { realListenersOf } from "../../diagnosis/listeners.ts";
 import type { Lab } from "../../lab.ts";
+import { realListenersOf } from "../../listeners.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
 

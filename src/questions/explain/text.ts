@@ -1,20 +1,13 @@
-/** `meshwire explain`: prints why a command fails after a lab file, and a fix that was tried. */
+/** Prints an explanation. */
 
-import type { ParameterValues } from "../../lab/file/parameters.ts";
-import type { SurroundingOptions } from "../../lab/import/surroundings.ts";
-import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { commandText, printCause } from "../../questions/cause-text.ts";
-import { printWarnings } from "../../questions/check-text.ts";
-import { withSurroundings } from "../../questions/dump-request.ts";
-import { explainRequest } from "../../questions/explain/explain.ts";
-import { openedText } from "../../questions/explain/opened-text.ts";
-import type { Explanation, Fix } from "../../questions/explain/types.ts";
-import type { Output } from "../../questions/output.ts";
+import { formatDoubts } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
-import { assertWritableFile, writeFile } from "../io/files.ts";
-import type { Terminal } from "../io/terminal.ts";
-import { filesAndCommand, printNote, readWithSender } from "../setup.ts";
+import { commandText, printCause } from "../cause-text.ts";
+import { printWarnings } from "../check-text.ts";
+import type { Output } from "../output.ts";
+import { openedText } from "./opened-text.ts";
+import type { Explanation, Fix } from "./types.ts";
 
 /** The number of lines at the end of the command's output that are shown. */
 const OUTPUT_LINES = 3;
@@ -22,42 +15,13 @@ const OUTPUT_LINES = 3;
 const NOT_DUMPED =
   "The real request can still fail: dumps do not show programs, tracked connections, ARP caches, offloads, secret keys, the client's address (--source), or the network around the hosts. If it does, compare `tcpdump -ni any` at both ends with `meshwire trace`.";
 
-export interface ExplainOptions extends SurroundingOptions {
-  /** `MACHINE` or `MACHINE/NETNS`. */
-  readonly from?: string;
-  readonly seed: number | null;
-  readonly set?: ParameterValues;
-  /** The file to write the explanation to. */
-  readonly json?: string;
+export function printExplanation(explanation: Explanation, hasDumps: boolean, output: Output): void {
+  printOutcome(explanation, hasDumps, output);
+  printWarnings(explanation.warnings ?? [], output);
+  if (explanation.verdict === "true" && hasDumps) output.out(`${wrap(NOT_DUMPED)}\n`);
 }
 
-/** `words` are the files, followed by the command. Returns the exit status, which is 1 if the command fails. */
-export function explainFiles(words: readonly string[], options: ExplainOptions, terminal: Terminal): number {
-  const { paths, command } = filesAndCommand("explain", words);
-  const { loaded, from } = readWithSender("explain", paths, options);
-  const [machine, netns] = from.split("/");
-  if (options.json !== undefined) assertWritableFile(options.json);
-  terminal.progress("running the lab");
-  const explanation = explainRequest(
-    withSurroundings(loaded, machine, command, options),
-    { machine, netns, command },
-    ({ tries, maxTries, commands }) =>
-      terminal.progress(
-        `[try ${tries}/${maxTries}] ${commandText(commands.findLast((step) => step.machine !== "lab") ?? commands[0], "")}`,
-      ),
-    (note) => printNote(note, terminal),
-  );
-  terminal.out(`${machine}$ ${command}\n`);
-  const hasDumps = loaded.spec.machines.some(({ imported }) => imported);
-  printExplanation(explanation, hasDumps, terminal);
-  printWarnings(explanation.warnings ?? [], terminal);
-  if (explanation.verdict === "true" && hasDumps) terminal.out(`${wrap(NOT_DUMPED)}\n`);
-  if (options.json !== undefined)
-    writeFile(options.json, `${JSON.stringify({ version: 1, ...explanation }, null, 2)}\n`);
-  return VERDICT_STATUS[explanation.verdict];
-}
-
-function printExplanation(
+function printOutcome(
   { ok, verdict, doubts, facts, causes, fix, status, output: text, tries }: Explanation,
   hasDumps: boolean,
   output: Output,

@@ -1,12 +1,12 @@
 /** Lists the listening sockets of a namespace. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { type Sock, TCP_CLOSE, TCP_LISTEN } from "../../engine/socket/sock.ts";
-import { formatIpPort, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
-import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
-import { type DumpedListener, dumpedListeners } from "../import/sockets.ts";
-import type { Lab } from "../lab.ts";
-import type { Attachment } from "./underlay.ts";
+import type { NetDevice } from "../engine/core/net-device.ts";
+import type { NetNs } from "../engine/core/net-ns.ts";
+import { type Sock, TCP_CLOSE, TCP_LISTEN } from "../engine/socket/sock.ts";
+import { formatIpPort, type IpFamily, ipFamily } from "../engine/wire/ip-address.ts";
+import { tcpSockets, udpSockets } from "../userland/net/socket-table.ts";
+import { type DumpedListener, dumpedListeners } from "./import/sockets.ts";
+import type { Lab } from "./lab.ts";
 
 export type Listener = Pick<DumpedListener, "protocol" | "addr" | "port" | "program">;
 
@@ -27,8 +27,27 @@ export function listenersOf(lab: Lab, ns: NetNs, family: IpFamily = 4): Listener
   return [...of("tcp", tcpSockets(ns), TCP_LISTEN), ...of("udp", udpSockets(ns), TCP_CLOSE)];
 }
 
-export const listensAt = (lab: Lab, { dev, addr }: Attachment, protocol: string, port: number): boolean =>
+export const listensAt = (
+  lab: Lab,
+  { dev, addr }: { dev: NetDevice; addr: number },
+  protocol: string,
+  port: number,
+): boolean =>
   listenersOf(lab, dev.ns, ipFamily(addr)).some((one) => one.port === port && one.protocol === protocol);
+
+/** Reports whether a daemon holds a published port only to reserve it. It never answers. */
+export const onlyReserves = (
+  { orchestrators }: Lab,
+  { program, port }: Pick<Listener, "program" | "port">,
+): boolean =>
+  orchestrators.conventions.some(({ portHolder }) => portHolder === program) &&
+  !orchestrators.isControlPort(port);
+
+/** Reports whether TCP connections to a port of a namespace hang at such a daemon. */
+export const isReserved = (lab: Lab, ns: NetNs, port: number): boolean =>
+  ([4, 6] as const)
+    .flatMap((family) => [...listenersOf(lab, ns, family), ...realListenersOf(lab, ns, family)])
+    .some((one) => one.protocol === "tcp" && one.port === port && onlyReserves(lab, one));
 
 /** Returns the listeners that the real node of an imported namespace had. Their programs do not run in the lab. */
 export function realListenersOf({ spec }: Lab, ns: NetNs, family: IpFamily = 4): Listener[] {

@@ -1,0 +1,113 @@
+/** Asks a question about a lab file or dumps: starts the lab, prints the answer, and writes its JSON. */
+
+import type { LoadedLabFile } from "../../lab/file/run.ts";
+import { VERDICT_STATUS } from "../../lab/verdict.ts";
+import { pathHint } from "../../prompt/example/text.ts";
+import { withClient } from "../../questions/dump-request.ts";
+import { clientOf } from "../../questions/ends.ts";
+import { checkOptions, flagOf, type Given, type OptionTable, type Values } from "../../questions/options.ts";
+import { printNote } from "../../questions/output.ts";
+import { type CommonKeys, combined, judged, type Question } from "../../questions/question.ts";
+import { subjectOf } from "../../questions/start.ts";
+import { wrap } from "../../util/wrap.ts";
+import { JsonFile } from "../io/json-file.ts";
+import type { Terminal } from "../io/terminal.ts";
+import { type LabFlags, type LoadedSetUp, readSetUps, splitRequest } from "../setup.ts";
+import { commandWords } from "../typed-line.ts";
+
+/** Adds what a question needs around dumps, and reports a wrong client before the lab runs. Throws UsageError. */
+export function prepared<Table extends OptionTable>(
+  question: Pick<Question<Table>, "prepare" | "options">,
+  plain: LoadedLabFile,
+  options: Values<Table>,
+): LoadedLabFile {
+  if (question.prepare) return question.prepare(plain, options);
+  if (!("from" in question.options)) return plain;
+  const from = options["from"] as string | undefined;
+  const loaded = withClient(plain, from);
+  clientOf(loaded.spec, from);
+  return loaded;
+}
+
+/** Asks with checked options, and prints the answer. */
+export function askAndPrint<Table extends OptionTable, Result extends object, About extends object>(
+  question: Question<Table, Result, About>,
+  subject: About,
+  options: Values<Table>,
+  terminal: Terminal,
+): CommonKeys & Result {
+  const caller = {
+    progress: terminal.progress,
+    note: (text: string) => printNote(text, terminal),
+    nameOf: flagOf,
+  };
+  const found = judged(question, subject, options, caller);
+  question.print?.(found, terminal, options, subject);
+  return found;
+}
+
+/** Drops repeated notes, because every set-up and every fresh run has the same ones. */
+function withoutRepeatedNotes(terminal: Terminal): Terminal {
+  const printed = new Set<string>();
+  return {
+    ...terminal,
+    err(text) {
+      if (!printed.has(text)) terminal.err(text);
+      if (text.startsWith("note: ")) printed.add(text);
+    },
+  };
+}
+
+/** `operands` are the files, and the question's own operand if it has one. Returns the exit status. */
+export function askFiles(
+  question: Question,
+  operands: readonly string[],
+  flags: LabFlags & Given,
+  plainTerminal: Terminal,
+  read: typeof readSetUps = readSetUps,
+): number {
+  const { name, operand } = question;
+  const { paths, request } =
+    operand === undefined ? { paths: operands, request: undefined } : splitRequest(name, operands);
+  const options = checkOptions(
+    question.options,
+    operand === undefined ? flags : { ...flags, [operand]: request },
+  );
+  const setUps = read(name, paths, flags).map(
+    (setUp): LoadedSetUp => ({ ...setUp, loaded: prepared(question, setUp.loaded, options) }),
+  );
+  const json = new JsonFile(flags.json, plainTerminal);
+  const terminal = withoutRepeatedNotes(json.terminal);
+  const runs = setUps.map(({ loaded, parameters, label }, i) => {
+    const values = Object.entries(parameters).filter(([key]) => key in (flags.set ?? {}));
+    const command = [
+      commandWords(name),
+      ...paths.map((path) => [path]),
+      ...values.map(([key, value]) => ["--set", `${key}=${value}`]),
+      ...(flags.seed === undefined ? [] : [["--seed", `${flags.seed}`]]),
+    ];
+    if (setUps.length > 1) terminal.out(`${i > 0 ? "\n" : ""}With ${label}:\n`);
+    const subject = subjectOf(loaded, terminal);
+    subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
+    const found = askAndPrint(question, subject, options, terminal);
+    // An answer can hold its whole lab, so only what is written is kept.
+    const { verdict, doubts, notes } = found;
+    const document = flags.json === undefined ? null : (question.json?.(found) ?? found);
+    return { verdict, doubts, notes, parameters, label, document };
+  });
+  const all = combined(
+    runs,
+    runs.flatMap(({ notes }) => notes),
+  );
+  if (runs.length > 1) {
+    const worst = runs.filter(({ verdict }) => verdict === all.verdict).map(({ label }) => label);
+    const word = { true: "Passed", false: "Failed", undecided: "Undecided" }[all.verdict];
+    terminal.out(`\n${wrap(`${word} with ${worst.join("; ")}.`)}\n`);
+  }
+  json.write(() =>
+    runs.length === 1
+      ? runs[0].document!
+      : { ...all, runs: runs.map(({ parameters, document }) => ({ parameters, ...document })) },
+  );
+  return VERDICT_STATUS[all.verdict];
+}

@@ -1,0 +1,59 @@
+/** Defines the command of a question from its help and its table of options. */
+
+import { type Command, Option } from "commander";
+import { flagOf, type Given, type Option as QuestionOption, valueOfTexts } from "../../questions/options.ts";
+import type { Question } from "../../questions/question.ts";
+import type { LabFlags } from "../setup.ts";
+import { addLabCommand, type CommandContext, jsonOption, setUpOptions, withExample } from "./common.ts";
+import { withRepeats } from "./repeats.ts";
+
+const FILES_HELP = "one lab file, or node dumps made with `meshwire collect`";
+
+type Described = Pick<Question, "name" | "help" | "options" | "operand">;
+
+function commanderOption(key: string, spec: QuestionOption): Option {
+  const { short, value, help, choices, repeats, role } = spec;
+  const flags = `${short ? `-${short}, ` : ""}${flagOf(key)}${value ? ` <${value}>` : ""}`;
+  const option = new Option(flags, repeats === "list" ? `${help} (repeatable)` : help);
+  if (choices) option.choices(choices);
+  const texts: string[] = [];
+  const checkChoice = option.parseArg;
+  if (value)
+    option.argParser((text) => {
+      checkChoice?.(text, undefined);
+      texts.push(text);
+      return valueOfTexts(spec, texts);
+    });
+  return withRepeats(option, { addsUp: repeats !== undefined, role });
+}
+
+/** Adds the command with its help and options. The caller adds its arguments and its action. */
+export function describeQuestion(program: Command, { name, help, options, operand }: Described): Command {
+  const command = addLabCommand(program, name).summary(help.summary).description(help.description);
+  for (const [key, spec] of Object.entries(options))
+    if (key !== operand && spec.only !== "library") command.addOption(commanderOption(key, spec));
+  command.hook("preAction", () => {
+    // Commander stores an empty string where the values have cancelled the option.
+    for (const [key, { repeats }] of Object.entries(options))
+      if (repeats === "any" && command.getOptionValue(key) === "") command.setOptionValue(key, undefined);
+  });
+  return withExample(command, help.example).addOption(jsonOption());
+}
+
+export function addFiles(command: Command, { help, options, operand }: Described): Command {
+  if (operand === undefined) return command.argument("<files...>", help.files ?? FILES_HELP);
+  return command
+    .usage(`[options] <files...> [${operand}]`)
+    .argument(`<files-and-${operand}...>`, `one lab file or node dumps, then ${options[operand].help}`);
+}
+
+/** Adds a question that needs nothing from the program but its lab. */
+export function addQuestion(question: Question, program: Command, context: CommandContext): void {
+  setUpOptions(addFiles(describeQuestion(program, question), question)).action(
+    async (operands: string[], flags: LabFlags & Given) => {
+      context.seed = flags.seed ?? null;
+      const { askFiles } = await import("../ask/ask.ts");
+      context.status = askFiles(question, operands, flags, context.terminal);
+    },
+  );
+}

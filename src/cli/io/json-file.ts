@@ -1,0 +1,34 @@
+/** The destination of `--json`: a file, or standard output for `-`. */
+
+import type { CommonKeys } from "../../questions/question.ts";
+import { prepareOutputFile, writeFile } from "./files.ts";
+import type { Terminal } from "./terminal.ts";
+
+const STDOUT = "-";
+
+export class JsonFile {
+  /** Prints the command's text. That goes to standard error if the JSON takes standard output. */
+  readonly terminal: Terminal;
+  private readonly path: string | undefined;
+  private readonly stdout: (text: string) => void;
+
+  /** Throws FileError at once if the file cannot be written. Without a path, nothing is written. */
+  constructor(path: string | undefined, terminal: Terminal) {
+    this.path = path;
+    this.stdout = terminal.out;
+    const { err } = terminal;
+    this.terminal =
+      path === STDOUT ? { ...terminal, out: err, outAndDrain: async (text) => err(text) } : terminal;
+    if (path !== undefined && path !== STDOUT) prepareOutputFile(path);
+  }
+
+  write(document: () => CommonKeys): void {
+    this.writeChunks(() => [`${JSON.stringify(document(), null, 2)}\n`]);
+  }
+
+  /** For a document that could exceed the longest string. */
+  writeChunks(chunks: () => Iterable<string>): void {
+    if (this.path === STDOUT) for (const chunk of chunks()) this.stdout(chunk);
+    else if (this.path !== undefined) writeFile(this.path, chunks);
+  }
+}

@@ -1,0 +1,74 @@
+/** The library's method for each question. Most only check their options, and call `answer`. */
+
+import { checkNotInHandler } from "../engine/api/context.ts";
+import { causeOf } from "../lab/diagnosis/index.ts";
+import { BENCH } from "../questions/bench/question.ts";
+import { failUsage } from "../questions/ends.ts";
+import { EXPLAIN } from "../questions/explain/question.ts";
+import { QUESTIONS } from "../questions/index.ts";
+import { LOAD } from "../questions/load/question.ts";
+import type { Given, OptionTable } from "../questions/options.ts";
+import { PATH_CHECK } from "../questions/path/check-path.ts";
+import { type Answer, answer, type Question, type Subject } from "../questions/question.ts";
+import { type Comparison, DIFF, REACH } from "../questions/reach.ts";
+import { settle } from "../questions/start.ts";
+import { aFunction, aString, options, partialOptions } from "../util/arguments.ts";
+import type { LabHandle } from "./create-lab.ts";
+
+type Methods = Pick<LabHandle, "explain" | "reach" | "diff" | "bench" | "check" | "load">;
+
+/** Released programs pass `reach` and `diff` objects with further keys, so there only a misspelling is an error. */
+const LENIENT: readonly string[] = [REACH.name, DIFF.name];
+const explainOptions = partialOptions({ netns: aString, onProgress: aFunction });
+
+function ask<Table extends OptionTable, Result extends object, About extends Subject>(
+  question: Omit<Question<Table, Result, About>, "help">,
+  subject: About,
+  callOptions: unknown,
+): Answer<Result> {
+  const { name } = question;
+  checkNotInHandler(subject.live.lab, name);
+  const keys = Object.keys(question.options).filter((key) => question.options[key].only !== "program");
+  const unchecked = Object.fromEntries(keys.map((key) => [key, (value: unknown) => value]));
+  const given: Given = options(unchecked, LENIENT.includes(name))(callOptions ?? {}, name);
+  if (!question.isInstant) settle(subject.live.lab, name === LOAD.name);
+  return answer(question, subject, given, { nameOf: (key) => `${name}: ${key}` });
+}
+
+/** `subjectOf` returns the lab behind another handle, or throws UsageError. */
+export function questionMethods(subject: Subject, subjectOf: (handle: LabHandle) => Subject): Methods {
+  const plain = QUESTIONS.filter(({ operand }) => operand === undefined).map((question) => [
+    question.name,
+    (callOptions: unknown) => ask(question, subject, callOptions),
+  ]);
+  // These were released with other arguments or results than their commands have.
+  const released: Omit<Methods, "reach"> = {
+    explain(machine, command, callOptions) {
+      const { netns = "host", onProgress } = explainOptions(callOptions, "explain");
+      const from = `${aString(machine, "explain: machine")}/${netns}`;
+      return answer(EXPLAIN, subject, { from, command: aString(command, "explain: command"), onProgress });
+    },
+    diff(after, callOptions) {
+      const sides: Comparison = { ...subject, after: subjectOf(after).live };
+      checkNotInHandler(sides.after.lab, "diff");
+      return ask(DIFF, sides, callOptions);
+    },
+    check(callOptions) {
+      const { faults, ...rest } = ask(PATH_CHECK, subject, callOptions);
+      return { ...rest, causes: faults.map(causeOf) };
+    },
+    bench(callOptions) {
+      const { figures, faults, doubts, ...rest } = ask(BENCH, subject, callOptions);
+      if (figures === null)
+        failUsage(`no request from ${rest.from} reaches ${rest.to}. ${faults[0].message}`);
+      return { ...rest, ...figures, causes: faults.map(causeOf), ...(doubts.length > 0 && { doubts }) };
+    },
+    load(callOptions) {
+      const result = ask(LOAD, subject, callOptions);
+      if (!result.failsFromStart) return result;
+      const kinds = Object.keys(result.outages[0].kinds).join(", ");
+      return failUsage(`the URL fails before any event (${kinds}); \`explain\` finds the cause`);
+    },
+  };
+  return { ...Object.fromEntries(plain), ...released };
+}

@@ -1,0 +1,63 @@
+/** Asks a question about the running lab, from the machine of the prompt. */
+
+import type { LiveLab } from "../lab/live/live-lab.ts";
+import { failUsage } from "../questions/ends.ts";
+import { checkOptions, flagOf, type OptionTable, type Values, valueOfTexts } from "../questions/options.ts";
+import type { Output } from "../questions/output.ts";
+import { judged, type Question } from "../questions/question.ts";
+import { settle } from "../questions/start.ts";
+import { addToGroup } from "../util/group-by.ts";
+import { suggestion } from "../util/suggestion.ts";
+import { pathHint } from "./example/text.ts";
+
+/** Returns the key of each flag that the prompt accepts. */
+export function promptFlags(table: OptionTable): Map<string, string> {
+  const shared = Object.entries(table).filter(([, { only }]) => only === undefined);
+  return new Map(
+    shared.flatMap(([key, { short }]) =>
+      [...(short ? [`-${short}`] : []), flagOf(key)].map((flag) => [flag, key]),
+    ),
+  );
+}
+
+/** Throws UsageError. */
+export function parseOptions<Table extends OptionTable>(
+  name: string,
+  table: Table,
+  args: string,
+): Values<Table> {
+  const flags = promptFlags(table);
+  const words: readonly string[] = args.match(/[^\s='"]+/g) ?? [];
+  const texts = new Map<string, string[]>();
+  for (let i = 0; i < words.length; i++) {
+    const word = words[i];
+    const key =
+      flags.get(word) ?? failUsage(`${name}: unknown option ${word}${suggestion(word, [...flags.keys()])}`);
+    const isSwitch = table[key].value === undefined;
+    addToGroup(texts, key, isSwitch ? "" : (words[++i] ?? failUsage(`${name}: ${word} needs a value`)));
+  }
+  const given = [...texts].map(([key, own]) => [
+    key,
+    table[key].value === undefined || valueOfTexts(table[key], own),
+  ]);
+  return checkOptions(table, Object.fromEntries(given), (key) => `${name}: ${flagOf(key)}`);
+}
+
+/** Throws UsageError. */
+export function askAtPrompt(
+  question: Question,
+  live: LiveLab,
+  machine: string,
+  args: string,
+  output: Output,
+): void {
+  const options = parseOptions(question.name, question.options, args);
+  const subject = {
+    live,
+    client: machine === "lab" ? undefined : machine,
+    suggestPath: () => pathHint(live.lab, [["check"]]),
+  };
+  if (!question.isInstant) settle(live.lab);
+  const found = judged(question, subject, options, { progress() {}, note() {}, nameOf: flagOf });
+  question.print?.(found, output, options, subject);
+}

@@ -1,0 +1,131 @@
+/** `check`: finds problems between the nodes of a cluster, on a dumped host, or on one path. */
+
+import { checkLab, type LabCheck } from "../lab/check/check-lab.ts";
+import { checkExposure, familyOf } from "../lab/check/exposure.ts";
+import type { Fault } from "../lab/diagnosis/failure.ts";
+import { commandsOf } from "../lab/diagnosis/remedy.ts";
+import { addOutside } from "../lab/file/dumps.ts";
+import type { LabSpec } from "../lab/lab.ts";
+import { reachText } from "../lab/reach/text.ts";
+import type { ReachResult } from "../lab/reach/types.ts";
+import { byCause, printCluster, printProblems, printWarnings } from "./check-text.ts";
+import { PUBLIC_ADDRESS } from "./dump-request.ts";
+import { failUsage } from "./ends.ts";
+import { aChoice, aText, type Option, type Values } from "./options.ts";
+import { PATH_CHECK, type PathResult } from "./path/check-path.ts";
+import { type Answer, findingsOf, judged, type Question } from "./question.ts";
+
+const OPTIONS = {
+  ...PATH_CHECK.options,
+  entrance: {
+    ...aText("devices", "for a dumped host, also probe through these interfaces, such as wg0"),
+    only: "program",
+  } satisfies Option,
+  publicAddress: PUBLIC_ADDRESS,
+  family: aChoice(["ipv4", "ipv6"], "probe published or exposed ports in one IP family (default: both)"),
+};
+
+type Options = Values<typeof OPTIONS>;
+
+/** The check of a cluster has neither `limits` nor `exposure`. */
+interface Checked extends LabCheck {
+  readonly limits?: Answer<PathResult>;
+  readonly exposure?: ReachResult;
+}
+
+const isPath = (options: Options): boolean => Object.keys(PATH_CHECK.options).some((key) => key in options);
+
+function hasOnlyHosts({ machines }: LabSpec): boolean {
+  const dumps = machines.flatMap(({ imported }) => imported ?? []);
+  return dumps.length > 0 && dumps.every(({ isNode, standIns }) => !isNode && standIns !== undefined);
+}
+
+function checkScope(spec: LabSpec, options: Options): void {
+  const { family, entrance, publicAddress } = options;
+  if (isPath(options) && (family ?? entrance ?? publicAddress) !== undefined)
+    failUsage(
+      "check: --family, --entrance and --public-address do not apply to one path; give its address in --to",
+    );
+  if (!hasOnlyHosts(spec) && (entrance ?? publicAddress) !== undefined)
+    failUsage(
+      "check: --entrance and --public-address need dumps of hosts without a cluster; use `meshwire reach` or `meshwire explain`",
+    );
+}
+
+function causeJson({ code, machine, message, evidence, remedies: [remedy] }: Fault): object {
+  const fix = remedy === undefined ? null : { commands: commandsOf(remedy), verified: false };
+  return { code, machine, message, certainty: "suspected", evidence, fix };
+}
+
+export const CHECK: Question<typeof OPTIONS, Checked> = {
+  name: "check",
+  help: {
+    group: "find",
+    summary: "find network problems in a cluster or on one path",
+    description:
+      "Find network problems between the nodes of a swarm or a Kubernetes cluster: blocked ports, MTU mismatches, stale overlay entries, overlapping subnets and broken Services. For a dumped host without a cluster, list the exposed ports. With --to, measure the limits of one path instead: the client address, large transfers, idle timeouts, capacities and loss of state. The exit status is 1 if there is a problem, and 2 if that is undecided or the input is invalid.",
+    example: "my-lab.md --to 192.168.200.10:8080 --min-idle 10m",
+    prompt: {
+      usage: "check [--to HOST:PORT] ...",
+      summary: "probe the cluster, or find the limits of one path",
+    },
+  },
+  options: OPTIONS,
+  claim: null,
+
+  prepare(loaded, options) {
+    checkScope(loaded.spec, options);
+    if (isPath(options)) return PATH_CHECK.prepare!(loaded, options);
+    return hasOnlyHosts(loaded.spec) ? addOutside(loaded) : loaded;
+  },
+
+  ask(subject, options, caller) {
+    const { lab } = subject.live;
+    checkScope(lab.spec, options);
+    if (isPath(options)) {
+      const limits = judged(PATH_CHECK, subject, options, caller);
+      const { verdict, doubts, notes, warnings } = limits;
+      return findingsOf({ verdict, doubts, notes, nodes: [], findings: [], warnings, limits });
+    }
+    if (hasOnlyHosts(lab.spec)) {
+      const { family, entrance, publicAddress } = options;
+      const { findings, warnings, ...exposure } = checkExposure(lab, { family, entrance, publicAddress });
+      const { verdict, doubts } = exposure;
+      return findingsOf({ verdict, doubts, notes: [], nodes: [], findings, warnings, exposure });
+    }
+    const result = checkLab(lab, familyOf(options));
+    if (result.nodes.length === 0)
+      failUsage(
+        `check: no machine is part of a swarm or a Kubernetes cluster\n${subject.suggestPath?.() ?? ""}`,
+      );
+    return findingsOf(result);
+  },
+
+  print(answer, output, options, subject) {
+    const { limits, exposure, findings, warnings } = answer;
+    if (limits !== undefined) return PATH_CHECK.print!(limits, output, options, subject);
+    if (exposure === undefined) printCluster(answer, output);
+    else {
+      printProblems(findings, output);
+      printWarnings(warnings, output);
+      output.out(reachText(exposure, { labs: [subject.live.lab] }));
+    }
+    if (subject.suggestPath) output.out(`${subject.suggestPath()}\n`);
+  },
+
+  json({ findings, limits, ...rest }) {
+    if (limits !== undefined) {
+      const { faults, ...path } = limits;
+      return { ...rest, ...path, causes: faults.map(causeJson) };
+    }
+    const causes = byCause(findings).map((group) => {
+      const [{ cause, advice }] = group;
+      return {
+        ...causeJson(cause),
+        evidence: group.map(({ where, problem }) => `${where}: ${problem}`),
+        advice,
+      };
+    });
+    return { ...rest, causes, warnings: [...(rest.exposure?.notes ?? []), ...rest.warnings] };
+  },
+};

@@ -1,0 +1,64 @@
+/** `explain`: finds why a command fails after a lab file, and a fix that was tried. */
+
+import { aFunction, type Check } from "../../util/arguments.ts";
+import { commandText } from "../cause-text.ts";
+import type { Option } from "../options.ts";
+import { findingsOf, type Question } from "../question.ts";
+import { prepareRequest, REQUEST_OPTIONS, requestOf } from "../request.ts";
+import { explainRequest } from "./explain.ts";
+import { printExplanation } from "./text.ts";
+import type { ExplainProgress, Explanation, Request } from "./types.ts";
+
+const OPTIONS = {
+  ...REQUEST_OPTIONS,
+  onProgress: {
+    help: "receives each fix before it is tried",
+    check: aFunction as Check<(progress: ExplainProgress) => void>,
+    only: "library",
+  } satisfies Option,
+};
+
+function progressText({ tries, maxTries, commands }: ExplainProgress): string {
+  const step = commands.findLast(({ machine }) => machine !== "lab") ?? commands[0];
+  return `[try ${tries}/${maxTries}] ${commandText(step, "")}`;
+}
+
+export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "machine" | "command">> = {
+  name: "explain",
+  help: {
+    group: "find",
+    summary: "find why a command fails, and a fix that works",
+    description:
+      "Run a lab file and then one more command. If the command fails, print the root cause, and a fix that made it work in a fresh run of the lab. The exit status is 1 if the command fails.",
+    example: "my-lab.md 'curl -m 5 192.168.200.10:8080'",
+  },
+  options: OPTIONS,
+  operand: "command",
+  claim: null,
+  prepare: (loaded, options) => prepareRequest("explain", loaded, options),
+
+  ask(subject, options, { progress, note }) {
+    const request = requestOf("explain", subject, options);
+    const notes: string[] = [];
+    progress("running the lab");
+    const explanation = explainRequest(
+      subject.loaded!,
+      request,
+      options.onProgress ?? ((step) => progress(progressText(step))),
+      (text) => {
+        notes.push(text);
+        note(text);
+      },
+    );
+    return findingsOf({ ...explanation, notes, machine: request.machine, command: request.command });
+  },
+
+  print(answer, output, _options, { loaded }) {
+    output.out(`${answer.machine}$ ${answer.command}\n`);
+    printExplanation(
+      answer,
+      loaded!.spec.machines.some(({ imported }) => imported),
+      output,
+    );
+  },
+};

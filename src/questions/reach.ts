@@ -1,0 +1,179 @@
+/** `reach` and `diff`: what happens to every new connection from one client, and what a change does to that. */
+
+import { formatIp, parseIp } from "../engine/wire/ip-address.ts";
+import { ipNumber } from "../engine/wire/ip-number.ts";
+import type { Fault } from "../lab/diagnosis/failure.ts";
+import type { LiveLab } from "../lab/live/live-lab.ts";
+import { diffReach } from "../lab/reach/diff.ts";
+import { parseAddresses, wordsOf } from "../lab/reach/query.ts";
+import { has } from "../lab/reach/ranges.ts";
+import { reach } from "../lab/reach/reach.ts";
+import { diffText, reachText } from "../lab/reach/text.ts";
+import type { DiffOptions, ReachDiff, ReachOptions, ReachResult } from "../lab/reach/types.ts";
+import { senderOf } from "../lab/sender.ts";
+import { aFunction, type Check } from "../util/arguments.ts";
+import { PUBLIC_ADDRESS } from "./dump-request.ts";
+import { clientOf, type Destination, FROM, failUsage, lookUp, parseDestination, resolve } from "./ends.ts";
+import { aChoice, aList, aSwitch, aText, type Option, type Values } from "./options.ts";
+import { findingsOf, type Question, type Subject } from "./question.ts";
+
+const someOf = (value: string, help: string): Option<string> => ({
+  ...aText(value, help),
+  repeats: "commas",
+});
+
+const QUERY = {
+  from: FROM,
+  to: someOf(
+    "addresses",
+    "addresses, names, or one HOST:PORT[/udp] (default: every other address in the lab)",
+  ),
+  ports: someOf("ports", "destination ports, such as 22,8000-8010 (default: 1-65535)"),
+  protocol: { ...aChoice(["tcp", "udp"], "examine only one protocol"), repeats: "any" },
+  source: someOf(
+    "addresses",
+    "sources, such as 10.0.0.0/8 or any (default: the sender's address; from outside, neighbours and a remote client)",
+  ),
+  sourcePorts: someOf("ports", "source ports (default: 32768-60999; from outside, all)"),
+  family: aChoice(["ipv4", "ipv6"], "examine one IP family (default: those of the sender)"),
+  entrance: aText(
+    "devices",
+    "for dumps, also probe through these interfaces, such as wg0; for a rule file, only these",
+  ),
+  publicAddress: PUBLIC_ADDRESS,
+  all: aSwitch("also list the closed, dropped and rejected ports"),
+  onProgress: {
+    help: "receives the number of classes of packets so far",
+    check: aFunction as Check<ReachOptions["onProgress"]>,
+    only: "library",
+  },
+} satisfies Record<keyof DiffOptions | "all", Option>;
+
+const REACH_OPTIONS = {
+  ...QUERY,
+  onlyOpen: {
+    ...someOf("ports", "assert that no other port is open, such as 22/tcp,443/tcp or none"),
+    role: "assertion",
+  },
+  open: { ...someOf("ports", "assert that these ports are open (default: that of --to)"), role: "assertion" },
+  shadowed: aSwitch(
+    "list the rules that would match these connections if an earlier rule did not decide first",
+  ),
+} satisfies Record<keyof ReachOptions | "all", Option>;
+
+const DIFF_OPTIONS = {
+  ...QUERY,
+  // The comparison itself is an assertion about this client.
+  from: { ...FROM, role: "assertion" },
+  run: {
+    ...aList("command", "make the change with a command, given as 'MACHINE$ COMMAND'"),
+    only: "program",
+  },
+} satisfies Record<string, Option>;
+
+/** Returns the addresses of a name. That of a machine stays, and stands for all its addresses, if the client agrees. */
+function wordsFor({ lab }: LiveLab, from: string, name: string): string[] {
+  if (name === "any" || !/^\d*[a-z][\w.-]*$/i.test(name) || parseIp(name) !== null) return [name];
+  const sender = senderOf(lab, from);
+  const found = lookUp(lab, sender, name);
+  if (!Array.isArray(found)) return [name];
+  const own = lab.machines.has(name) ? parseAddresses(name, "--to", [lab]) : [];
+  const isMachine = name === sender.kernel.name && sender.id === 0;
+  return isMachine || found.every((addr) => has(own, ipNumber(addr)))
+    ? [name]
+    : found.map((addr) => formatIp(addr));
+}
+
+/** Returns the server if `to` has the form HOST:PORT. A bare IPv6 address has several colons. */
+function destinationIn({ to = "", ports, protocol }: Values<typeof QUERY>): Destination | null {
+  if (!wordsOf(to).some((word) => /^[^:]*:[^:]*$|^\[/.test(word))) return null;
+  if (to.includes(",") || (ports ?? protocol) !== undefined)
+    failUsage(
+      "--to HOST:PORT names one server; for more, leave out its port, and use --ports and --protocol",
+    );
+  return parseDestination(to);
+}
+
+/** Resolves the ends in all labs, so that they are compared on the same packets. */
+function queryOf(
+  sides: readonly LiveLab[],
+  options: Values<typeof QUERY>,
+  client: string | undefined,
+): { query: DiffOptions; server: Destination | null; fault: Fault | null } {
+  const from = clientOf(sides[0].lab.spec, options.from ?? client);
+  const server = destinationIn(options);
+  if (server === null) {
+    const names = options.to === undefined ? null : wordsOf(options.to);
+    const words = names?.flatMap((name) => sides.flatMap((live) => wordsFor(live, from, name)));
+    return {
+      query: { ...options, from, ...(words && { to: [...new Set(words)].join() }) },
+      server,
+      fault: null,
+    };
+  }
+  const found = sides.map((live) => resolve(live, senderOf(live.lab, from), server));
+  const to = [...new Set(found.flatMap(({ targets }) => targets.map(({ addr }) => formatIp(addr))))].join();
+  const query = { ...options, from, to, ports: `${server.port}`, protocol: server.protocol };
+  return { query, server, fault: to === "" ? found[0].fault : null };
+}
+
+function unresolved(from: string, { host }: Destination, { message }: Fault): ReachResult {
+  const assertions = { failed: [`${from} cannot resolve ${host}. ${message}`], undecided: [] };
+  return { version: 1, from, ok: false, verdict: "false", doubts: [], notes: [], rows: [], assertions };
+}
+
+export const REACH: Question<typeof REACH_OPTIONS, ReachResult> = {
+  name: "reach",
+  help: {
+    group: "servers",
+    summary: "list the ports that a machine can reach",
+    description:
+      "List what happens to every new TCP and UDP connection from one machine or namespace, and which rule decides. The exit status is 1 if an assertion fails, and 2 if it is undecided.",
+    example: "server.dump --only-open 22/tcp,443/tcp",
+    files:
+      "a lab file, a rule file (from iptables-save or nft), or dumps made with `meshwire collect`; - is standard input",
+    prompt: { usage: "reach [--to MACHINE] ...", summary: "list the ports that this machine can reach" },
+  },
+  options: REACH_OPTIONS,
+  isInstant: true,
+  claim: null,
+
+  ask({ live, client }, options) {
+    const { query, server, fault } = queryOf([live], options, client);
+    if (server === null) return findingsOf(reach(live.lab, query));
+    if (fault !== null) return findingsOf(unresolved(query.from, server, fault));
+    const asserts = (options.open ?? options.onlyOpen) !== undefined;
+    return findingsOf(
+      reach(live.lab, asserts ? query : { ...query, open: `${server.port}/${server.protocol}` }),
+    );
+  },
+
+  print: (answer, output, { all }, { live }) => output.out(reachText(answer, { all, labs: [live.lab] })),
+};
+
+export interface Comparison extends Subject {
+  readonly after: LiveLab;
+}
+
+export const DIFF: Question<typeof DIFF_OPTIONS, ReachDiff, Comparison> = {
+  name: "diff",
+  help: {
+    group: "servers",
+    summary: "show which connections a change opens or blocks",
+    description:
+      "Compare what happens to every new TCP and UDP connection in two labs, or in one lab before and after some commands. The exit status is 1 if anything changes, and 2 if that is undecided.",
+    example: "before.dump after.dump",
+  },
+  options: DIFF_OPTIONS,
+  isInstant: true,
+  claim: null,
+
+  ask({ live, after }, options) {
+    const { query, fault } = queryOf([live, after], options, undefined);
+    if (fault !== null) failUsage(`--to ${options.to}: neither lab can resolve it. ${fault.message}`);
+    return findingsOf(diffReach(live.lab, after.lab, query));
+  },
+
+  print: (answer, output, { all }, { live, after }) =>
+    output.out(diffText(answer, { all, labs: [live.lab, after.lab] })),
+};

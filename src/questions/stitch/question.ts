@@ -1,0 +1,47 @@
+/** `stitch`: follows packets through the captures of real machines. */
+
+import type { LoadedLabFile } from "../../lab/file/run.ts";
+import { aList, aSwitch, aText } from "../options.ts";
+import type { Question } from "../question.ts";
+import type { Source } from "./frames.ts";
+import { predict } from "./predict.ts";
+import { type Stitched, stitch } from "./stitch.ts";
+import { stitchText } from "./text.ts";
+
+const OPTIONS = {
+  filter: aText("expression", "examine only the connections that match a tcpdump filter"),
+  unfiltered: aSwitch(
+    "declare that tcpdump ran without a filter, so that a missing packet counts as evidence",
+  ),
+  dumps: aList("path", "node dump, or directory of dumps, to predict the dropping rule"),
+};
+
+export interface Captures {
+  readonly sources: readonly Source[];
+  /** The lab of `--dumps`. */
+  readonly dumps: LoadedLabFile | undefined;
+}
+
+export const STITCH: Question<typeof OPTIONS, { stitched: Stitched }, Captures> = {
+  name: "stitch",
+  help: {
+    group: "captures",
+    summary: "follow packets through the captures of several machines",
+    description:
+      "Follow each packet through the tcpdump files of several machines, across NAT and tunnels, and report where failed connections were last seen. Record each file with `tcpdump -i any -s 256 -w NAME.pcap`.",
+    example: "client.pcap router.pcap server.pcap",
+    files: "pcap or pcapng files, optionally gzipped, as FILE or NAME=FILE",
+  },
+  options: OPTIONS,
+  claim: null,
+
+  ask({ sources, dumps }, options, { progress }) {
+    progress("joining the captures");
+    const stitched = stitch(sources, options);
+    if (dumps !== undefined) predict(stitched, dumps);
+    const { connections, doubts, notes } = stitched;
+    return { result: { stitched, notes }, isRefuted: connections.some(({ stop }) => stop !== null), doubts };
+  },
+
+  print: ({ stitched }, output) => output.out(stitchText(stitched)),
+};
