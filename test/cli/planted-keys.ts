@@ -15,6 +15,10 @@ export const KEYS = {
   commandLine: invented("command line"),
   encoded: invented("encoded"),
   mistyped: invented("mistyped"),
+  hook: Buffer.from("password-of-a-hook-7"),
+  spaced: invented("spaced"),
+  espAsArgument: Buffer.from("Tr0ub4dor-and-3-more"),
+  espAsDefault: Buffer.from("Hx45kkPw0rdLm2vv8sQe"),
   espInScript: invented("script", 20),
   espAsText: Buffer.from("Correct-Horse-Staple"),
 };
@@ -25,12 +29,16 @@ const publicText = (key: Buffer): string => text(publicKeyOf(clampKey(new Uint8A
 export const TUNNELS: Readonly<Record<string, string>> = {
   "wg0.conf": `[Interface]
 Address = 10.9.0.1/24
+PostUp = curl -s -u admin:${KEYS.hook} http://127.0.0.1/ || true
 PrivateKey = ${text(KEYS.configuration)}
 [Peer]
 PublicKey = ${publicText(KEYS.keyFile)}
 PresharedKey = ${text(KEYS.embeddedFile)}
 AllowedIPs = 10.9.0.2/32
 Endpoint = 10.5.0.5:51820
+[Peer]
+PublicKey = ${publicText(KEYS.commandLine)}
+PresharedKey = ${text(KEYS.spaced).replace(/.{30}/, "$& ")}
 `,
   "b.key": `${text(KEYS.keyFile)}\n`,
   "a.pub": `${publicText(KEYS.configuration)}\n`,
@@ -38,6 +46,9 @@ Endpoint = 10.5.0.5:51820
   "esp.sh": `KEY=${KEYS.espInScript.toString("hex").toUpperCase()}
 ip xfrm state add src 10.5.0.9 dst 10.5.0.5 proto esp spi 0x101 aead 'rfc4106(gcm(aes))' 0x$KEY 128
 ip xfrm state add src 10.5.0.5 dst 10.5.0.9 proto esp spi 0x102 aead 'rfc4106(gcm(aes))' ${KEYS.espAsText} 128
+sa() { ip xfrm state add src 10.5.0.1 dst 10.5.0.2 proto esp spi $1 aead 'rfc4106(gcm(aes))' $2 128; }
+sa 0x103 \${IN:-${KEYS.espAsDefault}}
+[ -z "$3" ] || sa 0x104 $3
 ip xfrm policy add src $1 dst $2 proto icmp dir out tmpl src $1 dst $2 proto esp
 `,
   "lab.md": `---
@@ -64,12 +75,12 @@ ${publicText(KEYS.commandLine)}
 a$ echo ${btoa(`[Interface]\nPrivateKey = ${text(KEYS.encoded)}\n`)} | base64 -d
 a$ echo <spare> > spare; wg setconf wg0 bad.conf
 [1]
-a$ sh esp.sh 10.5.0.9 10.5.0.5
+a$ sh esp.sh 10.5.0.9 10.5.0.5 ${KEYS.espAsArgument}
 b$ sh esp.sh 10.5.0.5 10.5.0.9
 a$ ping -c <count> 10.9.0.2 >/dev/null && ping -c 1 10.5.0.5 | grep -o '1 received'
 1 received
 a$ wg showconf wg0; wg show wg0 dump; ip xfrm state
-a$ cat wg0.conf b.key esp.sh spare | nc -u -w 1 10.5.0.5 9
+a$ grep -hv PostUp wg0.conf b.key esp.sh spare | nc -u -w 1 10.5.0.5 9
 \`\`\`
 `,
 };

@@ -14,6 +14,8 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { allowedCommandLine } from "../../src/cli/allowlist/commands.ts";
+import { Placeholders } from "../../src/cli/allowlist/placeholders.ts";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { readLabFile } from "../../src/cli/io/files.ts";
 import { ownLab } from "../../src/cli/web/own-lab.ts";
@@ -80,7 +82,7 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   {
     args: words("shell lab.md --stream out/shell.pcapng --captures out/shell"),
     input:
-      "@lab capture start one\n@a cat wg0.conf; wg show all dump; ip xfrm state; ping -c 1 10.5.0.5\n@lab capture stop\n",
+      "@lab capture start one\n@a grep Key wg0.conf; wg show all dump; ip xfrm state; ping -c 1 10.5.0.5\n@lab capture stop\n",
   },
   {
     args: [
@@ -179,14 +181,57 @@ test("a key stays if the expected output depends on its characters", () => {
     const lab = join(saved({ "wg.key": `${key}\n`, "lab.md": labFile("", `a$ ${check}`) }), "lab.md");
     const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
     expect(run.runNext().ok).toBe(true);
-    expect(keysIn(Buffer.from(JSON.stringify(ownLab(lab, () => {}))))).toEqual([]);
+    const warnings: string[] = [];
+    expect(keysIn(Buffer.from(JSON.stringify(ownLab(lab, (text) => warnings.push(text)))))).toEqual([]);
+    expect(warnings).toEqual([expect.stringMatching(/^lab\.md:\d+: this command gives another result/)]);
   }
+});
+
+test.each([
+  ["$(echo Correct-Horse-Staple | tr a-z b-za)", expect.stringMatching(/^lab\.md:\d+: .* assembles/)],
+  ["$(wg genpsk | cut -c 1-20)", null],
+])("no listing prints the key %s, and a site is refused unless it is random", (key, exposure) => {
+  const add = `ip xfrm state add src 10.5.0.1 dst 10.5.0.2 proto esp spi 1 aead 'rfc4106(gcm(aes))' ${key} 128`;
+  const lab = join(saved({ "lab.md": labFile("", `a$ ${add}; ip xfrm state`) }), "lab.md");
+  const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
+  expect(run.runNext().result.stdout).toContain(`0x${Buffer.from("meshwire").toString("hex")}`);
+  expect(ownLab(lab, expect.fail).exposure).toEqual(exposure);
+});
+
+test.each([
+  ['!= "Bearer zq9xtoken"', "true"],
+  ['!~ "^Bearer zq9x"', "undecided"],
+])("a backend that refuses a token %s does not fail the lab", (condition, verdict) => {
+  const service = (name: string): string =>
+    `image: nginx, configs: [{ source: ${name}, target: /etc/nginx/conf.d/default.conf }]`;
+  const directory = saved({
+    "stack.yml": `services:\n  lb: { ports: ["80:80"], ${service("lb")} }\n  api: { ${service("api")} }
+configs: { lb: { file: lb.conf }, api: { file: api.conf } }`,
+    "lb.conf":
+      'server { location / { proxy_set_header Authorization "Bearer zq9xtoken"; proxy_pass http://api; } }',
+    "api.conf": `server { location / { if ($http_authorization ${condition}) { return 401; } return 200 ok; } }`,
+  });
+  const { lab, text } = runLabFrom(join(directory, "lab.md"), join(directory, "stack.yml"));
+  expect(text).not.toContain("zq9x");
+  const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
+  run.run();
+  expect(run.judgement.verdict).toBe(verdict);
+});
+
+test("a value that starts with a dash is no option", () => {
+  const allowed = allowedCommandLine(
+    "run --token --Zq7tok9x --requirepass -Zq7 --x --Zq7a9x --port 80",
+    "",
+    new Placeholders(),
+  );
+  expect(allowed).toBe("run --token redacted1 --requirepass redacted2 --x redacted3 --port 80");
 });
 
 test.each([
   "services:\n  a: { image: a, environment: [A=§$ b] }",
   "services:\n  a: { image: a, environment: { A: *§ } }",
   "kind: Service\nspec: { ports: [{ port: 1, protocol: § }] }\napiVersion: v1\nmetadata: { name: a }",
+  "kind: Secret\ndata: { a: §! }\napiVersion: v1\nmetadata: { name: a }",
 ])("the error about %j gives the line, and not the value", (text) => {
   const directory = saved(planted({ "a.yml": text }));
   const create = () => runLabFrom(join(directory, "lab.md"), join(directory, "a.yml"));

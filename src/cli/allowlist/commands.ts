@@ -52,6 +52,14 @@ const SUBCOMMAND = anyOf(
 );
 const OPTION =
   /^(?:--[a-z](?:[\w.[\]-]|\$\{[^}]*\})*=?|-[a-z]|-(?:port|name|listen|bind|addr|host|verbose))$/i;
+/** An option whose value is a credential, even if that starts with a dash. */
+const CREDENTIAL_OPTION =
+  /^--?(?!no-|skip-|disable-)[\w.-]*(?:token|pass(?:word|wd|phrase)?|pwd|secret|key)$/i;
+/** An option that is named in words, or that has a single letter. */
+const WORDED_OPTION =
+  /^(?:-[a-zA-Z]$|--?(?:[a-z]+\d{0,4}|[a-z]\d[a-z]|[a-z]+(?:[A-Z][a-z]+)+[A-Z]{0,4})(?:[-_.=[ ]|\$|$))/;
+/** An option that the model of a stand-in reads. */
+const SOCKET_OPTION = /^--?(?:p(?:\d{1,5})?$|[a-z.-]*(?:port|listen|bind|addr|host))/;
 const ASSIGNMENT = /^([a-z_-](?:[\w.[\]-]|\$\{[^}]*\})*)=(?!=*$)(.*)$/is;
 
 /** Filters the value of a variable that allowed text refers to. */
@@ -132,6 +140,14 @@ function allowedOfTool(program: string, args: readonly string[], index: number, 
   return allowedToolArguments(program, words, state)[own.indexOf(index)] ?? state.hide(args[index]);
 }
 
+/** Reports whether a word that starts with a dash may be the value of the option before it. */
+function isDashedValue(program: string, previous: string, word: string): boolean {
+  if (!/^-[^=]+$/.test(previous) || previous === "--" || !/^--?[a-z\d]/i.test(word)) return false;
+  if (program === "traefik" || TRAEFIK_OPTION.test(word.slice(2)) || SOCKET_OPTION.test(word)) return false;
+  if (CREDENTIAL_OPTION.test(previous)) return true;
+  return !/^(?:curl|wget)$/.test(program) && !WORDED_OPTION.test(word);
+}
+
 /** Filters one of `args`, which are the words after the name of the program. */
 function allowedArgument(
   program: string,
@@ -160,6 +176,7 @@ function allowedArgument(
       .split(word[1])
       .map((part, i) => (i === 2 && !/^(?:listen +)?\d{1,5};?$/.test(part) ? allowedText(part, state) : part))
       .join(word[1]);
+  if (isDashedValue(program, previous, word)) return state.hide(word);
   if (OPTION.test(word)) return word;
   if (/^(?:curl|wget)$/.test(program) && (CLIENT_OPTION.test(word) || /^-[a-z]{2,5}$/i.test(word)))
     return word;

@@ -19,6 +19,8 @@ const ENV_FILE = /(?:^|[./])env(?:rc|\.[\w.-]+)?$/;
 const YAML_FILE = /\.ya?ml$/;
 /** Saves parsing the files that cannot be a stack or a manifest. */
 const YAML_KEY = /\b(?:services|kind)["']?\s*:/;
+const WG_QUICK_FILE = /^[ \t]*\[Interface\]/im;
+const WG_QUICK_HOOK = /^([ \t]*(?:Pre|Post)(?:Up|Down)[ \t]*=)([^#\n]*)/gim;
 
 const isManifest = (root: unknown): boolean =>
   isDict(root) && "kind" in root && ("apiVersion" in root || "metadata" in root);
@@ -93,9 +95,14 @@ function allowedOther(name: string, text: string, state: Placeholders): string {
   const words = text.replace(/#.*/g, "").match(/\S+/g) ?? [];
   if (words.every((word) => ADDRESS.test(word)))
     return text.replace(/#.*/g, (comment) => state.hideComment(comment));
-  const allowed = state.hide(text);
-  return allowed !== text && text.endsWith("\n") ? `${allowed}\n` : allowed;
+  return state.hide(text.replace(/\n$/, "")) + (text.endsWith("\n") ? "\n" : "");
 }
+
+/** Filters the comments of a wg-quick file, and its hooks, which are scripts. Its keys have substitutes already. */
+const allowedWgQuick = (text: string, state: Placeholders): string =>
+  text
+    .replace(/#.*/g, (comment) => state.hideComment(comment))
+    .replace(WG_QUICK_HOOK, (_, start: string, script: string) => start + allowedScript(script, state));
 
 /** Records the variables that the network commands of a script need. */
 export function noteNeeds(script: string, state: Placeholders): void {
@@ -145,6 +152,7 @@ export function allowedFiles(
       (isHaproxyConfig(text) || /^[ \t]*(?:server|http|stream|events) *\{/m.test(text));
     if (!isPartOfLab(name) || isMounted || isProxy) return allowedOther(name, text, state);
     if (isScript(name, text)) noteNeeds(text, state);
+    else if (WG_QUICK_FILE.test(text)) return allowedWgQuick(text, state);
     return withoutKeys(text, state);
   };
   return state.settle(() => new Map(parsed.map((file) => [file.name, allowed(file)])));

@@ -1,12 +1,22 @@
 /** The state of the allowlist for one set of files: the values that it has replaced, and the variables that packets need. */
+import { PLACEHOLDER } from "../../lab/file/filtered-copies.ts";
 
-export const PLACEHOLDER = "redacted";
+export { PLACEHOLDER };
 
+const PLACEHOLDERS = new RegExp(String.raw`${PLACEHOLDER}\d+`, "g");
 /** `$NAME`, `${NAME}` or Kubernetes' `$(NAME)`. */
 const VARIABLE = /\$[{(]?([a-z_]\w*)/gi;
 /** A password can start with `$`, so a name without brackets must be in upper case. */
 const ONLY_VARIABLE = /^\$\$?(?:\{\w+\}|\(\w+\)|[A-Z_][A-Z_\d]*)$/;
 const WITH_DEFAULT = /^(\$\$?\{\w+:?[-?])([^}]*)\}$/;
+/** Captures the scheme of an Authorization header and its credentials, also in a regular expression. */
+const WITH_SCHEME =
+  /^(~?\*?(?:\(\?i\))?\^?(?:Bearer|Basic|Digest|Token|ApiKey)(?:\\? +[+*]?|\\s[+*]?))(.*?)(\$?)$/is;
+const ONLY_SCHEME = /^~?\*?\^?(?:Bearer|Basic)$/;
+/** Captures the text between the anchors of a regular expression. */
+const ANCHORED = /^(~?\*?\^)([\w-]+)(\$)$/;
+/** A regular expression without literal text. */
+const WILDCARDS = /^(?:[.+*?()]|\\[sSwd]|\[\^?(?:a-[fz]|A-[FZ]|0-9|\\?[ ._~+/=-])+\]|\{\d+,?\d*\}|<\w+>)*$/;
 
 export class Placeholders {
   /** The placeholder of each value. Equal values stay equal, and different ones stay different. */
@@ -19,17 +29,26 @@ export class Placeholders {
   readonly routedSegments = new Set<string>();
   /** The variables whose values a lab would send, although no result depends on them. */
   readonly sentVariables = new Set<string>();
-  /** The files with a replaced value that a lab would send, so that its report would show the value. */
-  readonly sendingFiles = new Set<string>();
   /** The files with a value that stays only because it is exempt. */
   readonly exemptFiles = new Set<string>();
   /** The file that is being filtered. */
   file = "";
+  /** The files with a replaced value that a lab would send, so that its report would show the value. */
+  private readonly senders = new Set<string>();
+  private readonly sentPlaceholders = new Set<string>();
+  /** The files that have each placeholder. */
+  private readonly holders = new Map<string, Set<string>>();
   private readonly exempt: ReadonlySet<string>;
 
   /** `exempt` has the values that stay although the allowlist does not cover them. */
   constructor(exempt: ReadonlySet<string> = new Set()) {
     this.exempt = exempt;
+  }
+
+  /** The files that send a replaced value, and those that hold the same value, as a server does that checks it. */
+  get sendingFiles(): Set<string> {
+    const holders = [...this.sentPlaceholders].flatMap((one) => [...(this.holders.get(one) ?? [])]);
+    return new Set([...this.senders, ...holders]);
   }
 
   keep(text: string): string {
@@ -47,19 +66,24 @@ export class Placeholders {
     if (this.exempt.has(value)) this.exemptFiles.add(this.file);
     if (value.trim() === "" || this.exempt.has(value)) return value;
     if (!this.replaced.has(value)) this.replaced.set(value, `${PLACEHOLDER}${this.replaced.size + 1}`);
-    return this.replaced.get(value)!;
+    const placeholder = this.replaced.get(value)!;
+    this.holders.set(placeholder, (this.holders.get(placeholder) ?? new Set<string>()).add(this.file));
+    return placeholder;
   }
 
-  /** As {@link hide}, but the name of a variable stays. */
+  /** As {@link hide}, but the name of a variable stays, and so do a scheme and anchors around the value. */
   hideLiteral(value: string): string {
-    if (ONLY_VARIABLE.test(value)) return value;
+    if (ONLY_VARIABLE.test(value) || ONLY_SCHEME.test(value)) return value;
+    const [, before, inner, after] = WITH_SCHEME.exec(value) ?? ANCHORED.exec(value) ?? [];
+    if (before !== undefined) return WILDCARDS.test(inner) ? value : before + this.hideLiteral(inner) + after;
     const [, start, fallback] = WITH_DEFAULT.exec(value) ?? [];
     return start === undefined ? this.hide(value) : `${start}${this.hide(fallback)}}`;
   }
 
   /** Notes that a lab sends `value` in its packets. Returns its allowed form. */
   sent(value: string, allowed: string): string {
-    if (allowed !== value) this.sendingFiles.add(this.file);
+    if (allowed !== value) this.senders.add(this.file);
+    for (const [one] of allowed.matchAll(PLACEHOLDERS)) this.sentPlaceholders.add(one);
     for (const [, name] of value.matchAll(VARIABLE)) this.sentVariables.add(name);
     return allowed;
   }
@@ -81,7 +105,9 @@ export class Placeholders {
     for (;;) {
       const before = needs();
       this.replaced.clear();
-      this.sendingFiles.clear();
+      this.senders.clear();
+      this.sentPlaceholders.clear();
+      this.holders.clear();
       const result = filter();
       if (needs() === before) return result;
     }

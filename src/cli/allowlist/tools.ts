@@ -16,7 +16,7 @@ const PARSED = anyOf(
 /** The programs whose arguments are keywords, names and numbers, which they examine only when they run. */
 const KEYWORDS =
   anyOf(String.raw`agnhost apk apt-get case date for haproxy hostname ip ip6?tables ipset nft nginx set sysctl
-  tc test \[\[? ufw`);
+  tc test \[\[? ufw wg`);
 /** Their arguments that free text or a key follows. */
 const BEFORE_TEXT =
   /^(?:-*(?:comment|(?:log-)?prefix)|--(?:hex-)?string|alias|(?:peer_)?cookie|[io]?key|secret|\S+\(\S+\))$/;

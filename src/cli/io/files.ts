@@ -18,9 +18,10 @@ import {
 } from "node:fs";
 import { dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
 import type { FileReader } from "../../host/fs/machine-files.ts";
+import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { dumpsOnly } from "../../lab/file/parse.ts";
-import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/run.ts";
 import { SysError } from "../../util/errors.ts";
 import { unixText } from "../../util/plain-text.ts";
 import { decodeText, encodeText } from "../../util/text-encoding.ts";
@@ -170,7 +171,7 @@ export function readLabFile(
   overrides: ParameterValues = {},
 ): LoadedLabFile {
   const { readImport, readAdjacent } = labReaders(file);
-  return loadLabFile(file, readLabText(file), seed, readImport, readAdjacent, overrides);
+  return loadWithGivenKeys(file, readLabText(file), seed, readImport, readAdjacent, overrides);
 }
 
 /** Returns the readers for the dumps that a lab file imports, and for the files that its commands open. */

@@ -3,8 +3,9 @@
 import { readdirSync, statSync } from "node:fs";
 import { basename, extname, join } from "node:path";
 import { type DumpFile, loadDumps } from "../../lab/file/dumps.ts";
+import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
-import { type LoadedLabFile, loadLabFile } from "../../lab/file/run.ts";
+import type { LoadedLabFile } from "../../lab/file/run.ts";
 import { pastedDump } from "../../lab/import/rule-file/pasted.ts";
 import { isRuleFile } from "../../lab/import/rule-file/rule-file.ts";
 import { UsageError } from "../../util/errors.ts";
@@ -83,7 +84,7 @@ export function readLabOrDumps(
   const other = inputs.find(({ isDump }) => !isDump);
   if (other !== undefined && inputs.length === 1 && (!other.isUnnamed || isRuleFile(other.text))) {
     const { readImport, readAdjacent } = labReaders(other.name);
-    return loadLabFile(other.name, other.text, seed, readImport, readAdjacent, parameters);
+    return loadWithGivenKeys(other.name, other.text, seed, readImport, readAdjacent, parameters);
   }
   if (other !== undefined)
     throw new UsageError(

@@ -10,8 +10,10 @@ import { plainText } from "../../util/plain-text.ts";
 import type { GalleryLab } from "../../web/site.ts";
 import { newWork } from "../../web/work.ts";
 import { isScript } from "../allowlist/files.ts";
+import { PEM_BLOCK } from "../allowlist/values.ts";
 import { labReaders, readLabText } from "../io/files.ts";
 import { REHEARSAL_MS, rehearse } from "./rehearsal.ts";
+import { checkSiteKeys } from "./site-keys.ts";
 import { type FileUse, withholdSecrets } from "./withhold.ts";
 
 /** A word of the shell or of YAML, with its quotes and escapes. */
@@ -24,8 +26,12 @@ const STACK_FILE = /\.ya?ml$/;
 const PASSES_FILES = /(?<![\w/-])(?:docker|kubectl) +[a-z-]|(?:\$\(|`) *(?:cat\b|<)/;
 
 export interface OwnLab extends GalleryLab {
-  /** The files in which placeholders or substitute keys replace values. */
+  /** The files that the allowlist has changed. */
   readonly redacted: readonly string[];
+  /** The files in which only keys are replaced. */
+  readonly rekeyed: readonly string[];
+  /** The message for a key that could not be replaced, or null. */
+  readonly exposure: string | null;
 }
 
 /** Reads each word that may be a path relative to `directory`, and the paths in the stack files among them. */
@@ -115,20 +121,29 @@ export function ownLab(file: string, warn: (text: string) => void, whole: readon
   const unknown = chosen.find((one) => !files.has(one));
   if (unknown !== undefined)
     throw new UsageError(`--whole: the lab uses no file ${unknown}; give a path relative to ${file}`, 2);
-  const [siteText, ...contents] = LabSecrets.standalone([text, ...files.values()]);
+  const keys = use.outcomes.at(-1)?.keys ?? [];
+  const [siteText, ...contents] = LabSecrets.standalone([text, ...files.values()], keys);
+  const keyed = {
+    name,
+    text: siteText,
+    files: Object.fromEntries([...files.keys()].map((one, i) => [one, contents[i]])),
+  };
+  const hasKeys = keys.length > 0 || siteText !== text || contents.join() !== [...files.values()].join();
+  const { outcomes, exposure } = hasKeys
+    ? checkSiteKeys(keyed, use.outcomes, warn)
+    : { outcomes: use.outcomes, exposure: null };
   const source = withholdSecrets(
-    {
-      name,
-      text: siteText,
-      files: Object.fromEntries([...files.keys()].map((one, i) => [one, contents[i]])),
-    },
-    { ...use, whole: new Set([...use.whole, ...chosen]) },
+    keyed,
+    { ...use, outcomes, whole: new Set([...use.whole, ...chosen]) },
     warn,
   );
-  const redacted = Object.keys(source.files).filter((one) => source.files[one] !== files.get(one));
-  if (siteText !== text) redacted.unshift(name);
+  const changed = Object.keys(source.files).filter((one) => source.files[one] !== files.get(one));
+  const redacted = changed.filter(
+    (one) => source.files[one].replace(PEM_BLOCK, "") !== keyed.files[one].replace(PEM_BLOCK, ""),
+  );
+  const rekeyed = [...(siteText === text ? [] : [name]), ...changed.filter((one) => !redacted.includes(one))];
   const work = newWork(source, use.commands.length);
   // Work that the browser has stored must not hide a change to the files.
   const hash = createHash("sha256").update(JSON.stringify(work)).digest("hex").slice(0, 8);
-  return { id: `${name}-${hash}`, title: name, group: "Your lab", work, redacted };
+  return { id: `${name}-${hash}`, title: name, group: "Your lab", work, redacted, rekeyed, exposure };
 }

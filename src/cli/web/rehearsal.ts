@@ -16,14 +16,17 @@ export interface Outcome {
   readonly summary: string;
   /** Its output without times, sizes and IDs, which depend on the length of a value. Null if it shows a placeholder. */
   readonly wording: string | null;
+  /** The secret keys that the lab's commands have received so far. */
+  readonly keys: readonly Uint8Array[];
 }
 
-function lastOutcome({ results }: LabFileRun): Outcome {
+function lastOutcome({ results, live }: LabFileRun): Outcome {
   const { command, ok, result } = results.at(-1)!;
   const { status, stdout } = result;
   // A page is a result, unlike a header that a server echoes or a listing of variables.
   const isPage = /\b(?:curl|wget|nc)\b/.test(command.text) && `\n${stdout}`.includes(`\n${PLACEHOLDER}`);
   return {
+    keys: [...live.lab.sim.keys.given],
     summary: [ok, status, isPage, stdout.match(HTTP_STATUS)].join(),
     wording: SHOWS_PLACEHOLDER.test(stdout)
       ? null

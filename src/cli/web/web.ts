@@ -1,7 +1,7 @@
 /** `meshwire web`: serves or exports the site that runs labs in a browser. */
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
-import { OK } from "../failure.ts";
+import { FileError, OK } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { waitForSignal } from "../live/foreground.ts";
 import { exportSite } from "./export.ts";
@@ -18,13 +18,16 @@ export interface WebOptions {
   readonly whole?: readonly string[];
 }
 
-function contentsText({ work, redacted }: OwnLab): string {
-  const unchanged = [work.name, ...Object.keys(work.files)].filter((name) => !redacted.includes(name));
-  const lines = unchanged.length === 0 ? [] : [`The site includes ${unchanged.join(", ")} as written.`];
-  if (redacted.length > 0)
-    lines.push(
-      `${lines.length === 0 ? "The site" : "It"} includes ${redacted.join(", ")} with placeholders for keys, and for the values that packets do not need.`,
-    );
+function contentsText({ work, redacted, rekeyed }: OwnLab): string {
+  const changed = [...redacted, ...rekeyed];
+  const groups = [
+    [[work.name, ...Object.keys(work.files)].filter((name) => !changed.includes(name)), "as written"],
+    [rekeyed, "as written, apart from WireGuard, IPsec and PEM keys"],
+    [redacted, "with placeholders for keys, and for the values that packets do not need"],
+  ] as const;
+  const lines = groups
+    .filter(([names]) => names.length > 0)
+    .map(([names, form], i) => `${i === 0 ? "The site" : "It"} includes ${names.join(", ")} ${form}.`);
   lines.push("Every visitor can read these files. The Share button shows their text.");
   return lines.map((line) => `${wrap(line)}\n`).join("");
 }
@@ -39,6 +42,9 @@ export async function runWeb(
     file === undefined
       ? []
       : [ownLab(file, (text) => terminal.err(`${wrap(`note: ${text}`)}\n`), options.whole)];
+  const exposure = own[0]?.exposure ?? null;
+  if (exposure !== null && options.export !== undefined) throw new FileError(exposure);
+  if (exposure !== null) terminal.err(`${wrap(`note: ${exposure}`)}\n`);
   const files = siteFiles({ labs: [...own, ...galleryLabs()], home: own[0]?.id ?? null });
   for (const lab of own) terminal.out(contentsText(lab));
   if (options.export !== undefined) {

@@ -14,6 +14,8 @@ const TEXT_MARK = utf8Encode(MARK);
 const LETTER_A = 0x61;
 const HASH_BYTES = 32;
 const SALT_BYTES = 4;
+/** No algorithm has a shorter key, and a shorter word could be any other part of a lab. */
+const MIN_KEY_BYTES = 12;
 
 const idOf = (key: Uint8Array): string => key.join();
 
@@ -31,6 +33,10 @@ export function substituteFor(key: Uint8Array): Uint8Array {
 
 /** The keys that substitutes have replaced in the text of one lab. */
 export class Substitutes {
+  /** Whether wg-quick omits the arguments of a hook that may have credentials. */
+  hidesHooks = false;
+  /** Reports whether the lab's expected output depends on the characters of a key. Without a lab file, any may. */
+  mustStay: (key: Uint8Array) => boolean = () => true;
   private readonly byOriginal = new Map<string, Uint8Array>();
   private readonly bySubstitute = new Map<string, Uint8Array>();
 
@@ -50,6 +56,11 @@ export class Substitutes {
     return this.byOriginal.get(idOf(original))!;
   }
 
+  /** Gives a key a substitute, unless it must stay or the lab has shown it. */
+  cover(key: Uint8Array): void {
+    if (!this.has(key) && !this.mustStay(key)) this.set(key, substituteFor(key));
+  }
+
   /** Returns the key that an argument or a file stands for. */
   original(shown: Uint8Array): Uint8Array {
     // A script can append the salt to a key for AES-GCM.
@@ -65,7 +76,25 @@ export class KeyRing {
   substitutes = new Substitutes();
   /** Whether real programs can be peers. They need the given keys on the wire, so captures then lack those keys. */
   hasRealPeers = false;
+  /** Whether a command of the lab file is running. A program or a person who passes a key expects to read it back. */
+  isInLabFile = false;
+  /** The secret keys that commands have received from the user, however the lab's text spelled them. */
+  readonly given: Uint8Array[] = [];
   private readonly generated = new Set<string>();
+
+  /** Records a secret key that a command of the lab file receives, so that no listing prints it. Returns the key that it stands for. */
+  receive(shown: Uint8Array): Uint8Array {
+    const key = this.substitutes.original(shown);
+    if (!this.isInLabFile || key.length < MIN_KEY_BYTES) return key;
+    if (this.isGenerated(key) || substituteFor(key) === key) return key;
+    if (!this.hasReceived(key)) this.given.push(key);
+    this.substitutes.cover(key);
+    return key;
+  }
+
+  hasReceived(key: Uint8Array): boolean {
+    return this.given.some((other) => idOf(other) === idOf(key));
+  }
 
   addGenerated(key: Uint8Array): void {
     this.generated.add(idOf(key));

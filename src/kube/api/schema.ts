@@ -43,6 +43,12 @@ const port = () => z.int().min(1).max(65535);
 const portName = () => z.string().regex(/[a-z]/, "a port number must not be quoted");
 const portOrZero = () => z.int().min(0).max(65535);
 const protocol = () => choice("TCP", "UDP", "SCTP");
+/** Go's decoder needs the padding, and skips line breaks. */
+const base64 = () =>
+  z.string().refine((given) => {
+    const digits = given.replace(/[\r\n]/g, "");
+    return digits.length % 4 === 0 && /^[A-Za-z\d+/]*={0,2}$/.test(digits);
+  }, "illegal base64 data; encode the value, or move it to stringData");
 const address = () => z.string().refine((given) => parseIp4(given) !== null, "expected an IPv4 address");
 
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -361,7 +367,7 @@ function build() {
     Ingress: ingress(),
     NetworkPolicy: networkPolicy(),
     ConfigMap: data,
-    Secret: data,
+    Secret: data.extend({ data: z.record(z.string(), base64()).optional() }),
     Namespace: z.looseObject(head(label())),
     Node: z.looseObject({
       ...head(z.string()),

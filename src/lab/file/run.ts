@@ -21,6 +21,7 @@ import { checkCommands, commandError, isPasted } from "./check-commands.ts";
 import type { CommandResult } from "./command-result.ts";
 import { commandDoubts, skippedBlockDoubt, skippedFeatureDoubts, usageError } from "./doubts.ts";
 import { type Bindings, fillWildcards, matchLines } from "./expectation.ts";
+import { refusedCopyDoubts } from "./filtered-copies.ts";
 import { type FrontMatterLocations, parseFrontMatter } from "./front-matter.ts";
 import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
 import { isLegacyStatus } from "./legacy-status.ts";
@@ -57,7 +58,7 @@ export interface LoadedLabFile {
 /**
  * Parses and validates a lab file. Throws ScenarioError for the first error. `readFile` reads the dumps that
  * the front matter names, unless they are embedded. `readAdjacent` reads the files that commands open. `overrides`
- * replaces the defaults of parameters; one that is not declared is a UsageError.
+ * replaces the defaults of parameters; one that is not declared is a UsageError. `givenKeys` are known to be secret.
  */
 export function loadLabFile(
   file: string,
@@ -66,8 +67,9 @@ export function loadLabFile(
   readFile: FileReader = () => null,
   readAdjacent: FileReader = readFile,
   overrides: ParameterValues = {},
+  givenKeys: readonly Uint8Array[] = [],
 ): LoadedLabFile {
-  const secrets = new LabSecrets(text);
+  const secrets = new LabSecrets(text, givenKeys);
   const source = new SourceText(file, secrets.replacedLabText);
   const given = Object.entries(overrides).map(([name, value]) => [
     name,
@@ -245,6 +247,8 @@ export class LabFileRun {
   runOne(command: LabFileCommand): CommandResult {
     this.connectTunnels();
     this.isInCommand = true;
+    const { keys } = this.live.lab.sim;
+    keys.isInLabFile = true;
     const since = this.live.lab.notes.mark();
     try {
       if (this.results.length > 0 && command.machine !== "lab") this.pause();
@@ -255,13 +259,16 @@ export class LabFileRun {
       if (conflict !== null) throw this.loaded.locations.errorAtKey(conflict.path, conflict.message);
       const { file } = this.labFile.source;
       const skipped = skippedFeatureDoubts(file, command, lab.notes.skippedSince(since));
-      if (result.ok === false) this.isRefuted ||= lab.doubts("failed").length === 0;
+      const refusals = refusedCopyDoubts(this.labFile, result);
+      if (result.ok === false) this.isRefuted ||= lab.doubts("failed").length + refusals.length === 0;
       for (const shown of expectedPlaceholders(result, lab.notes, since)) this.shownPlaceholders.add(shown);
-      this.doubts.push(...skipped);
-      lab.notes.failSteps(skipped.length > 0 ? skipped : commandDoubts(file, result));
+      const own = [...skipped, ...refusals];
+      this.doubts.push(...own);
+      lab.notes.failSteps(own.length > 0 ? own : commandDoubts(file, result));
       return result;
     } finally {
       this.isInCommand = false;
+      keys.isInLabFile = false;
     }
   }
 

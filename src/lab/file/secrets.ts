@@ -1,13 +1,15 @@
 /**
  * Replaces WireGuard and IPsec keys where text enters a lab: the lab file, its parameters, and every file that it reads.
  * Commands, their output and their packets therefore hold only substitutes, and no writer needs a filter. `wg` and
- * `ip xfrm` look up the originals, so public keys stay the same.
+ * `ip xfrm` look up the originals, so public keys stay the same. Patterns find the keys in their usual places, and a
+ * trial run finds the others (`given-keys.ts`).
  */
-import { clampKey, publicKeyOf } from "../../engine/drivers/wireguard/noise.ts";
+import { clampKey, KEY_LEN, publicKeyOf } from "../../engine/drivers/wireguard/noise.ts";
 import { Substitutes, substituteFor } from "../../engine/sim/key-ring.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { decodeKey, keyText } from "../../userland/net/wg/keys.ts";
 import { fromBase64, toBase64 } from "../../util/base64.ts";
+import { escapeRegex } from "../../util/escape-regex.ts";
 import { utf8Decode, utf8Encode } from "../../util/utf8.ts";
 
 const DIGIT = "[A-Za-z0-9+/]";
@@ -21,6 +23,13 @@ const SECRET_SETTING = new RegExp(
   String.raw`((?:Private|Preshared)Key[ \t]*=[ \t]*["']?|correct length or format: \`)(${DIGIT}{24,}=*)`,
   "gi",
 );
+/** Captures a secret setting whose key has white space, which `wg` ignores. */
+const SPACED_SETTING = new RegExp(
+  String.raw`((?:Private|Preshared)[ \t]*Key[ \t]*=[ \t]*)((?:${DIGIT}[ \t]*){41,45}=)`,
+  "gi",
+);
+/** What can separate the characters of a key: white space, quotes, continued lines, and the marks of bytes. */
+const GAP = String.raw`((?:\\x|[\s"':\\]){0,16}?)`;
 /** A file with one mistyped key. */
 const DAMAGED_KEY_FILE = new RegExp(String.raw`^${DIGIT}{41,45}=*(?=\s*$)`);
 /** The places of a public key in configuration files, arguments, dumps and expected output. */
@@ -50,6 +59,8 @@ const KEY_START = new RegExp(String.raw`(?<=^ {0,16})${DIGIT}{6,42}(?=\r?$)`, "g
 
 /** Base64 that is long enough to hold a key as text, on one line or wrapped. */
 const BASE64_TEXT = new RegExp(String.raw`(?:${DIGIT}{76}\r?\n *)+${DIGIT}*=*|${DIGIT}{56,}=*`, "g");
+/** The same for a short key of IPsec. */
+const SHORT_BASE64_TEXT = new RegExp(String.raw`(?:${DIGIT}{76}\r?\n *)+${DIGIT}*=*|${DIGIT}{22,}=*`, "g");
 
 const fromHex = (digits: string): Uint8Array =>
   Uint8Array.from(digits.match(/..?/g)!, (pair) => Number.parseInt(pair, 16));
@@ -58,8 +69,8 @@ const toHex = (bytes: Uint8Array): string =>
 const publicOf = (privateKey: Uint8Array): Uint8Array => publicKeyOf(clampKey(privateKey));
 
 /** Applies `change`, which keeps the length, to a text and to the texts that it has in base64. */
-function alsoInBase64(text: string, change: (text: string) => string): string {
-  const inside = text.replace(BASE64_TEXT, (run) => {
+function alsoInBase64(text: string, change: (text: string) => string, runs = BASE64_TEXT): string {
+  const inside = text.replace(runs, (run) => {
     const decoded = utf8Decode(fromBase64(run.replace(/\s/g, "")) ?? new Uint8Array());
     const changed = /^[\t\r\n -~]+$/.test(decoded) ? change(decoded) : decoded;
     if (changed === decoded) return run;
@@ -68,6 +79,12 @@ function alsoInBase64(text: string, change: (text: string) => string): string {
     return run.replace(/\S/g, () => digits[at++]);
   });
   return change(inside);
+}
+
+/** Returns a key in hexadecimal, in base64, and as text if it is printable. */
+function spellingsOf(key: Uint8Array): string[] {
+  const isText = key.every((byte) => byte >= 0x20 && byte < 0x7f);
+  return [toHex(key), toBase64(key).replace(/=+$/, ""), ...(isText ? [utf8Decode(key)] : [])];
 }
 
 function keysIn(text: string, pattern: RegExp): Uint8Array[] {
@@ -85,16 +102,26 @@ export class LabSecrets {
   private readonly ofLabText: readonly (readonly [string, string])[];
   /** The replaced WireGuard keys, by their text. */
   private readonly wireguardKeys = new Map<string, Uint8Array>();
+  /** The keys that are known to be secret, wherever they stand. */
+  private readonly given: readonly Uint8Array[];
   private readonly shownStarts: readonly string[];
   private readonly showsChecksum: boolean;
   private usesWireguard = false;
   private usesIpsec = false;
 
   /** A key stays if the expected output in `labText` depends on its characters. Captures still do not get it. */
-  constructor(labText = "") {
+  constructor(labText = "", given: readonly Uint8Array[] = []) {
+    this.given = given;
     this.labText = labText;
     this.showsChecksum = KEY_CHECKSUM.test(labText);
     this.shownStarts = labText.match(KEY_START) ?? [];
+    this.substitutes.mustStay = (key) =>
+      this.showsChecksum ||
+      spellingsOf(key).some((text) => this.shownStarts.some((start) => text.startsWith(start)));
+    this.substitutes.hidesHooks = !labText.includes("[#]");
+    for (const key of this.showsChecksum ? [] : given)
+      if (key.length === KEY_LEN) this.addWireguardKey(key);
+      else this.substitutes.cover(key);
     this.replacedLabText = this.replace(labText);
     this.ofLabText = [...this.written];
   }
@@ -103,7 +130,24 @@ export class LabSecrets {
   replace(text: string): string {
     // A NUL byte marks a binary file.
     if (text.includes("\0") || this.showsChecksum) return text;
-    return alsoInBase64(text, (part) => this.withoutKeys(part));
+    const rest = alsoInBase64(text, (part) => this.withoutKeys(part));
+    if (this.given.length === 0) return rest;
+    return alsoInBase64(rest, (part) => this.withoutGivenKeys(part), SHORT_BASE64_TEXT);
+  }
+
+  private withoutGivenKeys(text: string): string {
+    let rest = text;
+    for (const key of this.given) {
+      const shown = spellingsOf(this.substitutes.shown(key));
+      for (const [i, spelling] of spellingsOf(key).entries()) {
+        if (spelling === shown[i]) continue;
+        const pattern = new RegExp([...spelling].map(escapeRegex).join(GAP), i === 0 ? "gi" : "g");
+        rest = rest.replace(pattern, (word: string, ...gaps: string[]) =>
+          this.note(word, [...shown[i]].map((one, at) => (at === 0 ? one : gaps[at - 1] + one)).join("")),
+        );
+      }
+    }
+    return rest;
   }
 
   private withoutKeys(text: string): string {
@@ -123,14 +167,17 @@ export class LabSecrets {
 
   /** Puts back the keys of the lab file, in a text that will replace it. */
   restore(text: string): string {
-    return alsoInBase64(text, (part) =>
-      this.ofLabText.reduce((rest, [substitute, key]) => rest.replaceAll(substitute, () => key), part),
+    return alsoInBase64(
+      text,
+      (part) =>
+        this.ofLabText.reduce((rest, [substitute, key]) => rest.replaceAll(substitute, () => key), part),
+      SHORT_BASE64_TEXT,
     );
   }
 
   /** Returns all texts of a lab in a form that works without the originals: public keys match the substitutes. */
-  static standalone(texts: readonly string[]): string[] {
-    const secrets = new LabSecrets();
+  static standalone(texts: readonly string[], given: readonly Uint8Array[]): string[] {
+    const secrets = new LabSecrets("", given);
     secrets.replace(texts.filter((text) => !text.includes("\0")).join("\n"));
     const replaced = texts.map((text) => secrets.replace(text));
     const { substitutes } = secrets;
@@ -148,10 +195,9 @@ export class LabSecrets {
   private withoutWireguardKeys(text: string): string {
     const { substitutes } = this;
     for (const key of keysIn(text, SECRET_SETTING)) this.addWireguardKey(key);
-    const rest = text.replace(
-      SECRET_SETTING,
-      (_, start: string, key: string) => start + this.damagedKey(key),
-    );
+    const rest = text
+      .replace(SPACED_SETTING, (_, start: string, key: string) => start + this.spacedKey(key))
+      .replace(SECRET_SETTING, (_, start: string, key: string) => start + this.damagedKey(key));
     if (this.usesWireguard) {
       for (const key of keysIn(text, PUBLIC_KEY)) substitutes.shown(key);
       // A key without a known role counts as secret. If it is a public key, `wg` still finds the original.
@@ -178,6 +224,20 @@ export class LabSecrets {
     substitutes.set(key, substitute);
     substitutes.shown(publicOf(key));
     this.wireguardKeys.set(text, key);
+  }
+
+  /** Replaces a key with white space, which stays in its places. */
+  private spacedKey(word: string): string {
+    const digits = word.replace(/\s/g, "");
+    if (digits === word) return word;
+    const key = decodeKey(digits);
+    if (key !== null) this.addWireguardKey(key);
+    const shown = key === null ? this.damagedKey(digits) : keyText(this.substitutes.shown(key));
+    let at = 0;
+    return this.note(
+      word,
+      word.replace(/\S/g, () => shown[at++]),
+    );
   }
 
   /** An invalid key reveals most of a valid one. Its substitute keeps the length and the end, and so is invalid too. */

@@ -12,6 +12,8 @@ import type { Draft } from "./read.ts";
 import { traefikLabels } from "./routes.ts";
 
 const FILE = "assumed.yml";
+/** Moves the ports 80 and 443 to 8080 and 8443. */
+const PORT_STEP = 8000;
 
 /** Defines the middlewares that the routers expect from Traefik, and returns them. */
 function addMiddlewares(dynamic: Dynamic, provider: string, doubts: Draft["doubts"]): Record<string, object> {
@@ -55,6 +57,20 @@ function entryPorts(dynamic: Dynamic): Map<string, number> {
   return entries;
 }
 
+/** Publishes each port under its own number, unless the stack uses that one. */
+function publishedPorts(
+  services: readonly Service[],
+  targets: readonly number[],
+): { port: number; target: number }[] {
+  const taken = new Set(services.flatMap(({ ports }) => ports.map(({ publishedPort }) => publishedPort)));
+  return targets.map((target) => {
+    let port = target;
+    while (taken.has(port)) port += PORT_STEP;
+    taken.add(port);
+    return { port, target };
+  });
+}
+
 const needsVersion2 = ([key, value]: readonly [string, string]): boolean =>
   value.includes("@docker") || (/routers\..*\.rule$/i.test(key) && isV2Rule(value));
 
@@ -87,11 +103,15 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
       ...(port === 443 ? [`--entrypoints.${entry}.http.tls`] : []),
     ]),
   ];
+  const published = publishedPorts(stack.services, [...entries.values()]);
+  const moves = published
+    .filter(({ port, target }) => port !== target)
+    .map(({ port, target }) => ` The stack publishes port ${target} itself, so Traefik gets ${port}.`);
   const options = [
     "--constraint=node.role==manager",
     "--mount=type=bind,src=/var/run/docker.sock,dst=/var/run/docker.sock",
     ...networks.map((network) => `--network=${network}`),
-    ...[...entries.values()].map((port) => `--publish=published=${port},target=${port},mode=ingress`),
+    ...published.map(({ port, target }) => `--publish=published=${port},target=${target},mode=ingress`),
   ];
   const middlewares = addMiddlewares(dynamic, provider, doubts);
   if (Object.keys(middlewares).length > 0) {
@@ -103,10 +123,10 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
     (word) => sh` \\\n    ${word}`,
   );
   setup.push({
-    text: "The labels expect a separate Traefik, which is assumed to be as follows. With mode=host, it would see the client's address.",
+    text: `The labels expect a separate Traefik, which is assumed to be as follows. With mode=host, it would see the client's address.${moves.join("")}`,
     steps: [{ machine: nodes[0], command: `docker service create -d --name traefik${lines.join("")}` }],
   });
-  const ports = [...entries.values()].flatMap((port) => portsOf(`${port}:${port}`));
+  const ports = published.flatMap(({ port, target }) => portsOf(`${port}:${target}`));
   return {
     name: "traefik",
     keys: { command },

@@ -47,6 +47,7 @@ export function xfrmState(argv: readonly string[], options: IpOptions, context: 
   const [command = "list", ...rest] = argv;
   const { ns } = context;
   const reader = new InetReader(rest, ns, options.family);
+  receiveKeys(rest, context);
   if (isCommand(command, "add")) xfrmStateAdd(ns, parseState(reader, context));
   else if (isCommand(command, "update")) xfrmStateUpdate(ns, parseState(reader, context));
   else if (isCommand(command, "delete")) xfrmStateDel(ns, parseId(reader));
@@ -63,6 +64,13 @@ export function xfrmState(argv: readonly string[], options: IpOptions, context: 
   else if (isCommand(command, "allocspi", "help")) throw new NotModelledError(`ip xfrm state ${command}`);
   else throw new UsageError(`Command "${command}" is unknown, try "ip xfrm state help".`, 255);
   return ipOutput("");
+}
+
+/** Records the keys before parsing, because those of a command that fails are secret too. */
+function receiveKeys(args: readonly string[], { ns }: ToolContext): void {
+  for (const [i, text] of args.entries())
+    if (args[i - 2] === "aead" || ALGO_TYPES.includes(args[i - 2]))
+      ns.kernel.sim.keys.receive(/^0x[\da-f]+$/i.test(text) ? keyOf(text) : ascii(text));
 }
 
 /** Formats `ip xfrm state count`. With -s, it reports the initial and maximum size of the hash table. */
@@ -167,9 +175,12 @@ function parseLimit(limits: XfrmLimits, reader: InetReader): XfrmLimits {
  */
 function parseAead(partial: PartialState, reader: InetReader): void {
   partial.algorithm = reader.next();
-  const text = reader.next();
-  partial.key = text.startsWith("0x") && text.length > 2 ? hexKey(text) : ascii(text);
+  partial.key = keyOf(reader.next());
   partial.icvBits = parseNumberArg(reader.next(), "ALGO-ICV-LEN value is invalid");
+}
+
+function keyOf(text: string): Uint8Array {
+  return text.startsWith("0x") && text.length > 2 ? hexKey(text) : ascii(text);
 }
 
 function hexKey(text: string): Uint8Array {

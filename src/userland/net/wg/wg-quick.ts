@@ -41,6 +41,18 @@ class FailedCommand extends Error {
 const familyOf = (address: string): IpFamily => (address.includes(":") ? 6 : 4);
 const NFT_FAMILIES = { 4: "ip", 6: "ip6" };
 
+/** The commands of a hook that configure the network, and take no credentials. */
+const NETWORK_COMMAND =
+  /^\s*(?:(?:\S*\/)?(?:ip|ip6?tables(?:-\w+)?|ipset|nft|sysctl|tc|ufw|wg|ping|sleep|true|false)(?:\s|$)|echo \d+ *>|$)/;
+
+/** Ends a hook after the first word of any other command. */
+function withoutCredentials(hook: string): string {
+  const other = [...hook.matchAll(/(?:[<>]&|[^;&|])+/g)].find(([command]) => !NETWORK_COMMAND.test(command));
+  if (other === undefined) return hook;
+  const start = hook.slice(0, other.index) + /^\s*[\w./-]*/.exec(other[0])![0];
+  return start === hook ? hook : `${start} ...`;
+}
+
 const die = (text: string): UsageError => new UsageError(`wg-quick: ${text}`, 1);
 
 function readSettings(token: string, { files }: ToolContext): Settings {
@@ -153,7 +165,8 @@ class Tunnel {
   private *hooks(key: string): Coroutine<void> {
     for (const value of this.settings.of(key)) {
       const command = value.replaceAll("%i", this.settings.name);
-      this.log(`[#] ${command}\n`);
+      const { hidesHooks } = this.context.ns.kernel.sim.keys.substitutes;
+      this.log(`[#] ${hidesHooks ? withoutCredentials(command) : command}\n`);
       const { status } = yield* this.context.exec(["bash", "-c", command], this.context.ns);
       if (status !== 0) throw new FailedCommand(status);
     }

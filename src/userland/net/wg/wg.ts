@@ -3,6 +3,7 @@
 import { type WgChange, wgGet, wgSet } from "../../../engine/ctl/wireguard.ts";
 import { type WgDevice, wgOf } from "../../../engine/drivers/wireguard/device.ts";
 import { clampKey, KEY_LEN, publicKeyOf } from "../../../engine/drivers/wireguard/noise.ts";
+import type { KeyRing } from "../../../engine/sim/key-ring.ts";
 import { sockOf } from "../../../engine/socket/sock.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SysError, strerror, UsageError } from "../../../util/errors.ts";
@@ -66,17 +67,24 @@ function showconf([name, ...more]: readonly string[], context: ToolContext): Too
   return output(configText(deviceNamed(name, context, "access")));
 }
 
+/** A device shows its private key clamped, so that form needs a substitute too. */
+function receivePrivateKey(ring: KeyRing, shown: Uint8Array): Uint8Array {
+  const key = ring.receive(shown);
+  if (ring.hasReceived(key)) ring.substitutes.cover(clampKey(key));
+  return key;
+}
+
 /** The lab's text has substitutes, and a device needs the keys that they stand for. */
 function withOriginalKeys(change: WgChange, { ns }: ToolContext): WgChange {
-  const { substitutes } = ns.kernel.sim.keys;
+  const ring = ns.kernel.sim.keys;
   return {
     ...change,
     hasGivenKeys: true,
-    privateKey: change.privateKey && substitutes.original(change.privateKey),
+    privateKey: change.privateKey && receivePrivateKey(ring, change.privateKey),
     peers: change.peers?.map((peer) => ({
       ...peer,
-      publicKey: substitutes.original(peer.publicKey),
-      presharedKey: peer.presharedKey && substitutes.original(peer.presharedKey),
+      publicKey: ring.substitutes.original(peer.publicKey),
+      presharedKey: peer.presharedKey && ring.receive(peer.presharedKey),
     })),
   };
 }
@@ -132,7 +140,7 @@ function pubkey(argv: readonly string[], { stdin, ns }: ToolContext): ToolOutput
   if (key === null) throw usage("wg: Key is not the correct length or format");
   if (stdin.slice(44).trim() !== "") throw usage(`wg: Trailing characters found after key`);
   const ring = ns.kernel.sim.keys;
-  const privateKey = clampKey(ring.substitutes.original(key));
+  const privateKey = clampKey(receivePrivateKey(ring, key));
   const publicKey = publicKeyOf(privateKey);
   if (ring.isGenerated(privateKey)) ring.addGenerated(publicKey);
   return output(`${keyText(ring.substitutes.shown(publicKey))}\n`);

@@ -1,0 +1,59 @@
+/**
+ * Finds the keys that reach `wg` and `ip xfrm` through scripts and variables, where no pattern recognises them. A trial
+ * run shows which keys the commands receive, and the lab is then loaded with substitutes for those too.
+ */
+import type { FileReader } from "../../host/fs/machine-files.ts";
+import { ScenarioError, SysError } from "../../util/errors.ts";
+import { LabFileRun, type LoadedLabFile, loadLabFile } from "./run.ts";
+
+const TAKES_KEYS = /\bxfrm\b|\bwg(?:-quick)? +(?:set|addconf|syncconf|pubkey|up)/;
+/** An algorithm of IPsec whose key is not written after it. */
+const INDIRECT_KEY = /\b(?:aead|enc|auth)\b(?:\\\r?\n|.)*[$`]/;
+const SCRIPT_NAME =
+  /(?<=(?:^|[\s;&|(])(?:(?:ba)?sh|source|\.)(?: +-\w+)* +(?:< *)?)[\w.][\w./-]*|(?<=(?:^|[\n;&|(]) *(?:\w+=\S* +)*)\.\/[\w./-]+|(?<![\w./-])[\w.][\w./-]*\.sh\b/g;
+/** The name of a function, or of a file that a command writes. A later command can run either. */
+const DEFINED_NAME = /(?<=> *(?:[\w./-]*\/)?)(?!dev\b|null\b)\w+|\w+(?= *\(\) *\{)|(?<=\bfunction )\w+/g;
+
+/** Returns a command and the scripts that it names, directly or through other scripts. */
+function withScripts(command: string, read: FileReader): string[] {
+  const texts = new Set([command]);
+  for (const text of texts)
+    for (const name of text.match(SCRIPT_NAME) ?? [])
+      try {
+        texts.add(read(name.replace(/^\.\//, "")) ?? "");
+      } catch (error) {
+        if (!(error instanceof SysError)) throw error;
+      }
+  return [...texts];
+}
+
+/** Returns the number of commands after which a trial run has seen every key that is passed indirectly. */
+function trialLength({ labFile: { commands, files }, readAdjacent }: LoadedLabFile): number {
+  const defined = new Set<string>();
+  const passesKeys = commands.map(({ text }) => {
+    const [, ...scripts] = withScripts(text, (name) => files.get(name) ?? readAdjacent(name));
+    const passes =
+      scripts.some((script) => TAKES_KEYS.test(script)) || (TAKES_KEYS.test(text) && INDIRECT_KEY.test(text));
+    if (passes) for (const name of [text, ...scripts].join("\n").match(DEFINED_NAME) ?? []) defined.add(name);
+    return passes || text.split(/\W+/).some((word) => defined.has(word));
+  });
+  return passesKeys.lastIndexOf(true) + 1;
+}
+
+/** As {@link loadLabFile}, for a lab whose commands and output others may see. */
+export function loadWithGivenKeys(...args: Parameters<typeof loadLabFile>): LoadedLabFile {
+  const loaded = loadLabFile(...args);
+  const length = trialLength(loaded);
+  if (length === 0) return loaded;
+  let given: readonly Uint8Array[] = [];
+  try {
+    const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+    given = run.live.lab.sim.keys.given;
+    while (run.results.length < length && !run.isFinished) run.runNext();
+  } catch (error) {
+    // The real run reports the error at its place.
+    if (!(error instanceof ScenarioError)) throw error;
+  }
+  const [file, text, seed, readFile, readAdjacent, overrides] = args;
+  return loadLabFile(file, text, seed, readFile, readAdjacent, overrides, given);
+}
