@@ -4,8 +4,9 @@ import { namesClient, ranClient } from "../../lab/diagnosis/command-line.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { type Diagnosis, Observation } from "../../lab/diagnosis/observation.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
+import { loadWithGivenKeys } from "../../lab/file/given-keys.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
-import { LabFileRun, loadLabFile } from "../../lab/file/run.ts";
+import { LabFileRun } from "../../lab/file/run.ts";
 import { boundedCapture } from "../../lab/live/bounded-capture.ts";
 import { NotModelledError, ScenarioError, SysError, UsageError } from "../../util/errors.ts";
 import { endedCommand, MAX_REPLAYED, replayFaults } from "../explain/replay.ts";
@@ -125,7 +126,7 @@ export function runJob({ file, source, files, parameters, seed }: SweepJob): Job
   let notes: readonly string[] = [];
   let outcome: Outcome;
   try {
-    const loaded = loadLabFile(file, source, seed, read, read, parameters);
+    const loaded = loadWithGivenKeys(file, source, seed, read, read, parameters);
     const run = new LabFileRun(loaded, { traces: false, recordRun: false });
     outcome = runCommands(run);
     notes = run.live.lab.notes.lines;
