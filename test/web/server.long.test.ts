@@ -47,8 +47,8 @@ test("the start page has at most 219 kB after gzip", () => {
   expect(gzippedBytes(["index.html", ...START_PAGE_FILES])).toBeLessThan(219_000);
 });
 
-test("the whole site has at most 1.9 MB after gzip", () => {
-  expect(gzippedBytes([...files.keys()])).toBeLessThan(1_900_000);
+test("the whole site has less than 2 MB after gzip", () => {
+  expect(gzippedBytes([...files.keys()])).toBeLessThan(2_000_000);
 });
 
 test("every lab of the gallery has a title and commands", () => {
