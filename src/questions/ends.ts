@@ -42,7 +42,7 @@ export interface Endpoints {
   readonly target: Target;
 }
 
-/** What a name stands for. There is no address only if `fault` says why the name server cannot be reached. */
+/** What a name stands for. There is no address only if `fault` says why the lookup fails. */
 export interface Resolution {
   readonly targets: readonly Target[];
   readonly fault: Fault | null;
@@ -184,6 +184,16 @@ function usableTargets(lab: Lab, from: NetNs, name: string, all: readonly Target
   return families[1 - refused];
 }
 
+/** A service without a ready task can lose its name. That is a failure, and no misspelling. */
+function isLostService(lab: Lab, from: NetNs, host: string): boolean {
+  const [label] = host.split(".");
+  const services = lab.orchestrators.all.flatMap((one) => one.services());
+  const hasNameServer = resolverOf(lab, lab.machine(from.kernel.name), from).nameservers.length > 0;
+  return (
+    hasNameServer && services.some(({ name }) => name.split(".")[0] === label || name.endsWith(`_${label}`))
+  );
+}
+
 function lookupFault(live: LiveLab, from: NetNs, name: string): Fault | null {
   const [machine, netns, text] = [from.kernel.name, from.name, `getent hosts -- ${name}`];
   const { faults } = diagnoseCommand(live.lab, () => {
@@ -202,7 +212,7 @@ export function resolve(live: LiveLab, from: NetNs, { text, host, port, protocol
   const found = lookUp(lab, from, host);
   const isUnanswered = !Array.isArray(found) && found.failed?.error != null;
   const fault =
-    (isUnanswered ? lookupFault(live, from, host) : null) ??
+    (isUnanswered || isLostService(lab, from, host) ? lookupFault(live, from, host) : null) ??
     failEndpoint(
       `--to ${text}: ${namespaceName(from)} cannot resolve ${host}; use an address, a machine, or a sender on the service's network`,
     );

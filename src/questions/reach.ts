@@ -142,10 +142,9 @@ export const REACH: Question<typeof REACH_OPTIONS, ReachResult> = {
     const { query, server, fault } = queryOf([live], options, client);
     if (server === null) return findingsOf(reach(live.lab, query));
     if (fault !== null) return findingsOf(unresolved(query.from, server, fault));
-    const asserts = (options.open ?? options.onlyOpen) !== undefined;
-    return findingsOf(
-      reach(live.lab, asserts ? query : { ...query, open: `${server.port}/${server.protocol}` }),
-    );
+    if ((options.open ?? options.onlyOpen) !== undefined) return findingsOf(reach(live.lab, query));
+    const isFinal = !live.lab.orchestrators.all.some((one) => one.isStarting?.());
+    return findingsOf(reach(live.lab, { ...query, open: `${server.port}/${server.protocol}` }, isFinal));
   },
 
   print: (answer, output, { all }, { live }) => output.out(reachText(answer, { all, labs: [live.lab] })),

@@ -264,6 +264,7 @@ describe("a name with two addresses, given to --to without --from", () => {
     "check",
     "reach",
     "explain",
+    "load --duration 1s",
     "bench --set seed=1,2 --jobs 1",
   ])("%s fails if one is dead", async (line) => {
     const [name, ...flags] = line.split(" ");

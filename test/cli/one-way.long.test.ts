@@ -67,6 +67,24 @@ test("load is undecided about a server of --to that does not speak HTTP", async 
   expect(text).toContain("assumes");
 });
 
+test("load, like curl, tries the next address of a name if the first refuses", async () => {
+  const path = lab(MESH, "client$ printf '10.1.0.9 web\\n10.1.0.1 web\\n' >/etc/hosts");
+  const args = ["http://web:8080/", "--duration", "1s", "--max-failed", "0"];
+  expect(await meshwire("load", path, ...args)).toMatchObject({ status: 0 });
+});
+
+test.each(
+  QUESTIONS,
+)("%s fails for a service that never gets healthy, by address and by name", async (name) => {
+  const sick = "docker service create -d --health-cmd false --health-interval 2s --network app";
+  const path = lab(
+    "n1$ docker network create -d overlay --attachable app; docker run -d --name c --network app nicolaka/netshoot sleep 1d",
+    `n1$ ${sick} --name a -p 8080:80 whoami; ${sick} --name b --endpoint-mode dnsrr whoami`,
+  );
+  expect(await meshwire(name, path, "--to", "10.1.0.1:8080")).toMatchObject({ status: 1 });
+  expect(await meshwire(name, path, "--from", "n1/c", "--to", "b:80")).toMatchObject({ status: 1 });
+});
+
 test("load measures an update that the lab file has started", async () => {
   const updating = lab(MESH, "n1$ docker service update -d --force web");
   const args = ["--to", "10.1.0.1:8080", "--duration", "20s", "--max-failed", "0"];

@@ -115,7 +115,8 @@ const hasCoincidence = ({ outages, events }: LoadRun): boolean =>
       ),
   );
 
-function notesOf(outputs: readonly JobOutput[], { keepAlive, at = [], eachFailure }: LoadFlags): Set<string> {
+function notesOf(outputs: readonly JobOutput[], flags: LoadFlags): Set<string> {
+  const { keepAlive, at = [], eachFailure, maxOutage, maxFailed } = flags;
   const notes = new Set(outputs.flatMap((output) => output.notes));
   if (keepAlive && outputs.every(({ run }) => run.connections === run.sent))
     notes.add("--keep-alive had no effect: no connection stayed open until the next request");
@@ -123,6 +124,9 @@ function notesOf(outputs: readonly JobOutput[], { keepAlive, at = [], eachFailur
     notes.add(
       "--keep-alive models one client that stays on a working connection; also run without it, because new connections may fail for longer",
     );
+  const isSteady = !eachFailure && at.length === 0 && (maxOutage ?? maxFailed) === undefined;
+  if (isSteady && outputs.some(({ run }) => run.ok && run.failed > 0))
+    notes.add("requests failed without any command; add --max-failed 0 to make that a failure");
   if (outputs.some(({ run }) => hasCoincidence(run)))
     notes.add(
       "a failed request started just as a container exited; move the command by 30ms to see whether that is a coincidence",
@@ -186,9 +190,9 @@ export async function loadFiles(
   const { verdict } = common;
   for (const note of common.notes) printNote(note, terminal);
   printReport(report, terminal);
-  if (verdict === "false") printViolations(runs, terminal);
-  else if (verdict === "true" && (flags.maxOutage ?? flags.maxFailed) !== undefined)
-    printSuccess(runs, terminal);
+  const hasAssertion = (flags.maxOutage ?? flags.maxFailed) !== undefined;
+  if (verdict === "false") printViolations(runs, hasAssertion, terminal);
+  else if (verdict === "true" && hasAssertion) printSuccess(runs, terminal);
   terminal.err(
     formatDoubts(
       judge(

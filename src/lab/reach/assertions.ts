@@ -10,7 +10,7 @@ import { causesOf, forwardedAway, missedTargets, rowDoubts } from "./doubts.ts";
 import { conditionText, coverageDoubts, coverageOf } from "./hosts/coverage.ts";
 import { shared } from "./hosts/host-scope.ts";
 import { ipv6Doubts, ipv6Rows } from "./hosts/ipv6.ts";
-import { type Cause, type Facts, NO_TASK } from "./listeners.ts";
+import { type Cause, type Facts, NO_TASK, NOT_STARTED } from "./listeners.ts";
 import { PROTOCOLS, parseServices, publicAddresses, type Scope, uplinkAddresses } from "./query.ts";
 import { DESTINATION, intersect, PORT, portTexts, type Ranges, rangesOf, subtract } from "./ranges.ts";
 import { mergeRows, type Row } from "./rows.ts";
@@ -31,10 +31,12 @@ const restricted = (row: Row<Facts>, ports: Ranges, destinations: Ranges): Row<F
     ? []
     : [{ ...row, box: row.box.with(PORT, ports).with(DESTINATION, destinations) }];
 
-function doubtsOf({ facts }: Row<Facts>, mustBeOpen: boolean): Cause[] {
+function doubtsOf({ facts }: Row<Facts>, mustBeOpen: boolean, isFinal = false): Cause[] {
   const { harmless = [] } = facts;
   // A port that admits a client's first connections is open.
-  const ignored = mustBeOpen ? [NO_TASK, ...harmless.filter((name) => name === "connlimit")] : harmless;
+  const ignored = mustBeOpen
+    ? [NO_TASK, ...(isFinal ? [NOT_STARTED] : []), ...harmless.filter((name) => name === "connlimit")]
+    : harmless;
   return causesOf(facts).filter(({ name }) => !ignored.includes(name));
 }
 
@@ -53,7 +55,7 @@ function lines(
   return [...new Set(texts)];
 }
 
-function failureOf(lab: Lab, row: Row<Facts>, mustBeOpen: boolean): string | null {
+function failureOf(lab: Lab, row: Row<Facts>, mustBeOpen: boolean, isFinal = false): string | null {
   const reserved = row.facts.outcomes.find(
     (one) =>
       mustBeOpen &&
@@ -67,7 +69,7 @@ function failureOf(lab: Lab, row: Row<Facts>, mustBeOpen: boolean): string | nul
     mustBeOpen ? !isOpen(outcome) : reachesSocket(outcome),
   );
   // A port that reaches a socket is exposed, whatever is unknown about the listeners.
-  const excuses = doubtsOf(row, mustBeOpen).filter(
+  const excuses = doubtsOf(row, mustBeOpen, isFinal).filter(
     (cause) => mustBeOpen || cause.mayBeLocal === true || !row.facts.causes?.includes(cause),
   );
   if (wrong.length === 0 || excuses.length > 0) return null;
@@ -107,7 +109,7 @@ function requiredParts(
 }
 
 /** Parses the assertions, and returns the function that checks them, or null if there are none. */
-export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Check | null {
+export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions, isFinal: boolean): Check | null {
   const { onlyOpen, open } = options;
   if (onlyOpen === undefined && open === undefined) return null;
   const allowed = parseServices(onlyOpen ?? "any", "--only-open");
@@ -138,7 +140,7 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Che
           (row) => failureOf(lab, row, false),
           coverageOf(scope, options).coverage,
         ),
-        ...lines("--open", listed, (row) => failureOf(lab, row, true)),
+        ...lines("--open", listed, (row) => failureOf(lab, row, true, isFinal)),
       ],
       doubts: [
         ...lab.doubts(listed.length === 0 ? "closed" : "delivered", NO_TRAFFIC),
@@ -147,7 +149,7 @@ export function assertionsOf(lab: Lab, scope: Scope, options: ReachOptions): Che
           "--only-open: ",
         ),
         ...rowDoubts(
-          listed.map((row) => ({ ...row, facts: doubtsOf(row, true) })),
+          listed.map((row) => ({ ...row, facts: doubtsOf(row, true, isFinal) })),
           "--open: ",
         ),
         ...(hosts === null ? missedTargets(lab, options, others) : coverageDoubts(hosts, options)),

@@ -16,10 +16,13 @@ import { scopeOf } from "./scope.ts";
 import type { ReachOptions, ReachResult } from "./types.ts";
 import { reachesSocket } from "./wording.ts";
 
-/** Examines a running lab, and leaves it as it was. Throws UsageError for a bad option. */
-export function reach(lab: Lab, options: ReachOptions): ReachResult {
+/**
+ * Examines a running lab, and leaves it as it was. With `isFinal`, a task that has not started never will, so `open`
+ * fails for its port. Throws UsageError for a bad option.
+ */
+export function reach(lab: Lab, options: ReachOptions, isFinal = false): ReachResult {
   const scope = scopeOf(options, [lab]);
-  const check = assertionsOf(lab, scope, options);
+  const check = assertionsOf(lab, scope, options, isFinal);
   const exploration = search(lab, scope, options);
   const rows = mergeRows(markListeners(lab, exploration.classes));
   const { failed = [], doubts: found = [] } = check?.(rows) ?? {};

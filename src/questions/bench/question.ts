@@ -2,15 +2,18 @@
 
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
+import { isOpen } from "../../lab/reach/wording.ts";
 import { aBoolean } from "../../util/arguments.ts";
 import {
   clientNs,
   type Endpoints,
   FROM,
   namespaceName,
+  outcomesOf,
   parseDestination,
   type Resolution,
   resolve,
+  type Target,
   targetText,
   toOption,
 } from "../ends.ts";
@@ -34,14 +37,22 @@ export interface Measured extends Pick<BenchFigures, "from" | "to" | "address"> 
   readonly faults: readonly Fault[];
 }
 
-/** Returns the ends of a benchmark. It measures the first address of `to`. Throws EndpointError. */
+/** Returns the ends of a benchmark. It measures the first address, which works if any does. Throws EndpointError. */
 export function benchEnds(
   live: LiveLab,
   options: Values<typeof OPTIONS>,
 ): Resolution & Pick<Endpoints, "from"> & { to: string } {
   const from = clientNs(live.lab, options.from);
   const to = options.to ?? parseDestination(defaultTarget(live.lab, from));
-  return { from, to: to.text, ...resolve(live, from, to) };
+  const { targets, fault } = resolve(live, from, to);
+  const works = (target: Target): boolean => outcomesOf({ lab: live.lab, from, target }).some(isOpen);
+  const first = targets.length > 1 ? targets.find(works) : undefined;
+  return {
+    from,
+    to: to.text,
+    fault,
+    targets: first ? [first, ...targets.filter((one) => one !== first)] : targets,
+  };
 }
 
 export const BENCH: Question<typeof OPTIONS & { isPaced: Option<boolean> }, Measured> = {

@@ -2,7 +2,7 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { WaitQueue } from "../../engine/sim/wait-queue.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
-import type { IpAddr } from "../../engine/wire/ip-address.ts";
+import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import { asciiBytes } from "../../host/ascii.ts";
 import { getAddrInfo, ResolveError } from "../../host/dns/resolver.ts";
 import { DEFAULT_PORTS, formatHead, isPersistent, responseFraming } from "../../host/http/http-message.ts";
@@ -10,7 +10,7 @@ import { MessageReader } from "../../host/http/message-reader.ts";
 import { LOAD_HEADER } from "../../host/observer.ts";
 import { type Coroutine, type Process, waitFor } from "../../host/process.ts";
 import { closeSocket, hasPeerClosed, readableTcp, sendTcp } from "../../host/socket.ts";
-import { connectStream } from "../../host/tls/client.ts";
+import { connectStream, type StreamOptions } from "../../host/tls/client.ts";
 import { TlsError } from "../../host/tls/session.ts";
 import { localPortCount, localPortsKey, type Pool, TIME_WAIT_SEC } from "../../lab/capacity/pools.ts";
 import type { Cause } from "../../lab/diagnosis/types.ts";
@@ -155,7 +155,7 @@ export class Client {
       (yield* getAddrInfo(process, name, process.ns.ipv6 === null ? 4 : 0));
     this.addresses = addresses;
     request.failure = "connect timeout";
-    const sk = yield* connectStream(process, addresses, url.port, {
+    const sk = yield* connectInTurn(process, addresses, url.port, {
       noDelay: true,
       usesPins: false,
       onSent: (sport) => {
@@ -202,6 +202,23 @@ export class Client {
       const index = connection.request === null ? this.idle.indexOf(connection) : -1;
       if (index >= 0) this.idle.splice(index, 1);
     }
+  }
+}
+
+/** Like curl, it tries the next address of a name if one refuses. */
+function* connectInTurn(
+  process: Process,
+  addresses: readonly IpAddr[],
+  port: number,
+  options: StreamOptions,
+): Coroutine<TcpSock> {
+  try {
+    return yield* connectStream(process, addresses, port, options);
+  } catch (error) {
+    const tried = [false, true].map((isSix) => addresses.find((addr) => isIp6(addr) === isSix));
+    const rest = addresses.filter((addr) => !tried.includes(addr));
+    if (!(error instanceof SysError) || error instanceof TlsError || rest.length === 0) throw error;
+    return yield* connectInTurn(process, rest, port, options);
   }
 }
 

@@ -1,26 +1,31 @@
 /** `load`: sends HTTP requests at a fixed rate while commands run, and judges the outages. */
 
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { senderOf } from "../../lab/sender.ts";
+import { hasRealPrograms } from "../../userland/servers/replaceable.ts";
 import { withClient, withSurroundings } from "../dump-request.ts";
 import { type Destination, lookUp, resolve } from "../ends.ts";
+import { findFaults } from "../path/check-path.ts";
 import type { Question } from "../question.ts";
 import { runLoad } from "./load.ts";
 import { curlOf, LOAD_OPTIONS, type LoadPlan, planLoad } from "./plan.ts";
 import type { LoadResult } from "./types.ts";
 
-/** Each request looks the name up. If only meshwire knows it as that of a machine, the requests use its address. */
-function withServer(live: LiveLab, plan: LoadPlan, to: Destination): LoadPlan {
-  const from = senderOf(live.lab, `${plan.machine}/${plan.netns}`);
-  const [target] = resolve(live, from, to).targets;
-  if (
-    target === undefined ||
-    !live.lab.machines.has(to.host) ||
-    Array.isArray(lookUp(live.lab, from, to.host))
-  )
-    return plan;
-  return { ...plan, url: { ...plan.url, host: formatIpPort(target.addr, 0).replace(/:0$/, "") } };
+/**
+ * Each request looks the name up, unless only meshwire knows it as that of a machine. A client can avoid a dead
+ * address of a name, so each is probed first.
+ */
+function examineServer(live: LiveLab, plan: LoadPlan, to: Destination): { plan: LoadPlan; faults: Fault[] } {
+  const { lab } = live;
+  const from = senderOf(lab, `${plan.machine}/${plan.netns}`);
+  const { targets } = resolve(live, from, to);
+  // The probes cannot answer in place of a real program.
+  const faults = targets.length > 1 && !hasRealPrograms(lab.sim) ? findFaults(lab, from, targets) : [];
+  if (!lab.machines.has(to.host) || Array.isArray(lookUp(lab, from, to.host))) return { plan, faults };
+  const host = formatIpPort(targets[0].addr, 0).replace(/:0$/, "");
+  return { plan: { ...plan, url: { ...plan.url, host } }, faults };
 }
 
 export const LOAD: Question<typeof LOAD_OPTIONS, LoadResult> = {
@@ -44,11 +49,18 @@ export const LOAD: Question<typeof LOAD_OPTIONS, LoadResult> = {
 
   ask({ live }, options, { progress, nameOf }) {
     const planned = planLoad(live.lab.spec, options, nameOf);
-    const plan = options.to === undefined ? planned : withServer(live, planned, options.to);
+    const { to } = options;
+    const { plan, faults } =
+      to === undefined ? { plan: planned, faults: [] } : examineServer(live, planned, to);
     const result = runLoad(live, plan, (sent) => progress(`request ${sent + 1} of ${plan.requests}`));
+    const dead = faults.filter(({ undecided }) => !undecided && !result.failsFromStart);
+    const violations = [
+      ...result.violations,
+      ...dead.map(({ message }) => `an address of ${to!.host} fails. ${message}`),
+    ];
     return {
-      result: { ...result, notes: [...live.lab.notes.lines] },
-      isRefuted: result.verdict === "false",
+      result: { ...result, ok: result.ok && dead.length === 0, violations, notes: [...live.lab.notes.lines] },
+      isRefuted: violations.length > 0,
       // Without an assertion, the run only lists its doubts.
       doubts: result.ok ? [] : result.doubts,
     };

@@ -134,11 +134,11 @@ export function printReport({ heading, runs, conclusions }: LoadReport, output: 
   output.out(paragraphs.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join("\n")}\n`)).join("\n"));
 }
 
-export function printViolations(runs: readonly LoadRun[], output: Output): void {
+export function printViolations(runs: readonly LoadRun[], hasAssertion: boolean, output: Output): void {
   const all = worstFirst(runs).flatMap((run) =>
     run.violations.map((text) =>
       wrap(
-        `${run.failsFromStart ? "Failed" : "Assertion failed"}${runs.length > 1 ? ` (${runName(run)})` : ""}: ${text}.`,
+        `${hasAssertion && !run.failsFromStart ? "Assertion failed" : "Failed"}${runs.length > 1 ? ` (${runName(run)})` : ""}: ${text}.`,
       ),
     ),
   );
