@@ -26,7 +26,8 @@ export class Exchange {
   /** The first packet from the client, if any was captured. */
   readonly request: Packet | undefined;
   ending: Ending;
-  private readonly reply: Packet | undefined;
+  /** The first packet from the server that is no RST and no error. */
+  readonly reply: Packet | undefined;
   private readonly frames: Frames;
   private readonly routes: Routes;
 

@@ -3,8 +3,9 @@ import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../en
 import { groupBy, indexBy } from "../../util/group-by.ts";
 import type { Clocks } from "./clocks.ts";
 import type { Packet } from "./connections.ts";
-import { dstText, type Frames, REJECTION, srcText } from "./frames.ts";
+import { dstText, type Form, type Frames, REJECTION, srcText } from "./frames.ts";
 import type { Exchange } from "./outcome.ts";
+import { outerHeader, tunnelTranslations } from "./outer.ts";
 import { signalOf } from "./signal.ts";
 import type {
   ConnectionResult,
@@ -77,12 +78,17 @@ export function stopOf(frames: Frames, { isReply, last, missingAt }: Packet): St
   };
 }
 
+/** `group` differs only in its outer headers. */
+function formResult(group: readonly Form[]): FormResult {
+  const [form] = group;
+  const outer = form.tunnel === null ? [] : [...new Set(group)].map(outerHeader);
+  return { src: srcText(form), dst: dstText(form), tunnel: form.tunnel, vni: form.vni, outer };
+}
+
 export function connectionResult(frames: Frames, exchange: Exchange, signs: Signs): ConnectionResult {
-  const { request, packets, ending } = exchange;
+  const { request, reply, packets, ending } = exchange;
   const all = (request?.path ?? []).map((frame) => frames.formOf(frame));
-  const forms = groupBy(all, ({ src, dst, tunnel, vni }) => `${src} ${dst} ${tunnel} ${vni}`).map(
-    ([form]): FormResult => ({ src: srcText(form), dst: dstText(form), tunnel: form.tunnel, vni: form.vni }),
-  );
+  const forms = groupBy(all, ({ src, dst, tunnel, vni }) => `${src} ${dst} ${tunnel} ${vni}`).map(formResult);
   const seen = frames.formOf(packets[0].last);
   const { src, dst } = forms[0] ?? { src: dstText(seen), dst: srcText(seen) };
   const stop = ending.key === null ? null : stopOf(frames, ending.key);
@@ -92,6 +98,9 @@ export function connectionResult(frames: Frames, exchange: Exchange, signs: Sign
     dst,
     outcome: ending.outcome,
     forms,
+    tunnelTranslations: [request, reply].flatMap((packet) =>
+      packet ? tunnelTranslations(frames, packet) : [],
+    ),
     stop,
     signal: signalOf(frames, exchange),
     signs,

@@ -8,6 +8,7 @@ import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import type { Packet } from "./connections.ts";
 import { dstText, type Form, type Frames, REJECTION, srcText } from "./frames.ts";
+import { outerHeader } from "./outer.ts";
 import { PROTOCOL_NAMES } from "./results.ts";
 import { servicePort } from "./routes.ts";
 import type { Stitched } from "./stitch.ts";
@@ -59,24 +60,33 @@ function formText(form: Form): string {
   return `${srcText(form)} > ${dstText(form)}${tunnel}`;
 }
 
+function outerText(form: Form): string {
+  const { src, dst, port } = outerHeader(form);
+  return `outer ${src} > ${dst}${port === null ? "" : ` port ${port}`}`;
+}
+
 /** Shows the headers only where they change, and on a line of their own if they are too long. */
 function hopLines(frames: Frames, { path, first }: Packet): string[] {
-  const rows = path.map((frame, i) => {
+  const rows = path.flatMap((frame, i) => {
     const place = frames.placeOf(frame);
     const isSame = i > 0 && frames.form[frame] === frames.form[path[i - 1]];
-    return [
+    const form = frames.formOf(frame);
+    const row = [
       `  ${frames.fileName(place.file)}:${frames.numberOf(frame)}`,
       `${place.direction ?? ""} ${interfaceText(place)}`.trim(),
       durationText(Math.max(0, frames.timeNs[frame] - frames.timeNs[first])),
-      isSame ? "" : formText(frames.formOf(frame)),
+      isSame ? "" : formText(form),
     ];
+    return isSame || form.tunnel === null ? [row] : [row, ["", "", "", outerText(form)]];
   });
   rows.unshift(["  Frame", "At", "Time", "Packet"]);
   const wide = aligned(rows);
   if (wide.every(({ length }) => length <= COLUMNS)) return wide;
   const narrow = aligned(rows.map((row) => row.slice(0, -1)));
   return narrow.flatMap((line, i) =>
-    i === 0 || rows[i][3] === "" ? line : [line, indented(rows[i][3], "    ")],
+    i === 0 || rows[i][3] === ""
+      ? line
+      : [...(rows[i][0] === "" ? [] : [line]), indented(rows[i][3], "    ")],
   );
 }
 

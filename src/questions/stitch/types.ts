@@ -22,9 +22,29 @@ export interface LinkResult {
   readonly delayNs: { readonly min: number; readonly p50: number; readonly p99: number } | null;
 }
 
+/** The outermost IP header of a tunnelled packet. */
+export interface OuterHeader {
+  readonly src: string;
+  readonly dst: string;
+  /** The destination port of a UDP tunnel. */
+  readonly port: number | null;
+}
+
+/** A change of an outer header, between the sightings in the files `before` and `after`. They can be the same file. */
+export interface TunnelTranslation {
+  readonly reply: boolean;
+  readonly field: keyof OuterHeader;
+  readonly from: string;
+  readonly to: string;
+  readonly before: string;
+  readonly after: string;
+}
+
 export interface FormResult extends Pick<Form, "tunnel" | "vni"> {
   readonly src: string;
   readonly dst: string;
+  /** The distinct outer headers in path order. Empty outside a tunnel. */
+  readonly outer: readonly OuterHeader[];
 }
 
 /** The last sighting of the packet that shows a failure. */
@@ -59,6 +79,8 @@ export interface ConnectionResult {
   readonly dst: string;
   readonly outcome: Outcome;
   readonly forms: readonly FormResult[];
+  /** Those of the first request and of the first reply. */
+  readonly tunnelTranslations: readonly TunnelTranslation[];
   readonly stop: Stop | null;
   readonly signal: Signal | null;
   readonly signs: Signs;

@@ -4,7 +4,8 @@ import { tunnelText } from "../../engine/trace/tunnels.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { durationText } from "../../util/duration-text.ts";
 import { dstText, type Form, type Place, srcText } from "./frames.ts";
-import type { ConnectionResult, Signal, Signs, Stop } from "./types.ts";
+import { isSameTunnel } from "./outer.ts";
+import type { ConnectionResult, Signal, Signs, Stop, TunnelTranslation } from "./types.ts";
 import type { Unfinished } from "./unfinished.ts";
 
 export const connectionText = ({ protocol, src, dst }: ConnectionResult): string =>
@@ -54,6 +55,13 @@ function idleText({ idleNs, survivedNs }: NonNullable<Signs["idle"]>): string {
   return survivedNs < idleNs ? `${survived}. An idle timeout may lie between the two.` : `${survived}.`;
 }
 
+const OUTER_FIELDS = { src: "source", dst: "destination", port: "port" };
+
+function translationText({ reply, field, from, to, before, after }: TunnelTranslation): string {
+  const where = before === after ? `in ${before}` : `between ${before} and ${after}`;
+  return `The tunnel's outer ${OUTER_FIELDS[field]} of the ${reply ? "reply" : "request"} changed from ${from} to ${to} ${where}.`;
+}
+
 function predictionText({ kind, machine, netns, message }: Fate): string {
   const where = netns === "host" ? machine : `${netns} on ${machine}`;
   if (kind === "arrived")
@@ -66,6 +74,7 @@ export function evidenceTexts({
   outcome,
   signal,
   signs: { mtu, idle, remapped, wrongSource },
+  tunnelTranslations,
   prediction,
 }: ConnectionResult): string[] {
   return [
@@ -75,6 +84,7 @@ export function evidenceTexts({
     idle && idleText(idle),
     remapped && `The translated source changed from ${remapped.from} to ${remapped.to}.`,
     wrongSource && `The reply came from ${wrongSource.from}, which the client had not called.`,
+    ...tunnelTranslations.map(translationText),
     prediction && predictionText(prediction),
   ].filter((text) => typeof text === "string");
 }
@@ -104,7 +114,7 @@ export function changesBetween(before: Form, after: Form): Decision[] {
     ...translation("dst", dstText(before), dstText(after)),
     ...translation("src", srcText(before), srcText(after)),
   ];
-  if (before.tunnel !== after.tunnel || before.vni !== after.vni || before.outerDaddr === after.outerSaddr)
+  if (!isSameTunnel(before, after))
     return [...tunnelChange(before, false), ...inner, ...tunnelChange(after, true)];
   if (before.tunnel === null) return inner;
   return [
