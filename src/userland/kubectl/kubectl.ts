@@ -97,27 +97,35 @@ function* patch(invocation: Invocation, words: readonly string[]): Coroutine<str
   return text;
 }
 
-function* label(invocation: Invocation, words: readonly string[]): Coroutine<string> {
+/** `kubectl label` and `kubectl annotate`. */
+function* mark(invocation: Invocation, words: readonly string[]): Coroutine<string> {
   const { line, cluster, errors } = invocation;
+  const [verb] = line.words;
+  const field = verb === "label" ? "labels" : "annotations";
   const added = pairsOf(words.filter((word) => word.includes("=")));
   const removed = words.filter((word) => /^[^=]+-$/.test(word)).map((word) => [word.slice(0, -1), null]);
-  const labels = { ...added, ...Object.fromEntries(removed) };
+  const changes = { ...added, ...Object.fromEntries(removed) };
   const { objects, named } = targetsOf(
     invocation,
     words.filter((word) => !/=|-$/.test(word)),
   );
-  if (Object.keys(labels).length === 0 || (named === 0 && !line.isOn("all") && !line.isOn("selector")))
-    throw new UsageError("error: use kubectl label TYPE NAME KEY=VALUE");
+  if (Object.keys(changes).length === 0 || (named === 0 && !line.isOn("all") && !line.isOn("selector")))
+    throw new UsageError(`error: use kubectl ${verb} TYPE NAME KEY=VALUE`);
   let text = "";
   for (const object of objects) {
-    const taken = Object.entries(object.metadata.labels ?? {}).find(
+    const taken = Object.entries(object.metadata[field] ?? {}).find(
       ([key, value]) => (added[key] ?? value) !== value,
     );
     if (taken !== undefined && !line.isOn("overwrite"))
-      errors.push(`error: '${taken[0]}' already has a value (${taken[1]}), and --overwrite is false`);
+      errors.push(
+        verb === "label"
+          ? `error: '${taken[0]}' already has a value (${taken[1]}), and --overwrite is false`
+          : `error: --overwrite is false but found the following declared annotation(s): '${taken[0]}' already has a value (${taken[1]})`,
+      );
     else {
-      const isChanged = patchObject(cluster, object, { metadata: { labels } });
-      text += `${referenceOf(object)} ${isChanged ? (removed.length > 0 ? "un" : "") : "not "}labeled\n`;
+      const isChanged = patchObject(cluster, object, { metadata: { [field]: changes } });
+      const labeled = `${isChanged ? (removed.length > 0 ? "un" : "") : "not "}labeled`;
+      text += `${referenceOf(object)} ${verb === "label" ? labeled : "annotated"}\n`;
     }
   }
   yield* settle(invocation);
@@ -172,7 +180,8 @@ const VERBS: Readonly<Record<string, Verb>> = {
   create,
   expose,
   run,
-  label,
+  label: mark,
+  annotate: mark,
   logs,
   set,
   rollout,
