@@ -191,3 +191,21 @@ test("a session that has outlived its preshared key proves nothing", () => {
   });
   expect(verdicts).toEqual(["undecided", "true"]);
 });
+
+test("a join through a tunnel announces the tunnel's address", () => {
+  const lab = createLab({
+    source: `---
+segments: { lan: { subnet: 192.168.1.0/24 } }
+machines:
+  m: { lan: 192.168.1.10, docker: true }
+  w: { lan: 192.168.1.11, docker: true }
+tunnels:
+  wg0: { type: wireguard, peers: { m: 10.99.0.1/24, w: 10.99.0.2/24 }, endpoints: { m: "192.168.1.10:51820" } }
+---
+`,
+  });
+  lab.shell("m", "docker swarm init --advertise-addr 10.99.0.1");
+  const token = lab.shell("m", "docker swarm join-token -q worker").stdout.trim();
+  lab.shell("w", `docker swarm join --token ${token} 10.99.0.1:2377`);
+  expect(lab.shell("w", "docker info --format '{{.Swarm.NodeAddr}}'").stdout).toBe("10.99.0.2\n");
+});

@@ -82,7 +82,7 @@ interface AddressPort {
 /** Returns the addresses of the first manager, from the flags or else from the system. */
 export function initAddresses(flags: Flags, context: DockerContext): JoinAddresses {
   const listen = listenAddress(flags, context);
-  const advertise = advertised(flags, context, listen) ?? { ...listen, addr: systemAddress(context, null) };
+  const advertise = advertised(flags, context, listen) ?? { ...listen, addr: systemAddress(context) };
   if (listen.addr === 0) checkLocal(advertise.addr, context);
   return { ...addressesAt(advertise, listen, flags, context), isNamed: true };
 }
@@ -93,7 +93,7 @@ export function initAddresses(flags: Flags, context: DockerContext): JoinAddress
  */
 export function joinAddresses(flags: Flags, context: DockerContext, remote: number): JoinAddresses {
   const listen = listenAddress(flags, context);
-  const addr = listen.addr === 0 ? systemAddress(context, remote) : listen.addr;
+  const addr = listen.addr === 0 ? addressTowards(remote, context) : listen.addr;
   let advertise: AddressPort | null = null;
   try {
     advertise = advertised(flags, context, listen);
@@ -145,7 +145,7 @@ function checkLocal(advertise: number, context: DockerContext): void {
   )
     return;
   try {
-    systemAddress(context, null);
+    systemAddress(context);
   } catch (error) {
     throw error instanceof DockerError ? new DockerError(MUST_LISTEN) : error;
   }
@@ -173,33 +173,35 @@ function addressOf(host: string, context: DockerContext, errorMessage: string, a
   return first;
 }
 
-/**
- * Returns the only address on the machine's NICs. When joining, prefers the address on the subnet of
- * `remote`, as a route lookup would.
- */
-function systemAddress(context: DockerContext, remote: number | null): number {
-  const { tool } = context;
-  if (remote !== null && isIp6(remote)) {
-    const manager = formatIpPort(remote, MANAGER_PORT);
-    const source = sourceAddressFor(manager, tool.machine);
-    if (source) return source;
-    throw new DockerError(
-      `could not find local IP address: dial udp ${manager}: connect: network is unreachable`,
-    );
-  }
-  const found: { addr: number; dev: string; near: boolean }[] = [];
-  for (const dev of tool.machine.hostNs.devices()) {
+/** Returns the source address of the route to the manager, also in a tunnel (newNodeRunner in cluster.go). */
+function addressTowards(remote: number, context: DockerContext): number {
+  const manager = formatIpPort(remote, MANAGER_PORT);
+  const source = sourceAddressFor(manager, context.tool.machine);
+  if (source) return source;
+  // Without an IPv4 route, the join reports the failure of its own connection.
+  const nic = isIp6(remote) ? undefined : nicAddresses(context).find(({ addr }) => !isIp6(addr));
+  if (nic !== undefined) return nic.addr;
+  throw new DockerError(
+    `could not find local IP address: dial udp ${manager}: connect: network is unreachable`,
+  );
+}
+
+function nicAddresses(context: DockerContext): { addr: number; dev: string }[] {
+  const found: { addr: number; dev: string }[] = [];
+  for (const dev of context.tool.machine.hostNs.devices()) {
     if (dev.ops.kind !== "nic" || !dev.isUp) continue;
     // An interface's IPv4 address is preferred to a single IPv6 address.
-    const global = remote === null ? addresses6(dev, context).filter((addr) => !ip6IsLinkLocal(addr)) : [];
+    const global = addresses6(dev, context).filter((addr) => !ip6IsLinkLocal(addr));
     if (global.length > 1 || addressesOf(dev).length === 0)
-      found.push(...global.map((addr) => ({ addr, dev: dev.name, near: false })));
-    for (const { local, prefixLen } of addressesOf(dev)) {
-      const near = remote !== null && (local ^ remote) >>> (32 - prefixLen) === 0;
-      found.push({ addr: local, dev: dev.name, near });
-    }
+      found.push(...global.map((addr) => ({ addr, dev: dev.name })));
+    for (const { local } of addressesOf(dev)) found.push({ addr: local, dev: dev.name });
   }
-  if (remote !== null && found.length > 0) return (found.find(({ near }) => near) ?? found[0]).addr;
+  return found;
+}
+
+/** Returns the only address on the machine's NICs. */
+function systemAddress(context: DockerContext): number {
+  const found = nicAddresses(context);
   if (found.length === 0)
     throw new DockerError("could not find the system's IP address - specify one with --advertise-addr");
   if (found.length === 1) return found[0].addr;
