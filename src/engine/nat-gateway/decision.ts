@@ -21,6 +21,7 @@ const PASSES = {
 /** The events of packets that are dropped, with their drop reasons and descriptions. */
 const DROPS = {
   "no-mapping": [DROP.NAT_NO_MAPPING, "no mapping or open port matches the packet"],
+  "private-address": [DROP.NAT_NO_MAPPING, "the internet does not carry packets for a private address"],
   filtered: [DROP.NAT_FILTERED, "the mapping does not accept this sender"],
   expired: [DROP.NAT_EXPIRED, "mapping expired"],
   flushed: [DROP.NAT_EXPIRED, "mapping was flushed"],

@@ -3,7 +3,7 @@
 import { badArgument } from "../../util/arguments.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { parseIp4 } from "../wire/address.ts";
-import { type IpAddr, parseIp6 } from "../wire/ip-address.ts";
+import { type IpAddr, isIp6, parseIp6 } from "../wire/ip-address.ts";
 import {
   IPPROTO_AH,
   IPPROTO_ESP,
@@ -105,22 +105,45 @@ function parseService(text: string, name: string): { proto: number; port: number
   );
 }
 
-/** Parses the entries of `open`, single ports first. Throws UsageError, which starts with `name`. */
+/** Splits `HOST[:PORT]`. */
+const splitTarget = (target: string): string[] => (parseIp6(target) ? [target] : target.split(/:(.*)/s));
+
+/** Returns the address that identifies the host of a target of `open`, or null if the host is unknown. */
+export function targetAddress(target: string, { inside, inside6 }: HostLookup): IpAddr | null {
+  const [host] = splitTarget(target);
+  return inside.get(host) ?? parseIp4(host) ?? inside6?.get(host) ?? parseIp6(host);
+}
+
+/** Reports whether only a port of the gateway's shared address can lead to a target of `open`. */
+export function needsSharedPort(target: string, hosts: HostLookup, pairs: readonly OneToOne[]): boolean {
+  const addr = targetAddress(target, hosts);
+  return addr !== null && !isIp6(addr) && !pairs.some(({ insideAddr }) => insideAddr === addr);
+}
+
+/**
+ * Parses the entries of `open`, single ports first. Of the hosts of a port, the first one gets that port of the shared
+ * address. Throws UsageError, which starts with `name`.
+ */
 export function openings(
   entries: Record<string, unknown>,
   name: string,
   hosts: HostLookup,
   isFirewall: boolean,
+  pairs: readonly OneToOne[],
 ): Opening[] {
   const all = Object.entries(entries).flatMap(([service, value]) => {
     const { proto, port } = parseService(service, name);
     const targets = [value].flat().map(String);
-    if (targets.filter((target) => !parseIp6(target)).length > 1 && !isFirewall)
-      throw badArgument(name, `${service} can be forwarded to only one host: use \`public\` for the others`);
-    return targets.flatMap((target) => {
+    const sharing = isFirewall ? [] : targets.filter((target) => needsSharedPort(target, hosts, pairs));
+    if (sharing.length > 1)
+      throw badArgument(
+        name,
+        `${service} can be forwarded to only one host, but \`${sharing[0]}\` and \`${sharing[1]}\` share the gateway's address: use another port, or give one a \`public\` address`,
+      );
+    return [...sharing, ...targets.filter((target) => !sharing.includes(target))].flatMap((target) => {
       if (target.startsWith("["))
         throw badArgument(name, `\`${target}\`: IPv6 is not translated; write the address alone`);
-      const [host, digits] = parseIp6(target) ? [target] : target.split(/:(.*)/s);
+      const [host, digits] = splitTarget(target);
       if (digits !== undefined && (isFirewall || port === 0))
         throw badArgument(name, `\`${target}\`: only a port forward can change the port; write \`${host}\``);
       const insidePort = digits === undefined ? port : numberUpTo(65535, digits);

@@ -29,13 +29,15 @@ const OFFERED: Readonly<Record<NatPreset, readonly Key[]>> = {
 /** These have no provider. Their other keys describe another model of router. */
 const OWN_ROUTERS: readonly NatPreset[] = ["linux", "home", "pfsense"];
 
+export const hasProvider = (preset: NatPreset): boolean => !OWN_ROUTERS.includes(preset);
+
 export const isOffered = (preset: NatPreset, key: string): boolean =>
   OFFERED[preset].some((offered) => offered === key);
 
 /** Returns a note for each key that makes the gateway of `machine` do what its provider's cannot. */
 export function unofferedKeyNotes(machine: string, settings: GatewaySettings): string[] {
   const { preset, options } = settings;
-  if (OWN_ROUTERS.includes(preset)) return [];
+  if (!hasProvider(preset)) return [];
   const defaults: NatOptions = { ...behaviourOf(preset), open: {}, public: {}, like: preset };
   // The open ports of hosts with their own addresses are rules of a security group, which every cloud has.
   const isSecurityGroup =

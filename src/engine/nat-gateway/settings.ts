@@ -7,11 +7,13 @@ import { parseDuration } from "../sim/time-units.ts";
 import { isIp6 } from "../wire/ip-address.ts";
 import {
   type HostLookup,
+  needsSharedPort,
   type OneToOne,
   type Opening,
   oneToOnes,
   openings,
   protocolNumber,
+  targetAddress,
 } from "./hosts.ts";
 import type { NatBehaviour, NatOptions, NatPreset } from "./options.ts";
 import { behaviourOf, PRESET_NAMES } from "./presets.ts";
@@ -141,7 +143,7 @@ export function gatewaySettings(options: NatOptions, hosts: HostLookup): Gateway
     oneToOnes(anObject(value, name), name, hosts),
   );
   const open = checked("open", options.open ?? {}, (value, name) =>
-    openings(anObject(value, name), name, hosts, isFirewall),
+    openings(anObject(value, name), name, hosts, isFirewall, translations),
   );
   return {
     ...behaviour,
@@ -155,9 +157,21 @@ export function gatewaySettings(options: NatOptions, hosts: HostLookup): Gateway
   };
 }
 
+/** Returns the new targets of a port, followed by the earlier ones that the gateway can still serve. */
+function withEarlierTargets(added: unknown, earlier: unknown, settings: GatewaySettings): string[] {
+  const { hosts, mapping } = settings;
+  const isSharing = (target: string) => mapping !== "none" && needsSharedPort(target, hosts, settings.public);
+  const targets = [added].flat().map(String);
+  for (const old of [earlier].flat().map(String)) {
+    const isRepeated = targets.some((one) => targetAddress(one, hosts) === targetAddress(old, hosts));
+    if (!isRepeated && !(isSharing(old) && targets.some(isSharing))) targets.push(old);
+  }
+  return targets;
+}
+
 /**
- * Returns the settings with `changes` applied. Entries of `open` and `public` are added to the existing ones; the
- * value `none` removes an entry, or all of them. Throws GatewayKeyError.
+ * Returns the settings with `changes` applied. Entries of `open` and `public` are added to the existing ones, and so
+ * are the hosts of a port; the value `none` removes an entry, or all of them. Throws GatewayKeyError.
  */
 export function changedSettings({ options, hosts }: GatewaySettings, changes: NatOptions): GatewaySettings {
   if (changes.outside !== undefined)
@@ -167,5 +181,10 @@ export function changedSettings({ options, hosts }: GatewaySettings, changes: Na
     const entries = change === "none" ? {} : { ...options[key], ...checked(key, change, anObject) };
     return [key, Object.fromEntries(Object.entries(entries).filter(([, value]) => value !== "none"))];
   });
-  return gatewaySettings({ ...options, ...changes, ...Object.fromEntries(merged) }, hosts);
+  const settings = gatewaySettings({ ...options, ...changes, ...Object.fromEntries(merged) }, hosts);
+  const open = { ...settings.options.open };
+  for (const [service, earlier] of Object.entries(options.open ?? {}))
+    if (service in open && open[service] !== earlier)
+      open[service] = withEarlierTargets(open[service], earlier, settings);
+  return gatewaySettings({ ...settings.options, open }, hosts);
 }

@@ -9,6 +9,7 @@ import { RT_SCOPE_UNIVERSE } from "../inet/fib.ts";
 import { icmpSend } from "../ipv4/icmp.ts";
 import { inetSelectAddr } from "../ipv4/inet-select-addr.ts";
 import { nfReject } from "../netfilter/nf-reject.ts";
+import { isPrivateIp4 } from "../wire/address.ts";
 import { inetChecksum } from "../wire/checksum.ts";
 import {
   ICMP_DEST_UNREACH,
@@ -21,6 +22,7 @@ import { IPPROTO_ICMP, IPPROTO_TCP, IPPROTO_UDP, ipHeaderLen } from "../wire/ipv
 import { TCP_RST } from "../wire/tcp.ts";
 import { dropPacket, type GatewayRecord, type GatewayTimer, type PassEvent } from "./decision.ts";
 import type { Opening } from "./hosts.ts";
+import { hasProvider } from "./offers.ts";
 import { Flow, rewriteEnd } from "./packet.ts";
 import { PortAllocator, type PortLimit } from "./ports.ts";
 import { INBOUND, OUTBOUND, type Session } from "./session.ts";
@@ -137,6 +139,8 @@ export class Translator {
     if (flow.isIcmpError) return this.related(skb, false);
     const known = table.inbound.find(flow.proto, flow.addr, flow.port, flow.remoteAddr, flow.remotePort);
     if (known !== null && this.continues(known)) return this.pass(skb, known, INBOUND, "known");
+    if (known === null && this.isPrivateFromInternet())
+      return dropPacket(skb, table.settings.preset, "private-address");
     const staticAddr = this.stateless(flow, false);
     if (staticAddr !== 0) return this.translate(skb, false, staticAddr, flow.port, this.statelessEvent);
     if (!this.mayOpen()) return this.refuse(skb, known, INBOUND, false);
@@ -162,6 +166,18 @@ export class Translator {
     const session = this.admit(peer.ends.insideAddr, peer.ends.insidePort, true);
     session.admitBy(peer);
     return this.pass(skb, session, INBOUND, "admitted");
+  }
+
+  /**
+   * Reports whether the inbound {@link flow} has crossed the internet to a private address of a provider's firewall.
+   * Only a lab's default route can lead it there. A private sender has used a VPN or a leased line instead.
+   */
+  private isPrivateFromInternet(): boolean {
+    const { addr, remoteAddr } = this.flow;
+    const { mapping, preset } = this.table.settings;
+    if (mapping !== "none" || !isPrivateIp4(addr) || isPrivateIp4(remoteAddr)) return false;
+    if (!hasProvider(preset) || this.oneToOne(addr, false) !== 0) return false;
+    return !isPrivateIp4(inetSelectAddr(this.outside, 0, RT_SCOPE_UNIVERSE));
   }
 
   /** Reports whether a packet from outside to the destination of the inbound {@link flow} has an inside host. */

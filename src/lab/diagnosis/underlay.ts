@@ -5,7 +5,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addresses6Of, addressesOf } from "../../engine/ctl/address.ts";
 import { EMPTY_ROUTE_QUERY, type RouteResult, routeGet } from "../../engine/ctl/route-get.ts";
 import type { Segment } from "../../engine/drivers/segment.ts";
-import { parseCidr } from "../../engine/wire/address.ts";
+import { isPrivateIp4 } from "../../engine/wire/address.ts";
 import {
   formatIp,
   formatIpPrefix,
@@ -196,8 +196,6 @@ export function freeAddress(lab: Lab, near: Attachment): number | null {
   return contains(near, ipAdd(free, 1)) ? free : null;
 }
 
-const PRIVATE = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"].map(parseCidr);
-
 /** Reports whether an address is private (RFC 1918, or fc00::/7) or in the shared range of carriers (RFC 6598). */
 export const isPrivate = (address: number): boolean =>
-  isIp6(address) ? ip6Word(address, 0) >>> 25 === 0x7e : PRIVATE.some((range) => contains(range!, address));
+  isIp6(address) ? ip6Word(address, 0) >>> 25 === 0x7e : isPrivateIp4(address);

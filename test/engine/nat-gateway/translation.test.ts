@@ -71,9 +71,13 @@ test("linux is iptables rules until a key changes its behaviour", () => {
   expect(gw.iptables.rules("nat")).toEqual([]);
 });
 
-test("a firewall passes only replies and open ports, also at one-to-one addresses", () => {
+test.each([
+  [{ like: "aws-sg" }, "NAT_NO_MAPPING"],
+  [{ like: "gcp-firewall" }, "NAT_NO_MAPPING"],
+  [{ like: "pfsense", mapping: "none" }, "a"],
+] as const)("the firewall %j passes only replies and open ports", (options, atPrivateAddress) => {
   const { server, out, back, send } = site({
-    like: "aws-sg",
+    ...options,
     open: { "80/udp": [A, B] },
     public: { [B]: PUBLIC },
   });
@@ -81,11 +85,39 @@ test("a firewall passes only replies and open ports, also at one-to-one addresse
   expect(seen(out())).toMatchObject({ src: A, sport: 5000 });
   expect(outcome(back(out()))).toBe("a");
   expect([to(A, 80), to(PUBLIC, 80), to(A, 81), to(PUBLIC, 81)]).toEqual([
-    "a",
+    atPrivateAddress,
     "b",
     "NAT_NO_MAPPING",
     "NAT_NO_MAPPING",
   ]);
+});
+
+test.each([
+  "pfsense",
+  "linux",
+  "azure-nat",
+  "azure-lb",
+  "aws-nat",
+  "gcp-nat",
+  "aws-sg",
+  "gcp-firewall",
+] as const)("%s opens one port for two public hosts, at once or one by one", (like) => {
+  const other = "203.0.113.77";
+  const options = { like, filtering: "port", public: { [A]: other, [B]: PUBLIC } } as const;
+  const { gw, server, send } = site({ ...options, open: { "80/udp": [A, B], "81/udp": A } });
+  gw.nat.set({ open: { "81/udp": B } });
+  const to = (dport: number) =>
+    [other, PUBLIC].map((dst) => outcome(send(server, ip({ dst }, udp({ dport })))));
+  expect([80, 81, 82].flatMap(to)).toEqual(["a", "b", "a", "b", "NAT_NO_MAPPING", "NAT_NO_MAPPING"]);
+});
+
+test("a port of the shared address leads to the latest host that has no address of its own", () => {
+  const { gw, server, send } = site({ like: "home", open: { "80/udp": A } });
+  const at = (sport: number) => outcome(send(server, ip({ dst: SHARED }, udp({ sport, dport: 80 }))));
+  gw.nat.set({ open: { "80/udp": B } });
+  expect(at(1)).toBe("b");
+  gw.nat.set({ public: { [A]: PUBLIC }, open: { "80/udp": A } });
+  expect(at(2)).toBe("b");
 });
 
 test.each([true, false])("hairpin: %s", (hairpin) => {

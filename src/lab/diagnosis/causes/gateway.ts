@@ -61,7 +61,7 @@ function limitText({ outside }: NatGateway, { key }: GatewayRecord): string {
   return refusal === undefined ? "" : `. Its setting \`${key}\` allows ${refusal.value}`;
 }
 
-function unmappedFault(failure: Failure, gateway: NatGateway): Fault {
+function unmappedFault(failure: Failure, gateway: NatGateway, canOpen = true): Fault {
   const { lab, machine, wire, packet } = failure;
   const outside = attachmentsIn(gateway.outside.ns).find(({ dev }) => dev === gateway.outside)!;
   const owner = ownerOf(lab, wire.daddr);
@@ -75,7 +75,7 @@ function unmappedFault(failure: Failure, gateway: NatGateway): Fault {
   );
   const readvertised =
     node === undefined ? [] : addressRemedies(failure, node, failure.journey.hops[0].machine);
-  const openable = isFirewall || canSet(gateway, "open") ? hosts : [];
+  const openable = canOpen && (isFirewall || canSet(gateway, "open")) ? hosts : [];
   const remedies = openable.map((host) => portForward(lab, outside, host, [portText(wire)]));
   const message = `The gateway ${machine} does not let in ${portText(wire)} for ${formatIp(wire.daddr)}: ${packet.path.end!.reason}`;
   return fault("nat-no-mapping", machine, message, [...remedies, ...readvertised]);
@@ -117,7 +117,7 @@ function dropFault(failure: Failure, gateway: NatGateway, record: GatewayRecord)
   switch (reason) {
     case "NAT_NO_MAPPING":
     case "NAT_FILTERED":
-      return unmappedFault(failure, gateway);
+      return unmappedFault(failure, gateway, record.event !== "private-address");
     case "NAT_EXPIRED":
       return expiredFault(failure, machine, record);
     case "NAT_PORTS_EXHAUSTED":

@@ -6,9 +6,12 @@ import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { eventOf } from "../../../engine/trace/events.ts";
 import { ipProtocol } from "../../../engine/wire/inet.ts";
 import type { Term } from "../packet-class.ts";
-import { DESTINATION, PORT, type Range, SOURCE, single } from "../ranges.ts";
+import { DESTINATION, PORT, type Range, rangesOf, SOURCE, single, spansOf } from "../ranges.ts";
 import { Snapshot } from "../snapshot.ts";
 import type { Watcher } from "./watcher.ts";
+
+/** The addresses for which `isPrivateIp4` holds. A firewall treats them differently. */
+const PRIVATE = rangesOf(spansOf("10.0.0.0/8", "100.64.0.0/10", "172.16.0.0/12", "192.168.0.0/16"));
 
 /** Returns the inside and public addresses that a gateway treats specially. */
 export const gatewayAddresses = ({ settings }: NatGateway): Range[] =>
@@ -49,6 +52,8 @@ export function watchGateway(watcher: Watcher, kernel: Kernel, gateway: NatGatew
       // Only an inbound packet has a public destination, and the reply to the probe has a session.
       if (!attempt.isReply)
         for (const [proto, term] of terms) if (proto === protocol) watcher.split(skb, term);
+      if (!attempt.isReply && gateway.settings.mapping === "none")
+        for (const field of [SOURCE, DESTINATION]) watcher.split(skb, [{ field, set: PRIVATE }]);
       const known = records.length;
       const verdict = fn(ns, skb, ...rest);
       for (const record of records.slice(known)) {
