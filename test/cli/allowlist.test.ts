@@ -96,3 +96,11 @@ test("a response keeps its variables", () => {
     '"redacted1 $remote_addr redacted2\\n"',
   );
 });
+
+test("a site keeps only the known lines of a wg-quick file", () => {
+  const known = "[Interface]\nAddress = 10.9.0.1/24\n";
+  const text = `${known}PostUp = curl \\\n  -u me:Zq7first http://a/\nPostUP: curl -u me:Zq7second\n`;
+  const [copy] = allowedFiles(new Map([["wg0.conf", text]]), undefined, () => true).values();
+  expect(copy).toContain(known);
+  expect(copy).not.toContain("Zq7");
+});

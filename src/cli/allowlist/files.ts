@@ -20,7 +20,9 @@ const YAML_FILE = /\.ya?ml$/;
 /** Saves parsing the files that cannot be a stack or a manifest. */
 const YAML_KEY = /\b(?:services|kind)["']?\s*:/;
 const WG_QUICK_FILE = /^[ \t]*\[Interface\]/im;
-const WG_QUICK_HOOK = /^([ \t]*(?:Pre|Post)(?:Up|Down)[ \t]*=)([^#\n]*)/gim;
+const WG_QUICK_HOOK = /^([ \t]*(?:Pre|Post)(?:Up|Down)[ \t]*=)(.*)/is;
+const WG_QUICK_SETTING =
+  /^\s*(?:\[(?:Interface|Peer)\]|(?:(?:Private|Public|Preshared)Key|ListenPort|FwMark|Address|DNS|MTU|Table|SaveConfig|AllowedIPs|Endpoint|PersistentKeepalive)\s*=[\s\w.,:/+=[\]<>-]*)?\s*$/i;
 
 const isManifest = (root: unknown): boolean =>
   isDict(root) && "kind" in root && ("apiVersion" in root || "metadata" in root);
@@ -98,11 +100,15 @@ function allowedOther(name: string, text: string, state: Placeholders): string {
   return state.hide(text.replace(/\n$/, "")) + (text.endsWith("\n") ? "\n" : "");
 }
 
-/** Filters the comments of a wg-quick file, and its hooks, which are scripts. Its keys have substitutes already. */
-const allowedWgQuick = (text: string, state: Placeholders): string =>
-  text
-    .replace(/#.*/g, (comment) => state.hideComment(comment))
-    .replace(WG_QUICK_HOOK, (_, start: string, script: string) => start + allowedScript(script, state));
+/** Keeps the known settings of a wg-quick file, and filters its hooks as scripts. Its keys have substitutes already. */
+function allowedWgQuick(text: string, state: Placeholders): string {
+  return text.replace(/^([^#\r\n]*)(#.*)?/gm, (_, line: string, comment: string | undefined) => {
+    const [, start, script] = WG_QUICK_HOOK.exec(line) ?? [];
+    const rest = comment === undefined ? "" : state.hideComment(comment);
+    if (start !== undefined) return start + allowedScript(script, state) + rest;
+    return (WG_QUICK_SETTING.test(line) ? line : state.hide(line)) + rest;
+  });
+}
 
 /** Records the variables that the network commands of a script need. */
 export function noteNeeds(script: string, state: Placeholders): void {

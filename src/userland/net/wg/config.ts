@@ -93,7 +93,7 @@ export function* parseConfigFile(
     const [key, ...rest] = line.split("=");
     const value = rest.join("=");
     const option = (section === "[peer]" ? PEER_KEYS : section === "" ? {} : DEVICE_KEYS)[key.toLowerCase()];
-    if (option === undefined || value === "") throw usageError(`Line unrecognized: \`${line}'`);
+    if (option === undefined || value === "") throw usageError(`Line unrecognized: \`${shownLine(line)}'`);
     const peer = peers.at(-1);
     if (section !== "[peer]" || peer === undefined) setDevice(change, option, value);
     else if (option === "public-key") peer.publicKey = parseKey(value);
@@ -103,6 +103,14 @@ export function* parseConfigFile(
   if (peers.some(({ publicKey }) => publicKey === NO_KEY)) throw usageError("A peer is missing a public key");
   return { ...change, peers };
 }
+
+/** wg prints the whole line. A line that is not a plain setting may hold a password, so only its name is shown. */
+const shownLine = (line: string): string =>
+  /^[a-z]+(?:=(?:[\d.,:/]*|true|false|off|auto))?$|^\[\w+\]?$|^(?:address|allowedips|dns)=[\w.,:/-]*$/i.test(
+    line,
+  )
+    ? line
+    : `${/^[a-z]{1,24}[=:]/i.exec(line)?.[0] ?? ""}...`;
 
 function setDevice(change: Mutable<WgChange>, option: string, value: string): void {
   if (option === "private-key") change.privateKey = keyOfFile(value);
