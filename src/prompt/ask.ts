@@ -7,7 +7,6 @@ import type { Output } from "../questions/output.ts";
 import { judged, type Question } from "../questions/question.ts";
 import { settle } from "../questions/start.ts";
 import { addToGroup } from "../util/group-by.ts";
-import { suggestion } from "../util/suggestion.ts";
 import { pathHint } from "./example/text.ts";
 
 /** Returns the key of each flag that the prompt accepts. */
@@ -32,7 +31,8 @@ export function parseOptions<Table extends OptionTable>(
   for (let i = 0; i < words.length; i++) {
     const word = words[i];
     const key =
-      flags.get(word) ?? failUsage(`${name}: unknown option ${word}${suggestion(word, [...flags.keys()])}`);
+      flags.get(word) ??
+      failUsage(`${name}: unknown option ${word}; the options are those of \`meshwire ${name}\``);
     const isSwitch = table[key].value === undefined;
     addToGroup(texts, key, isSwitch ? "" : (words[++i] ?? failUsage(`${name}: ${word} needs a value`)));
   }

@@ -21,7 +21,7 @@ const OPTIONS = {
     ...aText("devices", "for a dumped host, also probe through these interfaces, such as wg0"),
     only: "program",
   } satisfies Option,
-  publicAddress: PUBLIC_ADDRESS,
+  publicAddress: { ...PUBLIC_ADDRESS, only: "program" } satisfies Option,
   family: aChoice(["ipv4", "ipv6"], "probe published or exposed ports in one IP family (default: both)"),
 };
 

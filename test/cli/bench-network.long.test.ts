@@ -199,13 +199,13 @@ function result(mode: string, rulesFirst: number, goodputBitsPerSecond: number |
   } as unknown as BenchRun;
 }
 
-test("a comparison tabulates only what differs, in 80 columns", () => {
+test("a comparison tabulates the latency and what differs, in 80 columns", () => {
   const text = comparisonText([result("host", 20, 900e6), result("mesh", 50, 450e6)]);
   expect(text).toMatch(
-    /\nmode +host +mesh\nGoodput \(Mbit.s\) +900 +450\n +relative to the first +0\.50x\n\nEqual in all/,
+    /\nmode +host +mesh\nGoodput \(Mbit.s\) +900 +450\n +relative to the first +0\.50x\nRequest latency, p50 \(ms\) +1 +1\n/,
   );
   const many = comparisonText(Array.from({ length: 30 }, (_, i) => result(`mode-${i}`, i, 1e6)));
-  expect(many).toMatch(/^.*\n\nPath: [\s\S]*mode-29/);
+  expect(many).toMatch(/\n\nPath: [\s\S]*mode-29/);
   expect(many.split("\n").filter(({ length }) => length > 80)).toEqual([]);
 });
 

@@ -30,13 +30,8 @@ function bench(options: string) {
 }
 
 test.each([
-  [
-    "the table and the notes",
-    "seed=1..3",
-    2,
-    /^(lab.md:7: note: unexpected output.*\n){3}Undecided: lab.md:7: /,
-  ],
-  ["the first error", "port=9..14", 2, /^(.*note.*\n){2}meshwire: port=10: .*no socket is listening.*\n$/],
+  ["the table and the notes", "seed=1..3", 2, /^Undecided: lab.md:7: /],
+  ["the causes of dead paths", "port=9..11", 1, /^Undecided: lab.md:7: /],
 ])("threads do not change %s", (_, values, status, stderr) => {
   const result = bench(`--set ${values} --jobs 2`);
   expect(result).toMatchObject({ status, stderr: expect.stringMatching(stderr) });

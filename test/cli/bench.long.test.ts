@@ -58,10 +58,10 @@ describe("bench", () => {
       join(directory, "lab.md"),
       "---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n",
     );
-    const args = ["bench", "lab.md", "--from", "a", "--to", "10.1.0.2:9/udp", "--json", "result.json"];
+    const args = ["bench", "lab.md", "--from", "a", "--to", "nosuch:9/udp", "--json", "result.json"];
     const { status, stderr } = meshwire(directory, args);
     expect(status).toBe(2);
-    expect(stderr).toContain("no socket is listening on that port");
+    expect(stderr).toContain("cannot resolve nosuch");
     expect(readFileSync(file, "utf8")).toBe("earlier");
   });
 

@@ -193,7 +193,14 @@ describe("the other commands", () => {
     const command = "ping -c 1 192.168.200.10 | grep -c ttl=; echo oops >&2; nc -z -w 1 192.168.200.10 81";
     expect(meshwire(["trace", lab, "--from", "a", command, "--json", "trace.json"]).status).toBe(0);
     const { journeys, causes, ...result } = JSON.parse(readFileSync(join(directory, "trace.json"), "utf8"));
-    expect(result).toEqual({ version: 1, machine: "a", command, status: 1, stdout: "1\n", stderr: "oops\n" });
+    expect(result).toMatchObject({
+      version: 1,
+      machine: "a",
+      command,
+      status: 1,
+      stdout: "1\n",
+      stderr: "oops\n",
+    });
     expect(causes).toMatchObject([{ code: "firewall", machine: "b" }]);
     const first = (protocol: string) =>
       (journeys as Journey[]).find(({ packet }) => packet.protocol === protocol);

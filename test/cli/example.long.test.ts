@@ -71,7 +71,7 @@ test.each([
   ["check nat.md", "--from pc --to 203.0.113.2:8443"],
   ["explain starting.md", "http://10.1.0.2:8080/"],
   ["trace empty.md", "--from pc 'ping -c 1 10.1.0.2'"],
-  ["trace empty.md 'docker node ls'", "--from server 'docker node ls'"],
+  ["trace empty.md --from nosuch 'docker node ls'", "--from server 'docker node ls'"],
   ["load kube.md --duration 1s", ":30080/"],
   ["explain n1.dump n2.dump", "n2.dump --from outside 'curl -fsS -m 2 http://10.1.0.10:8080/'"],
 ])("meshwire %s suggests %s", (line, expected) => {

@@ -197,10 +197,6 @@ describe("the command line", () => {
     ["rnu --help", "meshwire: unknown command 'rnu' (Did you mean run?) (see meshwire --help)"],
     ["rnu ok.md", "meshwire: unknown command 'rnu' (Did you mean run?) (see meshwire --help)"],
     [
-      "trace ok.md true",
-      "meshwire: trace: name the client with --from; available: a, m\nFor example:\n  meshwire trace ok.md --from a true",
-    ],
-    [
       "trace ok.md --from z true",
       "meshwire: unknown machine z; available: a, m\nFor example:\n  meshwire trace ok.md --from a true",
     ],

@@ -53,9 +53,9 @@ it("ranks each failure of each set-up, and writes its files", () => {
 });
 
 it("prints the command that explains a broken URL", () => {
-  const { status, stderr } = load("web --set port=81");
-  expect(status).toBe(2);
-  expect(stderr).toContain("meshwire explain lab.md --from pc --set port=81 'curl -fsS -m 2 http://web/'");
+  const { status, stdout } = load("web --set port=81");
+  expect(status).toBe(1);
+  expect(stdout).toContain("meshwire explain lab.md --from pc --set port=81 'curl -fsS -m 2 http://web/'");
 });
 
 it("does not pass after a command has failed", () => {

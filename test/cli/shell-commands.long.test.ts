@@ -87,9 +87,9 @@ test("a function with the name of a prompt command takes precedence", () => {
 test("invalid arguments give one error each, and the script continues", () => {
   const errors = new Map([
     ["trace", "trace: missing command; usage: trace [-v|--table] COMMAND"],
-    ["trace -x ping b", "trace: unknown option -x; usage: trace [-v|--table] COMMAND"],
+    ["trace -x ping b", "trace: unknown option -x; the options are those of `meshwire trace`"],
     ["@lab trace wait 1s", "trace: the lab console sends no packets; use @MACHINE trace COMMAND"],
-    ["check a", "check: unexpected argument `a`; the options are those of `meshwire check --to`"],
+    ["check a", "check: unknown option a; the options are those of `meshwire check`"],
     [
       "check",
       "check: no machine is part of a swarm or a Kubernetes cluster\nTo find the idle timeouts and other limits of one path, use --from and --to.\nThe lab has no server. To start one, add this command to the lab:\n  b$ whoami --port 8000 &",

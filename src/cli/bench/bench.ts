@@ -166,7 +166,7 @@ export async function benchLabFile(file: string, flags: BenchFlags, plain: Termi
   const all = setUpsOf(file, flags);
   const stored =
     flags.baseline === undefined ? null : readBaseline(readText(flags.baseline), flags.baseline, all);
-  const json = new JsonFile(flags.json, plain);
+  const json = new JsonFile(flags.json, plain, true);
   const { terminal } = json;
   if (flags.report !== undefined) prepareOutputFile(flags.report);
   const job = { flows: flags.flows, bytes: flags.bytes ?? null, countsFlows: stored !== null };

@@ -18,7 +18,7 @@ import { StagedDirectory } from "./staged-directory.ts";
 export const MAX_CAPTURE_GIB = 16;
 
 const NO_HANDSHAKE =
-  "Wireshark decrypts WireGuard only after a captured handshake; to get one, begin the capture with `lab$ wait 3m`";
+  "Wireshark decrypts WireGuard only after a captured handshake, which a busy tunnel repeats every 2 minutes; capture for longer, or with `run` begin the capture with `lab$ wait 3m`";
 
 /** The paths of the files of a capture. */
 export interface WrittenCapture {

@@ -1,7 +1,7 @@
 /** The destination of `--json`: a file, or standard output for `-`. */
 
 import type { CommonKeys } from "../../questions/question.ts";
-import { prepareOutputFile, writeFile } from "./files.ts";
+import { assertWritableFile, prepareOutputFile, writeFile } from "./files.ts";
 import type { Terminal } from "./terminal.ts";
 
 const STDOUT = "-";
@@ -13,13 +13,14 @@ export class JsonFile {
   private readonly stdout: (text: string) => void;
 
   /** Throws FileError at once if the file cannot be written. Without a path, nothing is written. */
-  constructor(path: string | undefined, terminal: Terminal) {
+  constructor(path: string | undefined, terminal: Terminal, createsDirectory = false) {
     this.path = path;
     this.stdout = terminal.out;
     const { err } = terminal;
     this.terminal =
       path === STDOUT ? { ...terminal, out: err, outAndDrain: async (text) => err(text) } : terminal;
-    if (path !== undefined && path !== STDOUT) prepareOutputFile(path);
+    if (path !== undefined && path !== STDOUT)
+      (createsDirectory ? prepareOutputFile : assertWritableFile)(path);
   }
 
   write(document: () => CommonKeys): void {

@@ -167,7 +167,7 @@ export async function loadFiles(
 ): Promise<number> {
   const { paths, request: url } = splitRequest("load", words);
   const jobs = jobsOf(paths, url, flags);
-  const json = new JsonFile(flags.json, plain);
+  const json = new JsonFile(flags.json, plain, true);
   const { terminal } = json;
   if (flags.report !== undefined) prepareOutputFile(flags.report);
   const results = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);

@@ -63,8 +63,8 @@ export function runLabFile(
   makeReport: ReportMaker | null = null,
 ): number {
   const loaded = readLabFile(file, options.seed, options.parameters);
-  checkOutputs(file, options);
   const json = new JsonFile(options.json, plain);
+  checkOutputs(file, options);
   const { terminal } = json;
   const recorded = options.captures !== null || options.report !== null;
   const traces = needsTraces(options);

@@ -125,7 +125,7 @@ function stitchAndWrite(files: readonly string[], flags: StitchFlags, plain: Ter
     throw new UsageError("--packets adds to the JSON; pass --json FILE too", 2);
   const sources = files.map((file) => sourceOf(file, (pcapng ?? report ?? flags.dumps) !== undefined));
   const dumps = flags.dumps && readDumps(flags.dumps);
-  const json = new JsonFile(flags.json, plain);
+  const json = new JsonFile(flags.json, plain, true);
   const { terminal } = json;
   for (const path of [pcapng, report]) if (path !== undefined) prepareOutputFile(path);
 

@@ -10,6 +10,7 @@ import {
   stateRank,
   type TaskObject,
 } from "../../swarm/api/objects.ts";
+import { isAboutToFail } from "../../swarm/dockerd/container/health.ts";
 import { isOnHost } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Manager } from "../../swarm/manager/manager.ts";
@@ -95,13 +96,19 @@ export function releasesOf({ machines }: Lab): string[] {
     .map(({ fabric }) => `Docker ${fabric.profile.texts.versions.engine.version.split("+")[0]}`);
 }
 
-/** A task that no node accepts, or that replaces one which failed, may never start. Only a leader can start one. */
+/** A task that no node accepts, that keeps failing its check, or that replaces one which failed, may never start. Only a leader can start one. */
 export function hasStartingTask(lab: Lab): boolean {
+  const failing = [...lab.machines.values()]
+    .flatMap((machine) => dockerdOf(machine)?.containers ?? [])
+    .filter(isAboutToFail)
+    .map(({ options }) => options.labels.get("com.docker.swarm.task.id"));
   const slotOf = ({ serviceId, slot, nodeId }: TaskObject): string => `${serviceId} ${slot || nodeId}`;
   return managersOf(lab).some(({ leading, replica }) => {
     if (leading === null) return false;
     const tasks = [...replica.tasks.values()];
-    const failed = new Set(tasks.filter(({ status }) => /failed|rejected/.test(status.state)).map(slotOf));
+    const hasFailed = ({ id, status }: TaskObject): boolean =>
+      /failed|rejected/.test(status.state) || failing.includes(id);
+    const failed = new Set(tasks.filter(hasFailed).map(slotOf));
     return tasks.some((task) => {
       const { state, err } = task.status;
       return (

@@ -170,8 +170,8 @@ export function contrast(
     const values = runs.map((run) => figureOf(run, figure) ?? Number.NaN);
     const [min, max] = [Math.min(...values), Math.max(...values)];
     // Readers look for the latency in the table, even if it is equal.
-    if (figure.key.startsWith(LATENCY_KEY)) differing.push(figure);
-    else if (max - min <= (kind === "Path" ? 0 : EQUAL_SPREAD * max)) {
+    const isLatency = figure.key.startsWith(LATENCY_KEY);
+    if (!isLatency && max - min <= (kind === "Path" ? 0 : EQUAL_SPREAD * max)) {
       const from = numberText(min) === numberText(max) ? "" : `${numberText(min)} to `;
       if (from !== "") lead = `Equal within ${100 * EQUAL_SPREAD}%: `;
       equal.push(`${figure.label} = ${from}${quantityText(max, figure)}`);

@@ -146,7 +146,11 @@ test("--bisect writes the neighbours at the boundary", () => {
   expect(
     run("sweep", LAB, "--bisect", "mtu", "--set", "mtu=1500,1300", "--seed", "1", "--json", "b.json").status,
   ).toBe(0);
-  expect(JSON.parse(readFileSync(join(cwd, "b.json"), "utf8"))).toEqual({ pass: 1378, fail: 1377 });
+  expect(JSON.parse(readFileSync(join(cwd, "b.json"), "utf8"))).toMatchObject({
+    pass: 1378,
+    fail: 1377,
+    ok: true,
+  });
 });
 
 test.each([

@@ -147,3 +147,7 @@ function* runTest(
   events.died(exitCode);
   return { startNs, endNs: sim.now, exitCode, output };
 }
+
+/** Reports whether a container's check has failed, and one more failure would make it unhealthy. */
+export const isAboutToFail = ({ health, options }: Container): boolean =>
+  health !== null && health.failing >= Math.max(1, (options.settings.healthcheck?.retries || RETRIES) - 1);
