@@ -190,8 +190,10 @@ export interface Orchestrator {
   omissions?(): readonly Omission[];
   /** Returns the releases of its engines, such as `Docker 29.7.2`. */
   releases?(): readonly string[];
-  /** Reports whether a task or pod is on its way up, and has not failed. */
-  isStarting?(): boolean;
+  /** Reports whether a task or pod is on its way up, and had not failed by the virtual time `sinceNs`. */
+  isStarting?(sinceNs: number): boolean;
+  /** Reports whether it is still stopping a task, or taking back a node that has booted. */
+  isChanging?(): boolean;
   /** Reports whether a rolling update is under way. */
   isUpdating?(): boolean;
   idleWorkloads?(): readonly IdleWorkload[];

@@ -147,13 +147,14 @@ export function lookUp(lab: Lab, from: NetNs, name: string): IpAddr[] | ResolveE
   return found;
 }
 
-/** Returns the addresses of a literal or a name. A name that the client cannot resolve may be that of a machine. */
+/** A name that the client's resolver does not know may be that of a machine. */
+const addressesIn = (found: IpAddr[] | ResolveError, lab: Lab, from: NetNs, host: string): IpAddr[] =>
+  Array.isArray(found) ? [...new Set(found)] : [machineAddress(lab, host, from.kernel.name) ?? []].flat();
+
+/** Returns the addresses of a literal or a name, without diagnosing a lookup that fails. */
 export function addressesOf(lab: Lab, from: NetNs, host: string): IpAddr[] {
   const literal = parseIp(host);
-  const found = literal === null ? lookUp(lab, from, host) : [literal];
-  return Array.isArray(found)
-    ? [...new Set(found)]
-    : [machineAddress(lab, host, from.kernel.name) ?? []].flat();
+  return literal === null ? addressesIn(lookUp(lab, from, host), lab, from, host) : [literal];
 }
 
 /** Returns an outcome for each choice that the rules and load balancers can make. No time passes. */
@@ -207,16 +208,18 @@ export function resolve(live: LiveLab, from: NetNs, { text, host, port, protocol
   const { lab } = live;
   if (host.includes(":") && !lab.hasIpv6)
     failEndpoint(`--to ${text}: no machine of the lab has an IPv6 address`);
-  const targets = addressesOf(lab, from, host).map((addr) => ({ addr, port, protocol }));
-  if (targets.length > 0) return { targets: usableTargets(lab, from, host, targets), fault: null };
-  const found = lookUp(lab, from, host);
+  const literal = parseIp(host);
+  const found = literal === null ? lookUp(lab, from, host) : [literal];
   const isUnanswered = !Array.isArray(found) && found.failed?.error != null;
-  const fault =
-    (isUnanswered || isLostService(lab, from, host) ? lookupFault(live, from, host) : null) ??
+  const isLost = isUnanswered || (!Array.isArray(found) && isLostService(lab, from, host));
+  const fault = isLost ? lookupFault(live, from, host) : null;
+  if (fault !== null) return { targets: [], fault };
+  const targets = addressesIn(found, lab, from, host).map((addr) => ({ addr, port, protocol }));
+  if (targets.length === 0)
     failEndpoint(
       `--to ${text}: ${namespaceName(from)} cannot resolve ${host}; use an address, a machine, or a sender on the service's network`,
     );
-  return { targets, fault };
+  return { targets: usableTargets(lab, from, host, targets), fault };
 }
 
 export const targetText = ({ addr, port, protocol }: Target): string =>

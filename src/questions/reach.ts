@@ -143,7 +143,7 @@ export const REACH: Question<typeof REACH_OPTIONS, ReachResult> = {
     if (server === null) return findingsOf(reach(live.lab, query));
     if (fault !== null) return findingsOf(unresolved(query.from, server, fault));
     if ((options.open ?? options.onlyOpen) !== undefined) return findingsOf(reach(live.lab, query));
-    const isFinal = !live.lab.orchestrators.all.some((one) => one.isStarting?.());
+    const isFinal = !live.lab.orchestrators.all.some((one) => one.isStarting?.(live.lab.sim.now));
     return findingsOf(reach(live.lab, { ...query, open: `${server.port}/${server.protocol}` }, isFinal));
   },
 

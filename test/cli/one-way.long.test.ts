@@ -31,6 +31,7 @@ const QUESTIONS = ["check", "reach", "explain", "bench", "load"];
 const COMMON = { version: 1, doubts: expect.any(Array), notes: expect.any(Array) };
 
 describe.each([
+  ["a service that the last command removes", [MESH, "n1$ docker service rm web"], "10.1.0.1:8080"],
   ["a firewall", [MESH, "n1$ iptables -I DOCKER-USER -j DROP"], "10.1.0.1:8080"],
   ["a port that dockerd only reserves", [MESH, "n1$ iptables -t nat -F DOCKER-INGRESS"], "10.1.0.1:8080"],
   [
@@ -83,6 +84,11 @@ test.each(
   );
   expect(await meshwire(name, path, "--to", "10.1.0.1:8080")).toMatchObject({ status: 1 });
   expect(await meshwire(name, path, "--from", "n1/c", "--to", "b:80")).toMatchObject({ status: 1 });
+});
+
+test("a node that the last command boots gets time to start its tasks", async () => {
+  const path = lab(MESH, "lab$ crash n1", "lab$ boot n1");
+  expect(await meshwire("explain", path, "--to", "10.1.0.1:8080")).toMatchObject({ status: 0 });
 });
 
 test("load measures an update that the lab file has started", async () => {

@@ -60,13 +60,16 @@ export function exampleLines(line: TypedLine, terminal: Terminal): string[] {
   const { name, operands, options, values } = line;
   const known = SYNTAX[name];
   if (known === undefined) return [];
-  const syntax =
-    known.hasRequest && values["to"] !== undefined && operands.length === 1 ? SERVER_ONLY : known;
+  const to: string = values["to"] ?? "";
+  const namesServer = known.hasRequest
+    ? to !== "" && operands.length === 1
+    : /^[^:,]+:\d/.test(to) && name === "reach";
+  const syntax = namesServer ? SERVER_ONLY : known;
   const { paths, request } = syntax.hasRequest
     ? splitRequest(name, operands)
     : { paths: operands, request: undefined };
   const labPaths = name === "diff" ? paths.slice(0, 1) : paths;
-  if (syntax.ends === queryEnds && rereadInputs(labPaths).some(({ text }) => isRuleFile(text))) return [];
+  if (known.ends === queryEnds && rereadInputs(labPaths).some(({ text }) => isRuleFile(text))) return [];
   const plain = loadLab(line, labPaths);
   const loaded = syntax.hasRequest ? withSurroundings(plain, OUTSIDE, request ?? "", values) : plain;
   const run = new LabFileRun(loaded, UNRECORDED);

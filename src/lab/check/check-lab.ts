@@ -13,6 +13,7 @@ import { tunnelDoubts } from "./tunnels.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
+const CHANGE_SEC = 20;
 const FIRST_START_SEC = 300;
 
 export interface LabCheck extends Required<CheckResult>, Judgement {
@@ -32,15 +33,15 @@ function withinDumps(lab: Lab, result: CheckResult): CheckResult {
   };
 }
 
-/** Waits for the tasks and pods that have not started. One that has not failed yet gets time for its health check. */
+/** Waits for the tasks and pods that are starting or stopping. One that has not failed gets time for its health check. */
 export function awaitWorkloads(lab: Lab): void {
-  const isStarting = (): boolean => lab.orchestrators.all.some((one) => one.isStarting?.());
-  for (
-    let i = 0;
-    (i < STARTUP_SEC && idleDoubts(lab).length > 0) || (i < FIRST_START_SEC && isStarting());
-    i++
-  )
-    lab.wait(SEC);
+  const { all } = lab.orchestrators;
+  const sinceNs = lab.sim.now;
+  const isBusy = (waitedSec: number): boolean =>
+    (waitedSec < STARTUP_SEC && idleDoubts(lab).length > 0) ||
+    (waitedSec < CHANGE_SEC && all.some((one) => one.isChanging?.())) ||
+    (waitedSec < FIRST_START_SEC && all.some((one) => one.isStarting?.(sinceNs)));
+  for (let i = 0; isBusy(i); i++) lab.wait(SEC);
 }
 
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */

@@ -45,7 +45,6 @@ import { DUMPS } from "./dumps.ts";
 import { machineKeyProblem, readEngines } from "./engines.ts";
 import {
   containersOf,
-  hasStartingTask,
   idleWorkloadsOf,
   nodeIdsOf,
   publishedPortsOf,
@@ -58,6 +57,7 @@ import { swarmNodes } from "./nodes.ts";
 import { swarmObstacles } from "./obstacles.ts";
 import { type CheckedPins, checkPins, PIN_KEYS, type PinsData, pinProblems, pinsSchema } from "./pins.ts";
 import { dockerReferences } from "./reference-rules.ts";
+import { hasStartingTask, isChanging } from "./settling.ts";
 import { MTU_OPTION, recreateOverlay } from "./state.ts";
 import { DockerTranscript } from "./transcript.ts";
 
@@ -136,7 +136,8 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     nodeAliases: () => nodeIdsOf(lab),
     updatingWorkloads: () => updatingServicesOf(lab),
     releases: () => releasesOf(lab),
-    isStarting: () => hasStartingTask(lab),
+    isStarting: (sinceNs) => hasStartingTask(lab, sinceNs),
+    isChanging: () => isChanging(lab),
     isUpdating: () => updatingServicesOf(lab).length > 0,
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,

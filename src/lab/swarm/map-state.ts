@@ -3,14 +3,7 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
-import {
-  mayRun,
-  type PortConfig,
-  type ServiceObject,
-  stateRank,
-  type TaskObject,
-} from "../../swarm/api/objects.ts";
-import { isAboutToFail } from "../../swarm/dockerd/container/health.ts";
+import { mayRun, type PortConfig, type ServiceObject, type TaskObject } from "../../swarm/api/objects.ts";
 import { isOnHost } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Manager } from "../../swarm/manager/manager.ts";
@@ -85,7 +78,7 @@ function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks
   };
 }
 
-const managersOf = ({ machines }: Lab): Manager[] =>
+export const managersOf = ({ machines }: Lab): Manager[] =>
   [...machines.values()].flatMap(
     (machine) => (machine.isOn && dockerdOf(machine)?.membership?.manager) || [],
   );
@@ -94,28 +87,6 @@ export function releasesOf({ machines }: Lab): string[] {
   return [...machines.values()]
     .flatMap((machine) => dockerdOf(machine) ?? [])
     .map(({ fabric }) => `Docker ${fabric.profile.texts.versions.engine.version.split("+")[0]}`);
-}
-
-/** A task that no node accepts, that keeps failing its check, or that replaces one which failed, may never start. Only a leader can start one. */
-export function hasStartingTask(lab: Lab): boolean {
-  const failing = [...lab.machines.values()]
-    .flatMap((machine) => dockerdOf(machine)?.containers ?? [])
-    .filter(isAboutToFail)
-    .map(({ options }) => options.labels.get("com.docker.swarm.task.id"));
-  const slotOf = ({ serviceId, slot, nodeId }: TaskObject): string => `${serviceId} ${slot || nodeId}`;
-  return managersOf(lab).some(({ leading, replica }) => {
-    if (leading === null) return false;
-    const tasks = [...replica.tasks.values()];
-    const hasFailed = ({ id, status }: TaskObject): boolean =>
-      /failed|rejected/.test(status.state) || failing.includes(id);
-    const failed = new Set(tasks.filter(hasFailed).map(slotOf));
-    return tasks.some((task) => {
-      const { state, err } = task.status;
-      return (
-        mayRun(task.desired) && stateRank(state) < stateRank("running") && !err && !failed.has(slotOf(task))
-      );
-    });
-  });
 }
 
 function idleTasks(replica: Replica, everywhere: readonly string[]): IdleWorkload[] {

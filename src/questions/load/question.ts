@@ -23,7 +23,8 @@ function examineServer(live: LiveLab, plan: LoadPlan, to: Destination): { plan: 
   const { targets } = resolve(live, from, to);
   // The probes cannot answer in place of a real program.
   const faults = targets.length > 1 && !hasRealPrograms(lab.sim) ? findFaults(lab, from, targets) : [];
-  if (!lab.machines.has(to.host) || Array.isArray(lookUp(lab, from, to.host))) return { plan, faults };
+  if (targets.length === 0 || !lab.machines.has(to.host) || Array.isArray(lookUp(lab, from, to.host)))
+    return { plan, faults };
   const host = formatIpPort(targets[0].addr, 0).replace(/:0$/, "");
   return { plan: { ...plan, url: { ...plan.url, host } }, faults };
 }

@@ -148,6 +148,9 @@ function* runTest(
   return { startNs, endNs: sim.now, exitCode, output };
 }
 
-/** Reports whether a container's check has failed, and one more failure would make it unhealthy. */
-export const isAboutToFail = ({ health, options }: Container): boolean =>
-  health !== null && health.failing >= Math.max(1, (options.settings.healthcheck?.retries || RETRIES) - 1);
+/** Reports whether a container's check is failing, and either failed by `sinceNs` or has one try left. */
+export function keepsFailing({ health, options }: Container, sinceNs: number): boolean {
+  if (health === null || health.failing === 0) return false;
+  const hasOneTry = health.failing >= (options.settings.healthcheck?.retries || RETRIES) - 1;
+  return hasOneTry || health.log.slice(-health.failing)[0].endNs <= sinceNs;
+}
