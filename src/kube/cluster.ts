@@ -6,10 +6,11 @@
 import type { Notes } from "../engine/core/notes.ts";
 import { MS, SEC, type Sim } from "../engine/sim/sim.ts";
 import { WaitQueue } from "../engine/sim/wait-queue.ts";
-import { formatCidr, parseIp4 } from "../engine/wire/address.ts";
+import { formatCidr, formatIp4, parseIp4 } from "../engine/wire/address.ts";
 import type { ImageTable } from "../host/images/images.ts";
 import type { Machine } from "../host/machine.ts";
 import type { ProgramEvent } from "../host/program-event.ts";
+import { NotModelledError, UsageError } from "../util/errors.ts";
 import { addToGroup, indexBy } from "../util/group-by.ts";
 import type { Prng } from "../util/prng.ts";
 import { Feed } from "./api/feed.ts";
@@ -45,6 +46,7 @@ import type { PodShell } from "./node/container.ts";
 import { type Lease, NODE_PREFIX_LEN } from "./node/flannel.ts";
 import { callPeer } from "./node/flannel-wireguard.ts";
 import { ingressControllerObjects } from "./node/ingress-controller.ts";
+import { readK3sConfig } from "./node/k3s-config.ts";
 import { KubeNode, type NodeContext, type NodeOptions } from "./node/node.ts";
 import type { ProbePorts } from "./node/prober.ts";
 import { copyStatus, isSameNetwork, type NetworkState, type NodeStatus } from "./node/snapshots.ts";
@@ -62,6 +64,8 @@ const ENDPOINT_LAG_NS = 500 * MS;
 /** The time for one round of WireGuard handshakes, and the longest wait for the first control connections. */
 const HANDSHAKE_NS = SEC;
 const CONNECT_NS = 8 * SEC;
+/** RestartSec of the units of k3s. */
+const RESTART_NS = 5 * SEC;
 /** flanneld reads this annotation of its Node when it starts. */
 export const PUBLIC_IP_ANNOTATION = "flannel.alpha.coreos.com/public-ip-overwrite";
 
@@ -84,7 +88,8 @@ export const isWorkload = (object: KubeObject): object is Workload =>
   KINDS.includes(kindOf(object)) && WORKLOAD_KINDS.some((kind) => kind === object.kind);
 
 export class Cluster implements NodeContext, PlaneContext {
-  readonly settings: ClusterSettings;
+  /** The restart of a k3s server can change the backend. */
+  settings: ClusterSettings;
   readonly images: ImageTable;
   readonly nftParser: NftParser;
   readonly sim: Sim;
@@ -116,6 +121,8 @@ export class Cluster implements NodeContext, PlaneContext {
   private builtInDns: Service | undefined;
   /** The lease that each node has last reported. */
   private readonly leases = new Map<KubeNode, Lease>();
+  /** The servers' option `flannel-external-ip`, once one of them has set it. */
+  private flannelExternalIp: boolean | undefined;
   private isSyncDue = false;
   private hasReplaced = false;
 
@@ -190,14 +197,70 @@ export class Cluster implements NodeContext, PlaneContext {
     plane.start((isDone) => runUntil(isDone, CONNECT_NS));
   }
 
-  /** Called when a node's machine has booted again. */
-  rejoin(node: KubeNode): void {
-    node.boot();
-    this.plane.attach(node);
+  /** Called when a node's machine has booted again. Like systemd, retries until k3s starts, as after wg-quick. */
+  rejoin(node: KubeNode, attempt = 0): void {
+    const { machine } = node;
+    const { kernel } = machine;
+    try {
+      this.restartK3s(node);
+    } catch (error) {
+      if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
+      if (attempt > 0) this.notes.add(`k3s on ${node.name} cannot start: ${error.message}`);
+      clusterTimer(this.sim, RESTART_NS, () => {
+        if (machine.isOn && machine.kernel === kernel && !node.isUp) this.rejoin(node, attempt + 1);
+      });
+    }
+  }
+
+  /**
+   * Starts the programs of a node with its configuration files. Pods keep running. Throws UsageError and
+   * NotModelledError, and then changes nothing.
+   */
+  restartK3s(node: KubeNode): void {
+    this.configure(node);
+    if (node.isUp) {
+      node.stopProxy();
+      for (const unit of ["flanneld", "kube-proxy"]) node.machine.activeUnits.delete(unit);
+      this.plane.restartClients?.(node);
+    } else {
+      node.boot();
+      this.plane.attach(node);
+    }
     this.restartFlannel(node);
   }
 
+  private configure(node: KubeNode): void {
+    const isServer = this.settings.controlPlane?.includes(node.name) ?? true;
+    const config = readK3sConfig(node.machine, this.settings, isServer);
+    const problem = node.configProblem(config);
+    if (problem !== null) throw new UsageError(problem);
+    if (config.backend !== undefined) this.settings = { ...this.settings, flannel: config.backend };
+    this.flannelExternalIp = config.flannelExternalIp ?? this.flannelExternalIp;
+    const { address, publicAddress } = node;
+    node.configure(config);
+    // A `public-ip` in the lab file stands for both options.
+    const announces =
+      this.flannelExternalIp ?? this.nodes.some(({ options }) => options.publicIp !== undefined);
+    if (announces && config.externalIp !== undefined) {
+      const { metadata } = this.store.get("Node", undefined, node.name)!;
+      metadata.annotations = {
+        ...metadata.annotations,
+        [PUBLIC_IP_ANNOTATION]: formatIp4(config.externalIp),
+      };
+    }
+    if (node.publicAddress !== publicAddress && this.members.includes(node))
+      this.apply(apiEndpoints(this.members.map((member) => member.publicAddress)));
+    if (node.address !== address) this.moveBalancers(formatIp4(address), formatIp4(node.address));
+  }
+
+  /** ServiceLB publishes the addresses of the nodes. */
+  private moveBalancers(from: string, to: string): void {
+    for (const { status } of this.store.list("Service"))
+      for (const entry of status?.loadBalancer?.ingress ?? []) if (entry.ip === from) entry.ip = to;
+  }
+
   restartFlannel(node: KubeNode): void {
+    if (!node.isUp) return;
     node.startFlannel(
       parseIp4(
         this.store.get("Node", undefined, node.name)?.metadata.annotations?.[PUBLIC_IP_ANNOTATION] ?? "",

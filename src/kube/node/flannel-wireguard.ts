@@ -45,4 +45,4 @@ export function callPeer(ns: NetNs, { identity }: Lease): void {
   });
 }
 
-export const WIREGUARD: Backend = { start, addPeer };
+export const WIREGUARD: Backend = { device: WIREGUARD_DEVICE, start, addPeer };

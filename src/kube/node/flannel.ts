@@ -4,10 +4,11 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressReplace } from "../../engine/ctl/address.ts";
 import { fdbReplace } from "../../engine/ctl/fdb.ts";
-import { linkAdd, linkSetMtu, linkSetUp } from "../../engine/ctl/link.ts";
+import { linkAdd, linkDel, linkSetMtu, linkSetUp } from "../../engine/ctl/link.ts";
 import { neighbourReplace } from "../../engine/ctl/neighbour.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
 import type { StaticIdentity } from "../../engine/drivers/wireguard/noise.ts";
+import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import type { Cidr, Mac } from "../../engine/wire/address.ts";
 import { comment, OwnedChains } from "../proxy/chains.ts";
 
@@ -33,6 +34,7 @@ export interface Uplink {
 }
 
 export interface Backend {
+  readonly device: string;
   /** Sets up the device. Returns the MTU for new pods. */
   start(uplink: Uplink, lease: Lease, pods: Cidr): number;
   /** Makes another node's subnet reachable. With `isSilent`, that sends no packet. */
@@ -69,6 +71,9 @@ export function writeFlannelRules(ns: NetNs, pods: string, own: string): void {
 function start({ dev: lower, address }: Uplink, { subnet, mac }: Lease): number {
   const { ns } = lower;
   const mtu = lower.mtu - VXLAN_OVERHEAD;
+  // Like ensureLink, replaces a device that has another source address.
+  const old = ns.device(DEVICE);
+  if (old !== undefined && (vxlanOf(old)?.cfg.local || address) !== address) linkDel(old);
   const dev =
     ns.device(DEVICE) ??
     linkAdd(ns, {
@@ -96,4 +101,4 @@ function addPeer(ns: NetNs, { subnet, publicIp, mac }: Lease): void {
   routeAdd(ns, { dst: subnet, dstLen: NODE_PREFIX_LEN, gateway: subnet, dev, onlink: true }, "replace");
 }
 
-export const VXLAN: Backend = { start, addPeer };
+export const VXLAN: Backend = { device: DEVICE, start, addPeer };

@@ -6,7 +6,7 @@ import { moduleLoad } from "../../engine/ctl/module.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { randomIdentity } from "../../engine/drivers/wireguard/noise.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { formatCidr } from "../../engine/wire/address.ts";
+import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { ImageTable } from "../../host/images/images.ts";
 import type { Machine } from "../../host/machine.ts";
 import type { Process } from "../../host/process.ts";
@@ -28,6 +28,7 @@ import { type Backend, type Lease, NODE_PREFIX_LEN, VXLAN, writeFlannelRules } f
 import { WIREGUARD } from "./flannel-wireguard.ts";
 import { imageOf } from "./image.ts";
 import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
+import type { K3sConfig } from "./k3s-config.ts";
 import { PolicyFirewall } from "./policy-firewall.ts";
 import type { ProbePorts } from "./prober.ts";
 import { serveProxyMode } from "./proxy-mode.ts";
@@ -89,9 +90,9 @@ export class KubeNode {
   readonly machine: Machine;
   readonly name: string;
   /** The InternalIP, as an int32. */
-  readonly address: number;
+  address: number;
   /** The address at which other nodes call it, as an int32. */
-  readonly publicAddress: number;
+  publicAddress: number;
   /** The NIC that its traffic leaves through. */
   nic!: NetDevice;
   lease: Lease;
@@ -110,13 +111,17 @@ export class KubeNode {
   firewall: PolicyFirewall | null = null;
   readonly sandboxes = new Map<Pod, readonly PodContainer[]>();
   private readonly context: NodeContext;
-  private readonly options: NodeOptions;
+  readonly options: NodeOptions;
+  /** The options of k3s at its latest start, which override those of the lab file. */
+  private config: K3sConfig = {};
+  /** The address of flannel's interface, as an int32. */
+  private flannelAddress: number;
   private readonly prng: Prng;
   private modeServer: Process | null = null;
   private network!: PodNetwork;
   /** The leases that flanneld has applied, by subnet. */
   private readonly peers = new Map<number, Lease>();
-  private readonly backend: Backend;
+  private backend: Backend;
   /** The times at which kubelet starts a replacement, and kills a deleted pod. */
   private readonly startTimes = new WeakMap<Pod, number>();
   private readonly killTimes = new WeakMap<Pod, number>();
@@ -129,6 +134,7 @@ export class KubeNode {
     this.options = options;
     this.prng = prng;
     this.address = addressesOf(this.uplink()!)[0].local;
+    this.flannelAddress = this.address;
     this.publicAddress = options.publicIp ?? this.address;
     this.backend = context.settings.flannel === "wireguard" ? WIREGUARD : VXLAN;
     const identity = this.backend === WIREGUARD ? randomIdentity(prng.stream("wireguard")) : null;
@@ -151,9 +157,53 @@ export class KubeNode {
   }
 
   /** Returns undefined if the user has deleted the device. */
-  private uplink(): NetDevice | undefined {
-    const name = this.options.interface;
+  private uplink(config = this.config): NetDevice | undefined {
+    const name = config.interface ?? this.options.interface;
     return name === undefined ? uplinkOf(this.machine) : this.machine.hostNs.device(name);
+  }
+
+  /** Returns why k3s cannot start with these options, or null. */
+  configProblem(config: K3sConfig): string | null {
+    const { interface: name, nodeIp } = config;
+    const { hostNs } = this.machine;
+    const dev = this.uplink(config);
+    if (name !== undefined && (dev === undefined || addressesOf(dev).length === 0))
+      return `flannel-iface: ${this.name} has no interface \`${name}\` with an IPv4 address`;
+    if (
+      nodeIp === undefined ||
+      hostNs.devices().some((one) => addressesOf(one).some(({ local }) => local === nodeIp))
+    )
+      return null;
+    return `node-ip: ${this.name} does not have the address ${formatIp4(nodeIp)}; for an address of a gateway, use node-external-ip`;
+  }
+
+  /** Takes the addresses from options without a problem, and the backend from the cluster. Start flannel next. */
+  configure(config: K3sConfig): void {
+    const { machine, context, address } = this;
+    this.config = config;
+    const dev = this.uplink();
+    this.flannelAddress = (dev && addressesOf(dev).at(0)?.local) ?? this.flannelAddress;
+    this.address = config.nodeIp ?? this.flannelAddress;
+    this.publicAddress =
+      config.advertiseAddress ?? config.externalIp ?? this.options.publicIp ?? this.address;
+    this.switchBackend(context.settings.flannel === "wireguard" ? WIREGUARD : VXLAN);
+    if (!this.isUp || this.address === address) return;
+    this.stopProxy();
+    this.proxy = new KubeProxy(machine, this, context.settings, context.nftParser);
+    for (const pod of this.sandboxes.keys()) if (pod.spec.hostNetwork) pod.address = this.address;
+  }
+
+  /** Like flannel, leaves the device of the earlier backend alone. */
+  private switchBackend(backend: Backend): void {
+    if (backend === this.backend) return;
+    const { device } = this.backend;
+    if (this.backend === VXLAN && this.machine.hostNs.device(device) !== undefined)
+      this.machine.kernel.notes.add(
+        `${this.name} keeps sending through ${device} after the change of the backend, until a reboot or \`ip link del ${device}\``,
+      );
+    this.backend = backend;
+    const identity = backend === WIREGUARD ? randomIdentity(this.prng.stream("wireguard")) : null;
+    this.lease = { ...this.lease, identity };
   }
 
   /** Sets up a kernel that has just booted. */
@@ -183,11 +233,11 @@ export class KubeNode {
       this.machine.kernel.notes.add(`flanneld on ${this.name} cannot start: its interface does not exist`);
       return;
     }
-    const announced = publicIp ?? this.publicAddress;
+    const announced = publicIp ?? this.options.publicIp ?? this.flannelAddress;
     // A new lease would make the peers of a node behind NAT forget the endpoint that they have learnt.
     if (this.backend === VXLAN || announced !== this.lease.publicIp)
       this.lease = { ...this.lease, publicIp: announced };
-    this.network.mtu = this.backend.start({ dev, address: this.address }, this.lease, pods);
+    this.network.mtu = this.backend.start({ dev, address: this.flannelAddress }, this.lease, pods);
     writeFlannelRules(dev.ns, cidrText(pods), formatCidr(this.lease.subnet, NODE_PREFIX_LEN));
     this.peers.clear();
   }
@@ -214,6 +264,8 @@ export class KubeNode {
     if (machine.activeUnits.get("flanneld") !== false)
       for (const lease of leases) {
         if (lease.subnet === this.lease.subnet || peers.get(lease.subnet) === lease) continue;
+        // flannel ignores the nodes that use another backend.
+        if ((lease.identity === null) !== (this.lease.identity === null)) continue;
         this.backend.addPeer(machine.hostNs, lease, !this.context.isConnected);
         peers.set(lease.subnet, lease);
       }

@@ -42,6 +42,8 @@ export interface ControlPlane {
   detach(node: KubeNode): void;
   /** Called when kube-proxy has been started again. */
   restartWatch?(node: KubeNode): void;
+  /** Called when k3s has been started again. */
+  restartClients?(node: KubeNode): void;
   /** Sends a request of kubectl. Returns why it failed, or null. */
   request?(process: Process, node: KubeNode): Coroutine<string | null>;
 }

@@ -128,6 +128,11 @@ export class HostedPlane implements ControlPlane, Storage {
     clients["kube-proxy"] = this.newClient("kube-proxy", node);
   }
 
+  restartClients(node: KubeNode): void {
+    for (const client of Object.values(this.clients.get(node) ?? {})) client.stop();
+    this.startClients(node);
+  }
+
   *request(process: Process, node: KubeNode): Coroutine<string | null> {
     const { sim } = this.cluster;
     let first: string | null = null;

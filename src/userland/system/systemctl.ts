@@ -9,6 +9,7 @@ import { restartDocker, stopDocker } from "../../swarm/dockerd/service.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../command/tool.ts";
 import { controlUnit } from "../command/unit.ts";
+import { controlK3s, isK3sUnit } from "../kubectl/k3s-unit.ts";
 import { nodeUnit } from "../kubectl/units.ts";
 import { findUnit } from "./units.ts";
 
@@ -188,6 +189,7 @@ const WITHOUT_UNITS: ReadonlySet<string> = new Set(["daemon-reload", "reset-fail
 function* execute(request: Request, context: ToolContext): Coroutine<ToolOutput> {
   const { verb, units, now } = request;
   const { machine } = context;
+  if (units.length === 1 && isK3sUnit(units[0], context)) return yield* controlK3s(verb, units[0], context);
   const other = units.length === 1 ? (findUnit(units[0]) ?? nodeUnit(units[0], machine)) : undefined;
   if (other !== undefined) return yield* controlUnit(verb, other, now, context);
   const dockerd = dockerdOf(machine);

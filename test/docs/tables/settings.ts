@@ -2,6 +2,7 @@
 
 import { SYSCTL_SUPPORT } from "../../../src/engine/core/sysctl-support.ts";
 import { ANNOTATION_SUPPORT } from "../../../src/kube/control/annotations.ts";
+import { K3S_SUPPORT } from "../../../src/kube/node/k3s-config.ts";
 import { DAEMON_SUPPORT } from "../../../src/swarm/process/daemon-config-support.ts";
 import { ETHTOOL_SUPPORT } from "../../../src/userland/net/ethtool-support.ts";
 import { HAPROXY_SUPPORT } from "../../../src/userland/servers/haproxy/support.ts";
@@ -17,6 +18,7 @@ export const SETTING_TABLES: Readonly<Record<string, SettingTable>> = {
   haproxy: HAPROXY_SUPPORT,
   nginx: NGINX_SUPPORT,
   annotations: ANNOTATION_SUPPORT,
+  k3s: K3S_SUPPORT,
   traefik: TRAEFIK_SUPPORT,
 };
 

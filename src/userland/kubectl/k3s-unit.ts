@@ -1,0 +1,39 @@
+/** The systemd units `k3s` and `k3s-agent`, whose restart applies /etc/rancher/k3s/config.yaml. */
+
+import type { Coroutine } from "../../host/process.ts";
+import { type Cluster, clusterOf } from "../../kube/cluster.ts";
+import { NotModelledError, UsageError } from "../../util/errors.ts";
+import type { ToolContext, ToolOutput } from "../command/tool.ts";
+import { controlUnit } from "../command/unit.ts";
+
+/** Both names work on every node, because installers differ. */
+export const isK3sUnit = (given: string, { machine }: ToolContext): boolean =>
+  /^k3s(?:-agent)?(?:\.service)?$/.test(given) && clusterOf(machine) !== null;
+
+function restart(cluster: Cluster, name: string, { machine }: ToolContext): ToolOutput {
+  try {
+    cluster.restartK3s(cluster.nodeOf(machine.name)!);
+    return { stdout: "", stderr: "", status: 0 };
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    const failure = `Job for ${name}.service failed because the control process exited with error code.`;
+    return { stdout: "", stderr: `${failure}\n${error.message}\n`, status: 1 };
+  }
+}
+
+/** Runs a systemctl command on a unit for which {@link isK3sUnit} holds. Throws NotModelledError. */
+export function* controlK3s(verb: string, given: string, context: ToolContext): Coroutine<ToolOutput> {
+  const name = given.replace(/\.service$/, "");
+  const cluster = clusterOf(context.machine)!;
+  const { isUp } = cluster.nodeOf(context.machine.name)!;
+  if (verb === "restart" || (verb === "start" && !isUp)) return restart(cluster, name, context);
+  if (verb === "stop" || verb === "disable")
+    throw new NotModelledError(`systemctl ${verb} ${name}; use restart, or \`lab$ crash\``);
+  const unit = { name, description: "Lightweight Kubernetes", docs: [], start: ["true"] };
+  return yield* controlUnit(
+    verb,
+    { ...unit, isPreset: true, isDaemon: true, isActive: () => isUp },
+    false,
+    context,
+  );
+}
