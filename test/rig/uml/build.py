@@ -35,12 +35,24 @@ MODULES = KERNEL_TOOLS / "lib/modules"
 MAX_HOME_LENGTH = 70
 
 
+def advice_for(output):
+    """Return the cause and the remedy of a failure that the output of apt or debootstrap shows, or nothing."""
+    if not re.search(r"Release.* (is|has) expired", output):
+        return ""
+    return (
+        ", because the mirror's Release file has expired. Check the clock, use a current mirror, or build with"
+        " `--suite trixie`, which has Docker 26.1.5"
+    )
+
+
 def step(*command, cwd=None):
     """Run a command with its output in the build log, and exit if it fails."""
     with LOG.open("a") as log:
         print("+", *command, file=log, flush=True)
+        start = LOG.stat().st_size
         if subprocess.call(command, cwd=cwd, stdin=subprocess.DEVNULL, stdout=log, stderr=log) != 0:
-            fail(f"{command[0]} failed; see {LOG}")
+            output = LOG.read_bytes()[start:].decode(errors="replace")
+            fail(f"{command[0]} failed{advice_for(output)}; see {LOG}")
 
 
 def output_of(*command):
