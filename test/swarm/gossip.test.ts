@@ -145,6 +145,7 @@ describe("a node name displaced by a stale event about its previous incarnation"
     const nodes = new ClusterNodes(new Sim(), new Prng(1, "nodes"), log, {
       admitNode: (name) => counted.add(name),
       forgetNode: (name) => counted.delete(name),
+      suspendNode: (name) => counted.delete(name),
       reconnectNode: () => {},
     });
     nodes.handleJoin(now);

@@ -33,7 +33,7 @@ import { dockerNameFault } from "./causes/names.ts";
 import { internalNetworkFault, otherNetworkFault } from "./causes/other-network.ts";
 import { overlapFault } from "./causes/overlap.ts";
 import { overlayStateFault } from "./causes/overlay-state.ts";
-import { meshIp6Fault, publishedPortFault } from "./causes/published-ports.ts";
+import { meshIp6Fault, publishedPortFault, unpublishedMeshFault } from "./causes/published-ports.ts";
 import { checkSwarm } from "./check/check-swarm.ts";
 import { probeControlPorts } from "./check/reach.ts";
 import { completeDocker } from "./completion.ts";
@@ -165,7 +165,9 @@ function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
       cluster: [lostRuleDetector((_, machine) => dockerReferences(lab, machine))],
       networks: [mixedEnginesFault, ip4Only(overlapFault), otherNetworkFault].map(own),
       rules: [cleartextFault, ip4Only(isolationFault)],
-      backends: [meshIp6Fault, ip4Only(backendFault), ip4Only(overlayStateFault)].map(own),
+      backends: [meshIp6Fault, unpublishedMeshFault, ip4Only(backendFault), ip4Only(overlayStateFault)].map(
+        own,
+      ),
       listeners: [publishedPortFault].map(own),
     },
     lookupFault: dockerNameFault,

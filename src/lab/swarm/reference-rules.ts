@@ -16,20 +16,23 @@ import {
   isOn,
 } from "../../swarm/network/bridge-options.ts";
 import type { NetworkController } from "../../swarm/network/controller.ts";
+import { COMM as PROXY } from "../../swarm/network/docker-proxy.ts";
 import { withoutIptables } from "../../swarm/network/host-firewall.ts";
 import { GW_BRIDGE, writeIngressRules } from "../../swarm/network/ingress.ts";
 import { FIREWALL_20_10 } from "../../swarm/profile/firewall-20-10.ts";
 import { FIREWALL_28, FORWARD } from "../../swarm/profile/firewall-28.ts";
 import { FIREWALL_29 } from "../../swarm/profile/firewall-29.ts";
-import { chainExists, DOCKER, ISOLATION_1 } from "../../swarm/profile/iptables-ops.ts";
+import { chainExists, DOCKER, INGRESS, ISOLATION_1 } from "../../swarm/profile/iptables-ops.ts";
 import type { BridgeRules, HostFirewall } from "../../swarm/profile/profile.ts";
 import type { Reference } from "../check/lost-rules.ts";
 import { type Attachment, addressesIn, attachmentsIn, contains } from "../diagnosis/underlay.ts";
 import type { Lab } from "../lab.ts";
+import { realListenersOf } from "../listeners.ts";
 import { lists, onlyValue, tests } from "../rules/conditions.ts";
 import { chainsOf, writtenAfresh } from "../rules/missing.ts";
 import { isSourceNat, type RuleView, rulesOf } from "../rules/view.ts";
 import { CONVENTIONS } from "./conventions.ts";
+import { ingressSandboxOf, meshRuleTest } from "./mesh-rules.ts";
 import { dumpOf } from "./nodes.ts";
 import { dockerRestart } from "./state.ts";
 
@@ -180,11 +183,33 @@ function writeKnown6(
     firewall.addBridge(ns, rules);
     for (const { addr6, portMappings } of endpoints)
       for (const port of portMappings)
-        if (addr6 !== 0 && port.hostIp === undefined) firewall.programPort(ns, rules, port, addr6, true);
+        if (addr6 !== 0 && port.hostIp === undefined && !port.toIp4)
+          firewall.programPort(ns, rules, port, addr6, true);
   }
 }
 
-function writeInferred(host: NetNs, bridges: readonly Attachment[], ns: NetNs, assumed?: HiddenOption): void {
+/** Reports whether a dumped node publishes its mesh ports like any others, as Docker does since 29.8. */
+function publishesMesh(lab: Lab, host: NetNs, ports: readonly PortConfig[]): boolean {
+  const isMesh = meshRuleTest(host);
+  return (
+    rulesOf(host, "nat").some((rule) => rule.chain === DOCKER && isMesh(rule)) ||
+    realListenersOf(lab, host).some(
+      ({ program, protocol, port }) =>
+        program === PROXY && ports.some((one) => one.protocol === protocol && one.publishedPort === port),
+    ) ||
+    (firewallOf(host) === FIREWALL_29 &&
+      !chainExists(host, "filter", INGRESS) &&
+      !chainExists(host, "nat", INGRESS))
+  );
+}
+
+function writeInferred(
+  lab: Lab,
+  host: NetNs,
+  bridges: readonly Attachment[],
+  ns: NetNs,
+  assumed?: HiddenOption,
+): void {
   const firewall = firewallOf(host);
   const [nat, filter] = [rulesOf(host, "nat"), rulesOf(host, "filter")];
   const hairpin = nat.some((rule) => tests(rule, "src-type") && lists(rule, { out: "docker0" }));
@@ -204,10 +229,26 @@ function writeInferred(host: NetNs, bridges: readonly Attachment[], ns: NetNs, a
       if (rule.chain === DOCKER && rule.nat !== null && contains(bridge, rule.nat.minAddr))
         for (const port of portOf(rule)) firewall.programPort(ns, options, port, rule.nat.minAddr, true);
   }
-  const sandbox = host.kernel.findNs("ingress_sbox");
+  const sandbox = ingressSandboxOf(host);
   const gateway =
     sandbox && attachmentsIn(sandbox).find(({ addr }) => bridges.some((bridge) => contains(bridge, addr)));
-  if (gateway) writeIngressRules(ns, gateway.addr, rulesOf(sandbox, "mangle").flatMap(portOf), firewall);
+  if (!gateway) return;
+  const ports = rulesOf(sandbox, "mangle").flatMap(portOf);
+  if (!publishesMesh(lab, host, ports)) {
+    writeIngressRules(ns, gateway.addr, ports, firewall);
+    return;
+  }
+  const options = optionsOf(
+    bridges.find((one) => contains(one, gateway.addr))!,
+    nat,
+    filter,
+    hairpin,
+    assumed,
+  );
+  const written = rulesOf(ns, "nat").filter(meshRuleTest(host)).flatMap(portOf);
+  for (const port of ports)
+    if (!written.some((one) => one.protocol === port.protocol && one.publishedPort === port.publishedPort))
+      firewall.programPort(ns, options, port, gateway.addr, true);
 }
 
 export function dockerReferences(lab: Lab, name: string): Reference[] {
@@ -218,7 +259,7 @@ export function dockerReferences(lab: Lab, name: string): Reference[] {
   const write = (assumed?: HiddenOption): NetNs =>
     writtenAfresh((fresh) => {
       linkAdd(fresh, { kind: "bridge", name: GW_BRIDGE });
-      if (dockerd === null) writeInferred(machine.hostNs, bridges, fresh, assumed);
+      if (dockerd === null) writeInferred(lab, machine.hostNs, bridges, fresh, assumed);
       else {
         dockerd.controller.writeRules(fresh);
         writeKnown6(dockerd.controller, !dockerd.daemon.config["userland-proxy"], fresh);

@@ -1,7 +1,7 @@
 /**
  * Replicates network state by gossip (libnetwork networkdb). Each node owns its records and sends changes to
  * three nodes of the network every 200 ms; Lamport clocks order the updates. Nodes bulk sync whole tables
- * over TCP when they join a network and every 30 s. The records of a failed node are deleted.
+ * over TCP when they join a network and every 30 s. The records of a failed node are deleted or hidden.
  */
 
 import { Timer } from "../../engine/sim/timer.ts";
@@ -12,6 +12,7 @@ import type { Prng } from "../../util/prng.ts";
 import type { NetworkDb, TableEvent, TableName, TableWatcher } from "../network/network-db.ts";
 import type { Daemon } from "../process/daemon.ts";
 import { RoutineTimer } from "../process/routine.ts";
+import type { GossipTraits } from "../profile/profile.ts";
 import { Attachments, witnessed } from "./attachments.ts";
 import { BroadcastQueue } from "./broadcast-queue.ts";
 import { ClusterLog, type Node } from "./cluster-log.ts";
@@ -51,6 +52,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
   readonly nodeName: string;
   readonly members: Memberlist;
   readonly cache: CodecCache;
+  readonly traits: GossipTraits;
   private readonly daemon: Daemon;
   private readonly keys: GossipKeys;
   /** Woken when the first keys arrive. Nothing can be sent before that. */
@@ -63,6 +65,8 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
   private readonly queues = new Map<string, BroadcastQueue<Uint8Array>>();
   /** Networks whose initial bulk sync has finished. Only their new records are rebroadcast. */
   private readonly inSync = new Set<string>();
+  /** The failed nodes whose records are hidden from the watcher, each with the time at which they expire. */
+  private readonly suspended = new Map<string, number>();
   private readonly log: ClusterLog;
   private readonly nodes: ClusterNodes;
   /** True while the initial push/pull is in progress. Network joins wait for it. */
@@ -87,8 +91,10 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     ip: number,
     watcher: TableWatcher,
     gossipNs: number | undefined,
+    traits: GossipTraits,
     cache = NO_CACHE,
   ) {
+    this.traits = traits;
     this.daemon = daemon;
     this.prng = prng;
     this.watcher = watcher;
@@ -267,6 +273,20 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
 
   admitNode(name: string): void {
     this.attachments.addNode(name);
+    if (this.suspended.delete(name)) this.reportRecords(name, "create");
+  }
+
+  suspendNode(name: string): void {
+    if (this.traits.remembersFailedNodes && name !== this.nodeName) {
+      this.suspended.set(name, this.daemon.machine.kernel.sim.now + REAP_SEC * 1e9);
+      this.reportRecords(name, "delete");
+    } else this.forgetNode(name);
+  }
+
+  /** Tells the watcher that a node's live records have appeared or disappeared. */
+  private reportRecords(owner: string, kind: "create" | "delete"): void {
+    for (const { record, reapNs } of [...this.records.values()])
+      if (record.event.owner === owner && reapNs < 0) this.watcher.tableEvent({ ...record.event, kind });
   }
 
   /** Deletes a node's records and network attachments. */
@@ -274,6 +294,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     if (name === this.nodeName) return;
     this.deleteNodeRecords(name, null);
     this.attachments.forgetNode(name);
+    this.suspended.delete(name);
   }
 
   private attach(networkId: string, leave: boolean): void {
@@ -303,7 +324,8 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
       const { record, reapNs } = entry;
       const { event, ltime } = record;
       if (event.owner !== owner || (networkId !== null && event.networkId !== networkId)) continue;
-      const shouldNotify = reapNs < 0 && this.attachments.hasJoined(event.networkId);
+      const shouldNotify =
+        reapNs < 0 && this.attachments.hasJoined(event.networkId) && !this.suspended.has(owner);
       if (networkId === null) this.records.delete(entry);
       else if (reapNs < 0) this.store(tableRecord({ ...event, kind: "delete" }, ltime - 1, this.cache));
       if (shouldNotify) this.watcher.tableEvent({ ...event, kind: "delete" });
@@ -353,7 +375,8 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     if (old !== undefined && old.record.ltime >= ltime) return;
     if (old === undefined && kind === "delete" && !bulk) return;
     this.store(record);
-    if (kind !== "delete" || (old !== undefined && old.reapNs < 0)) this.watcher.tableEvent(event);
+    const isChange = kind !== "delete" || (old !== undefined && old.reapNs < 0);
+    if (isChange && !this.suspended.has(owner)) this.watcher.tableEvent(event);
     // An old tombstone for an unknown record has already reached all nodes.
     const isFresh = old !== undefined || kind !== "delete" || reapSec > REAP_SEC / 6;
     if (isFresh && this.inSync.has(networkId)) this.enqueue(record);
@@ -400,14 +423,18 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     this.tableClock = witnessed(this.tableClock, sync.ltime);
     for (const one of dbMessages(sync.payload, this.cache))
       if (one.kind === "table") this.handleTableEvent(one.record, true);
+      else if (one.kind === "network") this.handleNetworkEvent(one.event, true);
     this.tables.handleSync(sync, source);
   }
 
   private reap(): void {
     const { now } = this.daemon.machine.kernel.sim;
     this.nodes.reap();
-    for (const entry of [...this.records.values()])
-      if (entry.reapNs >= 0 && entry.reapNs <= now) this.records.delete(entry);
+    for (const entry of [...this.records.values()]) {
+      // A hidden record must not outlive the tombstone that its owner may have for it.
+      const reapNs = entry.reapNs >= 0 ? entry.reapNs : this.suspended.get(entry.record.event.owner);
+      if (reapNs !== undefined && reapNs <= now) this.records.delete(entry);
+    }
   }
 
   reconnectNode(node: Node, finished: () => void): void {

@@ -42,8 +42,10 @@ const REPLACED: readonly (readonly [NodeState, string])[] = [
 export interface NodesOwner {
   /** Starts accepting a node's network events. */
   admitNode(name: string): void;
-  /** Discards the state of a node that has left or failed. */
+  /** Discards the state of a node that is gone for good. */
   forgetNode(name: string): void;
+  /** Withdraws the records of a node that has failed, and may return. */
+  suspendNode(name: string): void;
   /** Tries to reconnect to a failed node, and calls `finished` when the attempt ends. */
   reconnectNode(node: Node, finished: () => void): void;
 }
@@ -120,7 +122,10 @@ export class ClusterNodes {
   /** Removes the nodes that left or failed long ago. */
   reap(): void {
     for (const [name, { state, downNs }] of this.nodes)
-      if (state !== "Active" && this.sim.now - downNs > NODE_REAP_NS) this.nodes.delete(name);
+      if (state !== "Active" && this.sim.now - downNs > NODE_REAP_NS) {
+        this.nodes.delete(name);
+        this.owner.forgetNode(name);
+      }
   }
 
   /**
@@ -185,7 +190,8 @@ export class ClusterNodes {
       return true;
     }
     if (before === "Active") known.downNs = this.sim.now;
-    this.owner.forgetNode(known.node.name);
+    if (state === "Failed") this.owner.suspendNode(known.node.name);
+    else this.owner.forgetNode(known.node.name);
     return true;
   }
 }

@@ -9,9 +9,10 @@ import type { CodecCache } from "../../util/codec-cache.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Prng } from "../../util/prng.ts";
 import type { Daemon } from "../process/daemon.ts";
+import type { GossipTraits } from "../profile/profile.ts";
 import type { Attachments } from "./attachments.ts";
 import type { ClusterLog } from "./cluster-log.ts";
-import { type BulkSync, encodeBulkSync, encodeCompound } from "./db-messages.ts";
+import { type BulkSync, encodeBulkSync, encodeCompound, encodeNetworkEvent } from "./db-messages.ts";
 import type { Memberlist } from "./memberlist.ts";
 import type { Member } from "./members.ts";
 import { encodeUserStream } from "./packets.ts";
@@ -28,6 +29,7 @@ export interface TableOwner {
   readonly cache: CodecCache;
   readonly tableClock: number;
   readonly attachments: Attachments;
+  readonly traits: GossipTraits;
   /** Waits until the node has gossip keys. */
   ready(): Coroutine<void>;
 }
@@ -98,12 +100,17 @@ export class TableSync {
    */
   *send(ip: number, networks: readonly string[], unsolicited: boolean): Coroutine<void> {
     yield* this.owner.ready();
-    const { tableClock: ltime, nodeName: node, records, cache } = this.owner;
+    const { tableClock: ltime, nodeName: node, records, cache, attachments, traits } = this.owner;
     const { now } = this.daemon.machine.kernel.sim;
     const second = records.hasDeleted(networks) ? Math.floor(now / 1e9) : 0;
-    const what = `${records.version} ${second} ${ltime} ${unsolicited} ${networks}`;
+    // They come first, because the receiver drops the records of a node that it does not know to be attached.
+    const attached = traits.syncsAttachments
+      ? attachments.state().filter(({ networkId }) => networks.includes(networkId))
+      : [];
+    const times = attached.map((event) => event.ltime);
+    const what = `${records.version} ${second} ${ltime} ${unsolicited} ${networks} ${times}`;
     if (this.lastSent.what !== what) {
-      const payload = encodeCompound(records.encode(networks, now));
+      const payload = encodeCompound([...attached.map(encodeNetworkEvent), ...records.encode(networks, now)]);
       const text = encodeUserStream(encodeBulkSync({ ltime, unsolicited, node, networks, payload }), cache);
       this.lastSent = { what, text };
     }

@@ -50,7 +50,14 @@ import {
 } from "./links.ts";
 import { LocalPool } from "./local-pool.ts";
 import { PortAllocator } from "./port-allocator.ts";
-import { type Addressing, DOCKER_MAC_HI, type Endpoint, type LocalNetwork } from "./types.ts";
+import { deleteEndpointFlows, deletePortFlows } from "./stale-flows.ts";
+import {
+  type Addressing,
+  DOCKER_MAC_HI,
+  type Endpoint,
+  type LocalNetwork,
+  type PortMapping,
+} from "./types.ts";
 
 /** Number of ports to try when the host port is unspecified. */
 const MAX_ATTEMPTS = 10;
@@ -227,19 +234,43 @@ export class BridgeDriver {
   }
 
   /**
-   * Publishes ports on the host, allocating a host port where none is given. Returns an error message, or
-   * null.
+   * Makes an endpoint its container's gateway, and publishes the container's ports on it
+   * (ProgramExternalConnectivity). Returns an error message, or null.
+   */
+  programGateway(endpoint: Endpoint, ports: readonly PortConfig[], proxies: DockerProxies): string | null {
+    const why = this.mapPorts(endpoint, ports, proxies);
+    if (why === null && this.profile.conntrackCleanup !== "none") deleteEndpointFlows(this.hostNs, endpoint);
+    return why;
+  }
+
+  /** Undoes {@link programGateway} (RevokeExternalConnectivity). */
+  revokeGateway(endpoint: Endpoint, proxies: DockerProxies): void {
+    this.unmapPorts(endpoint, endpoint.portMappings, proxies);
+    deleteEndpointFlows(this.hostNs, endpoint);
+  }
+
+  /**
+   * Publishes all of the ports on the host or none, allocating a host port where none is given. Returns an
+   * error message, or null.
    */
   mapPorts(endpoint: Endpoint, ports: readonly PortConfig[], proxies: DockerProxies): string | null {
     const binding = parseIp4(endpoint.network.options.get(BRIDGE_BINDING) ?? "") ?? 0;
+    const earlier = endpoint.portMappings.length;
     for (const given of this.profile.publishing.sort(ports)) {
       const port = binding === 0 || given.hostIp !== undefined ? given : { ...given, hostIp: binding };
       const why = this.mapPort(endpoint, port, proxies);
       if (why === null) continue;
-      this.unmapPorts(endpoint, proxies);
+      this.unmapPorts(endpoint, endpoint.portMappings.slice(earlier), proxies);
       return why;
     }
+    deletePortFlows(this.hostNs, endpoint.portMappings.slice(earlier), this.profile.conntrackCleanup);
     return null;
+  }
+
+  /** Unpublishes some of an endpoint's `portMappings` while it stays connected (DelEphemeralPorts). */
+  withdrawPorts(endpoint: Endpoint, ports: readonly PortConfig[], proxies: DockerProxies): void {
+    this.unmapPorts(endpoint, ports, proxies);
+    deletePortFlows(this.hostNs, ports, this.profile.conntrackCleanup);
   }
 
   /** Publishes one port. If dockerd chooses the host port, it tries further ports after a failure. */
@@ -271,23 +302,23 @@ export class BridgeDriver {
   /** Returns false if the kernel rejects a rule. A port on an IPv4 host address has no IPv6 rules. */
   private programPort(
     { network, addr, addr6 }: Endpoint,
-    port: PortConfig,
+    port: PortMapping,
     family: IpFamily,
     add: boolean,
   ): boolean {
-    if (family === 6 && (addr6 === 0 || port.hostIp !== undefined)) return true;
+    if (family === 6 && (addr6 === 0 || port.hostIp !== undefined || port.toIp4)) return true;
     const rules = this.rulesOf(network, family);
     return trySyscall(() =>
       this.firewalls[family].programPort(this.hostNs, rules, port, family === 6 ? addr6 : addr, add),
     );
   }
 
-  unmapPorts(endpoint: Endpoint, proxies: DockerProxies): void {
-    for (const port of endpoint.portMappings) {
+  private unmapPorts(endpoint: Endpoint, ports: readonly PortConfig[], proxies: DockerProxies): void {
+    for (const port of ports) {
       proxies.stop(port);
       this.unmapPort(endpoint, port);
     }
-    endpoint.portMappings = [];
+    endpoint.portMappings = endpoint.portMappings.filter((port) => !ports.includes(port));
   }
 
   private unmapPort(endpoint: Endpoint, port: PortConfig): void {

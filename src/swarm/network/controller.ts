@@ -35,7 +35,7 @@ import { ClusterAgent } from "./cluster-agent.ts";
 import { DockerProxies } from "./docker-proxy.ts";
 import { EndpointJoins, type JoinHost } from "./endpoint-joins.ts";
 import { startFirewall } from "./host-firewall.ts";
-import { GW_BRIDGE, IngressPorts } from "./ingress.ts";
+import { GW_BRIDGE, IngressPorts, type MeshPorts } from "./ingress.ts";
 import type { PredefinedPools } from "./ipam.ts";
 import { defaultBridgeExtras, type Subnets6 } from "./ipam6.ts";
 import { KeyRing, primaryFirst } from "./key-ring.ts";
@@ -61,6 +61,7 @@ import {
 import { MacvlanDriver } from "./macvlan-driver.ts";
 import type { SwarmMembership } from "./network-db.ts";
 import { OverlayDriver } from "./overlay-driver.ts";
+import { PublishedMeshPorts } from "./published-mesh.ts";
 import type { ResolverHost } from "./resolver.ts";
 import { Sandbox } from "./sandbox.ts";
 import { type ResolverNetwork, ServiceRecords } from "./service-records.ts";
@@ -79,7 +80,7 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
   readonly bridge: BridgeDriver;
   readonly local: LocalDrivers;
   readonly joins: EndpointJoins;
-  readonly ingressPorts: IngressPorts;
+  readonly ingressPorts: MeshPorts;
   /** Null unless the lab has IPv6, and the release's is modelled. */
   readonly subnets6: Subnets6 | null;
   /** The previous daemon's networks, while docker0 is created before them. */
@@ -106,8 +107,12 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
     this.bridge = new BridgeDriver(machine.hostNs, prng.stream("bridge"), profile, this.config);
     this.local = new LocalDrivers(this.bridge, new MacvlanDriver(machine.hostNs, prng.stream("macvlan")));
     this.balancers = new LoadBalancers(this, daemon);
-    this.ingressPorts = new IngressPorts(machine, this.bridge.firewalls[4]);
-    this.joins = new EndpointJoins(this, new DockerProxies(machine, profile.publishing, !hairpin));
+    const proxies = new DockerProxies(machine, profile.publishing, !hairpin);
+    this.ingressPorts =
+      profile.meshPorts === "own-chains"
+        ? new IngressPorts(machine, this.bridge.firewalls[4])
+        : new PublishedMeshPorts(daemon, this.bridge, proxies, profile);
+    this.joins = new EndpointJoins(this, proxies);
   }
 
   /** Enables forwarding, sets up the chains, and creates the networks none, host and bridge (docker0). */
@@ -317,14 +322,14 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
     return this.findNetwork(networkId)?.ingress ?? false;
   }
 
-  programIngress(ports: readonly PortConfig[], add: boolean): void {
+  programIngress(ports: readonly PortConfig[], add: boolean): boolean {
     const gateway = this.ingressGateway;
-    if (gateway !== undefined) this.ingressPorts.program(gateway, ports, add);
+    return gateway === undefined || this.ingressPorts.program(gateway, ports, add);
   }
 
-  /** The int32 address of the ingress sandbox on docker_gwbridge. */
-  private get ingressGateway(): number | undefined {
-    return this.sandboxes.find((sandbox) => sandbox.ingress)?.gatewayEndpoint()?.addr;
+  /** The endpoint of the ingress sandbox on docker_gwbridge. */
+  private get ingressGateway(): Endpoint | undefined {
+    return this.sandboxes.find((sandbox) => sandbox.ingress)?.gatewayEndpoint() ?? undefined;
   }
 
   loadIpvs(): void {

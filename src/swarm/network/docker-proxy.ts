@@ -51,8 +51,10 @@ export class DockerProxies {
   /**
    * Starts the proxies of a published port. Returns an error message if the port cannot be bound, or null.
    */
-  start(port: PortMapping, { addr, addr6 }: Endpoint): string | null {
+  start(port: PortMapping, endpoint: Endpoint): string | null {
     if (port.protocol === "sctp") return null;
+    const { addr } = endpoint;
+    const addr6 = port.toIp4 ? 0 : endpoint.addr6;
     const proxies: Process[] = [];
     // A routed port is reached at the container's own IPv4 address.
     const addresses: BindAddress[] = port.routed === true ? [] : [port.hostIp ?? 0];

@@ -117,8 +117,8 @@ export class EndpointJoins {
     const endpoint = sandbox.gatewayEndpoint();
     sandbox.published = ports;
     // A macvlan interface is directly on the physical network and has no port mappings.
-    if (endpoint?.network.driver !== "bridge" || ports.length === 0) return null;
-    return this.host.bridge.mapPorts(endpoint, ports, this.proxies);
+    if (endpoint?.network.driver !== "bridge") return null;
+    return this.host.bridge.programGateway(endpoint, ports, this.proxies);
   }
 
   /**
@@ -134,8 +134,9 @@ export class EndpointJoins {
     }
     if (!needed && own !== undefined) this.leave(sandbox, own);
     sandbox.updateGateway();
-    if (sandbox.published.length === 0 || before === sandbox.gatewayEndpoint()) return;
-    if (before !== null && before.dev !== null) this.host.bridge.unmapPorts(before, this.proxies);
+    if (before === sandbox.gatewayEndpoint()) return;
+    if (before?.network.driver === "bridge" && before.dev !== null)
+      this.host.bridge.revokeGateway(before, this.proxies);
     this.mapPorts(sandbox, sandbox.published);
   }
 
@@ -158,10 +159,12 @@ export class EndpointJoins {
   private leave(sandbox: Sandbox, endpoint: Endpoint): void {
     const { bridge, local, overlay, agent } = this.host;
     const { network } = endpoint;
+    const wasGateway = sandbox.gatewayEndpoint() === endpoint;
     agent?.withdraw(endpoint);
     sandbox.leave(endpoint);
     if (network.driver !== "overlay") {
-      bridge.unmapPorts(endpoint, this.proxies);
+      if (network.driver === "bridge" && (wasGateway || endpoint.portMappings.length > 0))
+        bridge.revokeGateway(endpoint, this.proxies);
       if (network.scope === "local") this.name(endpoint, false);
       local.deleteEndpoint(endpoint);
     } else overlay!.leave(endpoint);

@@ -1,6 +1,6 @@
 /**
- * Published ports of the routing mesh on one host (libnetwork service_linux.go programIngress,
- * filterPortConfigs, plumbProxy): the rules, and a socket that only reserves each port.
+ * Published ports of the routing mesh on one host, up to Docker 29.7 (libnetwork service_linux.go
+ * programIngress, filterPortConfigs, plumbProxy): the rules, and a socket that only reserves each port.
  */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
@@ -13,6 +13,7 @@ import type { PortConfig } from "../api/objects.ts";
 import { joinDaemon } from "../process/daemon.ts";
 import type { HostFirewall } from "../profile/profile.ts";
 import { programIngressPort, setupIngressChains } from "./ingress-rules.ts";
+import type { Endpoint } from "./types.ts";
 
 export const GW_BRIDGE = "docker_gwbridge";
 
@@ -27,7 +28,23 @@ export function writeIngressRules(
   for (const port of ports) programIngressPort(ns, gateway, port, true, firewall);
 }
 
-export class IngressPorts {
+/** The ports that lead from a host to its ingress sandbox, whose endpoint on docker_gwbridge is `gateway`. */
+export interface MeshPorts {
+  /** Opens or closes a service's ports, which are reference-counted. Returns false if it could not open them. */
+  program(gateway: Endpoint, ports: readonly PortConfig[], add: boolean): boolean;
+  /** Writes the rules that the bridge driver does not write into another namespace. */
+  writeRules(ns: NetNs, gateway: Endpoint): void;
+  /** Reports whether dockerd holds the port in both families, with a socket that never answers. */
+  isReserved(protocol: PortConfig["protocol"], port: number): boolean;
+  /** dockerd's error for each port that it could not open, by a key such as `tcp/80`. */
+  readonly errors: ReadonlyMap<string, string>;
+  /** Closes all ports when the node leaves the routing mesh (cleanupServiceBindings). */
+  close(gateway: Endpoint): void;
+}
+
+export class IngressPorts implements MeshPorts {
+  /** Stays empty: the rules take a port over even if another program has it. */
+  readonly errors = new Map<string, string>();
   private readonly machine: Machine;
   private readonly firewall: HostFirewall;
   private readonly uses = new Map<string, number>();
@@ -39,8 +56,7 @@ export class IngressPorts {
     this.firewall = firewall;
   }
 
-  /** Opens or closes ports that lead to the ingress sandbox at `gateway`. Ports are reference-counted. */
-  program(gateway: number, ports: readonly PortConfig[], add: boolean): void {
+  program(gateway: Endpoint, ports: readonly PortConfig[], add: boolean): boolean {
     const ns = this.machine.hostNs;
     if (add) setupIngressChains(ns, GW_BRIDGE, this.firewall);
     for (const port of ports) {
@@ -48,24 +64,24 @@ export class IngressPorts {
       const uses = (this.uses.get(key) ?? 0) + (add ? 1 : -1);
       this.uses.set(key, Math.max(0, uses));
       if (add ? uses > 1 : uses !== 0) continue;
-      programIngressPort(ns, gateway, port, add, this.firewall);
+      programIngressPort(ns, gateway.addr, port, add, this.firewall);
       if (add) this.hold(key, port);
       else this.release(key);
       if (add) this.open.set(key, port);
       else this.open.delete(key);
     }
+    return true;
   }
 
-  writeRules(ns: NetNs, gateway: number): void {
-    writeIngressRules(ns, gateway, [...this.open.values()], this.firewall);
+  writeRules(ns: NetNs, gateway: Endpoint): void {
+    writeIngressRules(ns, gateway.addr, [...this.open.values()], this.firewall);
   }
 
-  isOpen(protocol: PortConfig["protocol"], port: number): boolean {
+  isReserved(protocol: PortConfig["protocol"], port: number): boolean {
     return [...this.open.values()].some((one) => one.protocol === protocol && one.publishedPort === port);
   }
 
-  /** Closes all ports when the node leaves the routing mesh (cleanupServiceBindings). */
-  close(gateway: number): void {
+  close(gateway: Endpoint): void {
     for (const [key, port] of [...this.open]) {
       this.uses.set(key, 1);
       this.program(gateway, [port], false);

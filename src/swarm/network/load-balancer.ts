@@ -73,8 +73,8 @@ export interface LoadBalancerHost {
   balancerOf(networkId: string): BalancerSandbox | null;
   records(networkId: string): ServiceRecords;
   isIngress(networkId: string): boolean;
-  /** Opens or closes published ports on the host. */
-  programIngress(ports: readonly PortConfig[], add: boolean): void;
+  /** Opens or closes published ports on the host. Returns false if it could not open them. */
+  programIngress(ports: readonly PortConfig[], add: boolean): boolean;
   /** Loads the ip_vs module. */
   loadIpvs(): void;
 }
@@ -216,8 +216,9 @@ export class LoadBalancers {
     const key = fwmarkService(balancer.mark);
     if (!this.present.has(`${networkId} ${balancer.mark}`) || !addDestination(at, key, addr)) {
       if (!this.addAlias(at, balancer.vip)) return;
+      // dockerd tries again with the service's next backend.
+      if (this.host.isIngress(networkId) && !this.host.programIngress(ports, true)) return;
       this.present.add(`${networkId} ${balancer.mark}`);
-      if (this.host.isIngress(networkId)) this.host.programIngress(ports, true);
       this.programMark(at, balancer, ports, true);
       serviceAdd(at.ns, key, defaultServiceOptions("rr"));
       addDestination(at, key, addr);

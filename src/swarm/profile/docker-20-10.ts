@@ -15,6 +15,9 @@ export const DOCKER_20_10: Profile = {
     Array.from({ length: 12 }, () => prng.text(4, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")).join(":"),
   firewall: FIREWALL_20_10,
   publishing: PUBLISHING_20_10,
+  meshPorts: "own-chains",
+  conntrackCleanup: "none",
+  gossip: { remembersFailedNodes: false, syncsAttachments: false },
   listsFilterTable: true,
   bridgeMac: "address",
   reusesPools: false,
@@ -34,6 +37,7 @@ export const DOCKER_20_10: Profile = {
   aliasesFollowTasks: false,
   restoresDocker0Last: false,
   healthStartNs: null,
+  capsStartInterval: false,
   resolver: RESOLVER_20_10,
   // The first lookup determines whether the registry is insecure.
   registryNames: ["docker.io.", "registry-1.docker.io."],

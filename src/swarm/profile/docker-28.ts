@@ -21,6 +21,9 @@ export const DOCKER_28: Profile = {
   daemonId: randomUuid,
   firewall: FIREWALL_28,
   publishing: PUBLISHING_28,
+  meshPorts: "own-chains",
+  conntrackCleanup: "host-port",
+  gossip: { remembersFailedNodes: false, syncsAttachments: false },
   listsFilterTable: false,
   bridgeMac: "random",
   reusesPools: true,
@@ -39,6 +42,7 @@ export const DOCKER_28: Profile = {
   aliasesFollowTasks: false,
   restoresDocker0Last: false,
   healthStartNs: 5e9,
+  capsStartInterval: false,
   resolver: RESOLVER_28,
   registryNames: ["registry-1.docker.io."],
   programs: {

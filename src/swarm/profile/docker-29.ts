@@ -1,9 +1,9 @@
-/** Docker Engine 29.7.2 with the client, runtime and kernel of `docker-28.ts`. */
+/** Docker Engine 29.7.2 and other engines of release 29, with the client, runtime and kernel of `docker-28.ts`. */
 
 import { formatIp4 } from "../../engine/wire/address.ts";
-import { TEXTS_29 } from "./command-texts.ts";
+import { type CommandTexts, TEXTS_29 } from "./command-texts.ts";
 import { DOCKER_28 } from "./docker-28.ts";
-import { FIREWALL_29 } from "./firewall-29.ts";
+import { FIREWALL_29, FIREWALL_29_9 } from "./firewall-29.ts";
 import type { Profile } from "./profile.ts";
 
 export const DOCKER_29: Profile = {
@@ -15,6 +15,7 @@ export const DOCKER_29: Profile = {
     bindError: ({ protocol, hostIp = 0, publishedPort }, _, why) =>
       `failed to bind host port ${formatIp4(hostIp)}:${publishedPort}/${protocol}: ${why}`,
   },
+  conntrackCleanup: "container-port",
   releasesTunnels: true,
   adoptsVips: true,
   aliasesFollowTasks: true,
@@ -22,18 +23,34 @@ export const DOCKER_29: Profile = {
   texts: TEXTS_29,
 };
 
-/** Engine 29.2.0, for single machines. Its encrypted overlays do not work with those of 28.5.2 or 29.7.2. */
+function textsOf(version: string, api: string, minApi = TEXTS_29.versions.minApi): CommandTexts {
+  const { versions } = TEXTS_29;
+  return { ...TEXTS_29, versions: { ...versions, engine: { ...versions.engine, version, api }, minApi } };
+}
+
+/** Engine 29.2.0, for single machines. Its encrypted overlays do not work with those of the other engines. */
 export const DOCKER_29_2_0: Profile = {
   ...DOCKER_29,
+  conntrackCleanup: "host-port",
   spiAddressBytes: 4,
   adoptsVips: false,
   aliasesFollowTasks: false,
-  texts: {
-    ...TEXTS_29,
-    versions: {
-      ...TEXTS_29.versions,
-      engine: { ...TEXTS_29.versions.engine, version: "29.2.0", api: "1.53" },
-      minApi: "1.44",
-    },
-  },
+  texts: textsOf("29.2.0", "1.53", "1.44"),
+};
+
+/** Engine 29.8.0, for single machines. It follows the source of its pull requests, and was not recorded. */
+export const DOCKER_29_8_0: Profile = {
+  ...DOCKER_29,
+  meshPorts: "published",
+  gossip: { remembersFailedNodes: true, syncsAttachments: true },
+  capsStartInterval: true,
+  texts: textsOf("29.8.0", "1.56"),
+};
+
+/** Engine 29.9.0, for single machines. It follows its release notes, and was not recorded. */
+export const DOCKER_29_9_0: Profile = {
+  ...DOCKER_29_8_0,
+  firewall: FIREWALL_29_9,
+  meshPorts: "published-to-ip4",
+  texts: textsOf("29.9.0", "1.56"),
 };

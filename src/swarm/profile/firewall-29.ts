@@ -2,6 +2,7 @@
  * Docker's iptables rules in the host namespace since version 29. They are those of 28 without the rules that
  * isolate bridges from each other, so another bridge has the same access to a network as any other interface.
  */
+import { formatIp } from "../../engine/wire/ip-address.ts";
 import {
   bridgeErrorIn,
   changeFilterRules,
@@ -11,7 +12,15 @@ import {
   filterBridgedPackets,
   startChains,
 } from "./firewall-28.ts";
-import { appendOnce, deleteIfExists, INGRESS, insertOnce, moveToTop } from "./iptables-ops.ts";
+import {
+  appendOnce,
+  DOCKER,
+  deleteIfExists,
+  INGRESS,
+  insertOnce,
+  moveToTop,
+  TABLES,
+} from "./iptables-ops.ts";
 import type { HostFirewall } from "./profile.ts";
 
 const INTERNAL = "DOCKER-INTERNAL";
@@ -41,4 +50,22 @@ export const FIREWALL_29: HostFirewall = {
   hookIngress: (ns) => moveToTop(ns, "filter", FORWARD, `-j ${INGRESS}`),
 
   placeIngressJump: moveToTop,
+};
+
+/**
+ * Since 29.9, a container reaches a neighbour's published port in spite of `icc=false` (moby#53723). That
+ * needs a rule only without docker-proxy. The rule's effect is documented, and its text is assumed.
+ */
+export const FIREWALL_29_9: HostFirewall = {
+  ...FIREWALL_29,
+
+  programPort(ns, rules, port, addr, add) {
+    FIREWALL_29.programPort(ns, rules, port, addr, add);
+    const { bridge, family, gatewayMode, hairpin, icc } = rules;
+    if (icc || !hairpin || gatewayMode === "routed") return;
+    const ip = formatIp(addr);
+    const match = `-d ${ip} -i ${bridge} -o ${bridge} -p ${port.protocol} --dport ${port.targetPort}`;
+    const rule = `${match} -m conntrack ! --ctorigdst ${ip} -j ACCEPT`;
+    (add ? insertOnce : deleteIfExists)(ns, TABLES[family].filter, DOCKER, rule);
+  },
 };

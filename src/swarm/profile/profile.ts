@@ -91,6 +91,24 @@ export interface PortPublishing {
   sort(ports: readonly PortConfig[]): PortConfig[];
 }
 
+/**
+ * The conntrack entries that dockerd deletes when an endpoint becomes a container's gateway. Every release
+ * deletes those of the endpoint's addresses when it stops being one.
+ * - `none`: no entries.
+ * - `host-port`: those of its addresses, and UDP flows to a published host port at any address.
+ * - `container-port`: the same, but it compares the container's port by mistake (moby#53384), and the host
+ *   address if the port has one.
+ */
+export type ConntrackCleanup = "none" | "host-port" | "container-port";
+
+/** Behaviour of NetworkDB. */
+export interface GossipTraits {
+  /** True if a failed node's records are hidden until it returns (moby#53142). Otherwise they are deleted. */
+  readonly remembersFailedNodes: boolean;
+  /** True if a bulk sync also lists the nodes of its networks (moby#53437). */
+  readonly syncsAttachments: boolean;
+}
+
 /** Behaviour of the embedded DNS server. */
 export interface ResolverTraits {
   /**
@@ -143,6 +161,15 @@ export interface Profile {
   daemonId(prng: Prng): string;
   readonly firewall: HostFirewall;
   readonly publishing: PortPublishing;
+  /**
+   * How the ports of the routing mesh lead to the ingress sandbox:
+   * - `own-chains`: through DOCKER-INGRESS.
+   * - `published`: as its ordinary published ports (moby#53118).
+   * - `published-to-ip4`: the same, but only to its IPv4 address, even if docker_gwbridge has IPv6.
+   */
+  readonly meshPorts: "own-chains" | "published" | "published-to-ip4";
+  readonly conntrackCleanup: ConntrackCleanup;
+  readonly gossip: GossipTraits;
   /** True if Docker lists a sandbox's filter table before each change, which creates the table. */
   readonly listsFilterTable: boolean;
   /** MAC addresses on bridge networks: 02:42 followed by the IPv4 address, or random. */
@@ -187,6 +214,8 @@ export interface Profile {
   readonly restoresDocker0Last: boolean;
   /** Health check interval during a container's start period, or null for the normal interval. */
   readonly healthStartNs: number | null;
+  /** True if a start interval ends with the start period at the latest (moby#52317). */
+  readonly capsStartInterval: boolean;
   readonly resolver: ResolverTraits;
   readonly containerFiles: ContainerFiles;
   /** DNS names that dockerd resolves, in order, to pull an image. */

@@ -8,7 +8,7 @@ import type { ToolContext } from "../command/tool.ts";
  */
 export function noteLocalhost({ machine, ns }: ToolContext, host: string, port: number): void {
   if (ns.ipv6 !== null || host.toLowerCase() !== "localhost" || ns !== machine.hostNs) return;
-  if (dockerdOf(machine)?.controller.ingressPorts.isOpen("tcp", port) !== true) return;
+  if (dockerdOf(machine)?.controller.ingressPorts.isReserved("tcp", port) !== true) return;
   machine.kernel.noteNotModelled(
     "IPv6",
     `on a host with IPv6 enabled, a request to localhost:${port} hangs, because the routing mesh does not serve ::1; use 127.0.0.1`,

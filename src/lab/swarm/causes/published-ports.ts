@@ -133,11 +133,23 @@ function retargetRemedies(failure: Failure, swarm: SwarmState): Remedy[] | null 
 export function meshIp6Fault({ lab, machine, ns, wire, reason, packet }: Failure): Fault | null {
   if (reason !== "" || !isIp6(wire.daddr) || packet.isReply || ns?.name !== "host") return null;
   const ports = dockerdOf(lab.machine(machine))?.controller.ingressPorts;
-  if (protocolOf(wire) !== "tcp" || ports?.isOpen("tcp", wire.dport) !== true) return null;
+  if (protocolOf(wire) !== "tcp" || ports?.isReserved("tcp", wire.dport) !== true) return null;
   return fault(
     "no-listener",
     machine,
     `The routing mesh does not serve IPv6: dockerd holds ${portText(wire)} of ${machine}, but never accepts a connection. Use IPv4, or publish the port with mode=host`,
+  );
+}
+
+/** Finds a request for a mesh port that dockerd could not publish, usually because another program has it. */
+export function unpublishedMeshFault({ lab, machine, ns, wire, packet }: Failure): Fault | null {
+  const ports = dockerdOf(lab.machine(machine))?.controller.ingressPorts;
+  const error = ports?.errors.get(`${protocolOf(wire)}/${wire.dport}`);
+  if (error === undefined || packet.isReply || ns?.name !== "host") return null;
+  return fault(
+    "no-backend",
+    machine,
+    `dockerd could not publish ${portText(wire)} of the routing mesh on ${machine}: ${error}. Correct that and run \`docker service update --force\`, or publish another port`,
   );
 }
 

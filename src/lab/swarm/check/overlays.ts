@@ -12,10 +12,12 @@ import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbou
 import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import type { Finding } from "../../check/finding.ts";
 import { fault } from "../../diagnosis/failure.ts";
 import type { CauseCode } from "../../diagnosis/types.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import { ingressSandboxOf } from "../mesh-rules.ts";
 
 /** An address in an overlay network. */
 export interface Endpoint {
@@ -147,8 +149,15 @@ export function absentPeers(overlays: readonly Overlay[], nodes: readonly Cluste
     .flatMap(({ dst }) => (!dst || nodes.some(({ dataPath }) => dataPath === dst) ? [] : dst));
 }
 
+/** Reports whether a node's ingress sandbox lacks a service because dockerd could not publish its ports. */
+const lacksMeshPort = ({ endpoints }: Overlay, { machine }: ClusterNode): boolean =>
+  (dockerdOf(machine)?.controller.ingressPorts.errors.size ?? 0) > 0 &&
+  endpoints.some(({ ns }) => ns === ingressSandboxOf(machine.hostNs));
+
 function checkBackends(overlay: Overlay, nodes: readonly ClusterNode[]): Finding[] {
-  const lists = new Map([...backends(overlay)].filter(([node]) => nodes.includes(node)));
+  const lists = new Map(
+    [...backends(overlay)].filter(([node]) => nodes.includes(node) && !lacksMeshPort(overlay, node)),
+  );
   const real = new Set(overlay.endpoints.map(({ ip }) => ip));
   const named = new Set([...lists.values()].flatMap((addrs) => [...addrs]));
   const all = [...named].filter((addr) => real.has(addr) || !isOnUncheckedNode(overlay, addr));

@@ -5,11 +5,12 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { serviceList } from "../../../engine/ctl/ipvs.ts";
-import { type IpFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { type IpFamily, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { familyOfNumber, ipOfNumber } from "../../../engine/wire/ip-number.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { COMM as PROXY } from "../../../swarm/network/docker-proxy.ts";
+import { GW_BRIDGE } from "../../../swarm/network/ingress.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
@@ -20,9 +21,10 @@ import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { publicAddresses } from "../../reach/query.ts";
 import { onlyValue } from "../../rules/conditions.ts";
-import { rulesOf } from "../../rules/view.ts";
+import { type RuleView, rulesOf } from "../../rules/view.ts";
 import type { Doubt } from "../../verdict.ts";
 import { servicesOf } from "../map-state.ts";
+import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
 import { dockerReferences } from "../reference-rules.ts";
 import type { Overlay } from "./overlays.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
@@ -36,24 +38,55 @@ interface PublishedPort {
   readonly address: number | null;
 }
 
-/** The chains of the nat table for the routing mesh, and for the ports of one node (`mode=host` and `docker run -p`). */
-const INGRESS_CHAIN = "DOCKER-INGRESS";
+/** The chain of the nat table that has the ports of one node (`mode=host` and `docker run -p`). */
 const HOST_CHAIN = "DOCKER";
 /** Limit on the probes per port and node. The first node tries every task. */
 const MAX_PROBES = 8;
 
-function portsOf(ns: NetNs, name: string, family: IpFamily = 4): PublishedPort[] {
+/** The `use` of a probe that a node sends to its own ingress sandbox, as docker-proxy does. */
+const BEHIND_PROXY = "published port, behind docker-proxy";
+
+function portsOf(ns: NetNs, selects: (rule: RuleView) => boolean, family: IpFamily = 4): PublishedPort[] {
   return rulesOf(ns, "nat", family).flatMap((rule): PublishedPort | [] => {
     const [address = null, proto, port] = (["dst", "protocol", "dport"] as const).map((field) =>
       onlyValue(rule, field),
     );
-    if (rule.chain !== name || rule.action !== "DNAT" || port === undefined || (address ?? 0) >>> 24 === 127)
+    if (!selects(rule) || rule.action !== "DNAT" || port === undefined || (address ?? 0) >>> 24 === 127)
       return [];
     return proto === IPPROTO_TCP || proto === IPPROTO_UDP ? { proto, port, address } : [];
   });
 }
 
-/** Returns a node's IPv4 address on the interface that it advertises, because the routing mesh serves only IPv4. */
+const includesPort = (ports: readonly PublishedPort[], { proto, port }: PublishedPort): boolean =>
+  ports.some((one) => one.proto === proto && one.port === port);
+
+const labelOf = ({ proto, port }: PublishedPort): string =>
+  `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`;
+
+/** Returns the ports that docker-proxy serves at an address of a node. */
+const relayedPorts = (lab: Lab, { machine }: ClusterNode, at: number): PublishedPort[] =>
+  listenersFor(lab, machine.hostNs, ipFamily(at))
+    .filter(({ program, addr }) => program === PROXY && [0, at].includes(addr))
+    .map(({ protocol, port }) => ({
+      proto: protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP,
+      port,
+      address: null,
+    }));
+
+/** Returns the check of the connection that docker-proxy opens for a mesh port, since a probe ends at the proxy. */
+function checkBehindProxy(to: ClusterNode, published: PublishedPort): PortCheck[] {
+  const { hostNs } = to.machine;
+  const sandbox = ingressSandboxOf(hostNs);
+  const bridge = attachmentsIn(hostNs).find(({ dev }) => dev.name === GW_BRIDGE);
+  const address =
+    sandbox && bridge && attachmentsIn(sandbox).find(({ addr }) => contains(bridge, addr))?.addr;
+  if (!address) return [];
+  const { proto, port } = published;
+  const probe = { from: to, to, address, proto, port, vni: 0, isPublished: true };
+  return [{ probe, port: labelOf(published), use: BEHIND_PROXY }];
+}
+
+/** Returns a node's IPv4 address on the interface that it advertises, because the routing mesh forwards only IPv4. */
 export function ip4Of({ address, machine: { hostNs } }: ClusterNode): number | undefined {
   if (!isIp6(address)) return address;
   const advertised = addressesIn(hostNs).find(({ addr }) => addr === address);
@@ -74,11 +107,12 @@ function ingressPorts(lab: Lab, nodes: readonly ClusterNode[]): PublishedPort[] 
         address: null,
       }),
     );
-  const tables = [
-    ...nodes.map(({ machine }) => machine.hostNs),
-    ...dockerReferences(lab, nodes[0].name).map(({ ns }) => ns),
+  const [first] = nodes;
+  const all = [
+    ...nodes.flatMap(({ machine: { hostNs } }) => portsOf(hostNs, meshRuleTest(hostNs))),
+    ...dockerReferences(lab, first.name).flatMap(({ ns }) => portsOf(ns, meshRuleTest(first.machine.hostNs))),
+    ...declared,
   ];
-  const all = [...tables.flatMap((ns) => portsOf(ns, INGRESS_CHAIN)), ...declared];
   return all.filter(
     (one, i) => all.findIndex(({ proto, port }) => proto === one.proto && port === one.port) === i,
   );
@@ -95,27 +129,42 @@ function senderFor(lab: Lab, nodes: readonly ClusterNode[], node: ClusterNode): 
 }
 
 /** Returns one check per endpoint, up to the limit, so that round-robin scheduling tries each backend. */
-function portChecks(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly Overlay[]): PortCheck[] {
+function portChecks(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  overlays: readonly Overlay[],
+  meshPorts: readonly PublishedPort[],
+): PortCheck[] {
   const tasks = Math.max(1, ...overlays.map(({ endpoints }) => endpoints.length));
-  const meshPorts = ingressPorts(lab, nodes);
   const backends = nodes[0].machine.kernel.namespaces.flatMap((ns) =>
     serviceList(ns).map(({ dests }) => dests.length),
   );
   return nodes.flatMap((to) => {
     const from = senderFor(lab, nodes, to);
     const probes = Math.max(Math.min(tasks, MAX_PROBES), ...(to === nodes[0] ? backends : []));
-    const checksOf = ({ proto, port }: PublishedPort, use: string, count: number) =>
-      Array.from({ length: count }, () => ({
-        probe: { from, to, address: ip4Of(to)!, proto, port, vni: 0, isPublished: true },
-        port: `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`,
-        use,
-      }));
+    const checksOf = (published: PublishedPort, use: string, count: number, isRelayed = false) =>
+      Array.from({ length: count }, () => {
+        const { proto, port } = published;
+        const probe = { from, to, address: ip4Of(to)!, proto, port, vni: 0, isPublished: true, isRelayed };
+        return { probe, port: labelOf(published), use };
+      });
+    const { hostNs } = to.machine;
+    const isMesh = meshRuleTest(hostNs);
+    const [translated, relayed] = [portsOf(hostNs, isMesh), relayedPorts(lab, to, ip4Of(to)!)];
+    // Since Docker 29.8, docker-proxy serves a mesh port that has no DNAT rule.
+    const meshChecksOf = (port: PublishedPort): PortCheck[] =>
+      includesPort(relayed, port) && !includesPort(translated, port)
+        ? [
+            ...checksOf(port, "published port", 1, true),
+            ...Array.from({ length: probes }).flatMap(() => checkBehindProxy(to, port)),
+          ]
+        : checksOf(port, "published port", probes);
     // A port on one address is meant for the hosts of that network, which the sender may not be in.
-    const hostPorts = portsOf(to.machine.hostNs, HOST_CHAIN).filter(
+    const hostPorts = portsOf(hostNs, (rule) => rule.chain === HOST_CHAIN && !isMesh(rule)).filter(
       ({ address }) => address === null || address === ip4Of(to)!,
     );
     return [
-      ...meshPorts.flatMap((port) => checksOf(port, "published port", probes)),
+      ...meshPorts.flatMap(meshChecksOf),
       ...hostPorts.flatMap((port) => checksOf(port, "host-mode port", 1)),
     ];
   });
@@ -123,9 +172,9 @@ function portChecks(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly 
 
 /**
  * Returns the checks of a node's IPv6 address on the interface that it advertises. Docker publishes host-mode ports
- * there, by DNAT or through docker-proxy, and none of the routing mesh.
+ * there, by DNAT or through docker-proxy, and since 29.8 those of the routing mesh.
  */
-function portChecks6(lab: Lab, to: ClusterNode): PortCheck[] {
+function portChecks6(lab: Lab, to: ClusterNode, meshPorts: readonly PublishedPort[]): PortCheck[] {
   const { hostNs } = to.machine;
   const own = addressesIn(hostNs);
   const advertised = own.find(({ addr }) => addr === to.address);
@@ -136,24 +185,19 @@ function portChecks6(lab: Lab, to: ClusterNode): PortCheck[] {
     underlayOf(lab, target.addr).find((one) => one.machine !== to.name && contains(one, target.addr)) ??
     target;
   const from = name === to.name ? to : { ...to, name, machine: lab.machine(name) };
-  const relayed: PublishedPort[] = listenersFor(lab, hostNs, 6)
-    .filter(({ program, addr }) => program === PROXY && [0, target.addr].includes(addr))
-    .map(({ protocol, port }) => ({
-      proto: protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP,
-      port,
-      address: null,
-    }));
-  const translated = portsOf(hostNs, HOST_CHAIN, 6).filter(({ address }) =>
+  const relayed = relayedPorts(lab, to, target.addr);
+  const translated = portsOf(hostNs, ({ chain }) => chain === HOST_CHAIN, 6).filter(({ address }) =>
     [null, target.addr].includes(address),
   );
-  return groupBy([...relayed, ...translated], ({ proto, port }) => `${proto} ${port}`).map(([first]) => {
+  return groupBy([...relayed, ...translated], labelOf).flatMap(([first]) => {
     const { proto, port } = first;
-    const isRelayed = relayed.includes(first);
-    return {
+    const [isRelayed, isMesh] = [relayed.includes(first), includesPort(meshPorts, first)];
+    const check = {
       probe: { from, to, address: target.addr, proto, port, vni: 0, isPublished: true, isRelayed },
-      port: `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`,
-      use: "host-mode port over IPv6",
+      port: labelOf(first),
+      use: `${isMesh ? "published" : "host-mode"} port over IPv6`,
     };
+    return [check, ...(isMesh && isRelayed ? checkBehindProxy(to, first) : [])];
   });
 }
 
@@ -221,9 +265,10 @@ export function checkPublished(
     );
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
   if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts };
+  const meshPorts = ingressPorts(lab, nodes);
   const inner = [
-    ...(family === 6 ? [] : portChecks(lab, nodes, overlays)),
-    ...(family === 4 ? [] : nodes.flatMap((node) => portChecks6(lab, node))),
+    ...(family === 6 ? [] : portChecks(lab, nodes, overlays, meshPorts)),
+    ...(family === 4 ? [] : nodes.flatMap((node) => portChecks6(lab, node, meshPorts))),
   ].filter(({ probe }) => targets.includes(probe.to));
   if (family === 6 && inner.length === 0)
     doubts.push(skipped("no node publishes a port at an IPv6 address", "leave out --family"));
@@ -260,7 +305,7 @@ export function checkPublished(
     const finding = findingOf(check, loss);
     found.set(`${finding.where} ${finding.problem}`, finding);
   }
-  const self = checks.find(({ probe }) => probe.from === probe.to)?.probe;
+  const self = checks.find(({ probe, use }) => probe.from === probe.to && use !== BEHIND_PROXY)?.probe;
   if (self !== undefined)
     warnings.add(
       isIp6(self.address)

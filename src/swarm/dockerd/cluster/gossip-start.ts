@@ -47,7 +47,15 @@ export function startGossip(
   const gossipNs = fabric.pins.node(machine.name)?.gossipNs;
   const times = swarm.gossipStarts++;
   const prng = dockerd.prng.stream(times === 0 ? "gossip" : `gossip/${times}`);
-  const db = new GossipDb(daemon, prng, advertise, watcher, gossipNs, fabric.codecCache);
+  const db = new GossipDb(
+    daemon,
+    prng,
+    advertise,
+    watcher,
+    gossipNs,
+    fabric.profile.gossip,
+    fabric.codecCache,
+  );
   if (!isGossipPortFree(daemon)) return db;
   db.start(gossipWith);
   if (gossipWith !== null) scheduleRejoin(daemon, db, gossipWith);

@@ -71,9 +71,11 @@ function nextDelayNs(
   { status }: Health,
 ) {
   const { intervalNs, startPeriodNs, startIntervalNs } = check;
-  const { healthStartNs } = fabric.profile;
-  const isStarting = status === "starting" && sim.now - startedNs < startPeriodNs;
-  return isStarting && healthStartNs !== null ? startIntervalNs || healthStartNs : intervalNs || INTERVAL_NS;
+  const { healthStartNs, capsStartInterval } = fabric.profile;
+  const remainingNs = startedNs + startPeriodNs - sim.now;
+  if (status !== "starting" || remainingNs <= 0 || healthStartNs === null) return intervalNs || INTERVAL_NS;
+  const delayNs = startIntervalNs || healthStartNs;
+  return capsStartInterval ? Math.min(delayNs, remainingNs) : delayNs;
 }
 
 function* monitor(
