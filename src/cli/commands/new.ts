@@ -1,13 +1,49 @@
 /** Defines `meshwire new`. */
 import { type Command, Option } from "commander";
+import { UsageError } from "../../util/errors.ts";
 import type { TemplateName } from "../new/new.ts";
+import type { SitesOptions } from "../new/sites/lab-text.ts";
 import { type CommandContext, withExample } from "./common.ts";
+import { repeatable } from "./repeats.ts";
+
+interface NewOptions extends Omit<SitesOptions, "site"> {
+  readonly template: TemplateName;
+  readonly from?: string;
+  readonly site?: string[];
+}
+
+function addSiteOptions(command: Command): Command {
+  return command
+    .addOption(
+      repeatable(
+        new Option(
+          "--site <gateway[:nodes]>",
+          "a site and its number of nodes (repeatable). Nodes have public addresses with aws-sg, gcp-firewall, azure-vm and public (no gateway); share one with home, pfsense, linux and azure-lb; and can only call out with aws-nat, azure-nat, gcp-nat and cgnat",
+        )
+          .argParser((text, earlier: readonly string[] = []) => [...earlier, text])
+          .conflicts(["template", "from"]),
+      ),
+    )
+    .addOption(
+      new Option("--cluster <kind>", "with --site: the orchestrator")
+        .choices(["swarm", "k3s"] satisfies SitesOptions["cluster"][])
+        .default("swarm"),
+    )
+    .addOption(
+      new Option("--connect <how>", "with --site: how the nodes reach each other")
+        .choices(["direct", "wireguard"] satisfies SitesOptions["connect"][])
+        .default("direct"),
+    );
+}
 
 export function addNew(program: Command, context: CommandContext): void {
-  withExample(program.command("new"), "my-lab.md --from stack.yml")
-    .summary("create a lab file from a template or your files")
+  const command = withExample(
+    program.command("new"),
+    "my-lab.md --from stack.yml\n  meshwire new dc.md --site aws-sg:2 --site home:2 --connect wireguard",
+  )
+    .summary("create a lab file from a template, sites or your files")
     .description(
-      "Create a lab file with a two-node swarm, a service and a client, or one that deploys your own files.",
+      "Create a lab file with a two-node swarm, a service and a client, one with a cluster across your sites, or one that deploys your own files.",
     )
     .argument("<file>", "file to create, such as my-lab.md")
     .addOption(
@@ -23,14 +59,20 @@ export function addNew(program: Command, context: CommandContext): void {
         "--from <path>",
         "a stack file, or a file or directory of Kubernetes manifests; - for standard input",
       ).conflicts("template"),
-    )
-    .action(async (file: string, { template, from }: { template: TemplateName; from?: string }) => {
-      if (from !== undefined) {
-        const { createLabFrom } = await import("../new/from.ts");
-        context.status = createLabFrom(file, from, context.terminal);
-        return;
-      }
-      const { createLabFile } = await import("../new/new.ts");
-      context.status = createLabFile(file, template, context.terminal);
-    });
+    );
+  addSiteOptions(command).action(async (file: string, { template, from, site, ...design }: NewOptions) => {
+    const stray = ["cluster", "connect"].find((name) => command.getOptionValueSource(name) === "cli");
+    if (site === undefined && stray !== undefined)
+      throw new UsageError(`--${stray} needs the sites, as in --site aws-sg:2 --site home:1`, 2);
+    if (from !== undefined) {
+      const { createLabFrom } = await import("../new/from.ts");
+      context.status = createLabFrom(file, from, context.terminal);
+      return;
+    }
+    const { createLabFile, createSitesLab } = await import("../new/new.ts");
+    context.status =
+      site === undefined
+        ? createLabFile(file, template, context.terminal)
+        : createSitesLab(file, { ...design, site }, context.terminal);
+  });
 }

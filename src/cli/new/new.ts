@@ -3,6 +3,7 @@ import { basename } from "node:path";
 import { OK } from "../failure.ts";
 import { createFile } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { type SitesOptions, sitesLab } from "./sites/lab-text.ts";
 import { sitesTemplate } from "./sites-template.ts";
 
 const swarmTemplate = (title: string) => `---
@@ -76,11 +77,23 @@ const TEMPLATES = { swarm: swarmTemplate, sites: sitesTemplate };
 
 export type TemplateName = keyof typeof TEMPLATES;
 
-/** Returns the exit status. Throws FileError if the file exists or cannot be written. */
-export function createLabFile(file: string, template: TemplateName, terminal: Terminal): number {
-  const stem = basename(file).replace(/\.[^.]*$/, "");
-  createFile(file, TEMPLATES[template](stem));
+/** Writes a lab file, and suggests a command for it. */
+function create(
+  file: string,
+  textOf: (title: string) => string,
+  next: "run" | "check",
+  terminal: Terminal,
+): number {
+  createFile(file, textOf(basename(file).replace(/\.[^.]*$/, "")));
   const argument = /\s/.test(file) ? `"${file}"` : file;
-  terminal.out(`Created ${file}. To run it:\n\n  npx meshwire run ${argument}\n`);
+  terminal.out(`Created ${file}. To ${next} it:\n\n  npx meshwire ${next} ${argument}\n`);
   return OK;
 }
+
+/** Returns the exit status. Throws FileError if the file exists or cannot be written. */
+export const createLabFile = (file: string, template: TemplateName, terminal: Terminal): number =>
+  create(file, TEMPLATES[template], "run", terminal);
+
+/** As {@link createLabFile}, for `--site`. Also throws UsageError. */
+export const createSitesLab = (file: string, options: SitesOptions, terminal: Terminal): number =>
+  create(file, (title) => sitesLab(title, options), "check", terminal);
