@@ -15,6 +15,7 @@ const MAX_SYN_TIMEOUTS = 127;
 export const linux612Init: PernetInit = (ns) => {
   xtOf(ns).keepsPolicyCounters = true;
   ns.kernel.dnatFromFirstPort = true;
+  ns.kernel.natReusesClosedPorts = true;
   ns.kernel.recentMaxHits = 0xffff;
   ns.kernel.reportsXfrmLastUse = true;
   const tcp = tcpOf(ns);

@@ -78,6 +78,8 @@ export class Kernel {
    * 6.1).
    */
   dnatFromFirstPort = false;
+  /** Whether NAT takes the port of a closed TCP connection when free ones are scarce, as in Linux 6.12. */
+  natReusesClosedPorts = false;
   /** The maximum hit count of the `recent` match. It is 65535 since Linux 6.11. */
   recentMaxHits = 255;
   /** Whether a dump of IPsec states includes their time of last use, as in Linux 6.12. */

@@ -10,6 +10,7 @@ import type { Session } from "../../engine/nat-gateway/session.ts";
 import { type Conn, IPS_SRC_NAT } from "../../engine/netfilter/conntrack/conn.ts";
 import { conntrackOf } from "../../engine/netfilter/conntrack/conntrack-net.ts";
 import { NF_NAT_RANGE_MAP_IPS, NF_NAT_RANGE_PROTO_SPECIFIED } from "../../engine/netfilter/nat/nat-range.ts";
+import { nfNatMayKill } from "../../engine/netfilter/nat/unique-tuple.ts";
 import { JIFFY_NS } from "../../engine/sim/timer-wheel.ts";
 import type { Sock } from "../../engine/socket/sock.ts";
 import { TcpTimewaitSock } from "../../engine/tcp/tcp-minisocks.ts";
@@ -24,6 +25,11 @@ export const TIME_WAIT_SEC = 60;
 
 /** Source NAT without a range uses the ports from 1024. */
 const DEFAULT_NAT_PORTS = 64_512;
+/**
+ * A kernel that reuses ports can take each closed connection's with a probability of one half. From this many ports on,
+ * fewer than one SYN in 10,000 finds none.
+ */
+const MIN_REUSED_PORTS = 16;
 
 /** A limited number of entries or ports. Most port ranges are a separate pool for each destination. */
 export interface Pool {
@@ -83,16 +89,19 @@ function sourceNatPools(ns: NetNs, conns: readonly Conn[]): Pool[] {
   );
   return [...byDestination].flatMap(([key, group]) => {
     const clients = [...indexBy(group, ({ origSrc }) => origSrc).values()];
-    return [...indexBy(clients, ruleOf)].map(
-      ([rule, members]): Pool => ({
+    return [...indexBy(clients, ruleOf)].map(([rule, members]): Pool => {
+      const limit = rule === undefined ? DEFAULT_NAT_PORTS : portCount(rule);
+      const reuses = ns.kernel.natReusesClosedPorts && limit >= MIN_REUSED_PORTS;
+      const holders = members.flat().filter((conn) => !(reuses && nfNatMayKill(conn)));
+      return {
         kind: "nat-ports",
         ns,
         setting: rule === undefined ? "the ports of one address" : `rule ${positionText(rule)}`,
         key,
-        limit: rule === undefined ? DEFAULT_NAT_PORTS : portCount(rule),
-        freeNs: members.flat().map(({ timeoutNs }) => timeoutNs),
-      }),
-    );
+        limit,
+        freeNs: holders.map(({ timeoutNs }) => timeoutNs),
+      };
+    });
   });
 }
 

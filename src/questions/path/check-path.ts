@@ -1,7 +1,6 @@
 /** `meshwire check --from --to`: measures the limits of one path by experiment, and gives the verdict. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { NAT_NO_PORT } from "../../engine/netfilter/conntrack/conn-history.ts";
 import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
@@ -48,14 +47,6 @@ function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {
     if (!mayBeProxy(owner.comm)) return [];
     return `the path ends at ${owner.comm}; if it is a proxy, its own timeouts and the path to its backends were not checked; check that path with --from ${placeOf(backend.ns)}`;
   });
-}
-
-/** The engine lacks nf_nat_used_tuple_harder, which evicts an entry in TIME_WAIT when ports run out. */
-function portReuseWarnings({ target }: Prober, path: PathLimits | null): string[] {
-  if (target.protocol !== "tcp" || path?.rate?.setting !== NAT_NO_PORT.setting) return [];
-  return [
-    "the rate is that of Linux 6.1; newer kernels can reuse NAT ports in TIME_WAIT, and may sustain a much higher rate",
-  ];
 }
 
 /** A gateway that sets no limit might set one with other values, so every gateway on the path counts. */
@@ -117,7 +108,7 @@ function examine(prober: Prober, plan: PathPlan, progress: (text: string) => voi
         [...assumedOn(routes, path), ...assumedBehind(lab, faults)],
         ({ machine, key }) => `${machine} ${key}`,
       ),
-      warnings: [...new Set([...proxies, ...portReuseWarnings(prober, path), ...prober.warnings])],
+      warnings: [...new Set([...proxies, ...prober.warnings])],
     },
   };
 }

@@ -4,7 +4,7 @@
  */
 import type { Prng } from "../../../util/prng.ts";
 import { compareIp, type IpAddr, ip6FromWords, ip6Word, isIp6 } from "../../wire/ip-address.ts";
-import { type Conn, IP_CT_DIR_ORIGINAL, IP_CT_DIR_REPLY } from "../conntrack/conn.ts";
+import { type Conn, IP_CT_DIR_ORIGINAL, IP_CT_DIR_REPLY, IPS_DYING, IPS_FIXED_TIMEOUT, IPS_SRC_NAT, TCP_CONNTRACK_SYN_SENT, TCP_CONNTRACK_TIME_WAIT } from "../conntrack/conn.ts";
 import { NO_CONN } from "../conntrack/conn-store.ts";
 import type { Conntrack } from "../conntrack/conntrack-net.ts";
 import { protoHasPorts, protoIsIcmp, Tuple } from "../conntrack/tuple.ts";
@@ -23,6 +23,8 @@ import {
 
 const MAX_ATTEMPTS = 128;
 const MIN_ATTEMPTS = 16;
+/** The number of attempts at the end of each round that may evict an entry (NF_NAT_HARDER_THRESH). */
+const EVICTING_ATTEMPTS = 32;
 
 const reply = new Tuple();
 
@@ -44,6 +46,32 @@ function nfNatUsedTuple(ct: Conntrack, tuple: Tuple, own: Conn): boolean {
   if (sameFlow) return false;
   ct.stats.found++;
   return true;
+}
+
+/** Reports whether a new connection may take the port of an entry, if the kernel reuses ports (nf_nat_may_kill). */
+export const nfNatMayKill = ({ tcpState, status }: Conn): boolean =>
+  tcpState >= TCP_CONNTRACK_TIME_WAIT &&
+  (status & (IPS_SRC_NAT | IPS_FIXED_TIMEOUT | IPS_DYING)) === IPS_SRC_NAT;
+
+/**
+ * Like {@link nfNatUsedTuple} for a SYN, but evicts a closed connection that has this translation
+ * (nf_nat_used_tuple_harder, Linux 6.12). The SYN's sequence number must be ahead of that connection's, so that late
+ * replies to it are invalid in the new one.
+ */
+function nfNatUsedTupleHarder(ct: Conntrack, tuple: Tuple, own: Conn): boolean {
+  reply.copy(tuple);
+  reply.invert();
+  const zoneReply = own.zoneOf(IP_CT_DIR_REPLY);
+  const other = ct.findHashedUnder(reply, zoneReply, own.zoneOf(IP_CT_DIR_ORIGINAL), zoneReply);
+  if (other === null) return false;
+  const isReply =
+    other.replSrc === reply.src &&
+    other.replDst === reply.dst &&
+    other.replSport === reply.sport &&
+    other.replDport === reply.dport;
+  if (!isReply || !nfNatMayKill(other)) return true;
+  const hasAdvanced = ((own.tcp!.orig.end - other.tcp!.orig.end) | 0) > 0;
+  return !(hasAdvanced && ct.kill(other));
 }
 
 /** Reports whether the port or ICMP identifier to be rewritten is in the range (l4proto_in_range). */
@@ -181,6 +209,7 @@ function searchPort(
     kernel.natPorts.take(kernel.sim.now);
     off = pinned - rangeMin;
   }
+  const mayEvict = kernel.natReusesClosedPorts && own.tcpState === TCP_CONNTRACK_SYN_SENT;
   let attempts = Math.min(rangeSize, MAX_ATTEMPTS);
   for (;;) {
     for (let i = 0; i < attempts; i++) {
@@ -188,7 +217,8 @@ function searchPort(
       off = (off + 1) & 0xffff;
       if (source) tuple.sport = port;
       else tuple.dport = port;
-      if (!nfNatUsedTuple(ct, tuple, own)) return;
+      const evicts = mayEvict && attempts - i <= EVICTING_ATTEMPTS;
+      if (!(evicts ? nfNatUsedTupleHarder(ct, tuple, own) : nfNatUsedTuple(ct, tuple, own))) return;
     }
     if (attempts >= rangeSize || attempts < MIN_ATTEMPTS) return;
     attempts >>= 1;
