@@ -196,6 +196,8 @@ export interface Orchestrator {
   isChanging?(): boolean;
   /** Reports whether a rolling update is under way. */
   isUpdating?(): boolean;
+  /** Suspends or resumes the periodic repair of rules by its daemons. */
+  holdUpkeep?(isHeld: boolean): void;
   idleWorkloads?(): readonly IdleWorkload[];
   /** Returns the names of the services that the task or pod in a namespace belongs to. */
   servicesAt?(ns: NetNs): readonly string[];

@@ -11,7 +11,7 @@ import type { Given, OptionTable } from "../questions/options.ts";
 import { PATH_CHECK } from "../questions/path/check-path.ts";
 import { type Answer, answer, type Question, type Subject } from "../questions/question.ts";
 import { type Comparison, DIFF, REACH } from "../questions/reach.ts";
-import { settle } from "../questions/start.ts";
+import { holdUpkeep, settle } from "../questions/start.ts";
 import { aFunction, aString, options, partialOptions } from "../util/arguments.ts";
 import type { LabHandle } from "./create-lab.ts";
 
@@ -32,7 +32,11 @@ function ask<Table extends OptionTable, Result extends object, About extends Sub
   const unchecked = Object.fromEntries(keys.map((key) => [key, (value: unknown) => value]));
   const given: Given = options(unchecked, LENIENT.includes(name))(callOptions ?? {}, name);
   if (!question.isInstant) settle(subject.live.lab, name === LOAD.name);
-  return answer(question, subject, given, { nameOf: (key) => `${name}: ${key}` });
+  try {
+    return answer(question, subject, given, { nameOf: (key) => `${name}: ${key}` });
+  } finally {
+    holdUpkeep(subject.live.lab, false);
+  }
 }
 
 /** `subjectOf` returns the lab behind another handle, or throws UsageError. */

@@ -5,7 +5,7 @@ import { failUsage } from "../questions/ends.ts";
 import { checkOptions, flagOf, type OptionTable, type Values, valueOfTexts } from "../questions/options.ts";
 import type { Output } from "../questions/output.ts";
 import { judged, type Question } from "../questions/question.ts";
-import { settle } from "../questions/start.ts";
+import { holdUpkeep, settle } from "../questions/start.ts";
 import { addToGroup } from "../util/group-by.ts";
 import { pathHint } from "./example/text.ts";
 
@@ -58,6 +58,10 @@ export function askAtPrompt(
     suggestPath: () => pathHint(live.lab, [["check"]]),
   };
   if (!question.isInstant) settle(live.lab);
-  const found = judged(question, subject, options, { progress() {}, note() {}, nameOf: flagOf });
-  question.print?.(found, output, options, subject);
+  try {
+    const found = judged(question, subject, options, { progress() {}, note() {}, nameOf: flagOf });
+    question.print?.(found, output, options, subject);
+  } finally {
+    holdUpkeep(live.lab, false);
+  }
 }

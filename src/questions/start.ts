@@ -45,11 +45,18 @@ export function runSetup(run: LabFileRun, reporter: Reporter, afterCommand: () =
   });
 }
 
+/** Suspends or resumes the daemons' periodic repair of their rules. */
+export function holdUpkeep(lab: Lab, isHeld: boolean): void {
+  for (const one of lab.orchestrators.all) one.holdUpkeep?.(isHeld);
+}
+
 /**
- * Waits for the servers and tasks that the last commands have started. With `keepsUpdate`, it does not wait during a
- * rolling update, because the caller measures what that update does.
+ * Waits for the servers and tasks that the last commands have started. It also suspends the upkeep, because a repair in
+ * the middle of the probes would hide a fault, or pass for the effect of a fix. With `keepsUpdate`, the caller measures
+ * how the lab changes: the upkeep goes on, and it does not wait during a rolling update.
  */
 export function settle(lab: Lab, keepsUpdate = false): void {
+  holdUpkeep(lab, !keepsUpdate);
   lab.wait(LISTEN_NS);
   if (keepsUpdate && lab.orchestrators.all.some((one) => one.isUpdating?.())) return;
   const startNs = lab.sim.now;

@@ -59,6 +59,8 @@ export class NetNs {
   readonly history: StateHistory = new StateHistory(this);
   readonly listeners: DeviceListener[] = [];
   readonly rtnlListeners: RtnlListener[] = [];
+  /** Called after a change to the rules of iptables or nftables. It must not change them itself. */
+  onRulesChanged: (() => void) | null = null;
   /** SNMP counters, indexed by `MIB` (netns_mib). */
   readonly mib = new Float64Array(MIB_COUNT);
   /** Handlers by EtherType. */

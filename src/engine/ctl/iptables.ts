@@ -326,6 +326,7 @@ export function iptTransaction<T>(ns: NetNs, name: TableKey, change: (table: Tab
     for (const chain of table.chains) for (const rule of chain.rules) enableDependencies(rule);
     table.compiled = null;
     ns.kernel.invalidateFlows();
+    ns.onRulesChanged?.();
     xtOf(ns).dropUnusedState();
     return result;
   } catch (error) {

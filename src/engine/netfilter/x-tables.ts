@@ -226,6 +226,7 @@ export class Table {
     if (!keepsJumps) this.hasSourceMarks = false;
     this.ns.kernel.invalidateFlows();
     this.compiled = null;
+    this.ns.onRulesChanged?.();
     if (this.inTransaction) return;
     this.zeroPolicies();
     xtOf(this.ns).dropUnusedState();

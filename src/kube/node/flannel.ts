@@ -4,13 +4,16 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressReplace } from "../../engine/ctl/address.ts";
 import { fdbReplace } from "../../engine/ctl/fdb.ts";
+import { iptHas } from "../../engine/ctl/iptables.ts";
 import { linkAdd, linkDel, linkSetMtu, linkSetUp } from "../../engine/ctl/link.ts";
 import { neighbourReplace } from "../../engine/ctl/neighbour.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
 import type { StaticIdentity } from "../../engine/drivers/wireguard/noise.ts";
+import { splitArgs } from "../../engine/iptables-cli/restore.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import type { Cidr, Mac } from "../../engine/wire/address.ts";
-import { comment, OwnedChains } from "../proxy/chains.ts";
+import { comment, type Jump, OwnedChains } from "../proxy/chains.ts";
 
 export const FLANNEL_PORT = 8472;
 export const NODE_PREFIX_LEN = 24;
@@ -41,8 +44,19 @@ export interface Backend {
   addPeer(ns: NetNs, lease: Lease, isSilent: boolean): void;
 }
 
+/** The default of `--iptables-resync`. */
+export const FLANNEL_RESYNC_NS = 5 * SEC;
+
+/** One of flanneld's chains, and the built-in chain that jumps to it. */
+interface FlannelChain {
+  readonly table: "nat" | "filter";
+  readonly name: string;
+  readonly rules: string[];
+  readonly jump: Jump;
+}
+
 /** `pods` is the prefix of all pods, and `own` that of the node. */
-export function writeFlannelRules(ns: NetNs, pods: string, own: string): void {
+function flannelChains(pods: string, own: string): FlannelChain[] {
   const [masq, forward] = [comment("flanneld masq"), comment("flanneld forward")];
   const exempt = [
     "-m mark --mark 0x4000/0x4000",
@@ -56,16 +70,43 @@ export function writeFlannelRules(ns: NetNs, pods: string, own: string): void {
     ...masqueraded.map((match) => `${match} ${masq} -j MASQUERADE --random-fully`),
   ];
   const accepted = ["-s", "-d"].map((side) => `${side} ${pods} ${forward} -j ACCEPT`);
-  new OwnedChains(ns, "nat").write(
-    new Map([["FLANNEL-POSTRTG", nat]]),
-    [{ from: "POSTROUTING", rule: `${masq} -j FLANNEL-POSTRTG` }],
-    true,
-  );
-  new OwnedChains(ns, "filter").write(
-    new Map([["FLANNEL-FWD", accepted]]),
-    [{ from: "FORWARD", rule: `${forward} -j FLANNEL-FWD` }],
-    true,
-  );
+  return [
+    {
+      table: "nat",
+      name: "FLANNEL-POSTRTG",
+      rules: nat,
+      jump: { from: "POSTROUTING", rule: `${masq} -j FLANNEL-POSTRTG` },
+    },
+    {
+      table: "filter",
+      name: "FLANNEL-FWD",
+      rules: accepted,
+      jump: { from: "FORWARD", rule: `${forward} -j FLANNEL-FWD` },
+    },
+  ];
+}
+
+function writeChain(ns: NetNs, { table, name, rules, jump }: FlannelChain): void {
+  new OwnedChains(ns, table).write(new Map([[name, rules]]), [jump], true);
+}
+
+/** `pods` is the prefix of all pods, and `own` that of the node. */
+export function writeFlannelRules(ns: NetNs, pods: string, own: string): void {
+  for (const chain of flannelChains(pods, own)) writeChain(ns, chain);
+}
+
+/** flanneld tests only that each of its rules exists, so further rules and their order do not matter. */
+function lacksRules(ns: NetNs, { table, name, rules, jump }: FlannelChain): boolean {
+  const has = (chain: string, rule: string): boolean => iptHas(ns, table, chain, splitArgs(rule));
+  return !has(jump.from, jump.rule) || !rules.every((rule) => has(name, rule));
+}
+
+export const lacksFlannelRules = (ns: NetNs, pods: string, own: string): boolean =>
+  flannelChains(pods, own).some((chain) => lacksRules(ns, chain));
+
+/** Writes the chains that lack a rule. */
+export function restoreFlannelRules(ns: NetNs, pods: string, own: string): void {
+  for (const chain of flannelChains(pods, own)) if (lacksRules(ns, chain)) writeChain(ns, chain);
 }
 
 function start({ dev: lower, address }: Uplink, { subnet, mac }: Lease): number {

@@ -24,7 +24,16 @@ import type { ServiceState } from "../proxy/service-ports.ts";
 import { PodNetwork, randomMac } from "./cni.ts";
 import { PodContainer, type PodShell } from "./container.ts";
 import { clusterDns } from "./dns.ts";
-import { type Backend, type Lease, NODE_PREFIX_LEN, VXLAN, writeFlannelRules } from "./flannel.ts";
+import {
+  type Backend,
+  FLANNEL_RESYNC_NS,
+  type Lease,
+  lacksFlannelRules,
+  NODE_PREFIX_LEN,
+  restoreFlannelRules,
+  VXLAN,
+  writeFlannelRules,
+} from "./flannel.ts";
 import { WIREGUARD } from "./flannel-wireguard.ts";
 import { imageOf } from "./image.ts";
 import { isIngressPod, syncServiceLb } from "./ingress-controller.ts";
@@ -40,6 +49,7 @@ import {
   type NetworkState,
   type NodeStatus,
 } from "./snapshots.ts";
+import { type RuleKeeper, Upkeep } from "./upkeep.ts";
 
 /** The cluster, as its nodes see it. */
 export interface NodeContext {
@@ -75,6 +85,8 @@ const SYSCTLS = {
   "net.bridge.bridge-nf-call-iptables": "1",
   "net.netfilter.nf_conntrack_tcp_timeout_established": "86400",
   "net.netfilter.nf_conntrack_tcp_timeout_close_wait": "3600",
+  // 32,768 for each core, and at least this.
+  "net.netfilter.nf_conntrack_max": "131072",
 };
 
 /** Like kubelet and flanneld, prefers the interface of the default route. */
@@ -110,6 +122,7 @@ export class KubeNode {
   /** Null unless the cluster enforces network policies. */
   firewall: PolicyFirewall | null = null;
   readonly sandboxes = new Map<Pod, readonly PodContainer[]>();
+  readonly upkeep = new Upkeep(this.ruleKeepers());
   private readonly context: NodeContext;
   readonly options: NodeOptions;
   /** The options of k3s at its latest start, which override those of the lab file. */
@@ -212,8 +225,12 @@ export class KubeNode {
     const { settings } = context;
     moduleLoad(machine.kernel, "br_netfilter");
     const loopback = settings.proxy === "iptables" ? { "net.ipv4.conf.all.route_localnet": "1" } : {};
+    const own = options.ownSysctls.map((name) =>
+      name.replace(/^net\.(?=nf_conntrack_max$)/, "net.netfilter."),
+    );
     for (const [name, value] of Object.entries({ ...SYSCTLS, ...loopback }))
-      if (!options.ownSysctls.includes(name)) machine.hostNs.sysctl.set(name, value);
+      if (!own.includes(name)) machine.hostNs.sysctl.set(name, value);
+    this.upkeep.watch(machine.hostNs);
     this.network = new PodNetwork(machine.hostNs, this.lease.subnet, settings.pods, this.prng);
     this.proxy = new KubeProxy(machine, this, settings, context.nftParser);
     if (settings.networkPolicy) this.firewall = new PolicyFirewall(machine.hostNs);
@@ -238,8 +255,37 @@ export class KubeNode {
     if (this.backend === VXLAN || announced !== this.lease.publicIp)
       this.lease = { ...this.lease, publicIp: announced };
     this.network.mtu = this.backend.start({ dev, address: this.flannelAddress }, this.lease, pods);
-    writeFlannelRules(dev.ns, cidrText(pods), formatCidr(this.lease.subnet, NODE_PREFIX_LEN));
+    this.upkeep.own(() => writeFlannelRules(dev.ns, ...this.podPrefixes()));
     this.peers.clear();
+  }
+
+  private podPrefixes(): [all: string, own: string] {
+    return [cidrText(this.context.settings.pods), formatCidr(this.lease.subnet, NODE_PREFIX_LEN)];
+  }
+
+  /** A frozen node repairs nothing, and tries again one period later. */
+  private ruleKeepers(): RuleKeeper[] {
+    const isFlannelDue = (): boolean =>
+      this.isUp &&
+      this.machine.activeUnits.get("flanneld") !== false &&
+      this.uplink() !== undefined &&
+      lacksFlannelRules(this.machine.hostNs, ...this.podPrefixes());
+    return [
+      {
+        program: "flanneld",
+        repairsWithinNs: () => (isFlannelDue() ? FLANNEL_RESYNC_NS : null),
+        repair: () => {
+          if (this.isRunning) restoreFlannelRules(this.machine.hostNs, ...this.podPrefixes());
+        },
+      },
+      {
+        program: "kube-proxy",
+        repairsWithinNs: () => (this.isUp ? this.proxy.repairsWithinNs() : null),
+        repair: () => {
+          if (this.isRunning) this.proxy.repair();
+        },
+      },
+    ];
   }
 
   /** Forgets the pods' namespaces, just before the machine loses power. The cluster still believes that they run. */
@@ -269,8 +315,10 @@ export class KubeNode {
         this.backend.addPeer(machine.hostNs, lease, !this.context.isConnected);
         peers.set(lease.subnet, lease);
       }
-    if (machine.activeUnits.get("kube-proxy") !== false) this.syncProxy();
-    this.firewall?.sync([...this.sandboxes.keys()], policies);
+    this.upkeep.own(() => {
+      if (machine.activeUnits.get("kube-proxy") !== false) this.syncProxy();
+      this.firewall?.sync([...this.sandboxes.keys()], policies);
+    });
   }
 
   private syncProxy(): void {

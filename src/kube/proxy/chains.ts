@@ -96,6 +96,19 @@ export class OwnedChains {
     this.writeParsed(parsed, jumps, isFull);
   }
 
+  /** Reports whether the jumps exist, and no other program has changed the chains since the last write. */
+  isIntact(jumps: readonly Jump[]): boolean {
+    const present = xtOf(this.ns).table(this.table);
+    const isKept = ({ name, texts }: ParsedChain<RuleSpec>): boolean => {
+      const chain = present.chain(name);
+      return chain?.rules.length === texts.length && !chain.isEdited;
+    };
+    return (
+      [...this.written.values()].every(isKept) &&
+      jumps.every(({ from, rule }) => iptHas(this.ns, this.table, from, splitArgs(rule)))
+    );
+  }
+
   /** Like {@link write}, for rules that several nodes share. */
   writeParsed(
     chains: ReadonlyMap<string, ParsedChain<RuleSpec>>,

@@ -5,6 +5,8 @@ import { nfacctAdd, nfacctObjects } from "../../engine/ctl/nfacct.ts";
 import { parseRuleArgs } from "../../engine/iptables/parse-rule.ts";
 import { splitArgs } from "../../engine/iptables-cli/restore.ts";
 import type { RuleSpec } from "../../engine/netfilter/rule-spec.ts";
+import { type TableKey, xtOf } from "../../engine/netfilter/x-tables.ts";
+import { SEC } from "../../engine/sim/sim.ts";
 import {
   type Chains,
   comment,
@@ -14,6 +16,7 @@ import {
   parseChains,
   parseTable,
 } from "./chains.ts";
+import { FULL_SYNC_NS, type Proxier } from "./proxier.ts";
 import { chainHash, type Endpoint, type Refusal, reachable, type ServicePort } from "./service-ports.ts";
 
 const MARK = "0x4000/0x4000";
@@ -23,6 +26,8 @@ const INVALID_COUNTER = "ct_state_invalid_dropped_pkts";
 const LOOPBACK_COUNTER = "localhost_nps_accepted_pkts";
 /** Above this number of endpoints, their rules have no comments. */
 const LARGE_CLUSTER = 1000;
+const CANARY_PERIOD_NS = 30 * SEC;
+const FLUSH_TIMEOUT_NS = 5 * SEC;
 
 const jumps = (chains: string, rule: string): Jump[] =>
   chains.split(" ").map((from) => ({ from, rule, isFirst: true }));
@@ -45,8 +50,10 @@ const NAT_JUMPS = [
   ...jumps("POSTROUTING", `${comment("kubernetes postrouting rules")} -j KUBE-POSTROUTING`),
 ];
 
+const CANARY = "KUBE-PROXY-CANARY";
+
 const chainsOf = (chains: Record<string, string[]>): Chains =>
-  new Map(Object.entries({ "KUBE-PROXY-CANARY": [], ...chains }));
+  new Map(Object.entries({ [CANARY]: [], ...chains }));
 
 const chainOf = (prefix: string, port: ServicePort, endpoint = ""): string =>
   `KUBE-${prefix}-${chainHash(port, port.name + port.protocol + endpoint)}`;
@@ -240,15 +247,12 @@ function merge(table: Map<string, ParsedChain<RuleSpec>>, chains: Iterable<Parse
   }
 }
 
-/** Returns the function that programs a node. `pods` is the prefix of all pods. */
-export function iptablesProxy(
-  ns: NetNs,
-  pods: string,
-): (ports: readonly ServicePort[], isFull: boolean) => void {
+/** `pods` is the prefix of all pods. */
+export function iptablesProxy(ns: NetNs, pods: string): Proxier {
   const [mangle, filter, nat] = (["mangle", "filter", "nat"] as const).map(
     (table) => new OwnedChains(ns, table),
   );
-  return (ports, isFull) => {
+  const program: Proxier["program"] = (ports, isFull) => {
     for (const name of [INVALID_COUNTER, LOOPBACK_COUNTER])
       if (!nfacctObjects(ns).some((counter) => counter.name === name)) nfacctAdd(ns, name);
     const isLarge = ports.reduce((sum, { endpoints }) => sum + endpoints.length, 0) > LARGE_CLUSTER;
@@ -263,5 +267,15 @@ export function iptablesProxy(
     nat.writeParsed(natChains, NAT_JUMPS, isFull);
     filter.writeParsed(filterChains, FILTER_JUMPS, isFull);
     if (isFull) mangle.write(chainsOf({}), [], true);
+  };
+  const hasCanary = (table: TableKey): boolean => xtOf(ns).table(table).chain(CANARY) !== undefined;
+  return {
+    program,
+    repairsWithinNs() {
+      // kube-proxy polls only the canary in mangle, and then waits for the others to go (Monitor in pkg/util/iptables).
+      if (!hasCanary("mangle"))
+        return CANARY_PERIOD_NS + (hasCanary("nat") || hasCanary("filter") ? FLUSH_TIMEOUT_NS : 0);
+      return nat.isIntact(NAT_JUMPS) && filter.isIntact(FILTER_JUMPS) ? null : FULL_SYNC_NS;
+    },
   };
 }

@@ -6,11 +6,13 @@ import * as nft from "../../engine/ctl/nft.ts";
 import { nftAddElements, nftAddSet, nftDeleteSet, nftFlushSet } from "../../engine/ctl/nft-set.ts";
 import type { NftElement, NftSetSpec } from "../../engine/netfilter/nft/nft-set.ts";
 import type { NftBase, NftChainType, NftTable } from "../../engine/netfilter/nft/nft-table.ts";
+import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { strerror } from "../../util/errors.ts";
 import { type ClusterSettings, cidrText } from "../api/settings.ts";
 import { type Chains, isCurrent, type ParsedChain, parseChains } from "./chains.ts";
+import { FULL_SYNC_NS, type Proxier } from "./proxier.ts";
 import { chainHash, type Endpoint, type Refusal, reachable, type ServicePort } from "./service-ports.ts";
 
 /** Parses the syntax of nft(8) in the family `ip`. */
@@ -231,7 +233,7 @@ class Contents {
 }
 
 /** Writes the table of one node. That also works if the user has deleted any part of it. */
-export class NftablesProxy {
+export class NftablesProxy implements Proxier {
   readonly ns: NetNs;
   readonly parser: NftParser;
   /** The prefix of all pods. */
@@ -300,6 +302,21 @@ export class NftablesProxy {
       );
     }
     this.last = contents;
+  }
+
+  /** This mode has no canary. */
+  repairsWithinNs(): number | null {
+    const table = nftOf(this.ns).tables.find(
+      ({ family, name }) => family === TABLE.family && name === TABLE.table,
+    );
+    const { chains, elements } = this.last;
+    const isIntact =
+      table !== undefined &&
+      [...this.fixed, ...chains.values()].every(
+        ({ name, rules }) => table.chain(name)?.rules.length === rules.length,
+      ) &&
+      [...elements].every(([name, { size }]) => table.set(name)?.elements.length === size);
+    return isIntact ? null : FULL_SYNC_NS;
   }
 
   /** The order of the steps determines the handles. */

@@ -11,6 +11,7 @@ import { type ClusterSettings, cidrText } from "../api/settings.ts";
 import { healthCheckServer } from "./health-check.ts";
 import { iptablesProxy } from "./iptables.ts";
 import { NftablesProxy, type NftParser } from "./nftables.ts";
+import type { Proxier } from "./proxier.ts";
 import {
   isSamePort,
   type ProxyNode,
@@ -22,8 +23,8 @@ import {
 export class KubeProxy {
   private readonly machine: Machine;
   private readonly node: ProxyNode;
-  private readonly program: (ports: readonly ServicePort[], isFull: boolean) => void;
-  private readonly programFor: (ns: NetNs) => KubeProxy["program"];
+  private readonly proxier: Proxier;
+  private readonly proxierFor: (ns: NetNs) => Proxier;
   private readonly healthAddress: number;
   private readonly healthServers = new Map<number, Process>();
   /** Null until the first synchronization after a start. */
@@ -35,12 +36,11 @@ export class KubeProxy {
   constructor(machine: Machine, node: ProxyNode, settings: ClusterSettings, nftParser: NftParser) {
     this.machine = machine;
     this.node = node;
-    this.programFor = (ns) => {
-      if (settings.proxy === "iptables") return iptablesProxy(ns, cidrText(settings.pods));
-      const proxy = new NftablesProxy(ns, settings, node.address, nftParser);
-      return (ports, isFull) => proxy.program(ports, isFull);
-    };
-    this.program = this.programFor(machine.hostNs);
+    this.proxierFor = (ns) =>
+      settings.proxy === "iptables"
+        ? iptablesProxy(ns, cidrText(settings.pods))
+        : new NftablesProxy(ns, settings, node.address, nftParser);
+    this.proxier = this.proxierFor(machine.hostNs);
     this.healthAddress = settings.proxy === "iptables" ? 0 : node.address;
   }
 
@@ -55,7 +55,7 @@ export class KubeProxy {
     for (const own of this.derived) ports.push(...own);
     if (this.ports?.length === ports.length && this.ports.every((port, i) => isSamePort(port, ports[i])))
       return;
-    this.program(ports, this.ports === null);
+    this.proxier.program(ports, this.ports === null);
     this.ports = ports;
     this.serveHealthChecks(ports);
     this.removeStaleFlows(ports);
@@ -63,7 +63,17 @@ export class KubeProxy {
 
   /** Writes the rules of the last synchronization into another namespace; none if it is stopped. */
   writeRules(ns: NetNs): void {
-    if (this.ports !== null) this.programFor(ns)(this.ports, true);
+    if (this.ports !== null) this.proxierFor(ns).program(this.ports, true);
+  }
+
+  /** Returns the longest time until it restores its rules, in ns. Null if they are intact, or if it is stopped. */
+  repairsWithinNs(): number | null {
+    return this.ports === null ? null : this.proxier.repairsWithinNs();
+  }
+
+  /** Writes all rules of the last synchronization again. */
+  repair(): void {
+    if (this.ports !== null) this.proxier.program(this.ports, true);
   }
 
   /** The rules stay in the kernel. The next synchronization writes all of them again. */

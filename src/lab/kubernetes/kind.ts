@@ -90,6 +90,9 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     updatingWorkloads: () => builtCluster(lab)?.inProgress() ?? [],
     isStarting: () => (builtCluster(lab)?.inProgress().length ?? 0) > 0,
     isUpdating: () => builtCluster(lab)?.isRolling ?? false,
+    holdUpkeep(isHeld) {
+      for (const { upkeep } of builtCluster(lab)?.nodes ?? []) upkeep.hold(isHeld);
+    },
     idleWorkloads: () => idlePods(lab),
     containers: (machine) => inventories.flatMap(({ containers }) => containers(machine)),
     complete(machine, [command, ...args]) {

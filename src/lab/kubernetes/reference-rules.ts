@@ -35,7 +35,7 @@ function dumpedProxy({ nodes }: ClusterState, node: NodeState): Reference[] {
   const peers = nodes
     .filter((other) => other !== node && proxyModeOf(other.ns) === mode)
     .sort((a, b) => b.frontends.length - a.frontends.length);
-  const fixed = mode === "iptables" ? [writtenAfresh((ns) => iptablesProxy(ns, "")([], true))] : [];
+  const fixed = mode === "iptables" ? [writtenAfresh((ns) => iptablesProxy(ns, "").program([], true))] : [];
   return [...fixed, ...peers.slice(0, 1).map(({ ns }) => ns)].map((ns) => ({
     program: "kube-proxy",
     ns,

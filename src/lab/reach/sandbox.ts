@@ -70,7 +70,7 @@ function isolate(lab: Lab): void {
     kernel.flowCache.enabled = false;
     kernel.invalidateFlows();
     for (const ns of kernel.namespaces) {
-      override(ns, { rtnlListeners: [] });
+      override(ns, { rtnlListeners: [], onRulesChanged: null });
       override(conntrackOf(ns), { events: new ConntrackEvents() });
       override(ipv4Of(ns), { rawDeliver: null, rawErr: null });
       ns.devices().forEach(isolateDevice);

@@ -4,7 +4,16 @@
  */
 import type { Prng } from "../../../util/prng.ts";
 import { compareIp, type IpAddr, ip6FromWords, ip6Word, isIp6 } from "../../wire/ip-address.ts";
-import { type Conn, IP_CT_DIR_ORIGINAL, IP_CT_DIR_REPLY, IPS_DYING, IPS_FIXED_TIMEOUT, IPS_SRC_NAT, TCP_CONNTRACK_SYN_SENT, TCP_CONNTRACK_TIME_WAIT } from "../conntrack/conn.ts";
+import {
+  type Conn,
+  IP_CT_DIR_ORIGINAL,
+  IP_CT_DIR_REPLY,
+  IPS_DYING,
+  IPS_FIXED_TIMEOUT,
+  IPS_SRC_NAT,
+  TCP_CONNTRACK_SYN_SENT,
+  TCP_CONNTRACK_TIME_WAIT,
+} from "../conntrack/conn.ts";
 import { NO_CONN } from "../conntrack/conn-store.ts";
 import type { Conntrack } from "../conntrack/conntrack-net.ts";
 import { protoHasPorts, protoIsIcmp, Tuple } from "../conntrack/tuple.ts";

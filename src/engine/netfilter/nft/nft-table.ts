@@ -263,6 +263,7 @@ export class NftTables {
   /** Activates all changes (nf_tables_commit). */
   commit(): void {
     this.ns.kernel.invalidateFlows();
+    this.ns.onRulesChanged?.();
     const active = this.tables.filter(({ flags }) => !flags.includes("dormant"));
     for (const table of active) for (const chain of table.chains) chain.program = chain.program6 = null;
     const chains = active.flatMap((table) => table.chains.filter(({ base }) => base !== null));
