@@ -60,6 +60,7 @@ export class MeshSide implements Side {
     if (testCase.offloads === true) enableOffloads(machine.kernel);
     // The real side runs a newer kernel.
     machine.kernel.dnatFromFirstPort = true;
+    machine.kernel.natReusesClosedPorts = true;
     for (const name of allNamespaces(testCase)) this.run({ ns: "host", run: `ip netns add ${name}` });
     for (const command of testCase.setup) this.run(command);
     if (testCase.ipv6 === true) this.live.lab.wait(ADDRCONF_NS);
