@@ -11,6 +11,7 @@ import { formatIp, formatIpPort } from "../engine/wire/ip-address.ts";
 import { SysError } from "../util/errors.ts";
 import { asciiBytes, asciiText } from "./ascii.ts";
 import { passFd } from "./fd-table.ts";
+import { isRequestTarget } from "./http/http-message.ts";
 import type { ImageSpec } from "./images/image-spec.ts";
 import { LOAD_HEADER } from "./observer.ts";
 import { type Coroutine, type Process, type Program, sleep, work } from "./process.ts";
@@ -136,6 +137,8 @@ function* serve(process: Process, sk: TcpSock, options: WhoamiOptions): Coroutin
   return 0;
 }
 
+const BAD_REQUEST = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n";
+const REQUEST_LINE = /^([A-Z]+) (\S+) HTTP\/1/;
 const LOAD_REQUEST = new RegExp(`^${LOAD_HEADER}: (\\d+)(; keep-alive)?`, "im");
 
 /** Answers one request, and returns what becomes of the connection. */
@@ -152,6 +155,11 @@ function* respond(
     if (!startsWithTls(request) || tlsOf(sk) !== null) continue;
     if (!(yield* answerHello(process, sk, request))) return "ended";
     request = "";
+  }
+  const line = REQUEST_LINE.exec(request);
+  if (line !== null && !isRequestTarget(line[1], line[2])) {
+    yield* sendTcp(sk, asciiBytes(BAD_REQUEST));
+    return "close";
   }
   const size = numberAfter(request, "/data?size=");
   const delay = numberAfter(request, "/wait?s=");
@@ -191,7 +199,7 @@ const TLS_PORTS: readonly number[] = [443, 6443, 8443, 9443];
 function* answerHello(process: Process, sk: TcpSock, received: string): Coroutine<boolean> {
   const { machine } = process;
   if (!TLS_PORTS.includes(sk.sport)) {
-    yield* sendTcp(sk, asciiBytes("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"));
+    yield* sendTcp(sk, asciiBytes(BAD_REQUEST));
     return false;
   }
   machine.kernel.noteNotModelled(

@@ -21,7 +21,7 @@ import {
 const QUEUED_JOBS = 1024;
 /** Events are lost with a connection, and jobs with a server that restarts. This is how often both are looked for. */
 const RECONCILE_MS = 3000;
-/** Results that no coordinator collects are removed after a day. */
+/** BullMQ has no timer for this: it removes an uncollected result that is a day old when a later job ends in the same way. */
 const KEEP = { age: 86_400 };
 
 interface Pending {

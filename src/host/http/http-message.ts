@@ -75,3 +75,7 @@ export function responseFraming({ startLine, headers }: HttpHead, method: string
   const length = headerOf(headers, "content-length") ?? "";
   return /^\d+$/.test(length) ? Number(length) : "close";
 }
+
+/** Reports whether a request has a path, an absolute URL or an asterisk as its target (RFC 9112, section 3.2). */
+export const isRequestTarget = (method: string, target: string): boolean =>
+  method === "CONNECT" || /^(?:\/|[a-z][a-z\d+.-]*:\/\/|\*$)/i.test(target);

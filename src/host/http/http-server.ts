@@ -13,6 +13,7 @@ import {
   type HttpHead,
   headerOf,
   isPersistent,
+  isRequestTarget,
   requestFraming,
   SWITCHING_PROTOCOLS,
 } from "./http-message.ts";
@@ -112,6 +113,7 @@ function* readRequest(
   const head = yield* reader.readHead("request", headTimer(reader, idleNs, handler.headerNs));
   if (typeof head === "string") return head;
   const { startLine, headers } = head;
+  if (!isRequestTarget(startLine[0], startLine[1])) return "invalid";
   if (startLine[2] === "HTTP/1.1" && headerOf(headers, "host") === undefined) return "no host";
   const framing = requestFraming(head);
   if (framing === "invalid") return framing;

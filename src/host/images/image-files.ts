@@ -59,6 +59,8 @@ export const imageDirectories = ({ files, busybox }: ImageSpec): ReadonlySet<str
 
 /** Holds the version from the tag of a Traefik image, in place of the program. */
 export const TRAEFIK_VERSION_FILE = "/etc/traefik-version";
+/** Likewise for an HAProxy image. It is `latest` if the tag has no number. */
+export const HAPROXY_VERSION_FILE = "/etc/haproxy-version";
 
 /** Returns the files of an image by absolute path. */
 export function imageFiles(spec: ImageSpec): Files {

@@ -1,6 +1,6 @@
 /** Image lookup: the images that every machine in a lab has, and those that the public registry provides. */
 import { Prng } from "../../util/prng.ts";
-import { BUSYBOX_ACCOUNTS, TRAEFIK_VERSION_FILE } from "./image-files.ts";
+import { BUSYBOX_ACCOUNTS, HAPROXY_VERSION_FILE, TRAEFIK_VERSION_FILE } from "./image-files.ts";
 import type { ImageSpec } from "./image-spec.ts";
 import { NGINX_USER, nginxFiles } from "./nginx-files.ts";
 import { WELL_KNOWN } from "./well-known.ts";
@@ -102,10 +102,21 @@ const withoutHub = (name: string): string =>
 export const traefikVersion = (reference: string): string | undefined =>
   /:v?([1-9](?:\.\d+)*)(?:$|[-@])/.exec(reference.replace(/:alpine$/, ":1.7"))?.[1];
 
-/** Adjusts an image for its tag: `alpine` tags have the BusyBox commands, and Traefik knows its version. */
+/** Returns the file in which the proxy of an image finds its version. */
+function versionFile(
+  { runs, cmd, closed }: ImageSpec,
+  reference: string,
+): [path: string, version: string] | null {
+  if (cmd[0] === "haproxy" && !closed)
+    return [HAPROXY_VERSION_FILE, /:(\d+\.\d+)[^/]*$/.exec(reference)?.[1] ?? "latest"];
+  const version = runs === "traefik" ? traefikVersion(reference) : undefined;
+  return version === undefined ? null : [TRAEFIK_VERSION_FILE, version];
+}
+
+/** Adjusts an image for its tag: `alpine` tags have the BusyBox commands, and proxies know their version. */
 function forTag(spec: ImageSpec, reference: string): ImageSpec {
-  const version = spec.runs === "traefik" ? traefikVersion(reference) : undefined;
-  const own = version === undefined ? spec : { ...spec, files: new Map([[TRAEFIK_VERSION_FILE, version]]) };
+  const file = versionFile(spec, reference);
+  const own = file === null ? spec : { ...spec, files: new Map([...(spec.files ?? []), file]) };
   return !own.busybox && /:[^/]*alpine/.test(reference) ? { ...own, busybox: true } : own;
 }
 

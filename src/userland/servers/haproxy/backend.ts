@@ -4,6 +4,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import { familyOption, getAddrInfo, ResolveError } from "../../../host/dns/resolver.ts";
 import { bareHost } from "../../../host/host-text.ts";
+import { HAPROXY_VERSION_FILE } from "../../../host/images/image-files.ts";
 import { KEY_HINT, rejectIp6 } from "../../../host/ipv6.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
 import { NotModelledError, UsageError } from "../../../util/errors.ts";
@@ -132,6 +133,14 @@ function* serversOf(
   return addresses.map((addr, i) => ({ name: isTemplate ? `${name}${i + 1}` : name, addr, ...common }));
 }
 
+/** The default algorithm is `random` since version 3.3. Outside an image, the program is Debian's 2.6. */
+function defaultsToRandom({ files }: ToolContext): boolean {
+  const version = files.get(HAPROXY_VERSION_FILE);
+  if (version === undefined) return false;
+  const [major, minor] = version.split(".").map(Number);
+  return version === "latest" || major > 3 || (major === 3 && minor >= 3);
+}
+
 /** Throws UsageError if a server's name does not resolve, and NotModelledError for another algorithm. */
 export function* poolOf(
   settings: ProxySettings,
@@ -148,6 +157,9 @@ export function* poolOf(
   for (const line of settings.section.lines)
     if (line.tokens[0] === "server" || line.tokens[0] === "server-template")
       servers.push(...(yield* serversOf(line, settings, file, unsupported, context)));
+  const hasChoice = servers.filter(({ backup }) => !backup).length > 1;
+  if (hasChoice && settings.value("balance") === undefined && defaultsToRandom(context))
+    unsupported.push(["the default balance of version 3.3 and later"]);
   const httpCheck = httpCheckOf(settings, unsupported);
   return {
     name: settings.section.name,

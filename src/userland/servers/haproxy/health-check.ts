@@ -15,7 +15,7 @@ import type { ServerState } from "./server-state.ts";
 
 function* request(sk: TcpSock, check: HttpCheck, deadlineNs: number): Coroutine<string | null> {
   const { sim } = sk.ns.kernel;
-  yield* sendTcp(sk, asciiBytes(check.request));
+  if (check.request !== "") yield* sendTcp(sk, asciiBytes(check.request));
   const response = yield* new MessageReader(sk).readHead("response", () => Math.max(deadlineNs - sim.now, 0));
   if (typeof response === "string") return `Layer7 ${response === "timeout" ? response : "invalid response"}`;
   const status = Number(response.startLine[1]);

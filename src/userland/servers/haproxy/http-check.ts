@@ -7,6 +7,7 @@ import type { Use } from "./support.ts";
 type StatusTest = (status: number) => boolean;
 
 export interface HttpCheck {
+  /** Empty if the check only waits for a response. */
   readonly request: string;
   readonly accepts: StatusTest;
 }
@@ -89,8 +90,11 @@ export function httpCheckOf(settings: ProxySettings, unsupported: Use[]): HttpCh
   if (send === null || rules("connect").flat().length > 0) return null;
   const expected = rules("expect").map(statusTestOf);
   const tests = expected.flatMap((test) => (test?.(OK) ? test : []));
+  // The request of an inherited option is one of the replaced rules.
+  const sends =
+    expected.length === 0 || rules("send").length > 0 || lines.some(([, second]) => second === "httpchk");
   return {
-    request: requestOf(option, send),
+    request: sends ? requestOf(option, send) : "",
     accepts: (status) =>
       expected.length === 0 ? status >= 200 && status < 400 : tests.every((test) => test(status)),
   };

@@ -112,7 +112,11 @@ export const HAPROXY_SUPPORT = new SettingTable([
   ),
   notModelled("filters", "a check of another protocol in mode http", "checks only open a TCP connection"),
   notModelled("failover", "option ssl-hello-chk", "checks run a whole handshake, and accept any answer"),
-  notModelled("failover", "balance random", "servers take turns, whatever their load"),
+  notModelled(
+    "failover",
+    "balance random, the default balance of version 3.3 and later",
+    "servers take turns, whatever their load",
+  ),
   notModelled("failover", "retry-on", "only failed connections are tried again"),
   notModelled(
     "failover",
