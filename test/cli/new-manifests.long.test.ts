@@ -37,6 +37,7 @@ test.each([
   ["an Ingress with TLS", [web(), service("web"), ingress("/a;b")], "X-Forwarded-For: 10.244."],
   ["a port that only a Service names", [web("image: team/web"), NODE_PORT], MASQUERADED],
   ["a start script", [web(`${OWN}, command: [sh, -c, ./start]`), NODE_PORT], MASQUERADED],
+  ["a Python program", [web("image: python, command: [python, -c, pass]"), NODE_PORT], MASQUERADED],
   ["a language's image", [web("image: node, command: [npm, start]"), NODE_PORT], MASQUERADED],
   [
     "an option that selects the second port",

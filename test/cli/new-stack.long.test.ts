@@ -3,8 +3,10 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { stringify } from "yaml";
+import { readLabFile } from "../../src/cli/io/files.ts";
 import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { runLabFile } from "../../src/cli/run/run.ts";
+import { LabFileRun } from "../../src/lab/file/run.ts";
 import { runLabFrom } from "./new-lab.ts";
 import { tempDirectory } from "./program.ts";
 
@@ -204,6 +206,49 @@ test("a health check does not fail because its pattern was replaced", () => {
   const { failed, text } = labFor({ services: { web: { image: "nginx", ports: ["80:80"], healthcheck } } });
   expect(text).not.toContain("DOCTYPE");
   expect(text).toContain("pattern of grep");
+  expect(failed).toEqual([]);
+});
+
+test.for([
+  ['curl -fs -H "X-Api-Key: hunter2" localhost | grep -q "User-Agent: curl"', true],
+  ['curl -fs localhost | grep -q "Welcome to nginx"', true],
+  ['curl -fs localhost:81 | grep -q "Welcome to nginx"', false],
+] as const)("the health check `%s` of a stack beside the lab passes: %s", ([check, passes]) => {
+  const web = { image: "nginx", ports: ["80:80"], healthcheck: { test: check, interval: "1s" } };
+  expect(labFor({ services: { web } }, {}, "app/lab.md").failed.length === 0).toBe(passes);
+});
+
+test("an assumed health check keeps its timing, and each rewrite is recorded with its effect", () => {
+  const api = {
+    image: "team/api",
+    command: "sh -c 'sleep 20; exec api'",
+    ports: ["80:80"],
+    healthcheck: { test: ["CMD", "test", "-f", "/ready"], interval: "7s" },
+    logging: { driver: "loki" },
+  };
+  const { lab, failed } = labFor({ services: { api } });
+  expect(failed).toEqual([]);
+  const run = new LabFileRun(readLabFile(lab, null), { traces: false, recordRun: false });
+  run.run();
+  const spec = JSON.parse(run.live.shell("manager1", "docker service inspect app_api").stdout)[0].Spec;
+  expect(spec.TaskTemplate.ContainerSpec.Healthcheck).toEqual({ Test: ["CMD-SHELL", "true"], Interval: 7e9 });
+  expect(run.live.lab.notes.omissions().map(({ what, effect }) => `${what}: ${effect}`)).toEqual([
+    "the wait in the command of api: failover",
+    "the health check's test of api: none",
+    "the logging driver of api: none",
+  ]);
+});
+
+test("labels of Traefik 1 get a Traefik of that version", () => {
+  const labels = (host: string) => ["traefik.port=3000", `traefik.frontend.rule=Host:${host}`];
+  const { failed, text } = labFor({
+    networks,
+    services: {
+      a: routed(labels("a.test")),
+      b: routed([...labels("b.test"), "traefik.frontend.entryPoints=https"]),
+    },
+  });
+  expect(text).toContain("traefik:v1.7");
   expect(failed).toEqual([]);
 });
 

@@ -88,7 +88,7 @@ function allowedText(text: string, state: Placeholders): string {
 const NESTED_SEARCH = /\b[efp]?grep (?:"[^"]*"|'[^']*'|[^|;&)`])*/g;
 
 /** Filters only the calls of grep in a text, such as those in the command substitutions of an allowed word. */
-export const allowedSearches = (word: string, state: Placeholders): string =>
+const allowedSearches = (word: string, state: Placeholders): string =>
   word.replace(NESTED_SEARCH, (search) => allowedScript(search, state));
 
 /** Filters an argument that is not an option. `option` is the option before it, or "". */

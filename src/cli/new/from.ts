@@ -44,7 +44,7 @@ export function createLabFrom(file: string, from: string, terminal: Terminal): n
     return name.split(sep)[0] === ".." || isAbsolute(name) ? null : name.replaceAll(sep, "/") || ".";
   };
   const plan = READERS.reduce<LabPlan | null>(
-    (found, read) => found ?? read({ path, text, nameInLab }),
+    (found, read) => found ?? read({ path, text, directory, nameInLab }),
     null,
   );
   if (plan === null)

@@ -1,4 +1,5 @@
 /** The plan of a lab around a user's files. A reader fills it, and `render.ts` writes it as a lab file. */
+import type { Replacement } from "../../lab/file/front-matter.ts";
 import type { Topology } from "../../lab/file/topology.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
@@ -58,6 +59,8 @@ export interface LabPlan {
   readonly backendsDiffer?: boolean;
   /** Requests that start inside the cluster. */
   readonly inside?: readonly Section[];
+  /** What the lab changes in the user's files. */
+  readonly replaced?: readonly Replacement[];
   /** What the lab cannot answer. Each leaves it undecided until the user deletes its entry. */
   readonly doubts: readonly Doubt[];
 }
@@ -68,6 +71,8 @@ export interface Input {
   readonly path: string;
   /** Null for a directory. */
   readonly text: string | null;
+  /** The directory of the lab file. */
+  readonly directory: string;
   /** Returns the name by which the lab's commands can read a file in place, or null if it must be embedded. */
   nameInLab(path: string): string | null;
 }

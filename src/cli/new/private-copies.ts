@@ -8,7 +8,7 @@ import type { LabPlan } from "./plan.ts";
 
 /** Returns the copies to embed, which take precedence over the files in `directory`, and sentences for the user. */
 export function privateCopies(
-  { inPlace }: LabPlan,
+  { inPlace }: Pick<LabPlan, "inPlace">,
   directory: string,
 ): { files: [name: string, text: string][]; notes: string[] } {
   const state = new Placeholders();

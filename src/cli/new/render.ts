@@ -22,12 +22,13 @@ function fenced(info: string, text: string): string {
   return `${fence}${info}\n${text.trimEnd()}\n${fence}`;
 }
 
-function frontMatter({ orchestrator, nodes, settings, doubts }: LabPlan): string {
+function frontMatter({ orchestrator, nodes, settings, doubts, replaced = [] }: LabPlan): string {
   const machines = nodes.map((name, i) => [name, { lan: nodeAddress(i), [orchestrator]: true }]);
   const document = new Document({
     segments: { lan: { subnet: SUBNET } },
     machines: { client: { lan: CLIENT_ADDRESS }, ...Object.fromEntries(machines) },
     ...settings,
+    ...(replaced.length > 0 && { replaced: replaced.map((one) => ({ ...one, what: oneLine(one.what) })) }),
     ...(doubts.length > 0 && { undecided: doubts.map(({ what, remedy }) => ({ what, remedy })) }),
   });
   visit(document, {

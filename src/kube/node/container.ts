@@ -5,6 +5,7 @@ import { ContainerLog } from "../../host/container/container-log.ts";
 import {
   isConfigured,
   isKnownCommand,
+  type MainContainer,
   type MainOptions,
   mainProgram,
 } from "../../host/container/main-program.ts";
@@ -22,6 +23,7 @@ import { PidNs } from "../../host/pid-ns.ts";
 import type { Process, Program } from "../../host/process.ts";
 import { parseSignal, SIGNALS } from "../../host/signals.ts";
 import { after, type Pending } from "../../host/timers.ts";
+import { NotModelledError } from "../../util/errors.ts";
 import { type ContainerStatus, preStopOf } from "../api/pod.ts";
 import type { ContainerSpec } from "../api/schema.ts";
 import { GRACE_SEC } from "../api/settings.ts";
@@ -36,7 +38,8 @@ const NOT_STARTED = 128;
 
 /** The lab's shell, which runs the programs other than the built-in servers. */
 export interface PodShell {
-  run(container: PodContainer, argv: readonly string[]): Program;
+  /** `guard` wraps the command, and sees its NotModelledError before the lab does. */
+  run(container: PodContainer, argv: readonly string[], guard: (command: Program) => Program): Program;
   hasProgram(container: PodContainer, word: string): boolean;
 }
 
@@ -138,7 +141,6 @@ export class PodContainer implements ContainerStatus {
       this.exited(NOT_STARTED);
       return;
     }
-    const run = host.shell === null ? null : (argv: readonly string[]) => host.shell!.run(this, argv);
     const container = {
       options,
       hostname,
@@ -146,6 +148,8 @@ export class PodContainer implements ContainerStatus {
       usesStandIn: isMissing,
       isConfigured: isConfigured(options, this.files),
     };
+    const guard = (command: Program): Program => this.withStandIn(command, container);
+    const run = host.shell === null ? null : (argv: readonly string[]) => host.shell!.run(this, argv, guard);
     const name = programName(spec, cmdline);
     const main = host.machine.spawn(
       name,
@@ -176,6 +180,27 @@ export class PodContainer implements ContainerStatus {
       },
     });
     main.exited.add({ onWake: () => this.exited(signals.exitCode) });
+  }
+
+  /** Replaces a command that is not modelled by a stand-in. In a bare pod of a known image, it stays an error. */
+  private withStandIn(own: Program, container: MainContainer): Program {
+    const { pod, machine } = this.host;
+    const { closed } = container.options.spec;
+    if (!closed && pod.owner === "") return own;
+    const standIn = mainProgram({ ...container, isConfigured: false, usesStandIn: true }, this.files, null);
+    const command = `the command of the container ${this.spec.name} of ${pod.workloadName}`;
+    return function* (process) {
+      try {
+        return yield* own(process);
+      } catch (error) {
+        if (!(error instanceof NotModelledError)) throw error;
+        const instead = `a stand-in runs in its place (${error.what})`;
+        // Nothing but a stand-in is expected of an image whose programs are unknown.
+        if (closed) machine.kernel.noteNotModelled(command, instead, "none");
+        else machine.kernel.noteIfMet(command, instead, "any").meetIn(process.ns);
+        return yield* standIn(process);
+      }
+    };
   }
 
   private exited(status: number): void {

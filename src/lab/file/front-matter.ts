@@ -57,6 +57,15 @@ const tunnel = z.strictObject({
   keepalive: text.optional(),
 });
 
+const REPLACEMENT = z.strictObject({
+  what: z.string(),
+  instead: z.string(),
+  effect: z.enum(["none", "failover", "filters", "any"]),
+});
+
+/** A part of the real system that the lab replaces, with what happens instead, and what that could change. */
+export type Replacement = z.infer<typeof REPLACEMENT>;
+
 const schema = z.strictObject({
   seed: z.int().min(0).optional(),
   profile: z.enum(PROFILE_NAMES).optional(),
@@ -69,6 +78,7 @@ const schema = z.strictObject({
   prompt: z.string().optional(),
   pace: text.optional(),
   undecided: z.array(z.strictObject({ what: z.string(), remedy: z.string() })).optional(),
+  replaced: z.array(REPLACEMENT).optional(),
   "assume-harmless": z.array(z.string()).optional(),
   "encryption-cost": text.optional(),
   parameters: parametersSchema.optional(),

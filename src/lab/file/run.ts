@@ -22,6 +22,7 @@ import type { CommandResult } from "./command-result.ts";
 import { commandDoubts, skippedBlockDoubt, skippedFeatureDoubts, usageError } from "./doubts.ts";
 import { type Bindings, fillWildcards, matchLines } from "./expectation.ts";
 import { refusedCopyDoubts } from "./filtered-copies.ts";
+import type { Replacement } from "./front-matter.ts";
 import { type FrontMatterLocations, parseFrontMatter } from "./front-matter.ts";
 import { labSpec, paceOf, promptNames } from "./front-matter-check.ts";
 import { isLegacyStatus } from "./legacy-status.ts";
@@ -50,6 +51,7 @@ export interface LoadedLabFile {
   readonly paceNs: number;
   /** The doubts that the front matter declares. */
   readonly undecided: readonly Doubt[];
+  readonly replaced: readonly Replacement[];
   readonly declarations: Declarations;
   /** The values of the parameters, which expected output can also use. */
   readonly parameters: Bindings;
@@ -94,6 +96,7 @@ export function loadLabFile(
     secrets,
     paceNs: paceOf(data, places),
     undecided: (data.undecided ?? []).map((doubt) => ({ kind: "skipped", ...doubt })),
+    replaced: data.replaced ?? [],
     declarations: frontMatter.declarations,
     parameters: new Map(
       [...frontMatter.values]
@@ -180,6 +183,10 @@ export class LabFileRun {
     this.live = build(loaded, options);
     this.live.lab.sim.keys.substitutes = loaded.secrets.substitutes;
     this.live.lab.notes.failSteps(loaded.undecided);
+    for (const { what, instead, effect } of loaded.replaced) {
+      this.live.lab.notes.add(`not modelled: ${what}; ${instead}`);
+      this.live.lab.notes.omit({ what, effect, remedy: "measure it on the real system" });
+    }
     this.live.lab.notes.failSteps(loaded.skipped.map((line) => skippedBlockDoubt(labFile.source.file, line)));
     this.transcripts = this.live.lab.orchestrators.all.flatMap(({ transcript }) => transcript ?? []);
     this.controlCapture = options.recordRun ? this.live.lab.orchestrators.recordControlPlane() : null;

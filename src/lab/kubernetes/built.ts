@@ -204,8 +204,10 @@ export function buildCluster(
     },
     connectShell(supervise) {
       cluster.shell = {
-        run: (container, argv) => (process) =>
-          supervise(containerCommand(process, podUserland(container), argv, container.log)),
+        run: (container, argv, guard) => (process) =>
+          supervise(
+            guard((own) => containerCommand(own, podUserland(container), argv, container.log))(process),
+          ),
         hasProgram: (container, word) => hasProgram(container.host.machine, podUserland(container), word),
       };
       cluster.startIngress();

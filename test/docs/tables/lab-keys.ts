@@ -22,6 +22,11 @@ const TOP: Descriptions = {
   kubernetes: ["map", "None", "The settings of the [Kubernetes cluster](kubernetes.md#the-lab-file)."],
   pins: ["map", "None", "[Overrides](pins.md) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
+  replaced: [
+    "list",
+    "None",
+    "Parts of the real system that the lab replaces, each with `what`, `instead` and an `effect`: `none`, `failover`, `filters` or `any`.",
+  ],
   undecided: ["list", "None", "Missing inputs, each with `what` and `remedy`. They prevent a pass."],
   "assume-harmless": [
     "list",

@@ -1,52 +1,129 @@
-/** Replaces the parts of a stack that need real programs or plugins. */
+/** Replaces the parts of a stack that need real programs or plugins, and records each replacement with its effect. */
 
 import { stringify } from "yaml";
 import { isDatabase } from "../../../host/images/server-settings.ts";
+import type { Replacement } from "../../../lab/file/front-matter.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import type { Service, Stack } from "./load.ts";
 import { configText } from "./routes.ts";
 
-/** Returns a second Compose file, or null if none is needed. */
+export const OVERRIDES = "lab-overrides.yml";
+
+/** One kind of replacement. The names of the services follow `what`. */
+interface Rewrite extends Replacement {
+  readonly keys?: Record<string, unknown>;
+  readonly deploy?: Record<string, unknown>;
+}
+
+const REWRITES = {
+  command: {
+    what: "the command",
+    instead: "a stand-in server starts at once",
+    effect: "none",
+    keys: { entrypoint: "stand-in" },
+  },
+  delay: {
+    what: "the wait in the command",
+    instead: "a stand-in server starts at once",
+    effect: "failover",
+    keys: { entrypoint: "stand-in" },
+  },
+  script: {
+    what: "the script",
+    instead: "the container only sleeps",
+    effect: "none",
+    keys: { entrypoint: "sleep infinity" },
+  },
+  // Docker keeps the other keys of the check, and so its timing.
+  check: {
+    what: "the health check's test",
+    instead: "it passes at the times that the stack sets",
+    effect: "none",
+    keys: { healthcheck: { test: "true" } },
+  },
+  logging: {
+    what: "the logging driver",
+    instead: "json-file replaces it",
+    effect: "none",
+    keys: { logging: { driver: "json-file" } },
+  },
+  socket: {
+    what: "the Docker socket proxy",
+    instead: "Traefik runs on a manager, and reads its socket",
+    effect: "failover",
+    keys: { volumes: ["/var/run/docker.sock:/var/run/docker.sock"] },
+    deploy: { placement: { constraints: ["node.role==manager"] } },
+  },
+  reservation: {
+    what: "the resource reservation",
+    instead: "every node has room",
+    effect: "none",
+    deploy: { resources: { reservations: { cpus: "0.001", memory: "6M" } } },
+  },
+} as const satisfies Record<string, Rewrite>;
+
+const VOLUME: Rewrite = { what: "the volume driver", instead: "the volume is local", effect: "none" };
+
+/** Matches a command that does other work, or waits, before its server listens. */
+const DELAY = /\b(?:sleep|until|while|wait[-_]?for|dockerize|migrate|install)\b/;
+const SCRIPT = /\.(?:sh|py|js)\b|\b(?:npm|yarn|pip|apk|apt-get) /;
+
+function rewritesOf(service: Service, isStandIn: boolean, assumesCheck: boolean): Rewrite[] {
+  const { keys, proxy, ports } = service;
+  const argv = [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
+  const line = argv.join(" ");
+  const rewrites: Rewrite[] = [];
+  if (isStandIn) {
+    // A database keeps its command, which selects its keepalives and idle timeout.
+    if (/^[^-]/.test(argv[0] ?? "") && !isDatabase(argv[0]))
+      rewrites.push(DELAY.test(line) ? REWRITES.delay : REWRITES.command);
+  } else if (proxy === undefined && ports.length === 0 && SCRIPT.test(line)) rewrites.push(REWRITES.script);
+  if (assumesCheck) rewrites.push(REWRITES.check);
+  if (!/^(?:json-file|local|none)$/.test(String(dictOf(keys.logging).driver ?? "local")))
+    rewrites.push(REWRITES.logging);
+  if (proxy === "traefik" && /endpoint\W+(?:tcp|http):\/\/\S+:2375/i.test(`${line} ${configText(service)}`))
+    rewrites.push(REWRITES.socket);
+  if (dictOf(dictOf(keys.deploy).resources).reservations) rewrites.push(REWRITES.reservation);
+  return rewrites;
+}
+
+function keysOf(rewrites: readonly Rewrite[]): Record<string, unknown> {
+  const deploy = rewrites.flatMap((one) => Object.entries(one.deploy ?? {}));
+  return {
+    ...Object.fromEntries(rewrites.flatMap(({ keys = {} }) => Object.entries(keys))),
+    ...(deploy.length > 0 && { deploy: Object.fromEntries(deploy) }),
+  };
+}
+
+/** Returns a second Compose file and what it replaces, or null if none is needed. */
 export function overridesOf(
   { written, compose, services }: Stack,
   isStandIn: (service: Service) => boolean,
-): string | null {
-  const changed = services.flatMap((service) => {
-    const { name, keys, proxy, ports } = service;
-    const argv = [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
-    const changes: Record<string, unknown> = {};
-    if (isStandIn(service)) {
-      // A database keeps its command, which selects its keepalives and idle timeout.
-      if (/^[^-]/.test(argv[0] ?? "") && !isDatabase(argv[0])) changes.entrypoint = "stand-in";
-    } else if (
-      proxy === undefined &&
-      ports.length === 0 &&
-      /\.(?:sh|py|js)\b|\b(?:npm|yarn|pip|apk|apt-get) /.test(argv.join(" "))
-    )
-      changes.entrypoint = "sleep infinity";
-    if (!/^(?:json-file|local|none)$/.test(String(dictOf(keys.logging).driver ?? "local")))
-      changes.logging = { driver: "json-file" };
-    if (
-      proxy === "traefik" &&
-      /endpoint\W+(?:tcp|http):\/\/\S+:2375/i.test(`${argv.join(" ")} ${configText(service)}`)
-    ) {
-      changes.volumes = ["/var/run/docker.sock:/var/run/docker.sock"];
-      changes.deploy = { placement: { constraints: ["node.role==manager"] } };
-    }
-    if (dictOf(dictOf(keys.deploy).resources).reservations)
-      changes.deploy = {
-        ...dictOf(changes.deploy),
-        resources: { reservations: { cpus: "0.001", memory: "6M" } },
-      };
-    return Object.keys(changes).length === 0 ? [] : [[name, changes]];
-  });
+  assumedChecks: readonly Service[],
+): { text: string; replaced: Replacement[] } | null {
+  const changed = services
+    .map((one) => ({
+      name: one.name,
+      rewrites: rewritesOf(one, isStandIn(one), assumedChecks.includes(one)),
+    }))
+    .filter(({ rewrites }) => rewrites.length > 0);
   const volumes = [...compose.volumes]
     .filter(([, { driver = "local", driver_opts }]) => driver !== "local" || driver_opts)
-    .map(([name]) => [name, { driver: "local", driver_opts: {} }]);
-  if (changed.length + volumes.length === 0) return null;
-  return stringify({
-    version: written.version,
-    services: Object.fromEntries(changed),
-    volumes: Object.fromEntries(volumes),
+    .map(([name]) => name);
+  const uses = [
+    ...changed.flatMap(({ name, rewrites }) => rewrites.map((rewrite) => ({ name, rewrite }))),
+    ...volumes.map((name) => ({ name, rewrite: VOLUME })),
+  ];
+  if (uses.length === 0) return null;
+  const replaced = groupBy(uses, ({ rewrite }) => rewrite.what).map((group) => {
+    const { what, instead, effect } = group[0].rewrite;
+    return { what: `${what} of ${group.map(({ name }) => name).join(", ")}`, instead, effect };
   });
+  const document = {
+    version: written.version,
+    services: Object.fromEntries(changed.map(({ name, rewrites }) => [name, keysOf(rewrites)])),
+    volumes: Object.fromEntries(volumes.map((name) => [name, { driver: "local", driver_opts: {} }])),
+  };
+  return { text: stringify(document, { aliasDuplicateObjects: false }), replaced };
 }

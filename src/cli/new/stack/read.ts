@@ -2,24 +2,23 @@
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { stringify } from "yaml";
 import { repositoryOf } from "../../../host/images/images.ts";
+import type { Replacement } from "../../../lab/file/front-matter.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { externalName } from "../../../userland/docker/stack/networks.ts";
 import { dictOf, durationOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
-import { allowedSearches } from "../../allowlist/commands.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
-import { hasReplacedPattern } from "../../allowlist/patterns.ts";
-import { Placeholders } from "../../allowlist/placeholders.ts";
 import { FileError } from "../../failure.ts";
 import { withFileErrors } from "../../io/files.ts";
 import { valuesIn, withoutValues } from "../invalid-file.ts";
 import { type Input, type LabPlan, nodeAddress, type Section, sh } from "../plan.ts";
 import { oneLine } from "../render.ts";
+import { assumedChecks } from "./health.ts";
 import { declareImages } from "./images.ts";
 import { loadStack, readEnv, type Service, type Stack } from "./load.ts";
-import { overridesOf } from "./overrides.ts";
+import { OVERRIDES, overridesOf } from "./overrides.ts";
 import { place } from "./placement.ts";
 import { requestsTo } from "./requests.ts";
 import { configText, traefikConfig, traefikLabels } from "./routes.ts";
@@ -35,6 +34,7 @@ export interface Draft {
   readonly files: Map<string, string>;
   readonly inPlace: string[];
   readonly setup: Section[];
+  readonly replaced: Replacement[];
   readonly doubts: Doubt[];
 }
 
@@ -74,8 +74,15 @@ function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInL
   return nameOf(main);
 }
 
+/** Without the constraint, a task can move to a node that the real swarm would not choose. */
+const droppedConstraint = ([service, text]: readonly [string, string]): Replacement => ({
+  what: `the constraint ${text} of ${service}`,
+  instead: "the lab removes it",
+  effect: "failover",
+});
+
 function addDeployment(
-  { stack: { compose, services, variables }, name, nodes, setup }: Draft,
+  { stack: { compose, services, variables }, name, nodes, setup, replaced }: Draft,
   files: readonly string[],
 ): void {
   const needsManagers = services.some(
@@ -125,6 +132,7 @@ function addDeployment(
       ([service, text]) => sh`docker service update -d --constraint-rm ${text} ${`${name}_${service}`}`,
     ),
   );
+  replaced.push(...placement.dropped.map(droppedConstraint));
 }
 
 /** Labels and proxies often refer to `STACK_network` or `STACK_service`. */
@@ -145,14 +153,6 @@ function stackName({ compose, services }: Stack): string {
   return [...text.matchAll(pattern)].find(([full]) => !declared.includes(full))?.[1] ?? "app";
 }
 
-const OVERRIDES = "lab-overrides.yml";
-
-/** Reports whether a health check searches for a placeholder, which comes from a variable or from a copy of the stack file. */
-function checksPlaceholder({ keys }: Service, isCopied: boolean): boolean {
-  const script = textsOf(dictOf(keys.healthcheck).test).join(" ");
-  return hasReplacedPattern(isCopied ? allowedSearches(script, new Placeholders()) : script);
-}
-
 function deployWithStandIns(draft: Draft, input: Input, images: Record<string, ImageTopology>): void {
   const { stack, assumptions } = draft;
   const files = [addFiles(draft, input)];
@@ -160,28 +160,17 @@ function deployWithStandIns(draft: Draft, input: Input, images: Record<string, I
   const overrides = overridesOf(
     stack,
     (one) => one.proxy === undefined && (one.image?.closed || isDeclared(one)),
+    assumedChecks(draft, files[0], input, isDeclared),
   );
   if (overrides !== null) {
-    draft.files.set(OVERRIDES, overrides);
+    draft.files.set(OVERRIDES, overrides.text);
+    draft.replaced.push(...overrides.replaced);
     files.push(OVERRIDES);
     assumptions.push(
-      `Scripts, plugins and Docker socket proxies work, and reservations fit. ${OVERRIDES} replaces them.`,
+      `The parts that the front matter lists under replaced work. ${OVERRIDES} replaces them.`,
     );
   }
   addDeployment(draft, files);
-  const isCopied = draft.files.has(files[0]);
-  draft.setup.push({
-    text: "These health checks need the real programs or a replaced pattern, and are assumed to pass.",
-    steps: stack.services
-      .filter(
-        (service) =>
-          service.keys.healthcheck && (isDeclared(service) || checksPlaceholder(service, isCopied)),
-      )
-      .map(({ name }) => ({
-        machine: draft.nodes[0],
-        command: sh`docker service update -d --no-healthcheck --update-parallelism 0 ${`${draft.name}_${name}`}`,
-      })),
-  });
 }
 
 function planStack(input: Input, stack: Stack): LabPlan {
@@ -196,6 +185,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
     files: new Map(),
     inPlace: [],
     setup: [],
+    replaced: [],
     doubts: [],
   };
   const images = declareImages(draft);

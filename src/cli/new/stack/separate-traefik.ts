@@ -74,6 +74,39 @@ function publishedPorts(
 const needsVersion2 = ([key, value]: readonly [string, string]): boolean =>
   value.includes("@docker") || (/routers\..*\.rule$/i.test(key) && isV2Rule(value));
 
+const IMAGES = { 1: "traefik:v1.7", 2: "traefik:v2.11", 3: "traefik:v3" } as const;
+type Version = keyof typeof IMAGES;
+
+/** Returns the latest major version that reads the labels. */
+function versionFor(labels: readonly (readonly [string, string])[]): Version {
+  const has = (pattern: RegExp): boolean => labels.some(([key]) => pattern.test(key));
+  if (has(/^traefik\.(?:port|frontend\.rule)$/) && !has(/^traefik\.(?:http|tcp|udp)\.routers\./i)) return 1;
+  return labels.some(needsVersion2) ? 2 : 3;
+}
+
+function optionsOf(
+  version: Version,
+  network: string,
+  exposesAll: boolean,
+  entries: ReadonlyMap<string, number>,
+): string[] {
+  const provider = { 1: "docker", 2: "providers.docker", 3: "providers.swarm" }[version];
+  const entryOptions = ([entry, port]: [string, number]): string[] =>
+    version === 1
+      ? [`--entrypoints=Name:${entry} Address::${port}${port === 443 ? " TLS" : ""}`]
+      : [
+          `--entrypoints.${entry}.address=:${port}`,
+          ...(port === 443 ? [`--entrypoints.${entry}.http.tls`] : []),
+        ];
+  return [
+    ...(version < 3 ? [`--${provider}.swarmmode`] : []),
+    `--${provider}.network=${network}`,
+    `--${provider}.exposedbydefault=${exposesAll}`,
+    ...[...entries].flatMap(entryOptions),
+    ...(version === 1 ? [`--defaultentrypoints=${[...entries.keys()].join()}`] : []),
+  ];
+}
+
 /** Adds the commands that start it, and returns it as a service. */
 export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, dynamic: Dynamic): Service {
   const entries = entryPorts(dynamic);
@@ -92,17 +125,10 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
       remedy: "attach the services to Traefik's network",
     });
   const labels = routed.flatMap(({ keys }) => labelsOf(dictOf(keys.deploy).labels));
-  const isV2 = labels.some(needsVersion2);
-  const provider = isV2 ? "docker" : "swarm";
-  const command = [
-    ...(isV2 ? ["--providers.docker.swarmmode"] : []),
-    `--providers.${provider}.network=${networks[0]}`,
-    `--providers.${provider}.exposedbydefault=${!labels.some(([key]) => key === "traefik.enable")}`,
-    ...[...entries].flatMap(([entry, port]) => [
-      `--entrypoints.${entry}.address=:${port}`,
-      ...(port === 443 ? [`--entrypoints.${entry}.http.tls`] : []),
-    ]),
-  ];
+  const version = versionFor(labels);
+  const provider = version < 3 ? "docker" : "swarm";
+  const exposesAll = !labels.some(([key]) => key === "traefik.enable");
+  const command = optionsOf(version, networks[0], exposesAll, entries);
   const published = publishedPorts(stack.services, [...entries.values()]);
   const moves = published
     .filter(({ port, target }) => port !== target)
@@ -119,9 +145,7 @@ export function addTraefik({ stack, name, nodes, setup, files, doubts }: Draft, 
     options.push(`--mount=type=bind,src=/root/${FILE},dst=/${FILE}`);
     command.push(`--providers.file.filename=/${FILE}`);
   }
-  const lines = [...options, isV2 ? "traefik:v2.11" : "traefik:v3", ...command].map(
-    (word) => sh` \\\n    ${word}`,
-  );
+  const lines = [...options, IMAGES[version], ...command].map((word) => sh` \\\n    ${word}`);
   setup.push({
     text: `The labels expect a separate Traefik, which is assumed to be as follows. With mode=host, it would see the client's address.${moves.join("")}`,
     steps: [{ machine: nodes[0], command: `docker service create -d --name traefik${lines.join("")}` }],

@@ -1,8 +1,9 @@
 /** Runs a container's periodic health check (daemon/health.go). */
 
+import { MIB } from "../../../engine/core/snmp.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { ContainerLog } from "../../../host/container/container-log.ts";
-import type { ImageSpec } from "../../../host/images/image-spec.ts";
+import { type ImageSpec, startsServer } from "../../../host/images/image-spec.ts";
 import { type Coroutine, type Program, sleep, waitFor } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import type { ContainerSettings, Healthcheck } from "../../api/container-settings.ts";
@@ -116,6 +117,16 @@ function passIfNotModelled(program: Program): Program {
   };
 }
 
+/** Reports whether a check searches text, in a container whose server does not serve the image's real pages. */
+function searchesStandIn(
+  { options: { spec, cmdline }, isConfigured }: Container,
+  argv: readonly string[],
+): boolean {
+  return (
+    spec.quiet && !isConfigured && startsServer(spec, cmdline) && /\b(?:[ef]?grep|jq)\b/.test(argv.join(" "))
+  );
+}
+
 function* runTest(
   dockerd: Dockerd,
   container: Container,
@@ -126,6 +137,8 @@ function* runTest(
   const argv = kind === "CMD-SHELL" ? ["/bin/sh", "-c", ...args] : args;
   if (isAlwaysHealthy(container.options.spec) || fabric.runCommand === null)
     return { startNs, endNs: startNs, exitCode: 0, output: "" };
+  const { mib } = container.ns!;
+  const accepted = mib[MIB.TcpPassiveOpens];
   const events = new ExecEvents(dockerd, container, argv);
   const log = new ContainerLog(() => sim.now);
   const process = machine.spawn(
@@ -145,7 +158,16 @@ function* runTest(
   log.finish();
   const output = log.lines.map(({ text }) => text).join("");
   const isUnknown = /: (?:command )?not found$|not modelled/m.test(output);
-  const exitCode = isUnknown ? 0 : process.exitStatus;
+  // A check that reaches no server would also fail in reality.
+  const isAssumed =
+    process.exitStatus !== 0 && mib[MIB.TcpPassiveOpens] > accepted && searchesStandIn(container, argv);
+  if (isAssumed)
+    machine.kernel.noteNotModelled(
+      `the page of ${container.options.image} that a health check searches`,
+      "the check counts as passed",
+      "none",
+    );
+  const exitCode = isUnknown || isAssumed ? 0 : process.exitStatus;
   events.died(exitCode);
   return { startNs, endNs: sim.now, exitCode, output };
 }
