@@ -55,9 +55,9 @@ test("a daemon that is stopped repairs nothing", () => {
 test("a check finds the fault, and the repair follows it", () => {
   const c = served();
   c.run(`${WIPE}; sleep 29.95`);
-  const { verdict, notes } = c.lab.check({ from: "client", to: "10.1.0.11:80" });
+  const { verdict } = c.lab.check({ from: "client", to: "10.1.0.11:80" });
   expect(verdict).toBe("false");
-  expect(notes.join()).toContain("kube-proxy on n1 restores its rules within 30 s");
+  expect(c.lab.notes.join()).toContain("kube-proxy on n1 restores its rules within 30 s");
   expect(worksAfter(c, 31)).toBe(true);
 });
 

@@ -1,6 +1,6 @@
 /** Classifies the images in a user's files. */
 import type { ImageSpec } from "../../host/images/image-spec.ts";
-import { findImage, imageTable, registryImage } from "../../host/images/images.ts";
+import { findImage, imageTable, registryImage, repositoryOf } from "../../host/images/images.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 
 export type ProxyName = "nginx" | "traefik" | "haproxy";
@@ -8,6 +8,10 @@ export type ProxyName = "nginx" | "traefik" | "haproxy";
 /** Returns null if the lab file must declare the image. */
 export const builtInImage = (name: string): ImageSpec | null =>
   findImage(imageTable(), name) ?? registryImage(name);
+
+/** Reports whether an image is that of a language, and so runs a program of the user's. */
+export const runsOwnProgram = ({ languages }: ImageSpec, reference: string): boolean =>
+  languages !== undefined || /(?:^|\/)python$/.test(repositoryOf(reference));
 
 /** Returns the proxy in an image, if the lab follows its configuration. */
 export const proxyIn = (image: ImageSpec | null): ProxyName | undefined =>

@@ -5,7 +5,7 @@ import { assumedImage, type ImageDecl, registryImage, repositoryOf } from "../..
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../../kube/api/schema.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { builtInImage, proxyIn, standInDoubts } from "../images.ts";
+import { builtInImage, proxyIn, runsOwnProgram, standInDoubts } from "../images.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 
 interface Port {
@@ -16,7 +16,7 @@ interface Port {
 /** Returns null for a user's own program, also on the image of a language. */
 function knownImage({ image }: ContainerSpec): ImageSpec | null {
   const found = builtInImage(image);
-  return found?.languages === undefined ? found : null;
+  return found !== null && runsOwnProgram(found, image) ? null : found;
 }
 
 /** Reports whether the lab runs the container's server with a mounted configuration. */

@@ -3,7 +3,7 @@ import { repositoryOf } from "../../../host/images/images.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
-import { standInDoubts } from "../images.ts";
+import { runsOwnProgram, standInDoubts } from "../images.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
 import { configText, traefikLabels } from "./routes.ts";
@@ -73,7 +73,7 @@ export function declareImages(draft: Draft): Record<string, ImageTopology> {
         ...tcp.filter((port) => !image.tcp.includes(port)),
         ...udp.filter((port) => !image.udp.includes(port)),
       ];
-      if (others.length === 0 || !(image.closed || image.languages || repository === "python")) continue;
+      if (others.length === 0 || !(image.closed || runsOwnProgram(image, repository))) continue;
       const settings = JSON.stringify([keys.command, keys.entrypoint, [...env]]);
       const isConfigured =
         keys.configs !== undefined || /conf|\/etc\/(?!localtime)/.test(JSON.stringify(keys.volumes));
