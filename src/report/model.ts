@@ -226,7 +226,7 @@ export interface Connection {
   /** The machine, container or service that has the target address; "" if unknown. */
   readonly targetName: string;
   /** Only real captures have `reset` and `unknown`. */
-  readonly outcome: Outcome | "reset" | "unknown";
+  readonly outcome: Outcome | "reset" | "abandoned" | "aborted" | "unknown";
   /** The packet that explains the failure; -1 if there was none. */
   readonly keyPacket: number;
   /** Docker or a kernel started it: swarm management, gossip, ARP. */

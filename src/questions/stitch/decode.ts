@@ -1,4 +1,4 @@
-/** Fills the columns of {@link Frames} from capture files. It trusts IP lengths, ignores checksums, and keeps no bytes. */
+/** Fills the columns of {@link Frames} from capture files. It trusts IP lengths, and keeps no bytes. */
 import { compileFilter } from "../../analysis/filter/filter.ts";
 import { FilterError } from "../../analysis/filter/lexer.ts";
 import { type CapturedHeaderName, type Header, walkCaptured } from "../../engine/packet/headers.ts";
@@ -6,6 +6,7 @@ import type { CapturedFrame, CaptureInterface } from "../../engine/pcap/frame.ts
 import { LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL } from "../../engine/pcap/link-type.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { endpointsAt } from "../../engine/trace/inner-packet.ts";
+import { ARPOP_REPLY, arpIsEthIp4, arpOp, arpSpa, arpTpa } from "../../engine/wire/arp.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6, ethSrcLo } from "../../engine/wire/ethernet.ts";
 import { ipDaddr, ipId, ipProtocol, ipSaddr, ipTotLen, ipTtl } from "../../engine/wire/inet.ts";
 import { ipIsMulticast } from "../../engine/wire/ip-address.ts";
@@ -13,6 +14,7 @@ import { ip6FlowLabel } from "../../engine/wire/ipv6.ts";
 import { udpDport } from "../../engine/wire/udp.ts";
 import { vxlanVni } from "../../engine/wire/vxlan.ts";
 import { UsageError } from "../../util/errors.ts";
+import { hasBadChecksum } from "./checksums.ts";
 import { FragmentCollector } from "./fragments.ts";
 import {
   DATAGRAM,
@@ -26,7 +28,7 @@ import {
   type Source,
   TUNNELS,
 } from "./frames.ts";
-import { etherTypeOf, type LinkHeader, linkHeaderOf, RecordReader } from "./read.ts";
+import { etherTypeOf, type LinkHeader, linkHeaderOf, linkTypeError, RecordReader } from "./read.ts";
 import { isWireGuard, kindOf, readContent, readQuote } from "./transport.ts";
 import { WordTable } from "./word-table.ts";
 
@@ -38,6 +40,8 @@ const LIMITED_BROADCAST = -1;
 const TCP_NEEDED_BYTES = 14;
 const QUOTED_BYTES = 8;
 const MAX_FILTERED_BYTES = 0xffff;
+
+const NO_LINK_HEADER: LinkHeader = { length: 0 };
 
 type Layer = Header<CapturedHeaderName>;
 
@@ -87,7 +91,7 @@ class Decoder {
 
   addFile(source: Source): void {
     const { frames } = this;
-    const skipped = { cut: 0, encrypted: 0, protocol: 0 };
+    const skipped = { cut: 0, encrypted: 0, protocol: 0, link: 0 };
     const file: FileFacts = {
       source,
       first: frames.count,
@@ -108,12 +112,20 @@ class Decoder {
       const frame = frames.add();
       frames.timeNs[frame] = (record.sec - file.baseSec) * SEC + record.nsec;
       const at = reader.stream.interfaces[record.interfaceId];
-      const skip = this.decode(frame, record, at, linkHeaderOf(at.linkType, source));
+      const link = linkHeaderOf(at.linkType);
+      if (link === undefined) {
+        frames.place[frame] = this.placeOf(record, at, NO_LINK_HEADER);
+        skipped.link++;
+        continue;
+      }
+      const skip = this.decode(frame, record, at, link);
       if (skip === null) continue;
       // The filter cannot judge headers that were cut off. Without a snap length, the packet itself was malformed.
       if (skip === "cut") skipped[record.bytes.length < record.origLen ? "cut" : "protocol"]++;
       else skipped[skip] += frames.selected[frame];
     }
+    if (skipped.link > 0 && skipped.link === file.count)
+      throw linkTypeError(frames.placeOf(file.first).linkType, source);
     file.isTruncated = reader.isTruncated;
   }
 
@@ -129,7 +141,8 @@ class Decoder {
     const icmp = all.findIndex(isIcmp);
     const own = icmp < 0 ? all : all.slice(0, icmp + 1);
     const last = own[own.length - 1];
-    if (last === undefined || last.name === "arp") return null;
+    if (last === undefined) return null;
+    if (last.name === "arp") return this.decodeArp(frame, own, last);
     frames.selected[frame] = Number(this.matches(bytes, at.linkType, all));
     for (const layer of own) if (isIp(layer) && this.fragments.add(frame, view, layer.off)) return null;
     const ip = innermost(own);
@@ -150,11 +163,29 @@ class Decoder {
     frames.outerTtl[frame] = ipTtl(view, outer.off);
     frames.outerBytes[frame] = this.lengthOf(outer, wireEnd);
     frames.id[frame] = ip.name === "ip" ? ipId(view, ip.off) : ip6FlowLabel(view, ip.off);
+    if (hasBadChecksum(view, own)) frames.badChecksums.add(frame);
     if (kind >= REJECTION) return this.decodeError(frame, kind, own, all.slice(icmp + 1));
     frames.kind[frame] = kind;
     frames.form[frame] = this.formOf(own, ip, kind, false);
     readContent(frames, frame, view, last, ip.off + this.lengthOf(ip, wireEnd));
     return kind === DATAGRAM && isWireGuard(frames, frame) ? "encrypted" : null;
+  }
+
+  private decodeArp(frame: number, own: Layer[], { off, length }: Layer): null {
+    const { frames, view } = this;
+    const outer = own.find(isIp);
+    if (outer === undefined || length === 0 || !arpIsEthIp4(view, off)) return null;
+    const [saddr, daddr] = [arpSpa(view, off), arpTpa(view, off)];
+    const isReply = arpOp(view, off) === ARPOP_REPLY;
+    frames.outerTtl[frame] = ipTtl(view, outer.off);
+    frames.form[frame] = this.internForm(own, 0, saddr, daddr, 0, 0);
+    frames.tunnelledArp.push({
+      frame,
+      isReply,
+      asker: isReply ? daddr : saddr,
+      target: isReply ? saddr : daddr,
+    });
+    return null;
   }
 
   private decodeError(frame: number, kind: number, own: Layer[], quote: Layer[]): Skip | null {
@@ -189,7 +220,12 @@ class Decoder {
         sender = ethSrcLo(this.view, bytes.byteOffset);
     }
     const file = files.length - 1;
-    const place = this.places.of(file, record.interfaceId, ifindex || sender, Number(outgoing ?? -1));
+    const place = this.places.of(
+      file,
+      (record.interfaceId << 16) | linkType,
+      ifindex || sender,
+      Number(outgoing ?? -1),
+    );
     if (place === places.length) {
       const direction = outgoing === undefined ? null : outgoing ? "out" : "in";
       places.push({ file, direction, name, ifindex, linkType, isMerged: linkType === LINKTYPE_LINUX_SLL });
@@ -218,11 +254,22 @@ class Decoder {
 
   /** `ip` has the endpoints of a packet of `kind`. It is one of the frame's `own` layers, unless it is quoted. */
   private formOf(own: readonly Layer[], ip: Layer, kind: number, isQuoted: boolean): number {
-    const { view } = this;
-    let { proto, saddr, daddr, sport, dport } = endpointsAt(view, ip.off);
+    let { proto, saddr, daddr, sport, dport } = endpointsAt(this.view, ip.off);
     if (kind === PING) dport = 0;
     if (kind === PONG) sport = 0;
     if (isQuoted) [saddr, sport, daddr, dport] = [daddr, dport, saddr, sport];
+    return this.internForm(own, proto, saddr, daddr, sport, dport);
+  }
+
+  private internForm(
+    own: readonly Layer[],
+    proto: number,
+    saddr: number,
+    daddr: number,
+    sport: number,
+    dport: number,
+  ): number {
+    const { view } = this;
     const outer = own.find(isIp)!;
     const header = own.find(isTunnel);
     const bareTunnel = outer === innermost(own) ? null : "ipip";

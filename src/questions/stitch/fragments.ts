@@ -12,7 +12,7 @@ import {
 } from "../../engine/wire/inet.ts";
 import { IP_MF, IP_OFFSET } from "../../engine/wire/ipv4.ts";
 import { addToGroup } from "../../util/group-by.ts";
-import type { Frames } from "./frames.ts";
+import { type Frames, IGNORED } from "./frames.ts";
 import { WordTable } from "./word-table.ts";
 
 /** Fragments that are farther apart belong to different datagrams with the same ID. */
@@ -63,9 +63,17 @@ export class FragmentCollector {
         0,
       );
       for (const { frame, start } of pieces)
-        if (start > 0) addToGroup(this.frames.fragments, head, frame);
+        if (start > 0) this.addLater(head, frame, start);
         else if (Number.isFinite(covered)) this.frames.incomplete.add(frame);
     }
+  }
+
+  private addLater(head: number, frame: number, start: number): void {
+    const { frames } = this;
+    addToGroup(frames.fragments, head, frame);
+    if (frames.kind[head] === IGNORED) return;
+    frames.fragmentStarts.set(frame, start);
+    frames.form[frame] = frames.form[head];
   }
 
   private isNear(earlier: number, frame: number): boolean {

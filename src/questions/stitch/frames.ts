@@ -7,6 +7,8 @@ export interface Source {
   /** Names the file in errors. */
   readonly path: string;
   read(): Iterable<Uint8Array>;
+  /** The later files of a rotated capture, in time order. */
+  readonly continuations?: readonly Source[];
 }
 
 export interface FileFacts {
@@ -21,7 +23,7 @@ export interface FileFacts {
   readonly skipped: Record<Skip, number>;
 }
 
-export type Skip = "cut" | "encrypted" | "protocol";
+export type Skip = "cut" | "encrypted" | "protocol" | "link";
 export type Direction = "in" | "out" | null;
 
 /** One direction of an interface. If the file has no directions, the sender's MAC address tells them apart. */
@@ -61,6 +63,14 @@ export interface Form {
   readonly tunnelPort: number;
 }
 
+/** An ARP request or reply inside a tunnel. Its frame has a form, but is `IGNORED`. */
+export interface ArpMessage {
+  readonly frame: number;
+  readonly isReply: boolean;
+  readonly asker: number;
+  readonly target: number;
+}
+
 export const srcText = ({ saddr, sport, proto }: Form): string => endText(saddr, sport, proto);
 export const dstText = ({ daddr, dport, proto }: Form): string => endText(daddr, dport, proto);
 
@@ -90,6 +100,11 @@ export class Frames {
   readonly forms: Form[] = [];
   /** The later fragments of each first fragment. */
   readonly fragments = new Map<number, number[]>();
+  /** The offset of each later fragment in its datagram, in bytes. */
+  readonly fragmentStarts = new Map<number, number>();
+  readonly tunnelledArp: ArpMessage[] = [];
+  /** The frames whose receiver would reject a checksum. */
+  readonly badChecksums = new Set<number>();
   /** The first fragments whose file lacks a later one. */
   readonly incomplete = new Set<number>();
   /** The TCP segments that advertise no room for data. */
@@ -183,4 +198,12 @@ export class Frames {
   stampOf(frame: number): number {
     return this.content[frame * CONTENT_WORDS + 2];
   }
+}
+
+/** Returns the frames with their later fragments. A fragment in a tunnel can have fragments of its own. */
+export function withFragments(frames: Frames, path: readonly number[]): readonly number[] {
+  if (frames.fragments.size === 0) return path;
+  const all = new Set(path);
+  for (const frame of all) for (const fragment of frames.fragments.get(frame) ?? []) all.add(fragment);
+  return [...all];
 }

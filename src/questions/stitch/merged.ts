@@ -3,9 +3,9 @@ import { PcapngWriter } from "../../engine/pcap/pcapng.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { utf8Encode } from "../../util/utf8.ts";
 import type { Packet } from "./connections.ts";
-import type { Frames } from "./frames.ts";
+import { type Frames, withFragments } from "./frames.ts";
 import { reread } from "./read.ts";
-import { stopOf, withFragments } from "./results.ts";
+import { stopOf } from "./results.ts";
 import type { Stitched } from "./stitch.ts";
 import { symptomsOf } from "./symptoms.ts";
 import { changesBetween, connectionText, evidenceTexts, interfaceText, stopText } from "./wording.ts";
@@ -23,16 +23,17 @@ function lastSightings({ frames, exchanges, connections }: Stitched): Map<number
   const add = (frame: number, text: string): void => {
     comments.set(frame, [...new Set(comments.get(frame)).add(text)]);
   };
-  for (const [i, { packets, ending }] of exchanges.entries()) {
+  for (const [i, { packets, ending, culprit }] of exchanges.entries()) {
     const line = (packet: Packet): string => `last seen ${stopText(stopOf(frames, packet))}`;
     for (const packet of packets) if (packet.missingAt >= 0) comments.set(packet.last, [line(packet)]);
     for (const { frame, text, isDoubt } of symptomsOf(frames, exchanges[i]))
       add(frame, `${isDoubt ? "undecided" : "note"}: ${text}`);
     const { key, outcome } = ending;
     if (outcome === "unknown") add(packets[0].last, "undecided: the files do not show the outcome");
-    if (key !== null)
-      comments.set(key.last, [
-        line(key),
+    if (key === null) continue;
+    for (const { last } of culprit === null ? [key] : [key, culprit.packet])
+      comments.set(last, [
+        last === key.last ? line(key) : line(culprit!.packet),
         `${outcome}: ${connectionText(connections[i])}`,
         ...evidenceTexts(connections[i]),
       ]);

@@ -1,9 +1,12 @@
 /** Decides how a connection ended, and which packet shows it. */
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../../engine/wire/tcp.ts";
 import { type Connection, isSignal, isSyn, type Packet } from "./connections.ts";
+import type { Culprit } from "./culprit.ts";
+import { payloadsOf } from "./dialogue.ts";
 import { type Frames, PING, REJECTION, SEGMENT } from "./frames.ts";
 import type { Routes } from "./routes.ts";
 import { acknowledged, MIN_RTO_NS } from "./segments.ts";
+import type { Symptom } from "./symptoms.ts";
 import type { Outcome } from "./types.ts";
 
 const STALL_TRANSMISSIONS = 3;
@@ -16,6 +19,7 @@ export interface Ending {
   readonly original?: Packet;
   /** The frame of a reply that reached the client from an endpoint that it had not called. */
   readonly strayFrame?: number | undefined;
+  readonly reason?: string;
 }
 
 const ANSWERED: Ending = { outcome: "answered", key: null };
@@ -26,6 +30,8 @@ export class Exchange {
   /** The first packet from the client, if any was captured. */
   readonly request: Packet | undefined;
   ending: Ending;
+  culprit: Culprit | null = null;
+  suspicion: Symptom | null = null;
   /** The first packet from the server that is no RST and no error. */
   readonly reply: Packet | undefined;
   private readonly frames: Frames;
@@ -105,7 +111,9 @@ export class Exchange {
     const isOpen = replies.some(({ first }) => (frames.flags[first] & TCP_SYN) === 0);
     if (isOpen || replies.length < STALL_TRANSMISSIONS) return null;
     const acks = segments.filter(({ isReply, first }) => !isReply && !isSyn(frames, first));
-    if (acks.length === 0) return UNKNOWN;
+    // A client that has given up resets the SYN-ACK that gets through.
+    if (acks.length === 0)
+      return packets.some(({ isReply, first }) => !isReply && isSignal(frames, first)) ? null : UNKNOWN;
     // Lost SYN-ACKs explain the repeats before the first acknowledgement.
     if (acks.length < STALL_TRANSMISSIONS) return null;
     return acks.every((ack) => this.hasStopped(ack)) ? { outcome: "stalled", key: acks[0] } : UNKNOWN;
@@ -133,7 +141,17 @@ export class Exchange {
       if (reset >= 0 && !hasClosed) return { outcome: "reset", key };
     }
     const unheard = this.unacknowledged(acks.filter((packet) => !this.hasStopped(packet)));
-    const sent = unheard.find(({ length }) => length >= STALL_TRANSMISSIONS);
+    // A client that closes at once has its response, even if the server never hears of that.
+    const isDone = ([reply]: Packet[]): boolean =>
+      reply.isReply &&
+      packets.some(
+        ({ isReply, first, ack }) =>
+          !isReply &&
+          (frames.flags[first] & TCP_FIN) !== 0 &&
+          ack >= reply.end &&
+          frames.timeNs[first] - frames.timeNs[reply.last] < MIN_RTO_NS,
+      );
+    const sent = unheard.find((one) => one.length >= STALL_TRANSMISSIONS && !isDone(one));
     return sent === undefined ? null : this.stallOf(sent);
   }
 
@@ -151,13 +169,10 @@ export class Exchange {
   /** Returns the transmissions of the first byte that `acks` do not cover, for each direction that has one. The earlier is first. */
   private unacknowledged(acks: readonly Packet[]): Packet[][] {
     const { frames } = this;
-    const isData = ({ first, start, end }: Packet): boolean =>
-      end > start && frames.detail[first] > 0 && !isSyn(frames, first);
+    const payloads = payloadsOf(frames, this.packets);
     const directions = [false, true].map((side) => {
       const acked = acknowledged(frames, acks, side);
-      const open = this.packets.filter(
-        (packet) => packet.isReply === side && isData(packet) && packet.end > acked,
-      );
+      const open = payloads.filter((packet) => packet.isReply === side && packet.end > acked);
       const lowest = open.reduce((least, { start }) => Math.min(least, start), Number.POSITIVE_INFINITY);
       return open.filter(({ start }) => start <= Math.max(lowest, acked));
     });

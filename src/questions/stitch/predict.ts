@@ -1,66 +1,104 @@
-/** Replays the unanswered and refused requests that stopped in a dumped machine, to predict the rule that dropped them. */
-import { inject } from "../../engine/api/send.ts";
+/** Replays the packets that stopped in a dumped machine, to predict the rule that dropped them. */
+import { NamespaceContext } from "../../engine/api/context.ts";
+import { inject, send } from "../../engine/api/send.ts";
+import type { SendOptions } from "../../engine/api/types.ts";
+import { RTN_LOCAL } from "../../engine/core/dst.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { EMPTY_ROUTE_QUERY, routeGet } from "../../engine/ctl/route-get.ts";
-import { viewOf } from "../../engine/packet/decode.ts";
+import { inetAddrType } from "../../engine/ipv4/route/route.ts";
+import { decode, viewOf } from "../../engine/packet/decode.ts";
 import { walkCaptured } from "../../engine/packet/headers.ts";
 import { LINKTYPE_ETHERNET } from "../../engine/pcap/link-type.ts";
 import { MS } from "../../engine/sim/sim.ts";
-import type { Fate } from "../../engine/trace/journey.ts";
+import type { Fate, Journey } from "../../engine/trace/journey.ts";
 import { ETH_HLEN, ethDstHi, ethDstLo, ethType } from "../../engine/wire/ethernet.ts";
 import { ipIsFragment, ipSealHeader, ipTotLen, l4ChecksumSet } from "../../engine/wire/inet.ts";
+import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { DumpEvidence } from "../../lab/import/evidence.ts";
 import { SysError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { withSurroundings } from "../dump-request.ts";
 import { isSyn } from "./connections.ts";
-import { type Frames, type Place, SEGMENT } from "./frames.ts";
+import { type Frames, type Place, REJECTION, SEGMENT } from "./frames.ts";
+import type { Exchange } from "./outcome.ts";
 import { asEthernet, type Reread, reread } from "./read.ts";
 import type { Stitched } from "./stitch.ts";
 import type { ConnectionResult } from "./types.ts";
-import { connectionText } from "./wording.ts";
+import { andOthers, connectionText } from "./wording.ts";
 
 /** Each prediction builds a lab of its own, so that no packet meets the conntrack entries of another. */
 const MAX_PREDICTIONS = 50;
 /** The stand-in listeners start within this time. */
 const STARTUP_NS = 100 * MS;
+/** A packet passes a machine within this time, long before ARP gives up. */
+const PASSAGE_NS = 20 * MS;
 const MAX_FRAME_BYTES = ETH_HLEN + 0xffff;
 /** A locally administered address, for a frame whose capture has no Ethernet header. */
 const SENDER_MAC = [2, 0, 0, 0, 0, 1];
 
+const NO_STATE = "dumps have no conntrack entries, which a packet in the middle of a connection needs";
+
 interface Candidate {
   readonly connection: ConnectionResult;
-  /** The first frame of the request's last stay in the machine. */
+  /** The first frame of the packet's last stay in the machine. */
   readonly frame: number;
+  /** For a reply outside a tunnel: the request in the same machine, which creates the conntrack entry. */
+  readonly request?: { readonly first: number; readonly last: number };
+  /** Only the outer packet of a UDP tunnel needs no conntrack entry, so the replay counts up to the tunnel's end. */
+  readonly isOuterOnly?: boolean;
 }
 
 const isRefused = ({ connection }: Candidate): boolean => connection.outcome === "refused";
 
-function candidatesOf({ frames, exchanges, connections }: Stitched): Candidate[] {
-  return connections.flatMap((connection, i) => {
-    const { outcome, key } = exchanges[i].ending;
-    if (outcome !== "unanswered" && outcome !== "refused") return [];
-    if (key === null || key.isReply || key.missingAt >= 0) return [];
-    const frame =
-      key.path[key.path.findLastIndex((one) => frames.fileOf(one) !== frames.fileOf(key.last)) + 1];
-    // Dumps lack conntrack entries, which a later segment needs.
-    const isOpening = frames.kind[frame] !== SEGMENT || isSyn(frames, frame);
-    return isOpening && frames.directionOf(frame) !== "out" ? [{ connection, frame }] : [];
-  });
+/** Returns the reason if the failure cannot be replayed, and null if no rule can explain it. */
+function candidateOf(
+  frames: Frames,
+  exchange: Exchange,
+  connection: ConnectionResult,
+): Candidate | string | null {
+  const { outcome, loss, stop } = connection;
+  if (stop === null || outcome === "aborted" || loss?.kind === "checksum") return null;
+  const key = exchange.culprit?.packet ?? exchange.ending.key!;
+  if (connection.reason !== null && !exchange.hasStopped(key)) return null;
+  if (stop.missingAt !== null)
+    return `the loss lies between ${stop.file} and ${stop.missingAt}, and not in a machine`;
+  if (loss?.kind === "fragment") return "fragments are not replayed";
+  const file = frames.fileOf(key.last);
+  const frame = key.path[key.path.findLastIndex((one) => frames.fileOf(one) !== file) + 1];
+  if (frames.directionOf(frame) === "out" || frames.kind[frame] >= REJECTION)
+    return `the packet did not enter ${stop.file} from outside`;
+  const isOpening = loss === null && (outcome === "unanswered" || outcome === "refused");
+  if (isOpening && !key.isReply && (frames.kind[frame] !== SEGMENT || isSyn(frames, frame)))
+    return { connection, frame };
+  if (frames.formOf(frame).tunnelPort !== 0) return { connection, frame, isOuterOnly: true };
+  if (!isOpening || !key.isReply) return NO_STATE;
+  const stay = exchange.request!.path.filter((one) => frames.fileOf(one) === file);
+  if (stay.length === 0)
+    return `${stop.file} does not show the request, from which its conntrack entry would come`;
+  return { connection, frame, request: { first: stay[0], last: stay.at(-1)! } };
 }
 
-/** Sets the `prediction` of the connections, and adds a note for each that it cannot make. */
+/** Sets the `prediction` of the connections, and adds a note for those that it cannot make. */
 export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
-  const { frames, files, notes } = stitched;
+  const { frames, files, notes, exchanges, connections } = stitched;
   const machines = dumps.spec.machines
     .filter(({ imported }) => imported !== undefined)
     .map(({ name }) => name);
   for (const machine of machines)
     if (!files.some(({ name }) => name === machine))
       notes.push(`No capture matches the dump of ${machine}. Name one with ${machine}=FILE.`);
-  const all = candidatesOf(stitched).filter(({ connection }) => machines.includes(connection.stop!.file));
+  const all: Candidate[] = [];
+  const obstacles: { connection: ConnectionResult; why: string }[] = [];
+  for (const [i, connection] of connections.entries()) {
+    const found = candidateOf(frames, exchanges[i], connection);
+    if (found === null) continue;
+    const { file } = connection.stop!;
+    if (typeof found === "string") obstacles.push({ connection, why: found });
+    else if (machines.includes(file)) all.push(found);
+    else obstacles.push({ connection, why: `there is no dump of ${file}` });
+  }
   const firsts = groupBy(all, ({ connection }) => `${connection.stop!.file} ${connection.dst}`).map(
     ([one]) => one,
   );
@@ -68,39 +106,89 @@ export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
     .sort((a, b) => Number(isRefused(a)) - Number(isRefused(b)))
     .slice(0, MAX_PREDICTIONS);
   if (all.length > chosen.length)
-    notes.push(`Only ${chosen.length} of ${all.length} requests were replayed. Select others with --filter.`);
-  const byFrame = new Map(chosen.map(({ frame, connection }) => [frame, connection]));
-  for (const read of reread(frames, [...byFrame.keys()])) {
-    const connection = byFrame.get(read.frame)!;
-    const result = replay(frames, dumps, read);
-    if (typeof result === "string") notes.push(`No prediction for ${connectionText(connection)}: ${result}.`);
+    notes.push(`Only ${chosen.length} of ${all.length} packets were replayed. Select others with --filter.`);
+  const wanted = new Set(chosen.flatMap(({ frame, request }) => (request ? [request.first, frame] : frame)));
+  const packets = new Map(
+    Array.from(reread(frames, [...wanted]), (read) => [read.frame, restoredFrame(read)]),
+  );
+  for (const candidate of chosen) {
+    const { connection } = candidate;
+    const result = replay(frames, dumps, candidate, packets);
+    if (typeof result === "string") obstacles.push({ connection, why: result });
     // A closed port refuses without a rule, which leaves nothing to predict.
-    else if (connection.outcome !== "refused" || result.rule !== undefined) connection.prediction = result;
+    else if (connection.outcome !== "refused" || connection.loss !== null || result.rule !== undefined)
+      connection.prediction = result;
   }
+  for (const group of groupBy(obstacles, ({ why }) => why))
+    notes.push(
+      `No prediction for ${connectionText(group[0].connection)}${andOthers(group)}: ${group[0].why}.`,
+    );
 }
 
 /** Returns the fate of a frame, or the reason why the dump cannot tell it. */
-function replay(frames: Frames, dumps: LoadedLabFile, read: Reread): Fate | string {
-  const place = frames.placeOf(read.frame);
-  const machine = frames.fileName(place.file);
-  const bytes = restoredFrame(read);
-  if (bytes === null) return "the request is fragmented or malformed";
+function replay(
+  frames: Frames,
+  dumps: LoadedLabFile,
+  { frame, request, isOuterOnly }: Candidate,
+  packets: ReadonlyMap<number, Uint8Array | null>,
+): Fate | string {
+  const machine = frames.fileName(frames.fileOf(frame));
   const loaded = withSurroundings(dumps, machine, "");
   const { lab } = new LabFileRun(loaded, { traces: true, recordRun: false }).live;
   lab.wait(STARTUP_NS);
-  const view = viewOf(bytes);
-  const dev = entranceOf(lab.machine(machine).hostNs, place, view, frames.formOf(read.frame).outerSaddr);
-  if (dev === undefined || !dev.isUp || dev.hardHeaderLen === 0)
-    return `the dump of ${machine} has no Ethernet interface that is up and matches the frame`;
-  view.setUint16(0, dev.addrHi);
-  view.setUint32(2, dev.addrLo);
+  const ns = lab.machine(machine).hostNs;
+  const enter = (one: number, options: SendOptions): Journey | string => {
+    const bytes = packets.get(one)!;
+    if (bytes === null) return "the packet is fragmented or malformed";
+    const view = viewOf(bytes);
+    const { outerSaddr } = frames.formOf(one);
+    if (one !== frame && frames.directionOf(one) !== "in" && inetAddrType(ns, outerSaddr) === RTN_LOCAL) {
+      const ip = bytes.subarray(ETH_HLEN);
+      return send(
+        new NamespaceContext(lab, machine, ns.name),
+        isIp6(outerSaddr) ? decode(ip, "ip6") : decode(ip, "ip"),
+        options,
+      );
+    }
+    const dev = entranceOf(ns, frames.placeOf(one), view, outerSaddr);
+    if (dev === undefined || !dev.isUp || dev.hardHeaderLen === 0)
+      return `the dump of ${machine} has no Ethernet interface that is up and matches the frame`;
+    view.setUint16(0, dev.addrHi);
+    view.setUint32(2, dev.addrLo);
+    return inject(lab, dev, bytes, options);
+  };
   const since = lab.notes.mark();
-  const request = inject(lab, dev, bytes, {});
-  if (request.hops.some((hop) => hop.machine !== machine) || request.fate.nextHop !== undefined)
+  if (request !== undefined) {
+    // The invented neighbours would reject the request, which ends its conntrack entry.
+    const others = loaded.spec.machines
+      .filter(({ name }) => name !== machine)
+      .map(({ name }) => lab.machine(name).hostNs.kernel);
+    for (const { sim, owner } of others) sim.freeze(owner);
+    const sent = enter(request.first, { timeoutNs: PASSAGE_NS });
+    if (typeof sent === "string") return sent;
+    const { saddr, sport } = frames.formOf(request.last);
+    const left = sent.hops.at(-1)?.after;
+    if (sent.fate.kind === "dropped" || left?.src !== formatIp(saddr) || (left.sport ?? sport) !== sport)
+      return `the replayed request does not leave ${machine} as the captured one did, so the reply has no conntrack entry`;
+  }
+  const journey = enter(frame, request === undefined ? {} : { timeoutNs: PASSAGE_NS });
+  if (typeof journey === "string") return journey;
+  const { hops, fate } = journey;
+  const isUnpacked = hops.some(({ decisions }) => decisions.some((one) => one.kind === "tunnel"));
+  if (isOuterOnly && isUnpacked)
+    return `the dump of ${machine} accepts the tunnel's packet; for the one inside, ${NO_STATE}`;
+  if (
+    hops.some((hop) => hop.machine !== machine) ||
+    fate.nextHop !== undefined ||
+    (fate.kind === "pending" && request !== undefined)
+  )
     return `the dump does not explain the loss, because ${machine} forwards the packet`;
-  const [doubt] = lab.doubts(request.fate.kind === "arrived" ? "delivered" : "failed", since);
-  const gap = new DumpEvidence(lab, loaded.spec.surroundings).missingSection(request.hops);
-  return (doubt ?? gap)?.what ?? request.fate;
+  // The client's socket is not in the dump.
+  if (request !== undefined && fate.reason === "NO_SOCKET")
+    return `the dump does not explain the loss, because ${machine} accepts the reply`;
+  const [doubt] = lab.doubts(fate.kind === "arrived" ? "delivered" : "failed", since);
+  const gap = new DumpEvidence(lab, loaded.spec.surroundings).missingSection(hops);
+  return (doubt ?? gap)?.what ?? fate;
 }
 
 /** Finds the interface by its index, its name or its MAC address. A file with none of them leaves the route to the sender. */

@@ -39,15 +39,14 @@ const LINK_HEADERS: ReadonlyMap<number, LinkHeader> = new Map([
   [LINKTYPE_IPV6, { length: 0 }],
 ]);
 
-/** Throws UsageError for an unsupported link type. */
-export function linkHeaderOf(linkType: number, { path }: Source): LinkHeader {
-  const header = LINK_HEADERS.get(linkType);
-  if (header !== undefined) return header;
-  throw new UsageError(
+export const linkHeaderOf = (linkType: number): LinkHeader | undefined => LINK_HEADERS.get(linkType);
+
+/** The error for a file of which no frame can be read. */
+export const linkTypeError = (linkType: number, { path }: Source): UsageError =>
+  new UsageError(
     `${path}: expected Ethernet, raw IP or Linux cooked frames, found the link type ${linkTypeText(linkType)}; capture with \`tcpdump -i any\``,
     2,
   );
-}
 
 export function etherTypeOf({ etherType }: LinkHeader, view: DataView, off: number): number {
   if (etherType !== undefined) return view.getUint16(off + etherType);
@@ -55,7 +54,8 @@ export function etherTypeOf({ etherType }: LinkHeader, view: DataView, off: numb
 }
 
 export class RecordReader {
-  readonly stream: CaptureStream;
+  /** Reads the file of the latest record. */
+  stream: CaptureStream;
   /** The file ends inside a record, as it does after tcpdump was killed. */
   isTruncated = false;
   private readonly source: Source;
@@ -67,8 +67,13 @@ export class RecordReader {
 
   /** Throws CaptureError for a damaged file. */
   *records(): Generator<CapturedFrame, void> {
+    for (const file of [this.source, ...(this.source.continuations ?? [])]) yield* this.recordsOf(file);
+  }
+
+  private *recordsOf(file: Source): Generator<CapturedFrame, void> {
+    this.stream = new CaptureStream(file.path);
     try {
-      for (const chunk of unpackedChunks(this.source)) yield* this.stream.push(chunk);
+      for (const chunk of unpackedChunks(file)) yield* this.stream.push(chunk);
       yield* this.stream.finish();
     } catch (error) {
       if (error instanceof CaptureError && error.what.startsWith("neither"))
@@ -91,10 +96,11 @@ export interface Reread {
 export function* reread(frames: Frames, order: readonly number[]): Generator<Reread> {
   const isWanted = new Uint8Array(frames.count);
   for (const frame of order) isWanted[frame] = 1;
-  const cursors = frames.files.map(({ source, first }) => {
-    const reader = new RecordReader(source);
-    return { source, stream: reader.stream, records: reader.records(), next: first };
-  });
+  const cursors = frames.files.map(({ source, first }) => ({
+    source,
+    records: new RecordReader(source).records(),
+    next: first,
+  }));
   const early = new Map<number, CapturedFrame>();
   try {
     for (const frame of order) {
@@ -107,7 +113,7 @@ export function* reread(frames: Frames, order: readonly number[]): Generator<Rer
       }
       const record = early.get(frame)!;
       early.delete(frame);
-      yield { frame, record, linkType: cursor.stream.interfaces[record.interfaceId].linkType };
+      yield { frame, record, linkType: frames.placeOf(frame).linkType };
     }
   } finally {
     for (const { records } of cursors) records.return();

@@ -11,13 +11,10 @@ import type { Exchange } from "./outcome.ts";
 import type { Routes } from "./routes.ts";
 import { symptomsOf } from "./symptoms.ts";
 import type { ConnectionResult } from "./types.ts";
-import { connectionText } from "./wording.ts";
+import { andOthers, connectionText } from "./wording.ts";
 
 /** The reply to a request this close to the end may simply have come too late. */
 const LAST_MOMENT_NS = SEC;
-
-const andOthers = ({ length }: readonly unknown[]): string =>
-  length > 1 ? ` and ${plural(length - 1, "other connection")}` : "";
 
 export class Remarks {
   readonly doubts: Doubt[] = [];
@@ -38,7 +35,7 @@ export class Remarks {
     for (const [
       file,
       {
-        source: { name },
+        source: { name, path, continuations = [] },
         skipped,
         isTruncated,
       },
@@ -65,6 +62,14 @@ export class Remarks {
       if (skipped.protocol > 0)
         this.notes.push(
           `Ignored ${plural(skipped.protocol, "frame")} of ${name}: malformed, or not TCP, UDP or ICMP.`,
+        );
+      if (skipped.link > 0)
+        this.notes.push(
+          `Ignored ${plural(skipped.link, "frame")} of ${name} from an interface that has no Ethernet, raw IP or Linux cooked frames.`,
+        );
+      if (continuations.length > 0)
+        this.notes.push(
+          `Read ${continuations.length + 1} rotated files as the capture of ${name}. Its frame numbers count on from ${path}.`,
         );
       if (isTruncated) this.notes.push(`The last record of ${name} is truncated, and was ignored.`);
       if (unproven[file] > 0)
@@ -133,8 +138,10 @@ export class Remarks {
   addWitnesses(exchanges: readonly Exchange[], routes: Routes): void {
     for (const {
       ending: { key },
+      culprit,
     } of exchanges) {
-      const expected = key && routes.expectation(key);
+      if (culprit !== null && culprit.loss.kind !== "arp") continue;
+      const expected = key && routes.expectation(culprit?.packet ?? key);
       if (expected === null) continue;
       const name = this.frames.fileName(expected.file);
       if (expected.obstacle === "filter")
@@ -168,7 +175,8 @@ export class Remarks {
   /** Adds the connections whose outcome rests on a first fragment, although the others were not seen to follow it. */
   addFragments(exchanges: readonly Exchange[]): void {
     const { frames } = this;
-    for (const { packets, ending } of exchanges) {
+    for (const { packets, ending, culprit } of exchanges) {
+      if (culprit !== null) continue;
       const replies = packets.filter(({ isReply }) => isReply);
       const decisive = ending.key === null ? (replies.length > 0 ? replies : packets) : [ending.key];
       if (!decisive.every(({ last }) => frames.incomplete.has(last))) continue;

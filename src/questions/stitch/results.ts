@@ -2,17 +2,20 @@
 import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy, indexBy } from "../../util/group-by.ts";
 import type { Clocks } from "./clocks.ts";
-import type { Packet } from "./connections.ts";
-import { dstText, type Form, type Frames, REJECTION, srcText } from "./frames.ts";
+import { isSignal, type Packet } from "./connections.ts";
+import { dstText, type Form, type Frames, REJECTION, srcText, withFragments } from "./frames.ts";
 import type { Exchange } from "./outcome.ts";
 import { outerHeader, tunnelTranslations } from "./outer.ts";
+import type { Routes } from "./routes.ts";
 import { signalOf } from "./signal.ts";
+import { symptomsOf } from "./symptoms.ts";
 import type {
   ConnectionResult,
   FileResult,
   FormResult,
   LinkResult,
   PacketResult,
+  Signal,
   Signs,
   Stop,
 } from "./types.ts";
@@ -34,10 +37,13 @@ export function fileResults({ files }: Frames, clocks: Clocks): FileResult[] {
 }
 
 export function linkResults(frames: Frames, exchanges: readonly Exchange[]): LinkResult[] {
-  const links = new Map<number, { from: number; to: number; lost: number; delays: number[] }>();
+  const links = new Map<
+    number,
+    { from: number; to: number; lost: number; spoilt: number; delays: number[] }
+  >();
   const linkOf = (from: number, to: number) => {
     const key = from * frames.files.length + to;
-    if (!links.has(key)) links.set(key, { from, to, lost: 0, delays: [] });
+    if (!links.has(key)) links.set(key, { from, to, lost: 0, spoilt: 0, delays: [] });
     return links.get(key)!;
   };
   for (const { packets } of exchanges)
@@ -51,14 +57,25 @@ export function linkResults(frames: Frames, exchanges: readonly Exchange[]): Lin
       }
       if (missingAt >= 0) linkOf(frames.fileOf(last), missingAt).lost++;
     }
-  return [...links.values()].map(({ from, to, lost, delays }) => {
+  // Several connections can wait for one ARP request.
+  const culprits = new Map(
+    exchanges.flatMap(({ culprit }) => (culprit ? [[culprit.packet.last, culprit]] : [])),
+  );
+  for (const [last, { packet, loss }] of culprits) {
+    if (packet.missingAt < 0) continue;
+    const link = linkOf(frames.fileOf(last), packet.missingAt);
+    link.lost++;
+    // The first fragment, or the damaged copy, has been counted as arrived.
+    if (loss.kind !== "arp") link.spoilt++;
+  }
+  return [...links.values()].map(({ from, to, lost, spoilt, delays }) => {
     const sorted = new Float64Array(delays).sort();
     const at = (fraction: number): number => sorted[Math.ceil(fraction * sorted.length) - 1];
     const delayNs = sorted.length === 0 ? null : { min: sorted[0], p50: at(0.5), p99: at(0.99) };
     return {
       from: frames.fileName(from),
       to: frames.fileName(to),
-      packets: delays.length + lost,
+      packets: delays.length + lost - spoilt,
       lost,
       delayNs,
     };
@@ -78,6 +95,14 @@ export function stopOf(frames: Frames, { isReply, last, missingAt }: Packet): St
   };
 }
 
+const isForged = (frames: Frames, key: Packet, signal: Signal | null): boolean =>
+  Boolean(signal?.forged) && isSignal(frames, key.first);
+
+/** A forged RST is located by its first sighting. */
+function originOf({ isReply }: Packet, { file, direction, forged }: Signal): Stop {
+  return { reply: isReply, file, direction, missingAt: forged!.after === file ? null : forged!.after };
+}
+
 /** `group` differs only in its outer headers. */
 function formResult(group: readonly Form[]): FormResult {
   const [form] = group;
@@ -85,13 +110,23 @@ function formResult(group: readonly Form[]): FormResult {
   return { src: srcText(form), dst: dstText(form), tunnel: form.tunnel, vni: form.vni, outer };
 }
 
-export function connectionResult(frames: Frames, exchange: Exchange, signs: Signs): ConnectionResult {
-  const { request, reply, packets, ending } = exchange;
+export function connectionResult(
+  frames: Frames,
+  routes: Routes,
+  exchange: Exchange,
+  signs: Signs,
+): ConnectionResult {
+  const { request, reply, packets, ending, culprit } = exchange;
   const all = (request?.path ?? []).map((frame) => frames.formOf(frame));
   const forms = groupBy(all, ({ src, dst, tunnel, vni }) => `${src} ${dst} ${tunnel} ${vni}`).map(formResult);
   const seen = frames.formOf(packets[0].last);
   const { src, dst } = forms[0] ?? { src: dstText(seen), dst: srcText(seen) };
-  const stop = ending.key === null ? null : stopOf(frames, ending.key);
+  const signal = signalOf(frames, routes, exchange);
+  const stop =
+    ending.key &&
+    (isForged(frames, ending.key, signal)
+      ? originOf(ending.key, signal!)
+      : stopOf(frames, culprit?.packet ?? ending.key));
   return {
     protocol: PROTOCOL_NAMES[seen.proto],
     src,
@@ -102,18 +137,13 @@ export function connectionResult(frames: Frames, exchange: Exchange, signs: Sign
       packet ? tunnelTranslations(frames, packet) : [],
     ),
     stop,
-    signal: signalOf(frames, exchange),
+    signal,
     signs,
+    loss: culprit?.loss ?? null,
+    reason: ending.reason ?? null,
+    symptoms: [...new Set(symptomsOf(frames, exchange).map(({ label }) => label))],
     prediction: null,
   };
-}
-
-/** Returns the frames with their later fragments. A fragment in a tunnel can have fragments of its own. */
-export function withFragments(frames: Frames, path: readonly number[]): readonly number[] {
-  if (frames.fragments.size === 0) return path;
-  const all = new Set(path);
-  for (const frame of all) for (const fragment of frames.fragments.get(frame) ?? []) all.add(fragment);
-  return [...all];
 }
 
 export function* packetResults(frames: Frames, exchanges: readonly Exchange[]): Generator<PacketResult> {

@@ -1,8 +1,10 @@
 /** Finds the RST or ICMP error that answered the key packet of a failure. */
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { isSignal } from "./connections.ts";
+import { forgeryOf } from "./forgery.ts";
 import { type Frames, REDIRECT, SEGMENT, TOO_BIG } from "./frames.ts";
 import type { Exchange } from "./outcome.ts";
+import type { Routes } from "./routes.ts";
 import type { Signal } from "./types.ts";
 
 /** By type and code. */
@@ -32,8 +34,12 @@ function icmpName(frames: Frames, frame: number): string {
   return names[`${type}/${code}`] ?? `type ${type}, code ${code}`;
 }
 
-export function signalOf(frames: Frames, { packets, ending: { outcome, key } }: Exchange): Signal | null {
-  if (key === null) return null;
+export function signalOf(frames: Frames, routes: Routes, exchange: Exchange): Signal | null {
+  const {
+    packets,
+    ending: { outcome, key },
+  } = exchange;
+  if (key === null || outcome === "abandoned" || outcome === "aborted") return null;
   const fitsOutcome = (kind: number): boolean => {
     if (outcome === "reset") return kind === SEGMENT;
     if (outcome === "stalled") return kind !== SEGMENT && kind !== REDIRECT;
@@ -41,7 +47,12 @@ export function signalOf(frames: Frames, { packets, ending: { outcome, key } }: 
   };
   const signal = packets
     .slice(packets.indexOf(key))
-    .filter((one) => one === key || one.isReply !== key.isReply)
+    .filter(
+      (one) =>
+        one === key ||
+        one.isReply !== key.isReply ||
+        (outcome === "reset" && exchange.ending.reason !== undefined),
+    )
     .find(({ first }) => isSignal(frames, first) && fitsOutcome(frames.kind[first]));
   if (signal === undefined) return null;
   const { first } = signal;
@@ -53,5 +64,6 @@ export function signalOf(frames: Frames, { packets, ending: { outcome, key } }: 
     file: frames.fileName(frames.fileOf(first)),
     frame: frames.numberOf(first),
     direction: frames.isToSelf(first) ? null : frames.directionOf(first),
+    forged: isIcmp ? null : forgeryOf(frames, routes, exchange, signal),
   };
 }

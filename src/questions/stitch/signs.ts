@@ -42,7 +42,7 @@ export class SignReader {
 
   signsOf(exchange: Exchange): Signs {
     const { outcome, key, strayFrame } = exchange.ending;
-    const mtu = outcome === "stalled" ? this.mtuSign(exchange, key!) : undefined;
+    const mtu = outcome === "stalled" && exchange.culprit === null ? this.mtuSign(exchange, key!) : undefined;
     const idle = this.idleSign(exchange);
     const [change] = this.remappings(exchange);
     return {
@@ -114,8 +114,10 @@ export class SignReader {
     return i < 1 ? 0 : this.frames.timeNs[packets[i].first] - this.frames.timeNs[packets[i - 1].first];
   }
 
-  private idleNs({ packets, ending: { key, original } }: Exchange): number {
-    return key === null ? 0 : this.silenceBefore(packets, packets.indexOf(original ?? key));
+  private idleNs({ packets, ending: { key, original, outcome } }: Exchange): number {
+    return key === null || outcome === "abandoned" || outcome === "aborted"
+      ? 0
+      : this.silenceBefore(packets, packets.indexOf(original ?? key));
   }
 
   private addSilences(exchange: Exchange): void {

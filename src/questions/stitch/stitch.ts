@@ -4,7 +4,9 @@ import type { Doubt } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { Clocks } from "./clocks.ts";
 import { connectionsOf } from "./connections.ts";
+import { findCulprits } from "./culprit.ts";
 import { decodeFiles } from "./decode.ts";
+import { judgeExperience } from "./experience.ts";
 import { type Frames, SEGMENT, type Source } from "./frames.ts";
 import { HopOrder } from "./hop-order.ts";
 import { Joiner } from "./join.ts";
@@ -13,7 +15,8 @@ import { findLosses } from "./losses.ts";
 import { Exchange } from "./outcome.ts";
 import { Remarks } from "./remarks.ts";
 import { connectionResult, fileResults, linkResults } from "./results.ts";
-import { judgeRetries } from "./retries.ts";
+import { judgeQueries, judgeRetries } from "./retries.ts";
+import { joinRotated } from "./rotation.ts";
 import { Routes } from "./routes.ts";
 import { readSegments } from "./segments.ts";
 import { SignReader } from "./signs.ts";
@@ -76,9 +79,10 @@ function joinFrames(frames: Frames): { paths: number[][]; clocks: Clocks; order:
 
 /** Throws CaptureError for a damaged file, and UsageError for other bad input. */
 export function stitch(
-  sources: readonly Source[],
+  files: readonly Source[],
   { filter = "", unfiltered = false }: StitchOptions = {},
 ): Stitched {
+  const sources = joinRotated(files);
   checkSources(sources);
   const frames = decodeFiles(sources, filter);
   const { paths, clocks, order } = joinFrames(frames);
@@ -88,7 +92,10 @@ export function stitch(
   const routes = new Routes(frames, tracked, unfiltered);
   const shortfalls = findLosses(frames, routes, tracked);
   const all = tracked.map((connection) => new Exchange(frames, routes, connection));
+  judgeExperience(frames, routes, all);
   judgeRetries(frames, all, unfiltered);
+  findCulprits(frames, routes, all, unfiltered);
+  judgeQueries(frames, all);
   const signs = new SignReader(frames, all);
 
   // The other connections have served as evidence up to here.
@@ -96,7 +103,7 @@ export function stitch(
     packets.some(({ path }) => path.some((frame) => frames.selected[frame] === 1));
   const exchanges = all.filter(isSelected);
   const connections = exchanges.map((exchange) =>
-    connectionResult(frames, exchange, signs.signsOf(exchange)),
+    connectionResult(frames, routes, exchange, signs.signsOf(exchange)),
   );
 
   const remarks = new Remarks(frames);

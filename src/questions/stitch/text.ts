@@ -13,7 +13,7 @@ import { PROTOCOL_NAMES } from "./results.ts";
 import { servicePort } from "./routes.ts";
 import type { Stitched } from "./stitch.ts";
 import type { ConnectionResult } from "./types.ts";
-import { connectionText, evidenceTexts, interfaceText, stopHeadline } from "./wording.ts";
+import { connectionText, evidenceTexts, failureHeadline, interfaceText, isForgedReset } from "./wording.ts";
 
 /** The connections that the text names in one group. */
 const MAX_LISTED = 5;
@@ -106,7 +106,11 @@ function nextStepLines(frames: Frames, { last, isReply, missingAt }: Packet): st
     ];
   const target = formatIp(form.outerDaddr);
   const port = servicePort(form, isReply);
-  const service = port === 0 ? `proto ${form.outerProto}` : `${PROTOCOL_NAMES[form.outerProto]} port ${port}`;
+  // A port filter would hide a later fragment.
+  const service =
+    port === 0 || frames.fragmentStarts.has(last)
+      ? `proto ${form.outerProto}`
+      : `${PROTOCOL_NAMES[form.outerProto]} port ${port}`;
   const where =
     missingAt < 0
       ? `on the path from ${name} to ${target}`
@@ -131,7 +135,13 @@ function connectionLines(connections: readonly ConnectionResult[]): string[] {
 }
 
 /** Another capture adds nothing if the sender of the RST or error is known, or if the stop inside a machine is explained. */
-function isLocated({ stop, signal, signs, prediction }: ConnectionResult): boolean {
+function isLocated(connection: ConnectionResult): boolean {
+  const { outcome, reason, loss, stop, signal, signs, prediction } = connection;
+  if (isForgedReset(connection) || loss?.kind === "checksum") return true;
+  // The packets arrived, so the cause lies in the programs.
+  if (reason !== null && outcome !== "stalled" && stop!.missingAt === null) return true;
+  if (loss !== null && stop!.direction === "in")
+    return loss.kind === "fragment" || prediction?.rule !== undefined;
   if (signal?.file === stop!.file && stop!.direction === null) return signal.from !== null;
   if (stop!.direction !== "in") return false;
   return signal?.file === stop!.file || (signs.mtu ?? signs.wrongSource ?? prediction?.rule) !== undefined;
@@ -139,11 +149,14 @@ function isLocated({ stop, signal, signs, prediction }: ConnectionResult): boole
 
 function failureParagraphs({ frames, connections, exchanges }: Stitched): string[][] {
   const failed = [...connections.keys()].filter((i) => connections[i].stop !== null);
-  return groupBy(failed, (i) => stopHeadline(connections[i].stop!)).flatMap((group) => {
-    const key = exchanges[group[0]].ending.key!;
+  return groupBy(failed, (i) => failureHeadline(connections[i])).flatMap((group) => {
+    const { ending, culprit } = exchanges[group[0]];
+    const key = culprit?.packet ?? ending.key!;
     return [
-      [wrap(stopHeadline(connections[group[0]].stop!)), ...connectionLines(group.map((i) => connections[i]))],
-      frames.kind[key.first] === REJECTION ? [] : hopLines(frames, key),
+      [wrap(failureHeadline(connections[group[0]])), ...connectionLines(group.map((i) => connections[i]))],
+      frames.kind[key.first] === REJECTION
+        ? []
+        : hopLines(frames, culprit?.loss.kind === "checksum" ? ending.key! : key),
       group.every((i) => isLocated(connections[i])) ? [] : nextStepLines(frames, key),
     ];
   });
@@ -163,10 +176,19 @@ const joined = (paragraphs: readonly string[][]): string =>
 export const measurementsText = (stitched: Stitched): string =>
   joined([clockLines(stitched), linkLines(stitched), remappedLines(stitched), noteLines(stitched)]);
 
+/** Returns ` (2 with HTTP 503)`, or "". */
+function symptomCounts(connections: readonly ConnectionResult[]): string {
+  const labels = groupBy(
+    connections.flatMap(({ symptoms }) => symptoms),
+    (label) => label,
+  );
+  return labels.length === 0 ? "" : ` (${labels.map((same) => `${same.length} with ${same[0]}`).join(", ")})`;
+}
+
 export function stitchText(stitched: Stitched): string {
   const { connections, doubts } = stitched;
   const counts = groupBy(connections, ({ outcome }) => outcome).map(
-    (group) => `${group.length} ${group[0].outcome}`,
+    (group) => `${group.length} ${group[0].outcome}${symptomCounts(group)}`,
   );
   const summary =
     counts.length === 0

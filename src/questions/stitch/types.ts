@@ -2,7 +2,15 @@
 import type { Fate } from "../../engine/trace/journey.ts";
 import type { Direction, Form } from "./frames.ts";
 
-export type Outcome = "answered" | "refused" | "unanswered" | "stalled" | "reset" | "unknown";
+export type Outcome =
+  | "answered"
+  | "refused"
+  | "unanswered"
+  | "stalled"
+  | "reset"
+  | "abandoned"
+  | "aborted"
+  | "unknown";
 
 export interface FileResult {
   readonly name: string;
@@ -62,6 +70,20 @@ export interface Signs {
   readonly wrongSource?: { readonly from: string };
 }
 
+/** The place where a RST that neither end sent entered the path. If both files are the same, that machine sent it. */
+export interface Forgery {
+  /** The file that shows the alleged sender's segments, but not the RST. Null if only the TTL gives it away. */
+  readonly after: string | null;
+  /** The first file that shows the RST. */
+  readonly before: string;
+}
+
+/** What was lost, if it was not the packet as a whole. `stop` then locates that. */
+export type Loss =
+  | { readonly kind: "arp"; readonly target: string; readonly reply: boolean }
+  | { readonly kind: "fragment"; readonly offsetBytes: number }
+  | { readonly kind: "checksum"; readonly file: string; readonly frame: number };
+
 /** The first sighting of the RST or ICMP error that answered a failed packet. */
 export interface Signal {
   /** Null for a RST. */
@@ -71,6 +93,7 @@ export interface Signal {
   readonly file: string;
   readonly frame: number;
   readonly direction: Direction;
+  readonly forged: Forgery | null;
 }
 
 export interface ConnectionResult {
@@ -84,6 +107,11 @@ export interface ConnectionResult {
   readonly stop: Stop | null;
   readonly signal: Signal | null;
   readonly signs: Signs;
+  readonly loss: Loss | null;
+  /** How the client experienced a failure, if the outcome does not say it. */
+  readonly reason: string | null;
+  /** What an answered connection is worth naming for, such as `HTTP 503`. */
+  readonly symptoms: readonly string[];
   prediction: Fate | null;
 }
 

@@ -3,13 +3,16 @@ import type { Decision, Fate } from "../../engine/trace/journey.ts";
 import { tunnelText } from "../../engine/trace/tunnels.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { durationText } from "../../util/duration-text.ts";
+import { plural } from "../../util/plural.ts";
 import { dstText, type Form, type Place, srcText } from "./frames.ts";
 import { isSameTunnel } from "./outer.ts";
-import type { ConnectionResult, Signal, Signs, Stop, TunnelTranslation } from "./types.ts";
-import type { Unfinished } from "./unfinished.ts";
+import type { ConnectionResult, Forgery, Loss, Signal, Signs, Stop, TunnelTranslation } from "./types.ts";
 
 export const connectionText = ({ protocol, src, dst }: ConnectionResult): string =>
   `${protocol} ${src} > ${dst}`;
+
+export const andOthers = ({ length }: readonly unknown[]): string =>
+  length > 1 ? ` and ${plural(length - 1, "other connection")}` : "";
 
 /** Returns "" if the file does not name the interface. A name comes from the file, so it may have control characters. */
 export const interfaceText = ({ name, ifindex }: Place): string =>
@@ -24,13 +27,38 @@ export function stopText({ file, direction, missingAt }: Omit<Stop, "reply">): s
 export const stopHeadline = (stop: Stop): string =>
   `${stop.reply ? "Reply" : "Request"} last seen ${stopText(stop)}`;
 
-export const UNFINISHED_TEXTS: Readonly<Record<Unfinished["kind"], string>> = {
-  "zero-window": "the receiver stopped reading, and its TCP window stayed at 0",
-  aborted: "a RST from the server's side ended the connection",
-  empty: "the server closed the connection without a response",
-  silent: "the client sent data, and no response followed",
-  truncated: "the server closed the connection before the end of its HTTP response",
-};
+/** A RST that is the failure itself, and no answer to lost data. */
+export const isForgedReset = ({ outcome, signal, stop }: ConnectionResult): boolean =>
+  outcome === "reset" &&
+  Boolean(signal?.forged) &&
+  stop!.file === signal!.file &&
+  stop!.direction === signal!.direction;
+
+function forgeryText({ after, before }: Forgery): string {
+  if (after === null) return `on the path to ${before}`;
+  return after === before ? `in ${before}` : `between ${after} and ${before}`;
+}
+
+/** Names the place of a failure. Connections with the same headline are shown together. */
+export function failureHeadline(connection: ConnectionResult): string {
+  const { outcome, loss, signal } = connection;
+  const stop = connection.stop!;
+  if (isForgedReset(connection)) return `RST injected ${forgeryText(signal!.forged!)}`;
+  if (loss?.kind === "arp") return `ARP ${loss.reply ? "reply" : "request"} last seen ${stopText(stop)}`;
+  if (loss?.kind === "fragment") return `Fragment last seen ${stopText(stop)}`;
+  if (loss?.kind === "checksum")
+    return `Bad checksum ${stop.missingAt === null ? `in ${stop.file}` : `between ${stop.file} and ${stop.missingAt}`}`;
+  if (outcome === "abandoned") return `Client gave up; ${stopHeadline(stop).replace("R", "r")}`;
+  return outcome === "aborted" ? `Closed early; ${stopHeadline(stop).replace("R", "r")}` : stopHeadline(stop);
+}
+
+function lossText(loss: Loss): string {
+  if (loss.kind === "arp")
+    return `The packet waited for ARP inside the tunnel, which did not resolve ${loss.target}.`;
+  if (loss.kind === "fragment")
+    return `The first fragment arrived, but the one at offset ${loss.offsetBytes} did not. A firewall may drop fragments.`;
+  return `The packet has a bad checksum from frame ${loss.frame} of ${loss.file} on. A NAT or a NIC's checksum offload may damage it.`;
+}
 
 const CLOSED_PORT = "nothing listens on the port, or a firewall rejects it";
 const USUAL_CAUSES: Readonly<Record<string, string>> = {
@@ -41,9 +69,10 @@ const USUAL_CAUSES: Readonly<Record<string, string>> = {
   "time exceeded": "the routes form a loop, or this is a traceroute",
 };
 
-function signalText({ icmp, from, file, frame, direction }: Signal, isRefusal: boolean): string {
+function signalText({ icmp, from, file, frame, direction, forged }: Signal, isRefusal: boolean): string {
   const what = icmp === null ? "A RST" : `ICMP "${icmp}"${from === null ? "" : ` from ${from}`}`;
   const seen = `${what} was first seen ${stopText({ file, direction, missingAt: null })} (frame ${frame}).`;
+  if (forged !== null) return `${seen} Neither end sent it: it arose ${forgeryText(forged)}.`;
   const cause = icmp === null ? CLOSED_PORT : USUAL_CAUSES[icmp];
   return isRefusal && cause ? `${seen} This usually means that ${cause}.` : seen;
 }
@@ -72,13 +101,17 @@ function predictionText({ kind, machine, netns, message }: Fate): string {
 /** Returns a sentence or two for the RST or ICMP error, for each sign, and for the prediction. */
 export function evidenceTexts({
   outcome,
+  reason,
+  loss,
   signal,
   signs: { mtu, idle, remapped, wrongSource },
   tunnelTranslations,
   prediction,
 }: ConnectionResult): string[] {
   return [
-    signal && signalText(signal, outcome === "refused"),
+    reason && `${reason[0].toUpperCase()}${reason.slice(1)}.`,
+    loss && lossText(loss),
+    signal && signalText(signal, outcome === "refused" && loss === null),
     mtu &&
       `Packets of ${mtu.passedBytes} bytes pass, but those of ${mtu.lostBytes} bytes do not. This suggests an MTU black hole.`,
     idle && idleText(idle),

@@ -139,6 +139,8 @@ export const OUTCOME_LABELS: Readonly<Record<Connection["outcome"], string>> = {
   stalled: "stalled",
   "one-way": "one-way",
   reset: "reset",
+  abandoned: "timed out",
+  aborted: "closed early",
   unknown: "unknown",
 };
 

@@ -7,7 +7,7 @@ import { asEthernet, reread } from "../../questions/stitch/read.ts";
 import type { Stitched } from "../../questions/stitch/stitch.ts";
 import { measurementsText } from "../../questions/stitch/text.ts";
 import type { ConnectionResult, Outcome } from "../../questions/stitch/types.ts";
-import { evidenceTexts, stopHeadline } from "../../questions/stitch/wording.ts";
+import { evidenceTexts, failureHeadline, isForgedReset } from "../../questions/stitch/wording.ts";
 import { toBase64 } from "../../util/base64.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { joined } from "../frame-table.ts";
@@ -45,8 +45,18 @@ const frameCount = (packets: readonly Packet[]): number =>
 function failureGroups({ connections }: Stitched): number[][] {
   const failed = [...connections.keys()].filter((i) => connections[i].stop !== null);
   return groupBy(failed, (i) => {
-    const { protocol, dst, outcome, stop, signal, signs, prediction } = connections[i];
-    return JSON.stringify([protocol, dst, outcome, stop, signal?.icmp, Object.keys(signs), prediction]);
+    const { protocol, dst, outcome, stop, signal, signs, prediction, reason, loss } = connections[i];
+    return JSON.stringify([
+      protocol,
+      dst,
+      outcome,
+      stop,
+      signal?.icmp,
+      Object.keys(signs),
+      prediction,
+      reason,
+      loss?.kind,
+    ]);
   });
 }
 
@@ -68,8 +78,11 @@ function selectPackets({ exchanges }: Stitched, groups: readonly number[][]): [n
 function symptomOf(connection: ConnectionResult): Connection["symptom"] {
   if (connection.stop === null) return null;
   // The page adds the last full stop.
-  const reason = [FAILURES[connection.outcome], ...evidenceTexts(connection)].join(" ").slice(0, -1);
-  return { headline: stopHeadline(connection.stop), reason };
+  const isExplained = connection.reason !== null || isForgedReset(connection);
+  const reason = [...(isExplained ? [] : [FAILURES[connection.outcome]]), ...evidenceTexts(connection)]
+    .join(" ")
+    .slice(0, -1);
+  return { headline: failureHeadline(connection), reason };
 }
 
 /** `positions` has the index in `connections` of each connection that the report includes. */

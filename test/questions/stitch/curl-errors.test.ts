@@ -13,21 +13,25 @@ const sources = sourcesOf(
 const run = (filter: string) => stitch(sources, { filter, unfiltered: true });
 
 test.each([
-  ["28, the server hangs", "port 81", "no response followed"],
+  ["28, the server hangs", "port 81", "abandoned", "client closed the connection without a response"],
   [
     "52, the server closes",
     `port 82 and not port ${ONE_WAY_PORT}`,
-    "closed the connection without a response",
+    "aborted",
+    "server closed the connection without a response",
   ],
-  ["56, the server aborts before its response", "port 83", "a RST from the server"],
-  ["28, the server does not read", "port 84", "window stayed at 0"],
-  ["56, the server aborts during its response", "port 85", "a RST from the server"],
-])("%s: a doubt and a frame comment", (_, filter, text) => {
+  ["56, the server aborts before its response", "port 83", "reset", "RST from the server"],
+  ["56, the server aborts during its response", "port 85", "reset", "before the end of its HTTP response"],
+])("%s: a failure and a frame comment", (_, filter, outcome, text) => {
   const result = run(filter);
-  expect(result.doubts).toMatchObject([{ what: expect.stringContaining(text) }]);
+  expect(result.connections).toMatchObject([{ outcome, reason: expect.stringContaining(text) }]);
   expect(Buffer.concat(Array.from(mergedCapture(result), (chunk) => chunk.slice())).includes(text)).toBe(
     true,
   );
+});
+
+test("28, the server does not read: a doubt", () => {
+  expect(run("port 84").doubts).toMatchObject([{ what: expect.stringContaining("window stayed at 0") }]);
 });
 
 test("a one-way transfer by nc passes", () => {

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { mergedCapture } from "../../../src/questions/stitch/merged.ts";
 import { stitch } from "../../../src/questions/stitch/stitch.ts";
+import { stitchText } from "../../../src/questions/stitch/text.ts";
 import { bytesSource, captureAt, failuresOf, RECORDINGS, sourcesOf } from "./captures.ts";
 
 function run(name: string, options = { filter: "", unfiltered: true }) {
@@ -11,6 +12,7 @@ function run(name: string, options = { filter: "", unfiltered: true }) {
     failures: failuresOf(result),
     doubts: result.doubts.filter(({ what }) => !what.startsWith("one file")),
     notes: result.notes.join("\n"),
+    summary: stitchText(result).replaceAll("\n", " "),
     merged: Buffer.concat(Array.from(mergedCapture(result), (chunk) => chunk.slice())),
   };
 }
@@ -30,19 +32,24 @@ test.each([
   ["proxy-protocol", "10.3.0.2:80", "HTTP 400"],
   ["servfail", "10.3.0.2:53", "DNS SERVFAIL"],
 ])("%s: a note names %s as the origin of %s", (name, server, error) => {
-  const { doubts, notes, merged } = run(name);
+  const { doubts, notes, merged, summary } = run(name);
+  expect(summary).toMatch(new RegExp(`answered \\(.*with ${error}`));
   expect(doubts).toEqual([]);
   expect(notes).toMatch(new RegExp(`> ${server} .*${error}`));
   expect(merged.includes(`note: the server answered with ${error}`)).toBe(true);
 });
 
 test.each([
-  ["ignored-query", "a repeated DNS query got no response"],
   ["tls-version", "the server sent the fatal TLS alert protocol_version"],
   ["tls-to-http", "the server answered TLS with plain HTTP"],
   ["short-body", "the server closed the connection before the end of its HTTP response"],
-])("%s is a doubt", (name, text) => {
-  const { doubts, merged } = run(name);
+])("%s is aborted", (name, reason) => {
+  expect(run(name).failures[0]).toMatchObject({ outcome: "aborted", reason });
+});
+
+test("a DNS query that the server ignores beside another is a doubt", () => {
+  const text = "a repeated DNS query got no response";
+  const { doubts, merged } = run("ignored-query");
   expect(doubts).toMatchObject([{ what: expect.stringContaining(text) }]);
   expect(merged.includes(`undecided: ${text}`)).toBe(true);
 });

@@ -1,0 +1,34 @@
+/** Verifies the checksums that a capture shows in full. */
+import type { Header } from "../../engine/packet/headers.ts";
+import { csumFold, csumPartial, inetChecksum } from "../../engine/wire/checksum.ts";
+import { ipIsFragment, ipProtocol, ipTotLen, l4ChecksumOk } from "../../engine/wire/inet.ts";
+
+const [IP_CHECK, UDP_CHECK, TCP_CHECK] = [10, 6, 16];
+/** The offset and the length of both addresses in an IP header. */
+const [IP_ADDRESSES, IP_ADDRESS_BYTES] = [12, 8];
+const [IP6_ADDRESSES, IP6_ADDRESS_BYTES] = [8, 32];
+
+/** Reports whether the receiver would reject a frame with these layers. A checksum that is left to the NIC is not bad. */
+export function hasBadChecksum(view: DataView, layers: readonly Header<string>[]): boolean {
+  let isOffloaded = false;
+  // The checksum of a tunnel assumes the finished checksum of the packet inside, so that is examined first.
+  for (let i = layers.length - 2; i >= 0; i--) {
+    const { name, off, length, end } = layers[i];
+    if (name !== "ip" && name !== "ip6") continue;
+    if (name === "ip" && view.getUint16(off + IP_CHECK) !== 0 && inetChecksum(view, off, length) !== 0)
+      return true;
+    const next = layers[i + 1];
+    if (isOffloaded || next.length === 0 || (next.name !== "tcp" && next.name !== "udp")) continue;
+    if (off + ipTotLen(view, off) !== end || ipIsFragment(view, off)) continue;
+    const lenBytes = end - next.off;
+    const check = view.getUint16(next.off + (next.name === "tcp" ? TCP_CHECK : UDP_CHECK));
+    const rest = ipProtocol(view, off) + lenBytes;
+    const pseudoHeader =
+      name === "ip"
+        ? csumPartial(view, off + IP_ADDRESSES, IP_ADDRESS_BYTES, rest)
+        : csumPartial(view, off + IP6_ADDRESSES, IP6_ADDRESS_BYTES, rest);
+    isOffloaded = check === (~csumFold(pseudoHeader) & 0xffff);
+    if (!isOffloaded && check !== 0 && !l4ChecksumOk(view, off, next.off, lenBytes)) return true;
+  }
+  return false;
+}
