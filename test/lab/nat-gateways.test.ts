@@ -87,3 +87,21 @@ lab$ ${command}
   expect(run("set gw udp=<idle>")().shell("lab", "nat gw").stdout).toMatch(/^udp +9s/m);
   expect(run("crash <idle>")).toThrow(/lab\.md:8:.*`9s`/);
 });
+
+test("a port takes a list of hosts once they have public addresses", () => {
+  const lab = createLab({
+    source: `---
+segments: { lan: { subnet: 10.0.0.0/24 }, net: { subnet: 203.0.113.0/24 } }
+machines:
+  gw: { lan: 10.0.0.1, net: 203.0.113.2, nat: pfsense }
+  a: { lan: 10.0.0.11 }
+  b: { lan: 10.0.0.12 }
+---
+`,
+  });
+  const open = () => lab.shell("lab", "set gw open=80/tcp:a,80/tcp:b");
+  expect(open).toThrow("`a` and `b` share the gateway's address");
+  lab.shell("lab", "set gw public=a:203.0.113.11,b:203.0.113.12");
+  open();
+  expect(lab.shell("lab", "nat gw").stdout.match(/^open /gm)).toHaveLength(2);
+});

@@ -2,17 +2,12 @@
 
 import type { SegmentOptions } from "../../engine/drivers/segment.ts";
 import type { NatOptions } from "../../engine/nat-gateway/options.ts";
-import {
-  changedSettings,
-  GATEWAY_KEYS,
-  GatewayKeyError,
-  gatewayOptions,
-} from "../../engine/nat-gateway/settings.ts";
+import { GATEWAY_KEYS, GatewayKeyError, gatewayOptions } from "../../engine/nat-gateway/settings.ts";
 import type { InterfaceName } from "../../engine/network-capture.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { LabSpec } from "../lab.ts";
-import { gatewayValue } from "./nat-console.ts";
+import { checkChanges, gatewayValue } from "./nat-console.ts";
 import { segmentOption } from "./segment-option.ts";
 import { parseDuration } from "./units.ts";
 
@@ -276,7 +271,7 @@ function parseGatewaySet(reader: ArgumentReader, machine: string, spec: LabSpec)
       changes.set(key, gatewayValue(key, value));
     } while (reader.rest.length > 0);
     const options = gatewayOptions(Object.fromEntries(changes));
-    changedSettings(spec.machines.find(({ name }) => name === machine)!.nat!.settings, options);
+    checkChanges(spec.machines.find(({ name }) => name === machine)!.nat!.settings, options);
     return { kind: "nat-set", machine, changes: options };
   } catch (error) {
     if (!(error instanceof GatewayKeyError)) throw error;

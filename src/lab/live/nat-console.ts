@@ -4,8 +4,14 @@ import { parse, YAMLParseError } from "yaml";
 import { endpointText } from "../../engine/nat-gateway/decision.ts";
 import type { NatGateway } from "../../engine/nat-gateway/gateway.ts";
 import { protocolName } from "../../engine/nat-gateway/hosts.ts";
+import type { NatOptions } from "../../engine/nat-gateway/options.ts";
 import { behaviourOf, PRESETS, sourceOf } from "../../engine/nat-gateway/presets.ts";
-import { BEHAVIOUR_KEYS, GatewayKeyError } from "../../engine/nat-gateway/settings.ts";
+import {
+  BEHAVIOUR_KEYS,
+  changedSettings,
+  GatewayKeyError,
+  type GatewaySettings,
+} from "../../engine/nat-gateway/settings.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
@@ -40,6 +46,18 @@ export function gatewayValue(key: string, text: string): unknown {
     }
   if ((key === "open" || key === "public") && text !== "none") return entries(key, text);
   return text.includes(",") ? text.split(",").map(scalar) : scalar(text);
+}
+
+/**
+ * Validates the keys of a `set` before the lab runs. The hosts of a port are checked one by one, because an earlier
+ * command may give them public addresses. Throws GatewayKeyError.
+ */
+export function checkChanges(initial: GatewaySettings, changes: NatOptions): void {
+  const { open } = changes;
+  const lists = typeof open === "object" && !Array.isArray(open) ? Object.entries(open) : [];
+  const singles = lists.flatMap(([service, hosts]) => [hosts].flat().map((host) => ({ [service]: host })));
+  if (singles.length === 0) changedSettings(initial, changes);
+  for (const single of singles) changedSettings(initial, { ...changes, open: single });
 }
 
 function columns(rows: readonly (readonly string[])[]): string[] {
