@@ -197,7 +197,7 @@ export class Cluster implements NodeContext, PlaneContext {
     plane.start((isDone) => runUntil(isDone, CONNECT_NS));
   }
 
-  /** Called when a node's machine has booted again. Like systemd, retries until k3s starts, as after wg-quick. */
+  /** Called when a node's machine has booted again. Like systemd, retries until k3s starts. */
   rejoin(node: KubeNode, attempt = 0): void {
     const { machine } = node;
     const { kernel } = machine;

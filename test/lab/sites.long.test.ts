@@ -209,3 +209,34 @@ tunnels:
   lab.shell("w", `docker swarm join --token ${token} 10.99.0.1:2377`);
   expect(lab.shell("w", "docker info --format '{{.Swarm.NodeAddr}}'").stdout).toBe("10.99.0.2\n");
 });
+
+test("a node that joined through wg-quick keeps the tunnel's address after a reboot", () => {
+  const lab = createLab({
+    source: `---
+segments: { lan: { subnet: 192.168.1.0/24 } }
+machines: { m: { lan: 192.168.1.10, docker: true }, w: { lan: 192.168.1.11, docker: true } }
+---
+`,
+  });
+  const keys = ["m", "w"].map((name) => lab.shell(name, "wg genkey | tee key | wg pubkey").stdout.trim());
+  for (const [i, name] of ["m", "w"].entries())
+    lab.shell(
+      name,
+      `cat > /etc/wireguard/wg0.conf <<END
+[Interface]
+Address = 10.99.0.${i + 1}/24
+ListenPort = 51820
+PrivateKey = $(cat key)
+[Peer]
+PublicKey = ${keys[1 - i]}
+AllowedIPs = 10.99.0.0/24
+Endpoint = 192.168.1.${11 - i}:51820
+END
+systemctl enable --now wg-quick@wg0`,
+    );
+  lab.shell("m", "docker swarm init --advertise-addr 10.99.0.1");
+  const token = lab.shell("m", "docker swarm join-token -q worker").stdout.trim();
+  lab.shell("w", `docker swarm join --token ${token} 10.99.0.1:2377`);
+  for (const command of ["crash w", "boot w", "wait 20s"]) lab.shell("lab", command);
+  expect(lab.shell("w", "docker info --format '{{.Swarm.NodeAddr}}'").stdout).toBe("10.99.0.2\n");
+});

@@ -77,11 +77,17 @@ export function earlyBootCommands(files: Files): (readonly string[])[] {
   return [
     ...bootModules(files).map((module) => ["modprobe", module]),
     ...units.map(({ name }) => ["systemctl", "restart", name]),
+    // systemd does not order these, but wg-quick ends long before dockerd looks for its route to the manager.
+    ...enabledUnits(files)
+      .flatMap((name) => tunnelUnit(name) ?? [])
+      .map(({ start }) => start),
   ];
 }
 
 /** Returns the commands of the other enabled units, which start at the same time as Docker. */
 export function lateBootCommands(files: Files): (readonly string[])[] {
-  const names = enabledUnits(files).filter((name) => !EARLY_UNITS.some((unit) => unit.name === name));
+  const names = enabledUnits(files).filter(
+    (name) => tunnelUnit(name) === undefined && !EARLY_UNITS.some((unit) => unit.name === name),
+  );
   return names.flatMap((name) => findUnit(name) ?? []).map(({ start }) => start);
 }
