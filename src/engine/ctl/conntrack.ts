@@ -233,10 +233,16 @@ export function conntrackGet(ns: NetNs, key: FlowKey): ConntrackEntry {
 }
 
 /**
- * Deletes the matching entries and returns them. Here and below, `portid` is the caller's netlink port ID.
+ * Deletes the matching entries that `selects` accepts, and returns them. Here and below, `portid` is the
+ * caller's netlink port ID.
  */
-export function conntrackDelete(ns: NetNs, filter: ConntrackFilter, portid: number): ConntrackEntry[] {
-  const entries = conntrackList(ns, filter);
+export function conntrackDelete(
+  ns: NetNs,
+  filter: ConntrackFilter,
+  portid: number,
+  selects: (conn: Conn) => boolean = () => true,
+): ConntrackEntry[] {
+  const entries = conntrackList(ns, filter).filter(({ conn }) => selects(conn));
   withPortId(ns, portid, (ct) => {
     for (const { conn } of entries) ct.end(conn, CT_DELETED);
   });
