@@ -70,7 +70,7 @@ class Client {
       if (!isSignal(frames, one.first) || forgeryOf(frames, routes, exchange, one) === null) break;
       // An end that ignores the RST goes on to acknowledge what follows it.
       const isIgnored = segments.some(
-        (later, j) => j > i && later.isReply === one.isReply && later.isConfirmed,
+        (later, j) => j > i && later.isReply === one.isReply && later.isConfirmed && !later.isRepeat,
       );
       if (isIgnored || exchange.hasStopped(one)) continue;
       if (forged === undefined || (one.isReply && !forged.isReply)) forged = one;
@@ -135,11 +135,16 @@ class Client {
     const isReset = isSignal(frames, close.first);
     const sent = segments.reduce((most, { isReply, end }) => (isReply ? Math.max(most, end) : most), 0);
     const isTruncated = dialogue.isTruncatedAt(isReset ? sent : close.end - 1);
-    if (!isTruncated && !(this.isOwed() && dialogue.unreceived.length === 0)) return null;
+    // A server that closes an unused connection later only enforces its idle timeout.
+    const isTurnedAway =
+      dialogue.hasHandshake &&
+      dialogue.requests.length + dialogue.received.length === 0 &&
+      this.nsBetween(segments[0], close) < MIN_WAIT_NS;
+    if (!isTruncated && !((isTurnedAway || this.isOwed()) && dialogue.unreceived.length === 0)) return null;
     const what = isTruncated ? "before the end of its HTTP response" : "without a response";
     return {
       outcome: isReset ? "reset" : "aborted",
-      key: isTruncated ? dialogue.received.at(-1)! : pending[0],
+      key: isTruncated ? dialogue.received.at(-1)! : (pending[0] ?? segments[0]),
       reason: `${isReset ? "a RST from the server's side ended" : "the server closed"} the connection ${what}`,
     };
   }
@@ -166,7 +171,8 @@ class Client {
           text: "a RST from the server's side ended the connection",
           label: "a RST from the server",
           frame,
-          isDoubt: dialogue.isTls,
+          // TLS hides whether the response was complete. After a silence, the RST only ends an idle connection.
+          isDoubt: dialogue.isTls && this.nsBetween(received.at(-1) ?? close, close) < MIN_WAIT_NS,
         };
       if (pending.length === 0 || received.length > 0 || !dialogue.hasHandshake) return null;
       return {
@@ -178,7 +184,7 @@ class Client {
     }
     const request = pending.at(-1);
     if (request === undefined || (dialogue.isTls && bytesOf(frames, request) <= TLS_CONTROL_BYTES))
-      return this.silenceInTls();
+      return dialogue.isTls ? this.silenceInTls() : this.silenceInHttp();
     // In a dialogue, the client may have the last word. It is only suspicious if the client then waits and gives up.
     const isOwed = this.isOwed();
     if (!isOwed && (!dialogue.hasHandshake || (received.length > 0 && close === undefined))) return null;
@@ -191,6 +197,23 @@ class Client {
       label: "no response",
       frame: request.last,
       isDoubt,
+    };
+  }
+
+  /** A response in chunks, or one whose header is cut off, does not show where it ends. */
+  private silenceInHttp(): Symptom | null {
+    const { message, unknownLengths } = this.frames;
+    const { close, received } = this.dialogue;
+    const response = received.findLast(({ first }) => isHttpStatus(message[first]));
+    if (close === undefined || response === undefined || !unknownLengths.has(response.first)) return null;
+    if (this.nsBetween(received.at(-1)!, close) < MIN_WAIT_NS) return null;
+    const text =
+      "the client closed after a silence, and the capture does not show whether its response was complete";
+    return {
+      text,
+      label: "a silence after a response of unknown length",
+      frame: close.first,
+      isDoubt: false,
     };
   }
 

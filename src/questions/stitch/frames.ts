@@ -111,6 +111,8 @@ export class Frames {
   readonly zeroWindows = new Set<number>();
   /** The least length of each HTTP response that continues after its first segment. */
   readonly announcedBytes = new Map<number, number>();
+  /** The HTTP responses that show no Content-Length. */
+  readonly unknownLengths = new Set<number>();
   count = 0;
   /** The payload bytes that every datagram and ping shows despite the snap lengths. */
   commonBytes = 4 * CONTENT_WORDS;

@@ -78,6 +78,8 @@ function readResponse(frames: Frames, frame: number, bytes: Uint8Array): void {
   const status = /^HTTP\/1\.[01] ([1-5]\d\d)/.exec(header);
   if (status === null) return;
   frames.message[frame] = Number(status[1]);
-  const leastBytes = header.length + Number(/\ncontent-length: *(\d+)/i.exec(header)?.[1] ?? 0);
+  const length = /\ncontent-length: *(\d+)/i.exec(header);
+  if (length === null) frames.unknownLengths.add(frame);
+  const leastBytes = header.length + Number(length?.[1] ?? 0);
   if (leastBytes > frames.detail[frame]) frames.announcedBytes.set(frame, leastBytes);
 }

@@ -67,6 +67,13 @@ test("the same RST without a FIN is a failure", () => {
   expect(outcomeOf([...EXCHANGE, ...late])).toBe("reset");
 });
 
+test("a server that closes a new connection before any data has turned its client away", () => {
+  const handshake: Segment[] = [...EXCHANGE.slice(0, 2), ["client", TCP_ACK, 1, 1, 0]];
+  expect(outcomeOf([...handshake, ["server", TCP_RST, 1, 0, 0]])).toBe("reset");
+  expect(outcomeOf([...handshake, ["server", TCP_FIN | TCP_ACK, 1, 1, 0]])).toBe("aborted");
+  expect(outcomeOf([...handshake, ["client", TCP_FIN | TCP_ACK, 1, 1, 0]])).toBe("answered");
+});
+
 test("a server's RST for a request is a failure, even if the client has closed", () => {
   const request: Segment[] = [
     ["client", TCP_FIN | TCP_ACK, 11, 21, 10],

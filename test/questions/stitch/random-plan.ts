@@ -61,7 +61,8 @@ export function randomPlan(seed: number): Plan {
     const tls = `${curl} -k --cacert cert ${pick(["", "", "--tls-max 1.2"])}`;
     const redis = { hang: "blpop none 0", late: `blpop none ${LATE_MS / 1000}`, slow: "blpop none 0.7" };
     const command = pick([
-      `${curl} http://${address}/${url}`,
+      // Inside TLS, a response that stops halfway looks like a complete one.
+      `${curl} http://${address}/${kind === "server" ? url.replace(behaviour, pick(["stall", "cut"])) : url}`,
       `${curl} http://${address}/${url}`,
       `${tls} https://${address}/${url}`,
       `${tls} ${pick(["--http1.1", "--http2"])} https://${address}:8443/${url}`,
@@ -83,9 +84,12 @@ export function randomPlan(seed: number): Plan {
     nft(router, `add rule ip t faults ${rule}`);
     return { address, command, fault: `${router}: ${rule}` };
   });
-  const machines = MACHINES.filter(
-    (machine) => ["client", "server"].includes(machine) || pick([false, true]),
-  );
+  // Each side has a capture at its end, at its router, or at both.
+  const machines: Machine[] = [
+    ...pick<Machine[]>([["client"], ["client", "a"], ["a"]]),
+    ...pick<Machine[]>([[], ["wan"]]),
+    ...pick<Machine[]>([["server"], ["b", "server"], ["b"]]),
+  ];
   const captures = machines.map((machine) => {
     const device =
       { client: pick(["any", "right"]), server: pick(["any", "left"]) }[machine as string] ?? "any";

@@ -40,6 +40,10 @@ function respond({ url, socket }: IncomingMessage, response: ServerResponse): vo
   const body = Buffer.alloc(Number(size), "x");
   if (behaviour === "hang") return;
   if (behaviour === "close") return void socket.destroy();
+  if (behaviour === "stall" || behaviour === "cut") {
+    response.setHeader("Content-Length", 2 * body.length);
+    return void response.write(body, () => behaviour === "cut" && socket.end());
+  }
   if (behaviour === "error") response.statusCode = 503;
   const delayMs = { late: LATE_MS, slow: 700 }[behaviour] ?? 0;
   setTimeout(() => response.end(body), delayMs);
