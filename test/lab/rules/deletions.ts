@@ -9,6 +9,7 @@ import { collectScript } from "../../../src/lab/import/collect-script.ts";
 import { ORCHESTRATORS } from "../../../src/lab/registry.ts";
 import { deletion } from "../../../src/lab/rules/edits.ts";
 import { rulesOf } from "../../../src/lab/rules/view.ts";
+import { holdUpkeep } from "../../../src/questions/start.ts";
 
 interface Setup {
   readonly key: string;
@@ -100,6 +101,7 @@ export function start(setup: Setup, changes: readonly string[], dumps?: Record<s
     { traces: true, recordRun: false },
   );
   run.run();
+  holdUpkeep(run.live.lab, true);
   return run.live;
 }
 

@@ -39,6 +39,27 @@ test("only Linux 6.12 takes the ports of closed connections", () => {
   expect(emulated("docker-29", "close")).toBe(TRIED);
 });
 
+test("the rate of `check --to` and the forecast of `load` count closed connections only on Linux 6.1", () => {
+  const limits = (["docker-20.10", "docker-29"] as const).map((profile) => {
+    const lab = createLab({
+      topology: {
+        profile,
+        segments: { lan: { subnet: "10.0.0.0/24" } },
+        machines: { client: { lan: "10.0.0.1" }, server: { lan: "10.0.0.2", docker: true } },
+      },
+    });
+    lab.shell("client", "iptables -t nat -A POSTROUTING -p tcp -j SNAT --to-source 10.0.0.1:20000-20063");
+    lab.shell("server", "docker run -d --network host traefik/whoami");
+    const load = lab.load({ from: "client", url: "http://10.0.0.2/", rate: 2, duration: "20s" });
+    const { path } = lab.check({ from: "client", to: "10.0.0.2:80" });
+    return { isSlow: path!.rate!.perSecond < 1, runsOut: JSON.stringify(load).includes("nat-ports") };
+  });
+  expect(limits).toEqual([
+    { isSlow: true, runsOut: true },
+    { isSlow: false, runsOut: false },
+  ]);
+});
+
 test.for(["close", "keep"] as const)(
   "as many connections succeed as on the host if clients %s them",
   requires("netns", "ip", "iptables-legacy"),
