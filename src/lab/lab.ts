@@ -29,6 +29,7 @@ import { type Errno, InvariantError, SysError, strerror, UsageError } from "../u
 import { Pinned, type PinnedPart } from "../util/pinned.ts";
 import { type Claim, isAssumedHarmless, omissionDoubt, threatens } from "./claims.ts";
 import { ClientAddresses } from "./import/clients.ts";
+import { type Guess, noteGuesses } from "./import/guesses.ts";
 import { type ImportSpec, importMachine, writeImportedFiles } from "./import/import-machine.ts";
 import { connectOutside, ensureSegment } from "./import/outside.ts";
 import { importRuleFile } from "./import/rule-file/rule-file.ts";
@@ -134,6 +135,7 @@ export interface LabSpec {
   readonly flowCache?: boolean;
   /** The names of the omissions that no verdict doubts. */
   readonly assumedHarmless?: readonly string[];
+  readonly guesses?: readonly Guess[];
   readonly profile?: LabProfile;
   /** The CPU time that a machine needs for one ESP packet in transport mode. Default: that of `Kthreads`. */
   readonly encryptionNs?: number;
@@ -352,6 +354,7 @@ export class Lab extends EmulatedNetwork {
         .map(({ name }) => name);
       connectOutside(this, ns, hosts, this.clients!, spec.forward);
     }
+    noteGuesses(this.notes, ns, this.spec.guesses);
     this.tunnels.addDevices(spec.name);
     for (const [name, value] of spec.sysctl) setParameter(machine, name, value);
     if (spec.forward) ns.sysctl.set("net.ipv4.ip_forward", "1");

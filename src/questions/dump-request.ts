@@ -3,9 +3,9 @@
 import { MS } from "../engine/sim/sim.ts";
 import { parseIpNumber } from "../engine/wire/ip-number.ts";
 import { addOutside } from "../lab/file/dumps.ts";
+import { chooseStandIn } from "../lab/file/machine-import.ts";
 import { LabFileRun, type LoadedLabFile } from "../lab/file/run.ts";
 import { OUTSIDE } from "../lab/import/outside.ts";
-import { portHolder, type StandInChooser } from "../lab/import/stand-ins.ts";
 import type { SurroundingOptions, Surroundings } from "../lab/import/surroundings.ts";
 import type { MachineSpec } from "../lab/lab.ts";
 import { reach } from "../lab/reach/reach.ts";
@@ -29,18 +29,19 @@ export const SURROUNDINGS = {
   publicAddress: { ...PUBLIC_ADDRESS, only: "program" },
 } satisfies Record<keyof SurroundingOptions, Option>;
 
-/** Gives dumps the client `outside`, unless `from` names another. */
-export function withClient(loaded: LoadedLabFile, from: string = OUTSIDE): LoadedLabFile {
-  const isDumped = loaded.spec.machines.some(({ imported }) => imported?.standIns !== undefined);
-  return isDumped && from.split("/")[0] === OUTSIDE ? addOutside(loaded) : loaded;
-}
+/** Reports whether a lab file declares a machine beside its dumps. */
+const isDeclared = ({ imported, isInvented }: MachineSpec): boolean => imported === undefined && !isInvented;
 
-const choose: StandInChooser = (listener, netns) =>
-  ORCHESTRATORS.flatMap(({ dumps }) =>
-    dumps.portHolders?.test(listener.program)
-      ? portHolder(listener)
-      : (dumps.standIn?.(listener, netns) ?? []),
-  )[0] ?? null;
+/** Gives dumps the client `outside`, unless `from` names another or their lab file has one. */
+export function withClient(loaded: LoadedLabFile, from?: string): LoadedLabFile {
+  const { machines } = loaded.spec;
+  const isDumped = machines.some(({ imported }) => imported?.standIns !== undefined);
+  const isWanted =
+    from === undefined
+      ? !machines.some((one) => isDeclared(one) && !one.forward)
+      : from.split("/")[0] === OUTSIDE;
+  return isDumped && isWanted ? addOutside(loaded) : loaded;
+}
 
 const servicesQuery: Surroundings["servicesQuery"] = (dump) =>
   ORCHESTRATORS.find(({ dumps }) => dumps.isNode(dump))?.dumps.servicesQuery;
@@ -67,7 +68,7 @@ function clientSearch(loaded: LoadedLabFile): Surroundings["otherClients"] {
   };
 }
 
-/** Adds the stand-ins for a command of `machine`. A lab file stays as it is. Throws UsageError for a misplaced option. */
+/** Adds the stand-ins for a command of `machine`. A lab without dumped sockets stays as it is. Throws UsageError for a misplaced option. */
 export function withSurroundings(
   loaded: LoadedLabFile,
   machine: string,
@@ -82,14 +83,20 @@ export function withSurroundings(
   const isFromOutside = machine === OUTSIDE;
   if (!isFromOutside && (source ?? entrance) !== undefined)
     throw new UsageError("--source and --entrance describe the client `outside`; leave out --from", 2);
-  const plain = addOutside(loaded);
+  // The routers of a lab file take the place of the invented ones.
+  const isComplete = !isFromOutside && publicAddress === undefined && loaded.spec.machines.some(isDeclared);
+  const plain = isComplete ? loaded : addOutside(loaded);
   const router = plain.spec.machines.find(({ isInvented }) => isInvented);
   const machines = plain.spec.machines.map(
     (one): MachineSpec =>
       one.imported === undefined
         ? { ...one, forward: one.forward || (one === router && publicAddress !== undefined) }
-        : { ...one, imported: { ...one.imported, entrance, standIns: { except: [], choose } } },
+        : {
+            ...one,
+            imported: { ...one.imported, entrance, standIns: { except: [], choose: chooseStandIn } },
+          },
   );
+  if (isComplete) return { ...plain, spec: { ...plain.spec, machines } };
   const otherClients = clientSearch(plain);
   const surroundings = {
     command,

@@ -43,7 +43,7 @@ export function addNew(program: Command, context: CommandContext): void {
   )
     .summary("create a lab file from a template, sites or your files")
     .description(
-      "Create a lab file with a two-node swarm, a service and a client, one with a cluster across your sites, or one that deploys your own files.",
+      "Create a lab file with a two-node swarm, a service and a client, one with a cluster across your sites, or one that deploys your own files. From dumps of real machines, it builds their copy, and repeats the requests that failed in their captures.",
     )
     .argument("<file>", "file to create, such as my-lab.md")
     .addOption(
@@ -57,7 +57,7 @@ export function addNew(program: Command, context: CommandContext): void {
     .addOption(
       new Option(
         "--from <path>",
-        "a stack file, or a file or directory of Kubernetes manifests; - for standard input",
+        "a stack file, a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
       ).conflicts("template"),
     );
   addSiteOptions(command).action(async (file: string, { template, from, site, ...design }: NewOptions) => {

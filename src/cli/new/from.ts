@@ -7,6 +7,8 @@ import { hasReplacedPattern } from "../allowlist/patterns.ts";
 import { FileError, OK } from "../failure.ts";
 import { createFile, readStdin, readText, STDIN, withFileErrors } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { createLabFromDumps } from "./dumps/create.ts";
+import { hasRecordings } from "./dumps/read.ts";
 import { readManifests } from "./manifests/read.ts";
 import { type Input, type LabPlan, sh } from "./plan.ts";
 import { privateCopies } from "./private-copies.ts";
@@ -43,13 +45,14 @@ export function createLabFrom(file: string, from: string, terminal: Terminal): n
     const name = relative(directory, realpathSync(other));
     return name.split(sep)[0] === ".." || isAbsolute(name) ? null : name.replaceAll(sep, "/") || ".";
   };
+  if (text === null && hasRecordings(path)) return createLabFromDumps(file, path, directory, terminal);
   const plan = READERS.reduce<LabPlan | null>(
     (found, read) => found ?? read({ path, text, directory, nameInLab }),
     null,
   );
   if (plan === null)
     throw new FileError(
-      `${path}: expected one stack file with \`services\`, or a file or directory of Kubernetes manifests`,
+      `${path}: expected one stack file with \`services\`, a file or directory of Kubernetes manifests, or a directory of node dumps`,
     );
   const doubts = judge(false, plan.doubts).doubts.map((doubt) => ({
     ...doubt,

@@ -15,7 +15,7 @@ import {
 export const oneLine = (text: string): string => text.replace(/[\s\p{Cc}]+/gu, " ");
 
 /** Keeps text from becoming a code block, a link or HTML. */
-const prose = (text: string): string => oneLine(text).replace(/[\\`~<[*#]/g, "\\$&");
+export const prose = (text: string): string => oneLine(text).replace(/[\\`~<[*#]/g, "\\$&");
 
 function fenced(info: string, text: string): string {
   const fence = (text.match(/`{3,}/g) ?? []).reduce((a, b) => (a.length > b.length ? a : `${b}\``), "```");
@@ -39,7 +39,7 @@ function frontMatter({ orchestrator, nodes, settings, doubts, replaced = [] }: L
   return `---\n${document.toString({ lineWidth: 0 })}---`;
 }
 
-function section({ text, steps }: Section): string[] {
+export function section({ text, steps }: Section): string[] {
   const lines = steps.flatMap(({ machine, command, expected = machine === "lab" ? [] : ["[0]"] }) => [
     `${machine}$ ${command}`,
     ...expected,

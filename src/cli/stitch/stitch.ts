@@ -102,6 +102,27 @@ function writeReport(path: string, stitched: Stitched, pcapng: string | undefine
   );
 }
 
+/** `new` reads one directory, with files that are named after their machines. */
+function nextCommand(sources: readonly Source[], hasFailed: boolean): string {
+  const directory = dirname(sources[0].path);
+  const isTogether = sources.every(
+    ({ name, path }) =>
+      dirname(path) === directory && captureName(basename(path)) === name && /\.p?cap/i.test(path),
+  );
+  const hasDump = ({ name }: Source): boolean =>
+    [".", "dumps"].some((inner) => existsSync(join(directory, inner, `${name}.dump`)));
+  const purpose = hasFailed
+    ? "To repeat the failure in a lab and try a repair"
+    : "To copy the machines into a lab";
+  const step = !isTogether
+    ? ", put their captures (NAME.pcap) and dumps (NAME.dump, see `meshwire collect --help`) in one directory, and run"
+    : sources.some(hasDump)
+      ? ""
+      : ", save their dumps beside the captures as NAME.dump (see `meshwire collect --help`), and run";
+  const from = isTogether ? quotedWord(directory) : "DIRECTORY";
+  return `\n${wrap(`${purpose}${step}:`, "")}\n  npx meshwire new lab.md --from ${from}\n`;
+}
+
 /** Returns the exit status, which is 1 if a connection failed. */
 export function stitchFiles(files: readonly string[], flags: StitchFlags, terminal: Terminal): number {
   try {
@@ -139,5 +160,6 @@ function stitchAndWrite(files: readonly string[], flags: StitchFlags, plain: Ter
   if (report !== undefined) writeReport(report, stitched, pcapng);
   if (pcapng !== undefined) terminal.out(`Capture: npx meshwire wireshark ${quotedWord(pcapng)}\n`);
   if (report !== undefined) terminal.out(`Report: ${report} (open it in a browser)\n`);
+  terminal.out(nextCommand(sources, found.verdict === "false"));
   return VERDICT_STATUS[found.verdict];
 }

@@ -13,7 +13,7 @@ import { type DumpedNic, nicsOf } from "../import/import-machine.ts";
 import { hopsOf } from "../import/node-links.ts";
 import { OUTSIDE } from "../import/outside.ts";
 import type { MachineSpec, NicSpec } from "../lab.ts";
-import { ORCHESTRATORS } from "../registry.ts";
+import { PORT_HOLDERS } from "./machine-import.ts";
 import { type LoadedLabFile, loadLabFile } from "./run.ts";
 
 export interface DumpFile {
@@ -27,7 +27,7 @@ interface Subnet {
 }
 
 /** Converts a hostname to a valid machine name. */
-const machineName = (text: string) =>
+export const machineName = (text: string) =>
   text.replace(/[^A-Za-z0-9-]/g, "-").replace(/^(?=lab$|outside$|[^A-Za-z0-9])/, "host-") || "host";
 
 const textOf = ({ network, prefixLen }: Subnet) => `${formatIp4(network)}/${prefixLen}`;
@@ -42,7 +42,7 @@ const subnets6Of = ({ addresses6 }: DumpedNic): string[] =>
  * Returns the IPv6 subnets that several nodes share without a common IPv4 subnet, and the IPv4 subnets on each.
  * A segment has one IPv4 subnet, so one that leads to further NICs is first. Throws UsageError if there are several.
  */
-function ipv6Links(dumps: readonly NodeDump[]): { subnet6: string; subnets: string[] }[] {
+export function ipv6Links(dumps: readonly NodeDump[]): { subnet6: string; subnets: string[] }[] {
   const members = dumps.flatMap((dump) =>
     nicsOf(dump).flatMap((nic) =>
       subnets6Of(nic).map((subnet6) => ({ dump, subnet6, subnets: subnetsOf(nic).map(textOf) })),
@@ -122,7 +122,7 @@ export function loadDumps(
     seed,
     (name) => files.find((one) => one.name === name)?.text ?? null,
   );
-  const standIns = { except: ORCHESTRATORS.flatMap(({ dumps }) => dumps.portHolders ?? []) };
+  const standIns = { except: PORT_HOLDERS };
   const machines = loaded.spec.machines.map(
     (machine): MachineSpec =>
       machine.imported === undefined

@@ -16,6 +16,7 @@ import { cidrRange, firstOf, lastOf, rangeHas } from "../../engine/wire/cidr.ts"
 import { formatIp, ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import type { Guess } from "../import/guesses.ts";
 import type { LabSpec, MachineSpec, NicSpec, SegmentSpec } from "../lab.ts";
 import { NAME, NAME_RULE } from "../live/lab-command.ts";
 import { QUANTITIES, type Quantity, segmentOption } from "../live/segment-option.ts";
@@ -23,7 +24,7 @@ import { parseDuration } from "../live/units.ts";
 import { ORCHESTRATORS, PROFILES } from "../registry.ts";
 import type { FrontMatter, FrontMatterLocations } from "./front-matter.ts";
 import { address6In, gateway6Of, ipv6Switch, subnet6Of, subnetText } from "./ipv6-check.ts";
-import { importedMachine } from "./machine-import.ts";
+import { importedMachine, isDeviceName } from "./machine-import.ts";
 import { withGateway } from "./machine-nat.ts";
 import type { PromptNames } from "./prompt-machine.ts";
 import { tunnelSpecs } from "./tunnel-check.ts";
@@ -96,8 +97,22 @@ export function labSpec(
     profile,
     encryptionNs,
     assumedHarmless: data["assume-harmless"],
+    guesses: guessesOf(data, locations),
     ...ipv6Switch(data, segments, machines, tunnels, locations),
   };
+}
+
+/** Returns the entries of `undecided` that name a machine. */
+function guessesOf({ undecided = [], machines }: FrontMatter, locations: FrontMatterLocations): Guess[] {
+  return undecided.flatMap(({ machine, observed = [], what, remedy }, i) => {
+    if (machine === undefined) return [];
+    if (!Object.hasOwn(machines, machine))
+      throw locations.errorAtValue(
+        ["undecided", i, "machine"],
+        `unknown machine \`${machine}\`${suggestion(machine, Object.keys(machines))}`,
+      );
+    return { machine, observed, doubt: { kind: "guessed", what, remedy } };
+  });
 }
 
 /** Frames wait for decryption without a limit, so a slower machine would miss its heartbeats under load. */
@@ -266,6 +281,7 @@ function machineSpec(
         [...path, key],
         `unknown segment or machine key \`${key}\`${suggestion(key, known)}`,
       );
+    if ("import" in keys && isDeviceName(value)) continue;
     if (Array.isArray(value) && value.length > 0)
       nics.push(...value.map((fields, i) => nicSpec(fields, segment, [...path, key, String(i)], locations)));
     else nics.push(nicSpec(value, segment, [...path, key], locations));

@@ -66,6 +66,13 @@ const REPLACEMENT = z.strictObject({
 /** A part of the real system that the lab replaces, with what happens instead, and what that could change. */
 export type Replacement = z.infer<typeof REPLACEMENT>;
 
+const missingInput = z.strictObject({
+  what: z.string(),
+  remedy: z.string(),
+  machine: z.string().optional(),
+  observed: z.array(z.string()).optional(),
+});
+
 const schema = z.strictObject({
   seed: z.int().min(0).optional(),
   profile: z.enum(PROFILE_NAMES).optional(),
@@ -77,8 +84,8 @@ const schema = z.strictObject({
   ...ORCHESTRATORS.reduce<object>((keys, { syntax }) => Object.assign(keys, syntax.labKeys), {}),
   prompt: z.string().optional(),
   pace: text.optional(),
-  undecided: z.array(z.strictObject({ what: z.string(), remedy: z.string() })).optional(),
   replaced: z.array(REPLACEMENT).optional(),
+  undecided: z.array(missingInput).optional(),
   "assume-harmless": z.array(z.string()).optional(),
   "encryption-cost": text.optional(),
   parameters: parametersSchema.optional(),

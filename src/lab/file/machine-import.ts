@@ -4,20 +4,35 @@
  */
 
 import type { Cidr } from "../../engine/wire/address.ts";
-import { type IpAddr, ipInPrefix } from "../../engine/wire/ip-address.ts";
+import { type IpAddr, ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import type { FileReader } from "../../host/fs/machine-files.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import { parseDump } from "../import/dump.ts";
 import { type ListenSpec, nicsOf } from "../import/import-machine.ts";
 import { basename, nameNamespaces } from "../import/names.ts";
+import { portHolder, type StandInChooser } from "../import/stand-ins.ts";
 import type { MachineSpec, NicSpec, SegmentSpec } from "../lab.ts";
 import { ORCHESTRATORS } from "../registry.ts";
 import type { FrontMatterLocations } from "./front-matter.ts";
 
-/** The machine keys that a dump determines. The lab file must not set them. */
+/** The machine keys that a dump determines. The lab file must not set them, or an address. */
 const DUMP_KEYS = [...ORCHESTRATORS.map(({ syntax }) => syntax.machineKey), "forward", "gateway"];
 const SERVERS = ["http", "udp-echo"];
 const MAX_PORT = 65535;
+
+/** The programs whose ports `check` binds itself. */
+export const PORT_HOLDERS = ORCHESTRATORS.flatMap(({ dumps }) => dumps.portHolders ?? []);
+
+export const chooseStandIn: StandInChooser = (listener, netns) =>
+  ORCHESTRATORS.flatMap(({ dumps }) =>
+    dumps.portHolders?.test(listener.program)
+      ? portHolder(listener)
+      : (dumps.standIn?.(listener, netns) ?? []),
+  )[0] ?? null;
+
+/** Tells the name of a NIC from an address. */
+export const isDeviceName = (value: unknown): value is string =>
+  typeof value === "string" && parseIp(value) === null;
 
 const firstIn = (
   addresses: readonly Cidr[],
@@ -42,7 +57,7 @@ export function importedMachine(
       "`import`: expected the name of a dump file, such as node1.dump",
     );
   for (const key of Object.keys(keys))
-    if (DUMP_KEYS.includes(key) || segments.some(({ name }) => name === key))
+    if (DUMP_KEYS.includes(key) || (segments.some(({ name }) => name === key) && !isDeviceName(keys[key])))
       throw locations.errorAtKey(
         [...path, key],
         `\`${key}\` cannot be set on an imported machine, because the dump determines it: remove the key`,
@@ -64,9 +79,22 @@ export function importedMachine(
     ...namespaces.map(({ name }) => [name, name] as const),
   ]);
   const isNode = ORCHESTRATORS.some(({ dumps }) => dumps.isNode(dump));
-  const listen = listenOf(keys.listen, names, [...path, "listen"], locations);
+  const servers =
+    keys.listen === "dumped"
+      ? { listen: {}, standIns: { except: PORT_HOLDERS, choose: chooseStandIn } }
+      : { listen: listenOf(keys.listen, names, [...path, "listen"], locations) };
   const dumpNics = nicsOf(dump);
+  const devices = dumpNics.map(({ name }) => name);
+  for (const { name } of segments)
+    if (isDeviceName(keys[name]) && !devices.includes(keys[name]))
+      throw locations.errorAtValue(
+        [...path, name],
+        `the dump has no NIC \`${keys[name]}\`${suggestion(keys[name], devices)}`,
+      );
   const nics = dumpNics.flatMap(({ name, mac, addresses, addresses6 }): NicSpec[] => {
+    const named = segments.find((segment) => keys[segment.name] === name);
+    if (named !== undefined)
+      return [{ segment: named.name, address: addresses[0]?.addr ?? 0, mac, dev: name }];
     for (const segment of segments) {
       const address = firstIn(addresses, segment);
       if (address !== undefined) return [{ segment: segment.name, address, mac, dev: name }];
@@ -80,7 +108,7 @@ export function importedMachine(
       [...path, "import"],
       `no NIC in \`${file}\` has an address in any segment: add a segment with the subnet of one of its NICs`,
     );
-  return { nics, imported: { dump, namespaces, isNode, listen } };
+  return { nics, imported: { dump, namespaces, isNode, ...servers } };
 }
 
 function listenOf(
@@ -91,7 +119,10 @@ function listenOf(
 ): Record<string, ListenSpec> {
   if (value === undefined) return {};
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw locations.errorAtValue(path, "`listen`: expected a mapping such as { ctr-web.1: { http: 80 } }");
+    throw locations.errorAtValue(
+      path,
+      "`listen`: expected `dumped`, or a mapping such as { ctr-web.1: { http: 80 } }",
+    );
   for (const [name, servers] of Object.entries(value as Record<string, unknown>)) {
     if (!names.has(name))
       throw locations.errorAtKey(

@@ -95,8 +95,10 @@ export function loadLabFile(
     readAdjacent: secrets.reader(readAdjacent),
     secrets,
     paceNs: paceOf(data, places),
-    undecided: (data.undecided ?? []).map((doubt) => ({ kind: "skipped", ...doubt })),
     replaced: data.replaced ?? [],
+    undecided: (data.undecided ?? []).flatMap(({ what, remedy, machine }) =>
+      machine === undefined ? { kind: "skipped" as const, what, remedy } : [],
+    ),
     declarations: frontMatter.declarations,
     parameters: new Map(
       [...frontMatter.values]

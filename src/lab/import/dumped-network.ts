@@ -7,6 +7,7 @@ import { ipFamily, ipInPrefix, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { DumpNetns } from "./dump.ts";
 import { type Entrance, entrancesOf } from "./entrances.ts";
 import { routableAddresses } from "./families.ts";
+import type { Guess } from "./guesses.ts";
 import type { ImportSpec } from "./import-machine.ts";
 
 /** The parts of a lab that this layer reads. */
@@ -17,6 +18,7 @@ export interface ImportedLab extends EmulatedNetwork {
       readonly imported?: ImportSpec;
       readonly isInvented?: boolean;
     }[];
+    readonly guesses?: readonly Guess[];
   };
   readonly orchestrators: { virtualAddresses(): readonly number[] };
 }

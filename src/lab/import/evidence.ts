@@ -14,6 +14,7 @@ import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Doubt } from "../verdict.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
 import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
+import { isObserved } from "./guesses.ts";
 import { kindOf, linksOf } from "./link-json.ts";
 import { Problems } from "./problems.ts";
 import { dumpedListeners, dumpedSockets } from "./sockets.ts";
@@ -116,6 +117,7 @@ export class DumpEvidence {
   ofPath(claim: Claim): Doubt | null {
     const { machine, trails = [] } = claim;
     return (
+      firstOf(trails, (one) => this.guessedLoss(claim, one.lost ?? one.request)) ??
       firstOf(trails.filter(isIp), ({ request }) => this.unknownTarget(request)) ??
       firstOf(trails.toReversed(), (one) =>
         one.lost || isIp(one) ? this.lostOutside(claim, one.lost ?? one.request) : null,
@@ -162,6 +164,14 @@ export class DumpEvidence {
       reply: reply && cut(reply),
       ...(isOutside && { symptom: null }),
     };
+  }
+
+  /** Finds that a packet ended in a guessed machine, in a way that nobody has observed. */
+  private guessedLoss({ code }: Claim, journey: Journey): Doubt | null {
+    const { fate, hops } = journey;
+    const guess = this.lab.spec.guesses?.find(({ machine }) => machine === fate.machine);
+    if (guess === undefined || this.dumped.importOf(fate.machine)) return null;
+    return isObserved(guess, code, journey, leaving(journey, hops.at(-1)!)) ? null : guess.doubt;
   }
 
   private whereIs(place: Place): string {
@@ -410,6 +420,8 @@ export class DumpEvidence {
     // A real UDP server can choose the source of its reply.
     const sent = lost?.hops[0].before;
     const hasOtherSource = protocol === "udp" && sent?.sport === dport && sent?.src !== dst;
+    const isCaptured = this.lab.spec.guesses?.some(({ observed }) => observed.includes(code));
+    if (isCaptured && !isIntact) return null;
     if (request.fate.kind !== "arrived" || !(isIntact || hasOtherSource || OF_PROGRAMS.includes(code)))
       return null;
     if (netns === undefined) return this.crossing(request);

@@ -54,6 +54,7 @@ export interface ImportSpec {
 export interface DumpedNic {
   readonly name: string;
   readonly mac: { readonly hi: number; readonly lo: number };
+  readonly mtu: number;
   /** The IPv4 addresses of the NIC and of the devices over it. */
   readonly addresses: readonly Cidr[];
   /** Their global IPv6 addresses, if the dump's IPv6 state is imported. */
@@ -81,7 +82,7 @@ export function nicsOf(dump: NodeDump): DumpedNic[] {
         return addr === null ? [] : { addr, prefixLen: prefixlen };
       },
     );
-    return [{ name: link.ifname, mac, addresses, addresses6 }];
+    return [{ name: link.ifname, mac, mtu: link.mtu, addresses, addresses6 }];
   });
 }
 

@@ -136,6 +136,10 @@ function addFdbEntry(at: ImportedNs, name: string, state: "permanent" | "static"
   }
   const vxlan = vxlanOf(dev);
   if (vxlan === null) return;
+  // The device has created this entry itself, from its `remote` and its `dev`.
+  const { remote, lower, family } = vxlan.cfg;
+  const isDefault = mac.hi === 0 && mac.lo === 0 && !("port" in entry || "vni" in entry);
+  if (isDefault && lower && entry.viaIf === lower.name && ip(String(entry.dst), family) === remote) return;
   for (const key of ["viaIf", "nhid", "src_vni"])
     if (key in entry) throw new NotModelledError(`${at.ns.name} ${name}: an FDB entry with ${key}`);
   fdbAppend(dev, {

@@ -24,6 +24,8 @@ const PHYSICAL = /^(?:ipoib|infiniband|ipvlan|macvlan|void|rawip)$/;
 const GUEST_PORT = /^(?:v(?:e|b-|net)|cali|lxc|tap|fw|eni|gke|azv)/;
 
 export interface DumpedHop {
+  /** As `ip route` prints it. */
+  readonly dst: string;
   readonly isDefault: boolean;
   readonly dev: string;
   readonly gateway: string | undefined;
@@ -37,6 +39,7 @@ export function hopsOf(dump: NodeDump): DumpedHop[] {
   const routes = [...routes4, ...routes6.filter((route) => route.startsWith('"default"'))];
   return routes.flatMap((route) =>
     [...route.matchAll(/(?:"gateway":\s*"([0-9.]+)",\s*)?"dev":\s*"([^"]+)"/g)].map(([, gateway, dev]) => ({
+      dst: route.split('"')[1],
       isDefault: route.startsWith('"default"'),
       dev,
       gateway,

@@ -28,14 +28,14 @@ export interface PathResult extends Omit<PathCheck, "causes" | keyof Judgement> 
   readonly faults: readonly Fault[];
 }
 
+/** A lab file marks its own guesses, with the key `undecided`. */
 function unseenNetwork({ spec }: Lab, routes: readonly Route[]): Doubt[] {
   const machines = new Set(namespacesOn(routes).map(({ kernel }) => kernel.name));
-  const isDumped = spec.machines.some(({ imported }) => imported?.standIns);
-  if (!isDumped || machines.size < 2) return [];
+  if (machines.size < 2 || !spec.machines.some(({ name, isInvented }) => isInvented && machines.has(name)))
+    return [];
   const what = "the dumps do not show the network between the machines, which can have lower limits";
-  return [
-    { kind: "guessed", what, remedy: "import the dumps into a lab file that has its routers and gateways" },
-  ];
+  const remedy = "add a dump of every machine on the path, and name the client with --from";
+  return [{ kind: "guessed", what, remedy }];
 }
 
 function proxyWarnings(lab: Lab, routes: readonly Route[]): string[] {

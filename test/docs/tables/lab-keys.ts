@@ -27,7 +27,11 @@ const TOP: Descriptions = {
     "None",
     "Parts of the real system that the lab replaces, each with `what`, `instead` and an `effect`: `none`, `failover`, `filters` or `any`.",
   ],
-  undecided: ["list", "None", "Missing inputs, each with `what` and `remedy`. They prevent a pass."],
+  undecided: [
+    "list",
+    "None",
+    "Missing inputs, each with `what` and `remedy`. They prevent a pass. With `machine`, an entry marks [a guess](../how-to/import-a-node.md#guesses).",
+  ],
   "assume-harmless": [
     "list",
     "None",
@@ -86,7 +90,11 @@ const MACHINE: Descriptions = {
   sysctl: ["map", "None", "Kernel parameters, such as `{ net.ipv4.conf.all.rp_filter: 1 }`."],
   alias: ["name or list", "None", "Other names for the machine in prompts."],
   import: ["file name", "None", "The [dump of a real node](../how-to/import-a-node.md) to load."],
-  listen: ["map", "None", "Servers in an imported node's namespaces: `{ ctr-web.1: { http: 80 } }`."],
+  listen: [
+    "map or `dumped`",
+    "None",
+    "Servers in an imported node's namespaces: `{ ctr-web.1: { http: 80 } }`, or one for each dumped socket.",
+  ],
 };
 
 const TUNNEL: Descriptions = {

@@ -256,6 +256,22 @@ function tooBigFault(failure: Failure): Fault | null {
   ]);
 }
 
+/** Nobody can configure a guessed router, so the imported machines on both sides of it take the place of its NIC. */
+function linkEnds(
+  { lab, machine, request: { hops } }: Failure,
+  dev: NetDevice,
+): [machine: string, nic: string][] {
+  const isImported = (name: string) => lab.spec.machines.some((one) => one.name === name && one.imported);
+  const isGuessed = !isImported(machine) && lab.spec.guesses?.some((one) => one.machine === machine);
+  const at = isGuessed ? hops.findIndex((hop) => hop.machine === machine) : -1;
+  const before = hops.findLast((hop, i) => i < at && isImported(hop.machine));
+  const after = hops.find((hop, i) => at >= 0 && i > at && isImported(hop.machine));
+  const ends: [string, string][] = [];
+  if (before !== undefined) ends.push([before.machine, before.interfaces.at(-1)!]);
+  if (after !== undefined) ends.push([after.machine, after.interfaces[0]]);
+  return ends.length > 0 ? ends : [[machine, dev.name]];
+}
+
 /** Explains a frame that is larger than its link carries, which causes no ICMP error. */
 function oversizedFrameFault(failure: Failure): Fault | null {
   const { lab, ns, journey, machine } = failure;
@@ -276,7 +292,7 @@ function oversizedFrameFault(failure: Failure): Fault | null {
       ? `and drops the larger frames that other machines send on segment ${segment.name}`
       : `but segment ${segment.name} carries only ${mtu} bytes and drops larger frames`;
   return fault("mtu", machine, `${dev.name} of ${machine} has MTU ${dev.mtu}, ${problem}${advice}`, [
-    remedy(ipLink(machine, dev.name, `mtu ${mtu}`)),
+    remedy(...linkEnds(failure, dev).map(([name, nic]) => ipLink(name, nic, `mtu ${mtu}`))),
     ...smaller,
   ]);
 }

@@ -1,0 +1,148 @@
+/** `meshwire new --from DIRECTORY` for dumps and captures: builds the lab, repeats the failed requests, and reports. */
+import { existsSync } from "node:fs";
+import { basename } from "node:path";
+import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../lab/file/run.ts";
+import { UNRECORDED } from "../../../questions/start.ts";
+import { stitch } from "../../../questions/stitch/stitch.ts";
+import { ScenarioError } from "../../../util/errors.ts";
+import { wrap } from "../../../util/wrap.ts";
+import { FileError, OK } from "../../failure.ts";
+import { createFile, labReaders } from "../../io/files.ts";
+import type { Terminal } from "../../io/terminal.ts";
+import { type Section, sh } from "../plan.ts";
+import { labText, type MissingInput } from "./lab-text.ts";
+import { Losses } from "./losses.ts";
+import type { Network } from "./network.ts";
+import { readRecordings } from "./read.ts";
+import { hostCommand, type LabRequest, type Replay, replay, requestOf } from "./request.ts";
+import { buildNetwork } from "./sites.ts";
+import { type Flow, type Place, Traffic } from "./traffic.ts";
+
+/** A failed connection of the captures. `lab` is null if no machine of the lab can send it. */
+interface Comparison {
+  readonly flow: Flow;
+  readonly lab: (LabRequest & Replay) | null;
+}
+
+const flowText = ({ connection: { protocol, src, dst } }: Flow): string =>
+  `${protocol} ${src.replace(/(?<=\.\d+|\]):\d+$/, "")} > ${dst}`;
+
+function placeText({ isReply, file, hasLeft }: Place): string {
+  const where =
+    file === null ? "between the captured hosts" : hasLeft ? `after leaving ${file}` : `in ${file}`;
+  return `the ${isReply ? "reply" : "request"} ends ${where}`;
+}
+
+function comparisonText({ flow, lab }: Comparison): string {
+  const real = `${flowText(flow)} (${flow.connection.outcome}): ${placeText(flow.place)}.`;
+  if (lab === null) return `${real} The lab cannot repeat it, because no dump has its client.`;
+  if (lab.isSame) return `${real} In the lab, it fails at the same place.`;
+  if (lab.place === null) return `${real} The lab does not reproduce this: the request works there.`;
+  const other = placeText(lab.place);
+  return `${real} The lab fails differently: ${other === placeText(flow.place) ? "it has another outcome" : other}.`;
+}
+
+function sectionOf(comparison: Comparison): Section {
+  const { lab } = comparison;
+  const steps = lab && [
+    { machine: lab.machine.name, command: hostCommand(lab), expected: ["...", `[${lab.status}]`] },
+  ];
+  return { text: comparisonText(comparison), steps: steps ?? [] };
+}
+
+/** A pass proves nothing where the real request failed and the lab's does not. */
+function doubtOf({ flow, lab }: Comparison, network: Network): MissingInput[] {
+  if (lab === null || lab.place !== null) return [];
+  const { name } = network.named(flow.place.file ?? "") ?? lab.machine;
+  const what = `${flowText(flow)} works in the lab, but in the captures ${placeText(flow.place)}`;
+  const remedy = "collect the dumps while the fault occurs, and capture on every machine of the path";
+  return [{ machine: name, what, remedy }];
+}
+
+/** Throws FileError if the dumps do not fit into one lab. */
+function load(file: string, from: string, network: Network): LoadedLabFile {
+  try {
+    return loadLabFile(file, labText("", network), null, labReaders(file).readImport);
+  } catch (error) {
+    if (!(error instanceof ScenarioError) || error.file !== file) throw error;
+    const problem = error.message.slice(`${error.file}:${error.line}:${error.col}: `.length);
+    throw new FileError(`${from}: the dumps do not fit into one lab: ${problem}`);
+  }
+}
+
+/** Adds the captured losses that the dumps do not explain to the network, and repeats the failed requests. */
+function compare(network: Network, traffic: Traffic, loadLab: () => LoadedLabFile): Comparison[] {
+  const files = traffic.files.filter((name) => !traffic.routers.has(name));
+  const runAll = (flows: readonly Flow[]): Comparison[] => {
+    const loaded = loadLab();
+    return flows.map((flow) => {
+      const request = requestOf(flow, network);
+      return { flow, lab: request && { ...request, ...replay(loaded, request, files) } };
+    });
+  };
+  const losses = new Losses(network, traffic);
+  const before = labText("", network);
+  const first = runAll([...traffic.failures, ...traffic.narrowed]);
+  for (const { flow, lab } of first) if (lab !== null) losses.add(flow, lab);
+  return labText("", network) === before ? first.slice(0, traffic.failures.length) : runAll(traffic.failures);
+}
+
+function summaryOf(file: string, { machines, segments }: Network): string[] {
+  const names = (isDumped: boolean): string =>
+    machines
+      .filter(({ dumped }) => (dumped !== undefined) === isDumped)
+      .map(({ name }) => name)
+      .join(", ");
+  const guessed =
+    names(false) === "" ? "" : ` Guessed: ${names(false)}. A pass through a guess is undecided.`;
+  const facts = [
+    ...machines.flatMap(({ name, facts, isRouter, isBridge }) =>
+      isRouter || isBridge ? [...facts].map((fact) => `${name}: ${fact}`) : [],
+    ),
+    ...segments.flatMap(({ name, fact }) => (fact === undefined ? [] : `${name}: ${fact}`)),
+  ];
+  const shown =
+    facts.length === 0 ? [] : ["", "From the captures:", ...facts.map((fact) => wrap(`- ${fact}`))];
+  return [wrap(`Created ${file}. Imported: ${names(true)}.${guessed}`, ""), ...shown];
+}
+
+function nextCommand(file: string, comparisons: readonly Comparison[]): string[] {
+  const labs = comparisons.flatMap(({ lab }) => (lab?.place ? lab : []));
+  const lab = labs.find(({ isSame }) => isSame) ?? labs[0];
+  if (lab === undefined) return ["To check the machines:", "", sh`  npx meshwire check ${file}`];
+  const from = lab.namespace === undefined ? lab.machine.name : `${lab.machine.name}/${lab.namespace.name}`;
+  return [
+    "To find the cause and try a repair:",
+    "",
+    sh`  npx meshwire explain ${file} --from ${from} ${lab.command}`,
+  ];
+}
+
+/** `labDirectory` is the real path of the lab file's directory. Returns the exit status. Throws for invalid input. */
+export function createLabFromDumps(
+  file: string,
+  from: string,
+  labDirectory: string,
+  terminal: Terminal,
+): number {
+  if (existsSync(file)) throw new FileError(`${file} already exists; choose another name`);
+  const { hosts, sources } = readRecordings(from, labDirectory);
+  const traffic = sources.length === 0 ? null : new Traffic(stitch(sources), hosts);
+  const network = buildNetwork(hosts, traffic);
+  const loadLab = (): LoadedLabFile => load(file, from, network);
+  const comparisons = traffic === null ? [] : compare(network, traffic, loadLab);
+  // An invalid section shows only when its dump is imported.
+  if (comparisons.length === 0) new LabFileRun(loadLab(), UNRECORDED).finish();
+  const title = basename(file).replace(/\.[^.]*$/, "");
+  const doubts = comparisons.flatMap((comparison) => doubtOf(comparison, network));
+  createFile(file, labText(title, network, comparisons.map(sectionOf), doubts));
+
+  const lines = summaryOf(file, network);
+  if (comparisons.length > 0)
+    lines.push("", "Failed requests:", ...comparisons.map((one) => wrap(`- ${comparisonText(one)}`)));
+  else if (traffic !== null) lines.push("", "The captures have no failed request.");
+  if (traffic !== null && traffic.omitted > 0)
+    lines.push(`- ${traffic.omitted} more are not repeated; \`meshwire stitch\` lists them.`);
+  terminal.out(`${[...lines, "", ...nextCommand(file, comparisons)].join("\n")}\n`);
+  return OK;
+}
