@@ -19,6 +19,7 @@ import type { ResolverConfig } from "../host/dns/resolver.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Coroutine } from "../host/process.ts";
 import type { Prng } from "../util/prng.ts";
+import type { Deployment, PastCommand } from "./check/deployment.ts";
 import type { CheckResult } from "./check/finding.ts";
 import type { Lookup } from "./diagnosis/causes/dns.ts";
 import type { Detector, DiagnosisContext, Fault, FinishedCommand } from "./diagnosis/failure.ts";
@@ -216,6 +217,8 @@ export interface Orchestrator {
 
   /** Runs the checks of `meshwire check` on its nodes. `family` limits those of workloads. Virtual time passes. */
   check(nodes: readonly ClusterNode[], family?: IpFamily): CheckResult;
+  /** Returns the cluster for which `meshwire check` makes a plan, or null if the lab has built none. */
+  deployment?(history: readonly PastCommand[]): Deployment | null;
   /** Checks dumped hosts that are in no cluster, but may run its containers. */
   checkHosts?(machines: readonly Machine[], family?: IpFamily): Pick<CheckResult, "findings" | "doubts">;
   /** Reports whether a connection to a target such as `10.244.0.2:80` is one of its health checks. */
@@ -313,8 +316,6 @@ export interface ClusterNode {
   readonly wireguardPort?: number;
   /** The other ports that its peers must reach, such as `7946/udp`. */
   readonly controlPorts: readonly string[];
-  /** Returns the remedy that makes it advertise another address, or null if there is none. */
-  readvertise(context: DiagnosisContext, address: number): Remedy | null;
 }
 
 export interface PublishedPort {

@@ -1,9 +1,6 @@
-/** Prints the result of checking a cluster. */
+/** Prints the findings of single probes. */
 
-import type { LabCheck } from "../lab/check/check-lab.ts";
 import type { Finding } from "../lab/check/finding.ts";
-import { formatDoubts } from "../lab/verdict.ts";
-import { plural } from "../util/plural.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printUntriedFix } from "./cause-text.ts";
 import type { Output } from "./output.ts";
@@ -18,12 +15,16 @@ export function byCause(findings: readonly Finding[]): Finding[][] {
   return [...groups.values()];
 }
 
+function printFindings(group: readonly Finding[], output: Output): void {
+  printCause(group[0].cause, "Cause", output);
+  for (const { where, problem: what } of group) output.out(`${wrap(`  - ${where}: ${what}`, "    ")}\n`);
+}
+
 /** `earlier` is the previous problem, whose fix is not printed twice. */
 function printProblem(group: readonly Finding[], earlier: Finding | undefined, output: Output): void {
   const [{ cause, advice }] = group;
   const [remedy] = cause.remedies;
-  printCause(cause, "Cause", output);
-  for (const { where, problem: what } of group) output.out(`${wrap(`  - ${where}: ${what}`, "    ")}\n`);
+  printFindings(group, output);
   if (remedy !== undefined && JSON.stringify(remedy) === JSON.stringify(earlier?.cause.remedies[0]))
     output.out("  fix: as above\n");
   else if (remedy !== undefined) printUntriedFix(remedy, output);
@@ -41,19 +42,10 @@ export function printWarnings(warnings: readonly string[], output: Output): void
   for (const warning of warnings) output.out(`${wrap(`warning: ${warning}`, "  ")}\n`);
 }
 
-/** Prints the result of checking the clusters of a lab. */
-export function printCluster({ nodes, findings, verdict, doubts, warnings }: LabCheck, output: Output): void {
-  const problems = byCause(findings);
-  printProblems(findings, output);
-  printWarnings(warnings, output);
-  output.out(formatDoubts(doubts));
-  const count = problems.length === 0 ? "No problems" : plural(problems.length, "problem");
-  const scope = nodes.length === 1 ? `on ${nodes[0]}, the only node` : `between ${nodes.join(", ")}`;
-  const summary =
-    verdict === "undecided"
-      ? `The check is incomplete ${scope}; the parts that ran passed`
-      : `${count} found ${scope}`;
-  output.out(
-    `${wrap(warnings.length === 0 ? summary : `${summary}; ${plural(warnings.length, "warning")}`)}\n`,
-  );
+/** Prints each probe that failed, under the cause that its packets suggest. */
+export function printProbes(findings: readonly Finding[], output: Output): void {
+  for (const group of byCause(findings)) {
+    printFindings(group, output);
+    output.out("\n");
+  }
 }

@@ -1,6 +1,6 @@
 /** `check`: finds problems between the nodes of a cluster, on a dumped host, or on one path. */
 
-import { checkLab, type LabCheck } from "../lab/check/check-lab.ts";
+import type { LabCheck } from "../lab/check/check-lab.ts";
 import { checkExposure, familyOf } from "../lab/check/exposure.ts";
 import type { Fault } from "../lab/diagnosis/failure.ts";
 import { commandsOf } from "../lab/diagnosis/remedy.ts";
@@ -8,12 +8,16 @@ import { addOutside } from "../lab/file/dumps.ts";
 import type { LabSpec } from "../lab/lab.ts";
 import { reachText } from "../lab/reach/text.ts";
 import type { ReachResult } from "../lab/reach/types.ts";
-import { byCause, printCluster, printProblems, printWarnings } from "./check-text.ts";
+import { printProblems, printWarnings } from "./check-text.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
-import { aChoice, aText, type Option, type Values } from "./options.ts";
+import { aChoice, aSwitch, aText, type Given, type Option, type Values } from "./options.ts";
 import { PATH_CHECK, type PathResult } from "./path/check-path.ts";
-import { type Answer, findingsOf, judged, type Question } from "./question.ts";
+import { assess, surveyCluster } from "./plan/assess.ts";
+import { suspectedReasons } from "./plan/reasons.ts";
+import { printAssessment, printMesh } from "./plan/text.ts";
+import type { Assessment } from "./plan/types.ts";
+import { type Answer, type Caller, findingsOf, judged, type Question, type Subject } from "./question.ts";
 
 const OPTIONS = {
   ...PATH_CHECK.options,
@@ -23,22 +27,32 @@ const OPTIONS = {
   } satisfies Option,
   publicAddress: { ...PUBLIC_ADDRESS, only: "program" } satisfies Option,
   family: aChoice(["ipv4", "ipv6"], "probe published or exposed ports in one IP family (default: both)"),
+  verbose: {
+    ...aSwitch("for a cluster, list each probe that failed, and every command of the plan"),
+    short: "v",
+  } satisfies Option,
 };
 
 type Options = Values<typeof OPTIONS>;
 
-/** The check of a cluster has neither `limits` nor `exposure`. */
-interface Checked extends LabCheck {
+/** The check of a cluster has an assessment, and neither `limits` nor `exposure`. */
+export interface Checked extends Omit<LabCheck, "links" | "unprobed">, Partial<Assessment> {
+  /** The start of its text has gone to the caller's `early`. */
+  readonly isMeshPrinted?: boolean;
   readonly limits?: Answer<PathResult>;
   readonly exposure?: ReachResult;
 }
 
-const isPath = (options: Options): boolean => Object.keys(PATH_CHECK.options).some((key) => key in options);
+const isPath = (options: Given): boolean => Object.keys(PATH_CHECK.options).some((key) => key in options);
 
 function hasOnlyHosts({ machines }: LabSpec): boolean {
   const dumps = machines.flatMap(({ imported }) => imported ?? []);
   return dumps.length > 0 && dumps.every(({ isNode, standIns }) => !isNode && standIns !== undefined);
 }
+
+/** Reports whether the check is that of a cluster, and neither of one path nor of dumped hosts. */
+export const isAboutCluster = (spec: LabSpec, options: Given): boolean =>
+  !isPath(options) && !hasOnlyHosts(spec);
 
 function checkScope(spec: LabSpec, options: Options): void {
   const { family, entrance, publicAddress } = options;
@@ -57,13 +71,27 @@ function causeJson({ code, machine, message, evidence, remedies: [remedy] }: Fau
   return { code, machine, message, certainty: "suspected", evidence, fix };
 }
 
+function checkCluster(subject: Subject, options: Options, { early, progress }: Caller): Checked {
+  const { live, loaded, results } = subject;
+  const examined = { lab: live.lab, loaded, results };
+  progress("probing the cluster");
+  const survey = surveyCluster(examined, familyOf(options));
+  if (survey.check.nodes.length === 0)
+    failUsage(
+      `check: no machine is part of a swarm or a Kubernetes cluster\n${subject.suggestPath?.() ?? ""}`,
+    );
+  if (early !== undefined) printMesh(survey.mesh, survey.check.verdict, early);
+  const { links, unprobed, remedy, ...result } = assess(examined, survey, progress);
+  return { ...result, isMeshPrinted: early !== undefined };
+}
+
 export const CHECK: Question<typeof OPTIONS, Checked> = {
   name: "check",
   help: {
     group: "find",
     summary: "find network problems in a cluster or on one path",
     description:
-      "Find network problems between the nodes of a swarm or a Kubernetes cluster: blocked ports, MTU mismatches, stale overlay entries, overlapping subnets and broken Services. For a dumped host without a cluster, list the exposed ports. With --to, measure the limits of one path instead: the client address, large transfers, idle timeouts, capacities and loss of state. The exit status is 1 if there is a problem, and 2 if that is undecided or the input is invalid.",
+      "Test whether a swarm or a Kubernetes cluster works from every node. If not, print the reasons, such as blocked ports, wrong addresses and MTU mismatches, and one plan that repaired it in a fresh run. For a dumped host without a cluster, list the exposed ports. With --to, measure the limits of one path instead: the client address, large transfers, idle timeouts, capacities and loss of state. The exit status is 1 if there is a problem, and 2 if that is undecided or the input is invalid.",
     example: "my-lab.md --to 192.168.200.10:8080 --min-idle 10m",
     prompt: {
       usage: "check [--to HOST:PORT] ...",
@@ -93,39 +121,30 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
       const { verdict, doubts } = exposure;
       return findingsOf({ verdict, doubts, notes: [], nodes: [], findings, warnings, exposure });
     }
-    const result = checkLab(lab, familyOf(options));
-    if (result.nodes.length === 0)
-      failUsage(
-        `check: no machine is part of a swarm or a Kubernetes cluster\n${subject.suggestPath?.() ?? ""}`,
-      );
-    return findingsOf(result);
+    return findingsOf(checkCluster(subject, options, caller));
   },
 
   print(answer, output, options, subject) {
     const { limits, exposure, findings, warnings } = answer;
     if (limits !== undefined) return PATH_CHECK.print!(limits, output, options, subject);
-    if (exposure === undefined) printCluster(answer, output);
-    else {
+    if (exposure === undefined) {
+      const assessed = answer as Answer<Checked & Assessment>;
+      if (!answer.isMeshPrinted) printMesh(assessed.mesh, answer.verdict, output);
+      printAssessment(assessed, options.verbose === true, output);
+    } else {
       printProblems(findings, output);
       printWarnings(warnings, output);
       output.out(reachText(exposure, { labs: [subject.live.lab] }));
     }
-    if (subject.suggestPath) output.out(`${subject.suggestPath()}\n`);
+    if (subject.suggestPath && answer.plan?.status !== "verified") output.out(`${subject.suggestPath()}\n`);
   },
 
-  json({ findings, limits, ...rest }) {
+  json({ findings, limits, reasons, isMeshPrinted, ...rest }) {
     if (limits !== undefined) {
       const { faults, ...path } = limits;
       return { ...rest, ...path, causes: faults.map(causeJson) };
     }
-    const causes = byCause(findings).map((group) => {
-      const [{ cause, advice }] = group;
-      return {
-        ...causeJson(cause),
-        evidence: group.map(({ where, problem }) => `${where}: ${problem}`),
-        advice,
-      };
-    });
+    const causes = reasons ?? suspectedReasons(findings);
     return { ...rest, causes, warnings: [...(rest.exposure?.notes ?? []), ...rest.warnings] };
   },
 };

@@ -1,6 +1,7 @@
 /** The interface of a question, and `answer`, through which every front end asks one. */
 
 import type { Claim } from "../lab/claims.ts";
+import type { CommandResult } from "../lab/file/command-result.ts";
 import type { LoadedLabFile } from "../lab/file/run.ts";
 import type { LiveLab } from "../lab/live/live-lab.ts";
 import { type Doubt, type Judgement, judge } from "../lab/verdict.ts";
@@ -13,6 +14,8 @@ export interface Subject {
   readonly live: LiveLab;
   /** The file from which fresh runs start. The prompt has none. */
   readonly loaded?: LoadedLabFile;
+  /** The results of that file's commands in `live`. */
+  readonly results?: readonly CommandResult[];
   /** The default of `--from`, if it is not the lab's only client. */
   readonly client?: string | undefined;
   /** Returns a paragraph with a command line that checks one path, in the syntax of the front end. */
@@ -27,6 +30,8 @@ export interface Caller {
   note(text: string): void;
   /** Returns the name by which the user knows an option, for errors. */
   nameOf(key: string): string;
+  /** Takes the start of the text before a long search, so that it is on the screen if the user interrupts. */
+  readonly early?: Output;
 }
 
 export interface Findings<Result> {

@@ -83,6 +83,9 @@ export function subjectOf(loaded: LoadedLabFile, reporter: Reporter): Subject & 
       }
       return run;
     },
+    get results() {
+      return this.run.results;
+    },
     get live() {
       return this.run.live;
     },

@@ -8,6 +8,8 @@
 import type { Journey } from "../engine/trace/journey.ts";
 import type { Cause, FixCommand, Outcome, PacketMark, Symptom } from "../lab/diagnosis/types.ts";
 import type { MapService, NamespaceRole } from "../lab/inventory.ts";
+import type { Verdict } from "../lab/verdict.ts";
+import type { Assessment } from "../questions/plan/types.ts";
 import type { Doubt } from "../util/doubt.ts";
 
 export type { Outcome, PacketMark };
@@ -26,6 +28,14 @@ export interface Report {
   readonly findings: readonly Finding[];
   /** Present if the frames come from real captures. `measurements` has the clocks, links and notes as text. */
   readonly stitched?: { readonly measurements: string; readonly doubts: readonly Doubt[] };
+  /** Present in the report of `check`, whose only capture has the map and no packets. */
+  readonly check?: ReportCheck;
+}
+
+export interface ReportCheck extends Assessment {
+  readonly verdict: Verdict;
+  readonly warnings: readonly string[];
+  readonly doubts: readonly Doubt[];
 }
 
 export interface ReportCommand {

@@ -1,7 +1,7 @@
 /** The messages between the page and its workers. */
 import type { Cause, FixCommand } from "../lab/diagnosis/types.ts";
 import type { ExplainProgress, Explanation, Request } from "../questions/explain/types.ts";
-import type { Report, ReportCapture } from "../report/model.ts";
+import type { Report, ReportCapture, ReportCheck } from "../report/model.ts";
 import type { JournalEntry, LabSource, Work } from "./work.ts";
 
 /** An error in a lab file. */
@@ -104,13 +104,15 @@ export type PageMessage =
   | { readonly kind: "pause"; readonly isPaused: boolean }
   | { readonly kind: "select"; readonly request: number }
   | { readonly kind: "query-fix"; readonly request: number }
+  | { readonly kind: "query-check" }
   | { readonly kind: "reach"; readonly from: string }
   | { readonly kind: "host-ports"; readonly file: HostFile }
   | { readonly kind: "host-walk"; readonly file: HostFile; readonly row: PortRow }
   | { readonly kind: "validate"; readonly lab: LabSource }
   | { readonly kind: "save-capture"; readonly name: string }
   | { readonly kind: "save-commands" }
-  /** Keeps a worker busy for a while, so it goes to one without a running lab. */
+  /** These keep a worker busy for a while, so they go to one without a running lab. */
+  | { readonly kind: "check"; readonly lab: LabSource }
   | { readonly kind: "find-fix"; readonly query: FixQuery };
 
 /** The state of a running lab. The worker sends the properties that change. */
@@ -148,6 +150,10 @@ export type WorkerMessage =
   | { readonly kind: "fix-query"; readonly request: number; readonly query: FixQuery }
   | { readonly kind: "fix-progress"; readonly progress: ExplainProgress }
   | { readonly kind: "fix"; readonly explanation: Explanation }
+  /** `lab` repeats the commands so far. */
+  | { readonly kind: "check-query"; readonly lab: LabSource }
+  | { readonly kind: "check-progress"; readonly text: string }
+  | { readonly kind: "checked"; readonly answer: ReportCheck }
   /** The worker cannot continue. */
   | { readonly kind: "failed"; readonly text: string };
 

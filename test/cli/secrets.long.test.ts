@@ -45,6 +45,16 @@ const [FROM, SERVER] = [["--from", "a"], "10.9.0.2:80"];
 const CAPTURE = "out/run/run/all.pcapng";
 const words = (line: string): string[] => line.split(" ");
 
+/** The same lab with a swarm whose manager drops gossip. */
+const CLUSTER = `${TUNNELS["lab.md"].replace(/^( {2}[ab]: \{)/gm, "$1 docker: true,")}
+~~~console
+a$ docker swarm init --advertise-addr 10.9.0.1 >/dev/null; docker swarm join-token -q worker
+<token>
+b$ docker swarm join --token <token> --advertise-addr 10.9.0.2 10.9.0.1:2377
+a$ iptables -I INPUT -p udp --dport 7946 -j DROP
+~~~
+`;
+
 /** The arguments of each run, and its standard input. Every run writes below `out`. */
 const RUNS: readonly { readonly args: readonly string[]; readonly input?: string }[] = [
   { args: words("run lab.md --captures out/run --report out/run.html --json out/run.json") },
@@ -52,6 +62,7 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   {
     args: [...words("trace lab.md -v --json out/trace.json"), ...FROM, "wg showconf wg0; ping -c 1 10.9.0.2"],
   },
+  { args: words("check cluster.md -v --report out/plan.html --json out/plan.json") },
   { args: [...words("explain lab.md --json out/explain.json"), ...FROM, "ping -c 1 10.5.0.7"] },
   { args: [...words("reach lab.md --ports 80 --json out/reach.json"), ...FROM] },
   { args: [...words("diff lab.md lab.md --ports 80 --json out/diff.json"), ...FROM] },
@@ -124,7 +135,7 @@ describe("a lab with the user's keys", () => {
   let directory = "";
   let printed: string[] = [];
   beforeAll(() => {
-    directory = saved({ ...TUNNELS, ...Object.fromEntries(app), "out/.keep": "" });
+    directory = saved({ ...TUNNELS, "cluster.md": CLUSTER, ...Object.fromEntries(app), "out/.keep": "" });
     printed = RUNS.map(({ args, input }) => {
       const { status, stdout, stderr } = meshwire(directory, args, input);
       expect(status, `${args.join(" ")}\n${stdout}${stderr}`).toBeLessThan(args[0] === "run" ? 1 : 3);

@@ -65,7 +65,6 @@ function toyOf(kind: OrchestratorKind, lab: Lab, image: string): Orchestrator {
           isManager: false,
           dataPort: 8472,
           controlPorts: ["6443/tcp"],
-          readvertise: () => null,
         })),
     services: () => [],
     containers: ({ kernel }) =>

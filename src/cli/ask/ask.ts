@@ -7,7 +7,7 @@ import { withClient } from "../../questions/dump-request.ts";
 import { clientOf } from "../../questions/ends.ts";
 import { checkOptions, flagOf, type Given, type OptionTable, type Values } from "../../questions/options.ts";
 import { printNote } from "../../questions/output.ts";
-import { type CommonKeys, combined, judged, type Question } from "../../questions/question.ts";
+import { type CommonKeys, combined, judged, type Question, type Subject } from "../../questions/question.ts";
 import { subjectOf } from "../../questions/start.ts";
 import { wrap } from "../../util/wrap.ts";
 import { JsonFile } from "../io/json-file.ts";
@@ -40,6 +40,7 @@ export function askAndPrint<Table extends OptionTable, Result extends object, Ab
     progress: terminal.progress,
     note: (text: string) => printNote(text, terminal),
     nameOf: flagOf,
+    early: terminal,
   };
   const found = judged(question, subject, options, caller);
   question.print?.(found, terminal, options, subject);
@@ -58,13 +59,17 @@ function withoutRepeatedNotes(terminal: Terminal): Terminal {
   };
 }
 
-/** `operands` are the files, and the question's own operand if it has one. Returns the exit status. */
+/**
+ * `operands` are the files, and the question's own operand if it has one. `write` stores an answer, and returns a line
+ * that says where. Returns the exit status.
+ */
 export function askFiles(
   question: Question,
   operands: readonly string[],
   flags: LabFlags & Given,
   plainTerminal: Terminal,
   read: typeof readSetUps = readSetUps,
+  write?: (answer: object, subject: Subject) => string,
 ): number {
   const { name, operand } = question;
   const { paths, request } =
@@ -90,6 +95,7 @@ export function askFiles(
     const subject = subjectOf(loaded, terminal);
     subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
     const found = askAndPrint(question, subject, options, terminal);
+    if (write !== undefined) terminal.out(write(found, subject));
     // An answer can hold its whole lab, so only what is written is kept.
     const { verdict, doubts, notes } = found;
     const document = flags.json === undefined ? null : (question.json?.(found) ?? found);

@@ -12,6 +12,7 @@ import { processTerminal } from "../io/terminal.ts";
 import { PACKAGE_ROOT, packageVersion } from "../package-root.ts";
 import { watchTypedLine } from "../typed-line.ts";
 import { addBench } from "./bench.ts";
+import { addCheck } from "./check.ts";
 import { addCollect } from "./collect.ts";
 import type { CommandContext } from "./common.ts";
 import { addExtcap } from "./extcap.ts";
@@ -31,8 +32,9 @@ import { addWireshark } from "./wireshark.ts";
 
 type Definition = (program: Command, context: CommandContext) => void;
 
-/** The questions for which the program does more than start one lab: it reads rule files, or uses threads. */
+/** The questions for which the program does more than start one lab: it reads rule files, writes a report, or uses threads. */
 const OWN_DEFINITIONS: Readonly<Record<string, Definition>> = {
+  check: addCheck,
   reach: addReach,
   bench: addBench,
   load: addLoad,

@@ -31,6 +31,8 @@ const OWN_ROUTERS: readonly NatPreset[] = ["linux", "home", "pfsense"];
 
 export const hasProvider = (preset: NatPreset): boolean => !OWN_ROUTERS.includes(preset);
 
+export const isOwnRouter = (preset: NatPreset): boolean => OWN_ROUTERS.includes(preset);
+
 export const isOffered = (preset: NatPreset, key: string): boolean =>
   OFFERED[preset].some((offered) => offered === key);
 

@@ -65,6 +65,8 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
+    links: results.flatMap((result) => result.links ?? result.findings.flatMap(({ link }) => link ?? [])),
+    unprobed: results.flatMap(({ unprobed = [] }) => unprobed),
     notes: [...new Set(doubts.map(({ what }) => what))],
     warnings: [
       ...results.flatMap(({ warnings = [] }) => warnings),

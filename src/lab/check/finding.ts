@@ -3,6 +3,13 @@
 import type { Fault } from "../diagnosis/failure.ts";
 import type { Doubt } from "../verdict.ts";
 
+/** Traffic from one node to another that is lost, or arrives only in fragments. */
+export interface LinkFault {
+  readonly from: string;
+  readonly to: string;
+  readonly state: "fails" | "fragments";
+}
+
 export interface Finding {
   /** A machine, a subnet, or a path such as `n1 -> n2`. */
   readonly where: string;
@@ -12,6 +19,12 @@ export interface Finding {
   readonly cause: Fault;
   /** The fix in words, for a cause that has no remedy. */
   readonly advice?: string;
+  /** The pair of nodes that it concerns. */
+  readonly link?: LinkFault;
+  /** It keeps nodes from learning the cluster's state. */
+  readonly blocksControl?: boolean;
+  /** A node's tables are out of date, which follows from any finding with `blocksControl`. */
+  readonly isStaleState?: true;
 }
 
 export interface CheckResult {
@@ -22,6 +35,10 @@ export interface CheckResult {
   readonly doubts: readonly Doubt[];
   /** Requests that fail, or are not checked, for a reason that may be intended. */
   readonly warnings?: readonly string[];
+  /** The faults between pairs of nodes. Default: those of the findings. */
+  readonly links?: readonly LinkFault[];
+  /** The names of the nodes whose paths to the others were not probed. */
+  readonly unprobed?: readonly string[];
 }
 
 export const RECOLLECT = "collect the dump again as root, with all tools installed";

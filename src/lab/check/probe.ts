@@ -68,6 +68,11 @@ export interface ProbeLoss extends Deviation {
   readonly fault: Fault;
 }
 
+/** A loss whose root cause is found only on demand, which must be before the lab changes. */
+export interface UndiagnosedLoss extends Omit<ProbeLoss, "fault"> {
+  diagnose(): Fault;
+}
+
 /**
  * Each probe has an ID, used as source port and IP ID. IDs lie between the ports of control planes and the node ports,
  * and move on so that no old conntrack entry applies.
@@ -185,10 +190,10 @@ function fragmentation(probe: Probe, { packets: [{ path }] }: Observed): Deviati
   };
 }
 
-function unsent(diagnoser: Diagnoser, { from, address }: Probe, { message }: SysError): ProbeLoss {
+function unsent(diagnoser: Diagnoser, { from, address }: Probe, { message }: SysError): UndiagnosedLoss {
   const place = { machine: from.kernel.name, netns: from.name, name: "" };
-  const fault = unroutedFault(diagnoser, from, address);
-  return { place, reason: message, cause: "IP_NOROUTE", keyPacket: 0, isReply: false, packets: [], fault };
+  const diagnose = () => unroutedFault(diagnoser, from, address);
+  return { place, reason: message, cause: "IP_NOROUTE", keyPacket: 0, isReply: false, packets: [], diagnose };
 }
 
 /** Sends the probes of all machines side by side. Returns the result of `send` for each. */
@@ -203,7 +208,7 @@ function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError
   return errors;
 }
 
-function runBatch(lab: Lab, probes: readonly Probe[]): (ProbeLoss | null)[] {
+function runBatch(lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] {
   const firstId = FIRST_ID + ((Math.floor(lab.sim.now / WAIT_NS) * BATCH) % IDS);
   // An `Observation` may discard frames, and a probe without frames would pass.
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
@@ -227,14 +232,23 @@ function runBatch(lab: Lab, probes: readonly Probe[]): (ProbeLoss | null)[] {
     const { keyPacket, detector } = deviation;
     const { packets } = observed;
     const outcome = observed.keyPacket < 0 && detector === undefined ? "unanswered" : observed.outcome;
-    const fault = diagnoser.faultOf({ ...observed, outcome, keyPacket }, detector);
-    return { ...deviation, isReply: packets[keyPacket].isReply, packets, fault };
+    const diagnose = () => diagnoser.faultOf({ ...observed, outcome, keyPacket }, detector);
+    return { ...deviation, isReply: packets[keyPacket].isReply, packets, diagnose };
   });
 }
 
+const batchesOf = (probes: readonly Probe[]): Probe[][] =>
+  Array.from({ length: Math.ceil(probes.length / BATCH) }, (_, i) =>
+    probes.slice(i * BATCH, (i + 1) * BATCH),
+  );
+
+/** Like {@link runProbes}, for a caller that needs few diagnoses. */
+export const sendProbes = (lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] =>
+  batchesOf(probes).flatMap((batch) => runBatch(lab, batch));
+
 /** Returns the loss of each probe or its reply, or null if it passed. Virtual time passes. */
 export function runProbes(lab: Lab, probes: readonly Probe[]): (ProbeLoss | null)[] {
-  const losses: (ProbeLoss | null)[] = [];
-  for (let i = 0; i < probes.length; i += BATCH) losses.push(...runBatch(lab, probes.slice(i, i + BATCH)));
-  return losses;
+  return batchesOf(probes).flatMap((batch) =>
+    runBatch(lab, batch).map((loss) => loss && { ...loss, fault: loss.diagnose() }),
+  );
 }

@@ -1,11 +1,10 @@
 /** The cluster that a lab builds from its lab file and manifests, in the lab's terms. */
 
 import type { Omission } from "../../engine/core/notes.ts";
-import { formatIp4 } from "../../engine/wire/address.ts";
 import { type ImageDecl, imageTable } from "../../host/images/images.ts";
 import { labName } from "../../kube/api/kinds.ts";
 import { hostPortsOf, type Pod } from "../../kube/api/pod.ts";
-import { Cluster, clusterOf, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
+import { Cluster, clusterOf } from "../../kube/cluster.ts";
 import { omissionsIn } from "../../kube/control/notes.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
 import { WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
@@ -17,7 +16,6 @@ import { podUserland } from "../../userland/kubectl/userland.ts";
 import * as nftParser from "../../userland/net/nft/fragments.ts";
 import { indexBy } from "../../util/group-by.ts";
 import type { Prng } from "../../util/prng.ts";
-import { remedy, step } from "../diagnosis/remedy.ts";
 import type { IdleWorkload, MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import { containerCommand, hasProgram } from "../live/container-shell.ts";
@@ -36,8 +34,6 @@ function nodeOf({ name, machine, address, lease }: KubeNode, { settings }: Clust
   const { controlPlane = [] } = settings;
   const isManager = controlPlane.includes(name);
   const memberPorts = controlPlane.length > 1 ? [API_PORT, PEER_PORT] : [API_PORT];
-  const annotate = (publicIp: number): string =>
-    `kubectl patch node ${name} -p '${JSON.stringify({ metadata: { annotations: { [PUBLIC_IP_ANNOTATION]: formatIp4(publicIp) } } })}'`;
   return {
     name,
     machine,
@@ -48,11 +44,6 @@ function nodeOf({ name, machine, address, lease }: KubeNode, { settings }: Clust
     dataPort: FLANNEL_PORT,
     wireguardPort: settings.flannel === "wireguard" ? WIREGUARD_PORT : undefined,
     controlPorts: isManager ? memberPorts.map((port) => `${port}/tcp`) : [],
-    readvertise: (_, publicIp) =>
-      remedy(
-        step("workload", name, "public-ip", annotate(publicIp)),
-        step("daemon", name, "flanneld", "systemctl restart flanneld"),
-      ),
   };
 }
 

@@ -8,7 +8,14 @@ import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { type CheckResult, type Finding, MODEL_NAT, RECOLLECT, skipped } from "../check/finding.ts";
+import {
+  type CheckResult,
+  type Finding,
+  type LinkFault,
+  MODEL_NAT,
+  RECOLLECT,
+  skipped,
+} from "../check/finding.ts";
 import { checkLostRules } from "../check/lost-rules.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { listensOn, refusal } from "../check/servers.ts";
@@ -53,7 +60,12 @@ interface Check extends Probe {
   readonly service?: string;
   /** True if a manifest asks for this path, so that no network policy may close it. */
   readonly isDeclared?: boolean;
+  /** True if it tests only the pod network between two nodes. */
+  readonly isLink?: boolean;
 }
+
+const linkOf = ({ isLink, from, to }: Check, { cause }: ProbeLoss): LinkFault[] =>
+  isLink ? [{ from: from.kernel.name, to, state: cause === "FRAGMENTED" ? "fragments" : "fails" }] : [];
 
 const isProbed = ({ protocol }: Frontend): boolean => protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
 
@@ -90,10 +102,11 @@ function neighbourOf(lab: Lab, { name, address }: NodeState): Attachment | undef
 class ClusterCheck {
   readonly findings: Finding[] = [];
   readonly doubts: Doubt[] = [];
+  readonly links: LinkFault[] = [];
   readonly warnings = new Set<string>();
   private readonly cluster: ClusterState;
   /** The nodes that can be probed. */
-  private readonly nodes: readonly NodeState[];
+  readonly nodes: readonly NodeState[];
   /** The TCP and UDP frontends of all those nodes. */
   private readonly frontends: readonly Frontend[];
   /** The pod that sends the probes of each node. */
@@ -187,13 +200,20 @@ class ClusterCheck {
         );
   }
 
-  private report(where: string, problem: string, fault: Fault | null, key = fault?.message ?? ""): void {
+  private report(
+    where: string,
+    problem: string,
+    fault: Fault | null,
+    key = fault?.message ?? "",
+    link?: LinkFault,
+  ): void {
     if (fault === null) return;
     const cause = this.causes.get(key) ?? fault;
     this.causes.set(key, cause);
     const known = this.findings.filter((finding) => finding.cause === cause);
     const isNew = !known.some((finding) => finding.where === where && finding.problem === problem);
-    if (isNew && known.length < MAX_EVIDENCE) this.findings.push({ where, problem, cause });
+    if (isNew && known.length < MAX_EVIDENCE)
+      this.findings.push({ where, problem, cause, ...(link && { link }) });
   }
 
   /** Reads what probes would find only by chance, because a Service picks its endpoint at random. */
@@ -249,7 +269,14 @@ class ClusterCheck {
   private nodeChecks(isFullSize: boolean): Check[] {
     return [...this.clients].flatMap(([from, { dev }]) =>
       [...this.clients].flatMap(([to, { addr: address }]) => {
-        const check = { from: dev.ns, to: to.name, proto: IPPROTO_TCP, address, port: DISCARD_PORT };
+        const check = {
+          from: dev.ns,
+          to: to.name,
+          proto: IPPROTO_TCP,
+          address,
+          port: DISCARD_PORT,
+          isLink: true,
+        };
         if (to === from) return [];
         if (isFullSize)
           return { ...check, lengthBytes: dev.mtu, what: `a full-size packet (${dev.mtu} bytes)` };
@@ -327,6 +354,7 @@ class ClusterCheck {
     const failures = runProbes(this.cluster.lab, probes).flatMap((failure, i) => {
       if (failure === null || this.isExcused(checks[i], failure)) return [];
       const { fault, cause } = failure;
+      this.links.push(...linkOf(checks[i], failure));
       const isSpecific =
         fault.isFromCluster ||
         fault.code === "mtu" ||
@@ -373,7 +401,9 @@ class ClusterCheck {
     return true;
   }
 
-  private reportProbe({ from, to, what }: Check, { fault, packets, keyPacket }: ProbeLoss): void {
+  private reportProbe(check: Check, loss: ProbeLoss): void {
+    const { from, to, what } = check;
+    const { fault, packets, keyPacket } = loss;
     const packet = packets.at(keyPacket);
     const end = packet?.path.end ?? null;
     const fate =
@@ -390,7 +420,13 @@ class ClusterCheck {
       fault.isFromCluster || fault.code === "link-down"
         ? fault.message
         : `${fault.code} ${fault.machine} ${end?.verdict ? end.reason : ""}`;
-    this.report(sender === to ? to : `${sender} -> ${to}`, `${what}: ${fate}`, fault, key);
+    this.report(
+      sender === to ? to : `${sender} -> ${to}`,
+      `${what}: ${fate}`,
+      fault,
+      key,
+      linkOf(check, loss)[0],
+    );
   }
 }
 
@@ -409,5 +445,8 @@ export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?:
   const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
   const pods = known.length > 0 ? known : check.findings;
   const findings = built === null ? pods : withNatFindings(lab, built, control, pods);
-  return { nodes: members.map(({ name }) => name), findings, doubts, warnings: [...warnings] };
+  const names = members.map(({ name }) => name);
+  const links = [...check.links, ...findings.flatMap(({ link }) => link ?? [])];
+  const unprobed = names.filter((name) => !check.nodes.some((node) => node.name === name));
+  return { nodes: names, findings, doubts, warnings: [...warnings], links, unprobed };
 }

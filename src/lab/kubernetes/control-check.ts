@@ -88,7 +88,14 @@ export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
     const { node, peer, port } = probes[i];
     const cause = findings.find((known) => isSameFault(known.cause, loss.fault))?.cause ?? loss.fault;
     roots.set(node, cause);
-    findings.push({ where: `${node.name} -> ${peer.name}`, problem: `${port}/tcp: ${loss.reason}`, cause });
+    const link = { from: node.name, to: peer.name, state: "fails" } as const;
+    findings.push({
+      where: `${node.name} -> ${peer.name}`,
+      problem: `${port}/tcp: ${loss.reason}`,
+      cause,
+      link,
+      blocksControl: true,
+    });
   }
   const { outage } = cluster.plane;
   if (outage !== null) {

@@ -60,7 +60,6 @@ function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterN
     isManager: null,
     dataPort: config?.dstPort ?? CONVENTIONS.dataPort,
     controlPorts: [],
-    readvertise: () => null,
   };
 }
 

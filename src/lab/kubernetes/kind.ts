@@ -13,6 +13,7 @@ import { checkCluster } from "./check.ts";
 import { completeKubectl } from "./completion.ts";
 import { controlProbes } from "./control-check.ts";
 import { CONVENTIONS } from "./conventions.ts";
+import { k3sDeployment } from "./deployment.ts";
 import { diagnosisOf } from "./diagnosis.ts";
 import { DUMPS } from "./dumps.ts";
 import { importedInventory } from "./imported.ts";
@@ -99,6 +100,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       const cluster = command === "kubectl" ? clusterOf(machine) : null;
       return cluster && completeKubectl(cluster, args);
     },
+    deployment: () => k3sDeployment(lab, builtCluster(lab)),
     check: (nodes, family) => checkCluster(lab, nodes, family),
   };
 }

@@ -57,6 +57,7 @@ function blockedTunnels(lab: Lab, { nodes, settings }: Cluster): BlockedTunnel[]
     causes.push(loss.fault);
     return {
       where: `${node.name} -> ${peer.name}`,
+      link: { from: node.name, to: peer.name, state: "fails" },
       reverse: `${peer.name} -> ${node.name}`,
       problem: `a new WireGuard handshake (${WIREGUARD_PORT}/udp): ${loss.reason}`,
       cause: causes.find((known) => isSameFault(known, loss.fault))!,

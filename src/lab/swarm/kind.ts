@@ -56,6 +56,7 @@ import {
 import { swarmNodes } from "./nodes.ts";
 import { swarmObstacles } from "./obstacles.ts";
 import { type CheckedPins, checkPins, PIN_KEYS, type PinsData, pinProblems, pinsSchema } from "./pins.ts";
+import { swarmDeployment } from "./plan/deployment.ts";
 import { dockerReferences } from "./reference-rules.ts";
 import { hasStartingTask, isChanging } from "./settling.ts";
 import { MTU_OPTION, recreateOverlay } from "./state.ts";
@@ -142,6 +143,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,
     check: (nodes, family) => checkSwarm(lab, nodes, family),
+    deployment: (history) => swarmDeployment(lab, history),
     checkHosts: (machines, family) =>
       checkHostRules(lab, machines, (name) => dockerReferences(lab, name), family),
     probeControlPorts: (nodes) => probeControlPorts(lab, nodes),

@@ -14,7 +14,6 @@ import type { NodeDump } from "../import/dump.ts";
 import { routableAddresses } from "../import/families.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
-import { readvertise } from "./readvertise.ts";
 
 function tunnelsOf(machine: Machine) {
   return machine.kernel.namespaces.flatMap((ns) =>
@@ -89,17 +88,15 @@ const hostAddresses = (machine: Machine): number[] =>
     .flatMap((dev) => routableAddresses(dev, tunnelsOf(machine)[0]?.config.family ?? 4))
     .map(({ local }) => local);
 
-function nodeOf(facts: Omit<ClusterNode, "controlPorts" | "readvertise">): ClusterNode {
-  const node: ClusterNode = {
+function nodeOf(facts: Omit<ClusterNode, "controlPorts">): ClusterNode {
+  return {
     ...facts,
     controlPorts: [
       `${GOSSIP_PORT}/udp`,
       `${GOSSIP_PORT}/tcp`,
       ...(facts.isManager ? [`${MANAGER_PORT}/tcp`] : []),
     ],
-    readvertise: (context, address) => readvertise(context, node, address),
   };
-  return node;
 }
 
 /** Returns the lab's running swarm nodes, in lab file order. */

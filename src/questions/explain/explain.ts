@@ -11,6 +11,7 @@ import { type Doubt, judge } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { Baseline } from "./baseline.ts";
 import { persistenceOf } from "./persistence.ts";
+import { plannedFix } from "./planned.ts";
 import { conclude, type Outcome } from "./rank.ts";
 import { tryRivals } from "./rivals.ts";
 import { Search } from "./search.ts";
@@ -49,6 +50,7 @@ export function explainRequest(
   request: Request,
   onProgress: (progress: ExplainProgress) => void = () => {},
   onNote: (note: string) => void = () => {},
+  onPlanning: (text: string) => void = () => {},
 ): Explanation {
   const baseline = new Baseline(loaded, request);
   const { trial, attempt } = baseline;
@@ -77,6 +79,8 @@ export function explainRequest(
     ...(warnings.length > 0 && { warnings }),
   };
   if (!isRefuted) return { ...observed, causes: [], fix: null, status, output, tries: 0 };
+  const planned = plannedFix(loaded, baseline, faults, onPlanning);
+  if (planned !== null) return { ...observed, ...planned, status, output, tries: 1 };
   const search = new Search(baseline, onProgress);
   search.extend([], attempt);
   search.simplify();

@@ -49,6 +49,7 @@ export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "mach
         notes.push(text);
         note(text);
       },
+      progress,
     );
     return findingsOf({ ...explanation, notes, machine: request.machine, command: request.command });
   },

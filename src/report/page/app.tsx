@@ -3,12 +3,13 @@
  * all connections.
  */
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { Report } from "../model.ts";
+import type { Report, ReportCheck } from "../model.ts";
 import { Connections } from "./connections.tsx";
 import { NO_FILTER } from "./filters.ts";
 import { Findings, Measurements } from "./findings.tsx";
 import { MapPanel } from "./map/panel.tsx";
-import { initialSelection, type Selection, selectionOf, walk } from "./selection.ts";
+import { CheckAnswer, marksOf } from "./plan.tsx";
+import { initialSelection, NO_SELECTION, type Selection, selectionOf, walk } from "./selection.ts";
 import { Sequence } from "./sequence.tsx";
 import { FateLine, Steps } from "./steps.tsx";
 import { CaptureView, durationText } from "./view.ts";
@@ -16,7 +17,27 @@ import { CaptureView, durationText } from "./view.ts";
 /** Elements that handle the arrow keys themselves. */
 const FORM_CONTROLS = "input, select, textarea";
 
-export function App({ report }: { report: Report }) {
+export const App = ({ report }: { report: Report }) =>
+  report.check === undefined ? (
+    <RunReport report={report} />
+  ) : (
+    <CheckReport report={report} check={report.check} />
+  );
+
+function CheckReport({ report, check }: { report: Report; check: ReportCheck }) {
+  const view = useMemo(() => new CaptureView(report.captures[0]), [report]);
+  return (
+    <>
+      <Header report={report} views={[]} selection={NO_SELECTION} onCapture={() => {}} />
+      <main class="checked">
+        <CheckAnswer check={check} />
+        <MapPanel view={view} selection={NO_SELECTION} marks={marksOf(check)} onStep={() => {}} />
+      </main>
+    </>
+  );
+}
+
+function RunReport({ report }: { report: Report }) {
   const views = useMemo(() => report.captures.map((capture) => new CaptureView(capture)), [report]);
   const [selection, setSelection] = useState(() => initialSelection(report, views));
   const [finding, setFinding] = useState(() =>

@@ -1,7 +1,8 @@
 /** The page's side of a running lab: it owns the workers, and holds the state that the components show. */
 import type { ExplainProgress, Explanation } from "../../questions/explain/types.ts";
+import type { ReportCheck } from "../../report/model.ts";
 import type { FixQuery, LabStatus, PageMessage, WorkerMessage } from "../messages.ts";
-import type { Work } from "../work.ts";
+import type { LabSource, Work } from "../work.ts";
 import { TerminalSet } from "./terminal-set.ts";
 
 /** The search for the fix of one request. */
@@ -10,12 +11,20 @@ export type FixSearch =
   | { readonly kind: "done"; readonly explanation: Explanation }
   | { readonly kind: "failed"; readonly text: string };
 
+/** The check of the cluster. */
+export type ClusterCheck =
+  | { readonly kind: "searching"; readonly text: string }
+  | { readonly kind: "failed"; readonly text: string }
+  | { readonly kind: "checked"; readonly answer: ReportCheck };
+
 export interface LabState extends LabStatus {
   readonly work: Work;
   /** The terminals that were selected last, the current one first. */
   readonly recent: readonly string[];
   /** By request ID. */
   readonly fixes: Readonly<Record<number, FixSearch | undefined>>;
+  /** Null until it is asked for. */
+  readonly check: ClusterCheck | null;
   readonly notice: string;
   /** Why the lab no longer runs, or "". */
   readonly stopped: string;
@@ -42,6 +51,7 @@ export class LabClient {
   /** Stores the work, and returns false if it cannot. */
   private readonly store: (work: Work) => boolean;
   private search: { readonly request: number; readonly worker: Worker } | null = null;
+  private checker: Worker | null = null;
 
   constructor(work: Work, store: LabClient["store"]) {
     this.store = store;
@@ -58,6 +68,7 @@ export class LabClient {
       progress: { done: 0, total: 1, text: "Starting the machines" },
       problem: null,
       fixes: {},
+      check: null,
       notice: "",
       stopped: "",
     };
@@ -86,11 +97,18 @@ export class LabClient {
     this.post({ kind: "query-fix", request });
   }
 
+  /** Starts the check of the cluster as it is now. */
+  check(): void {
+    this.update({ check: { kind: "searching", text: "Copying the lab" } });
+    this.post({ kind: "query-check" });
+  }
+
   /** Ends the workers, whatever they are doing. */
   stop(reason: string): void {
     this.worker.terminate();
     this.search?.worker.terminate();
-    this.update({ stopped: reason, progress: null, fixes: {} });
+    this.checker?.terminate();
+    this.update({ stopped: reason, progress: null, fixes: {}, check: null });
   }
 
   private setFix(request: number, search: FixSearch | undefined): void {
@@ -104,6 +122,7 @@ export class LabClient {
     else if (message.kind === "notice") this.update({ notice: message.text });
     else if (message.kind === "file") saveFile(message.name, message.content);
     else if (message.kind === "fix-query") this.startSearch(message.request, message.query);
+    else if (message.kind === "check-query") this.startCheck(message.lab);
     else if (message.kind === "failed") this.stop(`The lab has stopped with an error: ${message.text}`);
     else if (message.kind === "journal") {
       const work = { ...this.state.work, journal: message.journal };
@@ -114,6 +133,19 @@ export class LabClient {
       };
       this.update({ work, ...(!isStored && warning) });
     }
+  }
+
+  private startCheck(lab: LabSource): void {
+    this.checker?.terminate();
+    const worker = startWorker((message) => {
+      if (message.kind === "check-progress")
+        this.update({ check: { kind: "searching", text: message.text } });
+      if (message.kind !== "checked" && message.kind !== "failed") return;
+      worker.terminate();
+      this.update({ check: message });
+    });
+    this.checker = worker;
+    worker.postMessage({ kind: "check", lab } satisfies PageMessage);
   }
 
   /** Replaces the running search, which starts again if its request is selected again. */

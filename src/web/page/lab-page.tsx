@@ -1,6 +1,7 @@
 /** The page of one lab: the guide or the editor, the live map, the terminals and the requests. */
 import { useEffect, useLayoutEffect, useMemo, useReducer, useState } from "preact/hooks";
 import { newWork, type Work } from "../work.ts";
+import { CheckPanel } from "./check-panel.tsx";
 import { Editor } from "./editor.tsx";
 import { Guide } from "./guide.tsx";
 import { LabClient } from "./lab-client.ts";
@@ -10,7 +11,7 @@ import { discardWork, storeWork } from "./storage.ts";
 import { TerminalPanel } from "./terminal-panel.tsx";
 import { Toolbar } from "./toolbar.tsx";
 
-const TABS = { guide: "Guide", ports: "Ports", edit: "Edit the lab file" };
+const TABS = { guide: "Guide", ports: "Ports", check: "Check", edit: "Edit the lab file" };
 
 interface LabPageProps {
   readonly id: string;
@@ -71,7 +72,7 @@ export function LabPage({ id, initial, original, startsInEditor = false }: LabPa
         <PanelTabs client={client} panel={panel} onPanel={setPanel} />
         <section class="side" aria-label="Lab file">
           <div class="tabs">
-            {(["guide", "ports", "edit"] as const).map((name) => (
+            {(["guide", "ports", "check", "edit"] as const).map((name) => (
               <button key={name} type="button" aria-pressed={tab === name} onClick={() => setTab(name)}>
                 {TABS[name]}
               </button>
@@ -79,6 +80,7 @@ export function LabPage({ id, initial, original, startsInEditor = false }: LabPa
           </div>
           {tab === "guide" && <Guide client={client} />}
           {tab === "ports" && <PortPanel client={client} />}
+          {tab === "check" && <CheckPanel client={client} />}
           {tab === "edit" && <Editor id={id} client={client} original={original.text} onApply={apply} />}
         </section>
         <LiveMap client={client} />

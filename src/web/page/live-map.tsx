@@ -2,6 +2,7 @@
 import { useCallback, useMemo, useState } from "preact/hooks";
 import { firstRequest, useArrowKeys } from "../../report/page/app.tsx";
 import { MapPanel } from "../../report/page/map/panel.tsx";
+import { marksOf } from "../../report/page/plan.tsx";
 import { type Selection, selectionOf } from "../../report/page/selection.ts";
 import { CaptureView, lastStep } from "../../report/page/view.ts";
 import type { LiveView } from "../messages.ts";
@@ -48,6 +49,7 @@ function MapAndRequest({ client, live: { request, capture } }: { client: LabClie
     [request],
   );
   useArrowKeys(view, (next) => select(next(selection)));
+  const { check } = client.state;
   const { segments, machines } = capture.map;
   const isWide = segments.length > MAX_NARROW_SEGMENTS || machines.length > MAX_NARROW_MACHINES;
   return (
@@ -58,6 +60,7 @@ function MapAndRequest({ client, live: { request, capture } }: { client: LabClie
           view={view}
           selection={selection}
           hasFixedHeight
+          marks={check?.kind === "checked" ? marksOf(check.answer) : undefined}
           onStep={(step) => select({ ...selection, step })}
         />
       </section>

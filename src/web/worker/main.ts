@@ -1,10 +1,12 @@
-/** The entry point of the Web Worker. One worker runs the lab, and another searches for a fix. */
+/** The entry point of the Web Worker. One worker runs the lab, and another searches for a fix or a plan. */
 
 import type { WallClock } from "../../lab/live/paced-clock.ts";
+import { CHECK } from "../../questions/check.ts";
 import { EXPLAIN } from "../../questions/explain/question.ts";
 import type { ExplainProgress } from "../../questions/explain/types.ts";
 import { answer } from "../../questions/question.ts";
 import { subjectOf } from "../../questions/start.ts";
+import { reportCheck } from "../../report/check-report.ts";
 import type { PageMessage, Send } from "../messages.ts";
 import { capturesReport } from "./captures.ts";
 import { hostPorts, hostWalk } from "./host.ts";
@@ -49,6 +51,10 @@ function handle(message: PageMessage): void {
       onProgress: (progress: ExplainProgress) => send({ kind: "fix-progress", progress }),
     });
     send({ kind: "fix", explanation });
+  } else if (message.kind === "check") {
+    const progress = (text: string) => send({ kind: "check-progress", text });
+    const subject = subjectOf(loadSource(message.lab), { err() {}, progress });
+    send({ kind: "checked", answer: reportCheck(answer(CHECK, subject, {}, { progress })) });
   } else session?.handle(message);
 }
 

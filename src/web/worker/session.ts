@@ -114,6 +114,7 @@ export class Session {
     else if (message.kind === "pause") this.pause(message.isPaused);
     else if (message.kind === "select") this.select(message.request);
     else if (message.kind === "query-fix") this.queryFix(message.request);
+    else if (message.kind === "query-check") this.queryCheck();
     else if (message.kind === "reach") this.listPorts(message.from);
     else if (message.kind === "save-capture") this.saveCapture(message.name);
     else if (message.kind === "save-commands")
@@ -298,6 +299,12 @@ export class Session {
     const command = wasInterrupted ? withTimeLimit(repeat) : repeat;
     const request = { machine, command, netns: isInner ? requests.namespaceOf(logged) : undefined };
     this.send({ kind: "fix-query", request: id, query: { lab, request } });
+  }
+
+  private queryCheck(): void {
+    const { name, files } = this.work;
+    const text = journalLabFile(this.loaded, this.log.journal, this.live.lab.sim.now);
+    this.send({ kind: "check-query", lab: { name, files, text } });
   }
 
   private listPorts(from: string): void {

@@ -72,18 +72,21 @@ const UFW_RULES: Readonly<Record<string, string>> = {
   forward: "ufw route allow",
 };
 
+/** Returns the start of the ufw command that accepts packets ahead of a rule or policy; null if that is not ufw's. */
+export function ufwAction({ ns, table, chain, number, origin }: RuleView): string | null {
+  const start = UFW_RULES[chain.toLowerCase().replace(/^ufw6?-(user|reject)-/, "")];
+  const isUfws =
+    origin.tool === "iptables" && table === "filter" && (number === 0 || chain.startsWith("ufw"));
+  if (!isUfws || start === undefined || !isLoaded(ns, origin.family === "ip6" ? "ip6" : "ip")) return null;
+  return /^ufw6?-user-/.test(chain) ? start.replace("allow", "prepend allow") : start;
+}
+
 /** Returns the remedy in ufw's own terms if ufw dropped the packet. A plain iptables rule would not survive a reboot. */
 function ufwRemedies(failure: Failure): Remedy[] {
-  const { ns, journey, wire, machine, packet } = failure;
-  const { table, chain = "", rule } = journey.fate;
-  const { verdict } = packet.path.end!;
-  const isUfws =
-    verdict !== null && verdict.kind !== "nft-drop" && (rule === undefined || chain.startsWith("ufw"));
-  const start = UFW_RULES[chain.toLowerCase().replace(/^ufw6?-(user|reject)-/, "")];
-  if (ns === undefined || table !== "filter" || !isUfws || start === undefined) return [];
-  if (!isLoaded(ns, isIp6(wire.daddr) ? "ip6" : "ip")) return [];
-  if (isFromService(failure) || !(hasPorts(wire) || wire.proto === IPPROTO_ESP)) return [];
-  const action = /^ufw6?-user-/.test(chain) ? start.replace("allow", "prepend allow") : start;
+  const { ns, wire, machine, packet } = failure;
+  const rule = dropRule(packet.path);
+  const action = ns === undefined || rule === undefined ? null : ufwAction(rule);
+  if (action === null || isFromService(failure) || !(hasPorts(wire) || wire.proto === IPPROTO_ESP)) return [];
   const port = hasPorts(wire) ? ` port ${wire.dport}` : "";
   const { sources, destinations } = addressesToAccept(failure);
   const orAny = (addresses: readonly string[]) => (addresses.length === 0 ? ["any"] : addresses);
@@ -92,7 +95,7 @@ function ufwRemedies(failure: Failure): Remedy[] {
       .filter((to) => to !== from)
       .map((to) => `${action} proto ${protocolOf(wire)} from ${from} to ${to}${port}`),
   );
-  return [{ steps: step("ufw", machine, table, ...rules), effect: "admits" }];
+  return [{ steps: step("ufw", machine, "filter", ...rules), effect: "admits" }];
 }
 
 /** Returns the remedy that deletes a rule which drops the port or the address for everyone, or nothing. Other conditions show an intent. */

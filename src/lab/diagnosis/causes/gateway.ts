@@ -12,7 +12,6 @@ import { type Remedy, remedy, setGateway } from "../remedy.ts";
 import { type Attachment, attachmentsIn, ownerOf } from "../underlay.ts";
 import { portText, protocolOf } from "../wire-packet.ts";
 import { keepalives } from "./lost-state.ts";
-import { addressRemedies } from "./node-address.ts";
 import { intendedHosts, portForward } from "./port-forward.ts";
 import { refusalsIn } from "./table-limit.ts";
 
@@ -70,15 +69,10 @@ function unmappedFault(failure: Failure, gateway: NatGateway, canOpen = true): F
   const hosts: Attachment[] = inside === undefined ? intendedHosts(failure, outside) : [inside];
   // The ports of a firewall, or of a host's own public address, can be opened with any provider.
   const isFirewall = isIp6(wire.daddr) || oneToOne !== undefined || gateway.settings.mapping === "none";
-  const node = failure.nodes.find(
-    ({ address, dataPath }) => address === wire.daddr || dataPath === wire.daddr,
-  );
-  const readvertised =
-    node === undefined ? [] : addressRemedies(failure, node, failure.journey.hops[0].machine);
   const openable = canOpen && (isFirewall || canSet(gateway, "open")) ? hosts : [];
   const remedies = openable.map((host) => portForward(lab, outside, host, [portText(wire)]));
   const message = `The gateway ${machine} does not let in ${portText(wire)} for ${formatIp(wire.daddr)}: ${packet.path.end!.reason}`;
-  return fault("nat-no-mapping", machine, message, [...remedies, ...readvertised]);
+  return fault("nat-no-mapping", machine, message, remedies);
 }
 
 /** Returns the gateway that gave a connection a new mapping, and so a new port, after its first one expired. */

@@ -35,7 +35,7 @@ export const VXLAN_OVERHEAD = 50;
 const ESP_OVERHEAD = 40;
 
 /** Bytes that wg-quick reserves for WireGuard, which is enough for an IPv6 endpoint too. */
-const WIREGUARD_OVERHEAD = 80;
+export const WIREGUARD_OVERHEAD = 80;
 
 /** Returns the bytes by which the IP header for an address exceeds that of IPv4. */
 const ip6Extra = (address: IpAddr): number => (isIp6(address) ? IP6_HLEN - IP_HLEN : 0);

@@ -3,13 +3,10 @@
 import { transitOf } from "../../../engine/trace/hops.ts";
 import { formatIp, formatIpPrefix, parseIp } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab.ts";
-import type { ClusterNode } from "../../orchestrator.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure.ts";
-import { canSet, gatewayOn } from "../provider-settings.ts";
-import { ipRoute, iptables, type Remedy, remedy, type Step, setGateway } from "../remedy.ts";
+import { ipRoute, iptables, remedy } from "../remedy.ts";
 import {
   type Attachment,
-  freeAddress,
   hopText,
   isNatGateway,
   isPrivate,
@@ -17,9 +14,7 @@ import {
   pathFrom,
   routeTo,
   segmentOf,
-  underlayOf,
 } from "../underlay.ts";
-import { portForward } from "./port-forward.ts";
 
 /** The drops of a packet that found no way to its destination. */
 const UNREACHABLE =
@@ -37,37 +32,6 @@ function gatewayBefore(lab: Lab, machine: string, target: Attachment): Attachmen
 export function hidingGateway(lab: Lab, machine: string, address: number): string | undefined {
   const owner = ownerOf(lab, address);
   return owner && gatewayBefore(lab, machine, owner)?.machine;
-}
-
-/** Returns the public address at which a host behind a gateway can be reached, and the commands that open it; null if there is none. */
-function exposure(lab: Lab, outside: Attachment, host: Attachment, ports: string[]): [number, Step[]] | null {
-  const gateway = gatewayOn(lab, outside.machine);
-  const known = gateway?.settings.public.find(({ insideAddr }) => insideAddr === host.addr);
-  if (known !== undefined) return [known.publicAddr, []];
-  const free = freeAddress(lab, outside);
-  if (gateway === null || canSet(gateway, "open"))
-    return [outside.addr, [...portForward(lab, outside, host, ports).steps]];
-  if (free === null || !canSet(gateway, "public")) return null;
-  return [free, setGateway(outside.machine, "public", `${host.machine}:${formatIp(free)}`)];
-}
-
-/** Returns the remedies that make a node advertise an address which `peer` can reach. */
-export function addressRemedies(context: DiagnosisContext, node: ClusterNode, peer: string): Remedy[] {
-  const { lab } = context;
-  const ports = [`${node.wireguardPort ?? node.dataPort}/udp`, ...node.controlPorts];
-  return underlayOf(lab, node.address)
-    .filter((own) => own.machine === node.name && pathFrom(lab, peer, own).length > 0)
-    .map((own) => ({ own, gateway: gatewayBefore(lab, peer, own) }))
-    .sort((a, b) => Number(a.gateway !== undefined) - Number(b.gateway !== undefined))
-    .flatMap(({ own, gateway }) => {
-      const exposed =
-        gateway === undefined ? ([own.addr, []] as [number, Step[]]) : exposure(lab, gateway, own, ports);
-      if (exposed === null) return [];
-      const [address, forwards] = exposed;
-      const isSame = address === node.address && address === node.dataPath;
-      const change = isSame ? null : node.readvertise(context, address);
-      return change === null ? [] : [{ ...change, ...remedy(forwards, change.steps) }];
-    });
 }
 
 /** Finds that `peer` cannot reach an address that a node advertises, whatever its routes. */
@@ -89,7 +53,7 @@ export function advertisedAddressFault(
     problem = `on a network that ${peer} has no path to`;
   else if (owner !== undefined) return null;
   const message = `${node.name} advertises ${formatIp(address)}, ${problem}`;
-  return fault("node-address", node.name, message, addressRemedies(context, node, peer));
+  return fault("node-address", node.name, message);
 }
 
 /** Finds that a VXLAN packet reached a node from another address than its sender advertises. */
@@ -104,7 +68,8 @@ export function wrongSourceFault(context: Failure): Fault | null {
   if (node === undefined || peer === undefined || source === node.dataPath) return null;
   const translator = hops.findLast(({ before, after }) => before.src !== after.src)?.machine;
   const [actual, expected, target] = [source, node.dataPath, peer.dataPath].map((one) => formatIp(one));
-  const rejoin = addressRemedies(context, node, peer.name);
+  // Providers drop private source addresses, so a private address is the wrong one to advertise to a public peer.
+  const isSameScope = isPrivate(node.dataPath) === isPrivate(peer.dataPath);
   const effect = `so ${peer.name} drops its VXLAN packets`;
   if (translator === undefined) {
     const dst = routeTo(node.machine.hostNs, peer.dataPath)?.dst;
@@ -112,17 +77,17 @@ export function wrongSourceFault(context: Failure): Fault | null {
     const route = ipRoute(node.name, "replace", formatIpPrefix(peer.dataPath), `${hop} src ${expected}`);
     const isOwn = ownerOf(context.lab, node.dataPath)?.machine === node.name;
     const message = `${node.name} advertises ${expected}, but its route to ${target} has its address ${actual} as the source, ${effect}`;
-    return fault("node-address", node.name, message, [...(isOwn && hop ? [remedy(route)] : []), ...rejoin]);
+    return fault("node-address", node.name, message, isOwn && hop && isSameScope ? [remedy(route)] : []);
   }
-  const isPublic = ownerOf(context.lab, node.dataPath)?.machine === translator;
-  const match = `-d ${target} -p udp --dport ${peer.dataPort}`;
-  const action = isPublic ? `${match} -j SNAT --to-source ${expected}` : `-s ${expected} ${match} -j ACCEPT`;
-  const rule = remedy(iptables(translator, "nat", `-I POSTROUTING ${action}`, source));
+  const exemption = `-I POSTROUTING -s ${expected} -d ${target} -p udp --dport ${peer.dataPort} -j ACCEPT`;
+  const isOwn = ownerOf(context.lab, node.dataPath)?.machine === node.name;
+  const remedies = isOwn && isSameScope ? [remedy(iptables(translator, "nat", exemption, source))] : [];
   const message = `${node.name} advertises ${expected}, but ${translator} translates its source address to ${actual}, ${effect}`;
   // A private address is the wrong one to advertise across a public network. Elsewhere, the NAT is what is wrong.
-  return isPrivate(node.dataPath) && !isPrivate(source)
-    ? fault("node-address", node.name, message, [...rejoin, rule])
-    : fault("node-address", translator, message, [rule, ...rejoin]);
+  const isWrongAddress = isPrivate(node.dataPath) && !isPrivate(source);
+  return isWrongAddress
+    ? fault("node-address", node.name, message)
+    : fault("node-address", translator, message, remedies);
 }
 
 /** Reports whether a packet was dropped on the segment of its destination, so that its address was good enough. */

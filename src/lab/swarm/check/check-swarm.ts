@@ -69,5 +69,6 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpF
     findings: [...known, ...published.findings, ...lost],
     doubts: [...coverage.doubts(), ...translated, ...unprobed, ...absent, ...published.doubts],
     warnings: published.warnings,
+    unprobed: nodes.filter((node) => node.isTranslated || !probed.includes(node)).map(({ name }) => name),
   };
 }

@@ -79,7 +79,7 @@ const hasMac = (dev: NetDevice, haHi: number, haLo: number) => dev.addrHi === ha
 function staleState(where: string, what: string, code: CauseCode = "overlay-state"): Finding {
   const cause = fault(code, where, `The overlay tables of ${where} do not match the location of the tasks`);
   const advice = `allow 7946/tcp and 7946/udp in both directions, then restart dockerd on ${where}`;
-  return { where, problem: what, cause, advice };
+  return { where, problem: what, cause, advice, isStaleState: true };
 }
 
 /** Checks one node's neighbour and FDB entries for an endpoint on another node. */
@@ -203,7 +203,12 @@ export function checkOverlay(overlay: Overlay, known: KnownTables): Finding[] {
   const stale = overlay.parts
     .filter(({ node }) => known.entries.includes(node))
     .flatMap((part) =>
-      [...nodes].flatMap((node) => (node === part.node ? [] : checkPeerEntries(overlay, part, node))),
+      [...nodes].flatMap((node) => {
+        const link = { from: part.node.name, to: node.name, state: "fails" } as const;
+        return node === part.node
+          ? []
+          : checkPeerEntries(overlay, part, node).map((one) => ({ ...one, link }));
+      }),
     );
   return [...checkDuplicates(overlay), ...stale, ...checkBackends(overlay, known.backends)];
 }

@@ -15,7 +15,7 @@ import { groupBy } from "../../../util/group-by.ts";
 import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
 import { listenersFor } from "../../check/servers.ts";
-import { addressesIn, attachmentsIn, contains, underlayOf } from "../../diagnosis/underlay.ts";
+import { addressesIn, attachmentsIn, contains, segmentOf, underlayOf } from "../../diagnosis/underlay.ts";
 import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -128,6 +128,29 @@ function senderFor(lab: Lab, nodes: readonly ClusterNode[], node: ClusterNode): 
   return machine === undefined ? node : { ...node, name: machine.name, machine };
 }
 
+/**
+ * Returns the sender and the address of the probes for a node's published ports. A node behind NAT is called from its
+ * own link, because its gateway need not forward those ports.
+ */
+function approachOf(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  to: ClusterNode,
+): Pick<NodeProbe, "from" | "address"> {
+  const address = ip4Of(to)!;
+  const all = underlayOf(lab);
+  const own = all.filter(({ machine }) => machine === to.name);
+  const segment = own.some(({ addr }) => addr === address) ? undefined : own[0] && segmentOf(lab, own[0].dev);
+  const neighbour = all.find(
+    ({ machine, dev }) => machine !== to.name && segment && segmentOf(lab, dev) === segment,
+  );
+  if (neighbour === undefined) return { from: senderFor(lab, nodes, to), address };
+  return {
+    from: { ...to, name: neighbour.machine, machine: lab.machine(neighbour.machine) },
+    address: own[0].addr,
+  };
+}
+
 /** Returns one check per endpoint, up to the limit, so that round-robin scheduling tries each backend. */
 function portChecks(
   lab: Lab,
@@ -140,12 +163,12 @@ function portChecks(
     serviceList(ns).map(({ dests }) => dests.length),
   );
   return nodes.flatMap((to) => {
-    const from = senderFor(lab, nodes, to);
+    const approach = approachOf(lab, nodes, to);
     const probes = Math.max(Math.min(tasks, MAX_PROBES), ...(to === nodes[0] ? backends : []));
     const checksOf = (published: PublishedPort, use: string, count: number, isRelayed = false) =>
       Array.from({ length: count }, () => {
         const { proto, port } = published;
-        const probe = { from, to, address: ip4Of(to)!, proto, port, vni: 0, isPublished: true, isRelayed };
+        const probe = { ...approach, to, proto, port, vni: 0, isPublished: true, isRelayed };
         return { probe, port: labelOf(published), use };
       });
     const { hostNs } = to.machine;
@@ -290,6 +313,9 @@ export function checkPublished(
       );
       continue;
     }
+    // The list of entrances shows the ports that a gateway keeps closed.
+    const hasArrived = loss.packets[0]?.path.stops.some(({ at }) => at.machine === check.probe.to.name);
+    if (!hasArrived && lab.gateways.has(loss.place?.machine ?? "")) continue;
     if (isBetweenNodes(loss)) {
       const { from, to } = check.probe;
       if (known.length === 0)

@@ -144,7 +144,11 @@ export function checkReach(lab: Lab, nodes: readonly ClusterNode[], overlays: re
       return round.flatMap((check, i) => (losses[i] === null ? [] : [{ check, loss: losses[i] }]));
     })
     .sort((a, b) => checks.indexOf(a.check) - checks.indexOf(b.check));
-  return withoutRepeats(withoutWorkers(nodes, failed)).map(({ check, loss }) => findingOf(check, loss));
+  return withoutRepeats(withoutWorkers(nodes, failed)).map(({ check, loss }) => ({
+    ...findingOf(check, loss),
+    link: { from: check.probe.from.name, to: check.probe.to.name, state: "fails" },
+    blocksControl: check.probe.port === GOSSIP_PORT || check.probe.port === MANAGER_PORT,
+  }));
 }
 
 const mtuOf = ({ endpoints }: Overlay) => Math.max(0, ...endpoints.map(({ dev }) => dev.mtu));
@@ -168,6 +172,11 @@ export function checkMtu(lab: Lab, nodes: readonly ClusterNode[], overlays: read
     if (losses[i] !== null || loss === null) return [];
     const fate = loss.cause === "FRAGMENTED" ? "still arrives, but is fragmented" : "is dropped";
     const what = `a full-size overlay packet (MTU ${mtu}, ${lengths[i]} bytes with VXLAN) ${fate}${atText(loss)}: ${loss.reason}`;
-    return [{ where: `${from.name} -> ${to.name}`, problem: what, cause: loss.fault }];
+    const link = {
+      from: from.name,
+      to: to.name,
+      state: loss.cause === "FRAGMENTED" ? "fragments" : "fails",
+    } as const;
+    return [{ where: `${from.name} -> ${to.name}`, problem: what, cause: loss.fault, link }];
   });
 }

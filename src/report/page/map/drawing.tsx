@@ -10,7 +10,16 @@ import type { MapLayout, TunnelLine } from "./layout.ts";
 import { STOP_RADIUS, type Stop } from "./path.ts";
 import { tunnelName } from "./visits.ts";
 
+/** What the answer of `check` says about a machine. */
+export interface Mark {
+  readonly isFailing: boolean;
+  /** The numbers of the plan's steps that change it. */
+  readonly steps: readonly number[];
+}
+
 interface DrawingProps {
+  /** By the name of the machine. */
+  readonly marks?: ReadonlyMap<string, Mark> | undefined;
   readonly map: NetworkMap;
   readonly layout: MapLayout;
   readonly stops: readonly Stop[];
@@ -101,7 +110,13 @@ function SegmentLabel({ bar, map, layout }: DrawingProps & { bar: Bar }) {
 function Machine(props: DrawingProps & { card: Card }) {
   const { card, map, found, onToggle } = props;
   const { name, isOn, gateway } = map.machines[card.machine];
-  const classes = [gateway !== null && "gateway", found.has(card.machine) && "found", !isOn && "off"];
+  const mark = props.marks?.get(name);
+  const classes = [
+    gateway !== null && "gateway",
+    found.has(card.machine) && "found",
+    !isOn && "off",
+    mark?.isFailing && "failing",
+  ];
   return (
     <g
       class={["machine-box", ...classes.filter(Boolean)].join(" ")}
@@ -126,6 +141,17 @@ function Machine(props: DrawingProps & { card: Card }) {
       </g>
       {card.cells.map((cell, i) => (
         <CellView key={i} cell={cell} {...props} />
+      ))}
+      {mark?.steps.map((number, i, all) => (
+        <g
+          key={number}
+          class="plan-mark"
+          transform={`translate(${card.w - 26 - 19 * (all.length - 1 - i)} -2)`}
+        >
+          <title>{`Step ${number} of the plan changes ${name}`}</title>
+          <circle r={9} />
+          <text y={4}>{number}</text>
+        </g>
       ))}
     </g>
   );

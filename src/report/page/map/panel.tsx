@@ -4,7 +4,7 @@ import type { MapService, NetworkMap } from "../../model.ts";
 import type { Selection } from "../selection.ts";
 import { useSize } from "../use-size.ts";
 import type { CaptureView } from "../view.ts";
-import { Drawing } from "./drawing.tsx";
+import { Drawing, type Mark } from "./drawing.tsx";
 import type { Point, Size } from "./geometry.ts";
 import { type Inspected, Inspector } from "./inspector.tsx";
 import { layOut, type MapLayout } from "./layout.ts";
@@ -23,10 +23,11 @@ interface MapPanelProps {
   readonly selection: Selection;
   /** The page sets the panel's height. Otherwise the panel grows with the map, up to the height of the window. */
   readonly hasFixedHeight?: boolean;
+  readonly marks?: ReadonlyMap<string, Mark> | undefined;
   readonly onStep: (step: number) => void;
 }
 
-export function MapPanel({ view, selection, hasFixedHeight = false, onStep }: MapPanelProps) {
+export function MapPanel({ view, selection, hasFixedHeight = false, marks, onStep }: MapPanelProps) {
   const { map, packets } = view.data;
   const packet = packets[selection.packet];
   const [search, setSearch] = useState("");
@@ -50,7 +51,7 @@ export function MapPanel({ view, selection, hasFixedHeight = false, onStep }: Ma
       </div>
       <div class="viewport" ref={box} {...useGestures(viewport)}>
         <Drawing
-          {...{ map, layout, stops, packet, found }}
+          {...{ map, layout, stops, packet, found, marks }}
           scale={viewport.scale}
           step={selection.step}
           onToggle={({ machine, isExpanded }) => choose(machine, !isExpanded)}

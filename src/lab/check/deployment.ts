@@ -1,0 +1,100 @@
+/** What the plan of `meshwire check` needs from an orchestrator: its intended nodes, their traffic, and how to change them. */
+
+import type { Step } from "../diagnosis/remedy.ts";
+
+/** The addresses of a node, as int32 values. */
+export interface NodeAddresses {
+  /** The address at which the others call its control ports. */
+  readonly address: number;
+  /** The address at which they send it overlay traffic. */
+  readonly dataPath: number;
+}
+
+/** A node that the operator wants in the cluster. */
+export interface Member extends NodeAddresses {
+  readonly name: string;
+  readonly isManager: boolean;
+  /** `absent` if the network stopped its join, and `lost` if the control plane does not hear from it. */
+  readonly state: "ready" | "lost" | "absent";
+}
+
+/** A way to carry the overlay between the nodes. */
+export interface Transport {
+  readonly protocol: "vxlan" | "wireguard";
+  /** Its UDP port. */
+  readonly port: number;
+}
+
+/** The choices that a plan makes for a cluster. */
+export interface Layout {
+  /** By the name of each member. */
+  readonly addresses: ReadonlyMap<string, NodeAddresses>;
+  readonly transport: Transport;
+  /** The name of the device that has these addresses, if the plan adds it. */
+  readonly newTunnel?: string;
+}
+
+/** Traffic that one machine must be able to send to another. */
+export interface Flow {
+  readonly from: string;
+  readonly to: string;
+  /** The int32 destination address. */
+  readonly address: number;
+  readonly protocol: "tcp" | "udp" | "esp";
+  /** 0 for ESP. */
+  readonly port: number;
+  /** Its purpose, in messages. */
+  readonly use: string;
+  /** The int32 source address with which it must arrive. Default: any. */
+  readonly source?: number;
+  /** The flow in the opposite direction can replace it, as between WireGuard peers. */
+  readonly isEitherWay?: true;
+  /** The server accepts any client, so a firewall rule for it names no source. */
+  readonly isFromAnywhere?: true;
+}
+
+export interface PlanStep extends Step {
+  /** Later steps write `<NAME>` for the output of this one, which only a run can tell. */
+  readonly binds?: string;
+}
+
+/** One numbered item of a plan. */
+export interface Change {
+  /** An instruction in the operator's terms, without a final full stop. */
+  readonly title: string;
+  readonly steps: readonly PlanStep[];
+  /** How it disrupts running services, as in "it restarts ..."; absent if it does not. */
+  readonly disruption?: string | undefined;
+}
+
+/** A command of the lab file, with the programs in it that failed. */
+export interface PastCommand {
+  readonly machine: string;
+  readonly text: string;
+  readonly line: number;
+  readonly status: number;
+  readonly failures: readonly { machine: string; argv: readonly string[]; error: string }[];
+}
+
+/** A cluster that the lab has built. It describes the lab at the time of its creation. */
+export interface Deployment {
+  /** The first one is the manager on which the cluster's commands run. */
+  readonly members: readonly Member[];
+  /** The lines of the lab file with joins that the network stopped. */
+  readonly stoppedJoins: readonly number[];
+  /** The present transport, and then the others that lose no encryption. */
+  readonly transports: readonly Transport[];
+  /** Why no node can use a translated address, as a clause; absent if it can. */
+  readonly natObstacle?: string | undefined;
+  /** The size of its largest packets between nodes, in bytes. */
+  readonly packetBytes: number;
+  /** The changes that must precede all others. */
+  readonly prelude: readonly Change[];
+  flows(layout: Layout): Flow[];
+  /** Returns the changes that give the members this layout; none if they have it. */
+  move(layout: Layout): Change[];
+  /** Returns the changes that follow `move`, so that its packets fit a path MTU in bytes; none if they fit. */
+  fit(layout: Layout, pathMtu: number): Change[];
+  /** Returns the change that makes nodes rebuild their overlay state. */
+  restart(names: readonly string[]): Change;
+}

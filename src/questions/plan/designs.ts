@@ -1,0 +1,226 @@
+/** Computes designs that carry all flows of a cluster, the least disruptive first, each as its difference from the lab. */
+
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import type { Change, Deployment, Flow, Layout, Member } from "../../lab/check/deployment.ts";
+import { WIREGUARD_OVERHEAD } from "../../lab/diagnosis/causes/mtu.ts";
+import { CONVERGE_S, wait } from "../../lab/diagnosis/remedy.ts";
+import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { shortList } from "../../lab/reach/wording.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { isExposed, isMeantForTunnel, layoutsOf, movedMembers } from "./layouts.ts";
+import { mtuChanges, type PathSize, sizeOf } from "./mtu.ts";
+import type { Obstacle } from "./needs.ts";
+import { distinct, type Repair } from "./repairs.ts";
+import { type Positions, sharesAddress } from "./sites.ts";
+import { callKey, designVpn, vpnChange } from "./wireguard.ts";
+import { Workbench } from "./workbench.ts";
+
+/** The most tunnels that are designed, each without the calls that failed before. */
+const MAX_VPNS = 4;
+
+/** A cluster that does not work. */
+export interface Problem {
+  readonly loaded: LoadedLabFile;
+  readonly lab: Lab;
+  readonly deployment: Deployment;
+  readonly positions: Positions;
+  /** The flows that give clients an entrance, if they have none. */
+  readonly entrances: readonly Flow[];
+}
+
+export interface Design {
+  readonly layout: Layout;
+  /** In the order in which they are applied. */
+  readonly repairs: readonly Repair[];
+}
+
+const namesOf = (members: readonly Pick<Member, "name">[]): string =>
+  shortList(members.map(({ name }) => name));
+
+const changesOf = (repairs: readonly Repair[]): Change[] => repairs.flatMap(({ changes }) => changes);
+
+/** Finds nodes that announce the same address. */
+export function sharedAddressObstacles(members: readonly Pick<Member, "name" | "dataPath">[]): Obstacle[] {
+  return groupBy(members, ({ dataPath }) => String(dataPath))
+    .filter(({ length }) => length > 1)
+    .map((group) => ({
+      kind: "address",
+      code: "node-address",
+      machine: group[1].name,
+      message: `${namesOf(group)} advertise the same address, ${formatIp(group[0].dataPath)}. A gateway forwards a port to only one host, so each node needs its own address, or a tunnel`,
+    }));
+}
+
+export class Designer {
+  /** Why the present addresses cannot work; empty if they can. */
+  present: readonly Obstacle[] = [];
+  /** Why the last design cannot work. */
+  last: readonly Obstacle[] = [];
+  /** No machine can be the hub of a tunnel. */
+  lacksHub = false;
+  private readonly problem: Problem;
+  private readonly bench: Workbench;
+  private readonly progress: (text: string) => void;
+
+  constructor(problem: Problem, progress: (text: string) => void) {
+    this.problem = problem;
+    this.progress = progress;
+    this.bench = new Workbench(problem.loaded, problem.positions);
+  }
+
+  /** Yields a design only when the caller has rejected the previous one. */
+  *designs(): Generator<Design> {
+    const { deployment, positions } = this.problem;
+    const mustEncrypt = isMeantForTunnel(deployment, positions);
+    for (const [i, layout] of layoutsOf(deployment, positions).entries()) {
+      if (i > 0 && mustEncrypt && isExposed(layout)) continue;
+      this.progress(i === 0 ? "probing the present addresses" : "probing other addresses");
+      this.bench.reset();
+      this.last = this.addressObstacles(layout);
+      if (this.last.length === 0) yield* this.complete(layout, []);
+      if (i === 0) this.present = this.last;
+      // Other addresses do not mend a broken link or host.
+      if (i === 0 && this.last.length > 0 && this.last.every(({ code }) => code === "link-down")) return;
+    }
+    yield* this.tunnelled();
+  }
+
+  /** Returns why the present addresses cannot stay, as the one reason for changing them. */
+  addressReason(moved: readonly Member[] = this.problem.deployment.members): Omit<Repair, "changes"> {
+    const { deployment, positions } = this.problem;
+    const isMoved = ({ machine }: Obstacle) => moved.some(({ name }) => name === machine);
+    const own = this.present.filter((one) => one.kind === "address" && isMoved(one));
+    const first = own.find(({ flow }) => flow?.to === own[0].machine) ?? own[0] ?? this.present[0];
+    if (first === undefined) {
+      const message = `The cluster does not work at the present addresses of ${namesOf(moved)}`;
+      return { code: "node-address", machine: moved[0]?.name ?? deployment.members[0].name, message };
+    }
+    if (first.flow === undefined) return first;
+    const others = distinct(own.map(({ machine }) => machine)).filter((name) => name !== first.machine);
+    const sites = moved.map(({ name }) => positions.get(name)!).filter(sharesAddress);
+    const sharing = groupBy(sites, ({ publicAddress }) => String(publicAddress)).find(
+      ({ length }) => length > 1,
+    );
+    const closed = sites.find(({ closedAt }) => closedAt !== undefined);
+    const sentences = [
+      first.message,
+      others.length > 0 && `The same holds for ${shortList(others)}`,
+      first.kind === "address" &&
+        (closed !== undefined
+          ? `The gateway ${closed.closedAt} admits no connection from outside`
+          : sharing?.[0].publicAddress != null &&
+            `${namesOf(sharing)} share the public address ${formatIp(sharing[0].publicAddress)}, where a port can lead to only one of them`),
+    ];
+    return { ...first, message: sentences.filter(Boolean).join(". ") };
+  }
+
+  private addressObstacles({ addresses }: Layout): Obstacle[] {
+    const { deployment, positions } = this.problem;
+    const nodes = [...addresses].map(([name, { dataPath }]) => ({ name, dataPath }));
+    const translated = nodes.filter(
+      ({ name, dataPath }) => !positions.get(name)!.own.some(({ addr }) => addr === dataPath),
+    );
+    const shared = sharedAddressObstacles(nodes);
+    if (shared.length > 0 || translated.length === 0 || deployment.natObstacle === undefined) return shared;
+    const message = `The address of ${namesOf(translated)} is translated, and ${deployment.natObstacle}`;
+    return [{ kind: "address", code: "node-address", machine: translated[0].name, message }];
+  }
+
+  private *tunnelled(): Generator<Design> {
+    const { lab, deployment, positions } = this.problem;
+    const names = deployment.members.map(({ name }) => name);
+    const refused = new Set<string>();
+    for (let i = 0; i < MAX_VPNS; i++) {
+      const vpn = designVpn(lab, positions, names, refused);
+      this.lacksHub = vpn === null;
+      if (vpn === null) return;
+      this.progress("probing a WireGuard tunnel");
+      this.bench.reset();
+      const { repairs, passed, obstacles } = this.bench.open(vpn.calls);
+      this.last = obstacles;
+      for (const { flow } of obstacles) if (flow !== undefined) refused.add(callKey(flow));
+      if (obstacles.length > 0) continue;
+      const tunnel = vpnChange(vpn, sizeOf(this.bench.lab, passed, 0).mtu - WIREGUARD_OVERHEAD);
+      this.last = this.bench.apply(tunnel.steps);
+      const peers = vpn.peers.filter(({ name }) => names.includes(name));
+      const addresses = new Map(peers.map(({ name, address }) => [name, { address, dataPath: address }]));
+      if (this.last.length === 0)
+        yield* this.complete({ addresses, transport: deployment.transports[0], newTunnel: vpn.device }, [
+          ...changesOf(repairs),
+          tunnel,
+        ]);
+      return;
+    }
+  }
+
+  /** Adds ports and MTUs to a layout. `tunnel` has the changes that set up its tunnel, which the workbench already has. */
+  private *complete(layout: Layout, tunnel: readonly Change[]): Generator<Design> {
+    const { deployment, entrances } = this.problem;
+    const { repairs: ports, passed, obstacles } = this.bench.open(deployment.flows(layout));
+    this.last = obstacles;
+    if (obstacles.length > 0) return;
+    const size = sizeOf(this.bench.lab, passed, deployment.packetBytes);
+    const doors = this.bench.open(entrances).repairs;
+    const oversized = size.exits.filter((dev) => (size.corrected.get(dev) ?? dev.mtu) > size.mtu);
+    // Where path MTU discovery fails, even the control connections need smaller packets.
+    const variants = [size.corrected];
+    if (oversized.length > 0)
+      variants.push(new Map([...size.corrected, ...oversized.map((dev) => [dev, size.mtu] as const)]));
+    for (const corrected of variants) {
+      const repairs = this.repairsFor(layout, [...ports, ...doors], { ...size, corrected });
+      const all = [{ ...this.addressReason(), changes: [...tunnel, ...changesOf(repairs)] }];
+      const [first, ...rest] = tunnel.length === 0 ? repairs : all;
+      const start = first === undefined ? [] : [{ ...first, changes: [...deployment.prelude, ...first.changes] }];
+      yield { layout, repairs: [...start, ...rest] };
+    }
+  }
+
+  private repairsFor(
+    layout: Layout,
+    ports: readonly Repair[],
+    { mtu, narrowest, corrected }: PathSize,
+  ): Repair[] {
+    const { deployment } = this.problem;
+    const [{ name: lead }] = deployment.members;
+    const moved = movedMembers(deployment, layout);
+    const absent = deployment.members.filter(({ state }) => state === "absent");
+    const repairs = [...ports];
+    const add = (reason: Omit<Repair, "changes">, changes: readonly Change[]): void => {
+      if (changes.length > 0)
+        repairs.push({ code: reason.code, machine: reason.machine, message: reason.message, changes });
+    };
+    const extend = (changes: readonly Change[]): void => {
+      const last = repairs.pop()!;
+      add(last, [...last.changes, ...changes]);
+    };
+    const [dev] = corrected.keys();
+    const machines = shortList(distinct([...corrected.keys()].map(({ ns }) => ns.kernel.name)));
+    const misfit = `${dev?.name} on ${machines} has the MTU ${dev?.mtu}, but ${corrected.get(dev)} suits its path`;
+    add({ code: "mtu", machine: dev?.ns.kernel.name, message: misfit }, mtuChanges(corrected));
+    const moves = deployment.move(layout);
+    // Managers that the ports had separated must first elect a leader.
+    const needsLeader =
+      moves.length > 0 && deployment.members.filter(({ isManager }) => isManager).length > 1;
+    if (needsLeader) moves[0] = { ...moves[0], steps: [...wait(2 * CONVERGE_S), ...moves[0].steps] };
+    if (moved.length > 0 || layout.transport !== deployment.transports[0])
+      add(this.addressReason(moved), moves);
+    // The closed ports have stopped these joins.
+    else if (repairs.length > 0) extend(moves);
+    else
+      add(
+        {
+          code: "node-address",
+          machine: absent[0]?.name,
+          message: `The join of ${namesOf(absent)} did not reach a manager`,
+        },
+        moves,
+      );
+    const fits = deployment.fit(layout, mtu);
+    const message = `Overlay packets of ${deployment.packetBytes} bytes exceed the MTU ${mtu} of ${narrowest}`;
+    // Another transport has other headers, so its MTU is no mistake of the operator.
+    if (repairs.at(-1)?.code === "mtu" || (deployment.packetBytes <= mtu && fits.length > 0)) extend(fits);
+    else add({ code: "mtu", machine: lead, message }, fits);
+    return repairs;
+  }
+}

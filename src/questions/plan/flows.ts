@@ -1,0 +1,75 @@
+/** Sends one probe for each flow of a design, and records the path that it takes. */
+
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { PacketPath } from "../../engine/trace/packet-paths.ts";
+import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import type { Flow } from "../../lab/check/deployment.ts";
+import { type Deviation, sendProbes, type UndiagnosedLoss } from "../../lab/check/probe.ts";
+import { wrongSourceFault } from "../../lab/diagnosis/causes/node-address.ts";
+import type { Observed } from "../../lab/diagnosis/diagnoser.ts";
+import { namespaceOf } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+
+const PROTOCOLS = { tcp: IPPROTO_TCP, udp: IPPROTO_UDP, esp: IPPROTO_ESP } as const;
+
+export interface Probed {
+  readonly flow: Flow;
+  /** Undefined if the probe could not be sent. */
+  readonly path: PacketPath | undefined;
+  readonly loss: UndiagnosedLoss | null;
+}
+
+export const portLabel = ({ protocol, port }: Pick<Flow, "protocol" | "port">): string =>
+  protocol === "esp" ? "esp" : `${port}/${protocol}`;
+
+export const visits = ({ path }: Probed, machine: string): boolean =>
+  path?.stops.some(({ at }) => at.machine === machine) ?? false;
+
+/** Returns the interfaces that a probe crossed, in order. */
+export const devicesOf = (lab: Lab, { path }: Probed): NetDevice[] =>
+  (path?.stops ?? []).flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);
+
+/** Detects a probe that was delivered to the wrong machine, or with a wrong source address in either direction. */
+function misdelivery({ to, address, source }: Flow, { packets }: Observed): Deviation | null {
+  const { at: place, ends } = packets[0].path.stops.at(-1)!;
+  if (place.machine !== to)
+    return { place, reason: "it reaches another machine", cause: "OTHER_MACHINE", keyPacket: 0 };
+  const reply = packets
+    .find(({ isReply, summary }) => isReply && summary.tcp !== undefined)
+    ?.path.stops.at(-1);
+  const isRight = ends.saddr === (source ?? ends.saddr) && (reply?.ends.saddr ?? address) === address;
+  return isRight
+    ? null
+    : {
+        place,
+        reason: "it has another source address",
+        cause: "OTHER_SENDER",
+        keyPacket: 0,
+        ...(source !== undefined && { detector: wrongSourceFault }),
+      };
+}
+
+/** Virtual time passes. */
+export function probeFlows(lab: Lab, flows: readonly Flow[]): Probed[] {
+  const paths: PacketPath[] = [];
+  const losses = sendProbes(
+    lab,
+    flows.map((flow, i) => ({
+      from: lab.machine(flow.from).hostNs,
+      address: flow.address,
+      proto: PROTOCOLS[flow.protocol],
+      port: flow.port,
+      expect(observed) {
+        paths[i] = observed.packets[0].path;
+        return misdelivery(flow, observed);
+      },
+    })),
+  );
+  return flows.map((flow, i) => {
+    const loss = losses[i];
+    // WireGuard discards a probe that arrives at its port.
+    const hasArrived =
+      flow.use === "WireGuard" && loss?.cause.startsWith("WIREGUARD_") && loss.place?.machine === flow.to;
+    return { flow, path: paths[i] ?? loss?.packets[0]?.path, loss: hasArrived ? null : loss };
+  });
+}

@@ -1,0 +1,76 @@
+/** Finds the narrowest link on the paths between the nodes, and the interfaces whose MTU is wrong. */
+
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import { wgOf } from "../../engine/drivers/wireguard/device.ts";
+import type { Change } from "../../lab/check/deployment.ts";
+import { WIREGUARD_OVERHEAD } from "../../lab/diagnosis/causes/mtu.ts";
+import { ipLink } from "../../lab/diagnosis/remedy.ts";
+import { segmentOf } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { shortList } from "../../lab/reach/wording.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { devicesOf, type Probed } from "./flows.ts";
+import { hasShell } from "./ownership.ts";
+import { distinct } from "./repairs.ts";
+
+/** WireGuard adds only this to a packet if its endpoints have IPv4 addresses. */
+const WIREGUARD_IP4_OVERHEAD = 60;
+
+export interface PathSize {
+  /** The largest packet that all paths carry once `corrected` is applied, in bytes. Infinity without paths. */
+  readonly mtu: number;
+  /** Names the link that sets this limit. */
+  readonly narrowest: string;
+  /** The operator's interfaces whose MTU does not suit their link, with the right one. */
+  readonly corrected: ReadonlyMap<NetDevice, number>;
+  /** The interfaces by which the nodes send. */
+  readonly exits: readonly NetDevice[];
+}
+
+const isWireguard = (dev: NetDevice): boolean => wgOf(dev) !== null;
+
+/** `packetBytes` is the size that the cluster needs. A NIC below it is raised if its segment carries that much. */
+export function sizeOf(lab: Lab, probes: readonly Probed[], packetBytes: number): PathSize {
+  const paths = probes.filter(({ flow }) => flow.from !== flow.to).map((probed) => devicesOf(lab, probed));
+  const devices = distinct(paths.flat());
+  const corrected = new Map<NetDevice, number>();
+  const limits = new Map<NetDevice, number>();
+  for (const dev of devices) {
+    const carried = segmentOf(lab, dev)?.options.mtu ?? dev.mtu;
+    const isWrong = dev.mtu > carried || (dev.mtu < packetBytes && packetBytes <= carried);
+    if (isWrong && hasShell(lab, dev.ns.kernel.name)) corrected.set(dev, carried);
+    limits.set(dev, corrected.get(dev) ?? Math.min(dev.mtu, carried));
+  }
+  const outerOf = (path: NetDevice[]) =>
+    path
+      .slice(Math.max(0, path.findIndex(isWireguard)), path.findLastIndex(isWireguard) + 1)
+      .filter((dev) => !isWireguard(dev));
+  const outerMtu = Math.min(...distinct(paths.flatMap(outerOf)).map((dev) => limits.get(dev)!));
+  for (const dev of devices.filter(
+    (one) => isWireguard(one) && one.mtu > outerMtu - WIREGUARD_IP4_OVERHEAD,
+  )) {
+    corrected.set(dev, outerMtu - WIREGUARD_OVERHEAD);
+    limits.set(dev, outerMtu - WIREGUARD_OVERHEAD);
+  }
+  const [dev] = devices.toSorted((a, b) => limits.get(a)! - limits.get(b)!);
+  const segment = dev && segmentOf(lab, dev);
+  const isSegment = segment !== undefined && segment.options.mtu === limits.get(dev);
+  return {
+    mtu: limits.get(dev) ?? Number.POSITIVE_INFINITY,
+    narrowest: isSegment ? `the segment ${segment.name}` : `${dev?.name} on ${dev?.ns.kernel.name}`,
+    corrected,
+    exits: distinct(paths.flatMap((path) => path.slice(0, 1))),
+  };
+}
+
+/** Returns the changes that set the MTUs of interfaces. */
+export const mtuChanges = (mtus: ReadonlyMap<NetDevice, number>): Change[] =>
+  groupBy([...mtus], ([{ name }, mtu]) => `${name} ${mtu}`).map((group) => {
+    const [[dev, mtu]] = group;
+    const machines = shortList(group.map(([{ ns }]) => ns.kernel.name));
+    const lasting = isWireguard(dev) ? ` (MTU = ${mtu} in ${dev.name}.conf)` : "";
+    return {
+      title: `On ${machines}, set the MTU of ${dev.name} to ${mtu}${lasting}`,
+      steps: group.flatMap(([{ ns, name }]) => ipLink(ns, name, `mtu ${mtu}`)),
+    };
+  });

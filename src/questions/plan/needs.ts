@@ -1,0 +1,128 @@
+/** Decides what a lost flow needs: a change that the operator can make, or another design. */
+
+import { NF_INET_LOCAL_IN } from "../../engine/core/hooks.ts";
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import type { Flow } from "../../lab/check/deployment.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
+import { changes, type Remedy } from "../../lab/diagnosis/remedy.ts";
+import type { CauseCode } from "../../lab/diagnosis/types.ts";
+import { isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { dropRule, type RuleView } from "../../lab/rules/view.ts";
+import { devicesOf, type Probed, portLabel, visits } from "./flows.ts";
+import { canOpen, hasShell, ownRemedy } from "./ownership.ts";
+import type { Crossing, Positions } from "./sites.ts";
+
+/** A change on `machine` for one flow. Addresses are int32 values. */
+export type Need = { readonly flow: Flow; readonly machine: string } & (
+  | { readonly kind: "forward"; readonly crossing: Crossing }
+  | { readonly kind: "hairpin" }
+  | { readonly kind: "snat"; readonly sender: Crossing; readonly destination: number }
+  | { readonly kind: "accept"; readonly rule: RuleView; readonly source: number }
+  | { readonly kind: "remedy"; readonly fault: Fault; readonly remedy: Remedy }
+);
+
+/** Why a design cannot carry a flow. */
+export interface Obstacle {
+  /** `address`: the node `machine` needs another one. `provider`: only a provider could help. */
+  readonly kind: "address" | "provider" | "other";
+  readonly flow?: Flow;
+  readonly code: CauseCode;
+  readonly machine: string;
+  readonly message: string;
+}
+
+export const isObstacle = (one: Need | Obstacle): one is Obstacle => "message" in one;
+
+const addressObstacle = (flow: Flow, machine: string, message: string): Obstacle => ({
+  kind: "address",
+  flow,
+  code: "node-address",
+  machine,
+  message,
+});
+
+const unreachable = (flow: Flow): Obstacle =>
+  addressObstacle(
+    flow,
+    flow.to,
+    `${flow.to} advertises ${formatIp(flow.address)}, which ${flow.from} cannot reach`,
+  );
+
+function sourceNeed(lab: Lab, positions: Positions, probed: Probed, diagnose: () => Fault): Need | Obstacle {
+  const { flow, path } = probed;
+  const { saddr, daddr } = path!.stops.at(-1)!.ends;
+  const sender = positions.get(flow.from)?.crossings.find(({ gateway }) => visits(probed, gateway));
+  const isOwnRouter =
+    sender !== undefined && gatewayOn(lab, sender.gateway) === null && hasShell(lab, sender.gateway);
+  if (isOwnRouter && (flow.source ?? sender.outside) === sender.outside)
+    return { kind: "snat", flow, machine: sender.gateway, sender, destination: daddr };
+  if (flow.source === undefined) return unreachable(flow);
+  const fault = diagnose();
+  const remedy = fault.code === "node-address" ? ownRemedy(lab, fault.remedies) : undefined;
+  if (remedy !== undefined) return { kind: "remedy", flow, machine: fault.machine, fault, remedy };
+  const message = `${flow.from} advertises ${formatIp(flow.source)}, but its packets reach ${flow.to} from ${formatIp(saddr)}`;
+  return addressObstacle(flow, flow.from, message);
+}
+
+function gatewayNeed(lab: Lab, positions: Positions, { flow }: Probed, crossing: Crossing): Need | Obstacle {
+  const { gateway: machine, inside } = crossing;
+  const settings = gatewayOn(lab, machine)?.settings;
+  const isHairpin = positions.get(flow.from)?.crossings.some(({ gateway }) => gateway === machine);
+  if (isHairpin && settings?.hairpin === false)
+    return hasShell(lab, machine) ? { kind: "hairpin", flow, machine } : unreachable(flow);
+  if (canOpen(lab, machine, inside)) return { kind: "forward", flow, machine, crossing };
+  const message = `The gateway ${machine} (${settings?.preset}) admits no connection from outside to ${flow.to}`;
+  return { kind: "provider", flow, code: "nat-no-mapping", machine, message };
+}
+
+function firewallNeed(lab: Lab, { flow, path }: Probed, rule: RuleView): Need | Obstacle {
+  const machine = rule.ns.kernel.name;
+  if (hasShell(lab, machine))
+    return { kind: "accept", flow, machine, rule, source: path!.stops.at(-1)!.ends.saddr };
+  const message = `The provider's router ${machine} drops ${portLabel(flow)} (${flow.use})`;
+  return { kind: "provider", flow, code: "firewall", machine, message };
+}
+
+function diagnosedNeed(lab: Lab, flow: Flow, fault: Fault): Need | Obstacle {
+  const { code, machine, message } = fault;
+  if (code === "node-address") return unreachable(flow);
+  const remedy = ownRemedy(
+    lab,
+    fault.remedies.filter((one) => !changes(one, "workload")),
+  );
+  if (remedy !== undefined) return { kind: "remedy", flow, machine, fault, remedy };
+  const isProviders = lab.machines.has(machine) && !hasShell(lab, machine) && code !== "link-down";
+  return { kind: isProviders ? "provider" : "other", flow, code, machine, message };
+}
+
+/** Returns what a lost probe needs. A diagnosis is slow, so `diagnose` is the last resort. */
+export function needOf(
+  lab: Lab,
+  positions: Positions,
+  probed: Probed,
+  diagnose: () => Fault,
+): Need | Obstacle {
+  const { flow, path } = probed;
+  const { cause, isReply, place } = probed.loss!;
+  if (cause === "OTHER_SENDER") return sourceNeed(lab, positions, probed, diagnose);
+  const isTunnelled = devicesOf(lab, probed).some(isTunnelDevice);
+  const { crossings = [] } = positions.get(flow.to) ?? {};
+  const isOuterLoss = isTunnelled && path?.stops.at(-1)?.ends.dport !== flow.port;
+  if (isReply || path === undefined || isOuterLoss) return diagnosedNeed(lab, flow, diagnose());
+  const rule = cause === "NETFILTER_DROP" ? dropRule(path) : undefined;
+  const entered = crossings.find(({ gateway }) => visits(probed, gateway));
+  if (entered !== undefined && !isTunnelled && !visits(probed, flow.to)) {
+    const isCalled = crossings.some(({ outside }) => outside === flow.address);
+    const isRefused = cause.startsWith("NAT_") || cause === "OTHER_MACHINE";
+    // A router without a forward takes the packet for its own.
+    const isForRouter = rule?.hook === NF_INET_LOCAL_IN;
+    if (isCalled && cause !== "NAT_PROTOCOL" && (isRefused || isForRouter || cause.startsWith("NEIGH_")))
+      return gatewayNeed(lab, positions, probed, entered);
+    if (!isCalled && isRefused) return unreachable(flow);
+  }
+  if (cause === "OTHER_MACHINE" || (rule?.hook === NF_INET_LOCAL_IN && place?.machine !== flow.to))
+    return unreachable(flow);
+  return rule === undefined ? diagnosedNeed(lab, flow, diagnose()) : firewallNeed(lab, probed, rule);
+}

@@ -1,0 +1,49 @@
+/** Reduces the findings of many probes to one reason for each mistake. */
+
+import type { Finding } from "../../lab/check/finding.ts";
+import { commandsOf } from "../../lab/diagnosis/remedy.ts";
+import type { FixCommand } from "../../lab/diagnosis/types.ts";
+import { byCause } from "../check-text.ts";
+import type { Repair } from "./repairs.ts";
+import type { Reason } from "./types.ts";
+
+const evidenceOf = (findings: readonly Finding[]): string[] =>
+  findings.map(({ where, problem }) => `${where}: ${problem}`);
+
+/** Omits the consequences: tables that blocked gossip has left stale, and losses without a cause beside known ones. */
+export function rootFindings(findings: readonly Finding[]): Finding[] {
+  const known = findings.filter(({ cause }) => cause.code !== "unknown");
+  const isGossipBlocked = findings.some(({ blocksControl }) => blocksControl);
+  const roots = known.filter(({ isStaleState }) => !(isStaleState && isGossipBlocked));
+  return roots.length > 0 ? roots : [...findings];
+}
+
+/** Returns the reasons of a cluster without a verified plan. Their fixes have not been tried. */
+export const suspectedReasons = (findings: readonly Finding[]): Reason[] =>
+  byCause(findings).map((group) => {
+    const [{ cause, advice }] = group;
+    const { code, machine, message, remedies } = cause;
+    const fix = remedies.length === 0 ? null : { commands: commandsOf(remedies[0]), verified: false };
+    return { code, machine, message, certainty: "suspected", evidence: evidenceOf(group), fix, advice };
+  });
+
+/** Returns a reason for each repair. A finding is the evidence of the one that is most like it. `commands` is null without a plan. */
+export function reasonsOf(
+  repairs: readonly Omit<Repair, "changes">[],
+  findings: readonly Finding[],
+  commands: readonly FixCommand[][] | null,
+): Reason[] {
+  const ownerOf = ({ cause }: Finding) =>
+    repairs.find(({ code, machine }) => code === cause.code && machine === cause.machine) ??
+    repairs.find(({ code }) => code === cause.code) ??
+    repairs.find(({ machine }) => machine === cause.machine) ??
+    repairs[0];
+  return repairs.map((repair, i) => ({
+    code: repair.code,
+    machine: repair.machine,
+    message: repair.message,
+    certainty: commands === null ? "suspected" : "confirmed",
+    evidence: evidenceOf(findings.filter((finding) => ownerOf(finding) === repair)),
+    fix: commands && { commands: commands[i], verified: true },
+  }));
+}

@@ -1,0 +1,195 @@
+/** Turns the needs of flows into commands, and into one reason for each mistake. */
+
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import type { Change, Flow } from "../../lab/check/deployment.ts";
+import { ufwAction } from "../../lab/diagnosis/causes/firewall.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
+import { iptables, type Remedy, type Step, setGateway, step } from "../../lab/diagnosis/remedy.ts";
+import type { Cause } from "../../lab/diagnosis/types.ts";
+import { ownerOf } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { shortList } from "../../lab/reach/wording.ts";
+import { insertion } from "../../lab/rules/edits.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { portLabel } from "./flows.ts";
+import type { Need } from "./needs.ts";
+
+/** ufw takes one source for each rule. With more peers than this, its rule names only the port. */
+const MAX_UFW_SOURCES = 8;
+
+/** A mistake, with its part of the plan. */
+export interface Repair extends Pick<Cause, "code" | "machine" | "message"> {
+  readonly changes: readonly Change[];
+}
+
+/** Needs of one kind on one machine, and the steps that meet them. */
+export interface Met {
+  readonly needs: readonly Need[];
+  readonly steps: readonly Step[];
+}
+
+type Of<Kind extends Need["kind"]> = Extract<Need, { kind: Kind }>;
+
+export const distinct = <T>(all: readonly T[]): T[] => [...new Set(all)];
+
+const firstOfEach = <T>(all: readonly T[], keyOf: (one: T) => string): T[] =>
+  groupBy(all, keyOf).map(([first]) => first);
+
+const portMatch = ({ protocol, port }: Flow): string =>
+  `-p ${protocol}${port === 0 ? "" : ` --dport ${port}`}`;
+
+function forwardSteps(lab: Lab, all: readonly Of<"forward">[]): Step[] {
+  const needs = firstOfEach(all, ({ flow, crossing }) => `${portLabel(flow)} ${crossing.inside}`);
+  const [{ machine }] = needs;
+  if (gatewayOn(lab, machine) === null)
+    return needs.flatMap(({ flow, crossing: { inside, outside } }) =>
+      iptables(
+        machine,
+        "nat",
+        `-I PREROUTING -d ${formatIp(outside)} ${portMatch(flow)} -j DNAT --to-destination ${formatIp(inside)}`,
+      ),
+    );
+  return groupBy(needs, ({ crossing }) => String(crossing.inside)).flatMap((group) => {
+    const [{ flow, crossing }] = group;
+    const own = lab.spec.machines.find(({ name }) => name === flow.to)!.nics[0]?.address === crossing.inside;
+    const host = own ? flow.to : formatIp(crossing.inside);
+    return setGateway(machine, "open", group.map((one) => `${portLabel(one.flow)}:${host}`).join(","));
+  });
+}
+
+function acceptSteps(needs: readonly Of<"accept">[]): Step[] {
+  // A rule that is inserted further down leaves the positions above it as they are.
+  const ordered = needs.toSorted((a, b) => b.rule.number - a.rule.number);
+  return groupBy(ordered, ({ flow, rule }) => `${rule.table} ${rule.chain} ${portLabel(flow)}`).flatMap(
+    (group) => {
+      const { flow, rule, machine } = group.at(-1)!;
+      const { protocol, port, isFromAnywhere } = flow;
+      const sources = isFromAnywhere ? [] : distinct(group.map(({ source }) => formatIp(source)));
+      const ufw = ufwAction(rule);
+      if (ufw === null)
+        return step(
+          ...insertion(rule, { sources, protocol, ...(port !== 0 && { port: ["dport", port] }) }, "ACCEPT"),
+        );
+      const peers = sources.length === 0 || sources.length > MAX_UFW_SOURCES ? ["any"] : sources;
+      const target = port === 0 ? "any" : `any port ${port}`;
+      return step(
+        "ufw",
+        machine,
+        "filter",
+        ...peers.map((peer) => `${ufw} proto ${protocol} from ${peer} to ${target}`),
+      );
+    },
+  );
+}
+
+function snatStep({ machine, sender, destination }: Of<"snat">): Step[] {
+  // POSTROUTING sees the destination after DNAT.
+  const match = `-s ${formatIp(sender.inside)} -d ${formatIp(destination)}`;
+  return iptables(machine, "nat", `-I POSTROUTING ${match} -j SNAT --to-source ${formatIp(sender.outside)}`);
+}
+
+function stepsFor(lab: Lab, needs: readonly Need[]): readonly Step[] {
+  const [first] = needs;
+  const of = <Kind extends Need["kind"]>(kind: Kind) =>
+    needs.filter((one): one is Of<Kind> => one.kind === kind);
+  if (first.kind === "forward") return forwardSteps(lab, of("forward"));
+  if (first.kind === "accept") return acceptSteps(of("accept"));
+  if (first.kind === "hairpin") return setGateway(first.machine, "hairpin", "true");
+  const steps =
+    first.kind === "snat" ? of("snat").flatMap(snatStep) : of("remedy").flatMap(({ remedy }) => remedy.steps);
+  return firstOfEach(steps, ({ machine, line }) => `${machine} ${line}`);
+}
+
+const kindOn = (need: Need): string =>
+  `${need.kind} ${need.machine} ${need.kind === "remedy" ? need.fault.code : ""}`;
+
+/** Returns the steps for the needs of one round of probes. */
+export const meet = (lab: Lab, needs: readonly Need[]): Met[] =>
+  groupBy(needs, kindOn).map((group) => ({ needs: group, steps: stepsFor(lab, group) }));
+
+/** Lists ports with their purposes: `7946/tcp, 7946/udp (gossip), 4789/udp (VXLAN)`. */
+const portsText = (needs: readonly Need[]): string =>
+  groupBy(needs, ({ flow }) => flow.use)
+    .map(
+      (group) =>
+        `${distinct(group.map(({ flow }) => portLabel(flow)))
+          .sort()
+          .join(", ")} (${group[0].flow.use})`,
+    )
+    .sort()
+    .join(", ");
+
+/** Returns the repair of a diagnosed fault. */
+export function remedyRepair({ code, machine, message }: Fault, { steps, disruption }: Remedy): Repair {
+  const machines = distinct(steps.filter(({ kind }) => kind !== "wait").map((one) => one.machine));
+  const title = machines.length === 0 ? "Wait" : `On ${shortList(machines)}, correct the cause \`${code}\``;
+  return { code, machine, message, changes: [{ title, steps, disruption }] };
+}
+
+function repairOf(lab: Lab, group: readonly Met[]): Repair {
+  const needs = group.flatMap((one) => one.needs);
+  const steps = group.flatMap((one) => one.steps);
+  const [first] = needs;
+  if (first.kind === "remedy") return remedyRepair(first.fault, { ...first.remedy, steps });
+  const { machine } = first;
+  const machines = distinct(needs.map((one) => one.machine));
+  const hosts = shortList(distinct(needs.map(({ flow }) => flow.to)).sort());
+  const ports = distinct(needs.map(({ flow }) => portLabel(flow)))
+    .sort()
+    .join(", ");
+  const repair = (code: Repair["code"], message: string, title: string): Repair => ({
+    code,
+    machine,
+    message,
+    changes: [{ title: `On ${shortList(machines)}, ${title}`, steps }],
+  });
+  if (first.kind === "accept") {
+    const subject =
+      machines.length === 1 ? `firewall of ${machine} drops` : `firewalls of ${shortList(machines)} drop`;
+    return repair(
+      "firewall",
+      `The ${subject} ${portsText(needs)}`,
+      `allow ${ports}${first.flow.isFromAnywhere ? "" : " from the other nodes"}`,
+    );
+  }
+  if (first.kind === "hairpin")
+    return repair(
+      "hairpin",
+      `${machine} does not let ${hosts} be called at a public address from inside`,
+      "turn on hairpin NAT (NAT reflection)",
+    );
+  if (first.kind === "snat") {
+    const senders = shortList(distinct(needs.map(({ flow }) => flow.from)));
+    const message = `${machine} does not give the packets of ${senders} the source address that the other nodes expect`;
+    return repair("node-address", message, "translate each node's packets to its own public address");
+  }
+  const { isShared, inside } = first.crossing;
+  if (!isShared)
+    return repair(
+      "nat-no-mapping",
+      `${machine} does not admit ${portsText(needs)} to ${hosts}`,
+      `add inbound rules for ${ports} to ${hosts}`,
+    );
+  const targets = distinct(
+    needs.flatMap((one) => (one.kind === "forward" ? formatIp(one.crossing.inside) : [])),
+  );
+  const host = targets.length === 1 ? (ownerOf(lab, inside)?.machine ?? hosts) : hosts;
+  return repair(
+    "nat-no-mapping",
+    `${machine} does not forward ${portsText(needs)} to ${host}`,
+    `forward ${ports} to ${shortList(targets)}`,
+  );
+}
+
+/** Joins all rounds. The same ports that are closed on several hosts are one mistake. */
+export function repairsOf(lab: Lab, met: readonly Met[]): Repair[] {
+  const byMachine = groupBy(met, ({ needs }) => kindOn(needs[0]));
+  const keyOf = (group: readonly Met[]): string => {
+    const needs = group.flatMap((one) => one.needs);
+    // Only managers have management ports, so those do not tell two mistakes apart.
+    const common = needs.filter(({ flow }) => flow.use !== "management");
+    return needs[0].kind === "accept" ? portsText(common) : kindOn(needs[0]);
+  };
+  return groupBy(byMachine, keyOf).map((groups) => repairOf(lab, groups.flat()));
+}

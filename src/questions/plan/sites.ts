@@ -1,0 +1,123 @@
+/** Follows the gateways between a machine and the internet, to find where others can call it. */
+
+import { parseIp4 } from "../../engine/wire/address.ts";
+import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
+import {
+  type Attachment,
+  isNatGateway,
+  isPrivate,
+  isTunnelDevice,
+  routeTo,
+  segmentOf,
+  underlayOf,
+} from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { onlyValue } from "../../lab/rules/conditions.ts";
+import { rulesOf } from "../../lab/rules/view.ts";
+import { canOpen } from "./ownership.ts";
+
+/** An address that only a default route matches (RFC 2544). */
+const ANYWHERE = parseIp4("198.19.255.1")!;
+const MAX_ROUTERS = 8;
+
+/** A NAT gateway or firewall in front of a machine. Addresses are int32 values. */
+export interface Crossing {
+  readonly gateway: string;
+  /** The machine's address on either side of it. */
+  readonly inside: number;
+  readonly outside: number;
+  /** Other hosts have the same outside address. */
+  readonly isShared: boolean;
+}
+
+export interface Position {
+  readonly name: string;
+  /** Its IPv4 addresses on NICs and tunnels. */
+  readonly own: readonly Attachment[];
+  /** The one that leads to the internet. */
+  readonly uplink: Attachment;
+  /** The name of that address's segment. */
+  readonly site: string;
+  /** The nearest comes first. */
+  readonly crossings: readonly Crossing[];
+  /** The int32 address from which the internet sees it; null if that is private. */
+  readonly publicAddress: number | null;
+  /** The first gateway at which the operator cannot open a port for it. */
+  readonly closedAt: string | undefined;
+}
+
+export type Positions = ReadonlyMap<string, Position>;
+
+function crossingAt(lab: Lab, gateway: string, own: readonly Attachment[], inside: number): Crossing | null {
+  const preset = gatewayOn(lab, gateway);
+  if (preset === null && !isNatGateway(lab, gateway)) return null;
+  const { hostNs } = lab.machine(gateway);
+  const exit = preset?.outside ?? routeTo(hostNs, ANYWHERE)?.dst.dev;
+  const shared = (
+    own.find(({ dev }) => dev === exit) ??
+    own.find(({ addr }) => !isPrivate(addr)) ??
+    own.at(-1)!
+  ).addr;
+  const dedicated =
+    preset === null
+      ? rulesOf(hostNs, "nat")
+          .filter(({ action, nat }) => action === "DNAT" && nat?.minAddr === inside)
+          .map((rule) => onlyValue(rule, "dst"))
+          .find((address) => address !== undefined && address !== shared)
+      : (preset.settings.public.find(({ insideAddr }) => insideAddr === inside)?.publicAddr ??
+        (preset.settings.mapping === "none" ? inside : undefined));
+  return { gateway, inside, outside: dedicated ?? shared, isShared: dedicated === undefined };
+}
+
+function crossingsOf(lab: Lab, all: readonly Attachment[], uplink: Attachment): Crossing[] {
+  const crossings: Crossing[] = [];
+  let { machine } = uplink;
+  for (let i = 0; i < MAX_ROUTERS; i++) {
+    const route = routeTo(lab.machine(machine).hostNs, ANYWHERE)?.dst;
+    const segment = route && segmentOf(lab, route.dev);
+    const next = all.find(({ addr, dev }) => addr === route?.gateway && segmentOf(lab, dev) === segment);
+    // A host on the outside of a gateway may still have it as its default route.
+    if (next === undefined || gatewayOn(lab, next.machine)?.outside === next.dev) break;
+    machine = next.machine;
+    const own = all.filter((one) => one.machine === next.machine && !isTunnelDevice(one.dev));
+    const inside = crossings.at(-1)?.outside ?? uplink.addr;
+    const crossing = crossingAt(lab, machine, own, inside);
+    if (crossing !== null && (isPrivate(inside) || !crossing.isShared)) crossings.push(crossing);
+  }
+  return crossings;
+}
+
+/** Returns the position of each running machine that has an IPv4 address on a NIC. */
+export function positionsOf(lab: Lab): Positions {
+  const all = underlayOf(lab);
+  const positions = new Map<string, Position>();
+  for (const { name, isOn, hostNs } of lab.machines.values()) {
+    const own = all.filter(({ machine }) => machine === name);
+    const nics = own.filter(({ dev }) => !isTunnelDevice(dev));
+    if (!isOn || nics.length === 0) continue;
+    const exit = routeTo(hostNs, ANYWHERE)?.dst.dev;
+    const routed = nics.find(({ dev }) => dev === exit) ?? nics[0];
+    const uplink = isPrivate(routed.addr) ? (nics.find(({ addr }) => !isPrivate(addr)) ?? routed) : routed;
+    const crossings = uplink === routed ? crossingsOf(lab, all, uplink) : [];
+    const outermost = crossings.at(-1)?.outside ?? uplink.addr;
+    positions.set(name, {
+      name,
+      own,
+      uplink,
+      site: segmentOf(lab, uplink.dev)?.name ?? name,
+      crossings,
+      publicAddress: isPrivate(outermost) ? null : outermost,
+      closedAt: crossings.find(({ gateway, inside }) => !canOpen(lab, gateway, inside))?.gateway,
+    });
+  }
+  return positions;
+}
+
+export const sharesAddress = ({ crossings }: Position): boolean => crossings.some(({ isShared }) => isShared);
+
+/** Returns the public hosts that are neither routers nor among `nodes`. */
+export const publicHosts = (lab: Lab, positions: Positions, nodes: readonly string[]): Position[] =>
+  lab.spec.machines
+    .filter(({ name, forward, nat }) => !forward && nat === undefined && !nodes.includes(name))
+    .flatMap(({ name }) => positions.get(name) ?? [])
+    .filter((host) => host.publicAddress !== null && !sharesAddress(host));

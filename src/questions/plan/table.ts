@@ -1,0 +1,64 @@
+/** Summarises a mesh in one sentence and one table. The terminal and the report's page both show them. */
+
+import { groupBy } from "../../util/group-by.ts";
+import type { LinkState, Mesh } from "./types.ts";
+
+/** A table of more nodes has a row and a column for each site. */
+const MAX_NODES = 6;
+const WORST_FIRST: readonly LinkState[] = ["fails", "fragments", "unchecked"];
+
+export interface Table {
+  readonly labels: readonly string[];
+  /** A cell has the worst state of its pairs of nodes. It has no state if it has no pair. */
+  readonly rows: readonly (readonly { readonly state: LinkState | null; readonly text: string }[])[];
+}
+
+export function tableOf({ nodes, links }: Mesh, maxNodes = MAX_NODES): Table {
+  const isBySite = nodes.length > maxNodes;
+  const groups = groupBy([...nodes.keys()], (i) => (isBySite ? nodes[i].site : nodes[i].name));
+  const cell = (senders: number[], receivers: number[]) => {
+    const states = senders.flatMap((i) => receivers.filter((j) => j !== i).map((j) => links[i][j]));
+    const state = WORST_FIRST.find((one) => states.includes(one)) ?? (states.length === 0 ? null : "ok");
+    const count = states.filter((one) => one === state).length;
+    return {
+      state,
+      text: state === null ? "-" : count === states.length ? state : `${state} ${count}/${states.length}`,
+    };
+  };
+  return {
+    labels: groups.map(([first, ...rest]) =>
+      isBySite ? `${nodes[first].site} (${rest.length + 1})` : nodes[first].name,
+    ),
+    rows: groups.map((senders) => groups.map((receivers) => cell(senders, receivers))),
+  };
+}
+
+export function headlineOf({ nodes, links }: Mesh, verdict: "true" | "false" | "undecided"): string {
+  const states = links.flat();
+  const scope = nodes.length === 1 ? `on ${nodes[0].name}, the only node` : "from every node";
+  if (verdict === "true") return `The mesh works ${scope}. No problems found.`;
+  if (verdict === "undecided")
+    return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
+  if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.`;
+  return states.includes("fragments")
+    ? "The nodes reach each other, but full-size packets are fragmented."
+    : "The nodes reach each other, but the cluster has a fault.";
+}
+
+/** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */
+export function entranceLines({ entrances }: Mesh): string[] {
+  const byPort = groupBy(entrances, ({ port, isOpen }) => `${port} ${isOpen}`).map((group) => {
+    const addresses = group.map(({ address }) => address);
+    const listed =
+      addresses.length > 4
+        ? `${addresses.slice(0, 3).join(", ")} and ${addresses.length - 3} more`
+        : addresses.join(", ");
+    return { ...group[0], listed };
+  });
+  return groupBy(byPort, ({ listed, isOpen }) => `${listed} ${isOpen}`)
+    .sort(([a], [b]) => Number(b.isOpen) - Number(a.isOpen))
+    .map((group) => {
+      const [{ isOpen, listed }] = group;
+      return `Clients ${isOpen ? "can" : "cannot"} enter at ${group.map(({ port }) => port).join(", ")} of ${listed}.`;
+    });
+}

@@ -1,0 +1,137 @@
+/** Prints the answer of `check` for a cluster, on one screen. */
+
+import type { LabCheck } from "../../lab/check/check-lab.ts";
+import type { FixCommand } from "../../lab/diagnosis/types.ts";
+import { formatDoubts, type Verdict } from "../../lab/verdict.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { plural } from "../../util/plural.ts";
+import { wrap } from "../../util/wrap.ts";
+import { commandText } from "../cause-text.ts";
+import { printProbes } from "../check-text.ts";
+import type { Output } from "../output.ts";
+import { entranceLines, headlineOf, tableOf } from "./table.ts";
+import type { Assessment, Mesh, Plan, Reason } from "./types.ts";
+
+/** The lines of the whole answer. The rest of a screen of 50 is for notes, and for the hint about `--to`. */
+const MAX_LINES = 46;
+/** The most entrances, reasons and warnings without `-v`. */
+const MAX_ITEMS = 4;
+const COMMAND_INDENT = "       ";
+
+type Assessed = Assessment & Pick<LabCheck, "findings" | "warnings" | "doubts" | "verdict">;
+
+const linesOf = (text: string): string[] => text.split("\n");
+
+const numbered = (i: number, text: string): string[] => linesOf(wrap(`  ${i + 1}. ${text}.`, "     "));
+
+/** Returns the sentence, the table and the entrances. They are known before the search for a plan. */
+function meshLines(mesh: Mesh, verdict: Verdict, output: Pick<Output, "red" | "green">): string[] {
+  const { labels, rows } = tableOf(mesh);
+  const cells = [
+    ["from \\ to", ...labels],
+    ...rows.map((row, i) => [labels[i], ...row.map(({ text }) => text)]),
+  ];
+  const widths = cells[0].map((_, column) => Math.max(...cells.map((row) => row[column].length)));
+  const table = cells.map((row) => `  ${row.map((text, i) => text.padEnd(widths[i])).join("  ")}`.trimEnd());
+  const headline = wrap(headlineOf(mesh, verdict));
+  const entrances = entranceLines(mesh)
+    .slice(0, MAX_ITEMS)
+    .flatMap((line) => linesOf(wrap(line)));
+  const sections = [
+    linesOf({ true: output.green, false: output.red, undecided: String }[verdict](headline)),
+    mesh.nodes.length > 1 ? table : [],
+    entrances,
+  ];
+  return sections.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
+}
+
+export const printMesh = (mesh: Mesh, verdict: Verdict, output: Output): void =>
+  output.out(`${meshLines(mesh, verdict, output).join("\n")}\n`);
+
+/** Returns the commands that fit into `maxLines`, and counts the others. */
+function commandLines(commands: readonly FixCommand[], maxLines: number): string[] {
+  const all = commands.map((one) => linesOf(commandText(one, COMMAND_INDENT)));
+  if (all.flat().length <= maxLines) return all.flat();
+  if (maxLines === 0) return [];
+  let shown = 0;
+  while (all.slice(0, shown + 1).flat().length < maxLines) shown++;
+  return [
+    ...all.slice(0, shown).flat(),
+    `${COMMAND_INDENT}(${plural(all.length - shown, shown === 0 ? "command" : "more command")}; -v prints all)`,
+  ];
+}
+
+/** `maxLines` limits the commands of each step. */
+export function planLines(
+  { steps, disruptions }: Pick<Plan, "steps" | "disruptions">,
+  maxLines = Number.POSITIVE_INFINITY,
+): string[] {
+  return [
+    ...linesOf(
+      wrap(
+        `Plan (tried in a fresh run; it ${disruptions.length === 0 ? "restarts nothing" : disruptions.join("; it ")})`,
+      ),
+    ),
+    ...steps.flatMap(({ title, commands }, i) => [
+      ...numbered(i, title),
+      ...commandLines(commands, maxLines),
+    ]),
+  ];
+}
+
+/** Reasons with the same untried fix are one mistake. */
+function reasonLines(reasons: readonly Reason[], maxReasons: number, maxLines: number): string[] {
+  const groups = groupBy(reasons, ({ code, message, fix }) =>
+    JSON.stringify([code, fix?.commands ?? message]),
+  );
+  const lines = groups
+    .slice(0, maxReasons)
+    .flatMap(([{ message, fix, advice }], i) => [
+      ...numbered(i, message),
+      ...(fix?.verified === false && maxLines > 0
+        ? ["     Fix (not tried):", ...commandLines(fix.commands, maxLines)]
+        : []),
+      ...(advice === undefined ? [] : linesOf(wrap(`     Fix (not tried): ${advice}`, "     "))),
+    ]);
+  const more = groups.length > maxReasons ? [`  (${groups.length - maxReasons} more; -v prints all)`] : [];
+  return groups.length === 0 ? [] : ["Why", ...lines, ...more, ""];
+}
+
+function adviceLines({ status, advice }: Plan, verdict: Verdict): string[] {
+  if (verdict !== "false" || advice === null) return [];
+  return [
+    ...linesOf(wrap(`${status === "impossible" ? "No plan can work" : "No plan was found"}. ${advice}`)),
+    "",
+  ];
+}
+
+function bodyLines(answer: Assessed, maxItems: number, maxLines: number): string[] {
+  const { reasons, plan, warnings, doubts, verdict } = answer;
+  // Beside a fault, doubts do not change the answer.
+  const shown = verdict === "false" ? doubts.slice(0, maxItems / 2) : doubts;
+  const hidden = warnings.length - maxItems;
+  return [
+    ...reasonLines(reasons, plan.status === "verified" ? reasons.length : maxItems, maxLines),
+    ...(plan.status === "verified" ? [...planLines(plan, maxLines), ""] : adviceLines(plan, verdict)),
+    ...warnings.slice(-maxItems).flatMap((warning) => linesOf(wrap(`warning: ${warning}`, "  "))),
+    ...(hidden > 0 ? [`(${plural(hidden, "more warning")}; -v prints all)`] : []),
+    ...linesOf(formatDoubts(shown)).slice(0, -1),
+    ...(shown.length < doubts.length
+      ? [`(${plural(doubts.length - shown.length, "more doubt")}; -v prints all)`]
+      : []),
+  ];
+}
+
+/** Prints what follows {@link printMesh}. `isVerbose` adds each probe that failed, and shortens nothing. */
+export function printAssessment(answer: Assessed, isVerbose: boolean, output: Output): void {
+  const print = (lines: readonly string[]) => output.out(lines.map((line) => `${line}\n`).join(""));
+  if (isVerbose) {
+    printProbes(answer.findings, output);
+    print(bodyLines(answer, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY));
+    return;
+  }
+  const room = MAX_LINES - 1 - meshLines(answer.mesh, answer.verdict, output).length;
+  const drafts = [12, 9, 7, 5, 4, 3, 2, 1].map((maxLines) => bodyLines(answer, MAX_ITEMS, maxLines));
+  print(drafts.find(({ length }) => length <= room) ?? bodyLines(answer, 2, 0));
+  if (answer.findings.length > 0) print(["-v lists each probe."]);
+}

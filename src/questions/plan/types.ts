@@ -1,0 +1,58 @@
+/** The answer of `check` for a cluster, as plain JSON. The report's page shares these types. */
+
+import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
+
+/** `fragments` means that full-size packets arrive only in fragments. */
+export type LinkState = "ok" | "fragments" | "fails" | "unchecked";
+
+/** A published port at an address that clients outside the cluster would call. */
+export interface Entrance {
+  /** Such as `8080/tcp`. */
+  readonly port: string;
+  readonly address: string;
+  readonly node: string;
+  readonly isOpen: boolean;
+}
+
+export interface Mesh {
+  /** The intended nodes. `site` is the name of a node's segment. */
+  readonly nodes: readonly { readonly name: string; readonly site: string }[];
+  /** A row for each sender, with a column for each receiver, in the order of `nodes`. The diagonal is `ok`. */
+  readonly links: readonly (readonly LinkState[])[];
+  readonly entrances: readonly Entrance[];
+}
+
+/** One mistake, however many nodes it affects. */
+export interface Reason extends Cause {
+  /** Its part of a verified plan, or else a fix that was not tried. */
+  readonly fix: { readonly commands: readonly FixCommand[]; readonly verified: boolean } | null;
+  /** The fix in words, if it has no commands. */
+  readonly advice?: string | undefined;
+}
+
+export interface PlanItem {
+  /** An instruction without a final full stop. */
+  readonly title: string;
+  /** The machines that it changes. */
+  readonly machines: readonly string[];
+  /** They have placeholders such as `<token>` for the output of earlier commands. */
+  readonly commands: readonly FixCommand[];
+}
+
+export interface Plan {
+  readonly status: "not-needed" | "verified" | "impossible" | "not-found";
+  /** The commands to append to the lab file, with the tokens and public keys of the trial. Empty unless verified. */
+  readonly commands: readonly FixCommand[];
+  /** The same commands as numbered steps. */
+  readonly steps: readonly PlanItem[];
+  /** How the commands disrupt running services, as in "it restarts ...". */
+  readonly disruptions: readonly string[];
+  /** What to obtain, or why no plan was found, in sentences. Null if the plan is verified or not needed. */
+  readonly advice: string | null;
+}
+
+export interface Assessment {
+  readonly mesh: Mesh;
+  readonly reasons: readonly Reason[];
+  readonly plan: Plan;
+}

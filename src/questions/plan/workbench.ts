@@ -1,0 +1,99 @@
+/** A copy of the lab in which the ports of a design are opened one round of probes at a time, since one drop hides the next. */
+
+import type { Flow, PlanStep } from "../../lab/check/deployment.ts";
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { Lab } from "../../lab/lab.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { type Probed, portLabel, probeFlows } from "./flows.ts";
+import { isObstacle, type Need, needOf, type Obstacle } from "./needs.ts";
+import { type Met, meet, type Repair, repairsOf } from "./repairs.ts";
+import type { Positions } from "./sites.ts";
+import { PlanTrial } from "./trial.ts";
+
+const MAX_ROUNDS = 10;
+
+export interface Opened {
+  readonly repairs: readonly Repair[];
+  /** The probes that pass after the repairs. */
+  readonly passed: readonly Probed[];
+  /** If there are any, the design cannot work. */
+  readonly obstacles: readonly Obstacle[];
+}
+
+const pairOf = (flow: Flow): string =>
+  `${(flow.isEitherWay ? [flow.from, flow.to].sort() : [flow.from, flow.to]).join()} ${portLabel(flow)}`;
+
+const needKey = (need: Need): string =>
+  `${pairOf(need.flow)} ${need.kind} ${need.machine} ${need.kind === "accept" ? need.rule.chain : ""} ${need.kind === "remedy" ? need.fault.message : ""}`;
+
+export class Workbench {
+  private trial: PlanTrial | null = null;
+  private readonly loaded: LoadedLabFile;
+  private readonly positions: Positions;
+
+  constructor(loaded: LoadedLabFile, positions: Positions) {
+    this.loaded = loaded;
+    this.positions = positions;
+  }
+
+  get lab(): Lab {
+    this.trial ??= new PlanTrial(this.loaded);
+    return this.trial.lab;
+  }
+
+  /** Undoes all changes. A copy without any is kept. */
+  reset(): void {
+    if (this.trial?.applied.size) this.trial = null;
+  }
+
+  /** Returns an obstacle if a step fails. */
+  apply(steps: readonly PlanStep[]): Obstacle[] {
+    this.trial ??= new PlanTrial(this.loaded);
+    const message = this.trial.apply(steps);
+    return message === null ? [] : [{ kind: "other", code: "unknown", machine: steps[0].machine, message }];
+  }
+
+  /** Changes what the operator owns until all flows pass, or one meets an obstacle. */
+  open(flows: readonly Flow[]): Opened {
+    const { lab } = this;
+    const met: Met[] = [];
+    const passed: Probed[] = [];
+    const tried = new Set<string>();
+    let pending = flows;
+    for (let round = 0; pending.length > 0; round++) {
+      const groups = groupBy(probeFlows(lab, pending), ({ flow }) => pairOf(flow));
+      const lost = groups.filter((group) => group.every(({ loss }) => loss !== null));
+      passed.push(...groups.flatMap((group) => group.find(({ loss }) => loss === null) ?? []));
+      const outcomes = this.outcomesOf(lost, (need) => round < MAX_ROUNDS && !tried.has(needKey(need)));
+      const needs = outcomes.filter((one): one is Need => !isObstacle(one));
+      const next = meet(lab, needs);
+      const obstacles = outcomes.filter(isObstacle);
+      if (obstacles.length === 0) obstacles.push(...this.apply(next.flatMap(({ steps }) => steps)));
+      if (obstacles.length > 0) return { repairs: [], passed, obstacles };
+      for (const need of needs) tried.add(needKey(need));
+      met.push(...next);
+      pending = lost.flatMap((group) => group.map(({ flow }) => flow));
+    }
+    return { repairs: repairsOf(lab, met), passed, obstacles: [] };
+  }
+
+  /** Each group holds the flows of which one must pass. */
+  private outcomesOf(lost: readonly Probed[][], isNew: (need: Need) => boolean): (Need | Obstacle)[] {
+    const faults = new Map<string, Fault>();
+    const outcomeOf = (probed: Probed): Need | Obstacle => {
+      const { flow } = probed;
+      const { place, reason, cause, isReply, diagnose } = probed.loss!;
+      const key = `${flow.to} ${place?.machine} ${cause} ${isReply} ${cause === "OTHER_SENDER" && flow.from} ${cause === "NETFILTER_DROP" && portLabel(flow)}`;
+      const fault = (): Fault => faults.get(key) ?? faults.set(key, diagnose()).get(key)!;
+      const need = needOf(this.lab, this.positions, probed, fault);
+      if (isObstacle(need) || isNew(need)) return need;
+      const message = `${portLabel(flow)} from ${flow.from} does not reach ${flow.to}: ${reason}`;
+      return { kind: "other", flow, code: fault().code, machine: need.machine, message };
+    };
+    return lost.map((group) => {
+      const outcomes = group.map(outcomeOf);
+      return outcomes.find((one) => !isObstacle(one)) ?? outcomes[0];
+    });
+  }
+}
