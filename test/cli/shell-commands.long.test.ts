@@ -31,10 +31,10 @@ test("check finds a problem that a typed command caused", () => {
   const block = "@worker iptables -I INPUT -p udp --dport 4789 -j DROP";
   const { stdout } = shell("swarm.md", "check", block, "check");
   expect(stdout).toMatch(
-    /^No problems found between manager, worker\nTo find .*\n {2}check --from .*\nCause: firewall on worker \(suspected\)\n/,
+    /^The mesh works from every node\. [\s\S]*\n {2}check --from .*\nThe mesh does not work from every node/,
   );
   expect(stdout).toMatch(
-    /manager -> worker: 4789\/udp[\s\S]*\n {2}fix [\s\S]*\n1 problem found between manager, worker\nTo find .*\n.*\n$/,
+    /firewall of worker drops 4789\/udp[\s\S]*Fix \(not tried\)[\s\S]*No plan was found\. A plan needs fresh runs/,
   );
   expect(stdout.split("\n").filter((line) => line.length > 80)).toEqual([]);
 });

@@ -10,6 +10,7 @@ import { RECOVERY_S } from "../plan/trial.ts";
 import { settle, subjectOf } from "../start.ts";
 import type { Baseline } from "./baseline.ts";
 import { persistenceOf } from "./persistence.ts";
+import { Trial } from "./trial.ts";
 import type { Explanation } from "./types.ts";
 
 /** Reports whether anything but one plain link lies between the machines that run an orchestrator. */
@@ -41,8 +42,8 @@ export function plannedFix(
   if (survey.mesh.links.flat().every((state) => state === "ok")) return null;
   const { plan, reasons, remedy } = assess(examined, survey, progress);
   if (remedy === null) return null;
-  const trial = baseline.fresh();
-  if (!trial.apply(plan.commands)) return null;
+  // The keys that a plan generates depend on the time.
+  const trial = new Trial(loaded, baseline.trial.request, null, plan.commands);
   trial.lab.wait(RECOVERY_S * SEC);
   settle(trial.lab);
   const { faults, trails } = trial.attemptAll();

@@ -44,8 +44,16 @@ export class Trial {
   readonly since: number;
   private readonly paceNs: number;
 
-  /** Runs the commands of the lab file, and records them in `history`. Throws ScenarioError if one of them cannot run. */
-  constructor(loaded: LoadedLabFile, request: Request, history: History | null = null) {
+  /**
+   * Runs the commands of the lab file, and records them in `history`. `appended` follow without any other delay, as they
+   * would in the file. Throws ScenarioError if one of the file's cannot run.
+   */
+  constructor(
+    loaded: LoadedLabFile,
+    request: Request,
+    history: History | null = null,
+    appended: readonly FixCommand[] = [],
+  ) {
     const { commands } = loaded.labFile;
     const checks = commands.filter(
       ({ machine, text, expected, status }) =>
@@ -61,6 +69,7 @@ export class Trial {
       if (history === null) this.run.runNext();
       else history.record(this.lab, command, () => this.run.runNext());
     this.run.finish();
+    this.apply(appended);
     settle(this.lab);
     this.since = this.lab.notes.mark();
   }

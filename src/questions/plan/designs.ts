@@ -171,7 +171,8 @@ export class Designer {
       const repairs = this.repairsFor(layout, [...ports, ...doors], { ...size, corrected });
       const all = [{ ...this.addressReason(), changes: [...tunnel, ...changesOf(repairs)] }];
       const [first, ...rest] = tunnel.length === 0 ? repairs : all;
-      const start = first === undefined ? [] : [{ ...first, changes: [...deployment.prelude, ...first.changes] }];
+      const start =
+        first === undefined ? [] : [{ ...first, changes: [...deployment.prelude, ...first.changes] }];
       yield { layout, repairs: [...start, ...rest] };
     }
   }

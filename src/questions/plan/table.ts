@@ -36,7 +36,11 @@ export function tableOf({ nodes, links }: Mesh, maxNodes = MAX_NODES): Table {
 export function headlineOf({ nodes, links }: Mesh, verdict: "true" | "false" | "undecided"): string {
   const states = links.flat();
   const scope = nodes.length === 1 ? `on ${nodes[0].name}, the only node` : "from every node";
-  if (verdict === "true") return `The mesh works ${scope}. No problems found.`;
+  const names = nodes.length > MAX_NODES ? `${nodes.length} nodes` : nodes.map(({ name }) => name).join(", ");
+  if (verdict === "true")
+    return nodes.length === 1
+      ? `No problems found ${scope}.`
+      : `The mesh works ${scope}. No problems found between ${names}.`;
   if (verdict === "undecided")
     return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
   if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.`;

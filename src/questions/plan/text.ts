@@ -62,9 +62,9 @@ function commandLines(commands: readonly FixCommand[], maxLines: number): string
 }
 
 /** `maxLines` limits the commands of each step. */
-export function planLines(
+function planLines(
   { steps, disruptions }: Pick<Plan, "steps" | "disruptions">,
-  maxLines = Number.POSITIVE_INFINITY,
+  maxLines: number,
 ): string[] {
   return [
     ...linesOf(

@@ -1,6 +1,7 @@
 /** Checks the cluster in a copy of the lab, shows the answer, and applies its plan. */
 import { useEffect } from "preact/hooks";
 import { CheckAnswer } from "../../report/page/plan.tsx";
+import { ApplyButton } from "./apply-button.tsx";
 import type { LabClient } from "./lab-client.ts";
 
 export function CheckPanel({ client }: { client: LabClient }) {
@@ -33,14 +34,14 @@ export function CheckPanel({ client }: { client: LabClient }) {
   return (
     <div class="check-panel">
       <CheckAnswer check={check.answer}>
-        <p>
+        <div>
           {commands.length > 0 && (
-            <button type="button" class="button primary" onClick={apply}>
+            <ApplyButton commands={commands} onClick={apply}>
               Apply the plan
-            </button>
+            </ApplyButton>
           )}{" "}
           {again}
-        </p>
+        </div>
       </CheckAnswer>
     </div>
   );

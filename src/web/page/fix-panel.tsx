@@ -5,6 +5,7 @@ import { formatDoubts } from "../../lab/verdict.ts";
 import { openedText } from "../../questions/explain/opened-text.ts";
 import type { Explanation, Fix } from "../../questions/explain/types.ts";
 import type { RequestSummary } from "../messages.ts";
+import { ApplyButton } from "./apply-button.tsx";
 import { CommandText } from "./command-text.tsx";
 import type { LabClient } from "./lab-client.ts";
 
@@ -69,9 +70,9 @@ function Result({ client, summary, ok, fix }: FixPanelProps & Explanation) {
       </pre>
       <Opened fix={fix} />
       {fix.disruptions.length > 0 && <p>This fix is disruptive: it {fix.disruptions.join(", and it ")}.</p>}
-      <button type="button" class="button primary" onClick={apply}>
+      <ApplyButton commands={fix.commands} onClick={apply}>
         Apply the fix and try again
-      </button>
+      </ApplyButton>
       {fix.persistence.map((line) => (
         <p class="hint" key={line}>
           {line}

@@ -19,11 +19,7 @@ const docker = (machine: string, ...lines: string[]): Step[] =>
   step("workload", machine, "membership", ...lines.map((line) => `docker ${line}`));
 
 /** Returns the flags of `swarm init` and `swarm join`. */
-function addressFlags(
-  lab: Lab,
-  { name, isManager }: Member,
-  { address, dataPath }: NodeAddresses,
-): string {
+function addressFlags(lab: Lab, { name, isManager }: Member, { address, dataPath }: NodeAddresses): string {
   const own = underlayOf(lab, address).filter(({ machine }) => machine === name);
   const nics = own.filter(({ dev }) => !isTunnelDevice(dev));
   // A manager behind NAT cannot guess which of several addresses is meant.

@@ -1,0 +1,85 @@
+/** Tests the plan of `check` by requests: on generated labs, and on sites that need a special answer. */
+
+import { describe, expect, test } from "vitest";
+import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { CHECK } from "../../../src/questions/check.ts";
+import { explainRequest } from "../../../src/questions/explain/explain.ts";
+import { colours } from "../../../src/questions/output.ts";
+import { checkSource, failedRequest, judgeLab, withPlan } from "./judge.ts";
+import { generateLab } from "./labs.ts";
+
+describe("a generated lab", () => {
+  test.each([1, 3, 7, 16, 21, 23])("with the mistakes of seed %i gets a plan that repairs it", (seed) => {
+    const lab = generateLab(seed);
+    expect(judgeLab(lab)).toMatchObject({ status: "verified", error: null });
+  });
+
+  test.each([true, false])("without mistakes gets no plan (Swarm: %s)", (isSwarm) => {
+    expect(judgeLab(generateLab(5, { mistakes: 0, isSwarm }))).toMatchObject({
+      status: "not-needed",
+      error: null,
+    });
+  });
+
+  test("fails the requests without its plan", () => {
+    const lab = generateLab(7);
+    expect(failedRequest(lab, lab.source)).not.toBeNull();
+  });
+});
+
+/** Two sites behind gateways of one kind, with `extra` on the internet. */
+const sites = (preset: string, extra: string): string => `---
+profile: docker-29
+segments:
+  west: { subnet: 10.1.0.0/24 }
+  east: { subnet: 10.2.0.0/24 }
+  net: { subnet: 203.0.113.0/24 }
+machines:
+  gw1: { west: 10.1.0.1, net: 203.0.113.2, nat: ${preset} }
+  gw2: { east: 10.2.0.1, net: 203.0.113.3, nat: cgnat }
+  n1: { west: 10.1.0.10, docker: true }
+  n2: { east: 10.2.0.10, docker: true }
+  ${extra}: { net: 203.0.113.9 }
+---
+~~~console
+n1$ docker swarm init >/dev/null; docker swarm join-token -q worker
+<token>
+n2$ docker swarm join --token <token> 203.0.113.2:2377
+n1$ docker service create -d --name web -p 30080:80 --mode global --hostname '{{.Node.Hostname}}' whoami
+~~~
+`;
+const PAIR = { source: "", isSwarm: true, nodes: ["n1", "n2"], mistakes: [] };
+
+test("sites that admit nothing need a public machine", () => {
+  const { plan, verdict } = checkSource(sites("cgnat", "client"));
+  expect(verdict).toBe("false");
+  expect(plan).toMatchObject({
+    status: "impossible",
+    commands: [],
+    advice: expect.stringContaining("Obtain"),
+  });
+});
+
+test("a public server becomes the hub, and the answer fits one screen", () => {
+  const source = sites("cgnat", "vps");
+  const answer = checkSource(source);
+  const { commands } = answer.plan!;
+  const repaired = withPlan(source, commands);
+  expect(failedRequest(PAIR, repaired)).toBeNull();
+  expect(checkSource(repaired).plan!.status).toBe("not-needed");
+  expect(answer.reasons!.flatMap(({ fix }) => fix!.commands)).toEqual(commands);
+  let text = "";
+  CHECK.print!(answer, { ...colours(false), out: (part) => (text += part), err() {} }, {}, {} as never);
+  expect(text).toContain("vps is the hub");
+  expect(text.split("\n").length).toBeLessThanOrEqual(50);
+  expect(text.split("\n").filter(({ length }) => length > 80)).toEqual([]);
+});
+
+test("explain gives the causes and the plan of check", () => {
+  const source = sites("home", "client");
+  const { plan, reasons } = checkSource(source);
+  const request = { machine: "n2", command: "curl -sS -m 3 10.2.0.10:30080" };
+  const { causes, fix } = explainRequest(loadLabFile("lab.md", source), request);
+  expect(fix).toMatchObject({ verified: true, commands: plan!.commands });
+  expect(causes.map(({ message }) => message)).toEqual(reasons!.map(({ message }) => message));
+});
