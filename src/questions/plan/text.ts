@@ -62,10 +62,7 @@ function commandLines(commands: readonly FixCommand[], maxLines: number): string
 }
 
 /** `maxLines` limits the commands of each step. */
-function planLines(
-  { steps, disruptions }: Pick<Plan, "steps" | "disruptions">,
-  maxLines: number,
-): string[] {
+function planLines({ steps, disruptions }: Pick<Plan, "steps" | "disruptions">, maxLines: number): string[] {
   return [
     ...linesOf(
       wrap(

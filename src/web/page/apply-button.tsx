@@ -11,7 +11,9 @@ interface ApplyButtonProps {
 export function ApplyButton({ commands, onClick, children }: ApplyButtonProps) {
   // The running lab would generate other keys than the copy in which the commands were tried.
   if (commands.some(({ command }) => command.includes("wg genkey")))
-    return <p class="hint">To apply these commands, type them with the public keys that your machines print.</p>;
+    return (
+      <p class="hint">To apply these commands, type them with the public keys that your machines print.</p>
+    );
   return (
     <button type="button" class="button primary" onClick={onClick}>
       {children}
