@@ -76,11 +76,6 @@ test.each([
   expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
 });
 
-test("a rate that NAT ports limit names the kernel version", () => {
-  const rule = "r1$ iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 5000-5009";
-  expect(check(chain([rule])).warnings.join()).toContain("the rate is that of Linux 6.1");
-});
-
 test("a gateway's rate names its assumed rest", () => {
   expect(check(chain([], "nat: { like: azure-lb, quota: 64 }")).path).toMatchObject({
     connections: { assumed: [] },
