@@ -94,6 +94,8 @@ export class Losses {
     const isReturn = place.isReply && hop.tunnel === undefined;
     const [name, replyName] = lossNames({ ...journey, hops: [hop] }, headers);
     router.observed.add(isReturn ? (replyName ?? name) : name);
+    // The trace of ARP in a tunnel lacks the outer ports.
+    if (hop.tunnel !== undefined) router.observed.add("arp");
     const isUnrouted =
       isReturn &&
       target !== undefined &&
