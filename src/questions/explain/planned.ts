@@ -1,17 +1,33 @@
 /** Gives a request that fails between the sites of a cluster the reasons and the plan of `check`. */
 
-import { SEC } from "../../engine/sim/sim.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { commandsOf, wait } from "../../lab/diagnosis/remedy.ts";
+import type { CauseCode, FixCommand } from "../../lab/diagnosis/types.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { assess, surveyCluster } from "../plan/assess.ts";
 import { positionsOf } from "../plan/sites.ts";
 import { RECOVERY_S } from "../plan/trial.ts";
-import { settle, subjectOf } from "../start.ts";
+import { subjectOf } from "../start.ts";
 import type { Baseline } from "./baseline.ts";
 import { persistenceOf } from "./persistence.ts";
 import { Trial } from "./trial.ts";
-import type { Explanation } from "./types.ts";
+import type { Explanation, Request } from "./types.ts";
+
+/** These faults are in one setting or link, and not in the design of the cluster. */
+const LOCAL_CODES: readonly CauseCode[] = [
+  "no-route",
+  "forwarding-off",
+  "rp-filter",
+  "link-down",
+  "loss",
+  "bad-checksum",
+  "conntrack-full",
+  "ports-exhausted",
+  "nat-expired",
+  "subnet-overlap",
+  "tls",
+];
 
 /** Reports whether anything but one plain link lies between the machines that run an orchestrator. */
 function spansSites(lab: Lab): boolean {
@@ -25,6 +41,17 @@ function spansSites(lab: Lab): boolean {
   return !isAtUplink || new Set(hosts.map(({ site }) => site)).size > 1;
 }
 
+/** Tries the request right after the plan, and then after the cluster has had time to recover. */
+function firstWorking(loaded: LoadedLabFile, request: Request, plan: readonly FixCommand[]) {
+  for (const commands of [plan, [...plan, ...commandsOf({ steps: wait(RECOVERY_S) })]]) {
+    // The keys that a plan generates depend on the time, so nothing may precede it.
+    const trial = new Trial(loaded, request, null, commands);
+    const { faults, trails } = trial.attemptAll();
+    if (faults.length === 0) return { trial, trails, commands };
+  }
+  return null;
+}
+
 /** Returns null unless the cluster is broken between its nodes, and the request works after the plan. */
 export function plannedFix(
   loaded: LoadedLabFile,
@@ -35,22 +62,19 @@ export function plannedFix(
   const { lab } = baseline.trial;
   if (lab.spec.machines.some(({ imported }) => imported) || lab.orchestrators.nodes().length === 0)
     return null;
-  if (fault.code !== "node-address" && !spansSites(lab)) return null;
+  if (LOCAL_CODES.includes(fault.code) || (fault.code !== "node-address" && !spansSites(lab))) return null;
   const { live, results } = subjectOf(loaded, { err() {}, progress });
   const examined = { lab: live.lab, loaded, results };
   const survey = surveyCluster(examined);
   if (survey.mesh.links.flat().every((state) => state === "ok")) return null;
   const { plan, reasons, remedy } = assess(examined, survey, progress);
   if (remedy === null) return null;
-  // The keys that a plan generates depend on the time.
-  const trial = new Trial(loaded, baseline.trial.request, null, plan.commands);
-  trial.lab.wait(RECOVERY_S * SEC);
-  settle(trial.lab);
-  const { faults, trails } = trial.attemptAll();
-  if (faults.length > 0) return null;
+  const worked = firstWorking(loaded, baseline.trial.request, plan.commands);
+  if (worked === null) return null;
+  const { trial, trails, commands } = worked;
   const candidate = baseline.candidateOf(trial, [{ fault, remedy, basis: "check" }], trails);
   const { breaks, opens, notes } = baseline.effectsOf(trial, candidate);
-  const { commands, disruptions } = plan;
+  const { disruptions } = plan;
   return {
     causes: reasons.map(({ code, machine, message, certainty, evidence }) => ({
       code,
@@ -65,10 +89,7 @@ export function plannedFix(
       disruptions,
       breaks,
       opens,
-      notes: [
-        `This is the plan of \`meshwire check\`. The cluster then needs up to ${RECOVERY_S} s.`,
-        ...notes,
-      ],
+      notes: ["This is the plan of `meshwire check`.", ...notes],
       persistence: persistenceOf([remedy]),
     },
   };

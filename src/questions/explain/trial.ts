@@ -69,8 +69,8 @@ export class Trial {
       if (history === null) this.run.runNext();
       else history.record(this.lab, command, () => this.run.runNext());
     this.run.finish();
-    this.apply(appended);
-    settle(this.lab);
+    if (appended.length === 0) settle(this.lab);
+    else this.apply(appended);
     this.since = this.lab.notes.mark();
   }
 

@@ -180,13 +180,14 @@ export class Designer {
   private repairsFor(
     layout: Layout,
     ports: readonly Repair[],
-    { mtu, narrowest, corrected }: PathSize,
+    { mtu, narrowest, machine, corrected }: PathSize,
   ): Repair[] {
     const { deployment } = this.problem;
-    const [{ name: lead }] = deployment.members;
     const moved = movedMembers(deployment, layout);
     const absent = deployment.members.filter(({ state }) => state === "absent");
-    const repairs = [...ports];
+    // A gateway that is closed only for new addresses is no second mistake.
+    const follows = ({ admits }: Repair) => admits?.every((name) => moved.some((one) => one.name === name));
+    const repairs = ports.filter((one) => !follows(one));
     const add = (reason: Omit<Repair, "changes">, changes: readonly Change[]): void => {
       if (changes.length > 0)
         repairs.push({ code: reason.code, machine: reason.machine, message: reason.message, changes });
@@ -205,7 +206,7 @@ export class Designer {
       moves.length > 0 && deployment.members.filter(({ isManager }) => isManager).length > 1;
     if (needsLeader) moves[0] = { ...moves[0], steps: [...wait(2 * CONVERGE_S), ...moves[0].steps] };
     if (moved.length > 0 || layout.transport !== deployment.transports[0])
-      add(this.addressReason(moved), moves);
+      add(this.addressReason(moved), [...changesOf(ports.filter(follows)), ...moves]);
     // The closed ports have stopped these joins.
     else if (repairs.length > 0) extend(moves);
     else
@@ -218,10 +219,13 @@ export class Designer {
         moves,
       );
     const fits = deployment.fit(layout, mtu);
+    // Nodes that the ports had separated must first learn the state of the cluster.
+    if (fits.length > 0 && moves.length === 0 && ports.length > 0)
+      fits[0] = { ...fits[0], steps: [...wait(2 * CONVERGE_S), ...fits[0].steps] };
     const message = `Overlay packets of ${deployment.packetBytes} bytes exceed the MTU ${mtu} of ${narrowest}`;
     // Another transport has other headers, so its MTU is no mistake of the operator.
     if (repairs.at(-1)?.code === "mtu" || (deployment.packetBytes <= mtu && fits.length > 0)) extend(fits);
-    else add({ code: "mtu", machine: lead, message }, fits);
+    else add({ code: "mtu", machine, message }, fits);
     return repairs;
   }
 }

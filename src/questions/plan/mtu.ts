@@ -21,6 +21,8 @@ export interface PathSize {
   readonly mtu: number;
   /** Names the link that sets this limit. */
   readonly narrowest: string;
+  /** The machine at that link. */
+  readonly machine: string;
   /** The operator's interfaces whose MTU does not suit their link, with the right one. */
   readonly corrected: ReadonlyMap<NetDevice, number>;
   /** The interfaces by which the nodes send. */
@@ -58,6 +60,7 @@ export function sizeOf(lab: Lab, probes: readonly Probed[], packetBytes: number)
   return {
     mtu: limits.get(dev) ?? Number.POSITIVE_INFINITY,
     narrowest: isSegment ? `the segment ${segment.name}` : `${dev?.name} on ${dev?.ns.kernel.name}`,
+    machine: dev?.ns.kernel.name ?? "",
     corrected,
     exits: distinct(paths.flatMap((path) => path.slice(0, 1))),
   };

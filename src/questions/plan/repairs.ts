@@ -21,6 +21,8 @@ const MAX_UFW_SOURCES = 8;
 /** A mistake, with its part of the plan. */
 export interface Repair extends Pick<Cause, "code" | "machine" | "message"> {
   readonly changes: readonly Change[];
+  /** The nodes for which it opens a gateway. */
+  readonly admits?: readonly string[];
 }
 
 /** Needs of one kind on one machine, and the steps that meet them. */
@@ -143,6 +145,7 @@ function repairOf(lab: Lab, group: readonly Met[]): Repair {
     machine,
     message,
     changes: [{ title: `On ${shortList(machines)}, ${title}`, steps }],
+    ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow.to) }),
   });
   if (first.kind === "accept") {
     const subject =

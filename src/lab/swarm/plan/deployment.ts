@@ -4,7 +4,6 @@ import type { NetworkObject } from "../../../swarm/api/objects.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import type { Change, Deployment, Flow, Layout, Member, PastCommand } from "../../check/deployment.ts";
-import { CONVERGE_S, wait } from "../../diagnosis/remedy.ts";
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
@@ -40,7 +39,7 @@ function flowsOf(members: readonly Member[], { addresses, transport }: Layout, i
 function fitNetwork(lab: Lab, { name, vni }: NetworkObject, mtu: number): Change[] {
   return recreateOverlay(lab, vni, { mtu }).map(({ steps, disruption }) => ({
     title: `Create the network ${name} again with ${MTU_OPTION}=${mtu}`,
-    steps: [...wait(CONVERGE_S), ...steps],
+    steps,
     disruption,
   }));
 }

@@ -94,6 +94,7 @@ function rejoin(lab: Lab, swarm: SwarmState, lead: Member, nodes: readonly Membe
         : docker(lead.name, `node rm --force ${records.map(({ id }) => id).join(" ")}`)),
       ...joins(lab, swarm, lead, nodes, layout),
       ...relabel(lab, swarm, nodes),
+      ...wait(CONVERGE_S),
     ],
   };
 }
