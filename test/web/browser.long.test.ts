@@ -91,6 +91,20 @@ describe("the site in a browser", requires("chromium"), () => {
     await see(".gallery h1", "meshwire");
   });
 
+  test("the check shows its plan on the map, and applies it", async () => {
+    const machines = "machines: { a: { lan: 10.1.0.2, docker: true }, b: { lan: 10.1.0.3, docker: true } }";
+    await open(linkTo(`---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\n${machines}\n---\n`));
+    await type("a", "docker swarm init >/dev/null; iptables -I INPUT -p udp --dport 4789 -j DROP");
+    await ended("4789");
+    await type("b", "docker swarm join --token $(ssh a docker swarm join-token -q worker) 10.1.0.2");
+    await ended("join");
+    await page.getByRole("button", { name: "Check", exact: true }).click();
+    await see(".answer", "The firewall of a drops 4789/udp");
+    await see(".plan-mark", "1");
+    await click("Apply the plan");
+    await see(".answer", "The mesh works from every node");
+  });
+
   test("the port table opens the path of a packet", async () => {
     const machines = "machines: { a: { lan: 10.0.0.2 }, b: { lan: 10.0.0.3 } }";
     await open(linkTo(`---\nsegments: { lan: { subnet: 10.0.0.0/24 } }\n${machines}\n---\n`));

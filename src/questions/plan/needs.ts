@@ -7,7 +7,7 @@ import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
 import { changes, type Remedy } from "../../lab/diagnosis/remedy.ts";
 import type { CauseCode } from "../../lab/diagnosis/types.ts";
-import { isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
+import { isPrivate, isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { dropRule, type RuleView } from "../../lab/rules/view.ts";
 import { devicesOf, type Probed, portLabel, visits } from "./flows.ts";
@@ -93,6 +93,8 @@ function diagnosedNeed(lab: Lab, flow: Flow, fault: Fault): Need | Obstacle {
     fault.remedies.filter((one) => !changes(one, "workload")),
   );
   if (remedy !== undefined) return { kind: "remedy", flow, machine, fault, remedy };
+  // The internet has no route to a private address.
+  if (code === "no-route" && isPrivate(flow.address) && lab.gateways.has(machine)) return unreachable(flow);
   const isProviders = lab.machines.has(machine) && !hasShell(lab, machine) && code !== "link-down";
   return { kind: isProviders ? "provider" : "other", flow, code, machine, message };
 }

@@ -75,9 +75,17 @@ function relabel(lab: Lab, swarm: SwarmState, nodes: readonly Member[]): Step[] 
   return updates.length === 0 ? [] : [...wait(NOTICE_S), ...updates];
 }
 
-function rejoin(lab: Lab, swarm: SwarmState, lead: Member, nodes: readonly Member[], layout: Layout): Change {
+function rejoin(
+  lab: Lab,
+  swarm: SwarmState,
+  lead: Member,
+  nodes: readonly Member[],
+  layout: Layout,
+  isRebuilt: boolean,
+): Change {
   const records = nodes.flatMap(({ name }) => recordsOf(lab, swarm, name));
-  const managers = records.filter(({ role }) => role === "manager").map(({ id }) => id);
+  // `--force-new-cluster` has already removed the other managers from Raft.
+  const managers = records.filter(({ role }) => role === "manager" && !isRebuilt).map(({ id }) => id);
   const names = shortList(nodes.map(({ name }) => name));
   const running = nodes.filter(({ state }) => state !== "absent").map(({ name }) => name);
   const addresses = shortList(nodes.map(({ name }) => formatIp(layout.addresses.get(name)!.address)));
@@ -110,7 +118,7 @@ export function moveNodes(lab: Lab, swarm: SwarmState, members: readonly Member[
   // Without a quorum of managers that stay, none can be demoted.
   const isRebuilt = isMoved(lead) || 2 * managers.filter(isMoved).length >= managers.length;
   const nodes = others.filter((node) => isMoved(lead) || isMoved(node) || (isRebuilt && node.isManager));
-  const joined = nodes.length === 0 ? [] : [rejoin(lab, swarm, lead, nodes, layout)];
+  const joined = nodes.length === 0 ? [] : [rejoin(lab, swarm, lead, nodes, layout, isRebuilt)];
   if (!isRebuilt) return joined;
   const wanted = layout.addresses.get(lead.name)!;
   // `--force-new-cluster` keeps the old data path address unless it gets one.
