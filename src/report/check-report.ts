@@ -4,14 +4,59 @@ import type { LoadedLabFile } from "../lab/file/run.ts";
 import { headingOf } from "../lab/file/title.ts";
 import type { Lab } from "../lab/lab.ts";
 import { boundedCapture } from "../lab/live/bounded-capture.ts";
+import { formatDoubts } from "../lab/verdict.ts";
 import type { Checked } from "../questions/check.ts";
+import { entranceLines, headlineOf, tableOf } from "../questions/plan/table.ts";
+import type { Assessment, Mesh, Plan } from "../questions/plan/types.ts";
 import { reportCapture } from "./capture.ts";
-import { REPORT_VERSION, type Report, type ReportCheck } from "./model.ts";
+import { type Mark, REPORT_VERSION, type Report, type ReportCheck } from "./model.ts";
 import { MapBuilder } from "./network-map.ts";
 
-/** Returns the part of an answer that pages show. It must be that for a cluster. */
-export function reportCheck({ mesh, plan, reasons, verdict, warnings, doubts }: Checked): ReportCheck {
-  return { mesh: mesh!, plan: plan!, reasons: reasons!, verdict, warnings, doubts };
+/** A page has room for more nodes than a terminal. */
+const MAX_NODES = 10;
+/** A step with more commands starts collapsed. */
+const SHORT_STEP = 4;
+
+function marksOf({ nodes, links }: Mesh, { steps }: Plan): Mark[] {
+  const failing = nodes.filter((_, i) => links[i].includes("fails")).map(({ name }) => name);
+  return [...new Set([...failing, ...steps.flatMap(({ machines }) => machines)])].map((machine) => ({
+    machine,
+    isFailing: failing.includes(machine),
+    steps: steps.flatMap(({ machines }, i) => (machines.includes(machine) ? i + 1 : [])),
+  }));
+}
+
+function summaryOf({ status, disruptions, advice }: Plan): string[] {
+  if (status !== "verified")
+    return [`${status === "impossible" ? "No plan can work" : "No plan was found"}. ${advice}`];
+  return [
+    `It was tried in a fresh run, and it ${disruptions.join("; it ") || "restarts nothing"}.`,
+    "The map has the number of each step at the machines that it changes.",
+  ];
+}
+
+/** Words an answer for a page. It must be that for a cluster. */
+export function reportCheck(answer: Checked): ReportCheck {
+  const { mesh, plan, reasons, verdict, warnings, doubts } = answer as Checked & Assessment;
+  return {
+    verdict,
+    headline: headlineOf(mesh, verdict),
+    table: tableOf(mesh, MAX_NODES),
+    entrances: entranceLines(mesh),
+    reasons: reasons.map(({ message }, i) => `${i + 1}. ${message}.`),
+    summary: verdict === "false" ? summaryOf(plan) : [],
+    steps: plan.steps.map(({ title, commands }) => ({
+      title: `${title}.`,
+      script: commands.map(({ machine, command }) => `${machine}$ ${command}`).join("\n"),
+      isShort: commands.length <= SHORT_STEP,
+    })),
+    commands: plan.commands,
+    remarks: [
+      ...warnings.map((warning) => `Warning: ${warning}.`),
+      ...doubts.map((doubt) => formatDoubts([doubt])),
+    ],
+    marks: marksOf(mesh, plan),
+  };
 }
 
 export function checkReport({ labFile: { source } }: LoadedLabFile, lab: Lab, answer: Checked): Report {

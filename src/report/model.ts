@@ -9,7 +9,7 @@ import type { Journey } from "../engine/trace/journey.ts";
 import type { Cause, FixCommand, Outcome, PacketMark, Symptom } from "../lab/diagnosis/types.ts";
 import type { MapService, NamespaceRole } from "../lab/inventory.ts";
 import type { Verdict } from "../lab/verdict.ts";
-import type { Assessment } from "../questions/plan/types.ts";
+import type { Table } from "../questions/plan/table.ts";
 import type { Doubt } from "../util/doubt.ts";
 
 export type { Outcome, PacketMark };
@@ -32,10 +32,28 @@ export interface Report {
   readonly check?: ReportCheck;
 }
 
-export interface ReportCheck extends Assessment {
+/** What the answer of `check` says about a machine. */
+export interface Mark {
+  readonly machine: string;
+  readonly isFailing: boolean;
+  /** The numbers of the plan's steps that change it. */
+  readonly steps: readonly number[];
+}
+
+/** The answer of `check`. It is already worded, which keeps that code out of the site's start page. */
+export interface ReportCheck {
   readonly verdict: Verdict;
-  readonly warnings: readonly string[];
-  readonly doubts: readonly Doubt[];
+  readonly headline: string;
+  readonly table: Table;
+  readonly entrances: readonly string[];
+  readonly reasons: readonly string[];
+  /** The sentences above the steps; empty if no plan is needed. */
+  readonly summary: readonly string[];
+  readonly steps: readonly { readonly title: string; readonly script: string; readonly isShort: boolean }[];
+  readonly commands: readonly FixCommand[];
+  /** The warnings and doubts. */
+  readonly remarks: readonly string[];
+  readonly marks: readonly Mark[];
 }
 
 export interface ReportCommand {

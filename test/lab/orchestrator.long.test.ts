@@ -21,6 +21,8 @@ test("lab files, reboots, the map, completion, `check` and `explain` use a secon
     check: {
       nodes: ["n1", "n2"],
       findings: [],
+      links: [],
+      unprobed: [],
       notes: ["checked by the toy"],
       warnings: [],
       verdict: "undecided",

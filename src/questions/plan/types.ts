@@ -1,4 +1,4 @@
-/** The answer of `check` for a cluster, as plain JSON. The report's page shares these types. */
+/** The answer of `check` for a cluster, as plain JSON. */
 
 import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
 

@@ -8,7 +8,7 @@ import { Connections } from "./connections.tsx";
 import { NO_FILTER } from "./filters.ts";
 import { Findings, Measurements } from "./findings.tsx";
 import { MapPanel } from "./map/panel.tsx";
-import { CheckAnswer, marksOf } from "./plan.tsx";
+import { CheckAnswer } from "./plan.tsx";
 import { initialSelection, NO_SELECTION, type Selection, selectionOf, walk } from "./selection.ts";
 import { Sequence } from "./sequence.tsx";
 import { FateLine, Steps } from "./steps.tsx";
@@ -31,7 +31,7 @@ function CheckReport({ report, check }: { report: Report; check: ReportCheck }) 
       <Header report={report} views={[]} selection={NO_SELECTION} onCapture={() => {}} />
       <main class="checked">
         <CheckAnswer check={check} />
-        <MapPanel view={view} selection={NO_SELECTION} marks={marksOf(check)} onStep={() => {}} />
+        <MapPanel view={view} selection={NO_SELECTION} marks={check.marks} onStep={() => {}} />
       </main>
     </>
   );

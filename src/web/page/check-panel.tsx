@@ -26,7 +26,7 @@ export function CheckPanel({ client }: { client: LabClient }) {
         {again}
       </div>
     );
-  const { commands } = check.answer.plan;
+  const { commands } = check.answer;
   const apply = () => {
     client.post({ kind: "run", commands: [...commands, { machine: "lab", command: "wait 120s" }] });
     client.update({ check: null, progress: { done: 0, total: 1, text: "Applying the plan" } });

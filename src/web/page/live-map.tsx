@@ -2,7 +2,6 @@
 import { useCallback, useMemo, useState } from "preact/hooks";
 import { firstRequest, useArrowKeys } from "../../report/page/app.tsx";
 import { MapPanel } from "../../report/page/map/panel.tsx";
-import { marksOf } from "../../report/page/plan.tsx";
 import { type Selection, selectionOf } from "../../report/page/selection.ts";
 import { CaptureView, lastStep } from "../../report/page/view.ts";
 import type { LiveView } from "../messages.ts";
@@ -60,7 +59,7 @@ function MapAndRequest({ client, live: { request, capture } }: { client: LabClie
           view={view}
           selection={selection}
           hasFixedHeight
-          marks={check?.kind === "checked" ? marksOf(check.answer) : undefined}
+          marks={check?.kind === "checked" ? check.answer.marks : undefined}
           onStep={(step) => select({ ...selection, step })}
         />
       </section>

@@ -1,6 +1,6 @@
 /** Draws a layout as SVG, with the path of the selected packet. */
 import { dropOf } from "../../drop.ts";
-import type { NetworkMap, Packet } from "../../model.ts";
+import type { Mark, NetworkMap, Packet } from "../../model.ts";
 import { buttonProps } from "../button.ts";
 import type { Bar } from "./arrange.ts";
 import { type Card, type Cell, isTunnelEnd, machineOf, TITLE_HEIGHT, textLeft } from "./card.ts";
@@ -10,16 +10,8 @@ import type { MapLayout, TunnelLine } from "./layout.ts";
 import { STOP_RADIUS, type Stop } from "./path.ts";
 import { tunnelName } from "./visits.ts";
 
-/** What the answer of `check` says about a machine. */
-export interface Mark {
-  readonly isFailing: boolean;
-  /** The numbers of the plan's steps that change it. */
-  readonly steps: readonly number[];
-}
-
 interface DrawingProps {
-  /** By the name of the machine. */
-  readonly marks?: ReadonlyMap<string, Mark> | undefined;
+  readonly marks?: readonly Mark[] | undefined;
   readonly map: NetworkMap;
   readonly layout: MapLayout;
   readonly stops: readonly Stop[];
@@ -110,7 +102,7 @@ function SegmentLabel({ bar, map, layout }: DrawingProps & { bar: Bar }) {
 function Machine(props: DrawingProps & { card: Card }) {
   const { card, map, found, onToggle } = props;
   const { name, isOn, gateway } = map.machines[card.machine];
-  const mark = props.marks?.get(name);
+  const mark = props.marks?.find(({ machine }) => machine === name);
   const classes = [
     gateway !== null && "gateway",
     found.has(card.machine) && "found",

@@ -1,10 +1,10 @@
 /** The map panel: the service list, the search field, the map with its legend and zoom buttons, and the inspector. */
 import { useMemo, useRef, useState } from "preact/hooks";
-import type { MapService, NetworkMap } from "../../model.ts";
+import type { MapService, Mark, NetworkMap } from "../../model.ts";
 import type { Selection } from "../selection.ts";
 import { useSize } from "../use-size.ts";
 import type { CaptureView } from "../view.ts";
-import { Drawing, type Mark } from "./drawing.tsx";
+import { Drawing } from "./drawing.tsx";
 import type { Point, Size } from "./geometry.ts";
 import { type Inspected, Inspector } from "./inspector.tsx";
 import { layOut, type MapLayout } from "./layout.ts";
@@ -23,7 +23,7 @@ interface MapPanelProps {
   readonly selection: Selection;
   /** The page sets the panel's height. Otherwise the panel grows with the map, up to the height of the window. */
   readonly hasFixedHeight?: boolean;
-  readonly marks?: ReadonlyMap<string, Mark> | undefined;
+  readonly marks?: readonly Mark[] | undefined;
   readonly onStep: (step: number) => void;
 }
 
