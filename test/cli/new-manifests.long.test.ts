@@ -37,6 +37,19 @@ test.each([
   ["an Ingress with TLS", [web(), service("web"), ingress("/a;b")], "X-Forwarded-For: 10.244."],
   ["a port that only a Service names", [web("image: team/web"), NODE_PORT], MASQUERADED],
   ["a start script", [web(`${OWN}, command: [sh, -c, ./start]`), NODE_PORT], MASQUERADED],
+  [
+    "a wait for a Service that exists",
+    [web(`${OWN}, command: [sh, -c, "until nc -z web 80; do sleep 1; done; ./start"]`), NODE_PORT],
+    MASQUERADED,
+  ],
+  [
+    "nginx after a sleep",
+    [
+      web(`image: nginx, command: [sh, -c, "sleep 20; exec nginx -g 'daemon off;'"]`),
+      service("web", "type: NodePort", "{ port: 80 }"),
+    ],
+    "200 OK",
+  ],
   ["a Python program", [web("image: python, command: [python, -c, pass]"), NODE_PORT], MASQUERADED],
   ["a language's image", [web("image: node, command: [npm, start]"), NODE_PORT], MASQUERADED],
   [
@@ -120,9 +133,35 @@ test.each([
     ],
     "seq 20",
   ],
+  [
+    "a wait for a missing Service",
+    [web(`${OWN}, command: [sh, -c, "until nc -z db 5432; do sleep 1; done; ./start"]`), NODE_PORT],
+    "waits for db:5432",
+  ],
+  [
+    "an init container that waits for a missing Service",
+    [
+      web(
+        OWN,
+        'initContainers: [{ name: w, image: busybox, command: [sh, -c, "until nslookup db; do :; done"] }]',
+      ),
+      NODE_PORT,
+    ],
+    "waits for db,",
+  ],
+  [
+    "an exec probe of another port",
+    [web(`${OWN}, readinessProbe: { exec: { command: [curl, -f, "localhost:9"] } }`), NODE_PORT],
+    "calls localhost:9,",
+  ],
   ["no entrance", [web()], "no entrance"],
 ])("the lab fails for %s", (_, documents, text) => {
   expect(labFor(documents).failed).toContain(text);
+});
+
+test("a stand-in replaces the missing program of a script", () => {
+  const { output } = labFor([web("image: team/web, command: [sh, -c, ./start]"), NODE_PORT]);
+  expect(output).toContain(MASQUERADED);
 });
 
 test("Helm, Kustomize and invalid manifests are named", () => {

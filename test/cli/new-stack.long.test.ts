@@ -304,3 +304,22 @@ test.each([
   expect(failed).toEqual([]);
   expect(output).toContain("RemoteAddr: ");
 });
+
+test.each([
+  [{ healthcheck: { test: "curl -f http://localhost:3000/ || exit 1" } }, /^$/],
+  [{ healthcheck: { test: "curl -f http://localhost:8080/" } }, /calls localhost:8080, .* listen on 3000$/],
+  [
+    { healthcheck: { test: "curl -f http://db:9999/ && node hc.js" } },
+    /calls db:9999, but the lab lets it pass/,
+  ],
+  [{ command: "./wait-for-it.sh db:5432 -- ./start" }, /^$/],
+  [{ command: "./wait-for-it.sh cache:6379 -- ./start" }, /waits for cache:6379/],
+])("the calls in %j decide whether the lab can pass", (keys, doubt) => {
+  const services = { web: { image: "team/app", ports: ["80:3000"], ...keys }, db: { image: "postgres" } };
+  expect(labFor({ services }).failed.join("")).toMatch(doubt);
+});
+
+test("Traefik 1 ignores a label that it does not know", () => {
+  const labels = ["traefik.port=3000", "traefik.frontend.rule=PathPrefix:/a", "traefik.entryPoints=http"];
+  expect(labFor({ services: { web: routed(labels) }, networks }).failed).toEqual([]);
+});

@@ -44,6 +44,7 @@ export const nginxFiles = (port: number): ReadonlyMap<string, string> =>
     ["/etc/nginx/nginx.conf", MAIN],
     [DEFAULT_CONF, server(port)],
     ["/usr/share/nginx/html/", ""],
+    ["/usr/share/nginx/html/index.html", "<h1>Welcome to nginx!</h1>\n"],
     ["/var/cache/nginx/", ""],
     ["/var/log/nginx/", ""],
   ]);

@@ -1,6 +1,7 @@
 /** Finds what an object asks for that would change packets and is not modelled. */
 
 import type { Omission } from "../../engine/core/notes.ts";
+import { delaysStart } from "../../host/images/start-script.ts";
 import type { Effect } from "../../util/setting-table.ts";
 import { KINDS, kindOf, WORKLOAD_KINDS } from "../api/kinds.ts";
 import { containersOf, preStopOf } from "../api/pod.ts";
@@ -109,13 +110,16 @@ function* podNotes({ metadata, spec }: Workload["spec"]["template"]): Generator<
   for (const [pattern, ...note] of POD_FIELDS) if (pattern.test(json)) yield [...note, "traffic"];
   yield* spreadNotes([Object(spec).topologySpreadConstraints ?? []].flat().map(Object));
   const skipped = spec.initContainers?.filter(({ restartPolicy }) => restartPolicy !== "Always") ?? [];
-  if (IDLE_SYSCTL.test(JSON.stringify(skipped.map(({ command, args }) => [command, args]))))
+  const scripts = skipped.flatMap(({ command = [], args = [] }) => [...command, ...args]).join(" ");
+  if (IDLE_SYSCTL.test(scripts))
     yield [
       "the init containers",
       "they are skipped, so move their sysctls to `securityContext.sysctls`",
       "any",
       "traffic",
     ];
+  else if (delaysStart(scripts))
+    yield ["the init containers", "they are skipped", "failover", "traffic", "start"];
   else if (skipped.length > 0) yield ["the init containers", "they are skipped", "none"];
 }
 

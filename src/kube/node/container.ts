@@ -19,6 +19,7 @@ import {
   startsServer,
   stopSignalOf,
 } from "../../host/images/image-spec.ts";
+import { delaysStart } from "../../host/images/start-script.ts";
 import { PidNs } from "../../host/pid-ns.ts";
 import type { Process, Program } from "../../host/process.ts";
 import { parseSignal, SIGNALS } from "../../host/signals.ts";
@@ -35,6 +36,8 @@ const BACKOFF_NS = 10 * SEC;
 const MAX_BACKOFF_NS = 300 * SEC;
 /** The exit status of a container whose program does not exist. */
 const NOT_STARTED = 128;
+/** The exit status of a script that calls a missing program. */
+const NOT_FOUND = 127;
 
 /** The lab's shell, which runs the programs other than the built-in servers. */
 export interface PodShell {
@@ -104,6 +107,7 @@ export class PodContainer implements ContainerStatus {
     const expanded = (words: readonly string[]) => words.map((word) => expand(word, variables));
     // The command of an unknown image needs programs that the lab lacks.
     const { command = [], args = [] } = image.isAssumed ? {} : spec;
+    if (image.isAssumed && delaysStart(this.commandLine)) this.noteSkippedWait();
     const cmdline = { entrypoint: command.length > 0 ? expanded(command) : null, command: expanded(args) };
     const mounts = (spec.volumeMounts ?? []).map(({ mountPath }) => ({
       target: mountPath.replace(/\/$/, ""),
@@ -128,6 +132,23 @@ export class PodContainer implements ContainerStatus {
     });
     this.pids = new PidNs();
     this.spawn();
+  }
+
+  private get commandLine(): string {
+    const { command = [], args = [] } = this.spec;
+    return [...command, ...args].join(" ");
+  }
+
+  private get commandTitle(): string {
+    return `the command of the container ${this.spec.name} of ${this.host.pod.workloadName}`;
+  }
+
+  private noteSkippedWait(): void {
+    const { machine, pod } = this.host;
+    const what = `the wait in ${this.commandTitle}`;
+    machine.kernel
+      .noteIfMet(what, "a stand-in server starts at once", "failover", "measure it on the real system")
+      .meetIn(pod.ns!);
   }
 
   private spawn(): void {
@@ -188,16 +209,23 @@ export class PodContainer implements ContainerStatus {
     const { closed } = container.options.spec;
     if (!closed && pod.owner === "") return own;
     const standIn = mainProgram({ ...container, isConfigured: false, usesStandIn: true }, this.files, null);
-    const command = `the command of the container ${this.spec.name} of ${pod.workloadName}`;
+    const command = this.commandTitle;
+    const noteRest = (): void => {
+      // The script has already run its sleeps.
+      if (delaysStart(this.commandLine.replaceAll("sleep", ""))) this.noteSkippedWait();
+    };
     return function* (process) {
       try {
-        return yield* own(process);
+        const status = yield* own(process);
+        if (status !== NOT_FOUND || !closed || pod.attached !== null) return status;
+        throw new NotModelledError("a program of the image");
       } catch (error) {
         if (!(error instanceof NotModelledError)) throw error;
         const instead = `a stand-in runs in its place (${error.what})`;
         // Nothing but a stand-in is expected of an image whose programs are unknown.
         if (closed) machine.kernel.noteNotModelled(command, instead, "none");
         else machine.kernel.noteIfMet(command, instead, "any").meetIn(process.ns);
+        noteRest();
         return yield* standIn(process);
       }
     };

@@ -13,6 +13,7 @@ import { callSections } from "./calls.ts";
 import { addressRanges, placeNodes } from "./cluster.ts";
 import { Entrances, kubectl } from "./entrances.ts";
 import { declareImages, isProxy } from "./images.ts";
+import { doubtProbes, doubtWaits, startupWait } from "./startup.ts";
 
 const COPY = "copied-manifests.yaml";
 
@@ -124,6 +125,8 @@ export function readManifests(input: Input): LabPlan | null {
   const nodes = placeNodes(app);
   const images = declareImages(app);
   noteOmissions(app);
+  doubtWaits(app);
+  doubtProbes(app);
   const { setup, requests, inside } = new Entrances(app);
   if (requests.length === 0 && (inside.length === 0 || hasPolicies))
     app.doubt(
@@ -144,7 +147,7 @@ export function readManifests(input: Input): LabPlan | null {
     assumptions: [...assumptions],
     files: allowedFiles(new Map(copies.length > 0 ? [[COPY, copies.join("---\n")]] : [])),
     inPlace: app.names,
-    setup: [...deployment(app, nodes), ...setup],
+    setup: [...deployment(app, nodes), ...startupWait(app), ...setup],
     requests,
     backendsDiffer: hasPolicies || store.list("Service").some((one) => app.selectedBy(one).length > 1),
     inside: [...inside, ...(hasPolicies ? callSections(app) : [])],

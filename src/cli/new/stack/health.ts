@@ -1,6 +1,7 @@
 /** Finds the health checks of a stack that cannot run in the lab, and are assumed to pass at their usual times. */
 import { posix } from "node:path";
 import { parse } from "yaml";
+import { type Call, callsIn } from "../../../host/images/start-script.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { PLACEHOLDER } from "../../allowlist/placeholders.ts";
 import { valueAt } from "../../allowlist/yaml.ts";
@@ -13,6 +14,10 @@ const testOf = (healthcheck: unknown): readonly string[] => textsOf(dictOf(healt
 
 const hasCheck = ({ keys: { healthcheck } }: Service): boolean =>
   Boolean(healthcheck) && dictOf(healthcheck).disable !== true && testOf(healthcheck)[0] !== "NONE";
+
+/** Returns the servers that a service's health check calls. */
+export const checkCalls = (service: Service): Call[] =>
+  hasCheck(service) ? callsIn(testOf(service.keys.healthcheck).join(" "), service.env) : [];
 
 /** `file` is the name of the stack file in the lab. `isDeclared` selects the images that lack their own programs. */
 export function assumedChecks(

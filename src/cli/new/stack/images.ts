@@ -1,9 +1,11 @@
 /** Declares the ports of a stack's images, and reports what their stand-ins cannot show. */
 import { repositoryOf } from "../../../host/images/images.ts";
+import { isLoopback } from "../../../host/images/start-script.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
 import { runsOwnProgram, standInDoubts } from "../images.ts";
+import { checkCalls } from "./health.ts";
 import type { Service } from "./load.ts";
 import type { Draft } from "./read.ts";
 import { configText, traefikLabels } from "./routes.ts";
@@ -89,9 +91,11 @@ export function declareImages(draft: Draft): Record<string, ImageTopology> {
         continue;
       }
     }
+    // Without other evidence, the image listens where its health check calls it.
+    const checked = checkCalls(service).flatMap((call) => (isLoopback(call) ? (call.port ?? []) : []));
     const declared = images.get(repository) ?? {};
     for (const [key, own, usual = []] of [
-      ["http", tcp, image?.tcp],
+      ["http", tcp.length > 0 ? tcp : checked.filter((port) => port < 65536), image?.tcp],
       ["udp-echo", udp, image?.udp],
     ] as const)
       if (own.length + usual.length > 0) declared[key] = [...new Set([...(declared[key] ?? usual), ...own])];

@@ -2,6 +2,7 @@
 
 import { stringify } from "yaml";
 import { isDatabase } from "../../../host/images/server-settings.ts";
+import { delaysStart } from "../../../host/images/start-script.ts";
 import type { Replacement } from "../../../lab/file/front-matter.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../../util/group-by.ts";
@@ -65,19 +66,20 @@ const REWRITES = {
 
 const VOLUME: Rewrite = { what: "the volume driver", instead: "the volume is local", effect: "none" };
 
-/** Matches a command that does other work, or waits, before its server listens. */
-const DELAY = /\b(?:sleep|until|while|wait[-_]?for|dockerize|migrate|install)\b/;
 const SCRIPT = /\.(?:sh|py|js)\b|\b(?:npm|yarn|pip|apk|apt-get) /;
+
+const argvOf = ({ keys }: Service): string[] => [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
+export const commandLineOf = (service: Service): string => argvOf(service).join(" ");
 
 function rewritesOf(service: Service, isStandIn: boolean, assumesCheck: boolean): Rewrite[] {
   const { keys, proxy, ports } = service;
-  const argv = [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
+  const argv = argvOf(service);
   const line = argv.join(" ");
   const rewrites: Rewrite[] = [];
   if (isStandIn) {
     // A database keeps its command, which selects its keepalives and idle timeout.
     if (/^[^-]/.test(argv[0] ?? "") && !isDatabase(argv[0]))
-      rewrites.push(DELAY.test(line) ? REWRITES.delay : REWRITES.command);
+      rewrites.push(delaysStart(line) ? REWRITES.delay : REWRITES.command);
   } else if (proxy === undefined && ports.length === 0 && SCRIPT.test(line)) rewrites.push(REWRITES.script);
   if (assumesCheck) rewrites.push(REWRITES.check);
   if (!/^(?:json-file|local|none)$/.test(String(dictOf(keys.logging).driver ?? "local")))

@@ -2,6 +2,7 @@
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { stringify } from "yaml";
 import { repositoryOf } from "../../../host/images/images.ts";
+import { sleepSecOf } from "../../../host/images/start-script.ts";
 import type { Replacement } from "../../../lab/file/front-matter.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
@@ -18,11 +19,12 @@ import { oneLine } from "../render.ts";
 import { assumedChecks } from "./health.ts";
 import { declareImages } from "./images.ts";
 import { loadStack, readEnv, type Service, type Stack } from "./load.ts";
-import { OVERRIDES, overridesOf } from "./overrides.ts";
+import { commandLineOf, OVERRIDES, overridesOf } from "./overrides.ts";
 import { place } from "./placement.ts";
 import { requestsTo } from "./requests.ts";
 import { configText, traefikConfig, traefikLabels } from "./routes.ts";
 import { addTraefik } from "./separate-traefik.ts";
+import { checkDoubts, waitDoubts } from "./skipped-calls.ts";
 
 /** A plan while it is filled. */
 export interface Draft {
@@ -157,11 +159,14 @@ function deployWithStandIns(draft: Draft, input: Input, images: Record<string, I
   const { stack, assumptions } = draft;
   const files = [addFiles(draft, input)];
   const isDeclared = ({ keys }: Service) => Object.hasOwn(images, repositoryOf(String(keys.image)));
-  const overrides = overridesOf(
-    stack,
-    (one) => one.proxy === undefined && (one.image?.closed || isDeclared(one)),
-    assumedChecks(draft, files[0], input, isDeclared),
-  );
+  const isStandIn = (one: Service) => one.proxy === undefined && (one.image?.closed || isDeclared(one));
+  const checks = assumedChecks(draft, files[0], input, isDeclared);
+  const overrides = overridesOf(stack, isStandIn, checks);
+  for (const service of stack.services) {
+    if (isStandIn(service)) draft.doubts.push(...waitDoubts(service, draft));
+    if (isStandIn(service) || checks.includes(service))
+      draft.doubts.push(...checkDoubts(service, draft, images));
+  }
   if (overrides !== null) {
     draft.files.set(OVERRIDES, overrides.text);
     draft.replaced.push(...overrides.replaced);
@@ -200,10 +205,14 @@ function planStack(input: Input, stack: Stack): LabPlan {
   const intervalsNs = services.map(({ keys }) =>
     keys.healthcheck ? (durationOf(dictOf(keys.healthcheck).interval) ?? 30e9) : 0,
   );
+  const sleepSec = Math.max(0, ...services.map((one) => sleepSecOf(commandLineOf(one))));
   draft.setup.push({
     text: "The tasks start and pass their health checks.",
     steps: [
-      { machine: "lab", command: `wait ${40 + Math.ceil((2 * Math.max(0, ...intervalsNs)) / 1e9)}s` },
+      {
+        machine: "lab",
+        command: `wait ${40 + sleepSec + Math.ceil((2 * Math.max(0, ...intervalsNs)) / 1e9)}s`,
+      },
       {
         machine: draft.nodes[0],
         command: "docker service ls --format '{{.Replicas}} {{.Name}} {{.Ports}}'",

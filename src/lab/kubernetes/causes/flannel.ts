@@ -71,7 +71,7 @@ function entriesFor(node: NodeState, peer: NodeState): Record<"route" | "neighbo
 function deviceFault({ nodes }: ClusterState, node: NodeState): Fault | null {
   const { name, tunnel } = node;
   if (tunnel === undefined) {
-    const message = `${name} has no VXLAN device of flannel, so flanneld is not running there`;
+    const message = `${name} has no VXLAN device of flannel; flanneld creates it when it starts (from 0.27.4 also after a deletion, which is not modelled)`;
     return fault("overlay-state", name, message, node.restart("flanneld"));
   }
   if (tunnel.isUp) return null;

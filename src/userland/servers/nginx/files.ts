@@ -2,7 +2,6 @@
 
 import { toByteString } from "../../../host/ascii.ts";
 import type { Files } from "../../../host/fs/file-system.ts";
-import { MountedFiles } from "../../../swarm/dockerd/container/mounted-files.ts";
 import type { ToolContext } from "../../command/tool.ts";
 import type { ConfigFiles } from "./syntax.ts";
 
@@ -38,16 +37,6 @@ export const PACKAGED: Readonly<Record<string, string>> = {
   "/etc/letsencrypt/options-ssl-nginx.conf": "",
 };
 
-const IMAGE_ROOT = "/usr/share/nginx/html/";
-
-/** The image has an index page unless a mount hides it. Health checks often request it. */
-const welcomePage = ({ fileSystem }: Files, name: string): string | undefined =>
-  name === `${IMAGE_ROOT}index.html` &&
-  fileSystem instanceof MountedFiles &&
-  fileSystem.ownNames().includes(IMAGE_ROOT)
-    ? "<h1>Welcome to nginx!</h1>\n"
-    : undefined;
-
 const escaped = (text: string): string => text.replace(/[.+^${}()|\\]/g, "\\$&");
 
 /**
@@ -61,7 +50,7 @@ export function configFiles(files: Files, config: string): ConfigFiles {
   return {
     baseDir: config.replace(/[^/]*$/, ""),
     read: (name) => {
-      const text = files.get(nameIn(name)) ?? welcomePage(files, name);
+      const text = files.get(nameIn(name));
       return text === undefined ? (PACKAGED[name] ?? null) : toByteString(text);
     },
     isDirectory: (name) => absolutePaths().some((one) => one.startsWith(`${name.replace(/\/$/, "")}/`)),

@@ -23,6 +23,8 @@ export const UNROUTED = "unrouted";
 const SECTION = /^(?:entrypoints|(?:http|tcp)\.(?:routers|middlewares|services|serverstransports))\.[^.]+/;
 /** The sections of labels that Traefik reads. Other labels, such as `traefik.constraint-label`, are for constraints. */
 const LABEL_SECTIONS = /^(?:enable|docker|swarm|http|tcp|udp|tls)$/;
+/** The labels of version 1 without a further dot. It looks labels up by name, and so ignores the others. */
+const OLD_PLAIN_LABELS = /^(?:backend|domain|enable|port|protocol|tags|weight)$/;
 /** Limits on a response count as not reached from these values on. */
 const AMPLE_BYTES = 1_000_000;
 const AMPLE_NS = 10 * SEC;
@@ -102,7 +104,11 @@ export class Gaps {
       const setting = `the use of version 1 labels with Traefik ${version}`;
       this.attach(noteGap(this.ns, setting, { instead, effect: "any" }), [...routers, UNROUTED]);
     }
-    const read = entriesAt(labels).filter(([key]) => isOld || version === 1 || LABEL_SECTIONS.test(key));
+    const read = entriesAt(labels).filter(([key, value]) =>
+      isOld || version === 1
+        ? typeof value !== "string" || OLD_PLAIN_LABELS.test(key)
+        : LABEL_SECTIONS.test(key),
+    );
     this.add(Object.fromEntries(read), routers);
   }
 
