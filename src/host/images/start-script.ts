@@ -24,11 +24,11 @@ export interface Call {
 const HOST = String.raw`(?<host>[a-z][\w.-]*|\d+(?:\.\d+){3}|\[::1\])(?![\w.$@-])`;
 const OPTIONS = String.raw`(?: +-\S+(?: +\d+(?= ))?)*`;
 const CALLS = [
-  String.raw`\b(?<scheme>https?|tcp)://(?:[^\s/]*@)?${HOST}(?![^\s/]*@)(?::(?<port>\d+|\$))?`,
+  String.raw`\b(?<scheme>https?|tcp)://(?:[^\s/]*@)?${HOST}(?!:\S*@)(?::(?<port>\d+|\$))?`,
   String.raw`\b(?:curl|wget|wait[-_]?for\S*)${OPTIONS} +["']?${HOST}:(?<port>\d+)`,
   String.raw`\b(?:nc|ncat|netcat|telnet)${OPTIONS} +["']?${HOST}["']?${OPTIONS} +["']?(?<port>\d+|\$)`,
   String.raw`/dev/tcp/${HOST}/(?<port>\d+|\$)`,
-  String.raw`(?<=^|[;&|!(] *|\b(?:until|while) +)(?:nslookup|dig|ping|getent +a?hosts)${OPTIONS} +["']?${HOST}`,
+  String.raw`(?<=^|[;&|!(] *|(?:\b(?:until|while|CMD|CMD-SHELL)|sh -c) +)(?:nslookup|dig|ping|getent +a?hosts)${OPTIONS} +["']?${HOST}`,
   String.raw`\b(?:pg_isready|psql|mysql\w*|mariadb\S*|redis-cli|mongo\w*|wait[-_]?for\S*) (?:[^;&|]* )?(?:-h *|--host[= ])["']?${HOST}`,
 ].map((source) => new RegExp(source, "gm"));
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
