@@ -1,8 +1,10 @@
 /** Finds the rate of short connections that a path sustains. The client closes each after one response. */
 import { SEC } from "../../engine/sim/sim.ts";
+import { ipFamily } from "../../engine/wire/ip-address.ts";
 import { type RuleAllowance, readAllowances, usedUpAfterNs } from "../../lab/capacity/allowances.ts";
 import { type Holding, refusalOf, TRIED_CONNECTIONS } from "./connections.ts";
 import { PAUSES_NS } from "./discovery.ts";
+import { mayLimitRate } from "./meters.ts";
 import type { Probe } from "./probe.ts";
 import { type Prober, Unfinished } from "./prober.ts";
 import { namespacesOn, type Route } from "./routes.ts";
@@ -55,7 +57,9 @@ export class RateSearch {
 
   limit(): PathLimits["rate"] {
     const calculated = this.calculated();
-    const isMetered = this.bursts().some(({ used }) => used > this.holding.held / 2);
+    // A limit that refills quickly refuses no connection for long, so only a trial at a steady rate shows it.
+    const family = ipFamily(this.prober.target.addr);
+    const isMetered = namespacesOn(this.routes).some((ns) => mayLimitRate(ns, family));
     if (!this.holding.wasRefused && !isMetered) return calculated;
     const proposed = Math.max(SLOWEST, calculated?.perSecond ?? FASTEST);
     const below = this.trial(proposed * (1 - TOLERANCE), SEARCH_CONNECTIONS, true);

@@ -61,6 +61,13 @@ test("a large burst does not hide a rate limit", () => {
   expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
 });
 
+test.each([20, 300])("a limit of %d connections per second is found, although it refills quickly", (rate) => {
+  const limit = `--hashlimit-above ${rate}/sec --hashlimit-burst 30 --hashlimit-mode srcip --hashlimit-name a`;
+  const { path } = check(chain([`srv$ iptables -A INPUT -p tcp --syn -m hashlimit ${limit} -j DROP`]));
+  expect(path!.rate).toMatchObject({ machine: "srv", measured: true });
+  expect(Math.abs(path!.rate!.perSecond / rate - 1)).toBeLessThan(0.15);
+});
+
 const LIMIT = "rate over 10/second burst 3000 packets";
 test.each([
   ["meter", "", `meter m { ip saddr limit ${LIMIT} }`],
