@@ -110,10 +110,23 @@ class DumpParser {
   }
 }
 
+/**
+ * Reports whether a file is no namespace, because no command could enter it and no container has it. A runtime can
+ * leave the file of an ended container behind.
+ */
+function isLeftover({ path, sections, missing }: DumpNetns, runtime: NodeDump["runtime"]): boolean {
+  // The script counts ports in a pipeline, which prints zeros after a failure.
+  const isEmpty = [...sections].every(([name, { text }]) => text === "" || name === "ports");
+  const isUsed = [...runtime.values()].some(({ text }) => text.includes(path));
+  return path !== HOST_NETNS && missing.has("addr") && missing.has("link") && isEmpty && !isUsed;
+}
+
 /** Parses a dump. Throws a ScenarioError if it is malformed, truncated or of another version. */
 export function parseDump(file: string, text: string): NodeDump {
   const reader = new DumpParser(file, text);
   reader.read();
   const { machine, namespaces, runtime } = reader;
-  return { file, machine, namespaces, runtime };
+  const couldEnter = namespaces[0].sections.has("addr");
+  const real = namespaces.filter((netns) => !(couldEnter && isLeftover(netns, runtime)));
+  return { file, machine, namespaces: real, runtime };
 }
