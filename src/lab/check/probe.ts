@@ -86,6 +86,10 @@ const BURST_GAP_NS = SEC / 8;
 /** Time to wait for replies and for ARP resolution to fail. */
 const WAIT_NS = 4 * SEC;
 
+/** The gap between the probes that are repeated after a full queue. A link of 1 Mbit/s sends a full-size one in 12 ms. */
+const PACE_NS = SEC / 50;
+const QUEUE_DROPS: readonly string[] = ["CABLE_QUEUE_FULL", "QDISC_DROP"] satisfies DropReasonName[];
+
 /** Drops that show that the probe arrived. Probes carry no valid payload, so the receiver discards them. */
 const RECEIVED: ReadonlySet<DropReasonName> = new Set<DropReasonName>([
   "NO_SOCKET",
@@ -208,11 +212,18 @@ function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError
   return errors;
 }
 
-function runBatch(lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] {
+function sendPaced(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
+  return probes.map((probe, i) => {
+    lab.wait(PACE_NS);
+    return send(probe, firstId + i);
+  });
+}
+
+function runOnce(lab: Lab, probes: readonly Probe[], sender: typeof sendAll): (UndiagnosedLoss | null)[] {
   const firstId = FIRST_ID + ((Math.floor(lab.sim.now / WAIT_NS) * BATCH) % IDS);
   // An `Observation` may discard frames, and a probe without frames would pass.
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
-  const errors = sendAll(lab, probes, firstId);
+  const errors = sender(lab, probes, firstId);
   lab.wait(WAIT_NS);
   capture.stop();
   const diagnoser = new Diagnoser(lab, capture.recorder);
@@ -235,6 +246,16 @@ function runBatch(lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[
     const diagnose = () => diagnoser.faultOf({ ...observed, outcome, keyPacket }, detector);
     return { ...deviation, isReply: packets[keyPacket].isReply, packets, diagnose };
   });
+}
+
+/** The probes may have filled a queue themselves, so those that one has dropped are repeated one by one. */
+function runBatch(lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] {
+  const losses = runOnce(lab, probes, sendAll);
+  const crowded = [...losses.keys()].filter((i) => QUEUE_DROPS.includes(losses[i]?.cause ?? ""));
+  if (crowded.length === 0) return losses;
+  const again = crowded.map((i) => probes[i]);
+  for (const [i, loss] of runOnce(lab, again, sendPaced).entries()) losses[crowded[i]] = loss;
+  return losses;
 }
 
 const batchesOf = (probes: readonly Probe[]): Probe[][] =>
