@@ -50,12 +50,18 @@ function sourceOf(argument: string, isReadAgain: boolean): Source {
   return { name, path, read: () => kept ?? readChunks(path) };
 }
 
-function readDumps(paths: readonly string[]): LoadedLabFile {
+function readDumps(paths: readonly string[]): LoadedLabFile[] {
   const inputs = readInputs(paths);
   const other = inputs.find(({ isDump }) => !isDump);
   if (other !== undefined)
     throw new UsageError(`--dumps: ${other.name} is not a node dump; see meshwire collect --help`, 2);
-  return loadDumps(inputs, null);
+  try {
+    return [loadDumps(inputs, null)];
+  } catch (error) {
+    if (inputErrorText(error) === null) throw error;
+    // A replay stays in one machine. A dump that is itself invalid fails again here.
+    return inputs.map((input) => loadDumps([input], null));
+  }
 }
 
 /** Yields the JSON in pieces, with an item of a list on each line. The whole could exceed the longest string. */

@@ -34,7 +34,7 @@ import { WordTable } from "./word-table.ts";
 
 export const MAX_FRAMES = 4_000_000;
 /** Packet types of cooked frames. */
-const [BROADCAST, MULTICAST, OUTGOING] = [1, 2, 4];
+const [BROADCAST, MULTICAST, OTHER_HOST, OUTGOING] = [1, 2, 3, 4];
 const LIMITED_BROADCAST = -1;
 /** The bytes of a TCP header up to its flags, and the bytes of any transport header that an ICMP error quotes. */
 const TCP_NEEDED_BYTES = 14;
@@ -163,6 +163,8 @@ class Decoder {
     frames.outerTtl[frame] = ipTtl(view, outer.off);
     frames.outerBytes[frame] = this.lengthOf(outer, wireEnd);
     frames.id[frame] = ip.name === "ip" ? ipId(view, ip.off) : ip6FlowLabel(view, ip.off);
+    if (link.packetType !== undefined && bytes[link.packetType] === OTHER_HOST)
+      frames.forOtherHosts.add(frame);
     if (hasBadChecksum(view, own)) frames.badChecksums.add(frame);
     if (kind >= REJECTION) return this.decodeError(frame, kind, own, all.slice(icmp + 1));
     frames.kind[frame] = kind;

@@ -2,6 +2,7 @@
 import { TCP_ACK, TCP_FIN, TCP_RST } from "../../engine/wire/tcp.ts";
 import { isSyn, type Packet } from "./connections.ts";
 import { type Frames, SEGMENT } from "./frames.ts";
+import { type Completeness, httpCompleteness, tlsCompleteness } from "./framing.ts";
 import {
   DNS_PORT,
   HTTP_HEAD,
@@ -20,7 +21,6 @@ import { acknowledged, MIN_RTO_NS } from "./segments.ts";
 /** The statuses whose Content-Length announces no body. */
 const BODILESS = [204, 304];
 const CONTINUE = 100;
-const SEQUENCE_SPACE = 2 ** 32;
 const DEMANDS = [HTTP_REQUEST, HTTP_HEAD, TLS_HELLO, REDIS_COMMAND];
 /** TLS 1.3's Finished with its cipher change, and the settings of an HTTP/2 server, are at most this long. */
 export const TLS_CONTROL_BYTES = 80;
@@ -28,6 +28,8 @@ const MAX_TICKET_BYTES = 600;
 /** HTTP/2's SETTINGS acknowledgement, WINDOW_UPDATE, PING and GOAWAY, in a record of TLS 1.3 and of TLS 1.2. */
 const SETTINGS_ACK_BYTES = [31, 38];
 const HTTP2_CONTROL_BYTES = SETTINGS_ACK_BYTES.flatMap((empty) => [0, 4, 8, 17].map((body) => empty + body));
+/** A client can also acknowledge data with a WINDOW_UPDATE and a PING in one record, as gRPC does. */
+const HTTP2_UPKEEP_BYTES = [...HTTP2_CONTROL_BYTES, ...SETTINGS_ACK_BYTES.map((empty) => empty + 21)];
 
 export const bytesOf = ({ detail }: Frames, { first, start, end }: Packet): number =>
   Math.min(detail[first], end - start);
@@ -58,8 +60,9 @@ export class Dialogue {
   readonly unreceived: readonly Packet[];
   /** The requests that follow the last data that the client received. */
   readonly pending: readonly Packet[];
-  /** The client's first FIN or RST, or the server's if that reached the client before. */
+  /** The client's first FIN, RST or TLS close alert, or the server's if that reached the client before. */
   readonly close: Packet | undefined;
+  private readonly isHttp2: boolean;
   /** The sequence number up to which the client acknowledged the server's data. */
   private readonly acked: number;
   private readonly frames: Frames;
@@ -78,11 +81,12 @@ export class Dialogue {
       !this.segments.some(
         (data) => data.isReply && data.isRepeated && data.end > this.acked && data.start < one.start,
       );
-    this.close = closes.find((one) => !one.isReply || hasReached(one));
 
     const payloads = payloadsOf(frames, this.segments);
     const sent = payloads.filter(({ isReply, isRepeat }) => !isReply && !isRepeat);
     this.isTls = sent.length > 0 && message[sent[0].first] === TLS_HELLO;
+    this.isHttp2 =
+      this.isTls && this.segments.some((one) => !one.isReply && this.hasLength(one, SETTINGS_ACK_BYTES));
     const finished = this.isTls ? sent.find(({ first }) => message[first] === TLS_CIPHER_CHANGE) : undefined;
     this.requests = sent.filter((one) => one !== finished || bytesOf(frames, one) > TLS_CONTROL_BYTES);
     const replies = payloads.filter(({ isReply, isRepeat }) => isReply && !isRepeat);
@@ -102,6 +106,37 @@ export class Dialogue {
     // The client acknowledges a response that the captures missed. A SYN and a FIN each take one sequence number.
     const shown = this.segments.reduce((most, { isReply, end }) => (isReply ? Math.max(most, end) : most), 0);
     this.pending = this.acked > shown + 1 ? [] : this.requests.filter(({ start }) => start >= answered);
+
+    // The peer often answers a close alert with its FIN before the alert's sender gets to send its own.
+    const alert = this.isTls ? this.closeAlert(payloads) : undefined;
+    this.close = this.segments.find(
+      (one) =>
+        (one === alert || (flags[one.first] & (TCP_FIN | TCP_RST)) !== 0) &&
+        (!one.isReply || hasReached(one)),
+    );
+  }
+
+  /** The client's last request. In HTTP/2, a client that gives up first cancels its stream or says goodbye. */
+  get lastRequest(): Packet | undefined {
+    const isRequest = (one: Packet): boolean => !(this.isHttp2 && this.hasLength(one, HTTP2_UPKEEP_BYTES));
+    return this.pending.findLast(isRequest) ?? this.requests.at(-1);
+  }
+
+  /** Inside TLS, the client's last turn is about as long as an earlier request to which the server responded. */
+  get repeatsRequest(): boolean {
+    const { frames, pending, requests, firstTlsRequest } = this;
+    const [request] = pending;
+    if (request === undefined || firstTlsRequest === undefined) return false;
+    if (this.isHttp2 && this.hasLength(request, HTTP2_UPKEEP_BYTES)) return false;
+    const bytes = bytesOf(frames, request);
+    return requests
+      .slice(requests.indexOf(firstTlsRequest), -pending.length)
+      .some((one) => bytesOf(frames, one) <= 2 * bytes && bytes <= 2 * bytesOf(frames, one));
+  }
+
+  /** Other protocols than HTTP/2 use short messages as acknowledgements, and expect no response to them. */
+  get repeatsHttpRequest(): boolean {
+    return this.repeatsRequest && (this.isHttp2 || bytesOf(this.frames, this.pending[0]) > TLS_CONTROL_BYTES);
   }
 
   /** The client's last turn starts with a message to which every server responds, or is a part of a TLS handshake. */
@@ -126,19 +161,20 @@ export class Dialogue {
     return this.requests.some(({ first }) => this.frames.message[first] === HTTP_REQUEST);
   }
 
-  /** Reports whether the last HTTP response announced more bytes than lie before the sequence number `end`. */
-  isTruncatedAt(end = this.acked): boolean {
-    const { message, announcedBytes } = this.frames;
-    const head = this.received.findLast(({ first }) => isHttpStatus(message[first]))?.first;
-    if (head === undefined || BODILESS.includes(message[head])) return false;
-    // The parts of an offloaded segment share their first frame.
-    const response = this.received.find(({ first }) => first === head)!;
+  /** Judges the last response by the bytes before the sequence number `end`. Returns null in an unknown protocol. */
+  completenessAt(end = this.acked): Completeness | null {
+    const { frames, received } = this;
+    const { message } = frames;
+    if (this.isTls) return tlsCompleteness(frames, received, end);
+    const head = received.findLast(({ first }) => isHttpStatus(message[first]))?.first;
+    if (head === undefined) return null;
+    if (BODILESS.includes(message[head])) return "whole";
+    const parts = received.slice(received.findIndex(({ first }) => first === head));
     const request = this.requests.findLast(
-      ({ first, start }) => message[first] !== 0 && start < response.ack,
+      ({ first, start }) => message[first] !== 0 && start < parts[0].ack,
     );
-    if (request === undefined || message[request.first] !== HTTP_REQUEST) return false;
-    const announced = announcedBytes.get(head) ?? 0;
-    return end - response.start < announced && announced < SEQUENCE_SPACE;
+    if (request === undefined || message[request.first] !== HTTP_REQUEST) return null;
+    return httpCompleteness(frames, parts, end);
   }
 
   /** Reports whether the client answered the SYN-ACK with anything but a bare RST. */
@@ -146,16 +182,37 @@ export class Dialogue {
     return this.segments.some(({ isReply, first }) => !isReply && (this.frames.flags[first] & TCP_ACK) !== 0);
   }
 
+  /** Returns the first alert that ends its sender's data. Two bytes of data look the same in TLS 1.3. */
+  private closeAlert(payloads: readonly Packet[]): Packet | undefined {
+    const { frames } = this;
+    const ends = [false, true].map(
+      (side) => payloads.findLast(({ isReply, isRepeat }) => isReply === side && !isRepeat)?.start ?? 0,
+    );
+    const request = this.pending.at(-1);
+    // A client that closes right behind a real request may still read the response.
+    const isHalfClose = ({ first }: Packet): boolean =>
+      request !== undefined &&
+      bytesOf(frames, request) > TLS_CONTROL_BYTES &&
+      frames.timeNs[first] - frames.timeNs[request.first] < MIN_RTO_NS;
+    return this.segments.find(
+      (one) =>
+        frames.message[one.first] === TLS_CLOSE &&
+        one.start > ends[Number(one.isReply)] &&
+        (one.isReply ? one.start <= this.acked : !isHalfClose(one)),
+    );
+  }
+
+  private hasLength({ first }: Packet, lengths: readonly number[]): boolean {
+    return this.frames.message[first] === TLS_DATA && lengths.includes(this.frames.detail[first]);
+  }
+
   /** An HTTP/2 server sends its settings whether it responds or not. The client's acknowledgement gives them away. */
   private withoutHttp2Control(replies: Packet[], hello: Packet): Packet[] {
     const { message, detail } = this.frames;
-    const hasLength = ({ first }: Packet, lengths: readonly number[]): boolean =>
-      message[first] === TLS_DATA && lengths.includes(detail[first]);
-    if (!this.isTls || !this.segments.some((one) => !one.isReply && hasLength(one, SETTINGS_ACK_BYTES)))
-      return replies;
+    if (!this.isHttp2) return replies;
     const settings = replies.find(({ first, ack }) => message[first] === TLS_DATA && ack > hello.end);
     return replies.filter((one) =>
-      one === settings ? detail[one.first] > TLS_CONTROL_BYTES : !hasLength(one, HTTP2_CONTROL_BYTES),
+      one === settings ? detail[one.first] > TLS_CONTROL_BYTES : !this.hasLength(one, HTTP2_CONTROL_BYTES),
     );
   }
 

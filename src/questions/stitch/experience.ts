@@ -5,7 +5,7 @@ import { isSignal, type Packet } from "./connections.ts";
 import { bytesOf, Dialogue, TLS_CONTROL_BYTES } from "./dialogue.ts";
 import { forgeryOf } from "./forgery.ts";
 import { DATAGRAM, type Frames, REJECTION, SEGMENT } from "./frames.ts";
-import { alertText, isHttpStatus, TLS_ALERT, TLS_CLOSE } from "./messages.ts";
+import { alertText, isHttpStatus, LAST_CHUNK, TLS_ALERT, TLS_CLOSE } from "./messages.ts";
 import type { Ending, Exchange } from "./outcome.ts";
 import type { Routes } from "./routes.ts";
 import type { Symptom } from "./symptoms.ts";
@@ -113,7 +113,7 @@ class Client {
     const isFirst = isTls
       ? dialogue.firstTlsRequest === undefined || pending[0] === dialogue.firstTlsRequest
       : pending[0] === requests[0] && dialogue.isResponseOwed;
-    if (!hasWaited(isFirst && pending.length > 0 ? segments[0] : requests.at(-1))) return null;
+    if (!hasWaited(isFirst && pending.length > 0 ? segments[0] : dialogue.lastRequest)) return null;
     if (pending.length > 0 && (this.isOwed() || missed.length > 0)) {
       const key = pending.find((one) => one.isRepeated && this.exchange.hasStopped(one));
       if (key !== undefined && this.wasHeldUp(key))
@@ -121,7 +121,11 @@ class Client {
       const what = missed.length > 0 ? "before the response came" : "without a response";
       return abandoned(pending[0], `the client closed the connection ${what}${isTls ? ", inside TLS" : ""}`);
     }
-    const isCutShort = dialogue.isTruncatedAt() || (missed.length > 0 && (isTls || dialogue.isHttp));
+    // A client may leave a stream of unknown length at any time, so only a silence shows that it waited for more.
+    const isStream = isTls || this.hasUnknownLength();
+    const isCutShort =
+      (dialogue.completenessAt() === "cut" && (!isStream || hasWaited(dialogue.received.at(-1)))) ||
+      (missed.length > 0 && (isTls || dialogue.isHttp));
     if (!isCutShort) return null;
     const key = missed.find((one) => this.exchange.hasStopped(one)) ?? dialogue.received.at(-1) ?? missed[0];
     return abandoned(key, "the client closed the connection before the end of the response");
@@ -133,15 +137,15 @@ class Client {
     const { close, pending, segments } = dialogue;
     if (!close?.isReply) return null;
     const isReset = isSignal(frames, close.first);
-    const sent = segments.reduce((most, { isReply, end }) => (isReply ? Math.max(most, end) : most), 0);
-    const isTruncated = dialogue.isTruncatedAt(isReset ? sent : close.end - 1);
+    const isTruncated = dialogue.completenessAt(this.endOfResponses(close)) === "cut";
     // A server that closes an unused connection later only enforces its idle timeout.
     const isTurnedAway =
       dialogue.hasHandshake &&
       dialogue.requests.length + dialogue.received.length === 0 &&
       this.nsBetween(segments[0], close) < MIN_WAIT_NS;
     if (!isTruncated && !((isTurnedAway || this.isOwed()) && dialogue.unreceived.length === 0)) return null;
-    const what = isTruncated ? "before the end of its HTTP response" : "without a response";
+    const where = dialogue.isTls ? "in the middle of a TLS record" : "before the end of its HTTP response";
+    const what = isTruncated ? where : "without a response";
     return {
       outcome: isReset ? "reset" : "aborted",
       key: isTruncated ? dialogue.received.at(-1)! : (pending[0] ?? segments[0]),
@@ -174,7 +178,8 @@ class Client {
           // TLS hides whether the response was complete. After a silence, the RST only ends an idle connection.
           isDoubt: dialogue.isTls && this.nsBetween(received.at(-1) ?? close, close) < MIN_WAIT_NS,
         };
-      if (pending.length === 0 || received.length > 0 || !dialogue.hasHandshake) return null;
+      if (received.length > 0) return this.unprovenEnd(close, hasAlert);
+      if (pending.length === 0 || !dialogue.hasHandshake) return null;
       return {
         text: "the server closed the connection without a response",
         label: "no response",
@@ -189,8 +194,8 @@ class Client {
     const isOwed = this.isOwed();
     if (!isOwed && (!dialogue.hasHandshake || (received.length > 0 && close === undefined))) return null;
     const { first, count } = frames.files[frames.fileOf(request.first)];
-    if (frames.timeNs[close?.first ?? first + count - 1] - frames.timeNs[request.first] < MIN_WAIT_NS)
-      return null;
+    const waitNs = frames.timeNs[close?.first ?? first + count - 1] - frames.timeNs[request.first];
+    if (waitNs < (dialogue.isTls && close !== undefined ? MIN_TIMEOUT_NS : MIN_WAIT_NS)) return null;
     const isDoubt = isOwed || (received.length > 0 && pending.length === 1 && this.wasEachAnswered());
     return {
       text: "the client sent data, and no response followed",
@@ -200,13 +205,47 @@ class Client {
     };
   }
 
-  /** A response in chunks, or one whose header is cut off, does not show where it ends. */
-  private silenceInHttp(): Symptom | null {
+  /** Returns the sequence number at which the server's data stops, if the server closed first. */
+  private endOfResponses(close: Packet): number {
+    if (this.frames.message[close.first] === TLS_CLOSE) return close.start;
+    if (!isSignal(this.frames, close.first)) return close.end - 1;
+    return this.dialogue.segments.reduce(
+      (most, { isReply, end }) => (isReply ? Math.max(most, end) : most),
+      0,
+    );
+  }
+
+  /** Names a server that closed first, after a response whose end the capture does not show. */
+  private unprovenEnd(close: Packet, hasAlert: boolean): Symptom | null {
+    const { dialogue } = this;
+    const isClean = dialogue.isTls && hasAlert && this.frames.message[close.first] === TLS_CLOSE;
+    if (isClean || dialogue.completenessAt(this.endOfResponses(close)) !== "hidden") return null;
+    const [how, label] = dialogue.isTls
+      ? [" with no visible close alert, and TLS hides", "a server that closed without a TLS alert"]
+      : [", and the snap length hides", "a response whose end was not captured"];
+    const text = `the server closed first${how} whether its response was complete`;
+    return { text, label, frame: close.first, isDoubt: false };
+  }
+
+  private hasUnknownLength(): boolean {
     const { message, unknownLengths } = this.frames;
+    const response = this.dialogue.received.findLast(({ first }) => isHttpStatus(message[first]));
+    return response !== undefined && unknownLengths.has(response.first);
+  }
+
+  /** A response without a Content-Length shows its end only if its last chunk was captured. */
+  private silenceInHttp(): Symptom | null {
     const { close, received } = this.dialogue;
-    const response = received.findLast(({ first }) => isHttpStatus(message[first]));
-    if (close === undefined || response === undefined || !unknownLengths.has(response.first)) return null;
-    if (this.nsBetween(received.at(-1)!, close) < MIN_WAIT_NS) return null;
+    if (close === undefined || !this.hasUnknownLength()) return null;
+    if (this.dialogue.completenessAt() === "cut")
+      return {
+        text: "the client closed before the last chunk, which is a timeout or the end of its interest in a stream",
+        label: "an unfinished response",
+        frame: close.first,
+        isDoubt: false,
+      };
+    const last = received.at(-1)!;
+    if (this.frames.tail[last.first] === LAST_CHUNK || this.nsBetween(last, close) < MIN_WAIT_NS) return null;
     const text =
       "the client closed after a silence, and the capture does not show whether its response was complete";
     return {
@@ -226,23 +265,27 @@ class Client {
     if (this.nsBetween(last, close) < MIN_TIMEOUT_NS) return null;
     const isShort = (one: Packet): boolean => bytesOf(frames, one) <= TLS_CONTROL_BYTES;
     const isDoubt =
-      !isShort(requests.at(-1)!) && received.every((one) => one.ack <= request.start || isShort(one));
+      (!isShort(requests.at(-1)!) && received.every((one) => one.ack <= request.start || isShort(one))) ||
+      (dialogue.pending.length === 1 &&
+        dialogue.repeatsRequest &&
+        this.nsBetween(dialogue.pending[0], close) >= MIN_TIMEOUT_NS);
     const text = "the client closed after a silence inside TLS, which is a hang or an idle connection";
     return { text, label: "a silence inside TLS", frame: close.first, isDoubt };
   }
 
-  /** A response is due by the protocol, after the first request inside TLS, or from a server that responds to others. */
+  /** A response is due by the protocol, after the first request inside TLS or one like it, or from a server that responds to others. */
   private isOwed(): boolean {
     const { pending, received, isResponseOwed, firstTlsRequest, hasHandshake } = this.dialogue;
     if (isResponseOwed || pending.length === 0) return isResponseOwed;
     // A stream of messages in one direction, such as syslog, is no request.
     if (
-      this.nsBetween(pending[0], pending.at(-1)!) >= MIN_WAIT_NS &&
+      this.nsBetween(pending[0], this.dialogue.lastRequest!) >= MIN_WAIT_NS &&
       !pending.some(({ isRepeated }) => isRepeated)
     )
       return false;
     return (
       pending[0] === firstTlsRequest ||
+      this.dialogue.repeatsHttpRequest ||
       (hasHandshake && this.hasResponder && received.length === 0 && pending.length === 1)
     );
   }

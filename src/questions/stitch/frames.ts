@@ -109,10 +109,12 @@ export class Frames {
   readonly incomplete = new Set<number>();
   /** The TCP segments that advertise no room for data. */
   readonly zeroWindows = new Set<number>();
-  /** The least length of each HTTP response that continues after its first segment. */
+  /** The frames that Linux marked as addressed to another host's MAC address. */
+  readonly forOtherHosts = new Set<number>();
+  /** The least length, from the start of a segment, of the HTTP response or TLS record that continues after it. */
   readonly announcedBytes = new Map<number, number>();
-  /** The HTTP responses that show no Content-Length. */
-  readonly unknownLengths = new Set<number>();
+  /** What ends the HTTP responses that show no Content-Length. A header that is cut off does not tell. */
+  readonly unknownLengths = new Map<number, "chunks" | "close" | "hidden">();
   count = 0;
   /** The payload bytes that every datagram and ping shows despite the snap lengths. */
   commonBytes = 4 * CONTENT_WORDS;
@@ -134,6 +136,8 @@ export class Frames {
   flags = new Uint8Array(FIRST_FRAMES);
   /** The message that a TCP segment starts (see `messages.ts`), or 0. */
   message = new Uint16Array(FIRST_FRAMES);
+  /** How the payload of a TCP segment ends (see `messages.ts`). */
+  tail = new Uint8Array(FIRST_FRAMES);
   /** The payload length of TCP and UDP, the sequence number of a ping, or the type and code of an error. */
   detail = new Int32Array(FIRST_FRAMES);
   /** TCP's sequence number, acknowledgement and two timestamps, or the first bytes of another payload. */
@@ -146,7 +150,7 @@ export class Frames {
       this.message = doubled(this.message);
       for (const name of ["place", "form", "outerBytes", "id", "detail", "content"] as const)
         this[name] = doubled(this[name]);
-      for (const name of ["kind", "selected", "ttl", "outerTtl", "flags"] as const)
+      for (const name of ["kind", "selected", "ttl", "outerTtl", "flags", "tail"] as const)
         this[name] = doubled(this[name]);
     }
     return this.count++;

@@ -1,4 +1,4 @@
-/** Recognizes HTTP/1, TLS and Redis messages by the first bytes of a TCP segment. Nothing is reassembled. */
+/** Recognizes HTTP/1, TLS and Redis messages by the first and last bytes of a TCP segment. Nothing is reassembled. */
 import { asciiText } from "../../host/ascii.ts";
 import { ALERTS } from "../../host/tls/connection.ts";
 import type { Frames } from "./frames.ts";
@@ -17,6 +17,10 @@ export const TLS_RECORD_PAIR = 8;
 export const TLS_ALERT = 1000;
 export const DNS_PORT = 53;
 
+/** The values of `Frames.tail`. An open tail cannot end a response in chunks. */
+export const [HIDDEN_TAIL, OPEN_TAIL, BLANK_LINE, LAST_CHUNK] = [0, 1, 2, 3];
+export const LAST_CHUNK_BYTES = "0\r\n\r\n".length;
+
 export const isHttpStatus = (message: number): boolean => message >= 100 && message < 600;
 
 const wordOf = (text: string): number =>
@@ -33,30 +37,86 @@ const HIDDEN_ALERT_BYTES = 19;
 /** `*N\r\n` with any digit starts an array of arguments. */
 const [REDIS_MASK, REDIS_ARRAY] = [0xfff0ffff | 0, wordOf("*0\r\n")];
 const MAX_HEADER_BYTES = 512;
+const [CRLF, TWO_CRLF, ZERO, LF] = [0x0d0a, 0x0d0a0d0a, 0x30, 0x0a];
+const MAX_SIZE_DIGITS = 7;
+/** Every version since TLS 1.2 has this minor version in its data records. */
+const DATA_MINOR_VERSION = 3;
+const MAX_RECORD_BYTES = 2 ** 14 + 2048;
 
-/** Sets the `message` of a segment whose captured payload lies between `off` and `end`. */
+/** Sets the `message` and the `tail` of a segment whose captured payload lies between `off` and `end`. */
 export function readMessage(frames: Frames, frame: number, view: DataView, off: number, end: number): void {
-  if (end - off < RECORD_BODY + ALERT_BYTES) return;
+  if (end - off >= LAST_CHUNK_BYTES && end - off === frames.detail[frame])
+    frames.tail[frame] = tailOf(view, off, end);
+  if (end - off < RECORD_BODY + ALERT_BYTES) {
+    announce(frames, frame, chunksEnd(view, off, end) - off);
+    return;
+  }
   const word = view.getInt32(off);
   const record = word >>> 16;
   const body = view.getUint8(off + RECORD_BODY);
   if (METHODS.has(word)) frames.message[frame] = HTTP_REQUEST;
   else if (word === HEAD) frames.message[frame] = HTTP_HEAD;
-  else if (word === HTTP)
-    readResponse(frames, frame, new Uint8Array(view.buffer, off, Math.min(end - off, MAX_HEADER_BYTES)));
+  else if (word === HTTP) readResponse(frames, frame, view, off, end);
   // HAProxy's ssl-hello-chk sends an SSL 3.0 hello, and takes the alert for a sign of health.
   else if (record === HANDSHAKE_RECORD && body === CLIENT_HELLO && view.getUint8(off + MINOR_VERSION) > 0)
     frames.message[frame] = TLS_HELLO;
   else if (record === ALERT_RECORD && body === FATAL && view.getUint16(off + RECORD_LENGTH) === ALERT_BYTES)
     frames.message[frame] = TLS_ALERT + view.getUint8(off + RECORD_BODY + 1);
   else if (record === CIPHER_RECORD) frames.message[frame] = TLS_CIPHER_CHANGE;
-  else if (record === ALERT_RECORD || record === DATA_RECORD)
+  else if (record === ALERT_RECORD || record === DATA_RECORD) {
     frames.message[frame] = encryptedMessage(
       record,
       view.getUint16(off + RECORD_LENGTH),
       frames.detail[frame],
     );
-  else if ((word & REDIS_MASK) === REDIS_ARRAY) frames.message[frame] = REDIS_COMMAND;
+    announce(frames, frame, recordsEnd(view, off, end) - off);
+  } else if ((word & REDIS_MASK) === REDIS_ARRAY) frames.message[frame] = REDIS_COMMAND;
+  else announce(frames, frame, chunksEnd(view, off, end) - off);
+}
+
+function announce(frames: Frames, frame: number, leastBytes: number): void {
+  if (leastBytes > frames.detail[frame]) frames.announcedBytes.set(frame, leastBytes);
+}
+
+function tailOf(view: DataView, off: number, end: number): number {
+  if (view.getInt32(end - 4) !== TWO_CRLF) return OPEN_TAIL;
+  const line = end - LAST_CHUNK_BYTES;
+  const isLast = view.getUint8(line) === ZERO && (line === off || view.getUint8(line - 1) === LF);
+  return isLast ? LAST_CHUNK : BLANK_LINE;
+}
+
+/** Returns the end of the last TLS data record whose header lies between `off` and `end`. */
+function recordsEnd(view: DataView, off: number, end: number): number {
+  let at = off;
+  while (at + RECORD_BODY <= end && view.getUint16(at) === DATA_RECORD) {
+    const bodyBytes = view.getUint16(at + RECORD_LENGTH);
+    if (view.getUint8(at + MINOR_VERSION) !== DATA_MINOR_VERSION || bodyBytes > MAX_RECORD_BYTES) break;
+    at += RECORD_BODY + bodyBytes;
+  }
+  return at;
+}
+
+function hexDigit(char: number): number {
+  if (char >= ZERO && char <= ZERO + 9) return char - ZERO;
+  const letter = (char | 0x20) - 0x61;
+  return letter >= 0 && letter < 6 ? 10 + letter : -1;
+}
+
+/** Returns the earliest end of a body whose chunks start at `off`, or `off` if none starts there. */
+function chunksEnd(view: DataView, off: number, end: number): number {
+  let chunk = off;
+  for (;;) {
+    let size = 0;
+    let at = chunk;
+    for (; at < end && at < chunk + MAX_SIZE_DIGITS; at++) {
+      const digit = hexDigit(view.getUint8(at));
+      if (digit < 0) break;
+      size = 16 * size + digit;
+    }
+    if (size === 0 || at + 2 > end || view.getUint16(at) !== CRLF)
+      return chunk === off ? off : chunk + LAST_CHUNK_BYTES;
+    chunk = at + 2 + size + 2;
+  }
 }
 
 function encryptedMessage(record: number, bodyBytes: number, segmentBytes: number): number {
@@ -73,13 +133,20 @@ export function alertText(message: number): string {
   return `the fatal TLS alert ${words ?? description}`;
 }
 
-function readResponse(frames: Frames, frame: number, bytes: Uint8Array): void {
-  const [header] = asciiText(bytes).split("\r\n\r\n", 1);
+function readResponse(frames: Frames, frame: number, view: DataView, off: number, end: number): void {
+  const text = asciiText(new Uint8Array(view.buffer, off, Math.min(end - off, MAX_HEADER_BYTES)));
+  const [header] = text.split("\r\n\r\n", 1);
   const status = /^HTTP\/1\.[01] ([1-5]\d\d)/.exec(header);
   if (status === null) return;
   frames.message[frame] = Number(status[1]);
+  const isWhole = header.length < text.length;
+  if (/\ntransfer-encoding:[^\r]*chunked/i.test(header)) {
+    frames.unknownLengths.set(frame, "chunks");
+    const body = off + header.length + "\r\n\r\n".length;
+    if (isWhole) announce(frames, frame, Math.max(chunksEnd(view, body, end), body + LAST_CHUNK_BYTES) - off);
+    return;
+  }
   const length = /\ncontent-length: *(\d+)/i.exec(header);
-  if (length === null) frames.unknownLengths.add(frame);
-  const leastBytes = header.length + Number(length?.[1] ?? 0);
-  if (leastBytes > frames.detail[frame]) frames.announcedBytes.set(frame, leastBytes);
+  if (length === null) frames.unknownLengths.set(frame, isWhole ? "close" : "hidden");
+  announce(frames, frame, header.length + Number(length?.[1] ?? 0));
 }

@@ -80,12 +80,13 @@ function candidateOf(
   return { connection, frame, request: { first: stay[0], last: stay.at(-1)! } };
 }
 
-/** Sets the `prediction` of the connections, and adds a note for those that it cannot make. */
-export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
+/** Sets the `prediction` of the connections, and adds a note for those that it cannot make. Each dump is in one of `labs`. */
+export function predict(stitched: Stitched, ...labs: readonly LoadedLabFile[]): void {
   const { frames, files, notes, exchanges, connections } = stitched;
-  const machines = dumps.spec.machines
-    .filter(({ imported }) => imported !== undefined)
-    .map(({ name }) => name);
+  const labOf = new Map(
+    labs.flatMap((lab) => lab.spec.machines.flatMap(({ name, imported }) => (imported ? [[name, lab]] : []))),
+  );
+  const machines = [...labOf.keys()];
   for (const machine of machines)
     if (!files.some(({ name }) => name === machine))
       notes.push(`No capture matches the dump of ${machine}. Name one with ${machine}=FILE.`);
@@ -113,7 +114,7 @@ export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
   );
   for (const candidate of chosen) {
     const { connection } = candidate;
-    const result = replay(frames, dumps, candidate, packets);
+    const result = replay(frames, labOf.get(connection.stop!.file)!, candidate, packets);
     if (typeof result === "string") obstacles.push({ connection, why: result });
     // A closed port refuses without a rule, which leaves nothing to predict.
     else if (connection.outcome !== "refused" || connection.loss !== null || result.rule !== undefined)
@@ -129,7 +130,7 @@ export function predict(stitched: Stitched, dumps: LoadedLabFile): void {
 function replay(
   frames: Frames,
   dumps: LoadedLabFile,
-  { frame, request, isOuterOnly }: Candidate,
+  { connection, frame, request, isOuterOnly }: Candidate,
   packets: ReadonlyMap<number, Uint8Array | null>,
 ): Fate | string {
   const machine = frames.fileName(frames.fileOf(frame));
@@ -153,6 +154,8 @@ function replay(
     const dev = entranceOf(ns, frames.placeOf(one), view, outerSaddr);
     if (dev === undefined || !dev.isUp || dev.hardHeaderLen === 0)
       return `the dump of ${machine} has no Ethernet interface that is up and matches the frame`;
+    if (one === frame && connection.signs.wrongMac && dev.master === null)
+      return `${dev.name} of ${machine} is no bridge port, so it discards the frame before any rule`;
     view.setUint16(0, dev.addrHi);
     view.setUint32(2, dev.addrLo);
     return inject(lab, dev, bytes, options);

@@ -18,8 +18,8 @@ const OPTIONS = {
 
 export interface Captures {
   readonly sources: readonly Source[];
-  /** The lab of `--dumps`. */
-  readonly dumps: LoadedLabFile | undefined;
+  /** The lab of `--dumps`, or one for each dump if they do not fit into one network. */
+  readonly dumps: readonly LoadedLabFile[] | undefined;
 }
 
 export const STITCH: Question<typeof OPTIONS, { stitched: Stitched }, Captures> = {
@@ -38,7 +38,11 @@ export const STITCH: Question<typeof OPTIONS, { stitched: Stitched }, Captures> 
   ask({ sources, dumps }, options, { progress }) {
     progress("joining the captures");
     const stitched = stitch(sources, options);
-    if (dumps !== undefined) predict(stitched, dumps);
+    if (dumps !== undefined) predict(stitched, ...dumps);
+    if (dumps !== undefined && dumps.length > 1)
+      stitched.notes.push(
+        "The dumps do not fit into one network, as when two sites use the same subnet. Each prediction uses only the dump of its own machine.",
+      );
     const { connections, doubts, notes } = stitched;
     return { result: { stitched, notes }, isRefuted: connections.some(({ stop }) => stop !== null), doubts };
   },

@@ -1,4 +1,4 @@
-/** Recognizes MTU black holes, idle timeouts, changed NAT mappings and replies from the wrong source. */
+/** Recognizes MTU black holes, idle timeouts, changed NAT mappings, wrong MAC addresses and replies from the wrong source. */
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { isSignal, type Packet } from "./connections.ts";
 import { type Form, type Frames, srcText, TOO_BIG } from "./frames.ts";
@@ -26,6 +26,8 @@ export class SignReader {
   private readonly passed = new Map<number, Map<number, number>>();
   /** For each protocol and path: the longest silences that a request and a reply ended. */
   private readonly survived = new Map<string, number[]>();
+  /** The places that pass on frames for other hosts, as the ports of a bridge do. */
+  private readonly bridgePorts = new Set<number>();
 
   constructor(frames: Frames, exchanges: readonly Exchange[]) {
     this.frames = frames;
@@ -35,6 +37,7 @@ export class SignReader {
       if (this.idleNs(exchange) >= MIN_IDLE_NS) this.survived.set(this.pathOf(exchange), [0, 0]);
     }
     for (const exchange of exchanges) {
+      if (frames.forOtherHosts.size > 0) this.addBridgePorts(exchange);
       if (this.passed.size > 0) this.addSizes(exchange);
       if (this.survived.size > 0) this.addSilences(exchange);
     }
@@ -45,12 +48,32 @@ export class SignReader {
     const mtu = outcome === "stalled" && exchange.culprit === null ? this.mtuSign(exchange, key!) : undefined;
     const idle = this.idleSign(exchange);
     const [change] = this.remappings(exchange);
+    const wrongMac = this.macSign(exchange);
     return {
+      ...(wrongMac && { wrongMac }),
       ...(mtu && { mtu }),
       ...(idle && { idle }),
       ...(change && { remapped: { from: srcText(change.from), to: srcText(change.to) } }),
       ...(strayFrame !== undefined && { wrongSource: { from: srcText(this.frames.formOf(strayFrame)) } }),
     };
+  }
+
+  private addBridgePorts({ packets, ending }: Exchange): void {
+    const { forOtherHosts, place } = this.frames;
+    for (const packet of packets)
+      for (const frame of packet.path)
+        if (forOtherHosts.has(frame) && (hasPassed(packet, frame) || ending.outcome === "answered"))
+          this.bridgePorts.add(place[frame]);
+  }
+
+  private macSign({ ending: { key }, culprit }: Exchange): Signs["wrongMac"] {
+    const { frames } = this;
+    if (key === null || culprit !== null || key.missingAt >= 0 || key.path.length < 2) return undefined;
+    const [before, last] = key.path.slice(-2);
+    if (!frames.forOtherHosts.has(last) || this.bridgePorts.has(frames.place[last])) return undefined;
+    if (frames.fileOf(before) === frames.fileOf(last)) return undefined;
+    const isSender = frames.outerTtl[before] === frames.outerTtl[last];
+    return { after: frames.fileName(frames.fileOf(before)), isSender };
   }
 
   private routeOf(frame: number): number {

@@ -137,7 +137,7 @@ function connectionLines(connections: readonly ConnectionResult[]): string[] {
 /** Another capture adds nothing if the sender of the RST or error is known, or if the stop inside a machine is explained. */
 function isLocated(connection: ConnectionResult): boolean {
   const { outcome, reason, loss, stop, signal, signs, prediction } = connection;
-  if (isForgedReset(connection) || loss?.kind === "checksum") return true;
+  if (isForgedReset(connection) || loss?.kind === "checksum" || signs.wrongMac) return true;
   // The packets arrived, so the cause lies in the programs.
   if (reason !== null && outcome !== "stalled" && stop!.missingAt === null) return true;
   if (loss !== null && stop!.direction === "in")

@@ -68,6 +68,8 @@ export interface Signs {
   readonly idle?: { readonly idleNs: number; readonly survivedNs: number | null };
   readonly remapped?: { readonly from: string; readonly to: string };
   readonly wrongSource?: { readonly from: string };
+  /** `after` is the file before the one that ignored the frame. It is the sender if no router lies between them. */
+  readonly wrongMac?: { readonly after: string; readonly isSender: boolean };
 }
 
 /** The place where a RST that neither end sent entered the path. If both files are the same, that machine sent it. */

@@ -41,9 +41,10 @@ function forgeryText({ after, before }: Forgery): string {
 
 /** Names the place of a failure. Connections with the same headline are shown together. */
 export function failureHeadline(connection: ConnectionResult): string {
-  const { outcome, loss, signal } = connection;
+  const { outcome, loss, signal, signs } = connection;
   const stop = connection.stop!;
   if (isForgedReset(connection)) return `RST injected ${forgeryText(signal!.forged!)}`;
+  if (signs.wrongMac) return `Wrong MAC address between ${signs.wrongMac.after} and ${stop.file}`;
   if (loss?.kind === "arp") return `ARP ${loss.reply ? "reply" : "request"} last seen ${stopText(stop)}`;
   if (loss?.kind === "fragment") return `Fragment last seen ${stopText(stop)}`;
   if (loss?.kind === "checksum")
@@ -84,6 +85,11 @@ function idleText({ idleNs, survivedNs }: NonNullable<Signs["idle"]>): string {
   return survivedNs < idleNs ? `${survived}. An idle timeout may lie between the two.` : `${survived}.`;
 }
 
+function wrongMacText({ after, isSender }: NonNullable<Signs["wrongMac"]>, { file }: Stop): string {
+  const sender = isSender ? after : `the last router before ${file}`;
+  return `The frame has another host's MAC address, so ${file} discards it unless the interface is a bridge port. Look for a static or stale entry in \`ip neigh\` on ${sender}.`;
+}
+
 const OUTER_FIELDS = { src: "source", dst: "destination", port: "port" };
 
 function translationText({ reply, field, from, to, before, after }: TunnelTranslation): string {
@@ -104,7 +110,8 @@ export function evidenceTexts({
   reason,
   loss,
   signal,
-  signs: { mtu, idle, remapped, wrongSource },
+  stop,
+  signs: { mtu, idle, remapped, wrongSource, wrongMac },
   tunnelTranslations,
   prediction,
 }: ConnectionResult): string[] {
@@ -112,6 +119,7 @@ export function evidenceTexts({
     reason && `${reason[0].toUpperCase()}${reason.slice(1)}.`,
     loss && lossText(loss),
     signal && signalText(signal, outcome === "refused" && loss === null),
+    wrongMac && wrongMacText(wrongMac, stop!),
     mtu &&
       `Packets of ${mtu.passedBytes} bytes pass, but those of ${mtu.lostBytes} bytes do not. This suggests an MTU black hole.`,
     idle && idleText(idle),

@@ -133,3 +133,12 @@ test("an interface with another link type costs only its own frames", () => {
   expect(merged(result).frames).toHaveLength(result.frames.count);
   expect(() => stitch([source([foreign])])).toThrow("found the link type NULL");
 });
+
+test("a frame for another host's MAC address points at the sender's neighbour entry", () => {
+  const result = predicted("wrong-mac", "srv");
+  expect(failuresOf(result)).toMatchObject([
+    { signs: { wrongMac: { after: "r2", isSender: true } }, prediction: null },
+  ]);
+  expect(stitchText(result)).toContain("Wrong MAC address between r2 and srv");
+  expect(stitchText(result)).not.toContain("Check the firewall");
+});

@@ -23,6 +23,7 @@ test.each([
   "tcp-syslog",
   "iperf3",
   "ssl-hello-chk",
+  "tls-probe",
 ])("%s is healthy", (name) => {
   expect(run(name)).toMatchObject({ failures: [], doubts: [] });
 });
@@ -43,6 +44,8 @@ test.each([
   ["tls-version", "the server sent the fatal TLS alert protocol_version"],
   ["tls-to-http", "the server answered TLS with plain HTTP"],
   ["short-body", "the server closed the connection before the end of its HTTP response"],
+  ["half-chunks", "the server closed the connection before the end of its HTTP response"],
+  ["half-chunks-nginx", "the server closed the connection before the end of its HTTP response"],
 ])("%s is aborted", (name, reason) => {
   expect(run(name).failures[0]).toMatchObject({ outcome: "aborted", reason });
 });
@@ -70,4 +73,12 @@ test("tcpdump's text is rejected with the option that writes a capture", () => {
   expect(() => stitch([bytesSource("a.txt", Buffer.from("12:00:00.000000 IP a.1 > b.2: UDP"))])).toThrow(
     "tcpdump -w",
   );
+});
+
+test.each(["tls-reuse-hang", "http2-reuse-hang"])("%s is abandoned", (name) => {
+  expect(run(name).failures).toMatchObject([{ outcome: "abandoned" }]);
+});
+
+test("the summary names a server that ends TLS without an alert", () => {
+  expect(run("half-tls").summary).toContain("1 with a server that closed without a TLS alert");
 });

@@ -62,7 +62,10 @@ export function randomPlan(seed: number): Plan {
     const redis = { hang: "blpop none 0", late: `blpop none ${LATE_MS / 1000}`, slow: "blpop none 0.7" };
     const command = pick([
       // Inside TLS, a response that stops halfway looks like a complete one.
-      `${curl} http://${address}/${kind === "server" ? url.replace(behaviour, pick(["stall", "cut"])) : url}`,
+      `${curl} http://${address}/${kind === "server" ? url.replace(behaviour, pick(["stall", "cut", "half"])) : url}`,
+      `${curl} http://${address}/${url.replace("ok", "chunks")}`,
+      // The second request reuses the connection.
+      `${tls} --fail-early https://${address}/ok/900 -o /dev/null https://${address}/${url}`,
       `${curl} http://${address}/${url}`,
       `${tls} https://${address}/${url}`,
       `${tls} ${pick(["--http1.1", "--http2"])} https://${address}:8443/${url}`,

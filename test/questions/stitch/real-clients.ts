@@ -44,6 +44,9 @@ function respond({ url, socket }: IncomingMessage, response: ServerResponse): vo
     response.setHeader("Content-Length", 2 * body.length);
     return void response.write(body, () => behaviour === "cut" && socket.end());
   }
+  if (behaviour === "chunks") return void response.write(body, () => response.end(body));
+  if (behaviour === "half")
+    return void response.write(body, () => response.write("x", () => setTimeout(() => socket.end(), 50)));
   if (behaviour === "error") response.statusCode = 503;
   const delayMs = { late: LATE_MS, slow: 700 }[behaviour] ?? 0;
   setTimeout(() => response.end(body), delayMs);
