@@ -1,4 +1,4 @@
-/** `meshwire new --from` with dumps and captures of a real kernel. Each fix that is expected here also worked there. */
+/** `meshwire new --from` with dumps and captures of a real kernel. */
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -22,9 +22,12 @@ function labOf(paths: readonly string[], omitted: readonly string[] = []) {
     const { status, stdout, stderr } = meshwire(directory, args);
     return { status, text: `${stdout}${stderr}`.replace(/\s+/g, " ") };
   };
+  const created = run("new", "lab.md", "--from", "in");
   return {
     run,
-    created: run("new", "lab.md", "--from", "in"),
+    created,
+    /** Runs the `explain` command that `new` suggests. */
+    explain: () => run("explain", "lab.md", "--from", "cli", /--from cli '([^']*)'/.exec(created.text)![1]),
     read: () => readFileSync(join(directory, "lab.md"), "utf8"),
   };
 }
@@ -33,7 +36,7 @@ test("a router without a dump becomes a NAT gateway, and a pass through it is un
   const { run, created, read } = labOf(["incidents/nat-firewall"], ["r.dump"]);
   expect(created.text).toContain("c-gateway: it translates 192.168.1.10 to 203.0.113.1");
   expect(created.text).toContain(`the request ends in s. ${SAME_PLACE}`);
-  expect(read()).toContain("c$ nc -z -w 5 203.0.113.9 8080");
+  expect(read()).toContain('--data-binary @- "http://203.0.113.9:8080/data?size=20000"');
   expect(run("explain", "lab.md", "--from", "c", "--to", "203.0.113.9:8080").text).toMatch(
     /Verified fix .* s\$ iptables -I INPUT 1 -s 203.0.113.1 /,
   );
@@ -82,6 +85,39 @@ test("a router that drops VXLAN gets that rule", () => {
   const { created } = labOf(["stitch/node-firewall/dumps", "stitch/site-drop"]);
   expect(created.text).toContain("gap: it drops 4789/udp from 10.1.0.10 to 10.2.0.10");
   expect(created.text).toContain(`8080 (unanswered): the request ends after leaving n1. ${SAME_PLACE}`);
+});
+
+test("two sites with one subnet stay apart", () => {
+  const { created, explain } = labOf(["incidents/same-subnet"]);
+  expect(created.text).toContain("separates: cli, r1; r2, srv.");
+  expect(explain().text).toMatch(/Verified fix .* srv\$ iptables /);
+  const { run } = labOf(["incidents/same-subnet"], ["r1.dump", "r2.dump", "cli.pcap.gz", "srv.pcap.gz"]);
+  for (const input of ["lab.md", "in"])
+    expect(run("check", input, "--from", "cli", "--to", "10.1.0.3:80").status).toBe(2);
+});
+
+test("a repair of the handshake must also carry data", () => {
+  expect(labOf(["incidents/two-faults"]).explain().text).toMatch(
+    /Cause 1: firewall on r1 .* Cause 2: mtu on r2/,
+  );
+});
+
+test("a captured silence decides an idle timeout", () => {
+  const { created, explain } = labOf(["incidents/idle-timeout"]);
+  expect(created.text).toContain("--to 10.2.0.2:80 --min-idle 3s");
+  expect(explain().text).toMatch(/Verified fix .* r1\$ sysctl -w \S+timeout_established/);
+});
+
+test("a wrong static ARP entry is a cause if the neighbour has a dump", () => {
+  const { created, explain } = labOf(["incidents/static-arp"]);
+  expect(created.text).toContain(SAME_PLACE);
+  expect(explain().text).toMatch(/Verified fix .* r2\$ ip neigh replace 10.2.0.2 /);
+});
+
+test("ARP that is lost in a tunnel stands for the packet that waits for it", () => {
+  const { text } = labOf(["incidents/vxlan-port"]).created;
+  expect(text).toContain(`:80 (unanswered): the request ends in r2. ${SAME_PLACE}`);
+  expect(text).not.toContain("differently");
 });
 
 test("captures without a dump are an error", () => {

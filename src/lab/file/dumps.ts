@@ -1,5 +1,5 @@
 /**
- * Builds a lab file from dumps of real nodes: one machine per dump and one segment per NIC subnet. If the
+ * Builds a lab file from dumps of real nodes: one machine per dump and one segment per NIC subnet and site. If the
  * nodes use gateways on several segments, a router with those addresses connects the segments. An IPv6 subnet
  * matters where it joins NICs that no IPv4 subnet joins.
  */
@@ -12,6 +12,7 @@ import { type NodeDump, parseDump } from "../import/dump.ts";
 import { type DumpedNic, nicsOf } from "../import/import-machine.ts";
 import { hopsOf } from "../import/node-links.ts";
 import { OUTSIDE } from "../import/outside.ts";
+import { byLink } from "../import/shared-links.ts";
 import type { MachineSpec, NicSpec } from "../lab.ts";
 import { PORT_HOLDERS } from "./machine-import.ts";
 import { type LoadedLabFile, loadLabFile } from "./run.ts";
@@ -89,9 +90,27 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
   });
   for (const [i, subnet] of subnets.entries())
     if (free.has(textOf(subnet))) segments.push(`  net${i + 1}: { subnet: ${textOf(subnet)} }`);
+  const members = dumps.flatMap((dump) =>
+    nicsOf(dump).flatMap((nic) => {
+      const index = subnets.findIndex((subnet) => nic.addresses.some(({ addr }) => contains(subnet, addr)));
+      return index >= 0 && free.has(textOf(subnets[index])) ? { dump, nic, index } : [];
+    }),
+  );
+  // The NICs of a subnet's further sites must name their segment.
+  const moved = groupBy(members, ({ index }) => `${index}`).flatMap((group) =>
+    byLink(group)
+      .slice(1)
+      .flatMap((site, i) => {
+        const [{ index }] = site;
+        const name = `net${index + 1}-${i + 2}`;
+        segments.push(`  ${name}: { subnet: ${textOf(subnets[index])} }`);
+        return site.map(({ dump, nic }) => ({ dump, key: `, ${name}: ${JSON.stringify(nic.name)}` }));
+      }),
+  );
   const machines = dumps.map(({ file, machine }, i) => {
+    const keys = moved.flatMap(({ dump, key }) => (dump === dumps[i] ? key : [])).join("");
     const isTaken = dumps.slice(0, i).some((other) => other.machine === machine);
-    return `  ${machineName(machine)}${isTaken ? `-${i + 1}` : ""}: { import: ${JSON.stringify(file)} }`;
+    return `  ${machineName(machine)}${isTaken ? `-${i + 1}` : ""}: { import: ${JSON.stringify(file)}${keys} }`;
   });
   const routerNics = subnets.flatMap((subnet, i) => {
     const hop = gateways.find((addr) => contains(subnet, addr) && !own.includes(addr));

@@ -41,11 +41,13 @@ export const MACHINE_KEYS = [
   "sysctl",
   "import",
   "listen",
+  "observed",
   "alias",
 ];
 
 /** The machine keys that name a segment if one has that name, because lab files had such segments before the key. */
 const SHARED_KEYS = [
+  "observed",
   "gateway6",
   "nat",
   "offloads",

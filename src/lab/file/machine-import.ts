@@ -108,7 +108,23 @@ export function importedMachine(
       [...path, "import"],
       `no NIC in \`${file}\` has an address in any segment: add a segment with the subnet of one of its NICs`,
     );
-  return { nics, imported: { dump, namespaces, isNode, ...servers } };
+  const observed = observedOf(keys, segments, path, locations);
+  return { nics, imported: { dump, namespaces, isNode, ...servers, ...observed } };
+}
+
+function observedOf(
+  { observed }: Record<string, unknown>,
+  segments: readonly SegmentSpec[],
+  path: readonly string[],
+  locations: FrontMatterLocations,
+): { observed?: string[] } {
+  if (observed === undefined || segments.some(({ name }) => name === "observed")) return {};
+  if (!Array.isArray(observed) || observed.some((code) => typeof code !== "string"))
+    throw locations.errorAtValue(
+      [...path, "observed"],
+      "`observed`: expected a list of cause codes, such as [nat-expired]",
+    );
+  return { observed };
 }
 
 function listenOf(

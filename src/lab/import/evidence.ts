@@ -17,7 +17,9 @@ import { gapsOf, gapText, ipv6Gaps, reasonOfGap } from "./gaps.ts";
 import { isObserved } from "./guesses.ts";
 import { kindOf, linksOf } from "./link-json.ts";
 import { Problems } from "./problems.ts";
+import { macsOf, neighboursOf } from "./shared-links.ts";
 import { dumpedListeners, dumpedSockets } from "./sockets.ts";
+import { strayOf } from "./stray-frame.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 /** The packets of one connection. */
@@ -242,6 +244,7 @@ export class DumpEvidence {
 
   private lostOutside({ code, machine: blamed, isFromCluster }: Claim, journey: Journey): Doubt | null {
     const { hops, fate } = journey;
+    if (this.hasWrongStaticEntry(journey)) return null;
     const isOnWire = fate.reason === "OTHERHOST" || (fate.kind === "pending" && fate.nextHop === undefined);
     const dev = this.deviceAt(fate, fate.interface ?? hops.at(-1)!.interfaces.at(-1));
     const neighbours = fate.nextHop === undefined ? null : this.dumped.ownersOf(parseIp(fate.nextHop)!);
@@ -257,7 +260,9 @@ export class DumpEvidence {
       return (
         this.strayed(journey) ?? (dev && neighbours?.length === 0 ? this.absentGuest(journey, dev) : null)
       );
-    const last = (isOnWire && hops.length > 1 && fate.kind === "dropped" ? hops.slice(0, -1) : hops).findLast(
+    const isReceived =
+      isOnWire && hops.length > 1 && fate.kind === "dropped" && strayOf(journey)?.sender !== hops.at(-1);
+    const last = (isReceived ? hops.slice(0, -1) : hops).findLast(
       ({ machine }) => !this.dumped.isInvented(machine),
     );
     if (last === undefined) return null;
@@ -273,6 +278,20 @@ export class DumpEvidence {
       isFromCluster ||
       (code === "link-down" && blamed === last.machine && this.dumped.isInternal(parseIp(last.after.dst)!));
     return isMisrouted && this.shouldStayInside(journey, last) ? null : this.departure(journey, last);
+  }
+
+  /** Reports whether a dump has a static entry for a next hop, and the dump of that neighbour has another MAC address. */
+  private hasWrongStaticEntry(journey: Journey): boolean {
+    const { sender, nextHop = null } = strayOf(journey) ?? {};
+    const netns = sender && this.dumped.dumpAt(sender);
+    if (sender === undefined || netns === undefined || nextHop === null) return false;
+    const entry = neighboursOf(netns).find(({ address, isStatic }) => isStatic && address === nextHop);
+    const dev = this.deviceAt(sender, sender.interfaces.at(-1));
+    if (entry === undefined || dev === undefined) return false;
+    return this.dumped.ownersOf(nextHop).some((owner) => {
+      const dump = this.dumped.dumpAt({ machine: owner.ns.kernel.name, netns: owner.ns.name });
+      return dump !== undefined && this.dumped.areLinked(dev, owner) && !macsOf(dump).includes(entry.mac);
+    });
   }
 
   /** Finds that a bridge got no ARP reply, but has a port whose container or virtual machine is not in the dump. */
@@ -420,7 +439,10 @@ export class DumpEvidence {
     // A real UDP server can choose the source of its reply.
     const sent = lost?.hops[0].before;
     const hasOtherSource = protocol === "udp" && sent?.sport === dport && sent?.src !== dst;
-    const isCaptured = this.lab.spec.guesses?.some(({ observed }) => observed.includes(code));
+    const isCaptured = [
+      ...(this.lab.spec.guesses ?? []),
+      ...this.lab.spec.machines.map(({ imported }) => imported),
+    ].some((one) => one?.observed?.includes(code));
     if (isCaptured && !isIntact) return null;
     if (request.fate.kind !== "arrived" || !(isIntact || hasOtherSource || OF_PROGRAMS.includes(code)))
       return null;

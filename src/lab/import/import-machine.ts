@@ -46,6 +46,8 @@ export interface ImportSpec {
   readonly listen: Readonly<Record<string, ListenSpec>>;
   /** Starts a built-in server for every dumped socket, except those of the programs that match. */
   readonly standIns?: { readonly except: readonly RegExp[]; readonly choose?: StandInChooser };
+  /** The codes of causes that captures show here, although they depend on what programs send. */
+  readonly observed?: readonly string[];
   /** A tunnel device on which clients arrive. It becomes a NIC, because its peers have no dump. */
   readonly entrance?: string | undefined;
 }

@@ -95,6 +95,11 @@ const MACHINE: Descriptions = {
     "None",
     "Servers in an imported node's namespaces: `{ ctr-web.1: { http: 80 } }`, or one for each dumped socket.",
   ],
+  observed: [
+    "list",
+    "None",
+    "Causes that captures show on an imported node and that its dump leaves undecided: `[nat-expired]`.",
+  ],
 };
 
 const TUNNEL: Descriptions = {

@@ -1,10 +1,12 @@
 /** `meshwire new --from DIRECTORY` for dumps and captures: builds the lab, repeats the failed requests, and reports. */
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
+import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../lab/file/run.ts";
 import { UNRECORDED } from "../../../questions/start.ts";
 import { stitch } from "../../../questions/stitch/stitch.ts";
 import { ScenarioError } from "../../../util/errors.ts";
+import { groupBy } from "../../../util/group-by.ts";
 import { wrap } from "../../../util/wrap.ts";
 import { FileError, OK } from "../../failure.ts";
 import { createFile, labReaders } from "../../io/files.ts";
@@ -12,9 +14,18 @@ import type { Terminal } from "../../io/terminal.ts";
 import { type Section, sh } from "../plan.ts";
 import { labText, type MissingInput } from "./lab-text.ts";
 import { Losses } from "./losses.ts";
-import type { Network } from "./network.ts";
+import { type Network, prefixText } from "./network.ts";
 import { readRecordings } from "./read.ts";
-import { hostCommand, type LabRequest, type Replay, replay, requestOf } from "./request.ts";
+import {
+  endsAtHandshake,
+  hostCommand,
+  idleSecOf,
+  type LabRequest,
+  type Replay,
+  replay,
+  requestOf,
+  transferCommand,
+} from "./request.ts";
 import { buildNetwork } from "./sites.ts";
 import { type Flow, type Place, Traffic } from "./traffic.ts";
 
@@ -84,7 +95,22 @@ function compare(network: Network, traffic: Traffic, loadLab: () => LoadedLabFil
   const before = labText("", network);
   const first = runAll([...traffic.failures, ...traffic.narrowed]);
   for (const { flow, lab } of first) if (lab !== null) losses.add(flow, lab);
-  return labText("", network) === before ? first.slice(0, traffic.failures.length) : runAll(traffic.failures);
+  const isUnchanged = labText("", network) === before;
+  const last = isUnchanged ? first.slice(0, traffic.failures.length) : runAll(traffic.failures);
+  for (const comparison of last) noteSilence(comparison, network);
+  const loaded = loadLab();
+  // The handshake alone finds the place, but a repair must also carry what follows it.
+  return last.map(({ flow, lab }) => {
+    if (!lab?.place || !endsAtHandshake(flow) || lab.isControl) return { flow, lab };
+    const whole = { ...lab, command: transferCommand(flow) };
+    return { flow, lab: { ...whole, status: replay(loaded, whole, files).status } };
+  });
+}
+
+/** Dumps alone leave open whether keepalives prevent an idle timeout. The captures show that none did. */
+function noteSilence({ flow, lab }: Comparison, network: Network): void {
+  const machine = lab?.isSame ? network.named(lab.trail?.lost?.fate.machine ?? "") : undefined;
+  if (machine?.dumped !== undefined && idleSecOf(flow) !== null) machine.observed.add("nat-expired");
 }
 
 function summaryOf(file: string, { machines, segments }: Network): string[] {
@@ -101,20 +127,60 @@ function summaryOf(file: string, { machines, segments }: Network): string[] {
     ),
     ...segments.flatMap(({ name, fact }) => (fact === undefined ? [] : `${name}: ${fact}`)),
   ];
+  const sites = groupBy(segments, ({ subnet }) => JSON.stringify(subnet))
+    .filter((group) => group.some(({ isRepeated }) => isRepeated))
+    .map((group) => {
+      const members = group.map((segment) =>
+        machines
+          .flatMap(({ name, nics }) => (nics.some((nic) => nic.segment === segment) ? name : []))
+          .join(", "),
+      );
+      return `The MAC addresses in the dumps show that ${prefixText(group[0].subnet!)} is not one link, so the lab separates: ${members.join("; ")}.`;
+    });
   const shown =
     facts.length === 0 ? [] : ["", "From the captures:", ...facts.map((fact) => wrap(`- ${fact}`))];
-  return [wrap(`Created ${file}. Imported: ${names(true)}.${guessed}`, ""), ...shown];
+  return [
+    wrap(`Created ${file}. Imported: ${names(true)}.${guessed}`, ""),
+    ...sites.map((text) => wrap(text, "")),
+    ...shown,
+  ];
+}
+
+/** Says what a command leaves out of the client's real traffic. */
+function coverageOf({ flow, isControl }: LabRequest & Replay): string[] {
+  if (flow.connection.protocol !== "tcp")
+    return ["The command repeats only the packet that failed. Larger or later ones can meet other faults."];
+  if (!endsAtHandshake(flow)) return [];
+  return [
+    isControl
+      ? "The command only connects, because the lab lacks the real server. The data can meet other faults."
+      : "The captures end at the handshake, so the command sends and fetches test data. It does not cover idle times or the client's own protocol.",
+  ];
 }
 
 function nextCommand(file: string, comparisons: readonly Comparison[]): string[] {
-  const labs = comparisons.flatMap(({ lab }) => (lab?.place ? lab : []));
-  const lab = labs.find(({ isSame }) => isSame) ?? labs[0];
+  // A repair for TCP is tried with more traffic than one for a ping.
+  const rank = ({ isSame, flow }: LabRequest & Replay): number =>
+    2 * Number(isSame) + Number(flow.connection.protocol === "tcp");
+  const [lab] = comparisons.flatMap(({ lab }) => (lab?.place ? lab : [])).sort((a, b) => rank(b) - rank(a));
   if (lab === undefined) return ["To check the machines:", "", sh`  npx meshwire check ${file}`];
   const from = lab.namespace === undefined ? lab.machine.name : `${lab.machine.name}/${lab.namespace.name}`;
-  return [
+  const lines = [
     "To find the cause and try a repair:",
     "",
     sh`  npx meshwire explain ${file} --from ${from} ${lab.command}`,
+    ...coverageOf(lab).flatMap((text) => ["", wrap(text, "")]),
+  ];
+  if (lab.flow.connection.protocol !== "tcp" || lab.isControl) return lines;
+  const { daddr, dport } = lab.flow.form;
+  const idleSec = idleSecOf(lab.flow);
+  const check = sh`  npx meshwire check ${file} --from ${from} --to ${formatIpPort(daddr, dport)}`;
+  return [
+    ...lines,
+    "",
+    `After you add the repair to the lab, check the ${idleSec === null ? "limits of the path" : "recorded idle time"}:`,
+    "",
+    idleSec === null ? check : `${check} --min-idle ${idleSec}s`,
   ];
 }
 

@@ -42,8 +42,11 @@ function routesOf(network: Network, machine: Machine): { gateway: number | null;
 function machineKeys(network: Network, machine: Machine): object {
   const { dumped, nics, nat, isRouter } = machine;
   if (dumped !== undefined) {
-    const moved = nics.flatMap(({ bridgedTo, device }) => (bridgedTo ? [[bridgedTo.name, device]] : []));
-    return { import: dumped.path, listen: "dumped", ...Object.fromEntries(moved) };
+    const moved = nics.flatMap(({ bridgedTo, segment, device }) =>
+      bridgedTo || segment.isRepeated ? [[(bridgedTo ?? segment).name, device]] : [],
+    );
+    const observed = machine.observed.size > 0 && { observed: [...machine.observed] };
+    return { import: dumped.path, listen: "dumped", ...Object.fromEntries(moved), ...observed };
   }
   const addresses = Object.fromEntries(
     nics.map(({ segment, address }) => [segment.name, formatIp4(address)]),

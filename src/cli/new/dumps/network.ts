@@ -11,9 +11,11 @@ export interface Prefix {
 
 export interface Segment {
   readonly name: string;
-  /** Null if it has only IPv6. */
+  /** Null if it has only IPv6. The sites of one subnet share the object. */
   readonly subnet: Prefix | null;
   readonly subnet6?: string;
+  /** An earlier segment has the same subnet, at another site. */
+  isRepeated?: true;
   mtu?: number;
   /** An MTU below that of its NICs, so that larger packets vanish without an ICMP error. */
   silentMtu?: number;
@@ -131,11 +133,13 @@ export class Network {
     return this.segments.find(({ subnet }) => contains(subnet, address));
   }
 
-  /** Returns the machine that has an address in its host namespace. */
-  ownerOf(address: number): Machine | undefined {
+  /** Returns the machine that has an address in its host namespace. With `near`, other sites of that subnet do not count. */
+  ownerOf(address: number, near?: Segment): Machine | undefined {
+    const isElsewhere = ({ segment }: Nic): boolean => segment !== near && segment.subnet === near?.subnet;
     return this.machines.find(
       ({ nics, dumped }) =>
-        nics.some((nic) => nic.address === address) || dumped?.namespaceOf(address)?.name === "host",
+        !nics.some(isElsewhere) &&
+        (nics.some((nic) => nic.address === address) || dumped?.namespaceOf(address)?.name === "host"),
     );
   }
 
@@ -165,9 +169,12 @@ export class Network {
         if (near === undefined || (nat !== undefined && near === nics.at(-1))) continue;
         for (const nic of nics) if (!hops.has(nic.segment)) hops.set(nic.segment, hop ?? near.address);
       }
+    // A routing table has room for only the nearest site of a subnet.
+    const isShadowed = (segment: Segment): boolean =>
+      [...hops.keys()].find(({ subnet }) => subnet === segment.subnet) !== segment;
     return new Map(
       [...hops].flatMap(([segment, hop]) =>
-        hop === null || from.unrouted.has(segment) ? [] : [[segment, hop]],
+        hop === null || from.unrouted.has(segment) || isShadowed(segment) ? [] : [[segment, hop]],
       ),
     );
   }

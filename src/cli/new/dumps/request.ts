@@ -1,8 +1,10 @@
 /** Turns a captured connection into a command of the lab, runs it, and finds where it ends. */
 import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { formatIp, formatIpPort } from "../../../engine/wire/ip-address.ts";
+import { isControlTraffic } from "../../../lab/diagnosis/diagnoser.ts";
 import type { Trail } from "../../../lab/diagnosis/trail.ts";
 import type { LoadedLabFile } from "../../../lab/file/run.ts";
+import { strayOf } from "../../../lab/import/stray-frame.ts";
 import { Trial } from "../../../questions/explain/trial.ts";
 import { sh } from "../plan.ts";
 import type { Namespace } from "./dumped-host.ts";
@@ -25,18 +27,37 @@ export interface Replay {
   readonly place: Place | null;
   /** It fails as the captured one did. */
   readonly isSame: boolean;
+  /** It calls an orchestrator's own port, whose stand-in serves no data. */
+  readonly isControl: boolean;
 }
 
 /** More than a segment on a link with jumbo frames. */
 const LARGE_BYTES = 20000;
 const TIMEOUT_SEC = 10;
 
-function tcpCommand({ connection: { outcome, signs }, form: { daddr, dport }, place }: Flow): string {
+const curl = (seconds: number): string => `curl -sS -m ${seconds} -o /dev/null`;
+
+/** Reports whether a TCP connection failed before it carried data. */
+export const endsAtHandshake = ({ connection: { protocol, outcome } }: Flow): boolean =>
+  protocol === "tcp" && (outcome === "unanswered" || outcome === "refused");
+
+/** Returns a command that sends full segments in both directions, as a client may once it can connect. */
+export function transferCommand({ form: { daddr, dport } }: Flow): string {
+  const url = `http://${formatIpPort(daddr, dport)}/data?size=${LARGE_BYTES}`;
+  return `head -c ${LARGE_BYTES} /dev/zero | ${curl(TIMEOUT_SEC)} --data-binary @- "${url}"`;
+}
+
+/** Returns the silence before a connection failed, in whole seconds, or null. */
+export const idleSecOf = ({ connection: { signs } }: Flow): number | null =>
+  signs.idle === undefined ? null : Math.ceil(signs.idle.idleNs / 1e9);
+
+function tcpCommand(flow: Flow): string {
+  const { form, place } = flow;
+  const { daddr, dport } = form;
   const [host, url] = [formatIp(daddr), `http://${formatIpPort(daddr, dport)}`];
-  const curl = (seconds: number): string => `curl -sS -m ${seconds} -o /dev/null`;
-  if (outcome === "unanswered" || outcome === "refused") return `nc -z -w 5 ${host} ${dport}`;
-  if (signs.idle !== undefined) {
-    const idleSec = Math.ceil(signs.idle.idleNs / 1e9);
+  if (endsAtHandshake(flow)) return `nc -z -w 5 ${host} ${dport}`;
+  const idleSec = idleSecOf(flow);
+  if (idleSec !== null) {
     return place.isReply
       ? `${curl(idleSec + TIMEOUT_SEC)} ${sh`${`${url}/wait?s=${idleSec}`}`}`
       : `(echo GET / HTTP/1.0; sleep ${idleSec}; echo) | nc -w ${idleSec + TIMEOUT_SEC} ${host} ${dport} | grep -q OK`;
@@ -79,10 +100,13 @@ export const hostCommand = ({ namespace, command }: LabRequest): string =>
   namespace === undefined ? command : sh`nsenter --net=${namespace.path} sh -c ${command}`;
 
 /** Returns where the captures `files` would last show a packet. */
-function placeOf({ hops, fate }: Journey, isReply: boolean, files: readonly string[]): Place {
+function placeOf(journey: Journey, isReply: boolean, files: readonly string[]): Place {
+  const { fate } = journey;
+  const sender = strayOf(journey)?.sender;
+  const hops = sender ? journey.hops.slice(0, journey.hops.indexOf(sender) + 1) : journey.hops;
   const last = hops.findLast(({ machine }) => files.includes(machine));
   if (last === undefined) return { isReply, file: null, hasLeft: true };
-  const isOnWire = fate.reason === "MTU" && last === hops.at(-1);
+  const isOnWire = sender !== undefined || (fate.reason === "MTU" && last === hops.at(-1));
   return { isReply, file: last.machine, hasLeft: fate.machine !== last.machine || isOnWire };
 }
 
@@ -99,10 +123,34 @@ function endOf({ request, lost, connection }: Trail, files: readonly string[]): 
   return { isReply: journey.fate.machine !== client.machine, file, hasLeft: file !== sender.machine };
 }
 
+/** Reports whether a packet waited for an ARP exchange that was lost inside a tunnel. */
+const waitsForTunnel = (trail: Trail | undefined, arp: Trail | undefined): boolean =>
+  trail !== arp && arp?.isCarrier === true && trail?.lost?.fate.nextHop !== undefined;
+
+/** Returns the places at which captures can show the end of a connection. The first is where its cause is. */
+function endsOf(
+  trail: Trail,
+  arp: Trail | undefined,
+  { spec }: LoadedLabFile,
+  files: readonly string[],
+): Place[] {
+  const end = endOf(trail, files);
+  // The real machine still knew its neighbour, so its packet met what stops the lab's ARP.
+  if (waitsForTunnel(trail, arp)) {
+    const carried = endOf(arp!, files);
+    return [{ ...carried, isReply: carried.isReply !== end.isReply }, end];
+  }
+  // The next hop captures a frame for another MAC address if the link floods it.
+  const nextHop = trail.lost && strayOf(trail.lost)?.nextHop;
+  const owners = spec.machines.filter(({ nics }) => nics.some(({ address }) => address === nextHop));
+  return [end, ...owners.map(({ name }) => ({ ...end, file: name, hasLeft: false }))];
+}
+
 /** Runs a request in a fresh lab. `files` are the captures of dumped machines and hosts. */
 export function replay(loaded: LoadedLabFile, request: LabRequest, files: readonly string[]): Replay {
   const { machine, namespace, command, flow } = request;
-  const attempt = new Trial(loaded, { machine: machine.name, netns: namespace?.name, command }).attempt();
+  const trial = new Trial(loaded, { machine: machine.name, netns: namespace?.name, command });
+  const attempt = trial.attempt();
   const { status } = attempt.result;
   // Only the trails of a fault name the packet that stalled.
   const trails = [...attempt.faults.flatMap(({ trails = [] }) => trails), ...attempt.trails(machine.name)];
@@ -112,19 +160,24 @@ export function replay(loaded: LoadedLabFile, request: LabRequest, files: readon
       connection.address === flow.form.daddr && connection.protocol === flow.connection.protocol,
   );
   const trail = flow.connection.loss?.kind === "arp" ? (arp ?? own) : own;
-  if (status === 0) return { status, trail, place: null, isSame: false };
-  const place =
-    trail === undefined ? { isReply: false, file: machine.name, hasLeft: false } : endOf(trail, files);
+  const isControl = own !== undefined && isControlTraffic(trial.lab, own.connection);
+  if (status === 0) return { status, trail, place: null, isSame: false, isControl };
+  const places =
+    trail === undefined
+      ? [{ isReply: false, file: machine.name, hasLeft: false }]
+      : endsOf(trail, arp, loaded, files);
   const real = flow.place;
+  const match = places.find(
+    ({ isReply, file, hasLeft }) =>
+      isReply === real.isReply && file === real.file && hasLeft === real.hasLeft,
+  );
+  const place = match ?? places[0];
   const isRefused = !place.isReply && trail?.connection.packets.some(({ isReply }) => isReply);
+  // The lab's failed ARP causes an ICMP error, which a machine that knows its neighbour does not send.
   const isOtherOutcome =
+    !waitsForTunnel(trail, arp) &&
     flow.connection.loss === null &&
     trail?.connection.protocol === "tcp" &&
     flow.connection.outcome === (isRefused ? "unanswered" : "refused");
-  const isSame =
-    !isOtherOutcome &&
-    place.isReply === real.isReply &&
-    place.file === real.file &&
-    place.hasLeft === real.hasLeft;
-  return { status, trail, place, isSame };
+  return { status, trail, place, isSame: match !== undefined && !isOtherOutcome, isControl };
 }

@@ -2,6 +2,8 @@
 import { type Cidr, formatIp4, parseCidr } from "../../../engine/wire/address.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { ipv6Links } from "../../../lab/file/dumps.ts";
+import type { DumpedNic } from "../../../lab/import/import-machine.ts";
+import { byLink } from "../../../lab/import/shared-links.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { DumpedHost } from "./dumped-host.ts";
 import { contains, isHostIn, type Machine, Network, type Nic, prefixOf, type Segment } from "./network.ts";
@@ -35,11 +37,10 @@ class Sites {
     for (const { addr } of addresses) network.reserved.add(addr);
     const firsts = all.flatMap(({ nics }) => nics).flatMap((nic) => nic.addresses.slice(0, 1));
     for (const cidr of firsts.toSorted((a, b) => a.prefixLen - b.prefixLen)) this.addSubnet(cidr);
+    const segments = this.placeNics(all);
     for (const [name, dumped] of hosts) {
       const nics = dumped.nics.flatMap((nic) => {
-        const segment = network.segments.find(({ subnet }) =>
-          nic.addresses.some(({ addr }) => contains(subnet, addr)),
-        );
+        const segment = segments.get(nic);
         if (segment === undefined) return [];
         if (nic.mtu > (segment.mtu ?? ETHERNET_MTU)) segment.mtu = nic.mtu;
         return {
@@ -51,6 +52,28 @@ class Sites {
       network.addMachine(name, nics, { dumped, isRouter: dumped.forwards && nics.length > 1 });
     }
     for (const machine of network.machines) this.addEdges(machine);
+  }
+
+  /** Returns the segment of each NIC. A subnet gets one for each of its sites. */
+  private placeNics(hosts: readonly DumpedHost[]): Map<DumpedNic, Segment> {
+    const { network } = this;
+    const members = hosts.flatMap(({ dump, nics }) =>
+      nics.flatMap((nic) => {
+        const segment = network.segments.find(({ subnet }) =>
+          nic.addresses.some(({ addr }) => contains(subnet, addr)),
+        );
+        return segment === undefined ? [] : { dump, nic, segment };
+      }),
+    );
+    const placed = new Map<DumpedNic, Segment>();
+    for (const group of groupBy(members, ({ segment }) => segment.name))
+      for (const [i, site] of byLink(group).entries()) {
+        const [{ segment: first }] = site;
+        const segment = i === 0 ? first : network.addSegment(first.subnet);
+        if (i > 0) segment.isRepeated = true;
+        for (const { nic } of site) placed.set(nic, segment);
+      }
+    return placed;
   }
 
   private addSubnet({ addr, prefixLen }: Cidr): void {
@@ -68,9 +91,9 @@ class Sites {
 
   private addEdges(machine: Machine): void {
     for (const { gateway } of machine.dumped!.routes) {
-      if (gateway === null || this.network.ownerOf(gateway) !== undefined) continue;
+      if (gateway === null) continue;
       const segment = this.segmentToward(machine, gateway);
-      if (segment === undefined) continue;
+      if (segment === undefined || this.network.ownerOf(gateway, segment) !== undefined) continue;
       const edge = this.edgeOn(segment, isHostIn(segment.subnet, gateway) ? gateway : undefined);
       if (edge.address !== gateway && !edge.aliases.includes(gateway)) edge.aliases.push(gateway);
       this.network.reserved.add(gateway);
@@ -101,10 +124,10 @@ class Sites {
       const isNear = machine.dumped === undefined && contains(machine.nics[0].segment.subnet, target);
       const hop = machine.dumped?.gatewayTo(target) ?? (isNear ? undefined : this.gateways.get(machine));
       if (hop === undefined) return undefined;
-      const next = this.network.ownerOf(hop);
+      const segment = machine.dumped ? this.segmentToward(machine, hop) : machine.nics[0].segment;
+      const next = this.network.ownerOf(hop, segment);
       if (next !== undefined) path.add(next);
-      else
-        return this.edges.get(machine.dumped ? this.segmentToward(machine, hop)! : machine.nics[0].segment);
+      else return segment && this.edges.get(segment);
     }
     return undefined;
   }
@@ -226,7 +249,11 @@ class Sites {
   addRouters(traffic: Traffic | null): void {
     const edges = [...this.edges.values()];
     for (const gap of new Set(edges.map((edge) => edge.gap))) {
-      const nics = edges.filter((edge) => edge.gap === gap);
+      // One router cannot be at two sites of a subnet.
+      const nics = groupBy(
+        edges.filter((edge) => edge.gap === gap),
+        ({ segment }) => JSON.stringify(segment.subnet),
+      ).map(([first]) => first);
       if (nics.length === 1 && !traffic?.ends.some(({ address }) => address === nics[0].address)) continue;
       const isOfGap = ([name, addresses]: [string, Set<number>]): boolean =>
         !this.network.named(name) &&

@@ -1,0 +1,13 @@
+/** Finds who sent a frame that no machine on its link accepted. */
+
+import type { Hop, Journey } from "../../engine/trace/journey.ts";
+import { parseIp } from "../../engine/wire/ip-address.ts";
+
+/** Returns the hop that routed a packet to a wrong MAC address, and the int32 address that it meant. */
+export function strayOf({ hops, fate }: Journey): { sender: Hop; nextHop: number | null } | null {
+  if (fate.reason !== "OTHERHOST") return null;
+  const sender = hops.findLast(({ decisions }) => decisions.some(({ kind }) => kind === "route"));
+  const route = sender?.decisions.findLast((decision) => decision.kind === "route");
+  if (sender === undefined || route === undefined) return null;
+  return { sender, nextHop: parseIp(route.via ?? (sender.tunnel ?? sender).after.dst) };
+}
