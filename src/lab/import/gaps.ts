@@ -1,5 +1,6 @@
 /** Finds the state that a dump lacks, so that missing data is not mistaken for an empty table. */
 import type { DumpNetns, NodeDump } from "./dump.ts";
+import { overlayPoliciesOf } from "./import-ipsec.ts";
 import { isJson } from "./link-json.ts";
 
 /** The sections that affect packets, and what each holds. */
@@ -55,9 +56,10 @@ const listsIpvsServices = ({ sections }: DumpNetns): boolean =>
   /^(?:FWM|TCP|UDP) /m.test(sections.get("ipvs-order")?.text ?? "");
 
 /** Returns why a namespace lacks a section, or undefined if the dump gives no reason. */
-export function reasonOfGap({ sections, missing }: DumpNetns, section: Section): string | undefined {
-  // Policies without their states would drop all that they match, so none are imported.
-  if (section === "xfrm" && (sections.get("xfrm")?.text ?? "") !== "")
+export function reasonOfGap(netns: DumpNetns, section: Section): string | undefined {
+  const { sections, missing } = netns;
+  // Policies without their states would drop all that they match, and only Docker's states can be inferred.
+  if (section === "xfrm" && overlayPoliciesOf(netns) === null)
     return "their keys are secret, so the lab sends that traffic unencrypted, and `-m policy` rules may drop it";
   const own = sections.get(section);
   if (section === "iptables" && own !== undefined && sections.has("iptables-other")) return undefined;

@@ -14,6 +14,7 @@ import { importsIpv6 } from "./families.ts";
 import { gapsOf, gapText } from "./gaps.ts";
 import { FibImporter } from "./import-fib.ts";
 import { importFilters } from "./import-filters.ts";
+import { importIpsec } from "./import-ipsec.ts";
 import { importIptables } from "./import-iptables.ts";
 import { type AttachNic, LinkImporter } from "./import-links.ts";
 import { importIpvs, importIpvsTimeouts, importSysctls, stopAutoconfiguration } from "./import-netfilter.ts";
@@ -134,6 +135,7 @@ export function importMachine(machine: Machine, spec: ImportSpec, attachNic: Att
       importIptables(at, problems);
       importNftables(at, problems);
       importFilters(at, problems);
+      importIpsec(at);
       keepalives.push(...importWireguard(at, problems));
     }
   } finally {
