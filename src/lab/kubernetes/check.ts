@@ -19,6 +19,7 @@ import {
 import { checkLostRules } from "../check/lost-rules.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { listensOn, refusal } from "../check/servers.ts";
+import { deviationOf } from "../check/service-probe.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
 import { isFragmentationNeeded } from "../diagnosis/causes/mtu.ts";
 import { matchingRoute } from "../diagnosis/causes/routing.ts";
@@ -42,8 +43,9 @@ import { ClusterState, frontendText, type NodeState, podText } from "./causes/cl
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
+import { checkEndpoints } from "./intent.ts";
 import { withNatFindings } from "./nat-check.ts";
-import { addProbePod, deviationOf, removeProbePod } from "./probes.ts";
+import { addProbePod, removeProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 
@@ -131,6 +133,8 @@ class ClusterCheck {
 
   run(): void {
     const { cluster } = this;
+    const names = this.nodes.map(({ name }) => name);
+    const endpoints = checkEndpoints(cluster, names);
     const members = this.nodes.map(({ member }) => member);
     for (const { where, problem, cause } of checkLostRules(cluster.lab, members, (name) =>
       kubernetesReferences(cluster, name),
@@ -163,6 +167,13 @@ class ClusterCheck {
     // A full-size probe makes the nodes learn a path MTU, so those come last.
     this.probe(this.nodeChecks(true), isBroken);
     for (const [{ bridge }, pod] of this.clients) if (bridge !== undefined) removeProbePod(pod);
+    this.doubts.push(...endpoints.doubts);
+    if (endpoints.findings.length === 0) return;
+    // kube-proxy may have been about to apply a change, for which the probes have left it time.
+    const { findings } = checkEndpoints(new ClusterState(cluster.lab, members), names);
+    for (const { where, problem, cause } of findings)
+      if (endpoints.findings.some((earlier) => earlier.cause.message === cause.message))
+        this.report(where, problem, cause);
   }
 
   private skip(what: string, remedy: string): void {

@@ -6,10 +6,10 @@ import type { KubeNode } from "../../kube/node/node.ts";
 import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
 import type { Finding } from "../check/finding.ts";
 import { type Probe, runProbes } from "../check/probe.ts";
+import { deviationOf } from "../check/service-probe.ts";
 import { type Fault, fault, isSameFault } from "../diagnosis/failure.ts";
 import type { Lab } from "../lab.ts";
 import { silenceText, staleReason, staleText } from "./node-contact.ts";
-import { deviationOf } from "./probes.ts";
 
 interface ControlProbe extends Probe {
   readonly node: KubeNode;

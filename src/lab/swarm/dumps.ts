@@ -1,6 +1,7 @@
 /** Docker's part in dumps of real nodes: its sections, and the names of its namespaces. */
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { COMM, standaloneProxy } from "../../swarm/network/docker-proxy.ts";
+import type { NodeDump } from "../import/dump.ts";
 import { IPTABLES_SECTIONS } from "../import/imported-ns.ts";
 import { basename, type NamespaceNamer, rows } from "../import/names.ts";
 import { bindAddressOf, portHolder, type StandInChooser } from "../import/stand-ins.ts";
@@ -32,6 +33,12 @@ const nameNamespace: NamespaceNamer = ({ runtime }) => {
       : { name: `${balancer !== null ? "lb" : "ovl"}-${network[1]}`, hostname: null };
   };
 };
+
+/** Returns the service whose task has a namespace: "" for another container, and null if the dump does not name it. */
+export function dumpedServiceAt({ runtime }: NodeDump, path: string): string | null {
+  const row = rows(runtime.get("containers")).find(([key]) => basename(key) === basename(path));
+  return row?.[2] === undefined ? null : (TASK.exec(row[2].replace(/^\//, ""))?.[1] ?? "");
+}
 
 /** Matches the DNAT rule of a published port: its host address, protocol, port, and the container's address and port. */
 const PUBLISHED =

@@ -37,7 +37,8 @@ function staleness({ name, member }: NodeState): string | null {
   return reason ? staleText(node, reason) : null;
 }
 
-function outdated(node: NodeState, problem: string): Fault {
+/** Blames a node's kube-proxy for rules that differ from the Services. */
+export function outdated(node: NodeState, problem: string): Fault {
   const stale = staleness(node);
   if (stale !== null) return fault("no-backend", node.name, `${problem}: ${stale}`);
   return fault(

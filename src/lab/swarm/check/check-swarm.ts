@@ -1,26 +1,109 @@
 /** Runs the checks of `meshwire check` on the nodes of a swarm. */
 
+import { SEC } from "../../../engine/sim/sim.ts";
 import { formatIp, type IpFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
-import { type CheckResult, MODEL_NAT, skipped } from "../../check/finding.ts";
+import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
+import { type CheckResult, type Finding, MODEL_NAT, skipped } from "../../check/finding.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import type { Doubt } from "../../verdict.ts";
+import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
 import { Coverage } from "./coverage.ts";
+import { intendedNetworks } from "./intent.ts";
 import { absentPeers, checkOverlay, overlaysOf } from "./overlays.ts";
 import { checkPublished, ip4Of } from "./published.ts";
 import { checkMtu, checkReach, hasIpsec } from "./reach.ts";
+import { checkRealServers, strayDoubts } from "./real-servers.ts";
 import { checkSubnets } from "./subnets.ts";
+import { checkVips } from "./vips.ts";
+
+/** A node that has missed a gossip message gets the record with a bulk synchronisation, which runs every 30 s. */
+const SYNC_SEC = 90;
+const SYNC_STEP_SEC = 5;
+
+/** Returns the names of the nodes whose tables have no finding. */
+const namesWithout = (nodes: readonly ClusterNode[], findings: readonly Finding[]): string[] =>
+  nodes
+    .map(({ name }) => name)
+    .filter((name) => !findings.some(({ isStaleState, where }) => isStaleState && where === name));
+
+function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage): Finding[] {
+  const known = { entries: coverage.nodesFor("entries"), backends: coverage.nodesFor("backends") };
+  return intendedNetworks(lab, overlaysOf(nodes)).flatMap((network) => {
+    const found = checkOverlay(network.overlay, known);
+    // A node that lacks endpoints of the network also lacks them in each service.
+    return [...found, ...checkRealServers(lab, network, namesWithout(known.backends, found))];
+  });
+}
+
+/** Calls the VIPs. `known` are the findings about ports and tables, and `isComplete` says that every node is in the lab. */
+function checkServices(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  coverage: Coverage,
+  known: readonly Finding[],
+  isComplete: boolean,
+): Required<Pick<CheckResult, "findings" | "doubts" | "warnings">> {
+  const networks = intendedNetworks(lab, overlaysOf(nodes));
+  const covered = coverage
+    .nodesFor("forwarding")
+    .filter((node) => coverage.nodesFor("backends").includes(node));
+  const clients = known.some(({ blocksControl }) => blocksControl) ? [] : namesWithout(covered, known);
+  const isSound = isComplete && known.length === 0 && covered.length === nodes.length;
+  const isNamed = networks.every(({ overlay, owners }) => owners.size === overlay.endpoints.length);
+  return {
+    findings: checkVips(lab, networks, clients, isSound),
+    doubts: networks.flatMap(strayDoubts),
+    warnings: isNamed
+      ? []
+      : ["the dumps do not name all containers, so the services of some were not checked"],
+  };
+}
+
+/** Returns the findings about tables that remain after gossip has had the time to repair them. */
+function afterGossip(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  coverage: Coverage,
+  found: Finding[],
+): Finding[] {
+  const mayHeal = ({ isStaleState, cause }: Finding): boolean =>
+    isStaleState === true && dockerdOf(lab.machine(cause.machine))?.isDown === false;
+  let left = found;
+  for (let waited = 0; waited < SYNC_SEC && left.some(mayHeal); waited += SYNC_STEP_SEC) {
+    lab.wait(SYNC_STEP_SEC * SEC);
+    left = checkTables(lab, nodes, coverage);
+  }
+  return left;
+}
+
+/** A dump has no keys, so a pass says nothing about them. */
+function keyWarnings(lab: Lab, nodes: readonly ClusterNode[]): string[] {
+  return nodes.some((node) => hasIpsec(node) && dumpOf(lab, node.name) !== undefined)
+    ? [
+        "encrypted overlays were checked with substitute keys; compare the SPIs in `ip xfrm state` on the nodes",
+      ]
+    : [];
+}
+
+const natDoubts = (nodes: readonly ClusterNode[]): Doubt[] =>
+  nodes
+    .filter(({ isTranslated }) => isTranslated)
+    .map(({ name, address }) =>
+      skipped(
+        `${name}: other nodes reach it at ${formatIp(address)}, which is not one of its addresses; the dumps do not include that NAT, so its ports and MTU were not checked`,
+        MODEL_NAT,
+      ),
+    );
 
 export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpFamily): CheckResult {
   // Inspect the tables first, because probes can change them.
   const overlays = overlaysOf(nodes);
   const coverage = new Coverage(lab, nodes);
-  const tables = { entries: coverage.nodesFor("entries"), backends: coverage.nodesFor("backends") };
-  const state = [
-    ...overlays.flatMap((overlay) => checkOverlay(overlay, tables)),
-    ...checkSubnets(lab, nodes, overlays),
-  ];
+  const tables = checkTables(lab, nodes, coverage);
+  const subnets = checkSubnets(lab, nodes, overlays);
   const absent = absentPeers(overlays, nodes).map((address) =>
     skipped(
       `the node at ${formatIp(address)} has no dump or is not running, so it was not checked`,
@@ -42,7 +125,9 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpF
   );
   const probed = coverage.nodesFor("reach");
   const reach = [...checkReach(lab, probed, overlays), ...checkMtu(lab, probed, overlays)];
-  const known = [...reach, ...state];
+  const hasGossip = !reach.some(({ blocksControl }) => blocksControl);
+  const stale = hasGossip ? afterGossip(lab, nodes, coverage, tables) : tables;
+  const known = [...reach, ...stale, ...subnets];
   const ip6Only = nodes.find((node) => ip4Of(node) === undefined);
   if (ip6Only !== undefined)
     unprobed.push(
@@ -56,19 +141,22 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpF
       ? coverage.nodesFor("publishing")
       : [];
   const published = checkPublished(lab, nodes, targets, overlays, known, family);
-  const translated = nodes
-    .filter(({ isTranslated }) => isTranslated)
-    .map(({ name, address }) =>
-      skipped(
-        `${name}: other nodes reach it at ${formatIp(address)}, which is not one of its addresses; the dumps do not include that NAT, so its ports and MTU were not checked`,
-        MODEL_NAT,
-      ),
-    );
+  const translated = natDoubts(nodes);
+  const isComplete = absent.length + translated.length === 0;
+  const blocking = known.filter(({ link }) => link?.state !== "fragments");
+  const services = checkServices(lab, nodes, coverage, blocking, isComplete);
   return {
     nodes: nodes.map(({ name }) => name),
-    findings: [...known, ...published.findings, ...lost],
-    doubts: [...coverage.doubts(), ...translated, ...unprobed, ...absent, ...published.doubts],
-    warnings: published.warnings,
+    findings: [...known, ...published.findings, ...services.findings, ...lost],
+    doubts: [
+      ...coverage.doubts(),
+      ...translated,
+      ...unprobed,
+      ...absent,
+      ...published.doubts,
+      ...services.doubts,
+    ],
+    warnings: [...(published.warnings ?? []), ...services.warnings, ...keyWarnings(lab, nodes)],
     unprobed: nodes.filter((node) => node.isTranslated || !probed.includes(node)).map(({ name }) => name),
   };
 }

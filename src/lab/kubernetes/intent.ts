@@ -1,0 +1,134 @@
+/** Compares the endpoints in each node's rules with the intended ones: from the API objects, or else from the other nodes. */
+
+import { protoName } from "../../engine/trace/comment.ts";
+import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import type { Cluster } from "../../kube/cluster.ts";
+import { type Endpoint as SliceEndpoint, servicePorts } from "../../kube/proxy/service-ports.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { type CheckResult, type Finding, skipped } from "../check/finding.ts";
+import type { Doubt } from "../verdict.ts";
+import { builtCluster } from "./built.ts";
+import {
+  type ClusterState,
+  frontendText,
+  type NodeState,
+  podText,
+  serviceText,
+} from "./causes/cluster-state.ts";
+import { outdated } from "./causes/services.ts";
+import { type Frontend, placeOf } from "./proxy-rules.ts";
+
+/** The int32 addresses that a frontend of one node must lead to, and those that it may lead to. */
+interface IntendedEndpoints {
+  readonly required: readonly number[];
+  readonly allowed: readonly number[];
+}
+
+const addressesOf = ({ endpoints }: Frontend): number[] => endpoints.map(({ address }) => address);
+const parsed = (endpoints: readonly SliceEndpoint[]): number[] =>
+  endpoints.flatMap(({ ip }) => parseIp4(ip) ?? []);
+
+function declared(
+  cluster: Cluster,
+  { name, address }: NodeState,
+  frontend: Frontend,
+): IntendedEndpoints | null {
+  const isNodePort = frontend.kind === "node-port";
+  const port = cluster.services
+    .flatMap((state) => servicePorts(state, { name, address }))
+    .find(
+      (one) =>
+        one.protocol === protoName(frontend.protocol) &&
+        (isNodePort
+          ? one.nodePort === frontend.port
+          : one.port === frontend.port && one.clusterIp === formatIp4(frontend.address)),
+    );
+  if (port === undefined) return null;
+  const isLocal = isNodePort ? port.isExternalLocal : port.isInternalLocal;
+  // Hints let each zone use its own endpoints.
+  const hasHints = port.endpoints.some(({ hints }) => hints !== undefined);
+  return {
+    required: hasHints ? [] : parsed(isLocal ? port.local : port.cluster),
+    allowed: parsed(port.endpoints),
+  };
+}
+
+/** Returns the endpoints of the nodes that use pods elsewhere too. A traffic policy `Local` explains the others. */
+function viewsOf(
+  cluster: ClusterState,
+  nodes: readonly NodeState[],
+  place: string,
+): Map<NodeState, number[]> {
+  const views = nodes.flatMap((node): [NodeState, number[]][] => {
+    const frontend = node.frontendAt.get(place);
+    const addresses = frontend === undefined ? [] : addressesOf(frontend);
+    return addresses.some((address) => cluster.nodeWith(address) !== node) ? [[node, addresses]] : [];
+  });
+  return new Map(views);
+}
+
+/** Returns the endpoints on which most nodes agree, "split" if there is no majority, or null if a node may differ. */
+function voted(views: ReadonlyMap<NodeState, number[]>, node: NodeState): IntendedEndpoints | "split" | null {
+  const own = views.get(node);
+  const others = [...views].flatMap(([other, addresses]) => (other === node ? [] : [addresses]));
+  // Zones with hints have no endpoint in common.
+  if (!others.some((addresses) => addresses.some((address) => own?.includes(address)))) return null;
+  const [largest] = groupBy([...views.values()], (addresses) => addresses.toSorted().join()).sort(
+    (a, b) => b.length - a.length,
+  );
+  if (2 * largest.length <= views.size) return "split";
+  return { required: largest[0], allowed: largest[0] };
+}
+
+/** An address that no pod has is the subject of another check. */
+function findingOf(
+  cluster: ClusterState,
+  node: NodeState,
+  frontend: Frontend,
+  { required, allowed }: IntendedEndpoints,
+): Finding[] {
+  const actual = addressesOf(frontend);
+  const pods = (addresses: readonly number[]): string =>
+    addresses
+      .flatMap((address) => cluster.podWith(address) ?? [])
+      .map(podText)
+      .join(", ");
+  const wrong = pods(actual.filter((address) => !allowed.includes(address)));
+  const missing = pods(required.filter((address) => !actual.includes(address)));
+  const subject = `the ${serviceText(frontend)}`;
+  const problems = [
+    wrong !== "" && `sends requests for ${subject} to ${wrong}, outside that Service`,
+    missing !== "" && `sends no request for ${subject} to ${missing}`,
+  ].filter((one) => one !== false);
+  if (problems.length === 0) return [];
+  const cause = outdated(node, `${node.name} ${problems.join(", and ")}`);
+  return [{ where: node.name, problem: `${frontendText(frontend)} has the wrong endpoints`, cause }];
+}
+
+/** Checks that the cluster IPs and node ports of some nodes lead to all endpoints of their Services, and to no others. */
+export function checkEndpoints(
+  cluster: ClusterState,
+  names: readonly string[],
+): Pick<CheckResult, "findings" | "doubts"> {
+  const built = builtCluster(cluster.lab);
+  const nodes = cluster.nodes.filter(({ name }) => names.includes(name));
+  const views = new Map<string, Map<NodeState, number[]>>();
+  const findings: Finding[] = [];
+  const doubts = new Map<string, Doubt>();
+  for (const node of nodes)
+    for (const frontend of node.frontends) {
+      if (frontend.kind === "external" || frontend.endpoints.length === 0) continue;
+      const place = placeOf(frontend);
+      const isBuilt = built !== null && node.dump === undefined;
+      if (!isBuilt && !views.has(place)) views.set(place, viewsOf(cluster, nodes, place));
+      const intended = isBuilt ? declared(built, node, frontend) : voted(views.get(place)!, node);
+      if (intended === "split") {
+        const what = `the nodes disagree about the endpoints of the ${serviceText(frontend)}`;
+        doubts.set(what, skipped(what, "compare their rules with `kubectl get endpointslices`"));
+      } else if (intended !== null) findings.push(...findingOf(cluster, node, frontend, intended));
+    }
+  return {
+    findings: groupBy(findings, ({ cause }) => cause.message).map(([first]) => first),
+    doubts: [...doubts.values()],
+  };
+}

@@ -1,0 +1,151 @@
+/** Changes one piece of kernel state in a healthy cluster, and expects `check` to name its machine, also on dumps. */
+
+import { expect, test } from "vitest";
+import { checkLab } from "../../../src/lab/check/check-lab.ts";
+import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
+import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
+import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
+import { block, COLLECT } from "../import/round-trip/collect.ts";
+
+function runLab(text: string, files: ReadonlyMap<string, string> = new Map()): LiveLab {
+  const loaded = loadLabFile("check.md", text, null, (name) => files.get(name) ?? null);
+  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
+  run.run();
+  return run.live;
+}
+
+function dumpsOf(live: LiveLab, edit = (text: string) => text): LiveLab {
+  const dumps = [...live.lab.machines.keys()].map((name) => ({
+    name,
+    text: edit(live.shell(name, COLLECT).stdout),
+  }));
+  return runLab(labFileOfDumps(dumps), new Map(dumps.map(({ name, text }) => [name, text])));
+}
+
+function mutate(live: LiveLab, line: string): LiveLab {
+  const { status, text } = live.shell("n2", line);
+  expect({ status, text }).toMatchObject({ status: 0 });
+  return live;
+}
+
+function expectCause({ lab }: LiveLab, message: RegExp) {
+  const { verdict, findings } = checkLab(lab);
+  expect(findings.map(({ cause }) => `${cause.machine}: ${cause.message}`)).toContainEqual(
+    expect.stringMatching(new RegExp(`^n2: .*${message.source}`)),
+  );
+  expect(findings.filter(({ cause }) => cause.machine !== "n2")).toEqual([]);
+  expect(verdict).toBe("false");
+  return findings;
+}
+
+const swarm = (options = "") =>
+  runLab(`---
+segments: { lan: { subnet: 192.168.10.0/24 } }
+machines:
+  n1: { lan: 192.168.10.11, docker: true }
+  n2: { lan: 192.168.10.12, docker: true }
+---${block([
+    "n1$ docker swarm init",
+    "n1$ docker swarm join-token -q worker",
+    "<token>",
+    "n2$ docker swarm join --token <token> 192.168.10.11:2377",
+    `n1$ docker network create -d overlay ${options} app`,
+    "n1$ docker service create -d --name api --network app --replicas 2 -p 8001:80 whoami",
+    "lab$ wait 10s",
+    "n1$ docker service create -d --name shop --network app --replicas 2 -p 8002:80 whoami",
+    "n1$ docker service create -d --name db --network app --endpoint-mode dnsrr whoami",
+    "lab$ wait 20s",
+  ])}`);
+
+const LB = "nsenter --net=$(ls -d /var/run/docker/netns/lb_*)";
+const INGRESS = "nsenter --net=/var/run/docker/netns/ingress_sbox";
+/** Marks differ between nodes. api has the VIP 10.0.1.2, so the other VIP is that of shop. */
+const mark = (at: string, grep: string) =>
+  `$(printf %d $(${at} iptables -t mangle -S | grep MARK | grep ${grep} | sed 's/.*xmark //; s,/.*,,'))`;
+const [API, SHOP] = [mark(LB, "10.0.1.2/"), mark(LB, "-v 10.0.1.2/")];
+const copyServer = (at: string, from: string, to: string) =>
+  `${at} ipvsadm -a -f ${to} -m -r $(${at} ipvsadm -Sn | grep -m 1 -- "-a -f ${from}" | cut -d ' ' -f 5)`;
+const UNMARK = `${LB} iptables -t mangle -D INPUT 1`;
+
+test("a healthy swarm passes, and so do its dumps", () => {
+  const live = swarm();
+  for (const { lab } of [dumpsOf(live), live])
+    expect(checkLab(lab)).toMatchObject({ verdict: "true", findings: [], warnings: [] });
+});
+
+test.each([
+  ["a task of another service", copyServer(LB, SHOP, API), /VIP .* of api to .*shop/],
+  [
+    "such a task behind a port",
+    copyServer(INGRESS, mark(INGRESS, "8002"), mark(INGRESS, "8001")),
+    /port 8001\/tcp of api to .*shop/,
+  ],
+  ["a missing MARK rule", UNMARK, /no MARK rule for the VIP 10.0.1.2 of api/],
+  ["a missing VIP", `${LB} ip addr del 10.0.1.2/32 dev eth0`, /no address for the VIP/],
+])("finds %s, and its fix works", (_, line, message) => {
+  const live = mutate(swarm(), line);
+  expectCause(dumpsOf(live), message);
+  const [{ cause }] = expectCause(live, message);
+  for (const { command } of commandsOf(cause.remedies[0])) mutate(live, command);
+  expect(checkLab(live.lab).verdict).toBe("true");
+});
+
+test.each([
+  [
+    "the mark of another service",
+    `${LB} iptables -t mangle -A INPUT -d 10.0.1.2 -j MARK --set-mark ${SHOP}`,
+    /mark \d+ of shop/,
+  ],
+  ["a load balancer without SNAT", `${LB} iptables -t nat -F POSTROUTING`, /./],
+  ["a rule in a load balancer", `${LB} iptables -A INPUT -d 10.0.1.2 -j DROP`, /drops/],
+])("finds %s", (_, line, message) => {
+  const live = mutate(swarm(), line);
+  for (const one of [dumpsOf(live), live]) expectCause(one, message);
+});
+
+test("dumps of an encrypted overlay pass, unless a node drops ESP", () => {
+  const live = swarm("--opt encrypted");
+  expect(checkLab(dumpsOf(live).lab)).toMatchObject({
+    verdict: "true",
+    warnings: [expect.stringContaining("substitute keys")],
+  });
+  expectCause(dumpsOf(mutate(live, "iptables -I INPUT -p esp -j DROP")), /(ESP|esp)/);
+});
+
+test("the file of an ended container is no gap in a dump", () => {
+  const leftover =
+    "@netns /var/run/docker/netns/0904b1d62ef3\n@missing addr ip failed\n@missing link ip failed\n";
+  const { lab } = dumpsOf(swarm(), (text) => text.replace("\n@docker\n", `\n${leftover}@docker\n`));
+  expect(checkLab(lab).verdict).toBe("true");
+});
+
+const cluster = (queue = "1M") =>
+  runLab(`---
+segments: { lan: { subnet: 10.1.0.0/24, queue: ${queue} } }
+kubernetes: { proxy: iptables }
+machines:
+  n1: { lan: 10.1.0.11, kubernetes: true }
+  n2: { lan: 10.1.0.12, kubernetes: true }
+  n3: { lan: 10.1.0.13, kubernetes: true }
+---${block([
+    ...["api", "shop"].flatMap((name) => [
+      `n1$ kubectl create deployment ${name} --image whoami --replicas 3`,
+      `n1$ kubectl expose deployment ${name} --port 80`,
+    ]),
+    "lab$ wait 20s",
+  ])}`);
+
+test("probes that overflow a queue are repeated", () => {
+  expect(checkLab(cluster("2k").lab)).toMatchObject({ verdict: "true", findings: [] });
+});
+
+test("finds a Service that leads to a pod of another one", () => {
+  const live = cluster();
+  expect(checkLab(dumpsOf(live).lab).findings).toEqual([]);
+  const rules = live.shell("n2", "iptables -t nat -S").stdout;
+  const [, chain] = /-A (KUBE-SVC-\w+) .*default\/api ->/.exec(rules)!;
+  const [, other] = /default\/shop ->.* -j (KUBE-SEP-\w+)/.exec(rules)!;
+  mutate(live, `iptables -t nat -I ${chain} 2 -m statistic --mode random --probability 0.1 -j ${other}`);
+  for (const one of [dumpsOf(live), live]) expectCause(one, /default\/api to .*outside that Service/);
+});
