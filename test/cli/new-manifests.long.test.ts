@@ -39,7 +39,7 @@ test.each([
   ["a start script", [web(`${OWN}, command: [sh, -c, ./start]`), NODE_PORT], MASQUERADED],
   [
     "a wait for a Service that exists",
-    [web(`${OWN}, command: [sh, -c, "until nc -z web 80; do sleep 1; done; ./start"]`), NODE_PORT],
+    [web(`${OWN}, command: [sh, -c, "until nslookup web; do sleep 1; done; ./start"]`), NODE_PORT],
     MASQUERADED,
   ],
   [
@@ -153,6 +153,31 @@ test.each([
     "an exec probe of another port",
     [web(`${OWN}, readinessProbe: { exec: { command: [curl, -f, "localhost:9"] } }`), NODE_PORT],
     "calls localhost:9,",
+  ],
+  [
+    "an exec probe of a port that nginx lacks",
+    [web('image: nginx, readinessProbe: { exec: { command: [curl, "localhost:8080"] } }')],
+    "calls localhost:8080,",
+  ],
+  [
+    "a probe of a page that nginx lacks",
+    [web("image: nginx, livenessProbe: { httpGet: { path: /healthz, port: 80 } }")],
+    "answers 404",
+  ],
+  [
+    "a wait for the pod's own Service",
+    [web(`${OWN}, command: [sh, -c, "until nc -z web 80; do sleep 1; done; ./start"]`), NODE_PORT],
+    "waits for itself",
+  ],
+  [
+    "a wait for the host in a ConfigMap's PGHOST",
+    [
+      web(
+        `${OWN}, envFrom: [{ configMapRef: { name: site } }], args: [sh, -c, "until pg_isready; do :; done"]`,
+      ),
+      object("v1 ConfigMap", "data: { PGHOST: pg }"),
+    ],
+    "waits for pg,",
   ],
   ["no entrance", [web()], "no entrance"],
 ])("the lab fails for %s", (_, documents, text) => {

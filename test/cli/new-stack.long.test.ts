@@ -8,7 +8,7 @@ import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { runLabFile } from "../../src/cli/run/run.ts";
 import { LabFileRun } from "../../src/lab/file/run.ts";
 import { runLabFrom } from "./new-lab.ts";
-import { tempDirectory } from "./program.ts";
+import { meshwire, tempDirectory } from "./program.ts";
 
 const root = tempDirectory();
 const terminal = { ...processTerminal(), out() {} };
@@ -218,6 +218,12 @@ test.for([
   expect(labFor({ services: { web } }, {}, "app/lab.md").failed.length === 0).toBe(passes);
 });
 
+test("the cause of a failed request names a health check that always fails", () => {
+  const web = { image: "nginx", ports: ["80:80"], healthcheck: { test: "curl -f web", interval: "10s" } };
+  const { stdout } = meshwire(root, ["run", labFor({ services: { web } }, {}, "app/lab.md").lab]);
+  expect(stdout).toMatch(/its health check\s+fails.*--no-healthcheck/s);
+});
+
 test("an assumed health check keeps its timing, and each rewrite is recorded with its effect", () => {
   const api = {
     image: "team/api",
@@ -314,9 +320,34 @@ test.each([
   ],
   [{ command: "./wait-for-it.sh db:5432 -- ./start" }, /^$/],
   [{ command: "./wait-for-it.sh cache:6379 -- ./start" }, /waits for cache:6379/],
+  [{ command: "sh -c 'until pg_isready; do :; done; app'", environment: ["PGHOST=pg"] }, /waits for pg,/],
+  [{ healthcheck: { test: "mysqladmin ping -h web" } }, /only after a task is healthy/],
+  [{ healthcheck: { test: "mysqladmin ping -h web" }, hostname: "web" }, /^$/],
+  [{ image: "nginx", ports: ["80:80"], healthcheck: { test: "curl -f localhost/up" } }, /answers 404/],
+  [{ image: "nginx", ports: ["80:80"], healthcheck: { test: "curl localhost/up" } }, /^$/],
 ])("the calls in %j decide whether the lab can pass", (keys, doubt) => {
   const services = { web: { image: "team/app", ports: ["80:3000"], ...keys }, db: { image: "postgres" } };
   expect(labFor({ services }).failed.join("")).toMatch(doubt);
+});
+
+test.each([
+  ["until nc -z web 80; do sleep 1; done; app", /^api and web wait for each other/],
+  ["until nslookup web; do sleep 1; done; app", /^$/],
+  ["wait-for-it.sh web:80 -- app", /^$/],
+])("web waits for api, which runs `%s`", (script, doubt) => {
+  const app = (line: string) => ({ image: "team/app", command: ["sh", "-c", line] });
+  const web = { ...app("until nc -z api 80; do sleep 1; done; app"), ports: ["80:80"] };
+  expect(labFor({ services: { web, api: app(script) } }).failed.join("")).toMatch(doubt);
+});
+
+test.each([
+  ["--api", "traefik healthcheck --ping", true],
+  ["--api", "wget --spider localhost:8080/ping", true],
+  ["--ping", "traefik healthcheck", true],
+  ["--ping", "traefik healthcheck --ping", false],
+])("Traefik with %s and the check `%s` lacks ping: %s", (option, check, lacks) => {
+  const proxy = { image: "traefik:v3.3", command: [option], healthcheck: { test: check } };
+  expect(labFor({ services: { proxy } }).failed.join("").includes("option ping")).toBe(lacks);
 });
 
 test("Traefik 1 ignores a label that it does not know", () => {

@@ -33,16 +33,47 @@ const CALLS = [
 ].map((source) => new RegExp(source, "gm"));
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
 
-/** Returns the servers that a command names, with the variables of `env` filled in. */
-export function callsIn(line: string, env: ReadonlyMap<string, string>): Call[] {
-  const text = line.replace(
+/** Clients that take the server from a variable, unless an argument names one. */
+const HOST_VARIABLES = [
+  [/\b(?:pg_isready|psql)\b(?![^;&|\n]*(?: -h| --host|host=|:\/\/|\$\W*\w*UR[LI]))/, "PGHOST"],
+  [/(?<![\w/-])(?:mysql|mariadb)(?:-?admin)? (?![^;&|\n]*(?<= )(?:-h|--host|-S|--socket))/, "MYSQL_HOST"],
+] as const;
+
+const expanded = (line: string, env: ReadonlyMap<string, string>): string =>
+  line.replace(
     /\$+(?:\{(\w+)\}|\((\w+)\)|(\w+))/g,
     (all, braced, enclosed, bare) => env.get(braced ?? enclosed ?? bare) ?? all,
   );
-  return CALLS.flatMap((pattern) => [...text.matchAll(pattern)]).map(({ groups }) => {
+
+/** Returns the servers that a command names, with the variables of `env` filled in. */
+export function callsIn(line: string, env: ReadonlyMap<string, string>): Call[] {
+  const text = expanded(line, env);
+  const named = CALLS.flatMap((pattern) => [...text.matchAll(pattern)]).map(({ groups }) => {
     const { scheme = "", host, port } = groups!;
     return { host, port: Number(port ?? DEFAULT_PORTS[scheme]) || null };
   });
+  const implied = HOST_VARIABLES.flatMap(([client, variable]) => {
+    const host = env.get(variable) ?? "";
+    return client.test(text) && new RegExp(`^${HOST}$`).test(host) ? { host, port: null } : [];
+  });
+  return [...named, ...implied];
+}
+
+const STRICT_REQUEST = /\bwget [^;&|\n]*|\bcurl(?=[^;&|\n]* (?:-[a-zA-Z]*f|--fail))[^;&|\n]*/g;
+const LOCAL_URL = /[ "'](?:http:\/\/)?(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1\])(?::(\d+))?(\/[^\s"')]*)/g;
+
+/** A page that a check requests from its own container. */
+export interface Page {
+  readonly port: number;
+  readonly path: string;
+}
+
+/** Returns the pages on loopback whose status 404 makes a command fail. */
+export function pagesNeededBy(line: string, env: ReadonlyMap<string, string>): Page[] {
+  if (/\|\| *(?:true|exit 0|curl|wget)\b/.test(line)) return [];
+  return (expanded(line, env).match(STRICT_REQUEST) ?? [])
+    .flatMap((request) => [...request.matchAll(LOCAL_URL)])
+    .map(([, port = 80, path]) => ({ port: Number(port), path }));
 }
 
 export const isLoopback = ({ host }: Call): boolean =>
@@ -53,5 +84,30 @@ const WAITING_PART = /\b(?:until|while)\b[\s\S]*?\bdone\b|\b(?:wait[-_]?for|dock
 /** Returns the other servers without which a command never starts its own. */
 export const awaitedIn = (line: string, env: ReadonlyMap<string, string>): Call[] =>
   (line.match(WAITING_PART) ?? []).flatMap((part) => callsIn(part, env)).filter((call) => !isLoopback(call));
+
+const LOOKUP = /(?<=(?:[;&|!(]|\buntil|\bwhile) *)(?:nslookup|dig|ping|getent +a?hosts) [^;&|\n]*/g;
+const BACKGROUND = /(?<![&>|])&(?![&>])(?=\s)/;
+/** Unless it is strict, wait-for-it starts its command after a timeout. */
+const LENIENT_WAIT = /\bwait-for-it(?![^;&\n]* (?:-s|--strict|-t 0|--timeout=0)\b)[^;&\n]*? -- /g;
+
+/** Returns the awaited servers that must listen before the command's own does. A name can resolve earlier. */
+export const prerequisitesIn = (line: string, env: ReadonlyMap<string, string>): Call[] =>
+  BACKGROUND.test(line) ? [] : awaitedIn(line.replace(LENIENT_WAIT, "").replace(LOOKUP, ""), env);
+
+/**
+ * Returns the programs that wait for each other, or for themselves. `waits` has a list for each wait of a
+ * program, with the programs that can end that wait.
+ */
+export function deadlocked<T>(waits: ReadonlyMap<T, readonly (readonly T[])[]>): T[] {
+  let stuck = [...waits.keys()];
+  for (;;) {
+    const blocking = (one: T): T[] =>
+      waits.get(one)!.flatMap((servers) => (servers.every((other) => stuck.includes(other)) ? servers : []));
+    const awaited = new Set(stuck.flatMap(blocking));
+    const rest = stuck.filter((one) => awaited.has(one) && blocking(one).length > 0);
+    if (rest.length === stuck.length) return stuck;
+    stuck = rest;
+  }
+}
 
 export const callText = ({ host, port }: Call): string => (port === null ? host : `${host}:${port}`);

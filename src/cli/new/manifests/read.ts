@@ -13,7 +13,7 @@ import { callSections } from "./calls.ts";
 import { addressRanges, placeNodes } from "./cluster.ts";
 import { Entrances, kubectl } from "./entrances.ts";
 import { declareImages, isProxy } from "./images.ts";
-import { doubtProbes, doubtWaits, startupWait } from "./startup.ts";
+import { doubtCircularWaits, doubtPages, doubtProbes, doubtWaits, startupWait } from "./startup.ts";
 
 const COPY = "copied-manifests.yaml";
 
@@ -126,7 +126,9 @@ export function readManifests(input: Input): LabPlan | null {
   const images = declareImages(app);
   noteOmissions(app);
   doubtWaits(app);
-  doubtProbes(app);
+  doubtCircularWaits(app);
+  doubtProbes(app, images);
+  doubtPages(app);
   const { setup, requests, inside } = new Entrances(app);
   if (requests.length === 0 && (inside.length === 0 || hasPolicies))
     app.doubt(

@@ -15,9 +15,12 @@ const testOf = (healthcheck: unknown): readonly string[] => textsOf(dictOf(healt
 const hasCheck = ({ keys: { healthcheck } }: Service): boolean =>
   Boolean(healthcheck) && dictOf(healthcheck).disable !== true && testOf(healthcheck)[0] !== "NONE";
 
+/** Returns the command of a service's health check, or "". */
+export const checkLineOf = (service: Service): string =>
+  hasCheck(service) ? testOf(service.keys.healthcheck).join(" ") : "";
+
 /** Returns the servers that a service's health check calls. */
-export const checkCalls = (service: Service): Call[] =>
-  hasCheck(service) ? callsIn(testOf(service.keys.healthcheck).join(" "), service.env) : [];
+export const checkCalls = (service: Service): Call[] => callsIn(checkLineOf(service), service.env);
 
 /** `file` is the name of the stack file in the lab. `isDeclared` selects the images that lack their own programs. */
 export function assumedChecks(

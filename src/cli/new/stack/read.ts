@@ -24,7 +24,7 @@ import { place } from "./placement.ts";
 import { requestsTo } from "./requests.ts";
 import { configText, traefikConfig, traefikLabels } from "./routes.ts";
 import { addTraefik } from "./separate-traefik.ts";
-import { checkDoubts, waitDoubts } from "./skipped-calls.ts";
+import { checkDoubts, circularWaitDoubts, pageDoubts, waitDoubts } from "./skipped-calls.ts";
 
 /** A plan while it is filled. */
 export interface Draft {
@@ -164,9 +164,11 @@ function deployWithStandIns(draft: Draft, input: Input, images: Record<string, I
   const overrides = overridesOf(stack, isStandIn, checks);
   for (const service of stack.services) {
     if (isStandIn(service)) draft.doubts.push(...waitDoubts(service, draft));
-    if (isStandIn(service) || checks.includes(service))
+    if (isStandIn(service) || service.image?.closed || checks.includes(service))
       draft.doubts.push(...checkDoubts(service, draft, images));
+    draft.doubts.push(...pageDoubts(service));
   }
+  draft.doubts.push(...circularWaitDoubts(draft));
   if (overrides !== null) {
     draft.files.set(OVERRIDES, overrides.text);
     draft.replaced.push(...overrides.replaced);

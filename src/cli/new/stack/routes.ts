@@ -77,7 +77,7 @@ export function traefikConfig(services: readonly Service[], doubts: Doubt[]): Dy
 /** Marks the routers that the stack does not ask for. */
 const DEFAULT_RULE = "Host(`.`)";
 
-function traefikOptions({ keys, env, files }: Service, doubts: Doubt[]): Tree {
+export function traefikOptions({ keys, env, files }: Service, doubts: Doubt[]): Tree {
   const argv = textsOf(keys.command).filter((word, i) => i > 0 || word !== "traefik");
   const options = staticOptions(argv, env, new Map(files.map(({ target, text }) => [target, text])));
   for (const kind of UNSUPPORTED_PROVIDERS)

@@ -1,15 +1,27 @@
 /** Reports the calls of replaced commands and health checks whose failure would keep a real task from serving. */
 import { repositoryOf } from "../../../host/images/images.ts";
-import { awaitedIn, type Call, callText, isLoopback } from "../../../host/images/start-script.ts";
+import {
+  awaitedIn,
+  type Call,
+  callText,
+  deadlocked,
+  isLoopback,
+  pagesNeededBy,
+  prerequisitesIn,
+} from "../../../host/images/start-script.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { networkNames } from "../../../userland/docker/stack/convert.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
+import { staticOptions } from "../../../userland/servers/traefik/options.ts";
+import { at, type Tree } from "../../../userland/servers/traefik/tree.ts";
 import { PLACEHOLDER } from "../../allowlist/placeholders.ts";
-import { checkCalls } from "./health.ts";
+import { deadlockDoubt, isStockNginx, missingPageDoubts } from "../images.ts";
+import { checkCalls, checkLineOf } from "./health.ts";
 import type { Service } from "./load.ts";
 import { commandLineOf } from "./overrides.ts";
 import type { Draft } from "./read.ts";
+import { traefikOptions } from "./routes.ts";
 
 function hasName({ name, keys }: Service, { host }: Call, stackName: string): boolean {
   const aliases = Object.values(dictOf(keys.networks)).flatMap((one) => textsOf(dictOf(one).aliases));
@@ -38,6 +50,23 @@ export function waitDoubts(service: Service, { stack, name }: Draft): Doubt[] {
   }));
 }
 
+/** Returns a doubt if services wait for each other. A stand-in starts at once, which would end their waits. */
+export function circularWaitDoubts({ stack: { services }, name }: Draft): Doubt[] {
+  const waitsOf = (service: Service): Service[][] =>
+    prerequisitesIn(commandLineOf(service), service.env).map((call) =>
+      services.filter((peer) => hasName(peer, call, name)),
+    );
+  const stuck = deadlocked(new Map(services.map((one) => [one, waitsOf(one)])));
+  return stuck.length === 0 ? [] : [deadlockDoubt(stuck.map((one) => one.name))];
+}
+
+/** Reports whether a name is in the /etc/hosts of a service's tasks, and so needs no DNS record. */
+const isInHostsFile = ({ name, keys }: Service, { host }: Call, stackName: string): boolean =>
+  String(keys.hostname).replace(/\{\{ *\.Service\.Name *\}\}/, `${stackName}_${name}`) === host ||
+  JSON.stringify(keys.extra_hosts ?? [])
+    .split(/[":=]/)
+    .includes(host);
+
 /** Returns a doubt for each call of an assumed check that goes to another host, or to a port without a server. */
 export function checkDoubts(
   service: Service,
@@ -50,7 +79,16 @@ export function checkDoubts(
   return [...calls].flatMap(([server, call]): Doubt[] => {
     const check = `the health check of ${service.name} calls ${server}`;
     if (!isWritten(call)) return [];
-    if (!isLoopback(call) && !hasName(service, call, name))
+    const isLocal = isLoopback(call) || (hasName(service, call, name) && isInHostsFile(service, call, name));
+    if (!isLocal && hasName(service, call, name))
+      return [
+        {
+          kind: "skipped",
+          what: `${check}, but Swarm publishes that name only after a task is healthy`,
+          remedy: "call 127.0.0.1 in the health check",
+        },
+      ];
+    if (!isLocal)
       return [
         {
           kind: "skipped",
@@ -67,4 +105,44 @@ export function checkDoubts(
       },
     ];
   });
+}
+
+/** The option `web` of Traefik 1 includes the ping endpoint. */
+const enablesPing = (options: Tree): boolean =>
+  ["ping", "web"].some((key) => (at(options, key) ?? "false") !== "false");
+
+/** Returns what lacks the ping endpoint that a check of Traefik needs, or null. */
+function withoutPing(service: Service): string | null {
+  const { keys, env, files } = service;
+  const line = checkLineOf(service);
+  const flags = /\btraefik healthcheck\b([^;&|]*)/.exec(line)?.[1];
+  if (flags === undefined && !pagesNeededBy(line, env).some(({ path }) => path === "/ping")) return null;
+  const isServed =
+    keys.entrypoint === undefined
+      ? enablesPing(traefikOptions(service, []))
+      : /--ping\b/.test(commandLineOf(service));
+  if (!isServed && (keys.entrypoint === undefined || files.length === 0)) return "the server";
+  if (flags === undefined || /--(?:ping|web|configfile)\b| -c\b/i.test(flags)) return null;
+  // The command reads the server's file and variables, but not its arguments.
+  const own = staticOptions([], env, new Map(files.map(({ target, text }) => [target, text])));
+  return enablesPing(own) ? null : "`traefik healthcheck`";
+}
+
+/** Returns a doubt if the health check of a proxy needs a page that only the lab's proxy provides. */
+export function pageDoubts(service: Service): Doubt[] {
+  const { name, keys, env, proxy } = service;
+  const check = `the health check of ${name}`;
+  const image = String(keys.image);
+  const { build, volumes, configs, secrets, entrypoint, command, working_dir } = keys;
+  if (!build && isStockNginx(image, [volumes, configs, secrets, entrypoint, command, working_dir]))
+    return missingPageDoubts(check, image, pagesNeededBy(checkLineOf(service), env));
+  const lacking = proxy === "traefik" && service.missing.length === 0 ? withoutPing(service) : null;
+  if (lacking === null) return [];
+  return [
+    {
+      kind: "skipped",
+      what: `${check} passes only in the lab, because ${lacking} lacks Traefik's option ping`,
+      remedy: `add --ping to ${lacking}, or ping to the static configuration file`,
+    },
+  ];
 }

@@ -3,6 +3,8 @@
 import { serviceList } from "../../../engine/ctl/ipvs.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import type { ServiceObject } from "../../../swarm/api/objects.ts";
+import type { Container } from "../../../swarm/dockerd/container/container.ts";
+import { keepsFailing } from "../../../swarm/dockerd/container/health.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { stoppedMachineFault } from "../../diagnosis/causes/link.ts";
@@ -59,6 +61,15 @@ function schedulingRemedies(swarm: SwarmState, service: ServiceObject): Remedy[]
   ];
 }
 
+/** Returns the containers of a service whose health check has run, oldest first. */
+const checkedContainers = ({ lab }: DiagnosisContext, { id }: ServiceObject): Container[] =>
+  [...lab.machines.keys()]
+    .flatMap((name) => dockerdOf(lab.machine(name))?.containers ?? [])
+    .filter(
+      ({ options, health }) => options.labels.get("com.docker.swarm.service.id") === id && health?.log.length,
+    )
+    .toSorted((a, b) => a.createdNs - b.createdNs);
+
 /** Explains why a service has no running task. Returns null if it has one. */
 export function noTaskFault(
   context: DiagnosisContext,
@@ -80,13 +91,21 @@ export function noTaskFault(
     tasks.find(({ status }) => status.err !== "") ?? all.findLast(({ status }) => status.err !== "")
   )?.status.err;
   const state = tasks.length === 0 ? "" : `: its task is ${tasks[0].status.state}`;
-  const isStarting = error === undefined && tasks.length > 0;
-  const symptom = fault(
-    "no-backend",
-    machine,
-    `The service ${name} has no running task${state}${error === undefined ? "" : ` (${error})`}`,
-    [...(isStarting ? [remedy(wait(CONVERGE_S))] : []), ...schedulingRemedies(swarm, service)],
-  );
+  const checked = tasks.some((task) => task.status.err !== "") ? [] : checkedContainers(context, service);
+  const health = checked.at(-1)?.health;
+  const status = health?.failing ? health.log.at(-1)!.exitCode : undefined;
+  // A slow server can still pass its check, unless that check is about to end a task, or has ended one.
+  const isUnhealthy = status !== undefined && checked.some((container) => keepsFailing(container, 0));
+  const isStarting = error === undefined && tasks.length > 0 && !isUnhealthy;
+  const reason =
+    status === undefined
+      ? `${state}${error === undefined ? "" : ` (${error})`}`
+      : `: its health check fails with exit status ${status}`;
+  const symptom = fault("no-backend", machine, `The service ${name} has no running task${reason}`, [
+    ...(isStarting ? [remedy(wait(CONVERGE_S))] : []),
+    ...(status === undefined ? [] : [serviceUpdate(swarm, service, "--no-healthcheck")]),
+    ...schedulingRemedies(swarm, service),
+  ]);
   // The node has not received the task, or its reports do not reach the manager.
   const assigned = tasks.find(({ status }) => status.state === "assigned");
   const node = swarm.replica.nodes.get(assigned?.nodeId ?? "");
