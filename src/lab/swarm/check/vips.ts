@@ -147,6 +147,8 @@ export function checkVips(
     const call = calls[i];
     const { network, service, client } = call;
     if (loss === null || isClosedPort(call, loss) || [client, ...service.tasks].some(hasEnded)) return [];
+    // A server that is busy with another client has still been reached.
+    if (loss.fault.state?.table === "backlog") return [];
     const balancer = network.balancers.find(({ endpoint }) => endpoint.node === client.node);
     const own = balancer && missingPart(lab, balancer, service);
     return own ?? (isMeshSound ? lossFinding(lab, call, loss) : []);
