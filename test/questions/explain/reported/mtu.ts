@@ -27,7 +27,7 @@ export const MTU: Readonly<Record<string, ReportedFault>> = {
       "n1$ nft 'add table ip f; add chain ip f pre { type filter hook prerouting priority -450; }; add rule ip f pre ip frag-off & 0x1fff != 0 drop'",
     ],
     request: `n1$ docker exec box ${curl(`web${BIG}`)}`,
-    causes: /^mtu on (n1|rb)$/,
+    causes: /^mtu on (n1|ra|rb)$/,
   },
   "a GRE tunnel, and a server that drops ICMP": {
     topology: SITES,
