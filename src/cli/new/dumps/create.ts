@@ -1,8 +1,10 @@
 /** `meshwire new --from DIRECTORY` for dumps and captures: builds the lab, repeats the failed requests, and reports. */
+
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../lab/file/run.ts";
+import { type Doubt, formatDoubts } from "../../../lab/verdict.ts";
 import { UNRECORDED } from "../../../questions/start.ts";
 import { stitch } from "../../../questions/stitch/stitch.ts";
 import { ScenarioError } from "../../../util/errors.ts";
@@ -184,6 +186,13 @@ function nextCommand(file: string, comparisons: readonly Comparison[]): string[]
   ];
 }
 
+function noFailureText(doubts: readonly Doubt[]): string {
+  if (doubts.length === 0) return "The captures have no failed request.";
+  const advice =
+    "The lab repeats no request, because the captures prove no failure. If one failed, give its command to `meshwire explain`.";
+  return `${formatDoubts(doubts)}${wrap(advice, "")}`;
+}
+
 /** `labDirectory` is the real path of the lab file's directory. Returns the exit status. Throws for invalid input. */
 export function createLabFromDumps(
   file: string,
@@ -193,7 +202,8 @@ export function createLabFromDumps(
 ): number {
   if (existsSync(file)) throw new FileError(`${file} already exists; choose another name`);
   const { hosts, sources } = readRecordings(from, labDirectory);
-  const traffic = sources.length === 0 ? null : new Traffic(stitch(sources), hosts);
+  const stitched = sources.length === 0 ? null : stitch(sources);
+  const traffic = stitched && new Traffic(stitched, hosts);
   const network = buildNetwork(hosts, traffic);
   const loadLab = (): LoadedLabFile => load(file, from, network);
   const comparisons = traffic === null ? [] : compare(network, traffic, loadLab);
@@ -206,7 +216,7 @@ export function createLabFromDumps(
   const lines = summaryOf(file, network);
   if (comparisons.length > 0)
     lines.push("", "Failed requests:", ...comparisons.map((one) => wrap(`- ${comparisonText(one)}`)));
-  else if (traffic !== null) lines.push("", "The captures have no failed request.");
+  else if (stitched !== null) lines.push("", noFailureText(stitched.doubts));
   if (traffic !== null && traffic.omitted > 0)
     lines.push(`- ${traffic.omitted} more are not repeated; \`meshwire stitch\` lists them.`);
   terminal.out(`${[...lines, "", ...nextCommand(file, comparisons)].join("\n")}\n`);
