@@ -25,10 +25,19 @@ export function printUntriedFix(fix: Remedy, output: Output): void {
   for (const command of commandsOf(fix)) output.out(`${commandText(command, "    ")}\n`);
 }
 
+/** Splits a quoted word that is wider than `room`. nft joins its arguments with spaces. */
+function nftWords(word: string, room: number): string[] {
+  const at = word.lastIndexOf(" ", room - 1);
+  if (word.length <= room || at < 2 || !/^'[^'"]*'$/.test(word)) return [word];
+  return [`${word.slice(0, at)}'`, ...nftWords(`'${word.slice(at + 1)}`, room)];
+}
+
 /** Formats a command with its prompt. A long one continues after a backslash, so that it can be pasted. */
 export function commandText({ machine, command }: FixCommand, indent: string): string {
   const lines = [`${indent}${machine}$`];
-  for (const word of command.match(/(?:'[^']*'|[^\s'])+/g) ?? []) {
+  const room = COLUMNS - `${indent}     \\`.length;
+  const words = command.match(/(?:'[^']*'|[^\s'])+/g) ?? [];
+  for (const word of words[0] === "nft" ? words.flatMap((one) => nftWords(one, room)) : words) {
     const line = lines.at(-1)!;
     const fits = line.length + word.length + " \\".length < COLUMNS || machine === "lab";
     lines.splice(-1, 1, ...(fits ? [`${line} ${word}`] : [`${line} \\`, `${indent}    ${word}`]));

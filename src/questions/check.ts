@@ -136,7 +136,8 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
       printWarnings(warnings, output);
       output.out(reachText(exposure, { labs: [subject.live.lab] }));
     }
-    if (subject.suggestPath && answer.plan?.status !== "verified") output.out(`${subject.suggestPath()}\n`);
+    const isSettled = answer.plan?.status === "verified" || answer.plan?.status === "impossible";
+    if (subject.suggestPath && !isSettled) output.out(`${subject.suggestPath()}\n`);
   },
 
   json({ findings, limits, reasons, isMeshPrinted, ...rest }) {

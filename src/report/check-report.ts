@@ -6,7 +6,7 @@ import type { Lab } from "../lab/lab.ts";
 import { boundedCapture } from "../lab/live/bounded-capture.ts";
 import { formatDoubts } from "../lab/verdict.ts";
 import type { Checked } from "../questions/check.ts";
-import { entranceLines, headlineOf, tableOf } from "../questions/plan/table.ts";
+import { disruptionText, entranceLines, headlineOf, tableOf } from "../questions/plan/table.ts";
 import type { Assessment, Mesh, Plan } from "../questions/plan/types.ts";
 import { reportCapture } from "./capture.ts";
 import { type Mark, REPORT_VERSION, type Report, type ReportCheck } from "./model.ts";
@@ -30,7 +30,7 @@ function summaryOf({ status, disruptions, advice }: Plan): string[] {
   if (status !== "verified")
     return [`${status === "impossible" ? "No plan can work" : "No plan was found"}. ${advice}`];
   return [
-    `It was tried in a fresh run, and it ${disruptions.join("; it ") || "restarts nothing"}.`,
+    `It was tried in a fresh run. ${disruptionText(disruptions)}`,
     "The map has the number of each step at the machines that it changes.",
   ];
 }

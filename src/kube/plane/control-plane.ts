@@ -36,6 +36,8 @@ export interface ControlPlane {
   isDirect(node: KubeNode): boolean;
   /** Returns why a program of a node has no connection, as a clause, or null if it believes that it has one. */
   problemOf(node: KubeNode, client: ClientName): string | null;
+  /** Reports whether a node has ever reached the control plane. */
+  isRegistered(node: KubeNode): boolean;
   /** Called when a node has booted. */
   attach(node: KubeNode): void;
   /** Called just before a node loses power. */

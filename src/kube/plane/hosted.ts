@@ -105,6 +105,10 @@ export class HostedPlane implements ControlPlane, Storage {
     return !this.isStarted;
   }
 
+  isRegistered(node: KubeNode): boolean {
+    return this.stored.has(node);
+  }
+
   problemOf(node: KubeNode, name: ClientName): string | null {
     if (!node.isRunning) return "it is not running";
     const client = this.clients.get(node)?.[name];

@@ -20,6 +20,10 @@ export class OutsidePlane implements ControlPlane {
     return isRunning && nic.isUp && nic.carrier;
   }
 
+  isRegistered(): boolean {
+    return true;
+  }
+
   problemOf(node: KubeNode): string | null {
     if (this.isDirect(node)) return null;
     return node.isRunning ? `its uplink ${node.nic.name} is down` : "it is not running";

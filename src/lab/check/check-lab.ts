@@ -9,7 +9,7 @@ import { type Judgement, judge } from "../verdict.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
-import { tunnelDoubts } from "./tunnels.ts";
+import { checkTunnels } from "./tunnels.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
@@ -60,7 +60,7 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const state = checkDumpedState(lab);
   const findings = [...probed, ...hostPorts.findings.filter(isNew), ...state.findings];
   const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
-  const tunnels = findings.length === 0 ? tunnelDoubts(lab) : [];
+  if (findings.length === 0) findings.push(...checkTunnels(lab));
   const isProven = state.findings.length > 0 || lab.doubts("failed", since).length === 0;
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
@@ -78,7 +78,6 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
       ...idle,
       ...idleDoubts(lab),
       ...doubts,
-      ...tunnels,
     ]),
   };
 }

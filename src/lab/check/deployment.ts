@@ -86,6 +86,8 @@ export interface Deployment {
   readonly transports: readonly Transport[];
   /** Why no node can use a translated address, as a clause; absent if it can. */
   readonly natObstacle?: string | undefined;
+  /** The names of the networks that the present transport does not encrypt. */
+  readonly plainNetworks: readonly string[];
   /** The size of its largest packets between nodes, in bytes. */
   readonly packetBytes: number;
   /** The changes that must precede all others. */

@@ -2,6 +2,7 @@
 
 import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { ip, ip6, tcp, udp, vxlan } from "../../engine/packet/build.ts";
 import { encode } from "../../engine/packet/encode.ts";
@@ -151,6 +152,16 @@ function send(probe: Probe, number: number): SysError | null {
   } finally {
     sock.close();
     kernel.leave();
+  }
+}
+
+/** Makes all stateful firewalls forget the ESP packets that they have seen. */
+export function forgetEsp(lab: Lab): void {
+  for (const { isOn, hostNs } of lab.machines.values()) {
+    if (!isOn) continue;
+    conntrackDelete(hostNs, { proto: IPPROTO_ESP }, 0);
+    // This deletion is the check's own, so it must not become the cause of a lost probe.
+    hostNs.history.disown(IPPROTO_ESP);
   }
 }
 

@@ -3,12 +3,11 @@
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../lab.ts";
 import { type TunnelPeer, tunnelLinks } from "../tunnels.ts";
-import type { Doubt } from "../verdict.ts";
-import { skipped } from "./finding.ts";
+import type { Finding } from "./finding.ts";
 import { type Probe, runProbes } from "./probe.ts";
 
-/** Returns a doubt for each pair of peers of which neither accepts a new flow from the other. */
-export function tunnelDoubts(lab: Lab): Doubt[] {
+/** Returns a finding for each pair of peers of which neither accepts a new flow from the other. */
+export function checkTunnels(lab: Lab): Finding[] {
   const links = (lab.spec.tunnels ?? [])
     .flatMap(tunnelLinks)
     .filter(({ caller, callee }) => [caller, callee].every(({ machine }) => lab.machine(machine).isOn));
@@ -27,13 +26,12 @@ export function tunnelDoubts(lab: Lab): Doubt[] {
   const calls = links.map(({ caller, callee }) => [...call(caller, callee), ...call(callee, caller)]);
   const losses = runProbes(lab, calls.flat());
   return links.flatMap(({ tunnel, caller, callee }, i) => {
-    if (!losses.splice(0, calls[i].length).every((loss) => loss?.cause === "NETFILTER_DROP")) return [];
-    const port = `${calls[i][0].port}/udp`;
-    return [
-      skipped(
-        `a firewall drops new flows from ${caller.machine} to ${port} of ${callee.machine}, so ${tunnel.name} may not come back after a pause`,
-        `allow ${port}`,
-      ),
-    ];
+    const own = losses.splice(0, calls[i].length);
+    if (!own.every((loss) => loss?.cause === "NETFILTER_DROP")) return [];
+    return {
+      where: `${caller.machine} -> ${callee.machine}`,
+      problem: `new flows to ${calls[i][0].port}/udp are dropped, so ${tunnel.name} does not come back after a pause`,
+      cause: own[0]!.fault,
+    };
   });
 }

@@ -39,6 +39,7 @@ class K3sDeployment implements Deployment {
   readonly members: readonly Member[];
   readonly stoppedJoins = [];
   readonly prelude = [];
+  readonly plainNetworks = ["the pod network"];
   readonly transports: readonly Transport[];
   readonly packetBytes: number;
   private readonly cluster: Cluster;
@@ -53,7 +54,7 @@ class K3sDeployment implements Deployment {
     this.members = this.nodes.map((node) => ({
       name: node.name,
       isManager: this.isServer(node),
-      state: node.isReady ? "ready" : "lost",
+      state: !cluster.plane.isRegistered(node) ? "absent" : node.isReady ? "ready" : "lost",
       address: this.isServer(node) ? node.publicAddress : node.lease.publicIp,
       dataPath: node.lease.publicIp,
     }));
@@ -109,7 +110,8 @@ class K3sDeployment implements Deployment {
       const removal = isSwitched
         ? step("interface", node.name, VXLAN_DEVICE, `ip link del ${VXLAN_DEVICE}`)
         : [];
-      return [...step("file", node.name, DROP_INS, write), ...this.restartStep(node), ...removal];
+      const file = options.length === 0 ? [] : step("file", node.name, DROP_INS, write);
+      return [...file, ...this.restartStep(node), ...removal];
     });
     const addresses = shortList(moved.map(({ name }) => formatIp4(layout.addresses.get(name)!.dataPath)));
     const goals = [

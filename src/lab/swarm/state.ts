@@ -1,6 +1,6 @@
 /** Reads the services and networks of a lab's swarm, and builds the Docker commands that change them. */
 
-import { formatCidr } from "../../engine/wire/address.ts";
+import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import {
   mayRun,
   type NetworkObject,
@@ -12,6 +12,7 @@ import type { Container } from "../../swarm/dockerd/container/container.ts";
 import { TASK_LABEL } from "../../swarm/dockerd/container/task-container.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import type { Replica } from "../../swarm/manager/replica.ts";
+import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { CONVERGE_S, disruptive, type Remedy, remedy, type Step, step, wait } from "../diagnosis/remedy.ts";
 import type { Lab } from "../lab.ts";
 import { listenersOf } from "../listeners.ts";
@@ -132,18 +133,38 @@ function serviceReattachment(
   return [[update(["--network-rm", network.name]), update(["--network-add", target])]];
 }
 
-function containerReattachments(lab: Lab, { name: network }: NetworkObject): Reattachment[] {
-  return [...lab.machines.values()].flatMap(({ name: machine, isOn }) =>
+/** The containers keep their aliases, and their fixed addresses if `keepsSubnet`. Those with one come first. */
+function containerReattachments(
+  lab: Lab,
+  { name: network, id }: NetworkObject,
+  keepsSubnet: boolean,
+): Reattachment[] {
+  const users = [...lab.machines.values()].flatMap(({ name: machine, isOn }) =>
     (isOn ? containersOn(lab, machine) : [])
       .filter((one) => one.state === "running" && !one.options.labels.has(TASK_LABEL))
       .filter(({ networkNames }) => networkNames.includes(network))
-      .map(
-        ({ name }): Reattachment => [
-          step("workload", machine, network, `docker network disconnect ${network} ${name}`),
-          step("workload", machine, network, `docker network connect ${network} ${name}`),
-        ],
-      ),
+      .map(({ name, requests }) => {
+        const request = requests.find(({ target }) => target === network || id.startsWith(target));
+        return {
+          machine,
+          name,
+          aliases: request?.aliases ?? [],
+          addr: keepsSubnet ? (request?.addr ?? 0) : 0,
+        };
+      }),
   );
+  return users
+    .sort((a, b) => Number(b.addr !== 0) - Number(a.addr !== 0))
+    .map(({ machine, name, aliases, addr }) => {
+      const flags = [
+        ...aliases.map((alias) => `--alias ${quotedWord(alias)} `),
+        ...(addr === 0 ? [] : [`--ip ${formatIp4(addr)} `]),
+      ].join("");
+      return [
+        step("workload", machine, network, `docker network disconnect ${network} ${name}`),
+        step("workload", machine, network, `docker network connect ${flags}${network} ${name}`),
+      ];
+    });
 }
 
 /** The settings of a network to replace. */
@@ -161,11 +182,12 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
     (service) => serviceReattachment(swarm, service, network).length > 0,
   );
   const rollout = wait(rolloutS(swarm, services));
+  // The containers come first, so that no task takes one of their fixed addresses.
   const users = [
+    ...containerReattachments(lab, network, change.subnet === undefined),
     ...services.flatMap((service) => serviceReattachment(swarm, service, network)),
-    ...containerReattachments(lab, network),
   ];
-  const { name, ingress, attachable, internal, wantedSubnet } = network;
+  const { name, ingress, attachable, internal, wantedSubnet, wantedGateway } = network;
   const options = new Map([...network.options].filter(([key]) => !key.endsWith("vxlanid_list")));
   if (change.mtu !== undefined) options.set(MTU_OPTION, String(change.mtu));
   const subnet = change.subnet ?? (wantedSubnet && formatCidr(wantedSubnet.addr, wantedSubnet.prefixLen));
@@ -174,6 +196,7 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
       isSet ? [`--${flag}`] : [],
     ),
     ...(subnet ? [`--subnet ${subnet}`] : []),
+    ...(wantedGateway && change.subnet === undefined ? [`--gateway ${formatIp4(wantedGateway)}`] : []),
     ...[...options].map(([key, value]) => `--opt ${key}${value === "" ? "" : `=${value}`}`),
     ...[...network.labels].map(([key, value]) => `--label ${key}=${value}`),
   ];

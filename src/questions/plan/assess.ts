@@ -2,13 +2,14 @@
 
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { checkLab, type LabCheck } from "../../lab/check/check-lab.ts";
-import type { Deployment, Flow } from "../../lab/check/deployment.ts";
+import type { Deployment, Flow, Member } from "../../lab/check/deployment.ts";
 import type { Finding } from "../../lab/check/finding.ts";
 import { fault } from "../../lab/diagnosis/failure.ts";
 import { commandsOf, type Remedy } from "../../lab/diagnosis/remedy.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { shortList } from "../../lab/reach/wording.ts";
 import { judge } from "../../lab/verdict.ts";
 import { sharedAddressObstacles } from "./designs.ts";
 import { entrancesOf } from "./entrances.ts";
@@ -50,7 +51,9 @@ function withIntent(
   deployment: Deployment | null,
   shut: readonly Flow[],
 ): LabCheck {
-  const absent = (deployment?.members ?? []).filter(({ state }) => state === "absent");
+  const absent = (deployment?.members ?? []).filter(
+    ({ name, state }) => state === "absent" && !check.nodes.includes(name),
+  );
   const added = [
     ...absent.map(({ name }): Finding => {
       const cause = fault("node-address", name, `The join of ${name} did not reach a manager`);
@@ -74,13 +77,15 @@ function withIntent(
   return { ...check, findings, ...judgement };
 }
 
-function linksOf(check: LabCheck, names: readonly string[]): LinkState[][] {
+function linksOf(check: LabCheck, names: readonly string[], members: readonly Member[]): LinkState[][] {
+  const hasJoined = (name: string): boolean =>
+    check.nodes.includes(name) && !members.some((one) => one.name === name && one.state === "absent");
   const states = new Map<string, LinkState>();
   for (const { from, to, state } of check.links)
     if (states.get(`${from} ${to}`) !== "fails") states.set(`${from} ${to}`, state);
   const stateOf = (from: string, to: string): LinkState => {
     if (from === to) return "ok";
-    if (![from, to].every((name) => check.nodes.includes(name))) return "fails";
+    if (![from, to].every(hasJoined)) return "fails";
     return (
       states.get(`${from} ${to}`) ??
       ([from, to].some((name) => check.unprobed.includes(name)) ? "unchecked" : "ok")
@@ -106,7 +111,7 @@ export function surveyCluster(examined: Examined, family?: IpFamily): Survey {
   const nodes = names.map((name) => ({ name, site: positions.get(name)?.site ?? name }));
   return {
     check,
-    mesh: { nodes, links: linksOf(check, names), entrances },
+    mesh: { nodes, links: linksOf(check, names, deployment?.members ?? []), entrances },
     deployment,
     positions,
     missingEntrances: missing,
@@ -173,8 +178,9 @@ export interface Assessed extends LabCheck, Assessment {
 export function assess(examined: Examined, survey: Survey, progress: (text: string) => void): Assessed {
   const { check, mesh, deployment } = survey;
   const { findings, verdict } = check;
+  const plain = deployment?.plainNetworks ?? [];
   const exposure = (layout = deployment && presentLayout(deployment)) =>
-    layout && isExposed(layout) ? [UNENCRYPTED] : [];
+    layout && isExposed(layout) && plain.length > 0 ? [`${UNENCRYPTED} (${shortList(plain)})`] : [];
   if (verdict !== "false") {
     const plan =
       verdict === "true"
@@ -191,10 +197,11 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
   }
   const outcome = outcomeOf(examined, survey, progress);
   if (outcome.status === "verified") {
-    // The warnings that the plan removes were consequences.
+    // The warnings and doubts that the plan removes were consequences.
     const warnings = [...outcome.warnings, ...exposure(outcome.layout)];
+    const doubts = check.doubts.filter(({ what }) => outcome.doubts.some((one) => one.what === what));
     const remedy = { steps: [...outcome.applied.keys()] };
-    return { ...check, mesh, ...verifiedPlan(outcome, findings), remedy, warnings };
+    return { ...check, mesh, ...verifiedPlan(outcome, findings), remedy, warnings, doubts };
   }
   const { status, reason, advice } = outcome;
   const isExplained = ({ link, isStaleState, cause }: Finding) =>

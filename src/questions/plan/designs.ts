@@ -8,11 +8,13 @@ import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { portLabel, probeFlows } from "./flows.ts";
 import { isExposed, isMeantForTunnel, layoutsOf, movedMembers } from "./layouts.ts";
 import { mtuChanges, type PathSize, sizeOf } from "./mtu.ts";
 import type { Obstacle } from "./needs.ts";
 import { distinct, type Repair } from "./repairs.ts";
 import { type Positions, sharesAddress } from "./sites.ts";
+import { outerFlows } from "./tunnels.ts";
 import { callKey, designVpn, vpnChange } from "./wireguard.ts";
 import { Workbench } from "./workbench.ts";
 
@@ -35,10 +37,32 @@ export interface Design {
   readonly repairs: readonly Repair[];
 }
 
+/** A tunnel that the plan adds. */
+interface NewTunnel {
+  readonly changes: readonly Change[];
+  /** The size of the paths between its peers. */
+  readonly underlay: PathSize;
+}
+
 const namesOf = (members: readonly Pick<Member, "name">[]): string =>
   shortList(members.map(({ name }) => name));
 
 const changesOf = (repairs: readonly Repair[]): Change[] => repairs.flatMap(({ changes }) => changes);
+
+/** Joins repairs into one reason. It also names those of `mentioned`, which are mistakes of their own. */
+const joined = (
+  { code, machine, message }: Omit<Repair, "changes">,
+  mentioned: readonly Repair[],
+  changes: readonly Change[],
+): Repair => ({
+  code,
+  machine,
+  message: [message, ...mentioned.map((one) => one.message)].join(". "),
+  changes,
+});
+
+const excessText = (packetBytes: number, { mtu, narrowest }: PathSize): string =>
+  `Overlay packets of ${packetBytes} bytes exceed the MTU ${mtu} of ${narrowest}`;
 
 /** Finds nodes that announce the same address. */
 export function sharedAddressObstacles(members: readonly Pick<Member, "name" | "dataPath">[]): Obstacle[] {
@@ -78,7 +102,7 @@ export class Designer {
       this.progress(i === 0 ? "probing the present addresses" : "probing other addresses");
       this.bench.reset();
       this.last = this.addressObstacles(layout);
-      if (this.last.length === 0) yield* this.complete(layout, []);
+      if (this.last.length === 0) yield* this.complete(layout, null);
       if (i === 0) this.present = this.last;
       // Other addresses do not mend a broken link or host.
       if (i === 0 && this.last.length > 0 && this.last.every(({ code }) => code === "link-down")) return;
@@ -90,27 +114,35 @@ export class Designer {
   addressReason(moved: readonly Member[] = this.problem.deployment.members): Omit<Repair, "changes"> {
     const { deployment, positions } = this.problem;
     const isMoved = ({ machine }: Obstacle) => moved.some(({ name }) => name === machine);
-    const own = this.present.filter((one) => one.kind === "address" && isMoved(one));
+    // Another transport moves no node.
+    const own = this.present.filter((one) => one.kind === "address" && (moved.length === 0 || isMoved(one)));
     const first = own.find(({ flow }) => flow?.to === own[0].machine) ?? own[0] ?? this.present[0];
     if (first === undefined) {
       const message = `The cluster does not work at the present addresses of ${namesOf(moved)}`;
       return { code: "node-address", machine: moved[0]?.name ?? deployment.members[0].name, message };
     }
     if (first.flow === undefined) return first;
-    const others = distinct(own.map(({ machine }) => machine)).filter((name) => name !== first.machine);
+    const wrong = deployment.members.filter(({ name }) => own.some(({ machine }) => machine === name));
+    const advertised = distinct(
+      wrong.map(({ name, dataPath }) => {
+        const call = own.find(({ machine, flow }) => machine === name && flow?.to === name);
+        return formatIp(call?.flow?.address ?? dataPath);
+      }),
+    );
     const sites = moved.map(({ name }) => positions.get(name)!).filter(sharesAddress);
     const sharing = groupBy(sites, ({ publicAddress }) => String(publicAddress)).find(
       ({ length }) => length > 1,
     );
     const closed = sites.find(({ closedAt }) => closedAt !== undefined);
     const sentences = [
-      first.message,
-      others.length > 0 && `The same holds for ${shortList(others)}`,
+      wrong.length > 1
+        ? `The nodes ${namesOf(wrong)} advertise addresses that do not work from every node (${shortList(advertised)})`
+        : first.message,
       first.kind === "address" &&
         (closed !== undefined
           ? `The gateway ${closed.closedAt} admits no connection from outside`
           : sharing?.[0].publicAddress != null &&
-            `${namesOf(sharing)} share the public address ${formatIp(sharing[0].publicAddress)}, where a port can lead to only one of them`),
+            `The public address ${formatIp(sharing[0].publicAddress)} can forward each port to only one of ${namesOf(sharing)}`),
     ];
     return { ...first, message: sentences.filter(Boolean).join(". ") };
   }
@@ -141,23 +173,56 @@ export class Designer {
       this.last = obstacles;
       for (const { flow } of obstacles) if (flow !== undefined) refused.add(callKey(flow));
       if (obstacles.length > 0) continue;
-      const tunnel = vpnChange(vpn, sizeOf(this.bench.lab, passed, 0).mtu - WIREGUARD_OVERHEAD);
+      const underlay = sizeOf(this.bench.lab, passed, 0);
+      const tunnel = vpnChange(vpn, underlay.mtu - WIREGUARD_OVERHEAD);
       this.last = this.bench.apply(tunnel.steps);
       const peers = vpn.peers.filter(({ name }) => names.includes(name));
       const addresses = new Map(peers.map(({ name, address }) => [name, { address, dataPath: address }]));
       if (this.last.length === 0)
-        yield* this.complete({ addresses, transport: deployment.transports[0], newTunnel: vpn.device }, [
-          ...changesOf(repairs),
-          tunnel,
-        ]);
+        yield* this.complete(
+          { addresses, transport: deployment.transports[0], newTunnel: vpn.device },
+          { changes: [...changesOf(repairs), tunnel], underlay },
+        );
       return;
     }
   }
 
-  /** Adds ports and MTUs to a layout. `tunnel` has the changes that set up its tunnel, which the workbench already has. */
-  private *complete(layout: Layout, tunnel: readonly Change[]): Generator<Design> {
+  /** Opens the ports of the present tunnels, without which no probe inside them tells anything. */
+  private openTunnels(layout: Layout, flows: readonly Flow[]): Repair[] {
+    const { repairs, obstacles } = this.bench.open(outerFlows(this.bench.lab, layout));
+    // The probes inside the tunnel tell whether the cluster needs these peers.
+    if (obstacles.length > 0) this.bench.reset();
+    const last = repairs.at(-1);
+    if (last === undefined) return [];
+    // A peer repeats its handshake with its next keepalive, or when it has a packet to send.
+    const handshakes = wait(CONVERGE_S);
+    probeFlows(this.bench.lab, flows);
+    this.bench.apply(handshakes);
+    const change = last.changes.at(-1)!;
+    const changes = last.changes.with(-1, { ...change, steps: [...change.steps, ...handshakes] });
+    return repairs.with(-1, { ...last, changes });
+  }
+
+  /** Returns the repairs of a design with a new tunnel, whose addresses, ports and MTUs are one reason. */
+  private withTunnel({ changes, underlay }: NewTunnel, repairs: readonly Repair[]): Repair[] {
+    const { packetBytes } = this.problem.deployment;
+    const last = repairs.at(-1);
+    // A link that was too narrow without the tunnel is a second mistake.
+    const narrow =
+      last?.code === "mtu" && underlay.mtu < packetBytes
+        ? [{ ...last, machine: underlay.machine, message: excessText(packetBytes, underlay) }]
+        : [];
+    const rest = repairs.slice(0, repairs.length - narrow.length);
+    const firewalls = rest.filter(({ code }) => code === "firewall");
+    return [joined(this.addressReason(), firewalls, [...changes, ...changesOf(rest)]), ...narrow];
+  }
+
+  /** Adds ports and MTUs to a layout. The workbench already has `tunnel`. */
+  private *complete(layout: Layout, tunnel: NewTunnel | null): Generator<Design> {
     const { deployment, entrances } = this.problem;
-    const { repairs: ports, passed, obstacles } = this.bench.open(deployment.flows(layout));
+    const flows = deployment.flows(layout);
+    const outer = tunnel === null ? this.openTunnels(layout, flows) : [];
+    const { repairs: ports, passed, obstacles } = this.bench.open(flows);
     this.last = obstacles;
     if (obstacles.length > 0) return;
     const size = sizeOf(this.bench.lab, passed, deployment.packetBytes);
@@ -168,25 +233,27 @@ export class Designer {
     if (oversized.length > 0)
       variants.push(new Map([...size.corrected, ...oversized.map((dev) => [dev, size.mtu] as const)]));
     for (const corrected of variants) {
-      const repairs = this.repairsFor(layout, [...ports, ...doors], { ...size, corrected });
-      const all = [{ ...this.addressReason(), changes: [...tunnel, ...changesOf(repairs)] }];
-      const [first, ...rest] = tunnel.length === 0 ? repairs : all;
+      const repairs = this.repairsFor(layout, [...outer, ...ports, ...doors], { ...size, corrected });
+      const [first, ...rest] = tunnel === null ? repairs : this.withTunnel(tunnel, repairs);
       const start =
         first === undefined ? [] : [{ ...first, changes: [...deployment.prelude, ...first.changes] }];
       yield { layout, repairs: [...start, ...rest] };
     }
   }
 
-  private repairsFor(
-    layout: Layout,
-    ports: readonly Repair[],
-    { mtu, narrowest, machine, corrected }: PathSize,
-  ): Repair[] {
+  private repairsFor(layout: Layout, ports: readonly Repair[], size: PathSize): Repair[] {
+    const { mtu, machine, corrected } = size;
     const { deployment } = this.problem;
     const moved = movedMembers(deployment, layout);
     const absent = deployment.members.filter(({ state }) => state === "absent");
-    // A gateway that is closed only for new addresses is no second mistake.
-    const follows = ({ admits }: Repair) => admits?.every((name) => moved.some((one) => one.name === name));
+    const flows = deployment.flows(layout);
+    // A gateway that admits nothing to a new address is no second mistake. One that lacks only some ports is.
+    const follows = ({ admits }: Repair) =>
+      admits?.every(({ to }) => moved.some(({ name }) => name === to)) &&
+      flows
+        .filter(({ to }) => admits.some((one) => one.to === to))
+        .every((flow) => admits.some((one) => portLabel(one) === portLabel(flow)));
+    const following = ports.filter(follows);
     const repairs = ports.filter((one) => !follows(one));
     const add = (reason: Omit<Repair, "changes">, changes: readonly Change[]): void => {
       if (changes.length > 0)
@@ -206,7 +273,7 @@ export class Designer {
       moves.length > 0 && deployment.members.filter(({ isManager }) => isManager).length > 1;
     if (needsLeader) moves[0] = { ...moves[0], steps: [...wait(2 * CONVERGE_S), ...moves[0].steps] };
     if (moved.length > 0 || layout.transport !== deployment.transports[0])
-      add(this.addressReason(moved), [...changesOf(ports.filter(follows)), ...moves]);
+      add(joined(this.addressReason(moved), following, []), [...changesOf(following), ...moves]);
     // The closed ports have stopped these joins.
     else if (repairs.length > 0) extend(moves);
     else
@@ -222,7 +289,7 @@ export class Designer {
     // Nodes that the ports had separated must first learn the state of the cluster.
     if (fits.length > 0 && moves.length === 0 && ports.length > 0)
       fits[0] = { ...fits[0], steps: [...wait(2 * CONVERGE_S), ...fits[0].steps] };
-    const message = `Overlay packets of ${deployment.packetBytes} bytes exceed the MTU ${mtu} of ${narrowest}`;
+    const message = excessText(deployment.packetBytes, size);
     // Another transport has other headers, so its MTU is no mistake of the operator.
     if (repairs.at(-1)?.code === "mtu" || (deployment.packetBytes <= mtu && fits.length > 0)) extend(fits);
     else add({ code: "mtu", machine, message }, fits);

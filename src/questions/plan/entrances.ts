@@ -66,8 +66,12 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
   const probes = probeFlows(lab, flows).flatMap((probed) => {
     const { flow, path } = probed;
     const isForwarded = path?.stops.some(({ at }) => at.machine === flow.to && at.netns !== "host") ?? false;
+    const targets =
+      path?.stops.filter(({ at }) => at.machine === flow.to).map(({ ends }) => ends.daddr) ?? [];
+    const isBalanced = distinct(targets).length > 1 && path!.end?.cause !== "NETFILTER_DROP";
     // Another node may serve the request, so it need only get past this node's own rules.
-    const isOpen = visits(probed, flow.to) && (isForwarded || path!.end?.place?.machine !== flow.to);
+    const isOpen =
+      visits(probed, flow.to) && (isForwarded || isBalanced || path!.end?.place?.machine !== flow.to);
     return isOpen || published.some((one) => portLabel(one) === portLabel(flow))
       ? { flow, isOpen, hasArrived: visits(probed, flow.to) }
       : [];

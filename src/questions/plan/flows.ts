@@ -4,11 +4,12 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Flow } from "../../lab/check/deployment.ts";
-import { type Deviation, sendProbes, type UndiagnosedLoss } from "../../lab/check/probe.ts";
+import { type Deviation, forgetEsp, sendProbes, type UndiagnosedLoss } from "../../lab/check/probe.ts";
 import { wrongSourceFault } from "../../lab/diagnosis/causes/node-address.ts";
 import type { Observed } from "../../lab/diagnosis/diagnoser.ts";
 import { namespaceOf } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { groupBy } from "../../util/group-by.ts";
 
 const PROTOCOLS = { tcp: IPPROTO_TCP, udp: IPPROTO_UDP, esp: IPPROTO_ESP } as const;
 
@@ -49,8 +50,7 @@ function misdelivery({ to, address, source }: Flow, { packets }: Observed): Devi
       };
 }
 
-/** Virtual time passes. */
-export function probeFlows(lab: Lab, flows: readonly Flow[]): Probed[] {
+function probeTogether(lab: Lab, flows: readonly Flow[]): Probed[] {
   const paths: PacketPath[] = [];
   const losses = sendProbes(
     lab,
@@ -72,4 +72,19 @@ export function probeFlows(lab: Lab, flows: readonly Flow[]): Probed[] {
       flow.use === "WireGuard" && loss?.cause.startsWith("WIREGUARD_") && loss.place?.machine === flow.to;
     return { flow, path: paths[i] ?? loss?.packets[0]?.path, loss: hasArrived ? null : loss };
   });
+}
+
+/** Virtual time passes. */
+export function probeFlows(lab: Lab, flows: readonly Flow[]): Probed[] {
+  const esp = flows.filter(({ protocol }) => protocol === "esp");
+  const probed = probeTogether(
+    lab,
+    flows.filter(({ protocol }) => protocol !== "esp"),
+  );
+  // ESP has no ports, so one packet opens a stateful firewall for the opposite direction.
+  for (const oneWay of groupBy(esp, ({ from, to }) => String(from < to))) {
+    forgetEsp(lab);
+    probed.push(...probeTogether(lab, oneWay));
+  }
+  return probed;
 }

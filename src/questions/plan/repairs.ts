@@ -5,7 +5,14 @@ import type { Change, Flow } from "../../lab/check/deployment.ts";
 import { ufwAction } from "../../lab/diagnosis/causes/firewall.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
-import { iptables, type Remedy, type Step, setGateway, step } from "../../lab/diagnosis/remedy.ts";
+import {
+  iptables,
+  type Remedy,
+  type Step,
+  type StepKind,
+  setGateway,
+  step,
+} from "../../lab/diagnosis/remedy.ts";
 import type { Cause } from "../../lab/diagnosis/types.ts";
 import { ownerOf } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
@@ -21,8 +28,8 @@ const MAX_UFW_SOURCES = 8;
 /** A mistake, with its part of the plan. */
 export interface Repair extends Pick<Cause, "code" | "machine" | "message"> {
   readonly changes: readonly Change[];
-  /** The nodes for which it opens a gateway. */
-  readonly admits?: readonly string[];
+  /** The flows for which it opens a gateway. */
+  readonly admits?: readonly Flow[];
 }
 
 /** Needs of one kind on one machine, and the steps that meet them. */
@@ -122,10 +129,41 @@ const portsText = (needs: readonly Need[]): string =>
     .sort()
     .join(", ");
 
+const FIREWALL_ACTION = "change the firewall rules";
+/** What a step does. `%s` stands for the objects that it changes. */
+const ACTIONS: Record<Exclude<StepKind, "wait">, string> = {
+  iptables: FIREWALL_ACTION,
+  ip6tables: FIREWALL_ACTION,
+  nft: FIREWALL_ACTION,
+  ufw: FIREWALL_ACTION,
+  gateway: "change the setting %s",
+  hardware: "bring %s back",
+  sysctl: "set %s",
+  module: "load the module %s",
+  route: "correct the routes",
+  interface: "configure %s",
+  entry: "replace the wrong entries of the kernel's tables",
+  wireguard: "correct the WireGuard peers",
+  ipsec: "correct the IPsec configuration",
+  ipvs: "correct the IPVS table",
+  file: "edit %s",
+  daemon: "restart %s",
+  workload: "update %s",
+};
+
+function actionsText(steps: readonly Step[]): string {
+  const actions = steps.flatMap(({ kind, object }) =>
+    kind === "wait" ? [] : { text: ACTIONS[kind], object },
+  );
+  return groupBy(actions, ({ text }) => text)
+    .map((group) => group[0].text.replace("%s", () => shortList(distinct(group.map(({ object }) => object)))))
+    .join(", and ");
+}
+
 /** Returns the repair of a diagnosed fault. */
 export function remedyRepair({ code, machine, message }: Fault, { steps, disruption }: Remedy): Repair {
   const machines = distinct(steps.filter(({ kind }) => kind !== "wait").map((one) => one.machine));
-  const title = machines.length === 0 ? "Wait" : `On ${shortList(machines)}, correct the cause \`${code}\``;
+  const title = machines.length === 0 ? "Wait" : `On ${shortList(machines)}, ${actionsText(steps)}`;
   return { code, machine, message, changes: [{ title, steps, disruption }] };
 }
 
@@ -145,7 +183,7 @@ function repairOf(lab: Lab, group: readonly Met[]): Repair {
     machine,
     message,
     changes: [{ title: `On ${shortList(machines)}, ${title}`, steps }],
-    ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow.to) }),
+    ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow) }),
   });
   if (first.kind === "accept") {
     const subject =

@@ -29,6 +29,8 @@ export interface Verified {
   readonly applied: ReadonlyMap<PlanStep, FixCommand>;
   /** The warnings of `check` after the plan. */
   readonly warnings: readonly string[];
+  /** The doubts that remain after it. */
+  readonly doubts: LabCheck["doubts"];
 }
 
 export interface Unsolved {
@@ -161,7 +163,8 @@ class Search {
       const failure = failureOf(problem, this.before, trial, after);
       if (failure === null) {
         const all = repairs.length > 0 ? repairs : [this.waiting()];
-        return { status: "verified", layout, repairs: all, applied: trial.applied, warnings: after.warnings };
+        const { warnings, doubts } = after;
+        return { status: "verified", layout, repairs: all, applied: trial.applied, warnings, doubts };
       }
       const lines = new Set(steps.map(({ machine, line }) => `${machine} ${line}`));
       const further = furtherRepairs(problem, trial.lab, failure.findings).filter((repair) =>

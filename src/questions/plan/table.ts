@@ -1,7 +1,7 @@
 /** Summarises a mesh in one sentence and one table. The terminal and the report's page both show them. */
 
 import { groupBy } from "../../util/group-by.ts";
-import type { LinkState, Mesh } from "./types.ts";
+import type { Entrance, LinkState, Mesh } from "./types.ts";
 
 /** A table of more nodes has a row and a column for each site. */
 const MAX_NODES = 6;
@@ -49,20 +49,34 @@ export function headlineOf({ nodes, links }: Mesh, verdict: "true" | "false" | "
     : "The nodes reach each other, but the cluster has a fault.";
 }
 
+/** Returns the disruptions of a plan as sentences. Those with the same single verb share one. */
+export const disruptionText = (disruptions: readonly string[]): string =>
+  groupBy(disruptions, (one) => (one.includes(" and ") ? one : one.split(" ")[0]))
+    .map(([first, ...rest]) => `It ${[first, ...rest.map((one) => one.replace(/^\S+ /, ""))].join(" and ")}.`)
+    .join(" ") || "It restarts nothing.";
+
 /** Returns a sentence for the addresses at which each published port is open, and one for those at which it is closed. */
-export function entranceLines({ entrances }: Mesh): string[] {
+export function entranceLines({ nodes, links, entrances }: Mesh): string[] {
+  const isCutOff = ({ node }: Entrance): boolean => {
+    const i = nodes.findIndex(({ name }) => name === node);
+    return links.some((row, j) => row[i] === "fails" || links[i]?.[j] === "fails");
+  };
   const byPort = groupBy(entrances, ({ port, isOpen }) => `${port} ${isOpen}`).map((group) => {
     const addresses = group.map(({ address }) => address);
     const listed =
       addresses.length > 4
         ? `${addresses.slice(0, 3).join(", ")} and ${addresses.length - 3} more`
         : addresses.join(", ");
-    return { ...group[0], listed };
+    return { ...group[0], listed, isPartial: group.some(isCutOff) };
   });
   return groupBy(byPort, ({ listed, isOpen }) => `${listed} ${isOpen}`)
     .sort(([a], [b]) => Number(b.isOpen) - Number(a.isOpen))
     .map((group) => {
       const [{ isOpen, listed }] = group;
-      return `Clients ${isOpen ? "can" : "cannot"} enter at ${group.map(({ port }) => port).join(", ")} of ${listed}.`;
+      const doors = `${group.map(({ port }) => port).join(", ")} of ${listed}`;
+      if (!isOpen) return `Clients cannot enter at ${doors}.`;
+      return group.some(({ isPartial }) => isPartial)
+        ? `Clients reach ${doors}, but requests that go on to another node can fail.`
+        : `Clients can enter at ${doors}.`;
     });
 }

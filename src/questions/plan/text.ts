@@ -5,11 +5,11 @@ import type { FixCommand } from "../../lab/diagnosis/types.ts";
 import { formatDoubts, type Verdict } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
-import { wrap } from "../../util/wrap.ts";
+import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { commandText } from "../cause-text.ts";
 import { printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
-import { entranceLines, headlineOf, tableOf } from "./table.ts";
+import { disruptionText, entranceLines, headlineOf, tableOf } from "./table.ts";
 import type { Assessment, Mesh, Plan, Reason } from "./types.ts";
 
 /** The lines of the whole answer. The rest of a screen of 50 is for notes, and for the hint about `--to`. */
@@ -63,12 +63,13 @@ function commandLines(commands: readonly FixCommand[], maxLines: number): string
 
 /** `maxLines` limits the commands of each step. */
 function planLines({ steps, disruptions }: Pick<Plan, "steps" | "disruptions">, maxLines: number): string[] {
+  const short = `Plan (tried in a fresh run; it ${disruptions[0] ?? "restarts nothing"})`;
+  const heading =
+    disruptions.length <= 1 && short.length <= COLUMNS
+      ? [short]
+      : ["Plan (tried in a fresh run)", ...linesOf(wrap(`  ${disruptionText(disruptions)}`))];
   return [
-    ...linesOf(
-      wrap(
-        `Plan (tried in a fresh run; it ${disruptions.length === 0 ? "restarts nothing" : disruptions.join("; it ")})`,
-      ),
-    ),
+    ...heading,
     ...steps.flatMap(({ title, commands }, i) => [
       ...numbered(i, title),
       ...commandLines(commands, maxLines),

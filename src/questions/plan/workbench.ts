@@ -22,7 +22,9 @@ export interface Opened {
 }
 
 const pairOf = (flow: Flow): string =>
-  `${(flow.isEitherWay ? [flow.from, flow.to].sort() : [flow.from, flow.to]).join()} ${portLabel(flow)}`;
+  flow.isEitherWay
+    ? `${[flow.from, flow.to].sort()} ${flow.use}`
+    : `${flow.from},${flow.to} ${portLabel(flow)}`;
 
 const needKey = (need: Need): string =>
   `${pairOf(need.flow)} ${need.kind} ${need.machine} ${need.kind === "accept" ? need.rule.chain : ""} ${need.kind === "remedy" ? need.fault.message : ""}`;

@@ -95,3 +95,45 @@ test("explain gives the causes and the plan of check", () => {
   expect(fix).toMatchObject({ verified: true, commands: plan!.commands });
   expect(causes.map(({ message }) => message)).toEqual(reasons!.map(({ message }) => message));
 });
+
+test("a closed port of an existing tunnel is opened, and no second tunnel is added", () => {
+  const tunnel = `tunnels:
+  wg0:
+    type: wireguard
+    peers: { n1: 10.99.0.1/24, n2: 10.99.0.2/24 }
+    endpoints: { n1: "203.0.113.2:51820" }
+---
+~~~`;
+  const source = sites("home", "client")
+    .replace("---\n~~~", tunnel)
+    .replace("swarm init", "swarm init --advertise-addr 10.99.0.1")
+    .replace("203.0.113.2:2377", "--advertise-addr 10.99.0.2 10.99.0.1:2377");
+  const { plan, reasons, doubts } = checkSource(source);
+  expect(reasons![0].message).toContain("51820/udp (WireGuard)");
+  expect(JSON.stringify(plan!.commands)).not.toMatch(/wg1|force-new-cluster/);
+  expect(doubts).toEqual([]);
+  expect(failedRequest(PAIR, withPlan(source, plan!.commands))).toBeNull();
+});
+
+test("a replaced network keeps the aliases and addresses of its containers", () => {
+  const { plan } = checkSource(`---
+segments:
+  net: { subnet: 10.1.0.0/24, mtu: 1400 }
+machines:
+  n1: { net: 10.1.0.1, docker: true }
+  n2: { net: 10.1.0.2, docker: true }
+---
+~~~console
+n1$ docker swarm init >/dev/null; docker swarm join-token -q worker
+<token>
+n2$ docker swarm join --token <token> 10.1.0.1:2377
+n1$ docker network create -d overlay --attachable --subnet 10.50.0.0/24 app
+n2$ docker run -d --name solo --network app --network-alias db --ip 10.50.0.100 whoami
+n1$ docker service create -d --name web --network app --mode global -p 80:80 whoami
+~~~
+`);
+  expect(plan!.commands).toContainEqual({
+    machine: "n2",
+    command: "docker network connect --alias db --ip 10.50.0.100 app solo",
+  });
+});

@@ -4,7 +4,6 @@
  * fits a full-size overlay packet.
  */
 
-import { conntrackDelete } from "../../../engine/ctl/conntrack.ts";
 import { xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
 import { interfaceLabel } from "../../../engine/trace/merge.ts";
 import { vxlanHeadroom } from "../../../engine/vxlan/vxlan-private.ts";
@@ -15,6 +14,7 @@ import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Finding } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
+import { forgetEsp } from "../../check/probe.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Overlay } from "./overlays.ts";
@@ -131,12 +131,7 @@ export function checkReach(lab: Lab, nodes: readonly ClusterNode[], overlays: re
   );
   const failed = rounds
     .flatMap((round) => {
-      for (const { isOn, hostNs } of encrypted.length > 0 ? lab.machines.values() : []) {
-        if (!isOn) continue;
-        conntrackDelete(hostNs, { proto: IPPROTO_ESP }, 0);
-        // This deletion is the check's own, so it must not become the cause of a lost probe.
-        hostNs.history.disown(IPPROTO_ESP);
-      }
+      if (encrypted.length > 0) forgetEsp(lab);
       const losses = probeNodes(
         lab,
         round.map(({ probe }) => probe),

@@ -3,6 +3,7 @@
 import type { NetworkObject } from "../../../swarm/api/objects.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
+import { NAMESPACE_LABEL } from "../../../userland/docker/inspect/task-spec-json.ts";
 import type { Change, Deployment, Flow, Layout, Member, PastCommand } from "../../check/deployment.ts";
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
@@ -36,12 +37,24 @@ function flowsOf(members: readonly Member[], { addresses, transport }: Layout, i
   );
 }
 
-function fitNetwork(lab: Lab, { name, vni }: NetworkObject, mtu: number): Change[] {
-  return recreateOverlay(lab, vni, { mtu }).map(({ steps, disruption }) => ({
-    title: `Create the network ${name} again with ${MTU_OPTION}=${mtu}`,
-    steps,
-    disruption,
-  }));
+/** A stack that is deployed anew creates its networks from its file. */
+function stackAdvice({ name, labels }: NetworkObject, mtu: number): string {
+  const stack = labels.get(NAMESPACE_LABEL);
+  if (stack === undefined) return "";
+  const key = name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+  return `. In the file of the stack ${stack}, also add \`${MTU_OPTION}: "${mtu}"\` to the \`driver_opts\` of the network ${key}`;
+}
+
+function fitNetworks(lab: Lab, networks: readonly NetworkObject[], mtu: number): Change[] {
+  const names = networks.filter(({ ingress }) => !ingress).map(({ name }) => name);
+  const ofAll = `disconnects everything on ${shortList(names)} and restarts their tasks`;
+  return networks.flatMap((network) =>
+    recreateOverlay(lab, network.vni, { mtu }).map(({ steps, disruption }) => ({
+      title: `Create the network ${network.name} again with ${MTU_OPTION}=${mtu}${stackAdvice(network, mtu)}`,
+      steps,
+      disruption: network.ingress || names.length === 1 ? disruption : ofAll,
+    })),
+  );
 }
 
 /** Returns null if no manager runs, as in dumps. */
@@ -59,12 +72,17 @@ export function swarmDeployment(lab: Lab, history: readonly PastCommand[]): Depl
       .map(({ line }) => line),
     transports: [{ protocol: "vxlan", port: swarm.replica.cluster.dataPathPort || VXLAN_PORT }],
     natObstacle: encrypted && `the IPsec of the encrypted network ${encrypted.name} does not pass NAT`,
+    plainNetworks: overlays.filter(({ options }) => !options.has("encrypted")).map(({ name }) => name),
     packetBytes: Math.max(0, ...overlays.map(outerMtuOf)),
     prelude: cancelJoins(members),
     flows: (layout) => flowsOf(members, layout, encrypted !== undefined),
     move: (layout) => moveNodes(lab, swarm, members, layout),
     fit: (_, mtu) =>
-      overlays.filter((one) => outerMtuOf(one) > mtu).flatMap((one) => fitNetwork(lab, one, mtu)),
+      fitNetworks(
+        lab,
+        overlays.filter((one) => outerMtuOf(one) > mtu),
+        mtu,
+      ),
     restart: (names) => ({
       title: `Restart Docker on ${shortList(names)}`,
       steps: names.flatMap((name) => dockerRestart(lab, name).flatMap(({ steps }) => steps)),

@@ -1,0 +1,53 @@
+/** Lists the outer flows of the WireGuard tunnels that the lab already has, and that a layout depends on. */
+
+import { type WgDevice, wgOf } from "../../engine/drivers/wireguard/device.ts";
+import type { WgPeer } from "../../engine/drivers/wireguard/peer.ts";
+import { isIp6 } from "../../engine/wire/ip-address.ts";
+import type { Flow, Layout } from "../../lab/check/deployment.ts";
+import type { Lab } from "../../lab/lab.ts";
+
+const machineOf = ({ net }: WgDevice): string => net.kernel.name;
+
+/** Returns the entry that one device has for another. */
+const peerOf = ({ peers }: WgDevice, { identity }: WgDevice): WgPeer | undefined =>
+  peers.find(({ keys }) => identity?.publicKey.every((byte, i) => byte === keys.publicKey[i]));
+
+/** Returns the flow that starts a session; none if the caller knows no endpoint that would outlast a restart. */
+function callOf(lab: Lab, { wg, endpoint: { addr, port } }: WgPeer, callee: WgDevice): Flow[] {
+  const [from, to] = [machineOf(wg), machineOf(callee)];
+  const declared = lab.spec.tunnels
+    ?.find(({ name }) => name === callee.dev.name)
+    ?.peers.find(({ machine }) => machine === to);
+  if (addr === 0 || isIp6(addr) || (declared !== undefined && declared.endpoint === undefined)) return [];
+  const flow = { from, to, address: addr, protocol: "udp", port, use: "WireGuard" } as const;
+  return [{ ...flow, isEitherWay: true, isFromAnywhere: true }];
+}
+
+/** Of the flows between two peers, the one that the operator most likely meant comes first. */
+export function outerFlows(lab: Lab, { addresses }: Layout): Flow[] {
+  const devices = [...lab.machines.values()]
+    .flatMap(({ isOn, hostNs }) => (isOn ? hostNs.devices() : []))
+    .flatMap((dev) => (dev.isUp && wgOf(dev)) || []);
+  const used = [...addresses.values()].flatMap(({ address, dataPath }) => [address, dataPath]);
+  const leadsToNode = (peer: WgPeer) => used.some((addr) => peer.wg.allowedIps.find(addr) === peer);
+  return devices.flatMap((one, i) =>
+    devices.slice(0, i).flatMap((other) => {
+      const [forth, back] = [peerOf(one, other), peerOf(other, one)];
+      if (forth === undefined || back === undefined) return [];
+      const calls = [
+        { peer: forth, callee: other },
+        { peer: back, callee: one },
+      ];
+      // Another port is a mapping of a NAT gateway, or a mistake that no open port mends.
+      const rankOf = ({ peer, callee }: (typeof calls)[number]): number =>
+        peer.endpoint.port !== callee.port ? 0 : peer.keepaliveSec > 0 ? 2 : 1;
+      const isNeeded =
+        calls.some(({ peer }) => leadsToNode(peer)) &&
+        calls.every(({ peer, callee }) => leadsToNode(peer) || addresses.has(machineOf(callee)));
+      if (!isNeeded || calls.every((call) => rankOf(call) === 0)) return [];
+      return calls
+        .sort((a, b) => rankOf(b) - rankOf(a))
+        .flatMap(({ peer, callee }) => callOf(lab, peer, callee));
+    }),
+  );
+}
