@@ -60,7 +60,11 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const state = checkDumpedState(lab);
   const findings = [...probed, ...hostPorts.findings.filter(isNew), ...state.findings];
   const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
-  if (findings.length === 0) findings.push(...checkTunnels(lab));
+  if (findings.length === 0) {
+    const tunnels = checkTunnels(lab);
+    findings.push(...tunnels.findings);
+    doubts.push(...tunnels.doubts);
+  }
   const isProven = state.findings.length > 0 || lab.doubts("failed", since).length === 0;
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
