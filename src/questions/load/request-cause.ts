@@ -14,13 +14,20 @@ import { backendFailureOf, openedFor, receiverOf } from "../../lab/diagnosis/own
 import type { Cause } from "../../lab/diagnosis/types.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { Request } from "./client.ts";
-import { switchDropFault } from "./link-cause.ts";
+import { congestionFault, switchDropFault } from "./link-cause.ts";
 import type { LoadPlan } from "./plan.ts";
 
 const DNS_PORT = 53;
 const MAX_PROXIES = 4;
 
 const sentNs = ({ path }: Observed["packets"][number]): number => path.stops[0].timeNs;
+
+/** Finds a long queue on the path of a connection that lost no packet. */
+function queueFault(lab: Lab, { packets }: Observed): Fault | null {
+  if (packets.some(({ path }) => path.end !== null && !path.end.byReceiver)) return null;
+  const machines = packets.flatMap(({ path }) => path.stops.map(({ at }) => at.machine));
+  return congestionFault(lab, machines);
+}
 
 /** Returns null if the capture does not show the request, or if it is still open and nothing has stopped it yet. */
 export function requestCause(
@@ -45,7 +52,10 @@ export function requestCause(
     );
   if (own === undefined) return null;
   const isOpen = request.endNs === null;
-  const faultOf = (one: Observed): Fault => diagnoser.faultOf(one, switchDropFault(nics, recorder));
+  const faultOf = (one: Observed): Fault => {
+    const found = diagnoser.faultOf(one, switchDropFault(nics, recorder));
+    return isKnown(found) ? found : (queueFault(lab, one) ?? found);
+  };
   const shown = (found: Fault, { connection }: Observed): Cause =>
     causeOf(vetted(lab, [found], connection.at)[0]);
   let proxied = own;
@@ -84,5 +94,7 @@ export function requestCause(
     request.failure === "closed"
       ? `${placeText(at)} closed the connection without a complete response`
       : `The request reached ${placeText(at)}, and no traced packet was lost`;
-  return shown({ ...fault("unknown", at.machine, message), trails: [diagnoser.trailOf(own)] }, own);
+  const found =
+    (request.failure === "closed" ? null : queueFault(lab, own)) ?? fault("unknown", at.machine, message);
+  return shown({ ...found, trails: [diagnoser.trailOf(own)] }, own);
 }

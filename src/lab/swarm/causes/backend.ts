@@ -15,9 +15,22 @@ import {
   fault,
   placeText,
 } from "../../diagnosis/failure.ts";
-import { CONVERGE_S, disruptive, type Remedy, remedy, step, sysctl, wait } from "../../diagnosis/remedy.ts";
+import {
+  CONVERGE_S,
+  disruptive,
+  type Remedy,
+  remedy,
+  restoration,
+  step,
+  sysctl,
+  wait,
+} from "../../diagnosis/remedy.ts";
 import { namespaceOf } from "../../diagnosis/underlay.ts";
+import type { Lab } from "../../lab.ts";
 import { listenersOf } from "../../listeners.ts";
+import { onlyValue } from "../../rules/conditions.ts";
+import { rulesOf } from "../../rules/view.ts";
+import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
 import {
   dockerRestart,
   isRunning,
@@ -153,6 +166,30 @@ function rescale({ manager }: SwarmState, { spec: { name, replicas } }: ServiceO
   return replicas === null ? [] : [disruptive(`stops all tasks of ${name}`, scale(0), scale(replicas))];
 }
 
+/** Reports whether a node has the DNAT rule of a published port, and real servers in its ingress sandbox. */
+function publishes({ lab, machine, connection }: Failure): boolean {
+  const { hostNs } = lab.machine(machine);
+  const sandbox = ingressSandboxOf(hostNs);
+  const isMesh = meshRuleTest(hostNs);
+  return (
+    sandbox !== null &&
+    serviceList(sandbox).some(({ dests }) => dests.length > 0) &&
+    rulesOf(hostNs, "nat").some((rule) => isMesh(rule) && onlyValue(rule, "dport") === connection.dport)
+  );
+}
+
+/** Finds that all tasks of a service ran on nodes that have stopped. Managers list them as running for a while. */
+function lostTasksFault(lab: Lab, swarm: SwarmState, service: ServiceObject): Fault | null {
+  const faults = tasksOf(swarm, service)
+    .filter(isRunning)
+    .map(({ nodeId }) => swarm.replica.nodes.get(nodeId)?.hostname ?? "")
+    .map((name) => (lab.machines.has(name) ? stoppedMachineFault(lab, name) : null));
+  const [first] = faults;
+  if (!first || faults.includes(null)) return null;
+  const message = `${first.message}, so the service ${service.spec.name} has no task until Swarm starts a replacement`;
+  return { ...first, message };
+}
+
 /** Explains a request that ended on a node, or in its load balancer, instead of reaching a task. */
 function unbalancedFault(failure: Failure): Fault | null {
   const { lab, machine, journey, connection } = failure;
@@ -169,9 +206,13 @@ function unbalancedFault(failure: Failure): Fault | null {
           `The load balancer of ${machine} has no backend for ${connection.target}`,
         )
       : null;
+  // A request that waits in a queue also ends here, without a drop.
+  if (failure.reason === "" && !isBalancer && publishes(failure)) return null;
   const { name } = service.spec;
   const known = noTaskFault(failure, swarm, service, machine);
   if (known !== null) return known;
+  const lost = lostTasksFault(lab, swarm, service);
+  if (lost !== null) return lost;
   // A node knows its own tasks without gossip.
   const isLocal = tasksOf(swarm, service).some(
     (task) => isRunning(task) && swarm.replica.nodes.get(task.nodeId)?.hostname === machine,
@@ -213,6 +254,28 @@ function removedTaskFault({ lab, journey }: Failure): Fault | null {
   return null;
 }
 
+/** Finds that IPVS chose a real server whose address no task of the lab's swarm has. */
+function staleServerFault(failure: Failure): Fault | null {
+  const { lab, journey } = failure;
+  const swarm = swarmStateOf(lab);
+  const hop = journey.hops.find(({ decisions }) =>
+    decisions.some((one) => one.kind === "ipvs" && one.field === "dst"),
+  );
+  const ns = hop && namespaceOf(lab, hop.machine, hop.netns);
+  if (swarm === null || hop === undefined || ns === undefined || hop.netns === "host") return null;
+  const address = parseIp4(hop.after.dst);
+  const service = serviceList(ns).find(({ dests }) => dests.some(({ addr }) => addr === address));
+  const isAllocated = [...swarm.replica.tasks.values()].some(({ networks }) =>
+    networks.some(({ addr }) => addr === address),
+  );
+  if (!service?.key.fwmark || isAllocated) return null;
+  const { fwmark } = service.key;
+  const message = `The load balancer of ${hop.machine} sends requests for ${hop.before.dst} to the stale real server ${hop.after.dst}, which no task has`;
+  const removal = step("ipvs", ns, `${fwmark}`, `ipvsadm -d -f ${fwmark} -r ${hop.after.dst}:0`);
+  const remedies = [restoration(removal), ...dockerRestart(lab, hop.machine)];
+  return staleNodeFault(failure, hop.machine, fault("overlay-state", hop.machine, message, remedies));
+}
+
 /** Finds that a container accepted a request, and was stopped before it responded. */
 function stoppedTaskFault({ lab, machine, journey: { fate, hops } }: Failure): Fault | null {
   if (fate.kind !== "arrived" || !fate.netns.startsWith("ctr-")) return null;
@@ -248,7 +311,7 @@ export function backendFault(failure: Failure): Fault | null {
   if (reason === "" && failure.outcome === "stalled")
     return stoppedTaskFault(failure) ?? unbalancedFault(failure);
   if (reason === "IPVS_DEST_GONE" || /^(NEIGH_|VXLAN_NO_REMOTE)/.test(reason))
-    return removedTaskFault(failure);
+    return removedTaskFault(failure) ?? staleServerFault(failure);
   return !wire.isTunnel && ["", "NO_SOCKET", "IPVS_NO_DEST"].includes(reason)
     ? unbalancedFault(failure)
     : null;
