@@ -18,7 +18,9 @@ machines:
 
 test("explain names the endpoint that they share", () => {
   const lab = createLab({ source: sourceWith("{ public-ip: 203.0.113.2 }"), run: false });
-  expect(lab.explain("a1", PING).causes[0].message).toContain("a1, a2 announce the same WireGuard endpoint");
+  expect(lab.explain("a1", PING).causes[0].evidence[0]).toContain(
+    "a1, a2 announce the same WireGuard endpoint",
+  );
 });
 
 test("their private addresses work, as it advises", () => {

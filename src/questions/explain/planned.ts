@@ -19,7 +19,6 @@ const LOCAL_CODES: readonly CauseCode[] = [
   "no-route",
   "forwarding-off",
   "rp-filter",
-  "link-down",
   "loss",
   "bad-checksum",
   "conntrack-full",
@@ -67,6 +66,9 @@ export function plannedFix(
   const examined = { lab: live.lab, loaded, results };
   const survey = surveyCluster(examined);
   if (survey.mesh.links.flat().every((state) => state === "ok")) return null;
+  // A tunnel that is down is a fault of the design only if a node announces an address that cannot work.
+  if (fault.code === "link-down" && !survey.check.findings.some(({ cause }) => cause.code === "node-address"))
+    return null;
   const { plan, reasons, remedy } = assess(examined, survey, progress);
   if (remedy === null) return null;
   const worked = firstWorking(loaded, baseline.trial.request, plan.commands);
@@ -76,12 +78,13 @@ export function plannedFix(
   const { breaks, opens, notes } = baseline.effectsOf(trial, candidate);
   const { disruptions } = plan;
   return {
-    causes: reasons.map(({ code, machine, message, certainty, evidence }) => ({
+    causes: reasons.map(({ code, machine, message, certainty, evidence }, i) => ({
       code,
       machine,
       message,
       certainty,
-      evidence: evidence.slice(0, 2),
+      // The request's own diagnosis says how the reason leads to its failure.
+      evidence: [...(i === 0 && fault.message !== message ? [fault.message] : []), ...evidence].slice(0, 2),
     })),
     fix: {
       commands,
