@@ -92,6 +92,8 @@ export interface Deployment {
   readonly packetBytes: number;
   /** The changes that must precede all others. */
   readonly prelude: readonly Change[];
+  /** Returns its objects by name, each with a text that is equal if it was created again faithfully. Absent if no transport needs that. */
+  contents?(): ReadonlyMap<string, string>;
   flows(layout: Layout): Flow[];
   /** Returns the changes that give the members this layout; none if they have it. */
   move(layout: Layout): Change[];

@@ -134,7 +134,7 @@ function serviceReattachment(
 }
 
 /** The containers keep their aliases, and their fixed addresses if `keepsSubnet`. Those with one come first. */
-function containerReattachments(
+export function containerReattachments(
   lab: Lab,
   { name: network, id }: NetworkObject,
   keepsSubnet: boolean,

@@ -23,6 +23,8 @@ import { deploymentOf } from "./trial.ts";
 import type { Assessment, LinkState, Mesh, Plan } from "./types.ts";
 
 const UNENCRYPTED = "overlay traffic crosses the internet unencrypted";
+const NO_DOOR =
+  "no client outside can enter: obtain a public address for a node, or run a proxy on a public host";
 const AT_PROMPT =
   "A plan needs fresh runs of a lab file: save the lab, and run `meshwire check` on the file.";
 const OF_DUMPS = "Dumps do not let meshwire run the cluster's commands, so it tried no plan.";
@@ -42,6 +44,7 @@ export interface Survey {
   readonly deployment: Deployment | null;
   readonly positions: Positions;
   readonly missingEntrances: readonly Flow[];
+  readonly lacksDoor: boolean;
 }
 
 /** Adds the faults that no probe of a running node shows. A join that the network stopped is such a fault, and no doubt. */
@@ -103,10 +106,15 @@ export function surveyCluster(examined: Examined, family?: IpFamily): Survey {
   const intended = [...probed.nodes, ...(deployment?.members ?? []).map(({ name }) => name)];
   const names = [...lab.machines.keys()].filter((name) => intended.includes(name));
   // Dumps do not show the gateways.
-  const { entrances, missing } =
-    deployment === null || family === 6
-      ? { entrances: [], missing: [] }
-      : entrancesOf(lab, positions, probed.nodes);
+  const {
+    entrances: all,
+    missing,
+    lacksDoor,
+  } = deployment === null || family === 6
+    ? { entrances: [], missing: [], lacksDoor: false }
+    : entrancesOf(lab, positions, names);
+  // A node that has yet to join can become the entrance, but is none now.
+  const entrances = all.filter(({ node }) => probed.nodes.includes(node));
   const check = withIntent(probed, examined, deployment, missing);
   const nodes = names.map((name) => ({ name, site: positions.get(name)?.site ?? name }));
   return {
@@ -115,6 +123,7 @@ export function surveyCluster(examined: Examined, family?: IpFamily): Survey {
     deployment,
     positions,
     missingEntrances: missing,
+    lacksDoor,
   };
 }
 
@@ -181,6 +190,7 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
   const plain = deployment?.plainNetworks ?? [];
   const exposure = (layout = deployment && presentLayout(deployment)) =>
     layout && isExposed(layout) && plain.length > 0 ? [`${UNENCRYPTED} (${shortList(plain)})`] : [];
+  const shut = survey.lacksDoor ? [NO_DOOR] : [];
   if (verdict !== "false") {
     const plan =
       verdict === "true"
@@ -192,13 +202,13 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
       plan,
       remedy: null,
       reasons: suspectedReasons(findings),
-      warnings: [...check.warnings, ...exposure()],
+      warnings: [...check.warnings, ...shut, ...exposure()],
     };
   }
   const outcome = outcomeOf(examined, survey, progress);
   if (outcome.status === "verified") {
     // The warnings and doubts that the plan removes were consequences.
-    const warnings = [...outcome.warnings, ...exposure(outcome.layout)];
+    const warnings = [...outcome.warnings, ...shut, ...exposure(outcome.layout)];
     const doubts = check.doubts.filter(({ what }) => outcome.doubts.some((one) => one.what === what));
     const remedy = { steps: [...outcome.applied.keys()] };
     return { ...check, mesh, ...verifiedPlan(outcome, findings), remedy, warnings, doubts };

@@ -9,13 +9,13 @@ import type { Lab } from "../../lab/lab.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { portLabel, probeFlows } from "./flows.ts";
-import { isExposed, isMeantForTunnel, layoutsOf, movedMembers } from "./layouts.ts";
+import { isExposed, isMeantForTunnel, isOtherPort, layoutsOf, movedMembers } from "./layouts.ts";
 import { mtuChanges, type PathSize, sizeOf } from "./mtu.ts";
-import type { Obstacle } from "./needs.ts";
+import { isProviderDrop, type Obstacle } from "./needs.ts";
 import { distinct, type Repair } from "./repairs.ts";
 import { type Positions, sharesAddress } from "./sites.ts";
 import { outerFlows } from "./tunnels.ts";
-import { callKey, designVpn, vpnChange } from "./wireguard.ts";
+import { callKey, designVpn, VPN_PORTS, vpnChange } from "./wireguard.ts";
 import { Workbench } from "./workbench.ts";
 
 /** The most tunnels that are designed, each without the calls that failed before. */
@@ -52,14 +52,18 @@ const changesOf = (repairs: readonly Repair[]): Change[] => repairs.flatMap(({ c
 /** Joins repairs into one reason. It also names those of `mentioned`, which are mistakes of their own. */
 const joined = (
   { code, machine, message }: Omit<Repair, "changes">,
-  mentioned: readonly Repair[],
+  mentioned: readonly Pick<Repair, "message">[],
   changes: readonly Change[],
 ): Repair => ({
   code,
   machine,
-  message: [message, ...mentioned.map((one) => one.message)].join(". "),
+  message: distinct(
+    [message, ...mentioned.map((one) => one.message)].flatMap((text) => text.split(". ")),
+  ).join(". "),
   changes,
 });
+
+const addressKey = ({ addresses }: Layout): string => JSON.stringify([...addresses]);
 
 const excessText = (packetBytes: number, { mtu, narrowest }: PathSize): string =>
   `Overlay packets of ${packetBytes} bytes exceed the MTU ${mtu} of ${narrowest}`;
@@ -83,6 +87,8 @@ export class Designer {
   last: readonly Obstacle[] = [];
   /** No machine can be the hub of a tunnel. */
   lacksHub = false;
+  /** By {@link addressKey}: the provider's drop of the data port, where nothing else stops those addresses. */
+  private readonly drops = new Map<string, Obstacle>();
   private readonly problem: Problem;
   private readonly bench: Workbench;
   private readonly progress: (text: string) => void;
@@ -99,11 +105,18 @@ export class Designer {
     const mustEncrypt = isMeantForTunnel(deployment, positions);
     for (const [i, layout] of layoutsOf(deployment, positions).entries()) {
       if (i > 0 && mustEncrypt && isExposed(layout)) continue;
+      const key = addressKey(layout);
+      if (isOtherPort(deployment, layout) && !this.drops.has(key)) continue;
       this.progress(i === 0 ? "probing the present addresses" : "probing other addresses");
       this.bench.reset();
       this.last = this.addressObstacles(layout);
       if (this.last.length === 0) yield* this.complete(layout, null);
       if (i === 0) this.present = this.last;
+      const isPortDropped =
+        this.last.length > 0 &&
+        this.last.every((one) => isProviderDrop(one) && one.flow?.port === layout.transport.port);
+      if (!isPortDropped) this.drops.delete(key);
+      else if (!this.drops.has(key)) this.drops.set(key, this.last[0]);
       // Other addresses do not mend a broken link or host.
       if (i === 0 && this.last.length > 0 && this.last.every(({ code }) => code === "link-down")) return;
     }
@@ -160,18 +173,30 @@ export class Designer {
   }
 
   private *tunnelled(): Generator<Design> {
+    let first: readonly Obstacle[] | undefined;
+    for (const port of VPN_PORTS) {
+      if (!(yield* this.tunnelledAt(port))) return;
+      first ??= this.last;
+    }
+    this.last = first!;
+  }
+
+  /** Returns true if no tunnel came about, and a provider dropped its port. */
+  private *tunnelledAt(port: number): Generator<Design, boolean> {
+    let isDropped = false;
     const { lab, deployment, positions } = this.problem;
     const names = deployment.members.map(({ name }) => name);
     const refused = new Set<string>();
     for (let i = 0; i < MAX_VPNS; i++) {
-      const vpn = designVpn(lab, positions, names, refused);
+      const vpn = designVpn(lab, positions, names, refused, port);
       this.lacksHub = vpn === null;
-      if (vpn === null) return;
+      if (vpn === null) break;
       this.progress("probing a WireGuard tunnel");
       this.bench.reset();
       const { repairs, passed, obstacles } = this.bench.open(vpn.calls);
       this.last = obstacles;
       for (const { flow } of obstacles) if (flow !== undefined) refused.add(callKey(flow));
+      isDropped ||= obstacles.some(isProviderDrop);
       if (obstacles.length > 0) continue;
       const underlay = sizeOf(this.bench.lab, passed, 0);
       const tunnel = vpnChange(vpn, underlay.mtu - WIREGUARD_OVERHEAD);
@@ -183,8 +208,9 @@ export class Designer {
           { addresses, transport: deployment.transports[0], newTunnel: vpn.device },
           { changes: [...changesOf(repairs), tunnel], underlay },
         );
-      return;
+      return false;
     }
+    return isDropped;
   }
 
   /** Opens the ports of the present tunnels, without which no probe inside them tells anything. */
@@ -253,8 +279,17 @@ export class Designer {
       flows
         .filter(({ to }) => admits.some((one) => one.to === to))
         .every((flow) => admits.some((one) => portLabel(one) === portLabel(flow)));
-    const following = ports.filter(follows);
-    const repairs = ports.filter((one) => !follows(one));
+    const isSwitched = layout.transport !== deployment.transports[0];
+    // The operator had no reason to open a port that only the plan introduces.
+    const isIntroduced = ({ opens }: Repair) =>
+      isSwitched && opens?.every(({ port }) => port === layout.transport.port);
+    const following = ports.filter((one) => follows(one) || isIntroduced(one));
+    const repairs = ports.filter((one) => !following.includes(one));
+    const drop = isSwitched ? this.drops.get(addressKey(layout)) : undefined;
+    const mentioned = [
+      ...following.filter((one) => !isIntroduced(one)),
+      ...(drop === undefined ? [] : [drop]),
+    ];
     const add = (reason: Omit<Repair, "changes">, changes: readonly Change[]): void => {
       if (changes.length > 0)
         repairs.push({ code: reason.code, machine: reason.machine, message: reason.message, changes });
@@ -272,8 +307,10 @@ export class Designer {
     const needsLeader =
       moves.length > 0 && deployment.members.filter(({ isManager }) => isManager).length > 1;
     if (needsLeader) moves[0] = { ...moves[0], steps: [...wait(2 * CONVERGE_S), ...moves[0].steps] };
-    if (moved.length > 0 || layout.transport !== deployment.transports[0])
-      add(joined(this.addressReason(moved), following, []), [...changesOf(following), ...moves]);
+    // Another protocol also serves the nodes that keep their addresses.
+    const concerned = isSwitched && !isOtherPort(deployment, layout) ? deployment.members : moved;
+    if (moved.length > 0 || isSwitched)
+      add(joined(this.addressReason(concerned), mentioned, []), [...changesOf(following), ...moves]);
     // The closed ports have stopped these joins.
     else if (repairs.length > 0) extend(moves);
     else

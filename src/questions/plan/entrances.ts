@@ -18,6 +18,8 @@ export interface Entrances {
   readonly entrances: readonly Entrance[];
   /** The flows to open if the lab has a client outside that can enter nowhere; else empty. */
   readonly missing: readonly Flow[];
+  /** A client outside can enter nowhere, and no gateway of a node can be opened for it. */
+  readonly lacksDoor: boolean;
 }
 
 function publishedPorts(lab: Lab): Port[] {
@@ -95,6 +97,7 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
   );
   return {
     entrances,
+    lacksDoor: isShut && probes.length > 0 && door === undefined,
     missing: isShut ? probes.map(({ flow }) => flow).filter(({ to }) => to === door?.name) : [],
   };
 }

@@ -13,6 +13,10 @@ export const presentLayout = ({ members, transports }: Deployment): Layout => ({
   transport: transports[0],
 });
 
+/** Reports whether a layout keeps the present protocol, at another port. The cluster must then be created again. */
+export const isOtherPort = ({ transports: [present] }: Deployment, { transport }: Layout): boolean =>
+  transport.protocol === present.protocol && transport.port !== present.port;
+
 export const movedMembers = ({ members }: Deployment, { addresses }: Layout): Member[] =>
   members.filter(({ name, address, dataPath }) => {
     const wanted = addresses.get(name)!;

@@ -35,6 +35,10 @@ export interface Obstacle {
 
 export const isObstacle = (one: Need | Obstacle): one is Obstacle => "message" in one;
 
+/** Reports whether a provider's rule drops the flow, so that another port may pass. */
+export const isProviderDrop = ({ kind, code }: Obstacle): boolean =>
+  kind === "provider" && code === "firewall";
+
 const addressObstacle = (flow: Flow, machine: string, message: string): Obstacle => ({
   kind: "address",
   flow,

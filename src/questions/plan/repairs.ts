@@ -30,6 +30,8 @@ export interface Repair extends Pick<Cause, "code" | "machine" | "message"> {
   readonly changes: readonly Change[];
   /** The flows for which it opens a gateway. */
   readonly admits?: readonly Flow[];
+  /** The flows for which it changes a gateway or a firewall. */
+  readonly opens?: readonly Flow[];
 }
 
 /** Needs of one kind on one machine, and the steps that meet them. */
@@ -183,15 +185,17 @@ function repairOf(lab: Lab, group: readonly Met[]): Repair {
     machine,
     message,
     changes: [{ title: `On ${shortList(machines)}, ${title}`, steps }],
+    opens: needs.map(({ flow }) => flow),
     ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow) }),
   });
   if (first.kind === "accept") {
     const subject =
       machines.length === 1 ? `firewall of ${machine} drops` : `firewalls of ${shortList(machines)} drop`;
+    const directions = distinct(needs.map((one) => (one.machine === one.flow.from ? "to" : "from"))).sort();
     return repair(
       "firewall",
       `The ${subject} ${portsText(needs)}`,
-      `allow ${ports}${first.flow.isFromAnywhere ? "" : " from the other nodes"}`,
+      `allow ${ports}${first.flow.isFromAnywhere ? "" : ` ${directions.join(" and ")} the other nodes`}`,
     );
   }
   if (first.kind === "hairpin")

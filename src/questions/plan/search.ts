@@ -12,10 +12,13 @@ import { shortList } from "../../lab/reach/wording.ts";
 import { plural } from "../../util/plural.ts";
 import { settle } from "../start.ts";
 import { type Design, Designer, type Problem } from "./designs.ts";
+import { isOtherPort } from "./layouts.ts";
+import { isProviderDrop } from "./needs.ts";
 import { ownRemedy } from "./ownership.ts";
 import { rootFindings } from "./reasons.ts";
 import { distinct, type Repair, remedyRepair } from "./repairs.ts";
 import { deploymentOf, PlanTrial, RECOVERY_S } from "./trial.ts";
+import { VPN_PORTS } from "./wireguard.ts";
 
 /** The most fresh runs in all, and for one design. */
 const MAX_TRIALS = 10;
@@ -85,6 +88,13 @@ function failureOf(problem: Problem, before: LabCheck, trial: PlanTrial, after: 
   return what === undefined ? null : { what, findings, isInMesh: false };
 }
 
+/** Returns what a cluster that was created again lacks, or null. */
+function lossOf({ deployment }: Problem, trial: PlanTrial): Failure | null {
+  const kept = deploymentOf(trial.lab, trial.run.results)?.contents?.();
+  const [lost] = [...(deployment.contents?.() ?? [])].find(([name, spec]) => kept?.get(name) !== spec) ?? [];
+  return lost === undefined ? null : { what: `${lost} is not as it was`, findings: [], isInMesh: true };
+}
+
 /** Returns the repairs for the faults that the design's own probes cannot show, such as a lost rule of the orchestrator. */
 function furtherRepairs({ deployment }: Problem, lab: Lab, findings: readonly Finding[]): Repair[] {
   const causes = rootFindings(findings)
@@ -128,7 +138,8 @@ class Search {
       const outcome = this.tryOut(design);
       if ("status" in outcome) return outcome;
       failure ??= outcome;
-      if (!outcome.isInMesh || this.trials >= MAX_TRIALS) break;
+      const mayGoOn = outcome.isInMesh || isOtherPort(this.problem.deployment, design.layout);
+      if (!mayGoOn || this.trials >= MAX_TRIALS) break;
     }
     const { present, last, lacksHub } = designer;
     const reason = present.some(({ kind }) => kind !== "other") ? designer.addressReason() : null;
@@ -144,7 +155,7 @@ class Search {
     const advice =
       provider === undefined
         ? "No site accepts connections from the others. Obtain a public address for one node, or a small public server that can be a WireGuard hub. Add it to the lab, and check again."
-        : `${provider.message}, so no tunnel can connect the sites either. Ask the provider to pass the cluster's ports, or one UDP port for WireGuard.`;
+        : `${provider.message}${isProviderDrop(provider) ? `, and the ports ${VPN_PORTS.slice(1).join(", ")} fail too` : ""}, so no tunnel can connect the sites either. Ask the provider to pass the cluster's ports, or one UDP port for WireGuard.`;
     return { status: "impossible", reason, advice };
   }
 
@@ -160,7 +171,9 @@ class Search {
       trial.lab.wait(RECOVERY_S * SEC);
       settle(trial.lab);
       const after = checkLab(trial.lab);
-      const failure = failureOf(problem, this.before, trial, after);
+      const failure =
+        failureOf(problem, this.before, trial, after) ??
+        (isOtherPort(problem.deployment, layout) ? lossOf(problem, trial) : null);
       if (failure === null) {
         const all = repairs.length > 0 ? repairs : [this.waiting()];
         const { warnings, doubts } = after;

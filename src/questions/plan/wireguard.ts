@@ -11,7 +11,8 @@ import { listenersOf } from "../../lab/listeners.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { type Position, type Positions, publicHosts, sharesAddress } from "./sites.ts";
 
-const FIRST_PORT = 51820;
+/** The ports that a new tunnel tries in turn: its default, an unassigned one, and those that strict providers tend to pass. */
+export const VPN_PORTS = [51820, 41820, 4500, 1194, 443] as const;
 const KEEPALIVE_S = 25;
 const FIRST_SUBNET = parseIp4("10.99.0.0")!;
 const PREFIX_LEN = 24;
@@ -37,7 +38,7 @@ export interface Vpn {
 
 export const callKey = ({ from, to }: Pick<Flow, "from" | "to">): string => `${from} ${to}`;
 
-function peersOf(lab: Lab, hosts: readonly Position[]): Peer[] {
+function peersOf(lab: Lab, hosts: readonly Position[], firstPort: number): Peer[] {
   const machines = [...lab.machines.values()].filter(({ isOn }) => isOn);
   const used = machines.flatMap(({ kernel }) => kernel.namespaces.flatMap(addressesIn));
   let subnet = FIRST_SUBNET;
@@ -51,7 +52,7 @@ function peersOf(lab: Lab, hosts: readonly Position[]): Peer[] {
       ),
     ];
     const keyOf = (port: number) => `${host.publicAddress ?? host.name} ${port}`;
-    let port = FIRST_PORT;
+    let port = firstPort;
     // One forwarded port serves one host.
     while (taken.has(keyOf(port)) || busy.some((one) => one.port === port)) port++;
     taken.add(keyOf(port));
@@ -68,8 +69,13 @@ function endpointOf(from: Position, to: Position): { address: number; cost: numb
   return { address: to.publicAddress, cost: to.crossings.length + Number(sharesAddress(to)) };
 }
 
-function vpnOf(lab: Lab, hosts: readonly Position[], refused: ReadonlySet<string>): Vpn | null {
-  const peers = peersOf(lab, hosts);
+function vpnOf(
+  lab: Lab,
+  hosts: readonly Position[],
+  refused: ReadonlySet<string>,
+  firstPort: number,
+): Vpn | null {
+  const peers = peersOf(lab, hosts, firstPort);
   const callOf = (i: number, j: number) => {
     const [from, to] = [hosts[i].name, hosts[j].name];
     const endpoint = refused.has(callKey({ from, to })) ? null : endpointOf(hosts[i], hosts[j]);
@@ -113,12 +119,13 @@ export function designVpn(
   positions: Positions,
   nodes: readonly string[],
   refused: ReadonlySet<string>,
+  firstPort: number,
 ): Vpn | null {
   const hosts = nodes.map((name) => positions.get(name)!);
   const relays = publicHosts(lab, positions, nodes).filter(({ name }) => !VISITOR.test(name));
   return relays.reduce(
-    (found, relay) => found ?? vpnOf(lab, [...hosts, relay], refused),
-    vpnOf(lab, hosts, refused),
+    (found, relay) => found ?? vpnOf(lab, [...hosts, relay], refused, firstPort),
+    vpnOf(lab, hosts, refused, firstPort),
   );
 }
 

@@ -137,3 +137,55 @@ n1$ docker service create -d --name web --network app --mode global -p 80:80 who
     command: "docker network connect --alias db --ip 10.50.0.100 app solo",
   });
 });
+
+describe("a provider that drops ports", () => {
+  const dropping = (ports: string, options: string): string => `---
+segments:
+  net: { subnet: 203.0.113.0/24 }
+  dc: { subnet: 198.51.100.0/24 }
+machines:
+  isp: { net: 203.0.113.1, dc: 198.51.100.1, forward: true }
+  n1: { net: 203.0.113.11, docker: true }
+  n2: { dc: 198.51.100.11, docker: true }
+---
+~~~console
+isp$ iptables -A FORWARD -p udp -m multiport --dports ${ports} -j DROP
+n1$ docker swarm init >/dev/null; docker swarm join-token -q worker
+<token>
+n2$ docker swarm join --token <token> 203.0.113.11:2377
+n1$ docker node update --label-add db=1 n2
+n1$ docker network create -d overlay --opt encrypted app
+n1$ docker service create -d --name web --network app ${options} -p 30080:80 --mode global whoami
+~~~
+`;
+
+  test("gets a new swarm at another data port, with the same objects", () => {
+    const source = dropping("4789", "");
+    const { commands } = checkSource(source).plan!;
+    expect(JSON.stringify(commands)).toMatch(/--data-path-port 7789.*db=1 n2.*--opt encrypted app/);
+    expect(failedRequest(PAIR, withPlan(source, commands))).toBeNull();
+  });
+
+  test("gets WireGuard at another port if a command cannot be repeated", () => {
+    const { plan, reasons } = checkSource(dropping("4789,51820", "-e A=b"));
+    expect(JSON.stringify(plan!.commands)).toContain("ListenPort = 41820");
+    expect(reasons![0].message.match(/drops 4789/g)).toHaveLength(1);
+  });
+});
+
+test("a standalone container on a node that joins again is connected again", () => {
+  const source = sites("{ like: home, open: { 2377/tcp: n1 } }", "vps")
+    .replace("swarm init", "swarm init --advertise-addr 203.0.113.2")
+    .replace(
+      "n1$ docker service",
+      "n1$ docker network create -d overlay --attachable app\nn2$ docker run -d --name solo --network app whoami\n$&",
+    );
+  const { commands } = checkSource(source).plan!;
+  expect(commands).toContainEqual({ machine: "n2", command: "docker network connect app solo" });
+});
+
+test("a node that has yet to join becomes the entrance", () => {
+  const source = sites("cgnat", "client").replace("203.0.113.3, nat: cgnat", "203.0.113.3, nat: home");
+  const { commands } = checkSource(source).plan!;
+  expect(checkSource(withPlan(source, commands)).plan!.status).toBe("not-needed");
+});

@@ -4,15 +4,26 @@ import type { NetworkObject } from "../../../swarm/api/objects.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import { NAMESPACE_LABEL } from "../../../userland/docker/inspect/task-spec-json.ts";
-import type { Change, Deployment, Flow, Layout, Member, PastCommand } from "../../check/deployment.ts";
+import type {
+  Change,
+  Deployment,
+  Flow,
+  Layout,
+  Member,
+  PastCommand,
+  Transport,
+} from "../../check/deployment.ts";
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
 import { dockerRestart, MTU_OPTION, recreateOverlay, swarmStateOf } from "../state.ts";
+import { contentsOf, creationsOf } from "./contents.ts";
 import { membersOf, stoppedJoins } from "./members.ts";
-import { cancelJoins, moveNodes } from "./move.ts";
+import { cancelJoins, moveNodes, recreateSwarm } from "./move.ts";
 
 const DEFAULT_MTU = 1500;
+/** The data path ports of a new swarm. Docker accepts 1024 to 49151. */
+const OTHER_PORTS = [7789, 24789];
 
 /** Docker subtracts the headers of VXLAN and ESP from this value itself. */
 const outerMtuOf = ({ options }: NetworkObject): number => Number(options.get(MTU_OPTION)) || DEFAULT_MTU;
@@ -65,18 +76,25 @@ export function swarmDeployment(lab: Lab, history: readonly PastCommand[]): Depl
   const members = membersOf(lab, swarm, joins);
   const overlays = [...swarm.replica.networks.values()].filter(({ driver }) => driver === "overlay");
   const encrypted = overlays.find(({ options }) => options.has("encrypted"));
+  const port = swarm.replica.cluster.dataPathPort || VXLAN_PORT;
+  const creations = creationsOf(swarm, members, history);
+  const ports = [port, ...(creations === null ? [] : OTHER_PORTS.filter((other) => other !== port))];
   return {
     members,
     stoppedJoins: joins
       .filter(({ isWithdrawn, machine }) => !isWithdrawn || members.some(({ name }) => name === machine))
       .map(({ line }) => line),
-    transports: [{ protocol: "vxlan", port: swarm.replica.cluster.dataPathPort || VXLAN_PORT }],
+    transports: ports.map((one): Transport => ({ protocol: "vxlan", port: one })),
     natObstacle: encrypted && `the IPsec of the encrypted network ${encrypted.name} does not pass NAT`,
     plainNetworks: overlays.filter(({ options }) => !options.has("encrypted")).map(({ name }) => name),
     packetBytes: Math.max(0, ...overlays.map(outerMtuOf)),
     prelude: cancelJoins(members),
     flows: (layout) => flowsOf(members, layout, encrypted !== undefined),
-    move: (layout) => moveNodes(lab, swarm, members, layout),
+    contents: () => contentsOf(swarm),
+    move: (layout) =>
+      layout.transport.port === port
+        ? moveNodes(lab, swarm, members, layout)
+        : recreateSwarm(lab, swarm, members, layout, creations!),
     fit: (_, mtu) =>
       fitNetworks(
         lab,

@@ -9,7 +9,7 @@ import { CONVERGE_S, type Step, step, wait } from "../../diagnosis/remedy.ts";
 import { isTunnelDevice, underlayOf } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
-import type { SwarmState } from "../state.ts";
+import { containerReattachments, type SwarmState } from "../state.ts";
 import { recordsOf } from "./members.ts";
 
 /** The time in which the managers notice that a node has left or joined, in seconds. */
@@ -107,6 +107,66 @@ function rejoin(
   };
 }
 
+/** A node that leaves takes its standalone containers off the overlays, so they are disconnected first and connected again last. */
+function keepingContainers(
+  lab: Lab,
+  { replica }: SwarmState,
+  nodes: readonly Member[],
+  changes: readonly Change[],
+): Change[] {
+  const users = [...replica.networks.values()]
+    .flatMap((network) => (network.ingress ? [] : containerReattachments(lab, network, true)))
+    .filter(([[{ machine }]]) => nodes.some(({ name }) => name === machine));
+  if (users.length === 0) return [...changes];
+  const names = shortList([...new Set(users.map(([[{ machine }]]) => machine))]);
+  return [
+    {
+      title: `On ${names}, disconnect the standalone containers from the overlays`,
+      disruption: `disconnects the standalone containers on ${names}`,
+      steps: users.flatMap(([detach]) => detach),
+    },
+    ...changes,
+    { title: `On ${names}, connect those containers again`, steps: users.flatMap(([, attach]) => attach) },
+  ];
+}
+
+/** Returns the changes that create the swarm again, which alone changes its data path port. `creations` restore its objects. */
+export function recreateSwarm(
+  lab: Lab,
+  swarm: SwarmState,
+  members: readonly Member[],
+  layout: Layout,
+  creations: readonly Step[],
+): Change[] {
+  const [lead, ...others] = members;
+  const { pools, subnetSize } = swarm.replica.cluster!;
+  const { port } = layout.transport;
+  const availability = recordsOf(lab, swarm, lead.name).at(-1)?.availability ?? "active";
+  const flags = [
+    addressFlags(lab, lead, layout.addresses.get(lead.name)!),
+    `--data-path-port ${port}`,
+    ...pools.map(({ addr, prefixLen }) => `--default-addr-pool ${formatIp(addr)}/${prefixLen}`),
+    ...(pools.length === 0 ? [] : [`--default-addr-pool-mask-length ${subnetSize}`]),
+    ...(availability === "active" ? [] : [`--availability ${availability}`]),
+  ];
+  const cluster: Change = {
+    title: `Create the swarm again with the data path port ${port}, and join all nodes`,
+    disruption: "stops all services until they are created again",
+    steps: [
+      ...members.toReversed().flatMap((node) => leave(node)),
+      ...docker(lead.name, `swarm init ${flags.join(" ")}`),
+      ...joins(lab, swarm, lead, others, layout),
+      ...relabel(lab, swarm, members),
+      ...wait(NOTICE_S),
+    ],
+  };
+  const objects: Change = {
+    title: "Repeat the commands that created the networks and services",
+    steps: [...creations, ...wait(CONVERGE_S)],
+  };
+  return keepingContainers(lab, swarm, members, creations.length === 0 ? [cluster] : [cluster, objects]);
+}
+
 /** Returns the changes that give the members the addresses of a layout. The services and networks stay. */
 export function moveNodes(lab: Lab, swarm: SwarmState, members: readonly Member[], layout: Layout): Change[] {
   const [lead, ...others] = members;
@@ -119,7 +179,7 @@ export function moveNodes(lab: Lab, swarm: SwarmState, members: readonly Member[
   const isRebuilt = isMoved(lead) || 2 * managers.filter(isMoved).length >= managers.length;
   const nodes = others.filter((node) => isMoved(lead) || isMoved(node) || (isRebuilt && node.isManager));
   const joined = nodes.length === 0 ? [] : [rejoin(lab, swarm, lead, nodes, layout, isRebuilt)];
-  if (!isRebuilt) return joined;
+  if (!isRebuilt) return keepingContainers(lab, swarm, nodes, joined);
   const wanted = layout.addresses.get(lead.name)!;
   // `--force-new-cluster` keeps the old data path address unless it gets one.
   const dataPath = wanted.dataPath === wanted.address ? ` --data-path-addr ${formatIp(wanted.dataPath)}` : "";
@@ -129,5 +189,5 @@ export function moveNodes(lab: Lab, swarm: SwarmState, members: readonly Member[
     disruption: `restarts the manager ${lead.name}`,
     steps: [...docker(lead.name, init), ...wait(CONVERGE_S / 2)],
   };
-  return [rebuild, ...joined];
+  return keepingContainers(lab, swarm, nodes, [rebuild, ...joined]);
 }
