@@ -16,7 +16,7 @@ import { entrancesOf } from "./entrances.ts";
 import { portLabel } from "./flows.ts";
 import { isExposed, presentLayout } from "./layouts.ts";
 import { reasonsOf, rootFindings, suspectedReasons } from "./reasons.ts";
-import { distinct } from "./repairs.ts";
+import { distinct, type Repair } from "./repairs.ts";
 import { searchPlan, type Unsolved, type Verified } from "./search.ts";
 import { type Positions, positionsOf } from "./sites.ts";
 import { deploymentOf } from "./trial.ts";
@@ -53,6 +53,7 @@ function withIntent(
   { loaded }: Examined,
   deployment: Deployment | null,
   shut: readonly Flow[],
+  relay: Repair | null,
 ): LabCheck {
   const absent = (deployment?.members ?? []).filter(
     ({ name, state }) => state === "absent" && !check.nodes.includes(name),
@@ -70,6 +71,15 @@ function withIntent(
         cause,
       };
     }),
+    ...(relay === null
+      ? []
+      : [
+          {
+            where: relay.machine,
+            problem: "it forwards no published port",
+            cause: fault(relay.code, relay.machine, relay.message),
+          },
+        ]),
   ];
   const places = (deployment?.stoppedJoins ?? []).map((line) => `${loaded?.labFile.source.file}:${line}:`);
   const doubts = check.doubts.filter(({ what }) => !places.some((place) => what.startsWith(place)));
@@ -110,12 +120,13 @@ export function surveyCluster(examined: Examined, family?: IpFamily): Survey {
     entrances: all,
     missing,
     lacksDoor,
+    relay,
   } = deployment === null || family === 6
-    ? { entrances: [], missing: [], lacksDoor: false }
+    ? { entrances: [], missing: [], lacksDoor: false, relay: null }
     : entrancesOf(lab, positions, names);
   // A node that has yet to join can become the entrance, but is none now.
   const entrances = all.filter(({ node }) => probed.nodes.includes(node));
-  const check = withIntent(probed, examined, deployment, missing);
+  const check = withIntent(probed, examined, deployment, missing, relay);
   const nodes = names.map((name) => ({ name, site: positions.get(name)?.site ?? name }));
   return {
     check,
@@ -164,7 +175,7 @@ function outcomeOf(
   survey: Survey,
   progress: (text: string) => void,
 ): Verified | Unsolved {
-  const { check, deployment, positions, missingEntrances: entrances } = survey;
+  const { check, deployment, positions, missingEntrances: entrances, lacksDoor } = survey;
   const untried = (advice: string): Unsolved => {
     const [reason = null] = sharedAddressObstacles(deployment?.members ?? []);
     return { status: "not-found", reason, advice };
@@ -175,7 +186,7 @@ function outcomeOf(
   if (deployment === null) return untried("No manager is running, so no plan was tried.");
   if (!deployment.members.every(({ name }) => positions.has(name)))
     return untried("A plan needs an IPv4 address on every node.");
-  return searchPlan({ loaded, lab, deployment, positions, entrances }, check, progress);
+  return searchPlan({ loaded, lab, deployment, positions, entrances, lacksDoor }, check, progress);
 }
 
 export interface Assessed extends LabCheck, Assessment {
@@ -190,7 +201,7 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
   const plain = deployment?.plainNetworks ?? [];
   const exposure = (layout = deployment && presentLayout(deployment)) =>
     layout && isExposed(layout) && plain.length > 0 ? [`${UNENCRYPTED} (${shortList(plain)})`] : [];
-  const shut = survey.lacksDoor ? [NO_DOOR] : [];
+  const shut = ({ lacksDoor }: Pick<Survey, "lacksDoor">) => (lacksDoor ? [NO_DOOR] : []);
   if (verdict !== "false") {
     const plan =
       verdict === "true"
@@ -202,13 +213,13 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
       plan,
       remedy: null,
       reasons: suspectedReasons(findings),
-      warnings: [...check.warnings, ...shut, ...exposure()],
+      warnings: [...check.warnings, ...shut(survey), ...exposure()],
     };
   }
   const outcome = outcomeOf(examined, survey, progress);
   if (outcome.status === "verified") {
     // The warnings and doubts that the plan removes were consequences.
-    const warnings = [...outcome.warnings, ...shut, ...exposure(outcome.layout)];
+    const warnings = [...outcome.warnings, ...shut(outcome), ...exposure(outcome.layout)];
     const doubts = check.doubts.filter(({ what }) => outcome.doubts.some((one) => one.what === what));
     const remedy = { steps: [...outcome.applied.keys()] };
     return { ...check, mesh, ...verifiedPlan(outcome, findings), remedy, warnings, doubts };

@@ -29,6 +29,8 @@ export interface Problem {
   readonly positions: Positions;
   /** The flows that give clients an entrance, if they have none. */
   readonly entrances: readonly Flow[];
+  /** Clients have no entrance, and no gateway can give them one. */
+  readonly lacksDoor: boolean;
 }
 
 export interface Design {

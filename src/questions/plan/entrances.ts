@@ -4,11 +4,13 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Flow } from "../../lab/check/deployment.ts";
 import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
+import { iptables, step } from "../../lab/diagnosis/remedy.ts";
+import { contains, isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { portLabel, probeFlows, visits } from "./flows.ts";
-import { distinct } from "./repairs.ts";
+import { distinct, type Repair } from "./repairs.ts";
 import { type Position, type Positions, publicHosts } from "./sites.ts";
 import type { Entrance } from "./types.ts";
 
@@ -20,6 +22,8 @@ export interface Entrances {
   readonly missing: readonly Flow[];
   /** A client outside can enter nowhere, and no gateway of a node can be opened for it. */
   readonly lacksDoor: boolean;
+  /** Then makes a public peer of the nodes' tunnel the entrance; null if there is none. */
+  readonly relay: Repair | null;
 }
 
 function publishedPorts(lab: Lab): Port[] {
@@ -43,11 +47,68 @@ function forwardedPorts(lab: Lab, { crossings }: Position): Port[] {
     .map(({ port }) => ({ protocol: "tcp", port }));
 }
 
+/** A public host outside the cluster that shares a tunnel with a node. */
+interface Hub {
+  readonly host: Position;
+  readonly node: string;
+  /** The node's int32 address in the tunnel. */
+  readonly inside: number;
+}
+
+function hubsOf(positions: Positions, nodes: readonly Position[]): Hub[] {
+  const tunnelsOf = ({ own }: Position) => own.filter(({ dev }) => isTunnelDevice(dev));
+  return [...positions.values()]
+    .filter((host) => !nodes.includes(host) && host.publicAddress !== null && host.crossings.length === 0)
+    .flatMap((host) =>
+      nodes.flatMap((node) =>
+        tunnelsOf(node)
+          .filter(({ addr }) => tunnelsOf(host).some((link) => contains(link, addr)))
+          .map(({ addr }) => ({ host, node: node.name, inside: addr })),
+      ),
+    );
+}
+
+const hubFlows = (from: string, hubs: readonly Hub[], ports: readonly Port[]): Flow[] =>
+  hubs.flatMap(({ host, node: to }) =>
+    ports.map((port) => ({ ...port, from, to, address: host.uplink.addr, use: "published port" })),
+  );
+
+function relayRepair({ host: { name, uplink }, node, inside }: Hub, ports: readonly Port[]): Repair {
+  const target = formatIp(inside);
+  const steps = ports.flatMap(({ protocol, port }) => {
+    const match = `-p ${protocol} --dport ${port}`;
+    return [
+      ...iptables(
+        name,
+        "nat",
+        `-I PREROUTING -d ${formatIp(uplink.addr)} ${match} -j DNAT --to-destination ${target}`,
+      ),
+      // The node would send its replies past the tunnel.
+      ...iptables(name, "nat", `-I POSTROUTING -d ${target} ${match} -j MASQUERADE`),
+      ...iptables(name, "filter", `-I FORWARD -d ${target} ${match} -j ACCEPT`),
+      ...iptables(name, "filter", `-I FORWARD -s ${target} -p ${protocol} --sport ${port} -j ACCEPT`),
+    ];
+  });
+  const title = `On ${name}, forward ${ports.map(portLabel).join(", ")} to ${node} through the tunnel`;
+  return {
+    code: "nat-no-mapping",
+    machine: name,
+    message: "No gateway lets clients call a published port",
+    changes: [
+      {
+        title,
+        steps: [...step("sysctl", name, "net.ipv4.ip_forward", "sysctl -w net.ipv4.ip_forward=1"), ...steps],
+      },
+    ],
+  };
+}
+
 /** Sends a probe to each published port of each node, at its public address if any node has one. Virtual time passes. */
 export function entrancesOf(lab: Lab, positions: Positions, names: readonly string[]): Entrances {
   const nodes = names.flatMap((name) => positions.get(name) ?? []);
   const isPublic = nodes.some(({ publicAddress }) => publicAddress !== null);
-  const clients = publicHosts(lab, positions, names);
+  const hubs = hubsOf(positions, nodes);
+  const clients = publicHosts(lab, positions, names).filter((one) => !hubs.some(({ host }) => host === one));
   const published = publishedPorts(lab);
   const flows = nodes.flatMap((node): Flow[] => {
     const address = isPublic ? node.publicAddress : node.uplink.addr;
@@ -65,7 +126,10 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
       isFromAnywhere: true,
     }));
   });
-  const probes = probeFlows(lab, flows).flatMap((probed) => {
+  const relayed = clients.slice(0, 1).flatMap(({ name }) => hubFlows(name, hubs, published));
+  const probes = probeFlows(lab, [...flows, ...relayed]).flatMap((probed) => {
+    // A hub is an entrance only if it forwards the port.
+    if (relayed.includes(probed.flow) && !visits(probed, probed.flow.to)) return [];
     const { flow, path } = probed;
     const isForwarded = path?.stops.some(({ at }) => at.machine === flow.to && at.netns !== "host") ?? false;
     const targets =
@@ -95,9 +159,11 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
     ({ publicAddress, closedAt, crossings }) =>
       publicAddress !== null && closedAt === undefined && crossings.length > 0,
   );
+  const lacksDoor = isShut && probes.length > 0 && door === undefined;
   return {
     entrances,
-    lacksDoor: isShut && probes.length > 0 && door === undefined,
+    lacksDoor,
+    relay: lacksDoor && relayed.length > 0 ? relayRepair(hubs[0], published) : null,
     missing: isShut ? probes.map(({ flow }) => flow).filter(({ to }) => to === door?.name) : [],
   };
 }

@@ -12,11 +12,13 @@ import { shortList } from "../../lab/reach/wording.ts";
 import { plural } from "../../util/plural.ts";
 import { settle } from "../start.ts";
 import { type Design, Designer, type Problem } from "./designs.ts";
+import { entrancesOf } from "./entrances.ts";
 import { isOtherPort } from "./layouts.ts";
 import { isProviderDrop } from "./needs.ts";
 import { ownRemedy } from "./ownership.ts";
 import { rootFindings } from "./reasons.ts";
 import { distinct, type Repair, remedyRepair } from "./repairs.ts";
+import { positionsOf } from "./sites.ts";
 import { deploymentOf, PlanTrial, RECOVERY_S } from "./trial.ts";
 import { VPN_PORTS } from "./wireguard.ts";
 
@@ -32,6 +34,8 @@ export interface Verified {
   readonly applied: ReadonlyMap<PlanStep, FixCommand>;
   /** The warnings of `check` after the plan. */
   readonly warnings: readonly string[];
+  /** Clients still have no entrance. */
+  readonly lacksDoor: boolean;
   /** The doubts that remain after it. */
   readonly doubts: LabCheck["doubts"];
 }
@@ -162,6 +166,7 @@ class Search {
   private tryOut({ layout, repairs: designed }: Design): Verified | Failure {
     const { problem } = this;
     let repairs = designed;
+    let isRelayed = false;
     for (let round = 1; ; round++) {
       const steps = stepsOf(repairs);
       this.progress(`[plan] trial ${++this.trials}: ${plural(steps.length, "command")} in a fresh run`);
@@ -175,15 +180,32 @@ class Search {
         failureOf(problem, this.before, trial, after) ??
         (isOtherPort(problem.deployment, layout) ? lossOf(problem, trial) : null);
       if (failure === null) {
+        // Only the design tells whether there is a hub through which clients can enter.
+        const doors = problem.lacksDoor ? entrancesOf(trial.lab, positionsOf(trial.lab), after.nodes) : null;
+        if (doors?.relay != null) {
+          if (isRelayed) return { what: "clients can enter nowhere", findings: [], isInMesh: false };
+          isRelayed = true;
+          repairs = [...repairs, doors.relay];
+          continue;
+        }
+        const lacksDoor = doors?.lacksDoor ?? false;
         const all = repairs.length > 0 ? repairs : [this.waiting()];
         const { warnings, doubts } = after;
-        return { status: "verified", layout, repairs: all, applied: trial.applied, warnings, doubts };
+        return {
+          status: "verified",
+          layout,
+          repairs: all,
+          applied: trial.applied,
+          warnings,
+          lacksDoor,
+          doubts,
+        };
       }
       const lines = new Set(steps.map(({ machine, line }) => `${machine} ${line}`));
       const further = furtherRepairs(problem, trial.lab, failure.findings).filter((repair) =>
         stepsOf([repair]).some(({ machine, line }) => !lines.has(`${machine} ${line}`)),
       );
-      if (further.length === 0 || round === MAX_ROUNDS) return failure;
+      if (further.length === 0 || round >= MAX_ROUNDS) return failure;
       repairs = [...repairs, ...further];
     }
   }

@@ -189,3 +189,13 @@ test("a node that has yet to join becomes the entrance", () => {
   const { commands } = checkSource(source).plan!;
   expect(checkSource(withPlan(source, commands)).plan!.status).toBe("not-needed");
 });
+
+test("the hub becomes the entrance if no gateway can", () => {
+  const source = sites("cgnat", "client: { net: 203.0.113.250 }\n  vps");
+  const { commands } = checkSource(source).plan!;
+  const { plan, mesh } = checkSource(withPlan(source, commands));
+  expect(plan!.status).toBe("not-needed");
+  expect(mesh!.entrances).toContainEqual(expect.objectContaining({ address: "203.0.113.9", isOpen: true }));
+  const meshOnly = commands.filter(({ command }) => !command.includes("-j DNAT"));
+  expect(checkSource(withPlan(source, meshOnly)).plan!.status).toBe("verified");
+});
