@@ -36,12 +36,12 @@ MAX_HOME_LENGTH = 70
 
 
 def advice_for(output):
-    """Return the cause and the remedy of a failure that the output of apt or debootstrap shows, or nothing."""
+    """Return the cause and the remedy of a failure that apt or debootstrap reports, or nothing."""
     if not re.search(r"Release.* (is|has) expired", output):
         return ""
     return (
-        ", because the mirror's Release file has expired. Check the clock, use a current mirror, or build with"
-        " `--suite trixie`, which has Docker 26.1.5"
+        ", because the mirror's Release file has expired. Check the clock, use a current mirror,"
+        " or build with `--suite trixie`, which has Docker 26.1.5"
     )
 
 
