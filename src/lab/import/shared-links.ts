@@ -14,7 +14,7 @@ import { Problems } from "./problems.ts";
 export interface DumpedNeighbour {
   readonly address: number;
   readonly mac: string;
-  /** Somebody configured it, so it shows nothing about the link. */
+  /** An administrator configured it, so it shows nothing about the link. */
   readonly isStatic: boolean;
 }
 

@@ -88,7 +88,7 @@ function lostFragment(frames: Frames, key: Packet, isUnfiltered: boolean): Culpr
     (frame) => frames.fragmentStarts.has(frame) && rank(frame) >= 0,
   );
   later.sort((a, b) => rank(a) - rank(b) || a - b);
-  // A router may have fragmented the packet anew, so the fragment that got farthest is the one that is missing.
+  // A router may have fragmented the packet again, so the fragment that got farthest is the one that is missing.
   const path = [...indexBy(later, (frame) => frames.fragmentStarts.get(frame)!).values()]
     .filter((sightings) => rank(sightings.at(-1)!) < files.length - 1)
     .sort((a, b) => rank(b.at(-1)!) - rank(a.at(-1)!))[0];

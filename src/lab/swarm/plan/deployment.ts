@@ -48,7 +48,7 @@ function flowsOf(members: readonly Member[], { addresses, transport }: Layout, i
   );
 }
 
-/** A stack that is deployed anew creates its networks from its file. */
+/** A stack that is deployed again creates its networks from its file. */
 function stackAdvice({ name, labels }: NetworkObject, mtu: number): string {
   const stack = labels.get(NAMESPACE_LABEL);
   if (stack === undefined) return "";
