@@ -7,7 +7,7 @@ import { addresses6Of, addressesOf } from "../../engine/ctl/address.ts";
 import type { IfAddr } from "../../engine/ipv4/in-device.ts";
 import { IP6_SCOPE_LINK, type IpFamily, ip6Scope } from "../../engine/wire/ip-address.ts";
 import { FAMILIES } from "../../engine/wire/ip-number.ts";
-import type { NodeDump } from "./dump.ts";
+import type { DumpNetns, NodeDump } from "./dump.ts";
 
 export const familiesOf = ({ ipv6 }: NetNs): readonly IpFamily[] => (ipv6 === null ? [4] : FAMILIES);
 
@@ -24,6 +24,8 @@ export const routableAddresses = (
       : addresses6Of(dev).filter(({ local }) => ip6Scope(local) > IP6_SCOPE_LINK),
   );
 
-/** Reports whether a host uses IPv6, and its dump has that state. Earlier scripts collected only the addresses. */
-export const importsIpv6 = ({ namespaces: [{ sections }] }: NodeDump): boolean =>
+/** Reports whether a namespace uses IPv6, and its dump has that state. Earlier scripts collected only the addresses. */
+export const hasIpv6State = ({ sections }: DumpNetns): boolean =>
   sections.has("route6") && sections.get("addr")?.text.includes('"inet6"') === true;
+
+export const importsIpv6 = ({ namespaces: [host] }: NodeDump): boolean => hasIpv6State(host);

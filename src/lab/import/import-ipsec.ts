@@ -2,14 +2,16 @@
  * Imports the IPsec of Docker's encrypted overlays. A dump has the policies, but no keys, so each pair of nodes gets
  * substitute SAs. Both ends derive them from their addresses.
  */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { RFC4106, xfrmPolicyAdd, xfrmStateAdd, xfrmStateDump } from "../../engine/ctl/xfrm.ts";
-import { parseIp4 } from "../../engine/wire/address.ts";
+import { ipHash, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
 import { ANY_MARK, ANY_SELECTOR } from "../../engine/xfrm/xfrm-selector.ts";
 import { NO_LIMITS } from "../../engine/xfrm/xfrm-state.ts";
 import type { DumpNetns } from "./dump.ts";
+import { hasIpv6State } from "./families.ts";
 import type { ImportedNs } from "./imported-ns.ts";
 
 /** Docker's packet mark, which is also its request ID. */
@@ -18,9 +20,11 @@ const ICV_BITS = 64;
 /** An AES-128 key and the salt of RFC 4106. */
 const KEY_BYTES = 20;
 
+/** Matches a host prefix of either family, and captures its address. */
+const HOST = String.raw`([\d.]+(?=/32)|[\da-f]*:[\da-f:]+(?=/128))/(?:32|128)`;
 /** Matches one policy of Docker in the output of `ip xfrm policy`, with single spaces. */
 const POLICY = new RegExp(
-  String.raw`^src ([\d.]+)/32 dst ([\d.]+)/32 proto (?:udp|17) dport (\d+) dir out priority 0 (?:ptype main )?` +
+  String.raw`^src ${HOST} dst ${HOST} proto (?:udp|17) dport (\d+) dir out priority 0 (?:ptype main )?` +
     String.raw`mark (?:0xd0c4e3|${MARK})/0xffffffff tmpl src \1 dst \2 proto esp spi \w+ reqid ${MARK} mode transport$`,
 );
 
@@ -31,24 +35,26 @@ interface OverlayPolicy {
   readonly port: number;
 }
 
-/** Returns the IPsec policies of a namespace, or null if one of them is not that of an encrypted overlay over IPv4. */
-export function overlayPoliciesOf({ sections }: DumpNetns): OverlayPolicy[] | null {
-  const text = sections.get("xfrm")?.text.trim() ?? "";
+/** Returns the IPsec policies of a namespace, or null if one of them is not that of an encrypted overlay. */
+export function overlayPoliciesOf(netns: DumpNetns): OverlayPolicy[] | null {
+  const text = netns.sections.get("xfrm")?.text.trim() ?? "";
+  const hasIpv6 = hasIpv6State(netns);
   const policies = (text === "" ? [] : text.split(/\n(?=src )/)).map((block) => {
     const [, src = "", dst = "", port] = POLICY.exec(block.trim().replace(/\s+/g, " ")) ?? [];
-    const [local, remote] = [parseIp4(src), parseIp4(dst)];
-    return local === null || remote === null ? null : { local, remote, port: Number(port) };
+    const [local, remote] = [parseIp(src), parseIp(dst)];
+    if (local === null || remote === null || isIp6(local) !== isIp6(remote)) return null;
+    return isIp6(local) && !hasIpv6 ? null : { local, remote, port: Number(port) };
   });
   return policies.every((policy) => policy !== null) ? policies : null;
 }
 
 /** Adds the SA for one direction, and returns its SPI. That need only be unique for the destination. */
 function addSubstitute(ns: NetNs, saddr: number, daddr: number): number {
-  const spi = saddr;
+  const spi = ipHash(saddr);
   if (xfrmStateDump(ns).some(({ spec }) => spec.daddr === daddr && spec.spi === spi)) return spi;
   const key = new Uint8Array(KEY_BYTES);
-  new DataView(key.buffer).setInt32(0, saddr);
-  new DataView(key.buffer).setInt32(4, daddr);
+  new DataView(key.buffer).setInt32(0, ipHash(saddr));
+  new DataView(key.buffer).setInt32(4, ipHash(daddr));
   xfrmStateAdd(ns, {
     saddr,
     daddr,
@@ -68,11 +74,13 @@ function addSubstitute(ns: NetNs, saddr: number, daddr: number): number {
 }
 
 /** Docker installs the SAs of both directions together with the policy for a node. */
-export function importIpsec({ ns, dump }: ImportedNs): void {
+export function importIpsec({ ns, dump, hasIpv6 }: ImportedNs): void {
   for (const { local: saddr, remote: daddr, port } of overlayPoliciesOf(dump) ?? []) {
+    if (isIp6(saddr) && !hasIpv6) continue;
     addSubstitute(ns, daddr, saddr);
     const spi = addSubstitute(ns, saddr, daddr);
-    const ends = { saddr, prefixLenS: 32, daddr, prefixLenD: 32 };
+    const bits = isIp6(saddr) ? 128 : 32;
+    const ends = { saddr, prefixLenS: bits, daddr, prefixLenD: bits };
     xfrmPolicyAdd(
       ns,
       {

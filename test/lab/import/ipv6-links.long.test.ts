@@ -67,3 +67,18 @@ machines: { n1: { a: ${dual(1, 10)} }, n2: { a: ${dual(1, 11)} }, n3: { a: 10.1.
   expect(statusOnDumps(lab, ping, ["n2", "n1", "n3"])).toBe(0);
   expect(() => statusOnDumps(lab, ping, ["n1", "n2", "n3", "n4"])).toThrow("not modelled");
 });
+
+test("an encrypted overlay over IPv6 gets substitute keys", () => {
+  const lab = labOf(oneLink(dual, ", docker: true"));
+  lab.shell("n1", "docker swarm init --advertise-addr 2001:db8:1::10");
+  const token = lab.shell("n1", "docker swarm join-token -q worker").stdout.trim();
+  lab.shell("n2", `docker swarm join --token ${token} '[2001:db8:1::10]:2377'`);
+  lab.shell("n1", "docker network create -d overlay --opt encrypted app");
+  lab.shell("n1", "docker service create --network app --mode global traefik/whoami; sleep 10");
+  const balancer = "nsenter --net=$(ls -d /var/run/docker/netns/lb_*)";
+  const [peer] = /10\.0\.1\.\d+(?=\/24)/.exec(lab.shell("n2", `${balancer} ip addr`).stdout)!;
+  const ping = `${balancer} ping -c 1 -W 3 ${peer}`;
+  expect(statusOnDumps(lab, ping)).toBe(0);
+  lab.shell("n2", "ip6tables -I INPUT -p esp -j DROP");
+  expect(statusOnDumps(lab, ping)).toBe(1);
+});
