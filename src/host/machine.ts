@@ -14,6 +14,7 @@ import { Cpu } from "./cpu.ts";
 import { FileSystem } from "./fs/file-system.ts";
 import { Journal } from "./journal.ts";
 import { MachinePins } from "./machine-pins.ts";
+import { moduleBlock } from "./modprobe-config.ts";
 import type { MachineObserver } from "./observer.ts";
 import { Process, type Program } from "./process.ts";
 import { type BackendFailure, type ProxyRefusal, SocketRecords } from "./socket-records.ts";
@@ -98,6 +99,11 @@ export class Machine {
     this.name = name;
     this.kernel = kernel;
     this.cpu = new Cpu(kernel.sim, kernel.owner);
+    this.connectModprobe();
+  }
+
+  private connectModprobe(): void {
+    this.kernel.modules.blockOf = (name, obeysBlacklist) => moduleBlock(this.files, name, obeysBlacklist);
   }
 
   /** The current host name (uname(2)). */
@@ -190,7 +196,9 @@ export class Machine {
 
   /** Boots the machine with a new kernel. */
   powerOn(kernel: Kernel): void {
+    for (const name of this.kernel.modules.missing) kernel.modules.missing.add(name);
     this.kernel = kernel;
+    this.connectModprobe();
     this.cpu.owner = kernel.owner;
     this.isOn = true;
     this.activeUnits.clear();

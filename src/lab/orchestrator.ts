@@ -22,7 +22,7 @@ import type { Prng } from "../util/prng.ts";
 import type { Deployment, PastCommand } from "./check/deployment.ts";
 import type { CheckResult } from "./check/finding.ts";
 import type { Lookup } from "./diagnosis/causes/dns.ts";
-import type { Detector, DiagnosisContext, Fault, FinishedCommand } from "./diagnosis/failure.ts";
+import type { Detector, DiagnosisContext, Failure, Fault, FinishedCommand } from "./diagnosis/failure.ts";
 import type { Remedy } from "./diagnosis/remedy.ts";
 import type { ConfigFile } from "./diagnosis/server-config.ts";
 import type { FrontMatter, FrontMatterLocations } from "./file/front-matter.ts";
@@ -134,6 +134,23 @@ export interface Conventions {
   };
   /** Describes a namespace that it creates for routing or load balancing. */
   namespace?(name: string): { readonly role: NamespaceRole; readonly note: string } | null;
+  /** Returns the kernel modules that one of its nodes needs. */
+  moduleNeeds?(lab: Lab, node: ClusterNode, nodes: readonly ClusterNode[]): ModuleNeed[];
+}
+
+/** The kernel modules that a daemon needs on one node for one purpose. */
+export interface ModuleNeed {
+  /** In the order in which the daemon requests them. */
+  readonly modules: readonly string[];
+  /** What fails without them, as a clause about the node. */
+  readonly effect: string;
+  readonly daemon: string;
+  /** Makes the daemon try again. */
+  readonly restart: Remedy;
+  /** True if dumps show that the daemon has tried to use them, so that they would be loaded if they could be. */
+  readonly wasRequested: boolean;
+  /** Reports whether their absence accounts for a failure. */
+  explains(failure: Failure): boolean;
 }
 
 /** An orchestrator's part in dumps of real nodes. */

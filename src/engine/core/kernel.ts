@@ -17,6 +17,7 @@ import { netifReceiveSkb } from "./dev.ts";
 import { FlowCache } from "./flow-cache/flow-cache.ts";
 import { FLOW_NONE } from "./flow-cache/flow-id.ts";
 import { abandonRecording, rec } from "./flow-cache/recorder.ts";
+import { KernelModules } from "./kernel-modules.ts";
 import { KernelParameters } from "./kernel-parameters.ts";
 import { Kthreads } from "./kthread.ts";
 import { NetNs } from "./net-ns.ts";
@@ -86,8 +87,7 @@ export class Kernel {
   reportsXfrmLastUse = false;
   /** Whether devices have the offloads of Linux by default (netdev-features.ts). */
   offloads = false;
-  /** Whether the ip_vs module is loaded. Docker checks this when it creates a load balancer. */
-  ipvsLoaded = false;
+  readonly modules = new KernelModules();
   /** Whether the nf_log_syslog module is loaded. It then serves as the logger of every namespace. */
   nfLogSyslog = false;
   /** net.netfilter.nf_log_all_netns: whether namespaces other than the initial one may log packets. */

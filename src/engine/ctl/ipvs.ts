@@ -93,13 +93,19 @@ export function defaultServiceOptions(scheduler: ServiceOptions["scheduler"]): S
   return { scheduler, persistentSec: 0, netmask: -1, onePacket: false, shPort: false, shFallback: false };
 }
 
-/** Adds a service. Throws EEXIST if it exists. */
+function requestScheduler({ kernel }: NetNs, { scheduler }: ServiceOptions): void {
+  if (!kernel.modules.request(`ip_vs_${scheduler}`)) throw new SysError("ENOENT");
+}
+
+/** Adds a service. Throws EEXIST if it exists, and ENOENT if the module of its scheduler is unavailable. */
 export function serviceAdd(ns: NetNs, key: ServiceKey, options: ServiceOptions): void {
+  requestScheduler(ns, options);
   ctl.addService(ipvsOf(ns), key, options);
 }
 
 /** Changes a service's options. Throws ESRCH for an unknown service. */
 export function serviceEdit(ns: NetNs, key: ServiceKey, options: ServiceOptions): void {
+  requestScheduler(ns, options);
   ctl.editService(ipvsOf(ns), key, options);
 }
 

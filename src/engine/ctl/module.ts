@@ -1,6 +1,5 @@
 /**
- * Loads kernel modules, like `modprobe` (kernel/module). Only modules with a visible effect are listed; the
- * rest are built in.
+ * Loads kernel modules, like `modprobe` (kernel/module). Only modules that set something up are listed.
  */
 import type { Kernel } from "../core/kernel.ts";
 import { greModuleInit } from "../drivers/ip-gre.ts";
@@ -10,19 +9,15 @@ const MODULES: ReadonlyMap<string, (kernel: Kernel) => void> = new Map([
   ["ipip", ipipModuleInit],
   ["ip_gre", greModuleInit],
   ["br_netfilter", (kernel) => kernel.loadBridgeNetfilter()],
-  [
-    "ip_vs",
-    (kernel) => {
-      kernel.ipvsLoaded = true;
-    },
-  ],
 ]);
 
-/** Loads a module. Does nothing if it is already loaded or has no modelled effect. */
-export function moduleLoad(kernel: Kernel, name: string): void {
+/** Loads a module. Returns false if it is unavailable. */
+export function moduleLoad(kernel: Kernel, name: string): boolean {
+  if (!kernel.modules.request(name, true)) return false;
   const init = MODULES.get(name);
-  if (init === undefined) return;
+  if (init === undefined) return true;
   kernel.enter();
   init(kernel);
   kernel.leave();
+  return true;
 }

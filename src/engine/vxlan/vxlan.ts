@@ -52,6 +52,7 @@ export function vxlanNewlink(
   mtu: number,
   ifindex: number,
 ): NetDevice {
+  if (!ns.kernel.modules.request("vxlan")) throw new SysError("EOPNOTSUPP", "Error: Unknown device type.");
   if (mtu !== 0 && (mtu < MIN_MTU || mtu > MAX_MTU))
     throw new SysError("EINVAL", `Error: MTU must be between ${MIN_MTU} and ${MAX_MTU}.`);
   checkAddresses(cfg);

@@ -135,6 +135,8 @@ export class KubeNode {
   /** The leases that flanneld has applied, by subnet. */
   private readonly peers = new Map<number, Lease>();
   private backend: Backend;
+  /** flanneld has exited before it wrote subnet.env, without which the CNI plugin sets up no pod. */
+  private lacksVxlan = false;
   /** The times at which kubelet starts a replacement, and kills a deleted pod. */
   private readonly startTimes = new WeakMap<Pod, number>();
   private readonly killTimes = new WeakMap<Pod, number>();
@@ -250,6 +252,13 @@ export class KubeNode {
       this.machine.kernel.notes.add(`flanneld on ${this.name} cannot start: its interface does not exist`);
       return;
     }
+    this.lacksVxlan = this.backend === VXLAN && !this.machine.kernel.modules.request("vxlan");
+    if (this.lacksVxlan) {
+      this.machine.kernel.notes.add(
+        `flanneld on ${this.name} cannot start: failed to create vxlan device: operation not supported`,
+      );
+      return;
+    }
     const announced = publicIp ?? this.options.publicIp ?? this.flannelAddress;
     // A new lease would make the peers of a node behind NAT forget the endpoint that they have learnt.
     if (this.backend === VXLAN || announced !== this.lease.publicIp)
@@ -267,6 +276,7 @@ export class KubeNode {
   private ruleKeepers(): RuleKeeper[] {
     const isFlannelDue = (): boolean =>
       this.isUp &&
+      !this.lacksVxlan &&
       this.machine.activeUnits.get("flanneld") !== false &&
       this.uplink() !== undefined &&
       lacksFlannelRules(this.machine.hostNs, ...this.podPrefixes());
@@ -356,6 +366,12 @@ export class KubeNode {
 
   private startPod(pod: Pod): void {
     if (this.sandboxes.has(pod) || pod.phase === "Succeeded" || pod.phase === "Failed") return;
+    if (this.lacksVxlan && !pod.spec.hostNetwork) {
+      pod.isCreating = true;
+      pod.containers = [];
+      pod.address = null;
+      return;
+    }
     if (pod.isCreating && !this.hasWaited(this.startTimes, pod, POD_START_NS)) return;
     pod.isCreating = false;
     this.addSandbox(pod);

@@ -3,11 +3,13 @@
 import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { unfitNodes } from "../diagnosis/causes/kernel-module.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
 import { type Judgement, judge } from "../verdict.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import type { CheckResult, Finding } from "./finding.ts";
+import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkTunnels } from "./tunnels.ts";
 
@@ -50,6 +52,7 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const idle = idleDoubts(lab);
   const since = lab.notes.mark();
   for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);
+  const unfit = unfitNodes(lab);
   const results = lab.orchestrators
     .clusters()
     .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes, family)));
@@ -58,18 +61,25 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const isNew = ({ cause }: Finding): boolean =>
     !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
   const state = checkDumpedState(lab);
-  const findings = [...probed, ...hostPorts.findings.filter(isNew), ...state.findings];
+  const findings = withKernelFeatures(unfit, [
+    ...probed,
+    ...hostPorts.findings.filter(isNew),
+    ...state.findings,
+  ]);
   const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
   if (findings.length === 0) {
     const tunnels = checkTunnels(lab);
     findings.push(...tunnels.findings);
     doubts.push(...tunnels.doubts);
   }
-  const isProven = state.findings.length > 0 || lab.doubts("failed", since).length === 0;
+  const isProven = state.findings.length + unfit.length > 0 || lab.doubts("failed", since).length === 0;
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
-    links: results.flatMap((result) => result.links ?? result.findings.flatMap(({ link }) => link ?? [])),
+    links: results.flatMap((result) => [
+      ...(result.links ?? result.findings.flatMap(({ link }) => link ?? [])),
+      ...linksWithoutVxlan(unfit, result.nodes),
+    ]),
     unprobed: results.flatMap(({ unprobed = [] }) => unprobed),
     notes: [...new Set(doubts.map(({ what }) => what))],
     warnings: [

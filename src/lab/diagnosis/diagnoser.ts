@@ -23,6 +23,7 @@ import { firewallFault } from "./causes/firewall.ts";
 import { gatewayFault } from "./causes/gateway.ts";
 import { ipTunnelFault, vxlanFault } from "./causes/ip-tunnel.ts";
 import { ipsecFault } from "./causes/ipsec.ts";
+import { kernelModuleFault } from "./causes/kernel-module.ts";
 import { downBridgeFault, linkFault } from "./causes/link.ts";
 import { lostStateFault } from "./causes/lost-state.ts";
 import { mtuFault } from "./causes/mtu.ts";
@@ -168,10 +169,10 @@ export class Diagnoser implements DiagnosisContext {
     this.arp = all.filter(({ connection }) => isResolution(connection.protocol));
   }
 
-  /** Returns the cause of a connection's failure. Its `keyPacket` must not be -1. `first` is asked before the others. */
+  /** Returns the cause of a connection's failure. Its `keyPacket` must not be -1. `first` is asked before `DETECTORS`. */
   faultOf(observed: Observed, first: Detector = () => null): Fault {
     const failure = this.failureOf(observed);
-    const found = firstFault([first, ...DETECTORS], failure) ?? unknownFault(failure);
+    const found = firstFault([kernelModuleFault, first, ...DETECTORS], failure) ?? unknownFault(failure);
     const arp = this.arpOf(failure);
     // ARP is the first traffic to find that a tunnel is broken. Neighbour discovery also passes the firewall.
     const isLost =

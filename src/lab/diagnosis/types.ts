@@ -10,6 +10,7 @@ export const CAUSE_CODES = [
   "mtu",
   "hairpin",
   "bridge-netfilter",
+  "kernel-module",
   "no-listener",
   "no-backend",
   "nat-no-mapping",

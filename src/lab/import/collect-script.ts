@@ -15,7 +15,7 @@ export const collectScript = (parts: readonly CollectPart[]): string => `#!/bin/
 # Prints this node's network state for import into a meshwire lab: namespaces, interfaces, addresses, routes,
 # policy rules, neighbours, FDB entries, iptables, nftables, IP sets, IPVS, WireGuard peers, tc filters,
 # attached BPF programs, sockets, sysctls, the names of containers and pods, the fill of kernel tables,
-# drop counters, and the kernel's messages about them.
+# drop counters, the kernel's messages about them, and the state of the IPVS and VXLAN modules.
 # It changes nothing, and copies no connections, secret keys, tokens or environment variables.
 #   sudo sh collect.sh > node1.dump
 set -u
@@ -199,6 +199,36 @@ kernel_state() {
   } END { for (text in last) print last[text], text }'
 }
 
+# module_state NAME SYMBOL DIRECTIVES: loads nothing. SYMBOL is a function of the module, which shows a built-in one.
+# DIRECTIVES are those of modprobe.d that can block it. A blacklist only affects a module that is requested by an alias.
+module_state() {
+  if [ -d "/sys/module/$1" ] || grep -qw "$2" /proc/kallsyms; then echo loaded; return; fi
+  plan=$(modprobe --dry-run --verbose "$1" 2>&1) && [ -z "$plan" ] && { echo loaded; return; }
+  conf=$(grep -lE "^[[:space:]]*($3)[[:space:]]+$(echo "$1" | tr _ .)([[:space:]]+(/[a-z/]*/)?(false|true))?[[:space:]]*$" \\
+    /etc/modprobe.d/*.conf /run/modprobe.d/*.conf /usr/lib/modprobe.d/*.conf /lib/modprobe.d/*.conf)
+  case $plan in
+    insmod*|install*)
+      if [ -n "$conf" ]; then echo blocked $conf
+      elif grep -q 1 /proc/sys/kernel/modules_disabled; then echo unloaded
+      else echo loadable
+      fi
+      return ;;
+    *"Module $1 not found"*) [ -s "/lib/modules/$(uname -r)/modules.builtin.bin" ] && { echo missing; return; } ;;
+  esac
+  # A container does not see the modules that its host could load.
+  if grep -q ' ip_rcv$' /proc/kallsyms || { [ "$1" = ip_vs ] && [ ! -e /proc/net/ip_vs ]; }; then echo unloaded
+  else echo unknown
+  fi
+}
+
+modules() {
+  echo "@section modules"
+  echo "vxlan $(module_state vxlan vxlan_xmit 'install|blacklist')"
+  echo "ip_vs $(module_state ip_vs ip_vs_conn_new install)"
+  echo "ip_vs_rr $(module_state ip_vs_rr ip_vs_rr_schedule install)"
+  echo "xt_ipvs $(module_state xt_ipvs ipvs_mt 'install|blacklist')"
+}
+
 netns() {
   ns=$1
   echo "@netns $ns"
@@ -236,6 +266,7 @@ echo "@kernel $(uname -r)"
 netns ${HOST_NETNS}
 table_names
 kernel_state
+modules 2> /dev/null
 seen=" $(stat -L -c %i ${HOST_NETNS}) "
 for file in ${parts.flatMap(({ netnsFiles }) => netnsFiles ?? []).join(" ")} /var/run/netns/*; do
   [ -e "$file" ] || continue

@@ -17,6 +17,7 @@ import { importFilters } from "./import-filters.ts";
 import { importIpsec } from "./import-ipsec.ts";
 import { importIptables } from "./import-iptables.ts";
 import { type AttachNic, LinkImporter } from "./import-links.ts";
+import { importModules } from "./import-modules.ts";
 import { importIpvs, importIpvsTimeouts, importSysctls, stopAutoconfiguration } from "./import-netfilter.ts";
 import { importNftables } from "./import-nftables.ts";
 import { importAddresses, importFdb, importNeighbours } from "./import-routes.ts";
@@ -90,7 +91,9 @@ export function nicsOf(dump: NodeDump): DumpedNic[] {
 }
 
 /** Writes the configuration files that follow from an imported machine's state. */
-export function writeImportedFiles({ files, hostNs }: Machine, dump: NodeDump): void {
+export function writeImportedFiles(machine: Machine, dump: NodeDump): void {
+  const { files, hostNs } = machine;
+  importModules(machine, dump);
   writeTableNames(files, dump);
   adoptUfw(hostNs, files);
 }

@@ -4,6 +4,7 @@ import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
 import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
 import type { MachineSpec } from "../lab.ts";
 import type { ControlPort, Conventions } from "../orchestrator.ts";
+import { kubernetesModuleNeeds } from "./module-needs.ts";
 
 export const MACHINE_KEY = "kubernetes";
 
@@ -17,6 +18,7 @@ export const CONVENTIONS: Conventions = {
   internalDevices: /^(flannel\.\d+|flannel-wg|kube-ipvs0)$/,
   programs: /^kube-proxy$/,
   chains: ["KUBE-SERVICES", "KUBE-NODEPORTS", "KUBE-FORWARD", "KUBE-POSTROUTING"],
+  moduleNeeds: kubernetesModuleNeeds,
   commands: {
     management: /^(?:sudo )?kubectl (?!(?:.* )?(?:exec |run .*(?:-i|-it|-ti|--stdin) ))/,
     query: /^(?:sudo )?kubectl (?:(?:-n|--namespace)[ =]\S+ )?(?:get|logs)\b/,

@@ -6,6 +6,7 @@ import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import { VXLAN_PORT } from "../diagnosis/wire-packet.ts";
 import type { MachineSpec } from "../lab.ts";
 import type { Conventions } from "../orchestrator.ts";
+import { swarmModuleNeeds } from "./module-needs.ts";
 
 export const MACHINE_KEY = "docker";
 
@@ -38,6 +39,7 @@ export const CONVENTIONS: Conventions = {
     exec: /\bdocker (exec|run)\b/,
     shell: "docker exec -it CONTAINER sh",
   },
+  moduleNeeds: swarmModuleNeeds,
   namespace(name) {
     if (name === "ingress_sbox")
       return { role: "ingress", note: "ingress load balancer for published ports (IPVS)" };

@@ -5,6 +5,7 @@
 import { fdbDump } from "../../engine/ctl/fdb.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
+import { ipInPrefix } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
@@ -12,6 +13,8 @@ import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
 import { VXLAN_PORT } from "../diagnosis/wire-packet.ts";
 import type { NodeDump } from "../import/dump.ts";
 import { routableAddresses } from "../import/families.ts";
+import { dumpedModuleState } from "../import/import-modules.ts";
+import { dumpedSockets } from "../import/sockets.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 
@@ -88,6 +91,25 @@ const hostAddresses = (machine: Machine): number[] =>
     .flatMap((dev) => routableAddresses(dev, tunnelsOf(machine)[0]?.config.family ?? 4))
     .map(({ local }) => local);
 
+/** Such a node has no overlay namespaces, so only its gossip socket shows that it is in a swarm. */
+function isNodeWithoutVxlan(dump: NodeDump): boolean {
+  return (
+    ["blocked", "missing", "unloaded"].includes(dumpedModuleState(dump, "vxlan")) &&
+    dumpedSockets(dump.namespaces[0].sections.get("sockets")?.text ?? "").some(
+      ({ port, program }) => port === GOSSIP_PORT && program === "dockerd",
+    )
+  );
+}
+
+/** Guesses the address of a node that no FDB entry names: one in a subnet with a known VTEP, or else its first. */
+function addressNearPeers({ hostNs }: Machine, entries: readonly FdbEntry[]): number | undefined {
+  const own = hostNs.devices().flatMap((dev) => (dev.name === "lo" ? [] : routableAddresses(dev, 4, 6)));
+  const near = own.find(({ local, prefixLen }) =>
+    entries.some(({ dst }) => ipInPrefix(dst, local, prefixLen)),
+  );
+  return (near ?? own[0])?.local;
+}
+
 function nodeOf(facts: Omit<ClusterNode, "controlPorts">): ClusterNode {
   return {
     ...facts,
@@ -126,7 +148,9 @@ export function swarmNodes(lab: Lab): ClusterNode[] {
     }
     const dump = dumpOf(lab, name);
     if (dump === undefined) return [];
-    const address = addressOfDump(machine, entries);
+    const address =
+      addressOfDump(machine, entries) ??
+      (isNodeWithoutVxlan(dump) ? addressNearPeers(machine, entries) : undefined);
     if (address === undefined) return [];
     const isTranslated = !hostAddresses(machine).includes(address);
     const isManager = isDumpedManager(dump);

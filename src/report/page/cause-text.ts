@@ -10,6 +10,7 @@ const HEADLINES: Readonly<Record<ReportCause["code"], string>> = {
   "rp-filter": "The reverse path filter on {} drops the packets",
   mtu: "MTU problem: large packets are dropped at {}",
   hairpin: "Hairpin NAT fails on {}",
+  "kernel-module": "A kernel module is missing on {}",
   "bridge-netfilter": "Bridged packets bypass netfilter on {}",
   tls: "The TLS handshake with {} fails",
   "no-listener": "Nothing listens on that port on {}",

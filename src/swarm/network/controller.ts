@@ -360,7 +360,7 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
     const sandbox = new Sandbox(this.machine, this, id, containerId, network.ingress ? "ingress" : "lb");
     this.sandboxes.push(sandbox);
     const ns = sandbox.createNs(network.ingress ? "ingress_sbox" : `lb-${network.name}`);
-    if (this.machine.kernel.ipvsLoaded) applyTweaks(ns);
+    if (this.machine.kernel.modules.isLoaded("ip_vs")) applyTweaks(ns);
     const name = `${network.name}-endpoint`;
     const endpointId = newHexId(this.prng);
     try {

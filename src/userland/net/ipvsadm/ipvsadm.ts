@@ -23,10 +23,14 @@ import { byName, byNumber, type EndpointFormatter, hostNames } from "./names.ts"
 import { IPVSADM_USAGE, type IpvsadmArgs, parseIpvsadm } from "./parse.ts";
 import { renderConns, renderList, renderRules } from "./render.ts";
 
+const NO_IPVS =
+  "Can't initialize ipvs: Protocol not available\nAre you sure that IP Virtual Server is built in the kernel or as module?";
+const NO_SCHEDULER = "Scheduler or persistence engine not found";
+
 /** The messages for kernel errors, by operation and errno (ipvs_strerror in libipvs.c). */
 const ERROR_MESSAGES: Record<string, Record<string, string>> = {
-  "service add": { EEXIST: "Service already exists" },
-  "service edit": { ESRCH: "No such service" },
+  "service add": { EEXIST: "Service already exists", ENOENT: NO_SCHEDULER },
+  "service edit": { ESRCH: "No such service", ENOENT: NO_SCHEDULER },
   "service delete": { ESRCH: "No such service" },
   "dest add": {
     ESRCH: "Service not defined",
@@ -98,7 +102,7 @@ export const ipvsadmSave: Tool<IpvsadmArgs, string> = {
 
 function perform(args: IpvsadmArgs, context: ToolContext): string {
   const ns = context.ns;
-  moduleLoad(context.machine.kernel, "ip_vs");
+  if (!moduleLoad(context.machine.kernel, "ip_vs")) throw new UsageError(NO_IPVS, 2);
   if ("key" in args && args.key?.family === 6) requireIp6(ns, "an IPv6 virtual service");
   switch (args.kind) {
     case "list":

@@ -26,7 +26,7 @@ const FILES: Readonly<Record<string, (ns: NetNs) => string>> = {
 
 /** Returns the contents of `/proc/net/NAME`, or undefined if it is not an IPVS file. */
 export function procNetIpvs(ns: NetNs, name: string): string | undefined {
-  return FILES[name]?.(ns);
+  return name in FILES && ns.kernel.modules.obstacle("ip_vs") === null ? FILES[name](ns) : undefined;
 }
 
 function services(ns: NetNs): string {

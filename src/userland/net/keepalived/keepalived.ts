@@ -84,7 +84,9 @@ class Daemon implements InstanceHost {
       notify: (command) => this.notify(command),
       report: (kind, subject) => this.report(kind, subject),
     };
-    const services = virtuals.map((config) => new VirtualServer(config, ns, host));
+    const usable = virtuals.filter(({ options }) => ns.kernel.modules.request(`ip_vs_${options.scheduler}`));
+    if (usable.length < virtuals.length) host.log("IPVS: Can't initialize ipvs: Protocol not available");
+    const services = usable.map((config) => new VirtualServer(config, ns, host));
     watchers.push(...this.startChecks(services));
     const listener: RtnlListener = (topic) => {
       if (topic === "link" || topic === "address") changed.wake();

@@ -3,7 +3,6 @@
  * programs and those that manage files.
  */
 
-import { moduleLoad } from "../../../engine/ctl/module.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { NotModelledError } from "../../../util/errors.ts";
 import { chmod } from "../programs/chmod.ts";
@@ -12,6 +11,7 @@ import { flock } from "../programs/flock.ts";
 import { USER_BUILTINS } from "../programs/id.ts";
 import { LINK_BUILTINS } from "../programs/links.ts";
 import { MACHINE_BUILTINS } from "../programs/machine.ts";
+import { modprobe } from "../programs/modprobe.ts";
 import { watch } from "../programs/watch.ts";
 import { WRAPPER_BUILTINS } from "../programs/wrappers.ts";
 import { xargs } from "../programs/xargs.ts";
@@ -46,14 +46,6 @@ const exec: Builtin = function* (shell, argv, io) {
 };
 
 const forward: Builtin = (shell, argv, io, run) => (argv.length === 0 ? succeed() : run(shell, argv, io));
-
-/** Modules that the emulation does not depend on are treated as built in. */
-const modprobe = syncBuiltin((shell, argv) => {
-  if (argv.some((word) => /^-\w*r|^--remove$/.test(word))) throw new NotModelledError("modprobe -r");
-  const name = argv.find((word) => !word.startsWith("-"));
-  if (name !== undefined) moduleLoad(shell.context.machine.kernel, name);
-  return 0;
-});
 
 const ignored = succeed as Builtin;
 

@@ -3,6 +3,7 @@
  * service.
  */
 
+import { SysError } from "../../../../util/errors.ts";
 import type { NetNs } from "../../../core/net-ns.ts";
 import { IP_CT_ESTABLISHED_REPLY, type Skb } from "../../../core/skb.ts";
 import { protocolNumber } from "../../../libxtables/names.ts";
@@ -190,6 +191,9 @@ export const IPVS: XtMatch<IpvsMatch> = {
       },
       finish: () => finished(spec),
     };
+  },
+  check: (_, { ns }) => {
+    if (!ns.kernel.modules.request("xt_ipvs")) throw new SysError("ENOENT");
   },
   pure: true,
   cacheable: true,
