@@ -73,7 +73,8 @@ function proxyNeeds(
 ): ModuleNeed[] {
   const peers = nodes.filter((node) => node.machine.hostNs.device("kube-ipvs0") !== undefined);
   // Older releases fall back to iptables mode, which works.
-  if (peers.length === 0 || frontendsOf(machine.hostNs).length > 0) return [];
+  if (peers.length === 0 || frontendsOf(machine.hostNs).some(({ endpoints }) => endpoints.length > 0))
+    return [];
   const scheduler = peers.flatMap((peer) => serviceList(peer.machine.hostNs))[0]?.options.scheduler ?? "rr";
   return [
     {

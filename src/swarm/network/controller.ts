@@ -332,8 +332,8 @@ export class NetworkController implements JoinHost, LoadBalancerHost, ResolverHo
     return this.sandboxes.find((sandbox) => sandbox.ingress)?.gatewayEndpoint() ?? undefined;
   }
 
-  loadIpvs(): void {
-    moduleLoad(this.machine.kernel, "ip_vs");
+  loadIpvs(): boolean {
+    return moduleLoad(this.machine.kernel, "ip_vs");
   }
 
   /** Returns a sandbox's networks in DNS lookup order. docker_gwbridge has no records. */

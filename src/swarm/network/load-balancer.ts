@@ -26,6 +26,8 @@ import type { ServiceRecords } from "./service-records.ts";
 import { type Endpoint, usesDsr } from "./types.ts";
 
 const FIRST_MARK = 256;
+const NO_IPVS =
+  "Could not get ipvs family information from the kernel. It is possible that ipvs is not enabled in your kernel. Native loadbalancing will not work until this is fixed.";
 
 type ServiceKey = ReturnType<typeof fwmarkService>;
 
@@ -75,8 +77,8 @@ export interface LoadBalancerHost {
   isIngress(networkId: string): boolean;
   /** Opens or closes published ports on the host. Returns false if it could not open them. */
   programIngress(ports: readonly PortConfig[], add: boolean): boolean;
-  /** Loads the ip_vs module. */
-  loadIpvs(): void;
+  /** Loads the ip_vs module. Returns false if it is unavailable. */
+  loadIpvs(): boolean;
 }
 
 /** A service on one network, as `docker network inspect -v` shows it. */
@@ -98,6 +100,7 @@ export class LoadBalancers {
   private readonly services = new Map<string, Service>();
   /** The IPVS services on this node, keyed by network ID and fwmark. */
   private readonly present = new Set<string>();
+  private hasIpvs: boolean | null = null;
   private nextMark = FIRST_MARK;
 
   constructor(host: LoadBalancerHost, daemon: Daemon) {
@@ -204,6 +207,14 @@ export class LoadBalancers {
     return service;
   }
 
+  /** dockerd looks for IPVS only once. Without it, it adds no VIP and opens no published port. */
+  private loadIpvs(): boolean {
+    if (this.hasIpvs !== null) return this.hasIpvs;
+    this.hasIpvs = this.host.loadIpvs();
+    if (!this.hasIpvs) this.daemon.log("error", NO_IPVS);
+    return this.hasIpvs;
+  }
+
   private addBackend(
     networkId: string,
     balancer: LoadBalancer,
@@ -211,8 +222,7 @@ export class LoadBalancers {
     addr: number,
   ): void {
     const at = balancer.vip === 0 ? null : this.host.balancerOf(networkId);
-    if (at === null) return;
-    this.host.loadIpvs();
+    if (at === null || !this.loadIpvs()) return;
     const key = fwmarkService(balancer.mark);
     if (!this.present.has(`${networkId} ${balancer.mark}`) || !addDestination(at, key, addr)) {
       if (!this.addAlias(at, balancer.vip)) return;
@@ -239,7 +249,7 @@ export class LoadBalancers {
     full: boolean,
   ): void {
     const at = balancer.vip === 0 ? null : this.host.balancerOf(networkId);
-    if (at === null) return;
+    if (at === null || this.hasIpvs === false) return;
     const key = fwmarkService(balancer.mark);
     removeDestination(at, key, addr, full);
     if (!last) return;

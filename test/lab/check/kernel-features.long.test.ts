@@ -7,6 +7,7 @@ import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../src/lab/file/run.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
+import { dumpsOf as recordedDumps, recordingOf } from "../../truth/kubernetes/recording.ts";
 import { block, COLLECT } from "../import/round-trip/collect.ts";
 
 function start(loaded: LoadedLabFile): LiveLab {
@@ -89,6 +90,23 @@ test.each([
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 
+test("a task that calls a VIP gets the same cause", () => {
+  const command = "docker exec $(docker ps -q) wget -T 5 -O - api";
+  expect(JSON.stringify(createLab({ source: swarm("ip_vs") }).explain("n2", command))).toContain(
+    "n2 cannot load",
+  );
+});
+
+test("a swarm whose nodes are all containers without ip_vs fails", () => {
+  const live = labOf(
+    source("docker", [disable("ip_vs"), disable("ip_vs").replace("n2", "n1"), ...JOIN, ...SERVE]),
+  );
+  expect(causesOf(dumpsOf(live, "ip_vs unloaded"))).toEqual([
+    expect.stringMatching(/^n1 cannot/),
+    lacking("ip_vs", "LXC"),
+  ]);
+});
+
 test("an unrelated fault of that node is still reported", () => {
   const live = labOf(swarm("ip_vs"));
   live.shell("n2", "iptables -I INPUT -p udp --dport 4789 -j DROP");
@@ -120,4 +138,21 @@ test.each([
 ])("without %s, `%s` fails", (module, line, status, message) => {
   const live = labOf(source("docker", [disable(module)]));
   expect(live.shell("n2", line)).toMatchObject({ status, text: expect.stringContaining(message) });
+});
+
+test.each([
+  ["ipvs", ["kernel-module on node2"]],
+  ["iptables", []],
+] as const)("kube-proxy in %s mode, on a node without ip_vs", (mode, causes) => {
+  const withoutIpvs = (text: string): string =>
+    text
+      .replace(/^.* -m ipvs .*\n/gm, "")
+      .replace(/^(@section ipvs.*\n)[^@]*/gm, "$1")
+      .replace("@section ", "@section modules\nip_vs missing\n$&");
+  const dumps = Object.entries(recordedDumps(recordingOf(mode))).map(([name, text]) => ({
+    name,
+    text: name.includes("node2") ? withoutIpvs(text) : text,
+  }));
+  const { findings } = checkLab(start(loadDumps(dumps, null)).lab);
+  expect(findings.map(({ cause }) => `${cause.code} on ${cause.machine}`)).toEqual(causes);
 });
