@@ -5,6 +5,7 @@ import type { NetNs } from "../engine/core/net-ns.ts";
 import { type Sock, TCP_CLOSE, TCP_LISTEN } from "../engine/socket/sock.ts";
 import { formatIpPort, type IpFamily, ipFamily } from "../engine/wire/ip-address.ts";
 import { tcpSockets, udpSockets } from "../userland/net/socket-table.ts";
+import { dumpedNetns } from "./dumped-netns.ts";
 import { type DumpedListener, dumpedListeners } from "./import/sockets.ts";
 import type { Lab } from "./lab.ts";
 
@@ -50,10 +51,8 @@ export const isReserved = (lab: Lab, ns: NetNs, port: number): boolean =>
     .some((one) => one.protocol === "tcp" && one.port === port && onlyReserves(lab, one));
 
 /** Returns the listeners that the real node of an imported namespace had. Their programs do not run in the lab. */
-export function realListenersOf({ spec }: Lab, ns: NetNs, family: IpFamily = 4): Listener[] {
-  const imported = spec.machines.find(({ name }) => name === ns.kernel.name)?.imported;
-  const own = imported?.dump.namespaces[imported.namespaces.findIndex(({ name }) => name === ns.name)];
-  return dumpedListeners(own?.sections.get("sockets")?.text ?? "", family);
+export function realListenersOf(lab: Lab, ns: NetNs, family: IpFamily = 4): Listener[] {
+  return dumpedListeners(dumpedNetns(lab, ns)?.sections.get("sockets")?.text ?? "", family);
 }
 
 /** Formats a listener, such as `80/tcp` or `127.0.0.1:53/udp`. */

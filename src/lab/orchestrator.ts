@@ -264,8 +264,16 @@ export interface LoadWatch {
  *   backends: before routes and neighbours.
  *   listeners: before a closed port is reported as such.
  *   delivered: for the connections of a failed command that lost no packet.
+ *   answered: for the connections of a command that seems to have worked.
  */
-export type DetectorStage = "cluster" | "networks" | "rules" | "backends" | "listeners" | "delivered";
+export type DetectorStage =
+  | "cluster"
+  | "networks"
+  | "rules"
+  | "backends"
+  | "listeners"
+  | "delivered"
+  | "answered";
 
 /** An orchestrator's causes of failure, and its remedies for the general ones. */
 export interface OrchestratorDiagnosis {

@@ -11,6 +11,7 @@ import { checkDumpedState } from "./dumped-state.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
+import { checkStaticNeighbours } from "./static-neighbours.ts";
 import { checkTunnels } from "./tunnels.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
@@ -60,10 +61,11 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const hostPorts = checkHostPorts(lab);
   const isNew = ({ cause }: Finding): boolean =>
     !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
+  const neighbours = checkStaticNeighbours(lab);
   const state = checkDumpedState(lab);
   const findings = withKernelFeatures(unfit, [
     ...probed,
-    ...hostPorts.findings.filter(isNew),
+    ...[...hostPorts.findings, ...neighbours.findings].filter(isNew),
     ...state.findings,
   ]);
   const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
@@ -85,6 +87,7 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
     warnings: [
       ...results.flatMap(({ warnings = [] }) => warnings),
       ...hostProgramWarnings(lab),
+      ...neighbours.warnings,
       ...state.warnings,
     ],
     ...judge(findings.length > 0 && isProven, [

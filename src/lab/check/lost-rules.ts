@@ -256,6 +256,10 @@ export function lostRuleDetector(referencesOf: (failure: Failure, machine: strin
 const remotesOf = (family?: IpFamily): IpAddr[] =>
   [REMOTE, REMOTE6].filter((remote) => family === undefined || ipFamily(remote) === family);
 
+/** Reports whether a machine lacks IPv4 rules of its orchestrator, whether or not a request needs them. */
+export const lacksRules = (lab: Lab, machine: string, referencesOf: References): boolean =>
+  new Comparison(lab, referencesOf, 4).lostOn(machine).length > 0;
+
 /** Tries what no probe covers on the nodes that lack rules: from a container of each bridge to the next, and outwards. */
 export function checkLostRules(
   lab: Lab,

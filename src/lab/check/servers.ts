@@ -5,6 +5,7 @@ import { IP6_LOOPBACK, type IpFamily } from "../../engine/wire/ip-address.ts";
 import { portGuesses } from "../../host/images/guessed-ports.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { fault } from "../diagnosis/failure.ts";
+import { dumpedNetns } from "../dumped-netns.ts";
 import type { Lab } from "../lab.ts";
 import { type Listener, listenersOf, realListenersOf } from "../listeners.ts";
 import { placeOf } from "../reach/traced-rules.ts";
@@ -38,8 +39,7 @@ export function listensOn(
       what: `the defaults of its image do not show ${question}`,
       remedy: "declare the image's ports under `images:` in the lab file",
     };
-  const imported = lab.spec.machines.find(({ name }) => name === ns.kernel.name)?.imported;
-  const dumped = imported?.dump.namespaces[imported.namespaces.findIndex(({ name }) => name === ns.name)];
+  const dumped = dumpedNetns(lab, ns);
   if (listens || dumped === undefined || dumped.sections.has("sockets")) return listens;
   return skipped(`the dump does not show ${question}`, RECOLLECT);
 }

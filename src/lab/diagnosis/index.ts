@@ -159,6 +159,18 @@ export function serverErrorFaults(
   return faults.map((one) => (isKnown(one) ? one : { ...one, message }));
 }
 
+/** Finds that a request which worked has called a load balancer that also leads to another service. */
+export function misdirectionFaults(diagnoser: Diagnoser, command: FinishedCommand): Fault[] {
+  const { lab, observed } = diagnoser;
+  const started = observed.filter(
+    (one) => startedDuring(one, command) && !isControlTraffic(lab, one.connection) && !isLookup(lab, one),
+  );
+  return withUpstreams(lab, ownConnections(lab, started, command), started)
+    .slice(0, MAX_CONNECTIONS)
+    .flatMap((one) => diagnoser.faultOfDelivered(one, stage("answered")) ?? [])
+    .slice(0, 1);
+}
+
 /** Reports whether a connection started while a command ran. A packet that waited for ARP appears later. */
 function startedDuring(
   { packets: [{ path }] }: Observed,

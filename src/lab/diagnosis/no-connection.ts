@@ -72,9 +72,11 @@ export function nameFault(
     netns,
     silentServer: silent?.connection.address ?? null,
   });
-  if (silent === undefined || (netns !== "host" && !name.includes("."))) return found;
-  // A server that exists but cannot be reached is a network fault. One that does not exist is a wrong setting.
+  if (silent === undefined) return found;
   const network = diagnoser.faultOf(silent);
+  if (network.code === "dns") return network;
+  if (netns !== "host" && !name.includes(".")) return found;
+  // A server that exists but cannot be reached is a network fault. One that does not exist is a wrong setting.
   const exists =
     silent.packets.some(({ isReply, summary }) => isReply && summary.icmp === undefined) ||
     ownerOf(diagnoser.lab, silent.connection.address) !== undefined ||

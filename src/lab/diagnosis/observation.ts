@@ -14,11 +14,11 @@ import type { Lab } from "../lab.ts";
 import { mayMatch, tests } from "../rules/conditions.ts";
 import { type RuleView, rulesOf } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
-import { clientsOf } from "./command-line.ts";
+import { clientsOf, namesClient } from "./command-line.ts";
 import type { Connection } from "./connections.ts";
 import { Diagnoser, isControlTraffic, unroutedFault } from "./diagnoser.ts";
-import type { Fault, FinishedCommand } from "./failure.ts";
-import { commandFaults, serverErrorFaults } from "./index.ts";
+import { type Fault, type FinishedCommand, isKnown } from "./failure.ts";
+import { commandFaults, misdirectionFaults, serverErrorFaults } from "./index.ts";
 import type { Trail } from "./trail.ts";
 import { namespaceOf } from "./underlay.ts";
 
@@ -197,7 +197,10 @@ export class Observation {
     const place = isRemote ? { machine: exec.machine, netns: exec.netns } : {};
     const [diagnoserOf, placed] = [() => this.diagnoser(), { ...command, ...place }];
     const faults = serverErrorFaults(this.lab, diagnoserOf, placed) ?? commandFaults(diagnoserOf, placed);
-    return vetted(this.lab, faults, command);
+    const mayBeMisdirected =
+      !faults.some(isKnown) && namesClient(command.text) && this.lab.orchestrators.nodes().length > 0;
+    const misdirections = mayBeMisdirected ? misdirectionFaults(diagnoserOf(), placed) : [];
+    return vetted(this.lab, misdirections.length > 0 ? misdirections : faults, command);
   }
 
   private diagnoser(): Diagnoser {

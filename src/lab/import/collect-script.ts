@@ -15,7 +15,7 @@ export const collectScript = (parts: readonly CollectPart[]): string => `#!/bin/
 # Prints this node's network state for import into a meshwire lab: namespaces, interfaces, addresses, routes,
 # policy rules, neighbours, FDB entries, iptables, nftables, IP sets, IPVS, WireGuard peers, tc filters,
 # attached BPF programs, sockets, sysctls, the names of containers and pods, the fill of kernel tables,
-# drop counters, the kernel's messages about them, and the state of the IPVS and VXLAN modules.
+# drop counters, the kernel's messages about them, the backends of UDP flows, and the state of the IPVS and VXLAN modules.
 # It changes nothing, and copies no connections, secret keys, tokens or environment variables.
 #   sudo sh collect.sh > node1.dump
 set -u
@@ -185,6 +185,24 @@ ports() {
   } END { print most + 0, most_live + 0 }'
 }
 
+# Prints the backends of UDP flows without their clients: the called address and port, and where the datagrams go.
+# Of conntrack's flows, it takes only those that are translated or that end on this node.
+udp_backends() {
+  has awk || return 0
+  optional udp-ipvs awk '$1 == "UDP" && !seen[$4 $5 $6]++ { print $4, $5, $6 }' /proc/net/ip_vs_conn
+  [ "$ns" = ${HOST_NETNS} ] && [ -e /proc/sys/net/netfilter/nf_conntrack_count ] || return 0
+  flows=$(inside conntrack -L -p udp || inside cat /proc/net/nf_conntrack) || return 0
+  echo "@section udp-conntrack"
+  { inside ip -4 -o addr; printf '%s\\n' "$flows"; } | awk '
+    $3 == "inet" { split($4, part, "/"); own[part[1]] = 1 }
+    $1 == "udp" || ($1 == "ipv4" && $3 == "udp") {
+      n = 0
+      for (i = 1; i <= NF; i++) if ($i ~ /^(src|dst|dport)=/) value[++n] = substr($i, index($i, "=") + 1)
+      row = value[2] " " value[3] " " value[4]
+      if ((value[2] != value[4] || (value[2] in own)) && !seen[row]++) print row
+    }'
+}
+
 # The state that all namespaces share. Of the kernel log, it copies only fixed phrases, each with its last time.
 kernel_state() {
   optional arp-stat cat /proc/net/stat/arp_cache
@@ -257,6 +275,7 @@ netns() {
   parameters
   counters
   ports
+  udp_backends
 }
 
 has ipvsadm || echo "collect: ipvsadm is not installed; reading /proc/net/ip_vs instead" >&2

@@ -13,6 +13,7 @@ import { parseIp4, parseMac } from "../../engine/wire/address.ts";
 import { type IpFamily, parseIp6 } from "../../engine/wire/ip-address.ts";
 import { SCOPES } from "../../userland/net/ip/args.ts";
 import { NotModelledError } from "../../util/errors.ts";
+import type { DumpNetns } from "./dump.ts";
 import { type ImportedNs, lineOf } from "./imported-ns.ts";
 import {
   type AddressJson,
@@ -109,6 +110,16 @@ export function importNeighbours(at: ImportedNs, problems: Problems, family: IpF
     if (state !== undefined && dst !== null && mac !== null)
       neighbourReplace(linkGet(at.ns, String(entry.dev)), dst, mac.hi, mac.lo, state);
   });
+}
+
+/** Returns the MAC address that the real node had learned for an IPv4 address. The lab does not import such entries. */
+export function learnedMacOf({ sections }: DumpNetns, dev: string, address: string): string | undefined {
+  const section = sections.get("neigh");
+  // The import has validated the section.
+  const entries: Values[] = section?.text && isJson(section) ? JSON.parse(section.text) : [];
+  const entry = entries.find((one) => one.dev === dev && one.dst === address);
+  const isLearned = !(String([entry?.state].flat()[0]) in NEIGH_STATES);
+  return isLearned && typeof entry?.lladdr === "string" ? entry.lladdr : undefined;
 }
 
 /** Imports permanent and static FDB entries, except those that were created with the interfaces. */

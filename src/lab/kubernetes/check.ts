@@ -1,6 +1,5 @@
 /** The checks of `meshwire check` on nodes of Kubernetes: settings, the pod network, and then the Services. */
 
-import { conntrackList } from "../../engine/ctl/conntrack.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { interfaceLabel } from "../../engine/trace/merge.ts";
@@ -16,10 +15,13 @@ import {
   RECOLLECT,
   skipped,
 } from "../check/finding.ts";
-import { checkLostRules } from "../check/lost-rules.ts";
+import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { listensOn, refusal } from "../check/servers.ts";
 import { deviationOf } from "../check/service-probe.ts";
+import { singledOutIn } from "../check/singled-out.ts";
+import { conntrackFlows, unknownFlowWarnings } from "../check/udp-flows.ts";
+import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
 import { isFragmentationNeeded } from "../diagnosis/causes/mtu.ts";
 import { matchingRoute } from "../diagnosis/causes/routing.ts";
@@ -51,6 +53,9 @@ import { kubernetesReferences } from "./reference-rules.ts";
 
 /** The most observations that are listed for one cause. */
 const MAX_EVIDENCE = 4;
+/** A random choice misses a given endpoint in this many probes for each other one with a probability below 0.1%. */
+const REPEATS_PER_ENDPOINT = 10;
+const MAX_REPEATS = 200;
 /** Matches the chains in which kube-router and Calico enforce network policies. */
 const NETWORK_POLICY = /^(KUBE-(POD-FW|NWPLCY)|cali-)/;
 
@@ -136,9 +141,9 @@ class ClusterCheck {
     const names = this.nodes.map(({ name }) => name);
     const endpoints = checkEndpoints(cluster, names);
     const members = this.nodes.map(({ member }) => member);
-    for (const { where, problem, cause } of checkLostRules(cluster.lab, members, (name) =>
-      kubernetesReferences(cluster, name),
-    ))
+    const referencesOf = (name: string): Reference[] => kubernetesReferences(cluster, name);
+    const altered = members.filter(({ name }) => lacksRules(cluster.lab, name, referencesOf));
+    for (const { where, problem, cause } of checkLostRules(cluster.lab, altered, referencesOf))
       this.report(where, problem, cause);
     for (const node of this.nodes) {
       this.inspect(node);
@@ -160,7 +165,7 @@ class ClusterCheck {
       [
         ...this.endpointChecks(),
         ...this.ingressChecks(),
-        ...this.nodes.flatMap((node) => this.serviceChecks(node, distinct)),
+        ...this.nodes.flatMap((node) => this.serviceChecks(node, distinct, altered.includes(node.member))),
       ],
       isBroken,
     );
@@ -223,8 +228,14 @@ class ClusterCheck {
     this.causes.set(key, cause);
     const known = this.findings.filter((finding) => finding.cause === cause);
     const isNew = !known.some((finding) => finding.where === where && finding.problem === problem);
+    // An imported node runs no kube-proxy, so its restart is no remedy that a lab could try.
+    const isImported = this.cluster.node(cause.machine)?.dump !== undefined;
+    const advice =
+      isImported &&
+      cause.code === "no-backend" &&
+      `restart kube-proxy on ${cause.machine} (in k3s, the k3s service); pods keep running`;
     if (isNew && known.length < MAX_EVIDENCE)
-      this.findings.push({ where, problem, cause, ...(link && { link }) });
+      this.findings.push({ where, problem, cause, ...(link && { link }), ...(advice && { advice }) });
   }
 
   /** Reads what probes would find only by chance, because a Service picks its endpoint at random. */
@@ -239,8 +250,8 @@ class ClusterCheck {
         `the node with the pod subnet ${formatCidr(dst, prefixLen)} ${node.dump === undefined ? "is not running" : "has no dump"}, so it was not checked`,
         "add its dump, or start it",
       );
+    this.inspectFlows(node);
     for (const frontend of node.frontends) {
-      this.inspectFlows(node, frontend);
       if (frontend.endpoints.length === 0) {
         const found = emptyFault(cluster, node, frontend);
         if (found.warning === undefined)
@@ -256,22 +267,26 @@ class ClusterCheck {
     }
   }
 
-  /** Finds UDP flows that conntrack sends to a former endpoint. A probe is a new flow, and would not meet them. */
-  private inspectFlows(node: NodeState, frontend: Frontend): void {
-    const { protocol, address, port, service } = frontend;
-    if (protocol !== IPPROTO_UDP || frontend.endpoints.length === 0 || proxyModeOf(node.ns) === "ipvs")
-      return;
-    const flows = conntrackList(node.ns, { proto: protocol, origDport: port });
-    if (flows.length === 0) return;
-    const current = node.frontends.flatMap((other) => (other.service === service ? other.endpoints : []));
-    for (const { conn } of flows) {
-      const isCalled = address === 0 ? node.owns(conn.origDst) : conn.origDst === address;
-      if (!isCalled || current.some((endpoint) => endpoint.address === conn.replSrc)) continue;
-      const [client, target] = [formatIp4(conn.origSrc), `${formatIp4(conn.replSrc)}:${conn.replSport}`];
+  /** Finds UDP flows that conntrack sends to a former endpoint. */
+  private inspectFlows(node: NodeState): void {
+    const frontends = node.frontends.filter(
+      ({ protocol, endpoints }) => protocol === IPPROTO_UDP && endpoints.length > 0,
+    );
+    if (frontends.length === 0 || proxyModeOf(node.ns) === "ipvs") return;
+    const { lab } = this.cluster;
+    for (const warning of unknownFlowWarnings(lab, node.ns)) this.warnings.add(warning);
+    for (const { address, port, server, client } of conntrackFlows(lab, node.ns)) {
+      const frontend = frontends.find(
+        (one) => one.port === port && (one.address === 0 ? node.owns(address) : one.address === address),
+      );
+      const leadsThere = ({ service, endpoints }: Frontend): boolean =>
+        service === frontend?.service && endpoints.some((one) => one.address === server);
+      if (frontend === undefined || node.frontends.some(leadsThere)) continue;
+      const sender = client === undefined ? "a UDP flow" : `${formatIp4(client.address)}:${client.port}`;
       this.report(
         node.name,
-        `${client}:${conn.origSport} -> ${frontendText(frontend)}`,
-        staleEntryFault(node.name, frontend, client, target),
+        `${sender} -> ${frontendText(frontend)}`,
+        staleEntryFault(node.name, frontend, formatIp4(server)),
       );
     }
   }
@@ -299,24 +314,27 @@ class ClusterCheck {
     );
   }
 
-  /** Probes each endpoint from another node. */
+  /** Probes each endpoint from every node, and from the pods that treat its address specially. */
   private endpointChecks(): Check[] {
-    const clients = [...this.clients.values()];
-    const checks = this.frontends.flatMap(({ protocol, endpoints }) =>
-      endpoints.flatMap((endpoint) => {
-        const pod = this.cluster.podWith(endpoint.address);
-        const client = clients.find(({ machine }) => machine !== pod?.machine) ?? clients[0];
-        if (pod === undefined || client === undefined) return [];
-        return {
-          from: client.dev.ns,
-          to: pod.machine,
-          proto: protocol,
-          ...endpoint,
-          what: `pod to ${podText(pod)}`,
-        };
-      }),
+    const all = this.frontends.flatMap(({ protocol, endpoints }) =>
+      endpoints.map((one) => ({ ...one, protocol })),
     );
-    return groupBy(checks, (check) => placeOf({ ...check, protocol: check.proto })).map(([check]) => check);
+    const clients = [...this.clients.values()].map(({ dev }) => dev.ns);
+    const pods = this.nodes.flatMap((node) =>
+      node.pods.map(({ dev: { ns } }) => ({ ns, isSingledOut: singledOutIn(ns) })),
+    );
+    return groupBy(all, placeOf).flatMap(([{ protocol: proto, address, port }]) => {
+      const pod = this.cluster.podWith(address);
+      if (pod === undefined) return [];
+      const special = pods.flatMap(({ ns, isSingledOut }) => (isSingledOut(address) ? ns : []));
+      // The endpoint's replies meet its own entries.
+      const isSingledOut = singledOutIn(pod.dev.ns);
+      const callers = this.nodes.flatMap((node) =>
+        node.pods.flatMap(({ addr, dev }) => (isSingledOut(addr) ? dev.ns : [])),
+      );
+      const check = { to: pod.machine, proto, address, port, what: `pod to ${podText(pod)}` };
+      return [...clients, ...special, ...callers].map((from) => ({ ...check, from }));
+    });
   }
 
   /** Probes the backends of each Ingress from the controller's pod. */
@@ -335,8 +353,14 @@ class ClusterCheck {
     });
   }
 
-  /** Probes each cluster IP from a node's pod, the node and an endpoint (hairpin), and each node port from its link. */
-  private serviceChecks(node: NodeState, distinct: readonly Frontend[]): Check[] {
+  /**
+   * Probes each cluster IP from a node's pod, the node and its endpoints (hairpin), and each node port from its link.
+   * If the node's rules are not kube-proxy's, those of a single endpoint may be wrong, so the probes repeat.
+   */
+  private serviceChecks(node: NodeState, distinct: readonly Frontend[], isAltered: boolean): Check[] {
+    const pods = node.pods.map(({ addr, dev: { ns } }) => ({ addr, ns, isSingledOut: singledOutIn(ns) }));
+    // Every pod needs the cluster's DNS, so that call tests the pod's own routes.
+    const dns = distinct.find(({ kind, port }) => kind === "cluster-ip" && port === DNS_PORT);
     const client = this.clients.get(node)?.dev.ns ?? node.ns;
     // A firewall further away may be intended.
     const neighbour = neighbourOf(this.cluster.lab, node);
@@ -346,11 +370,21 @@ class ClusterCheck {
       if (kind === "external" || frontend?.endpoints.length === 0) return [];
       const what = service === "" ? frontendText(any) : `Service ${service} at ${frontendText(any)}`;
       const check = { to: node.name, proto: protocol, address: address || node.address, port, service, what };
-      const member = node.pods.find(({ addr }) => endpoints.some((endpoint) => endpoint.address === addr));
+      const callers = pods
+        .filter(
+          ({ addr, isSingledOut }) =>
+            any === dns || isSingledOut(address) || endpoints.some((one) => one.address === addr),
+        )
+        .map(({ ns }) => ns);
       // Without a default route, a node cannot call a cluster IP, but its pods can.
       const host = matchingRoute(node.ns, address) && node.ns;
-      const senders = kind === "node-port" ? [neighbour?.dev.ns ?? client] : [client, host, member?.dev.ns];
-      return senders.flatMap((from) => (from === undefined ? [] : { ...check, from }));
+      const senders = kind === "node-port" ? [neighbour?.dev.ns ?? client] : [client, host, ...callers];
+      const repeats = isAltered
+        ? Math.min(MAX_REPEATS, 1 + REPEATS_PER_ENDPOINT * Math.max(0, endpoints.length - 1))
+        : 1;
+      return senders.flatMap((from) =>
+        from === undefined ? [] : Array<Check>(repeats).fill({ ...check, from }),
+      );
     });
   }
 

@@ -2,6 +2,7 @@
 
 import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { lostRuleDetector } from "../check/lost-rules.ts";
+import { containerLinkDetector, containerRouteFault } from "../diagnosis/causes/container-link.ts";
 import type { Detector, Failure, Fault } from "../diagnosis/failure.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode, OrchestratorDiagnosis } from "../orchestrator.ts";
@@ -21,10 +22,15 @@ import { serviceNameFault } from "./causes/names.ts";
 import { networkPolicyFault } from "./causes/network-policy.ts";
 import { managedRuleFault, serviceFault, unroutedServiceFault } from "./causes/services.ts";
 import { sharedEndpointFault } from "./causes/shared-endpoint.ts";
-import { MACHINE_KEY } from "./conventions.ts";
+import { CONVENTIONS, MACHINE_KEY } from "./conventions.ts";
+import { strangerFault } from "./intent.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 
 type ClusterDetector = (cluster: ClusterState, failure: Failure) => Fault | null;
+
+const isGateway = (bridge: string): boolean => CONVENTIONS.bridges.test(bridge);
+const linkFault: ClusterDetector = (_, failure) => containerLinkDetector(isGateway)(failure);
+const metStrangerFault: ClusterDetector = (cluster, failure) => strangerFault(cluster, failure, true);
 
 export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
   const stateNow = () => new ClusterState(lab, lab.orchestrators.byKey(MACHINE_KEY)!.nodes());
@@ -47,6 +53,8 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
         podOverlapFault,
         controlPlaneFault,
         lostRuleFault,
+        linkFault,
+        metStrangerFault,
         serviceFault,
         networkPolicyFault,
         unroutedServiceFault,
@@ -56,9 +64,11 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
         masqueradeFault,
       ].map(detector),
       listeners: [detector(ingressTargetFault)],
+      answered: [detector(strangerFault)],
       delivered: [detector(ingressFault)],
       rules: [managedRuleFault, forwardPolicyFault].map(detector),
     },
+    missingRouteFault: (ns, address) => containerRouteFault(lab, ns, address, isGateway),
     lookupFault: serviceNameFault,
     lastExec() {
       const { pod, timeNs } = builtCluster(lab)?.lastExec ?? {};

@@ -6,6 +6,8 @@ import type { Cluster } from "../../kube/cluster.ts";
 import { type Endpoint as SliceEndpoint, servicePorts } from "../../kube/proxy/service-ports.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type CheckResult, type Finding, skipped } from "../check/finding.ts";
+import type { Failure, Fault } from "../diagnosis/failure.ts";
+import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { builtCluster } from "./built.ts";
 import {
@@ -15,7 +17,7 @@ import {
   podText,
   serviceText,
 } from "./causes/cluster-state.ts";
-import { outdated } from "./causes/services.ts";
+import { frontendOf, outdated } from "./causes/services.ts";
 import { type Frontend, placeOf } from "./proxy-rules.ts";
 
 /** The int32 addresses that a frontend of one node must lead to, and those that it may lead to. */
@@ -53,31 +55,31 @@ function declared(
   };
 }
 
-/** Returns the endpoints of the nodes that use pods elsewhere too. A traffic policy `Local` explains the others. */
-function viewsOf(
-  cluster: ClusterState,
-  nodes: readonly NodeState[],
-  place: string,
-): Map<NodeState, number[]> {
-  const views = nodes.flatMap((node): [NodeState, number[]][] => {
-    const frontend = node.frontendAt.get(place);
-    const addresses = frontend === undefined ? [] : addressesOf(frontend);
-    return addresses.some((address) => cluster.nodeWith(address) !== node) ? [[node, addresses]] : [];
-  });
-  return new Map(views);
+/** Returns the endpoints on which most nodes agree, "split" if there is no majority, or null if a node may differ. */
+function voted(nodes: readonly NodeState[], own: Frontend): IntendedEndpoints | "split" | null {
+  const [addresses, { labels = [] }, place] = [addressesOf(own), own, placeOf(own)];
+  if (labels.length > 0 && !addresses.every((address) => labels.includes(address)))
+    return { required: labels, allowed: labels };
+  // With a traffic policy `Local`, and between zones with hints, nodes have no endpoint in common.
+  const voters = nodes
+    .flatMap(({ frontendAt }) => frontendAt.get(place) ?? [])
+    .map(addressesOf)
+    .filter((view) => view.some((address) => addresses.includes(address)));
+  if (voters.length < 2) return null;
+  const [largest] = groupBy(voters, (view) => view.toSorted().join()).sort((a, b) => b.length - a.length);
+  if (2 * largest.length <= voters.length) return "split";
+  return { required: largest[0], allowed: largest[0] };
 }
 
-/** Returns the endpoints on which most nodes agree, "split" if there is no majority, or null if a node may differ. */
-function voted(views: ReadonlyMap<NodeState, number[]>, node: NodeState): IntendedEndpoints | "split" | null {
-  const own = views.get(node);
-  const others = [...views].flatMap(([other, addresses]) => (other === node ? [] : [addresses]));
-  // Zones with hints have no endpoint in common.
-  if (!others.some((addresses) => addresses.some((address) => own?.includes(address)))) return null;
-  const [largest] = groupBy([...views.values()], (addresses) => addresses.toSorted().join()).sort(
-    (a, b) => b.length - a.length,
-  );
-  if (2 * largest.length <= views.size) return "split";
-  return { required: largest[0], allowed: largest[0] };
+function intendedFor(
+  lab: Lab,
+  nodes: readonly NodeState[],
+  node: NodeState,
+  frontend: Frontend,
+): ReturnType<typeof voted> {
+  if (frontend.kind === "external" || frontend.endpoints.length === 0) return null;
+  const built = node.dump === undefined ? builtCluster(lab) : null;
+  return built === null ? voted(nodes, frontend) : declared(built, node, frontend);
 }
 
 /** An address that no pod has is the subject of another check. */
@@ -105,23 +107,45 @@ function findingOf(
   return [{ where: node.name, problem: `${frontendText(frontend)} has the wrong endpoints`, cause }];
 }
 
+/** A pod that has just left its Service is an endpoint of no other. */
+const servesOther = ({ frontends }: NodeState, own: Frontend, address: number): boolean =>
+  frontends.some(
+    (other) =>
+      (own.service === "" ? other !== own : other.service !== own.service) &&
+      addressesOf(other).includes(address),
+  );
+
+/** Finds that the frontend of a request leads to a pod of another Service. With `mustMeet`, the request went there. */
+export function strangerFault(
+  cluster: ClusterState,
+  { request, connection }: Failure,
+  mustMeet = false,
+): Fault | null {
+  for (const { hop, node } of cluster.visits(request)) {
+    const frontend = frontendOf(node, hop, connection.protocol);
+    const intended = frontend && intendedFor(cluster.lab, cluster.nodes, node, frontend);
+    if (!frontend || !intended || intended === "split") continue;
+    const isStranger = (address: number): boolean =>
+      !intended.allowed.includes(address) &&
+      (!mustMeet || address === parseIp4(hop.after.dst)) &&
+      servesOther(node, frontend, address);
+    if (addressesOf(frontend).some(isStranger))
+      return findingOf(cluster, node, frontend, intended).at(0)?.cause ?? null;
+  }
+  return null;
+}
+
 /** Checks that the cluster IPs and node ports of some nodes lead to all endpoints of their Services, and to no others. */
 export function checkEndpoints(
   cluster: ClusterState,
   names: readonly string[],
 ): Pick<CheckResult, "findings" | "doubts"> {
-  const built = builtCluster(cluster.lab);
   const nodes = cluster.nodes.filter(({ name }) => names.includes(name));
-  const views = new Map<string, Map<NodeState, number[]>>();
   const findings: Finding[] = [];
   const doubts = new Map<string, Doubt>();
   for (const node of nodes)
     for (const frontend of node.frontends) {
-      if (frontend.kind === "external" || frontend.endpoints.length === 0) continue;
-      const place = placeOf(frontend);
-      const isBuilt = built !== null && node.dump === undefined;
-      if (!isBuilt && !views.has(place)) views.set(place, viewsOf(cluster, nodes, place));
-      const intended = isBuilt ? declared(built, node, frontend) : voted(views.get(place)!, node);
+      const intended = intendedFor(cluster.lab, nodes, node, frontend);
       if (intended === "split") {
         const what = `the nodes disagree about the endpoints of the ${serviceText(frontend)}`;
         doubts.set(what, skipped(what, "compare their rules with `kubectl get endpointslices`"));

@@ -36,6 +36,8 @@ export interface Frontend {
   readonly port: number;
   /** The endpoints for pods (at a cluster IP) or for outside clients. */
   readonly endpoints: readonly Endpoint[];
+  /** The int32 addresses that kube-proxy's comments or chain names give for the endpoints, if its release writes any. */
+  readonly labels?: readonly number[];
   /** Why it has none: the Service has none at all, or a traffic policy `Local` finds none on this node. */
   readonly lacks: "endpoints" | "local-endpoints" | null;
 }
@@ -85,7 +87,13 @@ const isInternalRule = (rule: RuleView): boolean =>
   rule.comment.startsWith("pod traffic for ") || tests(rule, "src-type");
 const viewOf = (rule: Rule): RuleView => iptablesView(rule.chain, rule, rule.chain.rules.indexOf(rule) + 1);
 
-function iptablesEndpoints(nat: Table, rule: Rule, seen = new Set<string>()): Endpoint[] {
+/** Reads texts such as `default/web -> 10.244.1.2:80` and `endpoint-5OJB2KTY-default/web/tcp/__10.244.1.2/80`. */
+const labelsIn = (texts: readonly string[], service: string): number[] =>
+  texts.flatMap(
+    (text) => (text.includes(service) && parseIp4(/(?: -> |__)([\d.]+)[:/]\d+$/.exec(text)?.[1] ?? "")) || [],
+  );
+
+function iptablesEndpoints(nat: Table, rule: Rule, seen: Set<string>): Endpoint[] {
   const { target } = rule.spec;
   if (target?.name === "DNAT") return [{ address: target.minAddr, port: target.minPort }];
   if (target?.name !== "chain" || seen.has(target.chain) || isInternalRule(viewOf(rule))) return [];
@@ -109,6 +117,11 @@ function iptablesFrontends(ns: NetNs): Frontend[] {
       if (service === undefined || port === undefined || dst === parseIp4("127.0.0.0")) return [];
       const isFilter = rule.chain.table === filter;
       const isInternal = isFilter ? rule.chain.name === "KUBE-SERVICES" : remark.startsWith(" cluster IP");
+      const visited = new Set<string>();
+      const endpoints = iptablesEndpoints(nat, rule, visited);
+      const comments = [...visited].flatMap((name) =>
+        nat.chain(name)!.rules.map((one) => viewOf(one).comment),
+      );
       return [
         {
           service,
@@ -117,7 +130,8 @@ function iptablesFrontends(ns: NetNs): Frontend[] {
           protocol: proto,
           address: dst,
           port,
-          endpoints: iptablesEndpoints(nat, rule),
+          endpoints,
+          labels: labelsIn(comments, service),
           lacks: !isFilter ? null : remark.includes("no local") ? "local-endpoints" : "endpoints",
         },
       ];
@@ -127,7 +141,7 @@ function iptablesFrontends(ns: NetNs): Frontend[] {
 /** Matches the name of a chain such as `service-SUSTUHLJ-default/web/tcp/http`. */
 const NFT_CHAIN = /^[a-z]+-[A-Z0-9]{8}-([^/]+\/[^/]+)\/[a-z]+\/([-a-z0-9]*)/;
 
-function nftablesEndpoints(table: NftTable, name: string, seen = new Set<string>()): Endpoint[] {
+function nftablesEndpoints(table: NftTable, name: string, seen: Set<string>): Endpoint[] {
   if (seen.has(name)) return [];
   seen.add(name);
   const follow = (chain: string) => nftablesEndpoints(table, chain, seen);
@@ -159,6 +173,8 @@ function nftablesFrontends(ns: NetNs): Frontend[] {
       const [service, portName = ""] = isLacking
         ? comment.split(":")
         : (NFT_CHAIN.exec(data.chain)?.slice(1) ?? [""]);
+      const visited = new Set<string>();
+      const endpoints = nftablesEndpoints(table, data.chain, visited);
       return [
         {
           service,
@@ -167,7 +183,8 @@ function nftablesFrontends(ns: NetNs): Frontend[] {
           protocol,
           address,
           port,
-          endpoints: nftablesEndpoints(table, data.chain),
+          endpoints,
+          labels: labelsIn([...visited], service),
           lacks: !isLacking ? null : data.verdict === "drop" ? "local-endpoints" : "endpoints",
         },
       ];

@@ -1,11 +1,15 @@
 /** Docker's part in dumps of real nodes: its sections, and the names of its namespaces. */
+
 import { parseIp4 } from "../../engine/wire/address.ts";
+import { isOn } from "../../swarm/network/bridge-options.ts";
 import { COMM, standaloneProxy } from "../../swarm/network/docker-proxy.ts";
+import type { BridgeRules } from "../../swarm/profile/profile.ts";
 import type { NodeDump } from "../import/dump.ts";
 import { IPTABLES_SECTIONS } from "../import/imported-ns.ts";
 import { basename, type NamespaceNamer, rows } from "../import/names.ts";
 import { bindAddressOf, portHolder, type StandInChooser } from "../import/stand-ins.ts";
 import type { DumpSupport } from "../orchestrator.ts";
+import { isNodeWithoutVxlan } from "./nodes.ts";
 
 /** Matches a task's container name, `NAME.SLOT.<25-character task ID>`. */
 const TASK = /^(.+)\.([^.]+)\.[0-9a-z]{25}$/;
@@ -40,6 +44,25 @@ export function dumpedServiceAt({ runtime }: NodeDump, path: string): string | n
   return row?.[2] === undefined ? null : (TASK.exec(row[2].replace(/^\//, ""))?.[1] ?? "");
 }
 
+/** Returns the namespace files of the running tasks, except those that use the host's network. */
+export const dumpedSandboxes = ({ runtime }: NodeDump): string[] =>
+  rows(runtime.get("containers")).flatMap(([key, , name = ""]) =>
+    TASK.test(name) && basename(key) !== "default" ? key : [],
+  );
+
+/** Returns the options of a bridge network that leave no trace after a flush, or null if the dump does not have them. */
+export function dumpedBridgeOptions(
+  { runtime }: NodeDump,
+  bridge: string,
+): Pick<BridgeRules, "internal" | "icc" | "masquerade"> | null {
+  for (const [id, ...fields] of rows(runtime.get("bridges"))) {
+    const [name, internal, icc, masquerade] = fields.map((field) => field.slice(1) || undefined);
+    if (fields.length === 4 && (name ?? `br-${id.slice(0, 12)}`) === bridge)
+      return { internal: internal === "true", icc: isOn(icc), masquerade: isOn(masquerade) };
+  }
+  return null;
+}
+
 /** Matches the DNAT rule of a published port: its host address, protocol, port, and the container's address and port. */
 const PUBLISHED =
   /-A DOCKER (?:-d (\S+)\/32 )?.*-p (tcp|udp) .*--dport (\d+) -j DNAT --to-destination ([\d.]+):(\d+)/g;
@@ -66,6 +89,12 @@ elif ! ids=$(docker ps -q 2> /dev/null); then missing containers "docker failed"
 else
   echo "@section networks"
   docker network ls --no-trunc --format '{{.ID}} {{.Name}}' 2> /dev/null
+  echo "@section bridges"
+  option='index .Options "com.docker.network.bridge'
+  for id in $(docker network ls -q --filter driver=bridge 2> /dev/null); do
+    docker network inspect --format \\
+      "{{.Id}} ={{$option.name\\"}} ={{.Internal}} ={{$option.enable_icc\\"}} ={{$option.enable_ip_masquerade\\"}}" "$id"
+  done
   echo "@section containers"
   for id in $ids; do
     docker inspect --format '{{.NetworkSettings.SandboxKey}} {{.Config.Hostname}} {{.Name}}' "$id"
@@ -75,5 +104,6 @@ fi`,
   standIn,
   servicesQuery: "`docker service ls` on a manager",
   portHolders: /^dockerd$/,
-  isNode: ({ namespaces }) => namespaces.some(({ path }) => basename(path) === "ingress_sbox"),
+  isNode: (dump) =>
+    dump.namespaces.some(({ path }) => basename(path) === "ingress_sbox") || isNodeWithoutVxlan(dump),
 };

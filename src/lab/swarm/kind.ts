@@ -9,12 +9,13 @@ import { LabFabric } from "../../swarm/dockerd/fabric.ts";
 import { overlayName } from "../../swarm/dockerd/overlay-name.ts";
 import { bootDocker, powerOffDocker, startDocker } from "../../swarm/dockerd/service.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
+import { GW_BRIDGE } from "../../swarm/network/ingress.ts";
 import type { Profile } from "../../swarm/profile/profile.ts";
 import { PROFILE_NAMES, profileByName } from "../../swarm/profile/profiles.ts";
 import type { Prng } from "../../util/prng.ts";
 import { checkHostRules, lostRuleDetector } from "../check/lost-rules.ts";
-import type { Detector } from "../diagnosis/failure.ts";
-import { ip4Only } from "../diagnosis/failure.ts";
+import { containerLinkDetector, containerRouteFault } from "../diagnosis/causes/container-link.ts";
+import { type Detector, ip4Only } from "../diagnosis/failure.ts";
 import type { Lab, MachineSpec } from "../lab.ts";
 import type {
   Daemon,
@@ -27,6 +28,7 @@ import type {
 import { dockerCommandFault } from "./causes/address-pool.ts";
 import { backendFault } from "./causes/backend.ts";
 import { cleartextFault } from "./causes/docker-rules.ts";
+import { intendedStateFault, portMtuFault, strangerFault } from "./causes/intended-state.ts";
 import { isolationFault } from "./causes/isolation.ts";
 import { mixedEnginesFault } from "./causes/mixed-engines.ts";
 import { dockerNameFault } from "./causes/names.ts";
@@ -150,6 +152,8 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
   };
 }
 
+const isGateway = (bridge: string): boolean => bridge === GW_BRIDGE;
+
 function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
   // Another orchestrator's nodes have VXLAN and IPVS too.
   const isForeign = ({ machine }: Hop) =>
@@ -164,8 +168,15 @@ function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
     };
   return {
     detectors: {
-      cluster: [lostRuleDetector((_, machine) => dockerReferences(lab, machine))],
-      networks: [mixedEnginesFault, ip4Only(overlapFault), otherNetworkFault].map(own),
+      cluster: [lostRuleDetector((_, machine) => dockerReferences(lab, machine)), portMtuFault],
+      answered: [ip4Only(strangerFault)],
+      networks: [
+        mixedEnginesFault,
+        ip4Only(overlapFault),
+        otherNetworkFault,
+        ip4Only(intendedStateFault),
+        ip4Only(containerLinkDetector(isGateway)),
+      ].map(own),
       rules: [cleartextFault, ip4Only(isolationFault)],
       backends: [meshIp6Fault, unpublishedMeshFault, ip4Only(backendFault), ip4Only(overlayStateFault)].map(
         own,
@@ -173,7 +184,8 @@ function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
       listeners: [publishedPortFault].map(own),
     },
     lookupFault: dockerNameFault,
-    missingRouteFault: (ns, address) => internalNetworkFault(lab, ns, address),
+    missingRouteFault: (ns, address) =>
+      internalNetworkFault(lab, ns, address) ?? containerRouteFault(lab, ns, address, isGateway),
     commandFault: (command) => dockerCommandFault(lab, command),
     fitOverlay: (vni, mtu) => ({
       setting: `${MTU_OPTION}=${mtu}`,

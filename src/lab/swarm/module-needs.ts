@@ -11,6 +11,7 @@ import { rows } from "../import/names.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode, ModuleNeed } from "../orchestrator.ts";
 import { dumpOf } from "./nodes.ts";
+import { restartEffect } from "./state.ts";
 
 const isBalancer = (netns: string): boolean => /^(?:ingress_sbox$|lb[-_])/.test(netns);
 
@@ -73,7 +74,7 @@ function callsVipFrom(failure: Failure, name: string): boolean {
 export function swarmModuleNeeds(lab: Lab, node: ClusterNode, nodes: readonly ClusterNode[]): ModuleNeed[] {
   const { name } = node;
   const restart = disruptive(
-    `restarts all containers on ${name}`,
+    restartEffect(name),
     step("daemon", name, "docker", "systemctl restart docker"),
     dumpOf(lab, name) === undefined ? wait(2 * CONVERGE_S) : [],
   );

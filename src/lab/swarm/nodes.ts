@@ -92,7 +92,7 @@ const hostAddresses = (machine: Machine): number[] =>
     .map(({ local }) => local);
 
 /** Such a node has no overlay namespaces, so only its gossip socket shows that it is in a swarm. */
-function isNodeWithoutVxlan(dump: NodeDump): boolean {
+export function isNodeWithoutVxlan(dump: NodeDump): boolean {
   return (
     ["blocked", "missing", "unloaded"].includes(dumpedModuleState(dump, "vxlan")) &&
     dumpedSockets(dump.namespaces[0].sections.get("sockets")?.text ?? "").some(

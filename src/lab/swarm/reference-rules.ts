@@ -32,6 +32,7 @@ import { lists, onlyValue, tests } from "../rules/conditions.ts";
 import { chainsOf, writtenAfresh } from "../rules/missing.ts";
 import { isSourceNat, type RuleView, rulesOf } from "../rules/view.ts";
 import { CONVENTIONS } from "./conventions.ts";
+import { dumpedBridgeOptions } from "./dumps.ts";
 import { ingressSandboxOf, meshRuleTest } from "./mesh-rules.ts";
 import { dumpOf } from "./nodes.ts";
 import { dockerRestart } from "./state.ts";
@@ -105,7 +106,7 @@ function optionsOf(
     family: ipFamily(addr),
     subnet: ipNetwork(addr, prefixLen),
     prefixLen,
-    internal: !isOpened && (isIsolated || !isGateway),
+    internal: bridge !== "docker0" && !isOpened && (isIsolated || !isGateway),
     icc:
       (showsIcc || assumed === "enable_icc") &&
       bridge !== GW_BRIDGE &&
@@ -220,11 +221,14 @@ function writeInferred(
     (chainExists(host, "ip6 filter", FORWARD) || chainExists(host, "ip6 nat", DOCKER));
   if (hasIp6) firewall.start(ns, hairpin, 6);
   for (const bridge of bridges) {
-    const options = optionsOf(bridge, nat, filter, hairpin, assumed);
+    const dumped = dumpedBridgeOptions(dumpOf(lab, bridge.machine)!, bridge.dev.name);
+    const options = { ...optionsOf(bridge, nat, filter, hairpin, assumed), ...dumped };
     // An idle network that has lost all its rules may or may not be internal.
-    if (options.internal && !filter.some((rule) => lists(rule, { in: options.bridge }))) continue;
+    if (dumped === null && options.internal && !filter.some((rule) => lists(rule, { in: options.bridge })))
+      continue;
     firewall.addBridge(ns, options);
-    if (hasIp6) writeInferred6(bridge, options, firewall, ns, assumed);
+    if (hasIp6)
+      writeInferred6(bridge, options, firewall, ns, dumped?.masquerade ? "enable_ip_masquerade" : assumed);
     for (const rule of nat)
       if (rule.chain === DOCKER && rule.nat !== null && contains(bridge, rule.nat.minAddr))
         for (const port of portOf(rule)) firewall.programPort(ns, options, port, rule.nat.minAddr, true);
@@ -272,10 +276,13 @@ export function dockerReferences(lab: Lab, name: string): Reference[] {
   );
   const reference = { program: "Docker", ns, heldPorts, restart: dockerRestart(lab, name) };
   if (dockerd !== null) return [reference];
+  const guessed = bridges.filter(
+    ({ dev }) => dev.name !== GW_BRIDGE && dumpedBridgeOptions(dumpOf(lab, name)!, dev.name) === null,
+  );
+  if (guessed.length === 0) return [reference];
   // The rule for `enable_icc=false` would be a guess too, and would close traffic.
   const applies = (rule: RuleView): boolean =>
-    rule.action !== "DROP" ||
-    !bridges.some(({ dev }) => dev.name !== GW_BRIDGE && lists(rule, { in: dev.name, out: dev.name }));
+    rule.action !== "DROP" || !guessed.some(({ dev }) => lists(rule, { in: dev.name, out: dev.name }));
   const guesses = HIDDEN_OPTIONS.map((option) => ({
     ns: write(option),
     assumption: `The dump does not show the network's option ${option}. If \`docker network inspect\` shows it as false, the request is meant to fail: do not add the rules`,

@@ -136,8 +136,11 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
       path?.stops.filter(({ at }) => at.machine === flow.to).map(({ ends }) => ends.daddr) ?? [];
     const isBalanced = distinct(targets).length > 1 && path!.end?.cause !== "NETFILTER_DROP";
     // Another node may serve the request, so it need only get past this node's own rules.
+    const isStuck = lab.orchestrators.roleOf(path?.stops.at(-1)?.at.netns ?? "host") === "ingress";
     const isOpen =
-      visits(probed, flow.to) && (isForwarded || isBalanced || path!.end?.place?.machine !== flow.to);
+      visits(probed, flow.to) &&
+      !isStuck &&
+      (isForwarded || isBalanced || path!.end?.place?.machine !== flow.to);
     return isOpen || published.some((one) => portLabel(one) === portLabel(flow))
       ? { flow, isOpen, hasArrived: visits(probed, flow.to) }
       : [];

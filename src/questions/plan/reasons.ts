@@ -24,7 +24,16 @@ export const suspectedReasons = (findings: readonly Finding[]): Reason[] =>
     const [{ cause, advice }] = group;
     const { code, machine, message, remedies } = cause;
     const fix = remedies.length === 0 ? null : { commands: commandsOf(remedies[0]), verified: false };
-    return { code, machine, message, certainty: "suspected", evidence: evidenceOf(group), fix, advice };
+    return {
+      code,
+      machine,
+      message,
+      certainty: "suspected",
+      evidence: evidenceOf(group),
+      fix,
+      disruption: remedies.at(0)?.disruption,
+      advice,
+    };
   });
 
 /** Returns a reason for each repair. A finding is the evidence of the one that is most like it. `commands` is null without a plan. */

@@ -84,10 +84,13 @@ function reasonLines(reasons: readonly Reason[], maxReasons: number, maxLines: n
   );
   const lines = groups
     .slice(0, maxReasons)
-    .flatMap(([{ message, fix, advice }], i) => [
+    .flatMap(([{ message, fix, disruption, advice }], i) => [
       ...numbered(i, message),
       ...(fix?.verified === false && maxLines > 0
-        ? ["     Fix (not tried):", ...commandLines(fix.commands, maxLines)]
+        ? [
+            ...linesOf(wrap(`     Fix (not tried; it ${disruption ?? "restarts nothing"}):`, "     ")),
+            ...commandLines(fix.commands, maxLines),
+          ]
         : []),
       ...(advice === undefined ? [] : linesOf(wrap(`     Fix (not tried): ${advice}`, "     "))),
     ]);

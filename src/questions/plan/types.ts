@@ -26,6 +26,8 @@ export interface Mesh {
 export interface Reason extends Cause {
   /** Its part of a verified plan, or else a fix that was not tried. */
   readonly fix: { readonly commands: readonly FixCommand[]; readonly verified: boolean } | null;
+  /** How a fix that was not tried disturbs running services, as in "it restarts ...". */
+  readonly disruption?: string | undefined;
   /** The fix in words, if it has no commands. */
   readonly advice?: string | undefined;
 }

@@ -120,7 +120,7 @@ describe("a swarm across two sites", () => {
     const lines = findings(live);
     expect(lines).toHaveLength(1);
     expect(lines[0]).toMatch(
-      /^n1: the FDB entry for 10\.0\.0\.\d+ \(\S+ on n3, VNI 4096\) points to the wrong VTEP, 192\.168\.1\.12; fix: /,
+      /^n1: the wrong VTEP, 192\.168\.1\.12, in the FDB entry for 10\.0\.0\.\d+ \(\S+ on n3\) in VNI 4096; fix: .* dst 192\.168\.2\.13 /,
     );
   });
 
@@ -130,8 +130,9 @@ describe("a swarm across two sites", () => {
     const [, , mark, , server] = line.split(" ");
     fault("n2", `${inIngress} -d -f ${mark} -r ${server}`, `${inIngress} ${line}`);
     expect(findings(live)).toEqual([
-      `n2: missing IPVS backend ${server.replace(/:.*/, "")} in VNI 4096, which other nodes have; ` +
-        "fix: allow 7946/tcp and 7946/udp in both directions, then restart dockerd on n2",
+      expect.stringMatching(
+        `^n2: ingress_sbox sends no request for the port 8080/tcp of web .*; fix: .* ${line}$`,
+      ),
     ]);
   });
 });
@@ -189,8 +190,8 @@ test("passes dumps of a healthy swarm and reports faults edited into them", () =
   expect(edited(/.*-A DOCKER-INGRESS .* DNAT .*\n/, "")).toEqual([
     `${published}/host/eth0: no DNAT rule forwards the port`,
   ]);
-  expect(edited(/^-a -f .*\n/gm, "")).toContain(
-    "swarm-worker2: IPVS has no backends in VNI 4096, but other nodes have 2",
+  expect(edited(/^-a -f .*\n/gm, "")).toContainEqual(
+    expect.stringContaining("swarm-worker2: ingress_sbox sends no request for the port 8080/tcp"),
   );
   expect(edited(/ip_forward = 1/, "ip_forward = 0")).toEqual([
     `${published}/host/eth0: forwarding is disabled on eth0 (ip_forward=0)`,

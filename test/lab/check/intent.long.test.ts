@@ -2,18 +2,12 @@
 
 import { expect, test } from "vitest";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
+import { diagnoseCommand } from "../../../src/lab/diagnosis/observation.ts";
 import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
-import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../import/round-trip/collect.ts";
-
-function runLab(text: string, files: ReadonlyMap<string, string> = new Map()): LiveLab {
-  const loaded = loadLabFile("check.md", text, null, (name) => files.get(name) ?? null);
-  const run = new LabFileRun(loaded, { traces: false, recordRun: false });
-  run.run();
-  return run.live;
-}
+import { runLab } from "./mutants/clusters.ts";
 
 function dumpsOf(live: LiveLab, edit = (text: string) => text): LiveLab {
   const dumps = [...live.lab.machines.keys()].map((name) => ({
@@ -42,6 +36,7 @@ function expectCause({ lab }: LiveLab, message: RegExp) {
 const swarm = (options = "") =>
   runLab(`---
 segments: { lan: { subnet: 192.168.10.0/24 } }
+images: { syslog: { udp-echo: 514 } }
 machines:
   n1: { lan: 192.168.10.11, docker: true }
   n2: { lan: 192.168.10.12, docker: true }
@@ -102,6 +97,71 @@ test.each([
 ])("finds %s", (_, line, message) => {
   const live = mutate(swarm(), line);
   for (const one of [dumpsOf(live), live]) expectCause(one, message);
+});
+
+const IN_TASK =
+  "nsenter --net=$(docker inspect -f '{{.NetworkSettings.SandboxKey}}' $(docker ps -qf name=api))";
+const CALL_API = "docker exec $(docker ps -qf name=api) curl -sS -m 3 api";
+
+test.each([
+  [copyServer(LB, SHOP, API), /outside that service/],
+  [UNMARK, /no MARK rule/],
+  [`${LB} iptables -t nat -F POSTROUTING`, /lacks a rule .* SNAT/],
+  [`${LB} ip route del 10.0.1.0/24`, /lacks the route/],
+  [`${IN_TASK} iptables -t nat -F DOCKER_OUTPUT`, /Queries miss/],
+])("a request and check have the same cause after %s", (line, message) => {
+  const live = mutate(swarm(), line);
+  const { faults } = diagnoseCommand(live.lab, () => ({
+    machine: "n2",
+    text: CALL_API,
+    result: live.shell("n2", CALL_API),
+  }));
+  expect(faults.map((one) => one.message)).toEqual([expectCause(live, message)[0].cause.message]);
+});
+
+function applyFixOfDumps(live: LiveLab, message: RegExp): void {
+  const [{ cause }] = expectCause(dumpsOf(live), message);
+  for (const { command } of commandsOf(cause.remedies[0])) mutate(live, command);
+}
+
+test("the fix for a published port admits every client", () => {
+  const live = mutate(swarm(), "iptables -I DOCKER-USER -p tcp --dport 8001 -j DROP");
+  applyFixOfDumps(live, /drops 8001/);
+  live.shell("n1", "ip addr add 192.168.10.77/24 dev eth0");
+  expect(live.shell("n1", "curl -m 3 --interface 192.168.10.77 192.168.10.12:8001").status).toBe(0);
+});
+
+test("the fix for a flushed FORWARD chain also restores an idle docker0", () => {
+  const live = mutate(swarm(), "iptables -P FORWARD DROP");
+  const rules = () => live.shell("n2", "iptables -S FORWARD | sort").stdout;
+  const before = rules();
+  applyFixOfDumps(mutate(live, "iptables -F FORWARD"), /lacks \d+ rules/);
+  expect(rules()).toBe(before);
+  expect(before).toContain("docker0");
+});
+
+const SEND = "while true; do echo x | nc -u -w 1 -p 5000 192.168.10.12 514; sleep 1; done >/tmp/replies &";
+const PUBLISH = "docker service create -d --name echo -p 514:514/udp syslog; sleep 15";
+
+test.each([
+  [
+    "IPVS",
+    [PUBLISH, SEND, "sleep 2; docker service update -d --force echo; sleep 30"],
+    /task that was removed/,
+  ],
+  ["conntrack", [SEND, PUBLISH], /older than the DNAT rule/],
+])("finds a UDP flow that %s holds on a backend that is gone", (_, lines, message) => {
+  const live = swarm();
+  for (const line of lines) live.shell("n1", line);
+  expectCause(live, message);
+  applyFixOfDumps(live, message);
+  const replies = () => live.shell("n1", "sleep 5; wc -c </tmp/replies").stdout;
+  expect(replies()).not.toBe(replies());
+});
+
+test("a task that is in only a part of a dump leaves the check undecided", () => {
+  const withoutTask = (text: string) => text.replace(/@netns \S+\/[0-9a-f]{12}\n[\s\S]*?(?=@netns)/, "");
+  expect(checkLab(dumpsOf(swarm(), withoutTask).lab)).toMatchObject({ verdict: "undecided", findings: [] });
 });
 
 test("dumps of an encrypted overlay pass, unless a node drops ESP", () => {

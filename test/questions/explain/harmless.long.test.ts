@@ -35,9 +35,15 @@ function liveOf(source: string) {
   return run.live;
 }
 
-function fromDumps(source: string, names: string[], from: string, command: string) {
+function fromDumps(
+  source: string,
+  names: string[],
+  from: string,
+  command: string,
+  edit = (text: string) => text,
+) {
   const lab = createLab({ source });
-  const files = names.map((name) => ({ name: `${name}.dump`, text: lab.shell(name, COLLECT).stdout }));
+  const files = names.map((name) => ({ name: `${name}.dump`, text: edit(lab.shell(name, COLLECT).stdout) }));
   const [machine, netns] = from.split("/");
   return explainRequest(withSurroundings(loadDumps(files, null), machine, command), {
     machine,
@@ -86,17 +92,22 @@ describe("a fix from dumps", () => {
       "a$ docker run -d --name web --hostname web whoami",
       "a$ iptables -P FORWARD DROP; iptables -F; iptables -t nat -F",
     );
-    const { fix, causes } = fromDumps(source, ["a", "gw", "x"], "a/ctr-web", curl("203.0.113.9"));
-    expect(causes[0].certainty).toBe("suspected");
-    expect(causes[0].evidence.join()).toContain("enable_ip_masquerade");
-    const lab = createLab({ source: source + textOf(fix) });
-    const works = (name: string, target: string) =>
-      lab.shell("a", `docker exec ${name} ${curl(target)}`).status === 0;
-    expect([works("web", "203.0.113.9"), works("p", "203.0.113.9"), works("p", "172.30.0.3")]).toEqual([
-      true,
-      false,
-      false,
-    ]);
+    const withoutOptions = (text: string) => text.replace(/@section bridges\n[^@]*/, "");
+    const [known, guessed] = [undefined, withoutOptions].map((edit) =>
+      fromDumps(source, ["a", "gw", "x"], "a/ctr-web", curl("203.0.113.9"), edit),
+    );
+    expect([known, guessed].map(({ causes }) => causes[0].certainty)).toEqual(["confirmed", "suspected"]);
+    expect(guessed.causes[0].evidence.join()).toContain("enable_ip_masquerade");
+    for (const { fix } of [known, guessed]) {
+      const lab = createLab({ source: source + textOf(fix) });
+      const works = (name: string, target: string) =>
+        lab.shell("a", `docker exec ${name} ${curl(target)}`).status === 0;
+      expect([works("web", "203.0.113.9"), works("p", "203.0.113.9"), works("p", "172.30.0.3")]).toEqual([
+        true,
+        false,
+        false,
+      ]);
+    }
   });
 });
 

@@ -1,5 +1,6 @@
 /** The NAT rules are right, but connection tracking does not apply them to the packet. */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { eventsOf } from "../../../engine/trace/events.ts";
 import { transitOf } from "../../../engine/trace/hops.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
@@ -9,10 +10,17 @@ import { tests } from "../../rules/conditions.ts";
 import { insertion } from "../../rules/edits.ts";
 import { positionText, type RuleView, ruleAt, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
-import { deleteEntryCommand, dnatTargets, hasDecision, usesOldEntry } from "../nat-rules.ts";
+import { dnatTargets, hasDecision, usesOldEntry } from "../nat-rules.ts";
 import { iptables, remedy, step, sysctl } from "../remedy.ts";
 import { namespaceOf } from "../underlay.ts";
-import { withPort } from "../wire-packet.ts";
+
+/** Describes the entries that send the datagrams for a port to `actual`. The remedy deletes those of all clients. */
+export function oldEntryFault(ns: NetNs, port: number, intended: string, actual: string): Fault {
+  const machine = ns.kernel.name;
+  const message = `A conntrack entry of ${machine} for ${port}/udp is older than the DNAT rule to ${intended}, and sends the datagrams to ${actual}. NAT rules apply only to the first packet of a flow, and each datagram refreshes the entry`;
+  const line = `conntrack -D -p udp --orig-port-dst ${port} --reply-src ${actual}`;
+  return fault("nat-no-mapping", machine, message, [remedy(step("entry", ns, "conntrack", line))]);
+}
 
 /** Finds a UDP flow whose conntrack entry is older than the DNAT rule for its port. */
 export function staleEntryFault({ lab, connection, request }: Failure): Fault | null {
@@ -22,11 +30,7 @@ export function staleEntryFault({ lab, connection, request }: Failure): Fault | 
     if (ns?.name !== "host" || transitOf(hop) !== undefined || !usesOldEntry(hop)) continue;
     const targets = dnatTargets(ns, hop, "udp");
     if (targets.length === 0 || targets.includes(hop.after.dst)) continue;
-    const { src, sport } = hop.before;
-    const message = `The conntrack entry of ${hop.machine} for ${withPort(src, sport)} is older than the DNAT rule to ${targets[0]}, and sends the datagrams to ${hop.after.dst}. NAT rules apply only to the first packet of a flow, and each datagram refreshes the entry`;
-    return fault("nat-no-mapping", hop.machine, message, [
-      remedy(step("entry", ns, "conntrack", deleteEntryCommand(hop, "udp"))),
-    ]);
+    return oldEntryFault(ns, hop.before.dport!, targets[0], hop.after.dst);
   }
   return null;
 }

@@ -10,9 +10,9 @@ import { lists, mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
 import { deletion, insertion, type Traffic } from "../../rules/edits.ts";
 import { dropRule, type RuleView, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
-import { hasDecision } from "../nat-rules.ts";
-import { type Remedy, step } from "../remedy.ts";
-import { bridgesFor, routeTo, segmentOf, subnetText } from "../underlay.ts";
+import { dnatTargets, hasDecision } from "../nat-rules.ts";
+import { iptables, type Remedy, restoration, step } from "../remedy.ts";
+import { addressesIn, bridgesFor, interfacesWith, routeTo, segmentOf, subnetText } from "../underlay.ts";
 import { hasPorts, portText, protocolOf } from "../wire-packet.ts";
 import { advertisedDevice } from "./routing.ts";
 
@@ -32,7 +32,7 @@ function clusterUse({ lab, wire, nodes, connection }: Failure): string {
   return lab.orchestrators.controlPorts.find(({ port }) => ports.includes(port))?.use ?? "";
 }
 
-/** Returns the addresses to accept. Traffic between two nodes stands for that between all nodes. */
+/** Returns the addresses to accept. Two nodes stand for all nodes, and one client of a service for all of its clients. */
 export function addressesToAccept(failure: Failure): Record<"sources" | "destinations", string[]> {
   const { wire, nodes, machine } = failure;
   const isData = wire.isTunnel || wire.proto === IPPROTO_ESP;
@@ -46,7 +46,8 @@ export function addressesToAccept(failure: Failure): Record<"sources" | "destina
     const [bridge] = bridgesFor(failure.lab, failure.journey.hops, address);
     return [bridge === undefined ? formatIp(address) : subnetText(bridge)];
   };
-  return { sources: widened(wire.saddr), destinations: widened(wire.daddr) };
+  const isForAll = isForService(failure) && !selectsSources(failure);
+  return { sources: isForAll ? [] : widened(wire.saddr), destinations: widened(wire.daddr) };
 }
 
 /** Reports whether the port that identifies the traffic is the packet's source port. */
@@ -55,6 +56,45 @@ const isFromService = ({ lab, wire, packet }: Failure) =>
   !wire.isTunnel &&
   !lab.orchestrators.controlPorts.some(({ port, isSymmetric }) => isSymmetric && port === wire.dport);
 
+/** Reports whether a firewall admits only some sources on purpose. */
+function selectsSources({ packet, wire }: Failure): boolean {
+  const rule = dropRule(packet.path);
+  if (rule === undefined) return false;
+  const isException = (other: RuleView): boolean =>
+    other.table === rule.table &&
+    other.chain === rule.chain &&
+    (other.action === "ACCEPT" || other.action === "RETURN") &&
+    tests(other, "src", "set") &&
+    mayMatch(other, { dport: wire.dport });
+  return tests(rule, "src", "set") || rulesOf(rule.ns, rule.stage, ipFamily(wire.daddr)).some(isException);
+}
+
+/** Reports whether a node dropped a request for one of the cluster's services, which have other clients too. */
+function isForService(failure: Failure): boolean {
+  const { lab, nodes, machine, wire, packet, journey } = failure;
+  const node = nodes.find(({ name }) => name === machine);
+  if (node === undefined || wire.isTunnel || packet.isReply || clusterUse(failure) !== "") return false;
+  const hop = journey.hops.at(-1)!;
+  const isInner = interfacesWith(lab, wire.daddr).some(({ dev }) => dev.ns.name !== "host");
+  const isOwn = addressesIn(node.machine.hostNs).some(({ addr }) => addr === wire.daddr);
+  return isInner || (isOwn && dnatTargets(node.machine.hostNs, hop, protocolOf(wire)).length > 0);
+}
+
+/** Returns the remedy for a policy in a container whose firewall admits nothing of its own, and so was not designed. */
+function policyRemedies({ nodes, machine, wire }: Failure, rule: RuleView | undefined): Remedy[] {
+  if (rule?.number !== 0 || rule.origin.tool !== "iptables" || rule.ns.name === "host") return [];
+  const own = addressesIn(rule.ns).map(({ addr }) => addr);
+  // An orchestrator's rules in a container are about one of its addresses.
+  const isUsers = (other: RuleView): boolean =>
+    other.chain === rule.chain && !own.includes(onlyValue(other, "dst") ?? onlyValue(other, "src") ?? 0);
+  if (
+    !nodes.some(({ name }) => name === machine) ||
+    rulesOf(rule.ns, rule.stage, ipFamily(wire.daddr)).some(isUsers)
+  )
+    return [];
+  return [restoration(iptables(rule.ns, rule.table, `-P ${rule.chain} ACCEPT`, wire.daddr))];
+}
+
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
 function matchesOf(failure: Failure): Traffic[] {
   const { wire } = failure;
@@ -62,7 +102,8 @@ function matchesOf(failure: Failure): Traffic[] {
   const port: Traffic = hasPorts(wire) ? { port: [field, wire[field]] } : {};
   const match = { ...addressesToAccept(failure), protocol: protocolOf(wire), ...port };
   // `established` repairs the replies to all connections, and admits no new one. It has no effect on untracked packets.
-  return field === "sport" ? [{ kind: "established" }, match] : [match, { ...match, sources: [] }];
+  if (field === "sport") return [{ kind: "established" }, match];
+  return match.sources.length === 0 ? [match] : [match, { ...match, sources: [] }];
 }
 
 /** The start of a ufw rule for each built-in chain. */
@@ -185,6 +226,7 @@ export function firewallFault(failure: Failure): Fault | null {
     ? `. The packet only crosses the bridge ${bridge.name}, but br_netfilter passes it to the firewall`
     : "";
   const found = fault("firewall", machine, message + why, [
+    ...policyRemedies(failure, rule),
     ...(bridge ? bridgeRemedies(failure, bridge) : []),
     ...ufwRemedies(failure),
     ...accepts,

@@ -46,7 +46,10 @@ function bypassFault(failure: Failure): Fault | null {
   );
   if (gateway === undefined) return null;
   const { src, dst, dport } = gateway.after;
-  const isBypass = packet.isReply && !journey.hops.some(({ machine }) => machine === gateway.machine);
+  const isBypass =
+    packet.isReply &&
+    journey.hops.length > 1 &&
+    !journey.hops.some(({ machine }) => machine === gateway.machine);
   // A server that calls its own public address receives a packet with its own address as the source.
   const isOwnPacket = !packet.isReply && src === dst && (reason === "IP_MARTIAN" || reason === "IP_RPFILTER");
   if (

@@ -61,18 +61,19 @@ export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | 
 }
 
 /** Finds that an interface is configured not to take part in ARP. */
-function arpOffFault({ name, ns, flags }: NetDevice): Fault | null {
+export function arpOffFault({ name, ns, flags }: NetDevice): Fault | null {
   const machine = ns.kernel.name;
+  const place = placeText({ machine, netns: ns.name });
   if ((flags & IFF_NOARP) !== 0)
-    return fault("no-neighbour", machine, `ARP is off on ${name} of ${machine}`, [
-      remedy(ipLink(machine, name, "arp on")),
+    return fault("no-neighbour", machine, `ARP is off on ${name} of ${place}`, [
+      remedy(ipLink(ns, name, "arp on")),
     ]);
   const key = ["all", name]
     .map((dev) => confName(dev, "arp_ignore"))
     .find((one) => Number(ns.sysctl.get(one)) >= ARP_IGNORE_ALL);
   if (key === undefined) return null;
-  const message = `${machine} does not answer ARP requests: ${key} is ${ns.sysctl.get(key)}`;
-  return fault("no-neighbour", machine, message, [remedy(sysctl(machine, key, 0))]);
+  const message = `${place} does not answer ARP requests: ${key} is ${ns.sysctl.get(key)}`;
+  return fault("no-neighbour", machine, message, [remedy(sysctl(ns, key, 0))]);
 }
 
 /** Finds ARP requests that fail the reverse path filter. By default, they have the source of the waiting packet. */

@@ -6,7 +6,7 @@ import { type Failure, type Fault, fault, placeText } from "../failure.ts";
 import { remedy, sysctl } from "../remedy.ts";
 import { namespaceOf } from "../underlay.ts";
 
-const EXPIRE_CONNECTIONS = "net.ipv4.vs.expire_nodest_conn";
+export const EXPIRE_CONNECTIONS = "net.ipv4.vs.expire_nodest_conn";
 const EXPIRE_TEMPLATES = "net.ipv4.vs.expire_quiescent_template";
 
 /** Docker's load balancers have their own namespaces, and their own detector. */

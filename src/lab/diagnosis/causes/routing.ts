@@ -6,8 +6,7 @@ import { routeDump } from "../../../engine/ctl/route.ts";
 import { ruleDump } from "../../../engine/ctl/rule.ts";
 import { xfrmPolicyDump } from "../../../engine/ctl/xfrm.ts";
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
-import type { FibAlias } from "../../../engine/inet/fib.ts";
-import { RT_TABLE_MAIN } from "../../../engine/inet/fib.ts";
+import { type FibAlias, RT_TABLE_MAIN } from "../../../engine/inet/fib.ts";
 import { RTPROT_RA } from "../../../engine/ipv6/fib6.ts";
 import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
 import { CLOSED_ROUTES } from "../../../engine/trace/comment.ts";
@@ -108,13 +107,18 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
   const present = matchingRoute(ns, address);
   const type = CLOSED_ROUTES.get(present?.type ?? 0);
   const routes = ns.name === "host" ? routeRemedies(context, machine, address) : [];
+  const known = lab.orchestrators.first(({ diagnosis }) => diagnosis.missingRouteFault?.(ns, address));
+  if (known !== null) return known;
   if (present !== undefined && type !== undefined) {
     const route = `${type} ${formatIpPrefix(present.dst, present.prefixLen, present.family)}`;
     const message = `${place} discards packets for ${formatIp(address)}: it has the route \`${route}\``;
-    return fault("no-route", machine, message, [remedy(ipRoute(ns, "del", route)), ...routes]);
+    const removal = remedy(ipRoute(ns, "del", route));
+    const hasReplacedLink = attachmentsLike(ns, address).some(
+      (own) => own.prefixLen === present.prefixLen && contains(own, address),
+    );
+    return fault("no-route", machine, message, hasReplacedLink ? [...routes, removal] : [removal, ...routes]);
   }
   return (
-    lab.orchestrators.first(({ diagnosis }) => diagnosis.missingRouteFault?.(ns, address)) ??
     interfaceFault(context, ns, address) ??
     (isIp6(address) ? advertisementFault(lab, ns) : null) ??
     lostAddressFault(lab, address) ?? {

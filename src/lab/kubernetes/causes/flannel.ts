@@ -89,7 +89,7 @@ function deviceFault({ nodes }: ClusterState, node: NodeState): Fault | null {
 function routeFault(node: NodeState, peer: NodeState, address: number): Fault | null {
   const route = matchingRoute(node.ns, address);
   const isDirect = attachmentsIn(peer.ns).some(
-    ({ dev, addr }) => addr === route?.gateway && dev !== peer.tunnel,
+    ({ dev, addr }) => addr === route?.gateway && dev !== peer.tunnel && route.dev !== node.tunnel,
   );
   if (isDirect || (route?.dev === node.tunnel && formatIp4(route!.gateway) === nextHopOf(peer))) return null;
   const pods = `${subnetText(peer.subnet!)}, the pod subnet of ${peer.name}`;

@@ -189,12 +189,12 @@ function staleFlowFault({ connection }: Failure, hop: Hop, frontend: Frontend): 
   );
   if (connection.protocol !== "udp" || isCurrent || (first !== undefined && first.kind !== "tunnel"))
     return null;
-  return staleEntryFault(hop.machine, frontend, hop.before.src, `${dst}:${dport}`);
+  return staleEntryFault(hop.machine, frontend, dst);
 }
 
-/** Describes a conntrack entry that sends the datagrams of the address `client` to `target`. */
-export function staleEntryFault(machine: string, frontend: Frontend, client: string, target: string): Fault {
-  const filter = `--orig-src ${client}${frontend.address === 0 ? "" : ` --orig-dst ${formatIp4(frontend.address)}`}`;
+/** Describes the conntrack entries that send datagrams to the address `target`. The remedy deletes those of all clients. */
+export function staleEntryFault(machine: string, frontend: Frontend, target: string): Fault {
+  const filter = `--reply-src ${target}${frontend.address === 0 ? "" : ` --orig-dst ${formatIp4(frontend.address)}`}`;
   const steps = step(
     "entry",
     machine,
@@ -205,7 +205,7 @@ export function staleEntryFault(machine: string, frontend: Frontend, client: str
   return fault(
     "nat-no-mapping",
     machine,
-    `A stale conntrack entry on ${machine} sends the datagrams of ${client} to ${target}, which is not an endpoint of the ${serviceText(frontend)}. NAT rules apply only to the first packet of a flow, and each datagram refreshes the entry`,
+    `A stale conntrack entry on ${machine} sends datagrams to ${target}, which is not an endpoint of the ${serviceText(frontend)}. NAT rules apply only to the first packet of a flow, and each datagram refreshes the entry`,
     [{ steps, persistence }],
   );
 }
@@ -243,7 +243,7 @@ function unknownServiceFault(
 }
 
 /** Returns the frontend that a node has for the packet which entered `hop`. */
-function frontendOf(node: NodeState, { before }: Hop, protocol: string): Frontend | undefined {
+export function frontendOf(node: NodeState, { before }: Hop, protocol: string): Frontend | undefined {
   const address = parseIp4(before.dst)!;
   const candidates = node.frontends.filter(
     (frontend) => frontend.port === before.dport && protoName(frontend.protocol) === protocol,

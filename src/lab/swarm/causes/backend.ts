@@ -1,5 +1,6 @@
 /** A service has no running task, or a node does not know where its tasks are. */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { serviceList } from "../../../engine/ctl/ipvs.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
 import type { ServiceObject } from "../../../swarm/api/objects.ts";
@@ -8,6 +9,7 @@ import { keepsFailing } from "../../../swarm/dockerd/container/health.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { stoppedMachineFault } from "../../diagnosis/causes/link.ts";
+import { EXPIRE_CONNECTIONS } from "../../diagnosis/causes/real-server.ts";
 import {
   type DiagnosisContext,
   type Failure,
@@ -15,16 +17,7 @@ import {
   fault,
   placeText,
 } from "../../diagnosis/failure.ts";
-import {
-  CONVERGE_S,
-  disruptive,
-  type Remedy,
-  remedy,
-  restoration,
-  step,
-  sysctl,
-  wait,
-} from "../../diagnosis/remedy.ts";
+import { CONVERGE_S, disruptive, type Remedy, remedy, step, sysctl, wait } from "../../diagnosis/remedy.ts";
 import { namespaceOf } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import { listenersOf } from "../../listeners.ts";
@@ -230,6 +223,12 @@ function unbalancedFault(failure: Failure): Fault | null {
   return isLocal ? symptom : staleNodeFault(failure, machine, symptom);
 }
 
+/** Describes a load balancer that keeps flows on a real server which it no longer has. */
+export function tiedFlowFault(ns: NetNs): Fault {
+  const message = `The load balancer (IPVS) of ${ns.kernel.name} keeps the client's address and port tied to a task that was removed`;
+  return fault("no-backend", ns.kernel.name, message, [remedy(sysctl(ns, EXPIRE_CONNECTIONS, 1))]);
+}
+
 /** Finds that IPVS sent the packet to the task of an earlier connection, which has since been removed. */
 function removedTaskFault({ lab, journey }: Failure): Fault | null {
   for (const { machine, netns, decisions, before, after } of journey.hops) {
@@ -243,37 +242,9 @@ function removedTaskFault({ lab, journey }: Failure): Fault | null {
     const isKnown = serviceList(ns).some(({ dests }) =>
       dests.some(({ addr, weight }) => addr === parseIp4(after.dst) && weight > 0),
     );
-    if (isKnown) continue;
-    return fault(
-      "no-backend",
-      machine,
-      `The load balancer (IPVS) of ${machine} keeps the client's address and port tied to a task that was removed`,
-      [remedy(sysctl(ns, "net.ipv4.vs.expire_nodest_conn", 1))],
-    );
+    if (!isKnown) return tiedFlowFault(ns);
   }
   return null;
-}
-
-/** Finds that IPVS chose a real server whose address no task of the lab's swarm has. */
-function staleServerFault(failure: Failure): Fault | null {
-  const { lab, journey } = failure;
-  const swarm = swarmStateOf(lab);
-  const hop = journey.hops.find(({ decisions }) =>
-    decisions.some((one) => one.kind === "ipvs" && one.field === "dst"),
-  );
-  const ns = hop && namespaceOf(lab, hop.machine, hop.netns);
-  if (swarm === null || hop === undefined || ns === undefined || hop.netns === "host") return null;
-  const address = parseIp4(hop.after.dst);
-  const service = serviceList(ns).find(({ dests }) => dests.some(({ addr }) => addr === address));
-  const isAllocated = [...swarm.replica.tasks.values()].some(({ networks }) =>
-    networks.some(({ addr }) => addr === address),
-  );
-  if (!service?.key.fwmark || isAllocated) return null;
-  const { fwmark } = service.key;
-  const message = `The load balancer of ${hop.machine} sends requests for ${hop.before.dst} to the stale real server ${hop.after.dst}, which no task has`;
-  const removal = step("ipvs", ns, `${fwmark}`, `ipvsadm -d -f ${fwmark} -r ${hop.after.dst}:0`);
-  const remedies = [restoration(removal), ...dockerRestart(lab, hop.machine)];
-  return staleNodeFault(failure, hop.machine, fault("overlay-state", hop.machine, message, remedies));
 }
 
 /** Finds that a container accepted a request, and was stopped before it responded. */
@@ -311,7 +282,7 @@ export function backendFault(failure: Failure): Fault | null {
   if (reason === "" && failure.outcome === "stalled")
     return stoppedTaskFault(failure) ?? unbalancedFault(failure);
   if (reason === "IPVS_DEST_GONE" || /^(NEIGH_|VXLAN_NO_REMOTE)/.test(reason))
-    return removedTaskFault(failure) ?? staleServerFault(failure);
+    return removedTaskFault(failure);
   return !wire.isTunnel && ["", "NO_SOCKET", "IPVS_NO_DEST"].includes(reason)
     ? unbalancedFault(failure)
     : null;

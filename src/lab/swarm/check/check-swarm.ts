@@ -8,34 +8,62 @@ import { checkLostRules } from "../../check/lost-rules.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
+import { Coverage } from "../intent/coverage.ts";
+import { absentPeers, checkEntries, checkPortMtus } from "../intent/entries.ts";
+import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
+import { checkDuplicates, endpointText, overlaysOf } from "../intent/overlays.ts";
+import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
-import { Coverage } from "./coverage.ts";
-import { intendedNetworks } from "./intent.ts";
-import { absentPeers, checkOverlay, overlaysOf } from "./overlays.ts";
+import { restartEffect } from "../state.ts";
 import { checkPublished, ip4Of } from "./published.ts";
 import { checkMtu, checkReach, hasIpsec } from "./reach.ts";
-import { checkRealServers, strayDoubts } from "./real-servers.ts";
+import { checkFlows } from "./stale-flows.ts";
 import { checkSubnets } from "./subnets.ts";
+import { withinTornDumps } from "./torn-dumps.ts";
 import { checkVips } from "./vips.ts";
 
 /** A node that has missed a gossip message gets the record with a bulk synchronisation, which runs every 30 s. */
 const SYNC_SEC = 90;
 const SYNC_STEP_SEC = 5;
 
-/** Returns the names of the nodes whose tables have no finding. */
-const namesWithout = (nodes: readonly ClusterNode[], findings: readonly Finding[]): string[] =>
-  nodes
-    .map(({ name }) => name)
-    .filter((name) => !findings.some(({ isStaleState, where }) => isStaleState && where === name));
-
 function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage): Finding[] {
-  const known = { entries: coverage.nodesFor("entries"), backends: coverage.nodesFor("backends") };
+  const [withEntries, withBackends] = [coverage.nodesFor("entries"), coverage.nodesFor("backends")];
   return intendedNetworks(lab, overlaysOf(nodes)).flatMap((network) => {
-    const found = checkOverlay(network.overlay, known);
-    // A node that lacks endpoints of the network also lacks them in each service.
-    return [...found, ...checkRealServers(lab, network, namesWithout(known.backends, found))];
+    const { overlay, balancers } = network;
+    return [
+      ...checkDuplicates(overlay),
+      ...overlay.parts.flatMap((part) => checkPortMtus(overlay, part)),
+      ...overlay.parts.flatMap((part) =>
+        withEntries.includes(part.node) ? checkEntries(lab, overlay, part) : [],
+      ),
+      ...balancers.flatMap((one) =>
+        withBackends.includes(one.endpoint.node) ? checkRealServers(lab, network, one) : [],
+      ),
+    ];
   });
+}
+
+/** An imported node runs no dockerd, so its restart is no remedy that a lab could try. */
+function withAdvice(finding: Finding): Finding {
+  const { code, machine, remedies } = finding.cause;
+  if (remedies.length > 0 || (code !== "overlay-state" && code !== "no-backend")) return finding;
+  return { advice: `restart dockerd on ${machine}, which ${restartEffect(machine)}`, ...finding };
+}
+
+/** A dump does not show whether a task that no node lists is starting, is stopping, or has been lost. */
+function unlistedWarnings(lab: Lab, { services, owners }: IntendedNetwork): string[] {
+  return [...owners]
+    .filter(
+      ([task, owner]) =>
+        owner &&
+        dumpOf(lab, task.node.name) &&
+        services.some(({ name, tasks }) => name === owner && !tasks.includes(task)),
+    )
+    .map(
+      ([task]) =>
+        `no node sends requests to ${endpointText(task)}, which is right only while it starts or stops`,
+    );
 }
 
 /** Calls the VIPs. `known` are the findings about ports and tables, and `isComplete` says that every node is in the lab. */
@@ -50,14 +78,14 @@ function checkServices(
   const covered = coverage
     .nodesFor("forwarding")
     .filter((node) => coverage.nodesFor("backends").includes(node));
-  const clients = known.some(({ blocksControl }) => blocksControl) ? [] : namesWithout(covered, known);
+  const clients = known.some(({ blocksControl }) => blocksControl) ? [] : covered.map(({ name }) => name);
   const isSound = isComplete && known.length === 0 && covered.length === nodes.length;
   const isNamed = networks.every(({ overlay, owners }) => owners.size === overlay.endpoints.length);
   return {
     findings: checkVips(lab, networks, clients, isSound),
     doubts: networks.flatMap(strayDoubts),
     warnings: isNamed
-      ? []
+      ? networks.flatMap((network) => unlistedWarnings(lab, network))
       : ["the dumps do not name all containers, so the services of some were not checked"],
   };
 }
@@ -98,65 +126,85 @@ const natDoubts = (nodes: readonly ClusterNode[]): Doubt[] =>
       ),
     );
 
+function ip6Doubts(nodes: readonly ClusterNode[]): Doubt[] {
+  const encrypting = nodes.filter((node) => isIp6(node.dataPath) && hasIpsec(node));
+  const withoutIp4 = nodes.filter((node) => ip4Of(node) === undefined).slice(0, 1);
+  return [
+    ...encrypting.map(({ name }) =>
+      skipped(
+        `${name} encrypts over IPv6, and the MTU of its encrypted overlays was not checked`,
+        "send small and large requests between tasks on different nodes",
+      ),
+    ),
+    ...withoutIp4.map(({ name }) =>
+      skipped(
+        `${name} has no IPv4 address on the interface that it advertises, so published ports were not checked`,
+        "send a request to each port",
+      ),
+    ),
+  ];
+}
+
 export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpFamily): CheckResult {
   // Inspect the tables first, because probes can change them.
   const overlays = overlaysOf(nodes);
   const coverage = new Coverage(lab, nodes);
   const tables = checkTables(lab, nodes, coverage);
   const subnets = checkSubnets(lab, nodes, overlays);
-  const absent = absentPeers(overlays, nodes).map((address) =>
-    skipped(
-      `the node at ${formatIp(address)} has no dump or is not running, so it was not checked`,
-      "add its dump, or start it",
-    ),
-  );
+  const absent = overlays
+    .flatMap((overlay) => absentPeers(overlay, nodes))
+    .map((address) =>
+      skipped(
+        `the node at ${formatIp(address)} has no dump or is not running, so it was not checked`,
+        "add its dump, or start it",
+      ),
+    );
   const lost = checkLostRules(
     lab,
     coverage.nodesFor("forwarding"),
     (name) => dockerReferences(lab, name),
     family,
   );
-  const onIp6 = nodes.filter((node) => isIp6(node.dataPath) && hasIpsec(node));
-  const unprobed = onIp6.map(({ name }) =>
-    skipped(
-      `${name} encrypts over IPv6, and the MTU of its encrypted overlays was not checked`,
-      "send small and large requests between tasks on different nodes",
-    ),
+  const flows = checkFlows(
+    lab,
+    nodes,
+    intendedNetworks(lab, overlays).flatMap(({ balancers }) => balancers),
   );
   const probed = coverage.nodesFor("reach");
   const reach = [...checkReach(lab, probed, overlays), ...checkMtu(lab, probed, overlays)];
   const hasGossip = !reach.some(({ blocksControl }) => blocksControl);
   const stale = hasGossip ? afterGossip(lab, nodes, coverage, tables) : tables;
   const known = [...reach, ...stale, ...subnets];
-  const ip6Only = nodes.find((node) => ip4Of(node) === undefined);
-  if (ip6Only !== undefined)
-    unprobed.push(
-      skipped(
-        `${ip6Only.name} has no IPv4 address on the interface that it advertises, so published ports were not checked`,
-        "send a request to each port",
-      ),
-    );
   const targets =
-    ip6Only === undefined && coverage.nodesFor("forwarding").length === nodes.length
+    nodes.every((node) => ip4Of(node) !== undefined) &&
+    coverage.nodesFor("forwarding").length === nodes.length
       ? coverage.nodesFor("publishing")
       : [];
-  const published = checkPublished(lab, nodes, targets, overlays, known, family);
+  const ingress = intendedNetworks(lab, overlaysOf(nodes)).find(({ isIngress }) => isIngress);
+  const published = checkPublished(lab, nodes, targets, ingress, known, family);
   const translated = natDoubts(nodes);
   const isComplete = absent.length + translated.length === 0;
   const blocking = known.filter(({ link }) => link?.state !== "fragments");
   const services = checkServices(lab, nodes, coverage, blocking, isComplete);
-  return {
+  return withinTornDumps(lab, overlays, {
     nodes: nodes.map(({ name }) => name),
-    findings: [...known, ...published.findings, ...services.findings, ...lost],
+    findings: [...known, ...published.findings, ...services.findings, ...flows.findings, ...lost].map(
+      withAdvice,
+    ),
     doubts: [
       ...coverage.doubts(),
       ...translated,
-      ...unprobed,
+      ...ip6Doubts(nodes),
       ...absent,
       ...published.doubts,
       ...services.doubts,
     ],
-    warnings: [...(published.warnings ?? []), ...services.warnings, ...keyWarnings(lab, nodes)],
+    warnings: [
+      ...(published.warnings ?? []),
+      ...services.warnings,
+      ...flows.warnings,
+      ...keyWarnings(lab, nodes),
+    ],
     unprobed: nodes.filter((node) => node.isTranslated || !probed.includes(node)).map(({ name }) => name),
-  };
+  });
 }

@@ -5,6 +5,7 @@ import { formatIp, ipFamily } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { type Deviation, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listensOn } from "../../check/servers.ts";
+import { deviationOf } from "../../check/service-probe.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import type { Observed } from "../../diagnosis/diagnoser.ts";
 import type { Lab } from "../../lab.ts";
@@ -96,6 +97,17 @@ function refusalOf(
   };
 }
 
+/** Detects that the reply to a published port does not return. */
+function lostReply(probe: NodeProbe, observed: Observed): Deviation | null {
+  if (!probe.isPublished || probe.isRelayed) return null;
+  return deviationOf({ ...probe, from: probe.from.machine.hostNs }, false, observed);
+}
+
+/** Reports whether a loss has a cause of its own in one namespace, whatever else is wrong between the nodes. */
+export const isInsideNode = ({ fault, place }: ProbeLoss): boolean =>
+  (fault.isFromCluster === true && fault.needsProbes !== true) ||
+  (place !== null && place.netns !== "host" && (fault.drop !== undefined || fault.code === "forwarding-off"));
+
 /** Returns the loss of each probe or its reply, or null if there was none. Adds to `doubts`. */
 export function probeNodes(
   lab: Lab,
@@ -110,7 +122,8 @@ export function probeNodes(
       expect: (observed) =>
         detour(probe, observed) ??
         misdelivery(lab, probe, observed) ??
-        refusalOf(lab, probe, observed, doubts),
+        refusalOf(lab, probe, observed, doubts) ??
+        lostReply(probe, observed),
     })),
   );
 }

@@ -3,8 +3,8 @@
  * rules, IP forwarding, the host's FORWARD chain and IPVS.
  */
 
+import { NF_INET_FORWARD, NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
-import { serviceList } from "../../../engine/ctl/ipvs.ts";
 import { type IpFamily, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { familyOfNumber, ipOfNumber } from "../../../engine/wire/ip-number.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
@@ -16,18 +16,19 @@ import { type CheckResult, type Finding, skipped } from "../../check/finding.ts"
 import type { ProbeLoss } from "../../check/probe.ts";
 import { listenersFor } from "../../check/servers.ts";
 import { addressesIn, attachmentsIn, contains, segmentOf, underlayOf } from "../../diagnosis/underlay.ts";
+import { lastVni } from "../../diagnosis/wire-packet.ts";
 import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { publicAddresses } from "../../reach/query.ts";
-import { onlyValue } from "../../rules/conditions.ts";
-import { type RuleView, rulesOf } from "../../rules/view.ts";
+import { mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
+import { positionText, type RuleView, rulesOf } from "../../rules/view.ts";
 import type { Doubt } from "../../verdict.ts";
+import { CONVENTIONS } from "../conventions.ts";
+import type { IntendedNetwork } from "../intent/intent.ts";
 import { servicesOf } from "../map-state.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
-import { dockerReferences } from "../reference-rules.ts";
-import type { Overlay } from "./overlays.ts";
-import { type NodeProbe, probeNodes } from "./probes.ts";
+import { isInsideNode, type NodeProbe, probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 
 /** A port that Docker forwards to a container. */
@@ -40,8 +41,6 @@ interface PublishedPort {
 
 /** The chain of the nat table that has the ports of one node (`mode=host` and `docker run -p`). */
 const HOST_CHAIN = "DOCKER";
-/** Limit on the probes per port and node. The first node tries every task. */
-const MAX_PROBES = 8;
 
 /** The `use` of a probe that a node sends to its own ingress sandbox, as docker-proxy does. */
 const BEHIND_PROXY = "published port, behind docker-proxy";
@@ -95,8 +94,12 @@ export function ip4Of({ address, machine: { hostNs } }: ClusterNode): number | u
 
 const hasTask = ({ tasks }: MapService): boolean => tasks.some(({ state }) => /^running/i.test(state));
 
-/** Returns the ports of the routing mesh that a running service publishes, or that a node has or should have a DNAT rule for. */
-function ingressPorts(lab: Lab, nodes: readonly ClusterNode[]): PublishedPort[] {
+/** Returns the ports of the routing mesh that a running service publishes, or that a node has a DNAT rule for. */
+function ingressPorts(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  ingress: IntendedNetwork | undefined,
+): PublishedPort[] {
   const declared = servicesOf(lab)
     .filter(hasTask)
     .flatMap(({ ports }) => ports.filter((label) => /\/(tcp|udp)$/.test(label)))
@@ -107,10 +110,14 @@ function ingressPorts(lab: Lab, nodes: readonly ClusterNode[]): PublishedPort[] 
         address: null,
       }),
     );
-  const [first] = nodes;
+  const intended = (ingress?.services ?? [])
+    .flatMap(({ name, tasks, ports }) => (name === "" || tasks.length > 0 ? ports : []))
+    .flatMap(({ proto, port }): PublishedPort | [] =>
+      proto === IPPROTO_TCP || proto === IPPROTO_UDP ? { proto, port, address: null } : [],
+    );
   const all = [
     ...nodes.flatMap(({ machine: { hostNs } }) => portsOf(hostNs, meshRuleTest(hostNs))),
-    ...dockerReferences(lab, first.name).flatMap(({ ns }) => portsOf(ns, meshRuleTest(first.machine.hostNs))),
+    ...intended,
     ...declared,
   ];
   return all.filter(
@@ -151,20 +158,17 @@ function approachOf(
   };
 }
 
-/** Returns one check per endpoint, up to the limit, so that round-robin scheduling tries each backend. */
+/** Returns one check for each real server, so that round-robin scheduling tries them all. */
 function portChecks(
   lab: Lab,
   nodes: readonly ClusterNode[],
-  overlays: readonly Overlay[],
+  ingress: IntendedNetwork | undefined,
   meshPorts: readonly PublishedPort[],
 ): PortCheck[] {
-  const tasks = Math.max(1, ...overlays.map(({ endpoints }) => endpoints.length));
-  const backends = nodes[0].machine.kernel.namespaces.flatMap((ns) =>
-    serviceList(ns).map(({ dests }) => dests.length),
-  );
   return nodes.flatMap((to) => {
     const approach = approachOf(lab, nodes, to);
-    const probes = Math.max(Math.min(tasks, MAX_PROBES), ...(to === nodes[0] ? backends : []));
+    const balancer = ingress?.balancers.find(({ endpoint }) => endpoint.node === to);
+    const turnOf = (port: PublishedPort): number => balancer?.serviceOf(port)?.dests.length || 1;
     const checksOf = (published: PublishedPort, use: string, count: number, isRelayed = false) =>
       Array.from({ length: count }, () => {
         const { proto, port } = published;
@@ -179,9 +183,9 @@ function portChecks(
       includesPort(relayed, port) && !includesPort(translated, port)
         ? [
             ...checksOf(port, "published port", 1, true),
-            ...Array.from({ length: probes }).flatMap(() => checkBehindProxy(to, port)),
+            ...Array.from({ length: turnOf(port) }).flatMap(() => checkBehindProxy(to, port)),
           ]
-        : checksOf(port, "published port", probes);
+        : checksOf(port, "published port", turnOf(port));
     // A port on one address is meant for the hosts of that network, which the sender may not be in.
     const hostPorts = portsOf(hostNs, (rule) => rule.chain === HOST_CHAIN && !isMesh(rule)).filter(
       ({ address }) => address === null || address === ip4Of(to)!,
@@ -263,18 +267,44 @@ const isIndependent = (known: readonly Finding[], { place, isReply, cause }: Pro
   (place.netns === "host" || place.netns === "ingress_sbox");
 
 /**
- * Reports whether the task's node was unreachable. The reachability check covers that, or the node has no
- * dump.
+ * Reports whether a node was unreachable. The reachability check covers that, or the node has no dump. It does not
+ * cover the link from the called node to its ingress sandbox.
  */
-const isBetweenNodes = ({ place, cause }: ProbeLoss) =>
-  place?.netns === "host" && (cause === "NEIGH_FAILED" || cause === "IP_NOROUTE");
+function isBetweenNodes({ place, cause, fault, isReply, packets }: ProbeLoss, { to }: NodeProbe): boolean {
+  const isToSandbox =
+    place?.machine === to.name && !isReply && packets.length > 0 && lastVni(packets[0].path) === undefined;
+  return (
+    place?.netns === "host" &&
+    (cause === "NEIGH_FAILED" || cause === "IP_NOROUTE") &&
+    !fault.isFromCluster &&
+    !isToSandbox
+  );
+}
+
+/** The probes come from a node, so rules about sources may treat the real clients differently. */
+function sourceWarnings({ name, machine }: ClusterNode, ports: readonly PublishedPort[]): string[] {
+  const rule = [...rulesOf(machine.hostNs, "mangle"), ...rulesOf(machine.hostNs, "filter")].find(
+    (one) =>
+      (one.hook === NF_INET_PRE_ROUTING ||
+        one.hook === NF_INET_FORWARD ||
+        CONVENTIONS.chains.includes(one.chain)) &&
+      ["DROP", "REJECT", "ACCEPT", "RETURN"].includes(one.action) &&
+      tests(one, "src", "set") &&
+      ports.some(({ proto, port }) => mayMatch(one, { protocol: proto, dport: port, out: GW_BRIDGE })),
+  );
+  return rule === undefined
+    ? []
+    : [
+        `rule ${positionText(rule)} on ${name} selects clients by address, so some may not reach the published ports; \`meshwire reach\` lists them`,
+      ];
+}
 
 /** Checks the published ports of the `targets`. Losses that the `known` findings may explain are omitted. */
 export function checkPublished(
   lab: Lab,
   nodes: readonly ClusterNode[],
   targets: readonly ClusterNode[],
-  overlays: readonly Overlay[],
+  ingress: IntendedNetwork | undefined,
   known: readonly Finding[],
   family?: IpFamily,
 ): Omit<CheckResult, "nodes"> {
@@ -288,15 +318,15 @@ export function checkPublished(
     );
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
   if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts };
-  const meshPorts = ingressPorts(lab, nodes);
+  const meshPorts = ingressPorts(lab, nodes, ingress);
   const inner = [
-    ...(family === 6 ? [] : portChecks(lab, nodes, overlays, meshPorts)),
+    ...(family === 6 ? [] : portChecks(lab, nodes, ingress, meshPorts)),
     ...(family === 4 ? [] : nodes.flatMap((node) => portChecks6(lab, node, meshPorts))),
   ].filter(({ probe }) => targets.includes(probe.to));
   if (family === 6 && inner.length === 0)
     doubts.push(skipped("no node publishes a port at an IPv6 address", "leave out --family"));
   const checks = [...inner, ...publicChecks(lab, nodes, inner)];
-  const warnings = new Set<string>();
+  const warnings = new Set(targets.flatMap((node) => sourceWarnings(node, meshPorts)));
   const losses = probeNodes(
     lab,
     checks.map(({ probe }) => probe),
@@ -316,7 +346,7 @@ export function checkPublished(
     // The list of entrances shows the ports that a gateway keeps closed.
     const hasArrived = loss.packets[0]?.path.stops.some(({ at }) => at.machine === check.probe.to.name);
     if (!hasArrived && lab.gateways.has(loss.place?.machine ?? "")) continue;
-    if (isBetweenNodes(loss)) {
+    if (isBetweenNodes(loss, check.probe)) {
       const { from, to } = check.probe;
       if (known.length === 0)
         doubts.push(
@@ -327,7 +357,8 @@ export function checkPublished(
         );
       continue;
     }
-    if (known.length > 0 && loss.cause !== "NO_SOCKET" && !isIndependent(known, loss, check.probe)) continue;
+    const isOwn = loss.cause === "NO_SOCKET" || isInsideNode(loss) || isIndependent(known, loss, check.probe);
+    if (known.length > 0 && !isOwn) continue;
     const finding = findingOf(check, loss);
     found.set(`${finding.where} ${finding.problem}`, finding);
   }

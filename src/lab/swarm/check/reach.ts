@@ -13,11 +13,10 @@ import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Finding } from "../../check/finding.ts";
-import type { ProbeLoss } from "../../check/probe.ts";
-import { forgetEsp } from "../../check/probe.ts";
+import { forgetEsp, type ProbeLoss } from "../../check/probe.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
-import type { Overlay } from "./overlays.ts";
+import type { Overlay } from "../intent/overlays.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 
 export interface PortCheck {

@@ -16,7 +16,7 @@ import type { ClusterNode } from "../../orchestrator.ts";
 import { RESERVED_ADDRESSES } from "../causes/address-pool.ts";
 import { overlapOf } from "../causes/overlap.ts";
 import { CONVENTIONS } from "../conventions.ts";
-import type { Overlay } from "./overlays.ts";
+import type { Overlay } from "../intent/overlays.ts";
 
 /** One of Docker's subnets. */
 interface Subnet extends Attachment {

@@ -16,7 +16,7 @@ import type {
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
-import { dockerRestart, MTU_OPTION, recreateOverlay, swarmStateOf } from "../state.ts";
+import { dockerRestart, MTU_OPTION, recreateOverlay, restartEffect, swarmStateOf } from "../state.ts";
 import { contentsOf, creationsOf } from "./contents.ts";
 import { membersOf, stoppedJoins } from "./members.ts";
 import { cancelJoins, moveNodes, recreateSwarm } from "./move.ts";
@@ -104,7 +104,7 @@ export function swarmDeployment(lab: Lab, history: readonly PastCommand[]): Depl
     restart: (names) => ({
       title: `Restart Docker on ${shortList(names)}`,
       steps: names.flatMap((name) => dockerRestart(lab, name).flatMap(({ steps }) => steps)),
-      disruption: `restarts all containers on ${shortList(names)}`,
+      disruption: restartEffect(shortList(names)),
     }),
   };
 }
