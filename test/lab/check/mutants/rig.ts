@@ -1,0 +1,74 @@
+/** Mutates a real swarm of the rig, which must have been built. */
+
+import { spawnSync } from "node:child_process";
+import { Prng } from "../../../../src/util/prng.ts";
+import {
+  createService,
+  type Design,
+  firstFailure,
+  type Request,
+  requestsOf,
+  type Shell,
+} from "./clusters.ts";
+import { answerOf, applyFixes, dumpedLab, type Judged } from "./judge.ts";
+import { mutate } from "./mutations.ts";
+
+const DESIGN: Design = {
+  isSwarm: true,
+  nodes: [
+    { name: "swarm-manager", address: "192.168.200.10" },
+    { name: "swarm-worker1", address: "192.168.200.11" },
+  ],
+  services: [
+    { name: "api", replicas: 2, network: "front", port: 30_001 },
+    { name: "shop", replicas: 1, network: "front", port: 30_002 },
+  ],
+};
+const [MANAGER, WORKER] = DESIGN.nodes;
+const ATTEMPTS = 12;
+
+function rig(...args: string[]): ReturnType<Shell> {
+  const { status, stdout } = spawnSync("test/rig/lab", args, { encoding: "utf8", maxBuffer: 2 ** 28 });
+  return { status: status ?? 1, stdout };
+}
+
+const sh: Shell = (machine, line) => rig("run", "--timeout", "600", machine, line);
+
+/** Starts new nodes with a swarm, and returns its requests once they work. */
+function startSwarm(): Request[] {
+  rig("down");
+  rig("up", "1");
+  sh(MANAGER.name, `docker swarm init --advertise-addr ${MANAGER.address}`);
+  const token = sh(MANAGER.name, "docker swarm join-token -q worker").stdout.trim();
+  sh(WORKER.name, `docker swarm join --token ${token} ${MANAGER.address}:2377`);
+  sh(MANAGER.name, "docker network create -d overlay front");
+  for (const service of DESIGN.services) sh(MANAGER.name, createService(service).replace(" -d ", " -q "));
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const requests = requestsOf(DESIGN, sh);
+    if (firstFailure(requests, sh) === undefined) return requests;
+    sh("client", "sleep 5");
+  }
+  throw new Error("the swarm of the rig does not work; see test/rig/README.md");
+}
+
+/**
+ * New nodes take minutes, so a swarm serves for as long as the printed fixes repair it. It keeps the mutations that
+ * neither a request nor `check` has noticed.
+ */
+export function* judgeRealMutants(seeds: readonly number[]): Generator<Judged> {
+  let requests: Request[] | null = null;
+  try {
+    for (const seed of seeds) {
+      requests ??= startSwarm();
+      const mutation = mutate(DESIGN, sh, new Prng(seed, "mutation"));
+      const isBroken = firstFailure(requests, sh) !== undefined;
+      const dumps = answerOf(dumpedLab(DESIGN, sh), mutation.machine);
+      const hasFix = applyFixes(dumps, sh);
+      const isCured: boolean = hasFix && firstFailure(requests, sh) === undefined;
+      if (!isCured && (isBroken || dumps.grade !== "passes")) requests = null;
+      yield { variant: "real Docker", mutation, isBroken, dumps, ...(isBroken && hasFix && { isCured }) };
+    }
+  } finally {
+    rig("down");
+  }
+}
