@@ -33,10 +33,14 @@ const argv = process.argv.slice(2);
 const has = (option) => argv.some((arg) => arg.split("=")[0] === option);
 const recordsPackets =
   argv[0] === "run" ? has("--captures") || has("--report") : argv[0] === "load" && has("--captures");
-// A run that records packets must complete its files after a signal, so it gets a thread (`lab-thread.ts`).
-if (isMainThread && recordsPackets) {
+const isWatched = ["run", "check", "bench", "load"].includes(argv[0]) && has("--watch");
+// A run gets a thread (`lab-thread.ts`) if it must complete its files after a signal, or stop when an input changes.
+if (isMainThread && (recordsPackets || isWatched)) {
   // That thread sets the V8 flags. Set earlier, they would keep it from using the cached bytecode of Node.js itself.
-  process.exitCode = await createRequire(BUNDLE)("./supervisor.cjs").supervise(argv);
+  process.exitCode = await createRequire(BUNDLE)("./supervisor.cjs").supervise(argv, {
+    isWatched,
+    recordsPackets,
+  });
 } else {
   const { loadCached } = await import("./launch/code-cache.js");
   await import("./launch/v8-flags.js");

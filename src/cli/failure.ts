@@ -26,6 +26,9 @@ export class InterruptedError extends Error {
   }
 }
 
+/** `--watch` has abandoned the run, because an input has changed. */
+export class CancelledError extends Error {}
+
 const ERRNO_TEXT: Record<string, string> = {
   ENOENT: "No such file or directory",
   EACCES: "Permission denied",

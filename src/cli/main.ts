@@ -1,21 +1,32 @@
 /** The entry point of the program: runs a command line and turns errors into exit statuses. */
 
 import { type Command, CommanderError } from "commander";
+import { onEveryBatch } from "../engine/sim/sim.ts";
 import { EndpointError } from "../util/errors.ts";
 import type { CommandContext } from "./commands/common.ts";
 import { buildProgram } from "./commands/index.ts";
 import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
-import { processTerminal } from "./io/terminal.ts";
+import { processTerminal, type Terminal } from "./io/terminal.ts";
+import { IS_WATCHED, throwIfCancelled } from "./io/watched-inputs.ts";
 import { joinMainThread } from "./launch/lab-thread.ts";
 
 export { setCodeForThreads } from "./launch/thread-code.ts";
+
+if (IS_WATCHED) onEveryBatch(throwIfCancelled);
 
 /** The threads of a pool call this instead of `main`. */
 export const loadTasks = (): Promise<typeof import("./commands/thread.ts")> => import("./commands/thread.ts");
 
 /** Runs a command line (without `node` and the script name) and resolves to the exit status. */
 export async function main(argv: readonly string[]): Promise<number> {
-  const context: CommandContext = { terminal: joinMainThread() ?? processTerminal(), status: OK, seed: null };
+  const terminal = joinMainThread() ?? processTerminal();
+  if (!IS_WATCHED) return runOnce(argv, terminal);
+  await (await import("./watch/runs.ts")).serveRuns(() => runOnce(argv, terminal));
+  return OK;
+}
+
+async function runOnce(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const context: CommandContext = { terminal, status: OK, seed: null };
   const program = buildProgram(context);
   try {
     await program.parseAsync(argumentsToParse(program, argv), { from: "user" });

@@ -108,7 +108,7 @@ export const CLI = {
   ...COMMON,
   entryPoints: {
     "cli/main": "src/cli/main.ts",
-    "cli/supervisor": "src/cli/launch/supervisor.ts",
+    "cli/supervisor": "src/cli/supervisor.ts",
     "cli/bench-kernel": "src/cli/bench/kernel/child.ts",
   },
   outExtension: { ".js": ".cjs" },

@@ -39,8 +39,13 @@ export class CaptureSet {
     try {
       return [...this.files.keys()].map((capture) => this.close(capture));
     } finally {
-      for (const files of this.files.values()) files.discard();
+      this.discardAll();
     }
+  }
+
+  /** Removes the files that have not been completed. */
+  discardAll(): void {
+    for (const files of this.files.values()) files.discard();
   }
 }
 

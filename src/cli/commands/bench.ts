@@ -10,6 +10,7 @@ import {
   LAB_FILE_HELP,
   parsePercent,
   setUpOptions,
+  watchOption,
 } from "./common.ts";
 import { describeQuestion } from "./question.ts";
 import { asserting } from "./repeats.ts";
@@ -22,6 +23,7 @@ export function addBench(program: Command, context: CommandContext): void {
   setUpOptions(describeQuestion(program, BENCH))
     .argument("<lab>", LAB_FILE_HELP)
     .addOption(jobsOption())
+    .addOption(watchOption())
     .option("--kernel", "also measure a copy of the lab in this computer's Linux kernel")
     .addOption(
       asserting(

@@ -6,12 +6,13 @@ import { failUsage } from "../../questions/ends.ts";
 import type { Given } from "../../questions/options.ts";
 import type { Subject } from "../../questions/question.ts";
 import type { LabFlags } from "../setup.ts";
-import { type CommandContext, setUpOptions } from "./common.ts";
+import { type CommandContext, setUpOptions, watchOption } from "./common.ts";
 import { addFiles, describeQuestion } from "./question.ts";
 
 export function addCheck(program: Command, context: CommandContext): void {
   setUpOptions(addFiles(describeQuestion(program, CHECK), CHECK))
     .option("--report <file>", "for a cluster, write an HTML report with the table and the plan on the map")
+    .addOption(watchOption())
     .action(async (files: string[], flags: LabFlags & Given & { readonly report?: string }) => {
       context.seed = flags.seed ?? null;
       const { report } = flags;

@@ -134,6 +134,10 @@ export function setUpOptions(command: Command): Command {
 export const jsonOption = (): Option =>
   new Option("--json <file>", "also write the result as JSON; - for standard output");
 
+/** The launcher, `bin.js`, acts on this option, and lists the commands that have it. */
+export const watchOption = (): Option =>
+  new Option("--watch", "run again whenever the lab file or a file that it reads changes");
+
 /** `args` follow the command's name. */
 export const withExample = (command: Command, args: string): Command =>
   command.addHelpText("after", `\nExample:\n  meshwire ${command.name()} ${args}`);

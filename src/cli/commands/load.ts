@@ -8,7 +8,7 @@ import {
   requireCaptures,
   snaplenOption,
 } from "./capture-options.ts";
-import { type CommandContext, jobsOption, realOption, setUpOptions } from "./common.ts";
+import { type CommandContext, jobsOption, realOption, setUpOptions, watchOption } from "./common.ts";
 import { addFiles, describeQuestion } from "./question.ts";
 import { repeatable } from "./repeats.ts";
 
@@ -30,6 +30,7 @@ export function addLoad(program: Command, context: CommandContext): void {
     )
     .addOption(realOption())
     .addOption(jobsOption())
+    .addOption(watchOption())
     .option("--report <file>", "write an HTML page with plots")
     .option("--captures <dir>", "write capture files, in one subdirectory per run")
     .addOption(captureFormatOption())

@@ -18,6 +18,7 @@ import {
   realOption,
   seedOption,
   setOption,
+  watchOption,
   withExample,
 } from "./common.ts";
 
@@ -48,6 +49,7 @@ export function addRun(program: Command, context: CommandContext): void {
     .hook("preAction", requireCaptures)
     .option("--report <file>", "write an HTML report: failures, topology and packet paths")
     .addOption(jsonOption())
+    .addOption(watchOption())
     .option("--update", "replace the expected output in the lab file with the actual output", false)
     .option("--quiet", "print only mismatches and errors", false)
     .option("--no-flow-cache", "disable the flow cache (same results, but slower)")

@@ -30,8 +30,30 @@ import { FileError, systemErrorText } from "../failure.ts";
 import { appendWhole, type Content, replaceFile, writeNewFile, writeTarget } from "./atomic-write.ts";
 import { FileGuard } from "./file-guard.ts";
 import { rejectIfOnlyShipped } from "./shipped-files.ts";
+import {
+  forgetWatchedInputs,
+  IS_WATCHED,
+  rejectWatchedStream,
+  reportOwnWrite,
+  throwIfCancelled,
+  watchInput,
+} from "./watched-inputs.ts";
 
-const guard = new FileGuard();
+let guard = new FileGuard();
+
+/** Forgets the inputs and outputs so far, so that the command can run again. */
+export function forgetFiles(): void {
+  guard = new FileGuard();
+  forgetWatchedInputs();
+}
+
+/** Watches a file that the user has named. */
+function watchNamedInput(path: string): void {
+  if (!IS_WATCHED) return;
+  const found = existsSync(path) ? statSync(path) : null;
+  if (found !== null && !found.isFile() && !found.isDirectory()) rejectWatchedStream(path);
+  watchInput(path);
+}
 
 /** Runs `action`, and throws its system errors as a {@link FileError} about `path`. */
 export function withFileErrors<T>(path: string, action: () => T): T {
@@ -65,6 +87,7 @@ function readBlocking(fd: number, chunk: Uint8Array): number {
 }
 
 export function readStdin(): string {
+  rejectWatchedStream("standard input");
   // The shell may have redirected a file, which no output may replace.
   if (fstatSync(0).isFile()) addInput("/dev/stdin");
   return unixText(decodeText(readBytes("standard input", MAX_INPUT_MIB, 0)).text);
@@ -121,6 +144,7 @@ export const readText = (path: string): string => unixText(readAsSaved(path));
 
 /** Keeps the byte order mark and the line endings, for a file that may be written back. */
 function readAsSaved(path: string): string {
+  watchNamedInput(path);
   rejectIfOnlyShipped(path);
   const { text } = decodeText(readBytes(path));
   addInput(path);
@@ -156,6 +180,7 @@ function* chunksOf(path: string, openFd?: number): Generator<Uint8Array> {
 
 /** Returns the text of a lab file. */
 export function readLabText(file: string): string {
+  watchNamedInput(file);
   rejectIfOnlyShipped(file);
   const hasDumps = (): boolean =>
     statSync(file).isDirectory() && readdirSync(file).some((name) => isMeantAsDump(join(file, name)));
@@ -179,9 +204,15 @@ export function labReaders(file: string): { readImport: FileReader; readAdjacent
   const directory = dirname(file);
   const readImport = (name: string): string | null => {
     const path = isAbsolute(name) ? name : join(directory, name);
+    watchInput(path);
     return statSync(path, { throwIfNoEntry: false })?.isFile() === true ? readText(path) : null;
   };
   return { readImport, readAdjacent: (name) => readLabResource(directory, name) };
+}
+
+function isInside(directory: string, path: string): boolean {
+  const inside = relative(directory, path);
+  return inside.split(sep)[0] !== ".." && !isAbsolute(inside);
 }
 
 /**
@@ -191,12 +222,12 @@ export function labReaders(file: string): { readImport: FileReader; readAdjacent
  */
 function readLabResource(directory: string, name: string): string | null {
   const path = resolve(directory, name);
+  const isDirectory = name.endsWith("/");
+  if (IS_WATCHED && isInside(directory, path)) watchInput(isDirectory ? `${path}/` : path);
   // Unlike `statSync`, this accepts any word, such as one that is too long for a name.
   const found = existsSync(path) ? statSync(path) : undefined;
-  const isDirectory = name.endsWith("/");
   if (found === undefined || !(isDirectory ? found.isDirectory() : found.isFile())) return null;
-  const inside = relative(realpathSync(directory), realpathSync(path));
-  if (inside.split(sep)[0] === ".." || isAbsolute(inside)) throw new SysError("EACCES", name);
+  if (!isInside(realpathSync(directory), realpathSync(path))) throw new SysError("EACCES", name);
   if (isDirectory)
     return readdirSync(path, { withFileTypes: true })
       .map((entry) => entry.name + (entry.isDirectory() ? "/" : ""))
@@ -232,10 +263,12 @@ export function writeLabFile(file: string, oldText: string, newText: string): vo
       `${file} has changed since it was read, so it was not updated; run the command again`,
     );
   withFileErrors(file, () => replaceFile(file, encodeText(newText, encoding)));
+  reportOwnWrite(file);
 }
 
 /** Creates or atomically replaces a file. Throws if the file is an input. */
 export function writeFile(path: string, content: Content): void {
+  throwIfCancelled();
   withFileErrors(path, () => {
     guard.assertNotInput(path);
     replaceFile(path, content);

@@ -18,10 +18,13 @@ import {
   STDIN,
   withFileErrors,
 } from "./files.ts";
+import { watchInput } from "./watched-inputs.ts";
 
 /** Returns the dumps in a directory, or any other path itself. */
 function expand(path: string): string[] {
-  if (!withFileErrors(path, () => statSync(path, { throwIfNoEntry: false })?.isDirectory())) return [path];
+  const found = withFileErrors(path, () => statSync(path, { throwIfNoEntry: false }));
+  if (found === undefined || found.isDirectory()) watchInput(`${path}/`);
+  if (!found?.isDirectory()) return [path];
   // macOS keeps the attributes of a file in `._NAME`.
   const names = withFileErrors(path, () => readdirSync(path)).filter((name) => !name.startsWith("._"));
   const files = names.sort().map((name) => join(path, name));
@@ -44,6 +47,8 @@ interface Input extends DumpFile {
 
 /** The inputs that were read, by their list of paths. */
 const earlierInputs = new Map<string, Input[]>();
+
+export const forgetInputs = (): void => earlierInputs.clear();
 
 /** Returns what {@link readInputs} has read from these paths, or else reads them. */
 export const rereadInputs = (paths: readonly string[]): Input[] =>

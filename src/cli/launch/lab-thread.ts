@@ -14,6 +14,7 @@ import {
 } from "node:worker_threads";
 import { InterruptedError } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { isCancelled, throwIfCancelled } from "../io/watched-inputs.ts";
 import { handleSignals } from "../signals.ts";
 import { watchSignals } from "../temporary-files.js";
 
@@ -41,23 +42,43 @@ const thread = isMainThread ? undefined : (workerData?.labThread as ThreadData |
 const SHARED_KEY = "labThread";
 const inherited = getEnvironmentData(SHARED_KEY) as Int32Array | undefined;
 
-/** Starts the program again in a thread, prints its output, and resolves to its exit status. */
-export async function runInLabThread(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const shared = new Int32Array(new SharedArrayBuffer(8));
-  shared[STATUS] = RUNNING;
-  const labThread: ThreadData = { shared, colours: COLOURS.map((colour) => terminal[colour](TEXT)) };
-  setEnvironmentData(SHARED_KEY, shared);
-  const stopWatching = watchSignals();
+/** The main thread's view of that memory. */
+const shared = new Int32Array(new SharedArrayBuffer(8));
+
+/** Passes signals to {@link throwIfInterrupted} until the returned function is called. */
+export function forwardSignals(): () => void {
   const restoreSignals = handleSignals((signal) => {
     Atomics.compareExchange(shared, SIGNAL, 0, constants.signals[signal]);
     setTimeout(restoreSignals, REPEAT_MS).unref();
   });
+  return restoreSignals;
+}
+
+/** Returns the exit status for the forwarded signal, or null if there was none. */
+export const signalStatus = (): number | null =>
+  shared[SIGNAL] === 0 ? null : new InterruptedError(shared[SIGNAL]).status;
+
+/** Starts the program again in a thread, and prints its output. */
+export function startLabThread(argv: readonly string[], terminal: Terminal): Worker {
+  shared[STATUS] = RUNNING;
+  const labThread: ThreadData = { shared, colours: COLOURS.map((colour) => terminal[colour](TEXT)) };
+  setEnvironmentData(SHARED_KEY, shared);
   const worker = new Worker(process.argv[1], {
     argv: [...argv],
     workerData: { labThread },
     resourceLimits: LIMITS,
   });
-  worker.on("message", ([method, text]: Message) => terminal[method](text));
+  // Under `--watch`, the thread also sends the status of each run.
+  return worker.on("message", (message: Message | number) => {
+    if (typeof message !== "number") terminal[message[0]](message[1]);
+  });
+}
+
+/** Runs a command line once in a thread, and resolves to its exit status. */
+export async function runInLabThread(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const stopWatching = watchSignals();
+  const restoreSignals = forwardSignals();
+  const worker = startLabThread(argv, terminal);
   // The program exits early if its output is closed (`| head`). The files are completed before temporary ones are removed.
   const finish = () => {
     Atomics.wait(shared, STATUS, RUNNING);
@@ -81,7 +102,10 @@ export function joinMainThread(): Terminal | null {
     Atomics.store(thread.shared, STATUS, status);
     Atomics.notify(thread.shared, STATUS);
   });
-  const send = (method: Message[0]) => (text: string) => parentPort!.postMessage([method, text]);
+  const send = (method: Message[0]) => (text: string) => {
+    // A cancelled run ends with an error that is of no interest.
+    if (!isCancelled()) parentPort!.postMessage([method, text]);
+  };
   const [red, green, dim] = thread.colours.map(
     (pattern) => (text: string) => pattern.replace(TEXT, () => text),
   );
@@ -97,8 +121,9 @@ export function joinMainThread(): Terminal | null {
   };
 }
 
-/** Throws InterruptedError in the lab thread and its threads if the program has received a signal. */
+/** Throws InterruptedError in the lab thread and its threads if the program has received a signal, and CancelledError after an edit. */
 export function throwIfInterrupted(): void {
   const signal = inherited === undefined ? 0 : Atomics.load(inherited, SIGNAL);
   if (signal !== 0) throw new InterruptedError(signal);
+  throwIfCancelled();
 }

@@ -2,8 +2,9 @@
 import type { MessagePort } from "node:worker_threads";
 import { EndpointError, InvariantError } from "../../util/errors.ts";
 import { inputErrorText, ThreadInputError } from "../failure.ts";
-import { inputNames, protectInputs } from "../io/files.ts";
+import { forgetFiles, inputNames, protectInputs } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { IS_WATCHED } from "../io/watched-inputs.ts";
 
 export type TaskTerminal = Pick<Terminal, "err" | "progress">;
 
@@ -46,6 +47,8 @@ function outcomeOf(run: () => unknown): Outcome<unknown> {
 /** Returns the function with which a thread answers requests. */
 export function taskHandler(tasks: readonly Task<unknown, unknown>[]): (request: Request) => Reply<unknown> {
   return ({ name, job, port }) => {
+    // The thread has served earlier runs.
+    if (IS_WATCHED) forgetFiles();
     const errors: string[] = [];
     const task = tasks.find((one) => one.name === name);
     if (task === undefined) throw new InvariantError(`commands/thread.ts does not list the task ${name}`);

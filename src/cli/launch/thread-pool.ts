@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { MessageChannel } from "node:worker_threads";
 import { Tinypool } from "tinypool";
+import { IS_WATCHED, isCancelled } from "../io/watched-inputs.ts";
 import { PACKAGE_ROOT } from "../package-root.ts";
 import { watchSignals } from "../temporary-files.js";
 import { type Reply, type Request, resultOf, type Task, type TaskTerminal } from "./task.ts";
@@ -18,11 +19,13 @@ const YOUNG_GENERATION_MB = 32;
 export class ThreadPool {
   private readonly pool: Tinypool;
   private readonly stopWatching = watchSignals();
+  readonly threads: number;
   private started = 0;
   private answered = 0;
 
   /** `memoryMb` limits the heap of each thread. The default is that of Node.js. */
   constructor(threads: number, memoryMb?: number) {
+    this.threads = threads;
     this.pool = new Tinypool({
       filename: pathToFileURL(THREAD_FILE).href,
       name: "handle",
@@ -71,13 +74,21 @@ export class ThreadPool {
   }
 }
 
+/** Under `--watch`, the idle pool of the previous run. */
+let warmPool: ThreadPool | null = null;
+
+export async function closeWarmPool(): Promise<void> {
+  await warmPool?.close();
+  warmPool = null;
+}
+
 /** Returns the number of threads that {@link runJobs} uses. A single one is the main thread. */
 const threadCount = (jobs: number, maxThreads: number): number =>
   Math.min(jobs, maxThreads, availableParallelism());
 
 /**
  * Runs all jobs, on at most `maxThreads` threads and one per core. The results, standard error and the first error are
- * those of running them in order. No thread is left afterwards, so the caller can measure CPU time.
+ * those of running them in order. No thread is busy afterwards, so the caller can measure CPU time.
  */
 export async function runJobs<Job, Result>(
   task: Task<Job, Result>,
@@ -89,7 +100,9 @@ export async function runJobs<Job, Result>(
   const progressOf = (index: number) => jobProgress(terminal, index, jobs.length);
   // A new thread spends seconds on optimising the engine again.
   if (threads <= 1) return jobs.map((job, i) => task.run(job, { ...terminal, progress: progressOf(i) }));
-  const pool = new ThreadPool(threads);
+  if (warmPool !== null && warmPool.threads < threads) await closeWarmPool();
+  const pool = warmPool ?? new ThreadPool(threads);
+  warmPool = null;
   const results: Result[] = [];
   const replies = jobs.map((job, i) =>
     pool.run(task, job, {
@@ -108,7 +121,11 @@ export async function runJobs<Job, Result>(
     }
     return results;
   } finally {
-    await pool.close();
+    // The jobs of a cancelled run end by themselves.
+    if (IS_WATCHED && (results.length === jobs.length || isCancelled())) {
+      await Promise.allSettled(replies);
+      warmPool = pool;
+    } else await pool.close();
   }
 }
 

@@ -43,7 +43,7 @@ if (/^1[34]\./.test(v8))
 
 // A run that records packets (`lab-thread.ts`). Frames outlive the young generation, so the heap would grow to four times
 // its live size. Such a run also spends its time on copying and writing, where the top-tier compiler rarely pays off.
-if (getEnvironmentData("labThread") !== undefined) {
+if (getEnvironmentData("labThread") !== undefined && getEnvironmentData("meshwire-watch") === undefined) {
   flags.push("--heap-growing-percent=40");
   if (/^1[34]\./.test(v8)) flags.push("--invocation-count-for-turbofan=300000");
 }

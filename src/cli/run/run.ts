@@ -20,7 +20,7 @@ import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
-import { BAD_INPUT } from "../failure.ts";
+import { BAD_INPUT, CancelledError } from "../failure.ts";
 import {
   assertWritableDirectory,
   assertWritableLabFile,
@@ -101,6 +101,10 @@ export function runLabFile(
     });
     run.checkLastStarts();
   } catch (error) {
+    if (error instanceof CancelledError) {
+      captures?.discardAll();
+      throw error;
+    }
     // Write the captures and the report anyway, because they show what led to the error.
     for (const capture of run.live.captures) capture.stop();
     if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
