@@ -13,20 +13,43 @@ const SETTLE_NS = 60 * SEC;
 /** The lab is checked for changes at most this long after an event. */
 const CHECK_NS = SEC;
 
-export class Skip {
+/** Tells for how long a lab has been idle. Skips that share one settle the cluster only once. */
+export class QuietTime {
   private readonly lab: Lab;
-  private readonly endNs: number;
-  private checkNs: number;
   /** The sum of the daemons' versions, and the time of the last change or fault. */
   private version = 0;
   private changedNs: number;
+
+  constructor(lab: Lab) {
+    this.lab = lab;
+    this.changedNs = lab.sim.now;
+  }
+
+  /** Reports whether SETTLE_NS have passed without a fault, a capture, a log line or a change to a cluster's objects. */
+  hasSettled(daemons: readonly Daemon[]): boolean {
+    const { now } = this.lab.sim;
+    const version = daemons.reduce((sum, daemon) => sum + daemon.version, 0);
+    if (version !== this.version || isDisturbed(this.lab)) this.changedNs = now;
+    this.version = version;
+    return daemons.every((daemon) => now - Math.max(this.changedNs, daemon.lastLogNs) >= SETTLE_NS);
+  }
+}
+
+export class Skip {
+  private readonly lab: Lab;
+  private readonly quiet: QuietTime;
+  private readonly resumeNs: number;
+  private readonly endNs: number;
+  private checkNs: number;
   private paused: readonly Daemon[] = [];
 
-  constructor(lab: Lab, durationNs: number) {
+  /** With `shared`, the daemons stay paused to the end, so the tables then lack the entries of their traffic. */
+  constructor(lab: Lab, durationNs: number, shared?: QuietTime) {
     this.lab = lab;
+    this.quiet = shared ?? new QuietTime(lab);
     this.checkNs = lab.sim.now;
-    this.changedNs = lab.sim.now;
     this.endNs = lab.sim.now + durationNs;
+    this.resumeNs = this.endNs - (shared === undefined ? SETTLE_NS : 0);
   }
 
   /** Runs to the end. Throws UsageError if that would take too many events. */
@@ -48,14 +71,13 @@ export class Skip {
     if (!lab.advance(this.checkNs, steps)) return false;
     const { now } = lab.sim;
     const daemons = lab.orchestrators.daemons();
-    const resumeNs = this.endNs - SETTLE_NS;
-    const isIdle = this.hasSettled(daemons) && now < resumeNs;
+    const isIdle = this.quiet.hasSettled(daemons) && now < this.resumeNs;
     if (!isIdle) this.stop();
     else if (this.paused.length === 0) {
       this.paused = daemons;
       for (const { routine } of daemons) routine.pause();
     }
-    this.checkNs = Math.min(lab.sim.nextNs() + CHECK_NS, isIdle ? resumeNs : this.endNs);
+    this.checkNs = Math.min(lab.sim.nextNs() + CHECK_NS, isIdle ? this.resumeNs : this.endNs);
     return now >= this.endNs;
   }
 
@@ -68,15 +90,6 @@ export class Skip {
     }
     sim.leave();
     this.paused = [];
-  }
-
-  /** Reports whether SETTLE_NS have passed without a fault, a capture, a log line or a change to a cluster's objects. */
-  private hasSettled(daemons: readonly Daemon[]): boolean {
-    const { now } = this.lab.sim;
-    const version = daemons.reduce((sum, daemon) => sum + daemon.version, 0);
-    if (version !== this.version || isDisturbed(this.lab)) this.changedNs = now;
-    this.version = version;
-    return daemons.every((daemon) => now - Math.max(this.changedNs, daemon.lastLogNs) >= SETTLE_NS);
   }
 }
 

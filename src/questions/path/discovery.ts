@@ -158,7 +158,7 @@ class Search {
     this.failures++;
     this.recent = 0;
     prober.clear();
-    passTime(prober.lab, DRAIN_NS);
+    passTime(prober, DRAIN_NS);
   }
 
   private addRoute(probe: Probe, observation: Observation): void {

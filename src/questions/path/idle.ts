@@ -1,13 +1,14 @@
 /**
  * Finds how long a connection may be silent. Its entries propose times, and trials just above and below them decide.
- * Trials run one after another, so that they cannot keep a shared tunnel open for each other.
+ * Trials run one after another, so that they cannot keep a shared tunnel open for each other. Those that have passed
+ * in `shared-silence.ts` are not repeated.
  */
 import type { StateEvent } from "../../engine/core/state-history.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { dropOrigin, packetsOf, stateOrigin, statesOf, traced } from "./origin.ts";
 import { type Probe, type Side, TcpProbe } from "./probe.ts";
 import type { Prober } from "./prober.ts";
-import { despiteLuck, entriesOn, namespacesOn, onEachRoute, type Route } from "./routes.ts";
+import { despiteLuck, entriesOn, namespacesOn, onEachRoute, type Route, trialsNeeded } from "./routes.ts";
 import { passTime, stayIdle } from "./silence.ts";
 import type { LimitOrigin, LimitSymptom, TimeLimit } from "./types.ts";
 
@@ -34,32 +35,64 @@ interface Break {
   readonly drop: LimitOrigin;
 }
 
+export interface PlannedTrial {
+  readonly seconds: number;
+  /** The number of probes that each route needs. */
+  readonly copies: number;
+}
+
+/** A timeout, and the silences just below and above it. */
+interface Candidate {
+  readonly seconds: number;
+  readonly belowSec: number;
+  readonly aboveSec: number;
+}
+
 export class IdleSearch {
+  /** The longest silence that is examined. */
+  readonly maxSec: number;
+  /** The silences, in seconds, that are known to pass. */
+  readonly passes = new Set<number>();
+  private known: Candidate[] | undefined;
   private readonly prober: Prober;
   private readonly routes: readonly Route[];
   private readonly silence: Silence;
   private readonly speaker: Side;
 
-  constructor(prober: Prober, routes: readonly Route[], silence: Silence) {
+  constructor(prober: Prober, routes: readonly Route[], silence: Silence, maxSec: number) {
+    this.maxSec = maxSec;
     this.prober = prober;
     this.routes = routes;
     this.silence = silence;
     this.speaker = silence === "clientFirst" ? "client" : "server";
   }
 
-  /** Returns the shortest silence up to `maxSec` that breaks a connection. */
-  limit(maxSec: number): TimeLimit | null {
-    const marginSec = MARGIN_SEC + this.prober.rttNs / SEC;
+  /** Returns the trials that {@link limit} may need. */
+  plannedTrials(): PlannedTrial[] {
+    const copies = trialsNeeded(this.prober, this.routes, this.speaker);
+    return this.candidates().flatMap(({ seconds, belowSec, aboveSec }) =>
+      seconds < this.maxSec
+        ? [
+            { seconds: belowSec, copies: 1 },
+            { seconds: aboveSec, copies },
+          ]
+        : [{ seconds: aboveSec, copies: 1 }],
+    );
+  }
+
+  /** Returns the shortest silence that breaks a connection. */
+  limit(): TimeLimit | null {
+    const { maxSec } = this;
     let passedSec = 0;
-    for (const [seconds, latestSec] of this.candidates(maxSec)) {
-      const tryAbove = (): Break | null => this.trial(latestSec + marginSec);
+    for (const { seconds, belowSec, aboveSec } of this.candidates()) {
+      const tryAbove = (): Break | null => this.trial(aboveSec);
       const above =
         seconds < maxSec ? despiteLuck(this.prober, this.routes, this.speaker, tryAbove) : tryAbove();
       if (above === null) {
         passedSec = seconds;
         continue;
       }
-      const below = this.trial(Math.max(seconds / 2, seconds - marginSec));
+      const below = this.trial(belowSec);
       return below === null ? this.limitAt(seconds, above) : this.bisect(passedSec, seconds, below);
     }
     return null;
@@ -67,19 +100,18 @@ export class IdleSearch {
 
   /** Returns how a connection breaks after a silence, or null if all survive. */
   trial(seconds: number): Break | null {
+    if (this.passes.has(seconds)) return null;
     const { prober, speaker } = this;
     const { lab } = prober;
     const isTunnelled = this.routes.some(({ outer }) => outer.length > 0);
     const hasHeartbeats = lab.orchestrators.daemons().some(({ isClustered }) => isClustered);
-    if (isTunnelled && !hasHeartbeats) passTime(lab, TUNNEL_REST_NS);
+    if (isTunnelled && !hasHeartbeats) passTime(prober, TUNNEL_REST_NS);
     return onEachRoute(prober, this.routes, (probes) => {
       this.prepare(probes);
       const startNs = lab.sim.now;
       const ports = probes.map(({ seenPort }) => seenPort);
       stayIdle(prober, Math.round(seconds * SEC));
-      const [[lost], recorder] = traced(lab, () =>
-        this.silence === "halfClosed" ? prober.deliver(probes, speaker) : prober.exchange(probes, speaker),
-      );
+      const [[lost], recorder] = traced(lab, () => this.speak(probes));
       if (lost === undefined) {
         if (probes.some(({ seenPort }, i) => seenPort !== ports[i]))
           prober.warnings.add(
@@ -107,13 +139,26 @@ export class IdleSearch {
       prober.run(STREAM_INTERVAL_NS);
       prober.exchange(probes, "client");
     }
-    if (silence === "halfClosed")
+    this.fallSilent(probes);
+  }
+
+  /** Ends the silence, and returns the probes that fail. */
+  speak(probes: readonly Probe[]): Probe[] {
+    const { prober, speaker } = this;
+    return this.silence === "halfClosed" ? prober.deliver(probes, speaker) : prober.exchange(probes, speaker);
+  }
+
+  fallSilent(probes: readonly Probe[]): void {
+    if (this.silence === "halfClosed")
       for (const probe of probes) if (probe instanceof TcpProbe) probe.halfClose();
   }
 
-  /** Returns the timeouts in ascending order, each with the time by which it has certainly taken effect. */
-  private candidates(maxSec: number): [seconds: number, latestSec: number][] {
-    const { prober, routes } = this;
+  /** Returns the timeouts in ascending order. */
+  private candidates(): Candidate[] {
+    if (this.known !== undefined) return this.known;
+    const { prober, routes, maxSec } = this;
+    const marginSec = MARGIN_SEC + prober.rttNs / SEC;
+    // For each timeout, the time by which it has certainly taken effect.
     const latest = new Map([[maxSec, maxSec]]);
     onEachRoute(prober, routes, (probes) => {
       this.prepare(probes);
@@ -124,7 +169,15 @@ export class IdleSearch {
           else if (!latest.has(seconds)) latest.set(seconds, seconds);
       return null;
     });
-    return [...latest].filter(([seconds]) => seconds <= maxSec).sort(([a], [b]) => a - b);
+    this.known = [...latest]
+      .filter(([seconds]) => seconds <= maxSec)
+      .sort(([a], [b]) => a - b)
+      .map(([seconds, latestSec]) => ({
+        seconds,
+        belowSec: Math.max(seconds / 2, seconds - marginSec),
+        aboveSec: latestSec + marginSec,
+      }));
+    return this.known;
   }
 
   /** Finds a limit that is no entry's timeout. WireGuard, for example, sends a keepalive 10 s into a silence. */

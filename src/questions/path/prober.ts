@@ -2,6 +2,7 @@
  * Opens probes, and runs the lab for them. As in `bench`, it takes each probe from the server's socket before the
  * server wakes up, so health checks and other clients still reach the server.
  */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { viewOf } from "../../engine/packet/decode.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
@@ -13,6 +14,7 @@ import { tcpOf } from "../../engine/tcp/tcp-net.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { QuietTime } from "../../lab/live/skip.ts";
 import type { Endpoints, Target } from "../ends.ts";
 import { tcpListeners, udpServers } from "../sockets.ts";
 import { Footprint, type StatelessNat } from "./entries.ts";
@@ -50,6 +52,7 @@ export class Prober implements Endpoints {
   readonly target: Target;
   /** The addresses that new connections call in turn. */
   targets: readonly Target[];
+  readonly quiet: QuietTime;
   readonly warnings = new Set<string>();
   /** The longest round trip to a backend. */
   rttNs = 0;
@@ -69,6 +72,7 @@ export class Prober implements Endpoints {
 
   constructor(lab: Lab, from: NetNs, targets: readonly Target[]) {
     this.lab = lab;
+    this.quiet = new QuietTime(lab);
     this.from = from;
     this.target = targets[0];
     this.targets = targets;

@@ -87,19 +87,24 @@ export function routeOf(prober: Prober, probe: Probe, packets: readonly PacketPa
   };
 }
 
-/** Returns the entries of the open probes, and those of the routes' tunnels, whose source ports can vary. */
-export function entriesOn({ lab, footprint }: Prober, routes: readonly Route[]): Entry[] {
+/** Returns the entries of the routes' tunnels, whose source ports can vary. */
+export function outerEntriesOn({ lab }: Prober, routes: readonly Route[]): Entry[] {
   const namespaces = new Set(namespacesOn(routes));
   const byProtocol = indexBy(
     routes.flatMap(({ outer }) => outer),
     ({ proto }) => proto,
   );
-  const outerEntries = [...byProtocol].flatMap(([proto, headers]) => {
+  return [...byProtocol].flatMap(([proto, headers]) => {
     const destinations = new Set(headers.map(({ daddr, dport }) => endpoint(daddr, dport)));
     return [...entriesOf(lab, proto)].filter(({ ns, dst }) => namespaces.has(ns) && destinations.has(dst));
   });
-  return [...footprint.follow(lab), ...outerEntries];
 }
+
+/** Returns the entries of the open probes, and those of their tunnels. */
+export const entriesOn = (prober: Prober, routes: readonly Route[]): Entry[] => [
+  ...prober.footprint.follow(prober.lab),
+  ...outerEntriesOn(prober, routes),
+];
 
 /** An earlier experiment may have ended the mapping of a tunnel that only the server's side can open. */
 function reopenTunnel(prober: Prober, { backend, seenAddr }: Route): void {
@@ -138,6 +143,22 @@ function openSome(prober: Prober, wanted: Map<string, Route>): Probe[] {
   return probes;
 }
 
+/** Opens `copies` probes on each route. Returns null if the path has no room for them. The caller must clear them. */
+export function openAll(prober: Prober, routes: readonly Route[], copies: number): Probe[] | null {
+  const wanted = new Map(routes.map(({ key }) => [key, copies]));
+  const probes: Probe[] = [];
+  for (let i = 0; probes.length < copies * routes.length; i++) {
+    const probe = prober.open();
+    if (!probe.isAnswered || i === MAX_TRIES) return null;
+    const key = routeKey(prober, probe);
+    const left = wanted.get(key) ?? 0;
+    wanted.set(key, left - 1);
+    if (left > 0) probes.push(probe);
+    else prober.discard(probe);
+  }
+  return probes;
+}
+
 /**
  * Calls `experiment` with new probes until it has had one on each route, or returns a result. They come together if
  * the path has room. Throws Unfinished if a route no longer works.
@@ -171,15 +192,18 @@ export function onEachRoute<T>(
   return null;
 }
 
-/** Repeats a trial that passes, if a NAT with few ports could have chosen the same one again by luck. */
+/** Returns how often a trial must pass, because a NAT with few ports could choose the same one again by luck. */
+export const trialsNeeded = ({ isUdp }: Prober, routes: readonly Route[], speaker: Side): number =>
+  !isUdp && speaker === "client" && routes.some(({ changesPort }) => changesPort) ? REMAP_TRIALS : 1;
+
+/** Repeats a trial that passes, as often as needed. */
 export function despiteLuck<T>(
-  { isUdp }: Prober,
+  prober: Prober,
   routes: readonly Route[],
   speaker: Side,
   trial: () => T | null,
 ): T | null {
-  const mayBeLucky = !isUdp && speaker === "client" && routes.some(({ changesPort }) => changesPort);
   let result = trial();
-  for (let i = 1; mayBeLucky && result === null && i < REMAP_TRIALS; i++) result = trial();
+  for (let i = 1; result === null && i < trialsNeeded(prober, routes, speaker); i++) result = trial();
   return result;
 }

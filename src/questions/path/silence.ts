@@ -36,11 +36,14 @@ function needsHeartbeats(lab: Lab, durationNs: number): boolean {
     .some((entry) => Math.max(...entry.timeoutsSec()) * SEC <= durationNs);
 }
 
+/** Reports whether the daemons can pause during a silence. */
+export const canPause = (lab: Lab, durationNs: number): boolean =>
+  lab.orchestrators.daemons().length > 0 && !needsHeartbeats(lab, durationNs);
+
 /** Throws UsageError if the lab is too busy to run for so long. */
-export function passTime(lab: Lab, durationNs: number): void {
-  if (lab.orchestrators.daemons().length === 0 || needsHeartbeats(lab, durationNs))
-    limitedWait(lab, durationNs);
-  else new Skip(lab, checkedWait(lab, durationNs, true)).run();
+export function passTime({ lab, quiet }: Prober, durationNs: number): void {
+  if (canPause(lab, durationNs)) new Skip(lab, checkedWait(lab, durationNs, true), quiet).run();
+  else limitedWait(lab, durationNs);
 }
 
 /** Throws Unfinished once other traffic has used up its events. */
@@ -65,7 +68,7 @@ export function stayIdle(prober: Prober, durationNs: number): void {
     checkBackground(prober);
   };
   try {
-    passTime(lab, durationNs);
+    passTime(prober, durationNs);
   } finally {
     sim.checkpoint = checkpoint;
   }

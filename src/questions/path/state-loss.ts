@@ -27,7 +27,7 @@ export function checkStateLoss(prober: Prober, routes: readonly Route[]): PathLi
     const trial = (silenceNs: number, losesState: boolean): Probe | null =>
       onEachRoute(prober, passing, (probes) => {
         prober.run(DELAYED_ACK_NS + prober.rttNs);
-        if (silenceNs > 0) passTime(prober.lab, silenceNs);
+        if (silenceNs > 0) passTime(prober, silenceNs);
         for (const entry of middle()) if (losesState && entry.ns.kernel.name === machine) entry.remove();
         return prober.exchange(probes, speaker)[0] ?? null;
       });

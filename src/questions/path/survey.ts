@@ -1,4 +1,5 @@
 /** Runs the experiments on a path that has a working backend, and judges the assertions. */
+
 import { skipped } from "../../lab/check/finding.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import type { Doubt } from "../../lab/verdict.ts";
@@ -11,6 +12,7 @@ import type { PathPlan } from "./plan.ts";
 import { type Prober, Unfinished } from "./prober.ts";
 import { RateSearch } from "./rate.ts";
 import { backendName, entriesOn, isRelay, onEachRoute } from "./routes.ts";
+import { shareSilence } from "./shared-silence.ts";
 import { checkBackground, passTime } from "./silence.ts";
 import { checkStateLoss } from "./state-loss.ts";
 import { checkTransfers } from "./transfers.ts";
@@ -34,6 +36,7 @@ export class Survey {
   private readonly undecided: PathRow[] = [];
   private readonly prober: Prober;
   private readonly discovery: Discovery;
+  private readonly searches: Readonly<Record<Silence, IdleSearch>>;
   private readonly plan: PathPlan;
   private readonly progress: (text: string) => void;
 
@@ -42,6 +45,14 @@ export class Survey {
     this.discovery = discovery;
     this.plan = plan;
     this.progress = progress;
+    const search = (silence: Silence, maxSec = Math.max(EXAMINED_SEC, plan.minIdle ?? 0)): IdleSearch =>
+      new IdleSearch(prober, discovery.routes, silence, maxSec);
+    this.searches = {
+      clientFirst: search("clientFirst"),
+      serverFirst: search("serverFirst"),
+      stream: search("stream"),
+      halfClosed: search("halfClosed", EXAMINED_SEC),
+    };
   }
 
   run(): PathLimits {
@@ -67,7 +78,7 @@ export class Survey {
       },
       largeTransfer,
       idle: this.idle(),
-      halfClosed: prober.isUdp ? null : this.timeLimit("halfClosed", EXAMINED_SEC),
+      halfClosed: prober.isUdp ? null : this.timeLimit("halfClosed"),
       stateLoss: this.row("stateLoss", () => checkStateLoss(prober, routes)) ?? [],
       // Full tables can disturb the cluster, so these experiments come last.
       ...withLinks(prober.lab, instantLink, () => this.capacities()),
@@ -75,26 +86,34 @@ export class Survey {
     };
   }
 
-  private timeLimit(silence: Silence, maxSec: number): TimeLimit | null {
-    return this.row(silence, () => new IdleSearch(this.prober, this.discovery.routes, silence).limit(maxSec));
+  private timeLimit(silence: Silence): TimeLimit | null {
+    return this.row(silence, () => this.searches[silence].limit());
   }
 
   private idle(): PathLimits["idle"] {
     const { minIdle: minIdleSec = 0 } = this.plan;
-    const examinedSeconds = Math.max(EXAMINED_SEC, minIdleSec);
-    const clientFirst = this.timeLimit("clientFirst", examinedSeconds);
-    const serverFirst = this.timeLimit("serverFirst", examinedSeconds);
+    const { searches } = this;
+    const examinedSeconds = searches.clientFirst.maxSec;
+    const clientFirst = this.row("clientFirst", () => {
+      shareSilence(this.prober, this.discovery.routes, [
+        searches.clientFirst,
+        searches.serverFirst,
+        searches.halfClosed,
+      ]);
+      return searches.clientFirst.limit();
+    });
+    const serverFirst = this.timeLimit("serverFirst");
     if (minIdleSec > 0)
       this.assert(`${flagOf("minIdle")} ${minIdleSec}s`, () => {
         if ([clientFirst, serverFirst].some((limit) => limit !== null && limit.seconds < minIdleSec))
           return false;
         return (["clientFirst", "serverFirst"] as const).every(
-          (silence) => new IdleSearch(this.prober, this.discovery.routes, silence).trial(minIdleSec) === null,
+          (silence) => this.searches[silence].trial(minIdleSec) === null,
         );
       });
     const idle = { clientFirst, serverFirst, examinedSeconds };
     if (!this.prober.isUdp || serverFirst === null) return idle;
-    return { ...idle, stream: this.timeLimit("stream", examinedSeconds) };
+    return { ...idle, stream: this.timeLimit("stream") };
   }
 
   private hold(): Holding {
@@ -103,7 +122,7 @@ export class Survey {
     const { routes } = this.discovery;
     let shortestSec = EXAMINED_SEC;
     let rttNs = 0;
-    passTime(prober.lab, DRAIN_NS);
+    passTime(prober, DRAIN_NS);
     onEachRoute(prober, routes, (probes) => {
       const startNs = sim.now;
       prober.exchange(probes, "client");
