@@ -21,6 +21,7 @@ import type { Coroutine } from "../host/process.ts";
 import type { Prng } from "../util/prng.ts";
 import type { Deployment, PastCommand } from "./check/deployment.ts";
 import type { CheckResult } from "./check/finding.ts";
+import type { Focus } from "./check/focus.ts";
 import type { Lookup } from "./diagnosis/causes/dns.ts";
 import type { Detector, DiagnosisContext, Failure, Fault, FinishedCommand } from "./diagnosis/failure.ts";
 import type { Remedy } from "./diagnosis/remedy.ts";
@@ -233,7 +234,7 @@ export interface Orchestrator {
   complete?(machine: Machine, words: readonly string[], word: string): readonly string[] | null;
 
   /** Runs the checks of `meshwire check` on its nodes. `family` limits those of workloads. Virtual time passes. */
-  check(nodes: readonly ClusterNode[], family?: IpFamily): CheckResult;
+  check(nodes: readonly ClusterNode[], family?: IpFamily, focus?: Focus): CheckResult;
   /** Returns the cluster for which `meshwire check` makes a plan, or null if the lab has built none. */
   deployment?(history: readonly PastCommand[]): Deployment | null;
   /** Checks dumped hosts that are in no cluster, but may run its containers. */

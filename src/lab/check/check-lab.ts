@@ -9,6 +9,7 @@ import type { Lab } from "../lab.ts";
 import { type Judgement, judge } from "../verdict.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import type { CheckResult, Finding } from "./finding.ts";
+import type { Focus } from "./focus.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
@@ -48,7 +49,7 @@ export function awaitWorkloads(lab: Lab): void {
 }
 
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
-export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
+export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabCheck {
   awaitWorkloads(lab);
   const idle = idleDoubts(lab);
   const since = lab.notes.mark();
@@ -56,7 +57,7 @@ export function checkLab(lab: Lab, family?: IpFamily): LabCheck {
   const unfit = unfitNodes(lab);
   const results = lab.orchestrators
     .clusters()
-    .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes, family)));
+    .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes, family, focus)));
   const probed = results.flatMap((result) => result.findings);
   const hostPorts = checkHostPorts(lab);
   const isNew = ({ cause }: Finding): boolean =>

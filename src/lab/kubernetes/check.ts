@@ -15,6 +15,7 @@ import {
   RECOLLECT,
   skipped,
 } from "../check/finding.ts";
+import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { listensOn, refusal } from "../check/servers.ts";
@@ -112,6 +113,7 @@ class ClusterCheck {
   readonly links: LinkFault[] = [];
   readonly warnings = new Set<string>();
   private readonly cluster: ClusterState;
+  private readonly focus: Focus;
   /** The nodes that can be probed. */
   readonly nodes: readonly NodeState[];
   /** The TCP and UDP frontends of all those nodes. */
@@ -121,7 +123,8 @@ class ClusterCheck {
   /** The first fault of each kind, so that the probes which meet it later do not report it again. */
   private readonly causes = new Map<string, Fault>();
 
-  constructor(cluster: ClusterState) {
+  constructor(cluster: ClusterState, focus: Focus) {
+    this.focus = focus;
     this.cluster = cluster;
     this.nodes = cluster.nodes.filter((node) => {
       const obstacle = obstacleOf(cluster.lab, node);
@@ -142,7 +145,9 @@ class ClusterCheck {
     const endpoints = checkEndpoints(cluster, names);
     const members = this.nodes.map(({ member }) => member);
     const referencesOf = (name: string): Reference[] => kubernetesReferences(cluster, name);
-    const altered = members.filter(({ name }) => lacksRules(cluster.lab, name, referencesOf));
+    const altered = members.filter(
+      ({ name }) => involves(this.focus, name) && lacksRules(cluster.lab, name, referencesOf),
+    );
     for (const { where, problem, cause } of checkLostRules(cluster.lab, altered, referencesOf))
       this.report(where, problem, cause);
     for (const node of this.nodes) {
@@ -165,7 +170,9 @@ class ClusterCheck {
       [
         ...this.endpointChecks(),
         ...this.ingressChecks(),
-        ...this.nodes.flatMap((node) => this.serviceChecks(node, distinct, altered.includes(node.member))),
+        ...this.nodes
+          .filter(({ name }) => involves(this.focus, name))
+          .flatMap((node) => this.serviceChecks(node, distinct, altered.includes(node.member))),
       ],
       isBroken,
     );
@@ -389,7 +396,8 @@ class ClusterCheck {
   }
 
   /** Returns true if all probes pass. With `isBroken`, the pod network has faults, which explain the unspecific losses. */
-  private probe(checks: readonly Check[], isBroken: boolean): boolean {
+  private probe(all: readonly Check[], isBroken: boolean): boolean {
+    const checks = all.filter(({ from, to }) => involves(this.focus, from.kernel.name, to));
     const probes = checks.map(
       (check): Probe => ({
         ...check,
@@ -475,10 +483,15 @@ class ClusterCheck {
   }
 }
 
-export function checkCluster(lab: Lab, members: readonly ClusterNode[], family?: IpFamily): CheckResult {
+export function checkCluster(
+  lab: Lab,
+  members: readonly ClusterNode[],
+  family?: IpFamily,
+  focus: Focus = null,
+): CheckResult {
   const built = builtCluster(lab);
   const control = built === null ? [] : checkControlPlane(lab, built);
-  const check = new ClusterCheck(new ClusterState(lab, members));
+  const check = new ClusterCheck(new ClusterState(lab, members), focus);
   check.run();
   const { doubts, warnings } = check;
   if (built !== null && control.length === 0)

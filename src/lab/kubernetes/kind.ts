@@ -101,6 +101,6 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       return cluster && completeKubectl(cluster, args);
     },
     deployment: () => k3sDeployment(lab, builtCluster(lab)),
-    check: (nodes, family) => checkCluster(lab, nodes, family),
+    check: (nodes, family, focus) => checkCluster(lab, nodes, family, focus),
   };
 }

@@ -105,7 +105,18 @@ function matchConditions(match: MatchSpec): Condition[] {
   return [...(tuple ?? []), ...(hasMore ? [{ field: match.name }] : [])];
 }
 
-export function iptablesConditions({ ip, matches }: ipt.RuleSpec): Condition[] {
+/** A check reads each rule of each node many times. */
+const knownConditions = new WeakMap<ipt.RuleSpec, readonly Condition[]>();
+
+export function iptablesConditions(spec: ipt.RuleSpec): readonly Condition[] {
+  const known = knownConditions.get(spec);
+  if (known !== undefined) return known;
+  const conditions = specConditions(spec);
+  knownConditions.set(spec, conditions);
+  return conditions;
+}
+
+function specConditions({ ip, matches }: ipt.RuleSpec): Condition[] {
   const prefix = (addr: number, mask: number, net6?: { addr: string; mask: string }) => {
     const range = net6 ? parseIpSpan(net6.addr + net6.mask) : maskedRange(addr, mask);
     return range === null ? {} : { ranges: [range] };

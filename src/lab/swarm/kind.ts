@@ -144,7 +144,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     isUpdating: () => updatingServicesOf(lab).length > 0,
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,
-    check: (nodes, family) => checkSwarm(lab, nodes, family),
+    check: (nodes, family, focus) => checkSwarm(lab, nodes, family, focus),
     deployment: (history) => swarmDeployment(lab, history),
     checkHosts: (machines, family) =>
       checkHostRules(lab, machines, (name) => dockerReferences(lab, name), family),

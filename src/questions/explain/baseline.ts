@@ -7,13 +7,14 @@ import type { Hop, Journey } from "../../engine/trace/journey.ts";
 import { parseIp } from "../../engine/wire/ip-address.ts";
 import { checkLab } from "../../lab/check/check-lab.ts";
 import type { Finding } from "../../lab/check/finding.ts";
+import { type Focus, focusAfter } from "../../lab/check/focus.ts";
 import { type Fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import { changes } from "../../lab/diagnosis/remedy.ts";
 import { isBroadcast, type Trail } from "../../lab/diagnosis/trail.ts";
 import { isNatGateway, isPrivate, isTunnelDevice, namespaceOf } from "../../lab/diagnosis/underlay.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { exposureOf } from "./exposure.ts";
+import { type Exposure, exposureOf } from "./exposure.ts";
 import { type Candidate, overreach, remoteMachines } from "./gate.ts";
 import { History } from "./history/history.ts";
 import type { Move, Outcome } from "./rank.ts";
@@ -50,7 +51,10 @@ export class Baseline {
   readonly trails: readonly Trail[];
   readonly fresh: () => Trial;
   private checks: readonly Recheck[] | undefined;
-  private findings: readonly Finding[] | undefined;
+  /** The findings without a fix, by focus. */
+  private readonly findings = new Map<string, readonly Finding[]>();
+  /** A settled run in which no probe was sent. */
+  private untouched: Lab | undefined;
 
   constructor(loaded: LoadedLabFile, request: Request) {
     this.fresh = () => new Trial(loaded, request);
@@ -86,37 +90,48 @@ export class Baseline {
     return { before: this.trial.lab, after: trial.lab, moves, client: trial.request.machine, trails };
   }
 
-  /** Measures a trial in which a candidate was applied. */
-  effectsOf(trial: Trial, candidate: Candidate): Effects {
-    const { moves } = candidate;
-    const objection = overreach(candidate, this.history);
+  /** Measures what a candidate has opened, closed and broken in a trial. */
+  changesOf(trial: Trial, candidate: Candidate): Exposure & Pick<Effects, "breaks"> {
     const breaks = this.brokenChecks(trial).map(({ command }) => ({
       machine: command.machine,
       command: command.text,
     }));
-    const since = ({ lab }: Trial) => exposureOf(lab, trial.lab, moves, trial.request.machine);
-    const exposure = since(this.trial);
-    const all = checkLab(trial.lab).findings;
+    const exposure = exposureOf(this.trial.lab, trial.lab, candidate.moves, trial.request.machine);
+    const remote = remoteMachines(candidate).map(
+      (name) => `The fix changes ${name}, a public host. If it is not yours, only its operator can do that.`,
+    );
+    return { ...exposure, notes: [...remote, ...exposure.notes], breaks };
+  }
+
+  /** Also judges the harm of a candidate, and checks the nodes that it touches. */
+  effectsOf(trial: Trial, candidate: Candidate): Effects {
+    const { moves } = candidate;
+    const objection = overreach(candidate, this.history);
+    const measured = this.changesOf(trial, candidate);
+    const suspicion = measured.harm();
+    const steps = moves.flatMap(({ remedy }) => remedy.steps);
+    const focus = focusAfter(
+      trial.lab,
+      steps,
+      moves.map(({ fault }) => fault.machine),
+    );
+    const all = checkLab(trial.lab, undefined, focus).findings;
     const findings = all
-      .filter((one) => this.mustRepair(one, moves))
+      .filter((one) => this.mustRepair(one, moves, focus))
       .map(({ cause }) => cause)
       .filter((one, i, causes) => causes.findIndex((other) => isSameFault(one, other)) === i);
     const harm =
       objection ??
-      // What only the failed request set up, such as a tunnel's session, is no loss.
-      (exposure.harm && since(this.settled()).harm) ??
+      (suspicion && this.lastingHarm(trial, moves)) ??
       (findings[0] && `\`meshwire check\` then reports: ${findings[0].message}`);
     const others = new Set(all.map(({ cause }) => `\`meshwire check\` still reports: ${cause.message}.`));
-    const remote = remoteMachines(candidate).map(
-      (name) => `The fix changes ${name}, a public host. If it is not yours, only its operator can do that.`,
-    );
-    return {
-      opens: exposure.opens,
-      notes: [...remote, ...exposure.notes, ...others],
-      breaks,
-      findings,
-      harm,
-    };
+    return { ...measured, notes: [...measured.notes, ...others], findings, harm };
+  }
+
+  /** What only the failed request set up, such as a tunnel's session, is no loss. */
+  private lastingHarm(trial: Trial, moves: readonly Move[]): Effects["harm"] {
+    this.untouched ??= this.settled().lab;
+    return exposureOf(this.untouched, trial.lab, moves, trial.request.machine).harm();
   }
 
   /** Returns a run without the request, in which the last commands have started their servers. */
@@ -126,13 +141,15 @@ export class Baseline {
     return trial;
   }
 
-  private mustRepair({ where, cause }: Finding, moves: readonly Move[]): boolean {
+  private mustRepair({ where, cause }: Finding, moves: readonly Move[], focus: Focus): boolean {
     // A published port may be closed on purpose. If the fix closed it, `exposureOf` finds that.
     if (!isBetweenNodes(cause) && (cause.drop || cause.code === "nat-no-mapping")) return false;
     const isSimilar = ({ fault }: Move) => fault.code === cause.code && [fault, cause].every(isBetweenNodes);
     if (moves.some(isSimilar) && !cause.remedies[0]?.disruption) return true;
-    this.findings ??= checkLab(this.settled().lab).findings;
-    return !this.findings.some((old) => old.where === where || isSameFault(old.cause, cause));
+    const key = [...(focus ?? [])].sort().join();
+    if (!this.findings.has(key))
+      this.findings.set(key, checkLab(this.settled().lab, undefined, focus).findings);
+    return !this.findings.get(key)!.some((old) => old.where === where || isSameFault(old.cause, cause));
   }
 
   /** Returns the lab file's checks that pass only without the fix, except those that record the failure itself. */

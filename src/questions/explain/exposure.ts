@@ -122,13 +122,21 @@ function withSameCapacity<T>(before: Lab, after: Lab, measure: () => T): T {
   }
 }
 
+/** Nobody means to admit a request and lose its reply, so a fix must also serve the server's other ports. */
+function lostReply(lab: Lab, from: string, trail: Trail | undefined): string | undefined {
+  const to = trail?.request.hops[0].before.dst;
+  const similar = to ? reach(lab, { from, to, protocol: "tcp", onProgress }).rows : [];
+  const unanswered = similar.find(({ outcomes }) => outcomes.some(({ verdict }) => verdict === "unanswered"));
+  return unanswered && `${rangeText(unanswered)} still gets no reply`;
+}
+
+export interface Exposure extends Pick<Outcome, "opens" | "notes"> {
+  /** Runs further searches, so it must be called before either lab changes. */
+  harm(): Outcome["harm"];
+}
+
 /** Compares a lab before and after `moves`. `client` is the machine that ran the request. */
-export function exposureOf(
-  before: Lab,
-  after: Lab,
-  moves: readonly Move[],
-  client: string,
-): Pick<Outcome, "opens" | "notes" | "harm"> {
+export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], client: string): Exposure {
   const trails = moves.flatMap(({ fault }) => fault.trails ?? []);
   const steps = moves.flatMap(({ remedy }) => remedy.steps).filter(({ owner }) => owner === "user");
   const { machine, netns } = trails[0]?.request.hops[0] ?? { machine: client, netns: "host" };
@@ -167,22 +175,18 @@ export function exposureOf(
   const isExposing = ({ remedy: { effect } }: Move) =>
     effect === "exposes" || (effect === "removes" && opens.length > 0);
   const lost = diffs.flatMap(({ changes }) => changes).find((change) => isLost(before, change, moves));
-  // Nobody means to admit a request and lose its reply, so the fix must also serve the server's other ports.
-  const to = trails[0]?.request.hops[0].before.dst;
-  const similar = to && !isGone ? reach(after, { from, to, protocol: "tcp", onProgress }).rows : [];
-  const unanswered = similar.find(({ outcomes }) => outcomes.some(({ verdict }) => verdict === "unanswered"));
   const skipped = [
     ...(isGone ? ["the client's container, which has exited"] : []),
     ...outsiders.slice(MAX_OUTSIDERS),
   ];
   return {
     opens,
-    harm:
+    harm: () =>
       moves.some(isExposing) || (isJudged && opens.some(reachesAnother))
         ? "it also exposes another service"
         : ((lost && `it closes ${rangeText(lost)}`) ??
           tunnelLeak(before, after, rerouted, trails) ??
-          (unanswered && `${rangeText(unanswered)} still gets no reply`)),
+          (isGone ? undefined : lostReply(after, from, trails[0]))),
     notes: [
       ...new Set(diffs.flatMap(({ notes }) => notes)),
       ...(skipped.length === 0 ? [] : [`The fix was not measured from ${skipped.join(", ")}.`]),

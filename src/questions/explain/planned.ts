@@ -1,5 +1,6 @@
 /** Gives a request that fails between the sites of a cluster the reasons and the plan of `check`. */
 
+import { focusOn } from "../../lab/check/focus.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { commandsOf, wait } from "../../lab/diagnosis/remedy.ts";
 import type { CauseCode, FixCommand } from "../../lab/diagnosis/types.ts";
@@ -64,7 +65,8 @@ export function plannedFix(
   if (LOCAL_CODES.includes(fault.code) || (fault.code !== "node-address" && !spansSites(lab))) return null;
   const { live, results } = subjectOf(loaded, { err() {}, progress });
   const examined = { lab: live.lab, loaded, results };
-  const survey = surveyCluster(examined);
+  const passed = baseline.trails.flatMap(({ request }) => request.hops.map(({ machine }) => machine));
+  const survey = surveyCluster(examined, undefined, focusOn(live.lab, [fault.machine, ...passed]));
   if (survey.mesh.links.flat().every((state) => state === "ok")) return null;
   // A tunnel that is down is a fault of the design only if a node announces an address that cannot work.
   if (fault.code === "link-down" && !survey.check.findings.some(({ cause }) => cause.code === "node-address"))
@@ -75,7 +77,7 @@ export function plannedFix(
   if (worked === null) return null;
   const { trial, trails, commands } = worked;
   const candidate = baseline.candidateOf(trial, [{ fault, remedy, basis: "check" }], trails);
-  const { breaks, opens, notes } = baseline.effectsOf(trial, candidate);
+  const { breaks, opens, notes } = baseline.changesOf(trial, candidate);
   const { disruptions } = plan;
   return {
     causes: reasons.map(({ code, machine, message, certainty, evidence }, i) => ({

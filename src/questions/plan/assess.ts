@@ -4,6 +4,7 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { checkLab, type LabCheck } from "../../lab/check/check-lab.ts";
 import type { Deployment, Flow, Member } from "../../lab/check/deployment.ts";
 import type { Finding } from "../../lab/check/finding.ts";
+import type { Focus } from "../../lab/check/focus.ts";
 import { fault } from "../../lab/diagnosis/failure.ts";
 import { commandsOf, type Remedy } from "../../lab/diagnosis/remedy.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
@@ -45,6 +46,8 @@ export interface Survey {
   readonly positions: Positions;
   readonly missingEntrances: readonly Flow[];
   readonly lacksDoor: boolean;
+  /** Only some nodes were probed, and the trials of a plan probe only those that it changes. */
+  readonly isFocused: boolean;
 }
 
 /** Adds the faults that no probe of a running node shows. A join that the network stopped is such a fault, and no doubt. */
@@ -108,9 +111,9 @@ function linksOf(check: LabCheck, names: readonly string[], members: readonly Me
 }
 
 /** Probes the cluster. Virtual time passes. */
-export function surveyCluster(examined: Examined, family?: IpFamily): Survey {
+export function surveyCluster(examined: Examined, family?: IpFamily, focus: Focus = null): Survey {
   const { lab, results = [] } = examined;
-  const probed = checkLab(lab, family);
+  const probed = checkLab(lab, family, focus);
   const deployment = deploymentOf(lab, results);
   const positions = positionsOf(lab);
   const intended = [...probed.nodes, ...(deployment?.members ?? []).map(({ name }) => name)];
@@ -135,6 +138,7 @@ export function surveyCluster(examined: Examined, family?: IpFamily): Survey {
     positions,
     missingEntrances: missing,
     lacksDoor,
+    isFocused: focus !== null,
   };
 }
 
@@ -175,7 +179,7 @@ function outcomeOf(
   survey: Survey,
   progress: (text: string) => void,
 ): Verified | Unsolved {
-  const { check, deployment, positions, missingEntrances: entrances, lacksDoor } = survey;
+  const { check, deployment, positions, missingEntrances: entrances, lacksDoor, isFocused } = survey;
   const untried = (advice: string): Unsolved => {
     const [reason = null] = sharedAddressObstacles(deployment?.members ?? []);
     return { status: "not-found", reason, advice };
@@ -186,7 +190,7 @@ function outcomeOf(
   if (deployment === null) return untried("No manager is running, so no plan was tried.");
   if (!deployment.members.every(({ name }) => positions.has(name)))
     return untried("A plan needs an IPv4 address on every node.");
-  return searchPlan({ loaded, lab, deployment, positions, entrances, lacksDoor }, check, progress);
+  return searchPlan({ loaded, lab, deployment, positions, entrances, lacksDoor, isFocused }, check, progress);
 }
 
 export interface Assessed extends LabCheck, Assessment {

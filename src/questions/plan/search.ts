@@ -4,6 +4,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { checkLab, type LabCheck } from "../../lab/check/check-lab.ts";
 import type { Layout, PlanStep } from "../../lab/check/deployment.ts";
 import type { Finding } from "../../lab/check/finding.ts";
+import { focusAfter } from "../../lab/check/focus.ts";
 import { fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import { wait } from "../../lab/diagnosis/remedy.ts";
 import type { FixCommand } from "../../lab/diagnosis/types.ts";
@@ -165,6 +166,7 @@ class Search {
 
   private tryOut({ layout, repairs: designed }: Design): Verified | Failure {
     const { problem } = this;
+    const faulty = rootFindings(this.before.findings).map(({ cause }) => cause.machine);
     let repairs = designed;
     let isRelayed = false;
     for (let round = 1; ; round++) {
@@ -175,7 +177,11 @@ class Search {
       if (error !== null) return { what: error, findings: [], isInMesh: true };
       trial.lab.wait(RECOVERY_S * SEC);
       settle(trial.lab);
-      const after = checkLab(trial.lab);
+      const after = checkLab(
+        trial.lab,
+        undefined,
+        problem.isFocused ? focusAfter(trial.lab, steps, faulty) : null,
+      );
       const failure =
         failureOf(problem, this.before, trial, after) ??
         (isOtherPort(problem.deployment, layout) ? lossOf(problem, trial) : null);

@@ -4,6 +4,7 @@ import { SEC } from "../../../engine/sim/sim.ts";
 import { formatIp, type IpFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { type CheckResult, type Finding, MODEL_NAT, skipped } from "../../check/finding.ts";
+import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -73,6 +74,7 @@ function checkServices(
   coverage: Coverage,
   known: readonly Finding[],
   isComplete: boolean,
+  focus: Focus,
 ): Required<Pick<CheckResult, "findings" | "doubts" | "warnings">> {
   const networks = intendedNetworks(lab, overlaysOf(nodes));
   const covered = coverage
@@ -82,7 +84,7 @@ function checkServices(
   const isSound = isComplete && known.length === 0 && covered.length === nodes.length;
   const isNamed = networks.every(({ overlay, owners }) => owners.size === overlay.endpoints.length);
   return {
-    findings: checkVips(lab, networks, clients, isSound),
+    findings: checkVips(lab, networks, clients, isSound, focus),
     doubts: networks.flatMap(strayDoubts),
     warnings: isNamed
       ? networks.flatMap((network) => unlistedWarnings(lab, network))
@@ -145,7 +147,12 @@ function ip6Doubts(nodes: readonly ClusterNode[]): Doubt[] {
   ];
 }
 
-export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpFamily): CheckResult {
+export function checkSwarm(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  family?: IpFamily,
+  focus: Focus = null,
+): CheckResult {
   // Inspect the tables first, because probes can change them.
   const overlays = overlaysOf(nodes);
   const coverage = new Coverage(lab, nodes);
@@ -171,21 +178,21 @@ export function checkSwarm(lab: Lab, nodes: readonly ClusterNode[], family?: IpF
     intendedNetworks(lab, overlays).flatMap(({ balancers }) => balancers),
   );
   const probed = coverage.nodesFor("reach");
-  const reach = [...checkReach(lab, probed, overlays), ...checkMtu(lab, probed, overlays)];
+  const reach = [...checkReach(lab, probed, overlays, focus), ...checkMtu(lab, probed, overlays, focus)];
   const hasGossip = !reach.some(({ blocksControl }) => blocksControl);
   const stale = hasGossip ? afterGossip(lab, nodes, coverage, tables) : tables;
   const known = [...reach, ...stale, ...subnets];
   const targets =
     nodes.every((node) => ip4Of(node) !== undefined) &&
     coverage.nodesFor("forwarding").length === nodes.length
-      ? coverage.nodesFor("publishing")
+      ? coverage.nodesFor("publishing").filter(({ name }) => involves(focus, name))
       : [];
   const ingress = intendedNetworks(lab, overlaysOf(nodes)).find(({ isIngress }) => isIngress);
   const published = checkPublished(lab, nodes, targets, ingress, known, family);
   const translated = natDoubts(nodes);
   const isComplete = absent.length + translated.length === 0;
   const blocking = known.filter(({ link }) => link?.state !== "fragments");
-  const services = checkServices(lab, nodes, coverage, blocking, isComplete);
+  const services = checkServices(lab, nodes, coverage, blocking, isComplete, focus);
   return withinTornDumps(lab, overlays, {
     nodes: nodes.map(({ name }) => name),
     findings: [...known, ...published.findings, ...services.findings, ...flows.findings, ...lost].map(

@@ -13,6 +13,7 @@ import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Finding } from "../../check/finding.ts";
+import { type Focus, involves } from "../../check/focus.ts";
 import { forgetEsp, type ProbeLoss } from "../../check/probe.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -73,9 +74,11 @@ export function findingOf(check: PortCheck, loss: ProbeLoss): Finding {
   };
 }
 
-const pairsOf = (all: readonly ClusterNode[]) => {
+const pairsOf = (all: readonly ClusterNode[], focus: Focus = null) => {
   const nodes = all.filter(({ isTranslated }) => !isTranslated);
-  return nodes.flatMap((from) => nodes.filter((to) => to !== from).map((to) => [from, to] as const));
+  return nodes.flatMap((from) =>
+    nodes.filter((to) => to !== from && involves(focus, from.name, to.name)).map((to) => [from, to] as const),
+  );
 };
 
 /** Reports whether the node has IPsec states, which implies an encrypted overlay. */
@@ -120,10 +123,15 @@ export function probeControlPorts(lab: Lab, nodes: readonly ClusterNode[]): void
   probeNodes(lab, probes);
 }
 
-export function checkReach(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly Overlay[]): Finding[] {
+export function checkReach(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  overlays: readonly Overlay[],
+  focus: Focus,
+): Finding[] {
   // Probe every VNI: the sender's IPsec policy encrypts those of encrypted overlays.
   const encrypted = nodes.some(hasIpsec) ? overlays : [];
-  const checks = pairsOf(nodes).flatMap(([from, to]) => portChecks(from, to, encrypted));
+  const checks = pairsOf(nodes, focus).flatMap(([from, to]) => portChecks(from, to, encrypted));
   // ESP has no ports, so one packet opens a stateful firewall for the opposite direction. Each direction starts afresh.
   const rounds = groupBy(checks, ({ probe }) =>
     String(encrypted.length > 0 && probe.from.name < probe.to.name),
@@ -148,12 +156,17 @@ export function checkReach(lab: Lab, nodes: readonly ClusterNode[], overlays: re
 const mtuOf = ({ endpoints }: Overlay) => Math.max(0, ...endpoints.map(({ dev }) => dev.mtu));
 
 /** Checks that a full-size packet of the overlay with the largest MTU fits the path between each pair of nodes. */
-export function checkMtu(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly Overlay[]): Finding[] {
+export function checkMtu(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  overlays: readonly Overlay[],
+  focus: Focus,
+): Finding[] {
   const [largest] = overlays.toSorted((a, b) => mtuOf(b) - mtuOf(a));
   const mtu = largest === undefined ? 0 : mtuOf(largest);
   if (mtu === 0) return [];
 
-  const pairs = pairsOf(nodes);
+  const pairs = pairsOf(nodes, focus);
   // Probe the gossip port at the data path address: it is open and takes the same path as VXLAN.
   const short = pairs.map(([from, to]) => portCheck(from, to, { ...GOSSIP[1], data: true }).probe);
   const lengths = short.map(({ address }) => mtu + vxlanHeadroom(ipFamily(address)));

@@ -5,6 +5,7 @@ import { interfaceLabel } from "../../../engine/trace/merge.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Finding } from "../../check/finding.ts";
+import { type Focus, involves } from "../../check/focus.ts";
 import { DISCARD_PORT, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listenersFor } from "../../check/servers.ts";
 import { deviationOf } from "../../check/service-probe.ts";
@@ -148,9 +149,15 @@ export function checkVips(
   networks: readonly IntendedNetwork[],
   nodes: readonly string[],
   isMeshSound: boolean,
+  focus: Focus,
 ): Finding[] {
   const isChecked = ({ client }: Pick<Call, "client">): boolean => nodes.includes(client.node.name);
-  const calls = networks.flatMap((network) => callsOf(lab, network)).filter(isChecked);
+  const calls = networks
+    .flatMap((network) => callsOf(lab, network))
+    .filter(isChecked)
+    .filter(({ client, target }) =>
+      [client, ...target.servers].some(({ node }) => involves(focus, node.name)),
+    );
   const clients = new Map(networks.flatMap(containersOf).map((one) => [one.ns, one]));
   const queries = [...clients.values()].flatMap((client) => queryOf(lab, client)).filter(isChecked);
   const findings = runProbes(lab, [...calls.map(probeOf), ...queries]).flatMap((loss, i) => {
