@@ -17,6 +17,12 @@ const collect = (text: string, before: string[] = []): string[] => [...before, t
 export function addLoad(program: Command, context: CommandContext): void {
   setUpOptions(addFiles(describeQuestion(program, LOAD), LOAD))
     .addOption(
+      new Option(
+        "--together",
+        "like --each-failure, but fail the workers that are off the path in one run",
+      ).implies({ eachFailure: true }),
+    )
+    .addOption(
       new Option("--sites", "like --each-failure, and also crash and isolate each site as a whole").implies({
         eachFailure: true,
       }),

@@ -4,6 +4,7 @@ import { NetworkCapture } from "../../engine/network-capture.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
+import { PathWatch } from "../../questions/load/path-watch.ts";
 import { type LoadPlan, planLoad } from "../../questions/load/plan.ts";
 import { LOAD } from "../../questions/load/question.ts";
 import { checkOptions, flagOf, type Given } from "../../questions/options.ts";
@@ -28,6 +29,7 @@ export type LoadFlags = Pick<CaptureFlags, keyof CaptureFlags> &
     readonly maxOutage?: string;
     readonly maxFailed?: number;
     readonly eachFailure?: boolean;
+    readonly together?: boolean;
     readonly sites?: boolean;
     readonly site?: readonly string[];
     /** The values of `--real`. */
@@ -37,7 +39,7 @@ export type LoadFlags = Pick<CaptureFlags, keyof CaptureFlags> &
     readonly captures?: string;
   };
 
-export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure"> {
+export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure" | "together"> {
   readonly paths: readonly string[];
   readonly inputs: ReturnType<typeof readInputs>;
   /** Undefined with `--to`. */
@@ -46,12 +48,18 @@ export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure
   readonly point: SweepRun;
   /** The console commands of `failure`. */
   readonly commands?: readonly string[];
+  /** The machine of a single failure. */
+  readonly machine?: string;
+  /** Finds the `bystanders`, from the traffic before the failure. */
+  readonly watchesPath?: boolean;
   readonly captureDirectory?: string;
 }
 
 export interface JobOutput {
   readonly run: LoadRun;
   readonly notes: readonly string[];
+  /** The workers off the path. Empty unless the job watches it. */
+  readonly bystanders: readonly string[];
   /** The path of the capture file to open first. */
   readonly capture: string | undefined;
 }
@@ -76,7 +84,7 @@ export function prepare({ paths, inputs, url, flags, point, commands = [] }: Loa
 }
 
 function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
-  const { parameters, setUp, failure, captureDirectory } = job;
+  const { parameters, setUp, failure, together, captureDirectory } = job;
   const { loaded, given, plan } = prepare(job);
   const progress = (text: string): void => terminal.progress([runName(job), text].filter(Boolean).join(": "));
   progress("running the lab file");
@@ -97,6 +105,8 @@ function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
       : new NetworkCapture(lab, "load", { promiscuous: false, traces: !settings.isPlain });
   const files = capture && new CaptureFiles(captureDirectory!, capture, settings);
   if (!settings.isPlain) capture?.stream([files!]);
+  const path = job.watchesPath ? new PathWatch(lab, plan.machine) : null;
+  if (path !== null && failure !== null) lab.eventListeners.add(() => path.stop());
   try {
     real?.resetLag();
     const { version: _, notes: __, ...measured } = answer(LOAD, { live: run.live }, given, { progress });
@@ -106,7 +116,8 @@ function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
     capture?.stop();
     const written = files?.close(null);
     return {
-      run: { parameters, setUp, failure, ...result },
+      run: { parameters, setUp, failure, ...(together && { together }), ...result },
+      bystanders: path?.bystanders() ?? [],
       notes: [
         ...run.results.flatMap(({ problem }) => problem ?? []),
         ...lab.notes.lines,

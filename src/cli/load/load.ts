@@ -37,8 +37,11 @@ import { runJobs } from "../launch/thread-pool.ts";
 import { splitRequest } from "../setup.ts";
 import { commandWords } from "../typed-line.ts";
 import { type JobOutput, LOAD_RUN, type LoadFlags, type LoadJob, prepare } from "./job.ts";
+import { type Row, type Runner, runTogether } from "./together.ts";
 
 const COINCIDENCE_MS = 5;
+/** With fewer nodes, most are managers or on the path. */
+const MANY_NODES = 8;
 export const MAX_LOAD_RUNS = 1000;
 
 function sitesOf(spec: LabSpec, client: string, { site, sites }: LoadFlags): Site[] {
@@ -71,7 +74,7 @@ function withFailures(job: LoadJob): LoadJob[] {
     ),
   ];
   if (failures.length === 0) throw badArgument("--each-failure", "the lab has no machine except the client");
-  return failures.map(({ name, commands }) => ({ ...job, failure: name, commands }));
+  return failures.map(({ name, ...rest }) => ({ ...job, failure: name, ...rest }));
 }
 
 function jobsOf(paths: readonly string[], url: string | undefined, flags: LoadFlags): LoadJob[] {
@@ -159,6 +162,23 @@ function withoutRepeatedDeadRuns(runs: readonly LoadRun[]): LoadRun[] {
   );
 }
 
+function rowsOf(jobs: readonly LoadJob[], { machines }: LabSpec, terminal: Terminal): Promise<Row[]> {
+  const [{ flags }] = jobs;
+  const run: Runner = async (some) => {
+    const outputs = await runJobs(LOAD_RUN, some, flags.jobs, terminal);
+    throwIfInterrupted();
+    return outputs.map((output, i) => ({ ...output!, job: some[i] }));
+  };
+  if (flags.together) return runTogether(jobs, run);
+  const nodes = machines.filter(({ orchestrator }) => orchestrator !== undefined);
+  if (flags.eachFailure && nodes.length >= MANY_NODES)
+    printNote(
+      `this takes ${jobs.length} runs; with --together, the workers that are off the path share their runs`,
+      terminal,
+    );
+  return run(jobs);
+}
+
 /** `words` are the files, followed by the URL. Resolves to the exit status. */
 export async function loadFiles(
   words: readonly string[],
@@ -170,11 +190,9 @@ export async function loadFiles(
   const json = new JsonFile(flags.json, plain, true);
   const { terminal } = json;
   if (flags.report !== undefined) prepareOutputFile(flags.report);
-  const results = await runJobs(LOAD_RUN, jobs, flags.jobs, terminal);
-  throwIfInterrupted();
-  const outputs = results.filter((output) => output !== null);
-  const runs = withoutRepeatedDeadRuns(outputs.map(({ run }) => run));
   const { loaded, plan } = prepare(jobs[0]);
+  const outputs = await rowsOf(jobs, loaded.spec, terminal);
+  const runs = withoutRepeatedDeadRuns(outputs.map(({ run }) => run));
   const file = paths.join(", ");
   const report: LoadReport = {
     file,
@@ -201,8 +219,8 @@ export async function loadFiles(
       ).doubts,
     ),
   );
-  const dead = outputs.findIndex(({ run }) => run.failsFromStart && run.verdict === "false");
-  if (dead >= 0) terminal.out(`To find a fix, run:\n${explainCommand(jobs[dead])}\n`);
+  const dead = outputs.find(({ run }) => run.failsFromStart && run.verdict === "false");
+  if (dead !== undefined) terminal.out(`To find a fix, run:\n${explainCommand(dead.job)}\n`);
   json.write(() => ({ ...common, runs }));
   if (flags.report !== undefined) {
     const fallback = "`meshwire load --json` writes the same results.";

@@ -12,8 +12,10 @@ export interface LoadRun extends LoadResult {
   readonly parameters: Readonly<Record<string, string | number | boolean>>;
   /** The parameters that differ between the runs, such as `mode=host`. */
   readonly setUp: string;
-  /** The console command of `--each-failure`, or `lose SITE` or `isolate SITE`. */
+  /** The console command of `--each-failure`, `lose SITE`, `isolate SITE`, or the name of a group. */
   readonly failure: string | null;
+  /** Present for a group of `--together`: the single failures that this run tried at once. */
+  readonly together?: readonly string[];
 }
 
 /** What the terminal and the page of `--report` show. */
@@ -81,9 +83,22 @@ function conclusionOf(runs: readonly LoadRun[], timeoutMs: number): string {
     .join(" ");
 }
 
-/** Returns a paragraph for each set-up of `--each-failure`. */
+/** Names the machines of the groups, because none of those failures was tried alone. */
+function groupsText(runs: readonly LoadRun[]): string {
+  const machines = new Set(
+    runs.flatMap(({ together = [] }) => together.map((text) => text.split(" ").at(-1))),
+  );
+  if (machines.size === 0) return "";
+  return `These workers are off the path, and lost no request when they were tried together: ${[...machines].join(", ")}.`;
+}
+
+/** Returns the paragraphs for each set-up of `--each-failure`. */
 export const conclusionsOf = (runs: readonly LoadRun[], timeoutMs: number): string[] =>
   groupBy(
     runs.filter(({ failure }) => failure !== null),
     ({ setUp }) => setUp,
-  ).map((group) => (group[0].setUp && `${group[0].setUp}: `) + conclusionOf(group, timeoutMs));
+  ).flatMap((group) =>
+    [groupsText(group), conclusionOf(group, timeoutMs)]
+      .filter(Boolean)
+      .map((text) => (group[0].setUp && `${group[0].setUp}: `) + text),
+  );

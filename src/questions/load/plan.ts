@@ -217,6 +217,8 @@ export function planLoad(
 export interface Failure {
   readonly name: string;
   readonly commands: readonly string[];
+  /** Absent for a site. */
+  readonly machine?: string;
 }
 
 /** Returns every single failure, except those that only take the client away. */
@@ -230,7 +232,6 @@ export function singleFailures(spec: LabSpec, { machine, netns }: LoadPlan): Fai
         ...(name === machine ? [] : [`crash ${name}`]),
         ...new Set(isPlainClient ? [] : nics.map(({ segment }) => `cut ${segment} ${name}`)),
         ...(nat === undefined ? [] : [`nat ${name} flush`]),
-      ];
-    })
-    .map((command) => ({ name: command, commands: [command] }));
+      ].map((command) => ({ name: command, commands: [command], machine: name }));
+    });
 }

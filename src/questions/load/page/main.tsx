@@ -202,6 +202,7 @@ function Page({ file, heading, runs, conclusions }: LoadReport): JSX.Element {
         <section>
           <h2>{runName(run) || "Results"}</h2>
           <Figures run={run} />
+          {run.together && <p>Tried together, and not one by one: {run.together.join(", ")}.</p>}
           {run.violations.map((text) => (
             <p key={text} class="bad">
               Assertion failed: {text}.
