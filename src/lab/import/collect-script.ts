@@ -139,6 +139,13 @@ wireguard() {
   fi
 }
 
+# The listing of IPsec states includes their keys, so only the addresses and the SPI of each are printed.
+ipsec_spis() {
+  has awk && states=$(inside ip xfrm state) || return 0
+  echo "@section xfrm-spi"
+  printf '%s\\n' "$states" | awk '$1 == "src" { ends = $2 " " $4 } $1 == "proto" && $3 == "spi" { print ends, $4 }'
+}
+
 table_names() {
   echo "@section rt_tables"
   for dir in /usr/lib /usr/share /etc; do
@@ -284,6 +291,7 @@ echo "@machine $(uname -n)"
 echo "@kernel $(uname -r)"
 netns ${HOST_NETNS}
 table_names
+ipsec_spis
 kernel_state
 modules 2> /dev/null
 seen=" $(stat -L -c %i ${HOST_NETNS}) "

@@ -13,6 +13,7 @@ import { NO_LIMITS } from "../../engine/xfrm/xfrm-state.ts";
 import type { DumpNetns } from "./dump.ts";
 import { hasIpv6State } from "./families.ts";
 import type { ImportedNs } from "./imported-ns.ts";
+import { rowsOf } from "./state/sections.ts";
 
 /** Docker's packet mark, which is also its request ID. */
 const MARK = 0xd0c4e3;
@@ -25,7 +26,7 @@ const HOST = String.raw`([\d.]+(?=/32)|[\da-f]*:[\da-f:]+(?=/128))/(?:32|128)`;
 /** Matches one policy of Docker in the output of `ip xfrm policy`, with single spaces. */
 const POLICY = new RegExp(
   String.raw`^src ${HOST} dst ${HOST} proto (?:udp|17) dport (\d+) dir out priority 0 (?:ptype main )?` +
-    String.raw`mark (?:0xd0c4e3|${MARK})/0xffffffff tmpl src \1 dst \2 proto esp spi \w+ reqid ${MARK} mode transport$`,
+    String.raw`mark (?:0xd0c4e3|${MARK})/0xffffffff tmpl src \1 dst \2 proto esp spi (\w+) reqid ${MARK} mode transport$`,
 );
 
 /** A policy that encrypts the marked VXLAN packets to one node. Addresses are int32 values. */
@@ -33,6 +34,8 @@ interface OverlayPolicy {
   readonly local: number;
   readonly remote: number;
   readonly port: number;
+  /** The real SPI, unsigned. */
+  readonly spi: number;
 }
 
 /** Returns the IPsec policies of a namespace, or null if one of them is not that of an encrypted overlay. */
@@ -40,18 +43,26 @@ export function overlayPoliciesOf(netns: DumpNetns): OverlayPolicy[] | null {
   const text = netns.sections.get("xfrm")?.text.trim() ?? "";
   const hasIpv6 = hasIpv6State(netns);
   const policies = (text === "" ? [] : text.split(/\n(?=src )/)).map((block) => {
-    const [, src = "", dst = "", port] = POLICY.exec(block.trim().replace(/\s+/g, " ")) ?? [];
+    const [, src = "", dst = "", port, spi] = POLICY.exec(block.trim().replace(/\s+/g, " ")) ?? [];
     const [local, remote] = [parseIp(src), parseIp(dst)];
     if (local === null || remote === null || isIp6(local) !== isIp6(remote)) return null;
-    return isIp6(local) && !hasIpv6 ? null : { local, remote, port: Number(port) };
+    return isIp6(local) && !hasIpv6 ? null : { local, remote, port: Number(port), spi: Number(spi) };
   });
   return policies.every((policy) => policy !== null) ? policies : null;
 }
 
-/** Adds the SA for one direction, and returns its SPI. That need only be unique for the destination. */
-function addSubstitute(ns: NetNs, saddr: number, daddr: number): number {
+/** Returns the SPIs of the real SAs for one direction, or null if the dump does not list them. */
+export function dumpedSpis(netns: DumpNetns, saddr: number, daddr: number): number[] | null {
+  if (!netns.sections.has("xfrm-spi")) return null;
+  return rowsOf(netns, "xfrm-spi").flatMap(([src, dst = "", spi]) =>
+    parseIp(src) === saddr && parseIp(dst) === daddr ? Number(spi) : [],
+  );
+}
+
+/** Adds the SA for one direction. Its SPI need only be unique for the destination. */
+function addSubstitute(ns: NetNs, saddr: number, daddr: number): void {
   const spi = ipHash(saddr);
-  if (xfrmStateDump(ns).some(({ spec }) => spec.daddr === daddr && spec.spi === spi)) return spi;
+  if (xfrmStateDump(ns).some(({ spec }) => spec.daddr === daddr && spec.spi === spi)) return;
   const key = new Uint8Array(KEY_BYTES);
   new DataView(key.buffer).setInt32(0, ipHash(saddr));
   new DataView(key.buffer).setInt32(4, ipHash(daddr));
@@ -70,15 +81,14 @@ function addSubstitute(ns: NetNs, saddr: number, daddr: number): number {
     icvBits: ICV_BITS,
     limits: NO_LIMITS,
   });
-  return spi;
 }
 
-/** Docker installs the SAs of both directions together with the policy for a node. */
+/** Docker installs the SAs of both directions together with the policy for a node. Either can be lost later. */
 export function importIpsec({ ns, dump, hasIpv6 }: ImportedNs): void {
-  for (const { local: saddr, remote: daddr, port } of overlayPoliciesOf(dump) ?? []) {
+  for (const { local: saddr, remote: daddr, port, spi } of overlayPoliciesOf(dump) ?? []) {
     if (isIp6(saddr) && !hasIpv6) continue;
-    addSubstitute(ns, daddr, saddr);
-    const spi = addSubstitute(ns, saddr, daddr);
+    if (dumpedSpis(dump, daddr, saddr)?.length !== 0) addSubstitute(ns, daddr, saddr);
+    if (dumpedSpis(dump, saddr, daddr)?.includes(spi) !== false) addSubstitute(ns, saddr, daddr);
     const bits = isIp6(saddr) ? 128 : 32;
     const ends = { saddr, prefixLenS: bits, daddr, prefixLenD: bits };
     xfrmPolicyAdd(
@@ -89,7 +99,7 @@ export function importIpsec({ ns, dump, hasIpv6 }: ImportedNs): void {
         action: "allow",
         priority: 0,
         mark: { value: MARK, mask: -1 },
-        tmpl: { saddr, daddr, spi, reqid: MARK, optional: false },
+        tmpl: { saddr, daddr, spi: ipHash(saddr), reqid: MARK, optional: false },
       },
       true,
     );

@@ -39,12 +39,14 @@ export interface Traffic {
   readonly output?: string;
   readonly protocol?: string;
   readonly port?: readonly ["sport" | "dport", number];
+  /** The destination port before DNAT. */
+  readonly calledPort?: number | undefined;
   readonly kind?: keyof typeof KINDS;
 }
 
 function matchWords(
   { origin }: RuleView,
-  { sources = [], destinations = [], input, output, protocol, port, kind }: Traffic,
+  { sources = [], destinations = [], input, output, protocol, port, calledPort, kind }: Traffic,
 ): string[] {
   const set = (all: readonly string[]): string => (all.length === 1 ? all[0] : `{ ${all.join(", ")} }`);
   const ip = [...sources, ...destinations].some((address) => address.includes(":")) ? "ip6" : "ip";
@@ -58,6 +60,7 @@ function matchWords(
       port ? protocol : `${ip === "ip" ? "ip protocol" : "meta l4proto"} ${protocol}`,
     ],
     port && [`--${port.join(" ")}`, port.join(" ")],
+    calledPort && [`-m conntrack --ctorigdstport ${calledPort}`, `ct original proto-dst ${calledPort}`],
     kind && KINDS[kind],
   ].flatMap((forms) => (forms ? forms[origin.tool === "nft" ? 1 : 0] : []));
 }

@@ -50,6 +50,38 @@ export const dumpedSandboxes = ({ runtime }: NodeDump): string[] =>
     TASK.test(name) && basename(key) !== "default" ? key : [],
   );
 
+/** Matches an IPv4 entry of the column PORTS, such as `0.0.0.0:8000-8001->80-81/tcp`. */
+const PORT_RANGE = /^([\d.]+):(\d{1,5})(?:-(\d{1,5}))?->(\d+)(?:-\d+)?\/(\w+),?$/;
+
+interface DumpedPort {
+  /** The file of the container's namespace. */
+  readonly path: string;
+  readonly protocol: string;
+  readonly address: number;
+  readonly port: number;
+  readonly target: number;
+}
+
+/** Returns the ports that `docker ps` listed, or null if the dump does not have them. */
+export function dumpedHostPorts({ runtime }: NodeDump): DumpedPort[] | null {
+  if (!runtime.has("published")) return null;
+  const paths = new Map(rows(runtime.get("containers")).map(([path, , name]) => [name, path]));
+  return rows(runtime.get("published")).flatMap(([name, ...entries]) =>
+    entries.flatMap((entry) => {
+      const [, host = "", first, last = first, target, protocol] = PORT_RANGE.exec(entry) ?? [];
+      const [address, path] = [parseIp4(host), paths.get(`/${name}`)];
+      if (address === null || path === undefined) return [];
+      return Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => ({
+        path,
+        protocol,
+        address,
+        port: Number(first) + i,
+        target: Number(target) + i,
+      }));
+    }),
+  );
+}
+
 /** Returns the options of a bridge network that leave no trace after a flush, or null if the dump does not have them. */
 export function dumpedBridgeOptions(
   { runtime }: NodeDump,
@@ -95,6 +127,7 @@ else
     docker network inspect --format \\
       "{{.Id}} ={{$option.name\\"}} ={{.Internal}} ={{$option.enable_icc\\"}} ={{$option.enable_ip_masquerade\\"}}" "$id"
   done
+  if out=$(docker ps --format '{{.Names}} {{.Ports}}'); then printf '@section published\\n%s\\n' "$out"; fi
   echo "@section containers"
   for id in $ids; do
     docker inspect --format '{{.NetworkSettings.SandboxKey}} {{.Config.Hostname}} {{.Name}}' "$id"

@@ -132,7 +132,7 @@ export function printAssessment(answer: Assessed, isVerbose: boolean, output: Ou
     return;
   }
   const room = MAX_LINES - 1 - meshLines(answer.mesh, answer.verdict, output).length;
-  const drafts = [12, 9, 7, 5, 4, 3, 2, 1].map((maxLines) => bodyLines(answer, MAX_ITEMS, maxLines));
+  const drafts = [24, 18, 12, 9, 7, 5, 4, 3, 2, 1].map((maxLines) => bodyLines(answer, MAX_ITEMS, maxLines));
   print(drafts.find(({ length }) => length <= room) ?? bodyLines(answer, 2, 0));
   if (answer.findings.length > 0) print(["-v lists each probe."]);
 }

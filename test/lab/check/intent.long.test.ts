@@ -140,6 +140,48 @@ test("the fix for a flushed FORWARD chain also restores an idle docker0", () => 
   expect(before).toContain("docker0");
 });
 
+test("dumps show that a node has lost its IPsec states", () => {
+  const [{ advice }] = expectCause(
+    dumpsOf(mutate(swarm("--opt encrypted"), "ip xfrm state flush")),
+    /IPsec state/,
+  );
+  expect(advice).toContain("split gossip");
+});
+
+const TWO_PORTS = "docker run -d -p 7001:80 -h one whoami; docker run -d -p 7002:80 -h two whoami; sleep 2";
+
+test.each([
+  "-I DOCKER -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
+  "-R DOCKER 3 ! -i docker0 -p tcp --dport 7001 -j DNAT --to 172.17.0.3:80",
+  "-I DOCKER-INGRESS -p tcp --dport 8001 -j DNAT --to 172.18.0.2:8002",
+])("finds a published port that reaches another service after %s", (rule) => {
+  const live = mutate(swarm(), `${TWO_PORTS}; iptables -t nat ${rule}`);
+  expectCause(live, /but it belongs to/);
+  applyFixOfDumps(live, /but it belongs to/);
+  expect(live.shell("n1", "curl -m 3 192.168.10.12:7001").stdout).toContain("Hostname: one");
+  expect(checkLab(live.lab).verdict).toBe("true");
+});
+
+test("the fix for one published port leaves the other containers closed", () => {
+  const live = mutate(swarm(), `${TWO_PORTS}; iptables -I DOCKER-USER -p tcp --dport 80 -j DROP`);
+  applyFixOfDumps(live, /the published port 7001/);
+  expect([7001, 7002].map((port) => live.shell("n1", `curl -m 3 192.168.10.12:${port}`).status)).toEqual([
+    0, 28,
+  ]);
+});
+
+test.each([
+  ["! -s 192.168.10.11", "undecided"],
+  ["-s 198.51.100.7", "true"],
+])("a published port that drops the sources %s is named", (match, expected) => {
+  const { lab } = mutate(swarm(), `iptables -I DOCKER-USER -p tcp --dport 8001 ${match} -j DROP`);
+  const { verdict, notes, warnings } = checkLab(lab);
+  expect([verdict, ...notes, ...warnings]).toEqual([
+    expected,
+    expect.stringContaining("clients of 8001/tcp by"),
+  ]);
+});
+
 const SEND = "while true; do echo x | nc -u -w 1 -p 5000 192.168.10.12 514; sleep 1; done >/tmp/replies &";
 const PUBLISH = "docker service create -d --name echo -p 514:514/udp syslog; sleep 15";
 
@@ -166,10 +208,15 @@ test("a task that is in only a part of a dump leaves the check undecided", () =>
 
 test("dumps of an encrypted overlay pass, unless a node drops ESP", () => {
   const live = swarm("--opt encrypted");
-  expect(checkLab(dumpsOf(live).lab)).toMatchObject({
+  expect(checkLab(dumpsOf(live).lab)).toMatchObject({ verdict: "true", warnings: [] });
+  const older = dumpsOf(live, (text) => text.replace(/@section xfrm-spi\n[^@]*/, ""));
+  expect(checkLab(older.lab)).toMatchObject({
     verdict: "true",
     warnings: [expect.stringContaining("substitute keys")],
   });
+  const otherKeys = (text: string) =>
+    text.includes("@machine n2") ? text.replace(/(\.11 \S+\.12 0x)\w+/g, (_, start) => `${start}1`) : text;
+  expectCause(dumpsOf(live, otherKeys), /lacks the IPsec key that n1 uses/);
   expectCause(dumpsOf(mutate(live, "iptables -I INPUT -p esp -j DROP")), /(ESP|esp)/);
 });
 

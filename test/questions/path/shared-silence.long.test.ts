@@ -35,8 +35,7 @@ test("a tunnel that heartbeats keep open needs one long silence, and one to conf
   expect(tookSec).toBeLessThan(5 * 900);
 });
 
-test("a tunnel that lapses has the same limits with and without a cluster", () => {
-  const [alone, shared] = ["", "kubernetes: true"].map((key) => check(key, ["a$ nc -lk -p 8080 &"]).idle);
-  expect(alone.serverFirst).toMatchObject({ machine: "router" });
-  expect(shared).toEqual(alone);
+test("one probe does not keep a tunnel without heartbeats open for another", () => {
+  const { idle } = check("kubernetes: true", ["a$ nc -lk -p 8080 &"]);
+  expect(idle).toMatchObject({ clientFirst: null, serverFirst: { timeoutSeconds: 120 } });
 });

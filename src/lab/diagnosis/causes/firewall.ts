@@ -8,7 +8,7 @@ import { IPPROTO_ESP } from "../../../engine/wire/ipv4.ts";
 import { isLoaded } from "../../../userland/net/ufw/firewall.ts";
 import { lists, mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
 import { deletion, insertion, type Traffic } from "../../rules/edits.ts";
-import { dropRule, type RuleView, rulesOf, specText } from "../../rules/view.ts";
+import { dropRule, type RuleView, ruleAt, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
 import { dnatTargets, hasDecision } from "../nat-rules.ts";
 import { iptables, type Remedy, restoration, step } from "../remedy.ts";
@@ -95,12 +95,29 @@ function policyRemedies({ nodes, machine, wire }: Failure, rule: RuleView | unde
   return [restoration(iptables(rule.ns, rule.table, `-P ${rule.chain} ACCEPT`, wire.daddr))];
 }
 
+/** Returns the published port that a node has translated to another one, on which its other containers may listen too. */
+function calledPortOf(failure: Failure): number | undefined {
+  const hop = failure.journey.hops.at(-1)!;
+  const chain = ruleAt(hop, "DNAT")?.chain ?? "";
+  const isPublished = failure.lab.orchestrators.conventions.some(
+    ({ publishing }) => publishing?.natChain === chain,
+  );
+  return isPublished && hop.before.dport !== hop.after.dport && isForService(failure)
+    ? hop.before.dport
+    : undefined;
+}
+
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
 function matchesOf(failure: Failure): Traffic[] {
   const { wire } = failure;
   const field = isFromService(failure) ? "sport" : "dport";
   const port: Traffic = hasPorts(wire) ? { port: [field, wire[field]] } : {};
-  const match = { ...addressesToAccept(failure), protocol: protocolOf(wire), ...port };
+  const match = {
+    ...addressesToAccept(failure),
+    protocol: protocolOf(wire),
+    ...port,
+    calledPort: calledPortOf(failure),
+  };
   // `established` repairs the replies to all connections, and admits no new one. It has no effect on untracked packets.
   if (field === "sport") return [{ kind: "established" }, match];
   return match.sources.length === 0 ? [match] : [match, { ...match, sources: [] }];
@@ -212,7 +229,8 @@ export function firewallFault(failure: Failure): Fault | null {
   const { reason, machine, packet, wire, journey } = failure;
   if (reason !== "NETFILTER_DROP") return null;
   const rule = dropRule(packet.path);
-  const use = clusterUse(failure);
+  const called = calledPortOf(failure);
+  const use = called === undefined ? clusterUse(failure) : `the published port ${called}`;
   const isDiscovery = failure.connection.protocol === "ndp" && !wire.isTunnel;
   const replies = `replies from ${portText({ ...wire, dport: wire.sport })}`;
   const traffic = isDiscovery ? "neighbour discovery" : isFromService(failure) ? replies : portText(wire);

@@ -12,6 +12,7 @@ import type { ClusterNode } from "../../orchestrator.ts";
 import { CONVENTIONS } from "../conventions.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { checkEntries, checkPortMtus } from "../intent/entries.ts";
+import { wrongDnatFault } from "../intent/host-ports.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
 import { type Endpoint, endpointText, type OverlayNode, overlaysOf } from "../intent/overlays.ts";
 import { checkOffer, isDirect, type Offer, offersOf } from "../intent/real-servers.ts";
@@ -119,15 +120,21 @@ function resolverFault({ lab, request: { hops } }: Failure): Fault | null {
   return ns && isQuery ? resolverRulesFault(lab, ns, hops.at(-1)!) : null;
 }
 
+function dnatFault({ lab, nodes, request, connection }: Failure): Fault | null {
+  const hops = request.hops.filter(({ machine }) => nodes.some(({ name }) => name === machine));
+  return hops.flatMap((hop) => wrongDnatFault(lab, hop, connection.protocol) ?? []).at(0) ?? null;
+}
+
 export function intendedStateFault(failure: Failure): Fault | null {
-  const found = resolverFault(failure) ?? offerFault(failure) ?? entryFault(failure);
+  const found = resolverFault(failure) ?? dnatFault(failure) ?? offerFault(failure) ?? entryFault(failure);
   // Blocked gossip is a cause in the network, and has the trails of its own packets.
   return found === null || found.trails !== undefined ? found : { ...found, isFromCluster: true };
 }
 
-/** Finds that the load balancer of a request, which may have worked, also leads to another service. */
+/** Finds that the port or the VIP of a request, which may have worked, leads to another service. */
 export function strangerFault(failure: Failure): Fault | null {
   const called = calledOffer(failure);
   const finding = called && checkOffer(failure.lab, called.offer);
-  return finding?.hasStranger ? { ...finding.cause, isFromCluster: true } : null;
+  const found = dnatFault(failure) ?? (finding?.hasStranger ? finding.cause : null);
+  return found && { ...found, isFromCluster: true };
 }

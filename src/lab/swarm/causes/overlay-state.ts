@@ -53,7 +53,8 @@ export function overlayStateFault(failure: Failure): Fault | null {
     );
   if (reason === "VXLAN_NO_REMOTE")
     return stale(machine, `${machine} has no forwarding (FDB) entry for ${target}`);
-  if (reason === "XFRM_STATE") return stale(machine, `${machine} lacks the IPsec key that the sender used`);
+  if (reason === "XFRM_STATE")
+    return stale(machine, `${machine} lacks an IPsec state (SA) of an encrypted overlay`);
   if (
     reason === "VXLAN_UNKNOWN_VNI" ||
     (reason === "NO_SOCKET" && wire.isTunnel && wire.dport === nodes[0]?.dataPort)

@@ -6,19 +6,22 @@ import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { type CheckResult, type Finding, MODEL_NAT, skipped } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
+import { onlyWaits } from "../../diagnosis/remedy.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { absentPeers, checkEntries, checkPortMtus } from "../intent/entries.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
-import { checkDuplicates, endpointText, overlaysOf } from "../intent/overlays.ts";
+import { checkDuplicates, endpointText, type Overlay, overlaysOf } from "../intent/overlays.ts";
 import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
 import { restartEffect } from "../state.ts";
+import { checkIpsecKeys } from "./ipsec-keys.ts";
 import { checkPublished, ip4Of } from "./published.ts";
 import { checkMtu, checkReach, hasIpsec } from "./reach.ts";
+import { checkSources } from "./sources.ts";
 import { checkFlows } from "./stale-flows.ts";
 import { checkSubnets } from "./subnets.ts";
 import { withinTornDumps } from "./torn-dumps.ts";
@@ -48,8 +51,9 @@ function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage
 /** An imported node runs no dockerd, so its restart is no remedy that a lab could try. */
 function withAdvice(finding: Finding): Finding {
   const { code, machine, remedies } = finding.cause;
-  if (remedies.length > 0 || (code !== "overlay-state" && code !== "no-backend")) return finding;
-  return { advice: `restart dockerd on ${machine}, which ${restartEffect(machine)}`, ...finding };
+  if (!remedies.every(onlyWaits) || (code !== "overlay-state" && code !== "no-backend")) return finding;
+  const advice = `restart dockerd on ${machine}, which ${restartEffect(machine)}`;
+  return { advice, ...finding, cause: { ...finding.cause, remedies: [] } };
 }
 
 /** A dump does not show whether a task that no node lists is starting, is stopping, or has been lost. */
@@ -109,15 +113,6 @@ function afterGossip(
   return left;
 }
 
-/** A dump has no keys, so a pass says nothing about them. */
-function keyWarnings(lab: Lab, nodes: readonly ClusterNode[]): string[] {
-  return nodes.some((node) => hasIpsec(node) && dumpOf(lab, node.name) !== undefined)
-    ? [
-        "encrypted overlays were checked with substitute keys; compare the SPIs in `ip xfrm state` on the nodes",
-      ]
-    : [];
-}
-
 const natDoubts = (nodes: readonly ClusterNode[]): Doubt[] =>
   nodes
     .filter(({ isTranslated }) => isTranslated)
@@ -125,6 +120,16 @@ const natDoubts = (nodes: readonly ClusterNode[]): Doubt[] =>
       skipped(
         `${name}: other nodes reach it at ${formatIp(address)}, which is not one of its addresses; the dumps do not include that NAT, so its ports and MTU were not checked`,
         MODEL_NAT,
+      ),
+    );
+
+const absentDoubts = (overlays: readonly Overlay[], nodes: readonly ClusterNode[]): Doubt[] =>
+  overlays
+    .flatMap((overlay) => absentPeers(overlay, nodes))
+    .map((address) =>
+      skipped(
+        `the node at ${formatIp(address)} has no dump or is not running, so it was not checked`,
+        "add its dump, or start it",
       ),
     );
 
@@ -158,14 +163,7 @@ export function checkSwarm(
   const coverage = new Coverage(lab, nodes);
   const tables = checkTables(lab, nodes, coverage);
   const subnets = checkSubnets(lab, nodes, overlays);
-  const absent = overlays
-    .flatMap((overlay) => absentPeers(overlay, nodes))
-    .map((address) =>
-      skipped(
-        `the node at ${formatIp(address)} has no dump or is not running, so it was not checked`,
-        "add its dump, or start it",
-      ),
-    );
+  const absent = absentDoubts(overlays, nodes);
   const lost = checkLostRules(
     lab,
     coverage.nodesFor("forwarding"),
@@ -193,25 +191,20 @@ export function checkSwarm(
   const isComplete = absent.length + translated.length === 0;
   const blocking = known.filter(({ link }) => link?.state !== "fragments");
   const services = checkServices(lab, nodes, coverage, blocking, isComplete, focus);
+  const parts: Partial<CheckResult>[] = [
+    { findings: known, doubts: [...coverage.doubts(), ...translated, ...ip6Doubts(nodes), ...absent] },
+    published,
+    checkSources(lab, targets),
+    services,
+    flows,
+    checkIpsecKeys(lab, nodes),
+    { findings: lost },
+  ];
   return withinTornDumps(lab, overlays, {
     nodes: nodes.map(({ name }) => name),
-    findings: [...known, ...published.findings, ...services.findings, ...flows.findings, ...lost].map(
-      withAdvice,
-    ),
-    doubts: [
-      ...coverage.doubts(),
-      ...translated,
-      ...ip6Doubts(nodes),
-      ...absent,
-      ...published.doubts,
-      ...services.doubts,
-    ],
-    warnings: [
-      ...(published.warnings ?? []),
-      ...services.warnings,
-      ...flows.warnings,
-      ...keyWarnings(lab, nodes),
-    ],
+    findings: parts.flatMap(({ findings = [] }) => findings).map(withAdvice),
+    doubts: parts.flatMap(({ doubts = [] }) => doubts),
+    warnings: parts.flatMap(({ warnings = [] }) => warnings),
     unprobed: nodes.filter((node) => node.isTranslated || !probed.includes(node)).map(({ name }) => name),
   });
 }

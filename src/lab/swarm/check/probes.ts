@@ -1,7 +1,8 @@
 /** The probes between the nodes of a swarm, and what is expected of them. */
 
+import { protoName } from "../../../engine/trace/comment.ts";
 import { hopsOf } from "../../../engine/trace/hops.ts";
-import { formatIp, ipFamily } from "../../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { type Deviation, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listensOn } from "../../check/servers.ts";
@@ -12,6 +13,7 @@ import type { Lab } from "../../lab.ts";
 import { realListenersOf } from "../../listeners.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
+import { type HostPort, hostPortsOf, missedPort } from "../intent/host-ports.ts";
 
 export interface NodeProbe extends Omit<Probe, "from"> {
   readonly from: ClusterNode;
@@ -97,6 +99,25 @@ function refusalOf(
   };
 }
 
+/** Detects that a node has translated a published port to the wrong container or port. */
+function mistranslation(
+  ports: readonly HostPort[],
+  { to, proto }: NodeProbe,
+  { packets: [{ path }] }: Observed,
+): Deviation | null {
+  const hop = hopsOf(path).find(({ machine, netns }) => machine === to.name && netns === "host");
+  if (hop === undefined || isIp6(hop.before.daddr)) return null;
+  const { before, after } = hop;
+  if (!missedPort(ports, protoName(proto), [before.daddr, before.dport], [after.daddr, after.dport]))
+    return null;
+  return {
+    place: path.stops.at(-1)!.at,
+    reason: "the port does not belong there",
+    cause: "OTHER_MACHINE",
+    keyPacket: 0,
+  };
+}
+
 /** Detects that the reply to a published port does not return. */
 function lostReply(probe: NodeProbe, observed: Observed): Deviation | null {
   if (!probe.isPublished || probe.isRelayed) return null;
@@ -114,12 +135,15 @@ export function probeNodes(
   probes: readonly NodeProbe[],
   doubts: Doubt[] = [],
 ): (ProbeLoss | null)[] {
+  const publishers = new Set(probes.flatMap(({ isPublished, to }) => (isPublished ? to : [])));
+  const ports = new Map([...publishers].map((node) => [node, hostPortsOf(lab, node.machine)]));
   return runProbes(
     lab,
     probes.map((probe) => ({
       ...probe,
       from: probe.from.machine.hostNs,
       expect: (observed) =>
+        (probe.isPublished ? mistranslation(ports.get(probe.to)!, probe, observed) : null) ??
         detour(probe, observed) ??
         misdelivery(lab, probe, observed) ??
         refusalOf(lab, probe, observed, doubts) ??

@@ -3,7 +3,6 @@
  * rules, IP forwarding, the host's FORWARD chain and IPVS.
  */
 
-import { NF_INET_FORWARD, NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { type IpFamily, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
 import { familyOfNumber, ipOfNumber } from "../../../engine/wire/ip-number.ts";
@@ -21,10 +20,10 @@ import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { publicAddresses } from "../../reach/query.ts";
-import { mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
-import { positionText, type RuleView, rulesOf } from "../../rules/view.ts";
+import { onlyValue } from "../../rules/conditions.ts";
+import { type RuleView, rulesOf } from "../../rules/view.ts";
 import type { Doubt } from "../../verdict.ts";
-import { CONVENTIONS } from "../conventions.ts";
+import { containerPortsOf } from "../intent/host-ports.ts";
 import type { IntendedNetwork } from "../intent/intent.ts";
 import { servicesOf } from "../map-state.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
@@ -61,6 +60,16 @@ const includesPort = (ports: readonly PublishedPort[], { proto, port }: Publishe
 
 const labelOf = ({ proto, port }: PublishedPort): string =>
   `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`;
+
+/** Returns the ports of a node's containers, even if their rules are gone. */
+const declaredPorts = (lab: Lab, { machine }: ClusterNode): PublishedPort[] =>
+  containerPortsOf(lab, machine)
+    .filter(({ protocol, ns }) => protocol !== "sctp" && ns !== ingressSandboxOf(machine.hostNs))
+    .map(({ protocol, port, address }) => ({
+      proto: protocol === "tcp" ? IPPROTO_TCP : IPPROTO_UDP,
+      port,
+      address: address || null,
+    }));
 
 /** Returns the ports that docker-proxy serves at an address of a node. */
 const relayedPorts = (lab: Lab, { machine }: ClusterNode, at: number): PublishedPort[] =>
@@ -186,13 +195,19 @@ function portChecks(
             ...Array.from({ length: turnOf(port) }).flatMap(() => checkBehindProxy(to, port)),
           ]
         : checksOf(port, "published port", turnOf(port));
+    const ruled = portsOf(hostNs, (rule) => rule.chain === HOST_CHAIN && !isMesh(rule));
     // A port on one address is meant for the hosts of that network, which the sender may not be in.
-    const hostPorts = portsOf(hostNs, (rule) => rule.chain === HOST_CHAIN && !isMesh(rule)).filter(
-      ({ address }) => address === null || address === ip4Of(to)!,
-    );
+    const hostPorts = groupBy(
+      [...ruled, ...declaredPorts(lab, to)],
+      (port) => `${labelOf(port)} ${port.address}`,
+    )
+      .map(([first]) => first)
+      .filter(({ address }) => address === null || address === ip4Of(to)!);
     return [
       ...meshPorts.flatMap(meshChecksOf),
-      ...hostPorts.flatMap((port) => checksOf(port, "host-mode port", 1)),
+      ...hostPorts.flatMap((port) =>
+        checksOf(port, "host-mode port", 1, !includesPort(ruled, port) && includesPort(relayed, port)),
+      ),
     ];
   });
 }
@@ -281,24 +296,6 @@ function isBetweenNodes({ place, cause, fault, isReply, packets }: ProbeLoss, { 
   );
 }
 
-/** The probes come from a node, so rules about sources may treat the real clients differently. */
-function sourceWarnings({ name, machine }: ClusterNode, ports: readonly PublishedPort[]): string[] {
-  const rule = [...rulesOf(machine.hostNs, "mangle"), ...rulesOf(machine.hostNs, "filter")].find(
-    (one) =>
-      (one.hook === NF_INET_PRE_ROUTING ||
-        one.hook === NF_INET_FORWARD ||
-        CONVENTIONS.chains.includes(one.chain)) &&
-      ["DROP", "REJECT", "ACCEPT", "RETURN"].includes(one.action) &&
-      tests(one, "src", "set") &&
-      ports.some(({ proto, port }) => mayMatch(one, { protocol: proto, dport: port, out: GW_BRIDGE })),
-  );
-  return rule === undefined
-    ? []
-    : [
-        `rule ${positionText(rule)} on ${name} selects clients by address, so some may not reach the published ports; \`meshwire reach\` lists them`,
-      ];
-}
-
 /** Checks the published ports of the `targets`. Losses that the `known` findings may explain are omitted. */
 export function checkPublished(
   lab: Lab,
@@ -326,7 +323,7 @@ export function checkPublished(
   if (family === 6 && inner.length === 0)
     doubts.push(skipped("no node publishes a port at an IPv6 address", "leave out --family"));
   const checks = [...inner, ...publicChecks(lab, nodes, inner)];
-  const warnings = new Set(targets.flatMap((node) => sourceWarnings(node, meshPorts)));
+  const warnings = new Set<string>();
   const losses = probeNodes(
     lab,
     checks.map(({ probe }) => probe),

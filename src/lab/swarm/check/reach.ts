@@ -4,7 +4,7 @@
  * fits a full-size overlay packet.
  */
 
-import { xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
+import { xfrmPolicyDump, xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
 import { interfaceLabel } from "../../../engine/trace/merge.ts";
 import { vxlanHeadroom } from "../../../engine/vxlan/vxlan-private.ts";
 import { ipFamily } from "../../../engine/wire/ip-address.ts";
@@ -81,8 +81,9 @@ const pairsOf = (all: readonly ClusterNode[], focus: Focus = null) => {
   );
 };
 
-/** Reports whether the node has IPsec states, which implies an encrypted overlay. */
-export const hasIpsec = ({ machine }: ClusterNode): boolean => xfrmStateDump(machine.hostNs).length > 0;
+/** Reports whether the node has IPsec states or policies, which implies an encrypted overlay. */
+export const hasIpsec = ({ machine }: ClusterNode): boolean =>
+  xfrmStateDump(machine.hostNs).length + xfrmPolicyDump(machine.hostNs).length > 0;
 
 interface FailedCheck {
   readonly check: PortCheck;

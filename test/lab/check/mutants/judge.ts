@@ -26,9 +26,13 @@ export function answerOf({ lab }: LiveLab, machine = ""): Answer {
   return { grade, reasons, doubts: doubts.map(({ what }) => what) };
 }
 
-/** Collects the dumps of the nodes, and returns the lab that `check` makes of them. */
-export function dumpedLab({ nodes }: Pick<Design, "nodes">, sh: Shell): LiveLab {
-  const dumps = nodes.map(({ name }) => ({ name, text: sh(name, COLLECT).stdout }));
+/** Collects the dumps of the nodes, except the `known` ones, and returns the lab that `check` makes of them. */
+export function dumpedLab(
+  { nodes }: Design,
+  sh: Shell,
+  known: ReadonlyMap<string, string> = new Map(),
+): LiveLab {
+  const dumps = nodes.map(({ name }) => ({ name, text: known.get(name) ?? sh(name, COLLECT).stdout }));
   return runLab(labFileOfDumps(dumps), new Map(dumps.map(({ name, text }) => [name, text])));
 }
 

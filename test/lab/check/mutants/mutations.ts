@@ -105,10 +105,10 @@ export interface Mutation {
   readonly line: string;
 }
 
-/** Applies one mutation to a random namespace of a random node, and returns it. */
-export function mutate(design: Design, sh: Shell, prng: Prng): Mutation {
+/** Applies one mutation to a random namespace of `node` or of a random one, and returns it. */
+export function mutate(design: Design, sh: Shell, prng: Prng, node?: string): Mutation {
   for (;;) {
-    const machine = prng.pick(design.nodes).name;
+    const machine = node ?? prng.pick(design.nodes).name;
     const directory = design.isSwarm ? "/var/run/docker/netns" : "/var/run/netns";
     const others = linesOf(sh(machine, `ls ${directory}`)).map(
       (file) => `nsenter --net=${directory}/${file} `,

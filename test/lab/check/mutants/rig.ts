@@ -2,6 +2,7 @@
 
 import { spawnSync } from "node:child_process";
 import { Prng } from "../../../../src/util/prng.ts";
+import { COLLECT } from "../../import/round-trip/collect.ts";
 import {
   createService,
   type Design,
@@ -53,16 +54,20 @@ function startSwarm(): Request[] {
 
 /**
  * New nodes take minutes, so a swarm serves for as long as the printed fixes repair it. It keeps the mutations that
- * neither a request nor `check` has noticed.
+ * neither a request nor `check` has noticed. A dump takes a minute, so only the worker is mutated.
  */
 export function* judgeRealMutants(seeds: readonly number[]): Generator<Judged> {
   let requests: Request[] | null = null;
+  let healthy = new Map<string, string>();
   try {
     for (const seed of seeds) {
-      requests ??= startSwarm();
-      const mutation = mutate(DESIGN, sh, new Prng(seed, "mutation"));
+      if (requests === null) {
+        requests = startSwarm();
+        healthy = new Map([[MANAGER.name, sh(MANAGER.name, COLLECT).stdout]]);
+      }
+      const mutation = mutate(DESIGN, sh, new Prng(seed, "mutation"), WORKER.name);
       const isBroken = firstFailure(requests, sh) !== undefined;
-      const dumps = answerOf(dumpedLab(DESIGN, sh), mutation.machine);
+      const dumps = answerOf(dumpedLab(DESIGN, sh, healthy), mutation.machine);
       const hasFix = applyFixes(dumps, sh);
       const isCured: boolean = hasFix && firstFailure(requests, sh) === undefined;
       if (!isCured && (isBroken || dumps.grade !== "passes")) requests = null;
