@@ -21,7 +21,7 @@ export interface CommentedFrames<Comment = WrittenComment> {
 
 interface Journey extends WrittenComment {
   readonly further: readonly Uint8Array[];
-  readonly path: readonly IndexedFrame[];
+  readonly interfaceIds: readonly number[];
   /** The steps from each frame of the path to the next. */
   readonly hops: readonly FrameComment[];
 }
@@ -34,7 +34,9 @@ export class ClientFrames {
   /** A client never sees a lost reply, so the next frame of its connection reports it. */
   private readonly lostReplies = new WeakMap<ClientFlow["client"], string[]>();
   /** The previous journey of each flow in this batch. The next packet usually has the same. */
-  private readonly journeys = new Map<ClientFlow, Journey>();
+  private journeys = new Map<ClientFlow, Journey>();
+  /** Those of the previous batch. With many flows, a batch has only a few packets of each. */
+  private olderJourneys = new Map<ClientFlow, Journey>();
   private readonly encodedHops = new Map<FrameComment, { label: string; comments: Uint8Array[] }>();
   private batch: CommentedFrames<FrameComment> = { frames: [], comments: [] };
   private otherHops: CommentCache | null = null;
@@ -59,7 +61,8 @@ export class ClientFrames {
         comments.push(this.commentOf(frame, packet.flow!));
       } else if (packet.frames[0] === frame && packet.flow !== null) this.noteIfLost(frame, packet.flow);
     }
-    this.journeys.clear();
+    this.olderJourneys = this.journeys;
+    this.journeys = new Map();
     this.encodedHops.clear();
     this.otherHops = null;
     this.batch = { frames: [], comments: [] };
@@ -81,7 +84,7 @@ export class ClientFrames {
     const path = pathThrough(frame);
     let journey = this.journeys.get(flow);
     if (journey === undefined || !this.describes(journey, path)) {
-      journey = this.journeyOf(path);
+      journey = this.journeyOf(path, this.olderJourneys.get(flow));
       this.journeys.set(flow, journey);
     }
     const lost = this.lostReplies.get(flow.client);
@@ -93,21 +96,21 @@ export class ClientFrames {
   private describes(journey: Journey, path: readonly IndexedFrame[]): boolean {
     if (journey.hops.length !== path.length) return false;
     for (let i = 0; i < path.length; i++) {
-      if (journey.path[i].sighting.interfaceId !== path[i].sighting.interfaceId) return false;
+      if (journey.interfaceIds[i] !== path[i].sighting.interfaceId) return false;
       if (journey.hops[i].steps !== this.hopOf(path, i).steps) return false;
     }
     return true;
   }
 
-  private journeyOf(path: readonly IndexedFrame[]): Journey {
+  private journeyOf(path: readonly IndexedFrame[], older: Journey | undefined): Journey {
     const hops = path.map((_, i) => this.hopOf(path, i));
-    const further: Uint8Array[] = [];
     let text = this.outcome(path.at(-1)!, hops.at(-1)!);
-    for (let i = 0; i < hops.length; i++) {
-      further.push(...this.encodeHop(this.labelOf(path[i]), hops[i]));
-      if (hops[i].changes !== "") text += `, ${hops[i].changes}`;
-    }
-    return { path, hops, text, bytes: this.arena.encode(text), further, tunnels: [] };
+    for (const { changes } of hops) if (changes !== "") text += `, ${changes}`;
+    if (older?.text === text && this.describes(older, path)) return older;
+    const further: Uint8Array[] = [];
+    for (let i = 0; i < hops.length; i++) further.push(...this.encodeHop(this.labelOf(path[i]), hops[i]));
+    const interfaceIds = path.map(({ sighting }) => sighting.interfaceId);
+    return { interfaceIds, hops, text, bytes: this.arena.encode(text), further, tunnels: [] };
   }
 
   /** Returns the comments for one interface of a journey. */

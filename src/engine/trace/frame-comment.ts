@@ -31,7 +31,8 @@ export interface FrameComment {
 }
 
 export class CommentCache {
-  private readonly recent = new Map<unknown, FrameComment[]>();
+  private readonly byInterface: FrameComment[][] = [];
+  private readonly byConnection = new Map<unknown, FrameComment[]>();
   private readonly arena = new Utf8Arena();
   private readonly interfaces: readonly RecordedInterface[];
   private count = 0;
@@ -52,11 +53,29 @@ export class CommentCache {
     const all = frame.copy?.records ?? NO_RECORDS;
     const to = Math.min(frame.to, all.length);
     const discards = to > frame.from && isDiscard(all[to - 1], bytes, this.interfaces[interfaceId]);
-    const key = connectionIn(all, frame.from, to) ?? interfaceId * 8 + type;
-    const recent = this.recent.get(key) ?? [];
-    for (let i = 0; i < recent.length; i++)
-      if (recent[i].isDiscard === discards && describes(recent[i], all, frame.from, to)) return recent[i];
-    const records = all.slice(frame.from, to);
+    // Most comments name no connection, and these need neither a search for one nor a hash.
+    const place = interfaceId * 8 + type;
+    while (this.byInterface.length <= place) this.byInterface.push([]);
+    const shared = this.byInterface[place];
+    const known = findComment(shared, discards, all, frame.from, to);
+    if (known !== null) return known;
+    const connection = connectionIn(all, frame.from, to);
+    const recent = connection === null ? shared : this.commentsOf(connection);
+    return (
+      findComment(recent, discards, all, frame.from, to) ??
+      this.add(recent, all.slice(frame.from, to), discards)
+    );
+  }
+
+  private commentsOf(connection: unknown): FrameComment[] {
+    const known = this.byConnection.get(connection);
+    if (known !== undefined) return known;
+    const created: FrameComment[] = [];
+    this.byConnection.set(connection, created);
+    return created;
+  }
+
+  private add(recent: FrameComment[], records: readonly TraceRecord[], discards: boolean): FrameComment {
     const lines = traceLines(records);
     const steps = discards ? traceText(lines).replace(/^drop /m, "discard ") : traceText(lines);
     const loss = lossText(lines, discards);
@@ -70,7 +89,6 @@ export class CommentCache {
     // The description of a drop reads state, such as a path MTU, that is not configuration.
     this.describesState ||= records.some((record) => kindOf(record) === "drop");
     if (recent.unshift(comment) > CACHED_COMMENTS) recent.pop();
-    this.recent.set(key, recent);
     return comment;
   }
 }
@@ -81,6 +99,18 @@ function connectionIn(all: readonly TraceRecord[], from: number, to: number): un
     const kind = kindOf(all[i]);
     if (kind === "nat" || kind === "ipvs") return all[i].ref;
   }
+  return null;
+}
+
+function findComment(
+  recent: readonly FrameComment[],
+  discards: boolean,
+  all: readonly TraceRecord[],
+  from: number,
+  to: number,
+): FrameComment | null {
+  for (let i = 0; i < recent.length; i++)
+    if (recent[i].isDiscard === discards && describes(recent[i], all, from, to)) return recent[i];
   return null;
 }
 
