@@ -43,10 +43,15 @@ if (isMainThread && (recordsPackets || isWatched)) {
   });
 } else {
   const { loadCached } = await import("./launch/code-cache.js");
-  await import("./launch/v8-flags.js");
-  const { exports, saveCache } = loadCached(BUNDLE);
-  process.exitCode = await exports.main(argv);
+  // This import also sets the flags of `v8-flags.js`.
+  const { startPhases, withoutFullCollection } = await import("./launch/v8-phases.js");
+  const [command] = argv;
+  const hasPhases = command === "run" || command === "load";
+  const tuneV8 = hasPhases ? startPhases(command, has("--report") && !isWatched) : undefined;
+  const load = () => loadCached(BUNDLE);
+  const { exports, saveCache } = hasPhases ? withoutFullCollection(load) : load();
+  process.exitCode = await exports.main(argv, tuneV8);
   // The bundle has its own copy of this module, which must stop listening before the cache is written.
   await (await import("./temporary-files.js")).deliverSignals();
-  saveCache();
+  saveCache(1, command === "load");
 }

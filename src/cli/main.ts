@@ -17,8 +17,16 @@ if (IS_WATCHED) onEveryBatch(throwIfCancelled);
 /** The threads of a pool call this instead of `main`. */
 export const loadTasks = (): Promise<typeof import("./commands/thread.ts")> => import("./commands/thread.ts");
 
-/** Runs a command line (without `node` and the script name) and resolves to the exit status. */
-export async function main(argv: readonly string[]): Promise<number> {
+/**
+ * Runs a command line (without `node` and the script name) and resolves to the exit status. `tuneV8` is called before
+ * each batch of events.
+ */
+export async function main(argv: readonly string[], tuneV8?: () => void): Promise<number> {
+  if (tuneV8 !== undefined)
+    onEveryBatch(() => {
+      throwIfCancelled();
+      tuneV8();
+    });
   const terminal = joinMainThread() ?? processTerminal();
   if (!IS_WATCHED) return runOnce(argv, terminal);
   await (await import("./watch/runs.ts")).serveRuns(() => runOnce(argv, terminal));

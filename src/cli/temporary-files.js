@@ -7,7 +7,13 @@
  */
 import { rmSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import { BroadcastChannel, isMainThread, receiveMessageOnPort } from "node:worker_threads";
+import {
+  BroadcastChannel,
+  isMainThread,
+  MessageChannel,
+  receiveMessageOnPort,
+  workerData,
+} from "node:worker_threads";
 
 /** @type {readonly NodeJS.Signals[]} */
 export const ENDING_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"];
@@ -20,6 +26,8 @@ const CHANNEL = "meshwire-temporary-files";
 const paths = new Set();
 /** @type {BroadcastChannel | undefined} */
 let channel;
+/** @type {Set<import("node:worker_threads").MessagePort>} */
+const ports = new Set();
 /** The number of reasons to listen for signals. */
 let watchers = 0;
 
@@ -31,8 +39,11 @@ function apply({ path, exists }) {
 
 function removeAll() {
   // The types of Node.js lack this use of a BroadcastChannel.
-  const port = /** @type {import("node:worker_threads").MessagePort} */ (/** @type {unknown} */ (channel));
-  for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) apply(next.message);
+  const broadcast = /** @type {import("node:worker_threads").MessagePort} */ (
+    /** @type {unknown} */ (channel)
+  );
+  for (const port of [broadcast, ...ports])
+    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) apply(next.message);
   for (const path of paths)
     try {
       // A thread may still be adding files to the directory.
@@ -80,9 +91,24 @@ export function watchSignals() {
   };
 }
 
+/**
+ * Returns a port on which a new thread reports its paths; pass it as `workerData.temporaryFiles`. The first message on
+ * a BroadcastChannel makes Node.js load all of `fetch`, which adds 5 % to a small lab.
+ */
+export function portForThread() {
+  const { port1, port2 } = new MessageChannel();
+  ports.add(port1);
+  port1
+    .on("message", apply)
+    .on("close", () => ports.delete(port1))
+    .unref();
+  return port2;
+}
+
 /** @param {Change} change */
 function record(change) {
   if (isMainThread) return apply(change);
+  if (workerData?.temporaryFiles) return workerData.temporaryFiles.postMessage(change);
   if (channel === undefined) {
     channel = new BroadcastChannel(CHANNEL);
     channel.unref();

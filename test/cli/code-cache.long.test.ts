@@ -94,3 +94,12 @@ test.each(NODES)("the threads of a sweep start from bytecode, with or without a 
     expect(readFileSync(cacheFile(cache)).length).toBeGreaterThan(500_000);
   }
 });
+
+test.each(NODES)("the build's cache serves a run with other V8 flags (%s)", (node) => {
+  const cache = mkdtempSync(join(directory, "cache-"));
+  const options = { encoding: "utf8", env: { ...process.env, NODE_COMPILE_CACHE: cache } } as const;
+  const filled = spawnSync(node, [join(BIN, "../build/fill-cache.js"), join(cache, "out")], options);
+  expect(filled).toMatchObject({ status: 0, stderr: "" });
+  const args = ["-r", SPY, BIN, "run", LAB_FILE, "--report", join(cache, "report.html")];
+  expect(spawnSync(node, args, options)).toMatchObject({ status: 0, stderr: "cached;" });
+});

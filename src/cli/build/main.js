@@ -1,5 +1,5 @@
-/** `npm run build`: writes the bundles, the library's type declarations and the third-party licences to `dist`. */
-import { execFileSync } from "node:child_process";
+/** `npm run build`: writes the bundles, the library's type declarations and the third-party licences to `dist`, and fills the code cache. */
+import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,5 +31,15 @@ function writeTypes() {
   remove();
 }
 
+/** Without a cache, the first command takes twice as long. The cache is optional, so a failure is ignored. */
+function fillCodeCache() {
+  const out = join(tmpdir(), `meshwire-warm-up-${randomUUID()}`);
+  const remove = temporaryPath(out);
+  spawnSync(process.execPath, [join(ROOT, "src/cli/build/fill-cache.js"), out], { stdio: "ignore" });
+  remove();
+}
+
 await bundleOrExit();
 writeTypes();
+// The cache belongs to this directory, so it would not help a tarball.
+if (process.env["npm_command"] !== "pack") fillCodeCache();

@@ -17,6 +17,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { cachedDataVersionTag } from "node:v8";
 import { Script } from "node:vm";
+import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import * as zlib from "node:zlib";
 import { temporaryPath } from "../temporary-files.js";
 
@@ -30,8 +31,19 @@ const HEADER_BYTES = CRC_OFFSET + 8;
 const REPLACE_FACTOR = 1.2;
 /** The cache of a run with this much CPU time is considered complete. */
 const COMPLETE_MS = 4000;
+/** A repetitive run counts as at most this long. Replacing a good cache would cost it 0.3 s and 30 MB for nothing. */
+const REPETITIVE_MS = 600;
 /** Longer runs are not cached: by then V8 has flushed much of the start-up bytecode. */
 const MAX_RUN_MS = 20_000;
+
+/**
+ * Identifies V8 and the flags that the user gave it. It is taken before the program sets its own, so import this module
+ * before `v8-flags.js`. Threads inherit it.
+ */
+const V8_TAG = getEnvironmentData("v8Tag") ?? cachedDataVersionTag().toString(16);
+setEnvironmentData("v8Tag", V8_TAG);
+/** The position of the hash of all flags in V8's own header (`SerializedCodeData`). */
+const [FLAG_HASH_START, FLAG_HASH_END] = [12, 16];
 
 const WRAPPER_START = "(function(exports,require,module,__filename,__dirname){";
 const WRAPPER_END = "\n})";
@@ -41,10 +53,10 @@ const WRAPPER_END = "\n})";
 
 /**
  * Evaluates the bundle. Call `saveCache` after the command has run, so that the cache includes the functions that it used.
- * Its argument is the number of threads that shared the work.
+ * Its arguments are the number of threads that shared the work, and whether that work mostly repeated the same code.
  * @param {string} path an ASCII-only CommonJS file that ends with a comment containing its hash
  * @param {CompiledCode | null} inherited the main thread's code, which a thread uses if there is no cache file
- * @returns {{ exports: CliExports, saveCache: (threads?: number) => void }}
+ * @returns {{ exports: CliExports, saveCache: (threads?: number, isRepetitive?: boolean) => void }}
  */
 export function loadCached(path, inherited = null) {
   const require = createRequire(path);
@@ -59,7 +71,10 @@ export function loadCached(path, inherited = null) {
   const cached = readCache(file, hash);
   // A checkout may have been rebuilt since the main thread started.
   const code = cached ?? (inherited?.hash === hash ? inherited : null);
-  const script = new Script(source, { filename: path, cachedData: code?.bytecode });
+  const script = new Script(source, {
+    filename: path,
+    cachedData: code ? withCurrentFlags(code.bytecode) : undefined,
+  });
   const cachedMs = script.cachedDataRejected === true ? undefined : cached?.ms;
   const module = { exports: /** @type {CliExports} */ ({}) };
   script.runInThisContext()(module.exports, require, module, path, dirname(path));
@@ -72,20 +87,31 @@ export function loadCached(path, inherited = null) {
     hasWorker = true;
   });
 
-  const saveCache = (threads = 1) => {
+  const saveCache = (threads = 1, isRepetitive = false) => {
     if (hasWorker) return;
     const { user, system } = process.cpuUsage(start);
     // A run without the cache spends about half of its time compiling.
     const ms = (user + system) / threads / (cachedMs === undefined ? 2000 : 1000);
+    const countedMs = isRepetitive ? Math.min(ms, REPETITIVE_MS) : ms;
     const isImprovement =
-      cachedMs === undefined || (cachedMs < COMPLETE_MS && ms >= REPLACE_FACTOR * cachedMs);
-    if (isImprovement && ms <= MAX_RUN_MS) writeCache(file, hash, ms, script);
+      cachedMs === undefined || (cachedMs < COMPLETE_MS && countedMs >= REPLACE_FACTOR * cachedMs);
+    if (isImprovement && ms <= MAX_RUN_MS) writeCache(file, hash, countedMs, script);
   };
   return { exports: module.exports, saveCache };
 }
 
 /**
- * Returns the cache file for this installation, user, Node.js version and set of V8 flags, or null if caching is off.
+ * V8 rejects bytecode that was saved under other flags. The program's own flags vary with the command and during a run,
+ * but tune only the optimisers and the heap, so one cache serves them all. If V8 moves the field, it rejects the cache.
+ * @param {Uint8Array} bytecode is changed in place
+ */
+function withCurrentFlags(bytecode) {
+  bytecode.set(new Script("").createCachedData().subarray(FLAG_HASH_START, FLAG_HASH_END), FLAG_HASH_START);
+  return bytecode;
+}
+
+/**
+ * Returns the cache file for this installation, user, Node.js version and {@link V8_TAG}, or null if caching is off.
  * The directory and the environment variables are those of the compile cache of Node.js.
  * @param {string} path
  */
@@ -96,7 +122,7 @@ function cacheFile(path) {
   const { version, arch, getuid } = process;
   return join(
     NODE_COMPILE_CACHE || join(tmpdir(), "node-compile-cache"),
-    [version, arch, cachedDataVersionTag().toString(16), getuid?.() ?? 0].join("-"),
+    [version, arch, V8_TAG, getuid?.() ?? 0].join("-"),
     `meshwire-${zlib.crc32(path).toString(16)}`,
   );
 }

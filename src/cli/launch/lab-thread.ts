@@ -16,7 +16,7 @@ import { InterruptedError } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { isCancelled, throwIfCancelled } from "../io/watched-inputs.ts";
 import { handleSignals } from "../signals.ts";
-import { watchSignals } from "../temporary-files.js";
+import { portForThread, watchSignals } from "../temporary-files.js";
 
 /** The cells of the shared memory: the number of the first signal, and the thread's exit status. */
 const [SIGNAL, STATUS] = [0, 1];
@@ -63,9 +63,11 @@ export function startLabThread(argv: readonly string[], terminal: Terminal): Wor
   shared[STATUS] = RUNNING;
   const labThread: ThreadData = { shared, colours: COLOURS.map((colour) => terminal[colour](TEXT)) };
   setEnvironmentData(SHARED_KEY, shared);
+  const temporaryFiles = portForThread();
   const worker = new Worker(process.argv[1], {
     argv: [...argv],
-    workerData: { labThread },
+    workerData: { labThread, temporaryFiles },
+    transferList: [temporaryFiles],
     resourceLimits: LIMITS,
   });
   // Under `--watch`, the thread also sends the status of each run.

@@ -16,7 +16,8 @@ const flags = ["--max-inlined-bytecode-size=1500", "--max-inlined-bytecode-size-
 flags.push("--no-incremental-marking");
 
 // Nearly everything that start-up allocates survives, so doubling the young generation would copy it again and again.
-flags.push("--semi-space-growth-factor=4");
+export const YOUNG_GROWTH = "--semi-space-growth-factor=4";
+flags.push(YOUNG_GROWTH);
 
 // A new thread would otherwise collect its whole heap twice while it loads. 64 MB is the smallest `--memory` of a sweep.
 flags.push("--initial-old-space-size=64");
@@ -32,7 +33,8 @@ if (v8.startsWith("11.3.")) flags.push("--interrupt-budget=600000");
 // Node.js 22.
 if (v8.startsWith("12.4.")) flags.push("--invocation-count-for-turbofan=10000");
 // Node.js 24 to 26.
-if (/^1[34]\./.test(v8))
+export const HAS_MAGLEV = /^1[34]\./.test(v8);
+if (HAS_MAGLEV)
   flags.push(
     "--invocation-count-for-maglev=1000",
     "--invocation-count-for-turbofan=30000",
@@ -43,9 +45,13 @@ if (/^1[34]\./.test(v8))
 
 // A run that records packets (`lab-thread.ts`). Frames outlive the young generation, so the heap would grow to four times
 // its live size. Such a run also spends its time on copying and writing, where the top-tier compiler rarely pays off.
-if (getEnvironmentData("labThread") !== undefined && getEnvironmentData("meshwire-watch") === undefined) {
-  flags.push("--heap-growing-percent=40");
-  if (/^1[34]\./.test(v8)) flags.push("--invocation-count-for-turbofan=300000");
-}
+// Under `--watch`, each run's lab becomes garbage in the old generation, but optimised code is used again.
+const isLabThread = getEnvironmentData("labThread") !== undefined;
+const isWatched = getEnvironmentData("meshwire-watch") !== undefined;
+/** With 0, V8 chooses. */
+export const HEAP_GROWTH = `--heap-growing-percent=${isWatched ? 100 : isLabThread ? 40 : 0}`;
+flags.push(HEAP_GROWTH);
+if (isWatched) flags.push("--no-flush-bytecode");
+else if (isLabThread && HAS_MAGLEV) flags.push("--invocation-count-for-turbofan=300000");
 
 for (const flag of flags) setFlagsFromString(flag);

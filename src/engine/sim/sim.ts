@@ -119,12 +119,12 @@ export const HANDSHAKE_WORK = 10_000;
 
 const MAX_BATCH = 64;
 
-let batchHook: ((sim: Sim) => void) | null = null;
+let batchHook: (() => void) | null = null;
 /** Single steps count towards a batch. */
 let steps = 0;
 
 /** Sets a function that acts as a {@link Sim.checkpoint} of all simulations in this thread. */
-export function onEveryBatch(hook: (sim: Sim) => void): void {
+export function onEveryBatch(hook: () => void): void {
   batchHook = hook;
 }
 
@@ -276,7 +276,7 @@ export class Sim {
   /** Runs the next event if it is due by `untilNs`, and reports whether there was one. */
   step(untilNs = Number.POSITIVE_INFINITY): boolean {
     steps = (steps + 1) % MAX_BATCH;
-    if (steps === 0) batchHook?.(this);
+    if (steps === 0) batchHook?.();
     try {
       return this.dispatch(untilNs);
     } catch (error) {
@@ -352,7 +352,7 @@ export class Sim {
    * short run.
    */
   runBatch(untilNs: number, done: (() => boolean) | null): boolean {
-    batchHook?.(this);
+    batchHook?.();
     this.checkpoint?.();
     try {
       for (let i = 0; i < MAX_BATCH && this.dispatch(untilNs); i++) if (done?.() === true) return true;
