@@ -4,7 +4,8 @@ import { type Command, CommanderError } from "commander";
 import { onEveryBatch } from "../engine/sim/sim.ts";
 import { EndpointError } from "../util/errors.ts";
 import type { CommandContext } from "./commands/common.ts";
-import { buildProgram } from "./commands/index.ts";
+import { programOf } from "./commands/program.ts";
+import { addRun } from "./commands/run.ts";
 import { BAD_INPUT, OK, reportFailure } from "./failure.ts";
 import { processTerminal, type Terminal } from "./io/terminal.ts";
 import { IS_WATCHED, throwIfCancelled } from "./io/watched-inputs.ts";
@@ -35,7 +36,11 @@ export async function main(argv: readonly string[], tuneV8?: () => void): Promis
 
 async function runOnce(argv: readonly string[], terminal: Terminal): Promise<number> {
   const context: CommandContext = { terminal, status: OK, seed: null };
-  const program = buildProgram(context);
+  // The definitions of the questions load their code, which would slow a small lab down.
+  const program =
+    argv[0] === "run"
+      ? programOf({ "": [addRun] }, context)
+      : (await import("./commands/index.ts")).buildProgram(context);
   try {
     await program.parseAsync(argumentsToParse(program, argv), { from: "user" });
     return context.status;

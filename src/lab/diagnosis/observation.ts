@@ -37,6 +37,8 @@ export interface EndedCommand extends Omit<FinishedCommand, "startNs" | "endNs" 
   readonly startNs?: number;
   /** Its output is not the expected one, so exit status 0 proves nothing. */
   readonly isUnexpected?: boolean;
+  /** Its output is the expected one, so the server that answered need not be examined. */
+  readonly isExpected?: boolean;
 }
 
 export interface Diagnosis {
@@ -116,7 +118,7 @@ export class Observation {
   }
 
   /** Diagnoses a command at its end, before the lab changes. No packet is sent and no time passes. */
-  diagnose({ isUnexpected = false, ...ended }: EndedCommand): Diagnosis {
+  diagnose({ isUnexpected = false, isExpected = false, ...ended }: EndedCommand): Diagnosis {
     const { startedNs, stoppedNs } = this.capture;
     // Without the text, the packets alone decide.
     const text = isUnexpected && ended.result.status === 0 ? "" : ended.text;
@@ -127,7 +129,7 @@ export class Observation {
       clients: clientsOf(ended.result),
       endNs: this.lab.sim.now,
     };
-    const faults = this.faultsOf(command).map((fault) =>
+    const faults = this.faultsOf(command, isExpected).map((fault) =>
       fault.needsProbes && !fault.awaitsChecks
         ? { ...fault, evidence: [...fault.evidence, NOT_PROBED] }
         : fault,
@@ -190,7 +192,7 @@ export class Observation {
     this.capture.stop();
   }
 
-  private faultsOf(command: FinishedCommand): Fault[] {
+  private faultsOf(command: FinishedCommand, isExpected = false): Fault[] {
     if (command.machine === "lab") return [];
     const exec = this.lab.orchestrators.first(({ diagnosis }) => diagnosis.lastExec?.());
     const isRemote = exec !== null && command.startNs <= exec.timeNs && exec.timeNs < command.endNs;
@@ -198,7 +200,10 @@ export class Observation {
     const [diagnoserOf, placed] = [() => this.diagnoser(), { ...command, ...place }];
     const faults = serverErrorFaults(this.lab, diagnoserOf, placed) ?? commandFaults(diagnoserOf, placed);
     const mayBeMisdirected =
-      !faults.some(isKnown) && namesClient(command.text) && this.lab.orchestrators.nodes().length > 0;
+      !isExpected &&
+      !faults.some(isKnown) &&
+      namesClient(command.text) &&
+      this.lab.orchestrators.nodes().length > 0;
     const misdirections = mayBeMisdirected ? misdirectionFaults(diagnoserOf(), placed) : [];
     return vetted(this.lab, misdirections.length > 0 ? misdirections : faults, command);
   }

@@ -27,6 +27,7 @@ export const endedCommand = ({ command, result, atNs, ok, bindings }: CommandRes
   result,
   startNs: atNs,
   isUnexpected: ok === false,
+  isExpected: ok === true,
 });
 
 /**

@@ -1,0 +1,55 @@
+/** Assembles the program from the definitions of its commands. */
+
+import { join } from "node:path";
+import { Command, Help } from "commander";
+import { PACKAGE_ROOT, packageVersion } from "../package-root.ts";
+import { watchTypedLine } from "../typed-line.ts";
+import type { CommandContext } from "./common.ts";
+import { handleRepeats } from "./repeats.ts";
+
+export type Definition = (program: Command, context: CommandContext) => void;
+
+/** `groups` has the commands under each heading of `--help`. */
+export function programOf(
+  groups: Readonly<Record<string, readonly Definition[]>>,
+  context: CommandContext,
+): Command {
+  const program = new Command("meshwire")
+    .description(
+      "A packet-level emulator of Docker Swarm, Kubernetes and Linux networking. A lab file is a Markdown file that describes machines and the commands to run on them. To start, run `meshwire new my-lab.md` and then `meshwire run my-lab.md`.",
+    )
+    .addHelpText("after", `\nThe manual starts at:\n  ${join(PACKAGE_ROOT, "src", "docs", "README.md")}`)
+    .version(packageVersion())
+    .exitOverride()
+    .configureHelp({
+      // With their arguments, the commands would leave no room for the summaries.
+      subcommandTerm: (command) => command.name(),
+      // Every switch is off by default, so the help need not repeat that.
+      optionDescription: (option) => new Help().optionDescription(option).replace(" (default: false)", ""),
+    })
+    .configureOutput({ outputError: usageErrorWriter("meshwire") });
+  for (const [heading, commands] of Object.entries(groups)) {
+    program.commandsGroup(heading);
+    for (const add of commands) add(program, context);
+  }
+  program.commandsGroup("Help:").helpCommand("help [command]", "show the options of a command");
+  for (const command of program.commands) {
+    handleRepeats(command, context.terminal);
+    watchTypedLine(command, (line) => {
+      context.line = line;
+    });
+    command.configureOutput({ outputError: usageErrorWriter(`meshwire ${command.name()}`) });
+  }
+  return program;
+}
+
+/** Returns a function that prints an error of commander on one line, with a pointer to the help of `command`. */
+function usageErrorWriter(command: string): (text: string, write: (text: string) => void) => void {
+  return (text, write) => {
+    const message = text
+      .replace(/^error: /, "")
+      .trim()
+      .replace(/\.?\s*\n\s*/g, " ");
+    write(`meshwire: ${message.replace(/\.$/, "")} (see ${command} --help)\n`);
+  };
+}
