@@ -5,7 +5,7 @@ import { createLab } from "../../src/index.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
-const ROWS = read("src/docs/how-to/compare-orchestrators.md")
+const ROWS = read("src/docs/how-to/measure-outages.md")
   .split("\n")
   .filter((line) => /\| `(crash|cut) /.test(line))
   .map((line) =>
