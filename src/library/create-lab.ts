@@ -45,13 +45,13 @@ export interface LabOptions {
   readonly seed?: number;
   /** The Docker release, such as `docker-29`; overrides that of the lab file. */
   readonly profile?: string;
-  /** The name of the lab file in error messages. */
+  /** The name of the lab file in error messages. Default: `lab.md`. */
   readonly file?: string;
-  /** The contents of files that the lab or its commands read, by name. */
+  /** The contents of files that the lab or its commands read, by name. Examples are dumps and Compose files. */
   readonly files?: Readonly<Record<string, string>>;
-  /** false builds the lab without running the file's commands. */
+  /** false builds the lab without running the file's commands. Default: true. */
   readonly run?: boolean;
-  /** false turns the flow cache off. The results are the same, only slower. */
+  /** false turns the flow cache off. The results are the same, only slower. Default: true. */
   readonly flowCache?: boolean;
   /** @deprecated Use `flowCache`, which wins if both are given. */
   readonly flowPath?: boolean;
@@ -63,11 +63,15 @@ export interface LabHandle extends NetworkView {
   readonly results: readonly CommandResult[];
   /** The names of the captures so far. */
   readonly captures: readonly string[];
-  /** Runs a command line on a machine, or on the console `lab`. Throws UsageError and NotModelledError. */
+  /**
+   * Runs a command line on a machine, or on the console `lab`. Throws UsageError and NotModelledError. A failing
+   * command does not throw. `netns` defaults to `host`.
+   */
   shell(machine: string, command: string, options?: { netns?: string }): ShellResult;
   /**
-   * Explains why a command fails after the commands of the lab file, and searches for a fix. It uses fresh runs of the
-   * lab file, so it neither sees nor changes this lab. Throws UsageError and NotModelledError.
+   * Explains why a command fails after the commands of the lab file, and searches for a fix. It uses fresh runs of
+   * the lab file, so it neither sees nor changes this lab. Throws UsageError and NotModelledError. It calls
+   * `onProgress` before each run that tests a fix.
    */
   explain(
     machine: string,
@@ -103,7 +107,7 @@ export interface LabHandle extends NetworkView {
    * lab. A path that fails is a false verdict. Throws UsageError for a bad option, an unknown client or an unknown name.
    */
   check(options: PathOptions): PathCheck;
-  /** Returns the capture of that name. Throws UsageError if there is none. */
+  /** Returns the capture of that name. Throws UsageError if there is none. The lab file's captures count too. */
   capture(name: string): Capture;
   /** Starts to capture on every interface. Throws UsageError if the name is taken. */
   startCapture(name: string, options?: { promiscuous?: boolean; comments?: boolean }): Capture;
@@ -111,7 +115,10 @@ export interface LabHandle extends NetworkView {
   judge(): Judgement;
   /** Throws ScenarioError for the first pin that could not be applied or was never used. */
   checkPins(): void;
-  /** Returns the lab file with the actual output in place of the expected output. */
+  /**
+   * Returns the lab file with the actual output in place of the expected output. `run --update` writes the same
+   * text.
+   */
   updatedSource(): string;
 }
 

@@ -5,13 +5,20 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { manualPages, type Page, ROOT } from "./pages.ts";
+import { findPaths, type Page, ROOT, readPage } from "./pages.ts";
 
 interface Generator {
   generate(argument: string): string;
 }
 
 const GENERATED = /^(<!-- generated: ([\w-]+) ?(.*?) -->\n)[\s\S]*?^<!-- end -->$/gm;
+
+/** Returns the pages of the manual and the contributors' READMEs that have generated parts. */
+export function generatedPages(): Page[] {
+  return findPaths("README.md", "src/**/*.md")
+    .map(readPage)
+    .filter(({ text }) => text.includes("<!-- generated"));
+}
 
 /** Returns the text of a page with its generated parts up to date. */
 export async function regenerate({ path, text }: Page): Promise<string> {
@@ -27,7 +34,7 @@ export async function regenerate({ path, text }: Page): Promise<string> {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url))
-  for (const page of manualPages()) {
+  for (const page of generatedPages()) {
     const text = await regenerate(page);
     if (text === page.text) continue;
     writeFileSync(join(ROOT, page.path), text);

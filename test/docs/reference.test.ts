@@ -7,8 +7,8 @@ import { KNOWN_KEYS } from "../../src/lab/file/front-matter.ts";
 import { TOOLS } from "../../src/userland/registry.ts";
 import { BUILTINS } from "../../src/userland/shell/builtins/index.ts";
 import { UTILITIES } from "../../src/userland/text/table.ts";
-import { regenerate } from "./generate.ts";
-import { findPaths, manualPages, ROOT, readPage } from "./pages.ts";
+import { generatedPages, regenerate } from "./generate.ts";
+import { manualPages, ROOT, readPage } from "./pages.ts";
 
 const reference = (name: string): string => readPage(`src/docs/reference/${name}.md`).prose;
 const codeSpans = (text: string): string[] => [...text.matchAll(/`([^`]+)`/g)].map(([, span]) => span);
@@ -20,22 +20,20 @@ function column(text: string, index: number): string[] {
   return [...text.matchAll(/^\|.*\|$/gm)].flatMap(([row]) => codeSpans(row.split("|")[index])).sort();
 }
 
-/** Returns the names of the values and types that a module exports. */
-function exportsOf(file: string): string[] {
+/** Reports whether a value that a module exports has a doc comment at its declaration. */
+function hasDocComment(file: string, name: string): boolean {
   const text = readFileSync(file, "utf8");
-  const declared = text.matchAll(/^export (?:interface|type|class|const|function\*?) (\w+)/gm);
-  const listed = text.matchAll(/^export (?:type )?\{([^}]*)\}/gm);
-  const forwarded = text.matchAll(/^export (?:type )?\* from "(.*)"/gm);
-  return [
-    ...[...declared].map(([, name]) => name),
-    ...[...listed].flatMap(([, names]) => names.match(/\w+(?=\s*(?:,|$))/g) ?? []),
-    ...[...forwarded].flatMap(([, path]) => exportsOf(join(dirname(file), path))),
-  ];
+  const at = text.search(new RegExp(`^export (?:class|const|function\\*?) ${name}\\b`, "m"));
+  // The comment that opens a file describes the module, so a newline must precede this one.
+  if (at >= 0) return /\n\/\*\*(?:(?!\*\/).)+\*\/\n$/s.test(text.slice(0, at));
+  return [...text.matchAll(/^export (\*|\{[^}]*\}) from "(.*)"/gm)]
+    .filter(([, names]) => names === "*" || names.split(/\W+/).includes(name))
+    .some(([, , path]) => hasDocComment(join(dirname(file), path), name));
 }
 
 // The table of NAT limits takes seconds, so test/questions/path/presets.long.test.ts compares it.
 test.each(
-  manualPages().filter(({ text }) => /<!-- generated(?!: nat-limits)/.test(text)),
+  generatedPages().filter(({ text }) => /<!-- generated(?!: nat-limits)/.test(text)),
 )("the generated parts of $path are up to date (npm run docs)", async (page) => {
   expect(page.text).toBe(await regenerate(page));
 });
@@ -44,14 +42,16 @@ const { compilerOptions } = JSON.parse(readFileSync(join(ROOT, "tsconfig.json"),
   compilerOptions: { paths: Record<string, [string]> };
 };
 
-test.each(Object.entries(compilerOptions.paths))("the reference names every export of %s", (_, [file]) => {
-  const spans = findPaths("src/docs/reference/*.md", "src/docs/how-to/write-tests.md").flatMap((path) =>
-    readPage(path).prose.split("\n").flatMap(codeSpans),
-  );
-  const documented = new Set(spans.flatMap((span) => span.match(/\w+/g) ?? []));
-  const names = exportsOf(join(ROOT, file));
-  expect(names).not.toEqual([]);
-  expect(names.filter((name) => !documented.has(name))).toEqual([]);
+test("every exported value is named in the manual or has a doc comment", async () => {
+  const spans = manualPages().flatMap(({ prose }) => prose.split("\n").flatMap(codeSpans));
+  const named = new Set(spans.flatMap((span) => span.match(/\w+/g) ?? []));
+  const values: { file: string; name: string }[] = [];
+  for (const [path] of Object.values(compilerOptions.paths)) {
+    const file = join(ROOT, path);
+    values.push(...Object.keys(await import(file)).map((name) => ({ file, name })));
+  }
+  expect(values).not.toEqual([]);
+  expect(values.filter(({ file, name }) => !named.has(name) && !hasDocComment(file, name))).toEqual([]);
 });
 
 test("the reference lists exactly the network commands", () => {
@@ -59,25 +59,27 @@ test("the reference lists exactly the network commands", () => {
   const names = new Set([...TOOLS.values()].map(({ name }) => name));
   names.delete("docker");
   names.delete("kubectl");
-  expect(column(reference("network-commands"), 1)).toEqual([...names].sort());
+  expect(column(section(reference("linux"), "Network commands"), 1)).toEqual([...names].sort());
 });
 
 test("the reference lists exactly the shell's builtins and utilities", () => {
   const names = new Set([...BUILTINS.keys(), ...UTILITIES.keys()]);
-  expect(column(section(reference("shell"), "Commands"), 2)).toEqual([...names].sort());
+  expect(column(section(reference("linux"), "Shell"), 2)).toEqual([...names].sort());
 });
 
-test("the reference lists exactly the pins", () => {
+test("the reference and the lab's README list exactly the pins", () => {
   const maps = Object.keys(KNOWN_KEYS).flatMap((place) => /^pins\/(\w+)\/\*$/.exec(place)?.[1] ?? []);
   const keys = [
     ...KNOWN_KEYS["pins"].filter((key) => !maps.includes(key)),
     ...maps.flatMap((map) => KNOWN_KEYS[`pins/${map}/*`].map((key) => `${map}.*.${key}`)),
   ];
-  expect(column(reference("pins"), 1)).toEqual(keys.sort());
+  const objects = section(reference("lab-file"), "Pins");
+  const sequences = section(readPage("src/lab/README.md").prose, "Sequence pins");
+  expect(column(objects + sequences, 1)).toEqual(keys.sort());
 });
 
 test("the reference lists every preinstalled image, and only known images", () => {
-  const names = codeSpans(section(reference("images"), "Known images").split("\n\n")[1]);
+  const names = codeSpans(reference("lab-file").split("### Known images")[1].split("\n\n")[1]);
   const table = imageTable();
   expect(names.filter((name) => !table.has(name) && registryImage(name) === null)).toEqual([]);
   expect([...table.keys()].filter((name) => !names.includes(name))).toEqual([]);

@@ -45,7 +45,10 @@ export interface NetworkView {
 
 /** An emulated network that is built in code. */
 export interface Network extends NetworkView {
-  /** Adds a machine with its own kernel, and returns its initial namespace. The loopback interface is up. */
+  /**
+   * Adds a machine with its own kernel, and returns its initial namespace. That has only the loopback interface,
+   * which is up. It has no routes, and forwarding is off.
+   */
   addHost(name: string): Namespace;
   /** Adds an Ethernet switch with one link to each host that connects to it. */
   addSegment(name: string, options?: SegmentOptions): Segment;
@@ -87,9 +90,15 @@ export interface Segment {
   addOutsidePort(onFrame: (frame: Uint8Array) => void): OutsidePort;
 }
 
-/** A link between a segment and code outside the network, such as a TAP device. It has the segment's properties. */
+/**
+ * A link between a segment and code outside the network, such as a TAP device. It has the segment's properties. The
+ * port itself is not captured.
+ */
 export interface OutsidePort {
-  /** Puts an Ethernet frame without FCS on the link, and returns at once. Throws UsageError after `close`. */
+  /**
+   * Puts an Ethernet frame without FCS on the link, and returns at once. Throws UsageError after `close`. It does
+   * not advance time, so `onFrame` may call it.
+   */
   send(frame: Uint8Array): void;
   /** Removes the port. Frames in flight to it are dropped. */
   close(): void;
@@ -121,6 +130,7 @@ export interface Capture {
   espKeys(): string;
   /** Returns the journeys of the captured IP packets. Throws UsageError if the capture has no comments. */
   journeys(): Journey[];
+  /** Stops recording. The other members work before and after it. */
   stop(): void;
 }
 
@@ -326,8 +336,9 @@ export interface Interface {
   }): void;
   /** Adds an address such as `10.0.0.1/24`, with its routes. */
   addAddress(address: string): void;
+  /** Deletes an address, with its routes. */
   deleteAddress(address: string): void;
-  /** Adds a permanent ARP entry. */
+  /** Adds a permanent neighbour entry. */
   addNeighbour(address: string, mac: string): void;
   /** Adds a forwarding entry to a VXLAN device. The MAC address `00:00:00:00:00:00` adds a default remote. */
   addFdb(mac: string, remote: string): void;

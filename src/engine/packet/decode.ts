@@ -154,8 +154,9 @@ function packetOf(bytes: Uint8Array, [header, ...inner]: readonly Header[]): Pac
 }
 
 /**
- * Decodes an Ethernet frame, or with `"ip"` or `"ip6"` an IP packet. Lengths and checksums are reported as they are,
- * right or wrong, and Ethernet padding is dropped. Throws UsageError if the first header is incomplete.
+ * Decodes an Ethernet frame, or with `"ip"` or `"ip6"` an IP packet. Lengths and checksums are reported as they
+ * are, right or wrong, and Ethernet padding is dropped. Throws UsageError if the first header is incomplete. Other
+ * layers that are unknown or truncated remain bytes. VXLAN is recognized on any port.
  */
 export function decode(bytes: Uint8Array, first?: "ethernet"): EthernetPacket;
 export function decode(bytes: Uint8Array, first: "ip"): IpPacket;

@@ -1,14 +1,17 @@
 /** Link types of capture files by number, name and description (pcap-linktype(7), pcap.c of libpcap 1.10). */
 export const LINKTYPE_NULL = 0;
+/** Ethernet frames. */
 export const LINKTYPE_ETHERNET = 1;
 export const LINKTYPE_PPP = 9;
 /** IP packets without a link header, as on tunnel devices. */
 export const LINKTYPE_RAW = 101;
 export const LINKTYPE_LOOP = 108;
+/** Packets with the Linux cooked header, version 1. */
 export const LINKTYPE_LINUX_SLL = 113;
 export const LINKTYPE_IPV4 = 228;
 export const LINKTYPE_IPV6 = 229;
 export const LINKTYPE_NFLOG = 239;
+/** Packets with the Linux cooked header, version 2. */
 export const LINKTYPE_LINUX_SLL2 = 276;
 
 const LINK_TYPES: ReadonlyMap<number, string> = new Map([

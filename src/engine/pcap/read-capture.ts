@@ -49,8 +49,8 @@ export class CaptureStream {
   }
 
   /**
-   * Returns the frames that `bytes` complete, as views of `bytes` where possible. Throws CaptureError for a
-   * damaged file.
+   * Returns the frames that `bytes` complete, as views of `bytes` where possible. Throws CaptureError for a damaged
+   * file. The error's `before` has the frames before the damage.
    */
   push(bytes: Uint8Array): CapturedFrame[] {
     return this.read(joined(this.rest, someBytes(bytes, "push: bytes")), false);

@@ -12,7 +12,7 @@ const TOP: Descriptions = {
   machines: ["map", "Required", "The [machines](#machines) by name."],
   tunnels: ["map", "None", "WireGuard [tunnels](#tunnels) by device name."],
   images: ["map", "None", "Container [images](#images) by name."],
-  ipv6: ["boolean", "If used", "Enables [IPv6](ipv6.md)."],
+  ipv6: ["boolean", "If used", "Enables [IPv6](linux.md#ipv6)."],
   seed: ["integer", "1", "The seed of all randomness. The same seed gives the same run."],
   profile: [
     PROFILE_NAMES.map(code).join(" or "),
@@ -20,7 +20,7 @@ const TOP: Descriptions = {
     "The [Docker release](docker.md#releases) of all machines.",
   ],
   kubernetes: ["map", "None", "The settings of the [Kubernetes cluster](kubernetes.md#the-lab-file)."],
-  pins: ["map", "None", "[Overrides](pins.md) for random outcomes."],
+  pins: ["map", "None", "[Overrides](lab-file.md#pins) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
   replaced: [
     "list",
@@ -82,9 +82,13 @@ const MACHINE: Descriptions = {
     "Makes the machine a [Kubernetes node](kubernetes.md#the-lab-file).",
   ],
   forward: ["boolean", "`false`", "Makes the machine a router. A router has no default route."],
-  offloads: ["boolean", "`false`", "Turns on [GSO, TSO, GRO and checksum offload](tcp.md#offloads)."],
+  offloads: ["boolean", "`false`", "Turns on [GSO, TSO, GRO and checksum offload](linux.md#offloads)."],
   nat: ["preset or map", "None", "Makes the machine a [NAT gateway](nat-gateways.md)."],
-  gateway: ["address or `none`", "See [below](#default-routes)", "The next hop of the default route."],
+  gateway: [
+    "address or `none`",
+    "See [Default routes](lab-file.md#default-routes)",
+    "The next hop of the default route.",
+  ],
   gateway6: ["address or `none`", "As `gateway`", "The same for IPv6."],
   dns: ["address or list", "None", "Name servers. Machines without `dns` resolve each other's names."],
   sysctl: ["map", "None", "Kernel parameters, such as `{ net.ipv4.conf.all.rp_filter: 1 }`."],

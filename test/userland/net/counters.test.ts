@@ -26,9 +26,10 @@ test("/proc/net lists the kernel's counters in order, except those documented as
   const { stdout } = createLab({ source: SOURCE }).shell("a", "cat /proc/net/snmp /proc/net/netstat");
   const rows = (text: string): string[][] => text.split("\n").map((line) => line.split(" "));
   const real = rows(readFileSync(new URL("counters-6.1.txt", import.meta.url), "utf8"));
-  const manual = readFileSync(new URL("../../../src/docs/reference/counters.md", import.meta.url), "utf8");
+  const readme = readFileSync(new URL("../../../src/engine/README.md", import.meta.url), "utf8");
+  const omitted = readme.split(/^## /m).find((part) => part.startsWith("Omitted kernel counters"))!;
   const isOmitted = (name: string): boolean =>
-    manual.includes(`\`${name}\``) || /^TCP(FastOpen|MD5)/.test(name);
+    omitted.includes(`\`${name}\``) || /^TCP(FastOpen|MD5)/.test(name);
   for (const [table, ...names] of real) {
     const ours = rows(stdout).find(([first, second]) => first === table && !/^\d/.test(second ?? ""));
     expect([table, ...names.filter((name) => !isOmitted(name))]).toEqual(ours);
