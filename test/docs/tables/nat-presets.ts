@@ -1,5 +1,5 @@
 /** The tables of NAT presets: their values, with assumed ones marked, and the sources of the others. */
-import type { NatBehaviour } from "../../../src/engine/nat-gateway/options.ts";
+import type { NatBehaviour, NatPreset } from "../../../src/engine/nat-gateway/options.ts";
 import { behaviourOf, PRESET_NAMES, PRESETS, sourceOf } from "../../../src/engine/nat-gateway/presets.ts";
 import { code, table } from "../markdown.ts";
 
@@ -11,15 +11,16 @@ function sources(): string {
   return table(["Preset", "Models", "Sources"], rows);
 }
 
+function cell(name: NatPreset, key: keyof NatBehaviour): string {
+  // `linux` consists of iptables rules, so nf_conntrack_tcp_timeout_close_wait applies in place of this key.
+  if (name === "linux" && key === "half-closed") return "60s";
+  return `${[behaviourOf(name)[key]].flat().join(", ")}${sourceOf(name, key) === null ? "†" : ""}`;
+}
+
 /** `argument` is `sources`, or the keys to show, separated by spaces. */
 export function generate(argument: string): string {
   if (argument === "sources") return sources();
   const keys = argument.split(" ") as (keyof NatBehaviour)[];
-  const rows = PRESET_NAMES.map((name) => [
-    code(name),
-    ...keys.map(
-      (key) => `${[behaviourOf(name)[key]].flat().join(", ")}${sourceOf(name, key) === null ? "†" : ""}`,
-    ),
-  ]);
+  const rows = PRESET_NAMES.map((name) => [code(name), ...keys.map((key) => cell(name, key))]);
   return table(["Preset", ...keys.map(code)], rows);
 }
