@@ -1,5 +1,5 @@
 /**
- * The keys of each preset that its provider lets a customer change. README.md lists the sources,
+ * The keys of each preset that its provider lets a customer change. The manual lists the sources,
  * and the entries that are assumed.
  */
 import type { NatOptions, NatPreset } from "./options.ts";

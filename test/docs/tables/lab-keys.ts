@@ -44,7 +44,7 @@ const TOP: Descriptions = {
     "The [CPU time](../how-to/benchmark.md#the-cost-of-encryption) for a packet of an encrypted overlay, from 0 to `1ms`.",
   ],
   parameters: ["map", "None", "Values for `<name>`, which `--set` and sweeps vary."],
-  sweep: ["map", "None", "The settings of a [sweep](sweeps.md#parameters)."],
+  sweep: ["map", "None", "The settings of a [sweep](../how-to/sweep.md#parameters)."],
 };
 
 const SEGMENT: Descriptions = {
