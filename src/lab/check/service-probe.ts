@@ -1,9 +1,12 @@
 /** What a client expects of a probe for a service or a container. */
 
+import { protoName } from "../../engine/trace/comment.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Observed } from "../diagnosis/diagnoser.ts";
 import { hasUnexpectedSource, type MarkedPacket } from "../diagnosis/outcome.ts";
+import type { Lab } from "../lab.ts";
+import { listenersOf, realListenersOf } from "../listeners.ts";
 import { type Deviation, endOf, type Probe } from "./probe.ts";
 
 /** Expects that a node translates a probe for a Service, and that the reply to a SYN returns from the called address. */
@@ -20,4 +23,20 @@ export function deviationOf(probe: Probe, isService: boolean, observed: Observed
   const { at } = reply.path.stops.at(-1)!;
   const isBack = at.machine === connection.at.machine && at.netns === connection.at.netns;
   return isBack && hasEnded(reply) && !hasUnexpectedSource(connection, reply) ? null : endOf(observed, index);
+}
+
+/** Judges a probe that a rule of its own container has redirected to a sidecar. Returns undefined if none has. */
+export function sidecarDeviation(
+  lab: Lab,
+  { from, proto }: Probe,
+  observed: Observed,
+): Deviation | null | undefined {
+  const [{ path }] = observed.packets;
+  if (from.name === "host" || path.stops.some(({ at }) => at.name !== "lo")) return undefined;
+  const { daddr, dport } = hopsOf(path).at(-1)!.after;
+  if (daddr >>> 24 !== 127) return undefined;
+  const listens = [...listenersOf(lab, from), ...realListenersOf(lab, from)].some(
+    ({ protocol, port }) => protocol === protoName(proto) && port === dport,
+  );
+  return listens ? null : endOf(observed, 0);
 }

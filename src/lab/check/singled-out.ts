@@ -3,12 +3,14 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { routeDump } from "../../engine/ctl/route.ts";
+import { ruleDump } from "../../engine/ctl/rule.ts";
 import { RT_TABLE_LOCAL } from "../../engine/inet/fib.ts";
 import { NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { CLOSED_ROUTES } from "../../engine/trace/comment.ts";
 import { attachmentsIn, contains } from "../diagnosis/underlay.ts";
-import { lists } from "../rules/conditions.ts";
-import { rulesOf } from "../rules/view.ts";
+import { lists, onlyValue, tests } from "../rules/conditions.ts";
+import { allRules } from "../rules/missing.ts";
+import { type RuleView, specText } from "../rules/view.ts";
 
 /** Returns a test for the int32 addresses that have a neighbour entry, a route or a rule of their own in a container. */
 export function singledOutIn(ns: NetNs): (address: number) => boolean {
@@ -22,10 +24,31 @@ export function singledOutIn(ns: NetNs): (address: number) => boolean {
         route.isClosed ||
         !own.some(({ addr, prefixLen }) => route.prefixLen <= prefixLen && contains(route, addr)),
     );
-  const rules = (["mangle", "nat", "filter"] as const).flatMap((stage) => rulesOf(ns, stage));
+  const rules = allRules(ns, 4);
   return (address) =>
     !own.some(({ addr }) => addr === address) &&
     (neighbours.some(({ ip }) => ip === address) ||
       routes.some((route) => contains(route, address)) ||
       rules.some((rule) => lists(rule, { dst: address }) || lists(rule, { src: address })));
+}
+
+/** The policy rules that every namespace has: local, main and default. */
+const USUAL_POLICY_RULES = 3;
+
+/** Returns the rules that a container has added, as text. The runtime's rules are about its own addresses, or about IPVS. */
+function ownRulesOf(ns: NetNs): string {
+  const own = attachmentsIn(ns).map(({ addr }) => addr);
+  const isRuntimes = (rule: RuleView): boolean => {
+    const address = onlyValue(rule, "dst") ?? onlyValue(rule, "src") ?? 0;
+    return own.includes(address) || address >>> 24 === 127 || tests(rule, "ipvs");
+  };
+  const rules = allRules(ns, 4).filter((rule) => !isRuntimes(rule));
+  return [...rules.map(specText), ...(ruleDump(ns).length > USUAL_POLICY_RULES ? [ns.name] : [])].join("\n");
+}
+
+/** Returns one container for each set of own rules, such as those of a sidecar or a VPN. Those can affect any port. */
+export function withOwnRules<T extends { readonly ns: NetNs }>(containers: readonly T[]): T[] {
+  const byRules = new Map(containers.map((one) => [ownRulesOf(one.ns), one]));
+  byRules.delete("");
+  return [...byRules.values()];
 }

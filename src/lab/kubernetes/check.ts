@@ -19,8 +19,8 @@ import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { listensOn, refusal } from "../check/servers.ts";
-import { deviationOf } from "../check/service-probe.ts";
-import { singledOutIn } from "../check/singled-out.ts";
+import { deviationOf, sidecarDeviation } from "../check/service-probe.ts";
+import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
 import { conntrackFlows, unknownFlowWarnings } from "../check/udp-flows.ts";
 import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
@@ -44,7 +44,7 @@ import { builtCluster } from "./built.ts";
 import { bridgeNetfilterFault, hairpinModeFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { ingressPaths } from "./causes/ingress.ts";
-import { emptyFault, endpointFault, staleEntryFault } from "./causes/services.ts";
+import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes/services.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
 import { checkEndpoints } from "./intent.ts";
 import { withNatFindings } from "./nat-check.ts";
@@ -70,6 +70,9 @@ interface Check extends Probe {
   readonly isDeclared?: boolean;
   /** True if it tests only the pod network between two nodes. */
   readonly isLink?: boolean;
+  /** True if it tests only the sending pod's own routes and rules. */
+  readonly isAboutSender?: boolean;
+  readonly isNodePort?: boolean;
 }
 
 const linkOf = ({ isLink, from, to }: Check, { cause }: ProbeLoss): LinkFault[] =>
@@ -204,10 +207,11 @@ class ClusterCheck {
       frontend.service === "default/kubernetes" || (frontend.service === "" && frontend.port === 443);
     if (owner === undefined || isApi || !isProbed(frontend)) return found;
     const protocol = frontend.protocol === IPPROTO_TCP ? "tcp" : "udp";
-    const listens = listensOn(cluster.lab, owner.dev.ns, protocol, endpoint.port);
+    const port = servedPort(owner, frontend.protocol, endpoint.port);
+    const listens = listensOn(cluster.lab, owner.dev.ns, protocol, port);
     if (listens === true) return found;
     if (listens === false)
-      return found ?? refusal(owner.dev.ns, protocol, endpoint.port, frontendText(frontend)).cause;
+      return found ?? refusal(owner.dev.ns, protocol, port, frontendText(frontend)).cause;
     this.doubts.push(listens);
     return null;
   }
@@ -366,6 +370,7 @@ class ClusterCheck {
    */
   private serviceChecks(node: NodeState, distinct: readonly Frontend[], isAltered: boolean): Check[] {
     const pods = node.pods.map(({ addr, dev: { ns } }) => ({ addr, ns, isSingledOut: singledOutIn(ns) }));
+    const custom = withOwnRules(pods);
     // Every pod needs the cluster's DNS, so that call tests the pod's own routes.
     const dns = distinct.find(({ kind, port }) => kind === "cluster-ip" && port === DNS_PORT);
     const client = this.clients.get(node)?.dev.ns ?? node.ns;
@@ -377,21 +382,24 @@ class ClusterCheck {
       if (kind === "external" || frontend?.endpoints.length === 0) return [];
       const what = service === "" ? frontendText(any) : `Service ${service} at ${frontendText(any)}`;
       const check = { to: node.name, proto: protocol, address: address || node.address, port, service, what };
-      const callers = pods
-        .filter(
-          ({ addr, isSingledOut }) =>
-            any === dns || isSingledOut(address) || endpoints.some((one) => one.address === addr),
-        )
-        .map(({ ns }) => ns);
+      const members = pods.filter(({ addr }) => endpoints.some((one) => one.address === addr));
+      const others = pods.filter(
+        (pod) => !members.includes(pod) && (any === dns || custom.includes(pod) || pod.isSingledOut(address)),
+      );
       // Without a default route, a node cannot call a cluster IP, but its pods can.
       const host = matchingRoute(node.ns, address) && node.ns;
-      const senders = kind === "node-port" ? [neighbour?.dev.ns ?? client] : [client, host, ...callers];
+      const senders =
+        kind === "node-port" ? [neighbour?.dev.ns ?? client] : [client, host, ...members.map(({ ns }) => ns)];
       const repeats = isAltered
         ? Math.min(MAX_REPEATS, 1 + REPEATS_PER_ENDPOINT * Math.max(0, endpoints.length - 1))
         : 1;
-      return senders.flatMap((from) =>
-        from === undefined ? [] : Array<Check>(repeats).fill({ ...check, from }),
-      );
+      const isNodePort = kind === "node-port";
+      return [
+        ...senders.flatMap((from) =>
+          from === undefined ? [] : Array<Check>(repeats).fill({ ...check, from, isNodePort }),
+        ),
+        ...(isNodePort ? [] : others).map(({ ns }) => ({ ...check, from: ns, isAboutSender: true })),
+      ];
     });
   }
 
@@ -401,7 +409,12 @@ class ClusterCheck {
     const probes = checks.map(
       (check): Probe => ({
         ...check,
-        expect: (observed) => deviationOf(check, check.service !== undefined, observed),
+        expect: (observed) => {
+          const intercepted = sidecarDeviation(this.cluster.lab, check, observed);
+          return intercepted === undefined
+            ? deviationOf(check, check.service !== undefined, observed)
+            : intercepted;
+        },
       }),
     );
     const failures = runProbes(this.cluster.lab, probes).flatMap((failure, i) => {
@@ -439,19 +452,32 @@ class ClusterCheck {
       this.warnings.add(
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
       );
-    // The rules of a built node come from the user's manifests, so they are intended.
-    else if (isPolicy && cluster.node(fault.machine)?.dump === undefined)
+    else if (isPolicy) this.notePolicy(check, cluster.node(fault.machine)?.dump !== undefined);
+    else if (isSignalled) this.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
+    else return false;
+    return true;
+  }
+
+  /** The policies of a built node come from the user's manifests, so they are intended, unless they close a node port. */
+  private notePolicy({ from, what, isAboutSender, isNodePort }: Check, isDumped: boolean): void {
+    if (isAboutSender)
       this.warnings.add(
-        "network policies reject some probes; `meshwire reach` from a pod lists what they allow",
+        `a network policy keeps ${placeText({ machine: from.kernel.name, netns: from.name })} from the ${what}`,
       );
-    else if (isPolicy)
+    else if (isDumped)
       this.skip(
         "network policies drop some probes, so the paths behind them were not checked",
         "test them with `meshwire reach` from a pod that is admitted",
       );
-    else if (isSignalled) this.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
-    else return false;
-    return true;
+    else if (isNodePort)
+      this.skip(
+        `a network policy rejects the probes of the ${what}`,
+        "run `meshwire explain` with a request from a real client",
+      );
+    else
+      this.warnings.add(
+        "network policies reject some probes; `meshwire reach` from a pod lists what they allow",
+      );
   }
 
   private reportProbe(check: Check, loss: ProbeLoss): void {
@@ -468,11 +494,15 @@ class ClusterCheck {
             ? "arrives, but is fragmented"
             : `${packet.isReply ? "reply " : ""}ends at ${placeText(packet.path.stops.at(-1)!.at)}`;
     const sender = from.kernel.name;
-    // The message of a drop by a rule names the probe's port, and that of a general cause its addresses.
+    // The message of a general cause names the probe's addresses. A rule may need a fix for each port of a Service.
+    const traffic = check.isLink ? "" : (fault.drop?.traffic ?? "");
+    const general = `${fault.code} ${fault.machine} ${end?.verdict ? end.reason : ""} `;
     const key =
       fault.isFromCluster || fault.code === "link-down"
         ? fault.message
-        : `${fault.code} ${fault.machine} ${end?.verdict ? end.reason : ""}`;
+        : this.causes.has(general)
+          ? general
+          : general + traffic;
     this.report(
       sender === to ? to : `${sender} -> ${to}`,
       `${what}: ${fate}`,

@@ -33,7 +33,7 @@ export function writtenAfresh(write: (ns: NetNs) => void): NetNs {
   return ns;
 }
 
-const allRules = (ns: NetNs, family: IpFamily): RuleView[] =>
+export const allRules = (ns: NetNs, family: IpFamily): RuleView[] =>
   (["mangle", "nat", "filter"] as const).flatMap((stage) => rulesOf(ns, stage, family));
 
 export const chainText = ({ origin, table, chain }: RuleView): string =>

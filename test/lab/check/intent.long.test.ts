@@ -36,7 +36,7 @@ function expectCause({ lab }: LiveLab, message: RegExp) {
 const swarm = (options = "") =>
   runLab(`---
 segments: { lan: { subnet: 192.168.10.0/24 } }
-images: { syslog: { udp-echo: 514 } }
+images: { syslog: { udp-echo: 514 }, app: { http: 80, udp-echo: 514 } }
 machines:
   n1: { lan: 192.168.10.11, docker: true }
   n2: { lan: 192.168.10.12, docker: true }
@@ -255,4 +255,24 @@ test("finds a Service that leads to a pod of another one", () => {
   const [, other] = /default\/shop ->.* -j (KUBE-SEP-\w+)/.exec(rules)!;
   mutate(live, `iptables -t nat -I ${chain} 2 -m statistic --mode random --probability 0.1 -j ${other}`);
   for (const one of [dumpsOf(live), live]) expectCause(one, /default\/api to .*outside that Service/);
+});
+
+test("a port that one task closes is a fault, and one that all close is a warning", () => {
+  const live = swarm();
+  live.shell("n1", "docker service create -d --name both --network app --mode global app; sleep 15");
+  const close = `${IN_TASK.replace("api", "both")} iptables -A INPUT -p udp --dport 514 -j DROP`;
+  expectCause(mutate(live, close), /drops 514\/udp/);
+  live.shell("n1", close);
+  expect(checkLab(live.lab)).toMatchObject({
+    verdict: "true",
+    warnings: [expect.stringContaining("close 514/udp")],
+  });
+});
+
+test("a pod that redirects its requests needs a sidecar that listens", () => {
+  const live = cluster();
+  const redirect =
+    "ip netns exec $(ls /run/netns | head -1) iptables -t nat -I OUTPUT -p tcp -j REDIRECT --to-ports";
+  expectCause(mutate(live, `${redirect} 15001`), /15001/);
+  expect(checkLab(mutate(live, `${redirect} 80`).lab).findings).toEqual([]);
 });

@@ -1,5 +1,6 @@
 /** kube-proxy rejects a request, has no rule for it, or sends it to an endpoint that cannot answer. */
 
+import { NF_INET_PRE_ROUTING } from "../../../engine/core/hooks.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
@@ -17,6 +18,8 @@ import {
 } from "../../diagnosis/underlay.ts";
 import { dumpedListeners } from "../../import/sockets.ts";
 import { type Listener, listenersOf, listenerText } from "../../listeners.ts";
+import { mayMatch } from "../../rules/conditions.ts";
+import { rulesOf } from "../../rules/view.ts";
 import { builtCluster } from "../built.ts";
 import { staleReason, staleText } from "../node-contact.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "../proxy-rules.ts";
@@ -104,6 +107,14 @@ function socketsOf({ lab }: ClusterState, { machine, dev: { ns } }: Attachment):
   return text === undefined ? null : [...dumpedListeners(text), ...listenersOf(lab, ns)];
 }
 
+/** Returns the port on which a pod must listen. The rules of a sidecar redirect the target port to another. */
+export function servedPort({ dev: { ns }, addr }: Attachment, protocol: number, port: number): number {
+  const redirect = (ns.name === "host" ? [] : rulesOf(ns, "nat")).find(
+    (rule) => rule.hook === NF_INET_PRE_ROUTING && mayMatch(rule, { protocol, dst: addr, dport: port }),
+  );
+  return (redirect?.action === "REDIRECT" && redirect.nat?.minPort) || port;
+}
+
 /** Finds that no pod has the address of an endpoint, or that the pod does not listen on its port. */
 export function endpointFault(
   cluster: ClusterState,
@@ -123,13 +134,24 @@ export function endpointFault(
     ({ protocol }) => protocol === protoName(frontend.protocol),
   );
   const reachable = sockets?.filter(({ addr }) => addr === 0 || addr === address) ?? [];
-  if (sockets === undefined || reachable.some((socket) => socket.port === port)) return null;
+  if (
+    sockets === undefined ||
+    reachable.some((socket) => socket.port === servedPort(pod, frontend.protocol, port))
+  )
+    return null;
   if (builtCluster(cluster.lab)?.pods.some((one) => one.address === address && one.isTerminating))
     return fault(
       "no-listener",
       pod.machine,
       `${podText(pod)} is terminating and no longer listens, but it is still an endpoint of the ${serviceText(frontend)}`,
     );
+  const other = socketsOf(cluster, pod)!.find(
+    (socket) => socket.port === port && socket.protocol !== protoName(frontend.protocol),
+  );
+  if (other !== undefined) {
+    const message = `The ${serviceText(frontend)} has the targetPort ${port}/${protoName(frontend.protocol)}, but ${podText(pod)} listens on ${listenerText(other)}. Set \`protocol: ${other.protocol.toUpperCase()}\` for that port`;
+    return fault("no-listener", pod.machine, message);
+  }
   const open = [...new Set(sockets.map(listenerText))];
   const ports = [...new Set(reachable.map((socket) => socket.port))];
   const isMisbound = sockets.some((socket) => socket.port === port);

@@ -126,6 +126,10 @@ function retargetRemedies(failure: Failure, swarm: SwarmState): Remedy[] | null 
   const service = container && serviceOfContainer(swarm, container);
   const published = service?.ports.find(({ targetPort }) => targetPort === wire.dport);
   if (service === undefined || published === undefined) return null;
+  const other = listenersOf(lab, ns!).find(
+    ({ port, protocol }) => port === wire.dport && protocol !== published.protocol,
+  );
+  if (other !== undefined) return [republish(swarm, service, published, { protocol: other.protocol })];
   return openPorts(failure).map((targetPort) => republish(swarm, service, published, { targetPort }));
 }
 

@@ -87,13 +87,11 @@ function checkServices(
   const clients = known.some(({ blocksControl }) => blocksControl) ? [] : covered.map(({ name }) => name);
   const isSound = isComplete && known.length === 0 && covered.length === nodes.length;
   const isNamed = networks.every(({ overlay, owners }) => owners.size === overlay.endpoints.length);
-  return {
-    findings: checkVips(lab, networks, clients, isSound, focus),
-    doubts: networks.flatMap(strayDoubts),
-    warnings: isNamed
-      ? networks.flatMap((network) => unlistedWarnings(lab, network))
-      : ["the dumps do not name all containers, so the services of some were not checked"],
-  };
+  const { findings, warnings } = checkVips(lab, networks, clients, isSound, focus);
+  const unchecked = isNamed
+    ? networks.flatMap((network) => unlistedWarnings(lab, network))
+    : ["the dumps do not name all containers, so the services of some were not checked"];
+  return { findings, doubts: networks.flatMap(strayDoubts), warnings: [...warnings, ...unchecked] };
 }
 
 /** Returns the findings about tables that remain after gossip has had the time to repair them. */

@@ -1,19 +1,21 @@
 /** Sends the requests of each node's containers: to the VIPs, to the containers without one, and to Docker's DNS server. */
 
+import { protoName } from "../../../engine/trace/comment.ts";
 import { hopsOf } from "../../../engine/trace/hops.ts";
 import { interfaceLabel } from "../../../engine/trace/merge.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import type { Finding } from "../../check/finding.ts";
+import type { CheckResult, Finding } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { DISCARD_PORT, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listenersFor } from "../../check/servers.ts";
-import { deviationOf } from "../../check/service-probe.ts";
-import { singledOutIn } from "../../check/singled-out.ts";
+import { deviationOf, sidecarDeviation } from "../../check/service-probe.ts";
+import { singledOutIn, withOwnRules } from "../../check/singled-out.ts";
 import { DNS_PORT } from "../../diagnosis/causes/dns.ts";
 import { fault } from "../../diagnosis/failure.ts";
 import type { Lab } from "../../lab.ts";
 import { CONVENTIONS } from "../conventions.ts";
+import type { MeshPort } from "../intent/balancer.ts";
 import type { IntendedNetwork } from "../intent/intent.ts";
 import { type Endpoint, endpointText } from "../intent/overlays.ts";
 import { frontendText } from "../intent/real-servers.ts";
@@ -21,26 +23,35 @@ import { resolverPorts } from "../intent/sandbox-rules.ts";
 import { dockerRestart } from "../state.ts";
 import { isInsideNode } from "./probes.ts";
 
+/** The most ports of one service that are called. */
+const MAX_PORTS = 16;
+
 interface Call {
   readonly network: IntendedNetwork;
   readonly client: Endpoint;
   readonly target: Target;
 }
 
-interface Target {
+interface Target extends MeshPort {
   readonly text: string;
   /** An int32. */
   readonly address: number;
-  readonly port: number;
   /** The service that must respond. */
   readonly owner: string | undefined;
   readonly servers: readonly Endpoint[];
 }
 
 /** A VIP forwards every port, so a closed one shows the path too. An open one also passes the task's own firewall. */
-function portOf(lab: Lab, server: Endpoint | undefined): number {
-  const listeners = server === undefined ? [] : listenersFor(lab, server.ns, 4);
-  return listeners.find(({ protocol }) => protocol === "tcp")?.port ?? DISCARD_PORT;
+function portsOf(lab: Lab, server: Endpoint | undefined): MeshPort[] {
+  const listeners = (server === undefined ? [] : listenersFor(lab, server.ns, 4)).filter(({ addr }) =>
+    [0, server!.ip].includes(addr),
+  );
+  const of = (proto: number): MeshPort[] =>
+    [...new Set(listeners.flatMap(({ protocol, port }) => (protocol === protoName(proto) ? port : [])))].map(
+      (port) => ({ proto, port }),
+    );
+  const tcp = of(IPPROTO_TCP);
+  return [...(tcp.length > 0 ? tcp : [{ proto: IPPROTO_TCP, port: DISCARD_PORT }]), ...of(IPPROTO_UDP)];
 }
 
 const containersOf = ({ overlay, balancers, isIngress }: IntendedNetwork): Endpoint[] =>
@@ -48,7 +59,7 @@ const containersOf = ({ overlay, balancers, isIngress }: IntendedNetwork): Endpo
 
 function targetsOf(
   lab: Lab,
-  { services, balancers, owners }: IntendedNetwork,
+  { overlay, services, balancers, owners }: IntendedNetwork,
   containers: readonly Endpoint[],
 ): Target[] {
   // dockerd removes an IPVS service with its last real server.
@@ -63,12 +74,20 @@ function targetsOf(
       (one) => !served.some(({ name, tasks }) => tasks.includes(one) || (name && name === owners.get(one))),
     )
     .map((one) => ({ text: endpointText(one), address: one.ip, owner: owners.get(one), servers: [one] }));
-  return [...vips, ...others].map((one) => ({ ...one, port: portOf(lab, one.servers[0]) }));
+  // Docker's own rules treat all ports alike.
+  const count = withOwnRules([...overlay.endpoints, ...overlay.parts]).length > 0 ? MAX_PORTS : 1;
+  return [...vips, ...others].flatMap((one) =>
+    portsOf(lab, one.servers[0])
+      .slice(0, count)
+      .map((port) => ({ ...one, ...port })),
+  );
 }
 
 /** Round-robin scheduling sends a node's calls to one task after another. Its containers take turns as the client. */
 function callsOf(lab: Lab, network: IntendedNetwork): Call[] {
   const containers = containersOf(network);
+  if (containers.length === 0) return [];
+  const custom = withOwnRules(containers);
   const targets = targetsOf(lab, network, containers);
   const turn = targets.flatMap((target) => Array<Target>(Math.max(1, target.servers.length)).fill(target));
   const usual = groupBy(containers, ({ node }) => node.name).flatMap((clients) =>
@@ -81,17 +100,19 @@ function callsOf(lab: Lab, network: IntendedNetwork): Call[] {
   const special = containers.flatMap((client) => {
     const isSingledOut = singledOutIn(client.ns);
     return targets
-      .filter(({ address }) => isSingledOut(address))
+      .filter(({ address }) => custom.includes(client) || isSingledOut(address))
       .map((target) => ({ network, client, target }));
   });
   return [...usual, ...special].filter(({ client, target }) => client.ip !== target.address);
 }
 
-function probeOf({ network, client, target: { address, port, owner } }: Call): Probe {
-  const probe = { from: client.ns, address, proto: IPPROTO_TCP, port };
+function probeOf(lab: Lab, { network, client, target: { address, proto, port, owner } }: Call): Probe {
+  const probe = { from: client.ns, address, proto, port };
   return {
     ...probe,
     expect(observed) {
+      const intercepted = sidecarDeviation(lab, probe, observed);
+      if (intercepted !== undefined) return intercepted;
       const { machine, netns } = observed.packets[0].path.stops.at(-1)!.at;
       const server = network.overlay.endpoints.find(
         ({ node, ns }) => node.name === machine && ns.name === netns,
@@ -134,11 +155,20 @@ function queryOf(lab: Lab, client: Endpoint): (Probe & { client: Endpoint })[] {
 const hasEnded = ({ ns, dev }: Endpoint): boolean =>
   !ns.kernel.namespaces.includes(ns) || !ns.devices().includes(dev);
 
-/** A task's own firewall may close the ports that it does not serve. */
-const isClosedPort = ({ servers, port }: Target, { cause, place }: ProbeLoss): boolean =>
-  port === DISCARD_PORT &&
-  cause === "NETFILTER_DROP" &&
-  servers.some(({ node, ns }) => node.name === place?.machine && ns.name === place.netns);
+const isDroppedByServer = ({ servers }: Target, loss: ProbeLoss | null): boolean =>
+  loss?.cause === "NETFILTER_DROP" &&
+  !loss.isReply &&
+  loss.packets[0].path.stops.length > 1 &&
+  servers.some(({ node, ns }) => node.name === loss.place?.machine && ns.name === loss.place.netns);
+
+/** A service may close a port on purpose: then all of its tasks do, and another port works. */
+function closedTargets(calls: readonly Call[], losses: readonly (ProbeLoss | null)[]): Set<Target> {
+  const closed = new Set(calls.map(({ target }) => target));
+  const serving = new Set(calls.flatMap(({ target }, i) => (losses[i] === null ? [target.servers] : [])));
+  for (const [i, { target }] of calls.entries())
+    if (!serving.has(target.servers) || !isDroppedByServer(target, losses[i])) closed.delete(target);
+  return closed;
+}
 
 /**
  * Checks the VIPs from the nodes with these names. Unless `isMeshSound`, only the losses inside a node count.
@@ -150,7 +180,7 @@ export function checkVips(
   nodes: readonly string[],
   isMeshSound: boolean,
   focus: Focus,
-): Finding[] {
+): Required<Pick<CheckResult, "findings" | "warnings">> {
   const isChecked = ({ client }: Pick<Call, "client">): boolean => nodes.includes(client.node.name);
   const calls = networks
     .flatMap((network) => callsOf(lab, network))
@@ -160,15 +190,26 @@ export function checkVips(
     );
   const clients = new Map(networks.flatMap(containersOf).map((one) => [one.ns, one]));
   const queries = [...clients.values()].flatMap((client) => queryOf(lab, client)).filter(isChecked);
-  const findings = runProbes(lab, [...calls.map(probeOf), ...queries]).flatMap((loss, i) => {
+  const losses = runProbes(lab, [...calls.map((call) => probeOf(lab, call)), ...queries]);
+  const closed = closedTargets(calls, losses);
+  const findings = losses.flatMap((loss, i) => {
     const { client } = calls[i] ?? queries[i - calls.length];
     if (loss === null || hasEnded(client)) return [];
     if (i >= calls.length) return lossFinding(lab, client, "Docker's DNS server", loss);
     const { target } = calls[i];
-    if (isClosedPort(target, loss) || target.servers.some(hasEnded)) return [];
+    const isUnserved = target.port === DISCARD_PORT && isDroppedByServer(target, loss);
+    if (isUnserved || closed.has(target) || target.servers.some(hasEnded)) return [];
     // A server that is busy with another client has still been reached.
     if (loss.fault.state?.table === "backlog") return [];
     return isMeshSound || isInsideNode(loss) ? lossFinding(lab, client, target.text, loss) : [];
   });
-  return groupBy(findings, ({ where, cause }) => `${where} ${cause.message}`).map(([first]) => first);
+  return {
+    findings: groupBy(findings, ({ where, cause }) => `${where} ${cause.message}`).map(([first]) => first),
+    warnings: [...closed]
+      .filter(({ port }) => port !== DISCARD_PORT)
+      .map(
+        ({ text, port, proto }) =>
+          `the containers behind ${text} close ${port}/${protoName(proto)} with their own rules`,
+      ),
+  };
 }
