@@ -47,6 +47,12 @@ it("keeps the rows of idle replicas", () => {
   expect(crashes("--keep-alive")).toEqual(crashes());
 });
 
+it("keeps the row of a worker that has more replicas than the others", () => {
+  const lab = clusterLab("kubernetes", 5, [{ name: "web", replicas: 7, publishes: "ingress" }]);
+  const { runs } = load(directory, lab, [...BRIEF, "--together", "--keep-alive"]);
+  expect(crashesOf(runs)).toContain("n2");
+});
+
 it("tells control traffic from requests inside WireGuard", () => {
   const lab = clusterLab("kubernetes", 4, [{ ...WEB, node: 3, publishes: "ingress" }]).replace(
     "control-plane",

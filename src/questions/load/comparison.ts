@@ -89,7 +89,7 @@ function groupsText(runs: readonly LoadRun[]): string {
     runs.flatMap(({ together = [] }) => together.map((text) => text.split(" ").at(-1))),
   );
   if (machines.size === 0) return "";
-  return `These workers are off the path, and lost no request when they were tried together: ${[...machines].join(", ")}.`;
+  return `These workers are off the path, and lost no request when they were tried together: ${[...machines].join(", ")}. Omit --together to try each alone.`;
 }
 
 /** Returns the paragraphs for each set-up of `--each-failure`. */

@@ -31,7 +31,7 @@ type Resource = string | number;
  */
 export class PathWatch {
   private readonly lab: Lab;
-  private readonly workers = new Map<string, ReadonlySet<Resource>>();
+  private readonly workers = new Map<string, readonly Resource[]>();
   private readonly onPath = new Set<string>();
   private readonly used = new Set<Resource>();
   private readonly taps = new Map<NetDevice, Tap>();
@@ -55,13 +55,19 @@ export class PathWatch {
 
   /**
    * An idle task can be harmless if it fails in a group and harmful alone, because it then moves to another node. So a
-   * worker is no bystander if it shares a service or a host port with the path, unless all workers do.
+   * worker is no bystander if it has more of the path's services or host ports than another worker has.
    */
   bystanders(): string[] {
     const all = [...this.workers.values()];
-    const movable = [...this.used].filter((resource) => !all.every((own) => own.has(resource)));
+    const countIn = (own: readonly Resource[], wanted: Resource): number =>
+      own.filter((one) => one === wanted).length;
+    const usual = [...this.used].map((resource) => ({
+      resource,
+      count: Math.min(...all.map((own) => countIn(own, resource))),
+    }));
     return [...this.workers]
-      .filter(([name, own]) => !this.onPath.has(name) && !movable.some((resource) => own.has(resource)))
+      .filter(([name]) => !this.onPath.has(name))
+      .filter(([, own]) => usual.every(({ resource, count }) => countIn(own, resource) === count))
       .map(([name]) => name);
   }
 
@@ -69,13 +75,13 @@ export class PathWatch {
     return this.lab.orchestrators.collect((one) => one.servicesAt?.(ns));
   }
 
-  private resourcesOf(machine: Machine): Set<Resource> {
+  private resourcesOf(machine: Machine): Resource[] {
     const published = this.lab.orchestrators.containers(machine).flatMap((one) => one.published);
-    return new Set([
-      ...machine.kernel.namespaces.flatMap((ns) => this.servicesAt(ns)),
+    const ports = new Set([
       ...published.map((text) => Number(/(\d+)->/.exec(text)?.[1])),
       ...listenersOf(this.lab, machine.hostNs).map(({ port }) => port),
     ]);
+    return [...machine.kernel.namespaces.flatMap((ns) => this.servicesAt(ns)), ...ports];
   }
 
   private watchHost({ name, hostNs }: Machine): void {
