@@ -9,7 +9,7 @@ import { waitForecast } from "../limits.ts";
 import type { Daemon } from "../orchestrator.ts";
 
 /** The daemons run normally for this long at the start, at the end and after each change. */
-const SETTLE_NS = 60 * SEC;
+export const SETTLE_NS = 60 * SEC;
 /** The lab is checked for changes at most this long after an event. */
 const CHECK_NS = SEC;
 

@@ -53,6 +53,8 @@ export class Prober implements Endpoints {
   /** The addresses that new connections call in turn. */
   targets: readonly Target[];
   readonly quiet: QuietTime;
+  /** The last time at which the heartbeats of a cluster had refreshed all of its connections. */
+  heartbeatNs: number;
   readonly warnings = new Set<string>();
   /** The longest round trip to a backend. */
   rttNs = 0;
@@ -73,6 +75,7 @@ export class Prober implements Endpoints {
   constructor(lab: Lab, from: NetNs, targets: readonly Target[]) {
     this.lab = lab;
     this.quiet = new QuietTime(lab);
+    this.heartbeatNs = lab.sim.now;
     this.from = from;
     this.target = targets[0];
     this.targets = targets;

@@ -15,6 +15,9 @@ import type { Prober } from "./prober.ts";
 import { namespacesOn, openAll, outerEntriesOn, type Route } from "./routes.ts";
 import { canPause, stayIdle } from "./silence.ts";
 
+/** The most times that the tunnels are examined between two trials. */
+const MAX_LOOKS = 64;
+
 interface OpenTrial extends PlannedTrial {
   readonly search: IdleSearch;
   readonly probes: readonly Probe[];
@@ -60,12 +63,14 @@ function runTogether(prober: Prober, routes: readonly Route[], trials: readonly 
   for (const trial of trials) {
     if (ended.has(trial.search)) continue;
     const gapNs = startNs + Math.round(trial.seconds * SEC) - sim.now;
-    if (gapNs > 0) {
-      stayIdle(prober, gapNs);
+    // A tunnel that lapses should waste little of the silence.
+    const stepNs = tunnels.size === 0 ? gapNs : Math.max(timeoutSec * SEC, gapNs / MAX_LOOKS);
+    for (let leftNs = gapNs; leftNs > 0; leftNs -= stepNs) {
+      stayIdle(prober, Math.ceil(Math.min(leftNs, stepNs)));
       const present = sharedEntries(prober, routes);
       if ([...tunnels.keys()].some((key) => !present.has(key))) return [];
-      longestNs = Math.max(longestNs, gapNs);
     }
+    longestNs = Math.max(longestNs, gapNs);
     if (trial.search.speak(trial.probes).length === 0) passed.push(trial);
     else ended.add(trial.search);
   }

@@ -6,7 +6,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { checkedWait, limitedWait } from "../../lab/limits.ts";
-import { Skip } from "../../lab/live/skip.ts";
+import { SETTLE_NS, Skip } from "../../lab/live/skip.ts";
 import { namespacesOf } from "../../lab/reach/sandbox.ts";
 import { entriesOf, portOf } from "./entries.ts";
 import { type Prober, Unfinished } from "./prober.ts";
@@ -41,9 +41,16 @@ export const canPause = (lab: Lab, durationNs: number): boolean =>
   lab.orchestrators.daemons().length > 0 && !needsHeartbeats(lab, durationNs);
 
 /** Throws UsageError if the lab is too busy to run for so long. */
-export function passTime({ lab, quiet }: Prober, durationNs: number): void {
-  if (canPause(lab, durationNs)) new Skip(lab, checkedWait(lab, durationNs, true), quiet).run();
+export function passTime(prober: Prober, durationNs: number): void {
+  const { lab, quiet, heartbeatNs } = prober;
+  // Pauses add up for the daemons' own connections, which must not expire.
+  if (canPause(lab, lab.sim.now - heartbeatNs + durationNs + SETTLE_NS)) {
+    new Skip(lab, checkedWait(lab, durationNs, true), quiet).run();
+    return;
+  }
+  if (canPause(lab, durationNs)) new Skip(lab, checkedWait(lab, durationNs, true)).run();
   else limitedWait(lab, durationNs);
+  if (durationNs >= SETTLE_NS) prober.heartbeatNs = lab.sim.now;
 }
 
 /** Throws Unfinished once other traffic has used up its events. */
