@@ -136,8 +136,8 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
       printWarnings(warnings, output);
       output.out(reachText(exposure, { labs: [subject.live.lab] }));
     }
-    const isSettled = answer.plan?.status === "verified" || answer.plan?.status === "impossible";
-    if (subject.suggestPath && !isSettled) output.out(`${subject.suggestPath()}\n`);
+    // The suggested path is one that works, which would only distract from a fault.
+    if (subject.suggestPath && findings.length === 0) output.out(`${subject.suggestPath()}\n`);
   },
 
   json({ findings, limits, reasons, isMeshPrinted, ...rest }) {

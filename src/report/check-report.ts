@@ -47,7 +47,9 @@ export function reportCheck(answer: Checked): ReportCheck {
     summary: verdict === "false" ? summaryOf(plan) : [],
     steps: plan.steps.map(({ title, commands }) => ({
       title: `${title}.`,
-      script: commands.map(({ machine, command }) => `${machine}$ ${command}`).join("\n"),
+      script: commands
+        .flatMap(({ machine, command, output = [] }) => [`${machine}$ ${command}`, output].flat())
+        .join("\n"),
       isShort: commands.length <= SHORT_STEP,
     })),
     commands: plan.commands,

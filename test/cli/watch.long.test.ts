@@ -202,7 +202,7 @@ test.each([
 });
 
 test("200 runs fit in a small heap", async () => {
-  const text = shipped("ingress");
+  const text = shipped("problems/forward-policy-drop");
   const { nextRun, save } = watch(text, ["run"], [process.execPath, "--max-old-space-size=96"]);
   for (let run = 0; run < 200; run++) {
     expect(await nextRun()).toMatchObject({ status: 0, stderr: expect.not.stringContaining("Warning") });

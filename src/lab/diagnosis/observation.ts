@@ -171,7 +171,7 @@ export class Observation {
     if (observed === undefined || observed.keyPacket < 0 || observed.outcome === "lossy") return null;
     const fault = diagnoser.faultOf(observed);
     if (fault.code === "unknown" && observed.packets[observed.keyPacket].path.end === null) return null;
-    return vetted(this.lab, [fault], observed.connection.at)[0];
+    return vetted(this.lab, [fault], { ...observed.connection.at, text: observed.connection.target })[0];
   }
 
   /** Returns what was observed of the connections that a machine opened, or of all. */

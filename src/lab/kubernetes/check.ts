@@ -46,7 +46,7 @@ import { ClusterState, frontendText, type NodeState, podText } from "./causes/cl
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes/services.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
-import { checkEndpoints } from "./intent.ts";
+import { checkEndpoints, isLeftover } from "./intent.ts";
 import { withNatFindings } from "./nat-check.ts";
 import { addProbePod, removeProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
@@ -168,7 +168,11 @@ class ClusterCheck {
     const isBroken =
       !this.probe(this.nodeChecks(false), false) ||
       this.findings.some(({ cause }) => cause.code === "link-down");
-    const distinct = groupBy(this.frontends, placeOf).map(([first]) => first);
+    // A frontend that few nodes have may be left over, so the others need not have it.
+    const programmed = this.nodes.filter(({ frontends }) => frontends.length > 0).length;
+    const distinct = groupBy(this.frontends, placeOf)
+      .filter((group) => 2 * group.length >= programmed || !isLeftover(cluster, group[0]))
+      .map(([first]) => first);
     this.probe(
       [
         ...this.endpointChecks(),
@@ -448,7 +452,7 @@ class ClusterCheck {
       (isAbsent() && fault.code !== "link-down") || check.service === "default/kubernetes";
     const isPolicy =
       check.isDeclared !== true && NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? "");
-    if (endpoint !== check.address && isOutside())
+    if (endpoint !== check.address && endpoint >>> 24 !== 127 && isOutside())
       this.warnings.add(
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
       );

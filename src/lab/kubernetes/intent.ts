@@ -156,3 +156,17 @@ export function checkEndpoints(
     doubts: [...doubts.values()],
   };
 }
+
+/** Reports whether the API lacks a frontend or, in dumps, another node has its Service without it. */
+export function isLeftover(cluster: ClusterState, frontend: Frontend): boolean {
+  const built = builtCluster(cluster.lab);
+  if (built !== null) return declared(built, cluster.nodes[0], frontend) === null;
+  const isSamePort = ({ service, portName, kind }: Frontend): boolean =>
+    service !== "" &&
+    service === frontend.service &&
+    portName === frontend.portName &&
+    kind === frontend.kind;
+  return cluster.nodes.some(
+    (node) => !node.frontendAt.has(placeOf(frontend)) && node.frontends.some(isSamePort),
+  );
+}

@@ -73,6 +73,9 @@ export function plannedFix(
     return null;
   const { plan, reasons, remedy } = assess(examined, survey, progress);
   if (remedy === null) return null;
+  // A request that only a firewall stops needs no new networks, and the usual search finds the narrow fix.
+  const codes = new Set([fault, ...reasons].map(({ code }) => code));
+  if (fault.code === "firewall" && codes.size === 2 && codes.has("mtu")) return null;
   const worked = firstWorking(loaded, baseline.trial.request, plan.commands);
   if (worked === null) return null;
   const { trial, trails, commands } = worked;

@@ -28,7 +28,8 @@ const NO_DOOR =
   "no client outside can enter: obtain a public address for a node, or run a proxy on a public host";
 const AT_PROMPT =
   "A plan needs fresh runs of a lab file: save the lab, and run `meshwire check` on the file.";
-const OF_DUMPS = "Dumps do not let meshwire run the cluster's commands, so it tried no plan.";
+const OF_DUMPS =
+  "Dumps have no daemons to try one on. `meshwire explain` with the same dumps and a failing request tries a fix in their copy.";
 
 /** A lab whose commands have finished. */
 export interface Examined {
@@ -166,7 +167,10 @@ function verifiedPlan(
     steps: changes.map(({ title, steps }) => ({
       title,
       machines: distinct(steps.filter(({ kind }) => kind !== "wait").map(({ machine }) => machine)),
-      commands: commandsOf({ steps }),
+      commands: steps.map((step) => ({
+        ...commandsOf({ steps: [step] })[0],
+        ...(step.binds !== undefined && { output: `<${step.binds}>` }),
+      })),
     })),
     disruptions: distinct(changes.flatMap(({ disruption }) => disruption ?? [])),
     advice: null,

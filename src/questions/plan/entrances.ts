@@ -136,7 +136,7 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
       path?.stops.filter(({ at }) => at.machine === flow.to).map(({ ends }) => ends.daddr) ?? [];
     const isBalanced = distinct(targets).length > 1 && path!.end?.cause !== "NETFILTER_DROP";
     // Another node may serve the request, so it need only get past this node's own rules.
-    const last = path?.end?.place ?? path?.stops.at(-1)?.at;
+    const last = probed.loss?.place ?? path?.stops.at(-1)?.at;
     const isStuck = lab.orchestrators.roleOf(last?.netns ?? "host") === "ingress";
     const isOpen =
       visits(probed, flow.to) &&

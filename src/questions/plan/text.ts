@@ -1,7 +1,6 @@
 /** Prints the answer of `check` for a cluster, on one screen. */
 
 import type { LabCheck } from "../../lab/check/check-lab.ts";
-import type { FixCommand } from "../../lab/diagnosis/types.ts";
 import { formatDoubts, type Verdict } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
@@ -10,7 +9,7 @@ import { commandText } from "../cause-text.ts";
 import { printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
 import { disruptionText, entranceLines, headlineOf, tableOf } from "./table.ts";
-import type { Assessment, Mesh, Plan, Reason } from "./types.ts";
+import type { Assessment, Mesh, Plan, PlanCommand, Reason } from "./types.ts";
 
 /** The lines of the whole answer. The rest of a screen of 50 is for notes, and for the hint about `--to`. */
 const MAX_LINES = 46;
@@ -49,8 +48,11 @@ export const printMesh = (mesh: Mesh, verdict: Verdict, output: Output): void =>
   output.out(`${meshLines(mesh, verdict, output).join("\n")}\n`);
 
 /** Returns the commands that fit into `maxLines`, and counts the others. */
-function commandLines(commands: readonly FixCommand[], maxLines: number): string[] {
-  const all = commands.map((one) => linesOf(commandText(one, COMMAND_INDENT)));
+function commandLines(commands: readonly PlanCommand[], maxLines: number): string[] {
+  const all = commands.map((one) => [
+    ...linesOf(commandText(one, COMMAND_INDENT)),
+    ...(one.output === undefined ? [] : [COMMAND_INDENT + one.output]),
+  ]);
   if (all.flat().length <= maxLines) return all.flat();
   if (maxLines === 0) return [];
   let shown = 0;

@@ -32,13 +32,18 @@ export interface Reason extends Cause {
   readonly advice?: string | undefined;
 }
 
+export interface PlanCommand extends FixCommand {
+  /** The placeholder by which later commands use its output, such as `<token>`. */
+  readonly output?: string;
+}
+
 export interface PlanItem {
   /** An instruction without a final full stop. */
   readonly title: string;
   /** The machines that it changes. */
   readonly machines: readonly string[];
   /** They have placeholders such as `<token>` for the output of earlier commands. */
-  readonly commands: readonly FixCommand[];
+  readonly commands: readonly PlanCommand[];
 }
 
 export interface Plan {

@@ -33,6 +33,6 @@ export function checkIpsecKeys(
       });
     }
   const warning =
-    "encrypted overlays were checked with substitute keys; collect the dumps again to compare their SPIs";
+    "encrypted overlays were checked with substitute keys; dumps from the current `meshwire collect` also show their SPIs";
   return { findings, warnings: isUnknown ? [warning] : [] };
 }

@@ -197,7 +197,11 @@ export function checkVips(
     if (loss === null || hasEnded(client)) return [];
     if (i >= calls.length) return lossFinding(lab, client, "Docker's DNS server", loss);
     const { target } = calls[i];
-    const isUnserved = target.port === DISCARD_PORT && isDroppedByServer(target, loss);
+    // The firewall of either container may close a port that nothing serves.
+    const isUnserved =
+      target.port === DISCARD_PORT &&
+      loss.cause === "NETFILTER_DROP" &&
+      lab.orchestrators.roleOf(loss.place?.netns ?? "host") === "container";
     if (isUnserved || closed.has(target) || target.servers.some(hasEnded)) return [];
     // A server that is busy with another client has still been reached.
     if (loss.fault.state?.table === "backlog") return [];

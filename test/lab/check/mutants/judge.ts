@@ -71,7 +71,8 @@ export function judgeMutant(seed: number): Judged {
     const live = runLab(design.source);
     const sh = shellOf(live);
     const requests = requestsOf(design, sh);
-    const failure = firstFailure(requests, sh);
+    // A node that has missed a gossip message catches up with the next synchronisation.
+    const failure = firstFailure(requests, sh) && sh("lab", "wait 90s") && firstFailure(requests, sh);
     if (failure) throw new Error(`seed ${seed} fails without a mutation: ${failure.line}`);
     return { live, sh, requests, mutation: mutate(design, sh, new Prng(seed, "mutation")) };
   };
