@@ -32,17 +32,28 @@ function nftWords(word: string, room: number): string[] {
   return [`${word.slice(0, at)}'`, ...nftWords(`'${word.slice(at + 1)}`, room)];
 }
 
-/** Formats a command with its prompt. A long one continues after a backslash, so that it can be pasted. */
-export function commandText({ machine, command }: FixCommand, indent: string): string {
-  const lines = [`${indent}${machine}$`];
-  const room = COLUMNS - `${indent}     \\`.length;
-  const words = command.match(/(?:'[^']*'|[^\s'])+/g) ?? [];
-  for (const word of words[0] === "nft" ? words.flatMap((one) => nftWords(one, room)) : words) {
+/** Appends shell words to `start`. A long line continues after a backslash, so that it can be pasted. */
+export function continuedLines(start: string, words: readonly string[], indent: string): string {
+  const lines = [start];
+  for (const word of words) {
     const line = lines.at(-1)!;
-    const fits = line.length + word.length + " \\".length < COLUMNS || machine === "lab";
-    lines.splice(-1, 1, ...(fits ? [`${line} ${word}`] : [`${line} \\`, `${indent}    ${word}`]));
+    const fits = line.length + word.length + " \\".length < COLUMNS;
+    lines.splice(-1, 1, ...(fits ? [`${line} ${word}`] : [`${line} \\`, indent + word]));
   }
   return lines.join("\n");
+}
+
+/** Formats a command with its prompt. The lab's console has no continuation lines. */
+export function commandText({ machine, command }: FixCommand, indent: string): string {
+  const prompt = `${indent}${machine}$`;
+  const room = COLUMNS - `${indent}     \\`.length;
+  const words = command.match(/(?:'[^']*'|[^\s'])+/g) ?? [];
+  if (machine === "lab") return [prompt, ...words].join(" ");
+  return continuedLines(
+    prompt,
+    words[0] === "nft" ? words.flatMap((one) => nftWords(one, room)) : words,
+    `${indent}    `,
+  );
 }
 
 /** Prints each fault with its first remedy, and an empty line. */

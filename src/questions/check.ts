@@ -8,7 +8,7 @@ import { addOutside } from "../lab/file/dumps.ts";
 import type { LabSpec } from "../lab/lab.ts";
 import { reachText } from "../lab/reach/text.ts";
 import type { ReachResult } from "../lab/reach/types.ts";
-import { printProblems, printWarnings } from "./check-text.ts";
+import { printFailedRequest, printProblems, printWarnings } from "./check-text.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
 import { aChoice, aSwitch, aText, type Given, type Option, type Values } from "./options.ts";
@@ -131,6 +131,15 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
       const assessed = answer as Answer<Checked & Assessment>;
       if (!answer.isMeshPrinted) printMesh(assessed.mesh, answer.verdict, output);
       printAssessment(assessed, options.verbose === true, output);
+      const { lab } = subject.live;
+      const real = lab.spec.machines.filter(({ isInvented }) => !isInvented);
+      if (subject.loaded && real.every(({ imported }) => imported?.standIns))
+        printFailedRequest(
+          lab,
+          findings,
+          real.map(({ imported }) => imported!.dump.file),
+          output,
+        );
     } else {
       printProblems(findings, output);
       printWarnings(warnings, output);

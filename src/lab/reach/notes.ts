@@ -162,12 +162,14 @@ export function proxyNotes(sides: readonly { lab: Lab; rows: readonly Row<Facts>
       ];
 }
 
+export const FTP_DATA_NOTE = `IPVS never balances connections from source port ${FTP_DATA_PORT}, which it takes for FTP data.`;
+
 /** Explains the gap that IPVS leaves in the source ports of some rows. */
 export function ftpDataNotes(labs: readonly Lab[], rows: readonly Row<unknown>[]): string[] {
   const hasGap = ({ box: { [SOURCE_PORT]: ports } }: Row<unknown>): boolean =>
     !has(ports, FTP_DATA_PORT) && has(ports, FTP_DATA_PORT - 1) && has(ports, FTP_DATA_PORT + 1);
   return rows.some(hasGap) && labs.flatMap(namespacesOf).some((ns) => serviceList(ns).length > 0)
-    ? [`IPVS never balances connections from source port ${FTP_DATA_PORT}, which it takes for FTP data.`]
+    ? [FTP_DATA_NOTE]
     : [];
 }
 

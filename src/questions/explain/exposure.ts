@@ -10,6 +10,7 @@ import type { Trail } from "../../lab/diagnosis/trail.ts";
 import { interfacesWith, isRouter, namespaceOf, ownerOf, underlayOf } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { diffReach } from "../../lab/reach/diff.ts";
+import { FTP_DATA_NOTE } from "../../lab/reach/notes.ts";
 import { parseAddresses, parsePorts } from "../../lab/reach/query.ts";
 import { addressTexts, has, portTexts, type Ranges, single, subtract } from "../../lab/reach/ranges.ts";
 import { reach } from "../../lab/reach/reach.ts";
@@ -188,7 +189,8 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
           tunnelLeak(before, after, rerouted, trails) ??
           (isGone ? undefined : lostReply(after, from, trails[0]))),
     notes: [
-      ...new Set(diffs.flatMap(({ notes }) => notes)),
+      // `explain` prints no source ports.
+      ...new Set(diffs.flatMap(({ notes }) => notes.filter((note) => note !== FTP_DATA_NOTE))),
       ...(skipped.length === 0 ? [] : [`The fix was not measured from ${skipped.join(", ")}.`]),
     ],
   };

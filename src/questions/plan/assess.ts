@@ -28,8 +28,7 @@ const NO_DOOR =
   "no client outside can enter: obtain a public address for a node, or run a proxy on a public host";
 const AT_PROMPT =
   "A plan needs fresh runs of a lab file: save the lab, and run `meshwire check` on the file.";
-const OF_DUMPS =
-  "Dumps have no daemons to try one on. `meshwire explain` with the same dumps and a failing request tries a fix in their copy.";
+const OF_DUMPS = "Dumps have no daemons on which to try one.";
 
 /** A lab whose commands have finished. */
 export interface Examined {
