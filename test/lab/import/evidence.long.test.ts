@@ -87,9 +87,12 @@ machines: { n1: { lan: 10.1.0.10, docker: true } }
   });
 
   it("names a lost MASQUERADE rule, unless the network may be a routed one", () => {
-    const answer = (rules: RegExp) => explain(host(rules), "n1/ctr-web", call(80, "203.0.113.80")).answer;
+    const answer = (lost: RegExp) => explain(host(lost), "n1/ctr-web", call(80, "203.0.113.80")).answer;
     expect(answer(/.*docker0 -j MASQUERADE\n/)).toBe("false firewall on n1");
-    expect(answer(/.*docker0 -j (MASQUERADE|RETURN)\n/g)).toMatch(/^undecided .*is not masqueraded/);
+    expect(answer(/.*docker0 -j (MASQUERADE|RETURN)\n/g)).toBe("false firewall on n1");
+    // Older dumps lack the network's options, so only its other rules show that it masquerades.
+    const withOptions = /.*docker0 -j (MASQUERADE|RETURN)\n|@section bridges\n[^@]*/g;
+    expect(answer(withOptions)).toMatch(/^undecided .*is not masqueraded/);
   });
 
   it("names a lost rule for a request from outside", () => {

@@ -8,8 +8,10 @@ import { subjectOf, UNRECORDED } from "../../../src/questions/start.ts";
 import type { Generated } from "./labs.ts";
 
 /** Asks `check` about the text of a lab file. */
-export const checkSource = (source: string) =>
-  answer(CHECK, subjectOf(loadLabFile("lab.md", source), { err() {}, progress() {} }), {});
+export const subjectOfSource = (source: string) =>
+  subjectOf(loadLabFile("lab.md", source), { err() {}, progress() {} });
+
+export const checkSource = (source: string) => answer(CHECK, subjectOfSource(source), {});
 
 export function withPlan(source: string, commands: readonly FixCommand[]): string {
   const lines = commands.map(({ machine, command }) => `${machine}$ ${command}\n`);

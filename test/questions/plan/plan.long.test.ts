@@ -5,7 +5,7 @@ import { loadLabFile } from "../../../src/lab/file/run.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { colours } from "../../../src/questions/output.ts";
-import { checkSource, failedRequest, judgeLab, withPlan } from "./judge.ts";
+import { checkSource, failedRequest, judgeLab, subjectOfSource, withPlan } from "./judge.ts";
 import { generateLab } from "./labs.ts";
 
 describe("a generated lab", () => {
@@ -69,7 +69,8 @@ test("a public server becomes the hub, and the answer fits one screen", () => {
   expect(checkSource(repaired).plan!.status).toBe("not-needed");
   expect(answer.reasons!.flatMap(({ fix }) => fix!.commands)).toEqual(commands);
   let text = "";
-  CHECK.print!(answer, { ...colours(false), out: (part) => (text += part), err() {} }, {}, {} as never);
+  const output = { ...colours(false), out: (part: string) => (text += part), err() {} };
+  CHECK.print!(answer, output, {}, subjectOfSource(source));
   expect(text).toContain("vps is the hub");
   expect(text.split("\n").length).toBeLessThanOrEqual(50);
   expect(text.split("\n").filter(({ length }) => length > 80)).toEqual([]);
