@@ -54,6 +54,13 @@ test.each([
   expect(() => site("home").lab.shell("lab", command)).toThrow(message);
 });
 
+test.each([
+  ["linux", /^half-closed +60s +nf_conntrack_tcp_timeout_close_wait$/m],
+  ["home", /^half-closed +tcp +assumed$/m],
+] as const)("`nat` lists the half-closed timeout that applies to %s", (preset, row) => {
+  expect(site(preset).lab.shell("lab", "nat gw").stdout).toMatch(row);
+});
+
 test("a key that the provider does not offer gets a note, unless it has the preset's value", () => {
   const { lab } = site({
     like: "aws-nat",

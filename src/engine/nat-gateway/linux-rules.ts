@@ -23,6 +23,9 @@ export function usesRules({ preset, options }: GatewaySettings): boolean {
   return preset === "linux" && BEHAVIOUR_KEYS.every((key) => options[key] === undefined);
 }
 
+/** With those rules, conntrack's timeout takes the place of the key `half-closed`. */
+export const RULES_HALF_CLOSED = { value: "60s", source: "nf_conntrack_tcp_timeout_close_wait" } as const;
+
 /** Returns the rules of a gateway, each as its table, chain and arguments. */
 export function linuxRules(settings: GatewaySettings, { name }: NetDevice): string[] {
   return [

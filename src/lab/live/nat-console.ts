@@ -4,6 +4,7 @@ import { parse, YAMLParseError } from "yaml";
 import { endpointText } from "../../engine/nat-gateway/decision.ts";
 import type { NatGateway } from "../../engine/nat-gateway/gateway.ts";
 import { protocolName } from "../../engine/nat-gateway/hosts.ts";
+import { RULES_HALF_CLOSED, usesRules } from "../../engine/nat-gateway/linux-rules.ts";
 import type { NatOptions } from "../../engine/nat-gateway/options.ts";
 import { behaviourOf, PRESETS, sourceOf } from "../../engine/nat-gateway/presets.ts";
 import {
@@ -74,11 +75,11 @@ function settingRows({ settings }: NatGateway): string[][] {
   const { preset, options } = settings;
   const values = { ...behaviourOf(preset), ...options };
   return [
-    ...BEHAVIOUR_KEYS.map((key) => [
-      key,
-      String(values[key]),
-      key in options ? "set" : (sourceOf(preset, key) ?? "assumed"),
-    ]),
+    ...BEHAVIOUR_KEYS.map((key) =>
+      key === "half-closed" && usesRules(settings)
+        ? [key, RULES_HALF_CLOSED.value, RULES_HALF_CLOSED.source]
+        : [key, String(values[key]), key in options ? "set" : (sourceOf(preset, key) ?? "assumed")],
+    ),
     ...settings.public.map(({ insideAddr, publicAddr }) => [
       "public",
       formatIp4(publicAddr),

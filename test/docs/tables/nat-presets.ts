@@ -1,4 +1,5 @@
 /** The tables of NAT presets: their values, with assumed ones marked, and the sources of the others. */
+import { RULES_HALF_CLOSED } from "../../../src/engine/nat-gateway/linux-rules.ts";
 import type { NatBehaviour, NatPreset } from "../../../src/engine/nat-gateway/options.ts";
 import { behaviourOf, PRESET_NAMES, PRESETS, sourceOf } from "../../../src/engine/nat-gateway/presets.ts";
 import { code, table } from "../markdown.ts";
@@ -12,8 +13,7 @@ function sources(): string {
 }
 
 function cell(name: NatPreset, key: keyof NatBehaviour): string {
-  // `linux` consists of iptables rules, so nf_conntrack_tcp_timeout_close_wait applies in place of this key.
-  if (name === "linux" && key === "half-closed") return "60s";
+  if (name === "linux" && key === "half-closed") return RULES_HALF_CLOSED.value;
   return `${[behaviourOf(name)[key]].flat().join(", ")}${sourceOf(name, key) === null ? "†" : ""}`;
 }
 
