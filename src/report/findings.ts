@@ -86,7 +86,9 @@ function connectionFindings(
       reported.add(command);
       const request = commands[command]?.text ?? target;
       const cause = `${capture} ${dropKey(data, connection)}`;
-      const key = `${request} ${cause}`;
+      const rank = rankOf(data, connection);
+      // One rule can drop the last packets of a successful request, and all packets of its repetition.
+      const key = `${request} ${rank} ${cause}`;
       const finding = {
         capture,
         connection: i,
@@ -98,7 +100,7 @@ function connectionFindings(
       const known = found.get(key) ?? {
         finding,
         cause,
-        rank: rankOf(data, connection),
+        rank,
         failures: new Map<number, number>(),
         isLookup: isResolution(protocol) || (protocol === "udp" && target.endsWith(DNS)),
       };

@@ -84,6 +84,12 @@ test.each([
   expect(findings(reportOf(officesLab(commands)))).toEqual(expected);
 });
 
+test("a failed request is not merged with a successful one whose last packets the same rule dropped", () => {
+  const source = SWARM.replace("curl -s", "curl -m 2").replace("/24,", "/24, latency: 5ms,");
+  const report = reportOf(source);
+  expect(findings(report).map((text) => text.split(" ")[0])).toEqual(["unanswered", "lossy"]);
+});
+
 const loop = (count: number, command: string): string =>
   `desk$ for i in $(seq ${count}); do ${command}; done`;
 const DEAD_RESOLVER = "desk$ echo nameserver 10.1.0.10 > /etc/resolv.conf";
