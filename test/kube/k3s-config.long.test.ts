@@ -76,6 +76,17 @@ describe.each([
   });
 });
 
+test("a note names the device of the earlier backend only on a node that keeps it", () => {
+  const { live } = play(
+    restart("server", "flannel-backend: wireguard-native"),
+    "server$ ip link del flannel.1",
+    restart("agent", ""),
+    "lab$ wait 10s",
+  );
+  const notes = live.lab.notes.lines.filter((note) => note.includes("flannel.1"));
+  expect(notes).toEqual([expect.stringMatching(/^agent keeps sending/)]);
+});
+
 test("a bad option fails the restart", () => {
   const messages = {
     "flannel-iface: wg9": "no interface `wg9`",

@@ -51,6 +51,9 @@ import {
 } from "./snapshots.ts";
 import { type RuleKeeper, Upkeep } from "./upkeep.ts";
 
+/** The time that the user has to delete the device of an earlier backend, before a note names it. */
+const LEFTOVER_NOTE_NS = 5 * SEC;
+
 /** The cluster, as its nodes see it. */
 export interface NodeContext {
   readonly settings: ClusterSettings;
@@ -212,10 +215,14 @@ export class KubeNode {
   private switchBackend(backend: Backend): void {
     if (backend === this.backend) return;
     const { device } = this.backend;
-    if (this.backend === VXLAN && this.machine.hostNs.device(device) !== undefined)
-      this.machine.kernel.notes.add(
-        `${this.name} keeps sending through ${device} after the change of the backend, until a reboot or \`ip link del ${device}\``,
-      );
+    const { kernel, hostNs } = this.machine;
+    if (this.backend === VXLAN)
+      clusterTimer(kernel.sim, LEFTOVER_NOTE_NS, () => {
+        if (this.backend !== VXLAN && this.machine.kernel === kernel && hostNs.device(device) !== undefined)
+          kernel.notes.add(
+            `${this.name} keeps sending through ${device} after the change of the backend, until a reboot or \`ip link del ${device}\``,
+          );
+      });
     this.backend = backend;
     const identity = backend === WIREGUARD ? randomIdentity(this.prng.stream("wireguard")) : null;
     this.lease = { ...this.lease, identity };
