@@ -66,7 +66,7 @@ function matchWords(
 }
 
 /** Quotes what iptables-save leaves open to the shell, such as `$(...)` in a comment. */
-const shellWords = (rule: string): string =>
+export const shellWords = (rule: string): string =>
   splitArgs(rule)
     .map((word) => (word === "!" ? word : quotedWord(word)))
     .join(" ");

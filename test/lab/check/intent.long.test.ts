@@ -120,7 +120,7 @@ test.each([
 });
 
 function applyFixOfDumps(live: LiveLab, message: RegExp): void {
-  const [{ cause }] = expectCause(dumpsOf(live), message);
+  const { cause } = expectCause(dumpsOf(live), message).find((one) => message.test(one.cause.message))!;
   for (const { command } of commandsOf(cause.remedies[0])) mutate(live, command);
 }
 
@@ -129,6 +129,32 @@ test("the fix for a published port admits every client", () => {
   applyFixOfDumps(live, /drops 8001/);
   live.shell("n1", "ip addr add 192.168.10.77/24 dev eth0");
   expect(live.shell("n1", "curl -m 3 --interface 192.168.10.77 192.168.10.12:8001").status).toBe(0);
+});
+
+test("the fix for a rule that drops everything admits the replies too", () => {
+  const live = mutate(swarm(), "iptables -I DOCKER-USER -j DROP");
+  applyFixOfDumps(live, /drops 8001/);
+  expect(live.shell("n1", "curl -m 3 192.168.10.12:8001").status).toBe(0);
+});
+
+test("the fix for cleartext on an encrypted overlay restores the sender's encryption", () => {
+  const live = mutate(swarm("--opt encrypted"), "iptables -t mangle -F OUTPUT");
+  expectCause(live, /cleartext.*mangle OUTPUT/);
+  applyFixOfDumps(live, /cleartext.*mangle OUTPUT/);
+  const rules = (node: string) => live.shell(node, "iptables -t mangle -S OUTPUT; iptables -S INPUT").stdout;
+  expect(rules("n2")).toBe(rules("n1"));
+  expect(checkLab(live.lab).verdict).toBe("true");
+});
+
+test("a sender without its IPsec policy is the cause of cleartext", () => {
+  const live = mutate(swarm("--opt encrypted"), "ip xfrm policy flush");
+  for (const one of [dumpsOf(live), live]) expectCause(one, /cleartext.*IPsec policy/);
+});
+
+test("the fix for one NIC with a small MTU gives it that of its link", () => {
+  const live = mutate(swarm(), "ip link set eth0 mtu 1400");
+  applyFixOfDumps(live, /other machines on that link have MTU 1500/);
+  expect(checkLab(live.lab).verdict).toBe("true");
 });
 
 test("the fix for a flushed FORWARD chain also restores an idle docker0", () => {

@@ -123,6 +123,23 @@ function matchesOf(failure: Failure): Traffic[] {
   return match.sources.length === 0 ? [match] : [match, { ...match, sources: [] }];
 }
 
+/** Returns the replies if the rule that drops a service's requests tests nothing that would let those pass. */
+function repliesToAccept(failure: Failure, rule: RuleView | undefined): Traffic[] {
+  if (rule === undefined || rule.number === 0 || rule.ns.name !== "host" || !isForService(failure)) return [];
+  const acceptsReplies = (other: RuleView): boolean =>
+    other.table === rule.table &&
+    other.chain === rule.chain &&
+    other.number < rule.number &&
+    lists(other, { state: "ESTABLISHED" });
+  const isBlanket = rule.conditions.every(({ field }) => field === "protocol" || field === "comment");
+  const isForwarded = !addressesIn(rule.ns).some(({ addr }) => addr === failure.wire.daddr);
+  return isBlanket &&
+    isForwarded &&
+    !rulesOf(rule.ns, rule.stage, ipFamily(failure.wire.daddr)).some(acceptsReplies)
+    ? [{ kind: "established" }]
+    : [];
+}
+
 /** The start of a ufw rule for each built-in chain. */
 const UFW_RULES: Readonly<Record<string, string>> = {
   input: "ufw allow",
@@ -238,7 +255,9 @@ export function firewallFault(failure: Failure): Fault | null {
   const message = `The ${isIp6(wire.daddr) ? "IPv6 " : ""}firewall of ${placeText(journey.fate)} ${verb} ${traffic}${use === "" ? "" : ` (${use})`}: ${packet.path.end!.reason}`;
   const accepts = isDiscovery
     ? acceptBeforeDrop(packet.path, ...discoveryTraffic(failure))
-    : matchesOf(failure).flatMap((match) => acceptBeforeDrop(packet.path, match));
+    : matchesOf(failure).flatMap((match) =>
+        acceptBeforeDrop(packet.path, match, ...repliesToAccept(failure, rule)),
+      );
   const bridge = filteredBridge(failure, rule);
   const why = bridge
     ? `. The packet only crosses the bridge ${bridge.name}, but br_netfilter passes it to the firewall`

@@ -194,6 +194,14 @@ function innerPart(
   ];
 }
 
+/** Returns the MTU of all other NICs on the link of `dev`, if that is larger than its own and the link carries it. */
+function peersMtu({ lab }: Failure, dev: NetDevice): number | null {
+  const segment = segmentOf(lab, dev);
+  const peers = underlayOf(lab).filter((one) => one.dev !== dev && segmentOf(lab, one.dev) === segment);
+  const mtu = Math.min(segment?.options.mtu ?? 0, ...peers.map((one) => one.dev.mtu));
+  return peers.length > 0 && mtu > dev.mtu ? mtu : null;
+}
+
 /**
  * Describes a probe that arrived only because it was fragmented; returns null if it was not. `lostBytes` is the length
  * of the packet that it stands for, if that would have been dropped instead.
@@ -207,7 +215,14 @@ export function fragmentationFault(failure: Failure, lostBytes?: number): Fault 
     ? "VXLAN over IPv6 does not fragment them. TCP on a plain overlay adapts, but large datagrams without DF are lost"
     : "They are fragmented and still arrive, which costs throughput and fails if a firewall drops fragments";
   const message = `Packets of ${lostBytes ?? fragmented.lengthBytes} bytes exceed ${linkText(failure, bottleneck)}. ${effect}`;
-  return fault("mtu", bottleneck.dev.ns.kernel.name, message + advice, smaller);
+  const { ns, name } = bottleneck.dev;
+  const usual = peersMtu(failure, bottleneck.dev);
+  if (usual === null || usual < (lostBytes ?? fragmented.lengthBytes))
+    return fault("mtu", ns.kernel.name, message + advice, smaller);
+  return fault("mtu", ns.kernel.name, `${message}. The other machines on that link have MTU ${usual}`, [
+    remedy(ipLink(ns, name, `mtu ${usual}`)),
+    ...smaller,
+  ]);
 }
 
 /** Finds that the packet was dropped because it had been fragmented, rather than for its addresses or ports. */

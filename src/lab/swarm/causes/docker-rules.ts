@@ -1,16 +1,62 @@
 /** Docker's own iptables rules drop a packet. */
 
+import { xfrmPolicyDump } from "../../../engine/ctl/xfrm.ts";
+import type { RuleSpec } from "../../../engine/netfilter/rule-spec.ts";
+import { saveRule } from "../../../engine/netfilter/xt/save-rule.ts";
+import { ipFamily } from "../../../engine/wire/ip-address.ts";
+import { ENCRYPTION_MARK } from "../../../swarm/profile/firewall-rules.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
+import { iptables, restoration } from "../../diagnosis/remedy.ts";
+import type { ClusterNode } from "../../orchestrator.ts";
 import { tests } from "../../rules/conditions.ts";
-import { dropRule } from "../../rules/view.ts";
+import { shellWords } from "../../rules/edits.ts";
+import { dropRule, rulesOf } from "../../rules/view.ts";
+import { dockerRestart } from "../state.ts";
 
-/** Finds a drop by the rule that protects an encrypted overlay. Accepting the packet would turn encryption off. */
-export function cleartextFault({ reason, wire, packet, machine }: Failure): Fault | null {
-  if (reason !== "NETFILTER_DROP" || !wire.isTunnel || !tests(dropRule(packet.path), "policy", "u32", "bpf"))
-    return null;
-  return fault(
-    "firewall",
-    machine,
-    `${machine} drops cleartext VXLAN of an encrypted overlay: Docker before 23.0.6 encrypts only with data path port 4789, so upgrade it or create the swarm with that port`,
+/** Returns the matches that select the VXLAN packets of one network. Docker's rules to mark and to drop them share those. */
+const selectorOf = ({ ip, matches }: RuleSpec): string =>
+  saveRule({ ip, matches: matches.filter(({ name }) => name !== "policy"), target: null });
+
+function hasMarkRule({ machine, dataPath }: ClusterNode, selector: string): boolean {
+  const isMark = (spec: RuleSpec): boolean =>
+    spec.target?.name === "MARK" && spec.target.mark === ENCRYPTION_MARK && selectorOf(spec) === selector;
+  return rulesOf(machine.hostNs, "mangle", ipFamily(dataPath)).some(
+    ({ chain, origin }) => chain === "OUTPUT" && origin.tool === "iptables" && isMark(origin.rule!.spec),
   );
+}
+
+/**
+ * Finds a drop by the rule that protects an encrypted overlay. The fault is the sender's: accepting the packet would turn
+ * encryption off.
+ */
+export function cleartextFault({ lab, nodes, reason, wire, packet, machine }: Failure): Fault | null {
+  const rule = reason === "NETFILTER_DROP" ? dropRule(packet.path) : undefined;
+  if (rule?.origin.tool !== "iptables" || !tests(rule, "policy") || !tests(rule, "u32", "bpf")) return null;
+  const sender = nodes.find(({ dataPath }) => dataPath === wire.saddr);
+  if (sender === undefined)
+    return fault("firewall", machine, `${machine} drops cleartext VXLAN of an encrypted overlay`);
+  const {
+    name,
+    machine: { hostNs },
+  } = sender;
+  const symptom = `${name} sends the VXLAN of an encrypted overlay in cleartext, which the other nodes drop`;
+  const restart = dockerRestart(lab, name);
+  const selector = selectorOf(rule.origin.rule!.spec);
+  if (!hasMarkRule(sender, selector)) {
+    const append = `-A OUTPUT ${shellWords(selector)} -j MARK --set-mark ${ENCRYPTION_MARK}`;
+    const message = `${symptom}: it lacks the rule in mangle OUTPUT with which Docker marks it for IPsec`;
+    return fault("firewall", name, message, [
+      restoration(iptables(hostNs, "mangle", append, wire.saddr)),
+      ...restart,
+    ]);
+  }
+  const ports = xfrmPolicyDump(hostNs).flatMap(({ spec: { sel } }) =>
+    sel.daddr === wire.daddr ? sel.dport : [],
+  );
+  if (ports.length === 0)
+    return fault("overlay-state", name, `${symptom}: it lacks Docker's IPsec policy`, restart);
+  const message = ports.includes(wire.dport)
+    ? `${symptom}: it has Docker's MARK rule and IPsec policy, so look for a rule that skips or changes the mark`
+    : `${symptom}: Docker before 23.0.6 encrypts only with data path port 4789, so upgrade it or create the swarm with that port`;
+  return fault("firewall", name, message);
 }
