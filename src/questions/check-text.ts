@@ -54,11 +54,11 @@ export function printProbes(findings: readonly Finding[], output: Output): void 
   }
 }
 
-/** Dumps get no plan, so this prints a request that failed, as the command that tries a fix for it. */
+/** Dumps get no plan, so this prints a request that failed, as the rest of the `command` that tries a fix for it. */
 export function printFailedRequest(
   lab: Lab,
   findings: readonly Finding[],
-  files: readonly string[],
+  command: readonly string[],
   output: Output,
 ): void {
   const failed = findings
@@ -71,6 +71,6 @@ export function printFailedRequest(
   const { at, target } = failed.connection;
   const from = at.netns === "host" ? at.machine : `${at.machine}/${at.netns}`;
   output.out(`${wrap(`Requests for ${target} fail. To try a fix in a copy of the nodes, run:`)}\n`);
-  const words = [...files, "--from", from, `curl -sS -m 3 ${target}`].map((word) => quotedWord(word));
-  output.out(`${continuedLines("  meshwire explain", words, "    ")}\n`);
+  const words = [...command, "--from", from, `curl -sS -m 3 ${target}`].map((word) => quotedWord(word));
+  output.out(`${continuedLines(" ", words, "    ")}\n`);
 }

@@ -80,7 +80,7 @@ function checkCluster(subject: Subject, options: Options, { early, progress }: C
     failUsage(
       `check: no machine is part of a swarm or a Kubernetes cluster\n${subject.suggestPath?.() ?? ""}`,
     );
-  if (early !== undefined) printMesh(survey.mesh, survey.check.verdict, early);
+  if (early !== undefined) printMesh(survey.mesh, survey.check, early);
   const { links, unprobed, remedy, ...result } = assess(examined, survey, progress);
   return { ...result, isMeshPrinted: early !== undefined };
 }
@@ -129,7 +129,7 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
     if (limits !== undefined) return PATH_CHECK.print!(limits, output, options, subject);
     if (exposure === undefined) {
       const assessed = answer as Answer<Checked & Assessment>;
-      if (!answer.isMeshPrinted) printMesh(assessed.mesh, answer.verdict, output);
+      if (!answer.isMeshPrinted) printMesh(assessed.mesh, answer, output);
       printAssessment(assessed, options.verbose === true, output);
       const { lab } = subject.live;
       const real = lab.spec.machines.filter(({ isInvented }) => !isInvented);
@@ -137,7 +137,10 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
         printFailedRequest(
           lab,
           findings,
-          real.map(({ imported }) => imported!.dump.file),
+          [
+            ...(subject.commandWords?.("explain") ?? ["meshwire", "explain"]),
+            ...real.map(({ imported }) => imported!.dump.file),
+          ],
           output,
         );
     } else {

@@ -20,6 +20,8 @@ export interface Subject {
   readonly client?: string | undefined;
   /** Returns a paragraph with a command line that checks one path, in the syntax of the front end. */
   suggestPath?(): string;
+  /** Returns the words with which the user starts another command of the program. */
+  commandWords?(name: string): string[];
 }
 
 /** The front end that asks. */

@@ -40,7 +40,7 @@ export function reportCheck(answer: Checked): ReportCheck {
   const { mesh, plan, reasons, verdict, warnings, doubts } = answer as Checked & Assessment;
   return {
     verdict,
-    headline: headlineOf(mesh, verdict),
+    headline: headlineOf(mesh, answer),
     table: tableOf(mesh, MAX_NODES),
     entrances: entranceLines(mesh),
     reasons: reasons.map(({ message }, i) => `${i + 1}. ${message}.`),

@@ -93,6 +93,7 @@ export function askFiles(
     ];
     if (setUps.length > 1) terminal.out(`${i > 0 ? "\n" : ""}With ${label}:\n`);
     const subject = subjectOf(loaded, terminal);
+    subject.commandWords = commandWords;
     subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
     const found = askAndPrint(question, subject, options, terminal);
     if (write !== undefined) terminal.out(write(found, subject));

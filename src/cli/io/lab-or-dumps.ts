@@ -91,6 +91,11 @@ export function readLabOrDumps(
     const { readImport, readAdjacent } = labReaders(other.name);
     return loadWithGivenKeys(other.name, other.text, seed, readImport, readAdjacent, parameters);
   }
+  if (other?.text.trim() === "")
+    throw new UsageError(
+      `${command}: ${other.name} is empty; collect it again, and read the script's errors`,
+      2,
+    );
   if (other !== undefined)
     throw new UsageError(
       `${command}: expected one lab file, or the node dumps of one cluster; ${other.name} does not start with @meshwire-dump`,

@@ -226,7 +226,10 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
   const outcome = outcomeOf(examined, survey, progress);
   if (outcome.status === "verified") {
     // The warnings and doubts that the plan removes were consequences.
-    const warnings = [...outcome.warnings, ...shut(outcome), ...exposure(outcome.layout)];
+    const left = outcome.warnings.map((one) =>
+      check.warnings.includes(one) ? one : `after the plan, ${one}`,
+    );
+    const warnings = [...left, ...shut(outcome), ...exposure(outcome.layout)];
     const doubts = check.doubts.filter(({ what }) => outcome.doubts.some((one) => one.what === what));
     const remedy = { steps: [...outcome.applied.keys()] };
     return { ...check, mesh, ...verifiedPlan(outcome, findings), remedy, warnings, doubts };

@@ -1,5 +1,6 @@
 /** Summarises a mesh in one sentence and one table. The terminal and the report's page both show them. */
 
+import type { LabCheck } from "../../lab/check/check-lab.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Entrance, LinkState, Mesh } from "./types.ts";
 
@@ -33,7 +34,9 @@ export function tableOf({ nodes, links }: Mesh, maxNodes = MAX_NODES): Table {
   };
 }
 
-export function headlineOf({ nodes, links }: Mesh, verdict: "true" | "false" | "undecided"): string {
+export type Outcome = Pick<LabCheck, "verdict" | "findings">;
+
+export function headlineOf({ nodes, links }: Mesh, { verdict, findings }: Outcome): string {
   const states = links.flat();
   const scope = nodes.length === 1 ? `on ${nodes[0].name}, the only node` : "from every node";
   const names = nodes.length > MAX_NODES ? `${nodes.length} nodes` : nodes.map(({ name }) => name).join(", ");
@@ -44,7 +47,7 @@ export function headlineOf({ nodes, links }: Mesh, verdict: "true" | "false" | "
   if (verdict === "undecided")
     return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
   if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.`;
-  return states.includes("fragments")
+  return states.includes("fragments") && findings.every(({ cause }) => cause.code === "mtu")
     ? "The nodes reach each other, but full-size packets are fragmented."
     : "The nodes reach each other, but the cluster has a fault.";
 }

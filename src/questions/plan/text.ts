@@ -8,7 +8,7 @@ import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { commandText } from "../cause-text.ts";
 import { printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
-import { disruptionText, entranceLines, headlineOf, tableOf } from "./table.ts";
+import { disruptionText, entranceLines, headlineOf, type Outcome, tableOf } from "./table.ts";
 import type { Assessment, Mesh, Plan, PlanCommand, Reason } from "./types.ts";
 
 /** The lines of the whole answer. The rest of a screen of 50 is for notes, and for the hint about `--to`. */
@@ -24,7 +24,7 @@ const linesOf = (text: string): string[] => text.split("\n");
 const numbered = (i: number, text: string): string[] => linesOf(wrap(`  ${i + 1}. ${text}.`, "     "));
 
 /** Returns the sentence, the table and the entrances. They are known before the search for a plan. */
-function meshLines(mesh: Mesh, verdict: Verdict, output: Pick<Output, "red" | "green">): string[] {
+function meshLines(mesh: Mesh, outcome: Outcome, output: Pick<Output, "red" | "green">): string[] {
   const { labels, rows } = tableOf(mesh);
   const cells = [
     ["from \\ to", ...labels],
@@ -32,20 +32,20 @@ function meshLines(mesh: Mesh, verdict: Verdict, output: Pick<Output, "red" | "g
   ];
   const widths = cells[0].map((_, column) => Math.max(...cells.map((row) => row[column].length)));
   const table = cells.map((row) => `  ${row.map((text, i) => text.padEnd(widths[i])).join("  ")}`.trimEnd());
-  const headline = wrap(headlineOf(mesh, verdict));
+  const headline = wrap(headlineOf(mesh, outcome));
   const entrances = entranceLines(mesh)
     .slice(0, MAX_ITEMS)
     .flatMap((line) => linesOf(wrap(line)));
   const sections = [
-    linesOf({ true: output.green, false: output.red, undecided: String }[verdict](headline)),
+    linesOf({ true: output.green, false: output.red, undecided: String }[outcome.verdict](headline)),
     mesh.nodes.length > 1 ? table : [],
     entrances,
   ];
   return sections.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
 }
 
-export const printMesh = (mesh: Mesh, verdict: Verdict, output: Output): void =>
-  output.out(`${meshLines(mesh, verdict, output).join("\n")}\n`);
+export const printMesh = (mesh: Mesh, outcome: Outcome, output: Output): void =>
+  output.out(`${meshLines(mesh, outcome, output).join("\n")}\n`);
 
 /** Returns the commands that fit into `maxLines`, and counts the others. */
 function commandLines(commands: readonly PlanCommand[], maxLines: number): string[] {
@@ -133,7 +133,7 @@ export function printAssessment(answer: Assessed, isVerbose: boolean, output: Ou
     print(bodyLines(answer, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY));
     return;
   }
-  const room = MAX_LINES - 1 - meshLines(answer.mesh, answer.verdict, output).length;
+  const room = MAX_LINES - 1 - meshLines(answer.mesh, answer, output).length;
   const drafts = [24, 18, 12, 9, 7, 5, 4, 3, 2, 1].map((maxLines) => bodyLines(answer, MAX_ITEMS, maxLines));
   print(drafts.find(({ length }) => length <= room) ?? bodyLines(answer, 2, 0));
   if (answer.findings.length > 0) print(["-v lists each probe."]);
