@@ -131,9 +131,17 @@ test("the fix for a published port admits every client", () => {
   expect(live.shell("n1", "curl -m 3 --interface 192.168.10.77 192.168.10.12:8001").status).toBe(0);
 });
 
-test("the fix for a rule that drops everything admits the replies too", () => {
-  const live = mutate(swarm(), "iptables -I DOCKER-USER -j DROP");
-  applyFixOfDumps(live, /drops 8001/);
+test.each([
+  ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
+  [
+    "nft add table inet f; nft add chain inet f fw '{ type filter hook forward priority 0; policy drop; }'",
+    /drops 8001/,
+  ],
+  ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
+  ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
+])("the fix for %s restores requests and replies", (line, message) => {
+  const live = mutate(swarm(), line);
+  applyFixOfDumps(live, message);
   expect(live.shell("n1", "curl -m 3 192.168.10.12:8001").status).toBe(0);
 });
 

@@ -7,7 +7,7 @@ import type { Hop } from "../../../engine/trace/journey.ts";
 import { ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab.ts";
 import { tests } from "../../rules/conditions.ts";
-import { insertion } from "../../rules/edits.ts";
+import { insertion, type Traffic } from "../../rules/edits.ts";
 import { positionText, type RuleView, ruleAt, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
 import { dnatTargets, hasDecision, usesOldEntry } from "../nat-rules.ts";
@@ -41,11 +41,17 @@ export function untrackedFault({ lab, connection: { protocol }, request }: Failu
     const ns = namespaceOf(lab, hop.machine, hop.netns);
     const rule = ruleAt(hop, "NOTRACK");
     if (ns === undefined || rule === undefined || transitOf(hop) !== undefined) continue;
-    if (dnatTargets(ns, hop, protocol).length === 0) continue;
+    const servers = dnatTargets(ns, hop, protocol);
+    if (servers.length === 0) continue;
     const { dst, dport } = hop.before;
-    const exemption = insertion(rule, { destinations: [dst], protocol, port: ["dport", dport!] }, "ACCEPT");
+    const requests: Traffic = { destinations: [dst], protocol, port: ["dport", dport!] };
+    // An untracked reply would keep the server's own address.
+    const replies: Traffic[] = tests(rule, "in", "src", "dst", "dport")
+      ? []
+      : [{ sources: servers, protocol }];
+    const exemptions = [requests, ...replies].map((traffic) => step(...insertion(rule, traffic, "ACCEPT")));
     const message = `Rule ${positionText(rule)} on ${placeText(hop)} turns connection tracking off for ${dport}/${protocol}, so its DNAT rule does not apply`;
-    return fault("firewall", hop.machine, message, [remedy(step(...exemption))]);
+    return fault("firewall", hop.machine, message, [remedy(...exemptions)]);
   }
   return null;
 }

@@ -123,21 +123,18 @@ function matchesOf(failure: Failure): Traffic[] {
   return match.sources.length === 0 ? [match] : [match, { ...match, sources: [] }];
 }
 
-/** Returns the replies if the rule that drops a service's requests tests nothing that would let those pass. */
+/** Returns the replies if the rule or policy that drops a service's forwarded requests would drop those too. */
 function repliesToAccept(failure: Failure, rule: RuleView | undefined): Traffic[] {
-  if (rule === undefined || rule.number === 0 || rule.ns.name !== "host" || !isForService(failure)) return [];
-  const acceptsReplies = (other: RuleView): boolean =>
-    other.table === rule.table &&
-    other.chain === rule.chain &&
-    other.number < rule.number &&
-    lists(other, { state: "ESTABLISHED" });
+  if (rule?.ns.name !== "host" || !isForService(failure)) return [];
+  const { daddr } = failure.wire;
+  const isEarlier = ({ table, chain, number }: RuleView): boolean =>
+    table === rule.table && (rule.number === 0 || (chain === rule.chain && number < rule.number));
+  const isAdmitted = rulesOf(rule.ns, rule.stage, ipFamily(daddr)).some(
+    (other) => isEarlier(other) && lists(other, { state: "ESTABLISHED" }),
+  );
   const isBlanket = rule.conditions.every(({ field }) => field === "protocol" || field === "comment");
-  const isForwarded = !addressesIn(rule.ns).some(({ addr }) => addr === failure.wire.daddr);
-  return isBlanket &&
-    isForwarded &&
-    !rulesOf(rule.ns, rule.stage, ipFamily(failure.wire.daddr)).some(acceptsReplies)
-    ? [{ kind: "established" }]
-    : [];
+  const isForwarded = !addressesIn(rule.ns).some(({ addr }) => addr === daddr);
+  return isBlanket && isForwarded && !isAdmitted ? [{ kind: "established" }] : [];
 }
 
 /** The start of a ufw rule for each built-in chain. */

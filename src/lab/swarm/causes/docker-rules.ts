@@ -5,6 +5,7 @@ import type { RuleSpec } from "../../../engine/netfilter/rule-spec.ts";
 import { saveRule } from "../../../engine/netfilter/xt/save-rule.ts";
 import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { ENCRYPTION_MARK } from "../../../swarm/profile/firewall-rules.ts";
+import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { iptables, restoration } from "../../diagnosis/remedy.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -29,12 +30,17 @@ function hasMarkRule({ machine, dataPath }: ClusterNode, selector: string): bool
  * Finds a drop by the rule that protects an encrypted overlay. The fault is the sender's: accepting the packet would turn
  * encryption off.
  */
-export function cleartextFault({ lab, nodes, reason, wire, packet, machine }: Failure): Fault | null {
+export function cleartextFault(failure: Failure): Fault | null {
+  const { lab, nodes, reason, wire, packet, machine } = failure;
   const rule = reason === "NETFILTER_DROP" ? dropRule(packet.path) : undefined;
   if (rule?.origin.tool !== "iptables" || !tests(rule, "policy") || !tests(rule, "u32", "bpf")) return null;
   const sender = nodes.find(({ dataPath }) => dataPath === wire.saddr);
+  // The IPsec policy selects only packets from the advertised address.
   if (sender === undefined)
-    return fault("firewall", machine, `${machine} drops cleartext VXLAN of an encrypted overlay`);
+    return (
+      wrongSourceFault(failure) ??
+      fault("firewall", machine, `${machine} drops cleartext VXLAN of an encrypted overlay`)
+    );
   const {
     name,
     machine: { hostNs },
