@@ -121,7 +121,8 @@ test.each([
 
 function applyFixOfDumps(live: LiveLab, message: RegExp): void {
   const { cause } = expectCause(dumpsOf(live), message).find((one) => message.test(one.cause.message))!;
-  for (const { command } of commandsOf(cause.remedies[0])) mutate(live, command);
+  for (const { machine, command } of commandsOf(cause.remedies[0]))
+    expect(live.shell(machine, command).status).toBe(0);
 }
 
 test("the fix for a published port admits every client", () => {
@@ -131,6 +132,9 @@ test("the fix for a published port admits every client", () => {
   expect(live.shell("n1", "curl -m 3 --interface 192.168.10.77 192.168.10.12:8001").status).toBe(0);
 });
 
+const inOverlays = (line: string) =>
+  `for ns in /var/run/docker/netns/1-*; do nsenter --net=$ns ${line}; done`;
+
 test.each([
   ["iptables -I DOCKER-USER -j DROP", /drops 8001/],
   [
@@ -138,6 +142,13 @@ test.each([
     /drops 8001/,
   ],
   ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
+  [`${INGRESS} ip link set eth1 down`, /eth1 of ingress_sbox on n2 is down/],
+  [inOverlays("ip link set br0 down"), /br0 of ovl-ingress on n2 is down/],
+  [inOverlays("ip link set vxlan0 nomaster"), /vxlan0 in ovl-ingress on n2 is no port of br0/],
+  [
+    "for port in $(ip -br link show master docker_gwbridge | cut -d @ -f 1); do ip link set $port nomaster; done",
+    /ingress_sbox.* is no port of docker_gwbridge/,
+  ],
   ["ip addr flush dev docker_gwbridge", /docker_gwbridge on n2 has lost its address 172.18.0.1\/16/],
 ])("the fix for %s restores requests and replies", (line, message) => {
   const live = mutate(swarm(), line);

@@ -1,21 +1,19 @@
 /**
- * A namespace of a cluster no longer has what the runtime set up for its link: its routes, its gateway, or working ARP.
+ * A namespace of a cluster no longer has what the runtime set up for its link: its wiring, its routes, or working ARP.
  * The packet often ends on another machine, so the whole path is examined.
  */
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { neighbourDump } from "../../../engine/ctl/neighbour.ts";
-import { routeDump } from "../../../engine/ctl/route.ts";
-import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { NUD_PERMANENT } from "../../../engine/inet/neighbour.ts";
 import { CLOSED_ROUTES } from "../../../engine/trace/comment.ts";
 import { transitOf } from "../../../engine/trace/hops.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { formatCidr, formatMac, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatMac, parseIp4 } from "../../../engine/wire/address.ts";
 import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
 import type { Lab } from "../../lab.ts";
-import { type DiagnosisContext, type Failure, type Fault, fault, placeText } from "../failure.ts";
-import { ipAddr, ipRoute, remedy, restoration, step, sysctl } from "../remedy.ts";
+import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure.ts";
+import { ipRoute, remedy, restoration, step, sysctl } from "../remedy.ts";
 import {
   type Attachment,
   attachmentsIn,
@@ -25,13 +23,12 @@ import {
   namespaceOf,
   subnetText,
 } from "../underlay.ts";
+import { textOf, wiringFault } from "./container-wiring.ts";
 import { arpOffFault } from "./neighbour.ts";
 import { matchingRoute } from "./routing.ts";
 
 const DEFAULT_TTL = "net.ipv4.ip_default_ttl";
 const USUAL_TTL = 64;
-
-const textOf = ({ kernel, name }: NetNs): string => placeText({ machine: kernel.name, netns: name });
 
 /** Returns the addresses that a runtime has given to a namespace of a node, without VIPs. */
 function linksOf(lab: Lab, ns: NetNs): Attachment[] {
@@ -79,30 +76,6 @@ export function containerRouteFault(
     const prefix = route?.prefixLen ? subnetText({ addr: route.dst, prefixLen: route.prefixLen }) : "default";
     const hop = hopText(uplink.dev, bridge.addr);
     return found(`the route \`${prefix} ${hop}\`, which leads to ${bridge.dev.name}`, prefix, hop);
-  }
-  return null;
-}
-
-/** Finds a bridge that has lost the address which its containers use as their gateway, if `hop` involves their subnet. */
-function bridgeAddressFault(lab: Lab, host: NetNs, { before, after }: Hop): Fault | null {
-  const addressed = attachmentsIn(host).map(({ dev }) => dev);
-  const bare = host
-    .devices()
-    .filter((dev) => lab.orchestrators.isContainerBridge(dev) && dev.isUp && !addressed.includes(dev));
-  if (bare.length === 0) return null;
-  const ends = [before.src, after.dst].flatMap((text) => parseIp4(text) ?? []);
-  for (const link of host.kernel.namespaces.filter((ns) => ns !== host).flatMap((ns) => linksOf(lab, ns))) {
-    const bridge = bare.find((dev) => dev === vethPeer(link.dev)?.master);
-    if (bridge === undefined || !ends.some((address) => contains(link, address))) continue;
-    const route = routeDump(link.dev.ns).find(
-      ({ dev, gateway }) => dev === link.dev && contains(link, gateway),
-    );
-    if (route === undefined) continue;
-    const cidr = formatCidr(route.gateway, link.prefixLen);
-    const message = `${bridge.name} on ${host.kernel.name} has lost its address ${cidr}, the gateway of its containers`;
-    return fault("no-route", host.kernel.name, message, [
-      restoration(ipAddr(host, "add", cidr, bridge.name)),
-    ]);
   }
   return null;
 }
@@ -179,7 +152,7 @@ export const containerLinkDetector =
       if (ns === undefined || address === null || address >>> 24 === 127) continue;
       if (attachmentsIn(ns).some(({ addr }) => addr === address)) continue;
       const found =
-        bridgeAddressFault(lab, ns.kernel.initNs, hop) ??
+        wiringFault(lab, ns, hop, isGateway) ??
         containerRouteFault(lab, ns, address, isGateway) ??
         permanentEntryFault(lab, ns, address);
       if (found !== null) return { ...found, isFromCluster: true };

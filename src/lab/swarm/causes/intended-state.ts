@@ -1,5 +1,6 @@
 /** Gives a request the finding of `check` that lies on its path, so that all commands name the same cause. */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { fdbDump } from "../../../engine/ctl/fdb.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
@@ -7,13 +8,14 @@ import { parseIp4 } from "../../../engine/wire/address.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { hasDecision } from "../../diagnosis/nat-rules.ts";
 import { CONVERGE_S, remedy, wait } from "../../diagnosis/remedy.ts";
-import { namespaceOf } from "../../diagnosis/underlay.ts";
+import { attachmentsIn, contains, namespaceOf } from "../../diagnosis/underlay.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { CONVENTIONS } from "../conventions.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { checkEntries, checkPortMtus } from "../intent/entries.ts";
 import { wrongDnatFault } from "../intent/host-ports.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
+import { overlayDeviceFault, overlayNamespacesOf } from "../intent/overlay-devices.ts";
 import { type Endpoint, endpointText, type OverlayNode, overlaysOf } from "../intent/overlays.ts";
 import { checkOffer, isDirect, type Offer, offersOf } from "../intent/real-servers.ts";
 import { balancerRulesFault, resolverRulesFault, taskRulesFault } from "../intent/sandbox-rules.ts";
@@ -125,8 +127,23 @@ function dnatFault({ lab, nodes, request, connection }: Failure): Fault | null {
   return hops.flatMap((hop) => wrongDnatFault(lab, hop, connection.protocol) ?? []).at(0) ?? null;
 }
 
+/** Examines the overlay networks that have a destination of the packet, on the nodes that it passed. */
+function deviceFault({ lab, nodes, journey: { hops } }: Failure): Fault | null {
+  const destinations = hops.flatMap(({ after }) => parseIp4(after.dst) ?? []);
+  const isNeeded = (ns: NetNs): boolean =>
+    attachmentsIn(ns).some((bridge) => destinations.some((address) => contains(bridge, address)));
+  const passed = nodes.filter(({ name }) => hops.some(({ machine }) => machine === name));
+  const overlays = passed.flatMap((node) => overlayNamespacesOf(lab, node)).filter(isNeeded);
+  return overlays.flatMap((ns) => overlayDeviceFault(ns) ?? []).at(0) ?? null;
+}
+
 export function intendedStateFault(failure: Failure): Fault | null {
-  const found = resolverFault(failure) ?? dnatFault(failure) ?? offerFault(failure) ?? entryFault(failure);
+  const found =
+    resolverFault(failure) ??
+    dnatFault(failure) ??
+    deviceFault(failure) ??
+    offerFault(failure) ??
+    entryFault(failure);
   // Blocked gossip is a cause in the network, and has the trails of its own packets.
   return found === null || found.trails !== undefined ? found : { ...found, isFromCluster: true };
 }

@@ -13,6 +13,7 @@ import type { Doubt } from "../../verdict.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { absentPeers, checkEntries, checkPortMtus } from "../intent/entries.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
+import { checkOverlayDevices } from "../intent/overlay-devices.ts";
 import { checkDuplicates, endpointText, type Overlay, overlaysOf } from "../intent/overlays.ts";
 import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
@@ -33,7 +34,7 @@ const SYNC_STEP_SEC = 5;
 
 function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage): Finding[] {
   const [withEntries, withBackends] = [coverage.nodesFor("entries"), coverage.nodesFor("backends")];
-  return intendedNetworks(lab, overlaysOf(nodes)).flatMap((network) => {
+  const tables = intendedNetworks(lab, overlaysOf(nodes)).flatMap((network) => {
     const { overlay, balancers } = network;
     return [
       ...checkDuplicates(overlay),
@@ -46,6 +47,7 @@ function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage
       ),
     ];
   });
+  return [...nodes.flatMap((node) => checkOverlayDevices(lab, node)), ...tables];
 }
 
 /** An imported node runs no dockerd, so its restart is no remedy that a lab could try. */
