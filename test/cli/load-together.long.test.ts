@@ -32,6 +32,18 @@ it("halves a group until it finds the node that matters", () => {
   expect(crashesOf(runs)).toEqual(["n1", "n2 n3", "n4", "n5"]);
 });
 
+it("halves a group that is so large that Kubernetes evicts none of its pods", () => {
+  const tolerations = [{ key: "node.kubernetes.io/unreachable", effect: "NoExecute", tolerationSeconds: 5 }];
+  const lab = clusterLab("kubernetes", 5, [WEB, { name: "spare", replicas: 5 }]).replaceAll(
+    '"containers":',
+    `"tolerations":${JSON.stringify(tolerations)},"containers":`,
+  );
+  const crashes = (duration: string): string[] =>
+    crashesOf(load(directory, lab, ["n1:30080", "--rate=1", `--duration=${duration}`, "--together"]).runs);
+  expect(crashes("30s")).toEqual(["n1", "n2 n3 n4 n5"]);
+  expect(crashes("100s")).toEqual(["n1", "n2 n3", "n4 n5"]);
+});
+
 it("keeps the row of an idle task that has a host port of the path", () => {
   const lab = clusterLab("kubernetes", 4, [WEB, { ...WEB, name: "other", node: 3 }]);
   const { runs } = load(directory, lab, [...BRIEF, "--together", "--report=r.html", "--captures=c"]);

@@ -60,6 +60,8 @@ export interface JobOutput {
   readonly notes: readonly string[];
   /** The workers off the path. Empty unless the job watches it. */
   readonly bystanders: readonly string[];
+  /** The loss of so many nodes has delayed the replacement of their tasks past the end of the run. */
+  readonly isDelayed: boolean;
   /** The path of the capture file to open first. */
   readonly capture: string | undefined;
 }
@@ -118,6 +120,7 @@ function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
     return {
       run: { parameters, setUp, failure, ...(together && { together }), ...result },
       bystanders: path?.bystanders() ?? [],
+      isDelayed: lab.orchestrators.all.some((one) => one.delaysReplacements?.()),
       notes: [
         ...run.results.flatMap(({ problem }) => problem ?? []),
         ...lab.notes.lines,

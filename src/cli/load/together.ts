@@ -68,9 +68,11 @@ function jobOf({ members: [first, ...rest] }: Group): LoadJob {
   };
 }
 
-/** A new doubt may concern one member, or only the loss of so many. */
-const isHarmless = ({ failed, doubts }: LoadRun, survey: LoadRun): boolean =>
-  failed === 0 && doubts.every(({ what }) => survey.doubts.some((known) => known.what === what));
+/** A new doubt may concern one member, or only the loss of so many. A replacement that never started may be a broken one. */
+const isHarmless = ({ run: { failed, doubts }, isDelayed }: Row, survey: LoadRun): boolean =>
+  failed === 0 &&
+  !isDelayed &&
+  doubts.every(({ what }) => survey.doubts.some((known) => known.what === what));
 
 function halvesOf({ members, survey }: Group): Group[] {
   const middle = Math.ceil(members.length / 2);
@@ -88,7 +90,7 @@ export async function runTogether(jobs: readonly LoadJob[], run: Runner): Promis
   while (groups.length > 0) {
     const tried = await run(groups.map(jobOf));
     groups = groups.flatMap((group, i) => {
-      if (group.members.length > 1 && !isHarmless(tried[i].run, group.survey)) return halvesOf(group);
+      if (group.members.length > 1 && !isHarmless(tried[i], group.survey)) return halvesOf(group);
       rows.set(group.members[0], tried[i]);
       return [];
     });

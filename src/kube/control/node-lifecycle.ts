@@ -44,10 +44,14 @@ export class NodeLifecycle {
   private readonly lastTaints = new Map<string, number>();
   /** The time from which a pod's toleration counts. */
   private tolerating = new Map<Pod, number>();
+  /** The time at which each lost node stopped being ready. */
+  private lost = new Map<string | null, number>();
 
   /** Updates the taints, and returns the pods to evict now. */
   run(nowNs: number, nodes: readonly NodeView[], pods: readonly Pod[]): Pod[] {
     this.dueNs = Infinity;
+    const lost = nodes.filter(({ isReady }) => !isReady);
+    this.lost = new Map(lost.map(({ name }) => [name, this.lost.get(name) ?? nowNs]));
     // If every node is lost, the controller suspects its own network.
     if (nodes.every(({ isReady }) => isReady === nodes[0].isReady)) {
       this.taints.clear();
@@ -65,6 +69,11 @@ export class NodeLifecycle {
   evictionNs(pod: Pod): number | null {
     const sinceNs = this.tolerating.get(pod);
     return sinceNs === undefined ? null : sinceNs + tolerationNs(pod);
+  }
+
+  /** Reports whether a pod would have been evicted by now, if its node were the only lost one. */
+  isOverdue(nowNs: number, pod: Pod): boolean {
+    return !pod.isTerminating && (this.lost.get(pod.nodeName) ?? Infinity) + tolerationNs(pod) < nowNs;
   }
 
   private taintZone(nowNs: number, zone: string, members: readonly NodeView[]): void {

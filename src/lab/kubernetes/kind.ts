@@ -88,6 +88,10 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       const isCutOff = entrances.some((name) => cluster?.nodeOf(name)?.isReady === false);
       return cluster === null || isCutOff ? [] : pendingEvictionsOf(cluster);
     },
+    delaysReplacements() {
+      const cluster = builtCluster(lab);
+      return cluster?.pods.some((pod) => cluster.lifecycle.isOverdue(lab.sim.now, pod)) ?? false;
+    },
     updatingWorkloads: () => builtCluster(lab)?.inProgress() ?? [],
     isStarting: () => (builtCluster(lab)?.inProgress().length ?? 0) > 0,
     isUpdating: () => builtCluster(lab)?.isRolling ?? false,
