@@ -7,6 +7,7 @@ import type { CauseCode, FixCommand } from "../../lab/diagnosis/types.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { assess, surveyCluster } from "../plan/assess.ts";
+import { hasShell } from "../plan/ownership.ts";
 import { positionsOf } from "../plan/sites.ts";
 import { RECOVERY_S } from "../plan/trial.ts";
 import { subjectOf } from "../start.ts";
@@ -50,6 +51,14 @@ function firstWorking(loaded: LoadedLabFile, request: Request, plan: readonly Fi
     if (faults.length === 0) return { trial, trails, commands };
   }
   return null;
+}
+
+/** A plan works around the firewall of a provider's router, which can take far more commands than one rule there. */
+function routerNotes(lab: Lab, { code, machine, drop }: Fault): string[] {
+  if (code !== "firewall" || drop === undefined || hasShell(lab, machine)) return [];
+  return [
+    `It assumes that ${machine} is a provider's. If it is yours, first try to accept ${drop.traffic} there.`,
+  ];
 }
 
 /** Returns null unless the cluster is broken between its nodes, and the request works after the plan. */
@@ -97,7 +106,7 @@ export function plannedFix(
       disruptions,
       breaks,
       opens,
-      notes: ["This is the plan of `meshwire check`.", ...notes],
+      notes: ["This is the plan of `meshwire check`.", ...routerNotes(lab, fault), ...notes],
       persistence: persistenceOf([remedy]),
     },
   };
