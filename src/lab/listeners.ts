@@ -44,11 +44,16 @@ export const onlyReserves = (
   orchestrators.conventions.some(({ portHolder }) => portHolder === program) &&
   !orchestrators.isControlPort(port);
 
-/** Reports whether TCP connections to a port of a namespace hang at such a daemon. */
-export const isReserved = (lab: Lab, ns: NetNs, port: number): boolean =>
+/** Reports whether requests to a port of a namespace end at such a daemon. */
+export const isReserved = (
+  lab: Lab,
+  ns: NetNs,
+  port: number,
+  protocol: Listener["protocol"] = "tcp",
+): boolean =>
   ([4, 6] as const)
     .flatMap((family) => [...listenersOf(lab, ns, family), ...realListenersOf(lab, ns, family)])
-    .some((one) => one.protocol === "tcp" && one.port === port && onlyReserves(lab, one));
+    .some((one) => one.protocol === protocol && one.port === port && onlyReserves(lab, one));
 
 /** Returns the listeners that the real node of an imported namespace had. Their programs do not run in the lab. */
 export function realListenersOf(lab: Lab, ns: NetNs, family: IpFamily = 4): Listener[] {

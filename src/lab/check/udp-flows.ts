@@ -16,6 +16,8 @@ export interface UdpFlow {
   readonly port: number;
   /** The address to which the entry sends the datagrams. */
   readonly server: number;
+  /** Whether the client of a dumped IPVS entry has sent within the timeout of conntrack. */
+  readonly activity?: "active" | "idle" | "unknown";
   /** Dumps do not name clients. */
   readonly client?: { readonly address: number; readonly port: number };
 }
@@ -37,10 +39,12 @@ export function conntrackFlows(lab: Lab, ns: NetNs): UdpFlow[] {
 
 export function ipvsFlows(lab: Lab, ns: NetNs): UdpFlow[] {
   const dump = dumpedNetns(lab, ns);
-  const dumped = (dump ? rowsOf(dump, "udp-ipvs") : [])
-    .map((row) => row.map((word) => Number(`0x${word}`)))
-    .filter((row) => row.length === 3 && row.every(Number.isInteger))
-    .map(([address, port, server]) => ({ address: address | 0, port, server: server | 0 }));
+  const dumped = (dump ? rowsOf(dump, "udp-ipvs") : []).flatMap((row): UdpFlow | [] => {
+    const [address, port, server] = row.slice(0, 3).map((word) => Number(`0x${word}`));
+    if (![address, port, server].every(Number.isInteger)) return [];
+    const activity = row[3] === "active" || row[3] === "idle" ? row[3] : "unknown";
+    return { address: address | 0, port, server: server | 0, activity };
+  });
   const live = connList(ns)
     .filter(({ protocol, template }) => protocol === IPPROTO_UDP && !template)
     .map(({ vaddr, vport, daddr, caddr, cport }) => ({

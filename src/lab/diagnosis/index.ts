@@ -159,7 +159,7 @@ export function serverErrorFaults(
   return faults.map((one) => (isKnown(one) ? one : { ...one, message }));
 }
 
-/** Finds that a request which worked has called a load balancer that also leads to another service. */
+/** Finds that a request which lost no packet can reach another service, or has reached none. */
 export function misdirectionFaults(diagnoser: Diagnoser, command: FinishedCommand): Fault[] {
   const { lab, observed } = diagnoser;
   const started = observed.filter(

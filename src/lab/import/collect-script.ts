@@ -193,12 +193,23 @@ ports() {
 }
 
 # Prints the backends of UDP flows without their clients: the called address and port, and where the datagrams go.
+# An entry of IPVS outlives its flow by minutes, so it is "active" only if conntrack still has the client's port.
 # Of conntrack's flows, it takes only those that are translated or that end on this node.
 udp_backends() {
   has awk || return 0
-  optional udp-ipvs awk '$1 == "UDP" && !seen[$4 $5 $6]++ { print $4, $5, $6 }' /proc/net/ip_vs_conn
-  [ "$ns" = ${HOST_NETNS} ] && [ -e /proc/sys/net/netfilter/nf_conntrack_count ] || return 0
-  flows=$(inside conntrack -L -p udp || inside cat /proc/net/nf_conntrack) || return 0
+  entries=$(inside awk '$1 == "UDP"' /proc/net/ip_vs_conn)
+  [ "$ns" = ${HOST_NETNS} ] || [ -n "$entries" ] || return 0
+  idle=unknown flows=
+  if [ -e /proc/sys/net/netfilter/nf_conntrack_count ]; then
+    flows=$(inside conntrack -L -p udp || inside cat /proc/net/nf_conntrack) && idle=idle
+  fi
+  if [ -n "$entries" ]; then
+    echo "@section udp-ipvs"
+    printf '%s\\n' "$flows" "$entries" | awk -v idle="$idle" '
+      $1 != "UDP" { for (i = 1; i <= NF; i++) if ($i ~ /^sport=/) { ports[sprintf("%04X", substr($i, 7))] = 1; break } }
+      $1 == "UDP" { row = $4 " " $5 " " $6 " " (($3 in ports) ? "active" : idle); if (!seen[row]++) print row }'
+  fi
+  [ "$ns" = ${HOST_NETNS} ] && [ "$idle" = idle ] || return 0
   echo "@section udp-conntrack"
   { inside ip -4 -o addr; printf '%s\\n' "$flows"; } | awk '
     $3 == "inet" { split($4, part, "/"); own[part[1]] = 1 }

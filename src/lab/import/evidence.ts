@@ -401,7 +401,7 @@ export class DumpEvidence {
   }
 
   /** Finds that the request arrived, so that the rest is up to a program. */
-  private program({ code }: Claim, { request, lost }: Exchange): Doubt | null {
+  private program({ code, isFromCluster }: Claim, { request, lost }: Exchange): Doubt | null {
     const end = request.hops.at(-1)!;
     const { dst, dport } = end.after;
     const netns = this.dumped.dumpAt(end);
@@ -443,7 +443,7 @@ export class DumpEvidence {
       ...(this.lab.spec.guesses ?? []),
       ...this.lab.spec.machines.map(({ imported }) => imported),
     ].some((one) => one?.observed?.includes(code));
-    if (isCaptured && !isIntact) return null;
+    if ((isCaptured && !isIntact) || (isFromCluster && lost === null)) return null;
     if (request.fate.kind !== "arrived" || !(isIntact || hasOtherSource || OF_PROGRAMS.includes(code)))
       return null;
     if (netns === undefined) return this.crossing(request);

@@ -17,6 +17,7 @@ import {
 } from "../check/finding.ts";
 import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
+import { checkOutbound } from "../check/outbound.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { listensOn, refusal } from "../check/servers.ts";
 import { deviationOf, sidecarDeviation } from "../check/service-probe.ts";
@@ -183,6 +184,7 @@ class ClusterCheck {
       ],
       isBroken,
     );
+    if (!isBroken) this.callNodePorts();
     // A full-size probe makes the nodes learn a path MTU, so those come last.
     this.probe(this.nodeChecks(true), isBroken);
     for (const [{ bridge }, pod] of this.clients) if (bridge !== undefined) removeProbePod(pod);
@@ -405,6 +407,23 @@ class ClusterCheck {
         ...(isNodePort ? [] : others).map(({ ns }) => ({ ...check, from: ns, isAboutSender: true })),
       ];
     });
+  }
+
+  /** Calls a node port of another node from the pod of each node. */
+  private callNodePorts(): void {
+    const ports = this.nodes.flatMap(({ name, address, frontends }) =>
+      frontends
+        .filter((one) => one.kind === "node-port" && one.protocol === IPPROTO_TCP && one.endpoints.length > 0)
+        .slice(0, 1)
+        .map(({ port }) => ({ node: name, address, port })),
+    );
+    const calls = [...this.clients].flatMap(([{ name }, { dev }]) => {
+      const port = involves(this.focus, name) && ports.find(({ node }) => node !== name);
+      return port ? { ...port, client: dev.ns } : [];
+    });
+    const { findings, warnings } = checkOutbound(this.cluster.lab, calls);
+    for (const { where, problem, cause } of findings) this.report(where, problem, cause);
+    for (const warning of warnings) this.warnings.add(warning);
   }
 
   /** Returns true if all probes pass. With `isBroken`, the pod network has faults, which explain the unspecific losses. */

@@ -87,7 +87,9 @@ export function dumpedBridgeOptions(
   { runtime }: NodeDump,
   bridge: string,
 ): Pick<BridgeRules, "internal" | "icc" | "masquerade"> | null {
-  for (const [id, ...fields] of rows(runtime.get("bridges"))) {
+  for (const [id, ...words] of rows(runtime.get("bridges"))) {
+    // Docker prints an absent option as nothing, or as `<no value>`.
+    const fields = words.filter((word) => word.startsWith("=")).map((word) => (word === "=<no" ? "=" : word));
     const [name, internal, icc, masquerade] = fields.map((field) => field.slice(1) || undefined);
     if (fields.length === 4 && (name ?? `br-${id.slice(0, 12)}`) === bridge)
       return { internal: internal === "true", icc: isOn(icc), masquerade: isOn(masquerade) };

@@ -35,7 +35,12 @@ import { dockerNameFault } from "./causes/names.ts";
 import { internalNetworkFault, otherNetworkFault } from "./causes/other-network.ts";
 import { overlapFault } from "./causes/overlap.ts";
 import { overlayStateFault } from "./causes/overlay-state.ts";
-import { meshIp6Fault, publishedPortFault, unpublishedMeshFault } from "./causes/published-ports.ts";
+import {
+  meshIp6Fault,
+  publishedPortFault,
+  unpublishedMeshFault,
+  unreadDatagramFault,
+} from "./causes/published-ports.ts";
 import { checkSwarm } from "./check/check-swarm.ts";
 import { probeControlPorts } from "./check/reach.ts";
 import { completeDocker } from "./completion.ts";
@@ -169,7 +174,7 @@ function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
   return {
     detectors: {
       cluster: [lostRuleDetector((_, machine) => dockerReferences(lab, machine)), portMtuFault],
-      answered: [ip4Only(strangerFault)],
+      answered: [ip4Only(strangerFault), ip4Only(unreadDatagramFault)],
       networks: [
         mixedEnginesFault,
         ip4Only(overlapFault),

@@ -221,7 +221,7 @@ test.each([
 ])("a published port that drops the sources %s is named", (match, expected) => {
   const { lab } = mutate(swarm(), `iptables -I DOCKER-USER -p tcp --dport 8001 ${match} -j DROP`);
   const { verdict, notes, warnings } = checkLab(lab);
-  expect([verdict, ...notes, ...warnings]).toEqual([
+  expect([verdict, [...notes, ...warnings][0]]).toEqual([
     expected,
     expect.stringContaining("clients of 8001/tcp by"),
   ]);
@@ -244,6 +244,75 @@ test.each([
   applyFixOfDumps(live, message);
   const replies = () => live.shell("n1", "sleep 5; wc -c </tmp/replies").stdout;
   expect(replies()).not.toBe(replies());
+});
+
+test("the IPVS entry of a UDP client that has stopped is no fault in dumps", () => {
+  const live = swarm();
+  const once = "echo x | nc -u -w 1 192.168.10.12 514";
+  for (const line of [PUBLISH, once, "docker service update -d --force echo; sleep 60"])
+    live.shell("n1", line);
+  expect(checkLab(dumpsOf(live).lab)).toMatchObject({
+    verdict: "true",
+    warnings: [expect.stringContaining("idle")],
+  });
+  const withoutConntrack = dumpsOf(live, (text) => text.replace(/ idle$/gm, " unknown"));
+  expect(checkLab(withoutConntrack.lab)).toMatchObject({ verdict: "undecided", findings: [] });
+});
+
+test("a datagram that ends at the socket of dockerd is a failed request", () => {
+  const live = swarm();
+  live.shell("n1", PUBLISH);
+  mutate(live, "iptables -t raw -A PREROUTING -p udp -j NOTRACK");
+  const text = "echo x | nc -u -w 1 192.168.10.12 514";
+  const { faults } = diagnoseCommand(live.lab, () => ({
+    machine: "n1",
+    text,
+    result: live.shell("n1", text),
+  }));
+  expect(faults.map(({ message }) => message)).toEqual([expect.stringContaining("tracking off for 514/udp")]);
+});
+
+const CALL_N1 = "docker exec $(docker ps -qf name=api) curl -sS -m 3 192.168.10.11:8001";
+
+test.each([
+  [
+    "iptables -I DOCKER-USER -i eth0 -j DROP; iptables -I DOCKER-USER -p tcp -m multiport --dports 8001,8002 -d 172.18.0.2 -j ACCEPT",
+    /drops replies/,
+  ],
+  [`${IN_TASK} ip link set eth2 down`, /eth2 of api.* is down/],
+])("a task must reach the ports of other nodes, also after %s", (line, message) => {
+  const live = mutate(swarm(), line);
+  expect(live.shell("n2", CALL_N1).status).not.toBe(0);
+  applyFixOfDumps(live, message);
+  expect(live.shell("n2", CALL_N1).status).toBe(0);
+});
+
+test("a firewall that stops the requests of containers gets a warning", () => {
+  const line = "iptables -I DOCKER-USER -i docker_gwbridge -m conntrack --ctstate NEW -j DROP";
+  expect(checkLab(mutate(swarm(), line).lab)).toMatchObject({
+    verdict: "true",
+    warnings: [expect.stringContaining("n2 keeps its containers from the published ports of other nodes")],
+  });
+});
+
+test("a route that takes a container's address elsewhere is the cause, and not the firewall behind it", () => {
+  const live = mutate(swarm(), "docker run -d -p 7001:80 whoami; sleep 2");
+  mutate(live, "ip link add vpn0 type dummy; ip link set vpn0 up; ip route add 172.17.0.0/24 dev vpn0");
+  applyFixOfDumps(live, /routes 172.17.0.0\/24 to vpn0/);
+  expect(live.shell("n1", "curl -m 3 192.168.10.12:7001").status).toBe(0);
+});
+
+test("the rules of an internal network are restored if Docker has printed `<no value>` for its options", () => {
+  const run = "docker run -d --network inner whoami";
+  const live = mutate(swarm(), `docker network create --internal inner; ${run}; ${run}; sleep 2`);
+  mutate(live, "iptables -P FORWARD DROP; iptables -F FORWARD");
+  const dumps = dumpsOf(live, (text) =>
+    text.replace(/ = =true = =$/m, " =<no value> =true =<no value> =<no value>"),
+  );
+  const [{ cause }] = expectCause(dumps, /lacks/);
+  expect(commandsOf(cause.remedies[0]).map(({ command }) => command)).toContainEqual(
+    expect.stringMatching(/-i (br-\w+) -o \1 -j ACCEPT/),
+  );
 });
 
 test("a task that is in only a part of a dump leaves the check undecided", () => {

@@ -23,7 +23,7 @@ import {
   namespaceOf,
   subnetText,
 } from "../underlay.ts";
-import { textOf, wiringFault } from "./container-wiring.ts";
+import { downUplinkFault, textOf, wiringFault } from "./container-wiring.ts";
 import { arpOffFault } from "./neighbour.ts";
 import { matchingRoute } from "./routing.ts";
 
@@ -77,7 +77,7 @@ export function containerRouteFault(
     const hop = hopText(uplink.dev, bridge.addr);
     return found(`the route \`${prefix} ${hop}\`, which leads to ${bridge.dev.name}`, prefix, hop);
   }
-  return null;
+  return route === undefined ? downUplinkFault(ns, isGateway) : null;
 }
 
 /** Returns the link and the next hop for an address, with the interfaces that may be that neighbour. */

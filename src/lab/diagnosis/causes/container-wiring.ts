@@ -1,16 +1,17 @@
-/** The veth pair of a container is down, or no longer leads to a bridge that has the container's gateway. */
+/** The veth pair of a container is down, or no longer leads to a bridge that has the container's gateway and route. */
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { routeDump } from "../../../engine/ctl/route.ts";
 import { vethPeer } from "../../../engine/drivers/veth.ts";
 import type { Hop } from "../../../engine/trace/journey.ts";
-import { formatCidr, parseIp4 } from "../../../engine/wire/address.ts";
+import { formatCidr, formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
 import type { Lab } from "../../lab.ts";
 import { type Fault, fault, placeText } from "../failure.ts";
-import { ipAddr, ipLink, ipRoute, restoration } from "../remedy.ts";
+import { disruptive, ipAddr, ipLink, ipRoute, restoration } from "../remedy.ts";
 import { type Attachment, attachmentsIn, contains, hopText, subnetText } from "../underlay.ts";
 import { downLinkFault } from "./link.ts";
+import { matchingRoute } from "./routing.ts";
 
 /** Selects the bridges that give their containers a default route. */
 type IsGateway = (bridge: string) => boolean;
@@ -68,6 +69,29 @@ function linkFault(lab: Lab, link: Attachment, isGateway: IsGateway): Fault | nu
   return peer.master === null ? detachedFault(lab, link, peer) : gatewayFault(lab, link, peer.master);
 }
 
+/** Finds that a container has no default route, because its link to the gateway is down. */
+export function downUplinkFault(ns: NetNs, isGateway: IsGateway): Fault | null {
+  for (const link of attachmentsIn(ns).filter(({ dev }) => !dev.isUp)) {
+    const peer = vethPeer(link.dev);
+    if (peer?.master && isGateway(peer.master.name)) return downFault(link, peer, isGateway);
+  }
+  return null;
+}
+
+/** Finds that a more specific route of the host, such as that of a VPN, takes a container's address away from its bridge. */
+function shadowedFault(lab: Lab, host: NetNs, link: Attachment): Fault | null {
+  const bridge = vethPeer(link.dev)?.master;
+  if (bridge?.ns !== host || !lab.orchestrators.isContainerBridge(bridge)) return null;
+  const route = matchingRoute(host, link.addr);
+  if (!route?.dev || route.dev === bridge || route.prefixLen <= link.prefixLen) return null;
+  const prefix = formatCidr(route.dst, route.prefixLen);
+  const message = `${textOf(host)} routes ${prefix} to ${route.dev.name}, but ${textOf(link.dev.ns)} has ${formatIp4(link.addr)} on ${bridge.name}`;
+  const deletion = ipRoute(host, "del", prefix, `dev ${route.dev.name}`);
+  return fault("no-route", host.kernel.name, message, [
+    disruptive(`makes ${prefix} unreachable through ${route.dev.name}`, deletion),
+  ]);
+}
+
 /** Examines the links that the packet of a hop in `ns` needs on that machine: its own, and those of its two ends. IPv4 only. */
 export function wiringFault(lab: Lab, ns: NetNs, { before, after }: Hop, isGateway: IsGateway): Fault | null {
   const [source, destination] = [parseIp4(before.src), parseIp4(after.dst)];
@@ -79,7 +103,8 @@ export function wiringFault(lab: Lab, ns: NetNs, { before, after }: Hop, isGatew
   const { namespaces, initNs } = ns.kernel;
   for (const link of namespaces.filter((one) => one !== initNs).flatMap(attachmentsIn)) {
     const found = link.prefixLen < 32 && isNeeded(link) ? linkFault(lab, link, isGateway) : null;
-    if (found !== null) return found;
+    const shadowed = ns === initNs && link.addr === destination ? shadowedFault(lab, ns, link) : null;
+    if ((found ?? shadowed) !== null) return found ?? shadowed;
   }
   return null;
 }

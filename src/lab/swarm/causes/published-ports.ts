@@ -3,11 +3,12 @@
 import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
 import type { PortConfig, ServiceObject } from "../../../swarm/api/objects.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
+import { staleEntryFault, untrackedFault } from "../../diagnosis/causes/conntrack.ts";
 import { noListenerFault, openPorts } from "../../diagnosis/causes/no-listener.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { type Remedy, remedy, step, wait } from "../../diagnosis/remedy.ts";
 import { portText, protocolOf } from "../../diagnosis/wire-packet.ts";
-import { listenersOf } from "../../listeners.ts";
+import { isReserved, listenersOf } from "../../listeners.ts";
 import {
   containersOn,
   dockerRestart,
@@ -143,6 +144,16 @@ export function meshIp6Fault({ lab, machine, ns, wire, reason, packet }: Failure
     machine,
     `The routing mesh does not serve IPv6: dockerd holds ${portText(wire)} of ${machine}, but never accepts a connection. Use IPv4, or publish the port with mode=host`,
   );
+}
+
+/** Finds a datagram that has reached the socket with which dockerd reserves a port. Its sender notices nothing. */
+export function unreadDatagramFault(failure: Failure): Fault | null {
+  const { lab, machine, ns, wire, reason } = failure;
+  const isDelivered = reason === "" && ns?.name === "host" && protocolOf(wire) === "udp" && !wire.isTunnel;
+  if (!isDelivered || !isReserved(lab, ns, wire.dport, "udp")) return null;
+  const message = `No DNAT rule of ${machine} forwards this datagram for ${portText(wire)}, so it ends at dockerd, which only reserves that port`;
+  const found = staleEntryFault(failure) ?? untrackedFault(failure) ?? fault("no-listener", machine, message);
+  return { ...found, isFromCluster: true };
 }
 
 /** Finds a request for a mesh port that dockerd could not publish, usually because another program has it. */

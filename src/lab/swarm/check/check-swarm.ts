@@ -6,6 +6,7 @@ import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { type CheckResult, type Finding, MODEL_NAT, skipped } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
+import { checkOutbound } from "../../check/outbound.ts";
 import { onlyWaits } from "../../diagnosis/remedy.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -25,6 +26,7 @@ import { checkMtu, checkReach, hasIpsec } from "./reach.ts";
 import { checkSources } from "./sources.ts";
 import { checkFlows } from "./stale-flows.ts";
 import { checkSubnets } from "./subnets.ts";
+import { taskCalls } from "./task-calls.ts";
 import { withinTornDumps } from "./torn-dumps.ts";
 import { checkVips } from "./vips.ts";
 
@@ -196,6 +198,7 @@ export function checkSwarm(
     published,
     checkSources(lab, targets),
     services,
+    checkOutbound(lab, taskCalls(lab, targets, known.length === 0 ? published.open : [])),
     flows,
     checkIpsecKeys(lab, nodes),
     { findings: lost },

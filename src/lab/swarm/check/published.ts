@@ -29,6 +29,7 @@ import { servicesOf } from "../map-state.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
 import { isInsideNode, type NodeProbe, probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
+import type { OpenPort } from "./task-calls.ts";
 
 /** A port that Docker forwards to a container. */
 interface PublishedPort {
@@ -296,6 +297,16 @@ function isBetweenNodes({ place, cause, fault, isReply, packets }: ProbeLoss, { 
   );
 }
 
+/** Returns the ports whose probes have all passed. */
+function openPorts(checks: readonly PortCheck[], losses: readonly (ProbeLoss | null)[]): OpenPort[] {
+  const tried = checks
+    .map(({ probe, use }, i) => ({ ...probe, use, isOpen: losses[i] === null }))
+    .filter(({ proto, address }) => proto === IPPROTO_TCP && !isIp6(address));
+  return groupBy(tried, ({ to, port }) => `${to.name} ${port}`)
+    .filter((group) => group.every(({ isOpen, use }) => isOpen && use !== BEHIND_PROXY))
+    .map(([{ to, address, port }]) => ({ node: to.name, address, port }));
+}
+
 /** Checks the published ports of the `targets`. Losses that the `known` findings may explain are omitted. */
 export function checkPublished(
   lab: Lab,
@@ -304,7 +315,7 @@ export function checkPublished(
   ingress: IntendedNetwork | undefined,
   known: readonly Finding[],
   family?: IpFamily,
-): Omit<CheckResult, "nodes"> {
+): Omit<CheckResult, "nodes"> & { open: OpenPort[] } {
   const doubts: Doubt[] = servicesOf(lab)
     .filter((service) => service.ports.length + service.hostPorts.length > 0 && !hasTask(service))
     .map(({ name }) =>
@@ -314,7 +325,7 @@ export function checkPublished(
       ),
     );
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
-  if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts };
+  if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts, open: [] };
   const meshPorts = ingressPorts(lab, nodes, ingress);
   const inner = [
     ...(family === 6 ? [] : portChecks(lab, nodes, ingress, meshPorts)),
@@ -366,5 +377,5 @@ export function checkPublished(
         ? `${self.to.name} has no IPv6 neighbour, so it called its own published ports over IPv6`
         : "the lab has no other machine, so the node called its own published ports",
     );
-  return { findings: [...found.values()], doubts, warnings: [...warnings] };
+  return { findings: [...found.values()], doubts, warnings: [...warnings], open: openPorts(inner, losses) };
 }

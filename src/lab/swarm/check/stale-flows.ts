@@ -5,7 +5,7 @@ import { IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { COMM as PROXY } from "../../../swarm/network/docker-proxy.ts";
 import { udpSockets } from "../../../userland/net/socket-table.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import type { CheckResult, Finding } from "../../check/finding.ts";
+import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import { listenersFor } from "../../check/servers.ts";
 import { conntrackFlows, ipvsFlows, type UdpFlow, unknownFlowWarnings } from "../../check/udp-flows.ts";
 import { oldEntryFault } from "../../diagnosis/causes/conntrack.ts";
@@ -30,13 +30,24 @@ const mayContinue = (lab: Lab, { client }: UdpFlow): boolean =>
 const flowText = ({ address, port, server }: UdpFlow): string =>
   `a UDP flow for ${formatIpPort(address, port)} still leads to ${formatIp(server)}`;
 
-function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer): Finding[] {
-  if (services.length === 0 || ns.sysctl.get(EXPIRE_CONNECTIONS) !== "0") return [];
+type Flows = Required<Pick<CheckResult, "findings" | "doubts" | "warnings">>;
+
+/** Every update of a UDP service leaves such entries for five minutes. They matter only if their clients still send. */
+function checkBalancer(lab: Lab, { endpoint: { ns, node }, services }: Balancer): Partial<Flows> {
+  if (services.length === 0 || ns.sysctl.get(EXPIRE_CONNECTIONS) !== "0") return {};
   const servers = new Set(services.flatMap(({ dests }) => dests.map(({ addr }) => addr)));
-  const stale = ipvsFlows(lab, ns).find((flow) => !servers.has(flow.server) && mayContinue(lab, flow));
-  return stale === undefined
-    ? []
-    : [{ where: node.name, problem: flowText(stale), cause: tiedFlowFault(ns) }];
+  const stale = ipvsFlows(lab, ns).filter((flow) => !servers.has(flow.server) && mayContinue(lab, flow));
+  if (stale.length === 0) return {};
+  const active = stale.find(({ activity = "active" }) => activity === "active");
+  if (active !== undefined)
+    return { findings: [{ where: node.name, problem: flowText(active), cause: tiedFlowFault(ns) }] };
+  const what = `IPVS on ${node.name} holds UDP flows on a removed task`;
+  if (stale.every(({ activity }) => activity === "idle"))
+    return { warnings: [`${what}; they are idle, and expire within 5 minutes`] };
+  const remedy = "install conntrack, or wait 5 minutes, and collect the dump again";
+  return {
+    doubts: [skipped(`${what}, and its dump does not show whether their clients still send`, remedy)],
+  };
 }
 
 function checkHost(
@@ -63,21 +74,25 @@ function checkHost(
   return groupBy(findings, ({ problem }) => problem).map(([first]) => first);
 }
 
-export function checkFlows(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  balancers: readonly Balancer[],
-): Required<Pick<CheckResult, "findings" | "warnings">> {
+export function checkFlows(lab: Lab, nodes: readonly ClusterNode[], balancers: readonly Balancer[]): Flows {
   const isPublishing = (rule: RuleView): boolean =>
     rule.action === "DNAT" && rule.nat !== null && lists(rule, { protocol: IPPROTO_UDP });
   const hosts = nodes
     .map((node) => ({ node, rules: rulesOf(node.machine.hostNs, "nat").filter(isPublishing) }))
     .filter(({ rules }) => rules.length > 0);
+  const parts: Partial<Flows>[] = [
+    ...hosts.map(({ node, rules }) => ({
+      findings: checkHost(lab, node, rules),
+      warnings: unknownFlowWarnings(lab, node.machine.hostNs),
+    })),
+    ...balancers.map((one) => checkBalancer(lab, one)),
+  ];
   return {
-    findings: [
-      ...hosts.flatMap(({ node, rules }) => checkHost(lab, node, rules)),
-      ...balancers.flatMap((one) => checkBalancer(lab, one)),
-    ],
-    warnings: [...new Set(hosts.flatMap(({ node }) => unknownFlowWarnings(lab, node.machine.hostNs)))],
+    findings: parts.flatMap(({ findings = [] }) => findings),
+    doubts: groupBy(
+      parts.flatMap(({ doubts = [] }) => doubts),
+      ({ what }) => what,
+    ).map(([first]) => first),
+    warnings: [...new Set(parts.flatMap(({ warnings = [] }) => warnings))],
   };
 }
