@@ -194,8 +194,9 @@ function innerPart(
   ];
 }
 
-/** Returns the MTU of all other NICs on the link of `dev`, if that is larger than its own and the link carries it. */
-function peersMtu({ lab }: Failure, dev: NetDevice): number | null {
+/** Returns the MTU of all other NICs on a node's link, if it exceeds that of `dev`. A router's smaller MTU usually has a reason. */
+function peersMtu({ lab, nodes }: Failure, dev: NetDevice): number | null {
+  if (!nodes.some(({ name }) => name === dev.ns.kernel.name)) return null;
   const segment = segmentOf(lab, dev);
   const peers = underlayOf(lab).filter((one) => one.dev !== dev && segmentOf(lab, one.dev) === segment);
   const mtu = Math.min(segment?.options.mtu ?? 0, ...peers.map((one) => one.dev.mtu));
