@@ -11,7 +11,7 @@ import { type Doubt, judge } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
 import { Baseline } from "./baseline.ts";
 import { persistenceOf } from "./persistence.ts";
-import { plannedFix } from "./planned.ts";
+import { isOneRule, plannedFix } from "./planned.ts";
 import { conclude, type Outcome } from "./rank.ts";
 import { tryRivals } from "./rivals.ts";
 import { Search } from "./search.ts";
@@ -79,12 +79,18 @@ export function explainRequest(
     ...(warnings.length > 0 && { warnings }),
   };
   if (!isRefuted) return { ...observed, causes: [], fix: null, status, output, tries: 0 };
-  const planned = plannedFix(loaded, baseline, faults, onPlanning);
-  if (planned !== null) return { ...observed, ...planned, status, output, tries: 1 };
+  const withPlan = (tries: number): Explanation | null => {
+    const planned = plannedFix(loaded, baseline, faults, onPlanning);
+    return planned && { ...observed, ...planned, status, output, tries: tries + 1 };
+  };
+  const isNarrow = isOneRule(trial.lab, faults[0]);
+  const early = isNarrow ? null : withPlan(0);
+  if (early !== null) return early;
   const search = new Search(baseline, onProgress);
   search.extend([], attempt);
   search.simplify();
   tryRivals(search);
   const { causes, fix } = conclude(faults, search.finish());
-  return { ...observed, causes, fix: fix && fixOf(fix), status, output, tries: search.tries };
+  const found = { ...observed, causes, fix: fix && fixOf(fix), status, output, tries: search.tries };
+  return (isNarrow && !found.fix?.verified && withPlan(search.tries)) || found;
 }

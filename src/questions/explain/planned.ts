@@ -4,6 +4,7 @@ import { focusOn } from "../../lab/check/focus.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { commandsOf, wait } from "../../lab/diagnosis/remedy.ts";
 import type { CauseCode, FixCommand } from "../../lab/diagnosis/types.ts";
+import { isPrivate, underlayOf } from "../../lab/diagnosis/underlay.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { assess, surveyCluster } from "../plan/assess.ts";
@@ -40,6 +41,18 @@ function spansSites(lab: Lab): boolean {
     .nodes()
     .every(({ name, dataPath }) => positions.get(name)?.uplink.addr === dataPath);
   return !isAtUplink || new Set(hosts.map(({ site }) => site)).size > 1;
+}
+
+/**
+ * Reports whether one rule probably stops the request, so that the search for a narrow fix should precede the plan. That is a
+ * node's rule against its clients, or a rule of a router that has only private addresses and so is hardly a provider's.
+ */
+export function isOneRule(lab: Lab, { code, machine, drop, trails = [] }: Fault): boolean {
+  if (code !== "firewall" || drop === undefined) return false;
+  if (lab.orchestrators.nodes().some(({ name }) => name === machine))
+    return !trails.some(({ isCarrier }) => isCarrier);
+  const own = underlayOf(lab).filter((one) => one.machine === machine);
+  return !hasShell(lab, machine) && !lab.gateways.has(machine) && own.every(({ addr }) => isPrivate(addr));
 }
 
 /** Tries the request right after the plan, and then after the cluster has had time to recover. */

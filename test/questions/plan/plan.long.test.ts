@@ -141,6 +141,7 @@ n1$ docker service create -d --name web --network app --mode global -p 80:80 who
 
 describe("a provider that drops ports", () => {
   const dropping = (ports: string, options: string): string => `---
+profile: docker-28
 segments:
   net: { subnet: 203.0.113.0/24 }
   dc: { subnet: 198.51.100.0/24 }
@@ -165,6 +166,24 @@ n1$ docker service create -d --name web --network app ${options} -p 30080:80 --m
     const { commands } = checkSource(source).plan!;
     expect(JSON.stringify(commands)).toMatch(/--data-path-port 7789.*db=1 n2.*--opt encrypted app/);
     expect(failedRequest(PAIR, withPlan(source, commands))).toBeNull();
+  });
+
+  test("leaves one rule on a private router to the narrow fix of explain", () => {
+    const source = dropping("4789", "")
+      .replaceAll("203.0.113.", "10.1.0.")
+      .replaceAll("198.51.100.", "10.2.0.");
+    const loaded = loadLabFile("lab.md", source.replace(" --opt encrypted", ""));
+    const command = "curl -m 2 10.1.0.11:30080 && curl -m 2 10.1.0.11:30080";
+    const { fix } = explainRequest(loaded, { machine: "isp", command });
+    expect(fix!.commands.filter(({ machine }) => machine !== "lab")).toEqual([
+      { machine: "isp", command: expect.stringMatching(/^iptables .* 4789 /) },
+    ]);
+  });
+
+  test("gets WireGuard if Docker would not encrypt at another data port", () => {
+    const { plan } = checkSource(dropping("4789", "").replace("docker-28", "docker-20.10"));
+    expect(JSON.stringify(plan!.commands)).toContain("wg-quick");
+    expect(JSON.stringify(plan!.commands)).not.toMatch(/--data-path-port|-j ACCEPT/);
   });
 
   test("gets WireGuard at another port if a command cannot be repeated", () => {
