@@ -224,6 +224,8 @@ export interface Orchestrator {
   obstacles?(): readonly string[];
   /** Returns the virtual times, in ns, of the evictions that could help requests which enter at these machines. */
   pendingEvictions?(entrances: readonly string[]): readonly number[];
+  /** Identifies the tasks of the services with these names, including those that have not started. */
+  taskIdsOf?(services: readonly string[]): readonly string[];
   /** Reports whether it has delayed the replacement of a task because several nodes are lost at once. */
   delaysReplacements?(): boolean;
   /** Returns the names that its events use for nodes in the names of tasks, each with the name of the machine. */

@@ -5,6 +5,7 @@ import { fillWildcards } from "../../lab/file/expectation.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
 import { PathWatch } from "../../questions/load/path-watch.ts";
+import { watchPlacements } from "../../questions/load/placements.ts";
 import { type LoadPlan, planLoad } from "../../questions/load/plan.ts";
 import { LOAD } from "../../questions/load/question.ts";
 import { checkOptions, flagOf, type Given } from "../../questions/options.ts";
@@ -52,6 +53,8 @@ export interface LoadJob extends Pick<LoadRun, "parameters" | "setUp" | "failure
   readonly machine?: string;
   /** Finds the `bystanders`, from the traffic before the failure. */
   readonly watchesPath?: boolean;
+  /** For a group of failures, the services on the path. */
+  readonly services?: readonly string[];
   readonly captureDirectory?: string;
 }
 
@@ -60,8 +63,10 @@ export interface JobOutput {
   readonly notes: readonly string[];
   /** The workers off the path. Empty unless the job watches it. */
   readonly bystanders: readonly string[];
-  /** The loss of so many nodes has delayed the replacement of their tasks past the end of the run. */
-  readonly isDelayed: boolean;
+  /** The services on the path. Empty unless the job watches it. */
+  readonly services: readonly string[];
+  /** The failures of a group have influenced where or when a task starts. */
+  readonly hasMovedTasks: boolean;
   /** The path of the capture file to open first. */
   readonly capture: string | undefined;
 }
@@ -108,6 +113,7 @@ function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
   const files = capture && new CaptureFiles(captureDirectory!, capture, settings);
   if (!settings.isPlain) capture?.stream([files!]);
   const path = job.watchesPath ? new PathWatch(lab, plan.machine) : null;
+  const hasMovedTasks = job.services && watchPlacements(lab, job.services);
   if (path !== null && failure !== null) lab.eventListeners.add(() => path.stop());
   try {
     real?.resetLag();
@@ -120,7 +126,8 @@ function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
     return {
       run: { parameters, setUp, failure, ...(together && { together }), ...result },
       bystanders: path?.bystanders() ?? [],
-      isDelayed: lab.orchestrators.all.some((one) => one.delaysReplacements?.()),
+      services: path?.services() ?? [],
+      hasMovedTasks: hasMovedTasks?.() ?? false,
       notes: [
         ...run.results.flatMap(({ problem }) => problem ?? []),
         ...lab.notes.lines,

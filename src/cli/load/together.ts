@@ -15,7 +15,7 @@ export type Runner = (jobs: readonly LoadJob[]) => Promise<Row[]>;
 /** The single failures that share a run, and the run that showed their path. */
 interface Group {
   readonly members: readonly LoadJob[];
-  readonly survey: LoadRun;
+  readonly survey: Row;
 }
 
 /**
@@ -52,10 +52,10 @@ function groupsOf(jobs: readonly LoadJob[], survey: Row): Group[] {
     return `${jobs.filter((other) => other.machine === machine).indexOf(job)}:${failure!.split(" ")[0]}`;
   };
   const untried = jobs.filter(({ failure }) => failure !== survey.job.failure);
-  return groupBy(untried, keyOf).map((members) => ({ members, survey: survey.run }));
+  return groupBy(untried, keyOf).map((members) => ({ members, survey }));
 }
 
-function jobOf({ members: [first, ...rest] }: Group): LoadJob {
+function jobOf({ members: [first, ...rest], survey: { services } }: Group): LoadJob {
   if (rest.length === 0) return first;
   const commands = [first, ...rest].flatMap((job) => job.commands!);
   const { captureDirectory } = first;
@@ -64,14 +64,15 @@ function jobOf({ members: [first, ...rest] }: Group): LoadJob {
     failure: `${first.failure} and ${rest.length} more together`,
     commands,
     together: commands,
+    services,
     ...(captureDirectory && { captureDirectory: `${captureDirectory}-and-${rest.length}-more` }),
   };
 }
 
-/** A new doubt may concern one member, or only the loss of so many. A replacement that never started may be a broken one. */
-const isHarmless = ({ run: { failed, doubts }, isDelayed }: Row, survey: LoadRun): boolean =>
+/** A new doubt may concern one member, or only the loss of so many. */
+const isHarmless = ({ run: { failed, doubts }, hasMovedTasks }: Row, survey: LoadRun): boolean =>
   failed === 0 &&
-  !isDelayed &&
+  !hasMovedTasks &&
   doubts.every(({ what }) => survey.doubts.some((known) => known.what === what));
 
 function halvesOf({ members, survey }: Group): Group[] {
@@ -90,7 +91,7 @@ export async function runTogether(jobs: readonly LoadJob[], run: Runner): Promis
   while (groups.length > 0) {
     const tried = await run(groups.map(jobOf));
     groups = groups.flatMap((group, i) => {
-      if (group.members.length > 1 && !isHarmless(tried[i], group.survey)) return halvesOf(group);
+      if (group.members.length > 1 && !isHarmless(tried[i], group.survey.run)) return halvesOf(group);
       rows.set(group.members[0], tried[i]);
       return [];
     });

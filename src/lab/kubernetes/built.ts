@@ -105,6 +105,15 @@ export function servicesAt(lab: Lab, ns: Pod["ns"]): string[] {
   return cluster!.services.filter((state) => selects(state, pod)).map(({ service }) => labName(service));
 }
 
+/** Returns the pods that the Services with these names select, each with its node. */
+export function podNamesOf(lab: Lab, names: readonly string[]): string[] {
+  const { pods = [], services = [] } = builtCluster(lab) ?? {};
+  const named = services.filter(({ service }) => names.includes(labName(service)));
+  return pods
+    .filter((pod) => named.some((state) => selects(state, pod)))
+    .map((pod) => `${pod.labName} ${pod.nodeName}`);
+}
+
 /** A probe that was assumed to pass, or that has begun to fail, could take its pod out of every Service. */
 const doubtfulProbes = ({ sandboxes }: KubeNode): Omission[] =>
   [...sandboxes].flatMap(([pod, containers]) =>

@@ -8,7 +8,15 @@ import { runProbes } from "../check/probe.ts";
 import type { MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { Orchestrator, OrchestratorKind, PublishedPort } from "../orchestrator.ts";
-import { type Built, buildCluster, builtCluster, idlePods, omissionsOf, servicesAt } from "./built.ts";
+import {
+  type Built,
+  buildCluster,
+  builtCluster,
+  idlePods,
+  omissionsOf,
+  podNamesOf,
+  servicesAt,
+} from "./built.ts";
 import { checkCluster } from "./check.ts";
 import { completeKubectl } from "./completion.ts";
 import { controlProbes } from "./control-check.ts";
@@ -65,6 +73,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     nodes: () => inventories.flatMap(({ nodes }) => nodes()),
     services,
     servicesAt: (ns) => servicesAt(lab, ns),
+    taskIdsOf: (names) => podNamesOf(lab, names),
     publishedPorts: nodePortsOf,
     omissions: () => omissionsOf(lab),
     isHealthCheck: (sport, target) => builtCluster(lab)?.probePorts.get(target)?.includes(sport) === true,

@@ -58,6 +58,7 @@ import {
   releasesOf,
   servicesAt,
   servicesOf,
+  taskIdsOf,
   updatingServicesOf,
 } from "./map-state.ts";
 import { swarmNodes } from "./nodes.ts";
@@ -140,6 +141,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     publishedPorts: publishedPortsOf,
     containers: containersOf,
     servicesAt: (ns) => servicesAt(lab, ns),
+    taskIdsOf: (names) => taskIdsOf(lab, names),
     obstacles: () => swarmObstacles(lab),
     nodeAliases: () => nodeIdsOf(lab),
     updatingWorkloads: () => updatingServicesOf(lab),

@@ -57,6 +57,14 @@ export function servicesOf(lab: Lab): MapService[] {
   return [...known.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
+export const taskIdsOf = (lab: Lab, services: readonly string[]): string[] =>
+  [...lab.machines.values()].flatMap((machine) => {
+    const tasks = machine.isOn ? dockerdOf(machine)?.membership?.manager?.replica.tasks : undefined;
+    return [...(tasks?.values() ?? [])].flatMap(({ id, serviceName }) =>
+      services.includes(serviceName) ? id : [],
+    );
+  });
+
 function serviceOf(service: ServiceObject, { networks: allNetworks, nodes, tasks }: Replica): MapService {
   const networks = new Map([...allNetworks.values()].map(({ id, name }) => [id, name]));
   const hostnames = new Map([...nodes.values()].map(({ id, hostname }) => [id, hostname]));

@@ -71,6 +71,11 @@ export class PathWatch {
       .map(([name]) => name);
   }
 
+  /** Returns the names of the services whose tasks have sent anything. */
+  services(): string[] {
+    return [...this.used].filter((one) => typeof one === "string");
+  }
+
   private servicesAt(ns: NetNs): string[] {
     return this.lab.orchestrators.collect((one) => one.servicesAt?.(ns));
   }

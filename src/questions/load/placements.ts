@@ -1,0 +1,14 @@
+/** Tells whether the placement of tasks has depended on which nodes have failed. */
+
+import type { Lab } from "../../lab/lab.ts";
+
+/**
+ * Call it before a load. The result reports whether one of the `services` has since gained a task, or whether the
+ * orchestrator holds back a replacement. With fewer lost nodes, such a task could start on a broken one.
+ */
+export function watchPlacements({ orchestrators }: Lab, services: readonly string[]): () => boolean {
+  const taskIds = (): string[] => orchestrators.collect((one) => one.taskIdsOf?.(services));
+  const before = new Set(taskIds());
+  return () =>
+    taskIds().some((id) => !before.has(id)) || orchestrators.all.some((one) => one.delaysReplacements?.());
+}
