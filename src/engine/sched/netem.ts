@@ -37,7 +37,7 @@ export interface NetemChange {
 /** The distribution of delays around their mean. */
 export type Distribution = "uniform" | "normal" | "pareto" | "paretonormal";
 
-const ALWAYS = 0xffffffff;
+export const ALWAYS = 0xffffffff;
 
 /** A generator of correlated random numbers (get_crandom). */
 class CorrelatedRandom {

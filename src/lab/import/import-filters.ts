@@ -1,6 +1,9 @@
-/** Makes opaque what acts on a device's packets outside netfilter: tc filters, BPF programs and the VLANs of bridge ports. */
+/** Makes opaque what acts on a device's packets outside netfilter: tc filters, lossy qdiscs, BPF programs and the VLANs of bridge ports. */
 import * as z from "zod";
+import { qdiscSet } from "../../engine/ctl/qdisc.ts";
 import { type DeviceSide, registerOpaqueFilter } from "../../engine/netfilter/nft/nft-device-chain.ts";
+import { ALWAYS, type NetemChange } from "../../engine/sched/netem.ts";
+import { ROOT } from "../../engine/sched/qdisc.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { FAMILIES } from "../../engine/wire/ip-number.ts";
 import { type ImportedNs, lineOf } from "./imported-ns.ts";
@@ -85,6 +88,27 @@ function importTcFilters(at: ImportedNs, add: AddFilter, problems: Problems): vo
     if (kind === "clsact" || kind === "ingress") add(dev, "ingressHook", lineOf(at, "qdisc"), "tc filter");
 }
 
+const netem = z.object({
+  kind: z.string(),
+  dev: z.string(),
+  root: z.boolean().optional(),
+  options: z.record(z.string(), z.unknown()).optional(),
+});
+const totalLoss = z.object({ loss: z.literal(1) });
+const DROPS_ALL: NetemChange = { limit: 1000, latencyNs: 0, jitterNs: 0, loss: ALWAYS, duplicate: 0, gap: 0 };
+
+/** A few probes would meet a random loss only by chance, so only a total one is imported. */
+function importNetem(at: ImportedNs, add: AddFilter): void {
+  for (const { kind, dev: name, root, options = {} } of listOf(at.dump.sections.get("qdisc")?.text, netem) ??
+    []) {
+    if (kind !== "netem" || !Object.keys(options).some((key) => /^(loss|corrupt)/.test(key))) continue;
+    const dev = at.ns.device(name);
+    if (dev !== undefined && root && totalLoss.safeParse(options["loss-random"]).success)
+      qdiscSet(dev, "replace", { parent: ROOT, handle: 0 }, { kind, options: DROPS_ALL });
+    else add(name, "egressHook", lineOf(at, "qdisc"), "random loss in the netem qdisc");
+  }
+}
+
 const attached = z.array(z.object({ devname: z.string(), kind: z.string().optional() })).default([]);
 const bpfNet = z.object({ xdp: attached, tc: attached, netfilter: z.array(z.unknown()).default([]) });
 
@@ -140,6 +164,7 @@ export function importFilters(at: ImportedNs, problems: Problems): void {
       registerOpaqueFilter(dev, side, problems.opaque(line, name, `the ${name} of ${device}`));
   };
   importTcFilters(at, add, problems);
+  importNetem(at, add);
   importPrograms(at, add, problems);
   importBridgeVlans(at, add);
   for (const { ifname } of at.links.filter(isBondSlave))

@@ -415,7 +415,7 @@ class ClusterCheck {
       frontends
         .filter((one) => one.kind === "node-port" && one.protocol === IPPROTO_TCP && one.endpoints.length > 0)
         .slice(0, 1)
-        .map(({ port }) => ({ node: name, address, port })),
+        .map(({ port }) => ({ node: name, address, proto: IPPROTO_TCP, port })),
     );
     const calls = [...this.clients].flatMap(([{ name }, { dev }]) => {
       const port = involves(this.focus, name) && ports.find(({ node }) => node !== name);

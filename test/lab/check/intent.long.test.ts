@@ -141,6 +141,7 @@ test.each([
     "nft add table inet f; nft add chain inet f fw '{ type filter hook forward priority 0; policy drop; }'",
     /drops 8001/,
   ],
+  ["iptables -t raw -A PREROUTING -s 172.16.0.0/12 -j DROP", /drops replies from 8001/],
   ["iptables -t raw -A PREROUTING -j NOTRACK", /tracking off for 8001/],
   [`${INGRESS} ip link set eth1 down`, /eth1 of ingress_sbox on n2 is down/],
   [inOverlays("ip link set br0 down"), /br0 of ovl-ingress on n2 is down/],
@@ -163,6 +164,30 @@ test("the fix for cleartext on an encrypted overlay restores the sender's encryp
   const rules = (node: string) => live.shell(node, "iptables -t mangle -S OUTPUT; iptables -S INPUT").stdout;
   expect(rules("n2")).toBe(rules("n1"));
   expect(checkLab(live.lab).verdict).toBe("true");
+});
+
+test("a rule that replaces Docker's mark is the cause of cleartext", () => {
+  const live = mutate(swarm("--opt encrypted"), "iptables -t mangle -A OUTPUT -p udp -j MARK --set-mark 16");
+  applyFixOfDumps(live, /cleartext.*rule 2 of mangle OUTPUT replaces the mark/);
+  expect(checkLab(live.lab).verdict).toBe("true");
+});
+
+test.each([
+  [1, "false"],
+  [0.05, "undecided"],
+])("a dumped netem qdisc with the loss %d makes the check %s", (loss, verdict) => {
+  const qdiscs = [
+    { kind: "netem", dev: "docker_gwbridge", root: true, options: { "loss-random": { loss } } },
+  ];
+  const withNetem = (text: string) =>
+    text
+      .replace(/@section qdisc\n.*\n/, "")
+      .replace("@section sockets", `@section qdisc\n${JSON.stringify(qdiscs)}\n$&`);
+  const result = checkLab(dumpsOf(swarm(), withNetem).lab);
+  expect(result.verdict).toBe(verdict);
+  expect(JSON.stringify([result.findings.map(({ cause }) => cause.message), result.doubts])).toContain(
+    "netem",
+  );
 });
 
 test("a sender without its IPsec policy is the cause of cleartext", () => {
@@ -291,7 +316,7 @@ test("a firewall that stops the requests of containers gets a warning", () => {
   const line = "iptables -I DOCKER-USER -i docker_gwbridge -m conntrack --ctstate NEW -j DROP";
   expect(checkLab(mutate(swarm(), line).lab)).toMatchObject({
     verdict: "true",
-    warnings: [expect.stringContaining("n2 keeps its containers from the published ports of other nodes")],
+    warnings: [expect.stringContaining("n2 keeps its containers from 8002/tcp of n1")],
   });
 });
 

@@ -25,7 +25,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "data-port-of-the-hypervisor": ["client", curl("192.168.1.11:8080"), "firewall on fabric, fixed"],
   "encrypted-overlay-esp-closed": ["n1", inSecret("wget -qO- -T 3 http://b/"), "firewall on n2, fixed"],
   "encrypted-overlay-mixed-engines": ["n3", "docker exec shell ping -c 2 web", "overlay-state on n3"],
-  "encrypted-overlay-other-port": ["n2", inSecret("ping -c 2 web"), "firewall on n1"],
+  "encrypted-overlay-other-port": ["n2", inSecret("ping -c 2 web"), "firewall on n2"],
   "encrypted-overlay-over-ipv6": [
     "n1",
     "docker exec cli wget -T 3 -qO /dev/null web/data?size=6000",

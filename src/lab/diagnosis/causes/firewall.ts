@@ -1,6 +1,11 @@
 /** A rule or policy of iptables or nftables drops the packet. The remedy accepts only that traffic, ahead of the rule. */
 
-import { NF_INET_FORWARD, NF_INET_LOCAL_IN, NF_INET_LOCAL_OUT } from "../../../engine/core/hooks.ts";
+import {
+  NF_INET_FORWARD,
+  NF_INET_LOCAL_IN,
+  NF_INET_LOCAL_OUT,
+  NF_IP_PRI_CONNTRACK,
+} from "../../../engine/core/hooks.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { PacketPath } from "../../../engine/trace/packet-paths.ts";
 import { formatIp, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
@@ -107,6 +112,18 @@ function calledPortOf(failure: Failure): number | undefined {
     : undefined;
 }
 
+/** Such a rule sees no connection states. */
+const precedesConntrack = (rule: RuleView | undefined): boolean =>
+  rule?.origin.tool === "nft"
+    ? (rule.origin.chain.base?.priority ?? 0) < NF_IP_PRI_CONNTRACK
+    : rule?.table === "raw";
+
+/** Returns the match for all packets of the containers on the bridge through which the packet has entered its host. */
+function fromBridge({ lab, journey, wire }: Failure): Traffic[] {
+  const [bridge] = bridgesFor(lab, journey.hops.slice(-1), wire.saddr);
+  return bridge === undefined ? [] : [{ input: bridge.dev.name, sources: [subnetText(bridge)] }];
+}
+
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
 function matchesOf(failure: Failure): Traffic[] {
   const { wire } = failure;
@@ -119,13 +136,15 @@ function matchesOf(failure: Failure): Traffic[] {
     calledPort: calledPortOf(failure),
   };
   // `established` repairs the replies to all connections, and admits no new one. It has no effect on untracked packets.
+  if (field === "sport" && precedesConntrack(dropRule(failure.packet.path)))
+    return [...fromBridge(failure), match];
   if (field === "sport") return [{ kind: "established" }, match];
   return match.sources.length === 0 ? [match] : [match, { ...match, sources: [] }];
 }
 
 /** Returns the replies if the rule or policy that drops a service's forwarded requests would drop those too. */
 function repliesToAccept(failure: Failure, rule: RuleView | undefined): Traffic[] {
-  if (rule?.ns.name !== "host" || !isForService(failure)) return [];
+  if (rule?.ns.name !== "host" || precedesConntrack(rule) || !isForService(failure)) return [];
   const { daddr } = failure.wire;
   const isEarlier = ({ table, chain, number }: RuleView): boolean =>
     table === rule.table && (rule.number === 0 || (chain === rule.chain && number < rule.number));

@@ -111,7 +111,7 @@ export function qdiscFault(dev: NetDevice): Fault | null {
   const qdisc = qdiscsOf(dev).findLast(({ dropped }) => dropped > 0);
   if (qdisc === undefined) return null;
   const machine = dev.ns.kernel.name;
-  const message = `The ${qdisc.kind} queueing discipline on ${dev.name} of ${machine} drops packets`;
+  const message = `The ${qdisc.kind} queueing discipline on ${dev.name} of ${placeText({ machine, netns: dev.ns.name })} drops packets`;
   return fault("loss", machine, message, [
     remedy(step("interface", dev.ns, dev.name, `tc qdisc del dev ${dev.name} root`)),
   ]);

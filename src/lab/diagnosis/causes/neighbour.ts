@@ -3,6 +3,7 @@
 import { IFF_NOARP, type NetDevice } from "../../../engine/core/net-device.ts";
 import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbour.ts";
 import { EMPTY_ROUTE_QUERY, routeGet } from "../../../engine/ctl/route-get.ts";
+import { opaqueOf } from "../../../engine/drivers/opaque.ts";
 import { NUD_PERMANENT } from "../../../engine/inet/neighbour.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
 import { formatIp, type IpAddr, ipFamily, isIp6, parseIp } from "../../../engine/wire/ip-address.ts";
@@ -61,7 +62,10 @@ export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | 
 }
 
 /** Finds that an interface is configured not to take part in ARP. */
-export function arpOffFault({ name, ns, flags }: NetDevice): Fault | null {
+export function arpOffFault(device: NetDevice): Fault | null {
+  // The flags of a device that is not modelled are not those of the dump.
+  if (opaqueOf(device) !== null) return null;
+  const { name, ns, flags } = device;
   const machine = ns.kernel.name;
   const place = placeText({ machine, netns: ns.name });
   if ((flags & IFF_NOARP) !== 0)

@@ -225,7 +225,7 @@ function unbalancedFault(failure: Failure): Fault | null {
 
 /** Describes a load balancer that keeps flows on a real server which it no longer has. */
 export function tiedFlowFault(ns: NetNs): Fault {
-  const message = `The load balancer (IPVS) of ${ns.kernel.name} keeps the client's address and port tied to a task that was removed`;
+  const message = `The load balancer (IPVS) in ${ns.name} on ${ns.kernel.name} keeps the client's address and port tied to a task that was removed`;
   return fault("no-backend", ns.kernel.name, message, [remedy(sysctl(ns, EXPIRE_CONNECTIONS, 1))]);
 }
 

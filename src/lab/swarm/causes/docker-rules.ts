@@ -7,31 +7,34 @@ import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { ENCRYPTION_MARK } from "../../../swarm/profile/firewall-rules.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
-import { iptables, restoration } from "../../diagnosis/remedy.ts";
+import { iptables, remedy, restoration, step } from "../../diagnosis/remedy.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { tests } from "../../rules/conditions.ts";
-import { shellWords } from "../../rules/edits.ts";
-import { dropRule, rulesOf } from "../../rules/view.ts";
+import { insertion, shellWords } from "../../rules/edits.ts";
+import { dropRule, positionText, type RuleView, rulesAt, rulesOf } from "../../rules/view.ts";
 import { dockerRestart } from "../state.ts";
 
 /** Returns the matches that select the VXLAN packets of one network. Docker's rules to mark and to drop them share those. */
 const selectorOf = ({ ip, matches }: RuleSpec): string =>
   saveRule({ ip, matches: matches.filter(({ name }) => name !== "policy"), target: null });
 
-function hasMarkRule({ machine, dataPath }: ClusterNode, selector: string): boolean {
-  const isMark = (spec: RuleSpec): boolean =>
-    spec.target?.name === "MARK" && spec.target.mark === ENCRYPTION_MARK && selectorOf(spec) === selector;
-  return rulesOf(machine.hostNs, "mangle", ipFamily(dataPath)).some(
-    ({ chain, origin }) => chain === "OUTPUT" && origin.tool === "iptables" && isMark(origin.rule!.spec),
-  );
+/** Returns the specification of a rule that marks packets for IPsec, as Docker's do. */
+function markingSpec({ origin }: RuleView): RuleSpec | undefined {
+  const spec = origin.tool === "iptables" ? origin.rule?.spec : undefined;
+  return spec?.target?.name === "MARK" && spec.target.mark === ENCRYPTION_MARK ? spec : undefined;
 }
+
+const hasMarkRule = ({ machine, dataPath }: ClusterNode, selector: string): boolean =>
+  rulesOf(machine.hostNs, "mangle", ipFamily(dataPath))
+    .flatMap((rule) => (rule.chain === "OUTPUT" && markingSpec(rule)) || [])
+    .some((spec) => selectorOf(spec) === selector);
 
 /**
  * Finds a drop by the rule that protects an encrypted overlay. The fault is the sender's: accepting the packet would turn
  * encryption off.
  */
 export function cleartextFault(failure: Failure): Fault | null {
-  const { lab, nodes, reason, wire, packet, machine } = failure;
+  const { lab, nodes, reason, wire, packet, journey, machine } = failure;
   const rule = reason === "NETFILTER_DROP" ? dropRule(packet.path) : undefined;
   if (rule?.origin.tool !== "iptables" || !tests(rule, "policy") || !tests(rule, "u32", "bpf")) return null;
   const sender = nodes.find(({ dataPath }) => dataPath === wire.saddr);
@@ -61,8 +64,22 @@ export function cleartextFault(failure: Failure): Fault | null {
   );
   if (ports.length === 0)
     return fault("overlay-state", name, `${symptom}: it lacks Docker's IPsec policy`, restart);
-  const message = ports.includes(wire.dport)
-    ? `${symptom}: it has Docker's MARK rule and IPsec policy, so look for a rule that skips or changes the mark`
-    : `${symptom}: Docker before 23.0.6 encrypts only with data path port 4789, so upgrade it or create the swarm with that port`;
-  return fault("firewall", name, message);
+  if (!ports.includes(wire.dport)) {
+    const message = `${symptom}: Docker before 23.0.6 encrypts only with data path port 4789, so upgrade it or create the swarm with that port`;
+    return fault("firewall", name, message);
+  }
+  const last = journey.hops
+    .filter((hop) => hop.machine === name && hop.netns === "host")
+    .flatMap(rulesAt)
+    .findLast(({ action }) => action === "MARK");
+  if (last === undefined)
+    return fault(
+      "firewall",
+      name,
+      `${symptom}: an earlier rule in mangle OUTPUT keeps it from Docker's MARK rule`,
+    );
+  if (markingSpec(last) !== undefined) return fault("overlay-state", name, symptom, restart);
+  const exemption = insertion(last, { protocol: "udp", port: ["dport", wire.dport] }, "ACCEPT");
+  const message = `${symptom}: rule ${positionText(last)} replaces the mark that selects it for IPsec`;
+  return fault("firewall", name, message, [remedy(step(...exemption))]);
 }

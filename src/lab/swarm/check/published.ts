@@ -301,10 +301,10 @@ function isBetweenNodes({ place, cause, fault, isReply, packets }: ProbeLoss, { 
 function openPorts(checks: readonly PortCheck[], losses: readonly (ProbeLoss | null)[]): OpenPort[] {
   const tried = checks
     .map(({ probe, use }, i) => ({ ...probe, use, isOpen: losses[i] === null }))
-    .filter(({ proto, address }) => proto === IPPROTO_TCP && !isIp6(address));
-  return groupBy(tried, ({ to, port }) => `${to.name} ${port}`)
+    .filter(({ address }) => !isIp6(address));
+  return groupBy(tried, ({ to, proto, port }) => `${to.name} ${proto} ${port}`)
     .filter((group) => group.every(({ isOpen, use }) => isOpen && use !== BEHIND_PROXY))
-    .map(([{ to, address, port }]) => ({ node: to.name, address, port }));
+    .map(([{ to, address, proto, port }]) => ({ node: to.name, address, proto, port }));
 }
 
 /** Checks the published ports of the `targets`. Losses that the `known` findings may explain are omitted. */
