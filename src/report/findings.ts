@@ -88,7 +88,7 @@ function connectionFindings(
       const cause = `${capture} ${dropKey(data, connection)}`;
       const rank = rankOf(data, connection);
       // One rule can drop the last packets of a successful request, and all packets of its repetition.
-      const key = `${request} ${rank} ${cause}`;
+      const key = `${request} ${rank} ${connection.namespace} ${data.packets[connection.keyPacket].endDevice} ${cause}`;
       const finding = {
         capture,
         connection: i,
@@ -155,7 +155,7 @@ function dropKey({ packets }: ReportCapture, { namespace, outcome, keyPacket, ta
   const drop = dropOf(packet);
   return drop === null
     ? `${namespace} ${outcome} ${target}`
-    : `${namespace} ${packet.endDevice} ${drop.message} ${packet.mark === "reset"}`;
+    : `${drop.machine} ${drop.netns} ${drop.message} ${packet.mark === "reset"}`;
 }
 
 function rankOf({ packets }: ReportCapture, { outcome, keyPacket }: Connection): number {
