@@ -174,11 +174,9 @@ export class Diagnoser implements DiagnosisContext {
     const failure = this.failureOf(observed);
     const found = firstFault([kernelModuleFault, first, ...DETECTORS], failure) ?? unknownFault(failure);
     const arp = this.arpOf(failure);
-    // ARP is the first traffic to find that a tunnel or a qdisc is broken. Neighbour discovery also passes the firewall.
+    // ARP is the first traffic to find that a tunnel is broken. Neighbour discovery also passes the firewall.
     const isLost =
-      arp &&
-      found.code === "no-neighbour" &&
-      (arp.failure.wire.isTunnel || arp.failure.reason === "QDISC_DROP" || isFiltered(arp.failure));
+      arp && found.code === "no-neighbour" && (arp.failure.wire.isTunnel || isFiltered(arp.failure));
     const root = (isLost ? firstFault(DETECTORS, arp.failure) : null) ?? found;
     return {
       ...ownSideFirst(this.lab, forRealHosts(this.lab, root), observed.connection.at.machine),

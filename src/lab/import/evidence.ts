@@ -321,7 +321,9 @@ export class DumpEvidence {
     const [inner, outer] = [hop.after, leaving(journey, hop)].map(({ dst }) => parseIp(dst)!);
     const isBesideOwner = ({ dev }: { readonly dev: NetDevice }): boolean =>
       isOnLink(dev, outer) && this.dumped.ownersOf(inner).some(({ ns }) => ns.kernel === dev.ns.kernel);
-    return this.dumped.has(inner) && (inner === outer || this.dumped.entrances.some(isBesideOwner));
+    // The temporary pods of `check` are gone by now, but their subnets remain.
+    if (inner === outer) return this.dumped.has(inner) || this.dumped.isInternal(inner);
+    return this.dumped.has(inner) && this.dumped.entrances.some(isBesideOwner);
   }
 
   /** The import puts equal subnets on one link, although they may be at different sites. */

@@ -119,7 +119,7 @@ export function plannedFix(
       disruptions,
       breaks,
       opens,
-      notes: ["This is the plan of `meshwire check`.", ...routerNotes(lab, fault), ...notes],
+      notes: [...notes, "This is the plan of `meshwire check`.", ...routerNotes(lab, fault)],
       persistence: persistenceOf([remedy]),
     },
   };

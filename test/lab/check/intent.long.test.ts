@@ -7,7 +7,8 @@ import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../import/round-trip/collect.ts";
-import { runLab } from "./mutants/clusters.ts";
+import { generateCluster, runLab } from "./mutants/clusters.ts";
+import { dumpedLab } from "./mutants/judge.ts";
 
 function dumpsOf(live: LiveLab, edit = (text: string) => text): LiveLab {
   const dumps = [...live.lab.machines.keys()].map((name) => ({
@@ -381,6 +382,13 @@ machines:
     ]),
     "lab$ wait 20s",
   ])}`);
+
+test("dumps show a lost route of flannel, although its packets leave for a router without a dump", () => {
+  const design = generateCluster(70_134, 2, true);
+  const live = mutate(runLab(design.source), "ip route del 10.244.0.0/24");
+  const dumps = dumpedLab(design, (machine, line) => live.shell(machine, line));
+  expectCause(dumps, /lacks flannel's route/);
+});
 
 test("probes that overflow a queue are repeated", () => {
   expect(checkLab(cluster("2k").lab)).toMatchObject({ verdict: "true", findings: [] });

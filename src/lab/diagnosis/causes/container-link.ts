@@ -5,6 +5,7 @@
 
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { neighbourDump } from "../../../engine/ctl/neighbour.ts";
+import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { NUD_PERMANENT } from "../../../engine/inet/neighbour.ts";
 import { CLOSED_ROUTES } from "../../../engine/trace/comment.ts";
 import { transitOf } from "../../../engine/trace/hops.ts";
@@ -24,6 +25,7 @@ import {
   subnetText,
 } from "../underlay.ts";
 import { downUplinkFault, textOf, wiringFault } from "./container-wiring.ts";
+import { qdiscFault } from "./link.ts";
 import { arpOffFault } from "./neighbour.ts";
 import { matchingRoute } from "./routing.ts";
 
@@ -120,7 +122,9 @@ function silenceFault(
   if (neighbour?.owners.length !== 1) return null;
   const [{ dev }] = neighbour.owners;
   if (!dev.isUp) return null;
-  return arpOffFault(dev) ?? containerRouteFault(lab, dev.ns, neighbour.link.addr, isGateway);
+  const queues = [neighbour.link.dev, vethPeer(neighbour.link.dev), vethPeer(dev), dev];
+  const [lossy] = queues.flatMap((one) => (one && qdiscFault(one)) ?? []);
+  return arpOffFault(dev) ?? lossy ?? containerRouteFault(lab, dev.ns, neighbour.link.addr, isGateway);
 }
 
 function ttlFault({ lab, reason, journey: { hops } }: Failure): Fault | null {

@@ -51,6 +51,16 @@ export function addressesToAccept(failure: Failure): Record<"sources" | "destina
     const [bridge] = bridgesFor(failure.lab, failure.journey.hops, address);
     return [bridge === undefined ? formatIp(address) : subnetText(bridge)];
   };
+  // A gateway sees a node behind it at its own address, and that in both directions.
+  const [known, hidden] = peers.includes(wire.saddr) ? [wire.saddr, wire.daddr] : [wire.daddr, wire.saddr];
+  const isBehind = nodes.some(({ machine }) =>
+    addressesIn(machine.hostNs).some(({ addr }) => addr === hidden),
+  );
+  const isRouter = nodes.every(({ name }) => name !== machine);
+  if (isBetweenNodes && isRouter && isBehind && peers.includes(known) && !peers.includes(hidden)) {
+    const all = [...peers, hidden].map((one) => formatIp(one));
+    return { sources: all, destinations: all };
+  }
   const isForAll = isForService(failure) && !selectsSources(failure);
   return { sources: isForAll ? [] : widened(wire.saddr), destinations: widened(wire.daddr) };
 }

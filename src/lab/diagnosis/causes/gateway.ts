@@ -6,6 +6,7 @@ import type { NatGateway } from "../../../engine/nat-gateway/gateway.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { eventOf, eventsOf } from "../../../engine/trace/events.ts";
 import { formatIp, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { IPPROTO_ESP } from "../../../engine/wire/ipv4.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
 import { canSet, gatewayOn, timeoutFor } from "../provider-settings.ts";
 import { type Remedy, remedy, setGateway } from "../remedy.ts";
@@ -115,6 +116,12 @@ function dropFault(failure: Failure, gateway: NatGateway, record: GatewayRecord)
     case "NAT_EXPIRED":
       return expiredFault(failure, machine, record);
     case "NAT_PORTS_EXHAUSTED":
+      if (wire.proto === IPPROTO_ESP)
+        return fault(
+          "nat-no-mapping",
+          machine,
+          `The NAT gateway ${machine} already translates the ESP of another inside host to ${formatIp(wire.daddr)}, and ESP has no ports to tell them apart`,
+        );
       return fault(
         "ports-exhausted",
         machine,

@@ -56,13 +56,19 @@ const kubernetesLines = ({ services }: Design): string[] =>
       : []),
   ]);
 
-/** Returns a cluster of `size` nodes, by default 3 or 4, and its lab file. */
-export function generateCluster(seed: number, size = 0): Design & { source: string; variant: string } {
+/** Returns a cluster of `size` nodes, by default 3 or 4, and its lab file. With `isRouted`, a router separates its last node. */
+export function generateCluster(
+  seed: number,
+  size = 0,
+  isRouted = false,
+): Design & { source: string; variant: string } {
   const prng = new Prng(seed, "cluster");
   const isSwarm = prng.below(5) < 3;
-  const nodes = Array.from({ length: size || 3 + prng.below(2) }, (_, i) => ({
+  const count = size || 3 + prng.below(2);
+  const isFar = (i: number): boolean => isRouted && i === count - 1;
+  const nodes = Array.from({ length: count }, (_, i) => ({
     name: `n${i + 1}`,
-    address: `192.168.10.${11 + i}`,
+    address: `192.168.${isFar(i) ? 20 : 10}.${11 + i}`,
   }));
   const services = ["api", "shop", "db", "cache"].slice(0, 2 + prng.below(3)).map((name, i) => ({
     name,
@@ -76,10 +82,10 @@ export function generateCluster(seed: number, size = 0): Design & { source: stri
   const source = `---
 seed: ${seed}
 ${isSwarm ? `profile: ${variant}` : `kubernetes: { proxy: ${variant} }\nimages: { app: { http: 80 } }`}
-segments: { lan: { subnet: 192.168.10.0/24 } }
+segments: { lan: { subnet: 192.168.10.0/24 }${isRouted ? ", far: { subnet: 192.168.20.0/24 }" : ""} }
 machines:
-  client: { lan: 192.168.10.1 }
-${nodes.map(({ name, address }) => `  ${name}: { lan: ${address}, ${key}: true }`).join("\n")}
+  client: { lan: 192.168.10.1${isRouted ? ", far: 192.168.20.1, forward: true" : ""} }
+${nodes.map(({ name, address }, i) => `  ${name}: { ${isFar(i) ? "far" : "lan"}: ${address}, ${key}: true }`).join("\n")}
 ---${block([...(isSwarm ? swarmLines(design, prng) : kubernetesLines(design)), "lab$ wait 20s"])}`;
   return { ...design, source, variant };
 }

@@ -64,8 +64,8 @@ export function applyFixes({ reasons }: Answer, sh: Shell): boolean {
   return commands.length > 0;
 }
 
-export function judgeMutant(seed: number): Judged {
-  const design = generateCluster(seed);
+export function judgeMutant(seed: number, isRouted = false): Judged {
+  const design = generateCluster(seed, 0, isRouted);
   // Requests and probes change a lab, so each gets its own.
   const start = () => {
     const live = runLab(design.source);

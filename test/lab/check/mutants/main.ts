@@ -1,6 +1,6 @@
 /**
  * Judges `check` on clusters with one mutation each, or with `--healthy` on unchanged ones of 3 to 30 nodes.
- * Usage: node test/lab/check/mutants/main.ts [--seed S] [--count N] [--healthy | --rig] [-v] [SEED...]
+ * Usage: node test/lab/check/mutants/main.ts [--seed S] [--count N] [--healthy | --rig | --routed] [-v] [SEED...]
  */
 
 import { parseArgs } from "node:util";
@@ -14,6 +14,7 @@ const { values, positionals } = parseArgs({
     count: { type: "string", default: "20" },
     healthy: { type: "boolean" },
     rig: { type: "boolean" },
+    routed: { type: "boolean" },
     verbose: { type: "boolean", short: "v" },
   },
 });
@@ -56,6 +57,6 @@ if (values.healthy)
 else {
   let i = 0;
   if (values.rig) for (const judged of judgeRealMutants(seeds)) reportMutant(judged, i++);
-  else for (const seed of seeds) reportMutant(judgeMutant(seed), i++);
+  else for (const seed of seeds) reportMutant(judgeMutant(seed, values.routed), i++);
 }
 for (const [outcome, number] of [...tally].sort()) console.log(`${outcome}: ${number}`);
