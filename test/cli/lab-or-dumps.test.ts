@@ -53,7 +53,9 @@ test.each([
   ["w.txt", ""],
   ["w.log", `Password: ${START}`],
 ])("a directory with the damaged dump %s is an error", (name, text) => {
-  expect(() => machinesWith(name, text)).toThrow(`${name} does not start with @meshwire-dump`);
+  expect(() => machinesWith(name, text)).toThrow(
+    `${name} ${text === "" ? "is empty" : "does not start with @meshwire-dump"}`,
+  );
 });
 
 test("other files of a directory are ignored, whatever their size", () => {
