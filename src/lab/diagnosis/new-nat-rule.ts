@@ -1,6 +1,6 @@
 /** Adds a NAT rule with the tool in which a host keeps its own. Saving and restoring iptables would erase a native table `nat`. */
 
-import { NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
+import { NF_INET_FORWARD, NF_INET_POST_ROUTING, NF_INET_PRE_ROUTING } from "../../engine/core/hooks.ts";
 import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { type IpAddr, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import type { Lab } from "../lab.ts";
@@ -18,19 +18,38 @@ export interface NatRule {
   readonly isLast?: boolean;
 }
 
+/** Returns the native tables that the user may edit. */
+const userTables = (lab: Lab, machine: string, like: IpAddr): NftTable[] =>
+  nftOf(lab.machine(machine).hostNs).tables.filter(
+    ({ family, name, flags }) =>
+      (family === "inet" || family === (isIp6(like) ? "ip6" : "ip")) &&
+      !lab.orchestrators.managesRules(name) &&
+      name !== "firewalld" &&
+      flags === "",
+  );
+
 /** Returns the user's native table that translates, unless iptables does so too. */
 function nativeTable(lab: Lab, machine: string, like: IpAddr): NftTable | undefined {
   const { hostNs } = lab.machine(machine);
   if (rulesOf(hostNs, "nat", ipFamily(like)).some(({ origin }) => origin.tool === "iptables"))
     return undefined;
-  return nftOf(hostNs).tables.find(
-    ({ family, name, flags, chains }) =>
-      (family === "inet" || family === (isIp6(like) ? "ip6" : "ip")) &&
-      !lab.orchestrators.managesRules(name) &&
-      name !== "firewalld" &&
-      flags === "" &&
-      chains.some(({ base }) => base?.type === "nat"),
+  return userTables(lab, machine, like).find(({ chains }) => chains.some(({ base }) => base?.type === "nat"));
+}
+
+/** Lets the IPv4 packets of a new NAT rule pass each forward chain of a host, since any one of them can drop a packet. */
+export function forwardAdmission(lab: Lab, machine: string, traffic: Traffic): Step[] {
+  const { hostNs } = lab.machine(machine);
+  const tables = userTables(lab, machine, 0);
+  const text = [...nftMatch(traffic), "accept"].join(" ");
+  const native = tables.flatMap(({ family, name, chains }) =>
+    chains
+      .filter(({ base }) => base?.hook === NF_INET_FORWARD)
+      .flatMap((chain) => run("nft", hostNs, name, "nft", "insert", "rule", family, name, chain.name, text)),
   );
+  const usesIptables =
+    tables.length === 0 || rulesOf(hostNs, "filter").some(({ origin }) => origin.tool === "iptables");
+  const words = ["-I", "FORWARD", ...iptablesMatch(traffic), "-j", "ACCEPT"];
+  return [...native, ...(usesIptables ? iptables(hostNs, "filter", words) : [])];
 }
 
 /** `like` is an address of the rule's family. */

@@ -3,8 +3,10 @@
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Flow } from "../../lab/check/deployment.ts";
+import { forwardAdmission, newNatRule } from "../../lab/diagnosis/new-nat-rule.ts";
 import { gatewayOn } from "../../lab/diagnosis/provider-settings.ts";
-import { iptables, step } from "../../lab/diagnosis/remedy.ts";
+import { sysctl } from "../../lab/diagnosis/remedy.ts";
+import { serviceMatch } from "../../lab/diagnosis/traffic.ts";
 import { contains, isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { listenersOf } from "../../lab/listeners.ts";
@@ -74,20 +76,22 @@ const hubFlows = (from: string, hubs: readonly Hub[], ports: readonly Port[]): F
     ports.map((port) => ({ ...port, from, to, address: host.uplink.addr, use: "published port" })),
   );
 
-function relayRepair({ host: { name, uplink }, node, inside }: Hub, ports: readonly Port[]): Repair {
+function relayRepair(
+  lab: Lab,
+  { host: { name, uplink }, node, inside }: Hub,
+  ports: readonly Port[],
+): Repair {
   const target = formatIp(inside);
   const steps = ports.flatMap(({ protocol, port }) => {
-    const match = `-p ${protocol} --dport ${port}`;
+    const service = serviceMatch(protocol, port);
+    const called = { destinations: [formatIp(uplink.addr)], ...service };
+    const relayed = { destinations: [target], ...service, kind: "translated" } as const;
+    const replies = { sources: [target], protocol, port: ["sport", port], kind: "translated" } as const;
     return [
-      ...iptables(
-        name,
-        "nat",
-        `-I PREROUTING -d ${formatIp(uplink.addr)} ${match} -j DNAT --to-destination ${target}`,
-      ),
+      ...newNatRule(lab, name, { traffic: called, action: "dnat", to: target }),
       // The node would send its replies past the tunnel.
-      ...iptables(name, "nat", `-I POSTROUTING -d ${target} ${match} -j MASQUERADE`),
-      ...iptables(name, "filter", `-I FORWARD -d ${target} ${match} -j ACCEPT`),
-      ...iptables(name, "filter", `-I FORWARD -s ${target} -p ${protocol} --sport ${port} -j ACCEPT`),
+      ...newNatRule(lab, name, { traffic: relayed, action: "masquerade" }),
+      ...[relayed, replies].flatMap((traffic) => forwardAdmission(lab, name, traffic)),
     ];
   });
   const title = `On ${name}, forward ${ports.map(portLabel).join(", ")} to ${node} through the tunnel`;
@@ -98,7 +102,7 @@ function relayRepair({ host: { name, uplink }, node, inside }: Hub, ports: reado
     changes: [
       {
         title,
-        steps: [...step("sysctl", name, "net.ipv4.ip_forward", "sysctl -w net.ipv4.ip_forward=1"), ...steps],
+        steps: [...sysctl(name, "net.ipv4.ip_forward", 1), ...steps],
         unproven: "forwarding through the tunnel",
       },
     ],
@@ -169,7 +173,7 @@ export function entrancesOf(lab: Lab, positions: Positions, names: readonly stri
   return {
     entrances,
     lacksDoor,
-    relay: lacksDoor && relayed.length > 0 ? relayRepair(hubs[0], published) : null,
+    relay: lacksDoor && relayed.length > 0 ? relayRepair(lab, hubs[0], published) : null,
     missing: isShut ? probes.map(({ flow }) => flow).filter(({ to }) => to === door?.name) : [],
   };
 }

@@ -1,6 +1,6 @@
 /** Records what a swarm contains, in a form that does not change when an object is created again. */
 
-import { type Cluster, hostOf, inspect, type Network, tasksOf } from "./cluster.ts";
+import { type Cluster, hostOf, inspect, tasksOf } from "./cluster.ts";
 import { linesOf, type Machines } from "./machines.ts";
 
 /** The value of each field, by a path such as `service web: Mode.Replicated.Replicas`. */
@@ -10,14 +10,23 @@ const NETWORK_KEYS = "Driver IPAM Internal Attachable Ingress EnableIPv6 Options
 /** The fields that a plan may change: the MTU, the VXLAN ID, and the counter of `service update --force`. */
 const MAY_CHANGE = /\.(driver\.mtu|vxlanid_list|ForceUpdate)$/;
 
-/** Flattens an object. The items of a list are a set, and a network's ID becomes its name. */
-function fields(path: string, value: unknown, networks: readonly Network[]): [string, string][] {
+/** Returns the IDs that a plan may change, each with the text that means the same afterwards. */
+const namesOf = ({ networks, nodes }: Cluster): [id: string, name: string][] => [
+  ...networks.map(({ Id, Name }): [string, string] => [Id, Name]),
+  ...nodes.map(({ ID, Description }): [string, string] => [
+    `node.id==${ID}`,
+    `node.hostname==${Description.Hostname}`,
+  ]),
+];
+
+/** Flattens an object. The items of a list are a set. */
+function fields(path: string, value: unknown, names: readonly [string, string][]): [string, string][] {
   const text = (one: unknown) =>
-    networks.reduce((json, { Id, Name }) => json.replaceAll(Id, Name), JSON.stringify(one));
+    names.reduce((json, [id, name]) => json.replaceAll(id, name), JSON.stringify(one));
   if (value === null || value === undefined || MAY_CHANGE.test(path)) return [];
   if (Array.isArray(value)) return value.map((item) => [`${path} ${text(item)}`, "present"]);
   if (typeof value !== "object") return [[path, text(value)]];
-  return Object.entries(value).flatMap(([key, one]) => fields(`${path}.${key}`, one, networks));
+  return Object.entries(value).flatMap(([key, one]) => fields(`${path}.${key}`, one, names));
 }
 
 /** Returns the file that stands for the data of each volume of a running task. */
@@ -65,7 +74,7 @@ export async function contentsOf(machines: Machines, cluster: Cluster): Promise<
   }
   for (const { host, name, path } of volumeFiles(cluster))
     objects.push([`${name} on ${host}`, (await machines.query(host, `cat ${path}/rig`)).stdout.trim()]);
-  return new Map(objects.flatMap(([name, value]) => fields(name, value, cluster.networks)));
+  return new Map(objects.flatMap(([name, value]) => fields(name, value, namesOf(cluster))));
 }
 
 /** Returns the networks of the running containers that belong to no service. */
