@@ -34,6 +34,7 @@ test("a segment may be called nat", () => {
 
 test.each([
   ["aws-nta", "topology.machines.gw.nat: unknown NAT preset `aws-nta`; did you mean `aws-nat`?"],
+  [{ like: "aws-nat", members: "filtered" }, "`members: filtered` needs a security group"],
   [true, "expected a NAT preset such as `home`"],
   [{ outside: "wan" }, "topology.machines.gw.nat.outside: `gw` has no NIC on `wan`"],
   [{ open: { "80/tcp": "far" } }, "`open`: unknown inside host `far`"],

@@ -197,7 +197,8 @@ export class Gro {
   }
 
   /** Passes the held packet to the stack, if there is one (napi_gro_complete). */
-  private flush(): void {
+  /** Receives the held packet, if there is one. */
+  flush(): void {
     const { held, tcp, mss } = this;
     if (held === null) return;
     this.held = null;

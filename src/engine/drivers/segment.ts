@@ -62,6 +62,12 @@ const HELD_FRAMES = 1000;
 /** The ageing time of learned addresses, after which the switch floods again (IEEE 802.1D, 7.9.2). */
 const AGEING_NS = 300 * SEC;
 
+/** A filter in front of the NICs of a segment, such as a cloud's security group. */
+export interface PortFilter {
+  /** Reports whether a frame may reach a NIC. If not, it is consumed. */
+  passes(skb: Skb, to: NetDevice): boolean;
+}
+
 /** An entry in the switch's MAC table. */
 class Station {
   port: SwitchPort;
@@ -189,6 +195,11 @@ class SegmentPort extends SwitchPort implements NicPort {
 
   private receive(skb: Skb): void {
     const { dev, gro, arrivals } = this;
+    const { filter } = this.segment;
+    if (filter !== null && !filter.passes(skb, dev)) {
+      gro.flush();
+      return;
+    }
     const hasGro = (dev.features & NETIF_F_GRO) !== 0;
     if (!hasGro && gro.held === null) nicReceive(dev, skb);
     else gro.receive(skb, hasGro && !arrivals.isEmpty && arrivals.headNs - arrivals.sim.now <= GRO_GAP_NS);
@@ -219,6 +230,7 @@ export class Segment {
   /** The ports that have a NIC. */
   readonly ports: SegmentPort[] = [];
   readonly sim: Sim;
+  filter: PortFilter | null = null;
   /** All ports, including those that lead outside the network. */
   private readonly allPorts: SwitchPort[] = [];
   private readonly prng: Prng;

@@ -23,6 +23,7 @@ const DROPS = {
   "no-mapping": [DROP.NAT_NO_MAPPING, "no mapping or open port matches the packet"],
   "private-address": [DROP.NAT_NO_MAPPING, "the internet does not carry packets for a private address"],
   "other-source": [DROP.NAT_NO_MAPPING, "the open port does not admit this source"],
+  "between-members": [DROP.NAT_NO_MAPPING, "no open port admits the packet between members of the group"],
   filtered: [DROP.NAT_FILTERED, "the mapping does not accept this sender"],
   expired: [DROP.NAT_EXPIRED, "mapping expired"],
   flushed: [DROP.NAT_EXPIRED, "mapping was flushed"],

@@ -5,10 +5,12 @@ import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { addressAdd, addressDel, addressesOf } from "../ctl/address.ts";
 import { conntrackFlush } from "../ctl/conntrack.ts";
+import { nicOf } from "../drivers/nic.ts";
 import { GatewayHooks } from "./hooks.ts";
 import type { Opening } from "./hosts.ts";
 import { Ip6Firewall } from "./ip6-firewall.ts";
 import { conntrackSessions, forgetInbound, linuxRules, replaceRules, usesRules } from "./linux-rules.ts";
+import { MemberFilter } from "./members.ts";
 import { unofferedKeyNotes } from "./offers.ts";
 import type { SessionView } from "./session.ts";
 import { SessionTable } from "./session-table.ts";
@@ -39,6 +41,8 @@ export class NatGateway {
   readonly outside: NetDevice;
   private readonly ns: NetNs;
   readonly table: SessionTable;
+  /** The filters of the inside segments. They work only with `members: filtered`. */
+  readonly memberFilters: readonly MemberFilter[];
   private readonly entries: readonly HookEntry[];
   private readonly ip6: Ip6Firewall | null;
   private rules: readonly string[] = [];
@@ -50,6 +54,8 @@ export class NatGateway {
     this.ns = ns;
     this.table = new SessionTable(ns.kernel, settings);
     this.entries = new GatewayHooks(this.table, outside).entries();
+    const inside = ns.devices().filter((dev) => dev !== outside && nicOf(dev) !== null);
+    this.memberFilters = inside.map((dev) => new MemberFilter(this.table, dev, inside));
     this.ip6 = ns.ipv6 === null ? null : new Ip6Firewall(outside);
     ns.natGateway = this;
     ns.sysctl.set("net.ipv4.ip_forward", "1");
@@ -74,6 +80,16 @@ export class NatGateway {
     if (usesRules(this.settings)) conntrackFlush(this.ns, 0);
     this.ip6?.flush();
     for (const session of this.table.all()) session.flush();
+  }
+
+  /** Forgets the sessions of one IP protocol between the members of a security group. */
+  flushMembers(proto: number): void {
+    for (const session of this.table.all())
+      if (
+        session.ends.proto === proto &&
+        this.memberFilters.some((one) => one.isMember(session.ends.remoteAddr))
+      )
+        session.flush();
   }
 
   /** Changes the settings. Sessions survive unless their port closes, or the preset or a public address changes. */
@@ -136,6 +152,7 @@ export class NatGateway {
     this.ip6?.admit(settings.open6);
     replaceRules(ns, "ip", this.rules, rules);
     this.rules = rules;
+    for (const filter of this.memberFilters) filter.install();
     for (const entry of this.entries) ns.hooks.unregister(entry);
     if (!usesRules(settings)) for (const entry of this.entries) ns.hooks.register(entry);
   }

@@ -20,7 +20,7 @@ export function unofferedKeyNotes(machine: string, settings: GatewaySettings): s
     options.filtering !== undefined &&
     settings.open.every(({ insideAddr }) => settings.public.some((pair) => pair.insideAddr === insideAddr));
   return (Object.keys(options) as Key[])
-    .filter((key) => key !== "outside" && !isOffered(preset, key))
+    .filter((key) => key !== "outside" && key !== "members" && !isOffered(preset, key))
     .filter((key) => key !== "open" || !isSecurityGroup)
     .filter((key) => JSON.stringify(options[key]) !== JSON.stringify(defaults[key]))
     .map(

@@ -74,4 +74,6 @@ export interface NatOptions extends Partial<NatBehaviour> {
   readonly public?: Readonly<Record<string, string>>;
   /** Port forwards or firewall holes, such as `{ "8080/tcp": "web:80", esp: "n1@203.0.113.0/24" }`. */
   readonly open?: Readonly<Record<string, OpenTarget | readonly OpenTarget[]>>;
+  /** With `filtered`, a security group admits only replies and `open` ports between its members too. Default: `open`. */
+  readonly members?: "open" | "filtered";
 }

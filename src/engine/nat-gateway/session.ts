@@ -96,6 +96,11 @@ export class Session implements FlowOwner {
     return this.owners.kernel.sim.now < this.expiresNs;
   }
 
+  /** Reports whether a packet with the session's endpoints belongs to it. A SYN after the close starts a new one. */
+  carries(isOpening: boolean): boolean {
+    return this.isLive && !(isOpening && this.closedNs !== Number.POSITIVE_INFINITY);
+  }
+
   /** The time at which the rest of the public port ends, in ns. It starts when the session closes or expires. */
   get freeNs(): number {
     const [afterFinNs, afterResetNs, afterExpiryNs] = this.owners.settings.rest;

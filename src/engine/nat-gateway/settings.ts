@@ -93,7 +93,14 @@ const BEHAVIOUR = {
 type Behaviour = { readonly [K in keyof NatBehaviour]: ReturnType<(typeof BEHAVIOUR)[K]> };
 
 export const BEHAVIOUR_KEYS = Object.keys(BEHAVIOUR) as (keyof NatBehaviour)[];
-export const GATEWAY_KEYS: readonly string[] = ["like", "outside", "public", "open", ...BEHAVIOUR_KEYS];
+export const GATEWAY_KEYS: readonly string[] = [
+  "like",
+  "outside",
+  "public",
+  "open",
+  "members",
+  ...BEHAVIOUR_KEYS,
+];
 
 /** The keys of {@link NatBehaviour} with durations in ns and Infinity for no limit. Null `protocols` means all. */
 export interface GatewaySettings extends Behaviour {
@@ -106,7 +113,12 @@ export interface GatewaySettings extends Behaviour {
   readonly open: readonly Opening[];
   /** The holes for IPv6, which admit `insidePort` untranslated. */
   readonly open6: readonly Opening[];
+  readonly members: NonNullable<NatOptions["members"]>;
 }
+
+/** Reports whether a gateway stands for a security group: it filters for hosts that have addresses of their own. */
+export const isSecurityGroup = (settings: GatewaySettings): boolean =>
+  settings.mapping === "none" || (settings.options.filtering !== undefined && settings.public.length > 0);
 
 function checked<T>(key: string, value: unknown, convert: Check<T>): T {
   try {
@@ -147,7 +159,7 @@ export function gatewaySettings(options: NatOptions, hosts: HostLookup): Gateway
   const open = checked("open", options.open ?? {}, (value, name) =>
     openings(anObject(value, name), name, hosts, isFirewall, translations),
   );
-  return {
+  const settings: GatewaySettings = {
     ...behaviour,
     preset,
     traits: traitsOf(preset),
@@ -156,7 +168,14 @@ export function gatewaySettings(options: NatOptions, hosts: HostLookup): Gateway
     public: translations,
     open: open.filter(({ insideAddr }) => !isIp6(insideAddr)),
     open6: open.filter(({ insideAddr }) => isIp6(insideAddr)),
+    members: checked("members", options.members ?? "open", oneOf(["open", "filtered"])),
   };
+  if (settings.members === "filtered" && !isSecurityGroup(settings))
+    throw new GatewayKeyError(
+      "members",
+      "`members: filtered` needs a security group: use `like: aws-sg`, or `public` with `filtering: port`",
+    );
+  return settings;
 }
 
 /** Returns the new targets of a port, followed by the earlier ones that the gateway can still serve. */

@@ -114,7 +114,7 @@ export class Translator {
     const { flow, table } = this;
     if (flow.isIcmpError) return this.related(skb, true);
     const known = table.outbound.find(flow.proto, flow.addr, flow.port, flow.remoteAddr, flow.remotePort);
-    if (known !== null && this.continues(known)) return this.pass(skb, known, OUTBOUND, "known");
+    if (known?.carries(flow.isOpening)) return this.pass(skb, known, OUTBOUND, "known");
     const staticAddr = this.stateless(flow, true);
     if (staticAddr !== 0) return this.translate(skb, true, staticAddr, flow.port, this.statelessEvent);
     if (!this.mayOpen()) return this.refuse(skb, known, OUTBOUND, false);
@@ -139,7 +139,7 @@ export class Translator {
     const { flow, table } = this;
     if (flow.isIcmpError) return this.related(skb, false);
     const known = table.inbound.find(flow.proto, flow.addr, flow.port, flow.remoteAddr, flow.remotePort);
-    if (known !== null && this.continues(known)) return this.pass(skb, known, INBOUND, "known");
+    if (known?.carries(flow.isOpening)) return this.pass(skb, known, INBOUND, "known");
     if (known === null && this.isPrivateFromInternet())
       return dropPacket(skb, table.settings.preset, "private-address");
     const staticAddr = this.stateless(flow, false);
@@ -227,11 +227,6 @@ export class Translator {
       0,
       "related",
     );
-  }
-
-  /** Reports whether the packet belongs to a session. A SYN after the close starts a new one. */
-  private continues(session: Session): boolean {
-    return session.isLive && !(this.flow.isOpening && session.closedNs !== Number.POSITIVE_INFINITY);
   }
 
   private mayOpen(): boolean {

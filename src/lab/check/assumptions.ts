@@ -1,5 +1,6 @@
 /** What the probes between nodes take for granted, because neither the lab file nor a dump shows it. */
 
+import { isSecurityGroup } from "../../engine/nat-gateway/settings.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { gatewayOn } from "../diagnosis/provider-settings.ts";
@@ -28,21 +29,24 @@ function guessedRouters(lab: Lab, nodes: readonly ClusterNode[]): Assumption[] {
   });
 }
 
-/** A security group filters at each interface, also between its members. The lab's gateway sees only what leaves their segment. */
+/** A security group filters at each interface, also between its members. The lab's gateway does that only if its key `members` says so. */
 function openGroups(lab: Lab, nodes: readonly ClusterNode[]): Assumption[] {
   return lab.spec.machines.flatMap(({ name, nat, nics }) => {
     const settings = nat && gatewayOn(lab, name)?.settings;
-    const isGroup =
-      settings?.mapping === "none" || (settings?.options.filtering && settings.public.length > 0);
+    if (settings === undefined || !isSecurityGroup(settings) || settings.options.members !== undefined)
+      return [];
     const inside = nics.map(({ segment }) => segment).filter((segment) => segment !== nat?.outside);
     const members = lab.spec.machines.filter(
       (one) =>
         nodes.some((node) => node.name === one.name) &&
         one.nics.some(({ segment }) => inside.includes(segment)),
     );
-    if (!isGroup || members.length < 2) return [];
+    if (members.length < 2) return [];
     const names = shortList(members.map((one) => one.name));
-    return { machine: name, what: `the security group ${name} admits all traffic between ${names}` };
+    return {
+      machine: name,
+      what: `the security group ${name} admits all traffic between ${names} (if not, give it \`members: filtered\`)`,
+    };
   });
 }
 

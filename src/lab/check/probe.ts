@@ -3,6 +3,7 @@
 import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
+import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { ip, ip6, tcp, udp, vxlan } from "../../engine/packet/build.ts";
 import { encode } from "../../engine/packet/encode.ts";
@@ -162,6 +163,7 @@ export function forgetEsp(lab: Lab): void {
     conntrackDelete(hostNs, { proto: IPPROTO_ESP }, 0);
     // This deletion is the check's own, so it must not become the cause of a lost probe.
     hostNs.history.disown(IPPROTO_ESP);
+    natGatewayOf(hostNs)?.flushMembers(IPPROTO_ESP);
   }
 }
 

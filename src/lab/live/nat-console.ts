@@ -104,6 +104,7 @@ function settingRows({ settings }: NatGateway): string[][] {
         ? [key, RULES_HALF_CLOSED.value, RULES_HALF_CLOSED.source]
         : [key, String(values[key]), key in options ? "set" : (sourceOf(preset, key) ?? "assumed")],
     ),
+    ...(options.members === undefined ? [] : [["members", options.members, "set"]]),
     ...settings.public.map(({ insideAddr, publicAddr }) => [
       "public",
       formatIp4(publicAddr),

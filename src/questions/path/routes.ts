@@ -69,13 +69,24 @@ export function routeOf(prober: Prober, probe: Probe, packets: readonly PacketPa
   const nsOf = ({ machine, netns }: PathHop): NetNs | undefined => namespaceOf(lab, machine, netns);
   const translating = (paths[0] ?? []).filter(({ before, after }) => before.saddr !== after.saddr);
   const relays = isRelay(lab, probe.backend!) ? [placeOf(probe.backend!.ns)] : [];
+  // A security group that filters between its members keeps entries without being a hop.
+  const groups = [...lab.gateways.values()]
+    .filter(({ settings }) => settings.members === "filtered")
+    .filter(({ memberFilters }) =>
+      hops.some(({ after }) =>
+        memberFilters.some((one) => one.isMember(after.saddr) && one.isMember(after.daddr)),
+      ),
+    )
+    .map(({ outside }) => outside.ns);
   return {
     key: routeKey(prober, probe),
     backend: probe.backend!,
     seenAddr: probe.seenAddr,
     changesPort: probe.seenPort !== probe.client.sport,
     changedBy: [...translating.map(placeText), ...relays],
-    namespaces: [...new Set([probe.client.ns, ...hops.flatMap((hop) => nsOf(hop) ?? []), probe.backend!.ns])],
+    namespaces: [
+      ...new Set([probe.client.ns, ...hops.flatMap((hop) => nsOf(hop) ?? []), ...groups, probe.backend!.ns]),
+    ],
     gateways: hops.flatMap((hop) =>
       eventsOf(hop.records, "gateway").flatMap(({ decision: { timer, event, change } }) => {
         if (timer === undefined) return [];

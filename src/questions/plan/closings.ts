@@ -73,10 +73,16 @@ function unusedPorts({ ports, lasting }: Inbound, needs: (probed: Probed) => boo
   return ports.filter((port) => !used.has(portLabel(port)));
 }
 
-/** Reports whether a probe comes through an open port of a gateway, from outside or as a hairpin. */
+/** Reports whether a probe comes through an open port of a gateway, from outside, as a hairpin or from another member. */
 function entersAt(lab: Lab, { gateway, inside, outside }: Crossing, { flow, path }: Probed): boolean {
-  const { name } = gatewayOn(lab, gateway)!.outside;
+  const {
+    outside: { name },
+    settings,
+  } = gatewayOn(lab, gateway)!;
   return (
+    (settings.members === "filtered" &&
+      flow.address === inside &&
+      path!.stops.every(({ tunnel }) => tunnel === null)) ||
     (flow.address === outside && outside !== inside) ||
     path!.stops.some(({ at, tunnel }) => at.machine === gateway && at.name === name && tunnel === null)
   );

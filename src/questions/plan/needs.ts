@@ -1,6 +1,7 @@
 /** Decides what a lost flow needs: a change that the operator can make, or another design. */
 
 import { NF_INET_LOCAL_IN } from "../../engine/core/hooks.ts";
+import { eventsOf } from "../../engine/trace/events.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { Flow } from "../../lab/check/deployment.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
@@ -95,6 +96,15 @@ function gatewayNeed(
   return { kind: "provider", flow, code: "nat-no-mapping", machine, message };
 }
 
+/** Returns the need of a probe that a security group dropped between two of its members. */
+function memberNeed(lab: Lab, { flow, path }: Probed, machine: string): Need | Obstacle {
+  const { saddr: source, daddr: inside } = path!.stops.at(-1)!.ends;
+  const crossing = { gateway: machine, inside, outside: inside, isShared: false };
+  if (mayOpen(lab, machine, inside)) return { kind: "forward", flow, machine, crossing, source };
+  const message = `The security group ${machine} does not admit ${portLabel(flow)} from ${flow.from} to ${flow.to}`;
+  return { kind: "provider", flow, code: "nat-no-mapping", machine, message };
+}
+
 function firewallNeed(lab: Lab, { flow, path }: Probed, rule: RuleView): Need | Obstacle {
   const machine = rule.ns.kernel.name;
   if (mayConfigure(lab, machine))
@@ -131,6 +141,8 @@ export function needOf(
   const { crossings = [] } = positions.get(flow.to) ?? {};
   const isOuterLoss = isTunnelled && path?.stops.at(-1)?.ends.dport !== flow.port;
   if (isReply || path === undefined || isOuterLoss) return diagnosedNeed(lab, flow, diagnose());
+  if (eventsOf(path.trace.records, "gateway").at(-1)?.decision.key === "members")
+    return memberNeed(lab, probed, place!.machine);
   const rule = cause === "NETFILTER_DROP" ? dropRule(path) : undefined;
   const entered = crossings.find(({ gateway }) => visits(probed, gateway));
   if (entered !== undefined && !isTunnelled && !visits(probed, flow.to)) {

@@ -30,6 +30,25 @@ test("a pass names a security group with several nodes", () => {
   });
 });
 
+test("a group that filters between its members needs a rule for ESP in each direction", () => {
+  const open = "{ 2377/tcp: n1, 7946/tcp: [n1, n2], 7946/udp: [n1, n2], 4789/udp: [n1, n2] }";
+  const source = routedSwarm(PRIVATE, [
+    "n1$ docker network create -d overlay --opt encrypted back",
+    "n1$ docker service create -d --name db --network back --mode global whoami",
+    "lab$ wait 20s",
+  ])
+    .replace("forward: true", `nat: { like: aws-sg, outside: east, members: filtered, open: ${open} }`)
+    .replace("east: 10.2.0.12", "west: 10.1.0.12");
+  const { causes, assumed, plan } = createLab({ source }).check();
+  expect(causes).toMatchObject([{ code: "nat-no-mapping", machine: "router" }]);
+  expect(assumed).toEqual([]);
+  expect(plan!.status).toBe("verified");
+  expect(plan!.commands.map(({ command }) => command).sort()).toEqual([
+    "set router open=esp:n1@10.1.0.12",
+    "set router open=esp:n2@10.1.0.11",
+  ]);
+});
+
 test("a route into the subnet of an overlay is a fault, and a wider one a warning", () => {
   const check = (prefix: string) =>
     createLab({ source: routedSwarm(PRIVATE, [`n1$ ip route add ${prefix} via 10.1.0.1`]) }).check();

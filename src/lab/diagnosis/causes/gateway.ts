@@ -13,7 +13,7 @@ import { type Remedy, remedy, setGateway } from "../remedy.ts";
 import { type Attachment, attachmentsIn, ownerOf } from "../underlay.ts";
 import { portText, protocolOf } from "../wire-packet.ts";
 import { keepalives } from "./lost-state.ts";
-import { intendedHosts, portForward } from "./port-forward.ts";
+import { intendedHosts, memberRule, portForward } from "./port-forward.ts";
 import { refusalsIn } from "./table-limit.ts";
 
 /** The number of ports to give each host: the most that a provider allows. */
@@ -59,6 +59,13 @@ function expiredFault(failure: Failure, machine: string, record: GatewayRecord):
 function limitText({ outside }: NatGateway, { key }: GatewayRecord): string {
   const refusal = refusalsIn(outside.ns, "gateway", 0).findLast(({ setting }) => setting === key);
   return refusal === undefined ? "" : `. Its setting \`${key}\` allows ${refusal.value}`;
+}
+
+function memberFault(failure: Failure): Fault {
+  const { lab, machine, wire, packet } = failure;
+  const host = ownerOf(lab, wire.daddr);
+  const message = `The security group ${machine} has no inbound rule for ${portText(wire)} from ${formatIp(wire.saddr)} to ${host?.machine ?? formatIp(wire.daddr)}: ${packet.path.end!.reason}`;
+  return fault("nat-no-mapping", machine, message, host === undefined ? [] : [memberRule(failure, host)]);
 }
 
 function unmappedFault(failure: Failure, gateway: NatGateway, canOpen = true): Fault {
@@ -112,6 +119,7 @@ function dropFault(failure: Failure, gateway: NatGateway, record: GatewayRecord)
   switch (reason) {
     case "NAT_NO_MAPPING":
     case "NAT_FILTERED":
+      if (record.key === "members") return memberFault(failure);
       return unmappedFault(failure, gateway, record.event !== "private-address");
     case "NAT_EXPIRED":
       return expiredFault(failure, machine, record);

@@ -1,9 +1,10 @@
 /** Makes a host behind a NAT gateway reachable from outside. */
 
 import type { Opening } from "../../../engine/nat-gateway/hosts.ts";
+import type { GatewaySettings } from "../../../engine/nat-gateway/settings.ts";
 import { mergedSources, sourceText, sourceTexts } from "../../../engine/nat-gateway/sources.ts";
 import { formatIp, formatIpPort, type IpAddr, ipFamily } from "../../../engine/wire/ip-address.ts";
-import { IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
+import { IPPROTO_ESP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { listensAt } from "../../listeners.ts";
 import { ruleAt } from "../../rules/view.ts";
 import type { Failure } from "../failure.ts";
@@ -33,16 +34,36 @@ function sendersOf({ nodes, wire }: Failure, host: Attachment): IpAddr[] {
   return [wire.saddr, ...peers.filter((one) => ipFamily(one) === ipFamily(wire.saddr) && !isPrivate(one))];
 }
 
+/** Returns the entries of a gateway that lead the packet's port to a host. */
+const entriesFor = ({ lab, wire }: Failure, { open, open6 }: GatewaySettings, host: Attachment): Opening[] =>
+  [...open, ...open6].filter(
+    ({ proto, port, insideAddr }) =>
+      proto === wire.proto && port === wire.dport && ownerOf(lab, insideAddr)?.machine === host.machine,
+  );
+
+/** Returns the remedy that lets the packet's sender through a security group. Between nodes, it admits all peers in the group. */
+export function memberRule(failure: Failure, host: Attachment): Remedy {
+  const { lab, machine, nodes, wire } = failure;
+  const { settings, memberFilters } = gatewayOn(lab, machine)!;
+  const members = nodes.filter(({ dataPath }) => memberFilters.some((one) => one.isMember(dataPath)));
+  const isOfCluster = [wire.saddr, wire.daddr].every((addr) => members.some((one) => one.dataPath === addr));
+  const isForAll = isOfCluster && (wire.isTunnel || wire.proto === IPPROTO_ESP);
+  const hosts = isForAll ? members.flatMap(({ dataPath }) => ownerOf(lab, dataPath) ?? []) : [host];
+  const entries = hosts.map((one) => {
+    const senders = isForAll ? hosts.filter((peer) => peer !== one).map(({ addr }) => addr) : [wire.saddr];
+    const sources = sourcesSuffix(entriesFor(failure, settings, one), senders);
+    return `${portText(wire).toLowerCase()}:${one.machine}${sources}`;
+  });
+  return remedy(setGateway(machine, "open", entries.join(",")));
+}
+
 /** Returns the remedy that forwards the packet's port from a gateway's public address to a host. */
 export function portForward(failure: Failure, outside: Attachment, host: Attachment): Remedy {
   const { lab, wire } = failure;
   const senders = sendersOf(failure, host);
   const settings = gatewayOn(lab, outside.machine)?.settings;
   if (settings !== undefined) {
-    const present = [...settings.open, ...settings.open6].filter(
-      ({ proto, port, insideAddr }) =>
-        proto === wire.proto && port === wire.dport && ownerOf(lab, insideAddr)?.machine === host.machine,
-    );
+    const present = entriesFor(failure, settings, host);
     const more = present.some(({ sources }) => sources !== null) ? [wire.saddr, ...senders] : senders;
     const entry = `${portText(wire).toLowerCase()}:${host.machine}${sourcesSuffix(present, more)}`;
     return remedy(setGateway(outside.machine, "open", entry));

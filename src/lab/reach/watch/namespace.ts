@@ -132,6 +132,8 @@ export class NamespaceWatch {
       beforeIpvs ??= watchIpvs(watcher, ns);
       return before(fn, (skb) => hasPorts(skb) && !skb.ipvsProperty && beforeIpvs!(skb));
     };
+    for (const filter of gateway?.settings.members === "filtered" ? gateway.memberFilters : [])
+      override(filter, { fn: watchGateway(watcher, ns.kernel, gateway!)(filter.fn) });
     for (const hooks of [ns.hooks, ns.hooks6])
       for (const [hook, slots] of hooks.slots.entries())
         for (const [i, entry] of hooks.list(hook as Hook).entries()) override(slots[i], { fn: wrap(entry) });
