@@ -1,5 +1,6 @@
-/** Prints the findings of single probes. */
+/** Prints the duties of a cluster, and the findings of single probes. */
 
+import type { DutyResult } from "../lab/check/duties.ts";
 import type { Finding } from "../lab/check/finding.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printUntriedFix } from "./cause-text.ts";
@@ -48,4 +49,14 @@ export function printProbes(findings: readonly Finding[], output: Output): void 
     printFindings(group, output);
     output.out("\n");
   }
+}
+
+export function printDuties(duties: readonly DutyResult[], output: Output): void {
+  const width = Math.max(...duties.map(({ state }) => state.length));
+  const indent = " ".repeat(width + 4);
+  const rows = duties.map(({ state, what }) => {
+    const text = wrap(indent + what, indent).slice(indent.length);
+    return `  ${state.replace("-", " ").padEnd(width)}  ${text}\n`;
+  });
+  output.out(`What the cluster must do\n${rows.join("")}\n`);
 }

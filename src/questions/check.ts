@@ -30,7 +30,7 @@ const OPTIONS = {
   publicAddress: { ...PUBLIC_ADDRESS, only: "program" } satisfies Option,
   family: aChoice(["ipv4", "ipv6"], "probe published or exposed ports in one IP family (default: both)"),
   verbose: {
-    ...aSwitch("for a cluster, list each probe that failed, and every command of the plan"),
+    ...aSwitch("for a cluster, list its duties, each probe that failed, and every command of the plan"),
     short: "v",
   } satisfies Option,
 };
@@ -38,7 +38,8 @@ const OPTIONS = {
 type Options = Values<typeof OPTIONS>;
 
 /** The check of a cluster has an assessment, and neither `limits` nor `exposure`. */
-export interface Checked extends Omit<LabCheck, "links" | "unprobed">, Partial<Assessment> {
+export interface Checked extends Omit<LabCheck, "links" | "unprobed" | "duties">, Partial<Assessment> {
+  readonly duties?: LabCheck["duties"];
   readonly assumed?: readonly Assumption[];
   /** The start of its text has gone to the caller's `early`. */
   readonly isMeshPrinted?: boolean;
@@ -137,7 +138,7 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
     const { limits, exposure, findings, warnings } = answer;
     if (limits !== undefined) return PATH_CHECK.print!(limits, output, options, subject);
     if (exposure === undefined) {
-      const assessed = answer as Answer<Checked & Assessment>;
+      const assessed = answer as Answer<Checked & Assessment & Pick<LabCheck, "duties">>;
       if (!answer.isMeshPrinted) printMesh(assessed.mesh, answer, output);
       printAssessment(assessed, options.verbose === true, output);
     } else {

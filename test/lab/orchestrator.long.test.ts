@@ -23,6 +23,7 @@ test("lab files, reboots, the map, completion, `check` and `explain` use a secon
       findings: [],
       links: [],
       unprobed: [],
+      duties: expect.arrayContaining([expect.objectContaining({ id: "overlay", state: "not-examined" })]),
       notes: ["checked by the toy"],
       warnings: [],
       verdict: "undecided",

@@ -6,9 +6,18 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { unfitNodes } from "../diagnosis/causes/kernel-module.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
-import { type Judgement, judge } from "../verdict.ts";
+import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { checkDumpedState } from "./dumped-state.ts";
-import type { CheckResult, Finding } from "./finding.ts";
+import {
+  combine,
+  type Duty,
+  type DutyResult,
+  dutiesOf,
+  type Evidence,
+  scopeIf,
+  verdictOf,
+} from "./duties.ts";
+import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import type { Focus } from "./focus.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
@@ -20,7 +29,8 @@ const STARTUP_SEC = 10;
 const CHANGE_SEC = 20;
 const FIRST_START_SEC = 300;
 
-export interface LabCheck extends Required<CheckResult>, Judgement {
+export interface LabCheck extends Required<Omit<CheckResult, "cleared">>, Judgement {
+  readonly duties: readonly DutyResult[];
   /** The checks that were skipped. */
   readonly notes: readonly string[];
 }
@@ -53,6 +63,32 @@ export function awaitWorkloads(lab: Lab): void {
   for (let i = 0; isBusy(i); i++) lab.wait(SEC);
 }
 
+/** Checks what all orchestrators share. `probed` are their own findings. */
+function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doubt[]): Evidence[] {
+  const isNew = ({ cause }: Finding): boolean =>
+    !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
+  const onlyNew = (duty: Duty, { findings, ...rest }: Omit<Evidence, "duty" | "scope">): Evidence => {
+    const added = findings?.filter(isNew) ?? [];
+    return { ...rest, duty, scope: scopeIf(added.length === findings?.length), findings: added };
+  };
+  return [
+    {
+      duty: "workloads",
+      scope: "whole",
+      doubts: [...idle, ...idleDoubts(lab)],
+      warnings: hostProgramWarnings(lab),
+    },
+    onlyNew("workloads", checkHostPorts(lab)),
+    onlyNew("kernel", checkStaticNeighbours(lab)),
+  ];
+}
+
+/** Returns a doubt for each duty that was not examined, although no check has given a reason. */
+const unexplained = (duties: readonly DutyResult[]): Doubt[] =>
+  duties
+    .filter(({ state }) => state === "not-examined")
+    .map(({ what }) => skipped(`no probe has shown that ${what}`, "test that with real requests"));
+
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
 export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabCheck {
   awaitWorkloads(lab);
@@ -64,43 +100,42 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
     .clusters()
     .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes, family, focus)));
   const probed = results.flatMap((result) => result.findings);
-  const hostPorts = checkHostPorts(lab);
-  const isNew = ({ cause }: Finding): boolean =>
-    !probed.some((known) => known.cause.code === cause.code && known.cause.machine === cause.machine);
-  const neighbours = checkStaticNeighbours(lab);
   const state = checkDumpedState(lab);
-  const findings = withKernelFeatures(unfit, [
-    ...probed,
-    ...[...hostPorts.findings, ...neighbours.findings].filter(isNew),
-    ...state.findings,
-  ]);
-  const doubts = [...results, hostPorts].flatMap((result) => result.doubts);
-  if (findings.length === 0) {
-    const tunnels = checkTunnels(lab);
-    findings.push(...tunnels.findings);
-    doubts.push(...tunnels.doubts);
-  }
+  const evidence: Evidence[] = [
+    ...checkMachines(lab, probed, idle),
+    { duty: "kernel", scope: "whole", ...state },
+  ];
+  const isFaultless = probed.length + unfit.length + combine(evidence).findings.length === 0;
+  const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };
+  if (tunnels.findings.length + tunnels.doubts.length > 0)
+    evidence.push({ duty: "overlay", scope: "whole", ...tunnels });
+  const unmodelled = lab.doubts("delivered", since);
+  const shared = combine([...evidence, { duty: "settings", scope: "whole", doubts: unmodelled }]);
+  const findings = withKernelFeatures(unfit, [...probed, ...shared.findings]);
   const isProven = state.findings.length + unfit.length > 0 || lab.doubts("failed", since).length === 0;
+  const isShared = (duty: string): boolean => evidence.some((one) => one.duty === duty);
+  const cleared = results.map((result) => ({
+    ...Object.fromEntries(Object.entries(result.cleared ?? {}).filter(([duty]) => !isShared(duty))),
+    ...shared.cleared,
+  }));
+  const duties = dutiesOf(cleared, isProven ? findings : []);
+  const own = [...results, shared].flatMap(({ doubts }) => doubts).filter((one) => !unmodelled.includes(one));
+  const reasons = [...unmodelled, ...own];
+  const verdict = verdictOf(duties);
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
+    duties,
     links: results.flatMap((result) => [
       ...(result.links ?? result.findings.flatMap(({ link }) => link ?? [])),
       ...linksWithoutVxlan(unfit, result.nodes),
     ]),
     unprobed: results.flatMap(({ unprobed = [] }) => unprobed),
-    notes: [...new Set(doubts.map(({ what }) => what))],
-    warnings: [
-      ...results.flatMap(({ warnings = [] }) => warnings),
-      ...hostProgramWarnings(lab),
-      ...neighbours.warnings,
-      ...state.warnings,
-    ],
-    ...judge(findings.length > 0 && isProven, [
-      ...lab.doubts("delivered", since),
-      ...idle,
-      ...idleDoubts(lab),
-      ...doubts,
-    ]),
+    notes: [...new Set(own.filter(({ kind }) => kind !== "failed").map(({ what }) => what))],
+    warnings: [...results, shared].flatMap(({ warnings = [] }) => warnings),
+    ...judge(
+      verdict === "false",
+      verdict === "undecided" && reasons.length === 0 ? unexplained(duties) : reasons,
+    ),
   };
 }

@@ -2,6 +2,7 @@
 
 import type { Fault } from "../diagnosis/failure.ts";
 import type { Doubt } from "../verdict.ts";
+import type { Cleared, Duty } from "./duties.ts";
 
 /** Traffic from one node to another that is lost, or arrives only in fragments. */
 export interface LinkFault {
@@ -20,6 +21,8 @@ export interface Finding {
   readonly cause: Fault;
   /** The fix in words, for a cause that has no remedy. */
   readonly advice?: string;
+  /** What the cluster fails to do. `combine` sets it. */
+  readonly duty?: Duty;
   /** The pair of nodes that it concerns. */
   readonly link?: LinkFault;
   /** It keeps nodes from learning the cluster's state. */
@@ -34,6 +37,8 @@ export interface CheckResult {
   readonly findings: readonly Finding[];
   /** Checks that were skipped, with the reason. If there are any, the absence of findings proves nothing. */
   readonly doubts: readonly Doubt[];
+  /** The duties that work. Without it, none has been examined. */
+  readonly cleared?: Cleared;
   /** Requests that fail, or are not checked, for a reason that may be intended. */
   readonly warnings?: readonly string[];
   /** The faults between pairs of nodes. Default: those of the findings. */

@@ -31,6 +31,7 @@ export function withKernelFeatures(unfit: readonly UnfitNode[], findings: readon
         where: cause.machine,
         problem: `its kernel lacks ${modules.join(", ")}`,
         cause,
+        duty: "kernel",
       }),
     ),
     ...findings.filter((finding) => !unfit.some(({ cause }) => follows(finding, cause.machine))),

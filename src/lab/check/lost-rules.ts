@@ -27,7 +27,7 @@ import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import { chainText, identityOf, keysIn, type MissingRule, missingRules } from "../rules/missing.ts";
 import { type Request, type RuleTrial, tryWith } from "../rules/trial.ts";
-import { dropRule, type RuleView, specText } from "../rules/view.ts";
+import { dropRule, isSourceNat, type RuleView, specText } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { DISCARD_PORT, REMOTE } from "./probe.ts";
@@ -49,7 +49,7 @@ export interface Reference {
   readonly restart: readonly Remedy[];
 }
 
-type References = (machine: string) => Reference[];
+export type References = (machine: string) => Reference[];
 type Host = Pick<ClusterNode, "name" | "machine">;
 
 interface LostRule extends MissingRule {
@@ -261,6 +261,25 @@ const remotesOf = (family?: IpFamily): IpAddr[] =>
 /** Reports whether a machine lacks IPv4 rules of its orchestrator, whether or not a request needs them. */
 export const lacksRules = (lab: Lab, machine: string, referencesOf: References): boolean =>
   new Comparison(lab, referencesOf, 4).lostOn(machine).length > 0;
+
+/** Returns the fault if rules that a machine has lost would masquerade a request. */
+export function lostNatFault(
+  lab: Lab,
+  machine: string,
+  referencesOf: References,
+  request: Request,
+): Fault | null {
+  const lost = new Comparison(lab, referencesOf, 4)
+    .lostOn(machine)
+    .filter(({ rule }) => rule.stage === "nat");
+  const used = lost.length === 0 ? [] : (tryWith(lab, lost, request)?.used ?? []);
+  const needed = lost.filter((one) => used.includes(one));
+  // The neighbours of such a rule exempt the traffic inside the cluster.
+  const chains = lost.filter(({ siblings }) => needed.some((one) => one.siblings === siblings));
+  const leadsToNat = ({ rule }: LostRule): boolean => isSourceNat(rule) || rule.action === "chain";
+  const trial = needed.some(leadsToNat) ? tryWith(lab, chains, request) : null;
+  return trial && faultOf(chains, needed, trial);
+}
 
 /** Tries what no probe covers on the nodes that lack rules: from a container of each bridge to the next, and outwards. */
 export function checkLostRules(

@@ -45,3 +45,9 @@ export function attachClient(bridge: Attachment, name: string, mtu = bridge.dev.
     kernel.leave();
   }
 }
+
+export function removeClient({ dev: { ns } }: Attachment): void {
+  ns.kernel.enter();
+  ns.kernel.deleteNs(ns);
+  ns.kernel.leave();
+}

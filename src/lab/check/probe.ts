@@ -1,24 +1,16 @@
 /** Sends the probes of `meshwire check`, and diagnoses those that fail. An orchestrator supplies probes and expectations. */
 
 import type { DropReasonName } from "../../engine/core/drop-reason.ts";
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
-import { ip, ip6, tcp, udp, vxlan } from "../../engine/packet/build.ts";
-import { encode } from "../../engine/packet/encode.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { RawSock } from "../../engine/socket/raw-sock.ts";
-import { skRouteOutput } from "../../engine/socket/sock-route.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
 import { type Place, placeOf } from "../../engine/trace/packet-fate.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
-import { IP_HLEN, IPPROTO_ESP, IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
-import { IP6_HLEN } from "../../engine/wire/ipv6.ts";
-import { TCP_HLEN } from "../../engine/wire/tcp.ts";
-import { UDP_HLEN } from "../../engine/wire/udp.ts";
-import { SysError } from "../../util/errors.ts";
+import { isIp6 } from "../../engine/wire/ip-address.ts";
+import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
+import type { SysError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { fragmentationFault, mtuFault } from "../diagnosis/causes/mtu.ts";
 import { hasFlag, isIcmpError } from "../diagnosis/connections.ts";
@@ -26,25 +18,16 @@ import { Diagnoser, type Observed, unroutedFault } from "../diagnosis/diagnoser.
 import type { Detector, Fault } from "../diagnosis/failure.ts";
 import { lastVni } from "../diagnosis/wire-packet.ts";
 import type { Lab } from "../lab.ts";
+import { headerBytes, type ProbePacket, sendProbe } from "./probe-packet.ts";
 
 export { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
 
 /** An address on the internet (TEST-NET-2). */
 export const REMOTE = parseIp4("198.51.100.1")!;
 
-/** A TCP SYN, a UDP datagram or an ESP packet. A closed port answers a SYN too, so no server is needed. */
-export interface Probe {
-  readonly from: NetNs;
-  /** Destination address, as an int32. */
-  readonly address: number;
-  /** IPPROTO_* */
-  readonly proto: number;
-  /** Destination port, or 0 for ESP. */
-  readonly port: number;
-  /** VNI of the overlay network that the probe stands for. A minimal probe has it in a VXLAN header. */
-  readonly vni?: number;
-  /** IP length of a full-size probe, in bytes. It must arrive without being fragmented. */
-  readonly lengthBytes?: number;
+export interface Probe extends ProbePacket {
+  /** Replaces the whole judgement, for a probe that is expected to end in a drop. */
+  readonly judge?: (observed: Observed) => Deviation | null;
   /** Judges a probe of which no packet was lost. Returns null if it went where it should. */
   readonly expect?: (observed: Observed) => Deviation | null;
 }
@@ -80,7 +63,7 @@ export interface UndiagnosedLoss extends Omit<ProbeLoss, "fault"> {
  * and move on so that no old conntrack entry applies.
  */
 const FIRST_ID = 11_000;
-const IDS = 18_000;
+const IDS = 16_000;
 const BATCH = 2000;
 /** More probes at once from one machine could overflow the queue of a neighbour whose address is being resolved. */
 const BURST = 64;
@@ -106,56 +89,6 @@ const RECEIVED: ReadonlySet<DropReasonName> = new Set<DropReasonName>([
   "IPVS_DEST_GONE",
 ]);
 
-/** The IP payload of a minimal UDP or ESP probe, in bytes. */
-const MIN_PAYLOAD_BYTES = 16;
-const MAX_IP_BYTES = 0xffff;
-
-const headerBytes = (address: IpAddr): number => (isIp6(address) ? IP6_HLEN : IP_HLEN);
-
-function packetOf(
-  { proto, address, port, vni = 0, lengthBytes = 0 }: Probe,
-  source: number,
-  id: number,
-): Uint8Array {
-  const ends = { src: formatIp(source), dst: formatIp(address), protocol: proto };
-  // TCP sets DF, and VXLAN devices by default do not.
-  const inIp = (payload: Parameters<typeof ip>[1]): Uint8Array =>
-    encode(isIp6(address) ? ip6(ends, payload) : ip({ ...ends, id, df: proto === IPPROTO_TCP }, payload));
-  const ports = { sport: id, dport: port };
-  const data = new Uint8Array(
-    Math.max(Math.min(lengthBytes, MAX_IP_BYTES) - headerBytes(address), MIN_PAYLOAD_BYTES),
-  );
-  if (proto === IPPROTO_TCP) return inIp(tcp({ ...ports, seq: 1, window: 1024 }, data.subarray(TCP_HLEN)));
-  if (proto === IPPROTO_ESP) {
-    // The ID is also the SPI.
-    new DataView(data.buffer).setUint32(0, id);
-    return inIp(data);
-  }
-  // Send only the VXLAN header, so that no frame enters the overlay.
-  return inIp(udp(ports, vni !== 0 && lengthBytes === 0 ? vxlan({ vni }) : data.subarray(UDP_HLEN)));
-}
-
-/** Returns the error if the kernel rejects the probe, or null. */
-function send(probe: Probe, number: number): SysError | null {
-  const { kernel } = probe.from;
-  kernel.enter();
-  const sock = new RawSock(probe.from, probe.proto);
-  try {
-    const { source, dst } = skRouteOutput(sock, probe.address);
-    const packet = packetOf(probe, source, number);
-    // The kernel fragments only the packets whose IP header it builds itself.
-    if (packet.length > dst.dev.mtu) sock.send(packet.subarray(headerBytes(probe.address)), probe.address);
-    else sock.sendHeaderIncluded(packet, probe.address);
-    return null;
-  } catch (error) {
-    if (!(error instanceof SysError)) throw error;
-    return error;
-  } finally {
-    sock.close();
-    kernel.leave();
-  }
-}
-
 /** Makes all stateful firewalls forget the ESP packets that they have seen. */
 export function forgetEsp(lab: Lab): void {
   for (const { isOn, hostNs } of lab.machines.values()) {
@@ -177,11 +110,11 @@ export function endOf({ packets }: Observed, keyPacket: number): Deviation {
 }
 
 /** Finds the loss of the probe or its reply. The ICMP errors and resets that follow them are not needed. */
-function dropOf({ vni, lengthBytes }: Probe, observed: Observed): Deviation | null {
+function dropOf({ proto, vni, lengthBytes }: Probe, observed: Observed): Deviation | null {
   const keyPacket = observed.packets.findIndex(({ path: { end }, summary, isReply }) => {
     if (end === null || isIcmpError(summary) || (!isReply && hasFlag(summary, "R"))) return false;
-    // The probe of an encrypted overlay is valid ESP.
-    return end.cause === "XFRM_STATE" && vni
+    // The VXLAN probe of an encrypted overlay becomes valid ESP.
+    return end.cause === "XFRM_STATE" && vni && proto !== IPPROTO_ESP
       ? true
       : end.cause !== "NAT_REDIRECT" && !RECEIVED.has(end.cause);
   });
@@ -213,14 +146,17 @@ function unsent(diagnoser: Diagnoser, { from, address }: Probe, { message }: Sys
   return { place, reason: message, cause: "IP_NOROUTE", keyPacket: 0, isReply: false, packets: [], diagnose };
 }
 
-/** Sends the probes of all machines side by side. Returns the result of `send` for each. */
-function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
+/** Sends probes with consecutive IDs, and returns the result of `sendProbe` for each. */
+export type Sender = (lab: Lab, probes: readonly Probe[], firstId: number) => (SysError | null)[];
+
+/** Sends the probes of all machines side by side. */
+export function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
   const queues = groupBy([...probes.keys()], (i) => probes[i].from.kernel.name);
   const errors: (SysError | null)[] = [];
   for (let sent = 0; queues.some(({ length }) => length > sent); sent += BURST) {
     if (sent > 0) lab.wait(BURST_GAP_NS);
     for (const i of queues.flatMap((queue) => queue.slice(sent, sent + BURST)))
-      errors[i] = send(probes[i], firstId + i);
+      errors[i] = sendProbe(probes[i], firstId + i);
   }
   return errors;
 }
@@ -228,16 +164,31 @@ function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError
 function sendPaced(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
   return probes.map((probe, i) => {
     lab.wait(PACE_NS);
-    return send(probe, firstId + i);
+    return sendProbe(probe, firstId + i);
   });
 }
 
-function runOnce(lab: Lab, probes: readonly Probe[], sender: typeof sendAll): (UndiagnosedLoss | null)[] {
-  const firstId = FIRST_ID + ((Math.floor(lab.sim.now / WAIT_NS) * BATCH) % IDS);
+/** The number of IDs that each lab has used. */
+const usedIds = new WeakMap<Lab, number>();
+
+function takeIds(lab: Lab, count: number): number {
+  const used = (usedIds.get(lab) ?? 0) % IDS;
+  usedIds.set(lab, used + count);
+  return FIRST_ID + used;
+}
+
+/** Sends at most 2,000 probes under a traced capture, and judges them `waitNs` after the last. */
+export function traceOnce(
+  lab: Lab,
+  probes: readonly Probe[],
+  sender: Sender,
+  waitNs = WAIT_NS,
+): (UndiagnosedLoss | null)[] {
+  const firstId = takeIds(lab, probes.length);
   // An `Observation` may discard frames, and a probe without frames would pass.
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
   const errors = sender(lab, probes, firstId);
-  lab.wait(WAIT_NS);
+  lab.wait(waitNs);
   capture.stop();
   const diagnoser = new Diagnoser(lab, capture.recorder, { isProbe: true });
   const byProbe = new Map<string, Observed>();
@@ -251,7 +202,9 @@ function runOnce(lab: Lab, probes: readonly Probe[], sender: typeof sendAll): (U
   return probes.map((probe, i) => {
     const observed = byProbe.get(`${probe.from.kernel.name} ${probe.proto} ${firstId + i}`);
     if (observed === undefined) return errors[i] && unsent(diagnoser, probe, errors[i]);
-    const deviation = dropOf(probe, observed) ?? probe.expect?.(observed) ?? fragmentation(probe, observed);
+    const deviation = probe.judge
+      ? probe.judge(observed)
+      : (dropOf(probe, observed) ?? probe.expect?.(observed) ?? fragmentation(probe, observed));
     if (deviation === null) return null;
     const { keyPacket, detector } = deviation;
     const { packets } = observed;
@@ -263,11 +216,11 @@ function runOnce(lab: Lab, probes: readonly Probe[], sender: typeof sendAll): (U
 
 /** The probes may have filled a queue themselves, so those that one has dropped are repeated one by one. */
 function runBatch(lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] {
-  const losses = runOnce(lab, probes, sendAll);
+  const losses = traceOnce(lab, probes, sendAll);
   const crowded = [...losses.keys()].filter((i) => QUEUE_DROPS.includes(losses[i]?.cause ?? ""));
   if (crowded.length === 0) return losses;
   const again = crowded.map((i) => probes[i]);
-  for (const [i, loss] of runOnce(lab, again, sendPaced).entries()) losses[crowded[i]] = loss;
+  for (const [i, loss] of traceOnce(lab, again, sendPaced).entries()) losses[crowded[i]] = loss;
   return losses;
 }
 

@@ -7,6 +7,8 @@ import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { combine, type Duty, type Evidence, scopeIf } from "../check/duties.ts";
+import { checkEgress } from "../check/egress.ts";
 import {
   type CheckResult,
   type Finding,
@@ -19,9 +21,11 @@ import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { checkOutbound } from "../check/outbound.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
+import { removeClient } from "../check/probe-client.ts";
 import { listensOn, refusal } from "../check/servers.ts";
 import { deviationOf, sidecarDeviation } from "../check/service-probe.ts";
 import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
+import { checkTunnelRate } from "../check/tunnel-rate.ts";
 import { conntrackFlows, unknownFlowWarnings } from "../check/udp-flows.ts";
 import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
@@ -50,7 +54,7 @@ import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
 import { checkEndpoints, isLeftover } from "./intent.ts";
 import { withNatFindings } from "./nat-check.ts";
-import { addProbePod, removeProbePod } from "./probes.ts";
+import { addProbePod } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 
@@ -188,7 +192,7 @@ class ClusterCheck {
     if (!isBroken) this.callNodePorts();
     // A full-size probe makes the nodes learn a path MTU, so those come last.
     this.probe(this.nodeChecks(true), isBroken);
-    for (const [{ bridge }, pod] of this.clients) if (bridge !== undefined) removeProbePod(pod);
+    for (const [{ bridge }, pod] of this.clients) if (bridge !== undefined) removeClient(pod);
     this.doubts.push(...endpoints.doubts);
     if (endpoints.findings.length === 0) return;
     // kube-proxy may have been about to apply a change, for which the probes have left it time.
@@ -549,7 +553,8 @@ export function checkCluster(
 ): CheckResult {
   const built = builtCluster(lab);
   const control = built === null ? [] : checkControlPlane(lab, built);
-  const check = new ClusterCheck(new ClusterState(lab, members), focus);
+  const cluster = new ClusterState(lab, members);
+  const check = new ClusterCheck(cluster, focus);
   check.run();
   const { doubts, warnings } = check;
   if (built !== null && control.length === 0)
@@ -564,5 +569,29 @@ export function checkCluster(
   const names = members.map(({ name }) => name);
   const links = [...check.links, ...findings.flatMap(({ link }) => link ?? [])];
   const unprobed = names.filter((name) => !check.nodes.some((node) => node.name === name));
-  return { nodes: names, findings, doubts, warnings: [...warnings], links, unprobed };
+  const probed = check.nodes.filter(({ name }) => involves(focus, name));
+  const bridges = probed.flatMap(({ bridge }) => bridge ?? []);
+  const scope = scopeIf(findings.length + doubts.length === 0);
+  const duties: Duty[] = ["control", "api", "full-size", "tables", "published-ports"];
+  const evidence: Evidence[] = [
+    { duty: "overlay", scope, findings: findings.filter(({ link }) => link !== undefined) },
+    {
+      duty: "services",
+      scope,
+      findings: findings.filter(({ link }) => link === undefined),
+      doubts,
+      warnings: [...warnings],
+    },
+    ...duties.map((duty) => ({ duty, scope })),
+    { duty: "encryption", scope: "unused" },
+    { duty: "subnets", scope: "unused" },
+    checkEgress(lab, bridges, (name) => kubernetesReferences(cluster, name), findings),
+    links.length > 0
+      ? { duty: "rate", scope: "part" }
+      : checkTunnelRate(
+          lab,
+          check.nodes.map(({ member }) => member),
+        ),
+  ];
+  return { nodes: names, ...combine(evidence), links, unprobed };
 }

@@ -9,9 +9,3 @@ export function addProbePod({ pods, tunnel }: NodeState, bridge: Attachment): At
   const mtu = Math.max(0, ...pods.map(({ dev }) => dev.mtu)) || (tunnel ?? bridge.dev).mtu;
   return attachClient(bridge, "pod-meshwire-check", mtu);
 }
-
-export function removeProbePod({ dev: { ns } }: Attachment): void {
-  ns.kernel.enter();
-  ns.kernel.deleteNs(ns);
-  ns.kernel.leave();
-}

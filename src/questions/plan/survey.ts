@@ -4,6 +4,7 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { assumptionsOf } from "../../lab/check/assumptions.ts";
 import { checkLab, type LabCheck } from "../../lab/check/check-lab.ts";
 import type { Deployment, Flow, Member } from "../../lab/check/deployment.ts";
+import { withFailures } from "../../lab/check/duties.ts";
 import type { Finding } from "../../lab/check/finding.ts";
 import type { Focus } from "../../lab/check/focus.ts";
 import { fault } from "../../lab/diagnosis/failure.ts";
@@ -56,7 +57,7 @@ function withIntent(
   const added = [
     ...absent.map(({ name }): Finding => {
       const cause = fault("node-address", name, `The join of ${name} did not reach a manager`);
-      return { where: name, problem: "it is not in the cluster", cause };
+      return { where: name, problem: "it is not in the cluster", cause, duty: "control" };
     }),
     ...shut.map((flow): Finding => {
       const cause = fault("nat-no-mapping", flow.to, "No gateway lets clients call a published port");
@@ -64,6 +65,7 @@ function withIntent(
         where: `${flow.from} -> ${flow.to}`,
         problem: `${portLabel(flow)} (${flow.use}) is closed`,
         cause,
+        duty: "published-ports",
       };
     }),
     ...(relay === null
@@ -73,6 +75,7 @@ function withIntent(
             where: relay.machine,
             problem: "it forwards no published port",
             cause: fault(relay.code, relay.machine, relay.message),
+            duty: "published-ports" as const,
           },
         ]),
   ];
@@ -82,7 +85,8 @@ function withIntent(
   // Findings without the verdict `false` rest on something that is not modelled.
   const isUnproven = check.verdict !== "false" && check.findings.length > 0;
   const judgement = isUnproven ? {} : judge(findings.length > 0, doubts);
-  return { ...check, findings, ...judgement };
+  const duties = isUnproven ? check.duties : withFailures(check.duties, added);
+  return { ...check, findings, duties, ...judgement };
 }
 
 function linksOf(check: LabCheck, names: readonly string[], members: readonly Member[]): LinkState[][] {

@@ -7,7 +7,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { commandText, continuedLines } from "../cause-text.ts";
-import { printProbes } from "../check-text.ts";
+import { printDuties, printProbes } from "../check-text.ts";
 import type { Output } from "../output.ts";
 import { openedText } from "../repair/opened-text.ts";
 import {
@@ -29,7 +29,7 @@ const MAX_ITEMS = 4;
 const MAX_EFFECTS = 2;
 const COMMAND_INDENT = "       ";
 
-type Assessed = Assessment & Pick<LabCheck, "findings" | "warnings" | "doubts" | "verdict">;
+type Assessed = Assessment & Pick<LabCheck, "findings" | "warnings" | "doubts" | "verdict" | "duties">;
 
 const linesOf = (text: string): string[] => text.split("\n");
 
@@ -179,10 +179,11 @@ function bodyLines(answer: Assessed, maxItems: number, maxLines: number): string
   ];
 }
 
-/** Prints what follows {@link printMesh}. `isVerbose` adds each probe that failed, and shortens nothing. */
+/** Prints what follows {@link printMesh}. `isVerbose` adds the duties and each probe that failed, and shortens nothing. */
 export function printAssessment(answer: Assessed, isVerbose: boolean, output: Output): void {
   const print = (lines: readonly string[]) => output.out(lines.map((line) => `${line}\n`).join(""));
   if (isVerbose) {
+    printDuties(answer.duties, output);
     printProbes(answer.findings, output);
     print(bodyLines(answer, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY));
     return;

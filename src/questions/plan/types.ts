@@ -1,5 +1,6 @@
 /** The answer of `check` for a cluster, as plain JSON. */
 
+import type { DutyResult } from "../../lab/check/duties.ts";
 import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
 import type { ReachChange } from "../../lab/reach/types.ts";
 import type { Assumption, Judgement } from "../../lab/verdict.ts";
@@ -94,6 +95,8 @@ export interface ClusterCheck extends Judgement, Pick<Assessment, "mesh" | "plan
   /** The names of the checked nodes. */
   readonly nodes: readonly string[];
   readonly causes: readonly Reason[];
+  /** What the cluster must do. The verdict is true only if each of them works. */
+  readonly duties: readonly DutyResult[];
   readonly assumed: readonly Assumption[];
   readonly warnings: readonly string[];
   readonly notes: readonly string[];

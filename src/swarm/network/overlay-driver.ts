@@ -22,7 +22,8 @@ import { PeerDb } from "./peer-db.ts";
 import type { Endpoint, LocalNetwork } from "./types.ts";
 
 const VXLAN_ENCAP = 50;
-const ENCRYPTION_OVERHEAD = 26;
+/** The bytes that ESP adds to a VXLAN packet. */
+export const ENCRYPTION_OVERHEAD = 26;
 const DEFAULT_MTU = 1500;
 /** Neighbour table GC thresholds that the driver raises (ostweaks_linux.go). */
 const GC_THRESH = [8192, 49152, 65536];
@@ -81,14 +82,13 @@ export class OverlayDriver {
   /** Creates a network. Throws DockerError if its MTU option is invalid. */
   createNetwork(network: LocalNetwork): void {
     const encrypted = network.options.has("encrypted");
-    const base = mtuOf(network) - VXLAN_ENCAP;
     const vni = Number(network.options.get(VXLAN_ID_LIST));
     // An encrypted network that used this VNI earlier may have left its rules behind.
     if (!encrypted) this.programEncryption(vni, false);
     this.networks.set(network.id, {
       network,
       vni,
-      mtu: encrypted ? (base - ENCRYPTION_OVERHEAD) & ~3 : base,
+      mtu: containerMtu(network.options),
       encrypted,
       ns: null,
       bridge: null,
@@ -227,7 +227,13 @@ export class OverlayDriver {
   }
 }
 
-function mtuOf({ options }: LocalNetwork): number {
+/** Returns the MTU of an overlay network's containers, in bytes. Throws DockerError if its MTU option is invalid. */
+export function containerMtu(options: ReadonlyMap<string, string>): number {
+  const base = mtuOf(options) - VXLAN_ENCAP;
+  return options.has("encrypted") ? (base - ENCRYPTION_OVERHEAD) & ~3 : base;
+}
+
+function mtuOf(options: ReadonlyMap<string, string>): number {
   const text = options.get(NETWORK_MTU) ?? "0";
   if (!/^[-+]?\d+$/.test(text))
     throw new DockerError(`failed to parse ${text}: strconv.Atoi: parsing "${text}": invalid syntax`);

@@ -5,6 +5,13 @@ import { type Failure, type Fault, fault } from "../failure.ts";
 import { remedy, run } from "../remedy.ts";
 import { crossedEsp } from "../wire-packet.ts";
 
+export const translatedEspFault = (translator: string, receiver: string): Fault =>
+  fault(
+    "bad-checksum",
+    translator,
+    `${translator} translates the addresses of ESP packets, but cannot update the encrypted UDP checksum, so ${receiver} drops them. An encrypted overlay needs a path without NAT, such as a VPN`,
+  );
+
 export function checksumFault({ reason, packet, journey, machine }: Failure): Fault | null {
   if (reason !== "BAD_CSUM") return null;
   const translator = journey.hops.find(
@@ -12,11 +19,7 @@ export function checksumFault({ reason, packet, journey, machine }: Failure): Fa
       tunnel && (tunnel.before.src !== tunnel.after.src || tunnel.before.dst !== tunnel.after.dst),
   );
   if (translator !== undefined && crossedEsp(packet.path, false))
-    return fault(
-      "bad-checksum",
-      translator.machine,
-      `${translator.machine} translates the addresses of ESP packets, but cannot update the encrypted UDP checksum, so ${machine} drops them. An encrypted overlay needs a path without NAT, such as a VPN`,
-    );
+    return translatedEspFault(translator.machine, machine);
   const sent =
     journey.hops.find((hop) => transitOf(hop) !== undefined) ??
     journey.hops.find(({ netns }) => netns === "host") ??

@@ -25,10 +25,23 @@ function markingSpec({ origin }: RuleView): RuleSpec | undefined {
   return spec?.target?.name === "MARK" && spec.target.mark === ENCRYPTION_MARK ? spec : undefined;
 }
 
-const hasMarkRule = ({ machine, dataPath }: ClusterNode, selector: string): boolean =>
-  rulesOf(machine.hostNs, "mangle", ipFamily(dataPath))
-    .flatMap((rule) => (rule.chain === "OUTPUT" && markingSpec(rule)) || [])
-    .some((spec) => selectorOf(spec) === selector);
+const markRules = ({ machine, dataPath }: ClusterNode): RuleSpec[] =>
+  rulesOf(machine.hostNs, "mangle", ipFamily(dataPath)).flatMap(
+    (rule) => (rule.chain === "OUTPUT" && markingSpec(rule)) || [],
+  );
+
+const hasMarkRule = (node: ClusterNode, selector: string): boolean =>
+  markRules(node).some((spec) => selectorOf(spec) === selector);
+
+/** Reports whether a node marks the packets of a network for IPsec. u32 compares the VNI in place, and BPF shifts it first. */
+export const encryptsVni = (node: ClusterNode, vni: number): boolean =>
+  markRules(node).some(({ matches }) =>
+    matches.some((match) =>
+      match.name === "bpf"
+        ? match.program.includes(vni)
+        : match.name === "u32" && match.tests.some(({ values }) => values.some(([min]) => min === vni << 8)),
+    ),
+  );
 
 /**
  * Finds a drop by the rule that protects an encrypted overlay. The fault is the sender's: accepting the packet would turn

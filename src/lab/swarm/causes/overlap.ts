@@ -48,9 +48,14 @@ export const routedNetworks = (ns: NetNs): Pick<Attachment, "addr" | "prefixLen"
     )
     .map(({ dst, prefixLen }) => ({ addr: dst, prefixLen }));
 
-/** Describes the overlap of an overlay's subnet at `inside` with a network that a node has a route to. */
-export function routedOverlapOf(lab: Lab, inside: Attachment, machine: string, network: string): Fault {
-  const vni = vniOf(inside.dev)!;
+/** An int32 address in the subnet of an overlay network, and a node that may use it. */
+export interface OverlaySubnet extends Pick<Attachment, "machine" | "addr" | "prefixLen"> {
+  readonly vni: number;
+}
+
+/** Describes the overlap of an overlay's subnet with a network that a node has a route to. */
+export function routedOverlapOf(lab: Lab, inside: OverlaySubnet, machine: string, network: string): Fault {
+  const { vni } = inside;
   return fault(
     "subnet-overlap",
     machine,
@@ -116,10 +121,10 @@ function recreateBridge(lab: Lab, machine: string, inside: Attachment): Remedy[]
 }
 
 /** Describes the overlap of Docker's subnet at `inside` with the network of `host`. */
-export function overlapOf(lab: Lab, inside: Attachment, host: Attachment): Fault {
-  const { machine, dev, prefixLen } = inside;
-  const vni = vniOf(dev);
-  const name = vni === undefined ? `${dev.name} on ${machine}` : overlayName(lab, vni);
+export function overlapOf(lab: Lab, inside: Attachment | OverlaySubnet, host: Attachment): Fault {
+  const { machine, prefixLen } = inside;
+  const [local, vni] = "dev" in inside ? [inside, vniOf(inside.dev)] : [undefined, inside.vni];
+  const name = vni === undefined ? `${local!.dev.name} on ${machine}` : overlayName(lab, vni);
   const segment = segmentOf(lab, host.dev);
   const network =
     segment === undefined ? `the network of ${host.dev.name} on ${host.machine}` : `segment ${segment.name}`;
@@ -129,8 +134,8 @@ export function overlapOf(lab: Lab, inside: Attachment, host: Attachment): Fault
     `The subnet ${subnetText(inside)} of ${name} overlaps ${network} (${subnetText(host)}), so packets for hosts there stay inside ${machine}`,
     [
       ...(vni === undefined ? [] : recreateOverlay(lab, vni, { subnet: spareSubnet(lab, prefixLen) })),
-      ...(vni === undefined ? recreateBridge(lab, machine, inside) : []),
-      ...routeAround(lab, inside, host),
+      ...(vni === undefined ? recreateBridge(lab, machine, local!) : []),
+      ...(local === undefined ? [] : routeAround(lab, local, host)),
     ],
   );
 }

@@ -1,28 +1,35 @@
 /** Runs the checks of `meshwire check` on the nodes of a swarm. */
 
 import { SEC } from "../../../engine/sim/sim.ts";
-import { formatIp, type IpFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { formatIp, type IpFamily } from "../../../engine/wire/ip-address.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
+import { GW_BRIDGE } from "../../../swarm/network/ingress.ts";
+import { combine, type Duty, type Evidence, type Scope, scopeIf } from "../../check/duties.ts";
+import { checkEgress } from "../../check/egress.ts";
 import { type CheckResult, type Finding, MODEL_NAT, skipped } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
 import { checkOutbound } from "../../check/outbound.ts";
+import { checkTunnelRate } from "../../check/tunnel-rate.ts";
 import { onlyWaits } from "../../diagnosis/remedy.ts";
+import { attachmentsIn } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { absentPeers, checkEntries, checkPortMtus } from "../intent/entries.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
+import { type UsableNetwork, usableNetworks } from "../intent/networks.ts";
 import { checkOverlayDevices } from "../intent/overlay-devices.ts";
 import { checkDuplicates, endpointText, type Overlay, overlaysOf } from "../intent/overlays.ts";
 import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
 import { restartEffect } from "../state.ts";
+import { checkFullSize } from "./full-size.ts";
 import { checkIpsecKeys } from "./ipsec-keys.ts";
 import { checkPublished, ip4Of } from "./published.ts";
-import { checkMtu, checkReach, hasIpsec } from "./reach.ts";
+import { checkReach, hasIpsec } from "./reach.ts";
 import { checkSources } from "./sources.ts";
 import { checkFlows } from "./stale-flows.ts";
 import { checkRoutedNetworks, checkSubnets } from "./subnets.ts";
@@ -83,7 +90,7 @@ function checkServices(
   known: readonly Finding[],
   isComplete: boolean,
   focus: Focus,
-): Required<Pick<CheckResult, "findings" | "doubts" | "warnings">> {
+): Evidence {
   const networks = intendedNetworks(lab, overlaysOf(nodes));
   const covered = coverage
     .nodesFor("forwarding")
@@ -95,7 +102,10 @@ function checkServices(
   const unchecked = isNamed
     ? networks.flatMap((network) => unlistedWarnings(lab, network))
     : ["the dumps do not name all containers, so the services of some were not checked"];
-  return { findings, doubts: networks.flatMap(strayDoubts), warnings: [...warnings, ...unchecked] };
+  const hasClients = networks.some(({ isIngress }) => !isIngress);
+  const scope = hasClients ? scopeIf(isSound) : "unused";
+  const doubts = networks.flatMap(strayDoubts);
+  return { duty: "services", scope, findings, doubts, warnings: [...warnings, ...unchecked] };
 }
 
 /** Returns the findings about tables that remain after gossip has had the time to repair them. */
@@ -135,23 +145,76 @@ const absentDoubts = (overlays: readonly Overlay[], nodes: readonly ClusterNode[
       ),
     );
 
-function ip6Doubts(nodes: readonly ClusterNode[]): Doubt[] {
-  const encrypting = nodes.filter((node) => isIp6(node.dataPath) && hasIpsec(node));
-  const withoutIp4 = nodes.filter((node) => ip4Of(node) === undefined).slice(0, 1);
-  return [
-    ...encrypting.map(({ name }) =>
-      skipped(
-        `${name} encrypts over IPv6, and the MTU of its encrypted overlays was not checked`,
-        "send small and large requests between tasks on different nodes",
-      ),
-    ),
-    ...withoutIp4.map(({ name }) =>
+const ip6Doubts = (nodes: readonly ClusterNode[]): Doubt[] =>
+  nodes
+    .filter((node) => ip4Of(node) === undefined)
+    .slice(0, 1)
+    .map(({ name }) =>
       skipped(
         `${name} has no IPv4 address on the interface that it advertises, so published ports were not checked`,
         "send a request to each port",
       ),
-    ),
+    );
+
+/** Probes the paths between the nodes. `isComplete` says that they are all the nodes of the swarm. */
+function checkPaths(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  overlays: readonly Overlay[],
+  networks: readonly UsableNetwork[],
+  isComplete: boolean,
+  focus: Focus,
+): Evidence[] {
+  const reach = checkReach(lab, nodes, overlays, networks, focus);
+  const sizes = checkFullSize(lab, nodes, networks, reach, focus);
+  const hasEsp = networks.some(({ isEncrypted }) => isEncrypted) || nodes.some(hasIpsec);
+  const scopeOf = (isWhole: boolean): Scope =>
+    isComplete && nodes.length === 1 ? "unused" : scopeIf(isComplete && isWhole);
+  const isOpen = reach.every(({ blocksControl }) => blocksControl);
+  const of = (duty: Duty): Finding[] => reach.filter((one) => one.duty === duty);
+  const rate =
+    isOpen &&
+    checkTunnelRate(
+      lab,
+      nodes.filter(({ isTranslated }) => !isTranslated),
+      hasEsp,
+    );
+  return [
+    { duty: "control", scope: scopeOf(true), findings: of("control") },
+    { duty: "overlay", scope: scopeOf(true), findings: of("overlay") },
+    { duty: "encryption", scope: hasEsp ? scopeOf(true) : "unused", findings: of("encryption") },
+    { duty: "full-size", scope: scopeOf(isOpen), findings: sizes },
+    { ...rate, duty: "rate", scope: scopeOf(isOpen) },
   ];
+}
+
+/** Calls the published ports, from other machines and from containers. `known` are the findings that may explain losses. */
+function checkPorts(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  coverage: Coverage,
+  known: readonly Finding[],
+  family: IpFamily | undefined,
+  focus: Focus,
+): Evidence[] {
+  const isCovered =
+    nodes.every((node) => ip4Of(node) !== undefined) &&
+    coverage.nodesFor("forwarding").length === nodes.length;
+  const publishing = isCovered ? coverage.nodesFor("publishing") : [];
+  const targets = publishing.filter(({ name }) => involves(focus, name));
+  const ingress = intendedNetworks(lab, overlaysOf(nodes)).find(({ isIngress }) => isIngress);
+  const { open, ...published } = checkPublished(lab, nodes, targets, ingress, known, family);
+  const isWhole =
+    publishing.length === nodes.length &&
+    known.length === 0 &&
+    !nodes.some(({ isTranslated }) => isTranslated);
+  const scope = isWhole && open.length === 0 && family !== 6 ? "unused" : scopeIf(isWhole);
+  return [
+    { doubts: ip6Doubts(nodes) },
+    published,
+    checkSources(lab, targets),
+    checkOutbound(lab, taskCalls(lab, targets, known.length === 0 ? open : [])),
+  ].map((part) => ({ ...part, duty: "published-ports", scope }));
 }
 
 export function checkSwarm(
@@ -162,53 +225,59 @@ export function checkSwarm(
 ): CheckResult {
   // Inspect the tables first, because probes can change them.
   const overlays = overlaysOf(nodes);
+  const networks = usableNetworks(lab, nodes, overlays);
   const coverage = new Coverage(lab, nodes);
   const tables = checkTables(lab, nodes, coverage);
-  const subnets = checkSubnets(lab, nodes, overlays);
-  const absent = absentDoubts(overlays, nodes);
-  const lost = checkLostRules(
-    lab,
-    coverage.nodesFor("forwarding"),
-    (name) => dockerReferences(lab, name),
-    family,
-  );
+  const subnets = checkSubnets(lab, nodes, overlays, networks);
+  const missing = [...natDoubts(nodes), ...absentDoubts(overlays, nodes)];
+  const referencesOf = (name: string) => dockerReferences(lab, name);
+  const forwarding = coverage.nodesFor("forwarding");
+  const lost = checkLostRules(lab, forwarding, referencesOf, family);
   const flows = checkFlows(
     lab,
     nodes,
     intendedNetworks(lab, overlays).flatMap(({ balancers }) => balancers),
   );
   const probed = coverage.nodesFor("reach");
-  const reach = [...checkReach(lab, probed, overlays, focus), ...checkMtu(lab, probed, overlays, focus)];
+  const isComplete = missing.length === 0;
+  const paths = checkPaths(
+    lab,
+    probed,
+    overlays,
+    networks,
+    isComplete && probed.length === nodes.length,
+    focus,
+  );
+  const reach = combine(paths).findings;
   const hasGossip = !reach.some(({ blocksControl }) => blocksControl);
   const stale = hasGossip ? afterGossip(lab, nodes, coverage, tables) : tables;
   const known = [...reach, ...stale, ...subnets];
-  const targets =
-    nodes.every((node) => ip4Of(node) !== undefined) &&
-    coverage.nodesFor("forwarding").length === nodes.length
-      ? coverage.nodesFor("publishing").filter(({ name }) => involves(focus, name))
-      : [];
-  const ingress = intendedNetworks(lab, overlaysOf(nodes)).find(({ isIngress }) => isIngress);
-  const published = checkPublished(lab, nodes, targets, ingress, known, family);
-  const translated = natDoubts(nodes);
-  const isComplete = absent.length + translated.length === 0;
   const blocking = known.filter(({ link }) => link?.state !== "fragments");
-  const services = checkServices(lab, nodes, coverage, blocking, isComplete, focus);
-  const parts: Partial<CheckResult>[] = [
-    { findings: known, doubts: [...coverage.doubts(), ...translated, ...ip6Doubts(nodes), ...absent] },
-    published,
-    checkSources(lab, targets),
-    services,
-    checkOutbound(lab, taskCalls(lab, targets, known.length === 0 ? published.open : [])),
-    flows,
-    checkRoutedNetworks(lab, nodes, overlays),
-    checkIpsecKeys(lab, nodes),
-    { findings: lost },
+  const evidence: Evidence[] = [
+    ...paths,
+    { duty: "tables", scope: scopeIf(isComplete), findings: stale, doubts: coverage.doubts() },
+    { duty: "subnets", scope: "whole", findings: subnets },
+    { duty: "overlay", scope: "unused", doubts: missing },
+    ...checkPorts(lab, nodes, coverage, known, family, focus),
+    checkServices(lab, nodes, coverage, blocking, isComplete, focus),
+    { duty: "tables", scope: "whole", ...flows },
+    { duty: "subnets", scope: "whole", ...checkRoutedNetworks(lab, nodes, networks) },
+    { duty: "encryption", scope: "unused", ...checkIpsecKeys(lab, nodes) },
+    { duty: "tables", scope: "whole", findings: lost },
+    { duty: "api", scope: "unused" },
   ];
+  const bridges = forwarding
+    .filter(({ name }) => involves(focus, name))
+    .flatMap(({ machine }) => attachmentsIn(machine.hostNs).filter(({ dev }) => dev.name === GW_BRIDGE));
+  const { findings, ...rest } = combine([
+    ...evidence,
+    checkEgress(lab, bridges, referencesOf, combine(evidence).findings),
+    { duty: "egress", scope: forwarding.length === nodes.length ? "unused" : "part" },
+  ]);
   return withinTornDumps(lab, overlays, {
     nodes: nodes.map(({ name }) => name),
-    findings: parts.flatMap(({ findings = [] }) => findings).map(withAdvice),
-    doubts: parts.flatMap(({ doubts = [] }) => doubts),
-    warnings: parts.flatMap(({ warnings = [] }) => warnings),
+    findings: findings.map(withAdvice),
+    ...rest,
     unprobed: nodes.filter((node) => node.isTranslated || !probed.includes(node)).map(({ name }) => name),
   });
 }

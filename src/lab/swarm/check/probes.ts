@@ -2,11 +2,13 @@
 
 import { protoName } from "../../../engine/trace/comment.ts";
 import { hopsOf } from "../../../engine/trace/hops.ts";
+import type { Stop } from "../../../engine/trace/packet-paths.ts";
 import { formatIp, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
-import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
+import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { type Deviation, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listensOn } from "../../check/servers.ts";
 import { deviationOf } from "../../check/service-probe.ts";
+import { translatedEspFault } from "../../diagnosis/causes/checksum.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import type { Observed } from "../../diagnosis/diagnoser.ts";
 import type { Lab } from "../../lab.ts";
@@ -34,6 +36,20 @@ function detour({ from, to, isPublished }: NodeProbe, observed: Observed): Devia
         ![from.name, to.name].includes(end.place.machine)),
   );
   return isPublished && keyPacket >= 0 ? endOf(observed, keyPacket) : null;
+}
+
+/** Detects that NAT has changed an address of an ESP probe, which breaks the UDP checksum inside a real packet. */
+function translatedEsp({ proto, to }: NodeProbe, { packets: [{ path }] }: Observed): Deviation | null {
+  const [{ ends: sent }, received] = [path.stops[0], path.stops.at(-1)!];
+  const differs = ({ ends, tunnel }: Stop): boolean => {
+    const { proto, saddr, daddr } = tunnel ?? ends;
+    return proto === IPPROTO_ESP && (saddr !== sent.saddr || daddr !== sent.daddr);
+  };
+  if (proto !== IPPROTO_ESP || !differs(received)) return null;
+  const translator = path.stops.find(differs)!.at.machine;
+  const reason = `${translator} has translated it, so the UDP checksum inside would be wrong`;
+  const detector = () => translatedEspFault(translator, to.name);
+  return { place: received.at, reason, cause: "BAD_CSUM", keyPacket: 0, detector };
 }
 
 /** Detects a probe that was delivered, but to the wrong place or from the wrong address, as NAT can cause. */
@@ -146,6 +162,7 @@ export function probeNodes(
         (probe.isPublished ? mistranslation(ports.get(probe.to)!, probe, observed) : null) ??
         detour(probe, observed) ??
         misdelivery(lab, probe, observed) ??
+        translatedEsp(probe, observed) ??
         refusalOf(lab, probe, observed, doubts) ??
         lostReply(probe, observed),
     })),

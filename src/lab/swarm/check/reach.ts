@@ -1,13 +1,10 @@
 /**
  * Checks connectivity between swarm nodes: 2377/tcp to managers, gossip on 7946/tcp and 7946/udp, VXLAN on
- * 4789/udp or the configured data path port, and ESP for encrypted overlays. Also checks that the path MTU
- * fits a full-size overlay packet.
+ * 4789/udp or the configured data path port, and ESP for encrypted overlays.
  */
 
 import { xfrmPolicyDump, xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
 import { interfaceLabel } from "../../../engine/trace/merge.ts";
-import { vxlanHeadroom } from "../../../engine/vxlan/vxlan-private.ts";
-import { ipFamily } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
@@ -17,6 +14,7 @@ import { type Focus, involves } from "../../check/focus.ts";
 import { forgetEsp, type ProbeLoss } from "../../check/probe.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import type { UsableNetwork } from "../intent/networks.ts";
 import type { Overlay } from "../intent/overlays.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 
@@ -51,19 +49,24 @@ function portCheck(from: ClusterNode, to: ClusterNode, spec: PortSpec): PortChec
   };
 }
 
-function portChecks(from: ClusterNode, to: ClusterNode, encrypted: readonly Overlay[]): PortCheck[] {
+/** `encrypted` are the overlays that IPsec may protect now, and `needsEsp` says that it may do so later. */
+function portChecks(
+  from: ClusterNode,
+  to: ClusterNode,
+  encrypted: readonly Overlay[],
+  needsEsp: boolean,
+): PortCheck[] {
   const tunnel = { proto: IPPROTO_UDP, port: to.dataPort, data: true } as const;
   const specs: PortSpec[] = [...GOSSIP, { ...tunnel, use: "overlay networks" }];
   if (to.isManager !== false) specs.unshift(MANAGER);
-  if (encrypted.length > 0)
-    specs.push({ proto: IPPROTO_ESP, port: 0, use: "encrypted overlay networks", data: true });
+  if (needsEsp) specs.push({ proto: IPPROTO_ESP, port: 0, use: "encrypted overlay networks", data: true });
   for (const { vni, parts } of encrypted)
     if ([from, to].every((node) => parts.some((part) => part.node === node)))
       specs.push({ ...tunnel, use: `overlay network with VNI ${vni}`, vni });
   return specs.map((spec) => portCheck(from, to, spec));
 }
 
-const atText = ({ place }: ProbeLoss) => (place === null ? "" : ` at ${interfaceLabel(place)}`);
+export const atText = ({ place }: ProbeLoss) => (place === null ? "" : ` at ${interfaceLabel(place)}`);
 
 export function findingOf(check: PortCheck, loss: ProbeLoss): Finding {
   const { probe, port, use } = check;
@@ -74,7 +77,7 @@ export function findingOf(check: PortCheck, loss: ProbeLoss): Finding {
   };
 }
 
-const pairsOf = (all: readonly ClusterNode[], focus: Focus = null) => {
+export const pairsOf = (all: readonly ClusterNode[], focus: Focus = null) => {
   const nodes = all.filter(({ isTranslated }) => !isTranslated);
   return nodes.flatMap((from) =>
     nodes.filter((to) => to !== from && involves(focus, from.name, to.name)).map((to) => [from, to] as const),
@@ -111,7 +114,8 @@ function withoutRepeats(failed: readonly FailedCheck[]): FailedCheck[] {
           other.check.probe.vni === 0 &&
           other.check.probe.from === probe.from &&
           other.check.probe.to === probe.to &&
-          other.loss.reason === loss.reason,
+          (other.loss.reason === loss.reason ||
+            (other.loss.cause === "BAD_CSUM" && loss.cause === "BAD_CSUM")),
       ),
   );
 }
@@ -128,18 +132,26 @@ export function checkReach(
   lab: Lab,
   nodes: readonly ClusterNode[],
   overlays: readonly Overlay[],
+  networks: readonly UsableNetwork[],
   focus: Focus,
 ): Finding[] {
   // Probe every VNI: the sender's IPsec policy encrypts those of encrypted overlays.
   const encrypted = nodes.some(hasIpsec) ? overlays : [];
-  const checks = pairsOf(nodes, focus).flatMap(([from, to]) => portChecks(from, to, encrypted));
-  // ESP has no ports, so one packet opens a stateful firewall for the opposite direction. Each direction starts afresh.
-  const rounds = groupBy(checks, ({ probe }) =>
-    String(encrypted.length > 0 && probe.from.name < probe.to.name),
+  const secured = networks.filter(({ isEncrypted }) => isEncrypted);
+  // A node that has lost its marking rule still has its IPsec states.
+  const needsEsp = (...pair: ClusterNode[]): boolean =>
+    secured.length === 0
+      ? encrypted.length > 0
+      : secured.some((one) => pair.every((node) => one.nodes.includes(node)));
+  const hasEsp = encrypted.length + secured.length > 0;
+  const checks = pairsOf(nodes, focus).flatMap(([from, to]) =>
+    portChecks(from, to, encrypted, needsEsp(from, to)),
   );
+  // ESP has no ports, so one packet opens a stateful firewall for the opposite direction. Each direction starts afresh.
+  const rounds = groupBy(checks, ({ probe }) => String(hasEsp && probe.from.name < probe.to.name));
   const failed = rounds
     .flatMap((round) => {
-      if (encrypted.length > 0) forgetEsp(lab);
+      if (hasEsp) forgetEsp(lab);
       const losses = probeNodes(
         lab,
         round.map(({ probe }) => probe),
@@ -147,44 +159,15 @@ export function checkReach(
       return round.flatMap((check, i) => (losses[i] === null ? [] : [{ check, loss: losses[i] }]));
     })
     .sort((a, b) => checks.indexOf(a.check) - checks.indexOf(b.check));
-  return withoutRepeats(withoutWorkers(nodes, failed)).map(({ check, loss }) => ({
-    ...findingOf(check, loss),
-    link: { from: check.probe.from.name, to: check.probe.to.name, state: "fails" },
-    blocksControl: check.probe.port === GOSSIP_PORT || check.probe.port === MANAGER_PORT,
-  }));
-}
-
-const mtuOf = ({ endpoints }: Overlay) => Math.max(0, ...endpoints.map(({ dev }) => dev.mtu));
-
-/** Checks that a full-size packet of the overlay with the largest MTU fits the path between each pair of nodes. */
-export function checkMtu(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  overlays: readonly Overlay[],
-  focus: Focus,
-): Finding[] {
-  const [largest] = overlays.toSorted((a, b) => mtuOf(b) - mtuOf(a));
-  const mtu = largest === undefined ? 0 : mtuOf(largest);
-  if (mtu === 0) return [];
-
-  const pairs = pairsOf(nodes, focus);
-  // Probe the gossip port at the data path address: it is open and takes the same path as VXLAN.
-  const short = pairs.map(([from, to]) => portCheck(from, to, { ...GOSSIP[1], data: true }).probe);
-  const lengths = short.map(({ address }) => mtu + vxlanHeadroom(ipFamily(address)));
-  const losses = probeNodes(lab, [
-    ...short,
-    ...short.map((probe, i) => ({ ...probe, lengthBytes: lengths[i], vni: largest.vni })),
-  ]);
-  return pairs.flatMap(([from, to], i): Finding[] => {
-    const loss = losses[pairs.length + i];
-    if (losses[i] !== null || loss === null) return [];
-    const fate = loss.cause === "FRAGMENTED" ? "still arrives, but is fragmented" : "is dropped";
-    const what = `a full-size overlay packet (MTU ${mtu}, ${lengths[i]} bytes with VXLAN) ${fate}${atText(loss)}: ${loss.reason}`;
-    const link = {
-      from: from.name,
-      to: to.name,
-      state: loss.cause === "FRAGMENTED" ? "fragments" : "fails",
-    } as const;
-    return [{ where: `${from.name} -> ${to.name}`, problem: what, cause: loss.fault, link }];
+  return withoutRepeats(withoutWorkers(nodes, failed)).map(({ check, loss }) => {
+    const { from, to, port, proto, vni } = check.probe;
+    const blocksControl = port === GOSSIP_PORT || port === MANAGER_PORT;
+    const isEncrypted = proto === IPPROTO_ESP || secured.some((one) => one.vni === vni);
+    return {
+      ...findingOf(check, loss),
+      duty: blocksControl ? "control" : isEncrypted ? "encryption" : "overlay",
+      link: { from: from.name, to: to.name, state: "fails" },
+      blocksControl,
+    };
   });
 }

@@ -15,12 +15,12 @@ import {
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { RESERVED_ADDRESSES } from "../causes/address-pool.ts";
-import { overlapOf, routedNetworks, routedOverlapOf } from "../causes/overlap.ts";
+import { type OverlaySubnet, overlapOf, routedNetworks, routedOverlapOf } from "../causes/overlap.ts";
 import { CONVENTIONS } from "../conventions.ts";
+import type { UsableNetwork } from "../intent/networks.ts";
 import type { Overlay } from "../intent/overlays.ts";
 
-/** One of Docker's subnets. */
-interface Subnet extends Attachment {
+interface Named {
   readonly name: string;
   readonly advice: string;
 }
@@ -28,22 +28,17 @@ interface Subnet extends Attachment {
 /** A network is reported when at most this fraction of its addresses is free. */
 const MIN_FREE_FRACTION = 0.1;
 
-function subnetOf({ vni, endpoints: [first] }: Overlay): Subnet | null {
-  if (first === undefined) return null;
-  const { node, dev, ip: addr, prefixLen } = first;
-  const name = `the overlay network with VNI ${vni}`;
-  return {
-    machine: node.name,
-    dev,
-    addr,
-    prefixLen,
-    name,
-    advice: "recreate the network with an unused --subnet",
-  };
+const overlayName = (vni: number): string => `the overlay network with VNI ${vni}`;
+
+function subnetsOf(networks: readonly UsableNetwork[]): (OverlaySubnet & Named)[] {
+  const advice = "recreate the network with an unused --subnet";
+  return networks.flatMap(({ vni, subnet, nodes: [node] }) =>
+    subnet && node ? { ...subnet, vni, machine: node.name, name: overlayName(vni), advice } : [],
+  );
 }
 
 /** Returns the subnets of Docker's bridges on a node, such as docker0 and docker_gwbridge. */
-function bridgesOf({ name, machine }: ClusterNode): Subnet[] {
+function bridgesOf({ name, machine }: ClusterNode): (Attachment & Named)[] {
   return attachmentsIn(machine.hostNs)
     .filter(({ dev }) => CONVENTIONS.bridges.test(dev.name))
     .map((bridge) => ({
@@ -72,8 +67,9 @@ function underlayNetworks(lab: Lab, nodes: readonly ClusterNode[]): Map<string, 
 }
 
 function checkExhaustion(overlay: Overlay): Finding[] {
-  const subnet = subnetOf(overlay);
-  if (subnet === null) return [];
+  const [first] = overlay.endpoints;
+  if (first === undefined) return [];
+  const subnet = { addr: first.ip, prefixLen: first.prefixLen };
   const used = new Set(
     overlay.endpoints
       .flatMap(({ ns }) => attachmentsIn(ns).map(({ addr }) => addr))
@@ -85,10 +81,10 @@ function checkExhaustion(overlay: Overlay): Finding[] {
   return [
     {
       where: subnetText(subnet),
-      problem: `${subnet.name} has ${left} of ${capacity} addresses left`,
+      problem: `${overlayName(overlay.vni)} has ${left} of ${capacity} addresses left`,
       cause: fault(
         "no-backend",
-        subnet.machine,
+        first.node.name,
         "New tasks cannot start once the addresses of their network run out",
       ),
       advice: "recreate the network with a larger --subnet",
@@ -103,14 +99,13 @@ function checkExhaustion(overlay: Overlay): Finding[] {
 export function checkRoutedNetworks(
   lab: Lab,
   nodes: readonly ClusterNode[],
-  overlays: readonly Overlay[],
+  networks: readonly UsableNetwork[],
 ): Required<Pick<CheckResult, "findings" | "warnings">> {
   const routes = nodes.flatMap(({ name, machine }) =>
     routedNetworks(machine.hostNs).map((route) => ({ ...route, name })),
   );
   const attached = underlayOf(lab);
-  const clashes = overlays
-    .flatMap((overlay) => subnetOf(overlay) ?? [])
+  const clashes = subnetsOf(networks)
     // `checkSubnets` reports the networks that the lab has.
     .filter((subnet) => !attached.some((host) => overlaps(subnet, host)))
     .flatMap((subnet) =>
@@ -142,8 +137,9 @@ export function checkSubnets(
   lab: Lab,
   nodes: readonly ClusterNode[],
   overlays: readonly Overlay[],
+  networks: readonly UsableNetwork[],
 ): Finding[] {
-  const own = [...overlays.flatMap((overlay) => subnetOf(overlay) ?? []), ...nodes.flatMap(bridgesOf)];
+  const own = [...subnetsOf(networks), ...nodes.flatMap(bridgesOf)];
   const underlay = [...underlayNetworks(lab, nodes)];
   const found = own.flatMap((subnet) =>
     underlay

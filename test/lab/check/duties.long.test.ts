@@ -1,0 +1,127 @@
+/** The duties that no single probe between two nodes shows, in labs and in their dumps. */
+import { expect, test } from "vitest";
+import { checkLab } from "../../../src/lab/check/check-lab.ts";
+import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
+import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
+import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
+import { block, COLLECT } from "../import/round-trip/collect.ts";
+import { runLab } from "./mutants/clusters.ts";
+
+const HEAD = `---
+profile: docker-28
+segments:
+  west: { subnet: 10.1.0.0/24, gateway: 10.1.0.1 }
+  east: { subnet: 10.2.0.0/24, gateway: 10.2.0.1 }
+machines:
+  r: { west: 10.1.0.1, east: 10.2.0.1, forward: true }
+  n1: { west: 10.1.0.11, docker: true }
+  n2: { east: 10.2.0.12, docker: true }
+---`;
+
+const swarm = (...commands: string[]): LiveLab =>
+  runLab(
+    HEAD +
+      block([
+        "n1$ docker swarm init --advertise-addr 10.1.0.11",
+        "n1$ docker swarm join-token -q worker\n<token>",
+        "n2$ docker swarm join --token <token> 10.1.0.11:2377",
+        "lab$ wait 5s",
+        ...commands,
+      ]),
+  );
+
+function dumpsOf(live: LiveLab): LiveLab {
+  const dumps = ["n1", "n2"].map((name) => ({ name, text: live.shell(name, COLLECT).stdout }));
+  return runLab(labFileOfDumps(dumps), new Map(dumps.map(({ name, text }) => [name, text])));
+}
+
+/** Returns the failing duties, and the distinct causes. */
+function summaryOf({ lab }: LiveLab) {
+  const { verdict, duties, findings } = checkLab(lab);
+  const failing = duties.filter(({ state }) => state === "fails").map(({ id }) => id);
+  const causes = new Set(findings.map(({ cause }) => `${cause.code} on ${cause.machine}`));
+  return { text: [verdict, ...failing, ...causes].join(", "), findings };
+}
+
+const SECRET = "n1$ docker network create -d overlay --attachable --opt encrypted secret";
+const LIMIT = "-p udp --dport 4789 -m limit --limit 100/s --limit-burst 500 -j ACCEPT";
+
+test.each([
+  ["egress", "n2", "n2$ iptables -I DOCKER-USER -i docker_gwbridge -o eth0 -j DROP"],
+  ["egress", "n2", "n2$ iptables -I DOCKER-USER -i eth0 -p tcp --sport 443 -j DROP"],
+  ["egress", "n2", "n2$ iptables -t nat -D POSTROUTING -s 172.18.0.0/16 ! -o docker_gwbridge -j MASQUERADE"],
+  ["egress", "n2", "n2$ iptables -t nat -I POSTROUTING -o eth0 -j ACCEPT"],
+  ["rate", "n2", `n2$ iptables -A INPUT ${LIMIT}; iptables -A INPUT -p udp --dport 4789 -j DROP`],
+  [
+    "rate",
+    "n1",
+    "n1$ iptables -A INPUT -p udp -m hashlimit --hashlimit-above 1mb/s --hashlimit-name u -j DROP",
+  ],
+  [
+    "rate",
+    "n2",
+    "n2$ nft 'add table inet f; add chain inet f i { type filter hook input priority 0; }; add rule inet f i udp dport 4789 limit rate over 1000/second burst 100 packets drop'",
+  ],
+  ["full-size", "n2", "n2$ iptables -A INPUT -p udp --dport 4789 -m length --length 1200:65535 -j DROP"],
+])("the duty %s fails on %s, also in dumps, until its fix is typed: %s", (duty, machine, command) => {
+  const live = swarm(command);
+  const fromDumps = summaryOf(dumpsOf(live));
+  expect(fromDumps.text).toMatch(new RegExp(`^false, ${duty}, (firewall|mtu) on ${machine}$`));
+  expect(summaryOf(live).text).toBe(fromDumps.text);
+  for (const { machine, command } of commandsOf(fromDumps.findings[0].cause.remedies[0]))
+    expect(live.shell(machine, command).status).toBe(0);
+  expect(summaryOf(live).text).toBe("true");
+});
+
+test.each([
+  [
+    "false, rate, firewall on r",
+    `r$ iptables -A FORWARD ${LIMIT}; iptables -A FORWARD -p udp --dport 4789 -j DROP`,
+  ],
+  ["false, encryption, firewall on r", SECRET, "r$ iptables -A FORWARD -p esp -j DROP"],
+  [
+    "false, full-size, firewall on r",
+    SECRET,
+    "r$ iptables -A FORWARD -p esp -m length --length 1400:1500 -j DROP",
+  ],
+  [
+    "false, encryption, bad-checksum on r",
+    SECRET,
+    "r$ iptables -t nat -A POSTROUTING -p esp -o eth1 -j MASQUERADE",
+  ],
+  [
+    "false, full-size, mtu on n1, mtu on n2",
+    "n1$ docker network create -d overlay --opt com.docker.network.driver.mtu=9000 jumbo",
+  ],
+  ["false, subnets, subnet-overlap on n1", "n1$ docker network create -d overlay --subnet 10.2.0.0/24 idle"],
+  ["true", SECRET],
+  ["true", "r$ iptables -A FORWARD -p esp -j DROP"],
+  [
+    "true",
+    "n1$ docker network create -d overlay --opt encrypted local",
+    "n1$ docker service create --network local --constraint node.role==manager whoami",
+    "r$ iptables -A FORWARD -p esp -j DROP",
+  ],
+  ["true", "n2$ iptables -A INPUT -p udp -m limit --limit 10000/s --limit-burst 1000 -j ACCEPT"],
+  ["true", "n2$ iptables -I DOCKER-USER -i eth0 ! -s 10.0.0.0/8 -j DROP"],
+  [
+    "true",
+    ...["n1", "n2"].map((name) => `${name}$ iptables -I DOCKER-USER -i docker_gwbridge -o eth0 -j DROP`),
+  ],
+  [
+    "true",
+    "n2$ iptables -t nat -I POSTROUTING -o eth0 -j ACCEPT",
+    "r$ ip route add 172.18.0.0/16 via 10.2.0.12",
+  ],
+])("%s: %s %s", (summary, ...commands) => {
+  expect(summaryOf(swarm(...commands)).text).toBe(summary);
+});
+
+test("dumps show an encrypted network that only one node has", () => {
+  const live = swarm(
+    SECRET,
+    "n1$ docker run -d --network secret whoami",
+    "n2$ iptables -A INPUT -p esp -j DROP",
+  );
+  expect(summaryOf(dumpsOf(live)).text).toBe("false, encryption, firewall on n2");
+});
