@@ -18,7 +18,7 @@ import type { Lab } from "../lab.ts";
 import { shortList } from "../reach/wording.ts";
 import { pinSteps } from "./local-data.ts";
 import { swarmNodes } from "./nodes.ts";
-import { containersOn, MTU_OPTION, publishText, type SwarmState, swarmStateOf, tasksOf } from "./state.ts";
+import { containersOn, isRunning, MTU_OPTION, publishText, type SwarmState, swarmStateOf } from "./state.ts";
 
 /** The longest wait for a rolling update that runs in the background, in seconds. */
 const UPDATE_LIMIT_S = 900;
@@ -187,9 +187,15 @@ const usersOf = ({ replica }: SwarmState, networks: readonly NetworkObject[]): S
     networks.some((network) => serviceOptions(service, network).detach.length > 0),
   );
 
-/** A paused node gets no new tasks, so it would keep the old ones of a global service, and never replace the others. */
+/**
+ * A paused node gets no new tasks, so it would keep the old ones of a global service, and never replace the others.
+ * The tasks of a node that is down count too, because it may be back before they are stopped.
+ */
 function setPaused(swarm: SwarmState, users: readonly ServiceObject[], availability: Availability): Step[] {
-  const busy = new Set(users.flatMap((service) => tasksOf(swarm, service)).map(({ nodeId }) => nodeId));
+  const tasks = [...swarm.replica.tasks.values()].filter(
+    (task) => (mayRun(task.desired) || isRunning(task)) && users.some(({ id }) => id === task.serviceId),
+  );
+  const busy = new Set(tasks.map(({ nodeId }) => nodeId));
   return [...swarm.replica.nodes.values()]
     .filter((node) => node.availability === "pause" && busy.has(node.id))
     .flatMap(({ hostname }) =>

@@ -72,7 +72,7 @@ function withoutDesign(designer: Designer, reason: Unsolved["reason"]): Unsolved
     return {
       status: "not-found",
       reason,
-      advice: `No change to your own machines removes this: ${(present[0] ?? last[0])?.message}.`,
+      advice: `None of the changes that were tried removes this: ${(present[0] ?? last[0])?.message}.`,
     };
   const provider = last.find(({ kind, flow }) => kind === "provider" && flow?.use === "WireGuard");
   const advice =

@@ -48,9 +48,15 @@ export interface Position {
 
 export type Positions = ReadonlyMap<string, Position>;
 
+/** A router whose address a node advertises is meant to translate, even if it has lost its rules. */
+const isAdvertised = (lab: Lab, own: readonly Attachment[]): boolean =>
+  lab.orchestrators
+    .nodes()
+    .some(({ name, address }) => own.some(({ machine, addr }) => addr === address && machine !== name));
+
 function crossingAt(lab: Lab, gateway: string, own: readonly Attachment[], inside: number): Crossing | null {
   const preset = gatewayOn(lab, gateway);
-  if (preset === null && !isNatGateway(lab, gateway)) return null;
+  if (preset === null && !isNatGateway(lab, gateway) && !isAdvertised(lab, own)) return null;
   const { hostNs } = lab.machine(gateway);
   const exit = preset?.outside ?? routeTo(hostNs, ANYWHERE)?.dst.dev;
   const shared = (
