@@ -31,7 +31,7 @@ import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
 import { isFragmentationNeeded } from "../diagnosis/causes/mtu.ts";
 import { matchingRoute } from "../diagnosis/causes/routing.ts";
-import { type Fault, placeText } from "../diagnosis/failure.ts";
+import { type Fault, isSameFault, placeText } from "../diagnosis/failure.ts";
 import {
   type Attachment,
   contains,
@@ -45,6 +45,7 @@ import { gapsOf, gapText } from "../import/gaps.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
+import { allowListWarning } from "./admitted-clients.ts";
 import { builtCluster } from "./built.ts";
 import { bridgeNetfilterFault, hairpinModeFault, portMtuFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
@@ -52,9 +53,10 @@ import { divertedPodsFault, misledEntryFaults } from "./causes/flannel.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes/services.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
-import { checkEndpoints, isLeftover } from "./intent.ts";
+import { hasApiServer, hostEndpointChecks, isApi, isStoppedByNode, showsDaemons } from "./host-endpoints.ts";
+import { checkEndpoints, isLeftover, unprogrammedFault } from "./intent.ts";
 import { withNatFindings } from "./nat-check.ts";
-import { addProbePod } from "./probes.ts";
+import { addProbePod, type Check, isProbed } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 
@@ -66,25 +68,8 @@ const MAX_REPEATS = 200;
 /** Matches the chains in which kube-router and Calico enforce network policies. */
 const NETWORK_POLICY = /^(KUBE-(POD-FW|NWPLCY)|cali-)/;
 
-interface Check extends Probe {
-  /** The node that it goes to, and what it stands for. */
-  readonly to: string;
-  readonly what: string;
-  /** The Service that it calls, or "" if that has no name. */
-  readonly service?: string;
-  /** True if a manifest asks for this path, so that no network policy may close it. */
-  readonly isDeclared?: boolean;
-  /** True if it tests only the pod network between two nodes. */
-  readonly isLink?: boolean;
-  /** True if it tests only the sending pod's own routes and rules. */
-  readonly isAboutSender?: boolean;
-  readonly isNodePort?: boolean;
-}
-
 const linkOf = ({ isLink, from, to }: Check, { cause }: ProbeLoss): LinkFault[] =>
   isLink ? [{ from: from.kernel.name, to, state: cause === "FRAGMENTED" ? "fragments" : "fails" }] : [];
-
-const isProbed = ({ protocol }: Frontend): boolean => protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
 
 /** Returns the reason why a node cannot be probed, or null. */
 function obstacleOf(
@@ -131,8 +116,14 @@ class ClusterCheck {
   private readonly clients = new Map<NodeState, Attachment>();
   /** The first fault of each kind, so that the probes which meet it later do not report it again. */
   private readonly causes = new Map<string, Fault>();
+  /** The results of `allowListWarning`, which a repeated probe need not search for again. */
+  private readonly allowLists = new Map<string, string | null>();
 
-  constructor(cluster: ClusterState, focus: Focus) {
+  /** The faults of the paths to the control plane, which the requests of pods can meet too. */
+  private readonly control: readonly Finding[];
+
+  constructor(cluster: ClusterState, focus: Focus, control: readonly Finding[]) {
+    this.control = control;
     this.focus = focus;
     this.cluster = cluster;
     this.nodes = cluster.nodes.filter((node) => {
@@ -182,9 +173,10 @@ class ClusterCheck {
     this.probe(
       [
         ...this.endpointChecks(),
+        ...hostEndpointChecks(cluster, this.clients),
         ...this.ingressChecks(),
         ...this.nodes
-          .filter(({ name }) => involves(this.focus, name))
+          .filter((node) => involves(this.focus, node.name) && unprogrammedFault(cluster, node) === null)
           .flatMap((node) => this.serviceChecks(node, distinct, altered.includes(node.member))),
       ],
       isBroken,
@@ -213,10 +205,8 @@ class ClusterCheck {
     const owner =
       cluster.podWith(endpoint.address) ??
       underlayOf(cluster.lab).find(({ addr }) => addr === endpoint.address);
-    // The API server is not modelled. IPVS does not show the name of its Service.
-    const isApi =
-      frontend.service === "default/kubernetes" || (frontend.service === "" && frontend.port === 443);
-    if (owner === undefined || isApi || !isProbed(frontend)) return found;
+    if (owner === undefined || !isProbed(frontend)) return found;
+    if (isApi(frontend) && !(cluster.node(owner.machine)?.dump && showsDaemons(cluster))) return found;
     const protocol = frontend.protocol === IPPROTO_TCP ? "tcp" : "udp";
     const port = servedPort(owner, frontend.protocol, endpoint.port);
     const listens = listensOn(cluster.lab, owner.dev.ns, protocol, port);
@@ -246,7 +236,8 @@ class ClusterCheck {
     link?: LinkFault,
   ): void {
     if (fault === null) return;
-    const cause = this.causes.get(key) ?? fault;
+    const cause =
+      this.causes.get(key) ?? this.control.find((one) => isSameFault(one.cause, fault))?.cause ?? fault;
     this.causes.set(key, cause);
     const known = this.findings.filter((finding) => finding.cause === cause);
     const isNew = !known.some((finding) => finding.where === where && finding.problem === problem);
@@ -264,6 +255,7 @@ class ClusterCheck {
   private inspect(node: NodeState): void {
     const { cluster } = this;
     this.report(node.name, "kube-proxy needs bridge netfilter", bridgeNetfilterFault(node));
+    this.report(node.name, "no Service works", unprogrammedFault(cluster, node));
     const absent = routeDump(node.ns).filter(
       ({ dev, dst, gateway }) => dev === node.tunnel && gateway !== 0 && cluster.nodeWith(dst) === undefined,
     );
@@ -464,7 +456,8 @@ class ClusterCheck {
   }
 
   /** Reports whether a failure says nothing about the cluster, and notes what therefore remains unknown. */
-  private isExcused(check: Check, { fault, packets, keyPacket, cause }: ProbeLoss): boolean {
+  private isExcused(check: Check, loss: ProbeLoss): boolean {
+    const { fault, packets, keyPacket, cause } = loss;
     const packet = packets.at(keyPacket);
     const endpoint = packet === undefined ? check.address : hopsOf(packets[0].path).at(-1)!.after.daddr;
     const isSignalled =
@@ -475,9 +468,11 @@ class ClusterCheck {
     if (involved.some((node) => node !== undefined && !this.nodes.includes(node))) return true;
     const isAbsent = (): boolean =>
       cluster.nodeWith(endpoint) === undefined && interfacesWith(cluster.lab, endpoint).length === 0;
-    // The API server is not modelled, so a lab need not provide a path to it.
-    const isOutside = (): boolean =>
-      (isAbsent() && fault.code !== "link-down") || check.service === "default/kubernetes";
+    const isOutside = (): boolean => {
+      if (!isApi(check)) return isAbsent() && fault.code !== "link-down" && !isStoppedByNode(cluster, loss);
+      const isOnNode = this.nodes.some((node) => node.owns(endpoint));
+      return !hasApiServer(cluster) || !(isOnNode || isStoppedByNode(cluster, loss));
+    };
     const isPolicy =
       check.isDeclared !== true && NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? "");
     if (endpoint !== check.address && endpoint >>> 24 !== 127 && isOutside())
@@ -486,8 +481,16 @@ class ClusterCheck {
       );
     else if (isPolicy) this.notePolicy(check, cluster.node(fault.machine)?.dump !== undefined);
     else if (isSignalled) this.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
-    else return false;
+    else return this.meetsAllowList(check, loss);
     return true;
+  }
+
+  private meetsAllowList(check: Check, loss: ProbeLoss): boolean {
+    const key = `${check.to} ${check.proto} ${check.port} ${loss.reason}`;
+    if (!this.allowLists.has(key)) this.allowLists.set(key, allowListWarning(this.cluster, check, loss));
+    const warning = this.allowLists.get(key);
+    if (warning) this.warnings.add(warning);
+    return Boolean(warning);
   }
 
   /** The policies of a built node come from the user's manifests, so they are intended, unless they close a node port. */
@@ -554,7 +557,7 @@ export function checkCluster(
   const built = builtCluster(lab);
   const control = built === null ? [] : checkControlPlane(lab, built);
   const cluster = new ClusterState(lab, members);
-  const check = new ClusterCheck(cluster, focus);
+  const check = new ClusterCheck(cluster, focus, control);
   check.run();
   const { doubts, warnings } = check;
   if (built !== null && control.length === 0)

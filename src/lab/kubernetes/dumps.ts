@@ -18,10 +18,14 @@ const OBJECT_NAME = /^[a-z0-9][-a-z0-9.]*$/;
 export const shortName = (namespace: string, name: string): string =>
   namespace === "default" ? name : `${name}.${namespace}`;
 
-/** Reports whether a dump has pods, or the rules of kube-proxy or kubelet. */
+/** Matches the devices of flannel and kube-proxy, which outlast their rules. Podman and Nomad also have a `cni0`. */
+const CLUSTER_DEVICE = /"ifname":\s*"(flannel\.\d+|flannel-wg|kube-ipvs0)"/;
+
+/** Reports whether a dump has pods, the devices of a cluster, or the rules of kube-proxy or kubelet. */
 function isNode({ namespaces: [{ sections }], runtime }: NodeDump): boolean {
   return (
     rows(runtime.get("pods")).length > 0 ||
+    CLUSTER_DEVICE.test(sections.get("addr")?.text ?? "") ||
     /^:KUBE-(SERVICES|FIREWALL) /m.test(sections.get("iptables")?.text ?? "") ||
     /^table ip kube-proxy$/m.test(sections.get("nft")?.text ?? "")
   );

@@ -157,6 +157,13 @@ export function checkEndpoints(
   };
 }
 
+/** Finds a dumped node without any of the Services that others have. */
+export function unprogrammedFault({ nodes }: ClusterState, node: NodeState): Fault | null {
+  if (node.dump === undefined || node.frontends.length > 0) return null;
+  const other = nodes.find(({ frontends }) => frontends.length > 0);
+  return other ? outdated(node, `${node.name} has no rules for the Services that ${other.name} has`) : null;
+}
+
 /** Reports whether the API lacks a frontend or, in dumps, another node has its Service without it. */
 export function isLeftover(cluster: ClusterState, frontend: Frontend): boolean {
   const built = builtCluster(cluster.lab);
