@@ -81,7 +81,12 @@ def start_replay():
     save("manifests.yaml", manifests)
     save("objects.yaml", objects)
     nodes = [item for item in yaml.safe_load_all(manifests) if item["kind"] == "Node"]
-    (TMP / "objects.json").write_text(json.dumps(nodes + yaml.safe_load(objects)["items"]))
+    serve_objects(nodes + yaml.safe_load(objects)["items"])
+
+
+def serve_objects(objects):
+    """Start replay_api.py. It reads the file for each list, so the caller can change the objects."""
+    (TMP / "objects.json").write_text(json.dumps(objects))
     spawn("api", f"python3 {HERE}/replay_api.py {API} {TMP}/objects.json", "apiserver")
     write_kubeconfig({"server": f"http://{API}:6443"}, {})
     wait_for_api(f"http://{API}:6443/api/v1/nodes")
@@ -124,15 +129,9 @@ def endpoint_slice(service, states=None):
     }
 
 
-def create_objects():
-    """Create the Namespaces, Nodes, Services and EndpointSlices, and save them."""
-    spaces = [
-        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
-        for name in sorted(
-            {s["metadata"].get("namespace", "default") for s in SERVICES} - {"default", "kube-system"}
-        )
-    ]
-    nodes = [
+def node_objects():
+    """Return the Nodes."""
+    return [
         {
             "apiVersion": "v1",
             "kind": "Node",
@@ -142,8 +141,18 @@ def create_objects():
         }
         for name, node in NODES.items()
     ]
+
+
+def create_objects():
+    """Create the Namespaces, Nodes, Services and EndpointSlices, and save them."""
+    spaces = [
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+        for name in sorted(
+            {s["metadata"].get("namespace", "default") for s in SERVICES} - {"default", "kube-system"}
+        )
+    ]
     text = yaml.safe_dump_all(
-        spaces + nodes + SERVICES + [endpoint_slice(s) for s in SERVICES], sort_keys=False
+        spaces + node_objects() + SERVICES + [endpoint_slice(s) for s in SERVICES], sort_keys=False
     )
     save("manifests.yaml", text)
     kubectl("create --validate=false -f -", text)
@@ -173,7 +182,8 @@ def kube_proxy(name):
     }
     (TMP / f"proxy-{name}.json").write_text(json.dumps(config))
     save(f"{name}/kube-proxy.yaml", yaml.safe_dump(config))
-    spawn(name, f"kube-proxy --config {TMP}/proxy-{name}.json -v 2", f"proxy-{name}")
+    command = f"echo $$ > {TMP}/proxy-{name}.pid; exec kube-proxy --config {TMP}/proxy-{name}.json -v 2"
+    spawn(name, f"sh -c '{command}'", f"proxy-{name}")
 
 
 def wait_for_rules(name):

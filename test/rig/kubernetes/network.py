@@ -25,7 +25,7 @@ def no_offloads(where, *devices):
         run(where, f"ethtool -K {device} rx off tx off sg off tso off gso off gro off", check=False)
 
 
-def machine(name, address):
+def machine(name, address, lan="lan"):
     """Create a machine with its own process 1 and /run/netns, so that its dump shows no other machine."""
     holder = subprocess.Popen(
         [
@@ -51,11 +51,18 @@ def machine(name, address):
         f"--uts={base}/uts",
         f"--pid={base}/pid_for_children",
     ]
-    run("switch", f"ip link add to-{name} type veth peer name eth0 netns {holder.pid}")
-    run("switch", f"ip link set to-{name} master lan up")
-    run(name, f"ip link set lo up; ip addr add {address}/24 dev eth0; ip link set eth0 up")
-    no_offloads("switch", f"to-{name}")
-    no_offloads(name, "eth0")
+    run(name, "ip link set lo up")
+    connect(name, "eth0", address, lan)
+
+
+def connect(name, device, address, lan):
+    """Give a machine an interface on a bridge of the switch."""
+    port, netns = f"{name}-{device}", enter[name][1].removeprefix("--net=")
+    run("switch", f"ip link add {port} type veth peer name {device} netns {netns}")
+    run("switch", f"ip link set {port} master {lan} up")
+    run(name, f"ip addr add {address}/24 dev {device}; ip link set {device} up")
+    no_offloads("switch", port)
+    no_offloads(name, device)
 
 
 def flannel(name):

@@ -7,7 +7,6 @@ import urllib.parse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-OBJECTS = json.loads(Path(sys.argv[2]).read_text())
 KINDS = {
     "nodes": ("Node", "v1"),
     "services": ("Service", "v1"),
@@ -38,7 +37,8 @@ class Handler(BaseHTTPRequestHandler):
         kind, version = KINDS[url.path.split("/")[-1]]
         name = query.get("fieldSelector", "").partition("metadata.name=")[2]
         if "watch" not in query:
-            items = [o for o in OBJECTS if o["kind"] == kind and name in ("", o["metadata"]["name"])]
+            objects = json.loads(Path(sys.argv[2]).read_text())
+            items = [o for o in objects if o["kind"] == kind and name in ("", o["metadata"]["name"])]
             return self.reply(
                 {
                     "kind": kind + "List",
