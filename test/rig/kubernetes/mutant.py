@@ -111,7 +111,10 @@ def main():
         run(name, variables(name) + HELPERS + MUTANT["script"])
     failed = traffic.failures()
     log("requests sent")
+    # The collect script searches this file several times, and generating it takes longer than the rest of a dump.
+    (TMP / "kallsyms").write_bytes(Path("/proc/kallsyms").read_bytes())
     for name in MUTANT["dumped"]:
+        run(name, f"mount --bind {TMP}/kallsyms /proc/kallsyms")
         save(f"{name}.dump", run(name, "sh -s", Path(os.environ["COLLECT"]).read_text()).stdout)
     save("result.json", json.dumps(failed, indent=1))
     log("state collected")
