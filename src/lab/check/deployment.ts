@@ -106,6 +106,8 @@ export interface Deployment {
   readonly stoppedJoins: readonly number[];
   /** The present transport, and then the others that lose no encryption. */
   readonly transports: readonly Transport[];
+  /** Replaces {@link Change.unproven} of every change, if no plan has run on this orchestrator. */
+  readonly unproven?: string;
   /** Why no node can use a translated address, as a clause; absent if it can. */
   readonly natObstacle?: string | undefined;
   /** The names of the networks that the present transport does not encrypt. */

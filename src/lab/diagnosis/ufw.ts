@@ -13,9 +13,11 @@ const PROTOCOLS = [undefined, "tcp", "udp", "esp", "ah", "gre"];
 function directionOf({ ns, table, chain, number, origin }: RuleView): string | null {
   if (origin.tool !== "iptables" || origin.isOtherBackend || table !== "filter") return null;
   const direction = /^(?:ufw6?-(?:user|reject)-)?(input|output|forward)$/i.exec(chain)?.[1].toLowerCase();
-  const isUfws = (number === 0 || chain.startsWith("ufw")) && isLoaded(ns, origin.family ?? "ip");
-  return (isUfws && direction) || null;
+  const isOwn = (number === 0 || chain.startsWith("ufw")) && isLoaded(ns, origin.family ?? "ip");
+  return (isOwn && direction) || null;
 }
+
+export const isUfws = (rule: RuleView): boolean => directionOf(rule) !== null;
 
 /** Returns the steps that accept `traffic` ahead of a rule or policy; null if that is not ufw's, or ufw has no such match. */
 export function ufwAdmission(rule: RuleView, traffic: Traffic): Step[] | null {

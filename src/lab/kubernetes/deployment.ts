@@ -29,7 +29,6 @@ const VXLAN: Transport = { protocol: "vxlan", port: FLANNEL_PORT };
 const WIREGUARD: Transport = { protocol: "wireguard", port: WIREGUARD_PORT };
 const LOOPBACK = parseIp4("127.0.0.1")!;
 const VXLAN_DEVICE = "flannel.1";
-const UNPROVEN = "the commands for k3s";
 
 const namesOf = (nodes: readonly KubeNode[]): string => shortList(nodes.map(({ name }) => name));
 
@@ -53,13 +52,13 @@ const restarting = (title: string, nodes: readonly KubeNode[], steps: readonly S
   title,
   steps,
   disruption: `restarts k3s on ${namesOf(nodes)}`,
-  unproven: UNPROVEN,
 });
 
 class K3sDeployment implements Deployment {
   readonly members: readonly Member[];
   readonly stoppedJoins = [];
   readonly prelude = [];
+  readonly unproven = "any plan for k3s";
   readonly plainNetworks = ["the pod network"];
   readonly transports: readonly Transport[];
   readonly packetBytes: number;
@@ -160,7 +159,6 @@ class K3sDeployment implements Deployment {
         ...this.awaitReady(this.servers.length > 1 ? voters : []),
       ],
       note: "If grep prints a flag, remove it from that unit and run `systemctl daemon-reload`, because flags beat configuration files.",
-      unproven: UNPROVEN,
     };
     const change = {
       ...restarting(`In the options of k3s, ${goals.join(", and ")}`, nodes, restarts),
@@ -304,9 +302,7 @@ class K3sDeployment implements Deployment {
         ? undefined
         : `The pods of ${shortList(kept.map(labName))} stay, because new ones could lose data or not start. Path MTU discovery fits their packets.`;
     const title = "Replace the pods, which keep their old MTU";
-    return steps.length === 0
-      ? []
-      : [{ title, steps, disruption: "replaces the pods", note, unproven: UNPROVEN }];
+    return steps.length === 0 ? [] : [{ title, steps, disruption: "replaces the pods", note }];
   }
 }
 

@@ -267,5 +267,7 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
   if (swarm === null || network === undefined) return [];
   const { detach, replace, attach, disruption } = recreation(lab, swarm, [network], change);
   const pins = usersOf(swarm, [network]).flatMap((service) => pinSteps(swarm, service));
-  return [disruptive(disruption, [...pins, ...detach, ...replace, ...attach])];
+  const pinned = shortList(pins.map(({ object }) => object));
+  const effect = pins.length === 0 ? "" : `, and keeps ${pinned} on the nodes with the data from now on`;
+  return [disruptive(disruption + effect, [...pins, ...detach, ...replace, ...attach])];
 }

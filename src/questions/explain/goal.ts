@@ -82,7 +82,7 @@ export class RequestGoal implements Goal<Attempt> {
 
   /** A fix without a design only says where to make its steps permanent. */
   complete(moves: readonly Move[]): readonly Move[] {
-    return hasDesign(moves) ? completedPlan(this.trial.lab, moves) : moves;
+    return hasDesign(moves) ? completedPlan(this.trial.lab, this.trial.deployment(), moves) : moves;
   }
 
   /** The keys that a design generates depend on the time, so no time may pass before it. */

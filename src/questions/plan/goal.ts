@@ -102,7 +102,7 @@ export class ClusterGoal implements Goal<ClusterState> {
 
   /** Dumps do not show how a machine is configured at boot, so their plan says that in words. */
   complete(moves: readonly Move[]): readonly Move[] {
-    return this.deployment === null ? moves : completedPlan(this.lab, moves);
+    return this.deployment === null ? moves : completedPlan(this.lab, this.deployment, moves);
   }
 
   examine(trial: Trial, moves: readonly Move[]): ClusterState {

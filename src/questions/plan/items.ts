@@ -1,8 +1,8 @@
 /** Converts between the repairs of a cluster, the moves that a search tries, and the numbered items of a plan. */
 
-import type { Change } from "../../lab/check/deployment.ts";
+import type { Change, Deployment } from "../../lab/check/deployment.ts";
 import { fault } from "../../lab/diagnosis/failure.ts";
-import { commandsOf, isKind, notesOf, onlyWaits } from "../../lab/diagnosis/remedy.ts";
+import { commandsOf, isKind, notesOf, onlyWaits, type StepKind } from "../../lab/diagnosis/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Move, stepsOf } from "../repair/goal.ts";
 import { namedLosses } from "../repair/losses.ts";
@@ -23,13 +23,37 @@ export const changesOf = (moves: readonly Move[]): Change[] =>
 export const designMoves = ({ repairs, closings }: Design): Move[] =>
   repairs.map((repair) => ({ ...moveOf(repair, "design"), closings }));
 
+/** The kinds of step that no plan has typed on real machines. The transcripts in test/truth/plans have the others. */
+const UNPROVEN: Partial<Record<StepKind, string>> = {
+  ip6tables: "the rules for ip6tables",
+  nft: "the rules for nftables",
+  firewalld: "the rules for firewalld",
+  module: "loading a module",
+  interface: "configuring an interface",
+  entry: "replacing neighbour or conntrack entries",
+  wireguard: "changing a WireGuard peer",
+  ipsec: "changing IPsec",
+  ipvs: "changing IPVS",
+};
+
+function marked(change: Change, deployment: Deployment | null): Change {
+  const kinds = distinct([change.unproven, ...change.steps.map(({ kind }) => UNPROVEN[kind])]);
+  return { ...change, unproven: deployment?.unproven ?? (kinds.filter(Boolean).join(", ") || undefined) };
+}
+
 /** Returns the moves of a plan, the last of which also closes ports and makes all steps permanent. `lab` is the one before the plan. */
-export function completedPlan(lab: Lab, moves: readonly Move[]): Move[] {
+export function completedPlan(lab: Lab, deployment: Deployment | null, moves: readonly Move[]): Move[] {
   const closings = moves.find((move) => move.closings !== undefined)?.closings ?? [];
   const steps = [...stepsOf(moves), ...closings.flatMap((change) => change.steps)];
   const ending = [...closings, ...lastingChanges(lab, steps)];
   const last = moves.findLastIndex(({ remedy }) => !onlyWaits(remedy));
-  return moves.map((move, i) => withChanges(move, [...changesOf([move]), ...(i === last ? ending : [])]));
+  return moves.map((move, i) => {
+    const changes = [...changesOf([move]), ...(i === last ? ending : [])];
+    return withChanges(
+      move,
+      changes.map((change) => marked(change, deployment)),
+    );
+  });
 }
 
 export const withChanges = (move: Move, changes: readonly Change[]): Move => ({

@@ -184,9 +184,9 @@ const publicSenders = (needs: readonly Need[]): string[] =>
 /** Names the steps for a need that no transcript of real machines has. */
 function unprovenIn(need: Need, steps: readonly Step[]): string | undefined {
   if (need.kind === "hairpin") return "turning on hairpin NAT";
-  if (steps.some(({ kind, object }) => kind === "iptables" && object === "nat"))
-    return "NAT rules on a router";
-  return steps.some(({ kind }) => kind === "nft") ? "the rules for nftables" : undefined;
+  return steps.some(({ kind, object }) => kind === "iptables" && object === "nat")
+    ? "NAT rules on a router"
+    : undefined;
 }
 
 function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair {

@@ -122,3 +122,28 @@ test.each([
   apply(live, remedies[1]);
   expect(live.shell("client", "curl -sS -m 1 10.2.0.1:8080").stdout).toContain("RemoteAddr: 10.2.0.1:");
 });
+
+test("a rule for a hairpin admits only translated connections", () => {
+  const live = started(
+    labOf(
+      ROUTER,
+      "",
+      "n$ iptables -t nat -A PREROUTING -d 10.2.0.1 -p tcp --dport 8080 -j DNAT --to-destination 10.2.0.10:80",
+      "n$ iptables -A FORWARD -i eth0 -j DROP",
+    ),
+  );
+  const request = "curl -sS -m 1 10.2.0.1:8080";
+  apply(live, faultsOf(live, "client", request)[0].remedies[0]);
+  expect([request, FORWARDED].map((line) => live.shell("client", line).status)).toEqual([0, 28]);
+});
+
+test("a rule for WireGuard names the fixed port, and not a peer's random one", () => {
+  const tunnel = `tunnels:
+  wg0: { type: wireguard, peers: { web: 10.99.0.1/24, client: 10.99.0.2/24 }, endpoints: { web: "10.2.0.10:51820" } }
+machines:`;
+  const source = labOf(ROUTER, "", "client$ ping -c 1 10.99.0.1", "n$ iptables -P FORWARD DROP");
+  const [fault] = faultsOf(started(source.replace("machines:", tunnel)), "web", "ping -c 1 -W 1 10.99.0.2");
+  const lines = fault.remedies.flatMap(printed).join("\n");
+  expect(lines).toContain("--sport 51820");
+  expect(lines).not.toContain("--dport");
+});

@@ -5,6 +5,7 @@ import { mergedSources, sourceText } from "../../../src/engine/nat-gateway/sourc
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import type { Flow, PlanStep } from "../../../src/lab/check/deployment.ts";
+import { forwardAdmission } from "../../../src/lab/diagnosis/new-nat-rule.ts";
 import { ipLink, sysctl } from "../../../src/lab/diagnosis/remedy.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import { holderOf } from "../../../src/questions/plan/forwards.ts";
@@ -131,4 +132,15 @@ test.each([
     "nas",
     undefined,
   ]);
+});
+
+test("a host whose forward chain is nftables' gets its rule there", () => {
+  const { live } = start(
+    "forward: true",
+    "gw1$ nft add table inet f; nft add chain inet f pass '{ type filter hook forward priority 0; policy drop; }'",
+  );
+  const linesOn = (name: string) =>
+    forwardAdmission(live.lab, name, { kind: "translated" }).map(({ line }) => line);
+  expect(linesOn("gw1")).toEqual(["nft insert rule inet f pass 'ct status dnat accept'"]);
+  expect(linesOn("vps")).toEqual(["iptables -I FORWARD -m conntrack --ctstate DNAT -j ACCEPT"]);
 });

@@ -53,6 +53,8 @@ export class WgDevice {
   identity: StaticIdentity | null = null;
   /** The listen port, or 0 to choose one when the device comes up. */
   port = 0;
+  /** No port was set, so the device gets another one when it is created again. */
+  hasRandomPort = true;
   fwmark = 0;
   sock: UdpSock | null = null;
   /** The IPv6 socket on the same port, if the underlay has IPv6. */
@@ -98,6 +100,7 @@ export class WgDevice {
 
   /** Sets the listen port, or 0 for any. Throws EADDRINUSE if the device is up and the port is in use. */
   setPort(port: number): void {
+    this.hasRandomPort = port === 0;
     if (port === this.port) return;
     for (const { endpoint } of this.peers) endpoint.source = 0;
     if (this.dev.isUp) this.listen(port);

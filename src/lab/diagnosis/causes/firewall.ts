@@ -8,7 +8,7 @@ import {
 } from "../../../engine/core/hooks.ts";
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { PacketPath } from "../../../engine/trace/packet-paths.ts";
-import { formatIp, ipFamily, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily, isIp6, parseIp } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../../engine/wire/ipv4.ts";
 import { isAimed } from "../../rules/aim.ts";
 import { lists, mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
@@ -23,10 +23,12 @@ import {
   specText,
 } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
+import { isFirewallds } from "../firewalld.ts";
 import { dnatTargets, hasDecision } from "../nat-rules.ts";
 import { type Remedy, restoration } from "../remedy.ts";
 import { deletion, insertion, newPolicy } from "../rule-edits.ts";
 import type { Traffic } from "../traffic.ts";
+import { isUfws } from "../ufw.ts";
 import {
   type Attachment,
   addressesIn,
@@ -38,6 +40,7 @@ import {
 } from "../underlay.ts";
 import { DISCARD_PORT, hasPorts, portText, protocolOf } from "../wire-packet.ts";
 import { advertisedDevice } from "./routing.ts";
+import { goesToRandomPort } from "./wireguard.ts";
 
 /** Returns the remedy that accepts `traffic` just before the rule or policy that dropped `path`. */
 export function acceptBeforeDrop(path: PacketPath, ...traffic: Traffic[]): Remedy[] {
@@ -110,10 +113,13 @@ export function addressesToAccept(failure: Failure): Record<"sources" | "destina
 }
 
 /** Reports whether the port that identifies the traffic is the packet's source port. */
-const isFromService = ({ lab, wire, packet }: Failure) =>
-  packet.isReply &&
-  !wire.isTunnel &&
-  !lab.orchestrators.controlPorts.some(({ port, isSymmetric }) => isSymmetric && port === wire.dport);
+function isFromService(failure: Failure): boolean {
+  const { lab, wire, packet } = failure;
+  const isSymmetric = lab.orchestrators.controlPorts.some(
+    (one) => one.isSymmetric && one.port === wire.dport,
+  );
+  return (packet.isReply && !wire.isTunnel && !isSymmetric) || goesToRandomPort(failure);
+}
 
 /** Reports whether a firewall admits only some sources on purpose. */
 function selectsSources({ packet, wire }: Failure): boolean {
@@ -185,6 +191,16 @@ function betweenContainers(failure: Failure, rule: RuleView | undefined): Traffi
   return isAnyPort(failure) || !isAimed(rule, ipFamily(wire.daddr)) ? containerSubnets(failure) : [];
 }
 
+/** Reports whether a router has forwarded a port of one interface for a client on another. ufw and firewalld cannot match that. */
+function isHairpin({ lab, ns, journey }: Failure, rule: RuleView | undefined): boolean {
+  const hop = journey.hops.at(-1)!;
+  if (ns?.name !== "host" || rule === undefined || isFirewallds(rule) || isUfws(rule)) return false;
+  const forward = ruleAt(hop, "DNAT");
+  const called = interfacesWith(lab, parseIp(hop.before.dst)!).find(({ dev }) => dev.ns === ns);
+  const isOwn = forward !== undefined && !lab.orchestrators.managesRules(forward.chain);
+  return isOwn && called !== undefined && called.dev.name !== hop.interfaces[0];
+}
+
 /** Returns matches from the narrowest to the widest. A wider one is needed if the client's address varies. */
 function matchesOf(failure: Failure): Traffic[] {
   const { wire } = failure;
@@ -195,7 +211,9 @@ function matchesOf(failure: Failure): Traffic[] {
   const service = isAnyPort(failure)
     ? tests(rule, "protocol") && { protocol }
     : { protocol, ...port, calledPort: calledPortOf(failure) };
-  const match = { ...addressesToAccept(failure), ...service };
+  // Without the state, the rule would also admit the client to the server's own address.
+  const state: Traffic = isHairpin(failure, rule) ? { kind: "translated" } : {};
+  const match = { ...addressesToAccept(failure), ...service, ...state };
   // `established` repairs the replies to all connections, and admits no new one. It has no effect on untracked packets.
   if (field === "sport" && precedesConntrack(rule)) return [...fromBridge(failure), match];
   if (field === "sport") return [{ kind: "established" }, match];

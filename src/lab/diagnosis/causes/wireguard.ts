@@ -7,6 +7,7 @@ import type { WgPeer } from "../../../engine/drivers/wireguard/peer.ts";
 import { SEC } from "../../../engine/sim/sim.ts";
 import { eventOf } from "../../../engine/trace/events.ts";
 import { formatIp, formatIpPort, formatIpPrefix, isIp6 } from "../../../engine/wire/ip-address.ts";
+import { IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { keyText } from "../../../userland/net/wg/keys.ts";
 import type { Lab } from "../../lab.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
@@ -35,6 +36,19 @@ export const peerKey = ({ keys }: WgPeer): string => keyText(keys.publicKey);
 export const allowedOf = (peer: WgPeer): string[] =>
   wgAllowedIps(peer).map(({ addr, bits, family }) => formatIpPrefix(addr, bits, family));
 const peerFor = (wg: WgDevice, remote: WgDevice) => wg.peers.find((one) => peerKey(one) === ownKey(remote));
+
+/** Reports whether a packet goes from WireGuard's fixed port to a peer whose port changes with each start. */
+export function goesToRandomPort({ lab, wire }: Failure): boolean {
+  if (wire.proto !== IPPROTO_UDP) return false;
+  const devices = devicesOf(lab);
+  const isCalled = (wg: WgDevice, remote: WgDevice): boolean => {
+    const peer = peerFor(wg, remote);
+    return peer !== undefined && (wire.dport === peer.endpoint.port || wire.dport === remote.port);
+  };
+  return devices
+    .filter((wg) => !wg.hasRandomPort && wg.port === wire.sport)
+    .some((wg) => devices.some((remote) => remote.hasRandomPort && isCalled(wg, remote)));
+}
 
 /** Returns the step that changes a peer. A private key that was taken for a public one stays out of the command. */
 export function peerStep(peer: WgPeer, ...settings: Word[]): Step[] {

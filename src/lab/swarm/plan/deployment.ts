@@ -123,9 +123,9 @@ function pinTasks(lab: Lab, swarm: SwarmState, absent: readonly Member[]): Chang
     const stack = service.spec.labels.get(NAMESPACE_LABEL);
     const advice = stack === undefined ? "" : ` Add it to the file of the stack ${stack}.`;
     return {
-      title: `Keep the service ${service.spec.name} on ${nodes}, with its data in ${shortList(places[0].sources)}`,
+      title: `Keep the service ${service.spec.name} on ${nodes} from now on, with its data in ${shortList(places[0].sources)}`,
       steps,
-      note: `Check the node first with \`docker service ps ${service.spec.name}\`. Keep this placement: without it, any restart can move a task away from its data.${advice}`,
+      note: `Check the node first with \`docker service ps ${service.spec.name}\`. The plan does not remove this constraint, because without it any restart can move a task away from its data.${advice}`,
     };
   });
 }
