@@ -1,10 +1,21 @@
 /** Finds the part of a dump from which a namespace of a lab was imported. */
 
 import type { NetNs } from "../engine/core/net-ns.ts";
+import { parseIp4 } from "../engine/wire/address.ts";
 import type { DumpNetns } from "./import/dump.ts";
+import { rowsOf } from "./import/state/sections.ts";
 import type { Lab } from "./lab.ts";
 
 export function dumpedNetns({ spec }: Lab, ns: NetNs): DumpNetns | undefined {
   const imported = spec.machines.find(({ name }) => name === ns.kernel.name)?.imported;
   return imported?.dump.namespaces[imported.namespaces.findIndex(({ name }) => name === ns.name)];
+}
+
+/** Returns the UDP flows in a dump's conntrack table: the called int32 address and port, and the address that receives them. */
+export function dumpedFlows(lab: Lab, ns: NetNs): { address: number; port: number; server: number }[] {
+  const dump = dumpedNetns(lab, ns);
+  return (dump ? rowsOf(dump, "udp-conntrack") : []).flatMap(([called, port, target = ""]) => {
+    const [address, server] = [parseIp4(called), parseIp4(target)];
+    return address === null || server === null ? [] : { address, port: Number(port), server };
+  });
 }

@@ -34,6 +34,7 @@ import { type ImportSpec, importMachine, writeImportedFiles } from "./import/imp
 import { connectOutside, ensureSegment } from "./import/outside.ts";
 import { importRuleFile } from "./import/rule-file/rule-file.ts";
 import type { RuleHost } from "./import/rule-file/types.ts";
+import { configureStandIn, type StandInRouter } from "./import/stand-in-router.ts";
 import { buildSurroundings, type Surroundings } from "./import/surroundings.ts";
 import type { OrchestratorSpec, PinProblem } from "./orchestrator.ts";
 import { Orchestrators, unusedPin } from "./orchestrator-set.ts";
@@ -108,6 +109,8 @@ export interface MachineSpec {
   readonly isOutside?: boolean;
   /** The import added it to dumps, so it says nothing about the real network. */
   readonly isInvented?: boolean;
+  /** The routes and the NAT of an invented router. */
+  readonly standIn?: StandInRouter;
   /** Default: the guess of `diagnosis/machine-owner.ts`. */
   readonly owner?: Owner;
   /** The lab file types commands on it. */
@@ -362,6 +365,7 @@ export class Lab extends EmulatedNetwork {
         .map(({ name }) => name);
       connectOutside(this, ns, hosts, this.clients!, spec.forward);
     }
+    if (spec.standIn !== undefined) configureStandIn(ns, spec.standIn);
     noteGuesses(this.notes, ns, this.spec.guesses);
     this.tunnels.addDevices(spec.name);
     kernel.isBooting = true;

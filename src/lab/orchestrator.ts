@@ -338,7 +338,7 @@ export interface ClusterNode {
   /** The advertised address. `dataPath` is the VTEP address. */
   readonly address: number;
   readonly dataPath: number;
-  /** True if an imported node does not own `address`: it is behind a NAT that the dumps do not include. */
+  /** True if an imported node is behind a NAT that the lab lacks, so that nothing leads from `address` to it. */
   readonly isTranslated: boolean;
   /** Null if the dump does not show the node's role. */
   readonly isManager: boolean | null;

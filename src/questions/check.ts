@@ -5,6 +5,7 @@ import { checkExposure, familyOf } from "../lab/check/exposure.ts";
 import type { Fault } from "../lab/diagnosis/failure.ts";
 import { commandsOf } from "../lab/diagnosis/remedy.ts";
 import { addOutside } from "../lab/file/dumps.ts";
+import { withGateways } from "../lab/file/stand-in-gateways.ts";
 import type { LabSpec } from "../lab/lab.ts";
 import { reachText } from "../lab/reach/text.ts";
 import type { ReachResult } from "../lab/reach/types.ts";
@@ -114,7 +115,7 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
   prepare(loaded, options) {
     checkScope(loaded.spec, options);
     if (isPath(options)) return PATH_CHECK.prepare!(loaded, options);
-    return hasOnlyHosts(loaded.spec) ? addOutside(loaded) : loaded;
+    return hasOnlyHosts(loaded.spec) ? addOutside(loaded) : withGateways(loaded);
   },
 
   ask(subject, options, caller) {
@@ -146,8 +147,9 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
       printWarnings(warnings, output);
       output.out(reachText(exposure, { labs: [subject.live.lab] }));
     }
-    // The suggested path is one that works, which would only distract from a fault.
-    if (subject.suggestPath && findings.length === 0) output.out(`${subject.suggestPath()}\n`);
+    // The suggested path is one that works, which would only distract from a fault, or from the remedy of a doubt.
+    const isSettled = findings.length === 0 && (exposure !== undefined || answer.verdict === "true");
+    if (subject.suggestPath && isSettled) output.out(`${subject.suggestPath()}\n`);
   },
 
   column: ({ limits }, output) => (limits === undefined ? null : PATH_CHECK.column!(limits, output)),

@@ -4,7 +4,7 @@ import { isSecurityGroup } from "../../engine/nat-gateway/settings.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { gatewayOn } from "../diagnosis/provider-settings.ts";
-import { ownerOf, pathFrom, segmentOf } from "../diagnosis/underlay.ts";
+import { isRouter, ownerOf, pathFrom, segmentOf, underlayOf } from "../diagnosis/underlay.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import { shortList } from "../reach/wording.ts";
@@ -21,9 +21,16 @@ function guessedRouters(lab: Lab, nodes: readonly ClusterNode[]): Assumption[] {
       pathFrom(lab, from.machine, to).filter((step) => invented.includes(step.to.machine)),
     ),
   );
-  return groupBy(hops, ({ to }) => to.machine).map((group) => {
-    const addresses = shortList([...new Set(group.map(({ to }) => formatIp(to.addr)))]);
-    const { machine } = group[0].to;
+  const underlay = underlayOf(lab);
+  // The shortest path through a VPN hides the routers under it.
+  const hasVpn = underlay.some(({ dev }) => dev.ops.kind === "wireguard");
+  const under = underlay.filter(
+    ({ machine, dev }) =>
+      hasVpn && invented.includes(machine) && isRouter(lab, machine) && dev.name === "eth0",
+  );
+  return groupBy([...hops.map(({ to }) => to), ...under], ({ machine }) => machine).map((group) => {
+    const addresses = shortList([...new Set(group.map(({ addr }) => formatIp(addr)))]);
+    const [{ machine }] = group;
     const what = `the routers between the nodes (${addresses}), which have no dump, pass all traffic as their stand-in ${machine} does`;
     return { machine, what };
   });

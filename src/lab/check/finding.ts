@@ -48,6 +48,5 @@ export interface CheckResult {
 }
 
 export const RECOLLECT = "collect the dump again as root, with all tools installed";
-export const MODEL_NAT = "import the dumps into a lab file that has the NAT gateway";
 
 export const skipped = (what: string, remedy: string): Doubt => ({ kind: "skipped", what, remedy });

@@ -3,9 +3,8 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { conntrackList } from "../../engine/ctl/conntrack.ts";
 import { connList } from "../../engine/ctl/ipvs.ts";
-import { parseIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { dumpedNetns } from "../dumped-netns.ts";
+import { dumpedFlows, dumpedNetns } from "../dumped-netns.ts";
 import { rowsOf } from "../import/state/sections.ts";
 import type { Lab } from "../lab.ts";
 
@@ -23,18 +22,13 @@ export interface UdpFlow {
 }
 
 export function conntrackFlows(lab: Lab, ns: NetNs): UdpFlow[] {
-  const dump = dumpedNetns(lab, ns);
-  const dumped = (dump ? rowsOf(dump, "udp-conntrack") : []).flatMap(([called, port, target = ""]) => {
-    const [address, server] = [parseIp4(called), parseIp4(target)];
-    return address === null || server === null ? [] : { address, port: Number(port), server };
-  });
   const live = conntrackList(ns, { proto: IPPROTO_UDP }).map(({ conn }) => ({
     address: conn.origDst,
     port: conn.origDport,
     server: conn.replSrc,
     client: { address: conn.origSrc, port: conn.origSport },
   }));
-  return [...dumped, ...live];
+  return [...dumpedFlows(lab, ns), ...live];
 }
 
 export function ipvsFlows(lab: Lab, ns: NetNs): UdpFlow[] {

@@ -27,6 +27,9 @@ interface Subnet {
   readonly prefixLen: number;
 }
 
+/** The router that stands in for those without a dump. */
+export const BETWEEN = "between-the-nodes";
+
 /** Converts a hostname to a valid machine name. */
 export const machineName = (text: string) =>
   text.replace(/[^A-Za-z0-9-]/g, "-").replace(/^(?=lab$|outside$|[^A-Za-z0-9])/, "host-") || "host";
@@ -114,14 +117,15 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
   });
   const routerNics = subnets.flatMap((subnet, i) => {
     const hop = gateways.find((addr) => contains(subnet, addr) && !own.includes(addr));
-    // A router cannot be on overlapping subnets.
+    // A router cannot be on overlapping subnets. A single address, such as that of 1:1 NAT, has no router.
     const isWider = subnets.some(
-      (other) => other.prefixLen > subnet.prefixLen && contains(subnet, other.network),
+      (other) =>
+        other.prefixLen > subnet.prefixLen && other.prefixLen < 32 && contains(subnet, other.network),
     );
     return hop === undefined || isWider ? [] : [`net${i + 1}: ${formatIp4(hop)}`];
   });
   if (dumps.length > 1 && routerNics.length > 1 && links6.length === 0)
-    machines.push(`  between-the-nodes: { ${routerNics.join(", ")}, forward: true }`);
+    machines.push(`  ${BETWEEN}: { ${routerNics.join(", ")}, forward: true }`);
   return `---\nsegments:\n${segments.join("\n") || "  {}"}\nmachines:\n${machines.join("\n")}\n---\n`;
 }
 

@@ -8,7 +8,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import type { Headers, Hop, Journey } from "../../engine/trace/journey.ts";
-import { formatIp4 } from "../../engine/wire/address.ts";
+import { formatIp4, isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Doubt } from "../verdict.ts";
@@ -266,6 +266,10 @@ export class DumpEvidence {
       ({ machine }) => !this.dumped.isInvented(machine),
     );
     if (last === undefined) return null;
+    // No provider carries a packet from a public address to the private one that a node advertises.
+    const [source, target] = [leaving(journey, last).src, leaving(journey, last).dst].map(parseIp4);
+    const isUnroutable = source !== null && target !== null && !isPrivateIp4(source) && isPrivateIp4(target);
+    if (code === "node-address" && isUnroutable && this.dumped.has(target)) return null;
     // The dump has the rest of an orchestrator's rules for masquerading, and a trial has shown that this one is needed.
     if (
       isFromCluster &&

@@ -7,7 +7,7 @@ import { formatMac, parseIp4 } from "../../engine/wire/address.ts";
 import { ipInPrefix } from "../../engine/wire/ip-address.ts";
 import type { DumpNetns, NodeDump } from "./dump.ts";
 import type { DumpedNic } from "./import-machine.ts";
-import { isJson, jsonList, linksOf, macOf, values } from "./link-json.ts";
+import { isJson, jsonList, linksOf, macOf, type Values, values } from "./link-json.ts";
 import { hopsOf } from "./node-links.ts";
 import { Problems } from "./problems.ts";
 
@@ -16,18 +16,30 @@ export interface DumpedNeighbour {
   readonly mac: string;
   /** An administrator configured it, so it shows nothing about the link. */
   readonly isStatic: boolean;
+  /** Nothing has confirmed it lately. */
+  readonly isStale: boolean;
 }
 
-/** Returns the resolved IPv4 neighbours of a namespace. The importer reports a malformed section. */
-export function neighboursOf({ sections }: DumpNetns): DumpedNeighbour[] {
+/** The importer reports a malformed section. */
+function entriesOf({ sections }: DumpNetns): Values[] {
   const section = sections.get("neigh");
-  if (section === undefined || !isJson(section)) return [];
-  return jsonList(section, values, new Problems("")).flatMap(({ dst, lladdr, state }) => {
+  return section === undefined || !isJson(section) ? [] : jsonList(section, values, new Problems(""));
+}
+
+/** Returns the resolved IPv4 neighbours of a namespace. */
+export const neighboursOf = (netns: DumpNetns): DumpedNeighbour[] =>
+  entriesOf(netns).flatMap(({ dst, lladdr, state }) => {
     const address = parseIp4(String(dst));
     if (address === null || typeof lladdr !== "string") return [];
-    return { address, mac: lladdr, isStatic: /PERMANENT|NOARP/.test(String(state)) };
+    const isStatic = /PERMANENT|NOARP/.test(String(state));
+    return { address, mac: lladdr, isStatic, isStale: /STALE/.test(String(state)) };
   });
-}
+
+/** Returns the IPv4 addresses from which a namespace got no ARP reply. */
+export const unansweredOf = (netns: DumpNetns): number[] =>
+  entriesOf(netns).flatMap(({ dst, state }) =>
+    /FAILED|INCOMPLETE/.test(String(state)) ? (parseIp4(String(dst)) ?? []) : [],
+  );
 
 /** Returns the MAC addresses of a namespace. Linux can answer ARP for one interface with that of another. */
 export const macsOf = (netns: DumpNetns): string[] =>

@@ -26,6 +26,7 @@ import { type Entrance, isDefault, routesThrough } from "./entrances.ts";
 import { familiesOf, routableAddresses } from "./families.ts";
 import { deviceFacing } from "./outside.ts";
 import { succeeds } from "./problems.ts";
+import { PRIVATE_RANGES } from "./stand-in-router.ts";
 import { startStandIns } from "./stand-ins.ts";
 
 /** What the user knows about the network around the dumps, as typed. */
@@ -48,7 +49,6 @@ export interface Surroundings extends SurroundingOptions {
 
 /** The most addresses that get a stand-in. A request to another one is undecided. */
 const MAX_SERVED = 16;
-const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
 const ADDRESS = { 4: /\b\d+\.\d+\.\d+\.\d+\b/g, 6: /(?<![\w:])[\da-f]+:[\da-f]*:[\da-f:]*/gi };
 const HOST_BITS = { 4: 32, 6: 128 };

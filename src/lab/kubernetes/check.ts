@@ -9,14 +9,7 @@ import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { combine, type Duty, type Evidence, scopeIf } from "../check/duties.ts";
 import { checkEgress } from "../check/egress.ts";
-import {
-  type CheckResult,
-  type Finding,
-  type LinkFault,
-  MODEL_NAT,
-  RECOLLECT,
-  skipped,
-} from "../check/finding.ts";
+import { type CheckResult, type Finding, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
 import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { checkOutbound } from "../check/outbound.ts";
@@ -37,7 +30,6 @@ import {
   contains,
   interfacesWith,
   isPrivate,
-  ownerOf,
   segmentOf,
   underlayOf,
 } from "../diagnosis/underlay.ts";
@@ -53,6 +45,8 @@ import { divertedPodsFault, misledEntryFaults } from "./causes/flannel.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes/services.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
+
+import { checkDumpedPaths } from "./dumped-paths.ts";
 import { hasApiServer, hostEndpointChecks, isApi, isStoppedByNode, showsDaemons } from "./host-endpoints.ts";
 import { checkEndpoints, isLeftover, unprogrammedFault } from "./intent.ts";
 import { withNatFindings } from "./nat-check.ts";
@@ -72,22 +66,12 @@ const linkOf = ({ isLink, from, to }: Check, { cause }: ProbeLoss): LinkFault[] 
   isLink ? [{ from: from.kernel.name, to, state: cause === "FRAGMENTED" ? "fragments" : "fails" }] : [];
 
 /** Returns the reason why a node cannot be probed, or null. */
-function obstacleOf(
-  lab: Lab,
-  { name, dump, ns, member: { isTranslated, dataPath } }: NodeState,
-): Doubt | null {
+function obstacleOf({ name, dump, ns }: NodeState): Doubt | null {
   const gaps = (dump === undefined ? [] : gapsOf(dump)).filter(
     ({ section }) => section !== "xfrm" && (section !== "ipvs" || ns.device("kube-ipvs0") !== undefined),
   );
-  if (gaps.length > 0)
-    return skipped(`${name} was not checked: its dump lacks its ${gaps.map(gapText).join(", ")}`, RECOLLECT);
-  const isBehindNat = dump !== undefined && isTranslated && !isPrivate(dataPath) && !ownerOf(lab, dataPath);
-  return isBehindNat
-    ? skipped(
-        `${name} was not checked: other nodes reach it at ${formatIp4(dataPath)}, and the dumps do not include that NAT`,
-        MODEL_NAT,
-      )
-    : null;
+  if (gaps.length === 0) return null;
+  return skipped(`${name} was not checked: its dump lacks its ${gaps.map(gapText).join(", ")}`, RECOLLECT);
 }
 
 /** Returns another machine on a node's link. The subnet does not suffice, because two sites can use the same one. */
@@ -127,9 +111,9 @@ class ClusterCheck {
     this.focus = focus;
     this.cluster = cluster;
     this.nodes = cluster.nodes.filter((node) => {
-      const obstacle = obstacleOf(cluster.lab, node);
+      const obstacle = obstacleOf(node);
       if (obstacle !== null) this.doubts.push(obstacle);
-      return obstacle === null;
+      return obstacle === null && !(node.member.isTranslated && !isPrivate(node.member.dataPath));
     });
     this.frontends = this.nodes.flatMap(({ frontends }) => frontends.filter(isProbed));
     if (this.frontends.length === 0)
@@ -560,6 +544,9 @@ export function checkCluster(
   const check = new ClusterCheck(cluster, focus, control);
   check.run();
   const { doubts, warnings } = check;
+  const dumped = checkDumpedPaths(cluster);
+  doubts.push(...dumped.doubts);
+  for (const warning of dumped.warnings) warnings.add(warning);
   if (built !== null && control.length === 0)
     for (const warning of [...etcdAddressWarnings(lab, built), ...optionalPortWarnings(lab, built)])
       warnings.add(warning);
@@ -568,10 +555,13 @@ export function checkCluster(
   // A loss without a cause usually follows from one of the others.
   const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
   const pods = known.length > 0 ? known : check.findings;
-  const findings = built === null ? pods : withNatFindings(lab, built, control, pods);
+  const findings =
+    built === null ? [...dumped.findings, ...pods] : withNatFindings(lab, built, control, pods);
   const names = members.map(({ name }) => name);
   const links = [...check.links, ...findings.flatMap(({ link }) => link ?? [])];
-  const unprobed = names.filter((name) => !check.nodes.some((node) => node.name === name));
+  const unprobed = names.filter(
+    (name) => dumped.unprobed.includes(name) || !check.nodes.some((node) => node.name === name),
+  );
   const probed = check.nodes.filter(({ name }) => involves(focus, name));
   const bridges = probed.flatMap(({ bridge }) => bridge ?? []);
   const scope = scopeIf(findings.length + doubts.length === 0);

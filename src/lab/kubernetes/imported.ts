@@ -8,6 +8,7 @@ import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { isUnmapped } from "../diagnosis/translation.ts";
 import type { MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
@@ -40,7 +41,7 @@ const tunnelOf = ({ hostNs }: Machine): NetDevice | undefined =>
 
 /** A node's address is the one that its peers have for its VXLAN device, and else one of its own. */
 function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterNode {
-  const { name, hostNs } = machine;
+  const { name } = machine;
   const tunnel = tunnelOf(machine);
   const config = tunnel === undefined ? undefined : vxlanOf(tunnel)!.cfg;
   const announced = peers
@@ -56,7 +57,7 @@ function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterN
     machine,
     address,
     dataPath: address,
-    isTranslated: !addressesIn(hostNs).includes(address),
+    isTranslated: isUnmapped(lab, name, address),
     isManager: null,
     dataPort: config?.dstPort ?? CONVENTIONS.dataPort,
     controlPorts: [],

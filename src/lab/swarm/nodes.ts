@@ -5,12 +5,15 @@
 import { fdbDump } from "../../engine/ctl/fdb.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
-import { ipInPrefix } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { dockerdOf } from "../../swarm/dockerd/dockerd.ts";
 import { GOSSIP_PORT } from "../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../swarm/manager/manager-port.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { forwardedAddress, isUnmapped } from "../diagnosis/translation.ts";
+import { type Attachment, addressesIn, contains, isTunnelDevice } from "../diagnosis/underlay.ts";
 import { VXLAN_PORT } from "../diagnosis/wire-packet.ts";
+import { dumpedFlows } from "../dumped-netns.ts";
 import type { NodeDump } from "../import/dump.ts";
 import { routableAddresses } from "../import/families.ts";
 import { dumpedModuleState } from "../import/import-modules.ts";
@@ -57,20 +60,16 @@ const attachedTo = (machine: Machine): Set<string> =>
     ),
   );
 
-/**
- * Infers the address of an imported node. Prefers one of its own addresses that FDB entries point to, then
- * the address that most FDB entries give for its endpoints.
- */
-function addressOfDump(machine: Machine, entries: readonly FdbEntry[]): number | undefined {
-  const own = hostAddresses(machine);
-  const named = own.find((addr) => entries.some(({ dst }) => dst === addr));
-  if (named !== undefined || tunnelsOf(machine).length === 0) return named;
+/** Returns one of a node's own addresses that FDB entries point to, or else the one that most give for its endpoints. */
+function namedAddress(machine: Machine, all: readonly FdbEntry[]): number | undefined {
+  const entries = all.filter(({ by }) => by !== machine);
   const attached = attachedTo(machine);
-  const votes = new Map<number, number>();
-  for (const { by, vni, mac, dst } of entries)
-    if (by !== machine && attached.has(`${vni} ${mac}`)) votes.set(dst, (votes.get(dst) ?? 0) + 1);
-  const [first] = [...votes].sort(([, a], [, b]) => b - a);
-  return first?.[0] ?? own[0];
+  const votes = entries.filter(({ vni, mac }) => attached.has(`${vni} ${mac}`));
+  // Two sites can use the same private address, so the entries for the node's own endpoints count first.
+  const named = hostAddresses(machine).find((addr) =>
+    (votes.length > 0 ? votes : entries).some(({ dst }) => dst === addr),
+  );
+  return named ?? groupBy(votes, ({ dst }) => `${dst}`).sort((a, b) => b.length - a.length)[0]?.[0].dst;
 }
 
 /** Returns the dump that a machine was imported from. */
@@ -91,23 +90,49 @@ const hostAddresses = (machine: Machine): number[] =>
     .flatMap((dev) => routableAddresses(dev, tunnelsOf(machine)[0]?.config.family ?? 4))
     .map(({ local }) => local);
 
+/** Reports whether dockerd listens for gossip. */
+const hasGossipSocket = ({ namespaces: [host] }: NodeDump): boolean =>
+  dumpedSockets(host.sections.get("sockets")?.text ?? "").some(
+    ({ port, program }) => port === GOSSIP_PORT && program === "dockerd",
+  );
+
 /** Such a node has no overlay namespaces, so only its gossip socket shows that it is in a swarm. */
 export function isNodeWithoutVxlan(dump: NodeDump): boolean {
   return (
-    ["blocked", "missing", "unloaded"].includes(dumpedModuleState(dump, "vxlan")) &&
-    dumpedSockets(dump.namespaces[0].sections.get("sockets")?.text ?? "").some(
-      ({ port, program }) => port === GOSSIP_PORT && program === "dockerd",
-    )
+    ["blocked", "missing", "unloaded"].includes(dumpedModuleState(dump, "vxlan")) && hasGossipSocket(dump)
   );
 }
 
-/** Guesses the address of a node that no FDB entry names: one in a subnet with a known VTEP, or else its first. */
-function addressNearPeers({ hostNs }: Machine, entries: readonly FdbEntry[]): number | undefined {
-  const own = hostNs.devices().flatMap((dev) => (dev.name === "lo" ? [] : routableAddresses(dev, 4, 6)));
-  const near = own.find(({ local, prefixLen }) =>
-    entries.some(({ dst }) => ipInPrefix(dst, local, prefixLen)),
-  );
-  return (near ?? own[0])?.local;
+/** A gateway has the address that FDB entries point to, so only overlay devices and the gossip socket show a node. */
+const isDumpedNode = (machine: Machine, dump: NodeDump): boolean =>
+  tunnelsOf(machine).some(({ ns }) => ns !== machine.hostNs) || hasGossipSocket(dump);
+
+/**
+ * Guesses the address of a node that no FDB entry names, as after gossip has split. Of its own, it takes the one on which
+ * gossip arrived, one in a subnet with a known VTEP, one in a VPN with its peers, or its first. A gateway may forward to that.
+ */
+function guessedAddress(
+  lab: Lab,
+  machine: Machine,
+  peers: readonly Machine[],
+  entries: readonly FdbEntry[],
+): number | undefined {
+  const addresses = hostAddresses(machine);
+  const all = addressesIn(machine.hostNs).filter(({ dev }) => !lab.orchestrators.isInternalDevice(dev));
+  const own = addresses.length > 0 ? all.filter(({ addr }) => addresses.includes(addr)) : all;
+  const flows = dumpedFlows(lab, machine.hostNs).filter(({ port }) => port === GOSSIP_PORT);
+  const isShared = (one: Attachment): boolean =>
+    peers.some(({ hostNs }) =>
+      addressesIn(hostNs).some(({ dev, addr }) => isTunnelDevice(dev) && contains(one, addr)),
+    );
+  const local = (
+    own.find(({ addr }) => flows.some(({ server }) => server === addr)) ??
+    own.find((one) => entries.some(({ dst }) => contains(one, dst))) ??
+    own.find((one) => isTunnelDevice(one.dev) && isShared(one)) ??
+    own.at(0)
+  )?.addr;
+  const names = peers.map(({ name }) => name);
+  return local && (forwardedAddress(lab, names, local, [GOSSIP_PORT, VXLAN_PORT]) ?? local);
 }
 
 function nodeOf(facts: Omit<ClusterNode, "controlPorts">): ClusterNode {
@@ -124,7 +149,11 @@ function nodeOf(facts: Omit<ClusterNode, "controlPorts">): ClusterNode {
 /** Returns the lab's running swarm nodes, in lab file order. */
 export function swarmNodes(lab: Lab): ClusterNode[] {
   const machines = [...lab.machines.values()].filter(({ isOn }) => isOn);
-  const entries = machines.flatMap(fdbEntriesOf);
+  const dumped = machines.filter((machine) => {
+    const dump = dumpOf(lab, machine.name);
+    return dump !== undefined && isDumpedNode(machine, dump);
+  });
+  const entries = dumped.length === 0 ? [] : machines.flatMap(fdbEntriesOf);
   return machines.flatMap((machine): ClusterNode[] => {
     const { name } = machine;
     const dataPort = tunnelsOf(machine)[0]?.config.dstPort ?? VXLAN_PORT;
@@ -147,12 +176,13 @@ export function swarmNodes(lab: Lab): ClusterNode[] {
       ];
     }
     const dump = dumpOf(lab, name);
-    if (dump === undefined) return [];
+    if (dump === undefined || !dumped.includes(machine)) return [];
+    const peers = dumped.filter((one) => one !== machine);
+    const isActive = tunnelsOf(machine).length > 0 || isNodeWithoutVxlan(dump);
     const address =
-      addressOfDump(machine, entries) ??
-      (isNodeWithoutVxlan(dump) ? addressNearPeers(machine, entries) : undefined);
+      namedAddress(machine, entries) ?? (isActive ? guessedAddress(lab, machine, peers, entries) : undefined);
     if (address === undefined) return [];
-    const isTranslated = !hostAddresses(machine).includes(address);
+    const isTranslated = isUnmapped(lab, name, address);
     const isManager = isDumpedManager(dump);
     return [nodeOf({ name, machine, address, dataPath: address, isTranslated, isManager, dataPort })];
   });

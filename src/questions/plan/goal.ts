@@ -5,6 +5,7 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { checkLab, type LabCheck } from "../../lab/check/check-lab.ts";
 import type { Deployment } from "../../lab/check/deployment.ts";
 import type { Finding } from "../../lab/check/finding.ts";
+import { afterRecovery } from "../../lab/check/recovery.ts";
 import { type Fault, fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import { ownRemedies } from "../../lab/diagnosis/machine-owner.ts";
 import { isKind, type Remedy } from "../../lab/diagnosis/remedy.ts";
@@ -109,7 +110,7 @@ export class ClusterGoal implements Goal<ClusterState> {
     const { lab } = trial;
     lab.wait(RECOVERY_S * SEC);
     settle(lab);
-    const checked = checkLab(lab, this.family);
+    const checked = afterRecovery(lab, this.survey.check, checkLab(lab, this.family));
     const check = checked.findings.length > 0 ? checked : { ...checked, findings: stillDropped(lab, moves) };
     const deployment = trial.deployment();
     const state = this.stateOf(lab, check, deployment);

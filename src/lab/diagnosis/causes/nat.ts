@@ -9,7 +9,7 @@ import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wir
 import { listensAt } from "../../listeners.ts";
 import { mayMatch, tests } from "../../rules/conditions.ts";
 import type { RuleView } from "../../rules/view.ts";
-import { isSourceNat, positionText, ruleAt, rulesAt, rulesOf, specText } from "../../rules/view.ts";
+import { dropRule, isSourceNat, positionText, ruleAt, rulesAt, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
 import { dnatTargets, hasDecision } from "../nat-rules.ts";
 import { newNatRule } from "../new-nat-rule.ts";
@@ -104,6 +104,7 @@ function bypassFault(failure: Failure): Fault | null {
   const { src, dst } = gateway.after;
   const isBypass =
     packet.isReply &&
+    !wire.isTunnel &&
     journey.hops.length > 1 &&
     !journey.hops.some(({ machine }) => machine === gateway.machine);
   // A server that calls its own public address receives a packet with its own address as the source.
@@ -216,9 +217,18 @@ export function morePorts(failure: Failure): Remedy[] {
   return [...wider, ...(outside === undefined || ns.name !== "host" ? [] : secondAddress(failure, outside))];
 }
 
+/** Reports whether a gateway's filter dropped a packet for a node that advertises the gateway's address. Admitting it would not help. */
+function isMeantForNode({ lab, nodes, machine, reason, wire, packet }: Failure): boolean {
+  const node = nodes.find(({ address, dataPath }) => address === wire.daddr || dataPath === wire.daddr);
+  if (node === undefined || node.name === machine || reason !== "NETFILTER_DROP") return false;
+  const isOfCluster =
+    lab.orchestrators.isControlPort(wire.dport) || [node.dataPort, node.wireguardPort].includes(wire.dport);
+  return isOfCluster && dropRule(packet.path)?.stage === "filter";
+}
+
 export function natFault(failure: Failure): Fault | null {
   const { reason, ns, packet } = failure;
-  const isRejected = reason === "NO_SOCKET" || reason === "IP_NOPROTO";
+  const isRejected = reason === "NO_SOCKET" || reason === "IP_NOPROTO" || isMeantForNode(failure);
   return (
     catchAllFault(failure) ??
     exemptionFault(failure) ??

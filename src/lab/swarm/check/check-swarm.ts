@@ -6,7 +6,7 @@ import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GW_BRIDGE } from "../../../swarm/network/ingress.ts";
 import { combine, type Duty, type Evidence, type Scope, scopeIf } from "../../check/duties.ts";
 import { checkEgress } from "../../check/egress.ts";
-import { type CheckResult, type Finding, MODEL_NAT, skipped } from "../../check/finding.ts";
+import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
 import { checkOutbound } from "../../check/outbound.ts";
@@ -18,6 +18,7 @@ import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
 import { Coverage } from "../intent/coverage.ts";
 import { absentPeers, checkEntries, checkPortMtus } from "../intent/entries.ts";
+import { withGossipSplit } from "../intent/gossip-split.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
 import { type UsableNetwork, usableNetworks } from "../intent/networks.ts";
 import { checkOverlayDevices } from "../intent/overlay-devices.ts";
@@ -26,6 +27,7 @@ import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
 import { restartEffect } from "../state.ts";
+import { checkDumpedPaths } from "./dumped-paths.ts";
 import { checkFullSize } from "./full-size.ts";
 import { checkIpsecKeys } from "./ipsec-keys.ts";
 import { checkPublished, ip4Of } from "./published.ts";
@@ -125,16 +127,6 @@ function afterGossip(
   return left;
 }
 
-const natDoubts = (nodes: readonly ClusterNode[]): Doubt[] =>
-  nodes
-    .filter(({ isTranslated }) => isTranslated)
-    .map(({ name, address }) =>
-      skipped(
-        `${name}: other nodes reach it at ${formatIp(address)}, which is not one of its addresses; the dumps do not include that NAT, so its ports and MTU were not checked`,
-        MODEL_NAT,
-      ),
-    );
-
 const absentDoubts = (overlays: readonly Overlay[], nodes: readonly ClusterNode[]): Doubt[] =>
   overlays
     .flatMap((overlay) => absentPeers(overlay, nodes))
@@ -227,9 +219,11 @@ export function checkSwarm(
   const overlays = overlaysOf(nodes);
   const networks = usableNetworks(lab, nodes, overlays);
   const coverage = new Coverage(lab, nodes);
-  const tables = checkTables(lab, nodes, coverage);
+  const compared = checkTables(lab, nodes, coverage);
+  const tables = withGossipSplit(lab, coverage.nodesFor("entries"), overlays, compared);
+  const dumped = checkDumpedPaths(lab, nodes, overlays, tables);
   const subnets = checkSubnets(lab, nodes, overlays, networks);
-  const missing = [...natDoubts(nodes), ...absentDoubts(overlays, nodes)];
+  const missing = absentDoubts(overlays, nodes);
   const referencesOf = (name: string) => dockerReferences(lab, name);
   const forwarding = coverage.nodesFor("forwarding");
   const lost = checkLostRules(lab, forwarding, referencesOf, family);
@@ -239,7 +233,7 @@ export function checkSwarm(
     intendedNetworks(lab, overlays).flatMap(({ balancers }) => balancers),
   );
   const probed = coverage.nodesFor("reach");
-  const isComplete = missing.length === 0;
+  const isComplete = missing.length === 0 && !nodes.some(({ isTranslated }) => isTranslated);
   const paths = checkPaths(
     lab,
     probed,
@@ -248,12 +242,13 @@ export function checkSwarm(
     isComplete && probed.length === nodes.length,
     focus,
   );
-  const reach = combine(paths).findings;
+  const reach = [...dumped.findings, ...combine(paths).findings];
   const hasGossip = !reach.some(({ blocksControl }) => blocksControl);
   const stale = hasGossip ? afterGossip(lab, nodes, coverage, tables) : tables;
   const known = [...reach, ...stale, ...subnets];
   const blocking = known.filter(({ link }) => link?.state !== "fragments");
   const evidence: Evidence[] = [
+    { duty: "overlay", scope: "unused", ...dumped },
     ...paths,
     { duty: "tables", scope: scopeIf(isComplete), findings: stale, doubts: coverage.doubts() },
     { duty: "subnets", scope: "whole", findings: subnets },
@@ -278,6 +273,8 @@ export function checkSwarm(
     nodes: nodes.map(({ name }) => name),
     findings: findings.map(withAdvice),
     ...rest,
-    unprobed: nodes.filter((node) => node.isTranslated || !probed.includes(node)).map(({ name }) => name),
+    unprobed: nodes
+      .filter((node) => dumped.unprobed.includes(node.name) || !probed.includes(node))
+      .map(({ name }) => name),
   });
 }

@@ -76,6 +76,17 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
   });
 }
 
+/** Reports whether `part` has a neighbour or FDB entry for any of the endpoints. */
+export function knowsAnyOf({ ns, tunnel }: OverlayNode, endpoints: readonly Endpoint[]): boolean {
+  const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
+  const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
+  return endpoints.some(
+    ({ ip, dev }) =>
+      resolved.some((one) => one.ip === ip) ||
+      remotes.some(({ macHi, macLo }) => macHi === dev.addrHi && macLo === dev.addrLo),
+  );
+}
+
 /** A bridge drops a frame that exceeds the MTU of its port, and sends no ICMP error. */
 export function checkPortMtus({ endpoints, vni }: Overlay, { node, ns, tunnel }: OverlayNode): Finding[] {
   const largest = (side: readonly Endpoint[]): number => Math.max(0, ...side.map(({ dev }) => dev.mtu));

@@ -1,0 +1,199 @@
+/** What the dumps of nodes behind NAT prove about the gateways that have no dump, and what remains to be tested. */
+
+import { formatIp } from "../../engine/wire/ip-address.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { fault } from "../diagnosis/failure.ts";
+import { ANYWHERE, routersOf } from "../diagnosis/translation.ts";
+import { addressesIn, contains, isPrivate, ownerOf, routeTo } from "../diagnosis/underlay.ts";
+import { dumpedFlows, dumpedNetns } from "../dumped-netns.ts";
+import { dumpedFdb } from "../import/announced.ts";
+import type { Lab, MachineSpec } from "../lab.ts";
+import type { ClusterNode } from "../orchestrator.ts";
+import { shortList } from "../reach/wording.ts";
+import type { Doubt } from "../verdict.ts";
+import type { Finding } from "./finding.ts";
+
+/** The IP and ICMP headers of a ping, in bytes. */
+const PING_HEADERS = 28;
+
+/** A node that its peers call at an address which only a gateway without a dump can translate. */
+interface HiddenNode {
+  readonly node: ClusterNode;
+  /** An int32. It is the endpoint of a VPN if it is not the node's `dataPath`. */
+  readonly address: number;
+  /** Absent if a lab file lacks the gateway, so that the node could not be probed. */
+  readonly standIn?: MachineSpec;
+}
+
+const hiddenNodes = (lab: Lab, nodes: readonly ClusterNode[]): HiddenNode[] =>
+  nodes.flatMap((node) => {
+    if (node.isTranslated) return { node, address: node.dataPath };
+    return lab.spec.machines.flatMap((standIn) => {
+      const own = standIn.standIn?.translations.findLast(({ machine }) => machine === node.name);
+      return own === undefined ? [] : { node, address: own.address, standIn };
+    });
+  });
+
+/** Conntrack keeps a VXLAN flow for 30 s, and a bridge keeps a MAC address that it has learned for 5 minutes. */
+function hasReceivedVxlan(lab: Lab, { name, machine, dataPort }: ClusterNode): boolean {
+  const { dump } = lab.spec.machines.find((one) => one.name === name)!.imported!;
+  return (
+    dumpedFlows(lab, machine.hostNs).some(({ port }) => port === dataPort) ||
+    dump.namespaces
+      .flatMap(dumpedFdb)
+      .some(({ ifname, master, state }) => /^vxlan/.test(String(ifname)) && master !== undefined && !state)
+  );
+}
+
+/** Returns a command that sends full-size packets of a device with the MTU `mtu` to int32 addresses. */
+export function pingCommand(prefix: string, mtu: number, targets: readonly number[]): string {
+  const ping = `${prefix}ping -c 2 -M do -s ${mtu - PING_HEADERS}`;
+  const addresses = targets.map((one) => formatIp(one)).join(" ");
+  return targets.length === 1 ? `${ping} ${addresses}` : `for a in ${addresses}; do ${ping} $a; done`;
+}
+
+/** Returns the hidden node that should run the test. One that shares its gateway also tests the hairpin. */
+const testerOf = (hidden: readonly HiddenNode[]): ClusterNode =>
+  groupBy(hidden, ({ standIn, node }) => standIn?.name ?? node.name).sort((a, b) => b.length - a.length)[0][0]
+    .node;
+
+/** What an orchestrator knows of the paths between its dumped nodes. */
+export interface PathKnowledge {
+  /** Its tables show that the nodes exchange control traffic. That proves a VPN too, which carries it with all else. */
+  readonly hasGossip: boolean;
+  /** Returns a command for `node` that sends overlay packets to the `peers`, or null. */
+  test(node: ClusterNode, peers: readonly ClusterNode[]): string | null;
+}
+
+/** Returns the remedy that tests the real path from a node, and then `addition`. */
+function remedyAt(
+  node: ClusterNode,
+  peers: readonly ClusterNode[],
+  known: PathKnowledge,
+  addition: string,
+): string {
+  const test = known.test(
+    node,
+    peers.filter((one) => one !== node),
+  );
+  return test === null
+    ? addition
+    : `run \`${test}\` as root on ${node.name}: the path works if every address replies. For a cause, ${addition}`;
+}
+
+function gatewayDoubt(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  hidden: readonly HiddenNode[],
+  known: PathKnowledge,
+): Doubt {
+  const places = hidden.map(({ node, address }) => `${node.name} at ${formatIp(address)}`);
+  const receivers = hidden.filter(({ node }) => hasReceivedVxlan(lab, node)).map(({ node }) => node.name);
+  const facts = [
+    ...(known.hasGossip ? ["gossip passes"] : []),
+    ...(receivers.length > 0 ? [`VXLAN has recently reached ${shortList(receivers)}`] : []),
+  ];
+  const unprobed = hidden.filter(({ standIn }) => standIn === undefined).map(({ node }) => node.name);
+  const gateways = [
+    ...new Set(hidden.flatMap(({ standIn }) => (standIn ? formatIp(standIn.nics[0].address) : []))),
+  ];
+  const sentences = [
+    `other nodes call ${shortList(places)}, through NAT that has no dump`,
+    ...(facts.length > 0 ? [`The dumps show that ${facts.join(", and that ")}`] : []),
+    unprobed.length > 0
+      ? `The lab lacks that NAT, so the ports and the MTU of ${shortList(unprobed)} were not checked`
+      : "They do not show whether the NAT now passes overlay packets of every size",
+  ];
+  const addition =
+    unprobed.length > 0
+      ? "add each gateway to the lab file, with `import` or `nat`"
+      : `add the ${gateways.length === 1 ? "dump of the gateway" : "dumps of the gateways"} ${shortList(gateways)}`;
+  return {
+    kind: "guessed",
+    what: sentences.join(". "),
+    remedy: remedyAt(testerOf(hidden), nodes, known, addition),
+  };
+}
+
+/** Finds the advertised addresses that no gateway can make work: one that several nodes share, or a lost one of the node's link. */
+function unusableAddresses(lab: Lab, nodes: readonly ClusterNode[]): Finding[] {
+  return nodes.flatMap((node): Finding | [] => {
+    const { name, machine, dataPath, dataPort } = node;
+    const own = addressesIn(machine.hostNs);
+    if (own.some(({ addr }) => addr === dataPath)) return [];
+    const address = formatIp(dataPath);
+    const first = nodes.find((one) => one.dataPath === dataPath)!;
+    const link = ownerOf(lab, dataPath) === undefined && own.find((one) => contains(one, dataPath));
+    if (first === node && !link) return [];
+    const message = link
+      ? `The other nodes call ${name} at ${address}, but its address on that link is ${formatIp(link.addr)}`
+      : `${first.name} and ${name} both advertise ${address}, and a gateway can forward ${dataPort}/udp to only one of them`;
+    return {
+      where: name,
+      problem: `it does not receive the packets for ${address}`,
+      cause: fault("node-address", name, message),
+      advice: link
+        ? `give ${name} the address ${address} again, or join it to the cluster with its new one`
+        : "give each node a public address of its own, or run the cluster in a VPN",
+      blocksControl: true,
+    };
+  });
+}
+
+/** Returns a node with a public address that sends the packets for the private one of `node` towards the internet. */
+export const publicPeerOf = (node: ClusterNode, nodes: readonly ClusterNode[]): ClusterNode | undefined =>
+  nodes.find(({ machine: { hostNs }, dataPath }) => {
+    if (isPrivate(dataPath) || !isPrivate(node.dataPath)) return false;
+    const [own, usual] = [node.dataPath, ANYWHERE].map((one) => routeTo(hostNs, one)?.dst.gateway);
+    return own !== undefined && own !== 0 && own === usual;
+  });
+
+/** An invented router delivers packets from the internet to private addresses, so only received packets show whether the real ones do. */
+function privateAddresses(lab: Lab, nodes: readonly ClusterNode[], known: PathKnowledge): Gateways[] {
+  const isInvented = (name: string) => lab.spec.machines.some((one) => one.name === name && one.isInvented);
+  return nodes.flatMap((node): Gateways | [] => {
+    const peer = publicPeerOf(node, nodes);
+    if (peer === undefined || !routersOf(lab, node.name).some(isInvented) || hasReceivedVxlan(lab, node))
+      return [];
+    const start = `${node.name} is known only by the private address ${formatIp(node.dataPath)}, to which ${peer.name} at ${formatIp(peer.dataPath)} has only its default route`;
+    if (!hasReceivedVxlan(lab, peer)) {
+      const remedy = remedyAt(node, [peer], known, "add the dumps of the routers");
+      return { findings: [], doubts: [{ kind: "guessed", what: start, remedy }] };
+    }
+    const finding: Finding = {
+      where: `${peer.name} -> ${node.name}`,
+      problem: `VXLAN has recently reached ${peer.name}, but not ${node.name}`,
+      cause: fault("node-address", node.name, start),
+      advice: `let ${node.name} advertise a public address that is forwarded to it, or run the cluster in a VPN`,
+      link: { from: peer.name, to: node.name, state: "fails" },
+      blocksControl: true,
+    };
+    return { findings: [finding], doubts: [] };
+  });
+}
+
+interface Gateways {
+  readonly findings: readonly Finding[];
+  readonly doubts: readonly Doubt[];
+}
+
+/** Checks the addresses by which the dumped ones of a cluster's nodes know each other. `unproven` names the nodes behind unseen gateways. */
+export function checkGateways(
+  lab: Lab,
+  all: readonly ClusterNode[],
+  known: PathKnowledge,
+): Gateways & { unproven: string[] } {
+  const nodes = all.filter(({ machine }) => dumpedNetns(lab, machine.hostNs) !== undefined);
+  const hidden = hiddenNodes(lab, nodes).filter(
+    ({ node, address }) => address === node.dataPath || !known.hasGossip,
+  );
+  const others = privateAddresses(lab, nodes, known);
+  return {
+    unproven: hidden.map(({ node }) => node.name),
+    findings: [...unusableAddresses(lab, nodes), ...others.flatMap(({ findings }) => findings)],
+    doubts: [
+      ...(hidden.length > 0 ? [gatewayDoubt(lab, nodes, hidden, known)] : []),
+      ...others.flatMap(({ doubts }) => doubts),
+    ],
+  };
+}

@@ -1,0 +1,53 @@
+/** Configures a router that the import has invented, beyond the addresses of its NICs. Addresses are int32 values. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { addressAdd } from "../../engine/ctl/address.ts";
+import { iptAppend } from "../../engine/ctl/iptables.ts";
+import { routeAdd } from "../../engine/ctl/route.ts";
+import { formatIp4, isPrivateIp4 } from "../../engine/wire/address.ts";
+import type { Announced } from "./announced.ts";
+import { succeeds } from "./problems.ts";
+
+export const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
+
+export interface Translation extends Announced {
+  /** The dumped machine that is called at `address`, and the address to which the stand-in forwards. */
+  readonly machine: string;
+  readonly inner: number;
+}
+
+export interface StandInRouter {
+  readonly routes: readonly { readonly dst: number; readonly dstLen: number; readonly gateway: number }[];
+  /** A gateway has its inside on eth0, and its outside on eth1. */
+  readonly translations: readonly Translation[];
+}
+
+/** The stand-in is the best gateway there could be: it passes everything, also in a hairpin. */
+function translate(ns: NetNs, translations: readonly Translation[]): void {
+  const append = (chain: string, rule: string) => iptAppend(ns, "nat", chain, rule);
+  const ordered = translations.toSorted((a, b) => Number(!a.ports) - Number(!b.ports));
+  const sources: string[] = [];
+  for (const { address, inner, ports } of ordered) {
+    succeeds(() => addressAdd(ns.device("eth1")!, { local: address, prefixLen: 32 }));
+    const [outside, inside] = [formatIp4(address), formatIp4(inner)];
+    const [inward, outward] = ports ? [`-p udp --dport ${ports[0]}`, `-p udp --sport ${ports[1]}`] : ["", ""];
+    append(
+      "PREROUTING",
+      `-d ${outside} ${inward} -j DNAT --to-destination ${inside}${ports ? `:${ports[1]}` : ""}`,
+    );
+    sources.push(`-s ${inside} ${outward} -j SNAT --to-source ${outside}${ports ? `:${ports[0]}` : ""}`);
+  }
+  for (const rule of sources) append("POSTROUTING", `-m conntrack --ctstate DNAT ${rule}`);
+  // A gateway does not translate between private networks, unless its own outside is one.
+  for (const range of translations.every(({ address }) => !isPrivateIp4(address)) ? PRIVATE_RANGES : [])
+    append("POSTROUTING", `-d ${range} -j RETURN`);
+  for (const rule of sources) append("POSTROUTING", `-o eth1 ${rule}`);
+  append("POSTROUTING", `-o eth1 -j SNAT --to-source ${formatIp4(translations[0].address)}`);
+}
+
+export function configureStandIn(ns: NetNs, { routes, translations }: StandInRouter): void {
+  for (const name of ns.sysctl.names().filter((one) => /\.(send_redirects|rp_filter)$/.test(one)))
+    ns.sysctl.set(name, "0");
+  for (const route of routes) succeeds(() => routeAdd(ns, route));
+  if (translations.length > 0) translate(ns, translations);
+}

@@ -1,0 +1,154 @@
+/**
+ * Recognizes in dumps that gossip has split: a node knows none of another's endpoints. Its tables are then a consequence,
+ * and entries that are written by hand would repair nothing.
+ */
+
+import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
+import { groupBy } from "../../../util/group-by.ts";
+import type { Finding } from "../../check/finding.ts";
+import { publicPeerOf } from "../../check/unseen-gateways.ts";
+import { fault } from "../../diagnosis/failure.ts";
+import { routersOf } from "../../diagnosis/translation.ts";
+import { addressesIn, contains, isNatGateway, ownerOf } from "../../diagnosis/underlay.ts";
+import { unansweredOf } from "../../import/shared-links.ts";
+import { dumpedSockets } from "../../import/sockets.ts";
+import type { Lab } from "../../lab.ts";
+import type { ClusterNode } from "../../orchestrator.ts";
+import { shortList } from "../../reach/wording.ts";
+import { dumpOf } from "../nodes.ts";
+import { knowsAnyOf } from "./entries.ts";
+import type { Overlay } from "./overlays.ts";
+
+/** `node` knows nothing of `peer`. */
+interface Split {
+  readonly node: ClusterNode;
+  readonly peer: ClusterNode;
+}
+
+type Explanation = Pick<Finding, "cause" | "advice">;
+
+const ASK_ADDRESS = "`docker info --format '{{.Swarm.NodeAddr}}'`";
+const ADVICE = `run ${ASK_ADDRESS} on each node. The others must reach ${GOSSIP_PORT}/tcp and ${GOSSIP_PORT}/udp at that address, so behind NAT it must be a public one with forwards. The dumps of the routers between them show where that fails. Gossip then refills the tables`;
+
+function splitsOf(nodes: readonly ClusterNode[], overlays: readonly Overlay[]): Split[] {
+  const blind = nodes.flatMap((node) =>
+    nodes.flatMap((peer) => {
+      const views = overlays.flatMap(({ parts, endpoints }) => {
+        const part = parts.find((one) => one.node === node);
+        return part === undefined ? [] : { part, theirs: endpoints.filter((one) => one.node === peer) };
+      });
+      const count = views.flatMap(({ theirs }) => theirs).length;
+      const isBlind =
+        peer !== node && count > 0 && !views.some(({ part, theirs }) => knowsAnyOf(part, theirs));
+      return isBlind ? { node, peer, count } : [];
+    }),
+  );
+  // The entries of a single endpoint may just have been deleted.
+  return blind.filter(
+    ({ node, peer, count }) => count > 1 || blind.some((one) => one.node === peer && one.peer === node),
+  );
+}
+
+/** Finds that the others get no ARP reply from a node, or from an address of its link that nobody has any more. */
+function unansweredArp(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): Explanation | undefined {
+  const link = addressesIn(lost.machine.hostNs).find(({ addr }) => addr === lost.address);
+  const asked = others.flatMap(({ name }) =>
+    unansweredOf(dumpOf(lab, name)!.namespaces[0]).map((address) => ({ name, address })),
+  );
+  const own = asked.find(({ address }) => address === lost.address);
+  if (own !== undefined) {
+    const message = `${own.name} gets no ARP reply from ${lost.name} at ${formatIp(own.address)}, so gossip has split`;
+    return {
+      cause: fault("no-neighbour", lost.name, message),
+      advice: "check the link, switch and VLAN between them",
+    };
+  }
+  const old = asked.find(({ address }) => link && contains(link, address) && !ownerOf(lab, address));
+  if (old === undefined) return undefined;
+  const [former, present] = [old.address, lost.address].map((one) => formatIp(one));
+  const message = `Gossip with ${lost.name} has split, and ${old.name} gets no ARP reply from ${former}: ${lost.name} has probably changed its address to ${present}`;
+  return {
+    cause: fault("node-address", lost.name, message),
+    advice: `run ${ASK_ADDRESS} on ${lost.name}. If it prints ${former}, restore that address, or join the swarm again`,
+  };
+}
+
+/** Says what the dumps show of the reason why `lost` and the `others` are apart. */
+function explain(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): Explanation {
+  const sides = [{ one: lost, rest: others }, ...others.map((one) => ({ one, rest: [lost] }))];
+  const [arp] = sides.flatMap(({ one, rest }) => unansweredArp(lab, one, rest) ?? []);
+  if (arp !== undefined) return arp;
+  const names = shortList(others.map(({ name }) => name));
+  const split = `Gossip between ${lost.name} and ${names} has split, so their tables lack each other's endpoints`;
+  const all = [lost, ...others];
+  const direct = all.filter(({ name, address }) => ownerOf(lab, address)?.machine === name);
+  const unroutable = all.find((one) => publicPeerOf(one, direct) !== undefined);
+  if (unroutable !== undefined) {
+    const message = `${split}. ${unroutable.name} seems to advertise its private address ${formatIp(unroutable.address)} to a peer on the internet`;
+    return { cause: fault("node-address", unroutable.name, message), advice: ADVICE };
+  }
+  const hidden = all.find(
+    ({ name, address }) =>
+      ownerOf(lab, address)?.machine !== name && routersOf(lab, name).some((one) => isNatGateway(lab, one)),
+  );
+  const isPathKnown = !lab.spec.machines.some(({ isInvented }) => isInvented);
+  if (hidden === undefined || !isPathKnown)
+    return { cause: fault("overlay-state", lost.name, split), advice: ADVICE };
+  const message = `${split}. Its ports are open at ${formatIp(hidden.address)}, so ${hidden.name} or a peer probably advertises a private address`;
+  return { cause: fault("node-address", hidden.name, message), advice: ADVICE };
+}
+
+/** Finds the dumped nodes on which nothing listens for gossip. */
+function silentDaemons(lab: Lab, nodes: readonly ClusterNode[]): Finding[] {
+  return nodes.flatMap(({ name }): Finding | [] => {
+    const sockets = dumpedSockets(dumpOf(lab, name)!.namespaces[0].sections.get("sockets")?.text ?? "");
+    if (sockets.length === 0 || sockets.some(({ port }) => port === GOSSIP_PORT)) return [];
+    const message = `${name} has overlay networks, but dockerd does not listen on port ${GOSSIP_PORT} (gossip) there`;
+    return {
+      where: name,
+      problem: "it takes no part in gossip",
+      cause: fault("no-listener", name, message),
+      advice: `start dockerd on ${name}, and read its log`,
+      blocksControl: true,
+    };
+  });
+}
+
+/**
+ * Replaces the findings about the tables of dumped nodes that have lost each other with one cause. That cause is itself
+ * stale state, so any finding that blocks control traffic takes its place. `nodes` have complete tables in their dumps.
+ */
+export function withGossipSplit(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  overlays: readonly Overlay[],
+  tables: readonly Finding[],
+): Finding[] {
+  const dumped = nodes.filter(({ name }) => dumpOf(lab, name) !== undefined);
+  const found = silentDaemons(lab, dumped);
+  const splits = tables.some(({ isStaleState }) => isStaleState) ? splitsOf(dumped, overlays) : [];
+  const involves = (one: ClusterNode) => (split: Split) => split.node === one || split.peer === one;
+  for (let left = splits; left.length > 0; ) {
+    // The node that has lost the most is the one that is cut off; among equals, a worker.
+    const ends = left.flatMap(({ node, peer }) => [peer, node]);
+    const [[lost]] = groupBy(ends, ({ name }) => name).sort(
+      (a, b) => b.length - a.length || Number(a[0].isManager) - Number(b[0].isManager),
+    );
+    const own = left.filter(involves(lost));
+    const others = dumped.filter((one) => one !== lost && own.some(involves(one)));
+    const explanation = explain(lab, lost, others);
+    for (const { node, peer } of own)
+      found.push({
+        where: node.name,
+        problem: `it knows no endpoint of ${peer.name}`,
+        link: { from: node.name, to: peer.name, state: "fails" },
+        isStaleState: true,
+        ...explanation,
+      });
+    left = left.filter((split) => !own.includes(split));
+  }
+  const follows = ({ isStaleState, where }: Finding): boolean =>
+    isStaleState === true && splits.some(({ node, peer }) => [node.name, peer.name].includes(where));
+  return [...found, ...tables.filter((one) => !follows(one))];
+}
