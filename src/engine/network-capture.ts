@@ -122,6 +122,7 @@ export class NetworkCapture {
     this.network.watchers.splice(this.network.watchers.indexOf(this.watcher), 1);
     this.network.eventListeners.delete(this.onEvent);
     this.recorder.stop();
+    for (const kernel of this.network.kernels.values()) kernel.flowCache.releaseTaps();
     this.hostNames.addAll();
     this.recorder.queue?.end();
   }

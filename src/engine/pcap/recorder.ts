@@ -111,7 +111,9 @@ export class Recorder implements BatchTap, LossWatcher {
   private readonly sim: Sim;
   private readonly options: RecorderOptions;
   private readonly filter: FramePredicate | null;
-  private taps: PortTap[] = [];
+  private readonly taps = new Map<NetDevice, PortTap>();
+  /** The interface numbers, by machine, namespace and name. */
+  private readonly ids = new Map<string, number>();
   /** The pool whose packets are traced for this recorder, or null. */
   private tracedPool: SkbPool | null = null;
   private readonly frames = new RecordedFrames();
@@ -129,16 +131,15 @@ export class Recorder implements BatchTap, LossWatcher {
    * number.
    */
   attach(dev: NetDevice, machine: string, netns: string): number {
-    const running = this.taps.find((tap) => tap.dev === dev);
+    const running = this.taps.get(dev);
     if (running !== undefined) return running.interfaceId;
-    let id = this.interfaces.findIndex(
-      (known) => known.machine === machine && known.netns === netns && known.name === dev.name,
-    );
+    const key = `${machine}\0${netns}\0${dev.name}`;
     const linkType = dev.hardHeaderLen === 0 ? LINKTYPE_RAW : LINKTYPE_ETHERNET;
-    if (id < 0) id = this.interfaces.push({ machine, netns, name: dev.name, linkType }) - 1;
+    const id = this.ids.get(key) ?? this.interfaces.push({ machine, netns, name: dev.name, linkType }) - 1;
+    this.ids.set(key, id);
     this.queued[id] ??= 0;
     const tap = new PortTap(this, id, dev);
-    this.taps.push(tap);
+    this.taps.set(dev, tap);
     addTap(dev, tap);
     this.startTracing(dev.ns.kernel.pool);
     if (this.options.promiscuous === true) devSetPromiscuity(dev, 1);
@@ -147,9 +148,9 @@ export class Recorder implements BatchTap, LossWatcher {
 
   /** Stops recording a device. */
   detach(dev: NetDevice): void {
-    const tap = this.taps.find((other) => other.dev === dev);
+    const tap = this.taps.get(dev);
     if (tap === undefined) return;
-    this.taps = this.taps.filter((other) => other !== tap);
+    this.taps.delete(dev);
     removeTap(dev, tap);
     if (this.options.promiscuous === true) devSetPromiscuity(dev, -1);
   }
@@ -168,7 +169,7 @@ export class Recorder implements BatchTap, LossWatcher {
 
   /** Stops recording all devices. Recorded frames remain readable. */
   stop(): void {
-    for (const tap of [...this.taps]) this.detach(tap.dev);
+    for (const dev of this.taps.keys()) this.detach(dev);
     if (this.tracedPool !== null) {
       this.tracedPool.tracers--;
       this.tracedPool.lossWatchers.splice(this.tracedPool.lossWatchers.indexOf(this), 1);

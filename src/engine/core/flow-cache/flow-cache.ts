@@ -118,6 +118,11 @@ export class FlowCache implements RecordingSink {
     return this.store.table.count;
   }
 
+  /** Lets go of the taps of a capture that has stopped. It must not be called while a packet is being processed. */
+  releaseTaps(): void {
+    this.store.evictObserved();
+  }
+
   /** A sum that grows with each event, buffer allocation, log line and configuration change. */
   get sideEffects(): number {
     const { sim, pool, log, configGeneration } = this.kernel;

@@ -128,6 +128,11 @@ export class FlowStore implements DeferredCounters {
     table.remove(e, flowActions.owners);
   }
 
+  /** Evicts the flows that have taps, which would otherwise keep all frames of a stopped capture alive. */
+  evictObserved(): void {
+    for (const e of this.table.entries()) if (this.actionsOf(e).isObserved) this.evict(e);
+  }
+
   /** Applies the pending counters to devices, rules and neighbours. */
   flushCounters(): void {
     for (let i = 0; i < this.dirtyCount; i++) this.dirty[i].flushCounters();
