@@ -137,17 +137,18 @@ describe("node addresses", () => {
     expect([buildSpi(b, a, 34068), buildSpi(a, b, 34068)]).toEqual([0x69584157, 0x5fd056f3]);
   });
 
-  test("check is undecided about the MTU of an encrypted overlay", () => {
+  test("check finds that the packets of an encrypted overlay are too large", () => {
     const file = new URL("../../captures/problems/encrypted-overlay-over-ipv6.md", import.meta.url);
     const run = new LabFileRun(loadLabFile("lab.md", readFileSync(file, "utf8")), {
       traces: true,
       recordRun: false,
     });
     run.run();
+    // Its default MTU is too large as well, which would be the first finding.
+    run.live.shell("n1", "echo y | docker network rm ingress; sleep 5");
     const { findings, doubts } = checkLab(run.live.lab);
-    // The findings are about the ingress network, which keeps its default MTU.
-    expect(findings.filter(({ problem }) => !problem.includes("(MTU 1450,"))).toEqual([]);
-    expect(JSON.stringify(doubts)).toContain("n2 encrypts over IPv6");
+    expect(findings[0].problem).toContain("(MTU 1424, 1520 bytes with ESP) is dropped");
+    expect(doubts).toEqual([]);
   });
 
   test("mixed families are reported as not modelled", () => {

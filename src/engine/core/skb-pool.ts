@@ -19,6 +19,10 @@ export interface LossWatcher {
   lost(skb: Skb): void;
 }
 
+export interface Receiver {
+  rcv(skb: Skb): void;
+}
+
 /** A pool of packet buffers in two sizes. Each lab has one. */
 export class SkbPool {
   /** A snapshot of the kernel leaves out the observers. */
@@ -37,6 +41,8 @@ export class SkbPool {
   tracers = 0;
   /** Captures that keep packets dropped before reaching any device. */
   readonly lossWatchers: LossWatcher[] = [];
+  /** If set, it gets each IPv4 packet on the way to its transport protocol, and must pass it on. */
+  witness: ((skb: Skb, receiver: Receiver) => void) | null = null;
   /** All buffers, whether in use or free. */
   private readonly all: Skb[] = [];
   private readonly small: Skb[] = [];

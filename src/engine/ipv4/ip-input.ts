@@ -242,7 +242,8 @@ function ipLocalDeliverFinish(skb: Skb): void {
   if (transport !== null) {
     snmpInc(ns, MIB.IpInDelivers);
     if (rec !== null) recordDelivery(rec, transport, protocol, skb);
-    transport.rcv(skb);
+    if (skb.pool.witness === null) transport.rcv(skb);
+    else skb.pool.witness(skb, transport);
     return;
   }
   if (raw) {

@@ -20,6 +20,7 @@ import {
 import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import type { Focus } from "./focus.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
+import { takeTransientLosses } from "./probe.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
 import { checkTunnels } from "./tunnels.ts";
@@ -109,6 +110,8 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };
   if (tunnels.findings.length + tunnels.doubts.length > 0)
     evidence.push({ duty: "overlay", scope: "whole", ...tunnels });
+  const transient = takeTransientLosses(lab);
+  if (transient.length > 0) evidence.push({ duty: "overlay", scope: "part", doubts: transient });
   const unmodelled = lab.doubts("delivered", since);
   const shared = combine([...evidence, { duty: "settings", scope: "whole", doubts: unmodelled }]);
   const findings = withKernelFeatures(unfit, [...probed, ...shared.findings]);
@@ -120,7 +123,8 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   }));
   const duties = dutiesOf(cleared, isProven ? findings : []);
   const own = [...results, shared].flatMap(({ doubts }) => doubts).filter((one) => !unmodelled.includes(one));
-  const reasons = [...unmodelled, ...own];
+  // A task that does not run explains the doubts about its ports, so it comes first.
+  const reasons = [...unmodelled, ...idle, ...own];
   const verdict = verdictOf(duties);
   return {
     nodes: results.flatMap(({ nodes }) => nodes),

@@ -25,7 +25,7 @@ import {
   subnetText,
   underlayOf,
 } from "../diagnosis/underlay.ts";
-import type { Lab } from "../lab.ts";
+import type { Lab, MachineSpec } from "../lab.ts";
 import { shortList } from "../reach/wording.ts";
 import { tests } from "../rules/conditions.ts";
 import { dropRule, dropText, type RuleView } from "../rules/view.ts";
@@ -44,6 +44,7 @@ import {
   type UndiagnosedLoss,
 } from "./probe.ts";
 import { attachClient, removeClient } from "./probe-client.ts";
+import { PROBE_SEQ } from "./probe-packet.ts";
 
 /** Addresses that are reserved for documents and benchmarks. Labs use some of them for their own networks. */
 const OUTSIDE = [REMOTE, ...["192.0.2.1", "198.19.255.1"].map((text) => parseIp4(text)!)];
@@ -66,7 +67,13 @@ function answer(lab: Lab, { client, uplink }: Exit, address: number, sport: numb
     .map((entry) => entry.conn)
     .find(({ origSport, replSrc }) => origSport === sport && replSrc === address);
   if (conn === undefined || uplink.hardHeaderLen === 0) return;
-  const segment = tcp({ sport: conn.replSport, dport: conn.replDport, flags: "SA", seq: 1, ack: 2 });
+  const segment = tcp({
+    sport: conn.replSport,
+    dport: conn.replDport,
+    flags: "SA",
+    seq: 1,
+    ack: PROBE_SEQ + 1,
+  });
   const packet = ip({ src: formatIp4(address), dst: formatIp4(conn.replDst) }, segment);
   const frame = ethernet({ dst: formatMac(uplink.addrHi, uplink.addrLo) }, packet);
   receiveFrame(uplink, lab.pool.from(encode(frame)));
@@ -134,8 +141,11 @@ function probeExits(lab: Lab, exits: readonly Exit[], address: number): (Undiagn
     for (const [i, exit] of exits.entries()) answer(lab, exit, address, firstId + i);
     return errors;
   };
-  return traceOnce(lab, probes, sender, NODE_NS);
+  return traceOnce(lab, probes, sender, NODE_NS).map(({ loss }) => loss);
 }
+
+const specOf = (lab: Lab, machine: string | undefined): MachineSpec | undefined =>
+  lab.spec.machines.find(({ name }) => name === machine);
 
 /** Judges the losses. Traffic that all nodes stop alike may be stopped on purpose. */
 function judgeExits(
@@ -158,10 +168,15 @@ function judgeExits(
       if (isRoutedBack(lab, exit)) continue;
       const request = { from: () => client.dev.ns, source: client.addr, address, service: null };
       const lost = lostNatFault(lab, bridge.machine, referencesOf, request);
-      const isDump = lab.spec.machines.some(({ name, imported }) => imported && name === bridge.machine);
-      if (isDump && !worksElsewhere && (lost === null || lost.doubt !== undefined))
-        unmasked.push(bridge.machine);
-      else report("leaves with the container's address", lost ?? masqueradeFault(lab, exit));
+      const router = specOf(lab, ownerOf(lab, exit.gateway)?.machine);
+      const isCertain =
+        worksElsewhere || (lost !== null && lost.doubt === undefined) || (router && !router.isInvented);
+      if (isCertain) report("leaves with the container's address", lost ?? masqueradeFault(lab, exit));
+      else if (specOf(lab, bridge.machine)?.imported) unmasked.push(bridge.machine);
+      else
+        warnings.push(
+          `${bridge.machine} does not masquerade its containers, so its router must route their addresses back`,
+        );
       continue;
     }
     const fate = `${loss.isReply ? "reply dropped" : "dropped"}: ${loss.reason}`;

@@ -12,7 +12,7 @@ import type { Lab } from "../lab.ts";
 import { shortList } from "../reach/wording.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { type Probe, type ProbeLoss, runProbes } from "./probe.ts";
-import { deviationOf } from "./service-probe.ts";
+import { arrivalTest, deviationOf } from "./service-probe.ts";
 
 /** A port at an int32 address of a node, and the container that calls it. */
 export interface OutboundCall {
@@ -26,7 +26,11 @@ export interface OutboundCall {
 
 function probeOf(from: NetNs, { address, proto, port }: OutboundCall): Probe {
   const probe = { from, address, proto, port };
-  return { ...probe, expect: (observed) => deviationOf(probe, false, observed) };
+  return {
+    ...probe,
+    passes: arrivalTest(probe, false),
+    expect: (observed) => deviationOf(probe, false, observed),
+  };
 }
 
 /** Blocking the requests of containers is a usual policy, but admitting a request without its reply is a mistake. */

@@ -4,11 +4,12 @@ import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
+import { protoName } from "../../engine/trace/comment.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
 import { type Place, placeOf } from "../../engine/trace/packet-fate.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import { isIp6 } from "../../engine/wire/ip-address.ts";
+import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import type { SysError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -18,14 +19,18 @@ import { Diagnoser, type Observed, unroutedFault } from "../diagnosis/diagnoser.
 import type { Detector, Fault } from "../diagnosis/failure.ts";
 import { lastVni } from "../diagnosis/wire-packet.ts";
 import type { Lab } from "../lab.ts";
-import { headerBytes, type ProbePacket, sendProbe } from "./probe-packet.ts";
+import type { Doubt } from "../verdict.ts";
+import { Arrivals, isComplete, type WatchedProbe } from "./arrivals.ts";
+import { skipped } from "./finding.ts";
+import { ANSWER_NS, headerBytes, RECEIVED, sendProbe, takeIds } from "./probe-packet.ts";
+import { isScreenable, screen } from "./screen.ts";
 
 export { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
 
 /** An address on the internet (TEST-NET-2). */
 export const REMOTE = parseIp4("198.51.100.1")!;
 
-export interface Probe extends ProbePacket {
+export interface Probe extends WatchedProbe {
   /** Replaces the whole judgement, for a probe that is expected to end in a drop. */
   readonly judge?: (observed: Observed) => Deviation | null;
   /** Judges a probe of which no packet was lost. Returns null if it went where it should. */
@@ -58,36 +63,20 @@ export interface UndiagnosedLoss extends Omit<ProbeLoss, "fault"> {
   diagnose(): Fault;
 }
 
-/**
- * Each probe has an ID, used as source port and IP ID. IDs lie between the ports of control planes and the node ports,
- * and move on so that no old conntrack entry applies.
- */
-const FIRST_ID = 11_000;
-const IDS = 16_000;
 const BATCH = 2000;
+/** Fewer probes are traced at once, because the traced run for a single loss would cost more than screening saves. */
+const MIN_SCREENED = 150;
+/** How often a probe is repeated if its loss does not recur. A random balancer may have to choose the same backend again. */
+const MAX_REPEATS = 200;
+/** Time for a server's response to a datagram, after that has arrived. */
+const RESPONSE_NS = 50 * MS;
 /** More probes at once from one machine could overflow the queue of a neighbour whose address is being resolved. */
 const BURST = 64;
 const BURST_GAP_NS = SEC / 8;
-/** Time to wait for replies and for ARP resolution to fail. */
-const WAIT_NS = 4 * SEC;
 
 /** The gap between the probes that are repeated after a full queue. A link of 1 Mbit/s sends a full-size one in 12 ms. */
 const PACE_NS = SEC / 50;
 const QUEUE_DROPS: readonly string[] = ["CABLE_QUEUE_FULL", "QDISC_DROP"] satisfies DropReasonName[];
-
-/** Drops that show that the probe arrived. Probes carry no valid payload, so the receiver discards them. */
-const RECEIVED: ReadonlySet<DropReasonName> = new Set<DropReasonName>([
-  "NO_SOCKET",
-  "TCP_INVALID",
-  "TCP_CLOSED",
-  "TCP_RESET",
-  "VXLAN_BAD_HEADER",
-  "VXLAN_UNKNOWN_VNI",
-  "XFRM_STATE",
-  "IP_NOPROTO",
-  // IPVS matched the reused source port to an earlier connection.
-  "IPVS_DEST_GONE",
-]);
 
 /** Makes all stateful firewalls forget the ESP packets that they have seen. */
 export function forgetEsp(lab: Lab): void {
@@ -168,27 +157,22 @@ function sendPaced(lab: Lab, probes: readonly Probe[], firstId: number): (SysErr
   });
 }
 
-/** The number of IDs that each lab has used. */
-const usedIds = new WeakMap<Lab, number>();
-
-function takeIds(lab: Lab, count: number): number {
-  const used = (usedIds.get(lab) ?? 0) % IDS;
-  usedIds.set(lab, used + count);
-  return FIRST_ID + used;
+export interface Traced {
+  readonly loss: UndiagnosedLoss | null;
+  /** The probe has arrived, and so has the reply to a SYN. */
+  readonly isComplete: boolean;
 }
 
-/** Sends at most 2,000 probes under a traced capture, and judges them `waitNs` after the last. */
-export function traceOnce(
-  lab: Lab,
-  probes: readonly Probe[],
-  sender: Sender,
-  waitNs = WAIT_NS,
-): (UndiagnosedLoss | null)[] {
+/** Sends at most 2,000 probes under a traced capture. It judges them once all are complete, or `waitNs` after the last. */
+export function traceOnce(lab: Lab, probes: readonly Probe[], sender: Sender, waitNs = ANSWER_NS): Traced[] {
   const firstId = takeIds(lab, probes.length);
   // An `Observation` may discard frames, and a probe without frames would pass.
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
+  const arrivals = new Arrivals(lab, probes, firstId);
   const errors = sender(lab, probes, firstId);
-  lab.wait(waitNs);
+  const waitedNs = arrivals.wait(waitNs);
+  arrivals.stop();
+  lab.wait(Math.min(waitNs - waitedNs, waitedNs + RESPONSE_NS));
   capture.stop();
   const diagnoser = new Diagnoser(lab, capture.recorder, { isProbe: true });
   const byProbe = new Map<string, Observed>();
@@ -199,7 +183,7 @@ export function traceOnce(
     const id = ends.proto === IPPROTO_ESP ? view.getUint32(headerBytes(ends.daddr)) : ends.sport;
     byProbe.set(`${at.machine} ${ends.proto} ${id}`, observed);
   }
-  return probes.map((probe, i) => {
+  const lossOf = (probe: Probe, i: number): UndiagnosedLoss | null => {
     const observed = byProbe.get(`${probe.from.kernel.name} ${probe.proto} ${firstId + i}`);
     if (observed === undefined) return errors[i] && unsent(diagnoser, probe, errors[i]);
     const deviation = probe.judge
@@ -211,31 +195,92 @@ export function traceOnce(
     const outcome = observed.keyPacket < 0 && detector === undefined ? "unanswered" : observed.outcome;
     const diagnose = () => diagnoser.faultOf({ ...observed, outcome, keyPacket }, detector);
     return { ...deviation, isReply: packets[keyPacket].isReply, packets, diagnose };
-  });
+  };
+  return probes.map((probe, i) => ({ loss: lossOf(probe, i), isComplete: isComplete(arrivals.states[i]) }));
 }
 
 /** The probes may have filled a queue themselves, so those that one has dropped are repeated one by one. */
-function runBatch(lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] {
-  const losses = traceOnce(lab, probes, sendAll);
-  const crowded = [...losses.keys()].filter((i) => QUEUE_DROPS.includes(losses[i]?.cause ?? ""));
-  if (crowded.length === 0) return losses;
+function traceBatch(lab: Lab, probes: readonly Probe[]): Traced[] {
+  const results = traceOnce(lab, probes, sendAll);
+  const crowded = [...results.keys()].filter((i) => QUEUE_DROPS.includes(results[i].loss?.cause ?? ""));
+  if (crowded.length === 0) return results;
   const again = crowded.map((i) => probes[i]);
-  for (const [i, loss] of traceOnce(lab, again, sendPaced).entries()) losses[crowded[i]] = loss;
-  return losses;
+  for (const [i, result] of traceOnce(lab, again, sendPaced).entries()) results[crowded[i]] = result;
+  return results;
 }
 
-const batchesOf = (probes: readonly Probe[]): Probe[][] =>
-  Array.from({ length: Math.ceil(probes.length / BATCH) }, (_, i) =>
-    probes.slice(i * BATCH, (i + 1) * BATCH),
+const batchesOf = <T>(all: readonly T[]): T[][] =>
+  Array.from({ length: Math.ceil(all.length / BATCH) }, (_, i) => all.slice(i * BATCH, (i + 1) * BATCH));
+
+/** The losses that did not recur in each lab, until `takeTransientLosses` reads them. */
+const transient = new WeakMap<Lab, Doubt>();
+
+/** Returns a doubt if an untraced probe was lost since the last call, and none of its traced repeats. */
+export function takeTransientLosses(lab: Lab): Doubt[] {
+  const doubt = transient.get(lab);
+  transient.delete(lab);
+  return doubt === undefined ? [] : [doubt];
+}
+
+function noteTransient(lab: Lab, { from, address, proto, port }: Probe): void {
+  const target = `${formatIpPort(address, port)}/${protoName(proto)}`;
+  const what = `a probe from ${from.kernel.name} to ${target} was lost, but none of its repeats`;
+  transient.set(lab, skipped(what, "run `meshwire explain` with many such requests"));
+}
+
+/** A balancer gives the probes of one machine for one address to its backends in turn, so they are traced together. */
+const turnKey = ({ from, address, proto, port }: Probe): string =>
+  `${from.kernel.name} ${address} ${proto} ${port}`;
+
+/** Returns the indexes of the probes that need a trace, and of those among them that were lost. */
+function screenAll(lab: Lab, probes: readonly Probe[]): { open: number[]; lost: number[] } {
+  const all = [...probes.keys()];
+  const plain = all.filter((i) => isScreenable(probes[i]));
+  // The loss of a link is random, so only the first probe can show it.
+  if (plain.length < MIN_SCREENED || [...lab.segments.values()].some(({ options }) => options.loss > 0))
+    return { open: all, lost: [] };
+  const states = batchesOf(plain).flatMap((batch) =>
+    screen(
+      lab,
+      batch.map((i) => probes[i]),
+    ),
   );
+  const turns = new Set(plain.flatMap((i, n) => (states[n] === "passed" ? [] : turnKey(probes[i]))));
+  return {
+    open: all.filter((i) => !isScreenable(probes[i]) || (turns.size > 0 && turns.has(turnKey(probes[i])))),
+    lost: plain.filter((_, n) => states[n] === "lost"),
+  };
+}
+
+/** `finish` gets each loss before the next batch changes the lab. */
+function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: UndiagnosedLoss) => T): (T | null)[] {
+  const results = Array<T | null>(probes.length).fill(null);
+  const { open, lost } = screenAll(lab, probes);
+  const explained = new Set<string>();
+  const trace = (indexes: readonly number[]): void => {
+    for (const batch of batchesOf(indexes))
+      for (const [n, { loss, isComplete }] of traceBatch(
+        lab,
+        batch.map((i) => probes[i]),
+      ).entries()) {
+        if (loss !== null) results[batch[n]] ??= finish(loss);
+        if (lost.length > 0 && (loss !== null || !isComplete)) explained.add(turnKey(probes[batch[n]]));
+      }
+  };
+  const unexplained = (): number[] => lost.filter((i) => !explained.has(turnKey(probes[i])));
+  trace(open);
+  // Many unexplained losses show a fault after fewer repeats of each.
+  const repeats = Math.max(1, Math.min(MAX_REPEATS, Math.floor(BATCH / unexplained().length)));
+  trace(unexplained().flatMap((i) => Array<number>(repeats).fill(i)));
+  const [first] = unexplained();
+  if (first !== undefined) noteTransient(lab, probes[first]);
+  return results;
+}
 
 /** Like {@link runProbes}, for a caller that needs few diagnoses. */
 export const sendProbes = (lab: Lab, probes: readonly Probe[]): (UndiagnosedLoss | null)[] =>
-  batchesOf(probes).flatMap((batch) => runBatch(lab, batch));
+  probeAll(lab, probes, (loss) => loss);
 
 /** Returns the loss of each probe or its reply, or null if it passed. Virtual time passes. */
-export function runProbes(lab: Lab, probes: readonly Probe[]): (ProbeLoss | null)[] {
-  return batchesOf(probes).flatMap((batch) =>
-    runBatch(lab, batch).map((loss) => loss && { ...loss, fault: loss.diagnose() }),
-  );
-}
+export const runProbes = (lab: Lab, probes: readonly Probe[]): (ProbeLoss | null)[] =>
+  probeAll(lab, probes, (loss) => ({ ...loss, fault: loss.diagnose() }));

@@ -25,6 +25,12 @@ export function deviationOf(probe: Probe, isService: boolean, observed: Observed
   return isBack && hasEnded(reply) && !hasUnexpectedSource(connection, reply) ? null : endOf(observed, index);
 }
 
+/** Returns the quick test for {@link deviationOf}. A server may answer a datagram, which only a trace follows. */
+export const arrivalTest = ({ address, proto, port }: Probe, isService: boolean): Probe["passes"] =>
+  proto === IPPROTO_TCP
+    ? ({ daddr, dport }) => daddr >>> 24 !== 127 && (!isService || daddr !== address || dport !== port)
+    : undefined;
+
 /** Judges a probe that a rule of its own container has redirected to a sidecar. Returns undefined if none has. */
 export function sidecarDeviation(
   lab: Lab,

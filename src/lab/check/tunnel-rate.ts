@@ -83,16 +83,16 @@ function checkStream(lab: Lab, stream: Stream): Finding[] {
     for (let i = 0; i < PER_MS; i++) sendProbe(stream, stream.port || 1);
     lab.wait(MS);
   }
-  const losses = traceOnce(lab, Array<Probe>(JUDGED).fill(stream), steadily, FLIGHT_NS).filter(
-    (loss) => loss?.cause === "NETFILTER_DROP",
+  const losses = traceOnce(lab, Array<Probe>(JUDGED).fill(stream), steadily, FLIGHT_NS).flatMap(({ loss }) =>
+    loss?.cause === "NETFILTER_DROP" ? loss : [],
   );
   if (losses.length === 0) return [];
-  const cause = losses[0]!.diagnose();
+  const cause = losses[0].diagnose();
   const share = `${Math.max(1, Math.round((100 * losses.length) / JUDGED))} %`;
   return [
     {
       where: stream.where,
-      problem: `${share} of a stream of ${PER_MS * 1000} packets per second are dropped: ${losses[0]!.reason}`,
+      problem: `${share} of a stream of ${PER_MS * 1000} packets per second are dropped: ${losses[0].reason}`,
       cause: { ...cause, message: `${cause.message}. Single packets pass, but a stream loses packets` },
     },
   ];

@@ -16,7 +16,7 @@ import { checkOutbound } from "../check/outbound.ts";
 import { DISCARD_PORT, type Probe, type ProbeLoss, runProbes } from "../check/probe.ts";
 import { removeClient } from "../check/probe-client.ts";
 import { listensOn, refusal } from "../check/servers.ts";
-import { deviationOf, sidecarDeviation } from "../check/service-probe.ts";
+import { arrivalTest, deviationOf, sidecarDeviation } from "../check/service-probe.ts";
 import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
 import { checkTunnelRate } from "../check/tunnel-rate.ts";
 import { conntrackFlows, unknownFlowWarnings } from "../check/udp-flows.ts";
@@ -417,6 +417,7 @@ class ClusterCheck {
     const probes = checks.map(
       (check): Probe => ({
         ...check,
+        passes: arrivalTest(check, check.service !== undefined),
         expect: (observed) => {
           const intercepted = sidecarDeviation(this.cluster.lab, check, observed);
           return intercepted === undefined

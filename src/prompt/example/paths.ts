@@ -1,6 +1,9 @@
-/** Finds a client and a server that connect. The probes run in the sandbox of `reach`, so the lab does not change. */
+/** Finds a client and a server that connect. Unless `check` asks, the probes run in the sandbox of `reach`, so the lab does not change. */
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { formatIp, parseIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
+import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import type { WatchedProbe } from "../../lab/check/arrivals.ts";
+import { screen } from "../../lab/check/screen.ts";
 import { addressesIn, interfacesWith } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { reach } from "../../lab/reach/reach.ts";
@@ -17,6 +20,8 @@ import { hasServer, knownTargets, type OwnRequest, SYSTEM_PORTS, serversIn } fro
 const MAX_TARGETS = 6;
 /** The classes of packets after which the search from one client ends. */
 const MAX_CLASSES = 1500;
+/** The clients from which `probedPath` tries. */
+const MAX_CLIENTS = 3;
 
 /** The parts of a target that are already chosen. */
 export interface PartialTarget {
@@ -73,6 +78,12 @@ function discoveredTargets(lab: Lab, from: NetNs, addr: number | undefined): Tar
   return found.sort((a, b) => a.rank - b.rank).map(({ target }) => target);
 }
 
+const bestTargets = (targets: readonly Target[]): Target[] =>
+  groupBy(targets, targetText)
+    .map(([first]) => first)
+    .sort((a, b) => Number(SYSTEM_PORTS.includes(a.port)) - Number(SYSTEM_PORTS.includes(b.port)))
+    .slice(0, MAX_TARGETS);
+
 /** Yields the targets to probe from a client. The search for unknown ones is slow, so it runs only when it is needed. */
 function* targetsFrom({ lab, requests, host, port, protocol }: PathSearch, from: NetNs): Generator<Target> {
   const addr =
@@ -81,11 +92,9 @@ function* targetsFrom({ lab, requests, host, port, protocol }: PathSearch, from:
   if (addr !== undefined && port !== undefined) return yield { addr, port, protocol: protocol ?? "tcp" };
   if (!hasServer(lab)) return;
   const matching = (targets: readonly Target[]): Target[] =>
-    groupBy(targets, targetText)
-      .map(([first]) => first)
-      .filter((one) => one.port === (port ?? one.port) && one.protocol === (protocol ?? one.protocol))
-      .sort((a, b) => Number(SYSTEM_PORTS.includes(a.port)) - Number(SYSTEM_PORTS.includes(b.port)))
-      .slice(0, MAX_TARGETS);
+    bestTargets(
+      targets.filter((one) => one.port === (port ?? one.port) && one.protocol === (protocol ?? one.protocol)),
+    );
   yield* matching(knownTargets(lab, requests, from).map((one) => ({ ...one, addr: addr ?? one.addr })));
   yield* matching(discoveredTargets(lab, from, addr));
 }
@@ -110,4 +119,26 @@ export function* examplePaths(search: PathSearch): Generator<ExamplePath> {
       else deferred.push(path);
     }
   yield* deferred.sort((a, b) => Number(b.connects) - Number(a.connects) || rankOf(a) - rankOf(b));
+}
+
+/**
+ * Returns a good example that connects over IPv4, or undefined. It sends real probes, because the sandbox would copy all
+ * kernels of a large cluster. Virtual time passes.
+ */
+export function probedPath({ lab, requests, clients }: PathSearch): ExamplePath | undefined {
+  const passes: WatchedProbe["passes"] = ({ ns, dport }) =>
+    serversIn(lab, ns).some(({ port }) => port === dport);
+  const paths = clients.slice(0, MAX_CLIENTS).flatMap((from) =>
+    bestTargets(knownTargets(lab, requests, from))
+      .map((target) => ({ from, target, connects: true }))
+      .filter((path) => path.target.protocol === "tcp" && !isIp6(path.target.addr) && rankOf(path) === 0),
+  );
+  const probes = paths.map(({ from, target }) => ({
+    from,
+    address: target.addr,
+    proto: IPPROTO_TCP,
+    port: target.port,
+    passes,
+  }));
+  return paths[screen(lab, probes).indexOf("passed")];
 }

@@ -7,7 +7,7 @@ import { targetText } from "../../questions/ends.ts";
 import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { hasServer, likelyClients, ownRequests, serversIn } from "./candidates.ts";
-import { examplePaths } from "./paths.ts";
+import { examplePaths, probedPath } from "./paths.ts";
 
 const CONTINUATION = " \\";
 const EXAMPLE_PORT = 8000;
@@ -44,6 +44,9 @@ export function noServerText(lab: Lab, client: string | undefined, kind = "serve
   return `${advice}\n  ${host.kernel.name}$ whoami --port ${port} &`;
 }
 
+/** The sandbox of `reach` finds more paths than probes do, but copies every kernel. */
+const MAX_SANDBOXED_NODES = 6;
+
 /** Suggests a path check, which starts with `command`. `results` are those of the lab file. */
 export function pathHint(
   lab: Lab,
@@ -51,9 +54,12 @@ export function pathHint(
   results: readonly CommandResult[] = [],
 ): string {
   const requests = ownRequests(results);
-  const [path] = examplePaths({ lab, requests, clients: likelyClients(lab, requests) });
+  const search = { lab, requests, clients: likelyClients(lab, requests) };
+  const isLarge = lab.orchestrators.nodes().length > MAX_SANDBOXED_NODES;
+  const [path] = isLarge ? [probedPath(search)] : examplePaths(search);
   const purpose = "To find the idle timeouts and other limits of one path";
-  if (path === undefined) return `${purpose}, use --from and --to.\n${noServerText(lab, undefined)}`;
+  if (path === undefined)
+    return `${purpose}, use --from and --to.${isLarge ? "" : `\n${noServerText(lab, undefined)}`}`;
   const ends = [
     ["--from", placeOf(path.from)],
     ["--to", targetText(path.target)],

@@ -252,16 +252,16 @@ ${FENCE}
   const lines = findings(runLab(source));
   expect(lines.map((line) => line.slice(0, line.indexOf("; fix")))).toEqual([
     "n1 -> n2: 7946/tcp (gossip): reply dropped at n1/host/eth0: source address is 10.10.0.12, but the request went to 203.0.113.12",
-    "n1 -> n2: 4789/udp (overlay networks): dropped at n2/host/eth0: source address is 10.10.0.11, but n2 expects the VTEP of n1 at 203.0.113.11",
     "n2 -> n1: 2377/tcp (cluster management): reply dropped at n2/host/eth0: source address is 10.10.0.11, but the request went to 203.0.113.11",
     "n2 -> n1: 7946/tcp (gossip): reply dropped at n2/host/eth0: source address is 10.10.0.11, but the request went to 203.0.113.11",
+    "n1 -> n2: 4789/udp (overlay networks): dropped at n2/host/eth0: source address is 10.10.0.11, but n2 expects the VTEP of n1 at 203.0.113.11",
     "n2 -> n1: 4789/udp (overlay networks): dropped at n1/host/eth0: source address is 10.10.0.12, but n1 expects the VTEP of n2 at 203.0.113.12",
   ]);
 });
 
 test.each([
   ["encrypted-overlay-other-port", /^n1 -> n2: 5789\/udp \(overlay network with VNI \d+\): .*--pol none/],
-  ["encrypted-overlay-through-nat", /^n1 -> n2: 4789\/udp \(overlay network with VNI \d+\): .*bad checksum/],
+  ["encrypted-overlay-through-nat", /^n1 -> n2: ESP .*rw has translated it/],
   ["cut-link-in-a-triangle", /^n2 -> n3: 7946\/tcp \(gossip\): .*; fix: lab\$ heal bc rb/],
   ["two-nodes-one-address", /^n1, n2: duplicate address 10\.0\.0\.2 in VNI 4096/],
   ["forward-policy-drop", /^client -> n1: 8080\/tcp \(published port\): .*filter FORWARD: -i eth0 -j DROP/],

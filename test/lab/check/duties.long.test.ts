@@ -18,9 +18,9 @@ machines:
   n2: { east: 10.2.0.12, docker: true }
 ---`;
 
-const swarm = (...commands: string[]): LiveLab =>
+const swarmIn = (head: string, commands: readonly string[]): LiveLab =>
   runLab(
-    HEAD +
+    head +
       block([
         "n1$ docker swarm init --advertise-addr 10.1.0.11",
         "n1$ docker swarm join-token -q worker\n<token>",
@@ -29,6 +29,8 @@ const swarm = (...commands: string[]): LiveLab =>
         ...commands,
       ]),
   );
+
+const swarm = (...commands: string[]): LiveLab => swarmIn(HEAD, commands);
 
 function dumpsOf(live: LiveLab): LiveLab {
   const dumps = ["n1", "n2"].map((name) => ({ name, text: live.shell(name, COLLECT).stdout }));
@@ -124,4 +126,18 @@ test("dumps show an encrypted network that only one node has", () => {
     "n2$ iptables -A INPUT -p esp -j DROP",
   );
   expect(summaryOf(dumpsOf(live)).text).toBe("false, encryption, firewall on n2");
+});
+
+test.each([
+  ["true", "-i eth1"],
+  ["false, published-ports, firewall on r", ""],
+])("%s: a router closes a published port with `%s`", (summary, match) => {
+  const commands = [
+    "n1$ docker service create --name web -p 8080:80 whoami",
+    `r$ iptables -A FORWARD ${match} -p tcp --dport 8080 -j DROP`,
+  ];
+  const head = HEAD.replace("east: 10.2.0.1,", "east: 10.2.0.1, office: 10.3.0.1,")
+    .replace("machines:", "  office: { subnet: 10.3.0.0/24 }\nmachines:")
+    .replace("  n1:", "  client: { office: 10.3.0.9 }\n  n1:");
+  expect(summaryOf(swarmIn(head, commands)).text).toBe(summary);
 });

@@ -262,7 +262,7 @@ export function checkSwarm(
     { duty: "api", scope: "unused" },
   ];
   const bridges = forwarding
-    .filter(({ name }) => involves(focus, name))
+    .filter(({ name }) => family !== 6 && involves(focus, name))
     .flatMap(({ machine }) => attachmentsIn(machine.hostNs).filter(({ dev }) => dev.name === GW_BRIDGE));
   const { findings, ...rest } = combine([
     ...evidence,

@@ -24,6 +24,8 @@ export interface NodeProbe extends Omit<Probe, "from"> {
   readonly isPublished: boolean;
   /** True if docker-proxy serves the published port, so that the probe may end in the host's namespace. */
   readonly isRelayed?: boolean;
+  /** True if another probe has shown how the node translates the port. */
+  readonly isRepeat?: boolean;
 }
 
 /** Detects a packet of a published port that ended in a VXLAN device, or in a third node's host namespace. */
@@ -145,6 +147,36 @@ export const isInsideNode = ({ fault, place }: ProbeLoss): boolean =>
   (fault.isFromCluster === true && fault.needsProbes !== true) ||
   (place !== null && place.netns !== "host" && (fault.drop !== undefined || fault.code === "forwarding-off"));
 
+/** Returns the quick test for a probe between nodes. It accepts only what {@link misdelivery} does. */
+const reachesNode =
+  ({ from, to, proto, port }: NodeProbe): Probe["passes"] =>
+  ({ ns, saddr }) =>
+    ns === to.machine.hostNs && (proto !== IPPROTO_UDP || port !== to.dataPort || saddr === from.dataPath);
+
+/**
+ * Returns the quick test for the probes of a published TCP port. The first for each address is traced, because only that
+ * shows the node's translation. The others differ in the task that they reach.
+ */
+function reachesTask(lab: Lab): (probe: NodeProbe) => Probe["passes"] {
+  const called = new Set<string>();
+  const serves = new Map<string, boolean>();
+  const passes: Probe["passes"] = ({ ns, dport, isRefused }) => {
+    const key = `${ns.kernel.name} ${ns.name} ${dport} ${isRefused}`;
+    if (!serves.has(key)) {
+      const listens =
+        lab.orchestrators.roleOf(ns.name) === "container" && listensOn(lab, ns, "tcp", dport) === true;
+      serves.set(key, listens && (!isRefused || realListenersOf(lab, ns, 4).length > 0));
+    }
+    return serves.get(key)!;
+  };
+  return ({ from, address, proto, port, isRelayed, isRepeat }) => {
+    const key = `${from.name} ${address} ${proto} ${port}`;
+    const isFirst = !isRepeat && !called.has(key);
+    called.add(key);
+    return isFirst || isRelayed || proto !== IPPROTO_TCP ? undefined : passes;
+  };
+}
+
 /** Returns the loss of each probe or its reply, or null if there was none. Adds to `doubts`. */
 export function probeNodes(
   lab: Lab,
@@ -153,11 +185,13 @@ export function probeNodes(
 ): (ProbeLoss | null)[] {
   const publishers = new Set(probes.flatMap(({ isPublished, to }) => (isPublished ? to : [])));
   const ports = new Map([...publishers].map((node) => [node, hostPortsOf(lab, node.machine)]));
+  const taskTest = reachesTask(lab);
   return runProbes(
     lab,
     probes.map((probe) => ({
       ...probe,
       from: probe.from.machine.hostNs,
+      passes: probe.isPublished ? taskTest(probe) : reachesNode(probe),
       expect: (observed) =>
         (probe.isPublished ? mistranslation(ports.get(probe.to)!, probe, observed) : null) ??
         detour(probe, observed) ??

@@ -27,6 +27,7 @@ import { containerPortsOf } from "../intent/host-ports.ts";
 import type { IntendedNetwork } from "../intent/intent.ts";
 import { servicesOf } from "../map-state.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
+import { callFromClients, isStoppedOnTheWay, neighbourOf, sentBy } from "./client-calls.ts";
 import { isInsideNode, type NodeProbe, probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 import type { OpenPort } from "./task-calls.ts";
@@ -307,6 +308,44 @@ function openPorts(checks: readonly PortCheck[], losses: readonly (ProbeLoss | n
     .map(([{ to, address, proto, port }]) => ({ node: to.name, address, proto, port }));
 }
 
+/**
+ * A router may keep another site from a published port on purpose, unless it shuts out all clients. Such checks are
+ * repeated from the node's own link, in place. Returns a warning for each port.
+ */
+function repeatOnLink(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+  shut: ReadonlySet<string>,
+  checks: PortCheck[],
+  losses: (ProbeLoss | null)[],
+  doubts: Doubt[],
+): string[] {
+  const moved = checks.flatMap((check, i) => {
+    const isMoved = isStoppedOnTheWay(nodes, losses[i]) && !shut.has(check.port);
+    const neighbour = isMoved ? neighbourOf(lab, check) : undefined;
+    if (neighbour === undefined) return [];
+    const warning = `the firewall of ${losses[i]!.place?.machine} keeps ${check.probe.from.name} from ${check.port} of ${check.probe.to.name}`;
+    return { i, check: sentBy(lab, check, neighbour), warning };
+  });
+  const repeated = probeNodes(
+    lab,
+    moved.map(({ check }) => check.probe),
+    doubts,
+  );
+  for (const [n, { i, check }] of moved.entries()) [checks[i], losses[i]] = [check, repeated[n]];
+  return groupBy(moved, ({ check }) => check.port).map(([{ warning }]) => warning);
+}
+
+const unservedDoubts = (lab: Lab): Doubt[] =>
+  servicesOf(lab)
+    .filter((service) => service.ports.length + service.hostPorts.length > 0 && !hasTask(service))
+    .map(({ name }) =>
+      skipped(
+        `the service ${name} has no running task behind its published ports`,
+        "start a task, or remove the service",
+      ),
+    );
+
 /** Checks the published ports of the `targets`. Losses that the `known` findings may explain are omitted. */
 export function checkPublished(
   lab: Lab,
@@ -316,14 +355,7 @@ export function checkPublished(
   known: readonly Finding[],
   family?: IpFamily,
 ): Omit<CheckResult, "nodes"> & { open: OpenPort[] } {
-  const doubts: Doubt[] = servicesOf(lab)
-    .filter((service) => service.ports.length + service.hostPorts.length > 0 && !hasTask(service))
-    .map(({ name }) =>
-      skipped(
-        `the service ${name} has no running task behind its published ports`,
-        "start a task, or remove the service",
-      ),
-    );
+  const doubts = unservedDoubts(lab);
   // Tasks on a node behind NAT are unreachable, because the dumps do not include the NAT.
   if (nodes.some(({ isTranslated }) => isTranslated)) return { findings: [], doubts, open: [] };
   const meshPorts = ingressPorts(lab, nodes, ingress);
@@ -333,14 +365,21 @@ export function checkPublished(
   ].filter(({ probe }) => targets.includes(probe.to));
   if (family === 6 && inner.length === 0)
     doubts.push(skipped("no node publishes a port at an IPv6 address", "leave out --family"));
-  const checks = [...inner, ...publicChecks(lab, nodes, inner)];
-  const warnings = new Set<string>();
-  const losses = probeNodes(
-    lab,
-    checks.map(({ probe }) => probe),
-    doubts,
-  );
-  const found = new Map<string, Finding>();
+  const probeAll = (all: readonly PortCheck[]) =>
+    probeNodes(
+      lab,
+      all.map(({ probe }) => probe),
+      doubts,
+    );
+  const outer = publicChecks(lab, nodes, inner);
+  const innerLosses = probeAll(inner);
+  const clients = callFromClients(lab, nodes, inner);
+  const warnings = new Set(repeatOnLink(lab, nodes, clients.shut, inner, innerLosses, doubts));
+  const [checks, losses] = [
+    [...inner, ...outer],
+    [...innerLosses, ...probeAll(outer)],
+  ];
+  const found = new Map(clients.findings.map((one) => [`${one.where} ${one.problem}`, one]));
   for (const [i, check] of checks.entries()) {
     const loss = losses[i];
     if (loss === null) continue;

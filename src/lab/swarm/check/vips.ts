@@ -1,5 +1,6 @@
 /** Sends the requests of each node's containers: to the VIPs, to the containers without one, and to Docker's DNS server. */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import { hopsOf } from "../../../engine/trace/hops.ts";
 import { interfaceLabel } from "../../../engine/trace/merge.ts";
@@ -9,10 +10,11 @@ import type { CheckResult, Finding } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { DISCARD_PORT, endOf, type Probe, type ProbeLoss, runProbes } from "../../check/probe.ts";
 import { listenersFor } from "../../check/servers.ts";
-import { deviationOf, sidecarDeviation } from "../../check/service-probe.ts";
+import { arrivalTest, deviationOf, sidecarDeviation } from "../../check/service-probe.ts";
 import { singledOutIn, withOwnRules } from "../../check/singled-out.ts";
 import { DNS_PORT } from "../../diagnosis/causes/dns.ts";
 import { fault } from "../../diagnosis/failure.ts";
+import { namespaceOf } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import { CONVENTIONS } from "../conventions.ts";
 import type { MeshPort } from "../intent/balancer.ts";
@@ -106,21 +108,31 @@ function callsOf(lab: Lab, network: IntendedNetwork): Call[] {
   return [...usual, ...special].filter(({ client, target }) => client.ip !== target.address);
 }
 
+/** Reports whether a namespace is a container of the service `owner`, as far as that is known. */
+function isTaskOf(
+  { overlay, owners, balancers }: IntendedNetwork,
+  owner: string | undefined,
+  ns: NetNs | undefined,
+): boolean {
+  const server = overlay.endpoints.find((one) => one.ns === ns);
+  return (
+    server !== undefined &&
+    (owners.get(server) ?? owner) === owner &&
+    !balancers.some(({ endpoint }) => endpoint === server)
+  );
+}
+
 function probeOf(lab: Lab, { network, client, target: { address, proto, port, owner } }: Call): Probe {
   const probe = { from: client.ns, address, proto, port };
+  const arrives = arrivalTest(probe, false);
   return {
     ...probe,
+    passes: arrives && ((arrival) => arrives(arrival) && isTaskOf(network, owner, arrival.ns)),
     expect(observed) {
       const intercepted = sidecarDeviation(lab, probe, observed);
       if (intercepted !== undefined) return intercepted;
       const { machine, netns } = observed.packets[0].path.stops.at(-1)!.at;
-      const server = network.overlay.endpoints.find(
-        ({ node, ns }) => node.name === machine && ns.name === netns,
-      );
-      const isTask =
-        server !== undefined &&
-        (network.owners.get(server) ?? owner) === owner &&
-        !network.balancers.some(({ endpoint }) => endpoint === server);
+      const isTask = isTaskOf(network, owner, namespaceOf(lab, machine, netns));
       return isTask ? deviationOf(probe, false, observed) : endOf(observed, 0);
     },
   };
