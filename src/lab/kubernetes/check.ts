@@ -1,15 +1,17 @@
 /** The checks of `meshwire check` on nodes of Kubernetes: settings, the pod network, and then the Services. */
 
 import { routeDump } from "../../engine/ctl/route.ts";
+import { protoName } from "../../engine/trace/comment.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { interfaceLabel } from "../../engine/trace/merge.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { combine, type Duty, type Evidence, scopeIf } from "../check/duties.ts";
+import { admittedClients } from "../check/admitted-clients.ts";
+import { combine, type Duty, type Evidence } from "../check/duties.ts";
 import { checkEgress } from "../check/egress.ts";
-import { type CheckResult, type Finding, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
+import { type CheckResult, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
 import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { checkOutbound } from "../check/outbound.ts";
@@ -24,7 +26,7 @@ import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
 import { isFragmentationNeeded } from "../diagnosis/causes/mtu.ts";
 import { matchingRoute } from "../diagnosis/causes/routing.ts";
-import { type Fault, isSameFault, placeText } from "../diagnosis/failure.ts";
+import { type Fault, placeText } from "../diagnosis/failure.ts";
 import {
   type Attachment,
   contains,
@@ -36,8 +38,8 @@ import {
 import { gapsOf, gapText } from "../import/gaps.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
+import { shortList } from "../reach/wording.ts";
 import type { Doubt } from "../verdict.ts";
-import { allowListWarning } from "./admitted-clients.ts";
 import { builtCluster } from "./built.ts";
 import { bridgeNetfilterFault, hairpinModeFault, portMtuFault } from "./causes/bridge.ts";
 import { ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
@@ -45,17 +47,16 @@ import { divertedPodsFault, misledEntryFaults } from "./causes/flannel.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes/services.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
-
 import { checkDumpedPaths } from "./dumped-paths.ts";
 import { hasApiServer, hostEndpointChecks, isApi, isStoppedByNode, showsDaemons } from "./host-endpoints.ts";
 import { checkEndpoints, isLeftover, unprogrammedFault } from "./intent.ts";
+import { Ledger, PROBED } from "./ledger.ts";
 import { withNatFindings } from "./nat-check.ts";
 import { addProbePod, type Check, isProbed } from "./probes.ts";
 import { type Endpoint, type Frontend, placeOf, proxyModeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
+import { checkSubnets } from "./subnets.ts";
 
-/** The most observations that are listed for one cause. */
-const MAX_EVIDENCE = 4;
 /** A random choice misses a given endpoint in this many probes for each other one with a probability below 0.1%. */
 const REPEATS_PER_ENDPOINT = 10;
 const MAX_REPEATS = 200;
@@ -86,10 +87,7 @@ function neighbourOf(lab: Lab, { name, address }: NodeState): Attachment | undef
 }
 
 class ClusterCheck {
-  readonly findings: Finding[] = [];
-  readonly doubts: Doubt[] = [];
-  readonly links: LinkFault[] = [];
-  readonly warnings = new Set<string>();
+  private readonly ledger: Ledger;
   private readonly cluster: ClusterState;
   private readonly focus: Focus;
   /** The nodes that can be probed. */
@@ -98,21 +96,16 @@ class ClusterCheck {
   private readonly frontends: readonly Frontend[];
   /** The pod that sends the probes of each node. */
   private readonly clients = new Map<NodeState, Attachment>();
-  /** The first fault of each kind, so that the probes which meet it later do not report it again. */
-  private readonly causes = new Map<string, Fault>();
-  /** The results of `allowListWarning`, which a repeated probe need not search for again. */
-  private readonly allowLists = new Map<string, string | null>();
+  /** The results of `admittedClients`, which a repeated probe need not search for again. */
+  private readonly allowLists = new Map<string, string[] | null>();
 
-  /** The faults of the paths to the control plane, which the requests of pods can meet too. */
-  private readonly control: readonly Finding[];
-
-  constructor(cluster: ClusterState, focus: Focus, control: readonly Finding[]) {
-    this.control = control;
+  constructor(cluster: ClusterState, focus: Focus, ledger: Ledger) {
+    this.ledger = ledger;
     this.focus = focus;
     this.cluster = cluster;
     this.nodes = cluster.nodes.filter((node) => {
       const obstacle = obstacleOf(node);
-      if (obstacle !== null) this.doubts.push(obstacle);
+      if (obstacle !== null) ledger.doubt(obstacle, ...PROBED, "tables", "subnets");
       return obstacle === null && !(node.member.isTranslated && !isPrivate(node.member.dataPath));
     });
     this.frontends = this.nodes.flatMap(({ frontends }) => frontends.filter(isProbed));
@@ -120,11 +113,15 @@ class ClusterCheck {
       this.skip(
         "no node has rules of kube-proxy, so no Service was checked",
         "use nodes that run kube-proxy",
+        "services",
+        "api",
+        "published-ports",
+        "tables",
       );
   }
 
   run(): void {
-    const { cluster } = this;
+    const { cluster, ledger } = this;
     const names = this.nodes.map(({ name }) => name);
     const endpoints = checkEndpoints(cluster, names);
     const members = this.nodes.map(({ member }) => member);
@@ -133,22 +130,25 @@ class ClusterCheck {
       ({ name }) => involves(this.focus, name) && lacksRules(cluster.lab, name, referencesOf),
     );
     for (const { where, problem, cause } of checkLostRules(cluster.lab, altered, referencesOf))
-      this.report(where, problem, cause);
+      ledger.report("tables", where, problem, cause);
     for (const node of this.nodes) {
       this.inspect(node);
+      checkSubnets(cluster, node, ledger);
       if (node.bridge?.dev.isUp === false) {
-        this.report(node.name, "no pod can send or receive", downLinkFault(node.bridge.dev));
+        ledger.report("overlay", node.name, "no pod can send or receive", downLinkFault(node.bridge.dev));
+        for (const duty of PROBED) ledger.cover(duty, false);
         continue;
       }
       const client = node.bridge === undefined ? node.pods[0] : addProbePod(node, node.bridge);
-      if (client === undefined) this.skip(`${node.name} has no pod to send probes from`, "start a pod on it");
+      if (client === undefined)
+        this.skip(`${node.name} has no pod to send probes from`, "start a pod on it", ...PROBED);
       else this.clients.set(node, client);
     }
     // Real clusters often keep idle Services, and a dump does not show whether a pod is due.
     if (this.nodes.every(({ dump }) => dump === undefined)) this.inspectNodePorts();
     const isBroken =
       !this.probe(this.nodeChecks(false), false) ||
-      this.findings.some(({ cause }) => cause.code === "link-down");
+      ledger.findings.some(({ cause }) => cause.code === "link-down");
     // A frontend that few nodes have may be left over, so the others need not have it.
     const programmed = this.nodes.filter(({ frontends }) => frontends.length > 0).length;
     const distinct = groupBy(this.frontends, placeOf)
@@ -169,17 +169,21 @@ class ClusterCheck {
     // A full-size probe makes the nodes learn a path MTU, so those come last.
     this.probe(this.nodeChecks(true), isBroken);
     for (const [{ bridge }, pod] of this.clients) if (bridge !== undefined) removeClient(pod);
-    this.doubts.push(...endpoints.doubts);
+    for (const doubt of endpoints.doubts) ledger.doubt(doubt, "tables");
+    ledger.cover("tables");
+    ledger.cover("subnets");
+    // A single node has no overlay, a cluster may have no node port, and its API server may be outside the lab.
+    for (const duty of PROBED) ledger.waive(duty);
     if (endpoints.findings.length === 0) return;
     // kube-proxy may have been about to apply a change, for which the probes have left it time.
     const { findings } = checkEndpoints(new ClusterState(cluster.lab, members), names);
     for (const { where, problem, cause } of findings)
       if (endpoints.findings.some((earlier) => earlier.cause.message === cause.message))
-        this.report(where, problem, cause);
+        ledger.report("tables", where, problem, cause);
   }
 
-  private skip(what: string, remedy: string): void {
-    this.doubts.push(skipped(what, remedy));
+  private skip(what: string, remedy: string, ...duties: readonly Duty[]): void {
+    this.ledger.doubt(skipped(what, remedy), ...duties);
   }
 
   /** Returns the fault of the server at an endpoint, which may be a pod or a machine. */
@@ -197,7 +201,7 @@ class ClusterCheck {
     if (listens === true) return found;
     if (listens === false)
       return found ?? refusal(owner.dev.ns, protocol, port, frontendText(frontend)).cause;
-    this.doubts.push(listens);
+    this.ledger.doubt(listens, "services");
     return null;
   }
 
@@ -209,37 +213,18 @@ class ClusterCheck {
         this.skip(
           `${frontendText(group[0])} has no endpoint on any node`,
           "start a ready pod, or remove the Service",
+          "published-ports",
         );
-  }
-
-  private report(
-    where: string,
-    problem: string,
-    fault: Fault | null,
-    key = fault?.message ?? "",
-    link?: LinkFault,
-  ): void {
-    if (fault === null) return;
-    const cause =
-      this.causes.get(key) ?? this.control.find((one) => isSameFault(one.cause, fault))?.cause ?? fault;
-    this.causes.set(key, cause);
-    const known = this.findings.filter((finding) => finding.cause === cause);
-    const isNew = !known.some((finding) => finding.where === where && finding.problem === problem);
-    // An imported node runs no kube-proxy, so its restart is no remedy that a lab could try.
-    const isImported = this.cluster.node(cause.machine)?.dump !== undefined;
-    const advice =
-      isImported &&
-      cause.code === "no-backend" &&
-      `restart kube-proxy on ${cause.machine} (in k3s, the k3s service); pods keep running`;
-    if (isNew && known.length < MAX_EVIDENCE)
-      this.findings.push({ where, problem, cause, ...(link && { link }), ...(advice && { advice }) });
   }
 
   /** Reads what probes would find only by chance, because a Service picks its endpoint at random. */
   private inspect(node: NodeState): void {
-    const { cluster } = this;
-    this.report(node.name, "kube-proxy needs bridge netfilter", bridgeNetfilterFault(node));
-    this.report(node.name, "no Service works", unprogrammedFault(cluster, node));
+    const { cluster, ledger } = this;
+    ledger.report("services", node.name, "kube-proxy needs bridge netfilter", bridgeNetfilterFault(node));
+    const unprogrammed = unprogrammedFault(cluster, node);
+    ledger.report("services", node.name, "no Service works", unprogrammed);
+    if (unprogrammed !== null)
+      for (const duty of ["tables", "api", "published-ports"] as const) ledger.cover(duty, false);
     const absent = routeDump(node.ns).filter(
       ({ dev, dst, gateway }) => dev === node.tunnel && gateway !== 0 && cluster.nodeWith(dst) === undefined,
     );
@@ -247,24 +232,26 @@ class ClusterCheck {
       this.skip(
         `the node with the pod subnet ${formatCidr(dst, prefixLen)} ${node.dump === undefined ? "is not running" : "has no dump"}, so it was not checked`,
         "add its dump, or start it",
+        ...PROBED,
       );
     for (const pod of node.pods)
-      this.report(node.name, `large packets of ${podText(pod)}`, portMtuFault(pod));
-    for (const found of misledEntryFaults(cluster, node)) this.report(node.name, "flannel's entries", found);
-    this.report(node.name, "the routes to other nodes' pods", divertedPodsFault(cluster, node));
+      ledger.report("full-size", node.name, `large packets of ${podText(pod)}`, portMtuFault(pod));
+    for (const found of misledEntryFaults(cluster, node))
+      ledger.report("tables", node.name, "flannel's entries", found);
+    ledger.report("subnets", node.name, "the routes to other nodes' pods", divertedPodsFault(cluster, node));
     this.inspectFlows(node);
     for (const frontend of node.frontends) {
       if (frontend.endpoints.length === 0) {
         const found = emptyFault(cluster, node, frontend);
         if (found.warning === undefined)
-          this.report(node.name, `${frontendText(frontend)} has no endpoints`, found);
-        else this.warnings.add(found.warning);
+          ledger.report("services", node.name, `${frontendText(frontend)} has no endpoints`, found);
+        else this.ledger.warnings.add(found.warning);
       }
       for (const endpoint of frontend.kind === "cluster-ip" ? frontend.endpoints : []) {
         const target = `${frontendText(frontend)} leads to ${formatIp4(endpoint.address)}:${endpoint.port}`;
-        this.report(node.name, target, this.serverFault(node, frontend, endpoint));
+        ledger.report("workloads", node.name, target, this.serverFault(node, frontend, endpoint));
         const pod = node.pods.find(({ addr }) => addr === endpoint.address);
-        if (pod !== undefined) this.report(node.name, target, hairpinModeFault(pod));
+        if (pod !== undefined) ledger.report("services", node.name, target, hairpinModeFault(pod));
       }
     }
   }
@@ -276,7 +263,7 @@ class ClusterCheck {
     );
     if (frontends.length === 0 || proxyModeOf(node.ns) === "ipvs") return;
     const { lab } = this.cluster;
-    for (const warning of unknownFlowWarnings(lab, node.ns)) this.warnings.add(warning);
+    for (const warning of unknownFlowWarnings(lab, node.ns)) this.ledger.warnings.add(warning);
     for (const { address, port, server, client } of conntrackFlows(lab, node.ns)) {
       const frontend = frontends.find(
         (one) => one.port === port && (one.address === 0 ? node.owns(address) : one.address === address),
@@ -285,7 +272,8 @@ class ClusterCheck {
         service === frontend?.service && endpoints.some((one) => one.address === server);
       if (frontend === undefined || node.frontends.some(leadsThere)) continue;
       const sender = client === undefined ? "a UDP flow" : `${formatIp4(client.address)}:${client.port}`;
-      this.report(
+      this.ledger.report(
+        "tables",
         node.name,
         `${sender} -> ${frontendText(frontend)}`,
         staleEntryFault(node.name, frontend, formatIp4(server)),
@@ -304,7 +292,8 @@ class ClusterCheck {
           address,
           port: DISCARD_PORT,
           isLink: true,
-        };
+          duty: isFullSize ? "full-size" : "overlay",
+        } as const;
         if (to === from) return [];
         if (isFullSize)
           return { ...check, lengthBytes: dev.mtu, what: `a full-size packet (${dev.mtu} bytes)` };
@@ -335,7 +324,9 @@ class ClusterCheck {
         node.pods.flatMap(({ addr, dev }) => (isSingledOut(addr) ? dev.ns : [])),
       );
       const check = { to: pod.machine, proto, address, port, what: `pod to ${podText(pod)}` };
-      return [...clients, ...special, ...callers].map((from) => ({ ...check, from }));
+      return [...clients, ...special, ...callers].map(
+        (from): Check => ({ ...check, from, duty: "services" }),
+      );
     });
   }
 
@@ -343,14 +334,15 @@ class ClusterCheck {
   private ingressChecks(): Check[] {
     return ingressPaths(this.cluster).flatMap(({ from, ingress, servers }) => {
       if (typeof servers === "string") {
-        this.warnings.add(`Traefik skips a rule of the Ingress ${ingress}: ${servers}`);
+        this.ledger.warnings.add(`Traefik skips a rule of the Ingress ${ingress}: ${servers}`);
         return [];
       }
       return servers.flatMap((server) => {
         const pod = this.cluster.podWith(server.address);
         if (pod === undefined) return [];
         const what = `Ingress ${ingress} to ${podText(pod)}`;
-        return { from, to: pod.machine, proto: IPPROTO_TCP, ...server, what, isDeclared: true };
+        const check = { from, to: pod.machine, proto: IPPROTO_TCP, ...server, what, isDeclared: true };
+        return { ...check, duty: "services" as const };
       });
     });
   }
@@ -372,7 +364,16 @@ class ClusterCheck {
       const { kind, protocol, address, port, service, endpoints } = frontend ?? any;
       if (kind === "external" || frontend?.endpoints.length === 0) return [];
       const what = service === "" ? frontendText(any) : `Service ${service} at ${frontendText(any)}`;
-      const check = { to: node.name, proto: protocol, address: address || node.address, port, service, what };
+      const duty: Duty = kind === "node-port" ? "published-ports" : isApi(any) ? "api" : "services";
+      const check = {
+        duty,
+        to: node.name,
+        proto: protocol,
+        address: address || node.address,
+        port,
+        service,
+        what,
+      };
       const members = pods.filter(({ addr }) => endpoints.some((one) => one.address === addr));
       const others = pods.filter(
         (pod) => !members.includes(pod) && (any === dns || custom.includes(pod) || pod.isSingledOut(address)),
@@ -384,12 +385,15 @@ class ClusterCheck {
       const repeats = isAltered
         ? Math.min(MAX_REPEATS, 1 + REPEATS_PER_ENDPOINT * Math.max(0, endpoints.length - 1))
         : 1;
-      const isNodePort = kind === "node-port";
       return [
         ...senders.flatMap((from) =>
-          from === undefined ? [] : Array<Check>(repeats).fill({ ...check, from, isNodePort }),
+          from === undefined ? [] : Array<Check>(repeats).fill({ ...check, from }),
         ),
-        ...(isNodePort ? [] : others).map(({ ns }) => ({ ...check, from: ns, isAboutSender: true })),
+        ...(kind === "node-port" ? [] : others).map(({ ns }) => ({
+          ...check,
+          from: ns,
+          isAboutSender: true,
+        })),
       ];
     });
   }
@@ -407,8 +411,9 @@ class ClusterCheck {
       return port ? { ...port, client: dev.ns } : [];
     });
     const { findings, warnings } = checkOutbound(this.cluster.lab, calls);
-    for (const { where, problem, cause } of findings) this.report(where, problem, cause);
-    for (const warning of warnings) this.warnings.add(warning);
+    for (const { where, problem, cause } of findings)
+      this.ledger.report("published-ports", where, problem, cause);
+    for (const warning of warnings) this.ledger.warnings.add(warning);
   }
 
   /** Returns true if all probes pass. With `isBroken`, the pod network has faults, which explain the unspecific losses. */
@@ -427,9 +432,11 @@ class ClusterCheck {
       }),
     );
     const failures = runProbes(this.cluster.lab, probes).flatMap((failure, i) => {
-      if (failure === null || this.isExcused(checks[i], failure)) return [];
+      if (failure !== null && this.isExcused(checks[i], failure)) return [];
+      this.ledger.cover(checks[i].duty, failure === null);
+      if (failure === null) return [];
       const { fault, cause } = failure;
-      this.links.push(...linkOf(checks[i], failure));
+      this.ledger.links.push(...linkOf(checks[i], failure));
       const isSpecific =
         fault.isFromCluster ||
         fault.code === "mtu" ||
@@ -450,6 +457,7 @@ class ClusterCheck {
       packets.some((one) => isFragmentationNeeded(one) && (one.path.arrived || one.path.end?.byReceiver));
     const { cluster } = this;
     const involved = [cluster.node(fault.machine), cluster.nodeWith(endpoint)];
+    // The doubt about that node covers it.
     if (involved.some((node) => node !== undefined && !this.nodes.includes(node))) return true;
     const isAbsent = (): boolean =>
       cluster.nodeWith(endpoint) === undefined && interfacesWith(cluster.lab, endpoint).length === 0;
@@ -461,41 +469,52 @@ class ClusterCheck {
     const isPolicy =
       check.isDeclared !== true && NETWORK_POLICY.test(packet?.path.end?.verdict?.chain.name ?? "");
     if (endpoint !== check.address && endpoint >>> 24 !== 127 && isOutside())
-      this.warnings.add(
+      this.ledger.warnings.add(
         `${check.what} leads to ${formatIp4(endpoint)}, which probes do not reach in this lab`,
       );
     else if (isPolicy) this.notePolicy(check, cluster.node(fault.machine)?.dump !== undefined);
-    else if (isSignalled) this.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
+    else if (isSignalled)
+      this.ledger.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
     else return this.meetsAllowList(check, loss);
     return true;
   }
 
-  private meetsAllowList(check: Check, loss: ProbeLoss): boolean {
-    const key = `${check.to} ${check.proto} ${check.port} ${loss.reason}`;
-    if (!this.allowLists.has(key)) this.allowLists.set(key, allowListWarning(this.cluster, check, loss));
-    const warning = this.allowLists.get(key);
-    if (warning) this.warnings.add(warning);
-    return Boolean(warning);
+  /** A node's firewall may admit only some clients to a node port, such as an office. */
+  private meetsAllowList(check: Check, { cause, place, isReply, reason }: ProbeLoss): boolean {
+    const { duty, from, to, proto, port } = check;
+    if (duty !== "published-ports" || from.name !== "host" || isReply) return false;
+    if (cause !== "NETFILTER_DROP" || place?.machine !== to) return false;
+    const key = `${to} ${proto} ${port} ${reason}`;
+    if (!this.allowLists.has(key))
+      this.allowLists.set(key, admittedClients(this.cluster.lab, check, this.cluster.podNetworks()));
+    const clients = this.allowLists.get(key);
+    if (!clients) return false;
+    this.ledger.warnings.add(
+      `the firewall of ${to} admits only some clients to the node port ${port}/${protoName(proto)}: ${shortList(clients)}`,
+    );
+    return true;
   }
 
   /** The policies of a built node come from the user's manifests, so they are intended, unless they close a node port. */
-  private notePolicy({ from, what, isAboutSender, isNodePort }: Check, isDumped: boolean): void {
+  private notePolicy({ from, what, isAboutSender, duty }: Check, isDumped: boolean): void {
     if (isAboutSender)
-      this.warnings.add(
+      this.ledger.warnings.add(
         `a network policy keeps ${placeText({ machine: from.kernel.name, netns: from.name })} from the ${what}`,
       );
     else if (isDumped)
       this.skip(
         "network policies drop some probes, so the paths behind them were not checked",
         "test them with `meshwire reach` from a pod that is admitted",
+        duty,
       );
-    else if (isNodePort)
+    else if (duty === "published-ports")
       this.skip(
         `a network policy rejects the probes of the ${what}`,
         "run `meshwire explain` with a request from a real client",
+        duty,
       );
     else
-      this.warnings.add(
+      this.ledger.warnings.add(
         "network policies reject some probes; `meshwire reach` from a pod lists what they allow",
       );
   }
@@ -520,10 +539,11 @@ class ClusterCheck {
     const key =
       fault.isFromCluster || fault.code === "link-down"
         ? fault.message
-        : this.causes.has(general)
+        : this.ledger.hasCause(general)
           ? general
           : general + traffic;
-    this.report(
+    this.ledger.report(
+      check.duty,
       sender === to ? to : `${sender} -> ${to}`,
       `${what}: ${fate}`,
       fault,
@@ -542,43 +562,34 @@ export function checkCluster(
   const built = builtCluster(lab);
   const control = built === null ? [] : checkControlPlane(lab, built);
   const cluster = new ClusterState(lab, members);
-  const check = new ClusterCheck(cluster, focus, control);
+  const ledger = new Ledger(cluster, control);
+  const check = new ClusterCheck(cluster, focus, ledger);
   check.run();
-  const { doubts, warnings } = check;
+  if (built?.members.length) ledger.cover("control");
   const dumped = checkDumpedPaths(cluster);
-  doubts.push(...dumped.doubts);
-  for (const warning of dumped.warnings) warnings.add(warning);
+  for (const doubt of dumped.doubts) ledger.doubt(doubt, ...PROBED);
+  for (const warning of dumped.warnings) ledger.warnings.add(warning);
   if (built !== null && control.length === 0)
     for (const warning of [...etcdAddressWarnings(lab, built), ...optionalPortWarnings(lab, built)])
-      warnings.add(warning);
+      ledger.warnings.add(warning);
   if (family === 6)
-    doubts.push(skipped("pods and Services were checked over IPv4 only", "leave out --family"));
+    ledger.doubt(skipped("pods and Services were checked over IPv4 only", "leave out --family"), ...PROBED);
   // A loss without a cause usually follows from one of the others.
-  const known = check.findings.filter(({ cause }) => cause.code !== "unknown");
-  const pods = known.length > 0 ? known : check.findings;
+  const known = ledger.findings.filter(({ cause }) => cause.code !== "unknown");
+  const pods = known.length > 0 ? known : ledger.findings;
   const findings =
     built === null ? [...dumped.findings, ...pods] : withNatFindings(lab, built, control, pods);
   const names = members.map(({ name }) => name);
-  const links = [...check.links, ...findings.flatMap(({ link }) => link ?? [])];
+  const links = [...ledger.links, ...findings.flatMap(({ link }) => link ?? [])];
   const unprobed = names.filter(
     (name) => dumped.unprobed.includes(name) || !check.nodes.some((node) => node.name === name),
   );
+  if (unprobed.length > 0) for (const duty of PROBED) ledger.cover(duty, false);
   const probed = check.nodes.filter(({ name }) => involves(focus, name));
   const bridges = probed.flatMap(({ bridge }) => bridge ?? []);
-  const scope = scopeIf(findings.length + doubts.length === 0);
-  const duties: Duty[] = ["control", "api", "full-size", "tables", "published-ports"];
   const evidence: Evidence[] = [
-    { duty: "overlay", scope, findings: findings.filter(({ link }) => link !== undefined) },
-    {
-      duty: "services",
-      scope,
-      findings: findings.filter(({ link }) => link === undefined),
-      doubts,
-      warnings: [...warnings],
-    },
-    ...duties.map((duty) => ({ duty, scope })),
+    ...ledger.evidence(findings),
     { duty: "encryption", scope: "unused" },
-    { duty: "subnets", scope: "unused" },
     checkEgress(lab, bridges, (name) => kubernetesReferences(cluster, name), findings),
     links.length > 0
       ? { duty: "rate", scope: "part" }

@@ -2,6 +2,7 @@
 
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
+import type { Duty } from "../check/duties.ts";
 import type { ProbeLoss } from "../check/probe.ts";
 import { listenersFor } from "../check/servers.ts";
 import { type Attachment, attachmentsIn } from "../diagnosis/underlay.ts";
@@ -55,11 +56,12 @@ export function hostEndpointChecks(
     return groupBy(calls, placeOf).flatMap(([{ address, port, protocol, frontend }]): Check[] => {
       const target = `the ${isApi(frontend) ? "API server" : serviceText(frontend)} at ${formatIpPort(address, port)}`;
       const check = { to: owners.get(address)!.name, proto: protocol, address, port };
-      const fromPod = { ...check, from: pod.dev.ns, what: `pod to ${target}` };
+      const [podDuty, nodeDuty]: Duty[] = isApi(frontend) ? ["api", "control"] : ["services", "services"];
+      const fromPod = { ...check, duty: podDuty, from: pod.dev.ns, what: `pod to ${target}` };
       // `checkControlPlane` has probed the path of a built node.
       return isApi(frontend) && node.dump === undefined
         ? [fromPod]
-        : [fromPod, { ...check, from: node.ns, what: `node to ${target}` }];
+        : [fromPod, { ...check, duty: nodeDuty, from: node.ns, what: `node to ${target}` }];
     });
   });
 }

@@ -1,6 +1,7 @@
 /** The probes of `meshwire check`, and the pods that send them. */
 
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import type { Duty } from "../check/duties.ts";
 import type { Probe } from "../check/probe.ts";
 import { attachClient } from "../check/probe-client.ts";
 import type { Attachment } from "../diagnosis/underlay.ts";
@@ -8,6 +9,7 @@ import type { NodeState } from "./causes/cluster-state.ts";
 import type { Frontend } from "./proxy-rules.ts";
 
 export interface Check extends Probe {
+  readonly duty: Duty;
   /** The node that it goes to, and what it stands for. */
   readonly to: string;
   readonly what: string;
@@ -19,7 +21,6 @@ export interface Check extends Probe {
   readonly isLink?: boolean;
   /** True if it tests only the sending pod's own routes and rules. */
   readonly isAboutSender?: boolean;
-  readonly isNodePort?: boolean;
 }
 
 export const isProbed = ({ protocol }: Frontend): boolean =>
