@@ -3,7 +3,7 @@
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { fault } from "../diagnosis/failure.ts";
-import { ANYWHERE, routersOf } from "../diagnosis/translation.ts";
+import { ANYWHERE, publicExit, routersOf, translates } from "../diagnosis/translation.ts";
 import { addressesIn, contains, isPrivate, ownerOf, routeTo } from "../diagnosis/underlay.ts";
 import { dumpedFlows, dumpedNetns } from "../dumped-netns.ts";
 import { dumpedFdb } from "../import/announced.ts";
@@ -115,25 +115,34 @@ function gatewayDoubt(
   };
 }
 
-/** Finds the advertised addresses that no gateway can make work: one that several nodes share, or a lost one of the node's link. */
+/** Says why nothing leads from the address of a node to it any more, if the dumps show that. */
+function lostAddress(lab: Lab, { name, machine, dataPath }: ClusterNode): string | undefined {
+  if (ownerOf(lab, dataPath) !== undefined) return undefined;
+  const link = addressesIn(machine.hostNs).find((one) => contains(one, dataPath));
+  if (link !== undefined) return `its address on that link is ${formatIp(link.addr)}`;
+  const routers = isPrivate(dataPath) ? [] : routersOf(lab, name);
+  const exit = routers.some((one) => translates(lab, one, dataPath)) ? undefined : publicExit(lab, routers);
+  return exit && `its gateway ${exit.machine} has the public address ${formatIp(exit.addr)}`;
+}
+
+/** Finds the advertised addresses that no forward can make work: one that a node has lost, or that several share. */
 function unusableAddresses(lab: Lab, nodes: readonly ClusterNode[]): Finding[] {
   return nodes.flatMap((node): Finding | [] => {
     const { name, machine, dataPath, dataPort } = node;
-    const own = addressesIn(machine.hostNs);
-    if (own.some(({ addr }) => addr === dataPath)) return [];
+    if (addressesIn(machine.hostNs).some(({ addr }) => addr === dataPath)) return [];
     const address = formatIp(dataPath);
     const first = nodes.find((one) => one.dataPath === dataPath)!;
-    const link = ownerOf(lab, dataPath) === undefined && own.find((one) => contains(one, dataPath));
-    if (first === node && !link) return [];
-    const message = link
-      ? `The other nodes call ${name} at ${address}, but its address on that link is ${formatIp(link.addr)}`
+    const lost = lostAddress(lab, node);
+    if (first === node && lost === undefined) return [];
+    const message = lost
+      ? `The other nodes call ${name} at ${address}, but ${lost}`
       : `${first.name} and ${name} both advertise ${address}, and a gateway can forward ${dataPort}/udp to only one of them`;
     return {
       where: name,
       problem: `it does not receive the packets for ${address}`,
       cause: fault("node-address", name, message),
-      advice: link
-        ? `give ${name} the address ${address} again, or join it to the cluster with its new one`
+      advice: lost
+        ? `restore the address ${address}, or let ${name} advertise the new one`
         : "give each node a public address of its own, or run the cluster in a VPN",
       blocksControl: true,
     };
@@ -197,3 +206,7 @@ export function checkGateways(
     ],
   };
 }
+
+/** Reports whether the dumps have shown that a node's address cannot work, which explains whatever its probes would find. */
+export const isMisaddressed = (dumped: readonly Finding[], name: string | undefined): boolean =>
+  dumped.some(({ cause }) => cause.code === "node-address" && cause.machine === name);

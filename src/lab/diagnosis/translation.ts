@@ -5,7 +5,7 @@ import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { dumpedFlows } from "../dumped-netns.ts";
 import type { Lab } from "../lab.ts";
-import { mayMatch, onlyValue } from "../rules/conditions.ts";
+import { lists, mayMatch, onlyValue, tests } from "../rules/conditions.ts";
 import { rulesOf } from "../rules/view.ts";
 import { hidingGateway } from "./causes/node-address.ts";
 import { gatewayOn } from "./provider-settings.ts";
@@ -47,15 +47,29 @@ export function routersOf(lab: Lab, name: string): string[] {
   return [...chain].slice(1);
 }
 
+/** Reports whether a router has a NAT rule or a one-to-one entry for an address. */
+export const translates = (lab: Lab, router: string, address: number): boolean =>
+  gatewayOn(lab, router)?.settings.public.some(({ publicAddr }) => publicAddr === address) ||
+  rulesOf(lab.machine(router).hostNs, "nat").some(
+    (rule) => tests(rule, "dst") && lists(rule, { dst: address }),
+  );
+
+/** Returns the public address of the first NAT gateway among `routers` that has one. Stand-ins do not count. */
+export const publicExit = (lab: Lab, routers: readonly string[]): Attachment | undefined =>
+  routers
+    .filter(
+      (name) =>
+        isNatGateway(lab, name) && !lab.spec.machines.some((one) => one.name === name && one.isInvented),
+    )
+    .flatMap((name) => exitOf(lab, name) ?? [])
+    .find(({ addr }) => !isPrivate(addr));
+
 /** Reports whether a machine is called at an address that only a NAT which the lab lacks can explain. */
 export function isUnmapped(lab: Lab, name: string, address: number): boolean {
   const own = addressesIn(lab.machine(name).hostNs);
   if (own.some((one) => contains(one, address)) || ownerOf(lab, address) !== undefined) return false;
-  const decides = (router: string): boolean =>
-    gatewayOn(lab, router)?.settings.public.some(({ publicAddr }) => publicAddr === address) ||
-    rulesOf(lab.machine(router).hostNs, "nat").some((rule) => onlyValue(rule, "dst") === address) ||
-    (isNatGateway(lab, router) && !isPrivate(exitOf(lab, router)?.addr ?? 0));
-  return isIp6(address) || !routersOf(lab, name).some(decides);
+  const routers = isIp6(address) ? [] : routersOf(lab, name);
+  return !routers.some((one) => translates(lab, one, address)) && publicExit(lab, routers) === undefined;
 }
 
 /**

@@ -4,6 +4,7 @@
  * matters where it joins NICs that no IPv4 subnet joins.
  */
 
+import { MAX_SEGMENT_MTU } from "../../engine/drivers/segment.ts";
 import { formatIp4, parseIp4, prefixToMask } from "../../engine/wire/address.ts";
 import { formatIpPrefix, ipNetwork } from "../../engine/wire/ip-address.ts";
 import { UsageError } from "../../util/errors.ts";
@@ -26,6 +27,8 @@ interface Subnet {
   readonly network: number;
   readonly prefixLen: number;
 }
+
+const USUAL_MTU = 1500;
 
 /** The router that stands in for those without a dump. */
 export const BETWEEN = "between-the-nodes";
@@ -79,12 +82,19 @@ const gatewaysOf = (dump: NodeDump): number[] =>
 /** Returns a lab file without commands. Throws a ScenarioError for an invalid dump. */
 export function labFileOfDumps(files: readonly DumpFile[]): string {
   const dumps = files.map(({ name, text }) => parseDump(name, text));
-  const all = dumps.flatMap(nicsOf).flatMap(subnetsOf);
+  const allNics = dumps.flatMap(nicsOf);
+  const all = allNics.flatMap(subnetsOf);
   const subnets = all.filter((one, i) => all.findIndex((other) => textOf(other) === textOf(one)) === i);
 
   const gateways = dumps.flatMap(gatewaysOf);
-  const own = dumps.flatMap(nicsOf).flatMap(({ addresses }) => addresses.map(({ addr }) => addr));
+  const own = allNics.flatMap(({ addresses }) => addresses.map(({ addr }) => addr));
   const links6 = ipv6Links(dumps);
+  // A link carries the jumbo frames for which its NICs are configured.
+  const mtuOn = (subnet: Subnet): string => {
+    const nics = allNics.filter(({ addresses }) => addresses.some(({ addr }) => contains(subnet, addr)));
+    const mtu = Math.min(MAX_SEGMENT_MTU, Math.max(...nics.map((nic) => nic.mtu)));
+    return mtu > USUAL_MTU ? `, mtu: ${mtu}` : "";
+  };
   const free = new Set(subnets.map(textOf));
   // These segments come first, because a NIC joins the first one that it has an address in.
   const segments = links6.map(({ subnet6, subnets: shared }, i) => {
@@ -92,7 +102,8 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
     return `  link${i + 1}: { ${subnet === undefined ? "" : `subnet: ${subnet}, `}subnet6: "${subnet6}" }`;
   });
   for (const [i, subnet] of subnets.entries())
-    if (free.has(textOf(subnet))) segments.push(`  net${i + 1}: { subnet: ${textOf(subnet)} }`);
+    if (free.has(textOf(subnet)))
+      segments.push(`  net${i + 1}: { subnet: ${textOf(subnet)}${mtuOn(subnet)} }`);
   const members = dumps.flatMap((dump) =>
     nicsOf(dump).flatMap((nic) => {
       const index = subnets.findIndex((subnet) => nic.addresses.some(({ addr }) => contains(subnet, addr)));
@@ -106,7 +117,7 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
       .flatMap((site, i) => {
         const [{ index }] = site;
         const name = `net${index + 1}-${i + 2}`;
-        segments.push(`  ${name}: { subnet: ${textOf(subnets[index])} }`);
+        segments.push(`  ${name}: { subnet: ${textOf(subnets[index])}${mtuOn(subnets[index])} }`);
         return site.map(({ dump, nic }) => ({ dump, key: `, ${name}: ${JSON.stringify(nic.name)}` }));
       }),
   );

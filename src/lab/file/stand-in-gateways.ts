@@ -3,6 +3,7 @@
  * a stand-in for its NAT gateway, and one router joins whatever else leads out of the dumps. Addresses are int32 values.
  */
 
+import { MAX_SEGMENT_MTU } from "../../engine/drivers/segment.ts";
 import { formatIp4, isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { ipInPrefix } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -19,7 +20,7 @@ const TRANSIT: SegmentSpec = {
   network: parseIp4("198.18.0.0")!,
   prefixLen: 16,
   gateway: parseIp4("198.18.0.1")!,
-  options: {},
+  options: { mtu: MAX_SEGMENT_MTU },
 };
 const RULE_SECTIONS = ["iptables", "iptables-other", "nft-ruleset"];
 

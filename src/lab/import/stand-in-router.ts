@@ -38,10 +38,10 @@ function translate(ns: NetNs, translations: readonly Translation[]): void {
     sources.push(`-s ${inside} ${outward} -j SNAT --to-source ${outside}${ports ? `:${ports[0]}` : ""}`);
   }
   for (const rule of sources) append("POSTROUTING", `-m conntrack --ctstate DNAT ${rule}`);
+  for (const rule of sources) append("POSTROUTING", `-o eth1 ${rule}`);
   // A gateway does not translate between private networks, unless its own outside is one.
   for (const range of translations.every(({ address }) => !isPrivateIp4(address)) ? PRIVATE_RANGES : [])
     append("POSTROUTING", `-d ${range} -j RETURN`);
-  for (const rule of sources) append("POSTROUTING", `-o eth1 ${rule}`);
   append("POSTROUTING", `-o eth1 -j SNAT --to-source ${formatIp4(translations[0].address)}`);
 }
 

@@ -22,6 +22,7 @@ import { arrivalTest, deviationOf, sidecarDeviation } from "../check/service-pro
 import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
 import { checkTunnelRate } from "../check/tunnel-rate.ts";
 import { conntrackFlows, unknownFlowWarnings } from "../check/udp-flows.ts";
+import { isMisaddressed } from "../check/unseen-gateways.ts";
 import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
 import { isFragmentationNeeded } from "../diagnosis/causes/mtu.ts";
@@ -577,8 +578,12 @@ export function checkCluster(
   // A loss without a cause usually follows from one of the others.
   const known = ledger.findings.filter(({ cause }) => cause.code !== "unknown");
   const pods = known.length > 0 ? known : ledger.findings;
+  const isIndependent = ({ link }: Finding): boolean =>
+    ![link?.from, link?.to].some((name) => isMisaddressed(dumped.findings, name));
   const findings =
-    built === null ? [...dumped.findings, ...pods] : withNatFindings(lab, built, control, pods);
+    built === null
+      ? [...dumped.findings, ...pods.filter(isIndependent)]
+      : withNatFindings(lab, built, control, pods);
   const names = members.map(({ name }) => name);
   const links = [...ledger.links, ...findings.flatMap(({ link }) => link ?? [])];
   const unprobed = names.filter(

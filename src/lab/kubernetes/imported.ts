@@ -8,7 +8,7 @@ import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { isUnmapped } from "../diagnosis/translation.ts";
+import { forwardedAddress, isUnmapped } from "../diagnosis/translation.ts";
 import type { MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
@@ -39,7 +39,7 @@ const addressesIn = (ns: NetNs): number[] =>
 const tunnelOf = ({ hostNs }: Machine): NetDevice | undefined =>
   hostNs.devices().find((dev) => vxlanOf(dev) !== null);
 
-/** A node's address is the one that its peers have for its VXLAN device, and else one of its own. */
+/** A node's address is the one that its peers have for its VXLAN device, and else its own, or the one that its gateway forwards. */
 function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterNode {
   const { name } = machine;
   const tunnel = tunnelOf(machine);
@@ -51,7 +51,10 @@ function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterN
       ({ macHi, macLo, dst }) => dst !== null && macHi === tunnel?.addrHi && macLo === tunnel.addrLo,
     )?.dst;
   const { nics } = lab.spec.machines.find((spec) => spec.name === name)!;
-  const address = announced ?? (config?.local || (nics[0]?.address ?? 0));
+  const local = config?.local || (nics[0]?.address ?? 0);
+  const dataPort = config?.dstPort ?? CONVENTIONS.dataPort;
+  const others = peers.filter((peer) => peer !== machine).map((peer) => peer.name);
+  const address = announced ?? (tunnel && forwardedAddress(lab, others, local, [dataPort])) ?? local;
   return {
     name,
     machine,
@@ -59,7 +62,7 @@ function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterN
     dataPath: address,
     isTranslated: isUnmapped(lab, name, address),
     isManager: null,
-    dataPort: config?.dstPort ?? CONVENTIONS.dataPort,
+    dataPort,
     controlPorts: [],
   };
 }

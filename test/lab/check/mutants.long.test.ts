@@ -14,3 +14,8 @@ test.each([
 test.each([1, 4])("the unchanged cluster %i passes", (seed) => {
   expect(judgeHealthy(seed, 5)).toMatchObject({ lab: { grade: "passes" }, dumps: { grade: "passes" } });
 });
+
+test.each([8, 14])("check names the machine of mutant %i, whose last node is behind NAT", (seed) => {
+  const right = { grade: "right" };
+  expect(judgeMutant(seed, "nat")).toMatchObject({ isBroken: true, lab: right, dumps: right, isCured: true });
+});

@@ -37,6 +37,7 @@ export function natSource(shape: Shape): string {
     `gw-a$ ip addr add ${PUBLIC_A}/32 dev eth1`,
     `gw-a$ iptables -t nat -A PREROUTING -d ${PUBLIC_A} -j DNAT --to-destination 10.1.0.11`,
     `gw-a$ iptables -t nat -A POSTROUTING -s 10.1.0.11 -o eth1 -j SNAT --to-source ${PUBLIC_A}`,
+    `gw-a$ iptables -t nat -A POSTROUTING -s 10.1.0.11 -m conntrack --ctstate DNAT -j SNAT --to-source ${PUBLIC_A}`,
     "gw-b$ nft add table ip home",
     "gw-b$ nft 'add chain ip home in { type nat hook prerouting priority -100; }'",
     "gw-b$ nft 'add chain ip home out { type nat hook postrouting priority 100; }'",
@@ -61,7 +62,7 @@ export function natSource(shape: Shape): string {
         "a1$ kubectl expose deployment web --port 80",
       ];
   return `---
-${isSwarm ? "profile: docker-28" : "images: { app: { http: 80 } }"}
+${isSwarm ? "profile: docker-28" : "kubernetes: { control-plane: a1 }\nimages: { app: { http: 80 } }"}
 segments:
   a: { subnet: 10.1.0.0/24 }
   b: { subnet: ${net}.0/24 }

@@ -100,11 +100,11 @@ export function strayedReplyFault(failure: Failure): Fault | null {
 function bypassFault(failure: Failure): Fault | null {
   const { connection, packet, journey, reason, wire } = failure;
   const gateway = translatorOf(failure);
-  if (gateway === undefined) return null;
+  // A tunnel that ends at the client by mistake has not bypassed anything.
+  if (gateway === undefined || (packet.isReply && wire.isTunnel)) return null;
   const { src, dst } = gateway.after;
   const isBypass =
     packet.isReply &&
-    !wire.isTunnel &&
     journey.hops.length > 1 &&
     !journey.hops.some(({ machine }) => machine === gateway.machine);
   // A server that calls its own public address receives a packet with its own address as the source.

@@ -27,6 +27,7 @@ import type { Traffic } from "../../diagnosis/traffic.ts";
 import {
   attachmentsIn,
   contains,
+  isPrivate,
   isRouter,
   ownerOf,
   routeTo,
@@ -50,9 +51,11 @@ const nextHopOf = ({ subnet }: NodeState): string => subnetText(subnet!).split("
 
 const macOf = ({ tunnel }: NodeState): string => formatMac(tunnel!.addrHi, tunnel!.addrLo);
 
-/** The peers' entries are all that a dump says about the address that a node announces, and they are in doubt here. */
+/** The peers' entries are all that a dump says about the address that a node announces, and they are in doubt here. A public one stands. */
 const vtepOf = ({ dump, address, member }: NodeState): string =>
-  formatIp4(dump === undefined ? member.dataPath : address);
+  formatIp4(
+    dump === undefined || (isPrivate(address) && !isPrivate(member.dataPath)) ? member.dataPath : address,
+  );
 
 /** Returns the steps that write the entries of `node` for `peer`. */
 function entriesFor(node: NodeState, peer: NodeState): Record<"route" | "neighbour" | "fdb", Step[]> {

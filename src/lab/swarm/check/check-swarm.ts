@@ -11,6 +11,7 @@ import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
 import { checkOutbound } from "../../check/outbound.ts";
 import { checkTunnelRate } from "../../check/tunnel-rate.ts";
+import { isMisaddressed } from "../../check/unseen-gateways.ts";
 import { onlyWaits } from "../../diagnosis/remedy.ts";
 import { attachmentsIn } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
@@ -232,7 +233,7 @@ export function checkSwarm(
     nodes,
     intendedNetworks(lab, overlays).flatMap(({ balancers }) => balancers),
   );
-  const probed = coverage.nodesFor("reach");
+  const probed = coverage.nodesFor("reach").filter(({ name }) => !isMisaddressed(dumped.findings, name));
   const isComplete = missing.length === 0 && !nodes.some(({ isTranslated }) => isTranslated);
   const paths = checkPaths(
     lab,

@@ -76,14 +76,14 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
   });
 }
 
-/** Reports whether `part` has a neighbour or FDB entry for any of the endpoints. */
-export function knowsAnyOf({ ns, tunnel }: OverlayNode, endpoints: readonly Endpoint[]): boolean {
+/** Returns the endpoints for which `part` has neither a neighbour nor an FDB entry. */
+export function unknownEndpoints({ ns, tunnel }: OverlayNode, endpoints: readonly Endpoint[]): Endpoint[] {
   const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
   const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
-  return endpoints.some(
+  return endpoints.filter(
     ({ ip, dev }) =>
-      resolved.some((one) => one.ip === ip) ||
-      remotes.some(({ macHi, macLo }) => macHi === dev.addrHi && macLo === dev.addrLo),
+      !resolved.some((one) => one.ip === ip) &&
+      !remotes.some(({ macHi, macLo }) => macHi === dev.addrHi && macLo === dev.addrLo),
   );
 }
 

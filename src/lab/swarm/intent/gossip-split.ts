@@ -1,5 +1,5 @@
 /**
- * Recognizes in dumps that gossip has split: a node knows none of another's endpoints. Its tables are then a consequence,
+ * Recognizes in dumps that gossip has split: a node has not learned the endpoints of another. Its tables are then a consequence,
  * and entries that are written by hand would repair nothing.
  */
 
@@ -17,10 +17,10 @@ import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { shortList } from "../../reach/wording.ts";
 import { dumpOf } from "../nodes.ts";
-import { knowsAnyOf } from "./entries.ts";
+import { unknownEndpoints } from "./entries.ts";
 import type { Overlay } from "./overlays.ts";
 
-/** `node` knows nothing of `peer`. */
+/** `node` lacks endpoints of `peer`. */
 interface Split {
   readonly node: ClusterNode;
   readonly peer: ClusterNode;
@@ -31,22 +31,27 @@ type Explanation = Pick<Finding, "cause" | "advice">;
 const ASK_ADDRESS = "`docker info --format '{{.Swarm.NodeAddr}}'`";
 const ADVICE = `run ${ASK_ADDRESS} on each node. The others must reach ${GOSSIP_PORT}/tcp and ${GOSSIP_PORT}/udp at that address, so behind NAT it must be a public one with forwards. The dumps of the routers between them show where that fails. Gossip then refills the tables`;
 
-function splitsOf(nodes: readonly ClusterNode[], overlays: readonly Overlay[]): Split[] {
-  const blind = nodes.flatMap((node) =>
-    nodes.flatMap((peer) => {
-      const views = overlays.flatMap(({ parts, endpoints }) => {
-        const part = parts.find((one) => one.node === node);
-        return part === undefined ? [] : { part, theirs: endpoints.filter((one) => one.node === peer) };
-      });
-      const count = views.flatMap(({ theirs }) => theirs).length;
-      const isBlind =
-        peer !== node && count > 0 && !views.some(({ part, theirs }) => knowsAnyOf(part, theirs));
-      return isBlind ? { node, peer, count } : [];
-    }),
-  );
-  // The entries of a single endpoint may just have been deleted.
-  return blind.filter(
-    ({ node, peer, count }) => count > 1 || blind.some((one) => one.node === peer && one.peer === node),
+function splitsOf(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly Overlay[]): Split[] {
+  const lacking = nodes.flatMap((node) => {
+    const views = overlays.flatMap(({ parts, endpoints }) => {
+      const part = parts.find((one) => one.node === node);
+      return part === undefined ? [] : { endpoints, unknown: unknownEndpoints(part, endpoints) };
+    });
+    return nodes.flatMap((peer) => {
+      const countOf = (key: "endpoints" | "unknown"): number =>
+        views.flatMap((view) => view[key]).filter((one) => one.node === peer).length;
+      const count = peer === node ? 0 : countOf("unknown");
+      return count === 0 ? [] : { node, peer, count, isBlind: count === countOf("endpoints") };
+    });
+  });
+  const isUnseen = (node: ClusterNode, peer: ClusterNode): boolean =>
+    !addressesIn(node.machine.hostNs).some((one) => contains(one, peer.address)) &&
+    lab.spec.machines.some(({ isInvented }) => isInvented);
+  // On a path that the probes have tested, the entries of a single endpoint may just have been deleted.
+  return lacking.filter(
+    ({ node, peer, count, isBlind }) =>
+      isUnseen(node, peer) ||
+      (isBlind && (count > 1 || lacking.some((one) => one.node === peer && one.peer === node))),
   );
 }
 
@@ -80,7 +85,7 @@ function explain(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): E
   const [arp] = sides.flatMap(({ one, rest }) => unansweredArp(lab, one, rest) ?? []);
   if (arp !== undefined) return arp;
   const names = shortList(others.map(({ name }) => name));
-  const split = `Gossip between ${lost.name} and ${names} has split, so their tables lack each other's endpoints`;
+  const split = `Gossip between ${lost.name} and ${names} has split, so their tables lack endpoints`;
   const all = [lost, ...others];
   const direct = all.filter(({ name, address }) => ownerOf(lab, address)?.machine === name);
   const unroutable = all.find((one) => publicPeerOf(one, direct) !== undefined);
@@ -127,7 +132,7 @@ export function withGossipSplit(
 ): Finding[] {
   const dumped = nodes.filter(({ name }) => dumpOf(lab, name) !== undefined);
   const found = silentDaemons(lab, dumped);
-  const splits = tables.some(({ isStaleState }) => isStaleState) ? splitsOf(dumped, overlays) : [];
+  const splits = tables.some(({ isStaleState }) => isStaleState) ? splitsOf(lab, dumped, overlays) : [];
   const involves = (one: ClusterNode) => (split: Split) => split.node === one || split.peer === one;
   for (let left = splits; left.length > 0; ) {
     // The node that has lost the most is the one that is cut off; among equals, a worker.
@@ -141,7 +146,7 @@ export function withGossipSplit(
     for (const { node, peer } of own)
       found.push({
         where: node.name,
-        problem: `it knows no endpoint of ${peer.name}`,
+        problem: `it has not learned the endpoints of ${peer.name}`,
         link: { from: node.name, to: peer.name, state: "fails" },
         isStaleState: true,
         ...explanation,

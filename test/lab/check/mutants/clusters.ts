@@ -18,7 +18,14 @@ export interface Design {
   /** The first node is the manager. The machine `client` is on their segment. */
   readonly nodes: readonly { name: string; address: string }[];
   readonly services: readonly Service[];
+  /** `client` is also a one-to-one NAT in front of the last node, which advertises this address. */
+  readonly natAddress?: string;
 }
+
+/** What separates the last node from the others. */
+export type Separation = "none" | "router" | "nat";
+
+const NAT_ADDRESS = "192.168.10.200";
 
 /** Runs a command line as root. */
 export type Shell = (machine: string, line: string) => { status: number; stdout: string };
@@ -29,17 +36,32 @@ export const linesOf = ({ stdout }: { stdout: string }): string[] =>
 export const createService = ({ name, replicas, network, port }: Service): string =>
   `docker service create -d --name ${name} --hostname '${name}-{{.Task.Slot}}' --network ${network} --replicas ${replicas}${port ? ` -p ${port}:80` : ""} whoami`;
 
-function swarmLines({ nodes, services }: Design, prng: Prng): string[] {
+function natLines({ nodes, natAddress }: Design): string[] {
+  const { address } = nodes.at(-1)!;
+  if (natAddress === undefined) return [];
+  return [
+    `client$ ip addr add ${natAddress}/32 dev eth0`,
+    `client$ iptables -t nat -A PREROUTING -d ${natAddress} -j DNAT --to-destination ${address}`,
+    `client$ iptables -t nat -A POSTROUTING -s ${address} -o eth0 -j SNAT --to-source ${natAddress}`,
+  ];
+}
+
+function swarmLines({ nodes, services, natAddress }: Design, prng: Prng): string[] {
+  const advertised = (name: string): string =>
+    natAddress !== undefined && name === nodes.at(-1)!.name ? `--advertise-addr ${natAddress} ` : "";
   return [
     "n1$ docker swarm init",
     "n1$ docker swarm join-token -q worker",
     "<token>",
     ...nodes
       .slice(1)
-      .map(({ name }) => `${name}$ docker swarm join --token <token> ${nodes[0].address}:2377`),
+      .map(
+        ({ name }) =>
+          `${name}$ docker swarm join --token <token> ${advertised(name)}${nodes[0].address}:2377`,
+      ),
     ...[...new Set(services.map(({ network }) => network))].map(
       (name) =>
-        `n1$ docker network create -d overlay ${prng.below(4) === 0 ? "--opt encrypted " : ""}${name}`,
+        `n1$ docker network create -d overlay ${prng.below(4) === 0 && natAddress === undefined ? "--opt encrypted " : ""}${name}`,
     ),
     ...services.map((service) => `n1$ ${createService(service)}`),
   ];
@@ -56,15 +78,16 @@ const kubernetesLines = ({ services }: Design): string[] =>
       : []),
   ]);
 
-/** Returns a cluster of `size` nodes, by default 3 or 4, and its lab file. With `isRouted`, a router separates its last node. */
+/** Returns a cluster of `size` nodes, by default 3 or 4, and its lab file. */
 export function generateCluster(
   seed: number,
   size = 0,
-  isRouted = false,
+  separation: Separation = "none",
 ): Design & { source: string; variant: string } {
   const prng = new Prng(seed, "cluster");
   const isSwarm = prng.below(5) < 3;
   const count = size || 3 + prng.below(2);
+  const isRouted = separation !== "none";
   const isFar = (i: number): boolean => isRouted && i === count - 1;
   const nodes = Array.from({ length: count }, (_, i) => ({
     name: `n${i + 1}`,
@@ -76,17 +99,20 @@ export function generateCluster(
     network: i < 2 ? "front" : prng.pick(["front", "back"]),
     port: i === 0 || prng.below(2) === 0 ? 30_001 + i : 0,
   }));
-  const design = { isSwarm, nodes, services };
+  const design = { isSwarm, nodes, services, ...(separation === "nat" && { natAddress: NAT_ADDRESS }) };
   const variant = prng.pick(isSwarm ? ["docker-20.10", "docker-28", "docker-29"] : ["iptables", "nftables"]);
-  const key = isSwarm ? "docker" : "kubernetes";
+  const keyOf = (i: number): string =>
+    isSwarm
+      ? "docker: true"
+      : `kubernetes: ${isFar(i) && separation === "nat" ? `{ public-ip: ${NAT_ADDRESS} }` : "true"}`;
   const source = `---
 seed: ${seed}
 ${isSwarm ? `profile: ${variant}` : `kubernetes: { proxy: ${variant} }\nimages: { app: { http: 80 } }`}
 segments: { lan: { subnet: 192.168.10.0/24 }${isRouted ? ", far: { subnet: 192.168.20.0/24 }" : ""} }
 machines:
   client: { lan: 192.168.10.1${isRouted ? ", far: 192.168.20.1, forward: true" : ""} }
-${nodes.map(({ name, address }, i) => `  ${name}: { ${isFar(i) ? "far" : "lan"}: ${address}, ${key}: true }`).join("\n")}
----${block([...(isSwarm ? swarmLines(design, prng) : kubernetesLines(design)), "lab$ wait 20s"])}`;
+${nodes.map(({ name, address }, i) => `  ${name}: { ${isFar(i) ? "far" : "lan"}: ${address}, ${keyOf(i)} }`).join("\n")}
+---${block([...natLines(design), ...(isSwarm ? swarmLines(design, prng) : kubernetesLines(design)), "lab$ wait 20s"])}`;
   return { ...design, source, variant };
 }
 

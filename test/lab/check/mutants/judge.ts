@@ -7,7 +7,15 @@ import { rootFindings, suspectedReasons } from "../../../../src/questions/plan/r
 import type { Reason } from "../../../../src/questions/plan/types.ts";
 import { Prng } from "../../../../src/util/prng.ts";
 import { COLLECT } from "../../import/round-trip/collect.ts";
-import { type Design, firstFailure, generateCluster, requestsOf, runLab, type Shell } from "./clusters.ts";
+import {
+  type Design,
+  firstFailure,
+  generateCluster,
+  requestsOf,
+  runLab,
+  type Separation,
+  type Shell,
+} from "./clusters.ts";
 import { type Mutation, mutate } from "./mutations.ts";
 
 export interface Answer {
@@ -26,13 +34,14 @@ export function answerOf({ lab }: LiveLab, machine = ""): Answer {
   return { grade, reasons, doubts: doubts.map(({ what }) => what) };
 }
 
-/** Collects the dumps of the nodes, except the `known` ones, and returns the lab that `check` makes of them. */
+/** Collects the dumps of the nodes and their NAT, except the `known` ones, and returns the lab that `check` makes of them. */
 export function dumpedLab(
-  { nodes }: Design,
+  { nodes, natAddress }: Design,
   sh: Shell,
   known: ReadonlyMap<string, string> = new Map(),
 ): LiveLab {
-  const dumps = nodes.map(({ name }) => ({ name, text: known.get(name) ?? sh(name, COLLECT).stdout }));
+  const machines = natAddress === undefined ? nodes : [...nodes, { name: "client" }];
+  const dumps = machines.map(({ name }) => ({ name, text: known.get(name) ?? sh(name, COLLECT).stdout }));
   return runLab(labFileOfDumps(dumps), new Map(dumps.map(({ name, text }) => [name, text])));
 }
 
@@ -64,8 +73,8 @@ export function applyFixes({ reasons }: Answer, sh: Shell): boolean {
   return commands.length > 0;
 }
 
-export function judgeMutant(seed: number, isRouted = false): Judged {
-  const design = generateCluster(seed, 0, isRouted);
+export function judgeMutant(seed: number, separation: Separation = "none"): Judged {
+  const design = generateCluster(seed, 0, separation);
   // Requests and probes change a lab, so each gets its own.
   const start = () => {
     const live = runLab(design.source);
@@ -85,8 +94,12 @@ export function judgeMutant(seed: number, isRouted = false): Judged {
   return { ...known, dumps, lab: answerOf(twin.live, mutation.machine), ...cure };
 }
 
-export function judgeHealthy(seed: number, size: number): Record<"lab" | "dumps", Answer> {
-  const design = generateCluster(seed, size);
+export function judgeHealthy(
+  seed: number,
+  size: number,
+  separation?: Separation,
+): Record<"lab" | "dumps", Answer> {
+  const design = generateCluster(seed, size, separation);
   const live = runLab(design.source);
   const lab = answerOf(live);
   return { lab, dumps: answerOf(dumpedLab(design, shellOf(live))) };
