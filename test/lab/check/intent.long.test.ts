@@ -385,7 +385,7 @@ machines:
   ])}`);
 
 test("dumps show a lost route of flannel, although its packets leave for a router without a dump", () => {
-  const design = generateCluster(70_134, 2, true);
+  const design = generateCluster(70_134, 2, "router");
   const live = mutate(runLab(design.source), "ip route del 10.244.0.0/24");
   const dumps = dumpedLab(design, (machine, line) => live.shell(machine, line));
   expectCause(dumps, /lacks flannel's route/);

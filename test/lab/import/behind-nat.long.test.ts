@@ -63,12 +63,14 @@ test("a missing forward is the gateway's only fault, in the lab, in dumps and be
 segments:
   a: { subnet: 10.1.0.0/24 }
   b: { subnet: 10.2.0.0/24 }
-  wan: { subnet: 192.0.0.0/4 }
+  wan-a: { subnet: 203.0.113.0/24 }
+  wan-b: { subnet: 198.51.100.0/24 }
 machines:
   a1: { import: a1 }
   b1: { import: b1 }
-  gw-a: { a: 10.1.0.1, wan: 203.0.113.2, nat: { public: { a1: ${PUBLIC_A} } } }
-  gw-b: { b: 10.2.0.1, wan: ${PUBLIC_B}, nat: { open: { 7946/tcp: b1, 7946/udp: b1${open} } } }
+  gw-a: { a: 10.1.0.1, wan-a: 203.0.113.2, nat: { public: { a1: ${PUBLIC_A} } } }
+  gw-b: { b: 10.2.0.1, wan-b: ${PUBLIC_B}, nat: { open: { 7946/tcp: b1, 7946/udp: b1${open} } } }
+  isp: { wan-a: 203.0.113.1, wan-b: 198.51.100.1, forward: true }
 ---
 `;
   expect(summaryOf(runLab(declared(""), dumps)).causes).toEqual(causes);

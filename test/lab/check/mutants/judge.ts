@@ -94,12 +94,8 @@ export function judgeMutant(seed: number, separation: Separation = "none"): Judg
   return { ...known, dumps, lab: answerOf(twin.live, mutation.machine), ...cure };
 }
 
-export function judgeHealthy(
-  seed: number,
-  size: number,
-  separation?: Separation,
-): Record<"lab" | "dumps", Answer> {
-  const design = generateCluster(seed, size, separation);
+export function judgeHealthy(seed: number, size: number): Record<"lab" | "dumps", Answer> {
+  const design = generateCluster(seed, size);
   const live = runLab(design.source);
   const lab = answerOf(live);
   return { lab, dumps: answerOf(dumpedLab(design, shellOf(live))) };

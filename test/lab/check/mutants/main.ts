@@ -1,6 +1,6 @@
 /**
  * Judges `check` on clusters with one mutation each, or with `--healthy` on unchanged ones of 3 to 30 nodes.
- * Usage: node test/lab/check/mutants/main.ts [--seed S] [--count N] [--healthy | --rig | --routed] [-v] [SEED...]
+ * Usage: node test/lab/check/mutants/main.ts [--seed S] [--count N] [--healthy | --rig | --routed | --nat] [-v] [SEED...]
  */
 
 import { parseArgs } from "node:util";
@@ -15,6 +15,7 @@ const { values, positionals } = parseArgs({
     healthy: { type: "boolean" },
     rig: { type: "boolean" },
     routed: { type: "boolean" },
+    nat: { type: "boolean" },
     verbose: { type: "boolean", short: "v" },
   },
 });
@@ -57,6 +58,8 @@ if (values.healthy)
 else {
   let i = 0;
   if (values.rig) for (const judged of judgeRealMutants(seeds)) reportMutant(judged, i++);
-  else for (const seed of seeds) reportMutant(judgeMutant(seed, values.routed), i++);
+  else
+    for (const seed of seeds)
+      reportMutant(judgeMutant(seed, values.nat ? "nat" : values.routed ? "router" : "none"), i++);
 }
 for (const [outcome, number] of [...tally].sort()) console.log(`${outcome}: ${number}`);
