@@ -1,13 +1,21 @@
 /** `lab plan`: tries the plan of `meshwire check` on real Docker. `lab` passes its options as JSON. */
 
 import { readFileSync, writeFileSync } from "node:fs";
+import { formatIp4 } from "../../../src/engine/wire/address.ts";
 import { ScenarioError, UsageError } from "../../../src/util/errors.ts";
 import { checkLab, parseAnswer, versionOf, withRealIds } from "./answer.ts";
 import { linesOf } from "./machines.ts";
 import { RealMachines } from "./real-machines.ts";
 import { type Observer, Rehearsal } from "./rehearsal.ts";
-import { loadSwarmLab, requireSupport } from "./swarm-lab.ts";
-import { type PhaseName, passes, TRANSCRIPT_FORMAT, type Transcript } from "./transcript.ts";
+import { loadSwarmLab, requireSupport, type SwarmLab } from "./swarm-lab.ts";
+import {
+  type Command,
+  type Entrance,
+  type PhaseName,
+  passes,
+  TRANSCRIPT_FORMAT,
+  type Transcript,
+} from "./transcript.ts";
 
 interface Options {
   readonly lab: string;
@@ -35,16 +43,32 @@ const PRINTER: Observer = {
   },
 };
 
+/** The answer has the entrances before the plan. A host that the plan changes can become another one, as a hub does. */
+function withHubs(lab: SwarmLab, plan: readonly Command[], entrances: readonly Entrance[]): Entrance[] {
+  const ports = [...new Set(entrances.map(({ port }) => port))];
+  const added = lab.loaded.spec.machines
+    .filter(({ name }) => lab.clients.includes(name) && plan.some(({ machine }) => machine === name))
+    .flatMap(({ nics }) =>
+      ports.map((port) => ({ port, address: formatIp4(nics[0].address), isOpen: false })),
+    );
+  return [...entrances, ...added];
+}
+
 /** Returns whether the last phase passed. */
 async function tryPlan(options: Options): Promise<boolean> {
   const lab = loadSwarmLab(options.lab);
   requireSupport(lab, []);
-  const { status, commands, entrances } = parseAnswer(
+  const {
+    status,
+    commands,
+    entrances: present,
+  } = parseAnswer(
     options.answer === null ? checkLab(options.meshwire, options.lab) : readFileSync(options.answer, "utf8"),
   );
   const meshwire = options.answer === null ? versionOf(options.meshwire) : null;
   const plan = withRealIds(options.meshwire, options.lab, commands);
   requireSupport(lab, plan);
+  const entrances = withHubs(lab, plan, present);
   console.log(`The plan is ${status}, and has ${commands.length} commands. Starting the machines.`);
 
   const machines = new RealMachines(lab, plan, options.nodes);
