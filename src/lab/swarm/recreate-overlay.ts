@@ -247,13 +247,9 @@ export function recreation(
   ];
   const activation = setPaused(swarm, users, "active");
   const waits = networks.flatMap((one) => releases(lab, swarm, one, usersOf(swarm, [one])));
-  const unproven = [
-    ...(activation.length > 0 ? ["activating a paused node"] : []),
-    ...(waits.length > 0 ? ["waiting for a node's endpoints"] : []),
-  ];
   return {
     detach: [...activation, ...all("detach"), ...waits],
-    unproven: unproven.join(", ") || undefined,
+    unproven: activation.length > 0 ? "activating a paused node" : undefined,
     replace: networks.flatMap((network) => replacement(lab, swarm.manager, network, change)),
     disruption: disruptionOf(networks, users),
     attach: [...all("attach"), ...setPaused(swarm, users, "pause")],

@@ -99,13 +99,7 @@ function relayRepair(
     code: "nat-no-mapping",
     machine: name,
     message: "No gateway lets clients call a published port",
-    changes: [
-      {
-        title,
-        steps: [...sysctl(name, "net.ipv4.ip_forward", 1), ...steps],
-        unproven: "forwarding through the tunnel",
-      },
-    ],
+    changes: [{ title, steps: [...sysctl(name, "net.ipv4.ip_forward", 1), ...steps] }],
   };
 }
 

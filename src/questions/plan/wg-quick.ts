@@ -159,7 +159,6 @@ export function vpnChange(vpn: Vpn, mtu: number): Change {
       ...peers.flatMap(start),
     ],
     note: `First install the package wireguard-tools${relay === undefined ? "" : `, and iptables on ${relay.name}`}.`,
-    unproven: hub === undefined ? undefined : "a tunnel with a hub",
   };
 }
 
@@ -198,6 +197,5 @@ export function handshakeTest({ device, calls }: Vpn): Change {
   return {
     title: "Wait for the tunnel's handshakes, and stop here if a command fails",
     steps: callers.flatMap((name) => waitUntil(name, "the tunnel", line, HANDSHAKE_LIMIT_S)),
-    unproven: "the wait for handshakes",
   };
 }

@@ -4,6 +4,7 @@
  */
 
 import { parseArgs } from "node:util";
+import { useNativeCrypto } from "../../../src/cli/native-crypto.ts";
 import { judgeLab } from "./judge.ts";
 import { generateLab } from "./labs.ts";
 
@@ -16,6 +17,7 @@ const { values } = parseArgs({
     print: { type: "boolean" },
   },
 });
+useNativeCrypto();
 const isInUse = values["in-use"];
 const tally = new Map<string, number>();
 for (let i = 0; i < Number(values.count); i++) {

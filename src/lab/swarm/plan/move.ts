@@ -197,9 +197,6 @@ export class Move {
           ? `Test ${test}`
           : `Redirect the old management address for now, and test ${test}`,
       steps: [...detourSteps(detours, "-I"), ...tests, ...(seated.length > 1 ? quorum : [])],
-      unproven: detours.some(({ chain }) => chain !== "OUTPUT")
-        ? "the temporary rules in PREROUTING and POSTROUTING"
-        : undefined,
       note: "If a command fails, do not go on: no node has left the swarm yet.",
     };
   }
@@ -223,13 +220,7 @@ export class Move {
     );
     return steps.length === 0
       ? []
-      : [
-          {
-            title: "In constraints, replace the nodes' IDs by their hostnames",
-            steps,
-            unproven: "replacing a constraint",
-          },
-        ];
+      : [{ title: "In constraints, replace the nodes' IDs by their hostnames", steps }];
   }
 
   /** It is paused, so that no task starts there only to be stopped again. */

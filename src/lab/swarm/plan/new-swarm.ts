@@ -100,7 +100,6 @@ export function newSwarm(
     title: `Create the swarm again with the data path port ${port}, and join all nodes`,
     disruption: "deletes all services, networks and configs, and creates only those of the lab again",
     loses: [SWARM_ITSELF],
-    unproven: "a new swarm and its backup",
     steps: [
       ...members.toReversed().flatMap((node) => steps.leave(node, ...(node.isManager ? ["--force"] : []))),
       ...docker(lead.name, "swarm", "init", ...flags),

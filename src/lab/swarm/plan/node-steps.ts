@@ -159,7 +159,6 @@ export class NodeSteps {
       {
         title: `On ${names}, disconnect the standalone containers from the overlays`,
         disruption: `disconnects the standalone containers on ${names}`,
-        unproven: "reconnecting standalone containers after a join",
         steps: users.flatMap(({ detach }) => detach),
       },
       ...changes,
