@@ -1,7 +1,8 @@
 /** `meshwire new --from` with dumps and captures of a real kernel. */
-import { cpSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { afterAll, expect, test } from "vitest";
 import { meshwire, tempDirectory } from "./program.ts";
 
@@ -12,8 +13,12 @@ afterAll(() => {
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });
 
-/** Copies recordings without the files `omitted`, and runs `new` on them. */
-function labOf(paths: readonly string[], omitted: readonly string[] = []) {
+/** Copies recordings without the files `omitted`, and runs `new` on them. `edit` changes them, and returns more options. */
+function labOf(
+  paths: readonly string[],
+  omitted: readonly string[] = [],
+  edit = (_in: string): string[] => [],
+) {
   const directory = tempDirectory();
   directories.push(directory);
   for (const path of paths) cpSync(join(TRUTH, path), join(directory, "in"), { recursive: true });
@@ -22,7 +27,7 @@ function labOf(paths: readonly string[], omitted: readonly string[] = []) {
     const { status, stdout, stderr } = meshwire(directory, args);
     return { status, text: `${stdout}${stderr}`.replace(/\s+/g, " ") };
   };
-  const created = run("new", "lab.md", "--from", "in");
+  const created = run("new", "lab.md", "--from", "in", ...edit(join(directory, "in")));
   return {
     run,
     created,
@@ -70,6 +75,42 @@ test("a loss within one subnet becomes a filter", () => {
   expect(created.text).toContain("s-filter: it drops 8080/tcp from 10.1.0.10 to 10.1.0.11");
   expect(created.text).toContain(SAME_PLACE);
   expect(run("explain", "lab.md", "--from", "c", "ping -c 1 10.1.0.11").status).toBe(2);
+});
+
+/** Returns an edit that keeps some frames of the server's capture. They have Linux cooked headers of version 2. */
+const keeping =
+  (isKept: (frame: Buffer, index: number) => boolean, ...options: string[]) =>
+  (directory: string): string[] => {
+    const path = join(directory, "s.pcap.gz");
+    const bytes = gunzipSync(readFileSync(path));
+    const records: Buffer[] = [];
+    for (let at = 24; at < bytes.length; at += records.at(-1)!.length)
+      records.push(bytes.subarray(at, at + 16 + bytes.readUInt32LE(at + 8)));
+    const kept = records.filter((record, i) => isKept(record.subarray(16), i));
+    writeFileSync(path, gzipSync(Buffer.concat([bytes.subarray(0, 24), ...kept])));
+    return options;
+  };
+const isArp = (frame: Buffer): boolean => frame.readUInt16BE(0) === 0x806;
+const isIcmp = (frame: Buffer): boolean => !isArp(frame) && frame[29] === 1;
+
+test.each([
+  ["empty", keeping(() => false)],
+  ["stopped early", keeping((_, i) => i < 6)],
+  ["started late", keeping((frame, i) => i >= 34 && isIcmp(frame))],
+  ["filtered", keeping(isIcmp)],
+  ["filtered with ARP", keeping((frame) => isArp(frame) || isIcmp(frame))],
+])("a capture that was %s invents no firewall", (_, edit) => {
+  const { created, read } = labOf(["incidents/nat-firewall"], [], edit);
+  expect(created.text).toContain("The capture of s is no evidence");
+  expect(created.text).toContain(SAME_PLACE);
+  expect(read()).not.toContain("-j DROP");
+});
+
+test("--unfiltered makes a capture evidence", () => {
+  const textOf = (...options: string[]) =>
+    labOf(["incidents/filtered-lan"], [], keeping(isIcmp, ...options)).created.text;
+  expect(textOf()).toContain("add --unfiltered. The lab does not reproduce this");
+  expect(textOf("--unfiltered")).toContain("s-filter: it drops 8080/tcp");
 });
 
 test("a narrow link is repaired on the real machines, and no payload enters the lab", () => {

@@ -11,6 +11,7 @@ import { repeatable } from "./repeats.ts";
 interface NewOptions extends Omit<SitesOptions, "site"> {
   readonly template: TemplateName;
   readonly from?: string;
+  readonly unfiltered?: boolean;
   readonly site?: string[];
 }
 
@@ -58,14 +59,18 @@ export function addNew(program: Command, context: CommandContext): void {
         "--from <path>",
         "a stack file, a file or directory of Kubernetes manifests, or a directory of dumps (NAME.dump) and captures (NAME.pcap); - for standard input",
       ).conflicts("template"),
-    );
-  addSiteOptions(command).action(async (file: string, { template, from, site, ...design }: NewOptions) => {
+    )
+    .option("--unfiltered", "with --from: declare that tcpdump ran without a filter");
+  addSiteOptions(command).action(async (file: string, options: NewOptions) => {
+    const { template, from, site, unfiltered = false, ...design } = options;
+    if (unfiltered && from === undefined)
+      throw new UsageError("--unfiltered needs --from with a directory of dumps and captures", 2);
     const stray = ["cluster", "connect"].find((name) => command.getOptionValueSource(name) === "cli");
     if (site === undefined && stray !== undefined)
       throw new UsageError(`--${stray} needs the sites, as in --site aws-sg:2 --site home:1`, 2);
     if (from !== undefined) {
       const { createLabFrom } = await import("../new/from.ts");
-      context.status = createLabFrom(file, from, context.terminal);
+      context.status = createLabFrom(file, from, context.terminal, unfiltered);
       return;
     }
     const { createLabFile, createSitesLab } = await import("../new/new.ts");

@@ -37,7 +37,7 @@ function patternNotes(files: ReadonlyMap<string, string>): string[] {
 }
 
 /** Returns the exit status. Throws FileError if the input is invalid, or if the lab file exists or cannot be written. */
-export function createLabFrom(file: string, from: string, terminal: Terminal): number {
+export function createLabFrom(file: string, from: string, terminal: Terminal, unfiltered = false): number {
   const { path, text } = readSource(from);
   const directory = withFileErrors(file, () => realpathSync(dirname(file)));
   const nameInLab = (other: string): string | null => {
@@ -45,7 +45,9 @@ export function createLabFrom(file: string, from: string, terminal: Terminal): n
     const name = relative(directory, realpathSync(other));
     return name.split(sep)[0] === ".." || isAbsolute(name) ? null : name.replaceAll(sep, "/") || ".";
   };
-  if (text === null && hasRecordings(path)) return createLabFromDumps(file, path, directory, terminal);
+  if (text === null && hasRecordings(path))
+    return createLabFromDumps(file, path, directory, terminal, { unfiltered });
+  if (unfiltered) throw new FileError(`${from}: --unfiltered needs a directory of dumps and captures`);
   const plan = READERS.reduce<LabPlan | null>(
     (found, read) => found ?? read({ path, text, directory, nameInLab }),
     null,

@@ -98,6 +98,7 @@ class Decoder {
       count: 0,
       baseSec: 0,
       isTruncated: false,
+      hasArp: false,
       skipped,
     };
     frames.files.push(file);
@@ -176,6 +177,7 @@ class Decoder {
   private decodeArp(frame: number, own: Layer[], { off, length }: Layer): null {
     const { frames, view } = this;
     const outer = own.find(isIp);
+    if (outer === undefined) frames.files.at(-1)!.hasArp = true;
     if (outer === undefined || length === 0 || !arpIsEthIp4(view, off)) return null;
     const [saddr, daddr] = [arpSpa(view, off), arpTpa(view, off)];
     const isReply = arpOp(view, off) === ARPOP_REPLY;

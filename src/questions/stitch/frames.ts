@@ -19,6 +19,8 @@ export interface FileFacts {
   /** The second since 1970 from which its times count, until the clocks are corrected. */
   baseSec: number;
   isTruncated: boolean;
+  /** Whether it has ARP outside a tunnel, which a filter for a protocol or a port would hide. */
+  hasArp: boolean;
   /** The numbers of frames that could not be followed, by reason. */
   readonly skipped: Record<Skip, number>;
 }

@@ -85,12 +85,18 @@ export class Routes {
       .filter((file) => !passesFile(frames, packet, file));
     if (files.length === 0) return null;
     files.sort((a, b) => this.delayNs(from, a) - this.delayNs(from, b));
-    const expectations = files.map((file): Expectation => {
-      const isShown = carriers.includes(file) || this.services[file].has(serviceKey(form, packet.isReply));
-      if (!isShown && !this.isUnfiltered) return { file, obstacle: "filter" };
-      return { file, obstacle: this.wasCapturing(file, last) ? null : "time" };
-    });
+    const expectations = files.map((file) => ({
+      file,
+      obstacle: this.obstacleAt(file, packet, carriers.includes(file)),
+    }));
     return expectations.find(({ obstacle }) => obstacle === null) ?? expectations[0];
+  }
+
+  /** Returns why `file` could lack a packet that reached its machine. `passesFilter` rules out a capture filter. */
+  obstacleAt(file: number, { last, isReply }: Packet, passesFilter: boolean): Expectation["obstacle"] {
+    const isShown = passesFilter || this.services[file].has(serviceKey(this.frames.formOf(last), isReply));
+    if (!isShown && !this.isUnfiltered) return "filter";
+    return this.wasCapturing(file, last) ? null : "time";
   }
 
   /** Reports whether packets get this source address at the file's machine. */

@@ -33,6 +33,7 @@ export interface StitchOptions {
 
 export interface Stitched {
   readonly frames: Frames;
+  readonly routes: Routes;
   /** The packets of each of `connections`, and of the connections that the filter does not select. */
   readonly exchanges: readonly Exchange[];
   readonly unselected: readonly Exchange[];
@@ -128,6 +129,7 @@ export function stitch(
     );
   return {
     frames,
+    routes,
     exchanges,
     unselected: all.filter((exchange) => !isSelected(exchange)),
     files: fileResults(frames, clocks),

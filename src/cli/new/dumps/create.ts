@@ -6,7 +6,7 @@ import { formatIpPort } from "../../../engine/wire/ip-address.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../lab/file/run.ts";
 import { type Doubt, formatDoubts } from "../../../lab/verdict.ts";
 import { UNRECORDED } from "../../../questions/start.ts";
-import { stitch } from "../../../questions/stitch/stitch.ts";
+import { type StitchOptions, stitch } from "../../../questions/stitch/stitch.ts";
 import { ScenarioError } from "../../../util/errors.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { wrap } from "../../../util/wrap.ts";
@@ -35,6 +35,8 @@ import { type Flow, type Place, Traffic } from "./traffic.ts";
 interface Comparison {
   readonly flow: Flow;
   readonly lab: (LabRequest & Replay) | null;
+  /** The captures that can locate its end. */
+  readonly files: readonly string[];
 }
 
 const flowText = ({ connection: { protocol, src, dst } }: Flow): string =>
@@ -46,8 +48,26 @@ function placeText({ isReply, file, hasLeft }: Place): string {
   return `the ${isReply ? "reply" : "request"} ends ${where}`;
 }
 
-function comparisonText({ flow, lab }: Comparison): string {
-  const real = `${flowText(flow)} (${flow.connection.outcome}): ${placeText(flow.place)}.`;
+/** Names the captures further along the path that are no evidence, with what would make them so. */
+function blindText({ flow, lab, files }: Comparison): string {
+  const hops = (flow.place.isReply ? lab?.trail?.reply : lab?.trail?.request)?.hops ?? [];
+  const ahead = hops.slice(hops.findLastIndex(({ machine }) => machine === flow.place.file) + 1);
+  return [...flow.blind]
+    .filter(
+      ([name, why]) =>
+        ahead.some(({ machine }) => machine === name) && (why === "time" || !files.includes(name)),
+    )
+    .map(([name, why]) =>
+      why === "time"
+        ? ` The capture of ${name} is no evidence, because it has no frames both before and after that packet.`
+        : ` The capture of ${name} is no evidence, because a filter could hide that packet; if it had none, add --unfiltered.`,
+    )
+    .join("");
+}
+
+function comparisonText(comparison: Comparison): string {
+  const { flow, lab } = comparison;
+  const real = `${flowText(flow)} (${flow.connection.outcome}): ${placeText(flow.place)}.${blindText(comparison)}`;
   if (lab === null) return `${real} The lab cannot repeat it, because no dump has its client.`;
   if (lab.isSame) return `${real} In the lab, it fails at the same place.`;
   if (lab.place === null) return `${real} The lab does not reproduce this: the request works there.`;
@@ -85,27 +105,31 @@ function load(file: string, from: string, network: Network): LoadedLabFile {
 
 /** Adds the captured losses that the dumps do not explain to the network, and repeats the failed requests. */
 function compare(network: Network, traffic: Traffic, loadLab: () => LoadedLabFile): Comparison[] {
-  const files = traffic.files.filter((name) => !traffic.routers.has(name));
-  const runAll = (flows: readonly Flow[]): Comparison[] => {
-    const loaded = loadLab();
-    return flows.map((flow) => {
-      const request = requestOf(flow, network);
-      return { flow, lab: request && { ...request, ...replay(loaded, request, files) } };
-    });
+  const run = (loaded: LoadedLabFile, flow: Flow, files: readonly string[]): Comparison => {
+    const request = requestOf(flow, network);
+    return { flow, files, lab: request && { ...request, ...replay(loaded, request, files) } };
   };
+  const plain = loadLab();
   const losses = new Losses(network, traffic);
   const before = labText("", network);
-  const first = runAll([...traffic.failures, ...traffic.narrowed]);
-  for (const { flow, lab } of first) if (lab !== null) losses.add(flow, lab);
+  const first = [...traffic.failures, ...traffic.narrowed].map((flow) => {
+    const proven = run(plain, flow, traffic.filesFor(flow, false));
+    // A capture that only seems unfiltered counts if the dumps do not explain the failure.
+    return proven.lab?.place === null ? { ...proven, files: traffic.filesFor(flow, true) } : proven;
+  });
+  for (const { flow, lab, files } of first) if (lab !== null) losses.add(flow, lab, files);
   const isUnchanged = labText("", network) === before;
-  const last = isUnchanged ? first.slice(0, traffic.failures.length) : runAll(traffic.failures);
+  const changed = isUnchanged ? null : loadLab();
+  const last = first
+    .slice(0, traffic.failures.length)
+    .map((one) => (changed === null ? one : run(changed, one.flow, one.files)));
   for (const comparison of last) noteSilence(comparison, network);
   const loaded = loadLab();
   // The handshake alone finds the place, but a repair must also carry what follows it.
-  return last.map(({ flow, lab }) => {
-    if (!lab?.place || !endsAtHandshake(flow) || lab.isControl) return { flow, lab };
+  return last.map(({ flow, lab, files }) => {
+    if (!lab?.place || !endsAtHandshake(flow) || lab.isControl) return { flow, lab, files };
     const whole = { ...lab, command: transferCommand(flow) };
-    return { flow, lab: { ...whole, status: replay(loaded, whole, files).status } };
+    return { flow, files, lab: { ...whole, status: replay(loaded, whole, files).status } };
   });
 }
 
@@ -199,10 +223,11 @@ export function createLabFromDumps(
   from: string,
   labDirectory: string,
   terminal: Terminal,
+  options: StitchOptions,
 ): number {
   if (existsSync(file)) throw new FileError(`${file} already exists; choose another name`);
   const { hosts, sources } = readRecordings(from, labDirectory);
-  const stitched = sources.length === 0 ? null : stitch(sources);
+  const stitched = sources.length === 0 ? null : stitch(sources, options);
   const traffic = stitched && new Traffic(stitched, hosts);
   const network = buildNetwork(hosts, traffic);
   const loadLab = (): LoadedLabFile => load(file, from, network);

@@ -19,6 +19,13 @@ const REJECTIONS: Readonly<Record<string, string>> = {
 
 const outerOf = (hop: Hop): Pick<Hop, "before" | "after"> => hop.tunnel ?? hop;
 
+/** Returns the hops after a machine, up to the next one among `files`. */
+function hopsAfter({ hops }: Journey, file: string | null, files: readonly string[]): Hop[] {
+  const later = hops.slice(hops.findLastIndex(({ machine }) => machine === file) + 1);
+  const end = later.findIndex(({ machine }) => files.includes(machine));
+  return end < 0 ? later : later.slice(0, end + 1);
+}
+
 export class Losses {
   private readonly network: Network;
   private readonly traffic: Traffic;
@@ -31,24 +38,26 @@ export class Losses {
     this.traffic = traffic;
   }
 
-  /** `replay` is the flow's run in the lab without any losses, which shows the routers on its path. */
-  add(flow: Flow, { trail, isSame }: Replay): void {
+  /** `replay` is the flow's run in the lab without any losses, which shows the routers on its path. `files` can locate the flow. */
+  add(flow: Flow, { trail, isSame }: Replay, files: readonly string[]): void {
     if (trail === undefined) return;
     const { place, connection } = flow;
     const journey = isSame ? trail.lost : place.isReply ? trail.reply : trail.request;
     if (journey === null || !place.hasLeft || connection.loss?.kind === "checksum") return;
-    const hops = this.hopsAfter(journey, place.file);
+    const hops = hopsAfter(journey, place.file, files);
     const guessed = hops.filter(({ machine }) => this.isGuessedRouter(machine));
     if (isSame) {
       const last = guessed.at(-1);
-      if (last !== undefined && this.traffic.files.length > 1)
+      if (last !== undefined && files.length + this.traffic.routers.size > 1)
         this.network.named(last.machine)!.observed.add(lossNames(journey, outerOf(last).before)[0]);
       return;
     }
     const hop = guessed.find(({ machine }) => machine === flow.router) ?? guessed[0] ?? hops[0];
     if (hop === undefined) return;
     // The lab shows which capture would have had the packet, even if that has no similar traffic.
-    const isLost = flow.isLostOnPath || this.isCaptured(hops.at(-1)!.machine);
+    const end = hops.at(-1)!.machine;
+    const blindness = flow.blind.get(end);
+    const isLost = flow.isLostOnPath || (files.includes(end) && blindness !== "time");
     const isSilent = connection.outcome === "unanswered" || connection.loss !== null;
     const isBlocked = isSilent ? isLost : this.isRejected(flow, isLost);
     if (connection.signs.mtu !== undefined || flow.reportedMtu !== null) this.narrow(flow, hop);
@@ -58,23 +67,14 @@ export class Losses {
       if (filter === undefined) return;
       if (flow.isFragmented) this.dropFragments(filter, journey, hop);
       else this.block(flow, filter, journey, hop);
+      if (isLost && !flow.isLostOnPath && blindness !== undefined)
+        filter.facts.add(`the capture of ${end} is assumed to have no filter, because it has ARP and IP`);
     }
   }
 
   private isGuessedRouter(name: string): boolean {
     const machine = this.network.named(name);
     return machine?.isRouter === true && machine.dumped === undefined;
-  }
-
-  private isCaptured(name: string): boolean {
-    return this.traffic.files.includes(name) && !this.traffic.routers.has(name);
-  }
-
-  /** Returns the hops after a machine, up to the next one with a capture. */
-  private hopsAfter({ hops }: Journey, file: string | null): Hop[] {
-    const later = hops.slice(hops.findLastIndex(({ machine }) => machine === file) + 1);
-    const end = later.findIndex(({ machine }) => this.isCaptured(machine));
-    return end < 0 ? later : later.slice(0, end + 1);
   }
 
   /** Reports whether a router refused a request. A RST alone could come from a server without a capture. */

@@ -5,10 +5,18 @@ import { ETH_HLEN, ethType } from "../../../engine/wire/ethernet.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { Packet } from "../../../questions/stitch/connections.ts";
-import { DATAGRAM, type Form, type Frames, REJECTION, TOO_BIG } from "../../../questions/stitch/frames.ts";
+import {
+  DATAGRAM,
+  type Form,
+  type Frames,
+  IGNORED,
+  REJECTION,
+  TOO_BIG,
+} from "../../../questions/stitch/frames.ts";
 import type { Exchange } from "../../../questions/stitch/outcome.ts";
 import { asEthernet, reread } from "../../../questions/stitch/read.ts";
 import { PROTOCOL_NAMES } from "../../../questions/stitch/results.ts";
+import type { Routes } from "../../../questions/stitch/routes.ts";
 import type { Stitched } from "../../../questions/stitch/stitch.ts";
 import type { ConnectionResult } from "../../../questions/stitch/types.ts";
 import { groupBy } from "../../../util/group-by.ts";
@@ -48,6 +56,12 @@ export interface Place {
   readonly hasLeft: boolean;
 }
 
+/**
+ * Why a capture can lack a packet that reached its machine. With `seems-unfiltered`, it has no such traffic either, but it
+ * has ARP and IP, and covers the time.
+ */
+export type Blindness = "time" | "filter" | "seems-unfiltered";
+
 /** A connection that failed, or that met a narrow link. */
 export interface Flow {
   readonly connection: ConnectionResult;
@@ -57,6 +71,10 @@ export interface Flow {
   readonly place: Place;
   /** The captures prove that the packet ended before the next machine with a dump. */
   readonly isLostOnPath: boolean;
+  /** The captures that do not prove the packet's absence from their machines. */
+  readonly blind: ReadonlyMap<string, Blindness>;
+  /** The captures that show any packet of the connection. */
+  readonly seenIn: ReadonlySet<string>;
   /** The capture of the router that the packet entered and did not leave. */
   readonly router: string | null;
   readonly payloadBytes: number;
@@ -93,11 +111,16 @@ export class Traffic {
   readonly reached = new Set<number>();
   readonly files: readonly string[];
   private readonly frames: Frames;
+  private readonly routes: Routes;
   private readonly hosts: ReadonlyMap<string, DumpedHost>;
 
   /** `hosts` has the dumps by the names of their captures. */
-  constructor({ frames, exchanges, connections, files }: Stitched, hosts: ReadonlyMap<string, DumpedHost>) {
+  constructor(
+    { frames, routes, exchanges, connections, files }: Stitched,
+    hosts: ReadonlyMap<string, DumpedHost>,
+  ) {
     this.frames = frames;
+    this.routes = routes;
     this.hosts = hosts;
     this.files = files.map(({ name }) => name);
     const all = exchanges
@@ -130,6 +153,13 @@ export class Traffic {
     );
     for (const packet of openers)
       if (this.filesOf(packet).length > 1) this.reached.add(frames.formOf(packet.last).outerDaddr);
+  }
+
+  /** Returns the captures of dumped machines and hosts that can locate the end of a flow. */
+  filesFor({ blind, seenIn }: Flow, trustsGuess: boolean): string[] {
+    const isUseful = (name: string): boolean =>
+      !blind.has(name) || seenIn.has(name) || (trustsGuess && blind.get(name) === "seems-unfiltered");
+    return this.files.filter((name) => !this.routers.has(name) && isUseful(name));
   }
 
   private fileOf(frame: number): string {
@@ -273,6 +303,21 @@ export class Traffic {
     return at + 2 <= bytes.length ? view.getUint16(at) || null : null;
   }
 
+  private evidenceOf({ packets }: Exchange, key: Packet): Pick<Flow, "blind" | "seenIn"> {
+    const { frames } = this;
+    const seenIn = new Set(packets.flatMap((packet) => this.filesOf(packet)));
+    const blind = new Map<string, Blindness>();
+    for (const [file, { source, hasArp, first, count }] of frames.files.entries()) {
+      if (file === key.missingAt || this.filesOf(key).includes(source.name)) continue;
+      const hasIp = frames.kind.subarray(first, first + count).some((kind) => kind !== IGNORED);
+      const obstacle =
+        this.routes.obstacleAt(file, key, true) ?? this.routes.obstacleAt(file, key, seenIn.has(source.name));
+      if (obstacle !== null)
+        blind.set(source.name, obstacle === "filter" && hasArp && hasIp ? "seems-unfiltered" : obstacle);
+    }
+    return { blind, seenIn };
+  }
+
   private failureOf(exchange: Exchange, connection: ConnectionResult): Flow {
     const { frames } = this;
     const key = exchange.culprit?.packet ?? exchange.ending.key!;
@@ -285,6 +330,7 @@ export class Traffic {
       firstFile: this.fileOf(exchange.packets[0].first),
       place: isUnsent ? { isReply: false, file: lastFile, hasLeft: false } : this.placeOf(key),
       isLostOnPath: key.missingAt >= 0 || router !== null,
+      ...this.evidenceOf(exchange, key),
       router,
       payloadBytes: frames.kind[key.first] === DATAGRAM ? frames.detail[key.first] : 0,
       isFragmented:
@@ -302,6 +348,8 @@ export class Traffic {
       firstFile: this.fileOf(exchange.packets[0].first),
       place: { isReply: !error.isReply, file: receiver ?? null, hasLeft: true },
       isLostOnPath: true,
+      blind: new Map(),
+      seenIn: new Set(),
       router: null,
       payloadBytes: 0,
       isFragmented: false,
