@@ -11,7 +11,13 @@ export interface PortGuess {
   readonly isLocal: boolean;
   /** The default ports, if the named ones or loopback seem to replace them. */
   readonly replaced: readonly number[];
+  /** True if the image's own default ports are known. */
+  readonly hasDefaults: boolean;
 }
+
+/** Reports whether the real program may listen on a port that its stand-in has closed. */
+export const mayListenOn = ({ named, hasConfigFile, hasDefaults }: PortGuess, port: number): boolean =>
+  named.includes(port) || hasConfigFile || !hasDefaults;
 
 /** The stand-in servers whose ports are guessed. */
 export const portGuesses = new WeakMap<Process, PortGuess>();
@@ -44,6 +50,7 @@ export function guessPorts(
   return {
     named,
     isLocal,
+    hasDefaults: defaults.length > 0 && spec.isAssumed !== true,
     hasConfigFile: mountPoints.some((path) => CONFIG_PATH.test(path)),
     replaced:
       isLocal || (named.length > 0 && defaults.length === 1 && !named.includes(defaults[0])) ? defaults : [],

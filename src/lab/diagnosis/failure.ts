@@ -42,7 +42,7 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly state?: StateEvent;
   /** Identifies the firewall rule, whatever its position, and the traffic that it dropped. */
   readonly drop?: { readonly rule: string; readonly traffic: string };
-  /** Why dumps cannot show a cause. The code is then `unknown`, and there are no remedies. */
+  /** Why dumps or a guessed image cannot show a cause. The code is then `unknown`, and there are no remedies. */
   readonly undecided?: Doubt;
 }
 

@@ -8,6 +8,7 @@ import { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { ip6IsLinkLocal, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ICMPV6 } from "../../engine/wire/ipv4.ts";
+import { mayListenOn, portGuesses } from "../../host/images/guessed-ports.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Surroundings } from "../import/surroundings.ts";
 import type { Lab } from "../lab.ts";
@@ -88,17 +89,39 @@ function claimOf(lab: Lab, fault: Fault): Fault {
   return { ...fault, trails: [{ ...waiting, lost }] };
 }
 
-/** Returns the faults that the lab's dumps show or, if there are none, the others as undecided. */
+/** Returns a doubt if only a stand-in refused the request, and the real program may listen on its port. */
+function guessedPortDoubt(lab: Lab, { code, trails }: Fault): Doubt | null {
+  const lost = trails?.[0]?.lost;
+  if (code !== "no-listener" || lost?.fate.reason !== "NO_SOCKET") return null;
+  const { machine, netns } = lost.fate;
+  const ns = namespaceOf(lab, machine, netns);
+  const { dport = 0 } = lost.hops.at(-1)!.after;
+  const server = lab.machine(machine).processes.find((process) => {
+    const guess = process.ns === ns && process.exitStatus === null ? portGuesses.get(process) : undefined;
+    return guess !== undefined && mayListenOn(guess, dport);
+  });
+  if (server === undefined) return null;
+  return {
+    kind: "guessed",
+    what: `the defaults of its image do not show whether ${server.comm} on ${machine} listens on port ${dport}`,
+    remedy: "declare the image's ports under `images:` in the lab file",
+  };
+}
+
+/** Returns the faults that rest on neither a guessed image nor a gap in the dumps or, if there are none, the others as undecided. */
 export function vetted(lab: Lab, faults: Fault[], client: Client): Fault[] {
   const { machine, netns = "host", text = "" } = client;
   const evidence = evidenceIn(lab);
   const doubts = faults.map(
-    (fault) => evidence?.ofCommand(claimOf(lab, fault), { machine, netns }, text) ?? null,
+    (fault) =>
+      guessedPortDoubt(lab, fault) ??
+      evidence?.ofCommand(claimOf(lab, fault), { machine, netns }, text) ??
+      null,
   );
   if (doubts.includes(null)) return faults.filter((_, i) => doubts[i] === null);
   return faults.map((fault, i) => {
-    const trails = (fault.trails ?? []).map((trail) => evidence!.withinDumps(trail));
-    const message = `The dumps cannot decide: ${doubts[i]!.what}`;
+    const trails = (fault.trails ?? []).map((trail) => evidence?.withinDumps(trail) ?? trail);
+    const message = `The ${evidence === null ? "lab" : "dumps"} cannot decide: ${doubts[i]!.what}`;
     return { code: "unknown", machine, message, evidence: [], remedies: [], trails, undecided: doubts[i]! };
   });
 }
