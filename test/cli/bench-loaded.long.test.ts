@@ -52,7 +52,6 @@ test.each([
     requests: 200,
     failedRequests: 0,
     bottleneck: "r/host/eth1",
-    sharedQueue: null,
   });
   expect(loaded.streamBitsPerSecond).toHaveLength(streams);
   expect(loaded.goodputBitsPerSecond! / (1e7 * PAYLOAD)).toBeCloseTo(1, 1);

@@ -23,8 +23,6 @@ function runNotes(run: BenchRun): string[] {
     network.goodputBitsPerSecond === null &&
       "goodput has no value, because no link limits it and CPU time is not modelled",
     ...loadNotes,
-    loaded?.sharedQueue != null &&
-      `under load, several senders filled the queue to ${loaded.sharedQueue}; the emulated queue can lock one of them out where Linux does not, so the latency, the failed requests and the shares may be far worse than in reality`,
     loaded !== null &&
       loaded.requests < P99_REQUESTS &&
       `under load, p99 is only the slowest of ${plural(loaded.requests, "request")}; a longer --duration sends more`,

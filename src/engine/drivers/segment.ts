@@ -3,7 +3,8 @@
  *
  * A frame is serialised at the sender, travels for `latencyNs`, and queues at the receiver's port if that is
  * busy. The switch is cut-through, so an idle port adds no delay. Queues are drop-tail and are represented
- * only by the time at which the link becomes free, so a frame costs one event per receiver.
+ * only by the time at which the link becomes free, so a frame costs one event per receiver. They are limited in
+ * bytes, so a short frame can fit where a long one does not.
  *
  * The sending NIC segments a GSO packet and finishes checksums. If nothing can happen to single segments and
  * the receiver's GRO would merge them again, the packet crosses whole, in the time of all its frames.
@@ -68,6 +69,12 @@ export interface PortFilter {
   passes(skb: Skb, to: NetDevice): boolean;
 }
 
+/**
+ * The range in frames over which the limit of a port's queue varies at random. With exact times and a fixed limit, the same
+ * sender would take every place that becomes free (Floyd and Jacobson, "On Traffic Phase Effects in Packet-Switched Gateways").
+ */
+const LIMIT_SPREAD = 2;
+
 /** An entry in the switch's MAC table. */
 class Station {
   port: SwitchPort;
@@ -92,6 +99,9 @@ export abstract class SwitchPort implements EventSink {
    * the time beyond this one is spent in the port's queue.
    */
   rxSentNs = 0;
+  /** The serialisation times of the longest frames that have found each of the two queues full, in ns. */
+  txLongestNs = 0;
+  rxLongestNs = 0;
   /**
    * A cache of the last frame's addresses and MAC table entries, valid while the table's `changes` is
    * unchanged.
@@ -241,7 +251,7 @@ export class Segment {
   private frameRate = 0;
   private frameNs = 0;
 
-  /** `prng` drives loss, jitter and reordering. */
+  /** `prng` drives loss, jitter, reordering and the drops at a full port. */
   constructor(name: string, sim: Sim, prng: Prng, options: Partial<SegmentOptions> = {}) {
     this.name = name;
     this.sim = sim;
@@ -326,7 +336,7 @@ export class Segment {
       return;
     }
     if (from.txFreeNs <= sim.now) from.txFreeNs = sim.now;
-    else if (!this.hasQueueSpace(from.txFreeNs - sim.now)) {
+    else if (!this.hasQueueSpace(from.txFreeNs - sim.now) && !this.fitsAtSender(from, lenBytes)) {
       from.countTxDrop();
       skb.drop(DROP.CABLE_QUEUE_FULL);
       return;
@@ -420,7 +430,7 @@ export class Segment {
     }
     const freeNs = to.rxFreeNs + this.frameNs;
     const sentNs = to.rxSentNs > doneNs ? to.rxSentNs : doneNs;
-    if (freeNs > sentNs && !this.hasQueueSpace(freeNs - sentNs)) {
+    if (freeNs > sentNs && !this.hasQueueSpace(freeNs - sentNs) && !this.fitsAtPort(to, doneNs)) {
       skb.drop(DROP.CABLE_QUEUE_FULL);
       return;
     }
@@ -443,6 +453,22 @@ export class Segment {
   private hasQueueSpace(waitNs: number): boolean {
     const { bitsPerSecond, queueBytes } = this.options;
     return waitNs * bitsPerSecond <= queueBytes * 8e9;
+  }
+
+  /** Reports whether a frame fits into what the longest frames leave of the sender's full queue. */
+  private fitsAtSender(from: SwitchPort, lenBytes: number): boolean {
+    const ownNs = this.serialisationNs(lenBytes);
+    from.txLongestNs = Math.max(from.txLongestNs, ownNs);
+    return this.hasQueueSpace(from.txFreeNs - this.sim.now + ownNs - from.txLongestNs);
+  }
+
+  /** As {@link fitsAtSender}, for the current frame at a port that several senders have filled. It leaves its sender by `doneNs`. */
+  private fitsAtPort(to: SwitchPort, doneNs: number): boolean {
+    const ownNs = this.frameNs;
+    to.rxLongestNs = Math.max(to.rxLongestNs, ownNs);
+    const aheadNs = to.rxFreeNs - Math.max(to.rxSentNs, doneNs - ownNs);
+    const neededNs = ownNs * (1 + LIMIT_SPREAD * this.prng.fraction());
+    return this.hasQueueSpace(aheadNs + neededNs - (1 + LIMIT_SPREAD) * to.rxLongestNs);
   }
 
   /** Computes and caches the serialisation time for a frame length. */

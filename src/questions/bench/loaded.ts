@@ -103,7 +103,6 @@ class LoadedRun {
     const rate = options.rate ?? defaultRate(durationNs, this.clients);
     const before = this.streams.map(({ connection }) => connection.arrivedBytes);
     const queues = this.measure(durationNs, rate, progress);
-    const longest = queues.longest();
     const rates = this.streams.map(({ connection, isIdle }, i) =>
       isIdle ? null : Math.round((8 * Math.max(0, connection.arrivedBytes - before[i]) * SEC) / durationNs),
     );
@@ -122,8 +121,7 @@ class LoadedRun {
       streamBackends: this.streams.map(({ connection: { backend } }) => backend && backendName(backend)),
       ...requestFigures(this.outcomes),
       requestsWithLoss: this.requestsWithLoss,
-      ...longest,
-      sharedQueue: this.requestsWithLoss > 0 ? queues.crowdedPort : null,
+      ...queues,
     };
   }
 
@@ -176,7 +174,11 @@ class LoadedRun {
   }
 
   /** Sends the requests and samples the queues. */
-  private measure(durationNs: number, rate: number, progress: (text: string) => void): QueueWatch {
+  private measure(
+    durationNs: number,
+    rate: number,
+    progress: (text: string) => void,
+  ): ReturnType<QueueWatch["longest"]> {
     const startNs = this.lab.sim.now;
     const queues = new QueueWatch(this.lab);
     let sent = 0;
@@ -190,7 +192,7 @@ class LoadedRun {
       queues.sample();
       if (sample % 50 === 1) progress(`measuring under load, ${Math.floor((100 * sample) / QUEUE_SAMPLES)}%`);
     }
-    return queues;
+    return queues.longest();
   }
 
   private startRequest(ends: Endpoints): void {

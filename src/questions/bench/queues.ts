@@ -32,8 +32,6 @@ export class QueueWatch {
   /** The sums of the waits at each NIC's link, in both directions. */
   private readonly waitsNs = new Map<NetDevice, number>();
   private samples = 0;
-  /** An interface to which frames have filled half of the switch's queue. Only several senders can do that. */
-  crowdedPort: string | null = null;
 
   constructor(lab: Lab) {
     this.lab = lab;
@@ -49,14 +47,12 @@ export class QueueWatch {
     const { now } = this.lab.sim;
     this.samples++;
     for (const shaper of this.shapers) shaper.backlogBytes += shaper.root.backlogBytes;
-    for (const { ports, options } of this.lab.segments.values()) {
+    for (const { ports } of this.lab.segments.values()) {
       const [busiest, second] = ports.toSorted((a, b) => b.txFreeNs - a.txFreeNs);
       for (const port of ports) {
         // A frame reserves the receiver's link while it still waits at its sender.
         const arrivalNs = Math.max(now, (port === busiest ? second : busiest)?.txFreeNs ?? now);
         const waitNs = Math.max(0, port.txFreeNs - now, port.rxFreeNs - arrivalNs);
-        if (2 * (port.rxFreeNs - arrivalNs) * options.bitsPerSecond > 8 * options.queueBytes * SEC)
-          this.crowdedPort ??= deviceName(port.dev);
         this.waitsNs.set(port.dev, (this.waitsNs.get(port.dev) ?? 0) + waitNs);
       }
     }

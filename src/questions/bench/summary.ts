@@ -43,10 +43,7 @@ export const lacksSeeds = (runs: readonly SetUpFigures[]): boolean =>
  * Which request meets a drop is chance, also on a link without random loss.
  */
 function restsOnDrops(runs: readonly SetUpFigures[], { kind, tail }: Figure): boolean {
-  if (kind !== "Load" || tail === undefined) return false;
-  // More seeds repeat the unfairness of a shared queue.
-  if (runs.some(({ loaded }) => loaded?.sharedQueue != null)) return true;
-  if (runs.length >= MIN_SEEDS) return false;
+  if (kind !== "Load" || tail === undefined || runs.length >= MIN_SEEDS) return false;
   // Half as many as the tail holds can fill it with another seed.
   return runs.some(({ loaded }) => loaded !== null && loaded.requestsWithLoss > (loaded.requests * tail) / 2);
 }

@@ -119,7 +119,6 @@ function loadSection(setUps: readonly Repeats[]): Section {
       return rates.length > 1 ? pick(...rates) / 1e6 : null;
     });
   const figures = figureRows(setUps, "Load");
-  const isShared = setUps.some(({ runs }) => runs.some(({ loaded }) => loaded?.sharedQueue != null));
   const queue = textRow(setUps, "Longest queue", ({ loaded }) =>
     loaded === null ? null : (loaded.bottleneck?.replace("/host/", "/") ?? "none"),
   );
@@ -142,9 +141,7 @@ function loadSection(setUps: readonly Repeats[]): Section {
     ],
     remarks: [
       ...(loads.length === 1 ? [] : loads.map((load) => `${scopedLine(load)}.`)),
-      ...(hasChanceMark(figures)
-        ? [`${CHANCE_MARK} Undecided: ${isShared ? "see the note on the shared queue" : chanceText(setUps)}.`]
-        : []),
+      ...(hasChanceMark(figures) ? [`${CHANCE_MARK} Undecided: ${chanceText(setUps)}.`] : []),
     ],
   };
 }

@@ -59,11 +59,6 @@ export interface LoadedFigures extends RequestFigures {
   readonly bottleneck: string | null;
   /** Their mean wait there. */
   readonly queueMs: number | null;
-  /**
-   * The interface whose switch port several senders filled while requests lost packets, or null. The emulated queue can
-   * lock one of them out, so the figures of the requests may be far worse than in Linux.
-   */
-  readonly sharedQueue: string | null;
 }
 
 /** The figures that are the same on every computer. */

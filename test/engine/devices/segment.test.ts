@@ -65,6 +65,62 @@ test("frames that overflow the queue are dropped", () => {
   world.done();
 });
 
+/** Lets each sender send one frame to the last NIC in every period. Returns the fraction of its frames that no queue drops. */
+function arrivedFractions(
+  senders: readonly (readonly [nic: number, bytes: number])[],
+  periodNs: number,
+): number[] {
+  const { world, nics } = lan(4, { bitsPerSecond: 8e9, queueBytes: 20_000 });
+  const arrived = senders.map(() => 0);
+  // The switch learns the receiver's port.
+  send(world, nics[3], frame(ALL, mac(nics[3])));
+  world.run(1e9);
+  const rounds = 400;
+  for (let round = 0; round < rounds; round++) {
+    for (const [i, [nic, bytes]] of senders.entries()) {
+      const drops = world.pool.drops[DROP.CABLE_QUEUE_FULL];
+      send(world, nics[nic], frame(mac(nics[3]), mac(nics[nic]), "00".repeat(bytes)));
+      if (world.pool.drops[DROP.CABLE_QUEUE_FULL] === drops) arrived[i]++;
+    }
+    world.run(periodNs);
+  }
+  world.run(1e9);
+  world.done();
+  return arrived.map((count) => count / rounds);
+}
+
+test("a full queue drops long frames and spares short ones, at the sender and at the port", () => {
+  const [long, short] = arrivedFractions(
+    [
+      [0, 1400],
+      [0, 50],
+    ],
+    700,
+  );
+  expect(long).toBeLessThan(0.5);
+  expect(short).toBeGreaterThan(0.85);
+  const [atLineRate, second] = arrivedFractions(
+    [
+      [0, 1400],
+      [1, 150],
+    ],
+    1438,
+  );
+  expect(atLineRate).toBeLessThan(0.95);
+  expect(second).toBe(1);
+});
+
+test("two senders at line rate share a full port", () => {
+  for (const fraction of arrivedFractions(
+    [
+      [0, 1400],
+      [1, 1400],
+    ],
+    1438,
+  ))
+    expect(fraction).toBeGreaterThan(0.3);
+});
+
 test("frames that still wait at their sender take no room in the receiver's queue", () => {
   const { world, nics } = lan(3, { queueBytes: 5000 });
   for (const from of [0, 0, 0, 0, 0, 1, 1])
