@@ -34,8 +34,10 @@ const has = (option) => argv.some((arg) => arg.split("=")[0] === option);
 const recordsPackets =
   argv[0] === "run" ? has("--captures") || has("--report") : argv[0] === "load" && has("--captures");
 const isWatched = ["run", "check", "bench", "load"].includes(argv[0]) && has("--watch");
-// A run gets a thread (`lab-thread.ts`) if it must complete its files after a signal, or stop when an input changes.
-if (isMainThread && (recordsPackets || isWatched)) {
+// A run gets a thread (`lab-thread.ts`) if it must complete its files after a signal, stop when an input changes,
+// or may run out of memory.
+const { heapWatcher, needsWorker } = await import("./heap.js");
+if (isMainThread && (recordsPackets || isWatched || needsWorker(argv))) {
   // That thread sets the V8 flags. Set earlier, they would keep it from using the cached bytecode of Node.js itself.
   process.exitCode = await createRequire(BUNDLE)("./supervisor.cjs").supervise(argv, {
     isWatched,
@@ -50,7 +52,11 @@ if (isMainThread && (recordsPackets || isWatched)) {
   const tuneV8 = hasPhases ? startPhases(command, has("--report") && !isWatched) : undefined;
   const load = () => loadCached(BUNDLE);
   const { exports, saveCache } = hasPhases ? withoutFullCollection(load) : load();
-  process.exitCode = await exports.main(argv, tuneV8);
+  const watchHeap = isMainThread ? heapWatcher() : undefined;
+  process.exitCode = await exports.main(argv, () => {
+    tuneV8?.();
+    watchHeap?.();
+  });
   // The bundle has its own copy of this module, which must stop listening before the cache is written.
   await (await import("./temporary-files.js")).deliverSignals();
   saveCache(1, command === "load");

@@ -3,6 +3,7 @@
 import { CaptureError } from "../engine/pcap/capture-error.ts";
 import { EndpointError, NotModelledError, ScenarioError, UsageError } from "../util/errors.ts";
 import { wrap } from "../util/wrap.ts";
+import { heapFullText } from "./heap.js";
 
 export const OK = 0;
 export const EXPECTATION_FAILED = 1;
@@ -55,6 +56,7 @@ export function systemErrorText(error: unknown): string | null {
 export function inputErrorText(error: unknown): string | null {
   if (error instanceof ScenarioError || error instanceof CaptureError || error instanceof ThreadInputError)
     return error.message;
+  if ((error as NodeJS.ErrnoException | null)?.code === "ERR_WORKER_OUT_OF_MEMORY") return heapFullText();
   if (error instanceof EndpointError) return wrap(`meshwire: ${error.message}`);
   if (error instanceof NotModelledError || error instanceof UsageError || error instanceof FileError)
     return `${error.message.startsWith("meshwire") ? "" : "meshwire: "}${error.message}`;

@@ -19,14 +19,14 @@ if (IS_WATCHED) onEveryBatch(throwIfCancelled);
 export const loadTasks = (): Promise<typeof import("./commands/thread.ts")> => import("./commands/thread.ts");
 
 /**
- * Runs a command line (without `node` and the script name) and resolves to the exit status. `tuneV8` is called before
+ * Runs a command line (without `node` and the script name) and resolves to the exit status. `beforeBatch` is called before
  * each batch of events.
  */
-export async function main(argv: readonly string[], tuneV8?: () => void): Promise<number> {
-  if (tuneV8 !== undefined)
+export async function main(argv: readonly string[], beforeBatch?: () => void): Promise<number> {
+  if (beforeBatch !== undefined)
     onEveryBatch(() => {
       throwIfCancelled();
-      tuneV8();
+      beforeBatch();
     });
   const terminal = joinMainThread() ?? processTerminal();
   if (!IS_WATCHED) return runOnce(argv, terminal);

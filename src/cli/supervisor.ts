@@ -4,7 +4,7 @@
  */
 import { reportFailure } from "./failure.ts";
 import { processTerminal } from "./io/terminal.ts";
-import { runInLabThread } from "./launch/lab-thread.ts";
+import { runInLabThread, runInPlainThread } from "./launch/lab-thread.ts";
 import { watch } from "./watch/watch.ts";
 
 /** Runs a command line (without `node` and the script name) in a thread, and resolves to the exit status. */
@@ -12,8 +12,9 @@ export async function supervise(
   argv: readonly string[],
   { isWatched, recordsPackets }: { readonly isWatched: boolean; readonly recordsPackets: boolean },
 ): Promise<number> {
-  const terminal = processTerminal();
+  const terminal = processTerminal({ exitsWithReader: isWatched || recordsPackets });
   try {
+    if (!isWatched && !recordsPackets) return await runInPlainThread(argv, terminal);
     return await (isWatched ? watch(argv, terminal, recordsPackets) : runInLabThread(argv, terminal));
   } catch (error) {
     return reportFailure(error, terminal, argv);

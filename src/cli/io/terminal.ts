@@ -17,14 +17,16 @@ export interface Terminal extends Output {
 const bytesOf = (text: string): string | Uint8Array =>
   /[\udc80-\udcff]/.test(text) ? utf8Encode(text) : text;
 
-export function processTerminal(): Terminal {
+/** Without `exitsWithReader`, the command goes on to its verdict after the reader has closed standard output. */
+export function processTerminal({ exitsWithReader = true } = {}): Terminal {
   const colour = process.stdout.isTTY === true && (process.env["NO_COLOR"] ?? "") === "";
   let shown = false;
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // The reader closed the pipe (`| head`), so exit quietly. A command that has finished keeps its exit
     // status.
-    if (error.code === "EPIPE") setImmediate(() => process.exit());
-    else {
+    if (error.code === "EPIPE") {
+      if (exitsWithReader) setImmediate(() => process.exit());
+    } else {
       process.stderr.write(`meshwire: standard output: ${systemErrorText(error) ?? error.message}\n`);
       process.exit(BAD_INPUT);
     }

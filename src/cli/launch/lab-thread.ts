@@ -60,9 +60,13 @@ export const signalStatus = (): number | null =>
 
 /** Starts the program again in a thread, and prints its output. */
 export function startLabThread(argv: readonly string[], terminal: Terminal): Worker {
+  setEnvironmentData(SHARED_KEY, shared);
+  return startThread(argv, terminal);
+}
+
+function startThread(argv: readonly string[], terminal: Terminal): Worker {
   shared[STATUS] = RUNNING;
   const labThread: ThreadData = { shared, colours: COLOURS.map((colour) => terminal[colour](TEXT)) };
-  setEnvironmentData(SHARED_KEY, shared);
   const temporaryFiles = portForThread();
   const worker = new Worker(process.argv[1], {
     argv: [...argv],
@@ -93,6 +97,17 @@ export async function runInLabThread(argv: readonly string[], terminal: Terminal
   } finally {
     process.off("exit", finish);
     restoreSignals();
+    stopWatching();
+  }
+}
+
+/** As {@link runInLabThread}, but a signal ends the program at once. The thread only keeps a full heap from aborting it. */
+export async function runInPlainThread(argv: readonly string[], terminal: Terminal): Promise<number> {
+  const stopWatching = watchSignals();
+  try {
+    const [status] = await once(startThread(argv, terminal), "exit");
+    return status;
+  } finally {
     stopWatching();
   }
 }
