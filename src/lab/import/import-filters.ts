@@ -109,6 +109,19 @@ function importNetem(at: ImportedNs, add: AddFilter): void {
   }
 }
 
+/** A queue or a bucket that is smaller than a packet drops it at any rate. */
+function importSmallQueues(at: ImportedNs, add: AddFilter): void {
+  for (const { kind, dev: name, root, options } of listOf(at.dump.sections.get("qdisc")?.text, netem) ?? []) {
+    const dev = at.ns.device(name);
+    const { limit, burst } = options ?? {};
+    if (dev === undefined) continue;
+    if (root && (kind === "pfifo" || kind === "bfifo") && limit === 0)
+      qdiscSet(dev, "replace", { parent: ROOT, handle: 0 }, { kind, limit });
+    else if (kind === "tbf" && typeof burst === "number" && burst < dev.mtu)
+      add(name, "egressHook", lineOf(at, "qdisc"), "burst below the MTU in the tbf qdisc");
+  }
+}
+
 const attached = z.array(z.object({ devname: z.string(), kind: z.string().optional() })).default([]);
 const bpfNet = z.object({ xdp: attached, tc: attached, netfilter: z.array(z.unknown()).default([]) });
 
@@ -165,6 +178,7 @@ export function importFilters(at: ImportedNs, problems: Problems): void {
   };
   importTcFilters(at, add, problems);
   importNetem(at, add);
+  importSmallQueues(at, add);
   importPrograms(at, add, problems);
   importBridgeVlans(at, add);
   for (const { ifname } of at.links.filter(isBondSlave))

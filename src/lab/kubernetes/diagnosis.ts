@@ -20,6 +20,7 @@ import {
 import { ingressFault, ingressTargetFault } from "./causes/ingress.ts";
 import { serviceNameFault } from "./causes/names.ts";
 import { networkPolicyFault } from "./causes/network-policy.ts";
+import { oddNodeFault } from "./causes/odd-node.ts";
 import { managedRuleFault, serviceFault, unroutedServiceFault } from "./causes/services.ts";
 import { sharedEndpointFault } from "./causes/shared-endpoint.ts";
 import { CONVENTIONS, MACHINE_KEY } from "./conventions.ts";
@@ -60,6 +61,7 @@ export function diagnosisOf(lab: Lab): OrchestratorDiagnosis {
         networkPolicyFault,
         unroutedServiceFault,
         sharedEndpointFault,
+        oddNodeFault,
         flannelFault,
         bridgeFault,
         masqueradeFault,

@@ -95,6 +95,12 @@ function entriesFor(node: NodeState, peer: NodeState): Record<"route" | "neighbo
   };
 }
 
+/** Returns the steps that tell `node` the present MAC address of a peer's VXLAN device. */
+export function readdressing(node: NodeState, peer: NodeState): Step[] {
+  const { neighbour, fdb } = entriesFor(node, peer);
+  return [...neighbour, ...fdb];
+}
+
 function deviceFault({ nodes }: ClusterState, node: NodeState): Fault | null {
   const { name, tunnel } = node;
   if (tunnel === undefined) {
