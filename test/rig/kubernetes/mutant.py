@@ -52,11 +52,18 @@ def objects():
         meta, spec = {"namespace": "default", **service["metadata"]}, service["spec"]
         hosts = meta.get("annotations", {}).get("nodes", "").split()
         endpoints = control_plane.endpoint_slice(service, {} if hosts else None)
-        endpoints["endpoints"] += [{"addresses": [NODES[name]["address"]], "nodeName": name} for name in hosts]
+        endpoints["endpoints"] += [
+            {"addresses": [NODES[name]["address"]], "nodeName": name} for name in hosts
+        ]
         defaults = {"type": "ClusterIP", "clusterIPs": [spec["clusterIP"]], "ipFamilies": ["IPv4"]}
         ports = [{"protocol": "TCP", **port} for port in spec["ports"]]
         result += [
-            {"apiVersion": "v1", "kind": "Service", "metadata": meta, "spec": {**defaults, **spec, "ports": ports}},
+            {
+                "apiVersion": "v1",
+                "kind": "Service",
+                "metadata": meta,
+                "spec": {**defaults, **spec, "ports": ports},
+            },
             endpoints,
         ]
     return result

@@ -64,7 +64,13 @@ def all_requests():
     for name, node in NODES.items():
         yield "api", name, API, 6443, API_CALL
         for _ in range(REPEATS):
-            yield "node port", "office", node["address"], SERVICES[-1]["spec"]["ports"][0]["nodePort"], DOWNLOAD
+            yield (
+                "node port",
+                "office",
+                node["address"],
+                SERVICES[-1]["spec"]["ports"][0]["nodePort"],
+                DOWNLOAD,
+            )
 
 
 def failures():

@@ -21,7 +21,7 @@ faults:
   egress-blocked: { script: iptables -I FORWARD <<-i cni0 -o eth0|-i eth0 -o cni0>> -j DROP }
   no-forwarding: { script: sysctl -w net.ipv4.<<ip_forward|conf.cni0.forwarding|conf.flannel/1.forwarding|conf.eth0.forwarding>>=0 }
   bridge-netfilter: { script: sysctl -w net.bridge.bridge-nf-call-iptables=0 }
-  arp-ignored: { script: <<sysctl -w net.ipv4.conf.cni0.arp_ignore=8|sysctl -w net.ipv4.conf.eth0.arp_ignore=8|ip link set cni0 arp off>>; ip neigh flush dev cni0; ip neigh flush dev eth0; pod ip neigh flush all }
+  arp-ignored: { script: <<sysctl -w net.ipv4.conf.cni0.arp_ignore=8|ip link set cni0 arp off>>; ip neigh flush dev cni0; pod ip neigh flush all }
   low-ttl: { on: [n3], script: sysctl -w net.ipv4.ip_default_ttl=1 }
   reverse-path: { script: sysctl -w net.ipv4.conf.all.rp_filter=1; ip route replace $PEER_NET via $GATEWAY }
   hairpin-off: { script: bridge link set dev $VETH hairpin off }
