@@ -1,4 +1,4 @@
-"""Builds the cluster of mutants/, applies the change in mutant.json, and saves the dumps and the failed requests."""
+"""Builds the cluster of mutants/, applies mutant.json, and saves the dumps and the failed requests."""
 
 import json
 import os
@@ -17,7 +17,8 @@ pod() {{ nsenter --net=/run/netns/$POD_NS "$@"; }}
 stop_proxy() {{ kill -KILL "$(cat {TMP}/proxy-$(uname -n).pid)"; }}
 own_ufw() {{
   cp -a /etc/ufw {TMP}/ufw-$(uname -n) && mount --bind {TMP}/ufw-$(uname -n) /etc/ufw
-  sed s/IPV6=yes/IPV6=no/ /etc/default/ufw > /etc/ufw/default && mount --bind /etc/ufw/default /etc/default/ufw
+  sed s/IPV6=yes/IPV6=no/ /etc/default/ufw > /etc/ufw/default
+  mount --bind /etc/ufw/default /etc/default/ufw
 }}
 """
 
@@ -70,7 +71,7 @@ def objects():
 
 
 def start_proxies():
-    """Start kube-proxy. With `stale`, that of the mutated node reads earlier objects, in which a text differs."""
+    """Start kube-proxy. With `stale`, the mutated node reads earlier objects, in which a text differs."""
     current = objects()
     control_plane.serve_objects(current)
     names = list(NODES)
@@ -118,7 +119,7 @@ def main():
         run(name, variables(name) + HELPERS + MUTANT["script"])
     failed = traffic.failures()
     log("requests sent")
-    # The collect script searches this file several times, and generating it takes longer than the rest of a dump.
+    # The collect script searches this file several times, and the kernel generates it slowly.
     (TMP / "kallsyms").write_bytes(Path("/proc/kallsyms").read_bytes())
     for name in MUTANT["dumped"]:
         run(name, f"mount --bind {TMP}/kallsyms /proc/kallsyms")

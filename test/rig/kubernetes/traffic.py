@@ -1,4 +1,4 @@
-"""Sends the real requests that judge a mutant. A thread enters each client's namespace, which costs no process."""
+"""Sends the real requests that judge a mutant. A thread enters the namespace of each client."""
 
 import ctypes
 import socket
