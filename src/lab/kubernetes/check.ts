@@ -11,7 +11,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { admittedClients } from "../check/admitted-clients.ts";
 import { combine, type Duty, type Evidence } from "../check/duties.ts";
 import { checkEgress } from "../check/egress.ts";
-import { type CheckResult, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
+import { type CheckResult, type Finding, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
 import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
 import { checkOutbound } from "../check/outbound.ts";
