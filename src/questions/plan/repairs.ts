@@ -181,14 +181,6 @@ const publicSenders = (needs: readonly Need[]): string[] =>
     "source" in one && !one.flow.isFromAnywhere && !isPrivate(one.source) ? one.flow.from : [],
   );
 
-/** Names the steps for a need that no transcript of real machines has. */
-function unprovenIn(need: Need, steps: readonly Step[]): string | undefined {
-  if (need.kind === "hairpin") return "turning on hairpin NAT";
-  return steps.some(({ kind, object }) => kind === "iptables" && object === "nat")
-    ? "NAT rules on a router"
-    : undefined;
-}
-
 function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair {
   const needs = group.flatMap((one) => one.needs);
   const [first] = needs;
@@ -202,13 +194,12 @@ function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair
   const ports = distinct(needs.map(({ flow }) => portLabel(flow)))
     .sort()
     .join(", ");
+  const unproven = first.kind === "hairpin" ? "turning on hairpin NAT" : undefined;
   const repair = (code: Repair["code"], message: string, title: string): Repair => ({
     code,
     machine,
     message,
-    changes: [
-      { title: `On ${shortList(machines)}, ${title}`, steps, note, unproven: unprovenIn(first, steps) },
-    ],
+    changes: [{ title: `On ${shortList(machines)}, ${title}`, steps, note, unproven }],
     opens: needs.map(({ flow }) => flow),
     ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow) }),
   });

@@ -57,7 +57,6 @@ const FORBIDDEN =
 function harmOf(lab: Generated, steps: readonly PlanItem[]): string | null {
   const live = start(lab.source);
   const before = belongings(live, lab.nodes);
-  const key = live.shell("n1", "docker swarm unlock-key -q").stdout.trim();
   const outputs = new Map<string, string>();
   for (const { machine, command, output } of steps.flatMap(({ commands }) => commands)) {
     const typed = command.replace(/<[\w.-]+>/g, (name) => outputs.get(name) ?? name);
@@ -74,10 +73,12 @@ function harmOf(lab: Generated, steps: readonly PlanItem[]): string | null {
   };
   // With or without a plan, a container cannot attach to an overlay while its daemon is locked.
   const lasting = before.filter((line) => !lab.usage!.hasAutolock || !line.includes(": solo "));
-  return look("after the plan", before) ?? restartAll(live, lab, key) ?? look("after restarts", lasting);
+  return look("after the plan", before) ?? restartAll(live, lab) ?? look("after restarts", lasting);
 }
 
-function restartAll(live: Shell, { nodes, usage }: Generated, key: string): string | null {
+function restartAll(live: Shell, { nodes, usage }: Generated): string | null {
+  // Before the plan, the managers may have no leader that could tell it.
+  const key = live.shell("n1", "docker swarm unlock-key -q").stdout.trim();
   const managers = nodes.slice(0, usage!.managers);
   const steps = [
     ...managers.map((name) => [name, name, "systemctl restart docker"]),

@@ -1,9 +1,11 @@
 /** Tests the network steps of plans for clusters that already have firewalls and tunnels. */
 
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
 import { checkSource, withPlan } from "./judge.ts";
+import { generateLab } from "./labs.ts";
 
 /** Returns a shell in the lab after its plan, and after the reboots of some machines. */
 function afterPlan(source: string, rebooted: readonly string[]) {
@@ -101,4 +103,23 @@ lab$ wait 20s
   expect(strangerReaches(shell, 4789)).toBe(false);
   shell("lab", "set ga open=4789/udp:a1");
   expect(strangerReaches(shell, 4789)).toBe(true);
+});
+
+test("a paused node that the fault has cut off is activated, and keeps its address", () => {
+  const source = readFileSync("test/truth/plans/hairpin.md", "utf8");
+  const { commands, notes } = checkSource(source).plan!;
+  const lines = commands.map(({ command }) => command).join("\n");
+  expect(lines).toMatch(/hairpin=true.*--availability active b1.*--availability pause b1/s);
+  expect(lines).not.toContain("swarm leave");
+  expect(notes[0]).toMatch(/never on the real program: turning on hairpin NAT, activating a paused node/);
+});
+
+test("each plan for k3s says that it never ran there", () => {
+  const { source } = generateLab(5, { mistakes: 0, isSwarm: false });
+  const blocked = withPlan(source, [
+    { machine: "n1", command: "iptables -I INPUT -p udp --dport 8472 -j DROP" },
+  ]);
+  expect(checkSource(blocked).plan!.notes).toContain(
+    "Tried only in the lab, and never on the real program: any plan for k3s.",
+  );
 });
