@@ -6,6 +6,11 @@ import type { Lab } from "../lab.ts";
 /** The names of the nodes that a probe must start or end at; null for all. Endpoints and overlay tables are always compared. */
 export type Focus = ReadonlySet<string> | null;
 
+/** In a larger cluster, each fresh run and each copy of the kernels takes seconds, so the questions take shortcuts. */
+const MAX_SMALL_NODES = 8;
+
+export const isLarge = (lab: Lab): boolean => lab.orchestrators.nodes().length > MAX_SMALL_NODES;
+
 export const involves = (focus: Focus, ...machines: string[]): boolean =>
   focus === null || machines.some((name) => focus.has(name));
 

@@ -38,13 +38,27 @@ function statelessStatements(lab: Lab): NftStatement[] {
     .flatMap(({ statements }) => statements.filter(isStateless));
 }
 
+/** The snapshots that sandboxes share, while `withSharedSnapshots` runs. */
+let shared: Map<Lab, Snapshot> | null = null;
+
+/** Lets the sandboxes of `work` share one snapshot of each lab. No lab may change between them. */
+export function withSharedSnapshots<T>(work: () => T): T {
+  const outer = shared;
+  shared ??= new Map();
+  try {
+    return work();
+  } finally {
+    shared = outer;
+  }
+}
+
 /** Runs `work` in the sandbox. It must intercept all deliveries to sockets before it calls {@link settle}. */
 export function inSandbox<T>(lab: Lab, work: () => T): T {
   lab.sim.flushCounters();
-  const snapshot = new Snapshot(
-    [lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways],
-    statelessStatements(lab),
-  );
+  const snapshot =
+    shared?.get(lab) ??
+    new Snapshot([lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways], statelessStatements(lab));
+  shared?.set(lab, snapshot);
   try {
     isolate(lab);
     return work();

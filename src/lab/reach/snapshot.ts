@@ -11,7 +11,9 @@ export class Snapshot {
   private readonly arrays: [unknown[], unknown[]][] = [];
   private readonly maps: [Map<unknown, unknown>, [unknown, unknown][]][] = [];
   private readonly sets: [Set<unknown>, unknown[]][] = [];
-  private readonly objects: [Fields, string[], unknown[]][] = [];
+  /** Each object, then its keys, then their values. A tuple for each would double the number of objects. */
+  private readonly objects: unknown[] = [];
+  private readonly classKeys = new Map<unknown, string[]>();
   private readonly seen = new Set<object>();
   private readonly pending: object[] = [];
 
@@ -39,9 +41,16 @@ export class Snapshot {
       set.clear();
       for (const value of saved) set.add(value);
     }
-    for (const [object, keys, values] of this.objects)
-      for (let i = 0; i < keys.length; i++)
-        if (!Object.is(object[keys[i]], values[i])) object[keys[i]] = values[i];
+    const { objects } = this;
+    for (let at = 0; at < objects.length; ) {
+      const object = objects[at++] as Fields;
+      const keys = objects[at++] as string[];
+      // Reading all values at once is much faster than by their keys.
+      const values = Object.values(object);
+      const isSameShape = values.length === keys.length;
+      for (let i = 0; i < keys.length; i++, at++)
+        if (!Object.is(isSameShape ? values[i] : object[keys[i]], objects[at])) object[keys[i]] = objects[at];
+    }
   }
 
   private visit(value: unknown): void {
@@ -54,6 +63,14 @@ export class Snapshot {
 
   private visitAll(values: readonly unknown[]): void {
     for (let i = 0; i < values.length; i++) this.visit(values[i]);
+  }
+
+  /** The instances of a class declare all their fields, so they share one list. */
+  private keysOf(object: object, count: number): string[] {
+    const type = object.constructor;
+    if (type === Object || type === undefined) return Object.keys(object);
+    if (this.classKeys.get(type)?.length !== count) this.classKeys.set(type, Object.keys(object));
+    return this.classKeys.get(type)!;
   }
 
   private save(object: object): void {
@@ -71,11 +88,13 @@ export class Snapshot {
       this.visitAll([...object]);
     } else {
       const unsaved = (object.constructor as { unsaved?: readonly string[] } | undefined)?.unsaved;
-      const keys = Object.keys(object);
       const values = Object.values(object);
-      this.objects.push([object as Fields, keys, values]);
-      for (let i = 0; i < keys.length; i++)
+      const keys = this.keysOf(object, values.length);
+      this.objects.push(object, keys);
+      for (let i = 0; i < keys.length; i++) {
+        this.objects.push(values[i]);
         if (typeof values[i] === "object" && unsaved?.includes(keys[i]) !== true) this.visit(values[i]);
+      }
     }
   }
 }

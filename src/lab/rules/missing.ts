@@ -4,6 +4,7 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { iptAppend, iptChains, iptInsert, iptNewChain } from "../../engine/ctl/iptables.ts";
 import { nftAddRule, nftTransaction } from "../../engine/ctl/nft.ts";
 import { type NftChain, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
+import type { RuleSpec } from "../../engine/netfilter/rule-spec.ts";
 import { type TableKey, type TableName, tableKey, xtOf } from "../../engine/netfilter/x-tables.ts";
 import { saveRule } from "../../engine/netfilter/xt/save-rule.ts";
 import { EmulatedNetwork } from "../../engine/network.ts";
@@ -51,12 +52,20 @@ export const chainText = ({ origin, table, chain }: RuleView): string =>
 const tableOf = ({ table, origin }: RuleView): TableKey =>
   tableKey(table as TableName, (origin.tool === "iptables" && origin.family) || "ip");
 
+/** The nodes of a cluster share most specifications, and a check compares them all. */
+const knownKeys = new WeakMap<RuleSpec, string>();
+
 /** Releases differ in comments, counters and the order of matches. */
 function keyOf({ origin }: Pick<RuleView, "origin">): string {
   if (origin.tool === "nft") return origin.rule!.text();
-  const { ip, matches, target } = origin.rule!.spec;
+  const { spec } = origin.rule!;
+  const known = knownKeys.get(spec);
+  if (known !== undefined) return known;
+  const { ip, matches, target } = spec;
   const deciding = matches.filter(({ name }) => name !== "comment" && name !== "nfacct");
-  return saveRule({ ip, target, matches: deciding.sort((a, b) => (a.name < b.name ? -1 : 1)) });
+  const key = saveRule({ ip, target, matches: deciding.sort((a, b) => (a.name < b.name ? -1 : 1)) });
+  knownKeys.set(spec, key);
+  return key;
 }
 
 export const identityOf = (rule: RuleView): string => `${chainText(rule)} ${keyOf(rule)}`;

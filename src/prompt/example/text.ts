@@ -1,5 +1,6 @@
 /** Formats suggested commands, and the advice for a lab in which none can work. */
 
+import { isLarge } from "../../lab/check/focus.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { placeOf } from "../../lab/reach/traced-rules.ts";
@@ -44,9 +45,6 @@ export function noServerText(lab: Lab, client: string | undefined, kind = "serve
   return `${advice}\n  ${host.kernel.name}$ whoami --port ${port} &`;
 }
 
-/** The sandbox of `reach` finds more paths than probes do, but copies every kernel. */
-const MAX_SANDBOXED_NODES = 6;
-
 /** Suggests a path check, which starts with `command`. `results` are those of the lab file. */
 export function pathHint(
   lab: Lab,
@@ -55,11 +53,11 @@ export function pathHint(
 ): string {
   const requests = ownRequests(results);
   const search = { lab, requests, clients: likelyClients(lab, requests) };
-  const isLarge = lab.orchestrators.nodes().length > MAX_SANDBOXED_NODES;
-  const [path] = isLarge ? [probedPath(search)] : examplePaths(search);
+  // The sandbox of `reach` finds more paths than probes do, but copies every kernel.
+  const [path] = isLarge(lab) ? [probedPath(search)] : examplePaths(search);
   const purpose = "To find the idle timeouts and other limits of one path";
   if (path === undefined)
-    return `${purpose}, use --from and --to.${isLarge ? "" : `\n${noServerText(lab, undefined)}`}`;
+    return `${purpose}, use --from and --to.${isLarge(lab) ? "" : `\n${noServerText(lab, undefined)}`}`;
   const ends = [
     ["--from", placeOf(path.from)],
     ["--to", targetText(path.target)],

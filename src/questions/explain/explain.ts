@@ -68,7 +68,7 @@ function searchFix(
       if (search.fix === undefined) yield* goal.suspects(found, moves, "suspect");
     },
   });
-  simplify(search);
+  simplify(search, goal);
   tryRivals(search, goal);
   const { causes, fix } = conclude(goal.initial.faults, search.finish());
   return { causes, fix: fix && fixOf(withUndumped(search, fix)), tries: search.tries };

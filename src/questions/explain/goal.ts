@@ -2,17 +2,18 @@
 
 import { checkLab } from "../../lab/check/check-lab.ts";
 import type { Finding } from "../../lab/check/finding.ts";
-import { type Focus, focusAfter } from "../../lab/check/focus.ts";
+import { type Focus, focusAfter, isLarge } from "../../lab/check/focus.ts";
 import { type Fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import type { Remedy } from "../../lab/diagnosis/remedy.ts";
 import { isBroadcast, type Trail } from "../../lab/diagnosis/trail.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { completedPlan } from "../plan/items.ts";
 import { type Failing, settledTrial } from "../repair/baseline.ts";
 import { type Goal, hasDesign, isExperiment, type Move, stepsOf } from "../repair/goal.ts";
 import { checkedCommands, type Recheck, Trial } from "../repair/trial.ts";
 import { holdUpkeep, settle } from "../start.ts";
-import { type Attempt, attemptAll, repeat } from "./attempt.ts";
+import { type Attempt, attempt, attemptAll, repeat } from "./attempt.ts";
 import { isBypass } from "./bypass.ts";
 import { History } from "./history/history.ts";
 import type { Request } from "./types.ts";
@@ -37,15 +38,18 @@ const isControlOf = (moves: readonly Move[], { blocksControl, cause }: Finding):
   );
 
 /** To remove a faulty setting is better than an exception, unless that opens something. */
-const movesOf = (fault: Fault, remedies: readonly Remedy[], basis: Move["basis"]): Move[] =>
-  remedies
-    .toSorted((a, b) => Number(b.effect === "removes") - Number(a.effect === "removes"))
+function movesOf(lab: Lab, fault: Fault, remedies: readonly Remedy[], basis: Move["basis"]): Move[] {
+  // To repair a tunnel of a large cluster always opens other paths, so a removal would only waste a fresh run.
+  const order = isBetweenNodes(fault) && isLarge(lab) ? -1 : 1;
+  return remedies
+    .toSorted((a, b) => order * (Number(b.effect === "removes") - Number(a.effect === "removes")))
     .map((remedy) => ({ fault, remedy, basis }));
+}
 
 /** One fault can hide another, so only the first one with a remedy is repaired at a time. */
-function detectedMoves({ faults }: Attempt): Move[] {
+function detectedMoves(lab: Lab, { faults }: Attempt): Move[] {
   const fault = faults.find(({ remedies }) => remedies.length > 0);
-  return fault === undefined ? [] : movesOf(fault, fault.remedies, "detector");
+  return fault === undefined ? [] : movesOf(lab, fault, fault.remedies, "detector");
 }
 
 export class RequestGoal implements Goal<Attempt> {
@@ -103,6 +107,14 @@ export class RequestGoal implements Goal<Attempt> {
     return repeat(trial, this.request, REPEATS);
   }
 
+  /** Reports whether a rule still stops the request after `waitNs`. It asks the lab without a fix, to save a fresh run. */
+  outlasts(waitNs: number): boolean {
+    const { trial, initial } = this;
+    if (!isLarge(trial.lab) || initial.faults[0].drop === undefined) return false;
+    trial.lab.wait(waitNs);
+    return attempt(trial, this.request).faults.some((one) => isSameFault(one, initial.faults[0]));
+  }
+
   clusterFaults({ lab }: Trial, moves: readonly Move[]): { remaining: Fault[]; added: Fault[] } {
     const faulty = moves.map(({ fault }) => fault.machine);
     const focus = focusAfter(lab, stepsOf(moves), faulty);
@@ -121,12 +133,14 @@ export class RequestGoal implements Goal<Attempt> {
   }
 
   choices(found: Attempt): Move[][] {
-    return [detectedMoves(found).filter(({ remedy }) => remedy.thirdParty === undefined)];
+    return [detectedMoves(this.trial.lab, found).filter(({ remedy }) => remedy.thirdParty === undefined)];
   }
 
   /** Proposes the remedies on the machines of third parties. They are never offered, but they test the cause. */
   experiments(found: Attempt): Move[][] {
-    return detectedMoves(found).flatMap((move) => (move.remedy.thirdParty === undefined ? [] : [[move]]));
+    return detectedMoves(this.trial.lab, found).flatMap((move) =>
+      move.remedy.thirdParty === undefined ? [] : [[move]],
+    );
   }
 
   /** Proposes to undo the unusual or the ordinary decisions that the packets met. */
@@ -134,7 +148,7 @@ export class RequestGoal implements Goal<Attempt> {
     const used = moves.map(({ remedy }) => JSON.stringify(remedy.steps));
     return suspects
       .filter(({ isUnusual }) => isUnusual === (basis === "unusual"))
-      .flatMap((one) => movesOf(one, one.remedies, basis))
+      .flatMap((one) => movesOf(this.trial.lab, one, one.remedies, basis))
       .filter(({ remedy }) => !used.includes(JSON.stringify(remedy.steps)))
       .map((move) => [move]);
   }

@@ -5,6 +5,7 @@ import { onlyWaits, remedy, wait } from "../../lab/diagnosis/remedy.ts";
 import { hasDesign, type Move } from "../repair/goal.ts";
 import { bestOf, type Search, type Tried } from "../repair/search.ts";
 import type { Attempt } from "./attempt.ts";
+import type { RequestGoal } from "./goal.ts";
 
 /** Tries a design without each of its parts. One that only the cluster needs, after the others, stays but is no cause. */
 function simplifyDesign(search: Search<Attempt>): void {
@@ -21,17 +22,22 @@ function simplifyDesign(search: Search<Attempt>): void {
 }
 
 /** Tries remedies without each other, and tries only waiting for as long as they take. */
-function simplifyRemedies(search: Search<Attempt>, { moves, tookNs }: Tried<Attempt>): void {
+function simplifyRemedies(
+  search: Search<Attempt>,
+  goal: RequestGoal,
+  { moves, tookNs }: Tried<Attempt>,
+): void {
   const needed = () => bestOf(search.outcomes)!.moves.filter(({ basis }) => basis !== "check");
   // The request still failed before the last move.
   for (const spare of needed().slice(0, -1).reverse())
     search.tryOut(needed().filter((move) => move !== spare));
-  search.tryOut([{ ...moves[0], remedy: remedy(wait(Math.max(1, Math.ceil(tookNs / SEC)))) }]);
+  if (!goal.outlasts(tookNs))
+    search.tryOut([{ ...moves[0], remedy: remedy(wait(Math.max(1, Math.ceil(tookNs / SEC)))) }]);
 }
 
-export function simplify(search: Search<Attempt>): void {
+export function simplify(search: Search<Attempt>, goal: RequestGoal): void {
   const best = bestOf(search.outcomes);
   if (!best?.verified || best.moves.every((move) => onlyWaits(move.remedy))) return;
   if (hasDesign(best.moves)) simplifyDesign(search);
-  else simplifyRemedies(search, best);
+  else simplifyRemedies(search, goal, best);
 }

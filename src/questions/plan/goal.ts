@@ -5,13 +5,14 @@ import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { checkLab, type LabCheck } from "../../lab/check/check-lab.ts";
 import type { Deployment } from "../../lab/check/deployment.ts";
 import type { Finding } from "../../lab/check/finding.ts";
+import { focusAfter, isLarge } from "../../lab/check/focus.ts";
 import { afterRecovery } from "../../lab/check/recovery.ts";
 import { type Fault, fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import { ownRemedies } from "../../lab/diagnosis/machine-owner.ts";
-import { isKind, type Remedy } from "../../lab/diagnosis/remedy.ts";
+import { isKind, type Remedy, RULE_KINDS } from "../../lab/diagnosis/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { shortList } from "../../lab/reach/wording.ts";
-import { type Examination, type Goal, hasDesign, type Move } from "../repair/goal.ts";
+import { type Examination, type Goal, hasDesign, type Move, stepsOf } from "../repair/goal.ts";
 import { RECOVERY_S, type Recheck, type Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
 import { entrancesOf } from "./entrances.ts";
@@ -50,6 +51,10 @@ export const needsDaemon = (lab: Lab, { steps }: Remedy): boolean =>
       isKind(one, "workload", "daemon", "file") &&
       lab.spec.machines.some(({ name, imported }) => imported && name === one.machine),
   );
+
+/** Reports whether a move only changes rules or routes, which takes effect at once and restarts nothing. */
+const isKernelRepair = ({ remedy: { disruption, steps } }: Move): boolean =>
+  disruption === undefined && steps.every((one) => isKind(one, ...RULE_KINDS, "route"));
 
 /** Returns the names of the services that have a running task. */
 const servingNames = (lab: Lab): string[] =>
@@ -98,7 +103,12 @@ export class ClusterGoal implements Goal<ClusterState> {
     const state = this.stateOf(lab, survey.check, survey.deployment);
     // The first design has the remedies for such faults, each for all flows and not only for the probe that found it.
     const isDesigned = deployment !== null && survey.check.findings.some(isOfDesign);
-    this.initial = isDesigned ? { ...state, choices: [], further: [] } : state;
+    // A design needs a fresh run of its own, which a large cluster can often do without.
+    const choices =
+      isLarge(lab) && state.choices.every((all) => all.some(isKernelRepair)) ? state.choices : [];
+    this.initial = isDesigned
+      ? { ...state, choices: choices.map((all) => all.filter(isKernelRepair).slice(0, 1)), further: [] }
+      : state;
   }
 
   /** Dumps do not show how a machine is configured at boot, so their plan says that in words. */
@@ -106,11 +116,25 @@ export class ClusterGoal implements Goal<ClusterState> {
     return this.deployment === null ? moves : completedPlan(this.lab, this.deployment, moves);
   }
 
-  examine(trial: Trial, moves: readonly Move[]): ClusterState {
-    const { lab } = trial;
+  /** A large cluster that works right after new rules or routes needs no time to recover. Returns null otherwise. */
+  private checkAtOnce(lab: Lab, moves: readonly Move[]): LabCheck | null {
+    const isCutOff = this.survey.check.findings.some(({ blocksControl }) => blocksControl);
+    if (!isLarge(lab) || isCutOff || moves.length === 0 || !moves.every(isKernelRepair)) return null;
+    settle(lab);
+    const faulty = this.initial.faults.map(({ machine }) => machine);
+    const checked = checkLab(lab, this.family, focusAfter(lab, stepsOf(moves), faulty));
+    return checked.findings.length === 0 ? checked : null;
+  }
+
+  private checkLater(lab: Lab): LabCheck {
     lab.wait(RECOVERY_S * SEC);
     settle(lab);
-    const checked = afterRecovery(lab, this.survey.check, checkLab(lab, this.family));
+    return afterRecovery(lab, this.survey.check, checkLab(lab, this.family));
+  }
+
+  examine(trial: Trial, moves: readonly Move[]): ClusterState {
+    const { lab } = trial;
+    const checked = this.checkAtOnce(lab, moves) ?? this.checkLater(lab);
     const check = checked.findings.length > 0 ? checked : { ...checked, findings: stillDropped(lab, moves) };
     const deployment = trial.deployment();
     const state = this.stateOf(lab, check, deployment);

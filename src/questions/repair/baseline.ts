@@ -8,7 +8,7 @@ import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
-import { exposureOf } from "./exposure.ts";
+import { comparing, exposureOf } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
 import { lossOf } from "./losses.ts";
@@ -64,9 +64,11 @@ export class Baseline {
     const { client } = this.goal;
     const objection = overreach(candidate) ?? lossOf(this.failing.deployment, trial, moves);
     let broken = this.brokenChecks(trial, this.failing.checks);
-    const exposure = exposureOf(this.lab, trial.lab, moves, client);
-    const exposed =
-      (exposure.harm() && this.lastingHarm(trial, moves)) ?? strangerHarm(this.lab, trial.lab, moves);
+    const [exposure, exposed] = comparing(this.lab, trial.lab, () => {
+      const measured = exposureOf(this.lab, trial.lab, moves, client);
+      const harm = measured.exposes ? measured.harm() : measured.harm() && this.lastingHarm(trial, moves);
+      return [measured, harm ?? strangerHarm(this.lab, trial.lab, moves)] as const;
+    });
     const { remaining = [], added = [] } = this.goal.clusterFaults?.(trial, moves) ?? {};
     const found =
       objection ?? exposed ?? (added[0] && `\`meshwire check\` then reports: ${added[0].message}`);

@@ -15,6 +15,7 @@ import { FTP_DATA_NOTE } from "../../lab/reach/notes.ts";
 import { parseAddresses, parsePorts } from "../../lab/reach/query.ts";
 import { addressTexts, has, portTexts, type Ranges, single, subtract } from "../../lab/reach/ranges.ts";
 import { reach } from "../../lab/reach/reach.ts";
+import { withSharedSnapshots } from "../../lab/reach/sandbox.ts";
 import type { ReachChange, ReachOutcome, ReachRanges } from "../../lab/reach/types.ts";
 import { endText, isOpen, reachesSocket } from "../../lab/reach/wording.ts";
 import { hasDesign, type Move, type Outcome, stepsOf } from "./goal.ts";
@@ -134,6 +135,10 @@ function withSameCapacity<T>(before: Lab, after: Lab, measure: () => T): T {
   }
 }
 
+/** Runs searches that compare two labs. Neither may change meanwhile, because the searches share their snapshots. */
+export const comparing = <T>(before: Lab, after: Lab, work: () => T): T =>
+  withSameCapacity(before, after, () => withSharedSnapshots(work));
+
 /** Nobody means to admit a request and lose its reply, so a fix must also serve the server's other ports. */
 function lostReply(lab: Lab, from: string, trail: Trail | undefined): string | undefined {
   const { src, dst: to } = trail?.request.hops[0].before ?? {};
@@ -145,6 +150,8 @@ function lostReply(lab: Lab, from: string, trail: Trail | undefined): string | u
 }
 
 export interface Exposure extends Pick<Outcome, "opens" | "notes"> {
+  /** It opens a service besides the one that it is for. That is then its harm. */
+  readonly exposes: boolean;
   /** Runs further searches, so it must be called before either lab changes. */
   harm(): Outcome["harm"];
 }
@@ -170,8 +177,8 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const rerouted = steps.filter((one) => isKind(one, "route", "interface")).map((one) => one.machine);
   // The cluster's own checks have covered the paths from its nodes.
   const others = rerouted.filter((name) => client !== null || outsiders.includes(name));
-  const diffs = [...new Set([...senders, ...others])].map((sender) =>
-    withSameCapacity(before, after, () => diffReach(before, after, { from: sender, onProgress })),
+  const diffs = comparing(before, after, () =>
+    [...new Set([...senders, ...others])].map((from) => diffReach(before, after, { from, onProgress })),
   );
   const opened = diffs.slice(0, senders.length).map(({ changes }) => changes.filter(isOpened));
   const wanted = new Set(
@@ -201,10 +208,12 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
     ...(client !== null && origin === null ? ["the client's container, which has exited"] : []),
     ...outsiders.slice(MAX_OUTSIDERS),
   ];
+  const exposes = moves.some(isExposing) || (isJudged && opens.some(reachesAnother));
   return {
     opens,
+    exposes,
     harm: () =>
-      moves.some(isExposing) || (isJudged && opens.some(reachesAnother))
+      exposes
         ? "it also exposes another service"
         : ((lost && `it closes ${rangeText(lost)}`) ??
           tunnelLeak(before, after, rerouted, trails) ??

@@ -3,7 +3,7 @@
 import { SEC } from "../../engine/sim/sim.ts";
 import { checkLab } from "../../lab/check/check-lab.ts";
 import type { Deployment, PlanStep } from "../../lab/check/deployment.ts";
-import { focusOn } from "../../lab/check/focus.ts";
+import { focusOn, isLarge } from "../../lab/check/focus.ts";
 import { type Fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import { CONVERGE_S, isKind, step, wait } from "../../lab/diagnosis/remedy.ts";
 import { shortList } from "../../lab/reach/wording.ts";
@@ -64,6 +64,8 @@ function faultAfter(
 ): string | undefined {
   const unpinned = before.unpinned();
   const contents = before.contents();
+  const changeIn = (after: Deployment | null) =>
+    firstChange(contents, after?.contents(), (key) => unpinned.includes(key));
   const steps = [
     ...before.restartManagers(),
     ...wait(CONVERGE_S),
@@ -72,7 +74,21 @@ function faultAfter(
   holdUpkeep(trial.lab, false);
   const error = trial.apply(steps);
   if (error !== null) return error;
+  // Each second of a large cluster is costly, so it gets the whole time only if it needs that.
+  if (isLarge(trial.lab) && remainingFault(trial, before, touched, known, changeIn) === undefined)
+    return undefined;
   trial.lab.wait((RECOVERY_S - CONVERGE_S) * SEC);
+  return remainingFault(trial, before, touched, known, changeIn);
+}
+
+/** Returns what is wrong with a restarted cluster now, as a clause. `changeIn` names the first of its contents that differs. */
+function remainingFault(
+  trial: Trial,
+  before: Deployment,
+  touched: readonly string[],
+  known: readonly Fault[],
+  changeIn: (after: Deployment | null) => string | undefined,
+): string | undefined {
   settle(trial.lab);
   const after = trial.deployment();
   const isReady = (name: string): boolean =>
@@ -86,7 +102,7 @@ function faultAfter(
     );
   const finding = checkLab(trial.lab, undefined, focus).findings.find(({ cause }) => !isKnown(cause));
   if (finding !== undefined) return `\`meshwire check\` reports: ${finding.cause.message}`;
-  const lost = firstChange(contents, after?.contents(), (key) => unpinned.includes(key));
+  const lost = changeIn(after);
   return lost && `${lost} is not as it was`;
 }
 
