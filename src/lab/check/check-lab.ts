@@ -14,13 +14,14 @@ import {
   type DutyResult,
   dutiesOf,
   type Evidence,
+  merged,
   scopeIf,
   verdictOf,
 } from "./duties.ts";
 import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import type { Focus } from "./focus.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
-import { takeTransientLosses } from "./probe.ts";
+import { takeUnexplainedLosses } from "./probe.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
 import { checkTunnels } from "./tunnels.ts";
@@ -110,17 +111,13 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };
   if (tunnels.findings.length + tunnels.doubts.length > 0)
     evidence.push({ duty: "overlay", scope: "whole", ...tunnels });
-  const transient = takeTransientLosses(lab);
-  if (transient.length > 0) evidence.push({ duty: "overlay", scope: "part", doubts: transient });
+  const losses = takeUnexplainedLosses(lab);
+  if (losses.length > 0) evidence.push({ duty: "overlay", scope: "part", doubts: losses });
   const unmodelled = lab.doubts("delivered", since);
   const shared = combine([...evidence, { duty: "settings", scope: "whole", doubts: unmodelled }]);
   const findings = withKernelFeatures(unfit, [...probed, ...shared.findings]);
   const isProven = state.findings.length + unfit.length > 0 || lab.doubts("failed", since).length === 0;
-  const isShared = (duty: string): boolean => evidence.some((one) => one.duty === duty);
-  const cleared = results.map((result) => ({
-    ...Object.fromEntries(Object.entries(result.cleared ?? {}).filter(([duty]) => !isShared(duty))),
-    ...shared.cleared,
-  }));
+  const cleared = results.map((result) => merged([result.cleared ?? {}, shared.cleared]));
   const duties = dutiesOf(cleared, isProven ? findings : []);
   const own = [...results, shared].flatMap(({ doubts }) => doubts).filter((one) => !unmodelled.includes(one));
   // A task that does not run explains the doubts about its ports, so it comes first.

@@ -46,8 +46,8 @@ export interface Evidence {
   readonly warnings?: readonly string[];
 }
 
-/** The duties about which there is neither a finding nor a doubt, and how much of each was examined. */
-export type Cleared = Readonly<Partial<Record<Duty, Exclude<Scope, "part">>>>;
+/** How much of each duty is known to work. A finding or a doubt leaves only a `part`. */
+export type Cleared = Readonly<Partial<Record<Duty, Scope>>>;
 
 export interface Combined extends Required<Pick<Evidence, "findings" | "doubts" | "warnings">> {
   readonly cleared: Cleared;
@@ -57,20 +57,23 @@ const ALL = Object.keys(DUTIES) as Duty[];
 
 export const scopeIf = (isWhole: boolean): Scope => (isWhole ? "whole" : "part");
 
+/** Returns what several checks of one cluster have cleared together. */
+export function merged(all: readonly Cleared[]): Cleared {
+  const scopeOf = (duty: Duty): Scope | undefined =>
+    (["part", "whole", "unused"] as const).find((scope) => all.some((one) => one[duty] === scope));
+  return Object.fromEntries(ALL.map((duty) => [duty, scopeOf(duty)]));
+}
+
 /** Joins the evidence of several checks. Each finding gets the duty of its check. */
 export function combine(all: readonly Evidence[]): Combined {
-  const isClear = ({ scope, findings = [], doubts = [] }: Evidence): boolean =>
-    scope !== "part" && findings.length + doubts.length === 0;
-  const cleared = ALL.flatMap((duty) => {
-    const own = all.filter((one) => one.duty === duty);
-    if (own.length === 0 || !own.every(isClear)) return [];
-    return [[duty, own.some(({ scope }) => scope === "whole") ? "whole" : "unused"] as const];
-  });
+  const cleared = all.map(({ duty, scope, findings = [], doubts = [] }) => ({
+    [duty]: findings.length + doubts.length === 0 ? scope : "part",
+  }));
   return {
     findings: all.flatMap(({ duty, findings = [] }) => findings.map((one) => ({ duty, ...one }))),
     doubts: all.flatMap(({ doubts = [] }) => doubts),
     warnings: all.flatMap(({ warnings = [] }) => warnings),
-    cleared: Object.fromEntries(cleared),
+    cleared: merged(cleared),
   };
 }
 
@@ -86,7 +89,7 @@ export const withFailures = (duties: readonly DutyResult[], findings: readonly F
 export function dutiesOf(clusters: readonly Cleared[], findings: readonly Finding[]): DutyResult[] {
   const used = ALL.filter((id) => clusters.some((cleared) => cleared[id] !== "unused"));
   const stateOf = (id: Duty): DutyState =>
-    clusters.every((cleared) => id in cleared) ? "works" : "not-examined";
+    clusters.every((cleared) => (cleared[id] ?? "part") !== "part") ? "works" : "not-examined";
   return withFailures(
     used.map((id) => ({ id, what: DUTIES[id], state: stateOf(id) })),
     findings,

@@ -2,16 +2,30 @@
 
 import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { ip, ip6, tcp, udp, vxlan } from "../../engine/packet/build.ts";
-import { encode } from "../../engine/packet/encode.ts";
+import { viewOf } from "../../engine/packet/decode.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { RawSock } from "../../engine/socket/raw-sock.ts";
 import { skRouteOutput } from "../../engine/socket/sock-route.ts";
-import { formatIp, type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
-import { IP_HLEN, IPPROTO_ESP, IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
-import { IP6_HLEN } from "../../engine/wire/ipv6.ts";
-import { TCP_HLEN } from "../../engine/wire/tcp.ts";
-import { UDP_HLEN } from "../../engine/wire/udp.ts";
+import { l4ChecksumSet } from "../../engine/wire/inet.ts";
+import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
+import {
+  IP_DF,
+  IP_HLEN,
+  IPPROTO_ESP,
+  IPPROTO_TCP,
+  IPPROTO_UDP,
+  setIpDaddr,
+  setIpFragOff,
+  setIpId,
+  setIpSaddr,
+  setIpTotLen,
+  setIpTtlProto,
+  setIpVersionIhl,
+} from "../../engine/wire/ipv4.ts";
+import { IP6_FRAG_HLEN, IP6_HLEN, ip6HasFragmentHeader, writeIp6Header } from "../../engine/wire/ipv6.ts";
+import { TCP_HLEN, TCP_SYN, writeTcp } from "../../engine/wire/tcp.ts";
+import { UDP_HLEN, writeUdp } from "../../engine/wire/udp.ts";
+import { vxlanWrite } from "../../engine/wire/vxlan.ts";
 import { SysError } from "../../util/errors.ts";
 import type { Lab } from "../lab.ts";
 
@@ -71,31 +85,54 @@ export const RECEIVED: ReadonlySet<DropReasonName> = new Set<DropReasonName>([
 /** The IP payload of a minimal UDP or ESP probe, in bytes. */
 const MIN_PAYLOAD_BYTES = 16;
 const MAX_IP_BYTES = 0xffff;
+const TTL = 64;
 
-export const headerBytes = (address: IpAddr): number => (isIp6(address) ? IP6_HLEN : IP_HLEN);
+const headerBytes = (address: IpAddr): number => (isIp6(address) ? IP6_HLEN : IP_HLEN);
 
-function packetOf(
-  { proto, address, port, vni = 0, lengthBytes = 0 }: ProbePacket,
-  source: number,
-  id: number,
-): Uint8Array {
-  const ends = { src: formatIp(source), dst: formatIp(address), protocol: proto };
-  // TCP sets DF, and VXLAN devices by default do not.
-  const inIp = (payload: Parameters<typeof ip>[1]): Uint8Array =>
-    encode(isIp6(address) ? ip6(ends, payload) : ip({ ...ends, id, df: proto === IPPROTO_TCP }, payload));
-  const ports = { sport: id, dport: port };
-  const data = new Uint8Array(
-    Math.max(Math.min(lengthBytes, MAX_IP_BYTES) - headerBytes(address), MIN_PAYLOAD_BYTES),
-  );
-  if (proto === IPPROTO_TCP)
-    return inIp(tcp({ ...ports, seq: PROBE_SEQ, window: PROBE_WINDOW }, data.subarray(TCP_HLEN)));
-  if (proto === IPPROTO_ESP) {
-    // The ID is also the SPI.
-    new DataView(data.buffer).setUint32(0, id);
-    return inIp(data);
+/** Returns the ID of an ESP probe, or of its first fragment. */
+export function spiOf(packet: Uint8Array, address: IpAddr): number {
+  const fields = viewOf(packet);
+  const isFragment6 = isIp6(address) && ip6HasFragmentHeader(fields, 0);
+  return fields.getUint32(headerBytes(address) + (isFragment6 ? IP6_FRAG_HLEN : 0));
+}
+
+/** A check of a large cluster sends 100,000 probes. The kernel copies each, so they share one buffer. */
+const scratch = new Uint8Array(MAX_IP_BYTES);
+const view = viewOf(scratch);
+
+function writeIpHeader({ proto, address }: ProbePacket, source: IpAddr, id: number, length: number): void {
+  if (isIp6(address)) {
+    writeIp6Header(view, 0, source, address, proto, 0, TTL, length - IP6_HLEN);
+    return;
   }
+  setIpVersionIhl(view, 0, IP_HLEN);
+  setIpTotLen(view, 0, length);
+  setIpId(view, 0, id);
+  // TCP sets DF, and VXLAN devices by default do not.
+  setIpFragOff(view, 0, proto === IPPROTO_TCP ? IP_DF : 0);
+  setIpTtlProto(view, 0, (TTL << 8) | proto);
+  setIpSaddr(view, 0, source);
+  setIpDaddr(view, 0, address);
+}
+
+/** The result is valid until the next call. */
+function packetOf(probe: ProbePacket, source: IpAddr, id: number): Uint8Array {
+  const { proto, address, port, vni = 0, lengthBytes = 0 } = probe;
+  const at = headerBytes(address);
+  const length = Math.max(
+    Math.min(lengthBytes, MAX_IP_BYTES),
+    at + (proto === IPPROTO_TCP ? TCP_HLEN : MIN_PAYLOAD_BYTES),
+  );
+  scratch.fill(0, 0, length);
+  writeIpHeader(probe, source, id, length);
+  if (proto === IPPROTO_TCP) writeTcp(view, at, id, port, PROBE_SEQ, 0, TCP_HLEN, TCP_SYN, PROBE_WINDOW);
+  // The ID is also the SPI.
+  else if (proto === IPPROTO_ESP) view.setUint32(at, id);
+  else writeUdp(view, at, id, port, length - at);
   // Send only the VXLAN header, so that no frame enters the overlay.
-  return inIp(udp(ports, vni !== 0 && lengthBytes === 0 ? vxlan({ vni }) : data.subarray(UDP_HLEN)));
+  if (proto === IPPROTO_UDP && vni !== 0 && lengthBytes === 0) vxlanWrite(view, at + UDP_HLEN, vni);
+  l4ChecksumSet(view, 0);
+  return scratch.subarray(0, length);
 }
 
 /** Sends a probe whose source port and IP ID are `number`. Returns the error if the kernel rejects it, or null. */

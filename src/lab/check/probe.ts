@@ -4,25 +4,27 @@ import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
+import { viewOf } from "../../engine/packet/decode.ts";
+import type { Recorder } from "../../engine/pcap/recorder.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import { protoName } from "../../engine/trace/comment.ts";
 import { eventsOf } from "../../engine/trace/events.ts";
 import { type Place, placeOf } from "../../engine/trace/packet-fate.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
-import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
-import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
+import { formatIp, formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
+import { IPPROTO_ESP, ipId } from "../../engine/wire/ipv4.ts";
 import type { SysError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { fragmentationFault, mtuFault } from "../diagnosis/causes/mtu.ts";
-import { hasFlag, isIcmpError } from "../diagnosis/connections.ts";
-import { Diagnoser, type Observed, unroutedFault } from "../diagnosis/diagnoser.ts";
+import { connectionOf, hasFlag, isIcmpError } from "../diagnosis/connections.ts";
+import { Diagnoser, type Observed, observe, unroutedFault } from "../diagnosis/diagnoser.ts";
 import type { Detector, Fault } from "../diagnosis/failure.ts";
 import { lastVni } from "../diagnosis/wire-packet.ts";
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { Arrivals, isComplete, type WatchedProbe } from "./arrivals.ts";
 import { skipped } from "./finding.ts";
-import { ANSWER_NS, headerBytes, RECEIVED, sendProbe, takeIds } from "./probe-packet.ts";
+import { ANSWER_NS, RECEIVED, sendProbe, spiOf, takeIds } from "./probe-packet.ts";
 import { isScreenable, screen } from "./screen.ts";
 
 export { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
@@ -76,7 +78,11 @@ const BURST_GAP_NS = SEC / 8;
 
 /** The gap between the probes that are repeated after a full queue. A link of 1 Mbit/s sends a full-size one in 12 ms. */
 const PACE_NS = SEC / 50;
-const QUEUE_DROPS: readonly string[] = ["CABLE_QUEUE_FULL", "QDISC_DROP"] satisfies DropReasonName[];
+const QUEUE_DROPS: readonly string[] = [
+  "CABLE_QUEUE_FULL",
+  "QDISC_DROP",
+  "SOCKET_RCVBUFF",
+] satisfies DropReasonName[];
 
 /** Makes all stateful firewalls forget the ESP packets that they have seen. */
 export function forgetEsp(lab: Lab): void {
@@ -157,6 +163,14 @@ function sendPaced(lab: Lab, probes: readonly Probe[], firstId: number): (SysErr
   });
 }
 
+/** ESP has no ports, so all probes between two addresses form one conversation. This makes one of each. */
+function apart(lab: Lab, recorder: Recorder, observed: Observed): Observed[] {
+  const { packets } = observed.connection;
+  const probes = packets.filter(({ path }) => path.stops[0].ends.proto === IPPROTO_ESP);
+  if (probes.length < 2) return [observed];
+  return probes.map((packet) => observe(lab, recorder, connectionOf([{ ...packet, isReply: false }])));
+}
+
 export interface Traced {
   readonly loss: UndiagnosedLoss | null;
   /** The probe has arrived, and so has the reply to a SYN. */
@@ -176,15 +190,21 @@ export function traceOnce(lab: Lab, probes: readonly Probe[], sender: Sender, wa
   capture.stop();
   const diagnoser = new Diagnoser(lab, capture.recorder, { isProbe: true });
   const byProbe = new Map<string, Observed>();
-  for (const observed of diagnoser.observed.toReversed()) {
+  // A host can change the source port of its own packet before any interface sees it.
+  const byIpId = new Map<string, Observed>();
+  for (const observed of diagnoser.observed
+    .flatMap((one) => apart(lab, capture.recorder, one))
+    .toReversed()) {
     const { stops, bytes } = observed.packets[0].path;
-    const { at, ends } = stops[0];
-    const view = new DataView(bytes.buffer, bytes.byteOffset);
-    const id = ends.proto === IPPROTO_ESP ? view.getUint32(headerBytes(ends.daddr)) : ends.sport;
-    byProbe.set(`${at.machine} ${ends.proto} ${id}`, observed);
+    const [{ at, ends }] = stops;
+    const sender = `${at.machine} ${ends.proto}`;
+    byProbe.set(`${sender} ${ends.proto === IPPROTO_ESP ? spiOf(bytes, ends.daddr) : ends.sport}`, observed);
+    if (!isIp6(ends.daddr)) byIpId.set(`${sender} ${ipId(viewOf(bytes), 0)}`, observed);
   }
   const lossOf = (probe: Probe, i: number): UndiagnosedLoss | null => {
-    const observed = byProbe.get(`${probe.from.kernel.name} ${probe.proto} ${firstId + i}`);
+    const key = `${probe.from.kernel.name} ${probe.proto} ${firstId + i}`;
+    const observed = byProbe.get(key) ?? byIpId.get(key);
+    if (observed === undefined && errors[i] === null) noteUnexplained(lab, probe, "left no trace");
     if (observed === undefined) return errors[i] && unsent(diagnoser, probe, errors[i]);
     const deviation = probe.judge
       ? probe.judge(observed)
@@ -212,20 +232,20 @@ function traceBatch(lab: Lab, probes: readonly Probe[]): Traced[] {
 const batchesOf = <T>(all: readonly T[]): T[][] =>
   Array.from({ length: Math.ceil(all.length / BATCH) }, (_, i) => all.slice(i * BATCH, (i + 1) * BATCH));
 
-/** The losses that did not recur in each lab, until `takeTransientLosses` reads them. */
-const transient = new WeakMap<Lab, Doubt>();
+/** The latest loss without an explanation in each lab, until `takeUnexplainedLosses` reads them. */
+const unexplainedLosses = new WeakMap<Lab, Doubt>();
 
-/** Returns a doubt if an untraced probe was lost since the last call, and none of its traced repeats. */
-export function takeTransientLosses(lab: Lab): Doubt[] {
-  const doubt = transient.get(lab);
-  transient.delete(lab);
+/** Returns a doubt if a probe was lost since the last call, and no trace shows where. */
+export function takeUnexplainedLosses(lab: Lab): Doubt[] {
+  const doubt = unexplainedLosses.get(lab);
+  unexplainedLosses.delete(lab);
   return doubt === undefined ? [] : [doubt];
 }
 
-function noteTransient(lab: Lab, { from, address, proto, port }: Probe): void {
-  const target = `${formatIpPort(address, port)}/${protoName(proto)}`;
-  const what = `a probe from ${from.kernel.name} to ${target} was lost, but none of its repeats`;
-  transient.set(lab, skipped(what, "run `meshwire explain` with many such requests"));
+function noteUnexplained(lab: Lab, { from, address, proto, port }: Probe, fate: string): void {
+  const target = port === 0 ? formatIp(address) : `${formatIpPort(address, port)}/${protoName(proto)}`;
+  const what = `a probe from ${from.kernel.name} to ${target} ${fate}`;
+  unexplainedLosses.set(lab, skipped(what, "run `meshwire explain` with many such requests"));
 }
 
 /** A balancer gives the probes of one machine for one address to its backends in turn, so they are traced together. */
@@ -273,7 +293,7 @@ function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: Undiagno
   const repeats = Math.max(1, Math.min(MAX_REPEATS, Math.floor(BATCH / unexplained().length)));
   trace(unexplained().flatMap((i) => Array<number>(repeats).fill(i)));
   const [first] = unexplained();
-  if (first !== undefined) noteTransient(lab, probes[first]);
+  if (first !== undefined) noteUnexplained(lab, probes[first], "was lost, but none of its repeats");
   return results;
 }
 

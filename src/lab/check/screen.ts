@@ -25,6 +25,7 @@ const CROWDING = [
   DROP.NEIGH_QUEUEFULL,
   DROP.WIREGUARD_NO_SESSION,
   DROP.NAT_PORTS_EXHAUSTED,
+  DROP.SOCKET_BACKLOG_FULL,
 ];
 
 /** A packet with a VNI is for IPsec, and only a trace shows whether that has encrypted it. */

@@ -106,7 +106,7 @@ export function connectionsOf(
   );
 }
 
-function connectionOf(packets: readonly ConnectionPacket[]): Connection {
+export function connectionOf(packets: readonly ConnectionPacket[]): Connection {
   const [first] = packets;
   const { at, ends: sent } = first.path.stops[0];
   const view = viewOf(first.path.bytes);

@@ -46,6 +46,7 @@ function summaryOf({ lab }: LiveLab) {
 }
 
 const SECRET = "n1$ docker network create -d overlay --attachable --opt encrypted secret";
+const WEB = "n1$ docker service create --name web -p 8080:80 whoami";
 const LIMIT = "-p udp --dport 4789 -m limit --limit 100/s --limit-burst 500 -j ACCEPT";
 
 test.each([
@@ -97,6 +98,22 @@ test.each([
   ],
   ["false, subnets, subnet-overlap on n1", "n1$ docker network create -d overlay --subnet 10.2.0.0/24 idle"],
   ["true", SECRET],
+  [
+    "false, full-size, firewall on n1",
+    SECRET,
+    "n1$ iptables -A INPUT -p esp -m length --length 1400:1500 -j DROP",
+  ],
+  [
+    "false, rate, firewall on n1",
+    SECRET,
+    "n1$ iptables -A INPUT -p esp -m limit --limit 99/s --limit-burst 99 -j ACCEPT; iptables -A INPUT -p esp -j DROP",
+  ],
+  ["true", WEB, "n2$ iptables -I DOCKER-USER -i eth0 -p tcp --dport 8080 ! -s 192.0.2.0/24 -j DROP"],
+  [
+    "false, published-ports, firewall on n2",
+    WEB,
+    "n2$ iptables -I DOCKER-USER -i eth0 -p tcp --dport 8080 -j DROP",
+  ],
   ["true", "r$ iptables -A FORWARD -p esp -j DROP"],
   [
     "true",
@@ -132,10 +149,7 @@ test.each([
   ["true", "-i eth1"],
   ["false, published-ports, firewall on r", ""],
 ])("%s: a router closes a published port with `%s`", (summary, match) => {
-  const commands = [
-    "n1$ docker service create --name web -p 8080:80 whoami",
-    `r$ iptables -A FORWARD ${match} -p tcp --dport 8080 -j DROP`,
-  ];
+  const commands = [WEB, `r$ iptables -A FORWARD ${match} -p tcp --dport 8080 -j DROP`];
   const head = HEAD.replace("east: 10.2.0.1,", "east: 10.2.0.1, office: 10.3.0.1,")
     .replace("machines:", "  office: { subnet: 10.3.0.0/24 }\nmachines:")
     .replace("  n1:", "  client: { office: 10.3.0.9 }\n  n1:");

@@ -315,7 +315,7 @@ test.each([
 
 test("a firewall that keeps containers from the nodes gets a warning", () => {
   const line =
-    "iptables -I DOCKER-USER -i docker_gwbridge -d 10.0.0.0/8,172.16.0.0/12,192.168.0.0/16 -m conntrack --ctstate NEW -j DROP";
+    "iptables -I DOCKER-USER -i docker_gwbridge -d 192.168.0.0/16 -m conntrack --ctstate NEW -j DROP";
   expect(checkLab(mutate(swarm(), line).lab)).toMatchObject({
     verdict: "true",
     warnings: [expect.stringContaining("n2 keeps its containers from 8002/tcp of n1")],

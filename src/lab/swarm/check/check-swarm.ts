@@ -31,6 +31,7 @@ import { restartEffect } from "../state.ts";
 import { checkDumpedPaths } from "./dumped-paths.ts";
 import { checkFullSize } from "./full-size.ts";
 import { checkIpsecKeys } from "./ipsec-keys.ts";
+import { checkIpsecPort } from "./ipsec-port.ts";
 import { checkPublished, ip4Of } from "./published.ts";
 import { checkReach, hasIpsec } from "./reach.ts";
 import { checkSources } from "./sources.ts";
@@ -175,7 +176,11 @@ function checkPaths(
   return [
     { duty: "control", scope: scopeOf(true), findings: of("control") },
     { duty: "overlay", scope: scopeOf(true), findings: of("overlay") },
-    { duty: "encryption", scope: hasEsp ? scopeOf(true) : "unused", findings: of("encryption") },
+    {
+      duty: "encryption",
+      scope: hasEsp ? scopeOf(true) : "unused",
+      findings: [...of("encryption"), ...checkIpsecPort(networks)],
+    },
     { duty: "full-size", scope: scopeOf(isOpen), findings: sizes },
     { ...rate, duty: "rate", scope: scopeOf(isOpen) },
   ];

@@ -2,11 +2,20 @@
 
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { groupBy } from "../../../util/group-by.ts";
+import { admittedClients } from "../../check/admitted-clients.ts";
 import type { Finding } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
-import { contains, isRouter, routeTo, underlayOf } from "../../diagnosis/underlay.ts";
+import {
+  attachmentsIn,
+  contains,
+  isRouter,
+  routeTo,
+  subnetText,
+  underlayOf,
+} from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
+import { shortList } from "../../reach/wording.ts";
 import { probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 
@@ -79,4 +88,36 @@ export function callFromClients(
     .filter((group) => group.every((i) => isStoppedOnTheWay(nodes, losses[i])))
     .map(([i]) => calls[i].port);
   return { findings, shut: new Set(shut) };
+}
+
+/** Returns a function that gives the warning for a loss if a firewall admits only some clients, such as an office, or else null. */
+export function allowListsOf(
+  lab: Lab,
+  nodes: readonly ClusterNode[],
+): (check: PortCheck, loss: ProbeLoss) => string | null {
+  const known = new Map<string, string[] | null>();
+  return ({ probe, port }, { cause, isReply, place, reason }) => {
+    if (
+      cause !== "NETFILTER_DROP" ||
+      isReply ||
+      place?.machine !== probe.to.name ||
+      place.netns !== "host" ||
+      isIp6(probe.address)
+    )
+      return null;
+    const key = `${probe.to.name} ${port} ${reason}`;
+    if (!known.has(key)) {
+      const bridges = nodes
+        .flatMap(({ machine }) => attachmentsIn(machine.hostNs))
+        .filter(({ dev }) => lab.orchestrators.isInternalDevice(dev));
+      known.set(
+        key,
+        admittedClients(lab, { ...probe, from: probe.from.machine.hostNs }, bridges.map(subnetText)),
+      );
+    }
+    const clients = known.get(key);
+    return clients
+      ? `the firewall of ${probe.to.name} admits only some clients to ${port}: ${shortList(clients)}`
+      : null;
+  };
 }

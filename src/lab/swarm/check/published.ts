@@ -27,7 +27,7 @@ import { containerPortsOf } from "../intent/host-ports.ts";
 import type { IntendedNetwork } from "../intent/intent.ts";
 import { servicesOf } from "../map-state.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
-import { callFromClients, isStoppedOnTheWay, neighbourOf, sentBy } from "./client-calls.ts";
+import { allowListsOf, callFromClients, isStoppedOnTheWay, neighbourOf, sentBy } from "./client-calls.ts";
 import { isInsideNode, type NodeProbe, probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 import type { OpenPort } from "./task-calls.ts";
@@ -346,6 +346,9 @@ const unservedDoubts = (lab: Lab): Doubt[] =>
       ),
     );
 
+const privateWarning = ({ probe, port }: PortCheck): string =>
+  `${probe.from.name} does not reach ${port} at the public address of ${probe.to.name}`;
+
 /** Checks the published ports of the `targets`. Losses that the `known` findings may explain are omitted. */
 export function checkPublished(
   lab: Lab,
@@ -380,14 +383,15 @@ export function checkPublished(
     [...innerLosses, ...probeAll(outer)],
   ];
   const found = new Map(clients.findings.map((one) => [`${one.where} ${one.problem}`, one]));
+  const allowListOf = allowListsOf(lab, nodes);
   for (const [i, check] of checks.entries()) {
     const loss = losses[i];
     if (loss === null) continue;
     // A security group often keeps a published port private on purpose.
-    if (i >= inner.length && !nodes.some(({ name }) => name === loss.place?.machine)) {
-      warnings.add(
-        `${check.probe.from.name} does not reach ${check.port} at the public address of ${check.probe.to.name}`,
-      );
+    const isPrivate = i >= inner.length && !nodes.some(({ name }) => name === loss.place?.machine);
+    const warning = isPrivate ? privateWarning(check) : allowListOf(check, loss);
+    if (warning !== null) {
+      warnings.add(warning);
       continue;
     }
     // The list of entrances shows the ports that a gateway keeps closed.

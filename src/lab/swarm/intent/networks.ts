@@ -6,7 +6,7 @@ import { fitsConstraints } from "../../../swarm/manager/scheduler/constraint.ts"
 import { containerMtu } from "../../../swarm/network/overlay-driver.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
-import { encryptsVni } from "../causes/docker-rules.ts";
+import { encryptsVni } from "../ipsec-rules.ts";
 import { MTU_OPTION, type SwarmState, swarmStateOf } from "../state.ts";
 import type { Overlay } from "./overlays.ts";
 
