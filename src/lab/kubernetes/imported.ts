@@ -9,6 +9,7 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import type { Machine } from "../../host/machine.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { forwardedAddress, isUnmapped } from "../diagnosis/translation.ts";
+import { attachmentsIn, contains } from "../diagnosis/underlay.ts";
 import type { MapService, MapTask } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
@@ -54,7 +55,13 @@ function nodeOf(lab: Lab, machine: Machine, peers: readonly Machine[]): ClusterN
   const local = config?.local || (nics[0]?.address ?? 0);
   const dataPort = config?.dstPort ?? CONVENTIONS.dataPort;
   const others = peers.filter((peer) => peer !== machine).map((peer) => peer.name);
-  const address = announced ?? (tunnel && forwardedAddress(lab, others, local, [dataPort])) ?? local;
+  // No NAT gives a node another address of its own link, so that entry is wrong if flannel's own address still exists.
+  const link = attachmentsIn(machine.hostNs).find(({ addr }) => addr === local);
+  const credible =
+    announced && link && contains(link, announced) && !addressesIn(machine.hostNs).includes(announced)
+      ? undefined
+      : announced;
+  const address = credible ?? (tunnel && forwardedAddress(lab, others, local, [dataPort])) ?? local;
   return {
     name,
     machine,
