@@ -1,6 +1,7 @@
 /** Asks a question about a lab file or dumps: starts the lab, prints the answer, and writes its JSON. */
 
 import type { LoadedLabFile } from "../../lab/file/run.ts";
+import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { VERDICT_STATUS, type Verdict } from "../../lab/verdict.ts";
 import { pathHint } from "../../prompt/example/text.ts";
 import { withClient } from "../../questions/dump-request.ts";
@@ -130,6 +131,7 @@ export function askFiles(
   );
   const json = new JsonFile(flags.json, plainTerminal);
   const terminal = withoutRepeatedNotes(json.terminal);
+  const typed = [request, ...Object.values(flags).flat()].filter((one) => typeof one === "string").join("\n");
   const runs = setUps.map(({ loaded, parameters, label }, i) => {
     const values = Object.entries(parameters).filter(([key]) => key in (flags.set ?? {}));
     const command = [
@@ -138,7 +140,7 @@ export function askFiles(
       ...values.map(([key, value]) => ["--set", `${key}=${value}`]),
       ...(flags.seed === undefined ? [] : [["--seed", `${flags.seed}`]]),
     ];
-    const subject = subjectOf(loaded, terminal);
+    const subject = subjectOf(withClearControl(loaded, typed), terminal);
     subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
     const { found, column } =
       setUps.length > 1

@@ -11,6 +11,7 @@ import { hintFor } from "../../lab/file/hints.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { resultDocument } from "../../lab/file/result-document.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
 import { printCause, printUntriedFix } from "../../questions/cause-text.ts";
 import { failedRequests } from "../../questions/explain/replay.ts";
@@ -62,11 +63,12 @@ export function runLabFile(
   plain: Terminal,
   makeReport: ReportMaker | null = null,
 ): number {
-  const loaded = readLabFile(file, options.seed, options.parameters);
+  const recorded = options.captures !== null || options.report !== null;
+  const written = readLabFile(file, options.seed, options.parameters);
+  const loaded = recorded || (options.real ?? []).length > 0 ? written : withClearControl(written);
   const json = new JsonFile(options.json, plain);
   checkOutputs(file, options);
   const { terminal } = json;
-  const recorded = options.captures !== null || options.report !== null;
   const traces = needsTraces(options);
   const run = new LabFileRun(loaded, { traces, recordRun: recorded, flowCache: options.flowCache });
   const real = useRealPrograms(run.live.lab, options.real);

@@ -6,6 +6,7 @@
 import { concat, readUint, u16 } from "../../util/bytes.ts";
 import { type CodecCache, NO_CACHE } from "../../util/codec-cache.ts";
 import type { Prng } from "../../util/prng.ts";
+import type { CipherSwitch } from "../control-cipher.ts";
 import {
   type Certificate,
   type Credentials,
@@ -101,6 +102,8 @@ export interface TlsConfig {
   readonly keyLog: KeyLog;
   /** The lab's cache. Without one, each endpoint computes everything itself. */
   readonly cache?: CodecCache;
+  /** Lets the lab leave the records clear. Without it, they are always encrypted. */
+  readonly ring?: CipherSwitch;
   /**
    * dockerd stops sending ALPN after it renews its certificate (swarmkit ca/transport.go loadNewTLSConfig).
    */
@@ -371,7 +374,7 @@ export class TlsConnection {
     ];
     this.host.send(concat([clear, ...flight]));
     const secrets = this.deriveApplicationSecrets();
-    this.writing = new RecordCipher(secrets.server);
+    this.writing = new RecordCipher(secrets.server, this.config.ring);
     this.next = secrets;
   }
 
@@ -393,8 +396,8 @@ export class TlsConnection {
     }
     this.handshake = handshakeSecrets(shared, this.transcript(), this.cache);
     const { client, server } = this.handshake;
-    this.reading = new RecordCipher(this.isClient ? server : client);
-    this.writing = new RecordCipher(this.isClient ? client : server);
+    this.reading = new RecordCipher(this.isClient ? server : client, this.config.ring);
+    this.writing = new RecordCipher(this.isClient ? client : server, this.config.ring);
     this.log("HANDSHAKE_TRAFFIC_SECRET", this.handshake);
   }
 
@@ -425,9 +428,9 @@ export class TlsConnection {
         this.handshakeRecord(messages.finished(finishedData(clientFinished, this.transcript(), this.cache))),
       );
       this.host.send(concat(flight));
-      this.reading = new RecordCipher(secrets.server);
-      this.writing = new RecordCipher(secrets.client);
-    } else this.reading = new RecordCipher(this.next!.client);
+      this.reading = new RecordCipher(secrets.server, this.config.ring);
+      this.writing = new RecordCipher(secrets.client, this.config.ring);
+    } else this.reading = new RecordCipher(this.next!.client, this.config.ring);
     this.isSecured = true;
     this.transcriptMessages.length = 0;
     this.host.secured();

@@ -5,6 +5,7 @@ import { aesGcm } from "../../engine/xfrm/aes-gcm.ts";
 import { concat } from "../../util/bytes.ts";
 import type { Cacheable, CodecCache } from "../../util/codec-cache.ts";
 import { utf8Encode } from "../../util/utf8.ts";
+import { type CipherSwitch, ControlCipher } from "../control-cipher.ts";
 import { primitives } from "./primitives.ts";
 
 const HASH_BYTES = 32;
@@ -141,8 +142,9 @@ export class RecordCipher {
   private readonly nonce = new Uint8Array(NONCE_BYTES);
   private sequence = 0;
 
-  constructor({ key, iv }: Secrets) {
-    this.cipher = aesGcm(key);
+  /** Only a cluster's own connections have a `ring`. */
+  constructor({ key, iv }: Secrets, ring?: CipherSwitch) {
+    this.cipher = ring === undefined ? aesGcm(key) : new ControlCipher(key, ring);
     this.iv = iv;
   }
 

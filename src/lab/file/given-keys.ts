@@ -15,7 +15,7 @@ const SCRIPT_NAME =
 const DEFINED_NAME = /(?<=> *(?:[\w./-]*\/)?)(?!dev\b|null\b)\w+|\w+(?= *\(\) *\{)|(?<=\bfunction )\w+/g;
 
 /** Returns a command and the scripts that it names, directly or through other scripts. */
-function withScripts(command: string, read: FileReader): string[] {
+export function withScripts(command: string, read: FileReader): string[] {
   const texts = new Set([command]);
   for (const text of texts)
     for (const name of text.match(SCRIPT_NAME) ?? [])

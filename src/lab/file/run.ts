@@ -55,6 +55,8 @@ export interface LoadedLabFile {
   readonly declarations: Declarations;
   /** The values of the parameters, which expected output can also use. */
   readonly parameters: Bindings;
+  /** Set by `withClearControl`. */
+  readonly skipsControlCipher?: boolean;
 }
 
 /**
@@ -186,6 +188,7 @@ export class LabFileRun {
     this.doubts = [...loaded.undecided];
     this.live = build(loaded, options);
     this.live.lab.sim.keys.substitutes = loaded.secrets.substitutes;
+    this.live.lab.sim.keys.skipsControlCipher = loaded.skipsControlCipher === true;
     this.live.lab.notes.failSteps(loaded.undecided);
     for (const { what, instead, effect } of loaded.replaced) {
       this.live.lab.notes.add(`not modelled: ${what}; ${instead}`);

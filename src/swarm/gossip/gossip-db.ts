@@ -105,7 +105,7 @@ export class GossipDb implements NetworkDb, MemberDelegate, NodesOwner, TableOwn
     this.nodes = new ClusterNodes(sim, prng, this.log, this);
     this.tables = new TableSync(this, daemon, this.log);
     const memberPrng = prng.stream("members");
-    this.keys = new GossipKeys(prng.stream("nonces"));
+    this.keys = new GossipKeys(prng.stream("nonces"), sim.keys);
     this.members = new Memberlist(daemon, this.keys, memberPrng, this.nodeName, ip, this, gossipNs, cache);
     this.attachments = new Attachments(this.members);
     this.phase = prng.below(GOSSIP_INTERVAL_NS);

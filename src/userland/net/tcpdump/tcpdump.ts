@@ -182,7 +182,10 @@ function bufferingOf(args: TcpdumpArgs, context: ToolContext): Buffering {
 function* capture(args: TcpdumpArgs, filter: FramePredicate, context: ToolContext): Coroutine<TcpdumpResult> {
   const devices = devicesOf(args, context);
   const { promiscuous, direction } = args;
-  const recorder = new Recorder(context.machine.kernel.sim, { promiscuous, filter, direction });
+  const { sim } = context.machine.kernel;
+  // The lab file may have hidden the name of this program, for example in a variable.
+  sim.keys.skipsControlCipher = false;
+  const recorder = new Recorder(sim, { promiscuous, filter, direction });
   if (args.writeFile !== null && args.writeFile !== "-") writeCapture(args, [], LINKTYPE_ETHERNET, context);
   for (const dev of devices) recorder.attach(dev, context.machine.name, context.ns.name);
   const linkType = effectiveLinkType(args, recorder.interfaces[0].linkType, devices[0]);
