@@ -11,7 +11,7 @@ import { meshwire, tempDirectory } from "../cli/program.ts";
 const directory = tempDirectory();
 const terminal = processTerminal();
 
-const COMMITS = ["a423de28", "9f8a25ec"];
+const COMMITS = ["a423de28", "9f8a25ec", "7717bab8"];
 const releaseOf = (commit: string): string => join(import.meta.dirname, `release-${commit}`);
 
 describe.each(COMMITS)("commit %s", (commit) => {
@@ -60,6 +60,15 @@ test("check --to finds the limits that 9f8a25ec found", () => {
   const [release, file] = [releaseOf("9f8a25ec"), join(directory, "path.json")];
   meshwire(release, [...shellWords("check lab.md --from client --to 10.1.0.10:8080 --json"), file]);
   const [now, stored] = [file, join(release, "path.json")].map((one) =>
+    JSON.parse(readFileSync(one, "utf8")),
+  );
+  expect(now).toMatchObject(stored);
+});
+
+test("check of a cluster writes every key that 7717bab8 wrote, with the same value", () => {
+  const [release, file] = [releaseOf("7717bab8"), join(directory, "check.json")];
+  meshwire(release, ["check", "lab.md", "--json", file]);
+  const [now, stored] = [file, join(release, "check.json")].map((one) =>
     JSON.parse(readFileSync(one, "utf8")),
   );
   expect(now).toMatchObject(stored);

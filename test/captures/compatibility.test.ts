@@ -79,6 +79,7 @@ describe.each([
   { commit: "3af2f6dd", extension: "dump" },
   { commit: "a423de28", extension: "dump.gz" },
   { commit: "9f8a25ec", extension: "dump.gz" },
+  { commit: "7717bab8", extension: "dump.gz" },
 ])("commit $commit", ({ commit, extension }) => {
   const text = (name: string): string => {
     const bytes = read(`release-${commit}/${name}`);
