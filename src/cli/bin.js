@@ -46,12 +46,11 @@ if (isMainThread && (recordsPackets || isWatched || needsWorker(argv))) {
 } else {
   const { loadCached } = await import("./launch/code-cache.js");
   // This import also sets the flags of `v8-flags.js`.
-  const { startPhases, withoutFullCollection } = await import("./launch/v8-phases.js");
+  const { startPhases } = await import("./launch/v8-phases.js");
   const [command] = argv;
   const hasPhases = command === "run" || command === "load";
   const tuneV8 = hasPhases ? startPhases(command, has("--report") && !isWatched) : undefined;
-  const load = () => loadCached(BUNDLE);
-  const { exports, saveCache } = hasPhases ? withoutFullCollection(load) : load();
+  const { exports, saveCache } = loadCached(BUNDLE);
   const watchHeap = isMainThread ? heapWatcher() : undefined;
   process.exitCode = await exports.main(argv, () => {
     tuneV8?.();

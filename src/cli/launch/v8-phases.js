@@ -41,17 +41,14 @@ function setFlags(...flags) {
 /**
  * Until its first full collection, V8 keeps lowering its heap limit, and then collects the freshly loaded program once
  * or twice. Collecting the nearly empty heap is much cheaper, and is the only way to set the limit of a running thread.
- * @template T
- * @param {() => T} load
+ * V8 computes the limit again when it has swept the heap, which can be long after the load, so the flag stays until the
+ * first batch of events.
  */
-export function withoutFullCollection(load) {
+function deferFullCollection() {
   const percent = Math.ceil((100 * FIRST_COLLECTION_BYTES) / getHeapStatistics().used_heap_size);
   setFlags("--expose-gc", `--heap-growing-percent=${percent}`);
   runInNewContext("globalThis.gc?.()");
-  // V8 computes the limit again after sweeping, so the flag must stay meanwhile.
-  const loaded = load();
-  setFlags("--no-expose-gc", HEAP_GROWTH);
-  return loaded;
+  setFlags("--no-expose-gc");
 }
 
 /** @param {boolean} mayGrow */
@@ -87,8 +84,12 @@ export function startPhases(command, isSingleReport) {
   process.on("worker", () => setGrowth(YOUNG_GROWTH));
   if (command === "load") setFlags(...LOAD_FLAGS);
   else if (isSingleReport && HAS_MAGLEV) setFlags(...SHORT_RUN_FLAGS);
+  deferFullCollection();
+  // With a pool, this thread may run no event.
+  process.once("worker", () => setFlags(HEAP_GROWTH));
   let batches = 0;
   return () => {
+    if (batches === 0) setFlags(HEAP_GROWTH);
     if (batches === LONG_RUN_BATCHES && HAS_MAGLEV) setFlags(...LONG_RUN_FLAGS);
     // The heap grows fastest while the lab starts.
     if (batches % (batches < LONG_RUN_BATCHES ? 8 : 128) === 0)
