@@ -1,4 +1,4 @@
-/** The result of `meshwire stitch`, as its JSON has it. docs/how-to/stitch-captures.md describes the keys. */
+/** The result of `meshwire stitch`, as its JSON has it. docs/reference/json.md describes the keys. */
 import type { Fate } from "../../engine/trace/journey.ts";
 import type { Direction, Form } from "./frames.ts";
 

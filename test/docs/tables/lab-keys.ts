@@ -59,7 +59,7 @@ const SEGMENT: Descriptions = {
   ra: [
     "boolean",
     "`false`",
-    "The gateway advertises the prefix and the default route. The lab starts after 3 s.",
+    "The gateway advertises the prefix and the default route. The first command waits 3 s, so that hosts can configure themselves.",
   ],
   latency: ["duration", "`200us`", "The one-way delay between two machines."],
   jitter: ["duration", "0", "The upper limit of a random addition to the delay."],
