@@ -173,6 +173,8 @@ export class NetworkCapture {
     let fromNs = this.startedNs;
     return new MergedWriter({
       interfaces: this.recorder.interfaces,
+      hasAllInterfaces: () => this.hasAllInterfaces,
+      unseen: this.recorder.unseen,
       reader: network.frameReader(),
       newKeyLog: () => {
         const untilNs = this.stoppedNs ?? network.sim.now;

@@ -58,7 +58,7 @@ describe("with tshark", requires("tshark"), () => {
   });
 
   test("the recommended file shows no errors with the default settings", () => {
-    const [, file] = / {2}wireshark (\S+)/.exec(output)!;
+    const [, file] = /Connections: +npx meshwire wireshark (\S+)/.exec(output)!;
     const { status, stdout } = spawnSync("tshark", ["-r", file, "-Y", FAULTS], {
       cwd: directory,
       encoding: "utf8",
@@ -78,15 +78,31 @@ describe("with tshark", requires("tshark"), () => {
   test("the Decision column starts with the translations, and two columns show the outer addresses", () => {
     const columns = ["Outer source", "Outer destination", "Decision"].map((title) => `_ws.col.${title}`);
     const path = rows(MERGED, "http.request && tcp.port == 8080", columns).map(([from, to, decision]) =>
-      `${from} ${to} ${decision.split("\\n")[0]}`.trim(),
+      `${from} ${to} ${decision}`.trim(),
     );
     expect(path).toEqual(
       expect.arrayContaining([
-        expect.stringMatching(/ 192\.168\.200\.10 DNAT to 172\.18\.0\.2:8080$/),
-        expect.stringMatching(/ 172\.18\.0\.2 IPVS to 10\.0\.0\.\d+:8080, SNAT from 10\.0\.0\.2:\d+$/),
+        expect.stringMatching(
+          / 192\.168\.200\.10 DNAT to 172\.18\.0\.2:8080 \(was 192\.168\.200\.10:8080\) on n1$/,
+        ),
+        expect.stringMatching(
+          / 172\.18\.0\.2 IPVS to 10\.0\.0\.\d+:8080 \(was \S+\), SNAT from 10\.0\.0\.2:\d+ \(was \S+\) on n1$/,
+        ),
         "192.168.200.10 192.168.200.11 VXLAN from 192.168.200.10",
       ]),
     );
+  });
+
+  test("no Decision has a line break", () => {
+    const decisions = rows(MERGED, "frame.comment", ["_ws.col.Decision"]).flat();
+    expect(decisions.length).toBeGreaterThan(100);
+    expect(decisions.filter((text) => text.includes("\\n"))).toEqual([]);
+  });
+
+  test("the summary gives the filter for each SYN", () => {
+    const [, filter] = /^ {4}SYN: (.*)/m.exec(output)!;
+    const [first] = rows(MERGED, filter, ["frame.interface_name", "tcp.flags"]);
+    expect(first).toEqual(["client/host/eth0", "0x0002"]);
   });
 
   test("a lab file is streamed with its keys and names", () => {

@@ -3,7 +3,8 @@
  */
 
 import type { Recorder } from "../../src/engine/pcap/recorder.ts";
-import { frameComments, interfaceLabel } from "../../src/engine/trace/merge.ts";
+import { frameComments } from "../../src/engine/trace/merge.ts";
+import { interfaceLabel } from "../../src/engine/trace/packet-fate.ts";
 import { hexOf } from "../oracle/packet.ts";
 
 export class FrameLog {

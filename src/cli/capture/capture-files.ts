@@ -6,12 +6,13 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { FrameSink } from "../../engine/pcap/frame-queue.ts";
 import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
 import type { FrameOutput } from "../../engine/pcap/recorder.ts";
+import { MERGED_FILE } from "../../engine/trace/merge.ts";
 import { FileError } from "../failure.ts";
 import { fileNames } from "../io/file-name.ts";
 import { withFileErrors } from "../io/files.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { InterfaceFiles } from "./interface-files.ts";
-import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, MERGED_FILE, PcapngFiles } from "./pcapng-files.ts";
+import { CONNECTIONS_FILE, HTTPS_FILE, MANAGERS_FILE, PcapngFiles } from "./pcapng-files.ts";
 import { StagedDirectory } from "./staged-directory.ts";
 
 /** The limit on {@link MERGED_FILE}, and on all pcap files together. It keeps a forgotten capture from filling the disk. */

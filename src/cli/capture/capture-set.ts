@@ -50,14 +50,14 @@ export class CaptureSet {
 }
 
 /**
- * Returns the lines that tell how to open a capture. With its default settings, Wireshark takes a packet that it sees
- * on several interfaces for a retransmission, so the merged file needs meshwire's profile.
+ * Returns the lines that tell how to open a capture. Plain Wireshark has no Decision column and no buttons, and takes
+ * a packet that it sees on several interfaces for a retransmission.
  */
 export function viewingAdvice({ connections, firstInterface, https, merged }: WrittenCapture): string {
   const lines: string[] = [];
-  if (connections !== null) lines.push(`Connections:    wireshark ${connections}`);
-  else if (firstInterface !== null) lines.push(`One interface:  wireshark ${firstInterface}`);
-  if (https !== null) lines.push(`HTTPS:          wireshark ${https}`);
+  if (connections !== null) lines.push(`Connections:    npx meshwire wireshark ${connections}`);
+  else if (firstInterface !== null) lines.push(`One interface:  npx meshwire wireshark ${firstInterface}`);
+  if (https !== null) lines.push(`HTTPS:          npx meshwire wireshark ${https}`);
   if (merged !== null) lines.push(`All interfaces: npx meshwire wireshark ${merged}`);
   return lines.map((line) => `  ${line}\n`).join("");
 }

@@ -2,13 +2,11 @@
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { IndexedFrame } from "../../engine/pcap/packet-index.ts";
 import { ClientFrames, type CommentedFrames } from "../../engine/trace/client-frames.ts";
-import type { MergedWriter } from "../../engine/trace/merge.ts";
+import { MERGED_FILE, type MergedWriter } from "../../engine/trace/merge.ts";
 import type { CaptureSettings } from "./capture-settings.ts";
 import { HttpsFrames } from "./https-frames.ts";
 import type { StagedDirectory, StagedFile } from "./staged-directory.ts";
 
-/** The file with the frames of all interfaces. */
-export const MERGED_FILE = "all.pcapng";
 /** The file with each connection once, as its client saw it. */
 export const CONNECTIONS_FILE = "connections.pcapng";
 /** The HTTPS connections of {@link CONNECTIONS_FILE}. */
@@ -32,8 +30,8 @@ export class PcapngFiles {
   constructor(staged: StagedDirectory, capture: NetworkCapture, limits: CaptureSettings) {
     this.staged = staged;
     capture.markEvents();
-    this.clientFrames = new ClientFrames(capture, limits.controlPorts);
     this.merged = capture.mergedWriter({ limits });
+    this.clientFrames = new ClientFrames(capture, limits.controlPorts, this.merged.retransmissions);
     this.writers.set(MERGED_FILE, this.merged);
     for (const name of [CONNECTIONS_FILE, HTTPS_FILE])
       this.writers.set(name, capture.mergedWriter({ limits, reader: null, hasPacketsOnce: true }));

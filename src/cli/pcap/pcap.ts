@@ -5,11 +5,11 @@ import { checkLinkType, Dissector, PLAIN, readingFromText } from "../../analysis
 import { CaptureError } from "../../engine/pcap/capture-error.ts";
 import type { CapturedFrame } from "../../engine/pcap/frame.ts";
 import { CaptureStream } from "../../engine/pcap/read-capture.ts";
+import { MERGED_FILE } from "../../engine/trace/merge.ts";
 import { GossipReader, keysInComment } from "../../swarm/decode/gossip-reader.ts";
 import { UsageError } from "../../util/errors.ts";
 import { plural } from "../../util/plural.ts";
 import { captureChunks, readCaptureStart } from "../capture/capture-input.ts";
-import { MERGED_FILE } from "../capture/pcapng-files.ts";
 import { STDIN } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
 

@@ -17,6 +17,7 @@ import { printCause, printUntriedFix } from "../../questions/cause-text.ts";
 import { failedRequests } from "../../questions/explain/replay.ts";
 import { printNote } from "../../questions/output.ts";
 import { commonKeys } from "../../questions/question.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
@@ -119,7 +120,7 @@ export function runLabFile(
     for (const note of notes.slice(printedNotes)) printNote(note, terminal);
     run.disturbance = runLagDoubt(run.results, real.lagMs);
   }
-  const connections = options.quiet || !traces ? [] : printRequests(run, terminal);
+  const connections = options.quiet || !traces ? [] : printRequests(run, linked !== null, terminal);
   if (captures !== null) closeCaptures(run, captures, options.quiet, terminal);
   report?.write();
   if (report !== null && !options.quiet) terminal.out(`\nReport: ${options.report} (open it in a browser)\n`);
@@ -179,25 +180,32 @@ function printFailure(file: string, { command, diff }: CommandResult, terminal: 
   }
 }
 
-/** Merges duplicate lines and appends their count, in order of first appearance. */
-function counted(lines: readonly string[]): string[] {
-  const counts = new Map<string, number>();
-  for (const line of lines) counts.set(line, (counts.get(line) ?? 0) + 1);
-  return [...counts].map(([line, count]) => (count === 1 ? line : `${line} (${count} times)`));
+/** Returns the packet ID of a connection's first captured SYN. */
+function synIdOf({ packets }: Observed, { selection }: NetworkCapture): number | undefined {
+  return packets.map(({ path }) => selection?.synIds.get(path.trace.origin)).find((id) => id !== undefined);
 }
 
-/** Prints the connection summary of each capture, and returns the connections. */
-function printRequests(run: LabFileRun, terminal: Terminal): Observed[] {
+/** Prints the connection summary of each capture, and returns the connections. `hasFiles` adds their packet IDs. */
+function printRequests(run: LabFileRun, hasFiles: boolean, terminal: Terminal): Observed[] {
   return run.live.captures.flatMap((capture) => {
     const requests = tcpConnections(run.live.lab, capture.recorder);
     if (requests.length === 0) return [];
     terminal.out(`\nConnections in capture ${capture.name}:\n`);
     if (capture.recorder.omittedFrames > 0) terminal.out(`${wrap(`  (${omissionText(capture)})`, "  ")}\n`);
-    const lines = requests.map((request) => `  ${connectionLine(request, run.live.lab.spec)}`);
-    for (const line of lines.length > MAX_UNGROUPED ? counted(lines) : lines) {
+    const entries = requests.map((request) => ({
+      request,
+      text: connectionLine(request, run.live.lab.spec),
+    }));
+    const groups =
+      entries.length > MAX_UNGROUPED ? groupBy(entries, ({ text }) => text) : entries.map((entry) => [entry]);
+    for (const group of groups) {
+      const line = `  ${group[0].text}${group.length === 1 ? "" : ` (${group.length} times)`}`;
       // Break a long line after the endpoint that replied, so that the outcome has a line of its own.
       const [path, ...outcome] =
         line.length > COLUMNS ? line.split(/(?<!->) (?=(?:[\d.]+|\[\S+\]):\d+: )/) : [line];
+      const id = hasFiles ? synIdOf(group[0].request, capture) : undefined;
+      if (id !== undefined)
+        outcome.push(`${group.length === 1 ? "" : "first "}SYN: frame.packet_id == ${id}`);
       terminal.out(
         `${[path, ...outcome.map((text) => `    ${text}`)].map((text) => wrap(text, "    ")).join("\n")}\n`,
       );
@@ -267,7 +275,7 @@ function closeCaptures(
   const printable = first.merged ?? first.firstInterface;
   if (printable !== null) terminal.out(`  As text:        npx meshwire pcap ${printable}\n`);
   const managers = written.find((one) => one.managers !== null)?.managers;
-  if (managers !== undefined) terminal.out(`  Control plane:  wireshark ${managers}\n`);
+  if (managers !== undefined) terminal.out(`  Control plane:  npx meshwire wireshark ${managers}\n`);
 }
 
 /** Returns the counts of commands, checks and mismatches. `isComplete` is false if blocks were skipped. */

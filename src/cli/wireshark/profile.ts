@@ -15,6 +15,8 @@ export type CaptureKind = "merged" | "connections" | "plain";
 /** What the profile needs to know about a capture. */
 export interface CaptureTraits {
   readonly kind: CaptureKind;
+  /** The interfaces that the capture declares at its start. */
+  readonly interfaceNames: readonly string[];
   readonly mayHaveHttps: boolean;
   /** The contents of `esp_sa`, or "". */
   readonly espKeys: string;
@@ -28,6 +30,8 @@ interface Category {
   readonly filter: string;
   /** The background, as 24-bit RGB. The text is black. */
   readonly colour: number;
+  /** Whether it applies to all packets of a connection alike. */
+  readonly isOfConnection?: true;
 }
 
 const commentLine = (pattern: string): string => `frame.comment matches "(?m)^${pattern}"`;
@@ -37,8 +41,13 @@ const CATEGORIES: readonly Category[] = [
   { name: "Drops", filter: commentLine("(drop|last seen|lost reply,) "), colour: 0xff9e9e },
   { name: "Events", filter: commentLine("event at "), colour: 0xa8e6e2 },
   { name: "Retransmissions", filter: commentLine("tcp retransmission"), colour: 0xffc98a },
-  { name: "IPVS", filter: commentLine("ipvs "), colour: 0xe2ccff },
-  { name: "NAT", filter: commentLine("nat (source|destination) "), colour: 0xfff3ad },
+  { name: "IPVS", filter: commentLine("ipvs "), colour: 0xe2ccff, isOfConnection: true },
+  {
+    name: "NAT",
+    filter: commentLine("(nat|gateway .*,) (source|destination) "),
+    colour: 0xfff3ad,
+    isOfConnection: true,
+  },
   { name: "Fragments", filter: "ip.flags.mf == 1 || ip.frag_offset > 0 || ipv6.fraghdr", colour: 0xc9f0d0 },
   {
     name: "Tunnels",
@@ -47,50 +56,74 @@ const CATEGORIES: readonly Category[] = [
   },
 ];
 
+const BACKGROUND = [
+  "arp",
+  "igmp",
+  "icmpv6.type in {130..136, 143}",
+  "tcp.port in {2377, 7946}",
+  "udp.port == 7946",
+  // A machine without a name server asks itself, as dockerd does for a registry.
+  '(udp.port == 53 && frame.interface_name matches "/host/lo$")',
+];
+
 /** Buttons that have no colour. `${...}` is replaced by a field of the selected frame. */
 const BUTTONS: readonly Pick<Category, "name" | "filter">[] = [
   { name: "This packet", filter: `frame.packet_id == \${frame.packet_id}` },
   {
     name: "Requests",
-    filter:
-      "!(arp || igmp || icmpv6.type in {130..136, 143} || tcp.port in {2377, 7946} || udp.port == 7946)",
+    filter: `!(${BACKGROUND.join(" || ")})`,
   },
 ];
 
-/** The title, format and width in pixels of each column. */
+/** The title, format and width in characters of each column. */
 type Column = readonly [title: string, format: string, width: number];
 
 const field = (name: string): string => `%Cus:${name}:0:R`;
 /** Shows the outermost header of each IP family, which routers and NAT act on, without host names. */
 const outerField = (name: string): string => `%Cus:ipv6.${name} or ip.${name}:1:U`;
-const SUMMARY_FIELD = "%Cus:frame.comment:1:R";
-/** Wireshark 4.4 has one occurrence for each line of a comment, and the whole comment last. */
-const COMMENT_FIELD = "%Cus:frame.comment:-1:R";
 
+/** The width of a character in the packet list's font, and the space around a cell's text. */
+const CHARACTER_PIXELS = 7;
+const MARGIN_PIXELS = 10;
+/** The length of a MAC address, which is longer than an IPv4 address. */
+const ADDRESS_LENGTH = 17;
+const IP6_ADDRESS_LENGTH = 39;
+/** The summary of a journey through several gateways and the routing mesh has about 270 characters. */
+const SUMMARY_LENGTH = 400;
+
+/** The first column also has the marks for related frames. */
 const POSITION: readonly Column[] = [
-  ["No.", "%m", 60],
-  ["Time", "%t", 85],
+  ["No.", "%m", 9],
+  ["Time", "%t", 11],
 ];
-const PACKET: Column = ["Packet", field("frame.packet_id"), 55];
-const INTERFACE: Column = ["Machine/namespace/interface", field("frame.interface_name"), 265];
+const PACKET: Column = ["Packet", field("frame.packet_id"), 6];
+/** A frame's first comment is its summary. */
+const DECISION: Column = ["Decision", "%Cus:frame.comment:1:R", SUMMARY_LENGTH];
 const OUTER: readonly Column[] = [
-  ["Outer source", outerField("src"), 190],
-  ["Outer destination", outerField("dst"), 190],
+  ["Outer source", outerField("src"), IP6_ADDRESS_LENGTH],
+  ["Outer destination", outerField("dst"), IP6_ADDRESS_LENGTH],
 ];
 
-const contents = (addressWidth: number, infoWidth: number): readonly Column[] => [
-  ["Source", "%s", addressWidth],
-  ["Destination", "%d", addressWidth],
-  ["Protocol", "%p", 65],
-  ["Info", "%i", infoWidth],
-];
+const longest = (texts: readonly string[], atLeast: number): number =>
+  texts.reduce((most, { length }) => Math.max(most, length), atLeast);
 
-/** The columns up to Decision fit a window of 1440 pixels. */
-const COLUMNS: Readonly<Record<CaptureKind, readonly Column[]>> = {
-  merged: [...POSITION, PACKET, INTERFACE, ...contents(115, 160), ["Decision", COMMENT_FIELD, 520], ...OUTER],
-  connections: [...POSITION, PACKET, ...contents(115, 270), ["Decision", SUMMARY_FIELD, 1500], INTERFACE],
-  plain: [...POSITION, ...contents(160, 500), ...OUTER],
-};
+/** Returns columns that are as wide as the capture's names. Info shows the ports and flags, or a request's path. */
+function columnsOf(kind: CaptureKind, interfaceNames: readonly string[]): readonly Column[] {
+  // The longest host names are those of a machine and a namespace, such as `n1.ingress_sbox`.
+  const namespaces = interfaceNames.map((name) => name.replace(/(\/host)?\/[^/]*$/, ""));
+  const addressLength = longest(namespaces, kind === "plain" ? IP6_ADDRESS_LENGTH : ADDRESS_LENGTH);
+  const contents = (infoLength: number): Column[] => [
+    ["Source", "%s", addressLength],
+    ["Destination", "%d", addressLength],
+    ["Protocol", "%p", 8],
+    ["Info", "%i", infoLength],
+  ];
+  const title = "Machine/namespace/interface";
+  const place: Column = [title, field("frame.interface_name"), longest(interfaceNames, title.length)];
+  if (kind === "merged") return [...POSITION, PACKET, place, ...contents(25), DECISION, ...OUTER];
+  if (kind === "connections") return [...POSITION, PACKET, ...contents(32), DECISION, place];
+  return [...POSITION, ...contents(120), ...OUTER];
+}
 
 const PREFERENCES = {
   "nameres.network_name": "TRUE",
@@ -142,30 +175,32 @@ export const WINDOW_SETTINGS = lines([
 /** Returns the contents of the profile's files by name. */
 export function profileFiles({
   kind,
+  interfaceNames,
   mayHaveHttps,
   espKeys,
   vxlanPorts,
 }: CaptureTraits): Record<string, string> {
   const isMerged = kind === "merged";
-  const columns = COLUMNS[kind];
+  const columns = columnsOf(kind, interfaceNames);
   const preferences = {
     ...PREFERENCES,
     ...(isMerged ? MERGED_PREFERENCES : {}),
     ...(isMerged && mayHaveHttps ? MERGED_HTTPS_PREFERENCES : {}),
     "gui.column.format": columns.map(([title, format]) => `"${title}", "${format}"`).join(", "),
   };
-  const categories = isMerged ? CATEGORIES : CATEGORIES.map(withoutComments);
+  const categories = isMerged ? CATEGORIES : CATEGORIES.map(withAnalysis);
   return {
     preferences: lines(Object.entries(preferences).map(([name, value]) => `${name}: ${value}`)),
     recent: lines([
       "gui.time_precision: USEC",
+      "gui.zoom_level: -1",
       "gui.byte_view_show: FALSE",
       "gui.geometry_main_upper_pane: 400",
       "gui.geometry_main_lower_pane: 300",
       // The widths name a custom column without its occurrence and resolution.
-      `column.width: ${columns.map(([, format, width]) => `"${format.replace(/:-?\d:[RU]$/, "")}", ${width}`).join(", ")}`,
+      `column.width: ${columns.map(([, format, width]) => `"${format.replace(/:-?\d:[RU]$/, "")}", ${Math.ceil(width * CHARACTER_PIXELS) + MARGIN_PIXELS}`).join(", ")}`,
     ]),
-    colorfilters: lines(categories.map(colourRule)),
+    colorfilters: lines((isMerged ? categories : categories.map(atStartOfConnection)).map(colourRule)),
     dfilter_buttons: lines(
       [...BUTTONS, ...categories].map(({ name, filter }) => ["TRUE", name, filter, ""].map(quoted).join(",")),
     ),
@@ -178,6 +213,12 @@ export function profileFiles({
   };
 }
 
-/** Adapts a category to a capture that has each packet once, where Wireshark finds the retransmissions itself. */
-const withoutComments = (category: Category): Category =>
-  category.name === "Retransmissions" ? { ...category, filter: "tcp.analysis.retransmission" } : category;
+/** Adapts a category to a capture that has each packet once, where Wireshark finds retransmissions too. */
+const withAnalysis = (category: Category): Category =>
+  category.name === "Retransmissions"
+    ? { ...category, filter: `tcp.analysis.retransmission || ${category.filter}` }
+    : category;
+
+/** Limits a colour to the SYN if it would cover a whole TCP connection. */
+const atStartOfConnection = (category: Category): Category =>
+  category.isOfConnection ? { ...category, filter: `${category.filter} && !(tcp.flags.ack == 1)` } : category;

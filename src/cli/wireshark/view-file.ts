@@ -1,9 +1,9 @@
 /** `meshwire wireshark CAPTURE`: opens a capture file with the keys and ports that belong to it. */
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { PACKETS_ONCE, vxlanPortsInComment } from "../../engine/trace/merge.ts";
+import { MERGED_FILE, PACKETS_ONCE, vxlanPortsInComment } from "../../engine/trace/merge.ts";
 import { type CaptureStart, readCaptureStart } from "../capture/capture-input.ts";
-import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE, MERGED_FILE } from "../capture/pcapng-files.ts";
+import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE } from "../capture/pcapng-files.ts";
 import { readText } from "../io/files.ts";
 import type { CaptureKind } from "./profile.ts";
 import { startViewer } from "./viewer.ts";
@@ -26,6 +26,7 @@ export async function viewFile(file: string, program: string, args: readonly str
   const [keys, merged] = [ESP_KEYS_FILE, MERGED_FILE].map((name) => join(dirname(file), name));
   const traits = {
     kind,
+    interfaceNames: start.interfaces.map(({ name }) => name),
     mayHaveHttps: basename(file, ".gz") !== MERGED_FILE || existsSync(join(dirname(file), HTTPS_FILE)),
     espKeys: existsSync(keys) ? readText(keys) : "",
     vxlanPorts: vxlanPortsInComment(

@@ -33,6 +33,7 @@ export async function viewLab(file: string, options: ViewLabOptions, terminal: T
   const stream = new PipeOutput((writer) => {
     const traits = {
       kind: "merged" as const,
+      interfaceNames: writer.interfaceNames,
       mayHaveHttps: true,
       espKeys: writer.espKeys(),
       vxlanPorts: vxlanPortsInComment(writer.comment),

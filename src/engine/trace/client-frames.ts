@@ -3,15 +3,22 @@ import { Utf8Arena } from "../../util/utf8.ts";
 import type { ClientFlow, IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { ClientView, type ViewedCapture } from "./client-view.ts";
-import { CommentCache, type FrameComment } from "./frame-comment.ts";
+import { changeText, joined, type Loss, lossText } from "./comment-summary.ts";
+import {
+  CommentCache,
+  dividedLines,
+  type FrameComment,
+  filterText,
+  repeatText,
+  type WrittenComment,
+} from "./frame-comment.ts";
 import { pathThrough } from "./frame-path.ts";
-import { interfaceLabel, type WrittenComment } from "./merge.ts";
-import { hasArrived } from "./packet-fate.ts";
+import { MERGED_FILE } from "./merge.ts";
+import { hasArrived, interfaceLabel } from "./packet-fate.ts";
+import type { Repeat, Retransmissions } from "./retransmissions.ts";
 
 /** A frame lists at most this many of the replies that were lost before it. */
 const MAX_LOST_REPLIES = 20;
-/** Wireshark 4.0 shows only the first 240 characters of a comment, so a journey is divided into several. */
-const COMMENT_LENGTH = 230;
 
 /** Consecutive or selected frames, and the comment of each. */
 export interface CommentedFrames<Comment = WrittenComment> {
@@ -20,19 +27,27 @@ export interface CommentedFrames<Comment = WrittenComment> {
 }
 
 interface Journey extends WrittenComment {
-  readonly further: readonly Uint8Array[];
+  /** The summary, which `bytes` encodes. */
+  readonly text: string;
   readonly interfaceIds: readonly number[];
   /** The steps from each frame of the path to the next. */
   readonly hops: readonly FrameComment[];
 }
 
+interface LostReply {
+  readonly packetId: number;
+  readonly loss: Loss;
+}
+
 export class ClientFrames {
+  private readonly capture: ViewedCapture;
   private readonly interfaces: readonly RecordedInterface[];
+  private readonly retransmissions: Retransmissions;
   private readonly view: ClientView;
   private readonly arena = new Utf8Arena();
   private readonly labels: string[] = [];
   /** A client never sees a lost reply, so the next frame of its connection reports it. */
-  private readonly lostReplies = new WeakMap<ClientFlow["client"], string[]>();
+  private readonly lostReplies = new WeakMap<ClientFlow["client"], LostReply[]>();
   /** The previous journey of each flow in this batch. The next packet usually has the same. */
   private journeys = new Map<ClientFlow, Journey>();
   /** Those of the previous batch. With many flows, a batch has only a few packets of each. */
@@ -42,7 +57,9 @@ export class ClientFrames {
   private otherHops: CommentCache | null = null;
 
   /** Connections on `controlPorts` are omitted. */
-  constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>) {
+  constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>, retransmissions: Retransmissions) {
+    this.retransmissions = retransmissions;
+    this.capture = capture;
     this.interfaces = capture.recorder.interfaces;
     this.view = new ClientView(capture, controlPorts);
   }
@@ -73,11 +90,11 @@ export class ClientFrames {
     const { frames, id } = first.copy!.packet;
     for (let i = frames.length - 1; i > 0; i--) if (this.view.isAtClient(frames[i], flow)) return;
     const path = pathThrough(first);
-    const { loss, isDiscard } = this.hopOf(path, path.length - 1);
-    const lines = this.lostReplies.get(flow.client) ?? [];
-    if (loss === "" || isDiscard || lines.length >= MAX_LOST_REPLIES) return;
-    lines.push(`lost reply, packet ${id}: ${loss} after ${this.labelOf(path.at(-1)!)}`);
-    this.lostReplies.set(flow.client, lines);
+    const { loss } = this.hopOf(path, path.length - 1);
+    const lost = this.lostReplies.get(flow.client) ?? [];
+    if (loss === null || loss.isDiscard || lost.length >= MAX_LOST_REPLIES) return;
+    lost.push({ packetId: id, loss });
+    this.lostReplies.set(flow.client, lost);
   }
 
   private commentOf(frame: IndexedFrame, flow: ClientFlow): WrittenComment {
@@ -88,9 +105,30 @@ export class ClientFrames {
       this.journeys.set(flow, journey);
     }
     const lost = this.lostReplies.get(flow.client);
-    if (lost === undefined) return journey;
+    const repeat = this.retransmissions.of(frame.copy!.packet);
+    if (lost === undefined && repeat === null) return journey;
     this.lostReplies.delete(flow.client);
-    return { ...journey, further: [...journey.further, ...lost.map((line) => this.arena.encode(line))] };
+    return this.withLosses(journey, repeat, lost ?? []);
+  }
+
+  /** Puts the losses first. The summary of the journey becomes the second comment. */
+  private withLosses(journey: Journey, repeat: Repeat | null, lost: readonly LostReply[]): WrittenComment {
+    const { loss } = journey.hops.at(-1)!;
+    const [reply] = lost;
+    const parts = [
+      loss?.isDiscard === false ? lossText(loss) : "",
+      reply === undefined ? "" : lostRepliesText(reply, lost.length),
+      // The loss that caused a retransmission is named once.
+      reply !== undefined && reply.packetId === repeat?.packetId
+        ? "this is a retransmission"
+        : repeatText(repeat, MERGED_FILE),
+    ];
+    const lines = lost.map(({ packetId, loss }) => `lost reply, packet ${packetId}: ${lossText(loss)}`);
+    return {
+      bytes: this.arena.encode(parts.reduce(joined)),
+      further: [journey.bytes, ...journey.further, ...lines.map((line) => this.arena.encode(line))],
+      tunnels: [],
+    };
   }
 
   private describes(journey: Journey, path: readonly IndexedFrame[]): boolean {
@@ -104,8 +142,7 @@ export class ClientFrames {
 
   private journeyOf(path: readonly IndexedFrame[], older: Journey | undefined): Journey {
     const hops = path.map((_, i) => this.hopOf(path, i));
-    let text = this.outcome(path.at(-1)!, hops.at(-1)!);
-    for (const { changes } of hops) if (changes !== "") text += `, ${changes}`;
+    const text = this.outcome(path.at(-1)!, hops.at(-1)!) + this.changesAlong(path, hops);
     if (older?.text === text && this.describes(older, path)) return older;
     const further: Uint8Array[] = [];
     for (let i = 0; i < hops.length; i++) further.push(...this.encodeHop(this.labelOf(path[i]), hops[i]));
@@ -113,22 +150,37 @@ export class ClientFrames {
     return { interfaceIds, hops, text, bytes: this.arena.encode(text), further, tunnels: [] };
   }
 
+  /** Lists the changes by machine. It omits the ends of tunnels, and addresses that it has already given. */
+  private changesAlong(path: readonly IndexedFrame[], hops: readonly FrameComment[]): string {
+    let text = "";
+    let named: string | null = null;
+    const given: string[] = [];
+    for (let i = 0; i < hops.length; i++)
+      for (const change of hops[i].changes) {
+        if (change.leavesTunnel) continue;
+        const { machine } = this.interfaces[path[i].sighting.interfaceId];
+        const name = this.capture.hasAllInterfaces ? `${machine}: ` : "";
+        text += name === named ? ", " : `; ${name}`;
+        text += given.includes(change.before) ? change.text : changeText(change);
+        named = name;
+        given.push(change.after);
+      }
+    return text;
+  }
+
   /** Returns the comments for one interface of a journey. */
   private encodeHop(label: string, hop: FrameComment): readonly Uint8Array[] {
     const known = this.encodedHops.get(hop);
     if (known?.label === label) return known.comments;
-    const texts = [`[${label}]`];
-    for (const step of hop.steps === "" ? [] : hop.steps.split("\n"))
-      if (texts.at(-1)!.length + step.length > COMMENT_LENGTH) texts.push(step);
-      else texts[texts.length - 1] += `\n${step}`;
+    const texts = dividedLines(hop.steps === "" ? `[${label}]` : `[${label}]\n${hop.steps}`);
     const comments = texts.map((text) => this.arena.encode(text));
     this.encodedHops.set(hop, { label, comments });
     return comments;
   }
 
   private outcome(last: IndexedFrame, { loss }: FrameComment): string {
+    if (loss !== null) return lossText(loss);
     // If only some interfaces are captured, the packet may have gone on from the last of them.
-    if (loss !== "") return `${loss} after ${this.labelOf(last)}`;
     return `${hasArrived(last.sighting.trace!) ? "Delivered via" : "Passed"} ${this.labelOf(last)}`;
   }
 
@@ -145,11 +197,16 @@ export class ClientFrames {
       if (isSameRange && (to === from || frame.copy!.records[to - 1] === copy.records[to - 1]))
         return comments[at];
     }
-    this.otherHops ??= new CommentCache(this.interfaces);
+    this.otherHops ??= new CommentCache({ interfaces: this.interfaces });
     return this.otherHops.of({ sighting: frame.sighting, number: frame.number, copy, from, to });
   }
 
   private labelOf({ sighting }: IndexedFrame): string {
     return this.labels[sighting.interfaceId];
   }
+}
+
+function lostRepliesText({ packetId, loss }: LostReply, count: number): string {
+  const more = count > 1 ? `, and ${count - 1} more` : "";
+  return `Reply dropped ${loss.text} ${filterText(packetId, MERGED_FILE)}${more}`;
 }

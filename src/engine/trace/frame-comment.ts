@@ -4,42 +4,89 @@ import type { TraceRecord } from "../core/trace.ts";
 import type { IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { traceLines, traceText } from "./comment.ts";
-import { changesText, commentSummary, lossText } from "./comment-summary.ts";
+import {
+  type Change,
+  changesOf,
+  changesText,
+  joined,
+  type Loss,
+  lossOf,
+  lossText,
+  nextHopText,
+} from "./comment-summary.ts";
 import { eventsOf, kindOf } from "./events.ts";
 import { isDiscard } from "./frame-fate.ts";
+import type { Repeat } from "./retransmissions.ts";
 import type { Tunnel } from "./tunnels.ts";
 
 /** The number of comments that are cached for each connection, and for each interface and direction. */
 const CACHED_COMMENTS = 4;
 /** A cache with more comments is not kept for the next batch. */
 const MAX_KEPT_COMMENTS = 4096;
+/** Wireshark 4.0 shows only the first 240 characters of a comment, so longer lists of steps are divided. */
+const COMMENT_LENGTH = 230;
 const NO_RECORDS: readonly TraceRecord[] = [];
 
-export interface FrameComment {
-  readonly records: readonly TraceRecord[];
+/** The comments of a frame, in UTF-8. */
+export interface WrittenComment {
+  /** The first comment. It is one line, because Wireshark's columns show a line break as `\n`. */
+  readonly bytes: Uint8Array;
+  readonly further: readonly Uint8Array[];
   readonly tunnels: readonly Tunnel[];
+}
+
+export interface FrameComment extends WrittenComment {
+  readonly records: readonly TraceRecord[];
   readonly isDiscard: boolean;
-  /** The two parts of the summary: the drop, and the changes to the packet. Each can be "". */
-  readonly loss: string;
-  readonly changes: string;
+  readonly loss: Loss | null;
+  readonly changes: readonly Change[];
   /** One line for each step. */
   readonly steps: string;
-  /** The steps, after their summary. */
-  readonly text: string;
-  /** The text in UTF-8. */
-  readonly bytes: Uint8Array;
 }
+
+export interface CommentSource {
+  readonly interfaces: readonly RecordedInterface[];
+  /** Unless this returns true, the steps after a frame can be those of any machine. */
+  readonly hasAllInterfaces?: () => boolean;
+}
+
+/** Divides lines among as few comments as Wireshark shows in full. */
+export function dividedLines(text: string): string[] {
+  const texts: string[] = [];
+  let from = 0;
+  while (text.length - from > COMMENT_LENGTH) {
+    const fitting = text.lastIndexOf("\n", from + COMMENT_LENGTH);
+    const to = fitting > from ? fitting : text.indexOf("\n", from);
+    if (to < 0) break;
+    texts.push(text.slice(from, to));
+    from = to + 1;
+  }
+  if (from < text.length) texts.push(text.slice(from));
+  return texts;
+}
+
+/** Says why a packet is a retransmission, with the filter for the lost packet; or returns "". */
+export function repeatText(repeats: Repeat | null, file = ""): string {
+  if (repeats === null) return "";
+  return repeats.packetId === null ? repeats.text : `${repeats.text} ${filterText(repeats.packetId, file)}`;
+}
+
+/** Returns the display filter for a packet, in parentheses. `file` names another file that has the packet. */
+export const filterText = (packetId: number, file: string): string =>
+  `(frame.packet_id == ${packetId}${file === "" ? "" : ` in ${file}`})`;
 
 export class CommentCache {
   private readonly byInterface: FrameComment[][] = [];
   private readonly byConnection = new Map<unknown, FrameComment[]>();
   private readonly arena = new Utf8Arena();
+  private readonly source: CommentSource;
   private readonly interfaces: readonly RecordedInterface[];
   private count = 0;
   private describesState = false;
 
-  constructor(interfaces: readonly RecordedInterface[]) {
-    this.interfaces = interfaces;
+  constructor(source: CommentSource) {
+    this.source = source;
+    this.interfaces = source.interfaces;
   }
 
   /** Whether the cache may serve later batches, as long as no machine's configuration changes. */
@@ -63,8 +110,25 @@ export class CommentCache {
     const recent = connection === null ? shared : this.commentsOf(connection);
     return (
       findComment(recent, discards, all, frame.from, to) ??
-      this.add(recent, all.slice(frame.from, to), discards)
+      this.add(recent, all.slice(frame.from, to), discards, this.interfaces[interfaceId])
     );
+  }
+
+  /** Returns the comment of the first frame of a retransmission, whose summary names the lost packet. */
+  ofRetransmission(frame: IndexedFrame, repeat: Repeat): FrameComment {
+    const comment = this.of(frame);
+    const { loss, changes, steps } = comment;
+    const start = joined(lossText(loss), repeatText(repeat));
+    const summary = joined(start, this.changesAt(changes, this.interfaces[frame.sighting.interfaceId]));
+    return { ...comment, bytes: this.arena.encode(summary), further: this.encodeSteps(steps) };
+  }
+
+  private changesAt(changes: readonly Change[], { machine }: RecordedInterface): string {
+    return changesText(changes, this.source.hasAllInterfaces?.() === true ? machine : "");
+  }
+
+  private encodeSteps(steps: string): Uint8Array[] {
+    return dividedLines(steps).map((text) => this.arena.encode(text));
   }
 
   private commentsOf(connection: unknown): FrameComment[] {
@@ -75,16 +139,22 @@ export class CommentCache {
     return created;
   }
 
-  private add(recent: FrameComment[], records: readonly TraceRecord[], discards: boolean): FrameComment {
+  private add(
+    recent: FrameComment[],
+    records: readonly TraceRecord[],
+    discards: boolean,
+    at: RecordedInterface,
+  ): FrameComment {
     const lines = traceLines(records);
     const steps = discards ? traceText(lines).replace(/^drop /m, "discard ") : traceText(lines);
-    const loss = lossText(lines, discards);
-    const changes = changesText(lines);
-    const summary = commentSummary(lines, loss, changes);
-    const text = summary === "" ? steps : `${summary}\n${steps}`;
+    const loss = lossOf(lines, at, discards);
+    const changes = changesOf(lines);
+    const summary = joined(lossText(loss), this.changesAt(changes, at)) || nextHopText(lines);
+    const firstStep = summary === "" ? (lines[0]?.text ?? "") : "";
+    const bytes = this.arena.encode(summary + firstStep);
+    const further = this.encodeSteps(summary === "" ? steps.slice(firstStep.length + 1) : steps);
     const tunnels = eventsOf(records, "tunnel");
-    const encoded = this.arena.encode(text);
-    const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, text, bytes: encoded };
+    const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, bytes, further };
     this.count++;
     // The description of a drop reads state, such as a path MTU, that is not configuration.
     this.describesState ||= records.some((record) => kindOf(record) === "drop");

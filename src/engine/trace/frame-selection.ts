@@ -3,7 +3,7 @@
  * capture stays whole. Of a large one, the start of each conversation stays, and the packets that open or close a
  * connection, are retransmitted or are dropped. A packet stays with all its frames or with none.
  */
-import type { TraceRecord } from "../core/trace.ts";
+import type { PacketTrace, TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import { FRAME_OVERHEAD_BYTES, type FrameSink } from "../pcap/frame-queue.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
@@ -36,6 +36,8 @@ interface FrameHeaders {
 export class FrameSelection implements FrameSink {
   /** The time from which conversations are missing, or null if there is still room. */
   fullNs: number | null = null;
+  /** The packet IDs of the selected SYNs, by the origin of their traces. */
+  readonly synIds = new Map<PacketTrace, number>();
   private readonly recorder: Recorder;
   private heldBytes = 0;
   /** The admitted conversations, under the endpoints that they have before and after each NAT. */
@@ -67,6 +69,7 @@ export class FrameSelection implements FrameSink {
     if (headers === null) return this.fullNs === null;
     const isSyn = (headers.flags & (TCP_SYN | TCP_ACK)) === TCP_SYN;
     const conversation = isSyn ? undefined : this.conversations.get(headers.key);
+    if (isSyn && this.fullNs === null) this.synIds.set(packet.frames[0].sighting.trace!.origin, packet.id);
     if (conversation === undefined) return this.admit(packet);
     return (
       ++conversation.packets <= HEAD_PACKETS ||

@@ -10,12 +10,13 @@ import { type CaptureLimits, NO_LIMITS } from "../pcap/capture-limits.ts";
 import { espKeyTable } from "../pcap/esp-keys.ts";
 import { claimRecords, type IndexedFrame, PacketIndex } from "../pcap/packet-index.ts";
 import { PcapngWriter, TLS_KEY_LOG, WIREGUARD_KEY_LOG } from "../pcap/pcapng.ts";
-import { type RecordedInterface, type Recorder, wallNsec, wallSec } from "../pcap/recorder.ts";
+import { type Recorder, wallNsec, wallSec } from "../pcap/recorder.ts";
 import { wireguardKeyLog } from "../pcap/wireguard-keys.ts";
 import { SEC } from "../sim/sim.ts";
 import type { XfrmStateSpec } from "../xfrm/xfrm-state.ts";
-import { CommentCache, type FrameComment } from "./frame-comment.ts";
-import type { Place } from "./packet-fate.ts";
+import { CommentCache, type CommentSource, type FrameComment, type WrittenComment } from "./frame-comment.ts";
+import { interfaceLabel } from "./packet-fate.ts";
+import { type LossSource, Retransmissions } from "./retransmissions.ts";
 import type { Tunnel } from "./tunnels.ts";
 
 /** Longer messages, such as the gossip tables of a large swarm, are truncated. */
@@ -27,14 +28,11 @@ const MAX_LINES = 300;
 const FILE_COMMENT_BYTES = 1536;
 /** Wireshark decodes this UDP port as VXLAN by itself. */
 const IANA_VXLAN_PORT = 4789;
+/** The name of the file with the frames of all interfaces. */
+export const MERGED_FILE = "all.pcapng";
 /** The file comment of a file that Wireshark can analyse, although it has several interfaces. */
 export const PACKETS_ONCE = "Each packet appears on only one interface.";
 const NO_LINES: readonly string[] = [];
-
-/** Returns an interface's name in the merged file, such as `swarm-manager/ingress_sbox/eth1`. */
-export function interfaceLabel({ machine, netns, name }: Place): string {
-  return name === "" ? `${machine}/${netns}` : `${machine}/${netns}/${name}`;
-}
 
 /** Returns the frames that a recorder holds, linked to their packets. */
 export function indexedFrames(recorder: Recorder): IndexedFrame[] {
@@ -46,7 +44,7 @@ export function indexedFrames(recorder: Recorder): IndexedFrame[] {
 
 /** Returns the comment of each frame that a recorder holds, without its summary. */
 export function frameComments(recorder: Recorder): string[] {
-  const comments = new CommentCache(recorder.interfaces);
+  const comments = new CommentCache(recorder);
   return indexedFrames(recorder).map((frame) => comments.of(frame).steps);
 }
 
@@ -74,14 +72,8 @@ export interface CaptureEvent {
   readonly text: string;
 }
 
-export interface WrittenComment extends Pick<FrameComment, "text" | "bytes" | "tunnels"> {
-  /** Separate comments after the first, in UTF-8. */
-  readonly further?: readonly Uint8Array[];
-}
-
 /** What a merged file needs to know about its capture. All of it can grow between batches. */
-export interface MergeSource {
-  readonly interfaces: readonly RecordedInterface[];
+export interface MergeSource extends CommentSource, LossSource {
   readonly reader: FrameReader | null;
   /** Each is named in the comment of the next frame that is written. */
   readonly events?: readonly CaptureEvent[];
@@ -105,6 +97,7 @@ export class MergedWriter {
   private eventCount = 0;
   private interfaceCount = 0;
   private comments: CommentCache | null = null;
+  readonly retransmissions: Retransmissions;
   private configGeneration = 0;
   private readonly writtenNames = new Map<number, string>();
   private readonly associations = new Set<XfrmStateSpec>();
@@ -114,6 +107,7 @@ export class MergedWriter {
 
   constructor(source: MergeSource) {
     this.source = source;
+    this.retransmissions = new Retransmissions(source);
     this.limits = source.limits ?? NO_LIMITS;
   }
 
@@ -134,10 +128,16 @@ export class MergedWriter {
     return file;
   }
 
-  /** Returns the comment of each frame: the steps up to the next frame of its packet. */
+  /** Returns the comment of each frame: the steps up to the next frame of its packet. It must get all frames, in order. */
   commentsOf(frames: readonly IndexedFrame[]): FrameComment[] {
     const cache = this.currentComments();
-    return frames.map((frame) => cache.of(frame));
+    return frames.map((frame) => {
+      const packet = frame.copy?.packet;
+      if (packet?.frames[0] !== frame) return cache.of(frame);
+      this.retransmissions.add(packet);
+      const repeat = this.retransmissions.of(packet);
+      return repeat === null ? cache.of(frame) : cache.ofRetransmission(frame, repeat);
+    });
   }
 
   /** The file comment: the gossip keys and unusual VXLAN ports of the frames so far. */
@@ -145,6 +145,10 @@ export class MergedWriter {
     if (this.source.hasPacketsOnce === true) return PACKETS_ONCE;
     const ports = [...this.vxlanPorts].filter((port) => port !== IANA_VXLAN_PORT);
     return [...ports.map((port) => `vxlan port ${port}`), this.source.reader?.note ?? ""].join("\n").trim();
+  }
+
+  get interfaceNames(): string[] {
+    return this.source.interfaces.map(interfaceLabel);
   }
 
   /** Returns the start of the file with the file comment. It replaces the same number of bytes. */
@@ -161,7 +165,7 @@ export class MergedWriter {
   private currentComments(): CommentCache {
     const generation = this.source.configGeneration();
     if (this.comments === null || !this.comments.isReusable || generation !== this.configGeneration)
-      this.comments = new CommentCache(this.source.interfaces);
+      this.comments = new CommentCache(this.source);
     this.configGeneration = generation;
     return this.comments;
   }
@@ -176,11 +180,12 @@ export class MergedWriter {
     if (filter !== null && !filter(bytes, viewOf(bytes), 0, bytes.length, linkType)) return;
     const kept = bytes.length > snapLen ? bytes.subarray(0, snapLen) : bytes;
     this.frameCount++;
+    const written = decoded.length === 0 ? comment : withLines(comment, decoded);
     this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), kept, {
       origLen: bytes.length,
       outgoing: type === PACKET_OUTGOING,
-      comment: decoded.length === 0 ? comment.bytes : withLines(comment, decoded),
-      further: this.withEvents(comment, number),
+      comment: written.bytes,
+      further: this.withEvents(written, number),
       packetId: copy?.packet.id,
     });
   }
@@ -207,7 +212,7 @@ export class MergedWriter {
   }
 
   /** Returns a frame's further comments, and one for each earlier event that no frame has named yet. */
-  private withEvents({ further }: WrittenComment, frameNumber: number): readonly Uint8Array[] | undefined {
+  private withEvents({ further }: WrittenComment, frameNumber: number): readonly Uint8Array[] {
     const { events } = this.source;
     if (events === undefined) return further;
     const from = this.eventCount;
@@ -215,15 +220,16 @@ export class MergedWriter {
       this.eventCount++;
     if (from === this.eventCount) return further;
     const latest = events.slice(from, this.eventCount).slice(-MAX_LINES);
-    return [...(further ?? []), ...latest.map((event) => utf8Encode(eventLine(event)))];
+    return [...further, ...latest.map((event) => utf8Encode(eventLine(event)))];
   }
 }
 
 const eventLine = ({ timeNs, text }: CaptureEvent): string =>
   `event at ${(timeNs / SEC).toFixed(3)} s: ${text}`;
 
-function withLines({ text }: WrittenComment, lines: readonly string[]): Uint8Array {
+function withLines(comment: WrittenComment, lines: readonly string[]): WrittenComment {
   const shown = lines.slice(0, MAX_LINES);
   if (shown.length < lines.length) shown.push(`and ${lines.length - shown.length} more lines`);
-  return utf8Encode([...(text === "" ? [] : [text]), ...shown].join("\n"));
+  const bytes = comment.bytes.length > 0 ? comment.bytes : utf8Encode(shown.shift()!);
+  return { bytes, further: [...comment.further, utf8Encode(shown.join("\n"))], tunnels: comment.tunnels };
 }

@@ -23,6 +23,11 @@ export interface Place {
   readonly name: string;
 }
 
+/** Returns an interface's name in the merged file, such as `swarm-manager/ingress_sbox/eth1`. */
+export function interfaceLabel({ machine, netns, name }: Place): string {
+  return name === "" ? `${machine}/${netns}` : `${machine}/${netns}/${name}`;
+}
+
 export interface PacketDrop {
   /** null if the packet was not on a device. */
   readonly place: Place | null;

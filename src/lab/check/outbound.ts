@@ -5,7 +5,7 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { protoName } from "../../engine/trace/comment.ts";
-import { interfaceLabel } from "../../engine/trace/merge.ts";
+import { interfaceLabel } from "../../engine/trace/packet-fate.ts";
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Lab } from "../lab.ts";

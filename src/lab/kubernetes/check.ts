@@ -3,7 +3,7 @@
 import { routeDump } from "../../engine/ctl/route.ts";
 import { protoName } from "../../engine/trace/comment.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
-import { interfaceLabel } from "../../engine/trace/merge.ts";
+import { interfaceLabel } from "../../engine/trace/packet-fate.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";

@@ -9,7 +9,7 @@ import type { NetworkCapture } from "../../engine/network-capture.ts";
 import type { CaptureLimits } from "../../engine/pcap/capture-limits.ts";
 import { PacketIndex } from "../../engine/pcap/packet-index.ts";
 import { Recorder } from "../../engine/pcap/recorder.ts";
-import { interfaceLabel } from "../../engine/trace/merge.ts";
+import { interfaceLabel } from "../../engine/trace/packet-fate.ts";
 import { ETH_HLEN, ETH_P_IP, ETH_P_IPV6 } from "../../engine/wire/ethernet.ts";
 import { ipHeaderLen, ipProtocol } from "../../engine/wire/inet.ts";
 import { IP_HLEN, IPPROTO_TCP } from "../../engine/wire/ipv4.ts";

@@ -88,7 +88,8 @@ export function* mergedCapture(stitched: Stitched): Generator<Uint8Array> {
       {
         origLen: record.origLen,
         outgoing: direction === null ? undefined : direction === "out",
-        comment: utf8Encode(lines.join("\n")),
+        comment: utf8Encode(lines[0]),
+        further: [utf8Encode(lines.slice(1).join("\n"))],
         packetId: packet?.id ?? ++lastId,
       },
     );

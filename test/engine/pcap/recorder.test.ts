@@ -11,7 +11,8 @@ import { readCapture } from "../../../src/engine/pcap/read-capture.ts";
 import { Recorder } from "../../../src/engine/pcap/recorder.ts";
 import { Sim } from "../../../src/engine/sim/sim.ts";
 import { EPOCH_SECONDS } from "../../../src/engine/sim/wall-clock.ts";
-import { indexedFrames, interfaceLabel, MergedWriter } from "../../../src/engine/trace/merge.ts";
+import { indexedFrames, MergedWriter } from "../../../src/engine/trace/merge.ts";
+import { interfaceLabel } from "../../../src/engine/trace/packet-fate.ts";
 import { arpWrite } from "../../../src/engine/wire/arp.ts";
 import { ETH_P_ARP, setEthDst, setEthSrc, setEthType } from "../../../src/engine/wire/ethernet.ts";
 import { FileSystem } from "../../../src/host/fs/file-system.ts";
@@ -160,7 +161,7 @@ test("traces become frame comments, and tracing ends with the capture", () => {
   const frames = readCapture(pcapngOf(recorder), "all").frames;
   expect(frames.map(({ comment }) => comment)).toEqual([
     "forward, ttl 63",
-    "drop UNHANDLED_PROTO: no handler for that EtherType",
+    "Dropped at n1/host/eth0: UNHANDLED_PROTO, no handler for that EtherType\ndrop UNHANDLED_PROTO: no handler for that EtherType",
   ]);
   expect(lab.pool.alloc(1).trace).toBeNull();
 });

@@ -9,7 +9,13 @@ import {
   TRACE_RULE,
 } from "../../../src/engine/core/trace.ts";
 import { traceLines, traceText } from "../../../src/engine/trace/comment.ts";
-import { changesText, commentSummary, lossText } from "../../../src/engine/trace/comment-summary.ts";
+import {
+  changesOf,
+  changesText,
+  joined,
+  lossOf,
+  lossText,
+} from "../../../src/engine/trace/comment-summary.ts";
 
 test("a comment lists rules, policies, encapsulation and drops once, and its summary starts with the drop", () => {
   const table = { name: "nat" };
@@ -28,8 +34,9 @@ test("a comment lists rules, policies, encapsulation and drops once, and its sum
     record(TRACE_POLICY, 0, 0, { name: "FORWARD", table: { name: "filter" } }),
     record(TRACE_DROP, DROP.NETFILTER_DROP, 0, { dev: null, dst: null, mtu: 0 }),
   ]);
-  expect(commentSummary(lines, lossText(lines, false), changesText(lines))).toBe(
-    "Dropped by filter FORWARD policy DROP, GRE to 10.0.0.7",
+  const loss = lossOf(lines, { machine: "gw", netns: "host", name: "eth0" }, false);
+  expect(joined(lossText(loss), changesText(changesOf(lines), "gw"))).toBe(
+    "Dropped after gw/host/eth0 by filter FORWARD policy DROP; GRE to 10.0.0.7",
   );
   expect(traceText(lines).split("\n")).toEqual([
     "nat PREROUTING -> DOCKER-INGRESS #1 DNAT to 172.18.0.2:8080",

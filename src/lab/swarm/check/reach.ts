@@ -4,7 +4,7 @@
  */
 
 import { xfrmPolicyDump, xfrmStateDump } from "../../../engine/ctl/xfrm.ts";
-import { interfaceLabel } from "../../../engine/trace/merge.ts";
+import { interfaceLabel } from "../../../engine/trace/packet-fate.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";

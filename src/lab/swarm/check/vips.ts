@@ -3,7 +3,7 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { protoName } from "../../../engine/trace/comment.ts";
 import { hopsOf } from "../../../engine/trace/hops.ts";
-import { interfaceLabel } from "../../../engine/trace/merge.ts";
+import { interfaceLabel } from "../../../engine/trace/packet-fate.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { CheckResult, Finding } from "../../check/finding.ts";
