@@ -197,7 +197,6 @@ export class Gro {
   }
 
   /** Passes the held packet to the stack, if there is one (napi_gro_complete). */
-  /** Receives the held packet, if there is one. */
   flush(): void {
     const { held, tcp, mss } = this;
     if (held === null) return;
