@@ -2,7 +2,7 @@
 
 import { CaptureError } from "../engine/pcap/capture-error.ts";
 import { EndpointError, NotModelledError, ScenarioError, UsageError } from "../util/errors.ts";
-import { wrap } from "../util/wrap.ts";
+import { wrapError } from "../util/wrap.ts";
 import { heapFullText } from "./heap.js";
 
 export const OK = 0;
@@ -57,7 +57,7 @@ export function inputErrorText(error: unknown): string | null {
   if (error instanceof ScenarioError || error instanceof CaptureError || error instanceof ThreadInputError)
     return error.message;
   if ((error as NodeJS.ErrnoException | null)?.code === "ERR_WORKER_OUT_OF_MEMORY") return heapFullText();
-  if (error instanceof EndpointError) return wrap(`meshwire: ${error.message}`);
+  if (error instanceof EndpointError) return `meshwire: ${error.message}`;
   if (error instanceof NotModelledError || error instanceof UsageError || error instanceof FileError)
     return `${error.message.startsWith("meshwire") ? "" : "meshwire: "}${error.message}`;
   return null;
@@ -75,7 +75,7 @@ export function reportFailure(
     return error.status;
   }
   const text = inputErrorText(error);
-  if (text !== null) terminal.err(`${text}\n`);
+  if (text !== null) terminal.err(`${wrapError(text, argv)}\n`);
   else {
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     terminal.err(`meshwire: internal error: ${message}\n`);

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { ScenarioError } from "../../src/util/errors.ts";
+import { unwrapped } from "./program.ts";
 
 const FRONT = `seed: 1
 segments:
@@ -221,7 +222,8 @@ describe("the command line", () => {
       cwd,
       encoding: "utf8",
     });
-    expect(stderr).toBe(`${message}\n`);
+    expect(unwrapped(stderr)).toBe(`${message}\n`);
+    expect(stderr).not.toMatch(/.{81}/);
     expect(stdout).toBe("");
     expect(status).toBe(2);
   });

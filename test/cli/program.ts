@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll } from "vitest";
+import { COLUMNS } from "../../src/util/wrap.ts";
 
 export const BIN = fileURLToPath(new URL("../../src/cli/bin.js", import.meta.url));
 
@@ -15,6 +16,19 @@ export function tempDirectory(): string {
   return directory;
 }
 
+/** Joins the lines of a wrapped error, so that a test does not depend on where they break. */
+export const unwrapped = (stderr: string): string =>
+  stderr.replace(/^(?!note: |Undecided|\s).*(?:\n {2}\S.*)+/gm, (message) =>
+    message
+      .split("\n")
+      .map((line, i, lines) => {
+        const isContinued = i > 0 && lines[i - 1].length + line.length > COLUMNS + 1 && !/^ +\S+\$ /.test(line);
+        return i === 0 ? line : isContinued ? line.slice(1) : `\n${line}`;
+      })
+      .join(""),
+  );
+
+/** Returns the status and the output, with errors {@link unwrapped}. */
 export function meshwire(directory: string, args: readonly string[], input: string | Uint8Array = "") {
   const env = { ...process.env, NO_COLOR: "1" };
   const { status, stdout, stderr } = spawnSync(process.execPath, [BIN, ...args], {
@@ -23,5 +37,5 @@ export function meshwire(directory: string, args: readonly string[], input: stri
     input,
     env,
   });
-  return { status, stdout, stderr };
+  return { status, stdout, stderr: unwrapped(stderr) };
 }

@@ -37,7 +37,8 @@ function ruleOf(events: readonly TraceEvent[], target: RegExp): Part | null {
 /** Names what translated an address to `addr`: a NAT gateway, a rule, the conntrack entry of an earlier packet, or IPVS. */
 function translator(records: readonly TraceRecord[], isSource: boolean, addr: number): Part {
   const [gateway] = eventsOf(records, "gateway");
-  if (gateway !== undefined) return { text: gateway.decision.preset };
+  if (gateway !== undefined)
+    return { text: isSource ? "SNAT" : "DNAT", detail: ` (${gateway.decision.preset})` };
   const events = records.map(readEvent);
   const changes = events.map(translationOf);
   const exact = changes.findLastIndex((change) => change?.isSource === isSource && change.to[0] === addr);

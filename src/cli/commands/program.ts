@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { Command, Help } from "commander";
+import { wrapError } from "../../util/wrap.ts";
 import { PACKAGE_ROOT, packageVersion } from "../package-root.ts";
 import { watchTypedLine } from "../typed-line.ts";
 import type { CommandContext } from "./common.ts";
@@ -43,13 +44,13 @@ export function programOf(
   return program;
 }
 
-/** Returns a function that prints an error of commander on one line, with a pointer to the help of `command`. */
+/** Returns a function that prints an error of commander, with a pointer to the help of `command`. */
 function usageErrorWriter(command: string): (text: string, write: (text: string) => void) => void {
   return (text, write) => {
     const message = text
       .replace(/^error: /, "")
       .trim()
       .replace(/\.?\s*\n\s*/g, " ");
-    write(`meshwire: ${message.replace(/\.$/, "")} (see ${command} --help)\n`);
+    write(`${wrapError(`meshwire: ${message.replace(/\.$/, "")} (see ${command} --help)`)}\n`);
   };
 }

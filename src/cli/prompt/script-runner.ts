@@ -1,4 +1,5 @@
 /** Runs the input of `meshwire shell` as a script, when standard input is not a terminal. */
+
 import { setImmediate } from "node:timers/promises";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
@@ -6,6 +7,7 @@ import type { Dispatcher, Job } from "../../prompt/dispatcher.ts";
 import { LabWait } from "../../prompt/lab-wait.ts";
 import { needsContinuation } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
+import { wrapError } from "../../util/wrap.ts";
 import { OK } from "../failure.ts";
 import type { Terminal } from "../io/terminal.ts";
 import { NODE_WALL_CLOCK } from "../wall-clock.ts";
@@ -86,7 +88,7 @@ export class ScriptRunner {
     } catch (error) {
       job?.abort();
       if (!(error instanceof UsageError || error instanceof NotModelledError)) throw error;
-      this.terminal.err(`${error.message}\n`);
+      this.terminal.err(`${wrapError(error.message)}\n`);
     }
   }
 

@@ -19,7 +19,7 @@ import { printNote } from "../../questions/output.ts";
 import { commonKeys } from "../../questions/question.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
-import { COLUMNS, wrap } from "../../util/wrap.ts";
+import { COLUMNS, wrap, wrapError } from "../../util/wrap.ts";
 import { CaptureSet, viewingAdvice } from "../capture/capture-set.ts";
 import { type CaptureFlags, captureSettings } from "../capture/capture-settings.ts";
 import { BAD_INPUT, CancelledError } from "../failure.ts";
@@ -92,11 +92,11 @@ export function runLabFile(
     run.run((result) => {
       if (!options.quiet) printTranscript(result, terminal);
       const hint = hintFor(result, loaded.spec);
-      if (!hints.has(hint)) terminal.err(`${file}:${result.command.line}: note: ${hint}\n`);
+      if (!hints.has(hint)) terminal.err(`${wrapError(`${file}:${result.command.line}: note: ${hint}`)}\n`);
       hints.add(hint);
       for (; printedNotes < notes.length; printedNotes++)
         terminal.err(`${wrap(`${file}:${result.command.line}: note: ${notes[printedNotes]}`)}\n`);
-      if (result.problem !== null) terminal.err(`${result.problem}\n`);
+      if (result.problem !== null) terminal.err(`${wrapError(result.problem)}\n`);
       else if (result.ok === false) printFailure(file, result, terminal);
       report?.after();
       throwIfInterrupted();
@@ -287,6 +287,7 @@ function countText({ results, failures, problems, judgement }: LabFileRun, isCom
   if (problems > 0) counts.push(`${problems} could not run`);
   if (wrong > 0) counts.push(`${wrong} not as expected`);
   else if (judgement.verdict === "undecided") counts.push("undecided");
+  else if (checked === 0) counts.push("no output was compared");
   else counts.push(isComplete && problems === 0 ? "all as expected" : "the rest as expected");
   return counts.join(", ");
 }

@@ -18,7 +18,7 @@ import { quotedWord } from "../../userland/shell/runtime/tracing.ts";
 import { UsageError } from "../../util/errors.ts";
 import { wrap } from "../../util/wrap.ts";
 import { askAndPrint } from "../ask/ask.ts";
-import { BAD_INPUT, inputErrorText } from "../failure.ts";
+import { inputErrorText } from "../failure.ts";
 import { prepareOutputFile, readChunks, withFileErrors, writeFile } from "../io/files.ts";
 import { htmlPage } from "../io/html-page.ts";
 import { JsonFile } from "../io/json-file.ts";
@@ -130,23 +130,7 @@ function nextCommand(sources: readonly Source[], hasFailed: boolean): string {
 }
 
 /** Returns the exit status, which is 1 if a connection failed. */
-export function stitchFiles(files: readonly string[], flags: StitchFlags, terminal: Terminal): number {
-  try {
-    return stitchAndWrite(files, flags, terminal);
-  } catch (error) {
-    const text = inputErrorText(error);
-    if (text === null) throw error;
-    terminal.err(
-      `${text
-        .split("\n")
-        .map((line) => wrap(line))
-        .join("\n")}\n`,
-    );
-    return BAD_INPUT;
-  }
-}
-
-function stitchAndWrite(files: readonly string[], flags: StitchFlags, plain: Terminal): number {
+export function stitchFiles(files: readonly string[], flags: StitchFlags, plain: Terminal): number {
   const { pcapng, report, packets } = flags;
   if (packets && flags.json === undefined)
     throw new UsageError("--packets adds to the JSON; pass --json FILE too", 2);

@@ -28,7 +28,7 @@ const DROPS = {
   expired: [DROP.NAT_EXPIRED, "mapping expired"],
   flushed: [DROP.NAT_EXPIRED, "mapping was flushed"],
   "ports-exhausted": [DROP.NAT_PORTS_EXHAUSTED, "no port is free for a new mapping"],
-  hairpin: [DROP.NAT_HAIRPIN, "an inside host sent to a public address"],
+  hairpin: [DROP.NAT_HAIRPIN, "hairpin NAT is off"],
   protocol: [DROP.NAT_PROTOCOL, "the protocol does not pass"],
   fragment: [DROP.NAT_FRAGMENT, "the fragment does not pass"],
   "icmp-error": [DROP.NAT_ICMP_ERROR, "ICMP errors do not pass"],

@@ -406,10 +406,12 @@ function evidenceOf(failure: Failure): string[] {
   const { packet, journey } = failure;
   const { end, bytes } = packet.path;
   const { kind, message = "" } = journey.fate;
+  // The cause's message says the same as a hairpin's description.
+  const reason = end?.cause === "NAT_HAIRPIN" ? "" : `: ${end?.reason}`;
   const ending =
     end === null
       ? `${kind} at ${placeText(journey.fate)}${message && `: ${message}`}`
-      : `dropped at ${end.place === null ? placeText(journey.fate) : interfaceLabel(end.place)}: ${end.reason}`;
+      : `dropped at ${end.place === null ? placeText(journey.fate) : interfaceLabel(end.place)}${reason}`;
   return [
     outcomeText(failure),
     `${packet.isReply ? "reply" : "request"} (${packetText(bytes)}): ${pathText(journey)}`,

@@ -1,6 +1,6 @@
 /** What was observed of one connection. Unlike a cause, it involves no inference. */
 
-import type { Hop, Journey } from "../../engine/trace/journey.ts";
+import type { Fate, Hop, Journey } from "../../engine/trace/journey.ts";
 import { type Connection, isResolution } from "./connections.ts";
 import { placeText } from "./failure.ts";
 import type { Symptom } from "./types.ts";
@@ -26,9 +26,13 @@ const NOTABLE_KINDS: readonly string[] = ["nat", "ipvs", "gateway", "tunnel", "d
 /** Every connection meets these targets, and they send no packet elsewhere. */
 const ROUTINE_TARGETS = /^(ACCEPT|RETURN|LOG|)$/;
 
-/** Returns the decisions that changed a packet, chose its next hop or dropped it. */
-function notableDecisions({ decisions, netns }: Hop): string[] {
+/** Returns the decisions that changed a packet, chose its next hop or dropped it. `told` has been described already. */
+function notableDecisions({ decisions, machine, netns }: Hop, told: Fate | undefined): string[] {
+  const isToldHere = told?.machine === machine && told.reason?.startsWith("NAT_") === true;
+  const refusal = isToldHere && decisions.at(-1)?.kind === "drop" ? decisions.at(-2) : undefined;
   const texts = decisions.flatMap((decision) => {
+    if (refusal?.kind === "gateway" && decision === refusal) return [];
+    if (refusal?.kind === "gateway" && decision.kind === "drop") return [`drop ${told!.reason}`];
     if (decision.kind === "route")
       return netns === "host" && decision.via !== undefined ? [decision.text] : [];
     if (decision.kind !== "rule") return NOTABLE_KINDS.includes(decision.kind) ? [decision.text] : [];
@@ -47,9 +51,9 @@ function notableDecisions({ decisions, netns }: Hop): string[] {
 /** A routing loop would otherwise fill the screen. */
 const MAX_HOPS = 10;
 
-function journeyFacts(noun: string, { hops, fate }: Journey): string[] {
+function journeyFacts(noun: string, { hops, fate }: Journey, told: Fate | undefined): string[] {
   const lines = hops.flatMap((hop) => {
-    const decisions = notableDecisions(hop);
+    const decisions = notableDecisions(hop, fate.reason === told?.reason ? told : undefined);
     return decisions.length === 0 ? [] : [`${noun} at ${placeText(hop)}: ${decisions.join("; ")}`];
   });
   const end = fate.kind === "dropped" ? [] : [`${noun} ${fate.kind} at ${placeText(fate)}`];
@@ -60,13 +64,14 @@ function journeyFacts(noun: string, { hops, fate }: Journey): string[] {
 }
 
 /** Returns one line for where a connection went wrong, and one for each namespace that decided something on its way. */
-export function factsOf({ connection, symptom, request, reply }: Trail): string[] {
+export function factsOf({ connection, symptom, request, reply, lost }: Trail): string[] {
   const { protocol, source, target } = connection;
   const start = `${protocol} ${source} -> ${target}`;
   const reason = symptom?.reason ? `. ${symptom.reason}` : "";
+  const told = reason === "" ? undefined : lost?.fate;
   return [
     symptom === null ? start : `${start}: ${symptom.headline}${reason}`,
-    ...journeyFacts("request", request),
-    ...(reply === null ? [] : journeyFacts("reply", reply)),
+    ...journeyFacts("request", request, told),
+    ...(reply === null ? [] : journeyFacts("reply", reply, told)),
   ];
 }

@@ -52,7 +52,7 @@ function leaderObstacles(lab: Lab, { replica, daemon }: Manager): string[] {
     .map(({ hostname }) => hostname);
   if (cutOff.length > 0)
     obstacles.push(
-      `the leader ${daemon.machine.name} and its quorum have lost ${cutOff.join(", ")}, so no task starts there`,
+      `the leader ${daemon.machine.name} gets no heartbeat from ${cutOff.join(", ")}, so it starts no task there`,
     );
   return obstacles;
 }

@@ -216,7 +216,7 @@ function setPaused(swarm: SwarmState, users: readonly ServiceObject[], availabil
 function disruptionOf(networks: readonly NetworkObject[], users: readonly ServiceObject[]): string {
   const names = networks.filter(({ ingress }) => !ingress).map(({ name }) => name);
   const effects = [
-    ...(names.length < networks.length ? ["closes all published ports"] : []),
+    ...(names.length < networks.length ? ["interrupts traffic to all published ports"] : []),
     ...(names.length > 0 ? [`disconnects everything on ${shortList(names)}`] : []),
   ];
   const whose = networks.length === 1 && names.length === 1 ? "its" : "their";
