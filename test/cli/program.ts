@@ -22,7 +22,8 @@ export const unwrapped = (stderr: string): string =>
     message
       .split("\n")
       .map((line, i, lines) => {
-        const isContinued = i > 0 && lines[i - 1].length + line.length > COLUMNS + 1 && !/^ +\S+\$ /.test(line);
+        const isContinued =
+          i > 0 && lines[i - 1].length + line.length > COLUMNS + 1 && !/^ +\S+\$ /.test(line);
         return i === 0 ? line : isContinued ? line.slice(1) : `\n${line}`;
       })
       .join(""),
