@@ -49,8 +49,8 @@ if (HAS_MAGLEV)
 const isLabThread = getEnvironmentData("labThread") !== undefined;
 const isWatched = getEnvironmentData("meshwire-watch") !== undefined;
 /** With 0, V8 chooses. */
-export const HEAP_GROWTH = `--heap-growing-percent=${isWatched ? 100 : isLabThread ? 40 : 0}`;
-flags.push(HEAP_GROWTH);
+export const HEAP_GROWTH_PERCENT = isWatched ? 100 : isLabThread ? 40 : 0;
+flags.push(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
 if (isWatched) flags.push("--no-flush-bytecode");
 else if (isLabThread && HAS_MAGLEV) flags.push("--invocation-count-for-turbofan=300000");
 

@@ -4,11 +4,13 @@
  */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { HAS_MAGLEV, HEAP_GROWTH, YOUNG_GROWTH } from "./v8-flags.js";
+import { HAS_MAGLEV, HEAP_GROWTH_PERCENT, YOUNG_GROWTH } from "./v8-flags.js";
 
 const MB = 2 ** 20;
 /** A small lab ends before its heap has this size. */
 const FIRST_COLLECTION_BYTES = 72 * MB;
+/** V8 would let the heap of a large cluster grow to four times its live size, and keep its dead buffers. With 0, it chooses. */
+const GROWTH_PERCENT = { run: 40, load: 0 };
 /** The young generation doubles until it has this size. Few objects of `load` outlive their request. */
 const YOUNG_BYTES = { run: 12 * MB, load: 6 * MB };
 /** Collecting it takes longer in a large heap, so it may also grow to this fraction of the old generation. */
@@ -85,11 +87,12 @@ export function startPhases(command, isSingleReport) {
   if (command === "load") setFlags(...LOAD_FLAGS);
   else if (isSingleReport && HAS_MAGLEV) setFlags(...SHORT_RUN_FLAGS);
   deferFullCollection();
+  const heapGrowth = `--heap-growing-percent=${HEAP_GROWTH_PERCENT || GROWTH_PERCENT[command]}`;
   // With a pool, this thread may run no event.
-  process.once("worker", () => setFlags(HEAP_GROWTH));
+  process.once("worker", () => setFlags(heapGrowth));
   let batches = 0;
   return () => {
-    if (batches === 0) setFlags(HEAP_GROWTH);
+    if (batches === 0) setFlags(heapGrowth);
     if (batches === LONG_RUN_BATCHES && HAS_MAGLEV) setFlags(...LONG_RUN_FLAGS);
     // The heap grows fastest while the lab starts.
     if (batches % (batches < LONG_RUN_BATCHES ? 8 : 128) === 0)
