@@ -27,7 +27,6 @@ export interface Service extends Named {
     readonly TaskTemplate: {
       readonly ContainerSpec: {
         readonly Image: string;
-        readonly Mounts?: readonly { readonly Type: string; readonly Source?: string }[];
       };
     };
   };

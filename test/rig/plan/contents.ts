@@ -29,24 +29,29 @@ function fields(path: string, value: unknown, names: readonly [string, string][]
   return Object.entries(value).flatMap(([key, one]) => fields(`${path}.${key}`, one, names));
 }
 
-/** Returns the file that stands for the data of each volume of a running task. */
-const volumeFiles = (cluster: Cluster): { host: string; name: string; path: string }[] =>
-  cluster.services.flatMap((service) =>
-    (service.Spec.TaskTemplate.ContainerSpec.Mounts ?? [])
-      .filter(({ Type, Source }) => Type === "volume" && Source !== undefined)
-      .flatMap(({ Source }) =>
-        tasksOf(cluster, service).map((task) => ({
-          host: hostOf(cluster, task),
-          name: `volume ${Source} of ${service.Spec.Name}`,
-          path: `/var/lib/docker/volumes/${Source}/_data`,
-        })),
-      ),
-  );
+/** Returns the volumes that the running tasks have mounted, including anonymous ones and those of their images. */
+async function volumesOf(
+  machines: Machines,
+  cluster: Cluster,
+): Promise<{ host: string; name: string; path: string }[]> {
+  type Container = { Mounts: { Type: string; Source: string; Destination: string }[] | null };
+  const volumes = [];
+  for (const service of cluster.services)
+    for (const task of tasksOf(cluster, service)) {
+      const host = hostOf(cluster, task);
+      const id = task.Status.ContainerStatus?.ContainerID ?? "";
+      const [container] = await inspect<Container>(machines, host, "container inspect", `echo ${id}`);
+      for (const { Type, Source, Destination } of container?.Mounts ?? [])
+        if (Type === "volume")
+          volumes.push({ host, name: `volume at ${Destination} of ${service.Spec.Name}`, path: Source });
+    }
+  return volumes;
+}
 
 /** Writes a file into each volume that a task uses. */
 export async function fillVolumes(machines: Machines, cluster: Cluster): Promise<void> {
-  for (const { host, path } of volumeFiles(cluster))
-    await machines.query(host, `mkdir -p ${path} && echo data of ${host} >${path}/rig`);
+  for (const { host, path } of await volumesOf(machines, cluster))
+    await machines.query(host, `mkdir -p ${path} && echo data of ${path} >${path}/rig`);
 }
 
 export async function contentsOf(machines: Machines, cluster: Cluster): Promise<Contents> {
@@ -72,8 +77,8 @@ export async function contentsOf(machines: Machines, cluster: Cluster): Promise<
     );
     for (const { ID, Spec } of stored) objects.push([`${kind} ${Spec.Name}`, { ID, ...Spec }]);
   }
-  for (const { host, name, path } of volumeFiles(cluster))
-    objects.push([`${name} on ${host}`, (await machines.query(host, `cat ${path}/rig`)).stdout.trim()]);
+  for (const { host, name, path } of await volumesOf(machines, cluster))
+    objects.push([`${name} on ${host}`, [(await machines.query(host, `cat ${path}/rig`)).stdout.trim()]]);
   return new Map(objects.flatMap(([name, value]) => fields(name, value, namesOf(cluster))));
 }
 

@@ -49,11 +49,11 @@ def known():
 
 
 def select(selector):
-    """Return the names for `all`, `docker`, or a list such as `m,w1`."""
+    """Return the names for `all`, `docker`, or a list such as `m,w1`. A node's own name wins over a short name."""
     nodes = known()
     if selector in ("all", "docker"):
         return [name for name, node in nodes.items() if selector == "all" or node["docker"]]
-    names = [ALIASES.get(name, name) for name in selector.split(",")]
+    names = [name if name in nodes else ALIASES.get(name, name) for name in selector.split(",")]
     for name in names:
         if name not in nodes:
             fail(f"the node {name} is not up; see `lab status` and `lab up`")
