@@ -37,6 +37,8 @@ export interface ImageSpec {
   readonly languages?: readonly string[];
   /** Files in addition to those of the distribution, by absolute path. */
   readonly files?: ReadonlyMap<string, string>;
+  /** The path of its data, if its Dockerfile declares that as a VOLUME. Containers get only a directory there. */
+  readonly volume?: string;
   /** A user in addition to those of the distribution, such as `nginx:101`. */
   readonly user?: string;
   /** Image ID: 64 hex digits, the same on every machine. "" until the image table assigns it. */

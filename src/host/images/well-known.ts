@@ -318,11 +318,26 @@ const HELLO_WORLD: ImageSpec = {
   closed: false,
 };
 
+/** The official images of databases, with the VOLUME that holds their data. */
+const VOLUMES: ReadonlyMap<string, string> = new Map([
+  ["postgres", "/var/lib/postgresql/data"],
+  ["mysql", "/var/lib/mysql"],
+  ["mariadb", "/var/lib/mysql"],
+  ["mongo", "/data/db"],
+  ["redis", "/data"],
+]);
+
+function withVolume([name, spec]: readonly [string, ImageSpec]): [string, ImageSpec] {
+  const volume = VOLUMES.get(name);
+  if (volume === undefined) return [name, spec];
+  return [name, { ...spec, volume, files: new Map([...(spec.files ?? []), [`${volume}/`, ""]]) }];
+}
+
 export const WELL_KNOWN: ReadonlyMap<string, ImageSpec> = new Map([
   ["haproxy", HAPROXY],
   ["hello-world", HELLO_WORLD],
   ["haproxytech/haproxy-alpine", HAPROXY],
-  ...SERVERS.trim().split("\n").flatMap(serverRow),
+  ...SERVERS.trim().split("\n").flatMap(serverRow).map(withVolume),
   ...spread(SHELLS, (cmd, name) => ({
     ...BASE,
     cmd,

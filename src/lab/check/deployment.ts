@@ -117,12 +117,16 @@ export interface Deployment {
   /** The changes that must precede all others. */
   readonly prelude: readonly Change[];
   /**
-   * Returns what a plan must keep: its objects, and the places of tasks with local data. A key is a phrase such as
+   * Returns what a plan must keep: its objects, and the place and identity of each task's data. A key is a phrase such as
    * "the secret db-password". Its text is equal if the thing is as it was, and may hold secrets. A plan may add keys.
    */
   contents(): ReadonlyMap<string, string>;
-  /** Returns the keys of `contents` that a restart can change without any plan: the places of tasks that nothing holds on their node. */
+  /** Returns the keys of `contents` that a restart can change without any plan: those that depend on a task which may be replaced or moved. */
   unpinned(): string[];
+  /** Returns the keys of `contents` for data that ends with its task or with its node's membership, such as an anonymous volume. */
+  fleeting?(): string[];
+  /** Returns the changes that start a plan: they name the data that its other changes endanger, and save what those lose. */
+  safeguards?(changes: readonly Change[]): Change[];
   /** Returns why no safe commands lead to a layout, and the design, in sentences; undefined if `move` has such commands. */
   refusal?(layout: Layout): string | undefined;
   flows(layout: Layout): Flow[];

@@ -57,6 +57,8 @@ export interface Remedy {
    * - `reconnects` the ports of a bridge that nobody meant to filter, so what it opens is intended.
    */
   readonly effect?: "removes" | "admits" | "exposes" | "reconnects";
+  /** The part of the fault that it leaves, in sentences. */
+  readonly remainder?: string;
   /** How to make it last, in sentences, if that differs from the usual place for its steps. */
   readonly persistence?: string;
   /** A machine that it changes, and that is not the operator's. Such a remedy is never printed. */

@@ -20,7 +20,7 @@ export interface DataPlace {
 }
 
 /** An anonymous volume ends with its task, wherever the next one runs. A task fails on a node that lacks a path to read. */
-function isLocal({ type, source, readOnly, options }: Mount): boolean {
+export function isLocal({ type, source, readOnly, options }: Mount): boolean {
   if (type === "bind") return !readOnly && !HOST_STATE.test(source);
   const driver = options?.driver;
   const isRemote =
@@ -69,6 +69,17 @@ export function isPinned(swarm: SwarmState, service: ServiceObject): boolean {
   return (
     places.length === 0 || (strangers(swarm, service, []).length === 0 && (places.length === 1 || isFull))
   );
+}
+
+/** Reports whether {@link pinSteps} keeps the data on each node in use, and each slot with its own. */
+export function canBeHeld(swarm: SwarmState, service: ServiceObject): boolean {
+  const places = dataPlaces(swarm, service);
+  if (places.length <= 1) return true;
+  const counts = places.map(({ tasks }) => tasks);
+  const needsAll = counts.reduce((a, b) => a + b) > Math.max(...counts) * (places.length - 1);
+  const { update, task } = service.spec;
+  const isLimited = update.order === "stop-first" || task.maxReplicasPerNode === Math.max(...counts);
+  return needsAll && isLimited && places[0].slots.length === 0;
 }
 
 /**

@@ -25,6 +25,12 @@ const UPDATE_LIMIT_S = 900;
 
 const SUBNET_FORMAT = "{{(index .IPAM.Config 0).Subnet}}";
 
+const DEFAULT_MTU = 1500;
+
+/** Docker subtracts the headers of VXLAN and ESP from this value itself. */
+export const outerMtuOf = ({ options }: NetworkObject): number =>
+  Number(options.get(MTU_OPTION)) || DEFAULT_MTU;
+
 /** The settings of a network to replace. */
 export interface NetworkChange {
   readonly mtu?: number;
@@ -222,8 +228,17 @@ function disruptionOf(networks: readonly NetworkObject[], users: readonly Servic
   const whose = networks.length === 1 && names.length === 1 ? "its" : "their";
   // Each update of a job runs it.
   const jobs = users.filter(({ spec }) => spec.job !== undefined).map(({ spec }) => spec.name);
-  const reruns = jobs.length === 0 ? "" : `, and runs ${shortList(jobs)} again`;
-  return `${effects.join(", ")} and restarts ${whose} tasks${reruns}`;
+  const reruns = jobs.length === 0 ? "" : `, and runs ${shortList(jobs)} twice more`;
+  // A task without a network of its own gets the default bridge.
+  const isReplacedInternal = (id: string): boolean => networks.some((one) => one.id === id && one.internal);
+  const exposed = users
+    .filter(({ spec: { task } }) => task.networks.length > 0 && task.networks.every(isReplacedInternal))
+    .map(({ spec }) => spec.name);
+  const bridged =
+    exposed.length === 0
+      ? ""
+      : `, and meanwhile runs ${shortList(exposed)} on the default bridge, which is not internal`;
+  return `${effects.join(", ")} and restarts ${whose} tasks${reruns}${bridged}`;
 }
 
 /** Each service is updated twice, however many of the networks it uses. */
@@ -265,5 +280,12 @@ export function recreateOverlay(lab: Lab, vni: number, change: NetworkChange): R
   const pins = usersOf(swarm, [network]).flatMap((service) => pinSteps(swarm, service));
   const pinned = shortList(pins.map(({ object }) => object));
   const effect = pins.length === 0 ? "" : `, and keeps ${pinned} on the nodes with the data from now on`;
-  return [disruptive(disruption + effect, [...pins, ...detach, ...replace, ...attach])];
+  const remedy = disruptive(disruption + effect, [...pins, ...detach, ...replace, ...attach]);
+  const others = [...swarm.replica.networks.values()]
+    .filter(
+      (one) => one !== network && one.driver === "overlay" && outerMtuOf(one) > (change.mtu ?? Infinity),
+    )
+    .map(({ name }) => name);
+  const remainder = `This replaces only ${network.name}. The fault stays until ${shortList(others)} ${others.length > 1 ? "have" : "has"} that MTU too.`;
+  return [others.length === 0 ? remedy : { ...remedy, remainder }];
 }

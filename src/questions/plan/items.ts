@@ -41,14 +41,15 @@ function marked(change: Change, deployment: Deployment | null): Change {
   return { ...change, unproven: deployment?.unproven ?? (kinds.filter(Boolean).join(", ") || undefined) };
 }
 
-/** Returns the moves of a plan, the last of which also closes ports and makes all steps permanent. `lab` is the one before the plan. */
+/** Returns the moves of a plan, the first of which saves endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
 export function completedPlan(lab: Lab, deployment: Deployment | null, moves: readonly Move[]): Move[] {
   const closings = moves.find((move) => move.closings !== undefined)?.closings ?? [];
   const steps = [...stepsOf(moves), ...closings.flatMap((change) => change.steps)];
   const ending = [...closings, ...lastingChanges(lab, steps)];
   const last = moves.findLastIndex(({ remedy }) => !onlyWaits(remedy));
+  const start = deployment?.safeguards?.(changesOf(moves)) ?? [];
   return moves.map((move, i) => {
-    const changes = [...changesOf([move]), ...(i === last ? ending : [])];
+    const changes = [...(i === 0 ? start : []), ...changesOf([move]), ...(i === last ? ending : [])];
     return withChanges(
       move,
       changes.map((change) => marked(change, deployment)),
@@ -76,9 +77,9 @@ export const planItems = (moves: readonly Move[]): PlanItem[] =>
     ...(unproven !== undefined && { unproven }),
   }));
 
-/** Returns what moves delete, as in "it deletes ...". */
+/** Returns what moves lose, as in "it loses ...". */
 export const lossClauses = (moves: readonly Move[]): string[] =>
-  namedLosses(moves).length === 0 ? [] : [`deletes ${namedLosses(moves).join(", ")}`];
+  namedLosses(moves).length === 0 ? [] : [`loses ${namedLosses(moves).join(", ")}`];
 
 /** Returns what a trial in the lab cannot prove about moves, and where to get the values of their placeholders, in sentences. */
 export function caveatsOf(moves: readonly Move[]): string[] {

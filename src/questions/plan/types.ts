@@ -33,7 +33,7 @@ export interface Reason extends Cause {
   readonly disruption?: string | undefined;
   /** The fix in words, if it has no commands. */
   readonly advice?: string | undefined;
-  /** Where to get the values of the placeholders in a fix that was not tried, in sentences. */
+  /** Where to get the values of the placeholders in a fix that was not tried, and what it leaves, in sentences. */
   readonly notes?: readonly string[];
 }
 

@@ -11,7 +11,7 @@ import { settle } from "../start.ts";
 import { comparing, exposureOf } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
-import { lossOf } from "./losses.ts";
+import { lossNotes, lossOf } from "./losses.ts";
 import { restartCluster } from "./restarts.ts";
 import { strangerHarm } from "./strangers.ts";
 import { isRequest, type Recheck, Trial } from "./trial.ts";
@@ -63,6 +63,7 @@ export class Baseline {
     const { moves } = candidate;
     const { client } = this.goal;
     const objection = overreach(candidate) ?? lossOf(this.failing.deployment, trial, moves);
+    const losses = lossNotes(this.failing.deployment, trial, moves);
     let broken = this.brokenChecks(trial, this.failing.checks);
     const [exposure, exposed] = comparing(this.lab, trial.lab, () => {
       const measured = exposureOf(this.lab, trial.lab, moves, client);
@@ -83,6 +84,7 @@ export class Baseline {
       breaksRequest: broken.some(isRequest),
       opens: exposure.opens,
       notes: [
+        ...losses,
         ...remote.map(
           (name) =>
             `The fix changes ${name}, a public host. If it is not yours, only its operator can do that.`,

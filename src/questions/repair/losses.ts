@@ -19,6 +19,23 @@ export const namedLosses = (moves: readonly Move[]): string[] => [
   ...new Set(moves.flatMap(({ changes = [] }) => changes.flatMap(({ loses = [] }) => loses))),
 ];
 
+const isPlan = (moves: readonly Move[]): boolean => moves.every(({ changes }) => changes !== undefined);
+
+const touchesCluster = (moves: readonly Move[]): boolean =>
+  stepsOf(moves).some((one) => isKind(one, "workload", "daemon"));
+
+/** Names the volumes that a fix loses with their tasks, in sentences. A plan names them itself, and saves them. */
+export function lossNotes(before: () => Deployment | null, trial: Trial, moves: readonly Move[]): string[] {
+  const deployment = !isPlan(moves) && touchesCluster(moves) ? before() : null;
+  const keys = deployment?.fleeting?.() ?? [];
+  if (keys.length === 0) return [];
+  const [old, now] = [deployment!.contents(), trial.deployment()?.contents()];
+  const lost = keys.filter((key) => old.get(key) !== now?.get(key));
+  return lost.length === 0
+    ? []
+    : [`The fix loses ${lost.join(", ")}, because a new task gets a new volume. Save that data first.`];
+}
+
 /** Describes a loss as a clause. `before` returns the cluster without the repair. */
 export function lossOf(
   before: () => Deployment | null,
@@ -26,12 +43,13 @@ export function lossOf(
   moves: readonly Move[],
 ): string | undefined {
   const [file] = trial.replacedFiles;
-  if (file !== undefined && moves.every(({ changes }) => changes !== undefined))
-    return `it overwrites ${file}`;
-  if (!stepsOf(moves).some((one) => isKind(one, "workload", "daemon"))) return undefined;
-  const contents = before()?.contents();
-  if (contents === undefined) return undefined;
-  const named = namedLosses(moves);
+  if (file !== undefined && isPlan(moves)) return `it overwrites ${file}`;
+  if (!touchesCluster(moves)) return undefined;
+  const deployment = before();
+  if (deployment === null) return undefined;
+  const named = isPlan(moves)
+    ? namedLosses(moves)
+    : [...namedLosses(moves), ...(deployment.fleeting?.() ?? [])];
   // To change its service or network is the purpose of a remedy.
   const edited = stepsOf(moves.filter(({ basis }) => basis !== "design"))
     .filter((one) => isKind(one, "workload"))
@@ -39,6 +57,6 @@ export function lossOf(
   const isEdited = (name: string): boolean =>
     edited.some((one) => name === one || name.startsWith(`${one}.`));
   const isMeant = (key: string): boolean => named.includes(key) || isEdited(key.split(" ").at(-1)!);
-  const lost = firstChange(contents, trial.deployment()?.contents(), isMeant);
+  const lost = firstChange(deployment.contents(), trial.deployment()?.contents(), isMeant);
   return lost && `${lost} is not as it was`;
 }

@@ -65,6 +65,13 @@ const withoutRepeats = (moves: readonly Move[]): Move[] =>
     return !linesOf(move).every((line) => earlier.includes(line));
   });
 
+/** Adds the item of a plan in which a trial has stopped to its error, since that plan is not printed. */
+function inItem(error: string, moves: readonly Move[], { applied }: Trial): string {
+  const last = [...applied.keys()].at(-1)!;
+  const item = moves.flatMap(({ changes = [] }) => changes).find(({ steps }) => steps.includes(last));
+  return item === undefined ? error : `in the step "${item.title}", ${error}`;
+}
+
 /** Where a branch of the search stands. */
 interface Branch<Found> {
   readonly moves: readonly Move[];
@@ -223,8 +230,9 @@ export class Search<Found extends Examination> {
     const completed = this.goal.complete?.(moves) ?? moves;
     const trial = this.start(moves);
     const startNs = trial.lab.sim.now;
-    this.latest = trial.apply(stepsOf(completed));
-    if (this.latest !== null) return null;
+    const error = trial.apply(stepsOf(completed));
+    this.latest = error && inItem(error, completed, trial);
+    if (error !== null) return null;
     const tookNs = trial.lab.sim.now - startNs;
     const applied = new Map(trial.applied);
     const found = this.goal.examine(trial, moves);

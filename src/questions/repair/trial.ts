@@ -123,7 +123,9 @@ export class Trial {
     if (status === 0) return null;
     // The error of a stand-in could repeat its secret.
     const error = step.standIn === undefined ? text.trim().split("\n").at(-1)!.replace(/\.$/, "") : "";
-    return `\`${printed.slice(0, QUOTED_LENGTH)}\` failed on ${machine}${error === "" ? "" : `: ${error}`}`;
+    const quoted = printed.length > QUOTED_LENGTH ? `${printed.slice(0, QUOTED_LENGTH)}...` : printed;
+    const what = isKind(step, "condition") ? `the test of ${step.object}` : `\`${quoted}\``;
+    return `${what} failed on ${machine}${error === "" ? "" : `: ${error}`}`;
   }
 
   private bound(template: string): string {

@@ -3,8 +3,11 @@
 import { describe, expect, test } from "vitest";
 import { parseIp4 } from "../../../src/engine/wire/address.ts";
 import type { Change, Deployment, Layout } from "../../../src/lab/check/deployment.ts";
+import { waitUntil } from "../../../src/lab/diagnosis/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { recreateOverlay } from "../../../src/lab/swarm/recreate-overlay.ts";
 import { presentLayout } from "../../../src/questions/plan/layouts.ts";
+import { disruptionText } from "../../../src/questions/plan/table.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";
 
 const JOIN_N2 = "n2$ docker swarm join --token <token> 10.1.0.2:2377";
@@ -126,6 +129,68 @@ n1$ docker service create -d --name slow --replicas 2 --network back -p 80:80 --
     expect(lossesAfter(trial, fit)).toEqual([]);
     for (const node of ["n1", "n2"]) expect(sh(trial, MTUS.replace(" back", ""), node)).toBe("1400\n");
   });
+});
+
+describe("the data of tasks", () => {
+  const create = (name: string, options: string): string =>
+    `n1$ docker service create -d --name ${name} ${options}`;
+
+  test("that a rejoin loses is named, and saved first", () => {
+    const trial = swarm(`${create("anon", "--constraint node.hostname==n2 --mount dst=/d busybox sleep 9999")}
+${create("safe", "--constraint node.hostname==n1 --mount dst=/d whoami")}
+${create("pg", "--constraint node.hostname==n2 -e POSTGRES_PASSWORD=x postgres:16")}
+${create("named", "--constraint node.hostname==n2 --mount src=kept,dst=/data redis")}
+${create("agent", "--mode global --mount 'src=a-{{.Node.ID}},dst=/d' whoami")}`);
+    sh(trial, "docker exec $(docker ps -q -f name=anon) sh -c 'echo mine >/d/file'", "n2");
+    const deployment = trial.deployment()!;
+    const present = presentLayout(deployment);
+    const addresses = new Map([...present.addresses, ["n2", onNew(deployment).addresses.get("n2")!]]);
+    const move = deployment.move({ ...present, addresses }, () => true);
+    const [backup] = deployment.safeguards!(move);
+    expect(backup.loses!.toSorted()).toEqual([
+      "the data of agent on n2 in /d",
+      "the data of anon.1 in /d",
+      "the data of pg.1 in /var/lib/postgresql/data",
+    ]);
+    expect(lossesAfter(trial, () => [backup, ...move])).toEqual(backup.loses);
+    expect(sh(trial, "cat /var/backups/volumes/anon-d.*/d/file", "n2")).toBe("mine\n");
+  });
+
+  test("that no constraint can hold, and the default bridge, are among the disruptions", () => {
+    const options = "--network vault --replicas 2 --mount src=up,dst=/d";
+    const deployment = swarm(`n1$ docker network create -d overlay --internal vault
+${create("eager", `${options} --update-order start-first whoami`)}
+${create("held", `${options} whoami`)}`).deployment()!;
+    const changes = deployment.fit(presentLayout(deployment), 1400);
+    expect(deployment.safeguards!(changes).map(({ disruption }) => disruption)).toEqual([
+      "may start tasks of eager away from their data in up",
+    ]);
+    expect(changes[0].disruption).toContain("on the default bridge, which is not internal");
+  });
+});
+
+test("each step with a join says that a timeout does not end the plan", () => {
+  const deployment = swarm("").deployment()!;
+  const joins = [onNew(deployment), otherPort(deployment)]
+    .flatMap((layout) => deployment.move(layout, () => true))
+    .filter(({ steps }) => steps.some(({ line }) => line.startsWith("docker swarm join ")));
+  expect(joins.map(({ note }) => note?.includes("reports a timeout, go on"))).toEqual([
+    true,
+    true,
+    true,
+    true,
+  ]);
+});
+
+test("a fix for one of several networks names the others, and a wait that fails names its object", () => {
+  const trial = swarm("n1$ docker network create -d overlay back");
+  const [{ remainder }] = recreateOverlay(trial.lab, 4096, { mtu: 1280 });
+  expect(remainder).toBe("This replaces only ingress. The fault stays until back has that MTU too.");
+  expect(trial.apply(waitUntil("n1", "back", "false", 2))).toBe("the test of back failed on n1");
+});
+
+test("a heading names each restart once", () => {
+  expect(disruptionText(["restarts k3s on a1, b1", "restarts k3s on a1"])).toBe("It restarts k3s on a1, b1.");
 });
 
 describe("a new swarm", () => {

@@ -6,6 +6,7 @@ import { TASK_LABEL } from "../../../swarm/dockerd/container/task-container.ts";
 import type { Lab } from "../../lab.ts";
 import { type DataPlace, dataPlaces, isPinned, namesNode } from "../local-data.ts";
 import { containersOn, MTU_OPTION, type SwarmState } from "../state.ts";
+import { taskData } from "./task-data.ts";
 
 export const SWARM_ITSELF = "the swarm itself, with its join tokens and every object that the lab file lacks";
 
@@ -62,9 +63,12 @@ function standaloneContainers(lab: Lab): Entry[] {
   return [...lab.machines.values()].flatMap(({ name: machine, isOn }) =>
     (isOn ? containersOn(lab, machine) : [])
       .filter(({ options }) => !options.labels.has(TASK_LABEL) && !options.autoRemove)
-      .map(({ name, requests }): Entry => {
+      .map(({ name, requests, options }): Entry => {
         const networks = requests.map(({ target, addr, aliases }) => JSON.stringify([target, addr, aliases]));
-        return [`the container ${name} on ${machine}`, networks.sort().join()];
+        return [
+          `the container ${name} on ${machine}`,
+          [...networks.sort(), ...options.mounts.map(({ source }) => source)].join(),
+        ];
       }),
   );
 }
@@ -100,6 +104,7 @@ export function contentsOf(lab: Lab, swarm: SwarmState): Map<string, string> {
       [`the service ${one.spec.name}`, describe(serviceSettings(swarm, one))],
       ...dataPlaces(swarm, one).map((place): Entry => [placeKey(one, place), place.slots.join()]),
     ]),
+    ...taskData(lab, swarm).map(({ key, identity }): Entry => [key, identity]),
     ...standaloneContainers(lab),
   ]);
 }

@@ -18,21 +18,18 @@ import { type Step, step } from "../../diagnosis/remedy.ts";
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
-import { dataPlaces, pinSteps } from "../local-data.ts";
-import { recreation } from "../recreate-overlay.ts";
+import { canBeHeld, dataPlaces, pinSteps } from "../local-data.ts";
+import { outerMtuOf, recreation } from "../recreate-overlay.ts";
 import { MTU_OPTION, restartEffect, restartStep, type SwarmState, swarmStateOf } from "../state.ts";
 import { contentsOf, unpinnedPlaces } from "./contents.ts";
 import { membersOf, stoppedJoins } from "./members.ts";
 import { Move } from "./move.ts";
 import { creationsOf, newSwarm, newSwarmObstacle } from "./new-swarm.ts";
 import { awaitLeader, awaitReady, namesOf } from "./node-steps.ts";
+import { safeguards, taskData } from "./task-data.ts";
 
-const DEFAULT_MTU = 1500;
 /** The data path ports of a new swarm. Docker accepts 1024 to 49151. */
 const OTHER_PORTS = [7789, 24789];
-
-/** Docker subtracts the headers of VXLAN and ESP from this value itself. */
-const outerMtuOf = ({ options }: NetworkObject): number => Number(options.get(MTU_OPTION)) || DEFAULT_MTU;
 
 const isEncrypted = ({ options }: NetworkObject): boolean => options.has("encrypted");
 
@@ -122,8 +119,11 @@ function pinTasks(lab: Lab, swarm: SwarmState, absent: readonly Member[]): Chang
     const nodes = shortList(places.map(({ hostname }) => hostname));
     const stack = service.spec.labels.get(NAMESPACE_LABEL);
     const advice = stack === undefined ? "" : ` Add it to the file of the stack ${stack}.`;
+    const data = canBeHeld(swarm, service)
+      ? `with its data in ${shortList(places[0].sources)}`
+      : "although no task is tied to one of them";
     return {
-      title: `Keep the service ${service.spec.name} on ${nodes} from now on, with its data in ${shortList(places[0].sources)}`,
+      title: `Keep the service ${service.spec.name} on ${nodes} from now on, ${data}`,
       steps,
       note: `Check the node first with \`docker service ps ${service.spec.name}\`. The plan does not remove this constraint, because without it any restart can move a task away from its data.${advice}`,
     };
@@ -174,7 +174,15 @@ class SwarmDeployment implements Deployment {
   }
 
   unpinned(): string[] {
-    return unpinnedPlaces(this.swarm);
+    return [...unpinnedPlaces(this.swarm), ...taskData(this.lab, this.swarm).map(({ key }) => key)];
+  }
+
+  fleeting(): string[] {
+    return taskData(this.lab, this.swarm).flatMap(({ key, endsWith }) => (endsWith === null ? [] : key));
+  }
+
+  safeguards(changes: readonly Change[]): Change[] {
+    return safeguards(this.lab, this.swarm, this.members, changes);
   }
 
   flows(layout: Layout): Flow[] {

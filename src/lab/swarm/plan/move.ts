@@ -16,10 +16,9 @@ import { dataPlaces } from "../local-data.ts";
 import type { SwarmState } from "../state.ts";
 import { type Detour, detourSteps } from "./detours.ts";
 import { raftAddressOf, recordsOf } from "./members.ts";
-import { awaitLeader, awaitReady, connects, NodeSteps, namesOf } from "./node-steps.ts";
+import { awaitLeader, awaitReady, connects, JOIN_TIMEOUT_NOTE, NodeSteps, namesOf } from "./node-steps.ts";
 
-const JOIN_NOTE =
-  "A node that joins again keeps only the labels that these commands add. If a join reports a timeout, it goes on in the background.";
+const JOIN_NOTE = `A node that joins again keeps only the labels that these commands add. ${JOIN_TIMEOUT_NOTE}`;
 
 const managementFlow = (from: Member, to: Member, address: number): Flow => ({
   from: from.name,
@@ -233,7 +232,7 @@ export class Move {
         ...steps.join(node, lead, "manager", "pause"),
         ...awaitReady(lab, node.name, [lead, node], "manager"),
       ],
-      note: `Do not restart Docker on ${lead.name} or ${node.name} until ${node.name} is a worker again.`,
+      note: `Do not restart Docker on ${lead.name} or ${node.name} until ${node.name} is a worker again. ${JOIN_TIMEOUT_NOTE}`,
     };
   }
 
@@ -253,7 +252,7 @@ export class Move {
         ...awaitReady(lab, node.name, [node, via], "manager"),
         ...steps.relabel(node, via),
       ],
-      note: node === this.lead ? undefined : JOIN_NOTE,
+      note: JOIN_NOTE,
     };
   }
 

@@ -12,7 +12,7 @@ import type { Lab } from "../../lab.ts";
 import { isPinned } from "../local-data.ts";
 import type { SwarmState } from "../state.ts";
 import { SWARM_ITSELF } from "./contents.ts";
-import { awaitReady, connects, docker, NodeSteps } from "./node-steps.ts";
+import { awaitReady, connects, docker, JOIN_TIMEOUT_NOTE, NodeSteps } from "./node-steps.ts";
 
 const BACKUP = "/var/lib/docker/swarm-backup";
 
@@ -100,6 +100,7 @@ export function newSwarm(
     title: `Create the swarm again with the data path port ${port}, and join all nodes`,
     disruption: "deletes all services, networks and configs, and creates only those of the lab again",
     loses: [SWARM_ITSELF],
+    note: JOIN_TIMEOUT_NOTE,
     steps: [
       ...members.toReversed().flatMap((node) => steps.leave(node, ...(node.isManager ? ["--force"] : []))),
       ...docker(lead.name, "swarm", "init", ...flags),

@@ -16,6 +16,12 @@ import { listenAddressOf, recordsOf } from "./members.ts";
 /** The longest wait for a path that the plan has just opened, in seconds. Each attempt can take 5 s more. */
 const CONNECT_LIMIT_S = 40;
 
+/** The object of the step by which a node leaves, which ends all its tasks and its ID. */
+export const NODE_TASKS = "the node's tasks";
+
+export const JOIN_TIMEOUT_NOTE =
+  "If a join reports a timeout, go on: it continues in the background, and the wait that follows decides.";
+
 export const namesOf = (members: readonly Member[]): string => shortList(members.map(({ name }) => name));
 
 export const docker = (machine: string, ...words: Word[]): Step[] =>
@@ -119,7 +125,7 @@ export class NodeSteps {
     if (node.state === "absent" && !this.joined.has(node)) return [];
     const cleanup = pipeline("docker network ls -q --filter driver=overlay", "xargs -r docker network rm");
     return [
-      ...docker(node.name, "swarm", "leave", ...flags),
+      ...run("workload", node.name, NODE_TASKS, "docker", "swarm", "leave", ...flags),
       ...step("workload", node.name, "membership", cleanup),
     ];
   }

@@ -1,0 +1,170 @@
+/** Identifies the data that each task has mounted, and writes the steps that start a plan which endangers some of it. */
+
+import { isWanted, type ServiceObject, type TaskObject } from "../../../swarm/api/objects.ts";
+import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
+import { TemplateError } from "../../../swarm/go-template/errors.ts";
+import { fitsConstraints } from "../../../swarm/manager/scheduler/constraint.ts";
+import { expandContainer, templateContext } from "../../../swarm/manager/task-template.ts";
+import type { Change, Member } from "../../check/deployment.ts";
+import { isKind, run, step } from "../../diagnosis/remedy.ts";
+import { allOf, command, concatenated } from "../../diagnosis/shell-line.ts";
+import type { Lab } from "../../lab.ts";
+import { shortList } from "../../reach/wording.ts";
+import { canBeHeld, dataPlaces, isLocal } from "../local-data.ts";
+import type { SwarmState } from "../state.ts";
+import { recordsOf } from "./members.ts";
+import { NODE_TASKS } from "./node-steps.ts";
+
+const BACKUPS = "/var/backups/volumes";
+/** From this version on, the image of PostgreSQL declares the parent of its data directory. */
+const POSTGRES_PARENT_SINCE = 18;
+
+/** A volume or a writable bind mount of one task. */
+export interface TaskData {
+  /** Its key in `Deployment.contents`. */
+  readonly key: string;
+  /** Changes if a task gets other data in its place. */
+  readonly identity: string;
+  readonly service: ServiceObject;
+  readonly hostname: string;
+  readonly target: string;
+  /** The object whose successor starts with an empty volume; null if the volume's name lasts. */
+  readonly endsWith: "task" | "node" | null;
+}
+
+/** Returns the paths at which the task's image gets an anonymous volume. */
+function imageVolumes(lab: Lab, swarm: SwarmState, { spec: { image, mounts = [] } }: TaskObject): string[] {
+  const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(image)?.volume;
+  if (declared === undefined) return [];
+  const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
+  const path = isOld ? declared : declared.replace(/(?<=postgresql)\/data$/, "");
+  return mounts.some(({ target }) => `${target}/`.startsWith(`${path}/`)) ? [] : [path];
+}
+
+/** Returns the names of a task's mounts on its node; none if a template is wrong, so that the task cannot start. */
+function realSources(task: TaskObject, hostname: string): string[] {
+  try {
+    const context = templateContext(task, { hostname, architecture: "x86_64", os: "linux" });
+    return expandContainer(task.spec, context).mounts.map(({ source }) => source);
+  } catch (error) {
+    if (error instanceof TemplateError) return [];
+    throw error;
+  }
+}
+
+function endOf(source: string): TaskData["endsWith"] {
+  if (source === "" || /\.Task\.(ID|Name)\b/.test(source)) return "task";
+  return /\.Node\.ID\b/.test(source) ? "node" : null;
+}
+
+/** Jobs are left out, because their tasks end by themselves. */
+export function taskData(lab: Lab, swarm: SwarmState): TaskData[] {
+  const { tasks, services, nodes } = swarm.replica;
+  return [...tasks.values()].flatMap((task) => {
+    const service = services.get(task.serviceId);
+    const hostname = nodes.get(task.nodeId)?.hostname;
+    if (!service || service.spec.job !== undefined || !hostname || !isWanted(task.desired)) return [];
+    const { name } = service.spec;
+    const data = (target: string, source: string, endsWith: TaskData["endsWith"]): TaskData => {
+      const owner = task.slot > 0 ? `${name}.${task.slot}` : `${name} on ${hostname}`;
+      const key =
+        endsWith === null
+          ? `the mount of ${source} on ${hostname} by the service ${name}`
+          : `the data of ${owner} in ${target}`;
+      // A task has one container, and so its ID stands for that container's anonymous volumes.
+      return { key, identity: source || task.id, service, hostname, target, endsWith };
+    };
+    const { mounts = [] } = task.spec;
+    const own = realSources(task, hostname).flatMap((source, i) => {
+      const mount = mounts[i];
+      const endsWith = endOf(mount.source);
+      const holdsData = isLocal(mount) || (mount.type === "volume" && endsWith !== null);
+      return holdsData ? data(mount.target, source, endsWith) : [];
+    });
+    return [...own, ...imageVolumes(lab, swarm, task).map((path) => data(path, "", "task"))];
+  });
+}
+
+const containersOf = ({ spec }: ServiceObject): string[] => [
+  "-f",
+  `label=com.docker.swarm.service.name=${spec.name}`,
+];
+
+/** Each copy gets a new directory, so that none is overwritten. */
+function copyLine(service: ServiceObject, target: string): string {
+  const each = { shell: "$c" };
+  const directory = concatenated(`${BACKUPS}/${service.spec.name}${target.replaceAll("/", "-")}.`, each);
+  const copy = allOf(
+    command("mkdir", "-m", 700, directory),
+    command("docker", "cp", "-a", concatenated(each, `:${target}`), directory),
+  );
+  const list = command("docker", "ps", "-q", ...containersOf(service));
+  return `(mkdir -p ${BACKUPS} && ids=$(${list}) && for c in $ids; do ${copy} || exit 1; done)`;
+}
+
+/** Returns the changes that name the data which `changes` endanger, and save what they lose. */
+export function safeguards(
+  lab: Lab,
+  swarm: SwarmState,
+  members: readonly Member[],
+  changes: readonly Change[],
+): Change[] {
+  const steps = changes.flatMap((change) => change.steps);
+  const disruptive = changes.flatMap((change) => (change.disruption === undefined ? [] : change.steps));
+  const leaves = (name: string): boolean =>
+    steps.some(({ machine, object }) => machine === name && object === NODE_TASKS);
+  const stopsTasks = (name: string): boolean =>
+    leaves(name) || disruptive.some((one) => isKind(one, "daemon") && one.machine === name);
+  const isUpdated = ({ spec }: ServiceObject): boolean =>
+    disruptive.some((one) => isKind(one, "workload") && one.object === spec.name);
+  // Such a task may be replaced at any time, so no trial can show that it keeps its data.
+  const hasFailed = ({ id }: ServiceObject): boolean =>
+    disruptive.length > 0 &&
+    [...swarm.replica.tasks.values()].some(
+      ({ serviceId, status }) => serviceId === id && ["failed", "complete"].includes(status.state),
+    );
+  /** The real scheduler may have chosen another node than the lab's. */
+  const hostsOf = ({ service: { spec }, hostname }: TaskData): string[] =>
+    members
+      .map(({ name }) => name)
+      .filter((name) => lab.machine(name).isOn)
+      .filter((name) =>
+        recordsOf(lab, swarm, name).some(
+          (node) =>
+            node.hostname === hostname || (spec.replicas !== null && fitsConstraints(spec.task, node)),
+        ),
+      );
+  const isReplaced = (one: TaskData): boolean => isUpdated(one.service) || hostsOf(one).some(stopsTasks);
+  const all = taskData(lab, swarm);
+  const lost = all.filter((one) =>
+    one.endsWith === "node"
+      ? hostsOf(one).some(leaves)
+      : one.endsWith === "task" && (isReplaced(one) || hasFailed(one.service)),
+  );
+  const copies = lost.flatMap((one) =>
+    hostsOf(one).flatMap((name) => step("file", name, BACKUPS, copyLine(one.service, one.target))),
+  );
+  const backup: Change = {
+    title: `Copy the data of ${shortList([...new Set(lost.map(({ service }) => service.spec.name))])} to ${BACKUPS}`,
+    steps: [...new Map(copies.map((one) => [`${one.machine} ${one.line}`, one])).values()],
+    loses: lost.map(({ key }) => key),
+    unproven: "copying a task's volume",
+    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. The plan does not restore the copies. Stop all writes first, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
+  };
+  const adrift = [...swarm.replica.services.values()].filter(
+    (service) => !canBeHeld(swarm, service) && all.some((one) => one.service === service && isReplaced(one)),
+  );
+  const records = adrift.map((service): Change => {
+    const { name } = service.spec;
+    const hosts = new Set(all.filter((one) => one.service === service).flatMap(hostsOf));
+    const list = ["docker", "ps", ...containersOf(service), "--format", "{{.Names}}"];
+    return {
+      title: `Note which tasks of ${name} run on each node`,
+      steps: [...hosts].flatMap((host) => run("condition", host, name, ...list)),
+      disruption: `may start tasks of ${name} away from their data in ${shortList(dataPlaces(swarm, service)[0].sources)}`,
+      unproven: "listing a service's containers",
+      note: "No constraint returns each of these tasks to its node. Compare after the plan: the data stays on the node where it was written.",
+    };
+  });
+  return [...(lost.length === 0 ? [] : [backup]), ...records];
+}
