@@ -9,7 +9,7 @@ import { IPPROTO_TCP, IPPROTO_UDP, ipDaddr, ipId, ipProtocol, ipSaddr } from "..
 import { TCP_HLEN } from "../../engine/wire/tcp.ts";
 import { UDP_HLEN } from "../../engine/wire/udp.ts";
 import type { Lab } from "../lab.ts";
-import { PROBE_SEQ, PROBE_WINDOW, type ProbePacket, RECEIVED } from "./probe-packet.ts";
+import { PROBE_SEQ, type ProbePacket, RECEIVED } from "./probe-packet.ts";
 
 /** A probe as its receiver saw it. Addresses are int32 values. */
 export interface Arrival {
@@ -77,7 +77,7 @@ export class Arrivals {
     if (this.states[i] !== "sent" || this.probes[i].proto !== proto) return -1;
     const isProbe =
       proto === IPPROTO_TCP
-        ? view.getUint32(transOff + 4) === PROBE_SEQ && view.getUint16(transOff + 14) === PROBE_WINDOW
+        ? view.getUint32(transOff + 4) === PROBE_SEQ
         : tail - transOff >= UDP_HLEN + 8 && view.getBigUint64(transOff + UDP_HLEN) === 0n;
     return isProbe ? i : -1;
   }

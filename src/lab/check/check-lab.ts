@@ -25,6 +25,7 @@ import { takeUnexplainedLosses } from "./probe.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
 import { checkTunnels } from "./tunnels.ts";
+import { untestedRuleWarnings } from "./untested-rules.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
@@ -80,6 +81,7 @@ function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doub
       doubts: [...idle, ...idleDoubts(lab)],
       warnings: hostProgramWarnings(lab),
     },
+    { duty: "rate", scope: "unused", warnings: untestedRuleWarnings(lab) },
     onlyNew("workloads", checkHostPorts(lab)),
     onlyNew("kernel", checkStaticNeighbours(lab)),
   ];
@@ -105,7 +107,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const state = checkDumpedState(lab);
   const evidence: Evidence[] = [
     ...checkMachines(lab, probed, idle),
-    { duty: "kernel", scope: "whole", ...state },
+    { duty: "kernel", scope: "whole", findings: state.findings },
   ];
   const isFaultless = probed.length + unfit.length + combine(evidence).findings.length === 0;
   const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };
@@ -133,7 +135,8 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
     ]),
     unprobed: results.flatMap(({ unprobed = [] }) => unprobed),
     notes: [...new Set(own.filter(({ kind }) => kind !== "failed").map(({ what }) => what))],
-    warnings: [...results, shared].flatMap(({ warnings = [] }) => warnings),
+    // A short answer shows the last warnings, and past drops matter least.
+    warnings: [state, ...results, shared].flatMap(({ warnings = [] }) => warnings),
     ...judge(
       verdict === "false",
       verdict === "undecided" && reasons.length === 0 ? unexplained(duties) : reasons,

@@ -4,19 +4,25 @@
  */
 
 import { receiveFrame } from "../../engine/api/send.ts";
+import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { conntrackList } from "../../engine/ctl/conntrack.ts";
-import { ethernet, ip, tcp } from "../../engine/packet/build.ts";
+import { ethernet, ip, tcp, udp } from "../../engine/packet/build.ts";
 import { encode } from "../../engine/packet/encode.ts";
 import { MS } from "../../engine/sim/sim.ts";
+import { protoName } from "../../engine/trace/comment.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { formatIp4, formatMac, parseIp4 } from "../../engine/wire/address.ts";
-import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
+import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { acceptBeforeDrop, ruleKey } from "../diagnosis/causes/firewall.ts";
+import { isIcmpError } from "../diagnosis/connections.ts";
 import type { Observed } from "../diagnosis/diagnoser.ts";
 import { type Fault, fault } from "../diagnosis/failure.ts";
 import { newNatRule } from "../diagnosis/new-nat-rule.ts";
 import { remedy } from "../diagnosis/remedy.ts";
+import { insertion } from "../diagnosis/rule-edits.ts";
+import { serviceMatch, type Traffic } from "../diagnosis/traffic.ts";
 import {
   type Attachment,
   contains,
@@ -27,8 +33,8 @@ import {
 } from "../diagnosis/underlay.ts";
 import type { Lab, MachineSpec } from "../lab.ts";
 import { shortList } from "../reach/wording.ts";
-import { tests } from "../rules/conditions.ts";
-import { dropRule, dropText, type RuleView } from "../rules/view.ts";
+import { lists, tests } from "../rules/conditions.ts";
+import { dropRule, dropText, positionText, type RuleView, ruleAt } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Evidence } from "./duties.ts";
 import type { Finding } from "./finding.ts";
@@ -48,7 +54,12 @@ import { PROBE_SEQ } from "./probe-packet.ts";
 
 /** Addresses that are reserved for documents and benchmarks. Labs use some of them for their own networks. */
 const OUTSIDE = [REMOTE, ...["192.0.2.1", "198.19.255.1"].map((text) => parseIp4(text)!)];
-const HTTPS_PORT = 443;
+/** What nearly every container needs from the outside. */
+const SERVICES = [
+  { proto: IPPROTO_TCP, port: 443 },
+  { proto: IPPROTO_TCP, port: 80 },
+  { proto: IPPROTO_UDP, port: DNS_PORT },
+];
 /** Longer than a packet takes from a container to its node's uplink. */
 const NODE_NS = 10 * MS;
 
@@ -61,53 +72,80 @@ interface Exit {
   readonly gateway: number;
 }
 
-/** Hands the uplink the SYN-ACK that the server would send for the request from this port. */
-function answer(lab: Lab, { client, uplink }: Exit, address: number, sport: number): void {
-  const conn = conntrackList(uplink.ns, { proto: IPPROTO_TCP, origSrc: { value: client.addr, mask: -1 } })
+/** A port at an int32 address outside. */
+type Server = Pick<Probe, "address" | "proto" | "port">;
+
+/** Hands the uplink the reply that the server would send for the request from this port. */
+function answer(lab: Lab, { client, uplink }: Exit, { address, proto }: Server, sport: number): void {
+  const conn = conntrackList(uplink.ns, { proto, origSrc: { value: client.addr, mask: -1 } })
     .map((entry) => entry.conn)
     .find(({ origSport, replSrc }) => origSport === sport && replSrc === address);
   if (conn === undefined || uplink.hardHeaderLen === 0) return;
-  const segment = tcp({
-    sport: conn.replSport,
-    dport: conn.replDport,
-    flags: "SA",
-    seq: 1,
-    ack: PROBE_SEQ + 1,
-  });
+  const ports = { sport: conn.replSport, dport: conn.replDport };
+  const segment =
+    proto === IPPROTO_TCP ? tcp({ ...ports, flags: "SA", ack: PROBE_SEQ + 1, mss: 1460 }) : udp(ports);
   const packet = ip({ src: formatIp4(address), dst: formatIp4(conn.replDst) }, segment);
   const frame = ethernet({ dst: formatMac(uplink.addrHi, uplink.addrLo) }, packet);
   receiveFrame(uplink, lab.pool.from(encode(frame)));
 }
 
-/** Finds a drop inside the node, or a request that left with the container's address. What happens beyond the node is unknown. */
+/** Finds a loss inside the node, a request that left with the container's address, or a drop by a router's firewall. */
 function deviationOf({ bridge, client, uplink }: Exit, observed: Observed): Deviation | null {
   const [{ path }] = observed.packets;
   const hop = hopsOf(path).find(({ machine, netns }) => machine === bridge.machine && netns === "host");
   const isAtLink = path.end?.cause.startsWith("NEIGH_") === true && path.end.place?.name === uplink.name;
-  if (path.end?.place?.machine === bridge.machine && !isAtLink && !path.end.byReceiver)
-    return endOf(observed, 0);
+  // A proxy on the node may take the request, but a closed port does not.
+  const isLost = path.end?.cause === "NO_SOCKET" || path.end?.byReceiver === false;
+  if (path.end?.place?.machine === bridge.machine && !isAtLink && isLost) return endOf(observed, 0);
   if (hop?.after.saddr === client.addr && hop.after.daddr === hop.before.daddr)
     return { ...endOf(observed, 0), cause: "OTHER_SENDER" };
   const reply = observed.packets.findIndex(
-    ({ isReply, summary }) => isReply && summary.tcp?.flags.includes("S"),
+    ({ isReply, summary }) => isReply && !isIcmpError(summary) && !summary.tcp?.flags.includes("R"),
   );
   const end = observed.packets[reply]?.path.end;
-  return end && !end.byReceiver && end.place?.netns === "host" ? endOf(observed, reply) : null;
+  if (end && !end.byReceiver && end.place?.netns === "host") return endOf(observed, reply);
+  return path.end?.cause === "NETFILTER_DROP" ? endOf(observed, 0) : null;
 }
 
 /** Reports whether a rule is about containers or sources, and so may stop this traffic on purpose. */
 const isDeliberate = (rule: RuleView, isReply: boolean): boolean =>
   isReply ? tests(rule, "src", "set") : tests(rule, "in", "out", "src", "dst", "set", "dport", "state");
 
-function firewallFault({ bridge, uplink }: Exit, loss: UndiagnosedLoss, rule: RuleView): Fault {
+const serviceOf = ({ proto, port }: Server): Traffic => serviceMatch(protoName(proto), port);
+
+function firewallFault(
+  { bridge, uplink }: Exit,
+  server: Server,
+  loss: UndiagnosedLoss,
+  rule: RuleView,
+): Fault {
   const { path } = loss.packets[loss.keyPacket];
+  // Before routing, a rule cannot name the outgoing interface.
+  const isRouted = rule.hook === NF_INET_FORWARD || (rule.stage === "filter" && rule.hook === -1);
+  const way = isRouted ? { output: uplink.name } : { sources: [subnetText(bridge)] };
+  const isByPort = lists(rule, { dport: server.port });
+  const connections = `its containers' outgoing connections${isByPort ? ` to port ${server.port}` : ""}`;
   const [traffic, match] = loss.isReply
-    ? ["the replies to its containers' outgoing connections", { kind: "established" } as const]
-    : ["its containers' outgoing connections", { input: bridge.dev.name, output: uplink.name }];
+    ? [`the replies to ${connections}`, { kind: "established" } as const]
+    : [connections, { input: bridge.dev.name, ...way, ...(isByPort && serviceOf(server)) }];
   const verb = rule.action === "REJECT" ? "rejects" : "drops";
   const message = `The firewall of ${bridge.machine} ${verb} ${traffic}: ${dropText(path)}`;
   const found = fault("firewall", bridge.machine, message, acceptBeforeDrop(path, match));
   return { ...found, isFromCluster: true, drop: { rule: ruleKey(rule), traffic } };
+}
+
+/** Returns the fault if a NAT rule has turned the request to a closed port of its own node, and else `found`. */
+function redirectFault({ bridge }: Exit, server: Server, found: Fault): Fault {
+  const hop = found.trails?.[0].request.hops.at(-1);
+  const rule = ruleAt(hop, "REDIRECT", "DNAT");
+  if (rule === undefined) return found;
+  const message = `Rule ${positionText(rule)} on ${bridge.machine} also catches its containers' outgoing connections to port ${hop!.before.dport}, and sends them to its own closed port ${hop!.after.dport}`;
+  const exemption = insertion(
+    rule,
+    { input: bridge.dev.name, ...serviceOf(server), kind: "routed" },
+    "RETURN",
+  );
+  return { ...fault("firewall", bridge.machine, message, [remedy(exemption)]), isFromCluster: true };
 }
 
 function masqueradeFault(lab: Lab, { bridge, uplink }: Exit): Fault {
@@ -125,20 +163,18 @@ function isRoutedBack(lab: Lab, { bridge, client, gateway }: Exit): boolean {
   return ownerOf(lab, back?.dst.gateway ?? 0)?.machine === bridge.machine;
 }
 
-function probeExits(lab: Lab, exits: readonly Exit[], address: number): (UndiagnosedLoss | null)[] {
+function probeExits(lab: Lab, exits: readonly Exit[], server: Server): (UndiagnosedLoss | null)[] {
   const probes = exits.map(
     (exit): Probe => ({
       from: exit.client.dev.ns,
-      address,
-      proto: IPPROTO_TCP,
-      port: HTTPS_PORT,
+      ...server,
       judge: (observed) => deviationOf(exit, observed),
     }),
   );
   const sender: Sender = (_, all, firstId) => {
     const errors = sendAll(lab, all, firstId);
     lab.wait(NODE_NS);
-    for (const [i, exit] of exits.entries()) answer(lab, exit, address, firstId + i);
+    for (const [i, exit] of exits.entries()) answer(lab, exit, server, firstId + i);
     return errors;
   };
   return traceOnce(lab, probes, sender, NODE_NS).map(({ loss }) => loss);
@@ -151,10 +187,11 @@ const specOf = (lab: Lab, machine: string | undefined): MachineSpec | undefined 
 function judgeExits(
   lab: Lab,
   exits: readonly Exit[],
-  address: number,
+  server: Server,
   referencesOf: References,
 ): Required<Evidence> {
-  const losses = probeExits(lab, exits, address);
+  const { address, proto, port } = server;
+  const losses = probeExits(lab, exits, server);
   const worksElsewhere = losses.includes(null);
   const findings: Finding[] = [];
   const warnings: string[] = [];
@@ -163,7 +200,11 @@ function judgeExits(
     const [loss, { client, bridge }] = [losses[i], exit];
     if (loss === null) continue;
     const report = (fate: string, cause: Fault): number =>
-      findings.push({ where: bridge.machine, problem: `container to ${formatIp4(address)}: ${fate}`, cause });
+      findings.push({
+        where: bridge.machine,
+        problem: `container to ${formatIp4(address)}:${port}/${protoName(proto)}: ${fate}`,
+        cause,
+      });
     if (loss.cause === "OTHER_SENDER") {
       if (isRoutedBack(lab, exit)) continue;
       const request = { from: () => client.dev.ns, source: client.addr, address, service: null };
@@ -181,13 +222,20 @@ function judgeExits(
     }
     const fate = `${loss.isReply ? "reply dropped" : "dropped"}: ${loss.reason}`;
     const rule = loss.cause === "NETFILTER_DROP" ? dropRule(loss.packets[loss.keyPacket].path) : undefined;
+    const place = loss.place?.machine;
+    // Only the operator knows whether a site is meant to have no way out.
+    if (place !== bridge.machine) {
+      warnings.push(`the firewall of ${place} keeps containers from the outside: ${loss.reason}`);
+      continue;
+    }
     const found = loss.diagnose();
-    if (rule === undefined || found.isFromCluster) report(fate, found);
+    if (loss.cause === "NO_SOCKET") report(fate, redirectFault(exit, server, found));
+    else if (rule === undefined || found.isFromCluster) report(fate, found);
     else if (isDeliberate(rule, loss.isReply) && (loss.isReply || !worksElsewhere))
       warnings.push(
         `the firewall of ${bridge.machine} keeps its containers from the outside: ${loss.reason}`,
       );
-    else report(fate, firewallFault(exit, loss, rule));
+    else report(fate, firewallFault(exit, server, loss, rule));
   }
   const scope = warnings.length === exits.length ? "unused" : "whole";
   return { duty: "egress", scope, findings, warnings, doubts: unmaskedDoubts(unmasked) };
@@ -218,7 +266,16 @@ export function checkEgress(
     return { bridge, client: attachClient(bridge, "meshwire-egress"), uplink: dst.dev, gateway: dst.gateway };
   });
   if (exits.length === 0) return { duty: "egress", scope: "unused" };
-  const evidence = judgeExits(lab, exits, address, referencesOf);
+  // A fault that stops all traffic needs no further probes.
+  const all: Required<Evidence>[] = [];
+  for (const service of SERVICES)
+    if (all.every(({ findings, doubts }) => findings.length + doubts.length === 0))
+      all.push(judgeExits(lab, exits, { ...service, address }, referencesOf));
+  const evidence = {
+    ...all.at(-1)!,
+    scope: all[0].scope,
+    warnings: [...new Set(all.flatMap(({ warnings }) => warnings))],
+  };
   for (const { client } of exits) removeClient(client);
   const isKnown = ({ cause }: Finding): boolean =>
     known.some(

@@ -11,7 +11,6 @@ import { type IpAddr, isIp6 } from "../../engine/wire/ip-address.ts";
 import {
   IP_DF,
   IP_HLEN,
-  IPPROTO_ESP,
   IPPROTO_TCP,
   IPPROTO_UDP,
   setIpDaddr,
@@ -34,6 +33,8 @@ export interface ProbePacket {
   readonly from: NetNs;
   /** Destination address, as an int32. */
   readonly address: number;
+  /** An int32 address of the sender. Default: that of the route. */
+  readonly source?: number | undefined;
   /** IPPROTO_* */
   readonly proto: number;
   /** Destination port, or 0 for ESP. */
@@ -64,9 +65,13 @@ export function takeIds(lab: Lab, count: number): number {
 /** Time to wait for replies and for ARP resolution to fail. */
 export const ANSWER_NS = 4 * SEC;
 
-/** The fields by which the SYN of a probe differs from others. */
-export const PROBE_SEQ = 1;
-export const PROBE_WINDOW = 1024;
+/** The sequence number by which the SYN of a probe differs from others. */
+export const PROBE_SEQ = 0x6d77_0001;
+
+/** Firewalls drop a SYN that looks forged, so a probe has the window and the options of Linux: MSS, SACK, timestamps and scaling. */
+const SYN_WINDOW = 64_240;
+const SYN_OPTIONS = [2, 4, 0x05, 0xb4, 4, 2, 8, 10, 0, 0, 0, 1, 0, 0, 0, 0, 1, 3, 3, 7];
+const SYN_HLEN = TCP_HLEN + SYN_OPTIONS.length;
 
 /** Drops that show that the probe arrived. Probes carry no valid payload, so the receiver discards them. */
 export const RECEIVED: ReadonlySet<DropReasonName> = new Set<DropReasonName>([
@@ -121,14 +126,16 @@ function packetOf(probe: ProbePacket, source: IpAddr, id: number): Uint8Array {
   const at = headerBytes(address);
   const length = Math.max(
     Math.min(lengthBytes, MAX_IP_BYTES),
-    at + (proto === IPPROTO_TCP ? TCP_HLEN : MIN_PAYLOAD_BYTES),
+    at + (proto === IPPROTO_TCP ? SYN_HLEN : MIN_PAYLOAD_BYTES),
   );
   scratch.fill(0, 0, length);
   writeIpHeader(probe, source, id, length);
-  if (proto === IPPROTO_TCP) writeTcp(view, at, id, port, PROBE_SEQ, 0, TCP_HLEN, TCP_SYN, PROBE_WINDOW);
-  // The ID is also the SPI.
-  else if (proto === IPPROTO_ESP) view.setUint32(at, id);
-  else writeUdp(view, at, id, port, length - at);
+  if (proto === IPPROTO_TCP) {
+    writeTcp(view, at, id, port, PROBE_SEQ, 0, SYN_HLEN, TCP_SYN, SYN_WINDOW);
+    scratch.set(SYN_OPTIONS, at + TCP_HLEN);
+  } else if (proto === IPPROTO_UDP) writeUdp(view, at, id, port, length - at);
+  // The ID of an ESP probe is also its SPI.
+  else view.setUint32(at, id);
   // Send only the VXLAN header, so that no frame enters the overlay.
   if (proto === IPPROTO_UDP && vni !== 0 && lengthBytes === 0) vxlanWrite(view, at + UDP_HLEN, vni);
   l4ChecksumSet(view, 0);
@@ -142,7 +149,7 @@ export function sendProbe(probe: ProbePacket, number: number): SysError | null {
   const sock = new RawSock(probe.from, probe.proto);
   try {
     const { source, dst } = skRouteOutput(sock, probe.address);
-    const packet = packetOf(probe, source, number);
+    const packet = packetOf(probe, probe.source ?? source, number);
     // The kernel fragments only the packets whose IP header it builds itself.
     if (packet.length > dst.dev.mtu) sock.send(packet.subarray(headerBytes(probe.address)), probe.address);
     else sock.sendHeaderIncluded(packet, probe.address);

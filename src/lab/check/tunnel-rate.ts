@@ -31,7 +31,7 @@ interface Stream extends Probe {
 }
 
 /** Reports whether a rule treats equal packets differently, by their rate, their sum or chance. */
-function counts(rule: RuleView): boolean {
+export function counts(rule: RuleView): boolean {
   if (rule.origin.tool === "iptables")
     return tests(rule, "limit", "hashlimit", "recent", "quota", "statistic", "connbytes");
   return rule.origin.rule!.statements.some(

@@ -8,7 +8,7 @@ import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { admittedClients } from "../check/admitted-clients.ts";
+import { admittedClients, asAdmitted, unadmittedDoubt } from "../check/admitted-clients.ts";
 import { combine, type Duty, type Evidence } from "../check/duties.ts";
 import { checkEgress } from "../check/egress.ts";
 import { type CheckResult, type Finding, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
@@ -432,7 +432,8 @@ class ClusterCheck {
         },
       }),
     );
-    const failures = runProbes(this.cluster.lab, probes).flatMap((failure, i) => {
+    const failures = runProbes(this.cluster.lab, probes).flatMap((first, i) => {
+      const failure = first && this.behindAllowList(checks[i], probes[i], first);
       if (failure !== null && this.isExcused(checks[i], failure)) return [];
       this.ledger.cover(checks[i].duty, failure === null);
       if (failure === null) return [];
@@ -476,24 +477,31 @@ class ClusterCheck {
     else if (isPolicy) this.notePolicy(check, cluster.node(fault.machine)?.dump !== undefined);
     else if (isSignalled)
       this.ledger.warnings.add(`${check.what} needs path MTU discovery to reach ${check.to}`);
-    else return this.meetsAllowList(check, loss);
+    else return false;
     return true;
   }
 
-  /** A node's firewall may admit only some clients to a node port, such as an office. */
-  private meetsAllowList(check: Check, { cause, place, isReply, reason }: ProbeLoss): boolean {
-    const { duty, from, to, proto, port } = check;
-    if (duty !== "published-ports" || from.name !== "host" || isReply) return false;
-    if (cause !== "NETFILTER_DROP" || place?.machine !== to) return false;
+  /** A node's firewall may admit only some clients to a node port, such as an office. Returns the loss that they meet. */
+  private behindAllowList(check: Check, probe: Probe, loss: ProbeLoss): ProbeLoss | null {
+    const { duty, from, to, proto, port, address } = check;
+    const { cause, place, isReply, reason } = loss;
+    const { lab } = this.cluster;
+    if (duty !== "published-ports" || from.name !== "host" || isReply) return loss;
+    if (cause !== "NETFILTER_DROP" || place?.machine !== to) return loss;
     const key = `${to} ${proto} ${port} ${reason}`;
     if (!this.allowLists.has(key))
-      this.allowLists.set(key, admittedClients(this.cluster.lab, check, this.cluster.podNetworks()));
+      this.allowLists.set(key, admittedClients(lab, check, this.cluster.podNetworks()));
     const clients = this.allowLists.get(key);
-    if (!clients) return false;
+    if (!clients) return loss;
+    const label = `the node port ${port}/${protoName(proto)}`;
     this.ledger.warnings.add(
-      `the firewall of ${to} admits only some clients to the node port ${port}/${protoName(proto)}: ${shortList(clients)}`,
+      `the firewall of ${to} admits only some clients to ${label}: ${shortList(clients)}`,
     );
-    return true;
+    const repeated = asAdmitted(lab, address, clients, ({ hostNs }, source) =>
+      runProbes(lab, [{ ...probe, from: hostNs, source }]),
+    );
+    if (repeated === undefined) this.ledger.doubt(unadmittedDoubt(to, label), duty);
+    return repeated?.[0] ?? null;
   }
 
   /** The policies of a built node come from the user's manifests, so they are intended, unless they close a node port. */

@@ -54,6 +54,8 @@ test.each([
   ["egress", "n2", "n2$ iptables -I DOCKER-USER -i eth0 -p tcp --sport 443 -j DROP"],
   ["egress", "n2", "n2$ iptables -t nat -D POSTROUTING -s 172.18.0.0/16 ! -o docker_gwbridge -j MASQUERADE"],
   ["egress", "n2", "n2$ iptables -t nat -I POSTROUTING -o eth0 -j ACCEPT"],
+  ["egress", "n2", "n2$ iptables -t raw -A PREROUTING -d 198.51.100.0/24 -p udp --dport 53 -j DROP"],
+  ["egress", "n2", "n2$ iptables -t nat -A PREROUTING -p tcp --dport 80 -j REDIRECT --to-port 8000"],
   ["rate", "n2", `n2$ iptables -A INPUT ${LIMIT}; iptables -A INPUT -p udp --dport 4789 -j DROP`],
   [
     "rate",
@@ -98,6 +100,17 @@ test.each([
   ],
   ["false, subnets, subnet-overlap on n1", "n1$ docker network create -d overlay --subnet 10.2.0.0/24 idle"],
   ["true", SECRET],
+  [
+    "true",
+    WEB,
+    "n2$ iptables -t mangle -A PREROUTING -p tcp -m conntrack --ctstate NEW -m tcpmss ! --mss 536:65535 -j DROP",
+  ],
+  [
+    "false, published-ports, forwarding-off on n2",
+    WEB,
+    "n2$ iptables -I DOCKER-USER -i eth0 -p tcp --dport 8080 ! -s 192.0.2.0/24 -j DROP",
+    "n2$ nsenter --net=/var/run/docker/netns/ingress_sbox sysctl -w net.ipv4.ip_forward=0",
+  ],
   [
     "false, full-size, firewall on n1",
     SECRET,
@@ -154,4 +167,13 @@ test.each([
     .replace("machines:", "  office: { subnet: 10.3.0.0/24 }\nmachines:")
     .replace("  n1:", "  client: { office: 10.3.0.9 }\n  n1:");
   expect(summaryOf(swarmIn(head, commands)).text).toBe(summary);
+});
+
+test("a limit that no probe meets gets a warning", () => {
+  const { lab } = swarm(
+    "n1$ iptables -A INPUT -p tcp --dport 2377 -m connlimit --connlimit-above 10 -j REJECT",
+  );
+  expect(checkLab(lab).warnings).toEqual([
+    expect.stringContaining("on n1 may stop many connections at 2377/tcp"),
+  ]);
 });

@@ -3,17 +3,25 @@
 import type { Opening } from "../../../engine/nat-gateway/hosts.ts";
 import type { GatewaySettings } from "../../../engine/nat-gateway/settings.ts";
 import { mergedSources, sourceText, sourceTexts } from "../../../engine/nat-gateway/sources.ts";
-import { formatIp, formatIpPort, type IpAddr, ipFamily } from "../../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPort, type IpAddr, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { listensAt } from "../../listeners.ts";
 import { ruleAt } from "../../rules/view.ts";
-import type { Failure } from "../failure.ts";
+import { type Failure, type Fault, fault } from "../failure.ts";
 import { newNatRule } from "../new-nat-rule.ts";
 import { gatewayOn } from "../provider-settings.ts";
 import { type Remedy, remedy, setGateway } from "../remedy.ts";
 import { natReplacement } from "../rule-edits.ts";
 import { serviceMatch } from "../traffic.ts";
-import { type Attachment, isPrivate, ownerOf, pathFrom, underlayOf } from "../underlay.ts";
+import {
+  type Attachment,
+  addressesIn,
+  contains,
+  isPrivate,
+  ownerOf,
+  pathFrom,
+  underlayOf,
+} from "../underlay.ts";
 import { hasPorts, portText, protocolOf } from "../wire-packet.ts";
 
 /** Returns the `@` and the sources that an entry of `open` needs to keep its senders and admit `more`; "" for all. */
@@ -116,4 +124,20 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
   const rule = ruleAt(hop, "DNAT");
   const change = { minAddr: address, maxAddr: address, minPort: port, maxPort: port };
   return rule?.nat ? [remedy(natReplacement(rule, change))] : [];
+}
+
+/** Finds a router that forwards a port of the cluster to an address which is no node's, and whose firewall then drops the packet. */
+export function strayForwardFault(failure: Failure): Fault | null {
+  const { lab, nodes, reason, wire, packet, journey, machine } = failure;
+  const { before, after } = journey.hops.at(-1)!;
+  const node = nodes.find(({ address, dataPath }) => [address, dataPath].includes(parseIp(before.dst)!));
+  if (reason !== "NETFILTER_DROP" || wire.isTunnel || packet.isReply || before.dst === after.dst) return null;
+  if (node === undefined || nodes.some(({ name }) => name === machine)) return null;
+  const isOfCluster = before.dport === node.dataPort || lab.orchestrators.isControlPort(before.dport ?? 0);
+  const target = parseIp(after.dst)!;
+  const own = addressesIn(node.machine.hostNs).find((one) => contains(one, target));
+  if (!isOfCluster || own === undefined || nodes.some(({ name }) => name === ownerOf(lab, target)?.machine))
+    return null;
+  const message = `${machine} forwards ${portText(wire)} to ${after.dst}, but ${node.name} has the address ${formatIp(own.addr)}`;
+  return fault("nat-no-mapping", machine, message, retargetForward(failure, own.addr, before.dport!));
 }

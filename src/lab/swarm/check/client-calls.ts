@@ -2,7 +2,7 @@
 
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { admittedClients } from "../../check/admitted-clients.ts";
+import { admittedClients, asAdmitted, unadmittedDoubt } from "../../check/admitted-clients.ts";
 import type { Finding } from "../../check/finding.ts";
 import type { ProbeLoss } from "../../check/probe.ts";
 import {
@@ -16,10 +16,13 @@ import {
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { shortList } from "../../reach/wording.ts";
+import type { Doubt } from "../../verdict.ts";
 import { probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 
 const MAX_CLIENTS = 3;
+
+export const portKey = ({ probe, port }: PortCheck): string => `${probe.to.name} ${port}`;
 
 /** Returns a host of each segment that is neither a node nor a router, nor a stand-in. */
 function clientsOf(lab: Lab, nodes: readonly ClusterNode[]): string[] {
@@ -68,7 +71,7 @@ export function callFromClients(
 ): ClientCalls {
   const ports = groupBy(
     checks.filter(({ probe }) => probe.from !== probe.to && !isIp6(probe.address)),
-    ({ probe, port }) => `${probe.to.name} ${port}`,
+    portKey,
   ).map(([first]) => first);
   const calls = clientsOf(lab, nodes).flatMap((name) =>
     ports
@@ -90,34 +93,51 @@ export function callFromClients(
   return { findings, shut: new Set(shut) };
 }
 
-/** Returns a function that gives the warning for a loss if a firewall admits only some clients, such as an office, or else null. */
-export function allowListsOf(
+const isStoppedByNode = ({ probe }: PortCheck, loss: ProbeLoss | null): boolean =>
+  loss?.cause === "NETFILTER_DROP" &&
+  !loss.isReply &&
+  loss.place?.machine === probe.to.name &&
+  loss.place.netns === "host" &&
+  !isIp6(probe.address);
+
+/**
+ * A node's firewall may admit only some clients, such as an office. Such checks are repeated as one of them, in place.
+ * Returns a warning for each, by `portKey`.
+ */
+export function repeatAsAdmitted(
   lab: Lab,
   nodes: readonly ClusterNode[],
-): (check: PortCheck, loss: ProbeLoss) => string | null {
-  const known = new Map<string, string[] | null>();
-  return ({ probe, port }, { cause, isReply, place, reason }) => {
-    if (
-      cause !== "NETFILTER_DROP" ||
-      isReply ||
-      place?.machine !== probe.to.name ||
-      place.netns !== "host" ||
-      isIp6(probe.address)
-    )
-      return null;
-    const key = `${probe.to.name} ${port} ${reason}`;
-    if (!known.has(key)) {
-      const bridges = nodes
-        .flatMap(({ machine }) => attachmentsIn(machine.hostNs))
-        .filter(({ dev }) => lab.orchestrators.isInternalDevice(dev));
-      known.set(
-        key,
-        admittedClients(lab, { ...probe, from: probe.from.machine.hostNs }, bridges.map(subnetText)),
+  checks: PortCheck[],
+  losses: (ProbeLoss | null)[],
+  doubts: Doubt[],
+): Map<string, string> {
+  const stopped = [...checks.keys()].filter((i) => isStoppedByNode(checks[i], losses[i]));
+  const warnings = new Map<string, string>();
+  for (const group of groupBy(stopped, (i) => portKey(checks[i]))) {
+    const { probe, port } = checks[group[0]];
+    const bridges = nodes
+      .flatMap(({ machine }) => attachmentsIn(machine.hostNs))
+      .filter(({ dev }) => lab.orchestrators.isInternalDevice(dev));
+    const clients = admittedClients(
+      lab,
+      { ...probe, from: probe.from.machine.hostNs },
+      bridges.map(subnetText),
+    );
+    if (clients === null) continue;
+    const repeated = asAdmitted(lab, probe.address, clients, ({ name }, source) => {
+      for (const i of group) checks[i] = sentBy(lab, checks[i], name);
+      return probeNodes(
+        lab,
+        group.map((i) => ({ ...checks[i].probe, source })),
+        doubts,
       );
-    }
-    const clients = known.get(key);
-    return clients
-      ? `the firewall of ${probe.to.name} admits only some clients to ${port}: ${shortList(clients)}`
-      : null;
-  };
+    });
+    if (repeated === undefined) doubts.push(unadmittedDoubt(probe.to.name, port));
+    for (const [n, i] of group.entries()) losses[i] = repeated?.[n] ?? null;
+    warnings.set(
+      portKey(checks[group[0]]),
+      `the firewall of ${probe.to.name} admits only some clients to ${port}: ${shortList(clients)}`,
+    );
+  }
+  return warnings;
 }

@@ -27,7 +27,14 @@ import { containerPortsOf } from "../intent/host-ports.ts";
 import type { IntendedNetwork } from "../intent/intent.ts";
 import { servicesOf } from "../map-state.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
-import { allowListsOf, callFromClients, isStoppedOnTheWay, neighbourOf, sentBy } from "./client-calls.ts";
+import {
+  callFromClients,
+  isStoppedOnTheWay,
+  neighbourOf,
+  portKey,
+  repeatAsAdmitted,
+  sentBy,
+} from "./client-calls.ts";
 import { isInsideNode, type NodeProbe, probeNodes } from "./probes.ts";
 import { findingOf, type PortCheck } from "./reach.ts";
 import type { OpenPort } from "./task-calls.ts";
@@ -346,6 +353,14 @@ const unservedDoubts = (lab: Lab): Doubt[] =>
       ),
     );
 
+function selfWarnings(checks: readonly PortCheck[]): string[] {
+  const self = checks.find(({ probe, use }) => probe.from === probe.to && use !== BEHIND_PROXY)?.probe;
+  if (self === undefined) return [];
+  return isIp6(self.address)
+    ? [`${self.to.name} has no IPv6 neighbour, so it called its own published ports over IPv6`]
+    : ["the lab has no other machine, so the node called its own published ports"];
+}
+
 const privateWarning = ({ probe, port }: PortCheck): string =>
   `${probe.from.name} does not reach ${port} at the public address of ${probe.to.name}`;
 
@@ -377,21 +392,23 @@ export function checkPublished(
   const outer = publicChecks(lab, nodes, inner);
   const innerLosses = probeAll(inner);
   const clients = callFromClients(lab, nodes, inner);
-  const warnings = new Set(repeatOnLink(lab, nodes, clients.shut, inner, innerLosses, doubts));
+  const distant = repeatOnLink(lab, nodes, clients.shut, inner, innerLosses, doubts);
+  const selective = repeatAsAdmitted(lab, nodes, inner, innerLosses, doubts);
+  const warnings = new Set([...distant, ...selective.values()]);
   const [checks, losses] = [
     [...inner, ...outer],
     [...innerLosses, ...probeAll(outer)],
   ];
   const found = new Map(clients.findings.map((one) => [`${one.where} ${one.problem}`, one]));
-  const allowListOf = allowListsOf(lab, nodes);
   for (const [i, check] of checks.entries()) {
     const loss = losses[i];
     if (loss === null) continue;
     // A security group often keeps a published port private on purpose.
-    const isPrivate = i >= inner.length && !nodes.some(({ name }) => name === loss.place?.machine);
-    const warning = isPrivate ? privateWarning(check) : allowListOf(check, loss);
-    if (warning !== null) {
-      warnings.add(warning);
+    if (
+      i >= inner.length &&
+      (!nodes.some(({ name }) => name === loss.place?.machine) || selective.has(portKey(check)))
+    ) {
+      warnings.add(privateWarning(check));
       continue;
     }
     // The list of entrances shows the ports that a gateway keeps closed.
@@ -413,12 +430,6 @@ export function checkPublished(
     const finding = findingOf(check, loss);
     found.set(`${finding.where} ${finding.problem}`, finding);
   }
-  const self = checks.find(({ probe, use }) => probe.from === probe.to && use !== BEHIND_PROXY)?.probe;
-  if (self !== undefined)
-    warnings.add(
-      isIp6(self.address)
-        ? `${self.to.name} has no IPv6 neighbour, so it called its own published ports over IPv6`
-        : "the lab has no other machine, so the node called its own published ports",
-    );
+  for (const warning of selfWarnings(checks)) warnings.add(warning);
   return { findings: [...found.values()], doubts, warnings: [...warnings], open: openPorts(inner, losses) };
 }
