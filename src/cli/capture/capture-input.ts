@@ -75,19 +75,19 @@ class GzipReader {
   }
 }
 
-/** The declarations of a file, and its first frame if it has one. */
+/** The declarations of a file, and the frames of its first chunk that has any. */
 export interface CaptureStart extends Pick<CaptureStream, "interfaces" | "comment"> {
-  readonly first: CapturedFrame | undefined;
+  readonly frames: readonly CapturedFrame[];
 }
 
 /** Reads a file up to its first frame. Throws FileError and CaptureError. */
 export async function readCaptureStart(path: string): Promise<CaptureStart> {
   const stream = new CaptureStream(path);
-  let first: CapturedFrame | undefined;
+  let frames: CapturedFrame[] = [];
   for await (const chunk of captureChunks(path)) {
-    [first] = stream.push(chunk);
-    if (first !== undefined) break;
+    frames = stream.push(chunk);
+    if (frames.length > 0) break;
   }
-  first ??= stream.finish()[0];
-  return { interfaces: stream.interfaces, comment: stream.comment, first };
+  if (frames.length === 0) frames = stream.finish();
+  return { interfaces: stream.interfaces, comment: stream.comment, frames };
 }

@@ -17,6 +17,8 @@ export interface CaptureTraits {
   readonly kind: CaptureKind;
   /** The interfaces that the capture declares at its start. */
   readonly interfaceNames: readonly string[];
+  /** Whether its first frames include IPv6. */
+  readonly hasIp6?: boolean;
   readonly mayHaveHttps: boolean;
   /** The contents of `esp_sa`, or "". */
   readonly espKeys: string;
@@ -87,6 +89,8 @@ const CHARACTER_PIXELS = 7;
 const MARGIN_PIXELS = 10;
 /** The length of a MAC address, which is longer than an IPv4 address. */
 const ADDRESS_LENGTH = 17;
+/** A lab names all IPv6 addresses except link-local and multicast ones. */
+const LINK_LOCAL_LENGTH = 25;
 const IP6_ADDRESS_LENGTH = 39;
 /** The summary of a journey through several gateways and the routing mesh has about 270 characters. */
 const SUMMARY_LENGTH = 400;
@@ -108,10 +112,11 @@ const longest = (texts: readonly string[], atLeast: number): number =>
   texts.reduce((most, { length }) => Math.max(most, length), atLeast);
 
 /** Returns columns that are as wide as the capture's names. Info shows the ports and flags, or a request's path. */
-function columnsOf(kind: CaptureKind, interfaceNames: readonly string[]): readonly Column[] {
+function columnsOf({ kind, interfaceNames, hasIp6 }: CaptureTraits): readonly Column[] {
   // The longest host names are those of a machine and a namespace, such as `n1.ingress_sbox`.
   const namespaces = interfaceNames.map((name) => name.replace(/(\/host)?\/[^/]*$/, ""));
-  const addressLength = longest(namespaces, kind === "plain" ? IP6_ADDRESS_LENGTH : ADDRESS_LENGTH);
+  const unnamedLength = hasIp6 ? LINK_LOCAL_LENGTH : ADDRESS_LENGTH;
+  const addressLength = longest(namespaces, kind === "plain" ? IP6_ADDRESS_LENGTH : unnamedLength);
   const contents = (infoLength: number): Column[] => [
     ["Source", "%s", addressLength],
     ["Destination", "%d", addressLength],
@@ -173,15 +178,10 @@ export const WINDOW_SETTINGS = lines([
 ]);
 
 /** Returns the contents of the profile's files by name. */
-export function profileFiles({
-  kind,
-  interfaceNames,
-  mayHaveHttps,
-  espKeys,
-  vxlanPorts,
-}: CaptureTraits): Record<string, string> {
+export function profileFiles(traits: CaptureTraits): Record<string, string> {
+  const { kind, mayHaveHttps, espKeys, vxlanPorts } = traits;
   const isMerged = kind === "merged";
-  const columns = columnsOf(kind, interfaceNames);
+  const columns = columnsOf(traits);
   const preferences = {
     ...PREFERENCES,
     ...(isMerged ? MERGED_PREFERENCES : {}),

@@ -1,7 +1,10 @@
 /** `meshwire wireshark CAPTURE`: opens a capture file with the keys and ports that belong to it. */
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { viewOf } from "../../engine/packet/decode.ts";
+import type { CapturedFrame } from "../../engine/pcap/frame.ts";
 import { MERGED_FILE, PACKETS_ONCE, vxlanPortsInComment } from "../../engine/trace/merge.ts";
+import { ETH_HLEN, ETH_P_IPV6, ethType } from "../../engine/wire/ethernet.ts";
 import { type CaptureStart, readCaptureStart } from "../capture/capture-input.ts";
 import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE } from "../capture/pcapng-files.ts";
 import { readText } from "../io/files.ts";
@@ -11,8 +14,11 @@ import { startViewer } from "./viewer.ts";
 /** The name of a lab's interface: MACHINE/NETNS/INTERFACE. */
 const LAB_INTERFACE = /^[^/:]+\/[^/]+\/[^/]+$/;
 
-function kindOf(file: string, { interfaces, comment, first }: CaptureStart): CaptureKind {
-  const hasPacketIds = first?.packetId !== undefined;
+const isIp6Frame = ({ bytes }: CapturedFrame): boolean =>
+  bytes.length >= ETH_HLEN && ethType(viewOf(bytes), 0) === ETH_P_IPV6;
+
+function kindOf(file: string, { interfaces, comment, frames }: CaptureStart): CaptureKind {
+  const hasPacketIds = frames[0]?.packetId !== undefined;
   if (comment.includes(PACKETS_ONCE)) return hasPacketIds ? "connections" : "plain";
   // Earlier releases did not mark these two files.
   if (interfaces.length < 2 || [MANAGERS_FILE, HTTPS_FILE].includes(basename(file, ".gz"))) return "plain";
@@ -27,6 +33,7 @@ export async function viewFile(file: string, program: string, args: readonly str
   const traits = {
     kind,
     interfaceNames: start.interfaces.map(({ name }) => name),
+    hasIp6: start.frames.some(isIp6Frame),
     mayHaveHttps: basename(file, ".gz") !== MERGED_FILE || existsSync(join(dirname(file), HTTPS_FILE)),
     espKeys: existsSync(keys) ? readText(keys) : "",
     vxlanPorts: vxlanPortsInComment(
