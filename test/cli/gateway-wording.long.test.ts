@@ -1,0 +1,40 @@
+/** What `trace`, `explain` and `run` say about a lab with a preset gateway. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { meshwire, tempDirectory } from "./program.ts";
+
+const directory = tempDirectory();
+writeFileSync(
+  join(directory, "lab.md"),
+  `---
+segments: { lan: { subnet: 192.168.1.0/24 }, net: { subnet: 203.0.113.0/24 } }
+machines:
+  gw: { lan: 192.168.1.1, net: 203.0.113.1, nat: { like: home, open: { 80/tcp: "web:80" } } }
+  web: { lan: 192.168.1.10 }
+  pc: { lan: 192.168.1.50 }
+  phone: { net: 203.0.113.99 }
+---
+\`\`\`console
+web$ whoami --port 80 &
+\`\`\`
+`,
+);
+const ask = (question: string, from: string): string =>
+  meshwire(directory, [question, "lab.md", "--from", from, "curl -sS -m 2 203.0.113.1"]).stdout;
+
+test("trace names the translations", () => {
+  expect(ask("trace", "phone")).toMatch(
+    /DNAT to 192.168.1.10:80 \(home\).*SNAT from 203.0.113.1:80 \(home\)/s,
+  );
+});
+
+test("explain describes a hairpin once as an observation, and once as the cause", () => {
+  const text = ask("explain", "pc");
+  expect(text.match(/hairpin\s+NAT/gi)).toHaveLength(2);
+  expect(text).toContain("- request at gw: drop NAT_HAIRPIN\n");
+});
+
+test("run does not call output expected that it has not compared", () => {
+  expect(meshwire(directory, ["run", "lab.md"]).stdout).toContain("0 checked, no output was compared");
+});
