@@ -5,7 +5,7 @@ import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 beforeAll(() => {
-  meshwire(directory, ["new", "large.md", "--site", "aws-sg:10", "--site", "home:10"]);
+  meshwire(directory, ["new", "large.md", "--site", "aws-sg:30", "--site", "home:30"]);
   meshwire(directory, ["new", "small.md"]);
 });
 
@@ -27,7 +27,7 @@ const isFull = (megabytes: number) => ({
 });
 
 test.each(["check", "shell"])("%s reports a small heap that is full", (command) => {
-  expect(withHeap(32, BIN, command, "large.md")).toMatchObject(isFull(32));
+  expect(withHeap(64, BIN, command, "large.md")).toMatchObject(isFull(64));
 });
 
 test("a command that fits into a small heap has its usual output and status", () => {
