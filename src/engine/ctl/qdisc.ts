@@ -142,6 +142,7 @@ function graft(dev: NetDevice, made: Qdisc): void {
   if (made.parent !== ROOT) {
     const owner = qdiscByHandle(dev, made.parent)!;
     if (!owner.graft(minorOf(made.parent), made)) throw new SysError("ENOENT", "");
+    made.owner = owner;
     return;
   }
   const defaultQdisc = queueOf(dev)?.defaultQdisc ?? dev.qdisc;

@@ -96,8 +96,7 @@ export class Fair extends Qdisc {
   private dropHead(flow: Flow): number {
     const skb = this.next(flow)!;
     const length = skb.wireLength;
-    this.backlogBytes -= length;
-    this.backlogPackets--;
+    this.countLoss(length);
     this.dropped++;
     skb.drop(DROP.QDISC_DROP);
     return length;

@@ -28,6 +28,8 @@ export abstract class Qdisc {
   handle = 0;
   /** {@link ROOT}, or the ID of the class that this qdisc is attached to. */
   parent = ROOT;
+  /** The qdisc that has that class, or null. */
+  owner: Qdisc | null = null;
   bytes = 0;
   packets = 0;
   dropped = 0;
@@ -103,6 +105,13 @@ export abstract class Qdisc {
     this.backlogPackets--;
     this.bytes += wireLength;
     this.packets += gsoSegs;
+  }
+
+  /** Takes a queued packet that is dropped out of the backlog, also of the qdiscs above (qdisc_tree_reduce_backlog). */
+  protected countLoss(lenBytes: number): void {
+    this.backlogBytes -= lenBytes;
+    this.backlogPackets--;
+    this.owner?.countLoss(lenBytes);
   }
 
   protected drop(skb: Skb, reason: DropReason = DROP.QDISC_DROP): typeof DROPPED {
