@@ -3,7 +3,7 @@ import { Prng } from "../../util/prng.ts";
 import { BUSYBOX_ACCOUNTS, HAPROXY_VERSION_FILE, TRAEFIK_VERSION_FILE } from "./image-files.ts";
 import type { ImageSpec } from "./image-spec.ts";
 import { NGINX_USER, nginxFiles } from "./nginx-files.ts";
-import { WELL_KNOWN } from "./well-known.ts";
+import { WELL_KNOWN, withVolume } from "./well-known.ts";
 
 type Ports = number | readonly number[];
 
@@ -77,8 +77,10 @@ export function imageTable(declared: Readonly<Record<string, ImageDecl>> = {}): 
       closed: true,
     };
     const { http, "udp-echo": udp, command, expose } = decl;
+    // A declaration describes ports and commands, and so a database keeps its volume.
+    const [, image] = withVolume([withoutHub(name), base]);
     table.set(name, {
-      ...base,
+      ...image,
       ...(http === undefined ? {} : { tcp: portsOf(http) }),
       ...(udp === undefined ? {} : { udp: portsOf(udp) }),
       ...(command === undefined ? {} : { entrypoint: [], cmd: command, servers: base.servers ?? [] }),

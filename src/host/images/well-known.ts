@@ -327,7 +327,8 @@ const VOLUMES: ReadonlyMap<string, string> = new Map([
   ["redis", "/data"],
 ]);
 
-function withVolume([name, spec]: readonly [string, ImageSpec]): [string, ImageSpec] {
+/** Adds the VOLUME of the official image with that name, if it has one. */
+export function withVolume([name, spec]: readonly [string, ImageSpec]): [string, ImageSpec] {
   const volume = VOLUMES.get(name);
   if (volume === undefined) return [name, spec];
   return [name, { ...spec, volume, files: new Map([...(spec.files ?? []), [`${volume}/`, ""]]) }];

@@ -156,6 +156,14 @@ ${create("agent", "--mode global --mount 'src=a-{{.Node.ID}},dst=/d' whoami")}`)
     expect(sh(trial, "cat /var/backups/volumes/anon-d.*/d/file", "n2")).toBe("mine\n");
   });
 
+  test("cannot be saved once the task is gone, and the step then fails", () => {
+    const trial = swarm(create("anon", "--constraint node.hostname==n2 --mount dst=/d whoami"));
+    const deployment = trial.deployment()!;
+    const [backup] = deployment.safeguards!(deployment.move(onNew(deployment), () => true));
+    sh(trial, "docker service scale anon=0; sleep 15");
+    expect(trial.apply(backup.steps)).not.toBeNull();
+  });
+
   test("that no constraint can hold, and the default bridge, are among the disruptions", () => {
     const options = "--network vault --replicas 2 --mount src=up,dst=/d";
     const deployment = swarm(`n1$ docker network create -d overlay --internal vault

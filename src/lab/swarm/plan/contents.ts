@@ -53,7 +53,9 @@ function serviceSettings(swarm: SwarmState, service: ServiceObject): unknown[] {
   const { spec, ports } = service;
   const constraints = spec.task.constraints.filter((one) => !namesNode(one)).sort();
   const maxReplicasPerNode = dataPlaces(swarm, service).length > 1 ? 0 : spec.task.maxReplicasPerNode;
-  return [{ ...spec, ports, task: { ...spec.task, constraints, maxReplicasPerNode } }];
+  // `docker service update` sorts the mounts.
+  const mounts = spec.task.mounts?.toSorted((a, b) => (a.target < b.target ? -1 : 1));
+  return [{ ...spec, ports, task: { ...spec.task, constraints, maxReplicasPerNode, mounts } }];
 }
 
 const placeKey = ({ spec }: ServiceObject, { hostname, sources }: DataPlace): string =>

@@ -26,7 +26,7 @@ import { membersOf, stoppedJoins } from "./members.ts";
 import { Move } from "./move.ts";
 import { creationsOf, newSwarm, newSwarmObstacle } from "./new-swarm.ts";
 import { awaitLeader, awaitReady, namesOf } from "./node-steps.ts";
-import { safeguards, taskData } from "./task-data.ts";
+import { safeguards, taskData, VOLUME_NOTE } from "./task-data.ts";
 
 /** The data path ports of a new swarm. Docker accepts 1024 to 49151. */
 const OTHER_PORTS = [7789, 24789];
@@ -82,6 +82,7 @@ function fitNetworks(
       title: `Take all services and containers off ${names}`,
       steps: [...ready, ...detach],
       disruption,
+      note: VOLUME_NOTE,
       unproven,
     },
     {

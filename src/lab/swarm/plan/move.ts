@@ -17,8 +17,9 @@ import type { SwarmState } from "../state.ts";
 import { type Detour, detourSteps } from "./detours.ts";
 import { raftAddressOf, recordsOf } from "./members.ts";
 import { awaitLeader, awaitReady, connects, JOIN_TIMEOUT_NOTE, NodeSteps, namesOf } from "./node-steps.ts";
+import { VOLUME_NOTE } from "./task-data.ts";
 
-const JOIN_NOTE = `A node that joins again keeps only the labels that these commands add. ${JOIN_TIMEOUT_NOTE}`;
+const JOIN_NOTE = `A node that joins again keeps only the labels that these commands add. ${VOLUME_NOTE} ${JOIN_TIMEOUT_NOTE}`;
 
 const managementFlow = (from: Member, to: Member, address: number): Flow => ({
   from: from.name,

@@ -19,6 +19,10 @@ const BACKUPS = "/var/backups/volumes";
 /** From this version on, the image of PostgreSQL declares the parent of its data directory. */
 const POSTGRES_PARENT_SINCE = 18;
 
+/** The lab knows the volumes of only a few images. */
+export const VOLUME_NOTE =
+  "Each new task gets empty anonymous volumes, also those that its image declares: look for them first with `docker volume ls`.";
+
 /** A volume or a writable bind mount of one task. */
 export interface TaskData {
   /** Its key in `Deployment.contents`. */
@@ -90,8 +94,8 @@ const containersOf = ({ spec }: ServiceObject): string[] => [
   `label=com.docker.swarm.service.name=${spec.name}`,
 ];
 
-/** Each copy gets a new directory, so that none is overwritten. */
-function copyLine(service: ServiceObject, target: string): string {
+/** Each copy gets a new directory, so that none is overwritten. On the only node that can have the task, it must find one. */
+function copyLine(service: ServiceObject, target: string, isOnlyHost: boolean): string {
   const each = { shell: "$c" };
   const directory = concatenated(`${BACKUPS}/${service.spec.name}${target.replaceAll("/", "-")}.`, each);
   const copy = allOf(
@@ -99,7 +103,7 @@ function copyLine(service: ServiceObject, target: string): string {
     command("docker", "cp", "-a", concatenated(each, `:${target}`), directory),
   );
   const list = command("docker", "ps", "-q", ...containersOf(service));
-  return `(mkdir -p ${BACKUPS} && ids=$(${list}) && for c in $ids; do ${copy} || exit 1; done)`;
+  return `(mkdir -p ${BACKUPS} && ids=$(${list}) && ${isOnlyHost ? '[ -n "$ids" ] && ' : ""}for c in $ids; do ${copy} || exit 1; done)`;
 }
 
 /** Returns the changes that name the data which `changes` endanger, and save what they lose. */
@@ -142,14 +146,16 @@ export function safeguards(
       : one.endsWith === "task" && (isReplaced(one) || hasFailed(one.service)),
   );
   const copies = lost.flatMap((one) =>
-    hostsOf(one).flatMap((name) => step("file", name, BACKUPS, copyLine(one.service, one.target))),
+    hostsOf(one).flatMap((name) =>
+      step("file", name, BACKUPS, copyLine(one.service, one.target, hostsOf(one).length === 1)),
+    ),
   );
   const backup: Change = {
     title: `Copy the data of ${shortList([...new Set(lost.map(({ service }) => service.spec.name))])} to ${BACKUPS}`,
     steps: [...new Map(copies.map((one) => [`${one.machine} ${one.line}`, one])).values()],
     loses: lost.map(({ key }) => key),
     unproven: "copying a task's volume",
-    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. The plan does not restore the copies. Stop all writes first, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
+    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. The plan does not restore the copies. Stop all writes first, but keep the tasks running: Swarm deletes an anonymous volume with its task. Check that each task has a copy, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
   };
   const adrift = [...swarm.replica.services.values()].filter(
     (service) => !canBeHeld(swarm, service) && all.some((one) => one.service === service && isReplaced(one)),
