@@ -48,7 +48,7 @@ export function untestedRuleWarnings(lab: Lab): string[] {
     ({ origin, chain }) => `${chain} ${origin.tool === "nft" ? origin.rule!.text() : origin.rule!.text}`,
   ).flatMap((group) => {
     const [rule] = group;
-    const met = ports.filter((dport) => mayMatch(rule, { protocol: IPPROTO_TCP, dport }));
+    const met = ports.filter((dport) => mayMatch(rule, { protocol: IPPROTO_TCP, dport, state: "NEW" }));
     if (met.length === 0) return [];
     const machines = shortList([...new Set(group.map(({ ns }) => ns.kernel.name))]);
     const target =

@@ -285,7 +285,7 @@ class ClusterCheck {
   /** Probes from the pod of each node to that of each other node. Small probes also start from the node itself. */
   private nodeChecks(isFullSize: boolean): Check[] {
     return [...this.clients].flatMap(([from, { dev }]) =>
-      [...this.clients].flatMap(([to, { addr: address }]) => {
+      [...this.clients].flatMap(([to, { addr: address }]): Check | Check[] => {
         const check = {
           from: dev.ns,
           to: to.name,
@@ -295,7 +295,9 @@ class ClusterCheck {
           isLink: true,
           duty: isFullSize ? "full-size" : "overlay",
         } as const;
-        if (to === from) return [];
+        // The kubelet calls the pods of its own node.
+        if (to === from)
+          return isFullSize ? [] : { ...check, from: from.ns, isLink: false, what: "node to its own pod" };
         if (isFullSize)
           return { ...check, lengthBytes: dev.mtu, what: `a full-size packet (${dev.mtu} bytes)` };
         return [

@@ -30,10 +30,11 @@ function spansSites(lab: Lab): boolean {
 
 /** Adds what the request's own diagnosis knows to the reasons of a design. */
 function withDiagnosis(moves: readonly Move[], own: Fault): Move[] {
-  // A design only avoids a router that drops the packets or their ICMP errors, so the router remains the cause.
+  // A design only avoids a router that drops the packets or their ICMP errors, or translates ESP, so the router remains the cause.
   const avoiding = moves.find(
     ({ fault }) =>
-      fault.code === own.code && (own.code === "mtu" || (own.drop && fault.machine === own.machine)),
+      (fault.code === own.code && (own.code === "mtu" || (own.drop && fault.machine === own.machine))) ||
+      (fault.code === "node-address" && own.code === "bad-checksum"),
   );
   return moves.map((move) => {
     const [fault, other] = move === avoiding ? [own, move.fault] : [move.fault, own];

@@ -32,7 +32,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
     "docker exec cli wget -T 3 -qO /dev/null web/data?size=6000",
     "mtu on n2, fixed",
   ],
-  "encrypted-overlay-through-nat": ["n1", inSecret("wget -qO- -T 3 http://b/"), "bad-checksum on rw"],
+  "encrypted-overlay-through-nat": ["n1", inSecret("wget -qO- -T 3 http://b/"), "bad-checksum on rw, fixed"],
   "firewall-script-after-upgrade": ["client", curl("192.168.1.11:8081"), "works"],
   "floating-address-moves": ["client", curl("192.168.1.200:8080"), "overlay-state on n2, fixed"],
   "forward-policy-drop": ["client", curl("192.168.1.11:8080"), "firewall on n1, fixed"],
@@ -113,7 +113,7 @@ export const PROBLEMS: Readonly<Record<string, Problem>> = {
   "two-clouds-encrypted": [
     "n1",
     "docker run --rm --network app alpine wget -qO- -T 3 http://web/",
-    "bad-checksum on igw",
+    "bad-checksum on igw, fixed",
   ],
   "two-nodes-one-address": ["client", loop(3, curl("n2")), "overlay-state on n2, fixed"],
   "udp-sender-invisible": ["phone", "sleep 3; test -s /tmp/answers", "nat-no-mapping on n1, fixed"],

@@ -81,6 +81,12 @@ const holderOf = ({ lab, request, journey }: Failure, address: number): Attachme
     [...request.hops, ...journey.hops].some((hop) => hop.machine === ns.kernel.name && hop.netns === ns.name),
   );
 
+/** Returns the container with an address, if a probe has called it only as one of many. */
+const probeContainer = ({ lab, isProbe, connection }: Failure, address: number): Attachment | undefined =>
+  isProbe && connection.dport === DISCARD_PORT
+    ? interfacesWith(lab, address).find(({ dev }) => dev.ns.name !== "host")
+    : undefined;
+
 /** Returns the addresses to accept. Two nodes stand for all nodes, and one client of a service for all of its clients. */
 export function addressesToAccept(failure: Failure): Record<"sources" | "destinations", string[]> {
   const { wire, nodes, machine } = failure;
@@ -95,7 +101,7 @@ export function addressesToAccept(failure: Failure): Record<"sources" | "destina
     const [bridge] = bridgesFor(failure.lab, failure.journey.hops, address);
     const isClient =
       failure.isProbe && !isBetweenNodes && address === failure.packets[0].path.stops[0].ends.saddr;
-    const network = bridge ?? (isClient ? holderOf(failure, address) : undefined);
+    const network = bridge ?? (isClient ? holderOf(failure, address) : probeContainer(failure, address));
     return [network === undefined ? formatIp(address) : subnetText(network)];
   };
   // A gateway sees a node behind it at its own address, and that in both directions.
