@@ -5,6 +5,7 @@ import { viewOf } from "../../engine/packet/decode.ts";
 import type { CapturedFrame } from "../../engine/pcap/frame.ts";
 import { MERGED_FILE, PACKETS_ONCE, vxlanPortsInComment } from "../../engine/trace/merge.ts";
 import { ETH_HLEN, ETH_P_IPV6, ethType } from "../../engine/wire/ethernet.ts";
+import { UsageError } from "../../util/errors.ts";
 import { type CaptureStart, readCaptureStart } from "../capture/capture-input.ts";
 import { ESP_KEYS_FILE, HTTPS_FILE, MANAGERS_FILE } from "../capture/pcapng-files.ts";
 import { readText } from "../io/files.ts";
@@ -25,8 +26,13 @@ function kindOf(file: string, { interfaces, comment, frames }: CaptureStart): Ca
   return hasPacketIds || interfaces.every(({ name }) => LAB_INTERFACE.test(name)) ? "merged" : "plain";
 }
 
-/** Resolves to the viewer's exit status. Throws FileError and CaptureError. */
+/** Resolves to the viewer's exit status. Throws FileError, CaptureError and UsageError. */
 export async function viewFile(file: string, program: string, args: readonly string[]): Promise<number> {
+  if (existsSync(join(file, MERGED_FILE)))
+    throw new UsageError(
+      `wireshark: ${file} is a directory; name one of its files, such as ${join(file, MERGED_FILE)}`,
+      2,
+    );
   const start = await readCaptureStart(file);
   const kind = kindOf(file, start);
   const [keys, merged] = [ESP_KEYS_FILE, MERGED_FILE].map((name) => join(dirname(file), name));

@@ -24,7 +24,8 @@ function parse(argv: readonly string[]): WhoamiArgs {
     if (/^--?udp$/.test(tokens[i])) udpPorts.push(portOf(tokens[++i] ?? ""));
     else if (/^--?port$/.test(tokens[i])) port = portOf(tokens[++i] ?? "");
     else port = portOf(tokens[i]);
-  return { port, udpPorts };
+  // The image serves HTTP on port 80 by default.
+  return { port: port || 80, udpPorts };
 }
 
 function portOf(text: string): number {
