@@ -1,6 +1,6 @@
 /** Prints the duties of a cluster, and the findings of single probes. */
 
-import type { DutyResult } from "../lab/check/duties.ts";
+import type { DutyResult } from "../lab/check/duty-list.ts";
 import type { Finding } from "../lab/check/finding.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printUntriedFix } from "./cause-text.ts";

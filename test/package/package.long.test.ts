@@ -59,7 +59,7 @@ describe("the package", () => {
       statSync(join(installed.packageRoot, name)).isFile(),
     );
     const expected =
-      /^dist\b|^src\/docs\/|\.(md|csv)$|^LICENSE$|^package\.json$|\b(bin|code-cache|pool-thread|temporary-files|v8-flags|v8-phases)\.js$/;
+      /^dist\b|^src\/docs\/|\.(md|csv)$|^LICENSE$|^package\.json$|\b(bin|code-cache|heap|pool-thread|temporary-files|v8-flags|v8-phases)\.js$/;
     expect(files.filter((name) => !expected.test(name))).toEqual([]);
     const bytes = files.reduce((sum, name) => sum + statSync(join(installed.packageRoot, name)).size, 0);
     expect(bytes).toBeLessThan(21_000_000);

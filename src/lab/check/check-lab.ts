@@ -8,16 +8,8 @@ import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { checkDumpedState } from "./dumped-state.ts";
-import {
-  combine,
-  type Duty,
-  type DutyResult,
-  dutiesOf,
-  type Evidence,
-  merged,
-  scopeIf,
-  verdictOf,
-} from "./duties.ts";
+import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "./duties.ts";
+import type { Duty, DutyResult } from "./duty-list.ts";
 import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import type { Focus } from "./focus.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";

@@ -2,7 +2,8 @@
 
 import type { Fault } from "../diagnosis/failure.ts";
 import type { Doubt } from "../verdict.ts";
-import type { Cleared, Duty } from "./duties.ts";
+import type { Cleared } from "./duties.ts";
+import type { Duty } from "./duty-list.ts";
 
 /** Traffic from one node to another that is lost, or arrives only in fragments. */
 export interface LinkFault {

@@ -2,7 +2,7 @@
 
 import { formatIpPort } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
-import type { Duty } from "../check/duties.ts";
+import type { Duty } from "../check/duty-list.ts";
 import type { ProbeLoss } from "../check/probe.ts";
 import { listenersFor } from "../check/servers.ts";
 import { type Attachment, attachmentsIn } from "../diagnosis/underlay.ts";

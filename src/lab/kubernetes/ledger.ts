@@ -1,6 +1,7 @@
 /** Collects what the checks of a cluster find, by duty, with one cause for each mistake. */
 
-import { type Duty, type Evidence, type Scope, scopeIf } from "../check/duties.ts";
+import { type Evidence, type Scope, scopeIf } from "../check/duties.ts";
+import type { Duty } from "../check/duty-list.ts";
 import type { Finding, LinkFault } from "../check/finding.ts";
 import { type Fault, isSameFault } from "../diagnosis/failure.ts";
 import type { Doubt } from "../verdict.ts";

@@ -1,7 +1,7 @@
 /** The probes of `meshwire check`, and the pods that send them. */
 
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import type { Duty } from "../check/duties.ts";
+import type { Duty } from "../check/duty-list.ts";
 import type { Probe } from "../check/probe.ts";
 import { attachClient } from "../check/probe-client.ts";
 import type { Attachment } from "../diagnosis/underlay.ts";

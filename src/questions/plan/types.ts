@@ -1,6 +1,6 @@
 /** The answer of `check` for a cluster, as plain JSON. */
 
-import type { DutyResult } from "../../lab/check/duties.ts";
+import type { DutyResult } from "../../lab/check/duty-list.ts";
 import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
 import type { ReachChange } from "../../lab/reach/types.ts";
 import type { Assumption, Judgement } from "../../lab/verdict.ts";

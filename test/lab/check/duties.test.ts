@@ -1,13 +1,7 @@
 /** The verdict follows from the list of duties. */
 import { expect, test } from "vitest";
-import {
-  combine,
-  DUTIES,
-  type Duty,
-  dutiesOf,
-  type Evidence,
-  verdictOf,
-} from "../../../src/lab/check/duties.ts";
+import { combine, dutiesOf, type Evidence, verdictOf } from "../../../src/lab/check/duties.ts";
+import { DUTIES, type Duty } from "../../../src/lab/check/duty-list.ts";
 import { skipped } from "../../../src/lab/check/finding.ts";
 import { fault } from "../../../src/lab/diagnosis/failure.ts";
 
