@@ -4,7 +4,7 @@
  */
 
 import type { Doubt, Verdict } from "../verdict.ts";
-import { DUTIES, type Duty, type DutyResult } from "./duty-list.ts";
+import { DUTIES, type Duty, type DutyResult, type DutyState } from "./duty-list.ts";
 import type { Finding } from "./finding.ts";
 
 /** `part` also stands for losses that were omitted, because another fault explains them. `unused` means that the cluster has no such traffic. */
