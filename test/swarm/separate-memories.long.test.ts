@@ -7,7 +7,7 @@ import { dockerdOf } from "../../src/swarm/dockerd/dockerd.ts";
 import { docker, SEC, swarmLab } from "./swarm-lab.ts";
 
 /** The AES key schedules of the cluster keys, which each node received through its own session. */
-const KEY_SCHEDULE = /\.keys\.ciphers\.\d+(\.own)?$/;
+const KEY_SCHEDULE = /\.keys\.ciphers\.\d+(\.real)?$/;
 const MACHINES = ["swarm-manager", "swarm-worker1", "swarm-worker2"];
 
 /**
@@ -37,7 +37,7 @@ function reachable(root: object, borders: ReadonlySet<object>): Map<object, stri
   return found;
 }
 
-/** Returns the objects that all machines share by design: the clock, the fabric, links, buffers and the CA for HTTPS. */
+/** Returns the objects that all machines share by design: the clock, the switch for encryption, the fabric, links, buffers and the CA for HTTPS. */
 function bordersOf(lab: Lab): Set<object> {
   const { sim, pool } = lab;
   const { fabric } = dockerdOf(lab.machine(MACHINES.at(-1)!))!;
@@ -48,7 +48,17 @@ function bordersOf(lab: Lab): Set<object> {
     ...reachable(fabric.images, new Set()).keys(),
   ];
   const kernels = MACHINES.map((name) => lab.machine(name).kernel);
-  return new Set<object>([lab, sim, pool, fabric, ...Object.values(fabric), ...ports, ...given, ...kernels]);
+  return new Set<object>([
+    lab,
+    sim,
+    sim.keys,
+    pool,
+    fabric,
+    ...Object.values(fabric),
+    ...ports,
+    ...given,
+    ...kernels,
+  ]);
 }
 
 /** Reports whether an object is a constant table of strings, numbers, functions and lists of them. */
