@@ -1,4 +1,4 @@
-/** Names the firewall rules whose effect on the cluster's TCP ports no probe shows, because probes are few and small. */
+/** Names the firewall rules whose effect on the cluster no probe shows, because probes are few and small. */
 
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
@@ -37,6 +37,10 @@ function clusterPorts(lab: Lab): number[] {
   ];
 }
 
+/** kube-proxy uses `statistic` too, but only to choose a chain. */
+const dropsSome = (rule: RuleView): boolean =>
+  ["DROP", "REJECT"].includes(rule.action) && tests(rule, "statistic");
+
 /** Returns a warning for each such rule. Equal rules on several machines get one. */
 export function untestedRuleWarnings(lab: Lab): string[] {
   const rules = [...lab.machines.values()]
@@ -48,9 +52,11 @@ export function untestedRuleWarnings(lab: Lab): string[] {
     ({ origin, chain }) => `${chain} ${origin.tool === "nft" ? origin.rule!.text() : origin.rule!.text}`,
   ).flatMap((group) => {
     const [rule] = group;
+    const machines = shortList([...new Set(group.map(({ ns }) => ns.kernel.name))]);
+    if (dropsSome(rule))
+      return `rule ${positionText(rule)} on ${machines} drops a share of the packets that match it, which the few probes can miss`;
     const met = ports.filter((dport) => mayMatch(rule, { protocol: IPPROTO_TCP, dport, state: "NEW" }));
     if (met.length === 0) return [];
-    const machines = shortList([...new Set(group.map(({ ns }) => ns.kernel.name))]);
     const target =
       met.length === ports.length ? "the nodes' TCP ports" : shortList(met.map((port) => `${port}/tcp`));
     return `rule ${positionText(rule)} on ${machines} may stop ${subjectOf(rule)} at ${target}, which no probe tests; \`meshwire check --to\` measures one path`;

@@ -177,3 +177,10 @@ test("a limit that no probe meets gets a warning", () => {
     expect.stringContaining("on n1 may stop many connections at 2377/tcp"),
   ]);
 });
+
+test("a rule that drops a small share of the packets gets a warning", () => {
+  const { lab } = swarm(
+    "n1$ iptables -A INPUT -p udp --dport 4789 -m statistic --mode random --probability 0.0001 -j DROP",
+  );
+  expect(checkLab(lab).warnings).toEqual([expect.stringContaining("on n1 drops a share of the packets")]);
+});
