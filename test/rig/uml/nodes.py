@@ -49,7 +49,7 @@ def known():
 
 
 def select(selector):
-    """Return the names for `all`, `docker`, or a list such as `m,w1`. A node's own name wins over a short name."""
+    """Return the names for `all`, `docker`, or a list such as `m,w1`. A full name wins over a short one."""
     nodes = known()
     if selector in ("all", "docker"):
         return [name for name, node in nodes.items() if selector == "all" or node["docker"]]
