@@ -34,6 +34,8 @@ export function attachClient(bridge: Attachment, name: string, mtu = bridge.dev.
       peer: "eth0",
       peerNs: ns,
       peerMtu: mtu,
+      // The node remembers the MAC address of an earlier client with this address.
+      peerAddress: { hi: 0x02fe, lo: addr },
     });
     const dev = linkGet(ns, "eth0");
     linkSetMaster(port, bridge.dev);
