@@ -163,7 +163,7 @@ test("a rule that admits only the probes of check does not meet its goal", () =>
   const steps = iptables(
     "n2",
     "filter",
-    "-I FORWARD -p tcp -m multiport --dports 9,53,443,6443,9153 -j ACCEPT",
+    "-I FORWARD -p tcp -m multiport --dports 9,53,80,443,6443,9153 -j ACCEPT",
   );
   const trial = settledTrial(loaded);
   trial.apply(steps);
