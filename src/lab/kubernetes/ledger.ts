@@ -2,7 +2,7 @@
 
 import { type Evidence, type Scope, scopeIf } from "../check/duties.ts";
 import type { Duty } from "../check/duty-list.ts";
-import type { Finding, LinkFault } from "../check/finding.ts";
+import { type Finding, type LinkFault, skipped } from "../check/finding.ts";
 import { type Fault, isSameFault } from "../diagnosis/failure.ts";
 import type { Doubt } from "../verdict.ts";
 import type { ClusterState } from "./causes/cluster-state.ts";
@@ -50,6 +50,10 @@ export class Ledger {
   doubt(doubt: Doubt, ...duties: readonly Duty[]): void {
     for (const duty of duties) this.cover(duty, false);
     this.doubts.push({ duty: duties[0], scope: "part", doubts: [doubt] });
+  }
+
+  skip(what: string, remedy: string, ...duties: readonly Duty[]): void {
+    this.doubt(skipped(what, remedy), ...duties);
   }
 
   hasCause(key: string): boolean {

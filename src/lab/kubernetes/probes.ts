@@ -1,12 +1,22 @@
-/** The probes of `meshwire check`, and the pods that send them. */
-
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { groupBy } from "../../util/group-by.ts";
 import type { Duty } from "../check/duty-list.ts";
-import type { Probe } from "../check/probe.ts";
+import { DISCARD_PORT, type Probe } from "../check/probe.ts";
 import { attachClient } from "../check/probe-client.ts";
-import type { Attachment } from "../diagnosis/underlay.ts";
-import type { NodeState } from "./causes/cluster-state.ts";
-import type { Frontend } from "./proxy-rules.ts";
+import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
+import { DNS_PORT } from "../diagnosis/causes/dns.ts";
+import { matchingRoute } from "../diagnosis/causes/routing.ts";
+import { type Attachment, contains, segmentOf, underlayOf } from "../diagnosis/underlay.ts";
+import type { Lab } from "../lab.ts";
+import { type ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
+import { ingressPaths } from "./causes/ingress.ts";
+import { isApi } from "./host-endpoints.ts";
+import type { Ledger } from "./ledger.ts";
+import { type Frontend, placeOf } from "./proxy-rules.ts";
+
+/** A random choice misses a given endpoint in this many probes for each other one with a probability below 0.1%. */
+const REPEATS_PER_ENDPOINT = 10;
+const MAX_REPEATS = 200;
 
 export interface Check extends Probe {
   readonly duty: Duty;
@@ -23,6 +33,16 @@ export interface Check extends Probe {
   readonly isAboutSender?: boolean;
 }
 
+/** The part of a cluster that can be probed. */
+export interface Probed {
+  readonly cluster: ClusterState;
+  readonly nodes: readonly NodeState[];
+  /** The TCP and UDP frontends of all those nodes. */
+  readonly frontends: readonly Frontend[];
+  /** The pod that sends the probes of each node. */
+  readonly clients: ReadonlyMap<NodeState, Attachment>;
+}
+
 export const isProbed = ({ protocol }: Frontend): boolean =>
   protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
 
@@ -30,4 +50,135 @@ export const isProbed = ({ protocol }: Frontend): boolean =>
 export function addProbePod({ pods, tunnel }: NodeState, bridge: Attachment): Attachment {
   const mtu = Math.max(0, ...pods.map(({ dev }) => dev.mtu)) || (tunnel ?? bridge.dev).mtu;
   return attachClient(bridge, "pod-meshwire-check", mtu);
+}
+
+/** Returns another machine on a node's link. The subnet does not suffice, because two sites can use the same one. */
+function neighbourOf(lab: Lab, { name, address }: NodeState): Attachment | undefined {
+  const inSubnet = underlayOf(lab).filter((one) => contains(one, address));
+  const own = inSubnet.find(({ machine }) => machine === name);
+  const segment = own && segmentOf(lab, own.dev);
+  return inSubnet.find(
+    ({ machine, dev }) =>
+      machine !== name && (segment === undefined || (segmentOf(lab, dev) ?? segment) === segment),
+  );
+}
+
+/** Probes from the pod of each node to that of each other node. Small probes also start from the node itself. */
+export function nodeChecks({ clients }: Probed, isFullSize: boolean): Check[] {
+  return [...clients].flatMap(([from, { dev }]) =>
+    [...clients].flatMap(([to, { addr: address }]): Check | Check[] => {
+      const check = {
+        from: dev.ns,
+        to: to.name,
+        proto: IPPROTO_TCP,
+        address,
+        port: DISCARD_PORT,
+        isLink: true,
+        duty: isFullSize ? "full-size" : "overlay",
+      } as const;
+      // The kubelet calls the pods of its own node.
+      if (to === from)
+        return isFullSize ? [] : { ...check, from: from.ns, isLink: false, what: "node to its own pod" };
+      if (isFullSize)
+        return { ...check, lengthBytes: dev.mtu, what: `a full-size packet (${dev.mtu} bytes)` };
+      return [
+        { ...check, what: "pod to pod" },
+        { ...check, from: from.ns, what: "node to pod" },
+      ];
+    }),
+  );
+}
+
+/** Probes each endpoint from every node, and from the pods that treat its address specially. */
+export function endpointChecks({ cluster, nodes, frontends, clients }: Probed): Check[] {
+  const all = frontends.flatMap(({ protocol, endpoints }) => endpoints.map((one) => ({ ...one, protocol })));
+  const senders = [...clients.values()].map(({ dev }) => dev.ns);
+  const pods = nodes.flatMap((node) =>
+    node.pods.map(({ dev: { ns } }) => ({ ns, isSingledOut: singledOutIn(ns) })),
+  );
+  return groupBy(all, placeOf).flatMap(([{ protocol: proto, address, port }]) => {
+    const pod = cluster.podWith(address);
+    if (pod === undefined) return [];
+    const special = pods.flatMap(({ ns, isSingledOut }) => (isSingledOut(address) ? ns : []));
+    // The endpoint's replies meet its own entries.
+    const isSingledOut = singledOutIn(pod.dev.ns);
+    const callers = nodes.flatMap((node) =>
+      node.pods.flatMap(({ addr, dev }) => (isSingledOut(addr) ? dev.ns : [])),
+    );
+    const check = { to: pod.machine, proto, address, port, what: `pod to ${podText(pod)}` };
+    return [...senders, ...special, ...callers].map((from): Check => ({ ...check, from, duty: "services" }));
+  });
+}
+
+/** Probes the backends of each Ingress from the controller's pod. */
+export function ingressChecks(cluster: ClusterState, ledger: Ledger): Check[] {
+  return ingressPaths(cluster).flatMap(({ from, ingress, servers }) => {
+    if (typeof servers === "string") {
+      ledger.warnings.add(`Traefik skips a rule of the Ingress ${ingress}: ${servers}`);
+      return [];
+    }
+    return servers.flatMap((server) => {
+      const pod = cluster.podWith(server.address);
+      if (pod === undefined) return [];
+      const what = `Ingress ${ingress} to ${podText(pod)}`;
+      const check = { from, to: pod.machine, proto: IPPROTO_TCP, ...server, what, isDeclared: true };
+      return { ...check, duty: "services" as const };
+    });
+  });
+}
+
+/**
+ * Probes each cluster IP from a node's pod, the node and its endpoints (hairpin), and each node port from its link.
+ * If the node's rules are not kube-proxy's, those of a single endpoint may be wrong, so the probes repeat.
+ */
+export function serviceChecks(
+  { cluster, clients }: Probed,
+  node: NodeState,
+  distinct: readonly Frontend[],
+  isAltered: boolean,
+): Check[] {
+  const pods = node.pods.map(({ addr, dev: { ns } }) => ({ addr, ns, isSingledOut: singledOutIn(ns) }));
+  const custom = withOwnRules(pods);
+  // Every pod needs the cluster's DNS, so that call tests the pod's own routes.
+  const dns = distinct.find(({ kind, port }) => kind === "cluster-ip" && port === DNS_PORT);
+  const client = clients.get(node)?.dev.ns ?? node.ns;
+  // A firewall further away may be intended.
+  const neighbour = neighbourOf(cluster.lab, node);
+  return distinct.flatMap((any) => {
+    const frontend = node.frontendAt.get(placeOf(any));
+    const { kind, protocol, address, port, service, endpoints } = frontend ?? any;
+    if (kind === "external" || frontend?.endpoints.length === 0) return [];
+    const what = service === "" ? frontendText(any) : `Service ${service} at ${frontendText(any)}`;
+    const duty: Duty = kind === "node-port" ? "published-ports" : isApi(any) ? "api" : "services";
+    const check = {
+      duty,
+      to: node.name,
+      proto: protocol,
+      address: address || node.address,
+      port,
+      service,
+      what,
+    };
+    const members = pods.filter(({ addr }) => endpoints.some((one) => one.address === addr));
+    const others = pods.filter(
+      (pod) => !members.includes(pod) && (any === dns || custom.includes(pod) || pod.isSingledOut(address)),
+    );
+    // Without a default route, a node cannot call a cluster IP, but its pods can.
+    const host = matchingRoute(node.ns, address) && node.ns;
+    const senders =
+      kind === "node-port" ? [neighbour?.dev.ns ?? client] : [client, host, ...members.map(({ ns }) => ns)];
+    const repeats = isAltered
+      ? Math.min(MAX_REPEATS, 1 + REPEATS_PER_ENDPOINT * Math.max(0, endpoints.length - 1))
+      : 1;
+    return [
+      ...senders.flatMap((from) =>
+        from === undefined ? [] : Array<Check>(repeats).fill({ ...check, from }),
+      ),
+      ...(kind === "node-port" ? [] : others).map(({ ns }) => ({
+        ...check,
+        from: ns,
+        isAboutSender: true,
+      })),
+    ];
+  });
 }
