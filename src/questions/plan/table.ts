@@ -7,6 +7,7 @@ import type { Entrance, LinkState, Mesh } from "./types.ts";
 
 /** A table of more nodes has a row and a column for each site. */
 const MAX_NODES = 6;
+const MAX_PAIRS = 4;
 const WORST_FIRST: readonly LinkState[] = ["fails", "fragments", "unchecked"];
 
 export interface Table {
@@ -33,6 +34,19 @@ export function tableOf({ nodes, links }: Mesh, maxNodes = MAX_NODES): Table {
     ),
     rows: groups.map((senders) => groups.map((receivers) => cell(senders, receivers))),
   };
+}
+
+/** Names the failing pairs, which a table with a row for each site only counts. Returns null for other tables. */
+export function pairsText({ nodes, links }: Mesh): string | null {
+  const state = WORST_FIRST.find((one) => links.some((row) => row.includes(one)));
+  if (nodes.length <= MAX_NODES || state === undefined || state === "unchecked") return null;
+  const pairs = links.flatMap((row, i) =>
+    row.flatMap((one, j) => (one === state ? [[nodes[i].name, nodes[j].name]] : [])),
+  );
+  const start = state === "fails" ? "Traffic fails" : "Packets are fragmented";
+  if (pairs.length <= MAX_PAIRS) return `${start} ${pairs.map(([a, b]) => `from ${a} to ${b}`).join(", ")}.`;
+  const common = pairs[0].find((name) => pairs.every((pair) => pair.includes(name)));
+  return common === undefined ? null : `${start} only between ${common} and other nodes.`;
 }
 
 export type Outcome = Pick<LabCheck, "verdict" | "findings"> & { readonly assumed?: readonly Assumption[] };

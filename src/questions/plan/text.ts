@@ -17,6 +17,7 @@ import {
   FRESH_START,
   headlineOf,
   type Outcome,
+  pairsText,
   tableOf,
 } from "./table.ts";
 import type { Assessment, Mesh, Plan, PlanCommand, PlanItem } from "./types.ts";
@@ -48,10 +49,11 @@ function meshLines(mesh: Mesh, outcome: Outcome, output: Pick<Output, "red" | "g
   const entrances = entranceLines(mesh)
     .slice(0, MAX_ITEMS)
     .flatMap((line) => linesOf(wrap(line)));
+  const pairs = pairsText(mesh);
   const sections = [
     linesOf({ true: output.green, false: output.red, undecided: String }[outcome.verdict](headline)),
     mesh.nodes.length > 1 ? table : [],
-    entrances,
+    [...(pairs === null ? [] : linesOf(wrap(pairs))), ...entrances],
   ];
   return sections.flatMap((lines) => (lines.length === 0 ? [] : [...lines, ""]));
 }
