@@ -10,7 +10,6 @@ import { RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
 import { parseIp4 } from "../../engine/wire/address.ts";
 import { formatIp, type IpAddr, ip6Constant, isIp6 } from "../../engine/wire/ip-address.ts";
 import { SysError } from "../../util/errors.ts";
-import { matchingRoute } from "../diagnosis/causes/routing.ts";
 import type { Trail } from "../diagnosis/trail.ts";
 import {
   type Attachment,
@@ -19,6 +18,7 @@ import {
   contains,
   isPrivate,
   isTunnelDevice,
+  matchingRoute,
   namespaceOf,
   subnetText,
   underlayOf,

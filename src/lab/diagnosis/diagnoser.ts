@@ -19,7 +19,7 @@ import {
   untrackedFault,
   untranslatedFault,
 } from "./causes/conntrack.ts";
-import { firewallFault } from "./causes/firewall.ts";
+import { chanceFault, firewallFault } from "./causes/firewall.ts";
 import { gatewayFault } from "./causes/gateway.ts";
 import { ipTunnelFault, vxlanFault } from "./causes/ip-tunnel.ts";
 import { ipsecFault } from "./causes/ipsec.ts";
@@ -97,6 +97,7 @@ function recordedFault(failure: Failure): Fault | null {
 /** Root causes come before the drops that they lead to: a dropped fragment is an MTU fault, not a firewall fault. */
 const DETECTORS: readonly Detector[] = [
   recordedFault,
+  chanceFault,
   clusterFault,
   mtuFault,
   duplicateAddressFault,

@@ -3,8 +3,10 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addresses6Of, addressesOf } from "../../engine/ctl/address.ts";
+import { routeDump } from "../../engine/ctl/route.ts";
 import { EMPTY_ROUTE_QUERY, type RouteResult, routeGet } from "../../engine/ctl/route-get.ts";
 import type { Segment } from "../../engine/drivers/segment.ts";
+import { type FibAlias, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
 import { isPrivateIp4 } from "../../engine/wire/address.ts";
 import {
   formatIp,
@@ -119,6 +121,18 @@ export function routeTo(ns: NetNs, daddr: number, mark: number = 0): RouteResult
     return null;
   }
 }
+
+/** Returns the routes of a table that cover an address, the most specific first. */
+export const matchingRoutes = (ns: NetNs, address: number, inTable: number): FibAlias[] =>
+  routeDump(ns, ipFamily(address))
+    .filter(({ table, dst, prefixLen }) => table === inTable && contains({ addr: dst, prefixLen }, address))
+    .sort((a, b) => b.prefixLen - a.prefixLen);
+
+export const matchingRoute = (
+  ns: NetNs,
+  address: number,
+  table: number = RT_TABLE_MAIN,
+): FibAlias | undefined => matchingRoutes(ns, address, table)[0];
 
 /** Formats a next hop for `ip route`. A `gateway` of 0 means that the destination is on the link. */
 export const hopText = (dev: NetDevice, gateway: number): string =>

@@ -10,6 +10,7 @@ import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { vxlanOf } from "../../engine/vxlan/vxlan-private.ts";
 import { formatIpPort, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_GRE, IPPROTO_IPIP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
+import { routeTo } from "./underlay.ts";
 
 export interface WirePacket extends Endpoints {
   /** These are the headers of a tunnel. Its source is 0 if no interface has captured it yet. */
@@ -20,7 +21,9 @@ export interface WirePacket extends Endpoints {
 function unroutedVtep({ end, trace }: PacketPath, daddr: number): number | null {
   const dev = end?.cause === "IP_NOROUTE" ? eventOf(trace.records.at(-1), "drop")!.place.dev : null;
   if (dev === null || vxlanOf(dev) === null) return null;
-  const neighbour = neighbourDump(dev.ns, ipFamily(daddr)).find(({ ip }) => ip === daddr);
+  // flannel routes the pods of a node through that node's own address on the device.
+  const nextHop = routeTo(dev.ns, daddr)?.dst.gateway || daddr;
+  const neighbour = neighbourDump(dev.ns, ipFamily(daddr)).find(({ ip }) => ip === nextHop);
   const remotes = fdbDump(dev.ns, { dev }).filter(({ dst }) => dst !== null);
   const entry = remotes.find(({ macHi, macLo }) => macHi === neighbour?.haHi && macLo === neighbour.haLo);
   return (entry ?? remotes[0])?.dst ?? null;

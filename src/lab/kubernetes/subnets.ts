@@ -3,10 +3,9 @@
 import { routeDump } from "../../engine/ctl/route.ts";
 import { RT_TABLE_LOCAL } from "../../engine/inet/fib.ts";
 import { formatIp4, parseCidr } from "../../engine/wire/address.ts";
-import { matchingRoute } from "../diagnosis/causes/routing.ts";
 import { type Fault, fault } from "../diagnosis/failure.ts";
 import { ipRoute, remedy } from "../diagnosis/remedy.ts";
-import { attachmentsIn, contains, routeTo, subnetText } from "../diagnosis/underlay.ts";
+import { attachmentsIn, contains, matchingRoute, routeTo, subnetText } from "../diagnosis/underlay.ts";
 import { type ClusterState, type NodeState, podText } from "./causes/cluster-state.ts";
 import { CONVENTIONS } from "./conventions.ts";
 import type { Ledger } from "./ledger.ts";

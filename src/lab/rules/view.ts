@@ -14,7 +14,7 @@ import { eventBehind } from "../../engine/trace/journey-of.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
-import { type Condition, iptablesConditions, nftablesConditions } from "./conditions.ts";
+import { type Condition, iptablesConditions, nftablesConditions, tests } from "./conditions.ts";
 
 /** A rule, or the policy of a chain. */
 export interface RuleView {
@@ -159,6 +159,17 @@ export const ruleAt = (hop: Hop | undefined, ...actions: string[]): RuleView | u
 
 /** Returns the rule or policy that dropped a packet. */
 export const dropRule = ({ end }: PacketPath): RuleView | undefined => viewOf(end?.verdict);
+
+/** Reports whether a rule drops packets at random, or every nth. kube-proxy uses the same matches, but only to choose a chain. */
+export function dropsByChance(rule: RuleView): boolean {
+  const { origin, action } = rule;
+  if (action !== "DROP" && action !== "REJECT") return false;
+  return origin.tool === "iptables"
+    ? tests(rule, "statistic")
+    : (origin.rule?.statements.some(
+        (one) => one.kind === "match" && one.selector.text.startsWith("numgen"),
+      ) ?? false);
+}
 
 export const isSourceNat = ({ action }: RuleView): boolean => action === "SNAT" || action === "MASQUERADE";
 

@@ -116,11 +116,8 @@ function withoutPlan(
   survey: Survey,
 ): Pick<Assessment, "plan" | "reasons"> {
   const { findings } = partial?.found.check ?? survey.check;
-  // A wrong neighbour entry is the cause of an unreachable address, and not its consequence.
   const isExplained = ({ link, isStaleState, cause }: Finding) =>
-    reason !== null &&
-    !(cause.code === "no-neighbour" && cause.remedies.length > 0) &&
-    (link !== undefined || isStaleState || cause.code === "node-address");
+    reason !== null && (link !== undefined || isStaleState || cause.code === "node-address");
   const cured = survey.check.findings.filter(({ where }) => !findings.some((one) => one.where === where));
   const reasons = [
     ...(partial === undefined ? [] : triedReasons(partial.completed, partial, cured)),

@@ -4,7 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { PacketPath } from "../../engine/trace/packet-paths.ts";
 import { IPPROTO_ESP, IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import type { Flow } from "../../lab/check/deployment.ts";
-import { type Deviation, forgetEsp, sendProbes, type UndiagnosedLoss } from "../../lab/check/probe.ts";
+import { type Deviation, endOf, forgetEsp, sendProbes, type UndiagnosedLoss } from "../../lab/check/probe.ts";
 import { wrongSourceFault } from "../../lab/diagnosis/causes/node-address.ts";
 import type { Observed } from "../../lab/diagnosis/diagnoser.ts";
 import { namespaceOf } from "../../lab/diagnosis/underlay.ts";
@@ -33,8 +33,11 @@ export const devicesOf = (lab: Lab, { path }: Probed): NetDevice[] =>
   (path?.stops ?? []).flatMap(({ at }) => namespaceOf(lab, at.machine, at.netns)?.device(at.name) ?? []);
 
 /** Detects a probe that was delivered to the wrong machine, or with a wrong source address in either direction. */
-function misdelivery({ to, address, source }: Flow, { packets }: Observed): Deviation | null {
-  const { at: place, ends } = packets[0].path.stops.at(-1)!;
+function misdelivery({ to, address, source }: Flow, observed: Observed): Deviation | null {
+  const { packets } = observed;
+  const { at: place, ends, outgoing } = packets[0].path.stops.at(-1)!;
+  // No NIC has taken the frame, which says nothing about the address.
+  if (outgoing && packets[0].path.end === null && place.machine !== to) return endOf(observed, 0);
   if (place.machine !== to)
     return { place, reason: "it reaches another machine", cause: "OTHER_MACHINE", keyPacket: 0 };
   const reply = packets

@@ -11,7 +11,7 @@ import { changes, type Remedy } from "../../lab/diagnosis/remedy.ts";
 import type { CauseCode } from "../../lab/diagnosis/types.ts";
 import { isPrivate, isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
-import { dropRule, type RuleView } from "../../lab/rules/view.ts";
+import { dropRule, dropsByChance, type RuleView } from "../../lab/rules/view.ts";
 import { devicesOf, type Probed, portLabel, visits } from "./flows.ts";
 import { holderOf } from "./forwards.ts";
 import type { Crossing, Positions } from "./sites.ts";
@@ -156,5 +156,7 @@ export function needOf(
   }
   if (cause === "OTHER_MACHINE" || (rule?.hook === NF_INET_LOCAL_IN && place?.machine !== flow.to))
     return unreachable(flow);
-  return rule === undefined ? diagnosedNeed(lab, flow, diagnose()) : firewallNeed(lab, probed, rule);
+  return rule === undefined || dropsByChance(rule)
+    ? diagnosedNeed(lab, flow, diagnose())
+    : firewallNeed(lab, probed, rule);
 }

@@ -11,7 +11,6 @@ import type { FibAlias } from "../../engine/inet/fib.ts";
 import { hopsOf } from "../../engine/ipv6/fib6.ts";
 import type { Hop } from "../../engine/trace/journey.ts";
 import { type IpAddr, ipFamily } from "../../engine/wire/ip-address.ts";
-import { matchingRoute } from "../../lab/diagnosis/causes/routing.ts";
 import {
   effectiveValue,
   GUARDS,
@@ -23,7 +22,13 @@ import { leaksPrivate } from "../../lab/diagnosis/internet.ts";
 import { thirdPartyAdvice, thirdPartyOf } from "../../lab/diagnosis/machine-owner.ts";
 import type { Step } from "../../lab/diagnosis/remedy.ts";
 import type { Trail } from "../../lab/diagnosis/trail.ts";
-import { interfacesWith, isPrivate, isTunnelDevice, namespaceOf } from "../../lab/diagnosis/underlay.ts";
+import {
+  interfacesWith,
+  isPrivate,
+  isTunnelDevice,
+  matchingRoute,
+  namespaceOf,
+} from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Move, stepsOf } from "./goal.ts";
 

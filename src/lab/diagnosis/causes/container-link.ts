@@ -21,13 +21,13 @@ import {
   contains,
   hopText,
   interfacesWith,
+  matchingRoute,
   namespaceOf,
   subnetText,
 } from "../underlay.ts";
 import { downUplinkFault, textOf, wiringFault } from "./container-wiring.ts";
 import { qdiscFault } from "./link.ts";
 import { arpOffFault } from "./neighbour.ts";
-import { matchingRoute } from "./routing.ts";
 
 const DEFAULT_TTL = "net.ipv4.ip_default_ttl";
 const USUAL_TTL = 64;

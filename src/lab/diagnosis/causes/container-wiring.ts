@@ -9,9 +9,8 @@ import { formatCidr, formatIp4, parseIp4 } from "../../../engine/wire/address.ts
 import type { Lab } from "../../lab.ts";
 import { type Fault, fault, placeText } from "../failure.ts";
 import { disruptive, ipAddr, ipLink, ipRoute, restoration } from "../remedy.ts";
-import { type Attachment, attachmentsIn, contains, hopText, subnetText } from "../underlay.ts";
+import { type Attachment, attachmentsIn, contains, hopText, matchingRoute, subnetText } from "../underlay.ts";
 import { downLinkFault } from "./link.ts";
-import { matchingRoute } from "./routing.ts";
 
 /** Selects the bridges that give their containers a default route. */
 type IsGateway = (bridge: string) => boolean;

@@ -14,6 +14,7 @@ import { isAimed } from "../../rules/aim.ts";
 import { lists, mayMatch, onlyValue, tests } from "../../rules/conditions.ts";
 import {
   dropRule,
+  dropsByChance,
   dropText,
   isBeside,
   programOf,
@@ -328,6 +329,16 @@ function trafficText(failure: Failure): string {
   return isFromService(failure)
     ? `replies from ${sources.join(", ")}`
     : `connections to ${destinations.join(", ")}`;
+}
+
+/** Finds a rule that drops probes by chance. Neither the cause nor the remedy is about the traffic that it happened to hit. */
+export function chanceFault({ machine, journey, packet, isProbe }: Failure): Fault | null {
+  const rule = isProbe ? dropRule(packet.path) : undefined;
+  if (rule === undefined || !dropsByChance(rule)) return null;
+  const traffic = "a share of the packets";
+  const message = `The firewall of ${placeText(journey.fate)} drops ${traffic}: ${dropText(packet.path)}`;
+  const found = fault("firewall", machine, message, [{ steps: deletion(rule), effect: "removes" }]);
+  return { ...found, isFromCluster: true, drop: { rule: ruleKey(rule), traffic } };
 }
 
 export function firewallFault(failure: Failure): Fault | null {

@@ -1,7 +1,9 @@
 /** A packet does not fit a link, and neither fragmentation nor path MTU discovery gets it through. */
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
+import type { FibAlias } from "../../../engine/inet/fib.ts";
 import { eventOf, eventsOf, kindOf } from "../../../engine/trace/events.ts";
 import { transitOf } from "../../../engine/trace/hops.ts";
 import { formatIp, IP6_LOOPBACK, type IpAddr, isIp6 } from "../../../engine/wire/ip-address.ts";
@@ -15,13 +17,16 @@ import { isRemote } from "../internet.ts";
 import { type MarkedPacket, wasLost } from "../outcome.ts";
 import { gatewayOn } from "../provider-settings.ts";
 import { ipLink, iptables, type Remedy, remedy, run } from "../remedy.ts";
+import { mtuRemoval, routeSpec } from "../route-edits.ts";
 import {
   attachmentsIn,
+  matchingRoute,
   namespaceOf,
   overlaps,
   ownerOf,
   pathFrom,
   pathMtu,
+  routeTo,
   segmentOf,
   underlayOf,
 } from "../underlay.ts";
@@ -44,6 +49,8 @@ const ip6Extra = (address: IpAddr): number => (isIp6(address) ? IP6_HLEN - IP_HL
 interface Bottleneck {
   readonly dev: NetDevice;
   readonly mtu: number;
+  /** The route through that interface, if the limit is its own MTU. */
+  readonly route?: FibAlias;
 }
 
 export const isFragmentationNeeded = ({ summary: { icmp } }: MarkedPacket): boolean =>
@@ -59,14 +66,39 @@ function fragmentationOf({ packet }: Failure) {
   );
 }
 
+/** Returns the destination that a namespace routed the packet by. A packet that has arrived has left its tunnel again. */
+function routedAddress({ packet, wire }: Failure, ns: NetNs): number {
+  const sent = packet.path.stops.findLast(
+    ({ at, outgoing }) => outgoing && at.machine === ns.kernel.name && at.netns === ns.name,
+  );
+  return (sent?.tunnel ?? (wire.isTunnel ? wire : sent?.ends) ?? wire).daddr;
+}
+
 /** Returns the interface that limits a packet to `mtu`. That is a later one than `dev` if the MTU is a learned path MTU. */
-function bottleneckOf({ lab, wire }: Failure, dev: NetDevice, mtu: number): Bottleneck {
-  const target = dev.mtu > mtu ? ownerOf(lab, wire.daddr) : undefined;
+function bottleneckOf(failure: Failure, dev: NetDevice, mtu: number): Bottleneck {
+  if (dev.mtu <= mtu) return { dev, mtu };
+  const { lab, wire } = failure;
+  const address = routedAddress(failure, dev.ns);
+  const route = matchingRoute(dev.ns, address, routeTo(dev.ns, address)?.table);
+  if (route?.metrics.mtu === mtu) return { dev, mtu, route };
+  const target = ownerOf(lab, wire.daddr);
   const steps = target === undefined ? [] : pathFrom(lab, dev.ns.kernel.name, target);
   return { dev: steps.find(({ from }) => from.dev.mtu === mtu)?.from.dev ?? dev, mtu };
 }
 
-function linkText({ lab }: Failure, { dev, mtu }: Bottleneck): string {
+/** Returns the remedy that removes the MTU of a route, if the links behind it carry packets of `lengthBytes`. */
+function widerRoute(
+  failure: Failure,
+  { dev: { ns, mtu }, route }: Bottleneck,
+  lengthBytes: number,
+): Remedy[] {
+  const fits = lengthBytes <= Math.min(mtu, pathMtu(failure.lab, ns.kernel.name, routedAddress(failure, ns)));
+  return route !== undefined && fits ? [remedy(mtuRemoval(ns, route))] : [];
+}
+
+function linkText({ lab }: Failure, { dev, mtu, route }: Bottleneck): string {
+  if (route !== undefined)
+    return `the MTU of the route \`${routeSpec(dev.ns, route)}\` on ${dev.ns.kernel.name}`;
   const segment = segmentOf(lab, dev);
   return `the MTU ${mtu} of ${dev.name} on ${dev.ns.kernel.name}${segment === undefined ? "" : ` (segment ${segment.name})`}`;
 }
@@ -221,6 +253,8 @@ export function fragmentationFault(failure: Failure, lostBytes?: number): Fault 
     : "They are fragmented and still arrive, which costs throughput and fails if a firewall drops fragments";
   const message = `Packets of ${lostBytes ?? fragmented.lengthBytes} bytes exceed ${linkText(failure, bottleneck)}. ${effect}`;
   const { ns, name } = bottleneck.dev;
+  const wider = widerRoute(failure, bottleneck, lostBytes ?? fragmented.lengthBytes);
+  if (wider.length > 0) return fault("mtu", ns.kernel.name, message, [...wider, ...smaller]);
   const usual = peersMtu(failure, bottleneck.dev);
   if (usual === null || usual < (lostBytes ?? fragmented.lengthBytes))
     return fault("mtu", ns.kernel.name, message + advice, smaller);
@@ -246,6 +280,7 @@ function fragmentFault(failure: Failure): Fault | null {
   const kind = isIp6(failure.wire.daddr) ? "fragment6" : "fragment";
   const message = `Packets of ${fragmented.lengthBytes} bytes exceed ${linkText(failure, bottleneck)}, and ${machine} drops their fragments${advice}`;
   return fault("mtu", machine, message, [
+    ...widerRoute(failure, bottleneck, fragmented.lengthBytes),
     ...smaller,
     ...acceptBeforeDrop(path, { ...addressesToAccept(failure), kind }),
     ...mssClamp(failure, bottleneck),
@@ -263,7 +298,7 @@ function tooBigFault(failure: Failure): Fault | null {
   const bottleneck = bottleneckOf(failure, dev, error?.summary.icmp?.mtu || dst?.metrics.mtu || dev.mtu);
   const [advice, smaller] = innerPart(failure, bottleneck);
   const start = `Packets for ${formatIp(wire.daddr)} exceed ${linkText(failure, bottleneck)} and may not be fragmented`;
-  const others = [...smaller, ...mssClamp(failure, bottleneck)];
+  const others = [...widerRoute(failure, bottleneck, dev.mtu), ...smaller, ...mssClamp(failure, bottleneck)];
   if (error === undefined || !wasLost(error)) return fault("mtu", machine, start + advice, others);
   const dropper = error.path.end!.place?.machine ?? machine;
   const is6 = error.summary.family === "ipv6";

@@ -16,14 +16,13 @@ import {
   confName,
   ipAddr,
   ipLink,
+  type Remedy,
   remedy,
   run,
   type Step,
-  step,
   sysctl,
   wait,
 } from "../remedy.ts";
-import { command } from "../shell-line.ts";
 import {
   type Attachment,
   addressesIn,
@@ -44,6 +43,7 @@ import {
   segmentLossFault,
   stoppedMachineFault,
 } from "./link.ts";
+import { divertingRuleText } from "./policy-rule.ts";
 import { listensFor, retargetForward } from "./port-forward.ts";
 import { detourFault, missingRouteFault, reversePathFault, routeRemedies } from "./routing.ts";
 
@@ -67,15 +67,15 @@ export function staleNeighbourFault(dev: NetDevice, owner: Attachment): Fault | 
   const machine = dev.ns.kernel.name;
   const address = formatIp(owner.addr);
   const mac = formatMac(owner.dev.addrHi, owner.dev.addrLo);
-  const [state, line] =
-    entry.nudState === NUD_PERMANENT
-      ? [
-          "permanent",
-          command("ip", "neigh", "replace", address, "lladdr", mac, "dev", dev.name, "nud", "permanent"),
-        ]
-      : ["stale", command("ip", "neigh", "del", address, "dev", dev.name)];
+  const state = entry.nudState === NUD_PERMANENT ? "permanent" : "stale";
+  const edit = (...words: string[]): Remedy => remedy(run("entry", dev.ns, address, "ip", "neigh", ...words));
+  const removal = edit("del", address, "dev", dev.name);
+  // A new permanent entry would fail again with the next NIC, but a link may have no ARP.
+  const correction = edit("replace", address, "lladdr", mac, "dev", dev.name, "nud", "permanent");
+  const canLearn = arpOffFault(dev) === null && arpOffFault(owner.dev) === null;
+  const remedies = state === "stale" ? [removal] : canLearn ? [removal, correction] : [correction];
   const message = `${placeText({ machine, netns: dev.ns.name })} has a ${state} neighbour entry for ${address} with the MAC address ${formatMac(entry.haHi, entry.haLo)}, but ${owner.machine} has ${mac}`;
-  return fault("no-neighbour", machine, message, [remedy(step("entry", dev.ns, address, line))]);
+  return fault("no-neighbour", machine, message, remedies);
 }
 
 /** Finds that an interface is configured not to take part in ARP. */
@@ -144,7 +144,7 @@ function absentNeighbourFault(failure: Failure, dev: NetDevice, nextHop: number)
     return fault(
       "no-neighbour",
       machine,
-      `${place} looks for ${address} on ${dev.name}, but ${owner.machine} is on another link: a netmask or a route is wrong`,
+      `${place} looks for ${address} on ${dev.name}, but ${owner.machine} is on another link${divertingRuleText(dev.ns, wire.daddr) || ": a netmask or a route is wrong"}`,
       routes,
     );
   const forwards = underlayOf(lab, nextHop)
@@ -152,7 +152,7 @@ function absentNeighbourFault(failure: Failure, dev: NetDevice, nextHop: number)
     .flatMap(({ addr }) => retargetForward(failure, addr, wire.dport));
   const role = nextHop === wire.daddr ? "" : `, its next hop for ${formatIp(wire.daddr)}`;
   const reason = interfacesWith(lab, nextHop).length === 0 ? ": no machine has that address" : "";
-  const message = `${place} gets no ${isIp6(nextHop) ? "neighbour advertisement" : "ARP reply"} on ${dev.name} from ${address}${role}${reason}`;
+  const message = `${place} gets no ${isIp6(nextHop) ? "neighbour advertisement" : "ARP reply"} on ${dev.name} from ${address}${role}${reason || divertingRuleText(dev.ns, wire.daddr)}`;
   return fault("no-neighbour", machine, message, [...routes, ...forwards]);
 }
 

@@ -6,7 +6,7 @@ import { routeDump } from "../../../engine/ctl/route.ts";
 import { ruleDump } from "../../../engine/ctl/rule.ts";
 import { xfrmPolicyDump } from "../../../engine/ctl/xfrm.ts";
 import { wgOf } from "../../../engine/drivers/wireguard/device.ts";
-import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../../engine/inet/fib.ts";
+import { RT_TABLE_MAIN, RTPROT_KERNEL } from "../../../engine/inet/fib.ts";
 import { RTPROT_RA } from "../../../engine/ipv6/fib6.ts";
 import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
 import { CLOSED_ROUTES } from "../../../engine/trace/comment.ts";
@@ -25,6 +25,8 @@ import {
   hostSideOf,
   isPrivate,
   isRouter,
+  matchingRoute,
+  matchingRoutes,
   namespaceOf,
   ownerOf,
   pathsTo,
@@ -33,6 +35,7 @@ import {
   subnetText,
 } from "../underlay.ts";
 import { downLinkFault, lostAddressFault } from "./link.ts";
+import { discardingRuleFault, divertingRuleText } from "./policy-rule.ts";
 
 /** The default of MaxRtrAdvInterval (RFC 4861). */
 const MAX_RA_INTERVAL_S = 600;
@@ -43,18 +46,6 @@ const DEFAULT_TTL = 64;
 const RP_OFF = 0;
 const RP_STRICT = 1;
 const RP_LOOSE = 2;
-
-/** Returns the routes of a table that cover an address, the most specific first. */
-const matchingRoutes = (ns: NetNs, address: number, inTable: number): FibAlias[] =>
-  routeDump(ns, ipFamily(address))
-    .filter(({ table, dst, prefixLen }) => table === inTable && contains({ addr: dst, prefixLen }, address))
-    .sort((a, b) => b.prefixLen - a.prefixLen);
-
-export const matchingRoute = (
-  ns: NetNs,
-  address: number,
-  table: number = RT_TABLE_MAIN,
-): FibAlias | undefined => matchingRoutes(ns, address, table)[0];
 
 /** Returns the routes that lead a machine's packets for an address along a shortest path. */
 export function routeRemedies({ lab }: DiagnosisContext, machine: string, address: number): Remedy[] {
@@ -111,7 +102,9 @@ export function missingRouteFault(context: DiagnosisContext, ns: NetNs, address:
   const present = matchingRoute(ns, address);
   const type = CLOSED_ROUTES.get(present?.type ?? 0);
   const routes = ns.name === "host" ? routeRemedies(context, machine, address) : [];
-  const known = lab.orchestrators.first(({ diagnosis }) => diagnosis.missingRouteFault?.(ns, address));
+  const known =
+    lab.orchestrators.first(({ diagnosis }) => diagnosis.missingRouteFault?.(ns, address)) ??
+    discardingRuleFault(ns, address);
   if (known !== null) return known;
   if (present !== undefined && type !== undefined) {
     const route = `${type} ${formatIpPrefix(present.dst, present.prefixLen, present.family)}`;
@@ -137,8 +130,7 @@ function sinkFault(failure: Failure): Fault | null {
   const { ns, journey, machine, wire } = failure;
   const dev = ns?.device(journey.fate.interface ?? "");
   if (ns === undefined || dev?.ops.kind !== "dummy") return null;
-  const table = routeTo(ns, wire.daddr)?.table ?? RT_TABLE_MAIN;
-  const message = `${placeText(journey.fate)} routes ${formatIp(wire.daddr)} to ${dev.name}, which discards all packets${table === RT_TABLE_MAIN ? "" : `: a policy rule selects table ${table}`}`;
+  const message = `${placeText(journey.fate)} routes ${formatIp(wire.daddr)} to ${dev.name}, which discards all packets${divertingRuleText(ns, wire.daddr)}`;
   return fault("no-route", machine, message, routeRemedies(failure, machine, wire.daddr));
 }
 
@@ -176,7 +168,7 @@ export function detourFault(failure: Failure): Fault | null {
     // An IPsec gateway relies on its policies, and a route along the links would send in cleartext.
     if (xfrmPolicyDump(lab.machine(machine).hostNs).some(({ spec }) => spec.dir === XFRM_POLICY_FWD))
       return null;
-    const message = `${machine} routes ${address} to ${next}, but ${target.machine} is ${here.to.machine === target.machine ? `on ${here.from.dev.name}` : `reached through ${here.to.machine}`}`;
+    const message = `${machine} routes ${address} to ${next}, but ${target.machine} is ${here.to.machine === target.machine ? `on ${here.from.dev.name}` : `reached through ${here.to.machine}`}${divertingRuleText(lab.machine(machine).hostNs, wire.daddr)}`;
     return fault("no-route", machine, message, routeRemedies(failure, machine, wire.daddr));
   }
   return null;

@@ -3,11 +3,10 @@
 import { bridgePortOf } from "../../../engine/bridge/br-private.ts";
 import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { formatCidr, formatIp4, parseIp4 } from "../../../engine/wire/address.ts";
-import { matchingRoute } from "../../diagnosis/causes/routing.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { bridgeNetfilterOn, NF_CALL, parameterCode } from "../../diagnosis/parameters.ts";
 import { bridgeLink, ipAddr, ipLink, restoration, run, wait } from "../../diagnosis/remedy.ts";
-import { type Attachment, contains } from "../../diagnosis/underlay.ts";
+import { type Attachment, contains, matchingRoute } from "../../diagnosis/underlay.ts";
 import { type ClusterState, type NodeState, podText } from "./cluster-state.ts";
 
 export function bridgeNetfilterFault({ name, ns, bridge }: NodeState): Fault | null {

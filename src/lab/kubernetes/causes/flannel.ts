@@ -9,7 +9,6 @@ import { formatCidr, formatIp4, formatMac, parseCidr, parseIp4 } from "../../../
 import { WIREGUARD_DEVICE } from "../../../kube/node/flannel-wireguard.ts";
 import { acceptBeforeDrop, ruleKey } from "../../diagnosis/causes/firewall.ts";
 import { VXLAN_OVERHEAD } from "../../diagnosis/causes/mtu.ts";
-import { matchingRoute } from "../../diagnosis/causes/routing.ts";
 import { sourceNatFault } from "../../diagnosis/causes/source-nat.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import {
@@ -29,6 +28,7 @@ import {
   contains,
   isPrivate,
   isRouter,
+  matchingRoute,
   ownerOf,
   routeTo,
   segmentOf,

@@ -6,11 +6,10 @@
 import { neighbourDump, neighbourHasAddress } from "../../../engine/ctl/neighbour.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
 import { formatMac, parseIp4 } from "../../../engine/wire/address.ts";
-import { matchingRoute } from "../../diagnosis/causes/routing.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { ipRule, remedy } from "../../diagnosis/remedy.ts";
 import { deletion } from "../../diagnosis/rule-edits.ts";
-import { contains, interfacesWith } from "../../diagnosis/underlay.ts";
+import { contains, interfacesWith, matchingRoute } from "../../diagnosis/underlay.ts";
 import { positionText, ruleAt } from "../../rules/view.ts";
 import type { ClusterState, NodeState } from "./cluster-state.ts";
 import { divertedPodsFault, readdressing } from "./flannel.ts";

@@ -14,13 +14,10 @@ import { formatIp, formatIpPrefix, type IpFamily, ipFamily } from "../../../engi
 import { allowedOf, peerKey, peerStep } from "../../../lab/diagnosis/causes/wireguard.ts";
 import { parameterCode } from "../../../lab/diagnosis/parameters.ts";
 import { ipAddr, ipLink, ipRoute, run, type Step, step, sysctl } from "../../../lab/diagnosis/remedy.ts";
+import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../../lab/diagnosis/route-edits.ts";
 import { wordsOf } from "../../../lab/diagnosis/shell-line.ts";
 import type { CauseCode } from "../../../lab/diagnosis/types.ts";
 import { addressesIn, subnetText } from "../../../lab/diagnosis/underlay.ts";
-import { DEFAULT_IP_OPTIONS } from "../../../userland/net/ip/ip-options.ts";
-import { ruleText } from "../../../userland/net/ip/ip-rule.ts";
-import { parseRouteFilter } from "../../../userland/net/ip/route-filter.ts";
-import { routeText } from "../../../userland/net/ip/route-format.ts";
 
 export interface Setting {
   /** Settings with the same key replace each other. */
@@ -107,39 +104,25 @@ const addresses = (ns: NetNs): Setting[] =>
     return [address, defect("no-route", `no route to the subnet ${subnet} of ${dev.name}`, unset)];
   });
 
-const IP = { 4: "ip", 6: "ip -6" };
-
-function routes(ns: NetNs, family: IpFamily): Setting[] {
-  const filter = parseRouteFilter(["table", "all"], ns, DEFAULT_IP_OPTIONS.tables, family);
-  return routeDump(ns, family)
+const routes = (ns: NetNs, family: IpFamily): Setting[] =>
+  routeDump(ns, family)
     .filter(({ protocol }) => protocol !== RTPROT_KERNEL && protocol !== RTPROT_RA)
-    .map((route) => {
-      const words = routeText(route, filter, DEFAULT_IP_OPTIONS).split(/\s+/);
-      const text = words.filter((word) => !["", "linkdown", "dead"].includes(word)).join(" ");
-      return {
-        key: `route${family} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
-        code: "no-route",
-        text: `the route \`${text}\``,
-        set: run("route", ns, "routes", ...wordsOf(IP[family]), "route", "replace", ...wordsOf(text)),
-        unset: run("route", ns, "routes", ...wordsOf(IP[family]), "route", "del", ...wordsOf(text)),
-      };
-    });
-}
+    .map((route) => ({
+      key: `route${family} ${route.table} ${route.dst}/${route.prefixLen} ${route.metric}`,
+      code: "no-route",
+      text: `the route \`${routeSpec(ns, route)}\``,
+      set: routeEdit(ns, "replace", route),
+      unset: routeEdit(ns, "del", route),
+    }));
 
 const rules = (ns: NetNs, family: IpFamily): Setting[] =>
-  ruleDump(ns, family).map((rule) => {
-    const text = ruleText(ns, rule, DEFAULT_IP_OPTIONS)
-      .replace(":\t", " ")
-      .replaceAll(" [detached]", "")
-      .trim();
-    return {
-      key: `rule${family} ${text}`,
-      code: "no-route",
-      text: `the policy rule \`priority ${text}\``,
-      set: run("route", ns, "rules", ...wordsOf(IP[family]), "rule", "add", "priority", ...wordsOf(text)),
-      unset: run("route", ns, "rules", ...wordsOf(IP[family]), "rule", "del", "priority", ...wordsOf(text)),
-    };
-  });
+  ruleDump(ns, family).map((rule) => ({
+    key: `rule${family} ${policyRuleSpec(ns, rule)}`,
+    code: "no-route",
+    text: `the policy rule \`${policyRuleSpec(ns, rule)}\``,
+    set: policyRuleEdit(ns, "add", rule),
+    unset: policyRuleEdit(ns, "del", rule),
+  }));
 
 /** Returns the entries that someone has added: those of a VXLAN device, and those that pin another device's address. */
 const fdbEntries = (ns: NetNs): Setting[] =>

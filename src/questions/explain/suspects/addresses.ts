@@ -2,7 +2,6 @@
 
 import { formatIp, formatIpPrefix, parseIp } from "../../../engine/wire/ip-address.ts";
 import { policyFor } from "../../../lab/diagnosis/causes/ipsec.ts";
-import { matchingRoute } from "../../../lab/diagnosis/causes/routing.ts";
 import { ipAddr, ipRoute, step } from "../../../lab/diagnosis/remedy.ts";
 import {
   attachmentsIn,
@@ -10,6 +9,7 @@ import {
   contains,
   hopText,
   interfacesWith,
+  matchingRoute,
   ownerOf,
   segmentOf,
   subnetText,

@@ -5,13 +5,13 @@ import { ruleDump } from "../../../engine/ctl/rule.ts";
 import { RT_TABLE_DEFAULT } from "../../../engine/inet/fib.ts";
 import type { Hop, RouteDecision } from "../../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
-import { matchingRoute } from "../../../lab/diagnosis/causes/routing.ts";
 import { ipRoute, ipRule, iptables } from "../../../lab/diagnosis/remedy.ts";
 import {
   attachmentsLike,
   contains,
   hopText,
   interfacesWith,
+  matchingRoute,
   overlaps,
   ownerOf,
   subnetText,

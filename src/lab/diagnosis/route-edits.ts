@@ -1,0 +1,44 @@
+/** Names existing routes and policy rules as `ip` does, and returns the steps that change them. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { FibAlias } from "../../engine/inet/fib.ts";
+import type { FibRule } from "../../engine/inet/fib-rules.ts";
+import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { DEFAULT_IP_OPTIONS } from "../../userland/net/ip/ip-options.ts";
+import { ruleText } from "../../userland/net/ip/ip-rule.ts";
+import { parseRouteFilter } from "../../userland/net/ip/route-filter.ts";
+import { routeText } from "../../userland/net/ip/route-format.ts";
+import { run, type Step } from "./remedy.ts";
+import { wordsOf } from "./shell-line.ts";
+
+/** The flags that `ip route` prints, but does not accept. */
+const STATES = ["linkdown", "dead"];
+
+const ip = (family: IpFamily | undefined): string[] => (family === 6 ? ["ip", "-6"] : ["ip"]);
+
+/** Returns the arguments of `ip route` that describe a route. */
+export function routeSpec(ns: NetNs, route: FibAlias): string {
+  const filter = parseRouteFilter(["table", "all"], ns, DEFAULT_IP_OPTIONS.tables, route.family);
+  return routeText(route, filter, DEFAULT_IP_OPTIONS)
+    .split(/\s+/)
+    .filter((word) => word !== "" && !STATES.includes(word))
+    .join(" ");
+}
+
+export const routeEdit = (
+  ns: NetNs,
+  verb: "replace" | "del",
+  route: FibAlias,
+  spec: string = routeSpec(ns, route),
+): Step[] => run("route", ns, "routes", ...ip(route.family), "route", verb, ...wordsOf(spec));
+
+/** Returns the step that leaves the MTU of a route to its device. */
+export const mtuRemoval = (ns: NetNs, route: FibAlias): Step[] =>
+  routeEdit(ns, "replace", route, routeSpec(ns, route).replace(/ mtu (lock )?\d+/, ""));
+
+/** Returns the arguments of `ip rule` that describe a policy rule. */
+export const policyRuleSpec = (ns: NetNs, rule: FibRule): string =>
+  `priority ${ruleText(ns, rule, DEFAULT_IP_OPTIONS).replace(":\t", " ").replaceAll(" [detached]", "").trim()}`;
+
+export const policyRuleEdit = (ns: NetNs, verb: "add" | "del", rule: FibRule): Step[] =>
+  run("route", ns, "rules", ...ip(rule.family), "rule", verb, ...wordsOf(policyRuleSpec(ns, rule)));
