@@ -17,7 +17,7 @@ import { takeUnexplainedLosses } from "./probe.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
 import { checkTunnels } from "./tunnels.ts";
-import { untestedRuleWarnings } from "./untested-rules.ts";
+import { lossyQueueWarnings, untestedRuleWarnings } from "./untested-rules.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
@@ -73,7 +73,7 @@ function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doub
       doubts: [...idle, ...idleDoubts(lab)],
       warnings: hostProgramWarnings(lab),
     },
-    { duty: "rate", scope: "unused", warnings: untestedRuleWarnings(lab) },
+    { duty: "rate", scope: "unused", warnings: [...untestedRuleWarnings(lab), ...lossyQueueWarnings(lab)] },
     onlyNew("workloads", checkHostPorts(lab)),
     onlyNew("kernel", checkStaticNeighbours(lab)),
   ];

@@ -21,10 +21,11 @@ import type { Observed } from "../diagnosis/diagnoser.ts";
 import { type Fault, fault } from "../diagnosis/failure.ts";
 import { newNatRule } from "../diagnosis/new-nat-rule.ts";
 import { remedy } from "../diagnosis/remedy.ts";
-import { insertion } from "../diagnosis/rule-edits.ts";
+import { insertion, natReplacement } from "../diagnosis/rule-edits.ts";
 import { serviceMatch, type Traffic } from "../diagnosis/traffic.ts";
 import {
   type Attachment,
+  addressesIn,
   contains,
   ownerOf,
   routeTo,
@@ -36,6 +37,7 @@ import { shortList } from "../reach/wording.ts";
 import { lists, tests } from "../rules/conditions.ts";
 import { dropRule, dropText, positionText, type RuleView, ruleAt } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
+import { checkDefaultRoutes } from "./default-routes.ts";
 import type { Evidence } from "./duties.ts";
 import type { Finding } from "./finding.ts";
 import { lostNatFault, type References } from "./lost-rules.ts";
@@ -89,15 +91,16 @@ function answer(lab: Lab, { client, uplink }: Exit, { address, proto }: Server, 
   receiveFrame(uplink, lab.pool.from(encode(frame)));
 }
 
-/** Finds a loss inside the node, a request that left with the container's address, or a drop by a router's firewall. */
-function deviationOf({ bridge, client, uplink }: Exit, observed: Observed): Deviation | null {
+/** Finds a loss inside the node, a request that left without an address of the node, or a drop by a router's firewall. */
+function deviationOf({ bridge, uplink }: Exit, observed: Observed): Deviation | null {
   const [{ path }] = observed.packets;
   const hop = hopsOf(path).find(({ machine, netns }) => machine === bridge.machine && netns === "host");
   const isAtLink = path.end?.cause.startsWith("NEIGH_") === true && path.end.place?.name === uplink.name;
   // A proxy on the node may take the request, but a closed port does not.
   const isLost = path.end?.cause === "NO_SOCKET" || path.end?.byReceiver === false;
   if (path.end?.place?.machine === bridge.machine && !isAtLink && isLost) return endOf(observed, 0);
-  if (hop?.after.saddr === client.addr && hop.after.daddr === hop.before.daddr)
+  const isOwn = addressesIn(uplink.ns).some(({ addr }) => addr === hop?.after.saddr);
+  if (hop !== undefined && !isOwn && hop.after.daddr === hop.before.daddr)
     return { ...endOf(observed, 0), cause: "OTHER_SENDER" };
   const reply = observed.packets.findIndex(
     ({ isReply, summary }) => isReply && !isIcmpError(summary) && !summary.tcp?.flags.includes("R"),
@@ -156,11 +159,37 @@ function masqueradeFault(lab: Lab, { bridge, uplink }: Exit): Fault {
   return { ...fault("firewall", bridge.machine, message, [remedy(rule)]), isFromCluster: true };
 }
 
-/** Reports whether the node's router knows the way back to its containers, which then need no NAT on the node. */
-function isRoutedBack(lab: Lab, { bridge, client, gateway }: Exit): boolean {
+/** Reports whether the node's router knows the way back to an int32 source, which then need not be the node's own. */
+function isRoutedBack(lab: Lab, { bridge, gateway }: Exit, source: number): boolean {
   const router = ownerOf(lab, gateway);
-  const back = router && routeTo(router.dev.ns, client.addr);
+  const back = router && routeTo(router.dev.ns, source);
   return ownerOf(lab, back?.dst.gateway ?? 0)?.machine === bridge.machine;
+}
+
+/** Returns the source address with which a request left its node. */
+const sourceOf = ({ bridge }: Exit, { packets }: UndiagnosedLoss): number =>
+  hopsOf(packets[0].path).find(({ machine, netns }) => machine === bridge.machine && netns === "host")!.after
+    .saddr;
+
+/** Judges an SNAT rule for an address that the node lacks. A provider can route such an address to it, unless it is on the link. */
+function judgeForeignSource(lab: Lab, exit: Exit, loss: UndiagnosedLoss): Fault | Doubt {
+  const [{ bridge, uplink, gateway }, source] = [exit, sourceOf(exit, loss)];
+  const hop = loss.diagnose().trails?.[0].request.hops.find(({ netns }) => netns === "host");
+  const rule = ruleAt(hop, "SNAT");
+  const what = `${bridge.machine} translates the source of its containers to ${formatIp4(source)}, which it does not have`;
+  const own = addressesIn(uplink.ns).filter(({ dev }) => dev === uplink);
+  const router = specOf(lab, ownerOf(lab, gateway)?.machine);
+  if (!own.some((one) => contains(one, source)) && (router === undefined || router.isInvented))
+    return {
+      kind: "guessed",
+      what: `${what}, and nothing shows whether its router sends that address back to it`,
+      remedy: `call a host outside the cluster from a container on ${bridge.machine}, or add its router`,
+    };
+  const message = `${what}, so replies cannot reach it${rule === undefined ? "" : `: rule ${positionText(rule)}`}`;
+  const { addr } = own[0] ?? {};
+  const remedies =
+    rule?.nat && addr !== undefined ? [remedy(natReplacement(rule, { minAddr: addr, maxAddr: addr }))] : [];
+  return { ...fault("firewall", bridge.machine, message, remedies), isFromCluster: true };
 }
 
 function probeExits(lab: Lab, exits: readonly Exit[], server: Server): (UndiagnosedLoss | null)[] {
@@ -183,6 +212,23 @@ function probeExits(lab: Lab, exits: readonly Exit[], server: Server): (Undiagno
 const specOf = (lab: Lab, machine: string | undefined): MachineSpec | undefined =>
   lab.spec.machines.find(({ name }) => name === machine);
 
+/** Returns the fault of a node that sends its containers' own addresses, or null if its router may route those back. */
+function unmaskedFault(
+  lab: Lab,
+  exit: Exit,
+  address: number,
+  referencesOf: References,
+  worksElsewhere: boolean,
+): Fault | null {
+  const { client, bridge, gateway } = exit;
+  const request = { from: () => client.dev.ns, source: client.addr, address, service: null };
+  const lost = lostNatFault(lab, bridge.machine, referencesOf, request);
+  const router = specOf(lab, ownerOf(lab, gateway)?.machine);
+  const isCertain =
+    worksElsewhere || (lost !== null && lost.doubt === undefined) || (router && !router.isInvented);
+  return isCertain ? (lost ?? masqueradeFault(lab, exit)) : null;
+}
+
 /** Judges the losses. Traffic that all nodes stop alike may be stopped on purpose. */
 function judgeExits(
   lab: Lab,
@@ -196,6 +242,7 @@ function judgeExits(
   const findings: Finding[] = [];
   const warnings: string[] = [];
   const unmasked: string[] = [];
+  const doubts: Doubt[] = [];
   for (const [i, exit] of exits.entries()) {
     const [loss, { client, bridge }] = [losses[i], exit];
     if (loss === null) continue;
@@ -206,13 +253,18 @@ function judgeExits(
         cause,
       });
     if (loss.cause === "OTHER_SENDER") {
-      if (isRoutedBack(lab, exit)) continue;
-      const request = { from: () => client.dev.ns, source: client.addr, address, service: null };
-      const lost = lostNatFault(lab, bridge.machine, referencesOf, request);
-      const router = specOf(lab, ownerOf(lab, exit.gateway)?.machine);
-      const isCertain =
-        worksElsewhere || (lost !== null && lost.doubt === undefined) || (router && !router.isInvented);
-      if (isCertain) report("leaves with the container's address", lost ?? masqueradeFault(lab, exit));
+      const source = sourceOf(exit, loss);
+      if (isRoutedBack(lab, exit, source)) continue;
+      const found =
+        source === client.addr
+          ? unmaskedFault(lab, exit, address, referencesOf, worksElsewhere)
+          : judgeForeignSource(lab, exit, loss);
+      if (found !== null && "code" in found)
+        report(
+          `leaves with ${source === client.addr ? "the container's address" : formatIp4(source)}`,
+          found,
+        );
+      else if (found !== null) doubts.push(found);
       else if (specOf(lab, bridge.machine)?.imported) unmasked.push(bridge.machine);
       else
         warnings.push(
@@ -238,7 +290,7 @@ function judgeExits(
     else report(fate, firewallFault(exit, server, loss, rule));
   }
   const scope = warnings.length === exits.length ? "unused" : "whole";
-  return { duty: "egress", scope, findings, warnings, doubts: unmaskedDoubts(unmasked) };
+  return { duty: "egress", scope, findings, warnings, doubts: [...doubts, ...unmaskedDoubts(unmasked)] };
 }
 
 const unmaskedDoubts = (names: readonly string[]): Doubt[] =>
@@ -249,7 +301,7 @@ const unmaskedDoubts = (names: readonly string[]): Doubt[] =>
   }));
 
 /**
- * Probes from each of the nodes' container bridges. A node without a route to the outside has no such duty. A cause
+ * Probes from each of the nodes' container bridges. A cluster without a route to the outside has no such duty. A cause
  * among the `known` findings is not reported twice. Virtual time passes.
  */
 export function checkEgress(
@@ -266,6 +318,7 @@ export function checkEgress(
     return { bridge, client: attachClient(bridge, "meshwire-egress"), uplink: dst.dev, gateway: dst.gateway };
   });
   if (exits.length === 0) return { duty: "egress", scope: "unused" };
+  const routes = checkDefaultRoutes(lab, [...new Set(bridges.map(({ dev }) => dev.ns))], address);
   // A fault that stops all traffic needs no further probes.
   const all: Required<Evidence>[] = [];
   for (const service of SERVICES)
@@ -274,7 +327,8 @@ export function checkEgress(
   const evidence = {
     ...all.at(-1)!,
     scope: all[0].scope,
-    warnings: [...new Set(all.flatMap(({ warnings }) => warnings))],
+    findings: [...routes.findings, ...all.at(-1)!.findings],
+    warnings: [...new Set([routes, ...all].flatMap(({ warnings }) => warnings))],
   };
   for (const { client } of exits) removeClient(client);
   const isKnown = ({ cause }: Finding): boolean =>

@@ -1,6 +1,6 @@
 /** Sends the probes of `meshwire check`, and diagnoses those that fail. An orchestrator supplies probes and expectations. */
 
-import type { DropReasonName } from "../../engine/core/drop-reason.ts";
+import { DROP, type DropReasonName } from "../../engine/core/drop-reason.ts";
 import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
@@ -21,6 +21,7 @@ import { Diagnoser, type Observed, observe, unroutedFault } from "../diagnosis/d
 import type { Detector, Fault } from "../diagnosis/failure.ts";
 import { lastVni } from "../diagnosis/wire-packet.ts";
 import type { Lab } from "../lab.ts";
+import { dropRule, dropsByChance, rulesOf } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import { Arrivals, isComplete, type WatchedProbe } from "./arrivals.ts";
 import { skipped } from "./finding.ts";
@@ -272,6 +273,37 @@ function screenAll(lab: Lab, probes: readonly Probe[]): { open: number[]; lost: 
   };
 }
 
+const hasChanceDrops = (lab: Lab): boolean =>
+  [...lab.machines.values()].some(
+    ({ isOn, hostNs }) =>
+      isOn && [...rulesOf(hostNs, "mangle"), ...rulesOf(hostNs, "filter")].some(dropsByChance),
+  );
+
+function isChanceDrop({ packets, keyPacket }: UndiagnosedLoss): boolean {
+  const rule = packets[keyPacket] && dropRule(packets[keyPacket].path);
+  return rule !== undefined && dropsByChance(rule);
+}
+
+/** Repeats the probes that have passed, because one probe seldom meets a drop by chance. Other losses stem from the repeats. */
+function repeatForChance(
+  lab: Lab,
+  probes: readonly Probe[],
+  passed: readonly number[],
+  report: (index: number, loss: UndiagnosedLoss) => void,
+): void {
+  const repeats = Math.min(MAX_REPEATS, Math.ceil(BATCH / passed.length));
+  const drops = (): number => lab.pool.drops[DROP.NETFILTER_DROP];
+  for (const batch of batchesOf(Array<readonly number[]>(repeats).fill(passed).flat())) {
+    const [all, before] = [batch.map((i) => probes[i]), drops()];
+    // Traces are slow, and most batches meet no such rule.
+    sendAll(lab, all, takeIds(lab, all.length));
+    lab.wait(ANSWER_NS);
+    if (drops() === before) continue;
+    for (const [n, { loss }] of traceOnce(lab, all, sendAll).entries())
+      if (loss !== null && isChanceDrop(loss)) report(batch[n], loss);
+  }
+}
+
 /** `finish` gets each loss before the next batch changes the lab. */
 function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: UndiagnosedLoss) => T): (T | null)[] {
   const results = Array<T | null>(probes.length).fill(null);
@@ -294,6 +326,11 @@ function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: Undiagno
   trace(unexplained().flatMap((i) => Array<number>(repeats).fill(i)));
   const [first] = unexplained();
   if (first !== undefined) noteUnexplained(lab, probes[first], "was lost, but none of its repeats");
+  const passed = [...probes.keys()].filter((i) => results[i] === null);
+  if (passed.length > 0 && hasChanceDrops(lab))
+    repeatForChance(lab, probes, passed, (i, loss) => {
+      results[i] ??= finish(loss);
+    });
   return results;
 }
 

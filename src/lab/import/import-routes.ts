@@ -112,12 +112,20 @@ export function importNeighbours(at: ImportedNs, problems: Problems, family: IpF
   });
 }
 
-/** Returns the MAC address that the real node had learned for an IPv4 address. The lab does not import such entries. */
-export function learnedMacOf({ sections }: DumpNetns, dev: string, address: string): string | undefined {
+function dumpedNeighbour({ sections }: DumpNetns, dev: string, address: string): Values | undefined {
   const section = sections.get("neigh");
   // The import has validated the section.
   const entries: Values[] = section?.text && isJson(section) ? JSON.parse(section.text) : [];
-  const entry = entries.find((one) => one.dev === dev && one.dst === address);
+  return entries.find((one) => one.dev === dev && one.dst === address);
+}
+
+/** Reports whether the real node had asked for an IPv4 address by ARP, and got no reply. */
+export const isUnresolved = (dump: DumpNetns, dev: string, address: string): boolean =>
+  ["FAILED", "INCOMPLETE"].includes(String([dumpedNeighbour(dump, dev, address)?.state].flat()[0]));
+
+/** Returns the MAC address that the real node had learned for an IPv4 address. The lab does not import such entries. */
+export function learnedMacOf(dump: DumpNetns, dev: string, address: string): string | undefined {
+  const entry = dumpedNeighbour(dump, dev, address);
   const isLearned = !(String([entry?.state].flat()[0]) in NEIGH_STATES);
   return isLearned && typeof entry?.lladdr === "string" ? entry.lladdr : undefined;
 }

@@ -65,7 +65,7 @@ export class Prober {
     const probes = checks.map(
       (check): Probe => ({
         ...check,
-        passes: arrivalTest(check, check.service !== undefined),
+        passes: check.passes ?? arrivalTest(check, check.service !== undefined),
         expect: (observed) => {
           const intercepted = sidecarDeviation(this.cluster.lab, check, observed);
           return intercepted === undefined

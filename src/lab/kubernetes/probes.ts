@@ -1,13 +1,18 @@
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { ruleDump } from "../../engine/ctl/rule.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Duty } from "../check/duty-list.ts";
+import { type Focus, involves } from "../check/focus.ts";
 import { DISCARD_PORT, type Probe } from "../check/probe.ts";
 import { attachClient } from "../check/probe-client.ts";
 import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
 import { DNS_PORT } from "../diagnosis/causes/dns.ts";
-import { matchingRoute } from "../diagnosis/causes/routing.ts";
-import { type Attachment, contains, segmentOf, underlayOf } from "../diagnosis/underlay.ts";
+import { type Attachment, contains, matchingRoute, segmentOf, underlayOf } from "../diagnosis/underlay.ts";
 import type { Lab } from "../lab.ts";
+import { tests } from "../rules/conditions.ts";
+import { allRules } from "../rules/missing.ts";
+import type { RuleView } from "../rules/view.ts";
 import { type ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { ingressPaths } from "./causes/ingress.ts";
 import { isApi } from "./host-endpoints.ts";
@@ -63,8 +68,37 @@ function neighbourOf(lab: Lab, { name, address }: NodeState): Attachment | undef
   );
 }
 
+/** Nothing answers a datagram for the probes' pod, so its arrival is enough. */
+const reaches =
+  (address: number): Probe["passes"] =>
+  ({ daddr }) =>
+    daddr === address;
+
+/** Reports whether a machine has a rule of its own that may treat UDP otherwise than TCP. */
+function singlesOutProtocols({ orchestrators }: Lab, ns: NetNs): boolean {
+  const isOwn = ({ origin, table, chain }: RuleView): boolean =>
+    !orchestrators.managesRules(origin.tool === "nft" ? table : chain);
+  return (
+    ruleDump(ns).some(({ ipProto }) => ipProto !== 0) ||
+    allRules(ns, 4).some((rule) => isOwn(rule) && tests(rule, "protocol", "other"))
+  );
+}
+
+/** Returns the nodes whose pods need UDP probes too. Without VXLAN, the routers between the nodes see their packets. */
+function udpFocus({ cluster: { lab }, nodes }: Probed): Focus {
+  const machines = [...lab.machines.values()].filter(
+    ({ isOn, hostNs }) => isOn && singlesOutProtocols(lab, hostNs),
+  );
+  const isNode = (name: string): boolean => nodes.some((node) => node.name === name);
+  const isRouted = nodes.some(({ tunnel }) => tunnel === undefined);
+  const names = machines.map(({ name }) => name);
+  return isRouted && !names.every(isNode) ? null : new Set(names);
+}
+
 /** Probes from the pod of each node to that of each other node. Small probes also start from the node itself. */
-export function nodeChecks({ clients }: Probed, isFullSize: boolean): Check[] {
+export function nodeChecks(probed: Probed, isFullSize: boolean): Check[] {
+  const { clients } = probed;
+  const needsUdp = isFullSize ? new Set<string>() : udpFocus(probed);
   return [...clients].flatMap(([from, { dev }]) =>
     [...clients].flatMap(([to, { addr: address }]): Check | Check[] => {
       const check = {
@@ -84,6 +118,9 @@ export function nodeChecks({ clients }: Probed, isFullSize: boolean): Check[] {
       return [
         { ...check, what: "pod to pod" },
         { ...check, from: from.ns, what: "node to pod" },
+        ...(involves(needsUdp, from.name, to.name)
+          ? [{ ...check, proto: IPPROTO_UDP, passes: reaches(address), what: "pod to pod, over UDP" }]
+          : []),
       ];
     }),
   );

@@ -184,3 +184,18 @@ test("a rule that drops a small share of the packets gets a warning", () => {
   );
   expect(checkLab(lab).warnings).toEqual([expect.stringContaining("on n1 drops a share of the packets")]);
 });
+
+test.each([
+  ["-p tcp --tcp-flags PSH PSH -j DROP", 1],
+  ["-m conntrack --ctstate ESTABLISHED --ctdir ORIGINAL -j DROP", 1],
+  ["-p tcp --tcp-flags ALL NONE -j DROP", 0],
+  ["-p tcp ! --syn -m conntrack --ctstate NEW -j DROP", 0],
+])("the rule `%s` gets %i warnings about the data of connections", (rule, count) => {
+  const { warnings } = checkLab(swarm(`n2$ iptables -I FORWARD ${rule}`).lab);
+  expect(warnings).toEqual(Array(count).fill(expect.stringContaining("may stop the data of connections")));
+});
+
+test("a lossy netem gets a warning", () => {
+  const { lab } = swarm("r$ tc qdisc add dev eth0 root netem loss 0.001%");
+  expect(checkLab(lab).warnings).toEqual([expect.stringContaining("netem on eth0 of r drops a share")]);
+});
