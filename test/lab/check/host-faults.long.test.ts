@@ -109,6 +109,6 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
 
 test.each([
   "iptables -I FORWARD -s 10.244.1.0/24 -p udp -j DROP",
-  "nft 'add table inet f; add chain inet f c { type filter hook forward priority 0; }; add rule inet f c ip daddr 10.244.0.0/16 meta l4proto udp drop'",
+  "nft 'add table inet f; add chain inet f c { type filter hook forward priority 0; }; add rule inet f c ip saddr 10.244.0.0/16 ip daddr 10.244.0.0/16 meta l4proto udp drop'",
 ])("pods cannot send UDP after `%s`", (change) =>
   expectRepair(cluster("kubernetes", `n3$ ${change}`), "The firewall of n3"));
