@@ -10,7 +10,7 @@ import { formatIp, type IpAddr, type IpFamily, ipFamily } from "../../engine/wir
 import type { Machine } from "../../host/machine.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type Detector, type Failure, type Fault, fault, placeText } from "../diagnosis/failure.ts";
-import { type Remedy, restoration } from "../diagnosis/remedy.ts";
+import { type Remedy, restoration, rewriteAdvice } from "../diagnosis/remedy.ts";
 import { placement } from "../diagnosis/rule-edits.ts";
 import {
   type Attachment,
@@ -104,7 +104,7 @@ function faultOf(lost: readonly LostRule[], needed: readonly LostRule[], { place
   const caveat = needed[0].isInferred
     ? `A dump does not show the settings of ${program}, so a restart is safer and more complete than these commands. `
     : "";
-  const persistence = `${caveat}${program} writes its rules again when it restarts. If they vanish again, find the program that removes them, such as a firewall script or a second daemon.`;
+  const persistence = caveat + rewriteAdvice(program);
   const edits = placements.flatMap(placement);
   const byHand = { ...restoration(edits), persistence };
   const restarts = [...new Set(lost.map((one) => one.reference))].flatMap(({ restart }) => restart);

@@ -144,6 +144,10 @@ export const restoration = (...parts: (readonly Step[])[]): Remedy => ({
   steps: parts.flat().map((one) => ({ ...one, owner: "orchestrator" })),
 });
 
+/** Returns the `persistence` of a remedy that restores the rules of a program. */
+export const rewriteAdvice = (program: string): string =>
+  `${program} writes its rules again when it restarts. If they vanish again, find the program that removes them, such as a firewall script or a second daemon.`;
+
 export const isKind = ({ kind }: Step, ...kinds: StepKind[]): boolean => kinds.includes(kind);
 
 export const changes = ({ steps }: Remedy, ...kinds: StepKind[]): boolean =>

@@ -199,3 +199,16 @@ test("a lossy netem gets a warning", () => {
   const { lab } = swarm("r$ tc qdisc add dev eth0 root netem loss 0.001%");
   expect(checkLab(lab).warnings).toEqual([expect.stringContaining("netem on eth0 of r drops a share")]);
 });
+
+test("one exemption repairs all that a needless NAT between the sites breaks", () => {
+  const live = swarm(
+    SECRET,
+    "r$ iptables -t nat -A POSTROUTING -s 10.2.0.0/24 -j MASQUERADE",
+    "n1$ iptables -A INPUT -s 10.2.0.12 -j ACCEPT; iptables -A INPUT -i eth0 -m conntrack --ctstate NEW -j DROP",
+  );
+  const causes = summaryOf(live).findings.map(({ cause }) => cause);
+  expect([...new Set(causes.map(({ machine }) => machine))]).toEqual(["r"]);
+  for (const { machine, command } of commandsOf(causes[0].remedies[0]))
+    expect(live.shell(machine, command).status).toBe(0);
+  expect(summaryOf(live).text).toBe("true");
+});

@@ -167,9 +167,23 @@ test("the fix for cleartext on an encrypted overlay restores the sender's encryp
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 
-test("a rule that replaces Docker's mark is the cause of cleartext", () => {
-  const live = mutate(swarm("--opt encrypted"), "iptables -t mangle -A OUTPUT -p udp -j MARK --set-mark 16");
-  applyFixOfDumps(live, /cleartext.*rule 2 of mangle OUTPUT replaces the mark/);
+test.each([
+  [
+    "iptables -t mangle -A OUTPUT -p udp -j MARK --set-mark 16",
+    /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
+  ],
+  [
+    "iptables -t mangle -A OUTPUT -j CONNMARK --restore-mark",
+    /cleartext.*rule 2 of mangle OUTPUT replaces the mark/,
+  ],
+  [
+    "nft 'add table ip vpn; add chain ip vpn out { type route hook output priority 0; }; add rule ip vpn out meta mark set 7'",
+    /cleartext.*chain ip vpn out replaces the mark/,
+  ],
+  ["sysctl -w net.ipv4.conf.eth0.disable_xfrm=1", /cleartext.*eth0.disable_xfrm is 1/],
+])("`%s` is the cause of cleartext", (change, message) => {
+  const live = mutate(swarm("--opt encrypted"), change);
+  applyFixOfDumps(live, message);
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 

@@ -4,22 +4,27 @@ import { transitOf } from "../../../engine/trace/hops.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
 import { remedy, run } from "../remedy.ts";
 import { crossedEsp } from "../wire-packet.ts";
+import { wrongSourceFault } from "./node-address.ts";
 
-export const translatedEspFault = (translator: string, receiver: string): Fault =>
-  fault(
-    "bad-checksum",
-    translator,
-    `${translator} translates the addresses of ESP packets, but cannot update the encrypted UDP checksum, so ${receiver} drops them. An encrypted overlay needs a path without NAT, such as a VPN`,
-  );
+/** The remedy, if the nodes can do without that NAT, exempts their traffic from it. */
+export function translatedEspFault(failure: Failure, translator: string): Fault {
+  const { machine, remedies = [] } = wrongSourceFault(failure) ?? {};
+  const exemptions = machine === translator ? remedies : [];
+  const advice =
+    exemptions.length > 0 ? "" : ". An encrypted overlay needs a path without NAT, such as a VPN";
+  const message = `${translator} translates the addresses of ESP packets, but cannot update the encrypted UDP checksum, so ${failure.machine} drops them${advice}`;
+  return fault("bad-checksum", translator, message, exemptions);
+}
 
-export function checksumFault({ reason, packet, journey, machine }: Failure): Fault | null {
+export function checksumFault(failure: Failure): Fault | null {
+  const { reason, packet, journey, machine } = failure;
   if (reason !== "BAD_CSUM") return null;
   const translator = journey.hops.find(
     ({ tunnel }) =>
       tunnel && (tunnel.before.src !== tunnel.after.src || tunnel.before.dst !== tunnel.after.dst),
   );
   if (translator !== undefined && crossedEsp(packet.path, false))
-    return translatedEspFault(translator.machine, machine);
+    return translatedEspFault(failure, translator.machine);
   const sent =
     journey.hops.find((hop) => transitOf(hop) !== undefined) ??
     journey.hops.find(({ netns }) => netns === "host") ??

@@ -1,12 +1,15 @@
 /** A node advertises an address that the others cannot reach, or its VXLAN packets come from another one. */
 
 import { transitOf } from "../../../engine/trace/hops.ts";
-import { formatIp, formatIpPrefix, parseIp } from "../../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
+import { IPPROTO_ESP } from "../../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab.ts";
+import type { ClusterNode } from "../../orchestrator.ts";
+import { lists } from "../../rules/conditions.ts";
+import { dropRule, rulesOf } from "../../rules/view.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure.ts";
 import { newNatRule } from "../new-nat-rule.ts";
-import { ipRoute, remedy } from "../remedy.ts";
-import { serviceMatch } from "../traffic.ts";
+import { ipRoute, remedy, step } from "../remedy.ts";
 import {
   type Attachment,
   hopText,
@@ -81,11 +84,19 @@ export function wrongSourceFault(context: Failure): Fault | null {
     const message = `${node.name} advertises ${expected}, but its route to ${target} has its address ${actual} as the source, ${effect}`;
     return fault("node-address", node.name, message, isOwn && hop && isSameScope ? [remedy(route)] : []);
   }
-  const exemption = { sources: [expected], destinations: [target], ...serviceMatch("udp", peer.dataPort) };
+  // ESP and the firewalls that list the nodes need the advertised source too.
+  const exemption = { sources: [expected], destinations: [target] };
   const isOwn = ownerOf(context.lab, node.dataPath)?.machine === node.name;
+  // Gossip and ESP keep their conntrack entries alive, and with them the translation. conntrack fails if it finds none.
+  const forget = `conntrack -D --orig-src ${expected} --orig-dst ${target} || true`;
   const remedies =
     isOwn && isSameScope
-      ? [remedy(newNatRule(context.lab, translator, { traffic: exemption, action: "accept" }, source))]
+      ? [
+          remedy(
+            newNatRule(context.lab, translator, { traffic: exemption, action: "accept" }, source),
+            step("entry", translator, "conntrack", forget),
+          ),
+        ]
       : [];
   const message = `${node.name} advertises ${expected}, but ${translator} translates its source address to ${actual}, ${effect}`;
   // A private address is the wrong one to advertise across a public network. Elsewhere, the NAT is what is wrong.
@@ -93,6 +104,18 @@ export function wrongSourceFault(context: Failure): Fault | null {
   return isWrongAddress
     ? fault("node-address", node.name, message)
     : fault("node-address", translator, message, remedies);
+}
+
+/** Finds that a node's firewall admits another node, whose packets a router has given its own address without need. */
+function unlistedSourceFault(failure: Failure, sender: ClusterNode): Fault | null {
+  const { lab, packet, wire } = failure;
+  const drop = packet.isReply ? undefined : dropRule(packet.path);
+  if (drop === undefined || ownerOf(lab, wire.saddr)?.machine === sender.name) return null;
+  const isListed = rulesOf(drop.ns, drop.stage, ipFamily(wire.saddr)).some(
+    (rule) => rule.action === "ACCEPT" && lists(rule, { src: sender.dataPath }),
+  );
+  const found = isListed ? wrongSourceFault(failure) : null;
+  return found?.remedies.length ? found : null;
 }
 
 /** Reports whether a packet was dropped on the segment of its destination, so that its address was good enough. */
@@ -111,6 +134,9 @@ export function nodeAddressFault(failure: Failure): Fault | null {
     lab.orchestrators.isControlPort(connection.dport) ||
     connection.dport === (nodes[0]?.wireguardPort ?? nodes[0]?.dataPort);
   const isNode = (name: string) => nodes.some((node) => node.name === name);
+  const origin = nodes.find(({ name }) => name === connection.at.machine);
+  if ((isBetweenNodes || wire.proto === IPPROTO_ESP) && reason === "NETFILTER_DROP" && isNode(machine))
+    return origin === undefined ? null : unlistedSourceFault(failure, origin);
   const isStopped = UNREACHABLE.test(reason) || (reason === "NETFILTER_DROP" && !isNode(machine));
   const sender = journey.hops.findLast((hop) => isNode(hop.machine));
   return isBetweenNodes && isStopped && sender !== undefined

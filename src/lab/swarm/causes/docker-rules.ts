@@ -7,17 +7,37 @@ import { saveRule } from "../../../engine/netfilter/xt/save-rule.ts";
 import { ENCRYPTION_MARK } from "../../../swarm/profile/firewall-rules.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
-import { iptables, remedy, restoration } from "../../diagnosis/remedy.ts";
+import { confName, iptables, remedy, restoration, rewriteAdvice, sysctl } from "../../diagnosis/remedy.ts";
 import { insertion } from "../../diagnosis/rule-edits.ts";
+import { routeTo } from "../../diagnosis/underlay.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import { tests } from "../../rules/conditions.ts";
-import { dropRule, positionText, rulesAt } from "../../rules/view.ts";
+import { dropRule, positionText, type RuleView, rulesAt } from "../../rules/view.ts";
 import { cleartextSymptom, markingSpec, markRules, otherPortFault } from "../ipsec-rules.ts";
 import { dockerRestart } from "../state.ts";
 
 /** Returns the matches that select the VXLAN packets of one network. Docker's rules to mark and to drop them share those. */
 const selectorOf = ({ ip, matches }: RuleSpec): string =>
   saveRule({ ip, matches: matches.filter(({ name }) => name !== "policy"), target: null });
+
+function setsMark({ action, origin }: RuleView): boolean {
+  if (origin.tool === "nft")
+    return (
+      origin.rule?.statements.some((one) => one.kind === "set" && one.selector.text === "meta mark") ?? false
+    );
+  const target = origin.rule?.spec.target;
+  return action === "MARK" || (target?.name === "CONNMARK" && target.mode === "restore");
+}
+
+/** Finds that the interface toward an int32 address is exempt from IPsec. */
+function disabledXfrmFault({ name, machine: { hostNs } }: ClusterNode, address: number): Fault | null {
+  const key = [routeTo(hostNs, address)?.dst.dev.name, "all"]
+    .map((dev) => confName(dev, "disable_xfrm"))
+    .find((one) => hostNs.sysctl.has(one) && hostNs.sysctl.get(one) !== "0");
+  if (key === undefined) return null;
+  const message = `${cleartextSymptom(name)}: ${key} is ${hostNs.sysctl.get(key)}`;
+  return fault("firewall", name, message, [remedy(sysctl(hostNs, key, 0))]);
+}
 
 const hasMarkRule = (node: ClusterNode, selector: string): boolean =>
   markRules(node).some((spec) => selectorOf(spec) === selector);
@@ -48,7 +68,10 @@ export function cleartextFault(failure: Failure): Fault | null {
     const append = ["-A", "OUTPUT", ...splitArgs(selector), "-j", "MARK", "--set-mark", ENCRYPTION_MARK];
     const message = `${symptom}: it lacks the rule in mangle OUTPUT with which Docker marks it for IPsec`;
     return fault("firewall", name, message, [
-      restoration(iptables(hostNs, "mangle", append, wire.saddr)),
+      {
+        ...restoration(iptables(hostNs, "mangle", append, wire.saddr)),
+        persistence: rewriteAdvice("dockerd"),
+      },
       ...restart,
     ]);
   }
@@ -61,14 +84,15 @@ export function cleartextFault(failure: Failure): Fault | null {
   const last = journey.hops
     .filter((hop) => hop.machine === name && hop.netns === "host")
     .flatMap(rulesAt)
-    .findLast(({ action }) => action === "MARK");
+    .findLast(setsMark);
   if (last === undefined)
     return fault(
       "firewall",
       name,
       `${symptom}: an earlier rule in mangle OUTPUT keeps it from Docker's MARK rule`,
     );
-  if (markingSpec(last) !== undefined) return fault("overlay-state", name, symptom, restart);
+  if (markingSpec(last) !== undefined)
+    return disabledXfrmFault(sender, wire.daddr) ?? fault("overlay-state", name, symptom, restart);
   const exemption = insertion(last, { protocol: "udp", port: ["dport", wire.dport] }, "ACCEPT");
   const message = `${symptom}: rule ${positionText(last)} replaces the mark that selects it for IPsec`;
   return fault("firewall", name, message, [remedy(exemption)]);

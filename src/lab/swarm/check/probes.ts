@@ -11,6 +11,7 @@ import { deviationOf } from "../../check/service-probe.ts";
 import { translatedEspFault } from "../../diagnosis/causes/checksum.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
 import type { Observed } from "../../diagnosis/diagnoser.ts";
+import type { Detector } from "../../diagnosis/failure.ts";
 import type { Lab } from "../../lab.ts";
 import { realListenersOf } from "../../listeners.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -41,7 +42,7 @@ function detour({ from, to, isPublished }: NodeProbe, observed: Observed): Devia
 }
 
 /** Detects that NAT has changed an address of an ESP probe, which breaks the UDP checksum inside a real packet. */
-function translatedEsp({ proto, to }: NodeProbe, { packets: [{ path }] }: Observed): Deviation | null {
+function translatedEsp({ proto }: NodeProbe, { packets: [{ path }] }: Observed): Deviation | null {
   const [{ ends: sent }, received] = [path.stops[0], path.stops.at(-1)!];
   const differs = ({ ends, tunnel }: Stop): boolean => {
     const { proto, saddr, daddr } = tunnel ?? ends;
@@ -50,7 +51,7 @@ function translatedEsp({ proto, to }: NodeProbe, { packets: [{ path }] }: Observ
   if (proto !== IPPROTO_ESP || !differs(received)) return null;
   const translator = path.stops.find(differs)!.at.machine;
   const reason = `${translator} has translated it, so the UDP checksum inside would be wrong`;
-  const detector = () => translatedEspFault(translator, to.name);
+  const detector: Detector = (failure) => translatedEspFault(failure, translator);
   return { place: received.at, reason, cause: "BAD_CSUM", keyPacket: 0, detector };
 }
 
