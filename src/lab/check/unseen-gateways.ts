@@ -78,7 +78,7 @@ function remedyAt(
   );
   return test === null
     ? addition
-    : `run \`${test}\` as root on ${node.name}: the path works if every address replies. For a cause, ${addition}`;
+    : `run \`${test}\` as root on ${node.name}: the overlay works if every address replies. For a cause, ${addition}`;
 }
 
 function gatewayDoubt(

@@ -128,8 +128,11 @@ export const isKnown = ({ code }: Fault): boolean => code !== "unknown";
 
 /** A fault is what must be changed. The commands for a user's rules hold positions, which an inserted rule shifts. */
 function identityOf({ code, machine, drop, remedies }: Fault): string {
+  // Only its command tells one missing forward from another, and that has no position.
   const steps = remedies[0]?.steps.map((one) =>
-    one.owner === "user" && isKind(one, "iptables", "ip6tables", "nft") ? { ...one, line: "" } : one,
+    code !== "nat-no-mapping" && one.owner === "user" && isKind(one, "iptables", "ip6tables", "nft")
+      ? { ...one, line: "" }
+      : one,
   );
   return JSON.stringify([code, machine, drop ?? steps]);
 }

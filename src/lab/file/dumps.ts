@@ -29,6 +29,7 @@ interface Subnet {
 }
 
 const USUAL_MTU = 1500;
+const MIN_MTU = 68;
 
 /** The router that stands in for those without a dump. */
 export const BETWEEN = "between-the-nodes";
@@ -79,6 +80,20 @@ const contains = ({ network, prefixLen }: Subnet, addr: number): boolean =>
 const gatewaysOf = (dump: NodeDump): number[] =>
   hopsOf(dump).flatMap(({ gateway = "" }) => parseIp4(gateway) ?? []);
 
+/** Returns, for each subnet, the int32 next hop on it that has no dump. */
+function undumpedHops(dumps: readonly NodeDump[], subnets: readonly Subnet[]): (number | undefined)[] {
+  const gateways = dumps.flatMap(gatewaysOf);
+  const own = dumps.flatMap(nicsOf).flatMap(({ addresses }) => addresses.map(({ addr }) => addr));
+  return subnets.map((subnet) => {
+    // A router cannot be on overlapping subnets. A single address, such as that of 1:1 NAT, has no router.
+    const isWider = subnets.some(
+      (other) =>
+        other.prefixLen > subnet.prefixLen && other.prefixLen < 32 && contains(subnet, other.network),
+    );
+    return isWider ? undefined : gateways.find((addr) => contains(subnet, addr) && !own.includes(addr));
+  });
+}
+
 /** Returns a lab file without commands. Throws a ScenarioError for an invalid dump. */
 export function labFileOfDumps(files: readonly DumpFile[]): string {
   const dumps = files.map(({ name, text }) => parseDump(name, text));
@@ -86,14 +101,17 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
   const all = allNics.flatMap(subnetsOf);
   const subnets = all.filter((one, i) => all.findIndex((other) => textOf(other) === textOf(one)) === i);
 
-  const gateways = dumps.flatMap(gatewaysOf);
-  const own = allNics.flatMap(({ addresses }) => addresses.map(({ addr }) => addr));
   const links6 = ipv6Links(dumps);
-  // A link carries the jumbo frames for which its NICs are configured.
+  const hops = undumpedHops(dumps, subnets);
+  const hasRouter =
+    dumps.length > 1 && hops.filter((hop) => hop !== undefined).length > 1 && links6.length === 0;
+  // A link carries the jumbo frames for which its NICs are configured. A router without a dump has their MTU too, as with PPPoE.
   const mtuOn = (subnet: Subnet): string => {
     const nics = allNics.filter(({ addresses }) => addresses.some(({ addr }) => contains(subnet, addr)));
     const mtu = Math.min(MAX_SEGMENT_MTU, Math.max(...nics.map((nic) => nic.mtu)));
-    return mtu > USUAL_MTU ? `, mtu: ${mtu}` : "";
+    const isNarrow =
+      hasRouter && hops[subnets.indexOf(subnet)] !== undefined && mtu < USUAL_MTU && mtu >= MIN_MTU;
+    return mtu > USUAL_MTU || isNarrow ? `, mtu: ${mtu}` : "";
   };
   const free = new Set(subnets.map(textOf));
   // These segments come first, because a NIC joins the first one that it has an address in.
@@ -126,17 +144,8 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
     const isTaken = dumps.slice(0, i).some((other) => other.machine === machine);
     return `  ${machineName(machine)}${isTaken ? `-${i + 1}` : ""}: { import: ${JSON.stringify(file)}${keys} }`;
   });
-  const routerNics = subnets.flatMap((subnet, i) => {
-    const hop = gateways.find((addr) => contains(subnet, addr) && !own.includes(addr));
-    // A router cannot be on overlapping subnets. A single address, such as that of 1:1 NAT, has no router.
-    const isWider = subnets.some(
-      (other) =>
-        other.prefixLen > subnet.prefixLen && other.prefixLen < 32 && contains(subnet, other.network),
-    );
-    return hop === undefined || isWider ? [] : [`net${i + 1}: ${formatIp4(hop)}`];
-  });
-  if (dumps.length > 1 && routerNics.length > 1 && links6.length === 0)
-    machines.push(`  ${BETWEEN}: { ${routerNics.join(", ")}, forward: true }`);
+  const routerNics = hops.flatMap((hop, i) => (hop === undefined ? [] : `net${i + 1}: ${formatIp4(hop)}`));
+  if (hasRouter) machines.push(`  ${BETWEEN}: { ${routerNics.join(", ")}, forward: true }`);
   return `---\nsegments:\n${segments.join("\n") || "  {}"}\nmachines:\n${machines.join("\n")}\n---\n`;
 }
 

@@ -1,7 +1,13 @@
 /** Finds the ports of a cluster that a repair leaves open to the internet. VXLAN and gossip admit whatever arrives. */
 
 import { isKind } from "../../lab/diagnosis/remedy.ts";
-import { isPrivate, isTunnelDevice, ownerOf, underlayOf } from "../../lab/diagnosis/underlay.ts";
+import {
+  isNatGateway,
+  isPrivate,
+  isTunnelDevice,
+  ownerOf,
+  underlayOf,
+} from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { diffReach } from "../../lab/reach/diff.ts";
 import { reach } from "../../lab/reach/reach.ts";
@@ -39,8 +45,13 @@ function queriesOf(before: Lab, after: Lab, ports: readonly string[]): ReachQuer
     .filter(({ machine, addr }) => !isPrivate(addr) && before.machine(machine).isOn)
     .map(({ machine }) => machine);
   const ranked = [...new Set(senders)].sort((a, b) => rank(a) - rank(b));
+  // A NAT gateway gives the packets its own address, which a fix may admit as that of a node.
+  const plain = ranked.filter((name) => !isNatGateway(after, name, 0));
+  const isEnough = plain.length >= SENDERS || plain.some((name) => !nodes.includes(name));
   const numbers = [...new Set(ports.map((label) => Number.parseInt(label, 10)))].join();
-  return ranked.slice(0, SENDERS).map((from) => ({ from, source: STRANGER, ports: numbers, family: "ipv4" }));
+  return (isEnough ? plain : ranked)
+    .slice(0, SENDERS)
+    .map((from) => ({ from, source: STRANGER, ports: numbers, family: "ipv4" }));
 }
 
 const runsInTunnel = (lab: Lab): boolean =>

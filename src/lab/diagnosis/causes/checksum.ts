@@ -1,30 +1,50 @@
 /** The receiver drops a packet whose checksum is wrong. */
 
 import { transitOf } from "../../../engine/trace/hops.ts";
+import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
 import { remedy, run } from "../remedy.ts";
+import { ownerOf } from "../underlay.ts";
 import { crossedEsp } from "../wire-packet.ts";
 import { wrongSourceFault } from "./node-address.ts";
+
+const NEEDS_VPN = ". An encrypted overlay needs a path without NAT, such as a VPN";
 
 /** The remedy, if the nodes can do without that NAT, exempts their traffic from it. */
 export function translatedEspFault(failure: Failure, translator: string): Fault {
   const { machine, remedies = [] } = wrongSourceFault(failure) ?? {};
-  const exemptions = machine === translator ? remedies : [];
-  const advice =
-    exemptions.length > 0 ? "" : ". An encrypted overlay needs a path without NAT, such as a VPN";
+  const { lab, nodes } = failure;
+  const isOwn = nodes.every(({ name, dataPath }) => ownerOf(lab, dataPath)?.machine === name);
+  const exemptions = machine === translator && isOwn ? remedies : [];
+  const advice = exemptions.length > 0 ? "" : NEEDS_VPN;
   const message = `${translator} translates the addresses of ESP packets, but cannot update the encrypted UDP checksum, so ${failure.machine} drops them${advice}`;
   return fault("bad-checksum", translator, message, exemptions);
+}
+
+/** Finds that NAT has changed the addresses of a packet that IPsec protects in transport mode. */
+export function natOfEspFault(failure: Failure): Fault | null {
+  const { lab, nodes, journey, machine } = failure;
+  const translator = journey.hops.find(
+    ({ tunnel }) =>
+      tunnel && (tunnel.before.src !== tunnel.after.src || tunnel.before.dst !== tunnel.after.dst),
+  )?.machine;
+  if (translator === undefined) return null;
+  const isInvented = lab.spec.machines.some((one) => one.name === translator && one.isInvented);
+  // A node that advertises an address which it lacks proves that NAT, even without the gateway's dump.
+  const hidden = nodes.find(
+    ({ name, dataPath }) =>
+      [journey.hops[0].machine, machine].includes(name) && ownerOf(lab, dataPath)?.machine !== name,
+  );
+  if (!isInvented || hidden === undefined) return translatedEspFault(failure, translator);
+  const message = `${hidden.name} advertises ${formatIp(hidden.dataPath)}, which NAT translates, and IPsec rejects translated packets${NEEDS_VPN}`;
+  return fault("bad-checksum", hidden.name, message);
 }
 
 export function checksumFault(failure: Failure): Fault | null {
   const { reason, packet, journey, machine } = failure;
   if (reason !== "BAD_CSUM") return null;
-  const translator = journey.hops.find(
-    ({ tunnel }) =>
-      tunnel && (tunnel.before.src !== tunnel.after.src || tunnel.before.dst !== tunnel.after.dst),
-  );
-  if (translator !== undefined && crossedEsp(packet.path, false))
-    return translatedEspFault(failure, translator.machine);
+  const translated = crossedEsp(packet.path, false) ? natOfEspFault(failure) : null;
+  if (translated !== null) return translated;
   const sent =
     journey.hops.find((hop) => transitOf(hop) !== undefined) ??
     journey.hops.find(({ netns }) => netns === "host") ??

@@ -1,6 +1,7 @@
 /** A node advertises an address that the others cannot reach, or its VXLAN packets come from another one. */
 
 import { transitOf } from "../../../engine/trace/hops.ts";
+import type { Hop } from "../../../engine/trace/journey.ts";
 import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab.ts";
@@ -8,8 +9,9 @@ import type { ClusterNode } from "../../orchestrator.ts";
 import { lists } from "../../rules/conditions.ts";
 import { dropRule, rulesOf } from "../../rules/view.ts";
 import { type DiagnosisContext, type Failure, type Fault, fault } from "../failure.ts";
-import { newNatRule } from "../new-nat-rule.ts";
-import { ipRoute, remedy, step } from "../remedy.ts";
+import { type NatRule, newNatRule } from "../new-nat-rule.ts";
+import { gatewayOn } from "../provider-settings.ts";
+import { ipRoute, type Remedy, remedy, step } from "../remedy.ts";
 import {
   type Attachment,
   hopText,
@@ -61,22 +63,43 @@ export function advertisedAddressFault(
   return fault("node-address", node.name, message);
 }
 
-/** Finds that a VXLAN packet reached a node from another address than its sender advertises. */
-export function wrongSourceFault(context: Failure): Fault | null {
-  const { nodes, journey, machine } = context;
+/** Returns the remedy that makes a machine's NAT leave a node's packets for a peer with their advertised source. */
+function sourceRemedies(
+  lab: Lab,
+  { machine, before }: Pick<Hop, "machine" | "before">,
+  node: ClusterNode,
+  peer: ClusterNode,
+): Remedy[] {
+  const holder = ownerOf(lab, node.dataPath)?.machine;
+  const isNeedless = holder === node.name && isPrivate(node.dataPath) === isPrivate(peer.dataPath);
+  const isLost = holder === machine && machine !== node.name && gatewayOn(lab, machine) === null;
+  if (!isNeedless && !isLost) return [];
+  const [expected, target] = [formatIp(node.dataPath), formatIp(peer.dataPath)];
+  const source = isLost ? before.src : expected;
+  // ESP and the firewalls that list the nodes need the advertised source too, so the rule has no port.
+  const traffic = { sources: [source], destinations: [target] };
+  const rule: NatRule = isLost ? { traffic, action: "snat", to: expected } : { traffic, action: "accept" };
+  // Gossip and ESP keep their conntrack entries alive, and with them the translation. conntrack fails if it finds none.
+  const forget = `conntrack -D --orig-src ${source} --orig-dst ${target} || true`;
+  return [remedy(newNatRule(lab, machine, rule, node.dataPath), step("entry", machine, "conntrack", forget))];
+}
+
+/** Finds that a VXLAN packet reached a node, or was on its way to `receiver`, from another address than its sender advertises. */
+export function wrongSourceFault(context: Failure, receiver: string = context.machine): Fault | null {
+  const { nodes, journey } = context;
   const outer = journey.hops.filter((hop) => transitOf(hop)).map((hop) => ({ ...hop, ...transitOf(hop) }));
   const hops = outer.length > 0 ? outer : journey.hops;
-  const peer = nodes.find(({ name }) => name === machine);
+  const peer = nodes.find(({ name }) => name === receiver);
   const passed = journey.hops.flatMap((hop) => nodes.filter(({ name }) => name === hop.machine));
   const node = passed.findLast((one) => one !== peer);
   const source = parseIp(hops.at(-1)!.after.src)!;
   if (node === undefined || peer === undefined || source === node.dataPath) return null;
-  const translator = hops.findLast(({ before, after }) => before.src !== after.src)?.machine;
+  const translation = hops.findLast(({ before, after }) => before.src !== after.src);
   const [actual, expected, target] = [source, node.dataPath, peer.dataPath].map((one) => formatIp(one));
   // Providers drop private source addresses, so a private address is the wrong one to advertise to a public peer.
   const isSameScope = isPrivate(node.dataPath) === isPrivate(peer.dataPath);
   const effect = `so ${peer.name} drops its VXLAN packets`;
-  if (translator === undefined) {
+  if (translation === undefined) {
     const dst = routeTo(node.machine.hostNs, peer.dataPath)?.dst;
     const hop = dst && hopText(dst.dev, dst.gateway);
     const route = ipRoute(node.name, "replace", formatIpPrefix(peer.dataPath), `${hop} src ${expected}`);
@@ -84,20 +107,8 @@ export function wrongSourceFault(context: Failure): Fault | null {
     const message = `${node.name} advertises ${expected}, but its route to ${target} has its address ${actual} as the source, ${effect}`;
     return fault("node-address", node.name, message, isOwn && hop && isSameScope ? [remedy(route)] : []);
   }
-  // ESP and the firewalls that list the nodes need the advertised source too.
-  const exemption = { sources: [expected], destinations: [target] };
-  const isOwn = ownerOf(context.lab, node.dataPath)?.machine === node.name;
-  // Gossip and ESP keep their conntrack entries alive, and with them the translation. conntrack fails if it finds none.
-  const forget = `conntrack -D --orig-src ${expected} --orig-dst ${target} || true`;
-  const remedies =
-    isOwn && isSameScope
-      ? [
-          remedy(
-            newNatRule(context.lab, translator, { traffic: exemption, action: "accept" }, source),
-            step("entry", translator, "conntrack", forget),
-          ),
-        ]
-      : [];
+  const translator = translation.machine;
+  const remedies = sourceRemedies(context.lab, translation, node, peer);
   const message = `${node.name} advertises ${expected}, but ${translator} translates its source address to ${actual}, ${effect}`;
   // A private address is the wrong one to advertise across a public network. Elsewhere, the NAT is what is wrong.
   const isWrongAddress = isPrivate(node.dataPath) && !isPrivate(source);
@@ -106,15 +117,18 @@ export function wrongSourceFault(context: Failure): Fault | null {
     : fault("node-address", translator, message, remedies);
 }
 
-/** Finds that a node's firewall admits another node, whose packets a router has given its own address without need. */
-function unlistedSourceFault(failure: Failure, sender: ClusterNode): Fault | null {
-  const { lab, packet, wire } = failure;
+/** Finds that a firewall admits the advertised address of a node, whose packets NAT has given another one by mistake. */
+function unlistedSourceFault(failure: Failure): Fault | null {
+  const { lab, nodes, packet, wire, connection, machine } = failure;
   const drop = packet.isReply ? undefined : dropRule(packet.path);
-  if (drop === undefined || ownerOf(lab, wire.saddr)?.machine === sender.name) return null;
+  const sender = nodes.find(({ name }) => name === connection.at.machine);
+  if (drop === undefined || sender === undefined || ownerOf(lab, wire.saddr)?.machine === sender.name)
+    return null;
   const isListed = rulesOf(drop.ns, drop.stage, ipFamily(wire.saddr)).some(
     (rule) => rule.action === "ACCEPT" && lists(rule, { src: sender.dataPath }),
   );
-  const found = isListed ? wrongSourceFault(failure) : null;
+  const receiver = nodes.find(({ address, dataPath }) => [address, dataPath].includes(connection.address));
+  const found = isListed ? wrongSourceFault(failure, receiver?.name ?? machine) : null;
   return found?.remedies.length ? found : null;
 }
 
@@ -134,9 +148,8 @@ export function nodeAddressFault(failure: Failure): Fault | null {
     lab.orchestrators.isControlPort(connection.dport) ||
     connection.dport === (nodes[0]?.wireguardPort ?? nodes[0]?.dataPort);
   const isNode = (name: string) => nodes.some((node) => node.name === name);
-  const origin = nodes.find(({ name }) => name === connection.at.machine);
-  if ((isBetweenNodes || wire.proto === IPPROTO_ESP) && reason === "NETFILTER_DROP" && isNode(machine))
-    return origin === undefined ? null : unlistedSourceFault(failure, origin);
+  const unlisted = isBetweenNodes || wire.proto === IPPROTO_ESP ? unlistedSourceFault(failure) : null;
+  if (unlisted !== null) return unlisted;
   const isStopped = UNREACHABLE.test(reason) || (reason === "NETFILTER_DROP" && !isNode(machine));
   const sender = journey.hops.findLast((hop) => isNode(hop.machine));
   return isBetweenNodes && isStopped && sender !== undefined

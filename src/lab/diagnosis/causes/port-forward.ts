@@ -35,10 +35,13 @@ function sourcesSuffix(present: readonly Opening[], more: readonly IpAddr[]): st
     : `@${[...new Set(all.map(sourceText))].join("+")}`;
 }
 
-/** Returns the senders that a new forward admits; none for all. VXLAN has no authentication, so only nodes may send it. */
-function sendersOf({ nodes, wire }: Failure, host: Attachment): IpAddr[] {
-  if (wire.proto !== IPPROTO_UDP || wire.dport !== nodes[0]?.dataPort) return [];
-  const peers = nodes.filter(({ name }) => name !== host.machine).map(({ dataPath }) => dataPath);
+/** Returns the senders that a new forward admits; none for all. Only nodes need the ports of a cluster, and VXLAN has no authentication. */
+function sendersOf({ lab, nodes, wire, isProbe }: Failure, host: Attachment): IpAddr[] {
+  const isData = wire.proto === IPPROTO_UDP && wire.dport === nodes[0]?.dataPort;
+  if (!isData && !(isProbe && lab.orchestrators.isControlPort(wire.dport))) return [];
+  const peers = nodes
+    .filter(({ name }) => name !== host.machine)
+    .map(({ address, dataPath }) => (isData ? dataPath : address));
   return [wire.saddr, ...peers.filter((one) => ipFamily(one) === ipFamily(wire.saddr) && !isPrivate(one))];
 }
 

@@ -1,6 +1,7 @@
 /** A node drops the packets of an overlay network, although no entry for a running endpoint is wrong. */
 
 import { parseIp } from "../../../engine/wire/ip-address.ts";
+import { natOfEspFault } from "../../diagnosis/causes/checksum.ts";
 import { stoppedMachineFault } from "../../diagnosis/causes/link.ts";
 import { type Failure, type Fault, fault } from "../../diagnosis/failure.ts";
 import { CONVERGE_S, remedy, wait } from "../../diagnosis/remedy.ts";
@@ -54,8 +55,11 @@ export function overlayStateFault(failure: Failure): Fault | null {
     );
   if (reason === "VXLAN_NO_REMOTE")
     return stale(machine, `${machine} has no forwarding (FDB) entry for ${target}`);
+  // Each node derives the SPI from the addresses that it sees, so behind NAT no state can match.
   if (reason === "XFRM_STATE")
-    return stale(machine, `${machine} lacks an IPsec state (SA) of an encrypted overlay`);
+    return (
+      natOfEspFault(failure) ?? stale(machine, `${machine} lacks an IPsec state (SA) of an encrypted overlay`)
+    );
   if (
     reason === "VXLAN_UNKNOWN_VNI" ||
     (reason === "NO_SOCKET" && wire.isTunnel && wire.dport === nodes[0]?.dataPort)
