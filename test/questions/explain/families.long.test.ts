@@ -71,7 +71,7 @@ const BOTH: Record<string, Row> = {
   "a wrong neighbour entry": [
     [`gw$ ip neigh replace ${SERVER} lladdr 02:00:00:00:00:99 dev eth1`],
     "no-neighbour gw",
-    `ip neigh replace ${SERVER}`,
+    `ip neigh del ${SERVER}`,
   ],
   "an interface that is down": [["gw$ ip link set eth1 down"], "link-down gw", "ip link set eth1 up"],
   "no route": [[`c$ ${IP}route del default`], "no-route c", `via ${ROUTER}`],

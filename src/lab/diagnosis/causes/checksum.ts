@@ -10,8 +10,22 @@ import { wrongSourceFault } from "./node-address.ts";
 
 const NEEDS_VPN = ". An encrypted overlay needs a path without NAT, such as a VPN";
 
+/** A node that advertises an address which it lacks proves NAT, even without the gateway's dump. */
+function hiddenNodeFault({ lab, nodes, journey, machine }: Failure): Fault | null {
+  const hidden = nodes.find(
+    ({ name, dataPath }) =>
+      [journey.hops[0].machine, machine].includes(name) && ownerOf(lab, dataPath)?.machine !== name,
+  );
+  if (hidden === undefined) return null;
+  const message = `${hidden.name} advertises ${formatIp(hidden.dataPath)}, which NAT translates, and IPsec rejects translated packets${NEEDS_VPN}`;
+  return fault("bad-checksum", hidden.name, message);
+}
+
 /** The remedy, if the nodes can do without that NAT, exempts their traffic from it. */
 export function translatedEspFault(failure: Failure, translator: string): Fault {
+  const isInvented = failure.lab.spec.machines.some((one) => one.name === translator && one.isInvented);
+  const proven = isInvented ? hiddenNodeFault(failure) : null;
+  if (proven !== null) return proven;
   const { machine, remedies = [] } = wrongSourceFault(failure) ?? {};
   const { lab, nodes } = failure;
   const isOwn = nodes.every(({ name, dataPath }) => ownerOf(lab, dataPath)?.machine === name);
@@ -23,21 +37,11 @@ export function translatedEspFault(failure: Failure, translator: string): Fault 
 
 /** Finds that NAT has changed the addresses of a packet that IPsec protects in transport mode. */
 export function natOfEspFault(failure: Failure): Fault | null {
-  const { lab, nodes, journey, machine } = failure;
-  const translator = journey.hops.find(
+  const translator = failure.journey.hops.find(
     ({ tunnel }) =>
       tunnel && (tunnel.before.src !== tunnel.after.src || tunnel.before.dst !== tunnel.after.dst),
   )?.machine;
-  if (translator === undefined) return null;
-  const isInvented = lab.spec.machines.some((one) => one.name === translator && one.isInvented);
-  // A node that advertises an address which it lacks proves that NAT, even without the gateway's dump.
-  const hidden = nodes.find(
-    ({ name, dataPath }) =>
-      [journey.hops[0].machine, machine].includes(name) && ownerOf(lab, dataPath)?.machine !== name,
-  );
-  if (!isInvented || hidden === undefined) return translatedEspFault(failure, translator);
-  const message = `${hidden.name} advertises ${formatIp(hidden.dataPath)}, which NAT translates, and IPsec rejects translated packets${NEEDS_VPN}`;
-  return fault("bad-checksum", hidden.name, message);
+  return translator === undefined ? null : translatedEspFault(failure, translator);
 }
 
 export function checksumFault(failure: Failure): Fault | null {

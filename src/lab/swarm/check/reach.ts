@@ -138,11 +138,9 @@ export function checkReach(
   // Probe every VNI: the sender's IPsec policy encrypts those of encrypted overlays.
   const encrypted = nodes.some(hasIpsec) ? overlays : [];
   const secured = networks.filter(({ isEncrypted }) => isEncrypted);
-  // A node that has lost its marking rule still has its IPsec states.
+  // Docker can leave IPsec states behind when it removes a network, so only a marking rule shows a need for ESP.
   const needsEsp = (...pair: ClusterNode[]): boolean =>
-    secured.length === 0
-      ? encrypted.length > 0
-      : secured.some((one) => pair.every((node) => one.nodes.includes(node)));
+    secured.some((one) => pair.every((node) => one.nodes.includes(node)));
   const hasEsp = encrypted.length + secured.length > 0;
   const checks = pairsOf(nodes, focus).flatMap(([from, to]) =>
     portChecks(from, to, encrypted, needsEsp(from, to)),

@@ -97,11 +97,13 @@ function explain(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): E
     ({ name, address }) =>
       ownerOf(lab, address)?.machine !== name && routersOf(lab, name).some((one) => isNatGateway(lab, one)),
   );
-  const isPathKnown = !lab.spec.machines.some(({ isInvented }) => isInvented);
+  // A provider's router is assumed to pass everything, but NAT is not.
+  const isPathKnown = lab.spec.machines.every(({ standIn }) => standIn === undefined);
   if (hidden === undefined || !isPathKnown)
     return { cause: fault("overlay-state", lost.name, split), advice: ADVICE };
   const message = `${split}. Its ports are open at ${formatIp(hidden.address)}, so ${hidden.name} or a peer probably advertises a private address`;
-  return { cause: fault("node-address", hidden.name, message), advice: ADVICE };
+  const advice = `run ${ASK_ADDRESS} on each node. Join one that prints a private address again, with \`--advertise-addr\` and its public one, such as ${formatIp(hidden.address)} for ${hidden.name}`;
+  return { cause: fault("node-address", hidden.name, message), advice };
 }
 
 /** Finds the dumped nodes on which nothing listens for gossip. */
