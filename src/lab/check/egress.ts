@@ -40,6 +40,7 @@ import type { Doubt } from "../verdict.ts";
 import { checkDefaultRoutes } from "./default-routes.ts";
 import type { Evidence } from "./duties.ts";
 import type { Finding } from "./finding.ts";
+import { checkRouterNetworks, checkWayIn } from "./local-routes.ts";
 import { lostNatFault, type References } from "./lost-rules.ts";
 import {
   type Deviation,
@@ -277,7 +278,9 @@ function judgeExits(
     const place = loss.place?.machine;
     // Only the operator knows whether a site is meant to have no way out.
     if (place !== bridge.machine) {
-      warnings.push(`the firewall of ${place} keeps containers from the outside: ${loss.reason}`);
+      warnings.push(
+        `${rule === undefined ? place : `the firewall of ${place}`} keeps containers from the outside: ${loss.reason}`,
+      );
       continue;
     }
     const found = loss.diagnose();
@@ -318,16 +321,20 @@ export function checkEgress(
     return { bridge, client: attachClient(bridge, "meshwire-egress"), uplink: dst.dev, gateway: dst.gateway };
   });
   if (exits.length === 0) return { duty: "egress", scope: "unused" };
-  const routes = checkDefaultRoutes(lab, [...new Set(bridges.map(({ dev }) => dev.ns))], address);
+  const nodes = [...new Set(bridges.map(({ dev }) => dev.ns))];
+  const routes = checkDefaultRoutes(lab, nodes, address);
+  const diverted = exits.flatMap(({ bridge, uplink }) => checkWayIn(bridge, uplink, address));
+  // The replies on such a node meet rules that are not meant for them.
+  const open = exits.filter(({ bridge }) => !diverted.some(({ where }) => where === bridge.machine));
   // A fault that stops all traffic needs no further probes.
   const all: Required<Evidence>[] = [];
   for (const service of SERVICES)
     if (all.every(({ findings, doubts }) => findings.length + doubts.length === 0))
-      all.push(judgeExits(lab, exits, { ...service, address }, referencesOf));
+      all.push(judgeExits(lab, open, { ...service, address }, referencesOf));
   const evidence = {
     ...all.at(-1)!,
     scope: all[0].scope,
-    findings: [...routes.findings, ...all.at(-1)!.findings],
+    findings: [...routes.findings, ...diverted, ...checkRouterNetworks(lab, nodes), ...all.at(-1)!.findings],
     warnings: [...new Set([routes, ...all].flatMap(({ warnings }) => warnings))],
   };
   for (const { client } of exits) removeClient(client);

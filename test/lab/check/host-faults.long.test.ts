@@ -24,9 +24,9 @@ const SET_UPS = {
 
 const cluster = (kind: keyof typeof SET_UPS, ...changes: string[]) =>
   runLab(`---
-segments: { lan: { subnet: 10.1.0.0/24, gateway: 10.1.0.1 } }
+segments: { lan: { subnet: 10.1.0.0/24, gateway: 10.1.0.1 }, net: { subnet: 203.0.113.0/24 } }
 machines:
-  gw: { lan: 10.1.0.1, forward: true }
+  gw: { lan: 10.1.0.1, net: 203.0.113.1, forward: true }
 ${NODES.map((name, i) => `  ${name}: { lan: 10.1.0.1${i + 1}, ${kind}: true }`).join("\n")}
 ---${block([...SET_UPS[kind], "lab$ wait 20s", ...changes])}`);
 
@@ -80,25 +80,46 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
     ],
   ])("%s", (change, message) => expectRepair(cluster(kind, `n3$ ${change}`), message));
 
-  test("a gateway that does not answer", () => {
-    const pings = NODES.map((name) => `${name}$ ping -c 1 -W 4 198.51.100.1 >/dev/null || true`);
-    const live = cluster(kind, "n3$ ip route replace default via 10.1.0.77", ...pings);
-    expectRepair(live, "no ARP reply from its gateway 10.1.0.77, and n1 uses 10.1.0.1");
+  test.each([
+    "ip route replace default via 10.1.0.77",
+    "ip route add 0.0.0.0/1 via 10.1.0.77; ip route add 128.0.0.0/1 via 10.1.0.77",
+    "ip route add 0.0.0.0/1 via 10.1.0.77",
+    "ip route replace default nexthop via 10.1.0.1 nexthop via 10.1.0.77",
+  ])("a gateway does not answer after `%s`", (change) => {
+    const pings = NODES.map((name) => `${name}$ ping -c 1 10.1.0.1 >/dev/null`);
+    const live = cluster(kind, `n3$ ${change}`, ...pings, "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true");
+    expectRepair(live, "no ARP reply on eth0 from its gateway 10.1.0.77, and n");
   });
 
   test("dumps cannot show whether a router sends a foreign source back", () => {
     const live = cluster(
       kind,
-      "n3$ iptables -t nat -I POSTROUTING -o eth0 ! -d 10.0.0.0/8 -j SNAT --to-source 203.0.113.9",
+      "n3$ iptables -t nat -I POSTROUTING -o eth0 ! -d 10.0.0.0/8 -j SNAT --to-source 192.0.2.9",
     );
     expect(checkLab(dumpsOf(live).lab)).toMatchObject({
       verdict: "undecided",
-      doubts: [
-        { what: expect.stringContaining("n3 translates the source of its containers to 203.0.113.9") },
-      ],
+      doubts: [{ what: expect.stringContaining("n3 translates the source of its containers to 192.0.2.9") }],
     });
-    live.shell("gw", "ip route add 203.0.113.9 via 10.1.0.13");
+    live.shell("gw", "ip route add 192.0.2.9 via 10.1.0.13");
     expect(checkLab(live.lab).verdict).toBe("true");
+  });
+
+  test("a route puts the gateway's other network on the link", () => {
+    const live = cluster(kind, "n3$ ip route add 203.0.113.0/24 dev eth0");
+    const [{ cause }] = checkLab(live.lab).findings;
+    expect(cause.message).toContain("n3 looks for 203.0.113.0/24 on eth0, but that network is behind gw");
+    live.shell("gw", "sysctl -w net.ipv4.conf.eth0.proxy_arp=1");
+    expect(checkLab(live.lab).verdict).toBe("true");
+  });
+
+  test.each([
+    ["gw$ ip link set eth0 mtu 1400", "eth0 of the gateway gw has MTU 1400, but its nodes have 1500"],
+    [
+      "n3$ ip link add vpn up type dummy; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn; sysctl -qw net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0",
+      "n3 reaches the outside through vpn, unlike n1, so its reverse path filter drops",
+    ],
+  ])("`%s` gets a warning", (change, warning) => {
+    expect(checkLab(cluster(kind, change).lab).warnings).toContainEqual(expect.stringContaining(warning));
   });
 
   test("a cluster without any default route passes", () => {
@@ -112,3 +133,12 @@ test.each([
   "nft 'add table inet f; add chain inet f c { type filter hook forward priority 0; }; add rule inet f c ip saddr 10.244.0.0/16 ip daddr 10.244.0.0/16 meta l4proto udp drop'",
 ])("pods cannot send UDP after `%s`", (change) =>
   expectRepair(cluster("kubernetes", `n3$ ${change}`), "The firewall of n3"));
+
+test("a table for the packets from the uplink lacks the route to the containers", () => {
+  const table = "ip route add default via 10.1.0.1 table 100; ip route add 10.1.0.0/24 dev eth0 table 100";
+  const live = cluster("docker", `n3$ ${table}; ip rule add iif eth0 lookup 100 priority 100`);
+  const { cause } = checkLab(live.lab).findings.find(({ duty }) => duty === "egress")!;
+  expect(cause.message).toContain("to eth0: the policy rule `priority 100 from all iif eth0 lookup 100`");
+  for (const { machine, command } of commandsOf(cause.remedies[0])) live.shell(machine, command);
+  expect(checkLab(live.lab).verdict).toBe("true");
+});

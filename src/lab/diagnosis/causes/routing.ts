@@ -44,7 +44,7 @@ const DEFAULT_TTL = 64;
 
 /** The values of rp_filter. */
 const RP_OFF = 0;
-const RP_STRICT = 1;
+export const RP_STRICT = 1;
 const RP_LOOSE = 2;
 
 /** Returns the routes that lead a machine's packets for an address along a shortest path. */
