@@ -24,9 +24,11 @@ function guessedRouters(lab: Lab, nodes: readonly ClusterNode[]): Assumption[] {
   const underlay = underlayOf(lab);
   // The shortest path through a VPN hides the routers under it.
   const hasVpn = underlay.some(({ dev }) => dev.ops.kind === "wireguard");
+  // An address without a subnet is on no path.
+  const isHidden = hasVpn || (sites.length > 1 && sites.some(({ prefixLen }) => prefixLen === 32));
   const under = underlay.filter(
     ({ machine, dev }) =>
-      hasVpn && invented.includes(machine) && isRouter(lab, machine) && dev.name === "eth0",
+      isHidden && invented.includes(machine) && isRouter(lab, machine) && dev.name === "eth0",
   );
   return groupBy([...hops.map(({ to }) => to), ...under], ({ machine }) => machine).map((group) => {
     const addresses = shortList([...new Set(group.map(({ addr }) => formatIp(addr)))]);

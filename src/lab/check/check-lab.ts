@@ -34,15 +34,23 @@ export interface LabCheck extends Required<Omit<CheckResult, "cleared">>, Judgem
 function withinDumps(lab: Lab, result: CheckResult): CheckResult {
   if (!lab.spec.machines.some(({ imported }) => imported?.standIns)) return result;
   const evidence = new DumpEvidence(lab, lab.spec.surroundings);
-  const doubts = result.findings.map(({ cause }) => evidence.ofPath(cause));
+  const all = result.findings.map(({ cause }) => evidence.ofPath(cause));
+  // A link that fragments one direction is as narrow in the other, whichever router is at its far end.
+  const isMirrored = ({ link }: Finding): boolean =>
+    link?.state === "fragments" &&
+    result.findings.some(
+      ({ link: back }, i) =>
+        all[i] === null && back?.state === "fragments" && back.from === link.to && back.to === link.from,
+    );
+  const mirrored = result.findings.map((one, i) => all[i] !== null && isMirrored(one));
   return {
     ...result,
-    findings: result.findings.filter((_, i) => doubts[i] === null),
-    doubts: [...result.doubts, ...doubts.filter((doubt) => doubt !== null)],
+    findings: result.findings.filter((_, i) => all[i] === null),
+    doubts: [...result.doubts, ...all.flatMap((doubt, i) => (doubt === null || mirrored[i] ? [] : doubt))],
     links:
       result.links ??
       result.findings.flatMap(({ link }, i) =>
-        link && doubts[i] !== null ? { ...link, state: "unchecked" as const } : (link ?? []),
+        link && all[i] !== null && !mirrored[i] ? { ...link, state: "unchecked" as const } : (link ?? []),
       ),
   };
 }

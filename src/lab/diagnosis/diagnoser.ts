@@ -31,7 +31,7 @@ import { morePorts, natFault, strayedReplyFault } from "./causes/nat.ts";
 import { duplicateAddressFault, isFiltered, neighbourFault } from "./causes/neighbour.ts";
 import { noListenerFault } from "./causes/no-listener.ts";
 import { advertisedAddressFault, nodeAddressFault } from "./causes/node-address.ts";
-import { strayForwardFault } from "./causes/port-forward.ts";
+import { strayForwardFault, wrongPortFault } from "./causes/port-forward.ts";
 import { drainedServerFault, removedServerFault } from "./causes/real-server.ts";
 import { missingRouteFault, routingFault } from "./causes/routing.ts";
 import { sourceNatFault } from "./causes/source-nat.ts";
@@ -120,6 +120,7 @@ const DETECTORS: readonly Detector[] = [
   untranslatedFault,
   natFault,
   strayForwardFault,
+  wrongPortFault,
   stage("rules"),
   firewallFault,
   checksumFault,

@@ -94,6 +94,15 @@ function undumpedHops(dumps: readonly NodeDump[], subnets: readonly Subnet[]): (
   });
 }
 
+/** Reports whether a host's default route leaves by a NIC without a subnet, as with PPP. */
+const hasLoneUplink = (dump: NodeDump): boolean =>
+  nicsOf(dump).some(
+    ({ name, addresses }) =>
+      addresses.length > 0 &&
+      addresses.every(({ prefixLen }) => prefixLen === 32) &&
+      hopsOf(dump).some(({ isDefault, dev }) => isDefault && dev === name),
+  );
+
 /** Returns a lab file without commands. Throws a ScenarioError for an invalid dump. */
 export function labFileOfDumps(files: readonly DumpFile[]): string {
   const dumps = files.map(({ name, text }) => parseDump(name, text));
@@ -151,7 +160,7 @@ export function labFileOfDumps(files: readonly DumpFile[]): string {
 
 /**
  * Loads the lab of {@link labFileOfDumps}. Built-in servers stand in for the dumped sockets. `withOutside` adds the
- * machine `outside`. Several nodes always get it, as their router, if one has only addresses without a subnet,
+ * machine `outside`. Several nodes always get it, as their router, if the uplink of one has no subnet,
  * or if IPv6 needs a router between them.
  */
 export function loadDumps(
@@ -179,7 +188,9 @@ export function loadDumps(
     .filter((text) => text !== "");
   const forward =
     files.length > 1 &&
-    (machines.some(({ nics }) => nics.every(isAlone)) ||
+    (machines.some(
+      ({ nics, imported }) => nics.every(isAlone) || (imported && hasLoneUplink(imported.dump)),
+    ) ||
       new Set(prefixes).size > 1 ||
       loaded.spec.segments.some(({ subnet6 }) => subnet6 !== undefined));
   const bare = { ...loaded, spec: { ...loaded.spec, machines } };

@@ -1,6 +1,6 @@
 /** Reads the addresses at which other dumps call a machine. Behind NAT, the machine itself has none of them. Addresses are int32 values. */
 
-import { parseIp4 } from "../../engine/wire/address.ts";
+import { isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { DumpNetns, NodeDump } from "./dump.ts";
 import { ip4Addresses, isJson, jsonList, linksOf, type Values, values } from "./link-json.ts";
@@ -20,11 +20,17 @@ export function dumpedFdb({ sections }: DumpNetns): Values[] {
   return section === undefined || !isJson(section) ? [] : jsonList(section, values, new Problems(""));
 }
 
-/** Returns the IPv4 addresses of a dump's host namespace. */
-export const dumpedAddresses = ({ namespaces: [host] }: NodeDump): number[] =>
-  linksOf(host, new Problems(""))
-    .flatMap(ip4Addresses)
-    .flatMap(({ local }) => parseIp4(local) ?? []);
+/** Returns the IPv4 addresses of a dump's host namespace. A host behind NAT may have its gateway's public one on `lo`, which is omitted. */
+export function dumpedAddresses({ namespaces: [host] }: NodeDump): number[] {
+  const links = linksOf(host, new Problems(""));
+  const [onLoopback, others] = [true, false].map((isLoopback) =>
+    links
+      .filter(({ ifname }) => (ifname === "lo") === isLoopback)
+      .flatMap(ip4Addresses)
+      .flatMap(({ local }) => parseIp4(local) ?? []),
+  );
+  return [...onLoopback.filter((one) => isPrivateIp4(one) || !others.every(isPrivateIp4)), ...others];
+}
 
 const wireguardRows = ({ namespaces: [host] }: NodeDump): string[][] => rows(host.sections.get("wireguard"));
 

@@ -244,7 +244,8 @@ export class DumpEvidence {
 
   private lostOutside({ code, machine: blamed, isFromCluster }: Claim, journey: Journey): Doubt | null {
     const { hops, fate } = journey;
-    if (this.hasWrongStaticEntry(journey)) return null;
+    // A forward for a node's own address that leads past the node is wrong, whoever has its target.
+    if (this.hasWrongStaticEntry(journey) || (isFromCluster && code === "nat-no-mapping")) return null;
     const isOnWire = fate.reason === "OTHERHOST" || (fate.kind === "pending" && fate.nextHop === undefined);
     const dev = this.deviceAt(fate, fate.interface ?? hops.at(-1)!.interfaces.at(-1));
     const neighbours = fate.nextHop === undefined ? null : this.dumped.ownersOf(parseIp(fate.nextHop)!);

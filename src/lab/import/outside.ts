@@ -20,6 +20,8 @@ import { carries, type Entrance, entrancesOf, type Inlet, isDefault, routesThrou
 import { familiesOf, routableAddresses } from "./families.ts";
 import { succeeds } from "./problems.ts";
 
+const ETHERNET_MTU = 1500;
+
 export const OUTSIDE = "outside";
 /** The MAC address of its first NIC, as the upper 16 and lower 32 bits. */
 export const OUTSIDE_MAC = { hi: 0x0200, lo: 0x5e005301 } as const;
@@ -35,12 +37,17 @@ export function ensureSegment(network: EmulatedNetwork, nic: NetDevice): Segment
   return segment;
 }
 
-/** Returns the device of `ns` that faces an inlet, and creates it if necessary. */
-export function deviceFacing(network: EmulatedNetwork, ns: NetNs, { port, vlans }: Inlet): NetDevice {
+/** Returns the device of `ns` that faces an inlet, and creates it if necessary, with `mtu` in bytes. */
+export function deviceFacing(
+  network: EmulatedNetwork,
+  ns: NetNs,
+  { port, vlans }: Inlet,
+  mtu: number = ETHERNET_MTU,
+): NetDevice {
   const segment = ensureSegment(network, port);
   const index = ns.devices().length - 1;
   const known = network.nicOn(segment.name, ns.kernel.name);
-  let dev = known ?? nicCreate(ns, `eth${index}`, OUTSIDE_MAC.hi, OUTSIDE_MAC.lo + index, { mtu: 1500 });
+  let dev = known ?? nicCreate(ns, `eth${index}`, OUTSIDE_MAC.hi, OUTSIDE_MAC.lo + index, { mtu });
   if (known === null) segment.attach(dev);
   linkSetUp(dev);
   for (const { protocol, id } of vlans) {
@@ -79,7 +86,10 @@ export function connectOutside(
     clients: readonly number[],
     family: IpFamily,
   ): void => {
-    const [dev] = inlets.map((inlet) => deviceFacing(network, ns, inlet));
+    // A provider's router has the MTU of the link, as with PPPoE.
+    const [dev] = inlets.map((inlet) =>
+      deviceFacing(network, ns, inlet, isRouter ? Math.min(inlet.port.mtu, ETHERNET_MTU) : ETHERNET_MTU),
+    );
     // An unnumbered device answers ARP for the host's other addresses.
     const own = [entrance, ...entrance.ns.devices()]
       .map((one) => routableAddresses(one, family).filter(({ local }) => local >>> 24 !== 127))

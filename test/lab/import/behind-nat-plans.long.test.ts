@@ -38,6 +38,24 @@ test.each<[string[], Partial<Shape>]>([
   [["node-address on gw-a"], { after: [MASQUERADE] }],
   [["node-address on gw-a"], { after: [ONLY_PEER, MASQUERADE] }],
   [["firewall on gw-a"], { after: ["gw-a$ iptables -A FORWARD -i eth1 -p tcp --dport 2377 --syn -j DROP"] }],
+  [["node-address on gw-b"], { after: ["gw-b$ nft flush chain ip home out; conntrack -F"] }],
+  [["node-address on gw-b"], { after: ["gw-b$ nft add rule ip home out masquerade"] }],
+  [
+    ["nat-no-mapping on gw-b"],
+    { after: ["gw-b$ nft insert rule ip home in iifname eth1 udp dport 4789 dnat to 10.2.0.11:4798"] },
+  ],
+  [
+    ["nat-no-mapping on gw-b"],
+    { after: ["gw-b$ nft insert rule ip home in iifname eth1 udp dport 4789 dnat to 10.2.0.21"] },
+  ],
+  [
+    ["firewall on gw-b"],
+    {
+      after: [
+        "gw-b$ nft add rule ip home in udp dport 4789 dnat to 10.2.0.11; nft add rule ip home in tcp dport 7946 dnat to 10.2.0.11",
+      ],
+    },
+  ],
   [["nat-no-mapping on gw-b", "nat-no-mapping on gw-b"], { forwards: ["udp 4789"] }],
 ])("%s gets a plan that repairs the lab: %j", (causes, shape) => {
   const live = swarm(shape);
@@ -48,14 +66,20 @@ test.each<[string[], Partial<Shape>]>([
   expect(summaryOf(live).verdict).toBe("true");
 });
 
-test("a gateway with the MTU of PPPoE fragments, and is not told to raise it", () => {
-  const { mesh, reasons } = answerOfDumps(
-    swarm({ after: ["gw-b", "isp"].map((name) => `${name}$ ip link set eth1 mtu 1492`) }),
-  );
-  expect(mesh!.links.flat()).not.toContain("fails");
-  expect(reasons).toMatchObject([
-    { code: "mtu", message: expect.stringContaining("still arrive"), fix: null },
-  ]);
+test.each([
+  "true",
+  `ip addr flush dev eth1; ip addr add ${PUBLIC_B} peer 198.51.100.1 dev eth1; ip route add default via 198.51.100.1`,
+])("a gateway with the MTU of PPPoE fragments, and is not told to raise it: %s", (address) => {
+  const after = [...["gw-b", "isp"].map((name) => `${name}$ ip link set eth1 mtu 1492`), `gw-b$ ${address}`];
+  const { roots, doubts } = summaryOfDumps(swarm({ after }));
+  expect(doubts).toEqual([]);
+  expect(roots).toMatchObject([{ link: { state: "fragments" }, cause: { code: "mtu", machine: "gw-b" } }]);
+  expect(JSON.stringify(roots[0].cause.remedies)).not.toContain("mtu 1500");
+});
+
+test("a node behind NAT may have its public address on lo", () => {
+  const live = swarm({ after: [`b1$ ip addr add ${PUBLIC_B}/32 dev lo`] });
+  expect(summaryOfDumps(live, NODES)).toMatchObject({ verdict: "undecided", causes: [] });
 });
 
 test("NAT is the cause of a broken encrypted overlay, also without the gateways' dumps", () => {

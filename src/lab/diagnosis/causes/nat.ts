@@ -9,14 +9,23 @@ import { formatIp, formatIpPrefix, ipFamily, parseIp } from "../../../engine/wir
 import { listensAt } from "../../listeners.ts";
 import { mayMatch, tests } from "../../rules/conditions.ts";
 import type { RuleView } from "../../rules/view.ts";
-import { dropRule, isSourceNat, positionText, ruleAt, rulesAt, rulesOf, specText } from "../../rules/view.ts";
+import {
+  dropRule,
+  isBeside,
+  isSourceNat,
+  positionText,
+  ruleAt,
+  rulesAt,
+  rulesOf,
+  specText,
+} from "../../rules/view.ts";
 import { type Failure, type Fault, fault } from "../failure.ts";
 import { dnatTargets, hasDecision } from "../nat-rules.ts";
 import { newNatRule } from "../new-nat-rule.ts";
 import { hasUnexpectedSource } from "../outcome.ts";
 import type { Step } from "../remedy.ts";
 import { ipAddr, iptables, type Remedy, remedy, sysctl } from "../remedy.ts";
-import { deletion, natReplacement } from "../rule-edits.ts";
+import { deletion, insertion, natReplacement } from "../rule-edits.ts";
 import { serviceMatch } from "../traffic.ts";
 import {
   type Attachment,
@@ -169,17 +178,35 @@ function unforwardedFault(failure: Failure, ns: NetNs): Fault | null {
 }
 
 /** Finds a port forward that also takes the packets which are only meant to pass through the gateway. */
-function catchAllFault({ lab, request, connection }: Failure): Fault | null {
+function catchAllFault({ lab, nodes, request, connection }: Failure): Fault | null {
   const { address, dport, protocol, target } = connection;
   const server = ownerOf(lab, address);
   const hop = request.hops.find(({ before, after }) => before.dst !== after.dst);
   const rule = ruleAt(hop, "DNAT");
-  if (server === undefined || hop === undefined || !rule?.nat || hop.machine === server.machine) return null;
-  const isListening = listensAt(lab, server, protocol, dport);
-  if (rule.hook !== NF_INET_PRE_ROUTING || tests(rule, "src", "dst", "in", "dst-type") || !isListening)
+  if (server === undefined || hop === undefined || rule === undefined || hop.machine === server.machine)
     return null;
+  // The sockets of a dumped node do not run.
+  const isOfCluster = nodes.some(
+    (node) =>
+      [node.address, node.dataPath].includes(address) &&
+      (dport === node.dataPort || lab.orchestrators.isControlPort(dport)),
+  );
+  const isPlain = rule.nat !== null && rule.hook === NF_INET_PRE_ROUTING;
+  const isMeant = isOfCluster ? hop !== request.hops[0] : isPlain && listensAt(lab, server, protocol, dport);
+  const isOpen = (one: RuleView): boolean => !tests(one, "src", "dst", "in", "dst-type");
+  const jumps = isPlain
+    ? []
+    : rulesAt(hop).filter(({ stage, action }) => stage === "nat" && action === "chain");
+  if (!isMeant || ![...jumps, rule].every(isOpen)) return null;
+  // A cluster needs several forwards, which one exemption before the first repairs.
+  const first = rulesOf(rule.ns, "nat", ipFamily(address)).find(
+    (one) => isBeside(one, rule) && one.chain === rule.chain && one.action === "DNAT" && isOpen(one),
+  );
+  const steps = isOfCluster
+    ? insertion(first ?? rule, { kind: "routed" }, "RETURN")
+    : natReplacement(rule, {}, { kind: "local" });
   const message = `Rule ${positionText(rule)} on ${hop.machine} matches any destination, so it sends the request for ${target} to ${hop.after.dst}`;
-  return fault("firewall", hop.machine, message, [remedy(natReplacement(rule, {}, { kind: "local" }))]);
+  return fault("firewall", hop.machine, message, [remedy(steps)]);
 }
 
 /** Finds a rule that ends the nat table's chain before the DNAT rule for the port, so that the request stays on the host. */

@@ -66,21 +66,22 @@ export function advertisedAddressFault(
 /** Returns the remedy that makes a machine's NAT leave a node's packets for a peer with their advertised source. */
 function sourceRemedies(
   lab: Lab,
-  { machine, before }: Pick<Hop, "machine" | "before">,
+  { machine, before, after, interfaces }: Hop,
   node: ClusterNode,
   peer: ClusterNode,
 ): Remedy[] {
   const holder = ownerOf(lab, node.dataPath)?.machine;
-  const isNeedless = holder === node.name && isPrivate(node.dataPath) === isPrivate(peer.dataPath);
+  const isNeedless =
+    parseIp(before.src) === node.dataPath && isPrivate(node.dataPath) === isPrivate(peer.dataPath);
   const isLost = holder === machine && machine !== node.name && gatewayOn(lab, machine) === null;
   if (!isNeedless && !isLost) return [];
-  const [expected, target] = [formatIp(node.dataPath), formatIp(peer.dataPath)];
-  const source = isLost ? before.src : expected;
+  const sources = [before.src];
   // ESP and the firewalls that list the nodes need the advertised source too, so the rule has no port.
-  const traffic = { sources: [source], destinations: [target] };
-  const rule: NatRule = isLost ? { traffic, action: "snat", to: expected } : { traffic, action: "accept" };
+  const rule: NatRule = isLost
+    ? { traffic: { sources, output: interfaces.at(-1)! }, action: "snat", to: formatIp(node.dataPath) }
+    : { traffic: { sources, destinations: [after.dst] }, action: "accept" };
   // Gossip and ESP keep their conntrack entries alive, and with them the translation. conntrack fails if it finds none.
-  const forget = `conntrack -D --orig-src ${source} --orig-dst ${target} || true`;
+  const forget = `conntrack -D --orig-src ${before.src} --orig-dst ${before.dst} || true`;
   return [remedy(newNatRule(lab, machine, rule, node.dataPath), step("entry", machine, "conntrack", forget))];
 }
 
@@ -99,6 +100,13 @@ export function wrongSourceFault(context: Failure, receiver: string = context.ma
   // Providers drop private source addresses, so a private address is the wrong one to advertise to a public peer.
   const isSameScope = isPrivate(node.dataPath) === isPrivate(peer.dataPath);
   const effect = `so ${peer.name} drops its VXLAN packets`;
+  const gateway = hops.find(
+    ({ machine }) => machine !== node.name && machine === ownerOf(context.lab, node.dataPath)?.machine,
+  );
+  if (translation === undefined && gateway !== undefined) {
+    const message = `${node.name} advertises ${expected}, but ${gateway.machine} does not translate its source address ${actual}, ${effect}`;
+    return fault("node-address", gateway.machine, message, sourceRemedies(context.lab, gateway, node, peer));
+  }
   if (translation === undefined) {
     const dst = routeTo(node.machine.hostNs, peer.dataPath)?.dst;
     const hop = dst && hopText(dst.dev, dst.gateway);

@@ -74,10 +74,10 @@ export function discardingRuleFault(ns: NetNs, address: number): Fault | null {
   if (rule === undefined) return null;
   const place = placeText({ machine: ns.kernel.name, netns: ns.name });
   const message = `${place} discards packets for ${formatIp(address)}: it has the policy rule \`${policyRuleSpec(ns, rule)}\`${discardText(ns, rule, address)}`;
-  // A rule for all destinations is usually the kill switch of a VPN, which must stay.
-  const isGeneral =
-    rule.invert || (rule.dstLen === 0 && (rule.action === "lookup" || otherSelectors(rule) === 0));
-  const removal = isGeneral ? [] : [remedy(policyRuleEdit(ns, "del", rule))];
+  // A rule that names no destination or protocol is usually the kill switch of a VPN, which must stay.
+  const isAimed =
+    !rule.invert && (rule.dstLen !== 0 || (rule.ipProto !== 0 && rule.fwmask === 0 && rule.srcLen === 0));
+  const removal = isAimed ? [remedy(policyRuleEdit(ns, "del", rule))] : [];
   return fault("no-route", ns.kernel.name, message, [...removal, ...exemption(ns, rule, address)]);
 }
 

@@ -3,6 +3,7 @@
 import type { Opening } from "../../../engine/nat-gateway/hosts.ts";
 import type { GatewaySettings } from "../../../engine/nat-gateway/settings.ts";
 import { mergedSources, sourceText, sourceTexts } from "../../../engine/nat-gateway/sources.ts";
+import { transitOf } from "../../../engine/trace/hops.ts";
 import { formatIp, formatIpPort, type IpAddr, ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
 import { listensAt } from "../../listeners.ts";
@@ -105,9 +106,11 @@ export const listensFor = ({ lab, wire }: Failure, host: Attachment): boolean =>
 
 /** Returns the remedy that points the port forward which the packet used at another address and port; none if it used none. */
 export function retargetForward({ lab, journey, wire }: Failure, address: number, port: number): Remedy[] {
-  const hop = journey.hops.findLast(
-    ({ before, after, netns }) => netns === "host" && before.dst !== after.dst,
-  );
+  // The translations of the packet inside a tunnel are not the ones that led it astray.
+  const hops = wire.isTunnel
+    ? journey.hops.filter((one) => transitOf(one)).map((one) => ({ ...one, ...transitOf(one) }))
+    : journey.hops;
+  const hop = hops.findLast(({ before, after, netns }) => netns === "host" && before.dst !== after.dst);
   if (hop === undefined) return [];
   const target = formatIpPort(address, port);
   const { dport } = hop.before;
@@ -129,12 +132,13 @@ export function retargetForward({ lab, journey, wire }: Failure, address: number
   return rule?.nat ? [remedy(natReplacement(rule, change))] : [];
 }
 
-/** Finds a router that forwards a port of the cluster to an address which is no node's, and whose firewall then drops the packet. */
+/** Finds a router that forwards a port of the cluster to an address which is no node's, where the packet is then lost. */
 export function strayForwardFault(failure: Failure): Fault | null {
   const { lab, nodes, reason, wire, packet, journey, machine } = failure;
   const { before, after } = journey.hops.at(-1)!;
   const node = nodes.find(({ address, dataPath }) => [address, dataPath].includes(parseIp(before.dst)!));
-  if (reason !== "NETFILTER_DROP" || wire.isTunnel || packet.isReply || before.dst === after.dst) return null;
+  const isLost = reason === "NETFILTER_DROP" || reason.startsWith("NEIGH_");
+  if (!isLost || wire.isTunnel || packet.isReply || before.dst === after.dst) return null;
   if (node === undefined || nodes.some(({ name }) => name === machine)) return null;
   const isOfCluster = before.dport === node.dataPort || lab.orchestrators.isControlPort(before.dport ?? 0);
   const target = parseIp(after.dst)!;
@@ -142,5 +146,22 @@ export function strayForwardFault(failure: Failure): Fault | null {
   if (!isOfCluster || own === undefined || nodes.some(({ name }) => name === ownerOf(lab, target)?.machine))
     return null;
   const message = `${machine} forwards ${portText(wire)} to ${after.dst}, but ${node.name} has the address ${formatIp(own.addr)}`;
-  return fault("nat-no-mapping", machine, message, retargetForward(failure, own.addr, before.dport!));
+  const remedies = retargetForward(failure, own.addr, before.dport!);
+  return { ...fault("nat-no-mapping", machine, message, remedies), isFromCluster: true };
+}
+
+/** Finds a router that forwards a port of the cluster to another port of a node. */
+export function wrongPortFault(failure: Failure): Fault | null {
+  const { lab, nodes, journey, wire, machine, packet } = failure;
+  const node = nodes.find(({ name }) => name === machine);
+  const hop = journey.hops
+    .filter((one) => nodes.every(({ name }) => name !== one.machine))
+    .map((one) => ({ ...one, ...transitOf(one) }))
+    .findLast(({ before, after }) => before.dport !== after.dport);
+  const dport = hop?.before.dport ?? 0;
+  if (node === undefined || hop === undefined || (packet.isReply && !wire.isTunnel)) return null;
+  if (dport === wire.dport || (dport !== node.dataPort && !lab.orchestrators.isControlPort(dport)))
+    return null;
+  const message = `${hop.machine} forwards ${portText({ ...wire, dport })} to port ${wire.dport} of ${machine}, which expects the same port`;
+  return fault("nat-no-mapping", hop.machine, message, retargetForward(failure, wire.daddr, dport));
 }

@@ -10,6 +10,7 @@ import { listensOn } from "../../check/servers.ts";
 import { deviationOf } from "../../check/service-probe.ts";
 import { translatedEspFault } from "../../diagnosis/causes/checksum.ts";
 import { wrongSourceFault } from "../../diagnosis/causes/node-address.ts";
+import { wrongPortFault } from "../../diagnosis/causes/port-forward.ts";
 import type { Observed } from "../../diagnosis/diagnoser.ts";
 import type { Detector } from "../../diagnosis/failure.ts";
 import type { Lab } from "../../lab.ts";
@@ -77,6 +78,10 @@ function misdelivery(lab: Lab, probe: NodeProbe, { packets }: Observed): Deviati
   if (place.machine !== to.name) {
     const reason = `${place.machine} owns ${formatIp(address)} and does not forward the packet`;
     return { place, reason, cause: "OTHER_MACHINE", keyPacket: 0 };
+  }
+  if (proto !== IPPROTO_ESP && ends.dport !== port && ends.proto === proto) {
+    const reason = `it arrives at port ${ends.dport}`;
+    return { place, reason, cause: "NOT_FORWARDED", keyPacket: 0, detector: wrongPortFault };
   }
   // VXLAN drops frames whose source MAC address is known at a different VTEP.
   if (proto === IPPROTO_UDP && port === to.dataPort && ends.saddr !== from.dataPath) {
@@ -151,8 +156,10 @@ export const isInsideNode = ({ fault, place }: ProbeLoss): boolean =>
 /** Returns the quick test for a probe between nodes. It accepts only what {@link misdelivery} does. */
 const reachesNode =
   ({ from, to, proto, port }: NodeProbe): Probe["passes"] =>
-  ({ ns, saddr }) =>
-    ns === to.machine.hostNs && (proto !== IPPROTO_UDP || port !== to.dataPort || saddr === from.dataPath);
+  ({ ns, saddr, dport }) =>
+    ns === to.machine.hostNs &&
+    dport === port &&
+    (proto !== IPPROTO_UDP || port !== to.dataPort || saddr === from.dataPath);
 
 /**
  * Returns the quick test for the probes of a published TCP port. The first for each address is traced, because only that
