@@ -30,12 +30,11 @@ import {
   addProbePod,
   endpointChecks,
   ingressChecks,
-  isProbed,
   nodeChecks,
   type Probed,
   serviceChecks,
 } from "./probes.ts";
-import { placeOf } from "./proxy-rules.ts";
+import { isProbed, placeOf } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 import { checkSubnets } from "./subnets.ts";
 

@@ -8,8 +8,8 @@ import { listenersFor } from "../check/servers.ts";
 import { type Attachment, attachmentsIn } from "../diagnosis/underlay.ts";
 import { builtCluster } from "./built.ts";
 import { type ClusterState, type NodeState, serviceText } from "./causes/cluster-state.ts";
-import { type Check, isProbed } from "./probes.ts";
-import { type Frontend, placeOf } from "./proxy-rules.ts";
+import type { Check } from "./probes.ts";
+import { type Frontend, isProbed, placeOf } from "./proxy-rules.ts";
 
 /** A node calls this many endpoints of one Service, which covers the largest usual control plane. */
 const MAX_CALLED = 5;

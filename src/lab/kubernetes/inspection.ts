@@ -15,8 +15,7 @@ import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes
 import { isApi, showsDaemons } from "./host-endpoints.ts";
 import { unprogrammedFault } from "./intent.ts";
 import { type Ledger, PROBED } from "./ledger.ts";
-import { isProbed } from "./probes.ts";
-import { type Endpoint, type Frontend, proxyModeOf } from "./proxy-rules.ts";
+import { type Endpoint, type Frontend, isProbed, proxyModeOf } from "./proxy-rules.ts";
 
 /** Returns the fault of the server at an endpoint, which may be a pod or a machine. */
 function serverFault(

@@ -1,3 +1,5 @@
+/** The probes of `meshwire check`, and the pods that send them. */
+
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { ruleDump } from "../../engine/ctl/rule.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
@@ -47,9 +49,6 @@ export interface Probed {
   /** The pod that sends the probes of each node. */
   readonly clients: ReadonlyMap<NodeState, Attachment>;
 }
-
-export const isProbed = ({ protocol }: Frontend): boolean =>
-  protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
 
 /** Attaches a pod for probes to a node's bridge, as the CNI plugin would.  */
 export function addProbePod({ pods, tunnel }: NodeState, bridge: Attachment): Attachment {

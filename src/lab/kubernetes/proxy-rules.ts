@@ -9,6 +9,7 @@ import { elementsOf } from "../../engine/netfilter/nft/nft-set.ts";
 import { type NftTable, nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { type Rule, type Table, xtOf } from "../../engine/netfilter/x-tables.ts";
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { saveText } from "../../userland/net/ipset/list.ts";
 import { onlyValue, tests } from "../rules/conditions.ts";
 import { iptablesView, type RuleView } from "../rules/view.ts";
@@ -215,3 +216,7 @@ function ipvsFrontends(ns: NetNs): Frontend[] {
       : [{ service: "", portName: "", kind, protocol, address, port, endpoints, lacks }];
   });
 }
+
+/** Reports whether `check` can send a probe to a frontend. */
+export const isProbed = ({ protocol }: Frontend): boolean =>
+  protocol === IPPROTO_TCP || protocol === IPPROTO_UDP;
