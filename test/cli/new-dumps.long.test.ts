@@ -152,7 +152,7 @@ test("a captured silence decides an idle timeout", () => {
 test("a wrong static ARP entry is a cause if the neighbour has a dump", () => {
   const { created, explain } = labOf(["incidents/static-arp"]);
   expect(created.text).toContain(SAME_PLACE);
-  expect(explain().text).toMatch(/Verified fix .* r2\$ ip neigh replace 10.2.0.2 /);
+  expect(explain().text).toMatch(/Verified fix .* r2\$ ip neigh del 10.2.0.2 /);
 });
 
 test("ARP that is lost in a tunnel stands for the packet that waits for it", () => {
