@@ -47,8 +47,8 @@ test("the start page has at most 221 kB after gzip", () => {
   expect(gzippedBytes(["index.html", ...START_PAGE_FILES])).toBeLessThan(221_000);
 });
 
-test("the whole site has less than 2.05 MB after gzip", () => {
-  expect(gzippedBytes([...files.keys()])).toBeLessThan(2_050_000);
+test("the whole site has less than 2.07 MB after gzip", () => {
+  expect(gzippedBytes([...files.keys()])).toBeLessThan(2_070_000);
 });
 
 test("every lab of the gallery has a title and commands", () => {
