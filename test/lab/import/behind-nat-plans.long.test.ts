@@ -108,3 +108,8 @@ test("split gossip behind open ports points to a private advertised address", ()
     "node-address on b1",
   ]);
 });
+
+test("a gateway that fragments a packet again is not blamed for the MTU of a node's route", () => {
+  const live = swarm({ after: [`b1$ ip route add ${PUBLIC_A} via 10.2.0.1 mtu 1300`] });
+  expect(summaryOfDumps(live).causes).toEqual(["mtu on b1"]);
+});

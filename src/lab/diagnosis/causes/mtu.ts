@@ -56,12 +56,13 @@ interface Bottleneck {
 export const isFragmentationNeeded = ({ summary: { icmp } }: MarkedPacket): boolean =>
   icmp?.mtu !== undefined;
 
-function fragmentationOf({ packet }: Failure) {
-  const events = eventsOf(packet.path.trace.records, "fragment");
+function fragmentationOf(failure: Failure) {
+  const events = eventsOf(failure.packet.path.trace.records, "fragment");
   const last = events.at(-1);
   // A later router with conntrack reassembles the packet and fragments it again, whatever its own MTU.
   return (
     events.findLast(({ dev, mtu, lengthBytes }) => dev.mtu === mtu && lengthBytes === last!.lengthBytes) ??
+    events.find(({ dev, mtu }) => bottleneckOf(failure, dev, mtu).route !== undefined) ??
     last
   );
 }
