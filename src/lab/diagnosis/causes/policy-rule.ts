@@ -78,7 +78,10 @@ export function discardingRuleFault(ns: NetNs, address: number): Fault | null {
   const isAimed =
     !rule.invert && (rule.dstLen !== 0 || (rule.ipProto !== 0 && rule.fwmask === 0 && rule.srcLen === 0));
   const removal = isAimed ? [remedy(policyRuleEdit(ns, "del", rule))] : [];
-  return fault("no-route", ns.kernel.name, message, [...removal, ...exemption(ns, rule, address)]);
+  // A mark selects the very packets that must not take the main table.
+  const isForMarked = rule.fwmask !== 0 && !rule.invert;
+  const remedies = isForMarked ? [] : [...removal, ...exemption(ns, rule, address)];
+  return fault("no-route", ns.kernel.name, message, remedies);
 }
 
 /** Returns a colon and the rule by which another table than the main one routes an address, or "". */
