@@ -244,7 +244,7 @@ export class DumpEvidence {
 
   private lostOutside({ code, machine: blamed, isFromCluster }: Claim, journey: Journey): Doubt | null {
     const { hops, fate } = journey;
-    // A forward for a node's own address that leads past the node is wrong, whoever has its target.
+    // A forward of a node's advertised address to another host is wrong, even if that host has no dump.
     if (this.hasWrongStaticEntry(journey) || (isFromCluster && code === "nat-no-mapping")) return null;
     const isOnWire = fate.reason === "OTHERHOST" || (fate.kind === "pending" && fate.nextHop === undefined);
     const dev = this.deviceAt(fate, fate.interface ?? hops.at(-1)!.interfaces.at(-1));
