@@ -121,6 +121,16 @@ export abstract class SwitchPort implements EventSink {
     this.arrivals = new Lane(segment.sim, this);
   }
 
+  /** How long a frame from the far end would now wait for the link, in ns. A qdisc's backlog is not included. */
+  get txWaitNs(): number {
+    return Math.max(this.txFreeNs - this.segment.sim.now, 0);
+  }
+
+  /** How long a frame for the far end would now wait in the switch, in ns. */
+  get rxWaitNs(): number {
+    return Math.max(this.rxFreeNs - Math.max(this.rxSentNs, this.segment.sim.now), 0);
+  }
+
   /** Delivers an arriving frame, an Skb, to the far end. */
   abstract onEvent(arg: unknown): void;
 

@@ -7,6 +7,7 @@ import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
 import { neighConfirm } from "../inet/neighbour.ts";
 import { TCP_SYN } from "../wire/tcp.ts";
 import type { TcpOptions } from "../wire/tcp-options.ts";
+import { CHRONO_BUSY, tcpChronoStop } from "./tcp-chrono.ts";
 import { inCwndReduction, tcpCongAvoid, tcpCwndReduction, tcpLossSsthresh } from "./tcp-cong.ts";
 import { tcpEcnAcceptCwr, tcpEcnEchoed } from "./tcp-ecn.ts";
 import { hystartAcked } from "./tcp-hystart.ts";
@@ -163,6 +164,7 @@ function cleanRtxQueue(sk: TcpSock, ack: number): void {
     recordAcked(sk, i);
     queue.shift();
   }
+  if (queue.inFlight === 0) tcpChronoStop(sk, CHRONO_BUSY);
   if (sk.sackHigh !== 0 && !after(sk.sackHigh, ack)) sk.sackHigh = 0;
 }
 

@@ -2,6 +2,7 @@
  * Congestion window growth, reduction and restart after idle (net/ipv4/tcp_cong.c, tcp_input.c,
  * tcp_output.c).
  */
+import { CHRONO_SNDBUF_LIMITED, tcpChronoRecovery, tcpChronoStart } from "./tcp-chrono.ts";
 import { tcpEcnQueueCwr } from "./tcp-ecn.ts";
 import { tcpOf } from "./tcp-net.ts";
 import {
@@ -74,6 +75,7 @@ export function tcpCwndValidate(sk: TcpSock, limited: boolean): void {
   if (out > sk.sndCwndUsed) sk.sndCwndUsed = out;
   if (tcpOf(sk.ns).slowStartAfterIdle !== 0 && now - sk.sndCwndStampNs >= sk.rtoNs)
     applicationLimited(sk, now);
+  if (sk.noSpace && !sk.queue.hasUnsent) tcpChronoStart(sk, CHRONO_SNDBUF_LIMITED);
 }
 
 /** Shrinks an underused congestion window towards its actual use (tcp_cwnd_application_limited). */
@@ -173,4 +175,10 @@ export function tcpUndoCwndReduction(sk: TcpSock): void {
   }
   sk.sndCwndStampNs = sk.ns.kernel.sim.now;
   sk.undoMarker = 0;
+}
+
+/** Changes the congestion state (tcp_set_ca_state). */
+export function tcpSetCaState(sk: TcpSock, state: number): void {
+  tcpChronoRecovery(sk);
+  sk.caState = state;
 }

@@ -20,6 +20,7 @@ import {
 } from "../socket/sock.ts";
 import { TCP_ACK, TCP_FIN, TCP_PSH, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { TCP_ACK_TOO_OLD, tcpAck } from "./tcp-ack.ts";
+import { CHRONO_SNDBUF_LIMITED, tcpChronoStop } from "./tcp-chrono.ts";
 import { INVALID_RATE_NS, oowLimited, TCP_TIMEWAIT_NS, tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpSendAck } from "./tcp-output.ts";
@@ -183,6 +184,7 @@ function checkSpace(sk: TcpSock): void {
   const used = sk.queue.memory(sk.sndUna, sk.writeSeq);
   if (sk.sndBuf - used < used >> 1) return;
   sk.noSpace = false;
+  tcpChronoStop(sk, CHRONO_SNDBUF_LIMITED);
   sk.wq.wake();
 }
 

@@ -2,8 +2,9 @@
  * Resegments and retransmits in-flight data after the path MTU shrinks (tcp_simple_retransmit in
  * net/ipv4/tcp_input.c).
  */
+
 import { TCP_FIN, TCP_PSH } from "../wire/tcp.ts";
-import { currentSsthresh } from "./tcp-cong.ts";
+import { currentSsthresh, tcpSetCaState } from "./tcp-cong.ts";
 import { hystartReset } from "./tcp-hystart.ts";
 import { TCPCB_LOST, TCPCB_SACKED_ACKED, TCPCB_SACKED_RETRANS, TCPCB_SKB_END } from "./tcp-queue.ts";
 import { tcpMarkLost } from "./tcp-recovery.ts";
@@ -53,7 +54,7 @@ export function tcpSimpleRetransmit(sk: TcpSock, mss: number): void {
     sk.sndSsthresh = currentSsthresh(sk);
     sk.priorSsthresh = 0;
     sk.undoMarker = 0;
-    sk.caState = TCP_CA_LOSS;
+    tcpSetCaState(sk, TCP_CA_LOSS);
     sk.cubic.reset();
     hystartReset(sk);
   }

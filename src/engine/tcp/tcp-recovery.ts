@@ -9,6 +9,7 @@ import {
   tcpEndCwndReduction,
   tcpInitCwndReduction,
   tcpLossSsthresh,
+  tcpSetCaState,
   tcpUndoCwndReduction,
 } from "./tcp-cong.ts";
 import { tcpEcnQueueCwr } from "./tcp-ecn.ts";
@@ -128,7 +129,7 @@ export function tcpEnterRecovery(sk: TcpSock): void {
     );
     tcpInitCwndReduction(sk);
   }
-  sk.caState = TCP_CA_RECOVERY;
+  tcpSetCaState(sk, TCP_CA_RECOVERY);
 }
 
 /** Marks everything in flight as lost after a retransmission timeout (tcp_enter_loss). */
@@ -156,7 +157,7 @@ export function tcpEnterLoss(sk: TcpSock): void {
   sk.sndCwnd = sk.packetsInFlight() + 1;
   sk.sndCwndCnt = 0;
   sk.sndCwndStampNs = sk.ns.kernel.sim.now;
-  sk.caState = TCP_CA_LOSS;
+  tcpSetCaState(sk, TCP_CA_LOSS);
   sk.cubic.reset();
   hystartReset(sk);
   sk.highSeq = sk.sndNxt;
@@ -189,7 +190,7 @@ function leaveEpisode(sk: TcpSock): void {
     snmpInc(sk.ns, sk.caState === TCP_CA_LOSS ? MIB.TcpExtTCPLossUndo : MIB.TcpExtTCPFullUndo);
     tcpUndoCwndReduction(sk);
   } else if (sk.caState === TCP_CA_RECOVERY) tcpEndCwndReduction(sk);
-  sk.caState = TCP_CA_OPEN;
+  tcpSetCaState(sk, TCP_CA_OPEN);
   sk.undoMarker = 0;
   sk.retransStampMs = 0;
 }
@@ -200,7 +201,7 @@ function enterCwr(sk: TcpSock): void {
   if (sk.caState >= TCP_CA_CWR) return;
   sk.undoMarker = 0;
   tcpInitCwndReduction(sk);
-  sk.caState = TCP_CA_CWR;
+  tcpSetCaState(sk, TCP_CA_CWR);
 }
 
 /**
@@ -215,7 +216,7 @@ export function tcpFastretransAlert(sk: TcpSock, advanced: boolean, ece: boolean
     // flag.
     if (after(sk.sndUna, sk.highSeq)) {
       tcpEndCwndReduction(sk);
-      sk.caState = TCP_CA_OPEN;
+      tcpSetCaState(sk, TCP_CA_OPEN);
     }
   } else if (sk.caState === TCP_CA_OPEN) {
     sk.retransStampMs = 0;
@@ -230,7 +231,7 @@ export function tcpFastretransAlert(sk: TcpSock, advanced: boolean, ece: boolean
     if (advanced && mayUndo(sk)) {
       snmpInc(sk.ns, MIB.TcpExtTCPLossUndo);
       undo(sk);
-      sk.caState = TCP_CA_OPEN;
+      tcpSetCaState(sk, TCP_CA_OPEN);
       sk.retransmits = 0;
       sk.undoMarker = 0;
       return false;
@@ -243,7 +244,7 @@ export function tcpFastretransAlert(sk: TcpSock, advanced: boolean, ece: boolean
     if (advanced && mayUndo(sk) && sk.retransOut === 0) {
       snmpInc(sk.ns, sk.undoRetrans <= 0 ? MIB.TcpExtTCPDSACKUndo : MIB.TcpExtTCPPartialUndo);
       undo(sk);
-      sk.caState = TCP_CA_DISORDER;
+      tcpSetCaState(sk, TCP_CA_DISORDER);
     }
     return false;
   }
@@ -253,7 +254,7 @@ export function tcpFastretransAlert(sk: TcpSock, advanced: boolean, ece: boolean
     return false;
   }
   if (ece) enterCwr(sk);
-  if (sk.caState <= TCP_CA_DISORDER) sk.caState = sk.sackedOut > 0 ? TCP_CA_DISORDER : TCP_CA_OPEN;
+  if (sk.caState <= TCP_CA_DISORDER) tcpSetCaState(sk, sk.sackedOut > 0 ? TCP_CA_DISORDER : TCP_CA_OPEN);
   return false;
 }
 

@@ -1,7 +1,9 @@
 /** The TCP write path (tcp_sendmsg in net/ipv4/tcp.c). */
+
 import { SysError } from "../../util/errors.ts";
 import { TCP_CLOSE, TCP_CLOSE_WAIT, TCP_ESTABLISHED, TCP_SYN_RECV, TCP_SYN_SENT } from "../socket/sock.ts";
 import { TCP_PSH } from "../wire/tcp.ts";
+import { CHRONO_BUSY, tcpChronoStart } from "./tcp-chrono.ts";
 import { tcpSlowStartAfterIdle } from "./tcp-cong.ts";
 import { tcpLock, tcpRelease } from "./tcp-lock.ts";
 import { tcpMarkPush } from "./tcp-output.ts";
@@ -23,6 +25,7 @@ function appendData(
   if (room <= 0) {
     if (queue.memory(sk.sndUna, sk.writeSeq) >= sk.sndBuf) return 0;
     queue.push(sk.writeSeq, sk.writeSeq, 0);
+    tcpChronoStart(sk, CHRONO_BUSY);
     room = goal;
   }
   const count = Math.min(room, data.length - from);

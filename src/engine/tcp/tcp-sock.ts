@@ -259,6 +259,16 @@ export class TcpSock extends Sock implements Tasklet {
   congestionControl: CongestionControl = "cubic";
   readonly cubic = new CubicState();
 
+  /** The accounts of tcp-chrono.ts. Read them with `tcpTimes`. */
+  chrono = 0;
+  chronoStartNs = 0;
+  busyNs = 0;
+  rwndLimitedNs = 0;
+  sndbufLimitedNs = 0;
+  recoveryStampNs = 0;
+  recoveryNs = 0;
+  timeoutNs = 0;
+
   /** Total retransmissions, for `ss -i`. */
   totalRetrans = 0;
   readonly writeTimer: Timer;

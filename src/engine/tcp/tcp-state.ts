@@ -14,6 +14,8 @@ import {
   TCP_SYN_RECV,
   TCP_SYN_SENT,
 } from "../socket/sock.ts";
+import { CHRONO_BUSY, tcpChronoStop } from "./tcp-chrono.ts";
+import { tcpSetCaState } from "./tcp-cong.ts";
 import { hystartReset } from "./tcp-hystart.ts";
 import { tcpMtupInit } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
@@ -67,7 +69,7 @@ export function tcpInitTransfer(sk: TcpSock): void {
   sk.sndCwnd = TCP_INIT_CWND;
   sk.cubic.reset();
   hystartReset(sk);
-  sk.caState = TCP_CA_OPEN;
+  tcpSetCaState(sk, TCP_CA_OPEN);
   initBufferSpace(sk);
   tcpUpdatePacing(sk);
   if (sk.keepAlive) sk.keepTimer.armAt(sk.ns.kernel.timerNs(tcpKeepIdleNs(sk)));
@@ -90,6 +92,8 @@ export function tcpDone(sk: TcpSock): void {
   sk.state = TCP_CLOSE;
   sk.shutdown = RCV_SHUTDOWN | SEND_SHUTDOWN;
   sk.queue.clear();
+  tcpChronoStop(sk, CHRONO_BUSY);
+  tcpSetCaState(sk, TCP_CA_OPEN);
   if (sk.orphan) tcpDestroy(sk);
   sk.wq.wake();
 }

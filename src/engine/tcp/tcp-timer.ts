@@ -10,6 +10,7 @@ import {
   TCP_SYN_SENT,
   TCP_TIME_WAIT,
 } from "../socket/sock.ts";
+import { tcpChronoTimeout } from "./tcp-chrono.ts";
 import { tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpDetectBlackHole } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
@@ -79,6 +80,7 @@ function writeTimer(sk: TcpSock): void {
   if (sk.state === TCP_CLOSE || sk.state === TCP_LISTEN) return;
   const event = sk.timePending;
   sk.timePending = TIME_NONE;
+  if (event === TIME_LOSS_PROBE || event === TIME_RETRANS) tcpChronoTimeout(sk);
   if (event === TIME_REO_TIMEOUT) reoTimeout(sk);
   else if (event === TIME_LOSS_PROBE) tcpSendLossProbe(sk);
   else if (event === TIME_RETRANS) retransmitTimer(sk);

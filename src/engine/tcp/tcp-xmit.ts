@@ -7,6 +7,7 @@ import { TCP_CLOSE, TCP_LISTEN } from "../socket/sock.ts";
 import { skDstCheck } from "../socket/sock-route.ts";
 import { ipBaseHeaderLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_FIN, TCP_HLEN, TCP_PSH, TCP_SYN } from "../wire/tcp.ts";
+import { CHRONO_RWND_LIMITED, tcpChronoStart, tcpChronoStop } from "./tcp-chrono.ts";
 import { inCwndReduction, tcpCwndValidate } from "./tcp-cong.ts";
 import { tcpEcnRetransmitSyn } from "./tcp-ecn.ts";
 import { PROBE_SENT, PROBE_WAITS, tcpMtuProbe } from "./tcp-mtu-probe.ts";
@@ -78,10 +79,11 @@ function cwndQuota(sk: TcpSock, flags: number, segs: number): number {
   return Math.min(Math.max(sk.sndCwnd >> 1, 1), sk.sndCwnd - inFlight);
 }
 
-/** Results of {@link shouldDefer}. The last means that the congestion window causes the wait. */
+/** Results of {@link shouldDefer}. The last two name the window that causes the wait. */
 const SEND_NOW = 0;
 const DEFER = 1;
 const DEFER_CWND_LIMITED = 2;
+const DEFER_RWND_LIMITED = 3;
 
 /** Decides whether to wait for more window before splitting a GSO packet (tcp_tso_should_defer). */
 function shouldDefer(sk: TcpSock, len: number, isTail: boolean, flags: number, maxSegs: number): number {
@@ -98,7 +100,7 @@ function shouldDefer(sk: TcpSock, len: number, isTail: boolean, flags: number, m
   if (queue.inFlight === 0) return SEND_NOW;
   const headAge = now - queue.sentNs[queue.head & queue.mask];
   if (headAge < (sk.srttUs >> 4) * 1000) return SEND_NOW;
-  if (limit <= len) return congWin < sendWin ? DEFER_CWND_LIMITED : DEFER;
+  if (limit <= len) return congWin < sendWin ? DEFER_CWND_LIMITED : DEFER_RWND_LIMITED;
   return (flags & TCP_FIN) === 0 ? DEFER : SEND_NOW;
 }
 
@@ -218,7 +220,7 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
   const { queue } = sk;
   const maxSegs = tcpTsoSegs(sk, mss);
   let sentPackets = 0;
-  let limited = false;
+  let wait = SEND_NOW;
   if (sk.mtuProbe !== null && pushOne === PUSH_NORMAL) {
     const probe = tcpMtuProbe(sk, sk.mtuProbe);
     if (probe === PROBE_WAITS) return false;
@@ -237,18 +239,18 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
       quota = 1;
     }
     const firstEnd = len > mss ? (seq + mss) | 0 : queue.end[i];
-    if (after(firstEnd, sk.wndEnd())) break;
+    if (after(firstEnd, sk.wndEnd())) {
+      wait = DEFER_RWND_LIMITED;
+      break;
+    }
     const effective = isTail ? nonagle : TCP_NAGLE_PUSH;
     let limit = len;
     if (segs === 1) {
       const forced = (effective & TCP_NAGLE_PUSH) !== 0 || (flags & TCP_FIN) !== 0;
       if (!forced && nagleWaits(sk, len < mss, effective)) break;
     } else {
-      const defer = pushOne === PUSH_NORMAL ? shouldDefer(sk, len, isTail, flags, maxSegs) : SEND_NOW;
-      if (defer !== SEND_NOW) {
-        limited = defer === DEFER_CWND_LIMITED;
-        break;
-      }
+      if (pushOne === PUSH_NORMAL) wait = shouldDefer(sk, len, isTail, flags, maxSegs);
+      if (wait !== SEND_NOW) break;
       limit = Math.min(len, splitPoint(sk, seq, len, isTail, mss, Math.min(quota, maxSegs), nonagle));
       if (limit < len) queue.split(queue.sent, limit, TCP_PSH | TCP_FIN);
     }
@@ -257,7 +259,9 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
     sentPackets += sendBurst(sk, limit, mss);
     if (pushOne !== PUSH_NORMAL) break;
   }
-  limited ||= sk.packetsInFlight() >= sk.sndCwnd;
+  if (wait === DEFER_RWND_LIMITED) tcpChronoStart(sk, CHRONO_RWND_LIMITED);
+  else tcpChronoStop(sk, CHRONO_RWND_LIMITED);
+  const limited = wait === DEFER_CWND_LIMITED || sk.packetsInFlight() >= sk.sndCwnd;
   if (sentPackets > 0 || limited) tcpCwndValidate(sk, limited);
   if (sentPackets > 0) {
     if (inCwndReduction(sk)) sk.prrOut += sentPackets;
