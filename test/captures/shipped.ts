@@ -6,14 +6,17 @@ export const CAPTURES_DIR = new URL("../../captures/", import.meta.url);
 
 /** Names of the shipped labs, without `.md`. */
 export const LABS = readdirSync(CAPTURES_DIR)
-  .filter((name) => name.endsWith(".md"))
+  .filter((name) => name.endsWith(".md") && name !== "README.md")
   .map((name) => name.slice(0, -3))
   .sort();
 
+/** The captures that also ship as a classic pcap file, with the interface that it shows. */
+const CLASSIC = new Map([["ingress-worker2", "swarm-worker2__host__eth0"]]);
+
 /** Returns the names of the shipped capture files. */
-export function shippedFiles(): string[] {
+export function shippedFiles(extension = /\.pcap(ng)?$/): string[] {
   return readdirSync(CAPTURES_DIR)
-    .filter((name) => name.endsWith(".pcapng"))
+    .filter((name) => extension.test(name))
     .sort();
 }
 
@@ -27,5 +30,11 @@ export function runShipped(labName: string, seed: number | null = null): LabFile
 
 /** Returns the captures of a run by file name. */
 export function capturesOf(labName: string, run: LabFileRun): Map<string, Uint8Array> {
-  return new Map(run.live.captures.map((capture) => [`${labName}-${capture.name}.pcapng`, capture.pcapng()]));
+  const files = new Map<string, Uint8Array>();
+  for (const capture of run.live.captures) {
+    const name = `${labName}-${capture.name}`;
+    files.set(`${name}.pcapng`, capture.pcapng());
+    if (CLASSIC.has(name)) files.set(`${name}.pcap`, capture.pcap(CLASSIC.get(name)!));
+  }
+  return files;
 }

@@ -52,7 +52,7 @@ function dissect(file: string, options: readonly string[]): { frames: string[][]
 }
 
 describe("tshark", requires("tshark"), () => {
-  describe.each(shippedFiles())("reading %s", (name) => {
+  describe.each(shippedFiles(/\.pcapng$/))("reading %s", (name) => {
     let report: ReturnType<typeof dissect>;
     beforeAll(() => {
       report = dissect(fileURLToPath(new URL(name, CAPTURES_DIR)), MERGED);
@@ -76,7 +76,11 @@ describe("tshark", requires("tshark"), () => {
   });
 });
 
-describe.each(LABS)("the per-interface files of captures/%s.md", (labName) => {
+const CAPTURING_LABS = LABS.filter((labName) =>
+  shippedFiles().some((name) => name.startsWith(`${labName}-`)),
+);
+
+describe.each(CAPTURING_LABS)("the per-interface files of captures/%s.md", (labName) => {
   let written: { name: string; path: string }[] | undefined;
   /** Runs the lab on first use, so that it does not run if both tests are skipped. */
   const files = () =>

@@ -108,9 +108,7 @@ test("a dump from a pipe is read only once", () => {
 });
 
 test("a missing example of the manual leads to the package's copy", () => {
-  const page = "src/docs/how-to/ipsec.md";
-  const path = paste(`meshwire run ${page}`).stderr.trim().split("\n").at(-1);
+  const [, , path, , copy] = paste("meshwire run captures/udp.md").stderr.split("\n");
   expect(paste(`test -f ${path}`).status).toBe(0);
-  const copy = paste("meshwire run captures/udp.md").stderr.trim().split("\n").at(-1);
   expect(paste(`${copy} && test -f captures/udp.md`).status).toBe(0);
 });

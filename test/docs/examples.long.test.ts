@@ -6,7 +6,7 @@ import { delimiter, dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { escapeRegex } from "../../src/util/escape-regex.ts";
 import { requires } from "../support/requires.ts";
-import { type Block, findPaths, isLabFile, manualPages, type Page, readPage } from "./pages.ts";
+import { type Block, findPaths, manualPages, type Page, readPage } from "./pages.ts";
 import { addDirectory, installInto } from "./project.ts";
 
 let project: string;
@@ -17,8 +17,7 @@ beforeAll(() => {
 afterAll(() => rmSync(project, { recursive: true }));
 
 const isProgram = ({ language, text }: Block): boolean => /^[jt]s$/.test(language) && /^import /m.test(text);
-/** In a lab file, console blocks hold the lab's commands. */
-const isSession = (block: Block, page: Page): boolean => block.language === "console" && !isLabFile(page);
+const isSession = (block: Block): boolean => block.language === "console";
 
 /** Returns a pattern for expected output, in which `...` matches any lines and `<name>` one word. */
 function outputPattern(lines: readonly string[]): RegExp {
@@ -28,26 +27,43 @@ function outputPattern(lines: readonly string[]): RegExp {
   return new RegExp(`^${parts.join("")}\n*$`);
 }
 
-/** Runs a command line. `expected` is its output, followed by `[N]` if its exit status is not 0. */
-function expectCommand(directory: string, command: string, expected: string): void {
-  const lines = expected.trimEnd().split("\n");
-  const status = /^\[\d+\]$/.test(lines.at(-1)!) ? Number(lines.pop()!.slice(1, -1)) : 0;
+interface Result {
+  readonly command: string;
+  readonly status: number | null;
+  readonly output: string;
+}
+
+function run(directory: string, command: string): Result {
   const path = [join(project, "node_modules/.bin"), dirname(process.execPath), process.env["PATH"]];
   const env = { PATH: path.join(delimiter), NO_COLOR: "1" };
   const result = spawnSync("sh", ["-c", `exec 2>&1\n${command}`], { cwd: directory, encoding: "utf8", env });
-  const output = result.stdout.replaceAll("\r", "");
+  return { command, status: result.status, output: result.stdout.replaceAll("\r", "") };
+}
+
+/** `expected` is the command's output, followed by `[N]` if its exit status is not 0. */
+function expectResult({ command, status, output }: Result, expected: string): void {
+  const lines = expected.trimEnd().split("\n");
   const shown = `$ ${command}\n${output}`;
-  expect(result.status, shown).toBe(status);
+  expect(status, shown).toBe(/^\[\d+\]$/.test(lines.at(-1)!) ? Number(lines.pop()!.slice(1, -1)) : 0);
   expect(outputPattern(lines).test(`${output}\n`), `${shown}\nexpected:\n${expected}`).toBe(true);
 }
 
-function runSession(directory: string, { text }: Block): void {
+/** The results of each console block by its commands. README.md quotes blocks of the guides, which then run only once. */
+const sessions = new Map<string, Result[]>();
+const isFrontPage = ({ path }: Page): boolean => path === "README.md";
+
+function runSession(directory: string, page: Page, { text }: Block): void {
   const [before, ...steps] = text.split(/^\$ /m);
   expect(before, "a console block starts with `$ `").toBe("");
-  for (const step of steps) {
-    const end = step.search(/(?<!\\)\n/);
-    expectCommand(directory, step.slice(0, end), step.slice(end + 1));
-  }
+  const commands = steps.map((step) => step.slice(0, step.search(/(?<!\\)\n/)));
+  const key = commands.join("\n");
+  if (!isFrontPage(page) || !sessions.has(key))
+    sessions.set(
+      key,
+      commands.map((command) => run(directory, command)),
+    );
+  for (const [i, result] of sessions.get(key)!.entries())
+    expectResult(result, steps[i].slice(commands[i].length + 1));
 }
 
 function runProgram(directory: string, { language, text }: Block, next: Block | undefined): void {
@@ -55,25 +71,26 @@ function runProgram(directory: string, { language, text }: Block, next: Block | 
   const file = `example${isTest ? ".test" : ""}.${language}`;
   writeFileSync(join(directory, file), text);
   const runner = isTest ? "node ../node_modules/vitest/vitest.mjs run --root ." : "node";
-  expectCommand(directory, `${runner} ${file}`, next?.label === "output" ? next.text : "...");
+  expectResult(run(directory, `${runner} ${file}`), next?.label === "output" ? next.text : "...");
 }
 
-const PAGES = [...manualPages(), ...findPaths("test/captures/release-*/programs.md").map(readPage)].filter(
-  (page) => page.blocks.some((block) => isProgram(block) || isSession(block, page)),
-);
+const PAGES = [...manualPages(), ...findPaths("test/captures/release-*/programs.md").map(readPage)]
+  .filter((page) => page.blocks.some((block) => isProgram(block) || isSession(block)))
+  .sort((a, b) => Number(isFrontPage(a)) - Number(isFrontPage(b)));
 
-/** Reports whether a page has `meshwire live` start the real curl. */
-const runsCurl = (page: Page): boolean =>
-  page.blocks.some((block) => isSession(block, page) && /meshwire live .* -- curl /.test(block.text));
+/** Returns the real programs that a page starts, directly or through `meshwire live`. */
+const programsOf = ({ blocks }: Page) =>
+  (["curl", "tcpdump"] as const).filter((name) =>
+    blocks.some((block) => isSession(block) && new RegExp(`(^\\$| --) ${name} `, "m").test(block.text)),
+  );
 
 for (const page of PAGES) {
-  const guard = runsCurl(page) ? requires("coreutils", "curl") : requires("coreutils");
-  test(`the examples in ${page.path} work`, guard, () => {
+  test(`the examples in ${page.path} work`, requires("coreutils", ...programsOf(page)), () => {
     const directory = mkdtempSync(join(project, "page-"));
     addDirectory(directory);
     for (const [i, block] of page.blocks.entries())
       if (isProgram(block)) runProgram(directory, block, page.blocks[i + 1]);
-      else if (isSession(block, page)) runSession(directory, block);
+      else if (isSession(block)) runSession(directory, page, block);
       else if (block.label.includes(".")) appendFileSync(join(directory, block.label), block.text);
   });
 }

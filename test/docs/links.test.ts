@@ -43,12 +43,17 @@ test("every link leads to an existing file and heading", () => {
 
 test("pages in the package link only to files in the package", () => {
   expect(manualPages().filter(({ path }) => !SHIPPED.has(path))).toEqual([]);
-  expect(LINKS.filter(({ from, path }) => SHIPPED.has(from) && !SHIPPED.has(path))).toEqual([]);
+  // README.md is also the repository's front page, and its table of the engine leads to the sources.
+  const links = LINKS.filter(({ from, path }) => !(from === "README.md" && path.startsWith("src/engine/")));
+  expect(links.filter(({ from, path }) => SHIPPED.has(from) && !SHIPPED.has(path))).toEqual([]);
 });
 
-test("the index lists every page of the manual", () => {
-  const listed = new Set(linksOf(readPage("src/docs/README.md")).map(({ path }) => path));
-  expect(findPaths("src/docs/*/**/*.md").filter((path) => !listed.has(path))).toEqual([]);
+test.each([
+  ["src/docs/README.md", "src/docs/*/**/*.md"],
+  ["captures/README.md", "captures/*.{md,pcap,pcapng}"],
+])("%s lists %s", (index, pattern) => {
+  const listed = new Set([index, ...linksOf(readPage(index)).map(({ path }) => path)]);
+  expect(findPaths(pattern).filter((path) => !listed.has(path))).toEqual([]);
 });
 
 test("the file paths in the contributor pages exist", () => {

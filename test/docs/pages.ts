@@ -41,11 +41,7 @@ export function findPaths(...patterns: string[]): string[] {
     .sort();
 }
 
-/** Returns README.md and every page of the manual. */
+/** Returns README.md, the index of the example labs, and every page of the manual. */
 export function manualPages(): Page[] {
-  return findPaths("README.md", "src/docs/**/*.md").map(readPage);
-}
-
-export function isLabFile({ text }: Page): boolean {
-  return text.startsWith("---\n");
+  return findPaths("README.md", "captures/README.md", "src/docs/**/*.md").map(readPage);
 }

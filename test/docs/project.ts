@@ -36,6 +36,6 @@ export function installInto(project: string): void {
 
 /** Creates a directory that has the shipped lab files at the paths that they have in a clone. */
 export function addDirectory(directory: string): void {
-  for (const path of findPaths("captures/**/*.md", "src/docs/**/*.md"))
+  for (const path of findPaths("captures/**/*.md", "captures/*.pcap"))
     cpSync(join(ROOT, path), join(directory, path));
 }

@@ -73,13 +73,13 @@ test("the reference and the lab's README list exactly the pins", () => {
     ...KNOWN_KEYS["pins"].filter((key) => !maps.includes(key)),
     ...maps.flatMap((map) => KNOWN_KEYS[`pins/${map}/*`].map((key) => `${map}.*.${key}`)),
   ];
-  const objects = section(reference("lab-file"), "Pins");
+  const objects = section(reference("lab-file-keys"), "Pins");
   const sequences = section(readPage("src/lab/README.md").prose, "Sequence pins");
   expect(column(objects + sequences, 1)).toEqual(keys.sort());
 });
 
 test("the reference lists every preinstalled image, and only known images", () => {
-  const names = codeSpans(reference("lab-file").split("### Known images")[1].split("\n\n")[1]);
+  const names = codeSpans(reference("lab-file-keys").split("### Known images")[1].split("\n\n")[1]);
   const table = imageTable();
   expect(names.filter((name) => !table.has(name) && registryImage(name) === null)).toEqual([]);
   expect([...table.keys()].filter((name) => !names.includes(name))).toEqual([]);

@@ -1,4 +1,4 @@
-/** Mistakes in the manual's cluster, which has a server in a cloud and two agents behind a home router. */
+/** Mistakes in the example k3s cluster, which has a server in a cloud and two agents behind a home router. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
@@ -6,7 +6,7 @@ import { checkLab } from "../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { conclusionsOf } from "../../src/questions/load/comparison.ts";
 
-const PAGE = readFileSync(new URL("../../src/docs/how-to/plan-k3s.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../captures/plan-k3s.md", import.meta.url), "utf8");
 const HEALTHY = PAGE.replace(/client\$ curl.*\n.*\n/, "");
 const CLOSED = HEALTHY.replace(", 51820/udp: server", "");
 const after = (line: string): string => `${HEALTHY}\n\`\`\`console\n${line}\n\`\`\`\n`;

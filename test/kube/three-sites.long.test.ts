@@ -1,11 +1,11 @@
-/** The table of the manual that compares Swarm and Kubernetes. */
+/** The table of the example lab that compares Swarm and Kubernetes. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
-const ROWS = read("src/docs/how-to/measure-outages.md")
+const ROWS = read("captures/three-sites.md")
   .split("\n")
   .filter((line) => /\| `(crash|cut) /.test(line))
   .map((line) =>

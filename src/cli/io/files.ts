@@ -31,7 +31,7 @@ import { FileError, systemErrorText } from "../failure.ts";
 import { appendWhole, type Content, replaceFile, writeNewFile, writeTarget } from "./atomic-write.ts";
 import { unpacked, unpackedStart } from "./compression.ts";
 import { FileGuard } from "./file-guard.ts";
-import { rejectIfOnlyShipped } from "./shipped-files.ts";
+import { presentLabPath, rejectIfOnlyShipped } from "./shipped-files.ts";
 import {
   forgetWatchedInputs,
   IS_WATCHED,
@@ -183,7 +183,8 @@ function* chunksOf(path: string, openFd?: number): Generator<Uint8Array> {
 }
 
 /** Returns the text of a lab file. */
-export function readLabText(file: string): string {
+export function readLabText(path: string): string {
+  const file = presentLabPath(path);
   watchNamedInput(file);
   rejectIfOnlyShipped(file);
   const hasDumps = (): boolean =>

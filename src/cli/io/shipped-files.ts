@@ -6,7 +6,12 @@ import { FileError } from "../failure.ts";
 import { PACKAGE_ROOT } from "../package-root.ts";
 
 const LABS = "captures";
-const MANUAL = join("src", "docs");
+const MOVED_LAB = /src[\\/]docs[\\/]how-to(?=[\\/](?:connect-sites|ipsec|plan-k3s)\.md$)/;
+
+/** Returns the path to read for a lab file. Command lines of earlier releases name three labs as pages of the manual. */
+export function presentLabPath(path: string): string {
+  return existsSync(path) ? path : path.replace(MOVED_LAB, LABS);
+}
 
 function shownPath(path: string): string {
   const absolute = join(PACKAGE_ROOT, path);
@@ -16,15 +21,14 @@ function shownPath(path: string): string {
 
 /** Throws FileError with the path to use if an input exists only in the package. */
 export function rejectIfOnlyShipped(path: string): void {
-  const directory = [LABS, MANUAL].find((one) => normalize(path).startsWith(one + sep));
-  if (directory === undefined || existsSync(path) || !existsSync(join(PACKAGE_ROOT, path))) return;
+  const isExample = normalize(path).startsWith(LABS + sep);
+  if (!isExample || existsSync(path) || !existsSync(join(PACKAGE_ROOT, path))) return;
   const lines = [
     `${path}: No such file or directory`,
     "Use the copy that ships with meshwire:",
     `  ${shownPath(path)}`,
   ];
   // A copy into an existing directory could overwrite the user's files.
-  if (directory === LABS && !existsSync(LABS))
-    lines.push("Or copy all example labs here:", `  cp -r ${shownPath(LABS)} .`);
+  if (!existsSync(LABS)) lines.push("Or copy all example labs here:", `  cp -r ${shownPath(LABS)} .`);
   throw new FileError(lines.join("\n"));
 }

@@ -9,6 +9,7 @@ import { PACKAGE_ROOT } from "../package-root.ts";
 
 const STARTER = "src/docs/tutorials/first-lab.md";
 const TUTORIALS = ["src/docs/tutorials/two-datacenters.md"];
+const LESSON = "captures/ingress.md";
 const TUTORIAL_NOTE =
   "*In place of the `npx meshwire` commands, watch the map, or type `check` or `trace COMMAND` in a terminal.*";
 const EXAMPLES = "captures";
@@ -80,11 +81,15 @@ function problemLabs(): GalleryLab[] {
 }
 
 export function galleryLabs(): GalleryLab[] {
-  const examples = readdirSync(join(PACKAGE_ROOT, EXAMPLES)).filter((name) => /^[a-z-]+\.md$/.test(name));
+  const examples = readdirSync(join(PACKAGE_ROOT, EXAMPLES))
+    .filter((name) => /^[a-z-]+\.md$/.test(name))
+    .map((name) => `${EXAMPLES}/${name}`)
+    .filter((path) => path !== LESSON);
   return [
     starterLab(),
+    galleryLab(LESSON, "Tutorials"),
     ...TUTORIALS.map((path) => galleryLab(path, "Tutorials", tutorialLab(read(path)))),
     ...problemLabs(),
-    ...examples.sort().map((name) => galleryLab(`${EXAMPLES}/${name}`, "Examples")),
+    ...examples.sort().map((path) => galleryLab(path, "Examples")),
   ];
 }

@@ -1,6 +1,6 @@
 /** The results of a diagnosis, as plain JSON. The report's page and the library share these types. */
 
-/** The kinds of cause. The manual's page on `explain` describes each. */
+/** The kinds of cause. docs/reference/results.md describes each. */
 export const CAUSE_CODES = [
   "firewall",
   "no-route",

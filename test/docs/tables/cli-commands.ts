@@ -79,7 +79,7 @@ export function generate(): string {
   const shared = sharedOptions(commands);
   return [
     `Commands: ${commands.map((command) => `[${code(command.name())}](#${command.name()})`).join(", ")}.`,
-    "`<lab>` is a [lab file](lab-file.md). Several commands share these options:",
+    "`<lab>` is a [lab file](../guides/lab-files.md). Several commands share these options:",
     optionTable([...shared.values()].map(optionRow)),
     ...commands.map((command) => section(command, shared)),
   ].join("\n\n");

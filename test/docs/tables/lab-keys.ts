@@ -20,7 +20,7 @@ const TOP: Descriptions = {
     "The [Docker release](docker.md#releases) and the kernel of all machines, also of those without Docker.",
   ],
   kubernetes: ["map", "None", "The settings of the [Kubernetes cluster](kubernetes.md#the-lab-file)."],
-  pins: ["map", "None", "[Overrides](lab-file.md#pins) for random outcomes."],
+  pins: ["map", "None", "[Overrides](#pins) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
   replaced: [
     "list",
@@ -30,21 +30,21 @@ const TOP: Descriptions = {
   undecided: [
     "list",
     "None",
-    "Missing inputs, each with `what` and `remedy`. They prevent a pass. With `machine`, an entry marks [a guess](../how-to/import-a-node.md#guesses).",
+    "Missing inputs, each with `what` and `remedy`. They prevent a pass. With `machine`, an entry marks [a guess](inputs.md#labs-from-dumps).",
   ],
   "assume-harmless": [
     "list",
     "None",
-    "Settings that are not modelled and that [verdicts](statuses.md#a-setting-is-not-modelled) may ignore. Copy each name from its `Undecided` message.",
+    "Settings that are not modelled and that [verdicts](results.md#a-setting-is-not-modelled) may ignore. Copy each name from its `Undecided` message.",
   ],
   pace: ["duration", "0", "The delay between commands, such as `2s`. Gives tasks time to start."],
   "encryption-cost": [
     "duration or rate",
     "`25us`",
-    "The [CPU time](../how-to/benchmark.md#the-cost-of-encryption) for a packet of an encrypted overlay, from 0 to `1ms`, or the goodput that it allows, such as `2Gbit`.",
+    "The [CPU time](figures.md#the-cost-of-encryption) for a packet of an encrypted overlay, from 0 to `1ms`, or the goodput that it allows, such as `2Gbit`.",
   ],
   parameters: ["map", "None", "Values for `<name>`, which `--set` and sweeps vary."],
-  sweep: ["map", "None", "The settings of a [sweep](../how-to/sweep.md#parameters)."],
+  sweep: ["map", "None", "The settings of a [sweep](#parameters)."],
 };
 
 const SEGMENT: Descriptions = {
@@ -86,7 +86,7 @@ const MACHINE: Descriptions = {
   nat: ["preset or map", "None", "Makes the machine a [NAT gateway](nat-gateways.md)."],
   gateway: [
     "address or `none`",
-    "See [Default routes](lab-file.md#default-routes)",
+    "See [Default routes](../guides/lab-files.md#the-topology)",
     "The next hop of the default route.",
   ],
   gateway6: ["address or `none`", "As `gateway`", "The same for IPv6."],
@@ -95,10 +95,10 @@ const MACHINE: Descriptions = {
   alias: ["name or list", "None", "Other names for the machine in prompts."],
   owner: [
     "`me`, `provider` or `visitor`",
-    "[A guess](../how-to/check-sites.md#what-a-fix-may-change)",
+    "[A guess](results.md#plans)",
     "Fixes and plans change only your own machines.",
   ],
-  import: ["file name", "None", "The [dump of a real node](../how-to/import-a-node.md) to load."],
+  import: ["file name", "None", "The [dump of a real node](../guides/real-servers.md) to load."],
   listen: [
     "map or `dumped`",
     "None",

@@ -41,7 +41,7 @@ export interface IperfArgs {
 }
 
 const MODELLED = "6scpvD1tP4iuRJblnkOwfC";
-const UNMODELLED_LONGS =
+export const UNMODELLED_LONGS =
   `affinity authorized-users-path bidir bind bind-dev connect-timeout cport debug dont-fragment dscp extra-data file
   flowlabel forceflush fq-rate get-server-output help idle-timeout logfile no-delay nstreams pacing-timer pidfile
   rcv-timeout repeating-payload rsa-private-key-path rsa-public-key-path sctp server-bitrate-limit set-mss snd-timeout
