@@ -7,7 +7,7 @@ import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { block, COLLECT } from "../import/round-trip/collect.ts";
-import { generateCluster, runLab } from "./mutants/clusters.ts";
+import { runLab } from "./mutants/clusters.ts";
 import { dumpedLab } from "./mutants/judge.ts";
 
 function dumpsOf(live: LiveLab, edit = (text: string) => text): LiveLab {
@@ -399,9 +399,15 @@ machines:
   ])}`);
 
 test("dumps show a lost route of flannel, although its packets leave for a router without a dump", () => {
-  const design = generateCluster(70_134, 2, "router");
-  const live = mutate(runLab(design.source), "ip route del 10.244.0.0/24");
-  const dumps = dumpedLab(design, (machine, line) => live.shell(machine, line));
+  const source = `---
+segments: { lan: { subnet: 192.168.10.0/24 }, far: { subnet: 192.168.20.0/24 } }
+machines:
+  router: { lan: 192.168.10.1, far: 192.168.20.1, forward: true }
+  n1: { lan: 192.168.10.11, kubernetes: true }
+  n2: { far: 192.168.20.12, kubernetes: true }
+---${block(["n1$ kubectl create deployment api --image whoami --replicas 2", "n1$ kubectl expose deployment api --port 80", "lab$ wait 20s"])}`;
+  const live = mutate(runLab(source), "ip route del 10.244.0.0/24");
+  const dumps = dumpedLab(["n1", "n2"], (machine, line) => live.shell(machine, line));
   expectCause(dumps, /lacks flannel's route/);
 });
 

@@ -1,10 +1,10 @@
 /**
- * Judges `check` on clusters with one mutation each, or with `--healthy` on unchanged ones of 3 to 30 nodes.
- * Usage: node test/lab/check/mutants/main.ts [--seed S] [--count N] [--healthy | --rig | --routed | --nat] [-v] [SEED...]
+ * Judges `check` on the dumps of a real swarm of the rig, with one mutation for each seed.
+ * Usage: node test/lab/check/mutants/main.ts [--seed S] [--count N] [-v] [SEED...]
  */
 
 import { parseArgs } from "node:util";
-import { type Answer, type Judged, judgeHealthy, judgeMutant } from "./judge.ts";
+import type { Answer, Judged } from "./judge.ts";
 import { judgeRealMutants } from "./rig.ts";
 
 const { values, positionals } = parseArgs({
@@ -12,10 +12,6 @@ const { values, positionals } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "20" },
-    healthy: { type: "boolean" },
-    rig: { type: "boolean" },
-    routed: { type: "boolean" },
-    nat: { type: "boolean" },
     verbose: { type: "boolean", short: "v" },
   },
 });
@@ -38,28 +34,15 @@ function report(subject: string, { grade, reasons, doubts }: Answer, isWrong: bo
   for (const doubt of doubts) console.log(`    undecided: ${doubt}`);
 }
 
-function reportMutant({ variant, mutation, isBroken, isCured, ...answers }: Judged, i: number): void {
+function reportMutant({ mutation, isBroken, isCured, dumps }: Judged, seed: number): void {
   const cure = isCured === undefined ? "no fix" : isCured ? "the fix works" : "the fix fails";
   console.log(
-    `seed ${seeds[i]} (${variant}${isBroken ? `, ${cure}` : ""}): ${mutation.machine}$ ${mutation.line}`,
+    `seed ${seed}${isBroken ? ` (${cure})` : ""}: ${mutation.machine}$ ${mutation.lines.join("; ")}`,
   );
   if (isBroken) count(`broken, ${cure}`);
-  for (const [input, answer] of Object.entries(answers))
-    report(`${isBroken ? "broken" : "working"}, ${input}`, answer, isBroken && answer.grade === "passes");
+  report(isBroken ? "broken" : "working", dumps, isBroken && dumps.grade === "passes");
 }
 
-if (values.healthy)
-  for (const seed of seeds) {
-    const size = 3 + (seed % 28);
-    console.log(`seed ${seed} (${size} nodes)`);
-    for (const [input, answer] of Object.entries(judgeHealthy(seed, size)))
-      report(`unchanged, ${input}`, answer, answer.grade !== "passes");
-  }
-else {
-  let i = 0;
-  if (values.rig) for (const judged of judgeRealMutants(seeds)) reportMutant(judged, i++);
-  else
-    for (const seed of seeds)
-      reportMutant(judgeMutant(seed, values.nat ? "nat" : values.routed ? "router" : "none"), i++);
-}
+let i = 0;
+for (const judged of judgeRealMutants(seeds)) reportMutant(judged, seeds[i++]);
 for (const [outcome, number] of [...tally].sort()) console.log(`${outcome}: ${number}`);

@@ -3,19 +3,12 @@
 import { spawnSync } from "node:child_process";
 import { Prng } from "../../../../src/util/prng.ts";
 import { COLLECT } from "../../import/round-trip/collect.ts";
-import {
-  createService,
-  type Design,
-  firstFailure,
-  type Request,
-  requestsOf,
-  type Shell,
-} from "./clusters.ts";
+import { type Change, drawChange, type Kind } from "../faults/grammar.ts";
+import type { Shell } from "../faults/shell.ts";
+import { createService, type Design, firstFailure, type Request, requestsOf } from "./clusters.ts";
 import { answerOf, applyFixes, dumpedLab, type Judged } from "./judge.ts";
-import { mutate } from "./mutations.ts";
 
 const DESIGN: Design = {
-  isSwarm: true,
   nodes: [
     { name: "swarm-manager", address: "192.168.200.10" },
     { name: "swarm-worker1", address: "192.168.200.11" },
@@ -27,6 +20,16 @@ const DESIGN: Design = {
 };
 const [MANAGER, WORKER] = DESIGN.nodes;
 const ATTEMPTS = 12;
+/** Each of their changes is one command, so one that the kernel rejects leaves nothing behind. */
+const KINDS: readonly Kind[] = [
+  "changedRule",
+  "changedRoute",
+  "addedRoute",
+  "sysctl",
+  "ipvs",
+  "fdb",
+  "neighbour",
+];
 
 function rig(...args: string[]): ReturnType<Shell> {
   const { status, stdout } = spawnSync("test/rig/lab", args, { encoding: "utf8", maxBuffer: 2 ** 28 });
@@ -52,6 +55,14 @@ function startSwarm(): Request[] {
   throw new Error("the swarm of the rig does not work; see test/rig/README.md");
 }
 
+function mutate(prng: Prng): Change {
+  const scope = { machines: [WORKER.name], addresses: DESIGN.nodes.map(({ address }) => address), sh };
+  for (;;) {
+    const change = drawChange(prng.pick(KINDS), scope, prng);
+    if (change?.lines.every((line) => sh(change.machine, line).status === 0)) return change;
+  }
+}
+
 /**
  * New nodes take minutes, so a swarm serves for as long as the printed fixes repair it. It keeps the mutations that
  * neither a request nor `check` has noticed. A dump takes a minute, so only the worker is mutated.
@@ -65,13 +76,13 @@ export function* judgeRealMutants(seeds: readonly number[]): Generator<Judged> {
         requests = startSwarm();
         healthy = new Map([[MANAGER.name, sh(MANAGER.name, COLLECT).stdout]]);
       }
-      const mutation = mutate(DESIGN, sh, new Prng(seed, "mutation"), WORKER.name);
+      const mutation = mutate(new Prng(seed, "mutation"));
       const isBroken = firstFailure(requests, sh) !== undefined;
-      const dumps = answerOf(dumpedLab(DESIGN, sh, healthy), mutation.machine);
+      const dumps = answerOf(dumpedLab([MANAGER.name, WORKER.name], sh, healthy), mutation.machine);
       const hasFix = applyFixes(dumps, sh);
       const isCured: boolean = hasFix && firstFailure(requests, sh) === undefined;
       if (!isCured && (isBroken || dumps.grade !== "passes")) requests = null;
-      yield { variant: "real Docker", mutation, isBroken, dumps, ...(isBroken && hasFix && { isCured }) };
+      yield { mutation, isBroken, dumps, ...(isBroken && hasFix && { isCured }) };
     }
   } finally {
     rig("down");
