@@ -1,18 +1,20 @@
 /** The command lines and stored results of earlier releases keep working. The fixtures must never be edited. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { buildProgram } from "../../src/cli/commands/index.ts";
 import { processTerminal } from "../../src/cli/io/terminal.ts";
+import { createLab } from "../../src/index.ts";
 import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
 import { meshwire, tempDirectory } from "../cli/program.ts";
 
 const directory = tempDirectory();
 const terminal = processTerminal();
 
-const COMMITS = ["a423de28", "9f8a25ec", "7717bab8"];
+const COMMITS = ["a423de28", "9f8a25ec", "7717bab8", "2fc1315d"];
 const releaseOf = (commit: string): string => join(import.meta.dirname, `release-${commit}`);
+const columnsOf = (file: string): string[] => readFileSync(file, "utf8").split(/\r?\n/)[0].split(",");
 
 describe.each(COMMITS)("commit %s", (commit) => {
   const release = releaseOf(commit);
@@ -34,13 +36,16 @@ describe.each(COMMITS)("commit %s", (commit) => {
     expect(meshwire(directory, ["check", ...dumps])).toMatchObject({ status: 0 });
   });
 
-  test("a baseline of bench passes", () => {
+  test("a baseline of bench passes, and its CSV keeps every column", () => {
     const line =
       "bench lab.md --from client --to 10.1.0.10:8080 --set seed=1,2 --jobs 1 --baseline bench.json --tolerance 0.5";
-    expect(meshwire(release, shellWords(line))).toMatchObject({
+    const csv = join(directory, "bench.csv");
+    expect(meshwire(release, [...shellWords(line), "--csv", csv])).toMatchObject({
       status: 0,
       stdout: expect.stringContaining("No figure of the path or the network is more than 0.5% worse"),
     });
+    const stored = join(release, "bench.csv");
+    if (existsSync(stored)) expect(columnsOf(csv)).toEqual(expect.arrayContaining(columnsOf(stored)));
   });
 
   test("load writes every key of format 1 with the same value, except for the wording of sentences", () => {
@@ -65,11 +70,26 @@ test("check --to finds the limits that 9f8a25ec found", () => {
   expect(now).toMatchObject(stored);
 });
 
-test("check of a cluster writes every key that 7717bab8 wrote, with the same value", () => {
-  const [release, file] = [releaseOf("7717bab8"), join(directory, "check.json")];
-  meshwire(release, ["check", "lab.md", "--json", file]);
-  const [now, stored] = [file, join(release, "check.json")].map((one) =>
-    JSON.parse(readFileSync(one, "utf8")),
-  );
-  expect(now).toMatchObject(stored);
+test("check of a cluster writes every key and duty that 7717bab8 and 2fc1315d wrote, with the same value", () => {
+  const file = join(directory, "check.json");
+  // Both directories have the same lab.
+  meshwire(releaseOf("2fc1315d"), ["check", "lab.md", "--json", file]);
+  const now = JSON.parse(readFileSync(file, "utf8"));
+  for (const commit of ["7717bab8", "2fc1315d"]) {
+    const { duties = [], ...stored } = JSON.parse(
+      readFileSync(join(releaseOf(commit), "check.json"), "utf8"),
+    );
+    expect(now).toMatchObject(stored);
+    for (const duty of duties)
+      expect(now.duties).toContainEqual(expect.objectContaining({ ...duty, what: expect.any(String) }));
+  }
+});
+
+const LABS = join(releaseOf("2fc1315d"), "labs");
+
+test.each(readdirSync(LABS))("%s from the manual of 2fc1315d passes unchanged", (file) => {
+  const lab = createLab({ source: readFileSync(join(LABS, file), "utf8"), file });
+  const failed = lab.results.filter(({ ok, result }) => !(ok ?? result.status === 0));
+  expect(failed.map(({ command, lines }) => [command.text, ...lines])).toEqual([]);
+  expect(lab.judge().doubts).toEqual([]);
 });

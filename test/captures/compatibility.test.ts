@@ -1,10 +1,12 @@
 /** Lab files, capture files and node dumps of earlier releases keep working. The fixtures must never be edited. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { pcapText } from "../../src/analysis/dissect/dissect.ts";
 import { buildProgram } from "../../src/cli/commands/index.ts";
+import { readLabText } from "../../src/cli/io/files.ts";
 import * as engine from "../../src/engine/index.ts";
 import * as main from "../../src/index.ts";
 import * as pcap from "../../src/pcap.ts";
@@ -23,6 +25,15 @@ describe.each(["first-release", "previous-release"])("lab files in %s", (directo
     expect(failed.map(({ command, diff }) => [command.line, command.text, diff])).toEqual([]);
     lab.checkPins();
   });
+});
+
+test.each([
+  "connect-sites",
+  "ipsec",
+  "plan-k3s",
+])("the lab %s is found at its former place in the manual", (name) => {
+  const former = fileURLToPath(new URL(`../../src/docs/how-to/${name}.md`, import.meta.url));
+  expect(readLabText(former)).toBe(read(`../../captures/${name}.md`).toString());
 });
 
 describe("capture files written by the first release", () => {
@@ -80,6 +91,7 @@ describe.each([
   { commit: "a423de28", extension: "dump.gz" },
   { commit: "9f8a25ec", extension: "dump.gz" },
   { commit: "7717bab8", extension: "dump.gz" },
+  { commit: "2fc1315d", extension: "dump.gz" },
 ])("commit $commit", ({ commit, extension }) => {
   const text = (name: string): string => {
     const bytes = read(`release-${commit}/${name}`);
