@@ -10,6 +10,7 @@ import { galleryLabs } from "../../src/cli/web/gallery.ts";
 import { ownLab } from "../../src/cli/web/own-lab.ts";
 import { serveSite } from "../../src/cli/web/server.ts";
 import { siteFiles } from "../../src/cli/web/site-files.ts";
+import { matchingLabs } from "../../src/web/site.ts";
 import { loadSource } from "../../src/web/worker/lab-source.ts";
 import { meshwire, tempDirectory } from "../cli/program.ts";
 import { labFile, START_PAGE_FILES } from "./labs.ts";
@@ -56,6 +57,11 @@ test("every lab of the gallery has a title and commands", () => {
     expect(title).not.toBe(work.name);
     expect(loadSource(work).labFile.commands.length, work.name).toBeGreaterThan(3);
   }
+});
+
+test("the ingress lesson is listed once, as a tutorial, and a search for fwmark finds it", () => {
+  const found = matchingLabs(galleryLabs(), "fwmark").filter(({ id }) => id === "ingress");
+  expect(found.map(({ group }) => group)).toEqual(["Tutorials"]);
 });
 
 test("the gallery has every known problem, with its symptom", () => {
