@@ -6,6 +6,9 @@ import { ROOT } from "./stale.js";
 /** Source files with code of another project, by that project's name. Each has its notice in a `/*!` comment. */
 const DERIVED = new Map([["src/userland/text/jq/prelude.ts", "jq"]]);
 
+/** Only the command of markdown-it uses this dependency. */
+const UNUSED = ["argparse"];
+
 /** @param {string[]} path */
 const read = (...path) => readFileSync(join(ROOT, ...path), "utf8").replaceAll("\r\n", "\n");
 
@@ -22,6 +25,44 @@ function licenceOf(directory) {
   return `${read("LICENSE").trim()}\n\n${comment.replace(/^\/\/ ?/gm, "").trim()}`;
 }
 
+/**
+ * Returns the comments with which a package credits code that it has copied from another project.
+ * @param {string} code
+ */
+function creditsIn(code) {
+  return (code.match(/^(?:\/\/.*\n)+/gm) ?? [])
+    .filter((comment) => /Permission is (?:hereby )?granted|license, Copyright/.test(comment))
+    .map((comment) => comment.replace(/^\/\/ ?/gm, "").trim());
+}
+
+/**
+ * Returns the code of a package's file. pako keeps the notice of zlib only in its source maps.
+ * @param {string} source
+ */
+function codeOf(source) {
+  return source.includes("/pako/")
+    ? JSON.parse(read(`${source}.map`)).sourcesContent.join("\n")
+    : read(source);
+}
+
+/**
+ * Returns the licences of a package, and of the dependencies that its `code` does not import. A package that is published
+ * as a bundle has these inside, where esbuild cannot see them.
+ * @param {string} directory
+ * @param {string} code
+ * @returns {[name: string, licence: string][]}
+ */
+function licencesOf(directory, code) {
+  const { name, dependencies = {} } = JSON.parse(read(directory, "package.json"));
+  const inlined = Object.keys(dependencies).filter(
+    (other) => !UNUSED.includes(other) && !new RegExp(`(?:from |require\\()["']${other}["'/]`).test(code),
+  );
+  return [
+    [name, [...new Set([licenceOf(directory), ...creditsIn(code)])].join("\n\n")],
+    ...inlined.flatMap((other) => licencesOf(`node_modules/${other}`, "")),
+  ];
+}
+
 /** @param {string} source */
 function noticeIn(source) {
   const comment = /^\/\*!\n(.*?)\n \*\//ms.exec(read(source));
@@ -36,11 +77,19 @@ function noticeIn(source) {
 export function notices(sources) {
   /** @type {Map<string, string>} */
   const licences = new Map();
-  for (const source of sources) {
-    const [directory, name = DERIVED.get(source)] =
-      /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source) ?? [];
-    if (name !== undefined && !licences.has(name))
-      licences.set(name, directory === undefined ? noticeIn(source) : licenceOf(directory));
+  /** @type {Map<string, string>} */
+  const codeByPackage = new Map();
+  for (const source of new Set(sources)) {
+    const project = DERIVED.get(source);
+    if (project !== undefined) licences.set(project, noticeIn(source));
+    const [directory] = /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(source) ?? [];
+    if (directory !== undefined)
+      codeByPackage.set(directory, `${codeByPackage.get(directory) ?? ""}\n${codeOf(source)}`);
+  }
+  for (const [directory, code] of codeByPackage) {
+    const [own, ...inlined] = licencesOf(directory, code);
+    licences.set(...own);
+    for (const [name, licence] of inlined) if (!licences.has(name)) licences.set(name, licence);
   }
   const names = [...licences.keys()].sort();
   return [...new Set(names.map((name) => licences.get(name)))]
