@@ -104,19 +104,30 @@ const RULES_ONLY =
 export const dumpsOnly = (subject: string): string =>
   `${subject}, not a lab file. Only check, explain, trace, reach, diff and load accept dumps. For other commands, write a lab file with \`segments:\` and a machine such as \`node1: { import: node1.dump }\` for each dump`;
 
-function whyNoFrontMatter(text: string): string {
+const NO_FRONT_MATTER = `no front matter: a lab file must start with \`segments:\` and \`machines:\` between two \`---\` lines. For example:
+
+---
+segments:
+  lan: { subnet: 192.168.1.0/24 }
+machines:
+  client: { lan: 192.168.1.10 }
+  server: { lan: 192.168.1.20 }
+---`;
+
+function whyNoFrontMatter({ file, lines }: SourceText): string {
+  const text = lines.join("\n");
   if (isDumpText(text)) return dumpsOnly("this is a node dump");
   if (text.includes("\0\0"))
     return "this is binary data, not a lab file. For a capture, use `meshwire stitch`";
-  return isRuleFile(text)
-    ? RULES_ONLY
-    : "no front matter: a lab file must start with `segments:` and `machines:` between two `---` lines";
+  // Notes often quote rules, but a rule file has no code blocks.
+  const isMarkdown = /\.(?:md|markdown)$/i.test(file) || lines.some((line) => FENCE.test(line));
+  return !isMarkdown && isRuleFile(text) ? RULES_ONLY : NO_FRONT_MATTER;
 }
 
 /** Returns the index of the line that closes the front matter. */
 function frontMatterEnd(source: SourceText): number {
   const { lines } = source;
-  if (lines[0]?.trimEnd() !== "---") throw source.error(1, 1, whyNoFrontMatter(lines.join("\n")));
+  if (lines[0]?.trimEnd() !== "---") throw source.error(1, 1, whyNoFrontMatter(source));
   const end = lines.findIndex((line, i) => i > 0 && line.trimEnd() === "---");
   if (end < 0) throw source.error(1, 1, "unterminated front matter: add a closing `---` line");
   return end;

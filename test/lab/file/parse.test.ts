@@ -219,6 +219,7 @@ describe("lab file structure", () => {
   });
 
   test.each([
+    ["notes that quote rules", "# x\n```\nChain INPUT (policy ACCEPT)\n```\n", "1:1: no front matter"],
     ["no front matter", "# x\n", "1:1: no front matter"],
     ["CR line endings", "---\r---\r# x\r", "1:4: unsupported line endings (CR)"],
     ["unterminated front matter", "---\nseed: 1\n", "1:1: unterminated front matter"],
