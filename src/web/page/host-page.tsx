@@ -27,7 +27,7 @@ export function HostPage({ file }: { file: HostFile }) {
   }, [worker, file]);
   const open = (row: PortRow) => worker.postMessage({ kind: "host-walk", file, row } satisfies PageMessage);
   return (
-    <div class="host">
+    <div class="host-page">
       <header>
         <a class="button" href="#labs">
           Start page
