@@ -2,7 +2,8 @@
 
 import { expect } from "vitest";
 import type { Fate, Headers, Journey } from "./engine/trace/journey.ts";
-import { aJourney, formatJourney, placeText } from "./engine/trace/journey-text.ts";
+import { namespaceIn, placeIn } from "./engine/trace/journey-places.ts";
+import { aJourney, formatJourney } from "./engine/trace/journey-text.ts";
 import { formatIp6Words, parseIp6Words } from "./engine/wire/address.ts";
 import { reachText } from "./lab/reach/text.ts";
 import type { ReachQuery } from "./lab/reach/types.ts";
@@ -13,7 +14,10 @@ import { anInteger, aString, badArgument, partialOptions } from "./util/argument
 /** The fields of a drop that `toBeDropped` compares. `at` is `MACHINE` or `MACHINE/NETNS`. */
 export type ExpectedDrop = Omit<Partial<Fate>, "kind" | "message"> & { readonly at?: string };
 
-/** The matchers. A place is `MACHINE/NETNS`, or `MACHINE` for its initial namespace. They throw UsageError for a bad argument. */
+/**
+ * The matchers. A place is `MACHINE/NETNS`, or `MACHINE` for its initial namespace. They throw UsageError for a bad
+ * argument, such as a place that the journey's network does not have.
+ */
 export interface JourneyMatchers<R> {
   /** Passes if the packet arrived at the place, with the given header fields after all translations. */
   toArriveAt(place: string, headers?: Partial<Headers>): R;
@@ -65,10 +69,11 @@ const aDrop = partialOptions({
   rule: anInteger(1),
 });
 
-const isAt = (where: Pick<Fate, "machine" | "netns">, place: string): boolean =>
-  placeText(where) === place.replace(/\/host$/, "");
 const has = (actual: object, fields: object): boolean =>
   Object.entries(fields).every(([key, value]) => Reflect.get(actual, key) === value);
+
+const aPlace = (journey: Journey, place: unknown, name: string): object =>
+  placeIn(journey, aString(place, name), name);
 
 /** Throws, so that neither a matcher nor its negation passes. */
 function assertDecided(name: string, { verdict, doubts }: Judgement): void {
@@ -108,7 +113,7 @@ expect.extend({
   toArriveAt(received: unknown, place: string, headers?: unknown): Result {
     const journey = aJourney(received, "toArriveAt: received");
     const fields = someHeaders(headers, "toArriveAt: headers");
-    const isThere = isAt(journey.fate, aString(place, "toArriveAt: place"));
+    const isThere = has(journey.fate, aPlace(journey, place, "toArriveAt: place"));
     return result(
       journey,
       journey.fate.kind === "arrived" && isThere && has(journey.hops.at(-1)!.after, fields),
@@ -119,19 +124,19 @@ expect.extend({
   toBeDropped(received: unknown, drop?: unknown): Result {
     const journey = aJourney(received, "toBeDropped: received");
     const { at, ...fields } = aDrop(drop, "toBeDropped");
-    const pass =
-      journey.fate.kind === "dropped" &&
-      (at === undefined || isAt(journey.fate, at)) &&
-      has(journey.fate, fields);
+    const where = at === undefined ? {} : aPlace(journey, at, "toBeDropped: at");
+    const netns = namespaceIn(journey, fields.machine, fields.netns ?? "host", "toBeDropped");
+    const expected = fields.netns === undefined ? fields : { ...fields, netns };
+    const pass = journey.fate.kind === "dropped" && has(journey.fate, where) && has(journey.fate, expected);
     return result(journey, pass, at === undefined ? "be dropped" : `be dropped at ${at}`, fields);
   },
   toPassThrough(received: unknown, place: string, headers?: unknown): Result {
     const journey = aJourney(received, "toPassThrough: received");
     const fields = someHeaders(headers, "toPassThrough: headers");
-    aString(place, "toPassThrough: place");
+    const where = aPlace(journey, place, "toPassThrough: place");
     return result(
       journey,
-      journey.hops.some((hop) => isAt(hop, place) && has(hop.after, fields)),
+      journey.hops.some((hop) => has(hop, where) && has(hop.after, fields)),
       `pass through ${place}`,
       fields,
     );

@@ -9,6 +9,7 @@ import { SEC } from "../engine/sim/sim.ts";
 import { type Conversation, conversations } from "../engine/trace/conversations.ts";
 import type { Journey } from "../engine/trace/journey.ts";
 import { journeysOf, liveTraces } from "../engine/trace/journey-of.ts";
+import { withPlaces } from "../engine/trace/journey-places.ts";
 import { frameComments } from "../engine/trace/merge.ts";
 import { interfaceLabel } from "../engine/trace/packet-fate.ts";
 import { type PacketPath, packetPaths } from "../engine/trace/packet-paths.ts";
@@ -96,7 +97,8 @@ export class CommandTrace {
   }
 
   journeys(): Journey[] {
-    return this.requests().flatMap((request) => journeysOf(request, this.pending));
+    const journeys = this.requests().flatMap((request) => journeysOf(request, this.pending));
+    return withPlaces(journeys, this.lab.kernels);
   }
 
   print({ verbose, table = false }: TraceFormat, causes: readonly Cause[], output: Output): void {

@@ -20,6 +20,7 @@ import { eventOf, kindOf } from "../trace/events.ts";
 import { type Endpoints, endpointsAt } from "../trace/inner-packet.ts";
 import type { Journey } from "../trace/journey.ts";
 import { fateOf, journeyOf, liveTraces } from "../trace/journey-of.ts";
+import { withPlaces } from "../trace/journey-places.ts";
 import { dropOfCopy } from "../trace/packet-fate.ts";
 import { type PacketPath, packetPaths } from "../trace/packet-paths.ts";
 import { ICMP_REDIRECT } from "../wire/icmp.ts";
@@ -149,12 +150,13 @@ export class Probe {
       if (this.progress(exchanges) === before && !this.isInFlight(exchanges.flat())) break;
     }
     const live = liveTraces(pool);
-    return exchanges.map(([request, ...replies]) => ({
+    const journeys = exchanges.map(([request, ...replies]) => ({
       ...journeyOf(request, live),
       replies: replies
         .map((reply) => journeyOf(reply, live))
         .sort((a, b) => Number(isRedirect(a)) - Number(isRedirect(b))),
     }));
+    return withPlaces(journeys, this.network.kernels);
   }
 
   /** Returns a number that grows whenever one of these packets moves, or another reply appears. */

@@ -304,6 +304,31 @@ describe("a matcher", () => {
     expect(journey).not.toBeDropped({ at: "router" });
   });
 
+  test.each([
+    ["toArriveAt", "sever", "no machine `sever`; available: client, router, server"],
+    ["toPassThrough", "router/hots", "router has no namespace `hots`; available: host"],
+    ["toPassThrough", "router/host/eth0", "router has no namespace `host/eth0`"],
+    ["toBeDropped", { at: "gw" }, "no machine `gw`"],
+    ["toBeDropped", { machine: "gw" }, "no machine `gw`"],
+    ["toBeDropped", { netns: "inner" }, "the network has no namespace `inner`"],
+  ] as const)("%s rejects the unknown place %j, also if negated", (matcher, place, message) => {
+    const { net, client } = routed();
+    const capture = net.startCapture();
+    const sent = client.send(datagram());
+    for (const journey of [sent, { ...sent }, sent.replies[0], capture.journeys()[0]]) {
+      expect(() => expect(journey)[matcher](place as never)).toThrow(message);
+      expect(() => expect(journey).not[matcher](place as never)).toThrow(message);
+    }
+  });
+
+  test("accepts a place off the path, and a journey that was stored as JSON", () => {
+    const { net, client } = routed();
+    const journey = client.send(datagram());
+    net.addHost("later");
+    expect(journey).not.toPassThrough("later");
+    expect(JSON.parse(JSON.stringify(journey))).toBeDropped({ at: "server" });
+  });
+
   test("rejects a misspelt field, which a negated matcher would hide", () => {
     expect(() =>
       expect(routed().client.send(datagram())).not.toBeDropped({ chian: "INPUT" } as never),

@@ -1,0 +1,66 @@
+/**
+ * Checks the places that a test names against the network of a journey. Journeys are plain data, so their link to the
+ * network is kept here. A journey that was read from JSON has none, and accepts any place.
+ */
+import { badArgument } from "../../util/arguments.ts";
+import type { Kernel } from "../core/kernel.ts";
+import type { Fate, Journey } from "./journey.ts";
+
+/** A namespace, by the names that journeys use. */
+type JourneyPlace = Pick<Fate, "machine" | "netns">;
+
+interface Places {
+  readonly kernels: ReadonlyMap<string, Kernel>;
+  /** The namespaces of each machine when the journey ended. Some may have been deleted since. */
+  readonly earlier: ReadonlyMap<string, readonly string[]>;
+}
+
+/** The key is the fate, which a shallow copy of a journey shares. */
+const placesOfFates = new WeakMap<Fate, Places>();
+
+const namesOf = ({ namespaces }: Kernel): string[] => namespaces.map(({ name }) => name);
+
+/** Links journeys and their replies to the machines of their network, and returns them. */
+export function withPlaces(journeys: Journey[], kernels: ReadonlyMap<string, Kernel>): Journey[] {
+  const earlier = new Map([...kernels].map(([machine, kernel]) => [machine, namesOf(kernel)]));
+  for (const journey of journeys)
+    for (const { fate } of [journey, ...journey.replies]) placesOfFates.set(fate, { kernels, earlier });
+  return journeys;
+}
+
+/** Reads the argument `name`, which is `MACHINE` or `MACHINE/NETNS`. Throws UsageError if there is no such place. */
+export function placeIn(journey: Journey, place: string, name: string): JourneyPlace {
+  const [machine, ...path] = place.split("/");
+  return { machine, netns: namespaceIn(journey, machine, path.length === 0 ? "host" : path.join("/"), name) };
+}
+
+/**
+ * Returns the name that journeys use for a namespace of a machine, or of any machine. Throws UsageError for the
+ * argument `name` if there is no such machine or namespace.
+ */
+export function namespaceIn(
+  { fate, hops }: Journey,
+  machine: string | undefined,
+  netns: string,
+  name: string,
+): string {
+  const places = placesOfFates.get(fate);
+  if (places === undefined) return netns;
+  const kernels = [...places.kernels.values()].filter((kernel) => kernel.name === (machine ?? kernel.name));
+  if (kernels.length === 0)
+    throw badArgument(name, `no machine \`${machine}\`; available: ${[...places.kernels.keys()].join(", ")}`);
+  const known = new Set(
+    kernels.flatMap((kernel) => [
+      ...namesOf(kernel),
+      ...(places.earlier.get(kernel.name) ?? []),
+      ...hops.filter((hop) => hop.machine === kernel.name).map((hop) => hop.netns),
+    ]),
+  );
+  if (known.has(netns)) return netns;
+  const [aliased] = kernels.flatMap((kernel) => kernel.findNs(netns) ?? []);
+  if (aliased !== undefined) return aliased.name;
+  throw badArgument(
+    name,
+    `${machine ?? "the network"} has no namespace \`${netns}\`; available: ${[...known].join(", ")}`,
+  );
+}
