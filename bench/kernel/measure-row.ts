@@ -118,18 +118,29 @@ function short(): Measurement {
 }
 
 /** Both sides write files: meshwire as `meshwire run --captures` does, and the kernel through tcpdump. */
-function capturedFiles(): Measurement {
+function capturedFiles(captureFormat: "pcap" | "pcapng"): Measurement {
   const directory = mkdtempSync(join(tmpdir(), "meshwire-"));
   const tcpdumps = new Tcpdumps();
   try {
     const sides = new Sides(packets);
     for (const dev of sides.expectSamePath()) tcpdumps.add(sides.twinOf(dev.ns), dev.name, directory);
-    const capture = new NetworkCapture(sides.lab.lab, "bench", { promiscuous: false, traces: true });
-    capture.streamAndSelect([
-      new CaptureFiles(join(directory, "bench"), capture, captureSettings(sides.lab.lab)),
-    ]);
+    const settings = captureSettings(sides.lab.lab, { captureFormat });
+    const capture = new NetworkCapture(sides.lab.lab, "bench", {
+      promiscuous: false,
+      traces: !settings.isPlain,
+    });
+    const files = new CaptureFiles(join(directory, "bench"), capture, settings);
+    if (!settings.isPlain) capture.streamAndSelect([files]);
     const frames = sides.lab.frames(64, FRAME_BYTES);
-    return alternate(sides, () => sides.kernelCaptured(frames, tcpdumps), sides.meshwireUdp(frames));
+    const measurement = alternate(
+      sides,
+      () => sides.kernelCaptured(frames, tcpdumps),
+      sides.meshwireUdp(frames),
+    );
+    // After a failed write, as on a full disk, the capture only discards its frames. Closing it throws that error.
+    capture.stop();
+    files.close(null);
+    return measurement;
   } finally {
     tcpdumps.stop();
     rmSync(directory, { recursive: true });
@@ -147,7 +158,8 @@ const MEASURE: Record<RowName, () => Measurement> = {
   "udp-64-uncached": () => udp(64, disableFlowCache),
   "tcp-bulk-offloads": bulk,
   "short-connections": short,
-  "captured-files": capturedFiles,
+  "captured-plain": () => capturedFiles("pcap"),
+  "captured-files": () => capturedFiles("pcapng"),
 };
 
 process.stdout.write(JSON.stringify(MEASURE[name]()));

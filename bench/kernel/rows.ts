@@ -32,7 +32,8 @@ export const ROWS = {
     warmUp: 30_000,
     traffic: "A handshake, 200 bytes in each direction, and a close by the server",
   },
-  "captured-files": packets(128_000, "As `udp-64`; both sides write capture files"),
+  "captured-plain": packets(640_000, "As `udp-64`; both sides write plain pcap files"),
+  "captured-files": packets(128_000, "As `captured-plain`; meshwire also writes pcapng with comments"),
 } as const satisfies Record<string, Row>;
 
 export type RowName = keyof typeof ROWS;
