@@ -15,8 +15,8 @@ export async function bundleProgram(program: string): Promise<string> {
   mkdirSync(cache, { recursive: true });
   const outdir = mkdtempSync(join(cache, "bench-"));
   process.on("exit", () => rmSync(outdir, { recursive: true }));
-  // benchmark.js loads its dependencies in a way that bundlers cannot follow.
-  const external = [...CLI.external!, "benchmark"];
+  // benchmark.js loads its dependencies in a way that bundlers cannot follow, and pcap-writer omits `node:`.
+  const external = [...CLI.external!, "benchmark", "pcap-writer"];
   await build({
     ...CLI,
     entryPoints: { program },

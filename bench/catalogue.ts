@@ -7,7 +7,7 @@ export const PATHS = {
   ipvs: "an IPVS load balancer in NAT mode, with two real servers",
   vxlan: "VXLAN encapsulation, a link, and decapsulation",
   mesh: "Swarm's whole routing mesh: DNAT, IPVS, SNAT, bridges and VXLAN",
-  pcap: "the mesh, captured as pcap on its 13 interfaces, without a disk",
+  pcap: "the mesh, captured on 13 interfaces; a file, against pcap-writer",
 } as const;
 
 export const OTHERS = {

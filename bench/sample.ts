@@ -7,6 +7,7 @@ import { joinRows } from "./joins.ts";
 import { labRows } from "./labs.ts";
 import { expectNoLeak, type Row } from "./measure.ts";
 import { pathRows } from "./paths.ts";
+import { pcapFileRows } from "./pcap-files.ts";
 import { conntrackRows, flowRows, ruleIndexRows, ruleRows } from "./scale.ts";
 import { legRows, stageRows } from "./stages.ts";
 import { echo, newFlows, oneWay, tcpData } from "./streams.ts";
@@ -34,8 +35,10 @@ const MEASURES: Record<OtherName, () => Row[]> = {
   joins: joinRows,
 };
 
+async function rowsOf(names: readonly string[]): Promise<Row[]> {
+  if (!names.every(isPath)) return MEASURES[names[0] as OtherName]();
+  return [...pathRows(names), ...(names.includes("pcap") ? await pcapFileRows() : [])];
+}
+
 useNativeCrypto();
-const names = process.argv.slice(2);
-process.stdout.write(
-  JSON.stringify(names.every(isPath) ? pathRows(names) : MEASURES[names[0] as OtherName]()),
-);
+void rowsOf(process.argv.slice(2)).then((rows) => process.stdout.write(JSON.stringify(rows)));

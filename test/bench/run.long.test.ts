@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { BENCHMARKS, PATHS, type PathName } from "../../bench/catalogue.ts";
 import { pathRows } from "../../bench/paths.ts";
+import { pcapFileRows } from "../../bench/pcap-files.ts";
 import { tempDirectory } from "../cli/program.ts";
 
 const RUN = fileURLToPath(new URL("../../bench/run.ts", import.meta.url));
@@ -19,6 +20,10 @@ test("each path delivers its packets, once from the flow cache and once without 
     ...names.map((name) => [name, true]),
     ...names.map((name) => [`${name}, flow cache off`, false]),
   ]);
+});
+
+test("both pcap writers write all frames", async () => {
+  expect((await pcapFileRows()).map(({ name }) => name.split(", ")[1])).toEqual(["meshwire", "pcap-writer"]);
 });
 
 test("--list names every benchmark in 80 columns", () => {

@@ -137,6 +137,12 @@ describe("the examples in the manual", () => {
     expect(run.stdout).toMatch(/^[\d,]+ packets\/s\n(\d+) of \1 packets arrived\n$/);
   });
 
+  test("pcap-writer.js writes a ping", () => {
+    const run = installed.withPackage("pcap-writer", () => installed.node(copyExample("pcap-writer.js")));
+    expect(run).toMatchObject({ stdout: "4 frames in ping.pcap\n", stderr: "" });
+    expect(installed.meshwire("pcap", "ping.pcap").stdout).toMatch(/echo request.*\n.*echo reply/);
+  });
+
   test("nat.test.ts passes with the installed matchers", () => {
     const args = ["node_modules/vitest/vitest.mjs", "run", copyExample("nat.test.ts")];
     const env = { PATH: process.env["PATH"], NO_COLOR: "1" };
