@@ -58,6 +58,13 @@ const CATEGORIES: readonly Category[] = [
   },
 ];
 
+/** A frame that only reports a lost reply was itself delivered, so it is not red. */
+const LOST_REPLIES: Category = {
+  name: "After a lost reply",
+  filter: `${commentLine("lost reply, ")} && !(${commentLine("drop ")})`,
+  colour: 0xe4e4e4,
+};
+
 const BACKGROUND = [
   "arp",
   "igmp",
@@ -111,7 +118,7 @@ const OUTER: readonly Column[] = [
 const longest = (texts: readonly string[], atLeast: number): number =>
   texts.reduce((most, { length }) => Math.max(most, length), atLeast);
 
-/** Returns columns that are as wide as the capture's names. Info shows the ports and flags, or a request's path. */
+/** Returns columns that are as wide as the capture's names. Info has room for an ICMP error, but not for TCP's options. */
 function columnsOf({ kind, interfaceNames, hasIp6 }: CaptureTraits): readonly Column[] {
   // The longest host names are those of a machine and a namespace, such as `n1.ingress_sbox`.
   const namespaces = interfaceNames.map((name) => name.replace(/(\/host)?\/[^/]*$/, ""));
@@ -121,12 +128,13 @@ function columnsOf({ kind, interfaceNames, hasIp6 }: CaptureTraits): readonly Co
     ["Source", "%s", addressLength],
     ["Destination", "%d", addressLength],
     ["Protocol", "%p", 8],
+    ["Length", "%L", 6],
     ["Info", "%i", infoLength],
   ];
   const title = "Machine/namespace/interface";
   const place: Column = [title, field("frame.interface_name"), longest(interfaceNames, title.length)];
-  if (kind === "merged") return [...POSITION, PACKET, place, ...contents(25), DECISION, ...OUTER];
-  if (kind === "connections") return [...POSITION, PACKET, ...contents(32), DECISION, place];
+  if (kind === "merged") return [...POSITION, PACKET, place, ...contents(50), DECISION, ...OUTER];
+  if (kind === "connections") return [...POSITION, PACKET, ...contents(64), DECISION, place];
   return [...POSITION, ...contents(120), ...OUTER];
 }
 
@@ -173,7 +181,7 @@ function colourRule({ name, filter, colour }: Category): string {
 export const WINDOW_SETTINGS = lines([
   "gui.geometry_main_x: 0",
   "gui.geometry_main_y: 0",
-  "gui.geometry_main_width: 1440",
+  "gui.geometry_main_width: 1720",
   "gui.geometry_main_height: 850",
 ]);
 
@@ -194,13 +202,15 @@ export function profileFiles(traits: CaptureTraits): Record<string, string> {
     recent: lines([
       "gui.time_precision: USEC",
       "gui.zoom_level: -1",
-      "gui.byte_view_show: FALSE",
+      "gui.byte_view_show: TRUE",
       "gui.geometry_main_upper_pane: 400",
       "gui.geometry_main_lower_pane: 300",
       // The widths name a custom column without its occurrence and resolution.
       `column.width: ${columns.map(([, format, width]) => `"${format.replace(/:-?\d:[RU]$/, "")}", ${Math.ceil(width * CHARACTER_PIXELS) + MARGIN_PIXELS}`).join(", ")}`,
     ]),
-    colorfilters: lines((isMerged ? categories : categories.map(atStartOfConnection)).map(colourRule)),
+    colorfilters: lines(
+      (isMerged ? categories : [LOST_REPLIES, ...categories.map(atStartOfConnection)]).map(colourRule),
+    ),
     dfilter_buttons: lines(
       [...BUTTONS, ...categories].map(({ name, filter }) => ["TRUE", name, filter, ""].map(quoted).join(",")),
     ),
