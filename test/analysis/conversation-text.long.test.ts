@@ -46,16 +46,17 @@ test("an ingress request shows each hop's rule and header changes", () => {
   const [one] = trace("", "curl 192.168.7.1:8080");
   const lines = conversationLines(one, PLAIN);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
-  expect(lines.length).toBeLessThan(26);
+  expect(lines.length).toBe(27);
   const text = lines.join("\n").replace(/:\d{5}\b/g, ":PORT");
   expect(text).toContain(`pc 10.5.0.1:PORT -> 192.168.7.1:8080  SYN
   pc              route via 10.5.0.9 dev eth0
   r2              ttl 63
   r               ttl 62
-  n1              DNAT to 172.18.0.2:8080 (DOCKER-INGRESS 1), ttl 61
-    ingress_sbox  IPVS to 10.0.0.4:8080, SNAT from 10.0.0.2:PORT, ttl 60
-    ovl-ingress   bridge to veth1
-    ctr-web.1     REDIRECT to 10.0.0.4:80 (PREROUTING 1), arrived
+  n1              DNAT 192.168.7.1 -> 172.18.0.2 (DOCKER-INGRESS 1), ttl 61
+    ingress_sbox  MARK 0x100, IPVS FWM 256 rr -> 10.0.0.4,
+                  SNAT 10.5.0.1 -> 10.0.0.2 (POSTROUTING 2), ttl 60
+    ovl-ingress   bridge to port veth1
+    ctr-web.1     REDIRECT 10.0.0.4:8080 -> 10.0.0.4:80 (PREROUTING 1), arrived
 `);
   expect(text).toMatch(/sent {3}GET \/ HTTP\/1\.1, \d+ bytes\n/);
 });
@@ -74,7 +75,9 @@ test("the table lists each interface in both directions, with the cause of each 
   expect(text).toContain(
     "\n  by DNAT (DOCKER-INGRESS 1)\n  docker_gwbridge  10.5.0.1:PORT  172.18.0.2:8080  61\n",
   );
-  expect(text).toContain("\n  by IPVS, SNAT (POSTROUTING 2)\n  eth0  10.0.0.2:PORT  10.0.0.4:8080  60\n");
+  expect(text).toContain(
+    "\n  by IPVS FWM 256 rr, SNAT (POSTROUTING 2)\n  eth0  10.0.0.2:PORT  10.0.0.4:8080  60\n",
+  );
   expect(text.match(/pc\/host/g)).toHaveLength(2);
 });
 
@@ -154,7 +157,7 @@ lab$ wait 5s
   );
   const masked = (lines: readonly string[]) => lines.join("\n").replace(/:[2-6]\d{4}\b/g, ":PORT");
   expect(masked(conversationLines(one, PLAIN))).toMatch(
-    /\n {2}r +tunnel: DNAT to 10\.1\.0\.11:7789 \(PREROUTING 1\)\n/,
+    /\n {2}r +tunnel: DNAT 203\.0\.113\.1 -> 10\.1\.0\.11 \(PREROUTING 1\)\n/,
   );
   expect(masked(tableLines(one))).toMatch(
     /in VXLAN from 203\.0\.113\.20:PORT to 203\.0\.113\.1:7789\n.*\n.*\n.*\n +by DNAT \(PREROUTING 1\)\n +in VXLAN from 203\.0\.113\.20:PORT to 10\.1\.0\.11:7789\n +eth0 /,
@@ -205,8 +208,10 @@ r2$ iptables -t nat -A POSTROUTING -o wg0 -j MASQUERADE
   const text = conversationLines(request, PLAIN)
     .join("\n")
     .replace(/:\d{5}\b/g, ":PORT");
-  expect(text).toMatch(/^ {2}r2 +DNAT to 10.66.0.2:8080, MASQUERADE from 10.66.0.1:PORT,\n +WireGuard to/m);
-  expect(text).toMatch(/^ {2}n1 +out of WireGuard, DNAT to 172.18.0.2:8080/m);
-  expect(text).not.toMatch(/^ {2}\w.*(IPVS|rewritten)/m);
+  expect(text).toMatch(
+    /^ {2}r2 +DNAT 10.5.0.9:2000 -> 10.66.0.2:8080 .*\n +MASQUERADE 10.5.0.1 -> 10.66.0.1 .*\n +WireGuard to/m,
+  );
+  expect(text).toMatch(/^ {2}n1 +out of WireGuard,\n +DNAT 10.66.0.2 -> 172.18.0.2/m);
+  expect(text).not.toMatch(/^ {2}\w.*(IPVS|rewrit)/m);
   expect(tableLines(request).join("\n")).toContain("in WireGuard from 10.6.0.2:51820 to 192.168.7.1:51820");
 });

@@ -177,7 +177,7 @@ describe("the other commands", () => {
     const args = ["trace", labFile("t.md", "a$ true\n"), "--from", "a", "ping -c 1 192.168.200.10"];
     const { status, stdout } = meshwire(args);
     expect(stdout).toMatch(
-      /\na 192\.168\.200\.1 -> 192\.168\.200\.10 {2}ICMP echo request, .*\n {2}a +route via .*\n {2}b +arrived\n/,
+      /\na 192\.168\.200\.1 -> 192\.168\.200\.10 {2}ICMP echo request, .*\n {2}a +route dev eth0\n {2}b +arrived\n/,
     );
     expect(status).toBe(0);
     const verbose = meshwire([...args, "-v"]).stdout;

@@ -113,16 +113,17 @@ describe("connections.pcapng", () => {
   test("gives the whole journey, and the command without its arguments", () => {
     const [syn, synAck] = framesOf("out/healthy", CONNECTIONS);
     expect(syn.comment).toMatch(/^Delivered via n2.ctr-web\.1.eth\d; n1: DNAT .* IPVS .* VXLAN /);
-    expect(syn.comment).toMatch(/\[router.host.eth0\]\nroute via .*event at \S+ s: client\$ curl \.\.\.$/s);
+    expect(syn.comment).toMatch(/\[router.host.eth0\]\nroute dev .*event at \S+ s: client\$ curl \.\.\.$/s);
     expect(synAck.comment).toMatch(/^Delivered via client.*\n\[n2.ctr-web/);
   });
 
   test("reports lost replies and crashes on the next frame", () => {
     const comments = framesOf("out/lost", CONNECTIONS).map(({ comment }) => comment);
     expect(comments[1]).toMatch(
-      /^Reply dropped at router\S+ by filter FORWARD #1 DROP \(frame.packet_id == /,
+      /^Discarded; 2 earlier replies were lost\. Reply dropped at router\S+ by filter FORWARD #1 DROP \(frame.packet_id == /,
     );
     expect(comments[1]).toMatch(/^lost reply, packet \d+: Dropped at router\S+ by filter FORWARD #1 DROP/m);
+    expect(comments[1]).toMatch(/^Dropped by filter FORWARD #1 DROP$/m);
     expect(comments.filter((comment) => comment.includes("lab$ crash n2"))).toEqual([comments.at(-2)]);
   });
 

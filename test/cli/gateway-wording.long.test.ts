@@ -25,7 +25,7 @@ const ask = (question: string, from: string): string =>
 
 test("trace names the translations", () => {
   expect(ask("trace", "phone")).toMatch(
-    /DNAT to 192.168.1.10:80 \(home\).*SNAT from 203.0.113.1:80 \(home\)/s,
+    /DNAT 203.0.113.1 -> 192.168.1.10 \(home\).*undo DNAT 192.168.1.10 -> 203.0.113.1 \(home\)/s,
   );
 });
 

@@ -82,13 +82,11 @@ describe("with tshark", requires("tshark"), () => {
     );
     expect(path).toEqual(
       expect.arrayContaining([
+        expect.stringMatching(/ 192\.168\.200\.10 DNAT 192\.168\.200\.10 -> 172\.18\.0\.2 on n1$/),
         expect.stringMatching(
-          / 192\.168\.200\.10 DNAT to 172\.18\.0\.2:8080 \(was 192\.168\.200\.10:8080\) on n1$/,
+          / 172\.18\.0\.2 MARK 0x\w+, IPVS FWM \d+ rr -> 10\.0\.0\.\d+, SNAT \S+ -> 10\.0\.0\.2 on n1$/,
         ),
-        expect.stringMatching(
-          / 172\.18\.0\.2 IPVS to 10\.0\.0\.\d+:8080 \(was \S+\), SNAT from 10\.0\.0\.2:\d+ \(was \S+\) on n1$/,
-        ),
-        "192.168.200.10 192.168.200.11 VXLAN from 192.168.200.10",
+        "192.168.200.10 192.168.200.11 out of VXLAN 4096",
       ]),
     );
   });
@@ -100,8 +98,9 @@ describe("with tshark", requires("tshark"), () => {
   });
 
   test("the summary gives the filter for each SYN", () => {
-    const [, filter] = /^ {4}SYN: (.*)/m.exec(output)!;
-    const [first] = rows(MERGED, filter, ["frame.interface_name", "tcp.flags"]);
+    const [, count, filter] = /(\d+) interfaces.*\n {4}SYN: (.*)/.exec(output)!;
+    const [first, ...others] = rows(MERGED, filter, ["frame.interface_name", "tcp.flags"]);
+    expect(1 + others.length).toBe(Number(count));
     expect(first).toEqual(["client/host/eth0", "0x0002"]);
   });
 

@@ -165,7 +165,9 @@ describe("three sites with a WireGuard hub", () => {
     const translations = visits.flatMap(({ machine, marks }) =>
       marks.filter(({ kind }) => kind === "translation").map(({ name }) => `${nameOf(machine)} ${name}`),
     );
-    expect(translations.join(", ")).toBe("igw DNAT, m1 DNAT, m1 IPVS, m1 SNAT, igw SNAT, router DNAT");
+    expect(translations.join(", ")).toBe(
+      "igw 1:1 NAT, m1 DNAT, m1 IPVS, m1 SNAT, igw 1:1 NAT, router undo SNAT",
+    );
   });
 
   test("a namespace lists its routes and rules", () => {
@@ -196,6 +198,6 @@ test("the report of `npm start` opens on a request that crosses VXLAN", () => {
   const { capture, packet } = initialSelection(report, views);
   const { map, packets } = report.captures[capture];
   expect(visitsOf(map, packets[packet]).flatMap(({ marks }) => marks.map(({ text }) => text))).toContain(
-    "into VXLAN",
+    "VXLAN 4096",
   );
 });

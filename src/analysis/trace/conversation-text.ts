@@ -12,7 +12,7 @@ import { interfaceLabel, type PacketDrop } from "../../engine/trace/packet-fate.
 import type { PacketPath, Stop } from "../../engine/trace/packet-paths.ts";
 import { TUNNEL_TYPES } from "../../engine/trace/tunnels.ts";
 import { ICMP_REDIRECT } from "../../engine/wire/icmp.ts";
-import { changedBy, hopText } from "./hop-text.ts";
+import { changedBy, hopText, tunnelDepth } from "./hop-text.ts";
 import { packetText, payloadBytes } from "./packet-text.ts";
 
 const COLUMNS = 80;
@@ -51,7 +51,7 @@ function hopLines(path: PacketPath, styles: TextStyles): string[] {
   const lines = hops.flatMap((hop, i) => {
     const last = i === hops.length - 1;
     const ending = last && path.arrived ? "arrived" : "";
-    return hopText(hop, COLUMNS - wide - 2, ending).map((text, row) =>
+    return hopText(hop, COLUMNS - wide - 2, ending, tunnelDepth(hops.slice(0, i))).map((text, row) =>
       clip(`  ${clip(row === 0 ? names[i] : "", wide - 2).padEnd(wide)}${text}`),
     );
   });

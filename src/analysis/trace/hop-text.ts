@@ -1,4 +1,4 @@
-/** Describes a hop in a line or two. Details that do not fit are omitted; the frame comments have them all. */
+/** Describes a hop by the names of its steps, in the order in which they happened. */
 
 import { DROP } from "../../engine/core/drop-reason.ts";
 import { RTN_LOCAL } from "../../engine/core/dst.ts";
@@ -8,62 +8,26 @@ import { eventsOf, readEvent, type TraceEvent, translationOf } from "../../engin
 import type { PathHop } from "../../engine/trace/hops.ts";
 import { type Endpoints, endText } from "../../engine/trace/inner-packet.ts";
 import { ruleStepOf } from "../../engine/trace/rule-step.ts";
-import { TUNNEL_TYPES, type Tunnel } from "../../engine/trace/tunnels.ts";
-import { formatIp } from "../../engine/wire/ip-address.ts";
+import { stepName } from "../../engine/trace/step-name.ts";
 
-/** A phrase of a hop's line. */
-interface Part {
-  readonly text: string;
-  readonly detail?: string;
-  /** The rule target or subsystem that translated an address. */
-  readonly who?: string;
-  /** Order in which phrases are omitted from a line that is too long; 1 goes first. */
-  readonly minor?: 1 | 2;
+/** Returns the gateway's preset or the rule's position for the translation `events[at]`, in parentheses; or "". */
+function originText(events: readonly TraceEvent[], at: number): string {
+  const event = events[at];
+  if (event.kind === "gateway") return ` (${event.decision.preset})`;
+  if (event.kind !== "nat" || at === 0) return "";
+  const rule = ruleStepOf(events[at - 1]);
+  return rule?.target.split(" ")[0] === event.change.target ? ` (${rule.chain} ${rule.number})` : "";
 }
 
-const DESTINATION = /^(?:DNAT|REDIRECT|NETMAP)$/;
-const SOURCE = /^(?:SNAT|MASQUERADE|NETMAP)$/;
-
-/** Returns the target and position of the first matching rule with such a target. */
-function ruleOf(events: readonly TraceEvent[], target: RegExp): Part | null {
-  for (const step of events.map(ruleStepOf)) {
-    if (step === null || step.isJump) continue;
-    const [name] = step.target.split(" ");
-    if (target.test(name)) return { text: name, detail: ` (${step.chain} ${step.number})` };
-  }
-  return null;
-}
-
-/** Names what translated an address to `addr`: a NAT gateway, a rule, the conntrack entry of an earlier packet, or IPVS. */
-function translator(records: readonly TraceRecord[], isSource: boolean, addr: number): Part {
-  const [gateway] = eventsOf(records, "gateway");
-  if (gateway !== undefined)
-    return { text: isSource ? "SNAT" : "DNAT", detail: ` (${gateway.decision.preset})` };
-  const events = records.map(readEvent);
+/** Names what translated an address to `addr`. */
+function translatorText(events: readonly TraceEvent[], isSource: boolean, addr: number): string {
   const changes = events.map(translationOf);
   const exact = changes.findLastIndex((change) => change?.isSource === isSource && change.to[0] === addr);
   // The translation of an ICMP error is recorded for the packet that it quotes.
   const at = exact >= 0 ? exact : changes.findLastIndex((change) => change !== null);
-  if (at < 0) return { text: "rewritten" };
-  if (events[at].kind === "ipvs") return { text: "IPVS" };
-  // Rules on the other side of an encapsulation matched another packet.
-  const from = events.findLastIndex(({ kind }, i) => i < at && kind === "tunnel") + 1;
-  return ruleOf(events.slice(from, at), isSource ? SOURCE : DESTINATION) ?? { text: "conntrack" };
-}
-
-function changes(records: readonly TraceRecord[], before: Endpoints, after: Endpoints): Part[] {
-  const parts: Part[] = [];
-  const { proto } = after;
-  if (before.daddr !== after.daddr || before.dport !== after.dport) {
-    const { text, detail } = translator(records, false, after.daddr);
-    parts.push({ text: `${text} to ${endText(after.daddr, after.dport, proto)}`, detail, who: text });
-  }
-  if (before.saddr !== after.saddr || before.sport !== after.sport) {
-    const { text, detail } = translator(records, true, after.saddr);
-    parts.push({ text: `${text} from ${endText(after.saddr, after.sport, proto)}`, detail, who: text });
-  }
-  if (before.ttl !== after.ttl) parts.push({ text: `ttl ${after.ttl}`, minor: 2 });
-  return parts;
+  if (at < 0) return "rewriting";
+  const { service } = changes[at]!;
+  return stepName(events[at])!.name + (service === undefined ? originText(events, at) : ` ${service}`);
 }
 
 /**
@@ -71,82 +35,88 @@ function changes(records: readonly TraceRecord[], before: Endpoints, after: Endp
  * changed.
  */
 export function changedBy(records: readonly TraceRecord[], before: Endpoints, after: Endpoints): string {
-  const parts = changes(records, before, after);
-  const names = parts.filter(({ who }) => who !== undefined).map(({ who = "", detail = "" }) => who + detail);
-  return names.length > 0 || parts.length === 0 ? [...new Set(names)].join(", ") : "forwarding";
-}
-
-function tunnelPart({ type, isEncap, remote, vni }: Tunnel): Part {
-  // In transport mode, ESP leaves the addresses as they are.
-  if (type === "esp") return { text: isEncap ? "encrypted" : "decrypted" };
-  const name = `${TUNNEL_TYPES[type].label}${vni === undefined ? "" : ` ${vni}`}`;
-  return isEncap ? { text: `${name} to ${formatIp(remote)}` } : { text: `out of ${name}`, minor: 1 };
-}
-
-function markParts(event: TraceEvent): Part[] {
-  const mark = /^(?:CONN)?MARK (?:set|--set-x?mark) (0x[0-9a-f]+)/.exec(ruleStepOf(event)?.target ?? "");
-  return mark === null ? [] : [{ text: `mark ${mark[1]}`, minor: 1 }];
+  const events = records.map(readEvent);
+  const names = new Set<string>();
+  if (before.daddr !== after.daddr || before.dport !== after.dport)
+    names.add(translatorText(events, false, after.daddr));
+  if (before.saddr !== after.saddr || before.sport !== after.sport)
+    names.add(translatorText(events, true, after.saddr));
+  return names.size === 0 && before.ttl !== after.ttl ? "forwarding" : [...names].join(", ");
 }
 
 /** Matches the chain and comment of a rule for one endpoint of a Kubernetes Service, in iptables and nftables mode. */
 const SERVICE_ENDPOINT = /^(?:KUBE-SEP-\w+ |endpoint-\w+-)([-\w]+\/[-\w]+)/;
 
-function serviceParts(event: TraceEvent): Part[] {
+function servicePhrases(event: TraceEvent): string[] {
   const step = ruleStepOf(event);
   const name = step?.target.startsWith("DNAT") && SERVICE_ENDPOINT.exec(`${step.chain} ${step.comment}`)?.[1];
-  return name ? [{ text: `Service ${name}` }] : [];
+  return name ? [`Service ${name}`] : [];
 }
 
-/** Describes where the packet went next, for a hop that changed nothing. */
-function nextStep({ records, stops }: PathHop): Part {
+/** Describes where the packet went next, for a hop without a named step. */
+function nextStep({ records, stops }: PathHop): string {
   const out = stops.at(-1)!;
-  const last = records.map(readEvent).findLast((event) => event.kind === "route" || event.kind === "bridge");
-  if (last === undefined && !out.outgoing && eventsOf(records, "drop").at(-1)?.reason === DROP.NOT_MODELLED)
-    return { text: `received on ${out.at.name}` };
-  if (last === undefined) return { text: out.outgoing ? `sent on ${out.at.name}` : "local delivery" };
-  if (last.kind === "bridge")
-    return { text: last.port === null ? "bridge flood" : `bridge to ${last.port.name}` };
-  return { text: last.dst.type === RTN_LOCAL ? "local delivery" : routeText(last) };
+  const route = eventsOf(records, "route").at(-1);
+  if (route !== undefined) return route.dst.type === RTN_LOCAL ? "local delivery" : routeText(route);
+  if (out.outgoing) return `sent on ${out.at.name}`;
+  const isOpaque = eventsOf(records, "drop").at(-1)?.reason === DROP.NOT_MODELLED;
+  return isOpaque ? `received on ${out.at.name}` : "local delivery";
 }
 
-/** Describes the decisions and changes of a hop in lines of about `width` characters. */
-export function hopText(hop: PathHop, width: number, ending = ""): string[] {
-  const tunnels = eventsOf(hop.records, "tunnel").map(tunnelPart);
-  const into = tunnels.filter(({ minor }) => minor === undefined);
-  const { tunnel } = hop;
-  // A host that moves a packet from one tunnel to another builds a new outer header, and translates none.
-  const directions = eventsOf(hop.records, "tunnel").map(({ isEncap }) => isEncap);
-  const isRelay = directions.includes(false) && directions.includes(true);
-  // The outer TTL adds nothing to the list of hops.
-  const outer = tunnel === null || isRelay ? [] : changes(hop.records, tunnel.before, tunnel.after);
-  const parts = [
-    ...tunnels.filter(({ minor }) => minor !== undefined),
-    ...hop.records.map(readEvent).flatMap(markParts),
-    ...hop.records.map(readEvent).flatMap(serviceParts),
-    ...changes(hop.records, hop.before, hop.after),
-    ...outer
-      .filter(({ who }) => who !== undefined)
-      .map((part) => ({ ...part, text: `tunnel: ${part.text}` })),
-    ...into,
-    ...eventsOf(hop.records, "fragment").map(({ mtu }) => ({ text: `fragmented for MTU ${mtu}` })),
-  ];
-  if (parts.length === 0 && ending === "") parts.push(nextStep(hop));
-  if (ending !== "") parts.push({ text: ending });
-  return fitted(parts, width);
+/** Returns the number of tunnels that a packet is in after these hops. */
+export function tunnelDepth(hops: readonly PathHop[]): number {
+  const tunnels = hops.flatMap(({ records }) => eventsOf(records, "tunnel"));
+  return tunnels.reduce((depth, { isEncap }) => depth + (isEncap ? 1 : -1), 0);
 }
 
-function fitted(parts: readonly Part[], width: number): string[] {
-  const shorter = [
-    parts.map(({ text, detail = "" }) => text + detail),
-    parts.map(({ text }) => text),
-    parts.filter(({ minor }) => minor !== 1).map(({ text }) => text),
-    parts.filter(({ minor }) => minor === undefined).map(({ text }) => text),
-  ].map((texts) => texts.join(", "));
-  const text = shorter.find((line) => line.length <= width) ?? shorter.at(-1)!;
+function stepPhrases({ records }: PathHop, width: number, depthBefore: number): string[] {
+  const events = records.map(readEvent);
+  // A router's bridge only stands for its output interface.
+  const isRouted = events.some(({ kind }) => kind === "forward" || kind === "nat");
+  let depth = depthBefore;
+  const phrases = events.flatMap((event, i) => {
+    const name = stepName(event);
+    if (name === null) return servicePhrases(event);
+    if (event.kind === "bridge" && isRouted) return [];
+    if (event.kind === "tunnel") depth += event.isEncap ? 1 : -1;
+    const text = depth > 0 && translationOf(event) !== null ? `tunnel: ${name.text}` : name.text;
+    const withOrigin = text + originText(events, i);
+    return [withOrigin.length < width ? withOrigin : text];
+  });
+  return phrases.filter((phrase, i) => phrase !== phrases[i - 1]);
+}
+
+/** Describes changes that no translation explains, such as those of nftables' `ip daddr set`. */
+function rewritePhrases({ records, before, after }: PathHop): string[] {
+  if (records.some((record) => translationOf(readEvent(record)) !== null)) return [];
+  const [from, to] = [before, after].map(({ proto, saddr, sport, daddr, dport }) => [
+    endText(daddr, dport, proto),
+    endText(saddr, sport, proto),
+  ]);
+  return from.flatMap((end, i) => (end === to[i] ? [] : [`rewritten ${end} -> ${to[i]}`]));
+}
+
+/** Describes a hop in lines of about `width` characters. The packet enters it inside `depth` tunnels. */
+export function hopText(hop: PathHop, width: number, ending = "", depth = 0): string[] {
+  const steps = [...stepPhrases(hop, width, depth), ...rewritePhrases(hop)];
+  const ttl = hop.before.ttl === hop.after.ttl ? [] : [`ttl ${hop.after.ttl}`];
+  const end = ending === "" ? [] : [ending];
+  const whole = wrapped([...steps, ...ttl, ...end], width);
+  if (steps.length === 0) return whole.length > 0 ? whole : [nextStep(hop)];
+  // The TTL is not worth a further line.
+  const shorter = wrapped([...steps, ...end], width);
+  return shorter.length < whole.length ? shorter : whole;
+}
+
+/** Breaks lines between phrases. It breaks a phrase only if that is longer than a line, as with IPv6 addresses. */
+function wrapped(phrases: readonly string[], width: number): string[] {
+  const pieces = phrases
+    .map((phrase, i) => (i < phrases.length - 1 ? `${phrase},` : phrase))
+    .flatMap((phrase) => (phrase.length > width ? phrase.split(/(?<!->) /) : [phrase]));
   const lines: string[] = [];
-  for (const phrase of text.split(/(?<=,) /))
+  for (const piece of pieces)
     lines.push(
-      lines.length > 0 && lines.at(-1)!.length + phrase.length < width ? `${lines.pop()} ${phrase}` : phrase,
+      lines.length > 0 && lines.at(-1)!.length + piece.length < width ? `${lines.pop()} ${piece}` : piece,
     );
   return lines;
 }

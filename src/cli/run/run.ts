@@ -5,7 +5,7 @@
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Observed } from "../../lab/diagnosis/diagnoser.ts";
-import { connectionLine, tcpConnections } from "../../lab/diagnosis/summary.ts";
+import { connectionLine, farthestSyn, tcpConnections } from "../../lab/diagnosis/summary.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import { hintFor } from "../../lab/file/hints.ts";
 import type { ParameterValues } from "../../lab/file/parameters.ts";
@@ -181,8 +181,8 @@ function printFailure(file: string, { command, diff }: CommandResult, terminal: 
 }
 
 /** Returns the packet ID of a connection's first captured SYN. */
-function synIdOf({ packets }: Observed, { selection }: NetworkCapture): number | undefined {
-  return packets.map(({ path }) => selection?.synIds.get(path.trace.origin)).find((id) => id !== undefined);
+function synIdOf(connection: Observed, { selection }: NetworkCapture): number | undefined {
+  return selection?.synIds.get(farthestSyn(connection).trace.origin);
 }
 
 /** Prints the connection summary of each capture, and returns the connections. `hasFiles` adds their packet IDs. */

@@ -11,7 +11,7 @@ import type { Opaque } from "./opaque.ts";
 export const TRACE_RULE = 1; // ref: the matching Rule, a: its 1-based number, b: verdict, -1 to continue, or TRACE_JUMP
 export const TRACE_NAT = 2; // ref: Conn, a: manip (0 source, 1 destination), b: direction (0 original, 1 reply)
 export const TRACE_CT_NEW = 3; // ref: Conn
-export const TRACE_IPVS = 4; // ref: { vaddr, vport, daddr, dport }, a: IPVS_*
+export const TRACE_IPVS = 4; // ref: IpvsStep, a: IPVS_*
 export const TRACE_ROUTE = 5; // ref: Dst, a: next hop
 export const TRACE_FORWARD = 6; // a: TTL after the decrement
 export const TRACE_BRIDGE = 7; // ref: out port NetDevice or null when flooded

@@ -52,6 +52,7 @@ import { UDP_HLEN } from "../wire/udp.ts";
 import type { IpvsConn } from "./conn-record.ts";
 import { confirmConntrack, markUntracked, updateConntrack } from "./conntrack.ts";
 import { EXPIRED, NO_HOST, sendError, TOO_BIG } from "./send-error.ts";
+import type { ServiceKey } from "./service.ts";
 import { IP_VS_CONN_F_DROUTE, IP_VS_CONN_F_LOCALNODE, IP_VS_CONN_F_TUNNEL } from "./service.ts";
 
 /**
@@ -226,12 +227,30 @@ function updateLocalPmtu(ns: NetNs, skb: Skb, mtu: number): void {
     updatePmtu(ns, skb.dst, ipDaddr(skb.view, skb.netOff), mtu);
 }
 
+/** The `ref` of a TRACE_IPVS record. A connection without a real server has no service. */
+export interface IpvsStep extends Pick<IpvsConn, "vaddr" | "vport" | "daddr" | "dport"> {
+  readonly key: ServiceKey | undefined;
+  readonly scheduler: string | undefined;
+}
+
 /**
  * Adds an IPVS step to a trace. The fields are copied because the record may be reused before the trace is
  * read.
  */
-export function traceIpvs(trace: PacketTrace, { vaddr, vport, daddr, dport }: IpvsConn, step: number): void {
-  trace.add(TRACE_IPVS, step, 0, { vaddr, vport, daddr, dport });
+export function traceIpvs(
+  trace: PacketTrace,
+  { vaddr, vport, daddr, dport, dest }: IpvsConn,
+  step: number,
+): void {
+  const ref: IpvsStep = {
+    vaddr,
+    vport,
+    daddr,
+    dport,
+    key: dest?.service.key,
+    scheduler: dest?.service.options.scheduler,
+  };
+  trace.add(TRACE_IPVS, step, 0, ref);
 }
 
 function dropWith(skb: Skb, reason: number): null {

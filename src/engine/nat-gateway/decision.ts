@@ -64,6 +64,10 @@ export interface GatewayRecord extends GatewayOutcome {
     readonly isSource: boolean;
     readonly from: readonly [addr: number, port: number];
     readonly to: readonly [addr: number, port: number];
+    readonly hasPorts: boolean;
+    readonly target: "SNAT" | "DNAT" | "1:1 NAT";
+    /** Whether the packet goes against the first packet of its session. False without a session. */
+    readonly isUndo: boolean;
   };
 }
 

@@ -51,6 +51,8 @@ export class Session implements FlowOwner {
   /** The time of the RST or the second FIN, or Infinity. */
   closedNs = Number.POSITIVE_INFINITY;
   isFlushed = false;
+  /** Whether the first packet came from outside. */
+  isInbound = false;
   /** Whether the remote endpoint started the session, through a mapping that was made for another one. */
   isAdmitted = false;
   /** The provider's upper limit for the key `tcp`. Set it before the first packet. */

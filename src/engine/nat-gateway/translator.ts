@@ -226,6 +226,7 @@ export class Translator {
       addr === quoted.addr && isOutbound ? this.flow.addr : addr,
       0,
       "related",
+      known?.isLive ? known : null,
     );
   }
 
@@ -270,6 +271,7 @@ export class Translator {
       { proto, insideAddr, insidePort, publicAddr, publicPort, remoteAddr, remotePort },
       isDynamic,
     );
+    session.isInbound = true;
     session.maxIdleNs = this.publicLimits(publicAddr, false)?.inboundIdleNs ?? Number.POSITIVE_INFINITY;
     return session;
   }
@@ -285,8 +287,8 @@ export class Translator {
     const timer = skb.trace === null ? undefined : (ended ?? session.timer);
     const { ends } = session;
     return direction === OUTBOUND
-      ? this.translate(skb, true, ends.publicAddr, ends.publicPort, event, timer)
-      : this.translate(skb, false, ends.insideAddr, ends.insidePort, event, timer);
+      ? this.translate(skb, true, ends.publicAddr, ends.publicPort, event, session, timer)
+      : this.translate(skb, false, ends.insideAddr, ends.insidePort, event, session, timer);
   }
 
   private translate(
@@ -295,11 +297,21 @@ export class Translator {
     addr: number,
     port: number,
     event: PassEvent,
+    session: Session | null = null,
     timer?: GatewayTimer,
   ): Verdict {
     const { flow } = this;
     if (skb.trace !== null) {
-      const change = { isSource, from: [flow.addr, flow.port], to: [addr, port] } as const;
+      const isUndo = session?.isInbound === isSource;
+      const change: GatewayRecord["change"] = {
+        isSource,
+        from: [flow.addr, flow.port],
+        to: [addr, port],
+        hasPorts: flow.proto === IPPROTO_TCP || flow.proto === IPPROTO_UDP,
+        target:
+          this.oneToOne(addr, !isSource) === flow.addr ? "1:1 NAT" : isSource === isUndo ? "DNAT" : "SNAT",
+        isUndo,
+      };
       const record: GatewayRecord = {
         preset: this.table.settings.preset,
         event,

@@ -3,7 +3,7 @@ import { Utf8Arena } from "../../util/utf8.ts";
 import type { ClientFlow, IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { ClientView, type ViewedCapture } from "./client-view.ts";
-import { changeText, joined, type Loss, lossText } from "./comment-summary.ts";
+import { joined, type Loss, lossText, ruleComments } from "./comment-summary.ts";
 import {
   CommentCache,
   dividedLines,
@@ -108,15 +108,22 @@ export class ClientFrames {
     const repeat = this.retransmissions.of(frame.copy!.packet);
     if (lost === undefined && repeat === null) return journey;
     this.lostReplies.delete(flow.client);
-    return this.withLosses(journey, repeat, lost ?? []);
+    return this.withLosses(journey, path.at(-1)!, repeat, lost ?? []);
   }
 
   /** Puts the losses first. The summary of the journey becomes the second comment. */
-  private withLosses(journey: Journey, repeat: Repeat | null, lost: readonly LostReply[]): WrittenComment {
+  private withLosses(
+    journey: Journey,
+    last: IndexedFrame,
+    repeat: Repeat | null,
+    lost: readonly LostReply[],
+  ): WrittenComment {
     const { loss } = journey.hops.at(-1)!;
     const [reply] = lost;
+    // Without its own fate, the frame would read as the reply that was lost.
+    const fate = hasArrived(last.sighting.trace!) ? "Delivered" : loss === null ? "Passed" : "Discarded";
     const parts = [
-      loss?.isDiscard === false ? lossText(loss) : "",
+      loss?.isDiscard === false ? lossText(loss) : reply === undefined ? "" : fate,
       reply === undefined ? "" : lostRepliesText(reply, lost.length),
       // The loss that caused a retransmission is named once.
       reply !== undefined && reply.packetId === repeat?.packetId
@@ -124,6 +131,7 @@ export class ClientFrames {
         : repeatText(repeat, MERGED_FILE),
     ];
     const lines = lost.map(({ packetId, loss }) => `lost reply, packet ${packetId}: ${lossText(loss)}`);
+    lines.push(...ruleComments(lost.map((one) => one.loss)));
     return {
       bytes: this.arena.encode(parts.reduce(joined)),
       further: [journey.bytes, ...journey.further, ...lines.map((line) => this.arena.encode(line))],
@@ -150,20 +158,18 @@ export class ClientFrames {
     return { interfaceIds, hops, text, bytes: this.arena.encode(text), further, tunnels: [] };
   }
 
-  /** Lists the changes by machine. It omits the ends of tunnels, and addresses that it has already given. */
+  /** Lists the changes by machine. It omits the ends of tunnels. */
   private changesAlong(path: readonly IndexedFrame[], hops: readonly FrameComment[]): string {
     let text = "";
     let named: string | null = null;
-    const given: string[] = [];
     for (let i = 0; i < hops.length; i++)
       for (const change of hops[i].changes) {
         if (change.leavesTunnel) continue;
         const { machine } = this.interfaces[path[i].sighting.interfaceId];
         const name = this.capture.hasAllInterfaces ? `${machine}: ` : "";
         text += name === named ? ", " : `; ${name}`;
-        text += given.includes(change.before) ? change.text : changeText(change);
+        text += change.text;
         named = name;
-        given.push(change.after);
       }
     return text;
   }
@@ -173,6 +179,7 @@ export class ClientFrames {
     const known = this.encodedHops.get(hop);
     if (known?.label === label) return known.comments;
     const texts = dividedLines(hop.steps === "" ? `[${label}]` : `[${label}]\n${hop.steps}`);
+    if (hop.loss !== null) texts.push(...ruleComments([hop.loss]));
     const comments = texts.map((text) => this.arena.encode(text));
     this.encodedHops.set(hop, { label, comments });
     return comments;
@@ -207,6 +214,6 @@ export class ClientFrames {
 }
 
 function lostRepliesText({ packetId, loss }: LostReply, count: number): string {
-  const more = count > 1 ? `, and ${count - 1} more` : "";
-  return `Reply dropped ${loss.text} ${filterText(packetId, MERGED_FILE)}${more}`;
+  const lost = count > 1 ? `${count} earlier replies were lost` : "an earlier reply was lost";
+  return `${lost}. Reply dropped ${loss.text} ${filterText(packetId, MERGED_FILE)}`;
 }

@@ -1,20 +1,16 @@
 /** Words the first comment of a frame, which Wireshark's Decision column shows. It is one line. */
 
-import { dropReasonName } from "../core/drop-reason.ts";
-import { endpointText, gatewayText } from "../nat-gateway/decision.ts";
-import { formatIp, formatIpPort, isIp6 } from "../wire/ip-address.ts";
+import { DROP, dropReasonName } from "../core/drop-reason.ts";
+import { gatewayText } from "../nat-gateway/decision.ts";
 import type { TraceLine } from "./comment.ts";
 import { describeDrop } from "./drop-text.ts";
-import { type TraceEvent, type Translation, translationOf } from "./events.ts";
-import { interfaceLabel, type Place, placeOf } from "./packet-fate.ts";
-import { TUNNEL_TYPES } from "./tunnels.ts";
+import { type TraceEvent, translationOf } from "./events.ts";
+import { interfaceLabel, isVerdict, type Place, placeOf } from "./packet-fate.ts";
 
 /** A step that changes the packet. */
 export interface Change {
   readonly text: string;
-  /** The address and port before and after a translation; "" for any other step. */
-  readonly before: string;
-  readonly after: string;
+  readonly isTranslation: boolean;
   readonly leavesTunnel: boolean;
 }
 
@@ -24,49 +20,20 @@ export interface Loss {
   readonly isDiscard: boolean;
   /** The place, and the rule or reason: `at gw/host/eth1 by filter FORWARD #1 DROP`. */
   readonly text: string;
+  /** The rule or policy that dropped the packet, or "". */
+  readonly rule: string;
 }
 
-const endText = ([addr, port]: Translation["to"]): string =>
-  isIp6(addr) ? formatIpPort(addr, port) : endpointText(addr, port);
-
-/** Describes a step that changes the packet without translating it, or returns "". */
-function stepText(event: TraceEvent): string {
-  switch (event.kind) {
-    case "tunnel":
-      return `${TUNNEL_TYPES[event.type].label} ${event.isEncap ? "to" : "from"} ${formatIp(event.remote)}`;
-    case "fragment":
-      return `Fragmented for MTU ${event.mtu}`;
-    case "pmtud":
-      return `Too big for the tunnel's MTU ${event.mtu}`;
-    case "state":
-      return event.state.kind === "refused" ? "" : `Entry ${event.state.kind}`;
-    default:
-      return "";
-  }
-}
-
-/** Returns the translations, tunnels and other steps that change the packet. */
+/** Returns the marks, translations, tunnels and other steps that change the packet. */
 export function changesOf(lines: readonly TraceLine[]): Change[] {
   const changes: Change[] = [];
-  for (const { event } of lines) {
-    const change = translationOf(event);
-    if (change === null) {
-      const text = stepText(event);
-      const leavesTunnel = event.kind === "tunnel" && !event.isEncap;
-      if (text !== "") changes.push({ text, before: "", after: "", leavesTunnel });
-      continue;
-    }
-    const name = event.kind === "ipvs" ? "IPVS" : change.isSource ? "SNAT" : "DNAT";
-    const after = endText(change.to);
-    const text = `${name} ${change.isSource ? "from" : "to"} ${after}`;
-    changes.push({ text, before: endText(change.from), after, leavesTunnel: false });
+  for (const { event, name } of lines) {
+    if (name === null || event.kind === "bridge") continue;
+    const leavesTunnel = event.kind === "tunnel" && !event.isEncap;
+    changes.push({ text: name.text, isTranslation: translationOf(event) !== null, leavesTunnel });
   }
   return changes;
 }
-
-/** Words a change, with the address that it replaced. */
-export const changeText = ({ text, before }: Change): string =>
-  before === "" ? text : `${text} (was ${before})`;
 
 /** Returns the place and the cause of the packet's drop, or null. `lastSeen` is the interface of its last frame, if it has one. */
 export function lossOf(lines: readonly TraceLine[], lastSeen: Place | null, isDiscard: boolean): Loss | null {
@@ -76,13 +43,19 @@ export function lossOf(lines: readonly TraceLine[], lastSeen: Place | null, isDi
   const place = placeOf(event.place.dev ?? event.place.dst?.dev ?? null);
   const after = lastSeen === null ? "in its sender" : `after ${interfaceLabel(lastSeen)}`;
   const where = place === null ? after : `at ${interfaceLabel(place)}`;
-  return { isDiscard, text: where + causeText(event, lines[at - 1]) };
+  const before = lines[at - 1]?.event;
+  const isByRule = event.reason === DROP.NETFILTER_DROP && isVerdict(before);
+  const rule = isByRule ? lines[at - 1].text : "";
+  return { isDiscard, text: isByRule ? `${where} by ${rule}` : where + causeText(event, before), rule };
 }
 
-function causeText({ reason, place, nextHop }: TraceEvent<"drop">, previous: TraceLine | undefined): string {
-  const before = previous?.event;
-  const isByHook = dropReasonName(reason) === "NETFILTER_DROP";
-  if (isByHook && ["rule", "policy", "nft-drop"].includes(before?.kind ?? "")) return ` by ${previous!.text}`;
+/** Returns a comment for each rule behind these losses. The filter `frame.comment contains "Dropped by"` finds it. */
+export function ruleComments(losses: readonly (Loss | null)[]): string[] {
+  return [...new Set(losses.flatMap((loss) => (loss?.rule ? [`Dropped by ${loss.rule}`] : [])))];
+}
+
+function causeText({ reason, place, nextHop }: TraceEvent<"drop">, before: TraceEvent | undefined): string {
+  const isByHook = reason === DROP.NETFILTER_DROP;
   const cause = isByHook && before?.kind === "cause" ? before.reason : reason;
   const isByGateway = before?.kind === "gateway" && before.reason === cause;
   const why = isByGateway ? gatewayText(before.decision) : describeDrop(cause, place, nextHop);
@@ -99,8 +72,10 @@ export const joined = (first: string, second: string): string =>
 
 /** Lists the changes between two frames. `machine` made them; it is "" if that is not known. */
 export function changesText(changes: readonly Change[], machine: string): string {
-  const text = changes.map(changeText).join(", ");
-  return machine !== "" && changes.some(({ before }) => before !== "") ? `${text} on ${machine}` : text;
+  const text = changes.map((change) => change.text).join(", ");
+  return machine !== "" && changes.some(({ isTranslation }) => isTranslation)
+    ? `${text} on ${machine}`
+    : text;
 }
 
 const isNextHop = ({ event: { kind } }: TraceLine): boolean =>
@@ -109,5 +84,5 @@ const isNextHop = ({ event: { kind } }: TraceLine): boolean =>
 /** Says where an unchanged packet went. Returns "" if the first step already says that. */
 export function nextHopText(lines: readonly TraceLine[]): string {
   const at = lines.findLastIndex(isNextHop);
-  return at < 1 ? "" : lines[at].text[0].toUpperCase() + lines[at].text.slice(1);
+  return at < 1 ? "" : lines[at].text;
 }

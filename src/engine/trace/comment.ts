@@ -8,8 +8,10 @@ import { formatIp, formatIpPort, isIp6 } from "../wire/ip-address.ts";
 import { IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
 import { describeDrop } from "./drop-text.ts";
 import { readEvent, type TraceEvent, type Translation } from "./events.ts";
+import type { StepName } from "./journey.ts";
 import { type RuleStep, ruleStepOf } from "./rule-step.ts";
 import { stateText } from "./state-text.ts";
+import { stepName } from "./step-name.ts";
 import { tunnelText } from "./tunnels.ts";
 
 export function protoName(proto: number): string {
@@ -24,7 +26,13 @@ const changeText = ({ from, to }: Translation): string =>
 
 function ipvsText({ change, isScheduled }: TraceEvent<"ipvs">): string {
   const step = change.isSource ? "reply" : isScheduled ? "scheduled" : "known connection";
-  return `ipvs ${changeText(change)} (${step})`;
+  const service = isScheduled ? ` by ${change.service}` : "";
+  return `ipvs ${changeText(change)} (${step})${service}`;
+}
+
+/** A reply passes no NAT rule, so its line names the translation that it undoes. */
+function natText(change: Translation, { name }: StepName): string {
+  return `nat ${change.isSource ? "source" : "destination"} ${changeText(change)}${change.isUndo ? ` (${name})` : ""}`;
 }
 
 /** Route types that reject packets, with their iproute2 names. */
@@ -38,6 +46,7 @@ export function routeText({ dst, nextHop }: TraceEvent<"route">): string {
   if (dst.type === RTN_LOCAL) return "route local";
   const closed = CLOSED_ROUTES.get(dst.type);
   if (closed !== undefined) return `route ${closed}`;
+  if (dst.gateway === 0) return `route dev ${dst.dev.name}`;
   return `route via ${formatIp(nextHop)} dev ${dst.dev.name}`;
 }
 
@@ -50,10 +59,10 @@ function dropText({ reason, place, nextHop }: TraceEvent<"drop">): string {
 }
 
 /** Returns null for a wait, which the capture already shows, and for a {@link RuleStep}. */
-function eventText(event: TraceEvent): string | null {
+function eventText(event: TraceEvent, step: StepName | null): string | null {
   switch (event.kind) {
     case "nat":
-      return `nat ${event.change.isSource ? "source" : "destination"} ${changeText(event.change)}`;
+      return natText(event.change, step!);
     case "gateway":
       return `gateway ${gatewayText(event.decision)}`;
     case "conntrack":
@@ -69,7 +78,7 @@ function eventText(event: TraceEvent): string | null {
     case "forward":
       return `forward, ttl ${event.ttl}`;
     case "bridge":
-      return event.port === null ? "bridge flood" : `bridge to port ${event.port.name}`;
+      return step!.text;
     case "tunnel":
       return tunnelText(event);
     case "drop":
@@ -99,6 +108,7 @@ function eventText(event: TraceEvent): string | null {
 export interface TraceLine {
   readonly text: string;
   readonly event: TraceEvent;
+  readonly name: StepName | null;
 }
 
 /** `jumps` lead to the chain of `step`. Only the last comment is shown, which is the most specific. */
@@ -128,8 +138,9 @@ export function traceLines(records: readonly TraceRecord[]): TraceLine[] {
         continue;
       }
     }
-    const text = step === null ? eventText(event) : ruleLine(jumps, step);
-    if (text !== null && text !== lines.at(-1)?.text) lines.push({ text, event });
+    const name = stepName(event);
+    const text = step === null ? eventText(event, name) : ruleLine(jumps, step);
+    if (text !== null && text !== lines.at(-1)?.text) lines.push({ text, event, name });
     jumps = [];
   }
   return lines;

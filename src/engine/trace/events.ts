@@ -9,9 +9,15 @@ import { NF_DROP } from "../core/hooks.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { StateEvent } from "../core/state-history.ts";
 import * as stored from "../core/trace.ts";
+import type { IpvsStep } from "../ipvs/ip-vs-xmit.ts";
 import type { GatewayRecord } from "../nat-gateway/decision.ts";
+import type { Conn } from "../netfilter/conntrack/conn.ts";
+import { protoHasPorts } from "../netfilter/conntrack/tuple.ts";
+import { natTargetName } from "../netfilter/nat/nat-target.ts";
 import type { NftStep } from "../netfilter/nft/nft-trace.ts";
 import type { Sock } from "../socket/sock.ts";
+import { formatIpPort } from "../wire/ip-address.ts";
+import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import { TUNNEL_READERS, type Tunnel } from "./tunnels.ts";
 
 /** An iptables chain. */
@@ -33,6 +39,14 @@ export interface Translation {
   readonly isSource: boolean;
   readonly from: End;
   readonly to: End;
+  /** False if the ports are ICMP's identifier and type, or 0. */
+  readonly hasPorts: boolean;
+  /** What chose the translation for the connection's first packet, such as `MASQUERADE` or `IPVS`. */
+  readonly target: string;
+  /** Whether the packet is a reply, which gets back the address that the translation replaced. */
+  readonly isUndo: boolean;
+  /** For a request to IPVS: the virtual service and its scheduler, such as `FWM 256 rr`. */
+  readonly service?: string;
 }
 
 /** The counters of a rule or policy, including this packet. */
@@ -108,9 +122,8 @@ const reader = <Kind extends EventKind, Ref>(
   fields: (record: stored.TraceRecord<Ref>) => EventFields[Kind],
 ): Reader => ({ kind, fields });
 
-type ConnField = `${"orig" | "repl"}${"Src" | "Dst" | "Sport" | "Dport"}` | "proto";
-type ConnRecord = stored.TraceRecord<Readonly<Record<ConnField, number>>>;
-type IpvsRecord = stored.TraceRecord<Readonly<Record<"vaddr" | "vport" | "daddr" | "dport", number>>>;
+type ConnRecord = stored.TraceRecord<Conn>;
+type IpvsRecord = stored.TraceRecord<IpvsStep>;
 
 /** Original packets get the address that the rule chose; replies get the initial one back. */
 function natChange({ a: manip, b: direction, ref: conn }: ConnRecord): Translation {
@@ -123,13 +136,33 @@ function natChange({ a: manip, b: direction, ref: conn }: ConnRecord): Translati
     [conn.replDst, conn.replDport],
   ];
   const [own, other] = direction === 0 ? [original, reply] : [reply, original];
-  return { isSource: manip === 0, from: own[manip], to: other[1 - manip] };
+  const isUndo = direction !== 0;
+  const isSource = manip === 0;
+  const target = natTargetName(conn.natTargets, isSource !== isUndo);
+  return {
+    isSource,
+    from: own[manip],
+    to: other[1 - manip],
+    hasPorts: protoHasPorts(conn.proto),
+    target,
+    isUndo,
+  };
 }
 
-function ipvsChange({ a: step, ref: { vaddr, vport, daddr, dport } }: IpvsRecord): Translation {
-  return step === stored.IPVS_REPLY
-    ? { isSource: true, from: [daddr, dport], to: [vaddr, vport] }
-    : { isSource: false, from: [vaddr, vport], to: [daddr, dport] };
+function ipvsChange({ a: step, ref }: IpvsRecord): Translation {
+  const virtual: End = [ref.vaddr, ref.vport];
+  const real: End = [ref.daddr, ref.dport];
+  const isUndo = step === stored.IPVS_REPLY;
+  const [from, to] = isUndo ? [real, virtual] : [virtual, real];
+  const service = isUndo ? undefined : serviceText(ref);
+  return { isSource: isUndo, from, to, hasPorts: true, target: "IPVS", isUndo, service };
+}
+
+/** Names a virtual service as `ipvsadm -Ln` does. */
+function serviceText({ key, scheduler }: IpvsStep): string | undefined {
+  if (key === undefined) return undefined;
+  if (key.fwmark !== 0) return `FWM ${key.fwmark >>> 0} ${scheduler}`;
+  return `${key.protocol === IPPROTO_TCP ? "TCP" : "UDP"} ${formatIpPort(key.addr, key.port)} ${scheduler}`;
 }
 
 const nftFields = ({ a, ref, packets, bytes }: stored.TraceRecord<NftStep>): NftFields => ({

@@ -13,6 +13,7 @@ import {
   lossOf,
   lossText,
   nextHopText,
+  ruleComments,
 } from "./comment-summary.ts";
 import { eventsOf, kindOf } from "./events.ts";
 import { isDiscard } from "./frame-fate.ts";
@@ -120,15 +121,17 @@ export class CommentCache {
     const { loss, changes, steps } = comment;
     const start = joined(lossText(loss), repeatText(repeat));
     const summary = joined(start, this.changesAt(changes, this.interfaces[frame.sighting.interfaceId]));
-    return { ...comment, bytes: this.arena.encode(summary), further: this.encodeSteps(steps) };
+    return { ...comment, bytes: this.arena.encode(summary), further: this.encodeSteps(steps, loss) };
   }
 
   private changesAt(changes: readonly Change[], { machine }: RecordedInterface): string {
     return changesText(changes, this.source.hasAllInterfaces?.() === true ? machine : "");
   }
 
-  private encodeSteps(steps: string): Uint8Array[] {
-    return dividedLines(steps).map((text) => this.arena.encode(text));
+  private encodeSteps(steps: string, loss: Loss | null): Uint8Array[] {
+    const texts = dividedLines(steps);
+    if (loss !== null) texts.push(...ruleComments([loss]));
+    return texts.map((text) => this.arena.encode(text));
   }
 
   private commentsOf(connection: unknown): FrameComment[] {
@@ -152,7 +155,7 @@ export class CommentCache {
     const summary = joined(lossText(loss), this.changesAt(changes, at)) || nextHopText(lines);
     const firstStep = summary === "" ? (lines[0]?.text ?? "") : "";
     const bytes = this.arena.encode(summary + firstStep);
-    const further = this.encodeSteps(summary === "" ? steps.slice(firstStep.length + 1) : steps);
+    const further = this.encodeSteps(summary === "" ? steps.slice(firstStep.length + 1) : steps, loss);
     const tunnels = eventsOf(records, "tunnel");
     const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, bytes, further };
     this.count++;

@@ -117,7 +117,10 @@ function decisionOf(event: TraceEvent, text: string, proto: number): Decision {
 
 /** Returns the decisions of a packet of IP protocol `proto`. */
 export function decisionsOf(records: readonly TraceRecord[], proto: number): Decision[] {
-  return traceLines(records).map(({ event, text }) => decisionOf(event, text, proto));
+  return traceLines(records).map(({ event, text, name }) => {
+    const decision = decisionOf(event, text, proto);
+    return name === null ? decision : Object.assign(decision, { step: name });
+  });
 }
 
 function hopOf({ machine, netns, stops, records, before, after, tunnel }: PathHop): Hop {

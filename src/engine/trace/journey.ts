@@ -69,8 +69,21 @@ export interface Hop {
   readonly decisions: Decision[];
 }
 
-/** One step of the kernel's processing. `text` is the line that frame comments show for it. */
-export type Decision = { readonly text: string } & (
+/** A step as `meshwire trace`, Wireshark's Decision column and the map name it. */
+export interface StepName {
+  /** Such as `MASQUERADE`, `undo DNAT`, `MARK`, `IPVS`, `bridge` or `VXLAN`. */
+  readonly name: string;
+  /** The name with the step's values, such as `SNAT 10.1.0.5 -> 203.0.113.1`. */
+  readonly text: string;
+  /** `text` without the replaced address or the tunnel's other end, such as `SNAT -> 203.0.113.1`. */
+  readonly brief: string;
+}
+
+/**
+ * One step of the kernel's processing. `text` is the line that frame comments show for it. `step` is present if it
+ * changes, marks or bridges the packet.
+ */
+export type Decision = { readonly text: string; readonly step?: StepName } & (
   | RuleDecision
   | TranslationDecision
   | GatewayDecision

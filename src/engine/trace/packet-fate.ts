@@ -53,7 +53,7 @@ export function placeOf(dev: NetDevice | null): Place | null {
   return dev && { machine: dev.ns.kernel.name, netns: dev.ns.name, name: dev.name };
 }
 
-const isVerdict = (event: TraceEvent | undefined): event is FirewallVerdict =>
+export const isVerdict = (event: TraceEvent | undefined): event is FirewallVerdict =>
   event?.kind === "rule" || event?.kind === "policy" || event?.kind === "nft-drop";
 
 function verdictText(verdict: FirewallVerdict): string {

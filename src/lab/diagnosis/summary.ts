@@ -93,19 +93,24 @@ function endingText(observed: Observed): string {
   return `refused ${ttlText(reset.path)}${key.path.end === null ? "" : `: ${key.path.end.reason}`}`;
 }
 
-/** Formats a connection as one line: client, destination, final endpoint, hop and interface counts, TTLs and outcome. */
-export function connectionLine(observed: Observed, spec: LabSpec): string {
-  const { stops, frames } = observed.packets
+/** Returns the SYN that {@link connectionLine} describes. */
+export function farthestSyn({ packets }: Observed): PacketPath {
+  return packets
     .filter(({ summary }) => isSyn(summary))
     .map(({ path }) => path)
     .reduce((farthest, path) => (path.stops.length > farthest.stops.length ? path : farthest));
+}
+
+/** Formats a connection as one line: client, destination, final endpoint, hop and interface counts, TTLs and outcome. */
+export function connectionLine(observed: Observed, spec: LabSpec): string {
+  const { stops, frames } = farthestSyn(observed);
   const [first, last] = [stops[0], stops.at(-1)!];
   const endOf = ({ ends: { daddr, dport, proto } }: Stop) => endText(daddr, dport, proto);
   const node = spec.machines.find(({ nics }) => nics.some((nic) => hasAddress(nic, first.ends.daddr)));
   const start = `${placeText(first.at)} -> ${endOf(first)}${node === undefined ? "" : ` (${node.name})`}`;
   if (frames.length === 0) return `${start}: ${endingText(observed)}`;
-  const interfaces = new Set(stops.map(({ at }) => at)).size;
-  const counts = `${plural(first.ends.ttl - last.ends.ttl, "hop")}, ${interfaces} interfaces`;
+  // An interface counts each time that it sees the packet, as in the rows of Wireshark.
+  const counts = `${plural(first.ends.ttl - last.ends.ttl, "hop")}, ${plural(frames.length, "interface")}`;
   const ttl = `TTL ${first.ends.ttl} -> ${last.ends.ttl}`;
   return `${start} -> ${placeText(last.at)} ${endOf(last)}: ${counts}, ${ttl}, ${endingText(observed)}`;
 }

@@ -1,10 +1,14 @@
 /** The phrases that the text, the frame comments and the report share. */
+import { protoHasPorts } from "../../engine/netfilter/conntrack/tuple.ts";
+import type { Translation } from "../../engine/trace/events.ts";
+import { endText } from "../../engine/trace/inner-packet.ts";
 import type { Decision, Fate } from "../../engine/trace/journey.ts";
+import { translationName, tunnelName } from "../../engine/trace/step-name.ts";
 import { tunnelText } from "../../engine/trace/tunnels.ts";
 import { formatIp } from "../../engine/wire/ip-address.ts";
 import { durationText } from "../../util/duration-text.ts";
 import { plural } from "../../util/plural.ts";
-import { dstText, type Form, type Place, srcText } from "./frames.ts";
+import type { Form, Place } from "./frames.ts";
 import { isSameTunnel } from "./outer.ts";
 import type { ConnectionResult, Forgery, Loss, Signal, Signs, Stop, TunnelTranslation } from "./types.ts";
 
@@ -138,29 +142,65 @@ function tunnelChange(
   const remote = isEncap ? outerDaddr : outerSaddr;
   const id = vni === null ? {} : { vni };
   const text = tunnelText({ type, isEncap, proto: outerProto, remote, port: tunnelPort, ...id });
+  const step = tunnelName({ type, isEncap, remote, ...id });
   return [
-    { kind: "tunnel", type, action: isEncap ? "encap" : "decap", remote: formatIp(remote), text, ...id },
+    {
+      kind: "tunnel",
+      type,
+      action: isEncap ? "encap" : "decap",
+      remote: formatIp(remote),
+      text,
+      step,
+      ...id,
+    },
   ];
 }
 
-function translation(field: "src" | "dst", from: string, to: string): Decision[] {
-  const text = `nat ${field === "src" ? "source" : "destination"} ${from} -> ${to}`;
-  return from === to ? [] : [{ kind: "nat", field, from, to, text }];
+/** Captures do not show the rule, so every translation is SNAT or DNAT. */
+function translation(
+  field: "src" | "dst",
+  before: Translation["from"],
+  after: Translation["to"],
+  proto: number,
+  isUndo: boolean,
+): Decision[] {
+  const [from, to] = [endText(...before, proto), endText(...after, proto)];
+  if (from === to) return [];
+  const isSource = field === "src";
+  const target = isSource === isUndo ? "DNAT" : "SNAT";
+  const step = translationName({
+    isSource,
+    from: before,
+    to: after,
+    hasPorts: protoHasPorts(proto),
+    target,
+    isUndo,
+  });
+  return [
+    {
+      kind: "nat",
+      field,
+      from,
+      to,
+      text: `nat ${isSource ? "source" : "destination"} ${from} -> ${to}`,
+      step,
+    },
+  ];
 }
 
 /** Returns what happened to a packet between two sightings, in the words of the emulator's frame comments. */
-export function changesBetween(before: Form, after: Form): Decision[] {
+export function changesBetween(before: Form, after: Form, isReply = false): Decision[] {
   if (before === after) return [];
   const inner = [
-    ...translation("dst", dstText(before), dstText(after)),
-    ...translation("src", srcText(before), srcText(after)),
+    ...translation("dst", [before.daddr, before.dport], [after.daddr, after.dport], after.proto, isReply),
+    ...translation("src", [before.saddr, before.sport], [after.saddr, after.sport], after.proto, isReply),
   ];
   if (!isSameTunnel(before, after))
     return [...tunnelChange(before, false), ...inner, ...tunnelChange(after, true)];
   if (before.tunnel === null) return inner;
   return [
     ...inner,
-    ...translation("dst", formatIp(before.outerDaddr), formatIp(after.outerDaddr)),
-    ...translation("src", formatIp(before.outerSaddr), formatIp(after.outerSaddr)),
+    ...translation("dst", [before.outerDaddr, 0], [after.outerDaddr, 0], after.outerProto, false),
+    ...translation("src", [before.outerSaddr, 0], [after.outerSaddr, 0], after.outerProto, false),
   ];
 }

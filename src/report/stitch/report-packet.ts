@@ -80,7 +80,7 @@ export function reportPacket(
       steps.push({ hop: hops.length - 1, decision: decisions.length, frame: shown.rows.get(frame)!, device });
     }
     if (frame === last) break;
-    const changes = changesBetween(frames.formOf(frame), frames.formOf(path[i + 1]));
+    const changes = changesBetween(frames.formOf(frame), frames.formOf(path[i + 1]), isReply);
     const next = frames.fileName(frames.fileOf(path[i + 1]));
     // The captures do not show which machine made a change between two files.
     if (next === machine) decisions.push(...changes);

@@ -87,6 +87,6 @@ test("a later batch names a device by its new name", () => {
   run.live.shell("r", "ip link set eth1 down; ip link set eth1 name wan; ip link set wan up");
   run.live.shell("a", "ping -c 2 10.2.0.2");
   capture.stop();
-  expect(parts[0]).toContain("route via 10.2.0.2 dev eth1");
-  expect(parts[1]).toContain("route via 10.2.0.2 dev wan");
+  expect(parts[0]).toContain("route dev eth1");
+  expect(parts[1]).toContain("route dev wan");
 });

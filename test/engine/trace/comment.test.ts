@@ -36,7 +36,7 @@ test("a comment lists rules, policies, encapsulation and drops once, and its sum
   ]);
   const loss = lossOf(lines, { machine: "gw", netns: "host", name: "eth0" }, false);
   expect(joined(lossText(loss), changesText(changesOf(lines), "gw"))).toBe(
-    "Dropped after gw/host/eth0 by filter FORWARD policy DROP; GRE to 10.0.0.7",
+    "Dropped after gw/host/eth0 by filter FORWARD policy DROP; MARK 0x100, GRE to 10.0.0.7",
   );
   expect(traceText(lines).split("\n")).toEqual([
     "nat PREROUTING -> DOCKER-INGRESS #1 DNAT to 172.18.0.2:8080",

@@ -191,6 +191,6 @@ test("follows a task that is load-balanced to itself", () => {
     "n1$ docker exec $(docker ps -q) wget -qO- web",
   ]);
   expect(line).toBe(
-    "web.1 on n1 -> 10.0.1.2:80 -> web.1 on n1 10.0.1.3:80: 1 hop, 4 interfaces, TTL 64 -> 63, back 64 -> 63",
+    "web.1 on n1 -> 10.0.1.2:80 -> web.1 on n1 10.0.1.3:80: 1 hop, 8 interfaces, TTL 64 -> 63, back 64 -> 63",
   );
 });

@@ -142,7 +142,7 @@ test.each(["iptables", "nftables"])("a trace names the Service in %s mode", (pro
   const lines = packetPaths(capture.recorder)
     .flatMap(hopsOf)
     .flatMap((hop) => hopText(hop, 200));
-  expect(lines).toContainEqual(expect.stringContaining("Service default/web, DNAT to 10.244.1.2:80"));
+  expect(lines).toContainEqual(expect.stringMatching(/Service default\/web, DNAT \S+ -> 10\.244\.1\.2/));
 });
 
 test("the prompt completes kubectl's commands, kinds and names", () => {

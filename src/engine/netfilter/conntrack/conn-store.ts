@@ -129,7 +129,9 @@ export class ConnStore implements OwnerTable {
 
   private release(id: number): void {
     this.words(id).fill(0, this.at(id), this.at(id) + CT_WORDS);
-    this.blocks[id >> BLOCK_SHIFT].extensions[id & (BLOCK_RECORDS - 1)] = null;
+    const { extensions, natTargets } = this.blocks[id >> BLOCK_SHIFT];
+    extensions[id & (BLOCK_RECORDS - 1)] = null;
+    natTargets[id & (BLOCK_RECORDS - 1)] = 0;
     this.free.push(id);
   }
 }

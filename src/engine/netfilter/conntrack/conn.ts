@@ -127,12 +127,14 @@ export class ConnBlock {
   readonly owners: OwnerTable;
   /** Indexed by record. */
   readonly extensions: (ConnExtensions | null)[];
+  readonly natTargets: Uint8Array;
 
   constructor(owners: OwnerTable, records: number) {
     this.owners = owners;
     this.words = new Int32Array(records * CT_WORDS);
     this.times = new Float64Array(this.words.buffer);
     this.extensions = new Array<ConnExtensions | null>(records).fill(null);
+    this.natTargets = new Uint8Array(records);
   }
 }
 
@@ -240,6 +242,15 @@ export class Conn implements FlowOwner {
 
   set masqIndex(value: number) {
     this.words[this.at + CT_STATUS] = (value << STATUS_BITS) | this.status;
+  }
+
+  /** The kinds of rule that chose the translations (nat/nat-target.ts). */
+  get natTargets(): number {
+    return this.block.natTargets[this.at / CT_WORDS];
+  }
+
+  set natTargets(value: number) {
+    this.block.natTargets[this.at / CT_WORDS] = value;
   }
 
   /** Whether the connection has neither SNAT nor DNAT and is not bound by MASQUERADE. */

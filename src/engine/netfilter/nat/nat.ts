@@ -59,6 +59,15 @@ import {
   NF_NAT_MANIP_SRC,
   NF_NAT_RANGE_MAP_IPS,
 } from "./nat-range.ts";
+import {
+  NAT_CLASH,
+  NAT_MASQUERADE,
+  NAT_NETMAP,
+  NAT_PLAIN,
+  NAT_REDIRECT,
+  type NatTargetKind,
+  natTargetBits,
+} from "./nat-target.ts";
 import { getUniqueTuple } from "./unique-tuple.ts";
 
 const INADDR_LOOPBACK = 0x7f000001;
@@ -176,7 +185,14 @@ function isInitialized(conn: Conn, manip: NatManip): boolean {
  * Selects the translation of a new flow (nf_nat_setup_info). Returns NF_DROP if this side is already
  * translated.
  */
-export function nfNatSetupInfo(ns: NetNs, _skb: Skb, conn: Conn, range: NatRange, manip: NatManip): Verdict {
+export function nfNatSetupInfo(
+  ns: NetNs,
+  _skb: Skb,
+  conn: Conn,
+  range: NatRange,
+  manip: NatManip,
+  kind: NatTargetKind = NAT_PLAIN,
+): Verdict {
   if (conn.isConfirmed) return NF_ACCEPT;
   if (isInitialized(conn, manip)) return NF_DROP;
   current.set(conn.proto, conn.replSrc, conn.replDst, conn.replSport, conn.replDport);
@@ -187,6 +203,7 @@ export function nfNatSetupInfo(ns: NetNs, _skb: Skb, conn: Conn, range: NatRange
     wanted.invert();
     conn.setReply(wanted);
     conn.status |= source ? IPS_SRC_NAT : IPS_DST_NAT;
+    conn.natTargets |= natTargetBits(kind, source);
   }
   conn.status |= source ? IPS_SRC_NAT_DONE : IPS_DST_NAT_DONE;
   return NF_ACCEPT;
@@ -226,7 +243,7 @@ function nullBinding(ns: NetNs, skb: Skb, conn: Conn, manip: NatManip): Verdict 
     return NF_ACCEPT;
   }
   const addr = manip === NF_NAT_MANIP_SRC ? conn.replDst : conn.replSrc;
-  return nfNatSetupInfo(ns, skb, conn, fixed.set(anyPort, addr), manip);
+  return nfNatSetupInfo(ns, skb, conn, fixed.set(anyPort, addr), manip, NAT_CLASH);
 }
 
 /** Runs the nat tables for a flow that has no binding at this hook yet. */
@@ -330,7 +347,7 @@ export function natMasquerade(ns: NetNs, skb: Skb, outDev: NetDevice, range: Nat
     return NF_DROP;
   }
   conn.masqIndex = outDev.ifindex;
-  return nfNatSetupInfo(ns, skb, conn, fixed.set(range, source), NF_NAT_MANIP_SRC);
+  return nfNatSetupInfo(ns, skb, conn, fixed.set(range, source), NF_NAT_MANIP_SRC, NAT_MASQUERADE);
 }
 
 /**
@@ -348,7 +365,9 @@ export function natRedirect(
   if (conn === null) return NF_ACCEPT;
   let addr = skb.protocol === ETH_P_IPV6 ? IP6_LOOPBACK : INADDR_LOOPBACK;
   if (hook !== NF_INET_LOCAL_OUT) addr = inDev === null ? 0 : firstAddress(inDev, skb);
-  return addr === 0 ? NF_DROP : nfNatSetupInfo(ns, skb, conn, fixed.set(range, addr), NF_NAT_MANIP_DST);
+  return addr === 0
+    ? NF_DROP
+    : nfNatSetupInfo(ns, skb, conn, fixed.set(range, addr), NF_NAT_MANIP_DST, NAT_REDIRECT);
 }
 
 /** Returns 0 if there is none. A scoped IPv6 destination keeps its scope (nf_nat_redirect_ipv6_usable). */
@@ -374,5 +393,5 @@ export function natNetmap(ns: NetNs, skb: Skb, hook: Hook, range: NatRange): Ver
   const { minAddr, maxAddr } = range;
   const addr =
     skb.protocol === ETH_P_IPV6 ? ip6Combine(mapWord, old, minAddr, maxAddr) : mapWord(old, minAddr, maxAddr);
-  return nfNatSetupInfo(ns, skb, conn, fixed.set(range, addr), manip);
+  return nfNatSetupInfo(ns, skb, conn, fixed.set(range, addr), manip, NAT_NETMAP);
 }

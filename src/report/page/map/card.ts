@@ -100,7 +100,7 @@ function deviceLines(map: NetworkMap, devices: readonly number[], namesNics: boo
   return [...lines, ...bare].map((texts) => ({ texts }));
 }
 
-/** Describes a hop that neither translates nor tunnels by the last interface that it used. */
+/** Describes a hop without a named step by the last interface that it used. */
 const plainHop = (map: NetworkMap, { devices }: Visit): Text => ({
   kind: "note",
   text: devices.length === 0 ? "local" : `via ${map.devices[devices.at(-1)!].name}`,
@@ -116,7 +116,8 @@ function collapsedSection(map: NetworkMap, machine: number, visits: readonly Vis
   );
   const hops = visits.map((visit): Line => {
     const name = netnsText(map.namespaces[visit.namespace].name);
-    const marks = [...new Map(visit.marks.map((mark) => [mark.name, { ...mark, text: mark.name }])).values()];
+    const changes = visit.marks.filter(({ kind }) => kind !== "note");
+    const marks = [...new Map(changes.map((mark) => [mark.name, { ...mark, text: mark.name }])).values()];
     const place: Text =
       name === "" ? plainHop(map, visit) : { kind: "namespace", text: name, index: visit.namespace };
     return { hop: visit.hop, texts: marks.length > 0 ? marks : [place] };

@@ -2,12 +2,12 @@
 import type { Decision } from "../../../engine/trace/journey.ts";
 import type { NetworkMap, Packet } from "../../model.ts";
 
-/** A translation, or the entry to or exit from a tunnel. */
+/** A named step. A `note` neither translates nor tunnels. */
 export interface Mark {
-  readonly kind: "translation" | "tunnel";
+  readonly kind: "translation" | "tunnel" | "note";
   /** `DNAT`, `IPVS`, `VXLAN` … */
   readonly name: string;
-  /** `DNAT 172.18.0.2:8080`, `into VXLAN` … */
+  /** `DNAT -> 172.18.0.2`, `out of VXLAN 4096` … */
   readonly text: string;
   /** The decision as the list of steps has it. */
   readonly title: string;
@@ -26,16 +26,10 @@ export interface Visit {
 export const tunnelName = (type: string): string => (type === "wireguard" ? "WireGuard" : type.toUpperCase());
 
 function marksOf(decision: Decision): Mark[] {
-  const title = decision.text;
-  if (decision.kind === "tunnel") {
-    const name = tunnelName(decision.type);
-    return [
-      { kind: "tunnel", name, text: `${decision.action === "encap" ? "into" : "out of"} ${name}`, title },
-    ];
-  }
-  if (!("field" in decision) || decision.from === decision.to) return [];
-  const name = decision.kind === "ipvs" ? "IPVS" : decision.field === "src" ? "SNAT" : "DNAT";
-  return [{ kind: "translation", name, text: `${name} ${decision.to}`, title }];
+  const { step, text: title } = decision;
+  if (step === undefined) return [];
+  const kind = decision.kind === "tunnel" ? "tunnel" : "field" in decision ? "translation" : "note";
+  return [{ kind, name: step.name, text: step.brief, title }];
 }
 
 export function visitsOf({ machines, namespaces }: NetworkMap, packet: Packet | undefined): Visit[] {
