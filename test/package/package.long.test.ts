@@ -48,6 +48,28 @@ function copyExample(name: string): string {
   return name;
 }
 
+/** Every kind of file that the package has. */
+const CONTENTS = [
+  /^(LICENSE|package\.json)$/,
+  /(^|\/)README\.md$/,
+  /^captures\/(problems\/)?[\w-]+\.(md|csv|pcap|pcapng)$/,
+  /^src\/docs\/.*\.(md|png|svg)$/,
+  /^src\/docs\/examples\/[\w.-]+\.[jt]s$/,
+  /^src\/cli\/(bin|heap|temporary-files|launch\/(code-cache|pool-thread|v8-flags|v8-phases))\.js$/,
+  /^dist\/cli\/((main|supervisor|bench-kernel)\.cjs|entry\/worker\.js)$/,
+  /^dist\/(index|node|engine\/index|pcap|vitest|chunks\/(errors|chunk-\w+))\.js$/,
+  /^dist\/.*\.d\.ts$/,
+  /^dist\/\w+\/(page\.js|style\.css)$/,
+  /^dist\/web\/(worker|libraries)\.js\.gz$/,
+  /^dist\/licences\.txt$/,
+];
+
+const packedFiles = (): string[] =>
+  readdirSync(installed.packageRoot, { recursive: true, encoding: "utf8" }).filter((name) =>
+    statSync(join(installed.packageRoot, name)).isFile(),
+  );
+const packedText = (name: string): string => readFileSync(join(installed.packageRoot, name), "latin1");
+
 describe("the package", () => {
   test("has no dependencies and contains only the build and the documentation", () => {
     const manifest = JSON.parse(readFileSync(join(installed.packageRoot, "package.json"), "utf8"));
@@ -55,14 +77,21 @@ describe("the package", () => {
     expect(
       readdirSync(join(installed.directory, "node_modules")).filter((name) => !name.startsWith(".")),
     ).toEqual(["meshwire"]);
-    const files = readdirSync(installed.packageRoot, { recursive: true, encoding: "utf8" }).filter((name) =>
-      statSync(join(installed.packageRoot, name)).isFile(),
-    );
-    const expected =
-      /^dist\b|^src\/docs\/|\.(md|csv)$|^LICENSE$|^package\.json$|\b(bin|code-cache|heap|pool-thread|temporary-files|v8-flags|v8-phases)\.js$/;
-    expect(files.filter((name) => !expected.test(name))).toEqual([]);
-    const bytes = files.reduce((sum, name) => sum + statSync(join(installed.packageRoot, name)).size, 0);
-    expect(bytes).toBeLessThan(21_000_000);
+    const files = packedFiles();
+    expect(files.filter((name) => !CONTENTS.some((kind) => kind.test(name)))).toEqual([]);
+    expect(CONTENTS.filter((kind) => !files.some((name) => kind.test(name)))).toEqual([]);
+  });
+
+  test("has no chunk or picture to which no other file refers", () => {
+    const files = packedFiles();
+    const texts = files.filter((name) => /\.(js|md)$/.test(name)).map(packedText);
+    const parts = files.filter((name) => /\/chunk-|\.(png|svg)$/.test(name));
+    expect(parts.filter((name) => !texts.some((text) => text.includes(basename(name))))).toEqual([]);
+  });
+
+  test("has the engine once for the program, and once for all entry points of the library", () => {
+    const copies = packedFiles().filter((name) => /function\s+nfConntrackIn\(/.test(packedText(name)));
+    expect(copies.sort()).toEqual([expect.stringMatching(/^dist\/chunks\//), "dist/cli/main.cjs"]);
   });
 
   test("runs the ingress lab and reads its captures", () => {

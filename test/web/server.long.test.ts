@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { basename, join } from "node:path";
-import { gzipSync } from "node:zlib";
 import { afterAll, expect, test } from "vitest";
 import { exportSite } from "../../src/cli/web/export.ts";
 import { galleryLabs } from "../../src/cli/web/gallery.ts";
@@ -41,15 +40,10 @@ test("a port that is in use gets an error that names the option", async () => {
   );
 });
 
-const gzippedBytes = (names: readonly string[]): number =>
-  names.reduce((sum, name) => sum + gzipSync(files.get(name)!).length, 0);
-
-test("the start page has at most 221 kB after gzip", () => {
-  expect(gzippedBytes(["index.html", ...START_PAGE_FILES])).toBeLessThan(221_000);
-});
-
-test("the whole site has less than 2.07 MB after gzip", () => {
-  expect(gzippedBytes([...files.keys()])).toBeLessThan(2_070_000);
+test("the site has the start page, the worker, the report and the licences", () => {
+  const later = ["web/worker.js", "web/libraries.js", "report/page.js", "report/style.css", "licences.txt"];
+  expect([...files.keys()].sort()).toEqual(["index.html", ...START_PAGE_FILES, ...later].sort());
+  for (const [name, text] of files) expect(text.includes("sourceMappingURL"), name).toBe(false);
 });
 
 test("every lab of the gallery has a title and commands", () => {

@@ -56,7 +56,7 @@ const LIBRARY = {
  * The scripts and style sheets that are embedded in the HTML pages of runs, sweeps and benchmarks, and those of `meshwire web`.
  * @type {import("esbuild").BuildOptions}
  */
-const PAGES = {
+export const PAGES = {
   entryPoints: Object.entries({
     report: "src/report",
     sweep: "src/questions/sweep",
@@ -81,7 +81,7 @@ const PAGES = {
  * identifiers. It is stored compressed, so that the package stays small.
  * @type {import("esbuild").BuildOptions}
  */
-const WORKER = {
+export const WORKER = {
   ...COMMON,
   entryPoints: { "web/worker": "src/web/worker/main.ts" },
   outExtension: { ".js": ".js.gz" },

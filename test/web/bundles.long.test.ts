@@ -1,0 +1,57 @@
+/** A visitor downloads the emulator only to start a lab, and a large library only for the command that needs it. */
+import { type BuildOptions, build } from "esbuild";
+import { expect, test } from "vitest";
+import { PAGES, WORKER } from "../../src/cli/build/bundle.js";
+import { ROOT } from "../../src/cli/build/stale.js";
+
+/** Returns the source files and the npm packages that contribute code to a bundle. */
+async function contentsOf(options: BuildOptions) {
+  const { metafile } = await build({
+    ...options,
+    absWorkingDir: ROOT,
+    bundle: true,
+    metafile: true,
+    write: false,
+  });
+  const paths = Object.values(metafile.outputs)
+    .flatMap(({ inputs }) => Object.entries(inputs))
+    .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? [path] : []));
+  const packages = paths.flatMap((path) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []);
+  return {
+    sources: paths.filter((path) => path.startsWith("src/")),
+    packages: [...new Set(packages)].sort(),
+  };
+}
+
+test("the start page has a terminal and a Markdown renderer, and no emulator", async () => {
+  const { sources, packages } = await contentsOf({ ...PAGES, entryPoints: ["src/web/page/main.tsx"] });
+  // The page decodes the headers of a frame itself.
+  const emulator = /^src\/(engine(?!\/wire|\/packet)|host|swarm|kube|userland|cli)\//;
+  expect(sources.filter((path) => emulator.test(path))).toEqual([]);
+  expect(packages).toEqual([
+    "@xterm/addon-fit",
+    "@xterm/xterm",
+    "entities",
+    "markdown-it",
+    "mdurl",
+    "preact",
+    "punycode.js",
+    "uc.micro",
+  ]);
+});
+
+test("the worker has no code of the program or of a page, and no library that it loads on demand", async () => {
+  const { sources, packages } = await contentsOf(WORKER);
+  expect(sources.filter((path) => /^src\/cli\/|\.tsx$/.test(path))).toEqual([]);
+  expect(packages).toEqual([
+    "@bufbuild/protobuf",
+    "@noble/ciphers",
+    "@noble/curves",
+    "@noble/hashes",
+    "ip-num",
+    "smol-toml",
+    "ts-pattern",
+    "yaml",
+    "zod",
+  ]);
+});
