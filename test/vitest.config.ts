@@ -1,5 +1,7 @@
 import { availableParallelism } from "node:os";
 import { configDefaults, defineConfig } from "vitest/config";
+import { FileOrder } from "./support/file-order.ts";
+import { FileTimes } from "./support/file-times.ts";
 import { SkipSummary } from "./support/skip-summary.ts";
 
 /** What `npm run test:unit` runs. These tests need neither the bundle nor an outside program. */
@@ -7,6 +9,27 @@ const UNIT_DIRECTORIES = "util,engine,host,analysis,userland";
 
 /** What `npm run test:long` runs, and `npm test` leaves out. */
 const LONG = ["test/**/*.long.test.ts"];
+
+/** For the Node.js that package.json pins. With V8's defaults, a worker spends a third of its time on garbage. */
+const V8_FLAGS = [
+  // The stack of a thread. The sources need more than the bundle to reach the shell's limits on nesting.
+  "--stack-size=3900",
+  // The workers keep all cores busy, so helper threads would only wait for each other.
+  "--single-threaded-gc",
+  "--no-incremental-marking",
+  // Every full collection marks all modules, so neither packet buffers nor a few discarded labs may start one.
+  "--external-memory-accounted-in-global-limit",
+  "--initial-old-space-size=700",
+  // Most labs end before they leave a young generation of this size.
+  "--min-semi-space-size=64",
+  "--no-allocation-site-pretenuring",
+  // Later files use the same code again.
+  "--no-flush-bytecode",
+  // New kinds of lab keep invalidating optimised code, so it pays off late.
+  "--invocation-count-for-maglev=1000",
+  "--invocation-count-for-turbofan=30000",
+  "--max-maglev-inlined-bytecode-size=100",
+];
 
 export default defineConfig(({ mode }) => ({
   test: {
@@ -19,18 +42,19 @@ export default defineConfig(({ mode }) => ({
       : {
           include: mode === "long" ? LONG : ["test/**/*.test.ts", "src/docs/examples/*.test.ts"],
           globalSetup: ["test/support/global-setup.ts"],
+          env: mode === "all" ? { ALL_CASES: "1" } : {},
         }),
     exclude: [...configDefaults.exclude, ...(mode === "short" || mode === "unit" ? LONG : [])],
     setupFiles: ["test/support/compile-cache.ts", "test/support/native-crypto.ts"],
-    reporters: [...configDefaults.reporters, new SkipSummary()],
+    reporters: [...configDefaults.reporters, new SkipSummary(), new FileTimes()],
+    sequence: { sequencer: FileOrder },
     testTimeout: 300_000,
     hookTimeout: 120_000,
     // The default of one second is too short for a browser on a busy machine.
     expect: { poll: { timeout: 60_000 } },
     // Starting a program copies the page tables of its parent, which threads would share and make larger.
     pool: "forks",
-    // The stack of a thread. The sources need more than the bundle to reach the shell's limits on nesting.
-    execArgv: ["--stack-size=3900"],
+    execArgv: V8_FLAGS,
     // The default leaves one core free. The extra worker fills the time that others wait for programs.
     maxWorkers: availableParallelism() + 1,
     // Test files share a worker's modules: labs are independent, and reloading the library doubles the run time.

@@ -1,0 +1,20 @@
+/** Orders the test files. Without earlier results, vitest goes by their size, which says little about their cost. */
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+
+const EARLY = [
+  // These start thousands of programs. Each start copies the worker's page tables, which grow with every file.
+  /\/test\/(oracle|lab\/import\/mutants|lab\/reach\/real-hosts)\b/,
+  // These are small and slow, and would end the run with one idle core.
+  /\/(examples|reported|problems|simulate|limits|reach-large|every-command)\.(long\.)?test\.ts$/,
+];
+
+function rankOf({ moduleId }: TestSpecification): number {
+  const index = EARLY.findIndex((pattern) => pattern.test(moduleId));
+  return index < 0 ? EARLY.length : index;
+}
+
+export class FileOrder extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    return (await super.sort(files)).sort((a, b) => rankOf(a) - rankOf(b));
+  }
+}
