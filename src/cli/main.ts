@@ -34,7 +34,8 @@ export async function main(argv: readonly string[], beforeBatch?: () => void): P
   return OK;
 }
 
-async function runOnce(argv: readonly string[], terminal: Terminal): Promise<number> {
+/** Runs a command line with this terminal, and resolves to the exit status. */
+export async function runOnce(argv: readonly string[], terminal: Terminal): Promise<number> {
   const context: CommandContext = { terminal, status: OK, seed: null };
   // The definitions of the questions load their code, which would slow a small lab down.
   const program =

@@ -7,7 +7,8 @@ import { buildProgram } from "../../src/cli/commands/index.ts";
 import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { createLab } from "../../src/index.ts";
 import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
-import { meshwire, tempDirectory } from "../cli/program.ts";
+import { meshwire } from "../cli/in-process.ts";
+import { tempDirectory } from "../cli/program.ts";
 
 const directory = tempDirectory();
 const terminal = processTerminal();
@@ -30,17 +31,17 @@ describe.each(COMMITS)("commit %s", (commit) => {
     expect(called).toEqual([args[0]]);
   });
 
-  test("check passes on dumps that lack the newer sections", () => {
+  test("check passes on dumps that lack the newer sections", async () => {
     const dumps = ["n1.dump", "n2.dump"];
     for (const name of dumps) writeFileSync(join(directory, name), gunzipSync(read(`${name}.gz`)));
-    expect(meshwire(directory, ["check", ...dumps])).toMatchObject({ status: 0 });
+    expect(await meshwire(directory, ["check", ...dumps])).toMatchObject({ status: 0 });
   });
 
-  test("a baseline of bench passes, and its CSV keeps every column", () => {
+  test("a baseline of bench passes, and its CSV keeps every column", async () => {
     const line =
       "bench lab.md --from client --to 10.1.0.10:8080 --set seed=1,2 --jobs 1 --baseline bench.json --tolerance 0.5";
     const csv = join(directory, "bench.csv");
-    expect(meshwire(release, [...shellWords(line), "--csv", csv])).toMatchObject({
+    expect(await meshwire(release, [...shellWords(line), "--csv", csv])).toMatchObject({
       status: 0,
       stdout: expect.stringContaining("No figure of the path or the network is more than 0.5% worse"),
     });
@@ -48,11 +49,11 @@ describe.each(COMMITS)("commit %s", (commit) => {
     if (existsSync(stored)) expect(columnsOf(csv)).toEqual(expect.arrayContaining(columnsOf(stored)));
   });
 
-  test("load writes every key of format 1 with the same value, except for the wording of sentences", () => {
+  test("load writes every key of format 1 with the same value, except for the wording of sentences", async () => {
     const line = `load lab.md http://10.1.0.10:8080/ --from client --rate 1 --duration 10s --timeout 500ms --max-failed 1
     --at '1.5s n2$ iptables -I INPUT -p udp --dport 4789 -j DROP' --at '3.8s n2$ iptables -D INPUT 1'`;
     const path = join(directory, "load.json");
-    expect(meshwire(release, [...shellWords(line), "--json", path])).toMatchObject({ status: 1 });
+    expect(await meshwire(release, [...shellWords(line), "--json", path])).toMatchObject({ status: 1 });
     const stored = JSON.parse(read("load.json").toString(), (key, value) => {
       if (key === "evidence" || key === "violations") return expect.arrayContaining([expect.any(String)]);
       return key === "message" ? expect.any(String) : value;
@@ -61,19 +62,19 @@ describe.each(COMMITS)("commit %s", (commit) => {
   });
 });
 
-test("check --to finds the limits that 9f8a25ec found", () => {
+test("check --to finds the limits that 9f8a25ec found", async () => {
   const [release, file] = [releaseOf("9f8a25ec"), join(directory, "path.json")];
-  meshwire(release, [...shellWords("check lab.md --from client --to 10.1.0.10:8080 --json"), file]);
+  await meshwire(release, [...shellWords("check lab.md --from client --to 10.1.0.10:8080 --json"), file]);
   const [now, stored] = [file, join(release, "path.json")].map((one) =>
     JSON.parse(readFileSync(one, "utf8")),
   );
   expect(now).toMatchObject(stored);
 });
 
-test("check of a cluster writes every key and duty that 7717bab8 and 2fc1315d wrote, with the same value", () => {
+test("check of a cluster writes every key and duty that 7717bab8 and 2fc1315d wrote, with the same value", async () => {
   const file = join(directory, "check.json");
   // Both directories have the same lab.
-  meshwire(releaseOf("2fc1315d"), ["check", "lab.md", "--json", file]);
+  await meshwire(releaseOf("2fc1315d"), ["check", "lab.md", "--json", file]);
   const now = JSON.parse(readFileSync(file, "utf8"));
   for (const commit of ["7717bab8", "2fc1315d"]) {
     const { duties = [], ...stored } = JSON.parse(

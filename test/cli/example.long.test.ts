@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
+import { meshwire } from "./in-process.ts";
 import { BIN, tempDirectory } from "./program.ts";
 
 const cwd = tempDirectory();
@@ -52,6 +53,12 @@ function paste(line: string) {
   return spawnSync("sh", ["-c", script], { cwd, env, encoding: "utf8" });
 }
 
+/** As `paste`, but the shell only splits the line into arguments. */
+function pasteInProcess(line: string) {
+  const { stdout } = paste(`meshwire() { printf '%s\\0' "$@"; }\n${line}`);
+  return meshwire(cwd, stdout.split("\0").slice(0, -1));
+}
+
 const commandIn = (text: string): string => /^ {2}meshwire (?:.*\\\n)*.*/m.exec(text)?.[0] ?? text;
 
 test.each([
@@ -74,13 +81,13 @@ test.each([
   ["trace empty.md --from nosuch 'docker node ls'", "--from server 'docker node ls'"],
   ["load kube.md --duration 1s", ":30080/"],
   ["explain n1.dump n2.dump", "n2.dump --from outside 'curl -fsS -m 2 http://10.1.0.10:8080/'"],
-])("meshwire %s suggests %s", (line, expected) => {
+])("meshwire %s suggests %s", async (line, expected) => {
   const { status, stderr } = paste(`meshwire ${line}`);
   expect(status).toBe(2);
   expect(stderr).not.toMatch(/.{81}/);
   const command = commandIn(stderr);
   expect(command.replaceAll(/\\\n +/g, "")).toContain(expected);
-  const result = paste(command);
+  const result = await pasteInProcess(command);
   expect(result.status, result.stdout + result.stderr).toBe(0);
   // `trace` prints the status of a failed command, and exits with 0.
   expect(result.stdout).not.toMatch(/^\[\d+\]$/m);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import type { LoadRun } from "../../src/questions/load/comparison.ts";
 import { Prng } from "../../src/util/prng.ts";
-import { meshwire } from "./program.ts";
+import { type Ended, meshwire } from "./in-process.ts";
 
 export type Kind = "docker" | "kubernetes";
 
@@ -120,26 +120,26 @@ export function randomCase(kind: Kind, size: number, seed: number): [lab: string
   return [lab, [`n${entrance}:${PORT}`, `--seed=${seed}`, ...(prng.below(3) === 0 ? ["--keep-alive"] : [])]];
 }
 
-export function load(
+export async function load(
   directory: string,
   lab: string,
   args: readonly string[],
-): ReturnType<typeof meshwire> & { runs: LoadRun[] } {
+): Promise<Ended & { runs: LoadRun[] }> {
   writeFileSync(join(directory, "lab.md"), lab);
   const common = "--from pc --rate 1 --jobs 1 --each-failure --json out.json".split(" ");
-  const result = meshwire(directory, ["load", "lab.md", ...args, ...common]);
+  const result = await meshwire(directory, ["load", "lab.md", ...args, ...common]);
   expect(result.status, result.stderr + result.stdout).toBe(0);
   return { ...result, runs: JSON.parse(readFileSync(join(directory, "out.json"), "utf8")).runs };
 }
 
 /** Expects that both ways try the same failures and find the same outages. Returns the result of `--together`. */
-export function expectSameOutages(
+export async function expectSameOutages(
   directory: string,
   lab: string,
   args: readonly string[],
 ): ReturnType<typeof load> {
-  const alone = load(directory, lab, args).runs;
-  const result = load(directory, lab, [...args, "--together"]);
+  const alone = (await load(directory, lab, args)).runs;
+  const result = await load(directory, lab, [...args, "--together"]);
   const grouped = result.runs.flatMap(({ together = [] }) => together);
   const isGrouped = ({ failure }: LoadRun): boolean => grouped.includes(failure!);
   expect(result.runs.filter(({ together }) => !together)).toEqual(alone.filter((run) => !isGrouped(run)));

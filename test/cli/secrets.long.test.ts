@@ -25,6 +25,7 @@ import { ReportBuilder } from "../../src/report/report.ts";
 import { loadSource } from "../../src/web/worker/lab-source.ts";
 import { requires } from "../support/requires.ts";
 import { labFile } from "../web/labs.ts";
+import { meshwire as inProcess } from "./in-process.ts";
 import { runLabFrom } from "./new-lab.ts";
 import { leaksIn, MANIFESTS, planted, STACK } from "./planted.ts";
 import { KEYS, keysIn, TUNNELS } from "./planted-keys.ts";
@@ -107,6 +108,8 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   { args: words("web lab.md --export out/site") },
   { args: words("new out/new.md --from app/stack.yml") },
 ];
+/** These use standard input, signals or threads. */
+const NEED_PROCESS = ["run", "sweep", "shell", "live"];
 /** The options whose files are only read. */
 const INPUTS = [
   "new --from",
@@ -133,14 +136,16 @@ test("every command, and every option that names an output, is in a run", () => 
 describe("a lab with the user's keys", () => {
   const app = Object.entries(STACK).map(([name, text]) => [`app/${name}`, text]);
   let directory = "";
-  let printed: string[] = [];
-  beforeAll(() => {
+  const printed: string[] = [];
+  beforeAll(async () => {
     directory = saved({ ...TUNNELS, "cluster.md": CLUSTER, ...Object.fromEntries(app), "out/.keep": "" });
-    printed = RUNS.map(({ args, input }) => {
-      const { status, stdout, stderr } = meshwire(directory, args, input);
+    for (const { args, input } of RUNS) {
+      const { status, stdout, stderr } = NEED_PROCESS.includes(args[0])
+        ? meshwire(directory, args, input)
+        : await inProcess(directory, args);
       expect(status, `${args.join(" ")}\n${stdout}${stderr}`).toBeLessThan(args[0] === "run" ? 1 : 3);
-      return stdout + stderr;
-    });
+      printed.push(stdout + stderr);
+    }
   }, 120_000);
 
   test("no output holds a planted value", () => {

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
 import "../../src/vitest.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const labAfter = (setUp: string) => `---
@@ -23,8 +24,8 @@ const BROKEN = labAfter("iptables -A MISSING -j DROP");
 writeFileSync(join(directory, "good.md"), labAfter("true"));
 writeFileSync(join(directory, "broken.md"), BROKEN);
 
-function expectUndecided(args: readonly string[], reason: RegExp): void {
-  const { status, stdout, stderr } = meshwire(directory, args);
+async function expectUndecided(args: readonly string[], reason: RegExp): Promise<void> {
+  const { status, stdout, stderr } = await meshwire(directory, args);
   expect((stdout + stderr).replace(/\s+/g, " ").split("Undecided:").slice(1).join()).toMatch(reason);
   expect(status).toBe(2);
 }
@@ -35,18 +36,18 @@ test.each([
   ["trace", ["--from", "a", "ping -c 1 b"]],
   ["sweep", ["--jobs", "1"]],
   ["load", ["--from", "a", "--duration", "1s", "--rate", "2", "http://10.1.0.2:9/"]],
-])("%s is undecided after a failed set-up", (command, args) => {
-  expect(meshwire(directory, [command, "good.md", ...args]).status).toBe(0);
-  expectUndecided([command, "broken.md", ...args], /MISSING.*To decide/);
+])("%s is undecided after a failed set-up", async (command, args) => {
+  expect((await meshwire(directory, [command, "good.md", ...args])).status).toBe(0);
+  await expectUndecided([command, "broken.md", ...args], /MISSING.*To decide/);
 });
 
-test("a sweep does not pass because its errors are expected", () => {
+test("a sweep does not pass because its errors are expected", async () => {
   writeFileSync(join(directory, "error.md"), labAfter("kind=ipoib; ip link add x type $kind"));
   writeFileSync(join(directory, "expected.csv"), "seed,verdict\n1,error\n");
-  expectUndecided(["sweep", "error.md", "--jobs", "1", "--expect", "expected.csv"], /verdict error/);
+  await expectUndecided(["sweep", "error.md", "--jobs", "1", "--expect", "expected.csv"], /verdict error/);
 });
 
-test("a bisection is undecided after a failed set-up", () => {
+test("a bisection is undecided after a failed set-up", async () => {
   writeFileSync(
     join(directory, "range.md"),
     BROKEN.replace("segments", "parameters: { n: [1, 2] }\nsegments").replace(
@@ -54,18 +55,21 @@ test("a bisection is undecided after a failed set-up", () => {
       "test <n> = 1 && echo done",
     ),
   );
-  expectUndecided(["sweep", "range.md", "--jobs", "1", "--bisect", "n"], /MISSING/);
+  await expectUndecided(["sweep", "range.md", "--jobs", "1", "--bisect", "n"], /MISSING/);
 });
 
-test("bench is undecided after a failed set-up, and with the baseline of another path", () => {
+test("bench is undecided after a failed set-up, and with the baseline of another path", async () => {
   // A comparison spends far less time on the emulator's speed than a single set-up.
   const flags = ["--set", "seed=1,2", "--jobs", "1", "--from", "a", "--flows", "1", "--to"];
   expect(
-    meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9", "--json", "base.json"]).status,
+    (await meshwire(directory, ["bench", "good.md", ...flags, "10.1.0.2:9", "--json", "base.json"])).status,
   ).toBe(0);
-  expectUndecided(["bench", "broken.md", ...flags, "10.1.0.2:9"], /MISSING/);
-  expectUndecided(["bench", "broken.md", ...flags, "10.1.0.2:9", "--baseline", "base.json"], /MISSING/);
-  expectUndecided(["bench", "good.md", ...flags, "10.1.0.2:7", "--baseline", "base.json"], /was measured/);
+  await expectUndecided(["bench", "broken.md", ...flags, "10.1.0.2:9"], /MISSING/);
+  await expectUndecided(["bench", "broken.md", ...flags, "10.1.0.2:9", "--baseline", "base.json"], /MISSING/);
+  await expectUndecided(
+    ["bench", "good.md", ...flags, "10.1.0.2:7", "--baseline", "base.json"],
+    /was measured/,
+  );
 });
 
 test("an undecided matcher fails, also when negated", () => {

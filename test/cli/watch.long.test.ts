@@ -14,6 +14,7 @@ import {
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { sampleSize } from "../support/sample.ts";
 import { BIN, meshwire, tempDirectory } from "./program.ts";
 
 const ROOT = tempDirectory();
@@ -201,10 +202,10 @@ test.each([
   expect([status, stderr.trimEnd().split("\n")]).toEqual([2, [expect.stringContaining(message)]]);
 });
 
-test("200 runs fit in a small heap", async () => {
+test("many runs fit in a small heap", async () => {
   const text = shipped("problems/forward-policy-drop");
   const { nextRun, save } = watch(text, ["run"], [process.execPath, "--max-old-space-size=96"]);
-  for (let run = 0; run < 200; run++) {
+  for (let run = 0; run < sampleSize(50, 200); run++) {
     expect(await nextRun()).toMatchObject({ status: 0, stderr: expect.not.stringContaining("Warning") });
     save(`${text}\nEdit ${run}.\n`);
   }

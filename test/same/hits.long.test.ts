@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { Kernel } from "../../src/engine/core/kernel.ts";
 import { conntrackList } from "../../src/engine/ctl/conntrack.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
+import { sampled } from "../support/sample.ts";
 import { encryptVxlan } from "./change-topologies.ts";
 
 type Family = 4 | 6;
@@ -104,7 +105,9 @@ const FAMILIES = [
 
 describe.each(Object.keys(NETS) as Path[])("%s on a lossy link", (path) => {
   describe.each(
-    FAMILIES.filter(([inner, outer]) => path !== "NAT" || inner === outer),
+    path === "NAT"
+      ? FAMILIES.filter(([inner, outer]) => inner === outer)
+      : sampled(FAMILIES, FAMILIES.length, Object.keys(NETS).indexOf(path)),
   )("IPv%i over IPv%i", (inner, outer) => {
     test.each([
       ["TCP", ""],

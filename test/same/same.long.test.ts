@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { withFurther } from "../support/sample.ts";
 import { compareScenario } from "./compare.ts";
 
 /**
@@ -6,9 +7,10 @@ import { compareScenario } from "./compare.ts";
  * and 24 use offloads, seeds 86 and 88 use traces, and seed 5232 would record a datagram with a bad checksum.
  * Seeds 3, 13 and 23 use WireGuard, and the seeds that end in 7 use IPv6 and nftables. `npm run same` runs more seeds.
  */
-const SEEDS = [
-  1, 2, 3, 5, 6, 7, 8, 9, 10, 11, 12, 13, 15, 17, 19, 20, 23, 24, 27, 29, 30, 37, 47, 86, 88, 5232,
-];
+const SEEDS = withFurther(
+  [1, 3, 5, 17, 24, 30, 86, 5232],
+  [2, 6, 7, 8, 9, 10, 11, 12, 13, 15, 19, 20, 23, 27, 29, 37, 47, 88],
+);
 
 test.each(
   SEEDS,

@@ -1,6 +1,7 @@
 /** Manager quorum: fault tolerance, leader succession, role changes, and recovery from a lost majority. */
 import { describe, expect, it } from "vitest";
 import { createLab, type LabHandle } from "../../src/index.ts";
+import { withFurther } from "../support/sample.ts";
 import { leaderOf, managerLab, nodesOf } from "./manager-lab.ts";
 
 const NO_LEADER =
@@ -15,7 +16,9 @@ const wait = (lab: LabHandle, seconds: number) => lab.shell("lab", `wait ${secon
 const CREATED = /^[0-9a-z]{25}\n$/;
 
 describe("fault tolerance", () => {
-  const rows = [1, 2, 3, 4, 5, 6, 7, 8, 9].map((size) => [size, Math.ceil(size / 2) - 1] as const);
+  const rows = withFurther([1, 2, 3, 4, 5], [6, 7, 8, 9]).map(
+    (size) => [size, Math.ceil(size / 2) - 1] as const,
+  );
 
   it.each(
     rows,

@@ -2,9 +2,10 @@
 import { describe, expect, test } from "vitest";
 import { createLab } from "../../../src/index.ts";
 import { Prng } from "../../../src/util/prng.ts";
+import { withFurther } from "../../support/sample.ts";
 import { KUBERNETES, LAYOUTS, type Layout, PLAIN, SWARM, shrinksOf, sourceOf } from "./state-labs.ts";
 
-const SEEDS = [1, 2];
+const SEEDS = withFurther([1], [2]);
 
 describe.each(LAYOUTS)("$name", (layout) => {
   describe.each(SEEDS)("seed %i", (seed) => {

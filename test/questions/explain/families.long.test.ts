@@ -9,6 +9,7 @@ import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import { withSurroundings } from "../../../src/questions/dump-request.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { block, COLLECT } from "../../lab/import/round-trip/collect.ts";
+import { sampled } from "../../support/sample.ts";
 
 /** Selects one side of each `<IPv4|IPv6>`. */
 const inFamily = (text: string, family: number) =>
@@ -197,13 +198,13 @@ const IPV6_ONLY: Record<string, Row> = {
 
 describe.each([4, 6])("IPv%i", (family) => {
   const own = (text: string) => inFamily(text, family);
+  // The families take turns, so each fault is in the sample of one.
+  const cases = [
+    ...sampled(Object.entries(BOTH), 2, family / 2),
+    ...(family === 6 ? Object.entries(IPV6_ONLY) : []),
+  ];
 
-  it.each(Object.entries({ ...BOTH, ...(family === 6 && IPV6_ONLY) }))("%s", (_, [
-    lines,
-    expected,
-    part,
-    extras,
-  ]) => {
+  it.each(cases)("%s", (_, [lines, expected, part, extras]) => {
     const lab = createLab({ source: own(sourceOf(lines, extras)), run: false });
     const result = lab.explain("c", own(extras?.command ?? curl(SERVER)));
     const {

@@ -1,6 +1,7 @@
 /** Paths whose limits are not simply the values of their settings, and the labs of known problems. */
 import { expect, test } from "vitest";
 import { createLab, type PathCheck, type PathOptions } from "../../../src/index.ts";
+import { withFurther } from "../../support/sample.ts";
 import { chain, MASQUERADE, problem, SERVER, timeout } from "./labs.ts";
 
 const check = (source: string, options: Partial<PathOptions> = {}): PathCheck =>
@@ -61,7 +62,9 @@ test("a large burst does not hide a rate limit", () => {
   expect(path!.rate!.perSecond).toBeCloseTo(10, 0);
 });
 
-test.each([20, 300])("a limit of %d connections per second is found, although it refills quickly", (rate) => {
+test.each(
+  withFurther([20], [300]),
+)("a limit of %d connections per second is found, although it refills quickly", (rate) => {
   const limit = `--hashlimit-above ${rate}/sec --hashlimit-burst 30 --hashlimit-mode srcip --hashlimit-name a`;
   const { path } = check(chain([`srv$ iptables -A INPUT -p tcp --syn -m hashlimit ${limit} -j DROP`]));
   expect(path!.rate).toMatchObject({ machine: "srv", measured: true });

@@ -5,11 +5,14 @@ import { loadLabFile } from "../../../src/lab/file/run.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import { explainRequest } from "../../../src/questions/explain/explain.ts";
 import { colours } from "../../../src/questions/output.ts";
+import { withFurther } from "../../support/sample.ts";
 import { checkSource, failedRequest, judgeLab, subjectOfSource, withPlan } from "./judge.ts";
 import { generateLab } from "./labs.ts";
 
 describe("a generated lab", () => {
-  test.each([1, 7, 16, 21])("with the mistakes of seed %i gets a plan that repairs it", (seed) => {
+  test.each(
+    withFurther([7, 21], [1, 16]),
+  )("with the mistakes of seed %i gets a plan that repairs it", (seed) => {
     const lab = generateLab(seed);
     expect(judgeLab(lab)).toMatchObject({ status: "verified", error: null });
   });

@@ -6,7 +6,6 @@ import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../src/lab/fi
 import type { Lab } from "../../../src/lab/lab.ts";
 import { diffReach } from "../../../src/lab/reach/diff.ts";
 import { reach } from "../../../src/lab/reach/reach.ts";
-import { explainProblem, PROBLEMS } from "../../questions/explain/problems.ts";
 
 const DUMP = readFileSync(`${import.meta.dirname}/worker.dump`, "utf8");
 
@@ -69,9 +68,4 @@ test("the upgrade from Docker 28 opens the port that a firewall script blocked",
     expect(diffReach(before, after, { from, to: "192.168.1.11" }).changes).toMatchObject([
       { change: "opened", protocol: "tcp", ports: ["8081"] },
     ]);
-});
-
-test("the engine that computes other SPIs is named as the cause", () => {
-  const name = "encrypted-overlay-mixed-engines";
-  expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
 });

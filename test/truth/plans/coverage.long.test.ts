@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { checkSource } from "../../questions/plan/judge.ts";
 import { generateLab } from "../../questions/plan/labs.ts";
 import { passes } from "../../rig/plan/transcript.ts";
+import { withFurther } from "../../support/sample.ts";
 import { kindsOf } from "./step-kinds.ts";
 import { RECORDINGS } from "./transcripts.ts";
 
@@ -21,7 +22,10 @@ const LABS = [
     name: basename(labPath),
     source: readFileSync(labPath, "utf8"),
   })),
-  ...[7, 16].map((seed) => ({ name: `the generated lab ${seed}`, source: generateLab(seed).source })),
+  ...withFurther([16], [7]).map((seed) => ({
+    name: `the generated lab ${seed}`,
+    source: generateLab(seed).source,
+  })),
 ];
 
 test("the kinds of a command are those of its programs, also inside loops", () => {
