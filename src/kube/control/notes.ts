@@ -9,6 +9,7 @@ import type { KubeObject, Objects, Service, Workload } from "../api/schema.ts";
 import type { ClusterSettings } from "../api/settings.ts";
 import { sysctlsOf } from "../api/sysctls.ts";
 import { FOR_CONTROLLER, unsupportedAnnotations } from "./annotations.ts";
+import { isPassive } from "./custom-resources.ts";
 import type { Exposure, Occasion } from "./exposure.ts";
 import { ingressClassOf } from "./ingress.ts";
 import { DISTRIBUTIONS, hasAutoTopology } from "./topology.ts";
@@ -142,13 +143,9 @@ function* serviceNotes(service: Service): Generator<Note> {
     yield ["the traffic distribution", `use one of ${DISTRIBUTIONS.join(", ")}`, "failover", "zones"];
 }
 
-/** The API groups of custom resources that neither route nor filter requests. */
-export const PASSIVE =
-  /^(?:monitoring\.coreos\.com|cert-manager\.io|external-secrets\.io|bitnami\.com|metallb\.io|\w+\.gatekeeper\.sh|keda\.sh|autoscaling\.k8s\.io)\//;
-
 function customEffect({ kind, apiVersion }: KubeObject): [Effect, ...Occasion[]] {
   // A policy has an omission of its own.
-  if (PASSIVE.test(apiVersion) || kind.endsWith("NetworkPolicy")) return ["none"];
+  if (kind.endsWith("NetworkPolicy")) return ["none"];
   if (!/^traefik\.(?:io|containo\.us)\//.test(apiVersion)) return ["any"];
   // These act only through a route or an annotation, which counts by itself.
   return /^(?:Middleware|ServersTransport|TraefikService)/.test(kind) ? ["none"] : ["any", "traefik"];
@@ -205,9 +202,15 @@ function* volumeNotes(object: KubeObject): Generator<Note> {
     yield ["the persistent volumes", "they follow their pods", "failover", "moved", "change", "traffic"];
 }
 
-/** Returns the parts of an object that are not modelled and could change a verdict. */
-export function omissionsIn(object: KubeObject, settings: ClusterSettings, exposure: Exposure): Omission[] {
+/** Returns the parts of an object that are not modelled and could change a verdict. `objects` are all of the cluster. */
+export function omissionsIn(
+  object: KubeObject,
+  objects: readonly KubeObject[],
+  settings: ClusterSettings,
+  exposure: Exposure,
+): Omission[] {
   const whole = hostOmission(object, settings);
+  if (isPassive(object, objects)) return whole === null ? [] : [whole];
   const parts = [...notes(object, settings), ...volumeNotes(object)].map(
     ([part, , effect, ...occasions]) => ({
       what: titleOf(part, object),

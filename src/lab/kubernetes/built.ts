@@ -131,10 +131,9 @@ export function omissionsOf(lab: Lab): Omission[] {
   const cluster = builtCluster(lab);
   if (cluster === null) return [];
   const pods = cluster.pods.filter(({ owner }) => owner === "").map(({ object }) => object);
+  const objects = [...cluster.store.list(), ...pods];
   return [
-    ...[...cluster.store.list(), ...pods].flatMap((object) =>
-      omissionsIn(object, cluster.settings, cluster.exposure),
-    ),
+    ...objects.flatMap((object) => omissionsIn(object, objects, cluster.settings, cluster.exposure)),
     ...cluster.nodes.flatMap(doubtfulProbes),
   ];
 }

@@ -2,7 +2,7 @@
 
 import { KINDS, kindOf } from "../../../kube/api/kinds.ts";
 import { isMapping } from "../../../kube/api/manifest.ts";
-import { PASSIVE } from "../../../kube/control/notes.ts";
+import { isPassive } from "../../../kube/control/custom-resources.ts";
 import { SYSTEM_NAMESPACES } from "../../../kube/control/system-objects.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
@@ -68,7 +68,8 @@ function noteOmissions(app: Application): void {
   for (const objects of groupBy(idle, ({ kind }) => kind)) {
     const [{ kind, apiVersion }] = objects;
     const what = `controller runs for the ${kind} ${objects.map(({ metadata }) => metadata.name).join(", ")} (${apiVersion})`;
-    if (PASSIVE.test(apiVersion) || kind.endsWith("Job")) assumptions.add(`No ${what}.`);
+    if (objects.every((one) => isPassive(one, store.list())) || kind.endsWith("Job"))
+      assumptions.add(`No ${what}.`);
     else
       app.doubt(
         "not-modelled",
