@@ -7,6 +7,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import { conditionsParagraph, conditionTexts } from "../conditions/text.ts";
+import { flagOf } from "../options.ts";
 import type { Answer } from "../question.ts";
 import type { Column } from "../set-ups.ts";
 import type { PathResult } from "./check-path.ts";
@@ -18,6 +19,7 @@ import type {
   LimitOrigin,
   LimitSymptom,
   PathLimits,
+  PathOptions,
   PathRow,
   TimeLimit,
 } from "./types.ts";
@@ -130,36 +132,35 @@ const rowLine = (label: string, text: string): string =>
 const rowsIn = ({ path, to }: PathResult): [label: string, cell: Cell][] =>
   path === null ? [] : rowsOf(path, to.endsWith("/udp"));
 
-function advice(
-  { idle, halfClosed, largeTransfer, clientAddress, rate, connections }: PathLimits,
-  isUdp: boolean,
-): string[] {
-  const lines: string[] = [];
+function keepaliveAdvice({ idle }: PathLimits, isUdp: boolean): string[] {
   const idleSec = Math.min(
     ...[idle.clientFirst, idle.serverFirst].map(
       (limit) => limit?.timeoutSeconds ?? limit?.seconds ?? Infinity,
     ),
   );
-  if (idleSec < Infinity) {
-    const intervalSec = Math.floor(idleSec - idleSec * KEEPALIVE_RESERVE) || idleSec / 2;
-    const linux = isUdp ? "" : " Linux sends the first after 2 h.";
-    lines.push(`Send keepalives at least every ${figure(intervalSec)} s.${linux}`);
-    lines.push("This check sends no keepalives. To test yours, use `meshwire run`.");
-  }
-  if (halfClosed !== null && halfClosed.seconds < idleSec)
-    lines.push(`Do not half-close a connection if the response can take ${figure(halfClosed.seconds)} s.`);
-  const { datagramBytes, lostAt } = largeTransfer;
-  if (datagramBytes !== undefined && lostAt !== undefined)
-    lines.push(
-      `Keep datagrams within ${figure(Math.min(datagramBytes.request, datagramBytes.response))} bytes.`,
-    );
-  if (connections?.measured || rate?.measured)
+  if (idleSec === Infinity) return [];
+  const intervalSec = Math.floor(idleSec - idleSec * KEEPALIVE_RESERVE) || idleSec / 2;
+  const linux = isUdp ? "" : " Linux sends the first after 2 h.";
+  return [
+    `Send keepalives at least every ${figure(intervalSec)} s.${linux}`,
+    "This check sends no keepalives. To test yours, use `meshwire run`.",
+  ];
+}
+
+/** Returns advice for the assertions that fail. Every path has limits, and only an assertion shows which ones matter. */
+function advice({ path, to, assertions }: PathResult): string[] {
+  if (path === null) return [];
+  const isUdp = to.endsWith("/udp");
+  const fails = (key: keyof PathOptions): boolean =>
+    assertions.some(({ name, holds }) => holds === false && name.startsWith(flagOf(key)));
+  const lines = fails("minIdle") ? keepaliveAdvice(path, isUdp) : [];
+  if (fails("minConnections") || fails("minRate"))
     lines.push("To go beyond a capacity, reuse connections or raise its setting.");
-  if (!isUdp && rate?.setting === "net.ipv4.ip_local_port_range")
+  if (fails("minRate") && !isUdp && path.rate?.setting === "net.ipv4.ip_local_port_range")
     lines.push(
       "The rate applies to a client that closes first, which keeps its port in TIME-WAIT. `load` lets the server close first, so it can exceed this rate.",
     );
-  if (!clientAddress.kept)
+  if (fails("keepsAddress"))
     lines.push("If the server needs the client's address, avoid SNAT or send it in a header.");
   return lines;
 }
@@ -180,16 +181,13 @@ export function limitsText(result: Answer<PathResult>): string {
 }
 
 /** Returns the advice, the assumptions and the warnings. */
-function remarks({ path, to, assumed, warnings }: PathResult): string[] {
+function remarks(result: PathResult): string[] {
+  const { assumed, warnings } = result;
   const assumptions = groupBy(assumed, ({ machine }) => machine).map((group) => {
     const values = group.map(({ key, value }) => `${key}=${value}`).join(", ");
     return `This rests on assumed values of ${group[0].preset} on ${group[0].machine}: ${values}.`;
   });
-  return [
-    ...(path === null ? [] : advice(path, to.endsWith("/udp"))),
-    ...assumptions,
-    ...warnings.map((warning) => `warning: ${warning}`),
-  ];
+  return [...advice(result), ...assumptions, ...warnings.map((warning) => `warning: ${warning}`)];
 }
 
 function assertionTexts({ assertions, doubts, endsAtProxy }: Answer<PathResult>): string[] {
