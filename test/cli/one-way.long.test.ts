@@ -97,7 +97,7 @@ test("load measures an update that the lab file has started", async () => {
   expect(await meshwire("load", updating, ...args)).toMatchObject({ status: 1 });
 });
 
-test("--set with several values asks once for each", async () => {
+test("--set with several values asks once for each, and prints equal answers once", async () => {
   const path = lab(MESH, "n1$ if [ $mode = b ]; then iptables -I DOCKER-USER -j DROP; fi");
   const { status, text, json } = await withJson(
     directory,
@@ -106,12 +106,17 @@ test("--set with several values asks once for each", async () => {
     "--to",
     "10.1.0.1:8080",
     "--set",
-    "mode=a,b",
+    "mode=a,b,c",
   );
   expect([status, text]).toEqual([1, expect.stringContaining("Failed with mode=b.")]);
+  expect(text.match(/^With .*/gm)).toEqual([
+    "With mode=a:",
+    "With mode=b:",
+    "With mode=c: the same as with mode=a.",
+  ]);
   expect(json).toMatchObject({
     verdict: "false",
-    runs: [{ parameters: { mode: "a" }, ok: true }, { ok: false }],
+    runs: [{ parameters: { mode: "a" }, ok: true }, { ok: false }, { ok: true }],
   });
 });
 

@@ -57,23 +57,32 @@ export function askAndPrint<Table extends OptionTable, Result extends object, Ab
   return found;
 }
 
-/** Asks for one of several set-ups. It prints the answer under `label`, unless that becomes a column of their table. */
+/**
+ * Asks for one of several set-ups. It prints the answer under `label`, unless that becomes a column of their table.
+ * `printed` has the label of each text so far, so that an equal answer takes one line.
+ */
 function askOneOfSeveral(
   question: Question,
   subject: Subject,
   options: Values<OptionTable>,
   label: string,
+  printed: Map<string, string>,
   terminal: Terminal,
 ): { found: CommonKeys; column: Column | null } {
-  let heading = label;
-  const out = (text: string): void => {
-    terminal.out(heading + text);
-    heading = "";
-  };
-  const labelled = { ...terminal, out };
-  const found = judged(question, subject, options, callerAt(labelled));
+  const parts: string[] = [];
+  const buffered = { ...terminal, out: (text: string) => void parts.push(text) };
+  const found = judged(question, subject, options, callerAt(buffered));
   const column = question.column?.(found, terminal) ?? null;
-  if (column === null) question.print?.(found, labelled, options, subject);
+  // The suggestion names the set-up, so no two answers would be equal.
+  delete subject.suggestPath;
+  if (column === null) question.print?.(found, buffered, options, subject);
+  const text = parts.join("");
+  const equal = printed.get(text);
+  if (equal !== undefined) terminal.out(`\n${wrap(`With ${label}: the same as with ${equal}.`)}\n`);
+  else if (text !== "") {
+    terminal.out(`${printed.size > 0 ? "\n" : ""}With ${label}:\n${text}`);
+    printed.set(text, label);
+  }
   return { found, column };
 }
 
@@ -132,7 +141,8 @@ export function askFiles(
   const json = new JsonFile(flags.json, plainTerminal);
   const terminal = withoutRepeatedNotes(json.terminal);
   const typed = [request, ...Object.values(flags).flat()].filter((one) => typeof one === "string").join("\n");
-  const runs = setUps.map(({ loaded, parameters, label }, i) => {
+  const printed = new Map<string, string>();
+  const runs = setUps.map(({ loaded, parameters, label }) => {
     const values = Object.entries(parameters).filter(([key]) => key in (flags.set ?? {}));
     const command = [
       commandWords(name),
@@ -144,7 +154,7 @@ export function askFiles(
     subject.suggestPath = () => pathHint(subject.live.lab, command, subject.run.results);
     const { found, column } =
       setUps.length > 1
-        ? askOneOfSeveral(question, subject, options, `${i > 0 ? "\n" : ""}With ${label}:\n`, terminal)
+        ? askOneOfSeveral(question, subject, options, label, printed, terminal)
         : { found: askAndPrint(question, subject, options, terminal), column: null };
     if (write !== undefined) terminal.out(write(found, subject));
     // An answer can hold its whole lab, so only what is written is kept.
