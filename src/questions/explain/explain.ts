@@ -31,7 +31,8 @@ const firewallGaps = ({ spec }: LoadedLabFile): Doubt[] =>
       .map((gap) => skipped(`the dump of ${name} lacks its ${gapText(gap)}`, RECOLLECT)),
   );
 
-function fixOf({ completed: moves, applied, verified, breaks, opens, notes, faults }: Tried<Attempt>): Fix {
+function fixOf(tried: Tried<Attempt>): Fix {
+  const { completed: moves, applied, verified, breaks, opens, notes, faults } = tried;
   const remedies = moves.map(({ remedy }) => remedy);
   const repeats = verified
     ? faults.map(({ message }) => `A repetition of the command failed. ${message}.`)
@@ -43,7 +44,7 @@ function fixOf({ completed: moves, applied, verified, breaks, opens, notes, faul
     commands: [...applied.values()],
     ...(hasDesign(moves) && { steps: planItems(moves) }),
     verified,
-    disruptions: [...new Set([...lossClauses(moves), ...disruptions])],
+    disruptions: [...new Set([...lossClauses(moves), ...(tried.disruptions ?? []), ...disruptions])],
     breaks,
     opens,
     notes: [...caveatsOf(moves), ...notes, ...repeats],

@@ -78,6 +78,7 @@ function withPlan({ outcome, addsTunnel }: Verified, { lab, loaded }: Examined, 
     steps: planItems(moves),
     disruptions: distinct([
       ...lossClauses(moves),
+      ...(outcome.disruptions ?? []),
       ...changesOf(moves).flatMap(({ disruption }) => disruption ?? []),
     ]),
     losses: namedLosses(moves),
@@ -126,7 +127,8 @@ function withoutPlan(
   ];
   const text = advice ?? untriedAdvice(lab, survey, findings);
   if (partial === undefined) return { plan: withoutCommands(status, text), reasons };
-  const { completed: moves, breaks, opens, notes } = partial;
+  const { completed: moves, breaks, opens, disruptions = [] } = partial;
+  const notes = [...disruptions.map((clause) => `A fix ${clause}.`), ...partial.notes];
   const remedies = moves.map(({ remedy }) => remedy);
   const plan = withoutCommands(status, `The tried fixes remove only some of the faults. ${text}`);
   return {

@@ -83,6 +83,7 @@ export class Baseline {
       breaks: broken.map(({ machine, text }) => ({ machine, command: text })),
       breaksRequest: broken.some(isRequest),
       opens: exposure.opens,
+      disruptions: exposure.disruptions,
       notes: [
         ...losses,
         ...remote.map(

@@ -18,8 +18,9 @@ import { reach } from "../../lab/reach/reach.ts";
 import { withSharedSnapshots } from "../../lab/reach/sandbox.ts";
 import type { ReachChange, ReachOutcome, ReachRanges } from "../../lab/reach/types.ts";
 import { endText, isOpen, reachesSocket } from "../../lab/reach/wording.ts";
+import { accessEffects } from "./access.ts";
 import { hasDesign, type Move, type Outcome, stepsOf } from "./goal.ts";
-import { clusterPorts, isAtNode } from "./strangers.ts";
+import { clusterPorts, isAtNode, machineOf } from "./strangers.ts";
 
 /** The most machines besides the client to measure from, and the most classes of packets from each. */
 const MAX_OUTSIDERS = 4;
@@ -86,8 +87,11 @@ function isLost(lab: Lab, change: ReachChange, moves: readonly Move[]): boolean 
   const isCaptured = ({ fault }: Move): boolean =>
     hasCaptured(lab, fault, ports) && hosts.every(({ machine }) => machine !== fault.machine);
   if (moves.some(isCaptured)) return false;
-  // A disruptive fix announces that containers get new addresses, or that a duplicate goes away.
-  const isStable = hosts.some(({ addr }) => interfacesWith(lab, addr).length === 1);
+  // A disruptive fix announces that containers get new addresses, or that a duplicate goes away with its own servers.
+  // A load balancer shares its virtual IP with servers on other machines, whose clients must stay.
+  const changed = stepsOf(moves).map(({ machine }) => machine);
+  const isServedElsewhere = change.before.some((one) => isOpen(one) && !changed.includes(machineOf(one)));
+  const isStable = hosts.some(({ addr }) => isServedElsewhere || interfacesWith(lab, addr).length === 1);
   if (!isStable && moves.some(({ remedy }) => remedy.disruption)) return false;
   const hasExited = ({ at, port }: ReachOutcome) =>
     has(ports, port!) && change.after.every((now) => now.verdict === "closed" && now.at === at);
@@ -149,7 +153,7 @@ function lostReply(lab: Lab, from: string, trail: Trail | undefined): string | u
   return unanswered && `${rangeText(unanswered)} still gets no reply`;
 }
 
-export interface Exposure extends Pick<Outcome, "opens" | "notes"> {
+export interface Exposure extends Required<Pick<Outcome, "opens" | "notes" | "disruptions">> {
   /** It opens a service besides the one that it is for. That is then its harm. */
   readonly exposes: boolean;
   /** Runs further searches, so it must be called before either lab changes. */
@@ -158,6 +162,9 @@ export interface Exposure extends Pick<Outcome, "opens" | "notes"> {
 
 export const isOpened = ({ change, before, after }: ReachChange): boolean =>
   change === "opened" || after.some((now) => isOpen(now) && !before.some(({ port }) => port === now.port));
+
+const isExposing = (moves: readonly Move[], opens: readonly ReachChange[]): boolean =>
+  moves.some(({ remedy: { effect } }) => effect === "exposes" || (effect === "removes" && opens.length > 0));
 
 /** Returns the namespace from which a request came, as `MACHINE[/NETNS]`; null if it has exited. */
 function originOf(before: Lab, after: Lab, client: string, trail: Trail | undefined): string | null {
@@ -177,8 +184,9 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
   const rerouted = steps.filter((one) => isKind(one, "route", "interface")).map((one) => one.machine);
   // The cluster's own checks have covered the paths from its nodes.
   const others = rerouted.filter((name) => client !== null || outsiders.includes(name));
+  const clients = [...new Set([...senders, ...others])];
   const diffs = comparing(before, after, () =>
-    [...new Set([...senders, ...others])].map((from) => diffReach(before, after, { from, onProgress })),
+    clients.map((from) => diffReach(before, after, { from, onProgress })),
   );
   const opened = diffs.slice(0, senders.length).map(({ changes }) => changes.filter(isOpened));
   const wanted = new Set(
@@ -201,25 +209,28 @@ export function exposureOf(before: Lab, after: Lab, moves: readonly Move[], clie
     !hasDesign(moves) &&
     moves.some(editsFilter) &&
     !trails.some(({ isCarrier }) => isCarrier);
-  const isExposing = ({ remedy: { effect } }: Move) =>
-    effect === "exposes" || (effect === "removes" && opens.length > 0);
   const lost = diffs.flatMap(({ changes }) => changes).find((change) => isLost(before, change, moves));
   const skipped = [
     ...(client !== null && origin === null ? ["the client's container, which has exited"] : []),
     ...outsiders.slice(MAX_OUTSIDERS),
   ];
-  const exposes = moves.some(isExposing) || (isJudged && opens.some(reachesAnother));
+  const exposes = isExposing(moves, opens) || (isJudged && opens.some(reachesAnother));
+  const changed = steps.map(({ machine }) => machine);
+  const access = accessEffects(before, after, changed, clients);
   return {
     opens,
     exposes,
+    disruptions: access.disruptions,
     harm: () =>
       exposes
         ? "it also exposes another service"
         : ((lost && `it closes ${rangeText(lost)}`) ??
+          access.harm ??
           tunnelLeak(before, after, rerouted, trails) ??
           divertedNetwork(before, after, rerouted, trails) ??
           (origin === null ? undefined : lostReply(after, origin, trails[0]))),
     notes: [
+      ...access.notes,
       // `explain` prints no source ports.
       ...new Set(diffs.flatMap(({ notes }) => notes.filter((note) => note !== FTP_DATA_NOTE))),
       ...(skipped.length === 0 ? [] : [`The fix was not measured from ${skipped.join(", ")}.`]),

@@ -63,6 +63,8 @@ export interface Effects {
   readonly opens: readonly ReachChange[];
   /** What was not measured, and the faults that remain, in sentences. */
   readonly notes: readonly string[];
+  /** The clients outside the lab that it may cut off, as in "it cuts ...". */
+  readonly disruptions?: readonly string[];
   /** Why it must not be offered, as a clause. */
   readonly harm?: string | undefined;
 }

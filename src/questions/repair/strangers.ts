@@ -16,11 +16,11 @@ import { reachesSocket } from "../../lab/reach/wording.ts";
 import { type Move, stepsOf } from "./goal.ts";
 
 /** An address on the internet that labs do not use (RFC 2544). */
-const STRANGER = "198.19.254.1";
+export const STRANGER = "198.19.254.1";
 /** A sender cannot test its own site, so a second one does. */
 const SENDERS = 2;
 
-const machineOf = ({ at }: ReachOutcome): string => at.split("/")[0];
+export const machineOf = ({ at }: ReachOutcome): string => at.split("/")[0];
 
 /** Returns the ports that the nodes open for each other, as in `4789/udp`. WireGuard's is meant for the public. */
 export const clusterPorts = (lab: Lab): string[] => [
