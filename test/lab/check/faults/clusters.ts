@@ -59,10 +59,12 @@ export function drawCluster(prng: Prng): Cluster {
       entrance: isEast && layout === "wireguard" ? null : outer,
     };
   });
+  // In nftables mode, node ports are only on the node's own address, which no client reaches inside a tunnel.
+  const modes = layout === "wireguard" ? ["iptables"] : ["iptables", "nftables"];
   return {
     isSwarm,
     layout,
-    variant: prng.pick(isSwarm ? ["docker-20.10", "docker-28", "docker-29"] : ["iptables", "nftables"]),
+    variant: prng.pick(isSwarm ? ["docker-20.10", "docker-28", "docker-29"] : modes),
     isEncrypted: !hasNat && prng.below(3) === 0,
     nodes,
     routers: layout === "site" ? ["r1"] : ["r1", "r2"],

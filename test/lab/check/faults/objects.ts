@@ -132,7 +132,7 @@ export const fdb: Production = ({ prng, list, nodeAddress }) =>
   matching(list("bridge fdb"), /^(\S+) dev (\S+) dst (\S+)/).flatMap(([mac, dev, dst]) => {
     const wrong = prng.pick([nodeAddress(), unusedNear(dst)]);
     return [
-      edit(`bridge fdb del ${mac} dev ${dev} self`, mac),
+      edit(`bridge fdb del ${mac} dev ${dev} self`, `${mac}|no FDB entry`),
       edit(`bridge fdb replace ${mac} dev ${dev} dst ${wrong} self permanent`, mac),
     ];
   });

@@ -35,6 +35,7 @@ function protocolMatches({ prng }: Place): Phrase[] {
 
 function otherMatches({ prng, prefix, device, nodeAddress }: Place, hook: string): Phrase[] {
   const [net, dev, node] = [prefix(), device(), nodeAddress()];
+  const range = `${node}-${node.replace(/\d+$/, "30")}`;
   const length = prng.pick([300, 1000, 1400]);
   const state = prng.pick(["NEW", "ESTABLISHED"]);
   const packets = prng.pick([3, 5, 8]);
@@ -43,7 +44,7 @@ function otherMatches({ prng, prefix, device, nodeAddress }: Place, hook: string
     [`-s ${net}`, `ip saddr ${net}`],
     [`-d ${net}`, `ip daddr ${net}`],
     isOutgoing ? [`-o ${dev}`, `oifname "${dev}"`] : [`-i ${dev}`, `iifname "${dev}"`],
-    [`-m iprange --src-range ${node}-${unusedNear(node)}`, `ip saddr ${node}-${unusedNear(node)}`],
+    [`-m iprange --src-range ${range}`, `ip saddr ${range}`],
     [`-m length --length ${length}:65535`, `meta length >= ${length}`],
     [`-m conntrack --ctstate ${state}`, `ct state ${state.toLowerCase()}`],
     ["-m conntrack --ctstate DNAT", "ct status dnat"],

@@ -110,10 +110,12 @@ export function drawSpecimen(seed: number, kinds: readonly Kind[] = FAULT_KINDS)
       break;
     }
 
-  const { routers } = cluster;
+  const { routers, layout } = cluster;
   const hasRouters = changes.some(({ machine }) => routers.includes(machine)) || prng.below(2) === 0;
+  // Without the dump of a NAT between the nodes, the right verdict is "undecided".
+  const hasNat = layout === "nat" || layout === "wireguard";
   const dumped =
-    prng.below(3) > 0 ? [] : scope.machines.filter((name) => hasRouters || !routers.includes(name));
+    prng.below(3) > 0 ? [] : scope.machines.filter((name) => hasRouters || hasNat || !routers.includes(name));
   return {
     cluster,
     source: sourceWith(changes),
