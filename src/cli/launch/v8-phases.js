@@ -1,5 +1,5 @@
 /**
- * Adapts V8's flags to the progress of `run` and `load`, starting from those of `v8-flags.js`. Flags belong to the
+ * Adapts V8's flags to the progress of `run`, `load` and `check`, starting from those of `v8-flags.js`. Flags belong to the
  * process, so only the thread that runs the command line changes them.
  */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";

@@ -3,6 +3,7 @@
 import { NetworkCapture } from "../../engine/network-capture.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
+import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { FAILURE_MS, type LoadRun, runName } from "../../questions/load/comparison.ts";
 import { PathWatch } from "../../questions/load/path-watch.ts";
 import { watchPlacements } from "../../questions/load/placements.ts";
@@ -74,7 +75,7 @@ export interface JobOutput {
 /** Loads the lab and checks the options, without running anything. Throws for bad input. */
 export function prepare({ paths, inputs, url, flags, point, commands = [] }: LoadJob): {
   loaded: LoadedLabFile;
-  given: Given;
+  given: Given & { readonly at: readonly string[] };
   plan: LoadPlan;
 } {
   const set = Object.keys(point.parameters).length > 0 ? point.parameters : undefined;
@@ -95,7 +96,8 @@ function runJob(job: LoadJob, terminal: TaskTerminal): JobOutput {
   const { loaded, given, plan } = prepare(job);
   const progress = (text: string): void => terminal.progress([runName(job), text].filter(Boolean).join(": "));
   progress("running the lab file");
-  const run = new LabFileRun(loaded, UNRECORDED);
+  const isUnread = captureDirectory === undefined && (job.flags.real ?? []).length === 0;
+  const run = new LabFileRun(isUnread ? withClearControl(loaded, given.at.join("\n")) : loaded, UNRECORDED);
   const { lab } = run.live;
   const settings = captureSettings(lab, job.flags);
   const real = useRealPrograms(lab, job.flags.real);
