@@ -3,7 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import type { LoadRun } from "../../src/questions/load/comparison.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 writeFileSync(
@@ -31,17 +32,17 @@ const load = (args: string, ...more: string[]) =>
     ...more,
   ]);
 
-function runsOf(args: string): LoadRun[] {
-  expect(load(`${args} --json out.json`).status).toBe(0);
+async function runsOf(args: string): Promise<LoadRun[]> {
+  expect((await load(`${args} --json out.json`)).status).toBe(0);
   return JSON.parse(readFileSync(join(directory, "out.json"), "utf8")).runs;
 }
 
 const summaryOf = ({ failure, failed, events }: LoadRun): string =>
   `${failure}: ${events.map(({ subject }) => subject).join("; ")}: ${failed}`;
 
-it("adds two rows for each site, and changes no other", () => {
-  const single = runsOf("--each-failure");
-  const all = runsOf("--each-failure --sites");
+it("adds two rows for each site, and changes no other", async () => {
+  const single = await runsOf("--each-failure");
+  const all = await runsOf("--each-failure --sites");
   expect(all.slice(0, single.length)).toEqual(single);
   expect(all.slice(single.length).map(summaryOf)).toEqual([
     "lose west: crash a: 0",
@@ -51,8 +52,8 @@ it("adds two rows for each site, and changes no other", () => {
   ]);
 });
 
-it("takes the machines of a site from --site", () => {
-  expect(runsOf("--site rack=a,b").map(summaryOf)).toContain("lose rack: crash a; crash b: 10");
+it("takes the machines of a site from --site", async () => {
+  expect((await runsOf("--site rack=a,b")).map(summaryOf)).toContain("lose rack: crash a; crash b: 10");
 });
 
 it.each([
@@ -60,14 +61,14 @@ it.each([
   ["--site x=c", "unknown machine `c`"],
   ["--site x=a --site x=b", "the same name"],
   ["--site x=pc,a,b,r1,r2", "every machine"],
-])("rejects %s", (args, message) => {
-  expect(load(args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
+])("rejects %s", async (args, message) => {
+  expect(await load(args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
 });
 
-it("names the seeds that an assertion covers, and their range", () => {
-  expect(load("--seed 7 --max-failed 0").stdout).toContain("They cover seed 7.");
+it("names the seeds that an assertion covers, and their range", async () => {
+  expect((await load("--seed 7 --max-failed 0")).stdout).toContain("They cover seed 7.");
   const loss = "2s b$ iptables -A INPUT -p tcp --syn -m statistic --mode random --probability 0.5 -j REJECT";
-  const { stdout } = load("--set seed=1..4 --max-failed 20 --at", loss, "--at", "12s b$ iptables -F");
+  const { stdout } = await load("--set seed=1..4 --max-failed 20 --at", loss, "--at", "12s b$ iptables -F");
   expect(stdout).toMatch(/Over seeds 1 to 4: \d+ to \d+ failed, longest outage [\d.]+ s to [\d.]+ s\./);
   expect(stdout).toContain("They cover seeds 1 to 4.");
 });

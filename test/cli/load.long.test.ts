@@ -2,7 +2,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { meshwire as spawn, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 writeFileSync(
@@ -22,17 +23,16 @@ web$ whoami --port <port> &
 \`\`\`
 `,
 );
-const load = (args: string, ...more: string[]) =>
-  meshwire(directory, [
-    ..."load lab.md --from pc --duration 20s --rate 2".split(" "),
-    ...args.split(" "),
-    ...more,
-  ]);
+const words = (args: string) => `load lab.md --from pc --duration 20s --rate 2 ${args}`.split(" ");
+const load = (args: string, ...more: string[]) => meshwire(directory, [...words(args), ...more]);
 const read = (name: string) => readFileSync(join(directory, name), "utf8");
 
 it("ranks each failure of each set-up, and writes its files", () => {
-  const { status, stdout } = load(
-    "web:<port> --each-failure --set port=80,81 --max-outage 5s --json out.json --report out.html --captures out",
+  const { status, stdout } = spawn(
+    directory,
+    words(
+      "web:<port> --each-failure --set port=80,81 --max-outage 5s --json out.json --report out.html --captures out",
+    ),
   );
   expect(status).toBe(1);
   expect(stdout.replace(/\s+/g, " ")).toContain(
@@ -52,20 +52,22 @@ it("ranks each failure of each set-up, and writes its files", () => {
   expect(readdirSync(join(directory, "out/1-port-80-crash-gw"))).toContain("all.pcapng");
 });
 
-it("prints the command that explains a broken URL", () => {
-  const { status, stdout } = load("web --set port=81");
+it("prints the command that explains a broken URL", async () => {
+  const { status, stdout } = await load("web --set port=81");
   expect(status).toBe(1);
   expect(stdout).toContain("meshwire explain lab.md --from pc --set port=81 'curl -fsS -m 2 http://web/'");
 });
 
-it("does not pass after a command has failed", () => {
-  const { status, stderr } = load("web --max-failed 0 --at", "1s web$ false", "--at", "2s web$ true");
+it("does not pass after a command has failed", async () => {
+  const { status, stderr } = await load("web --max-failed 0 --at", "1s web$ false", "--at", "2s web$ true");
   expect(status).toBe(2);
   expect(stderr).toMatch(
     /^note: gw: .* aws-nat: quota=none rest=0s\nUndecided: `web\$ false` at 1s failed with status 1/,
   );
 });
 
-it("says what --keep-alive leaves out", () => {
-  expect(load("web --keep-alive --at", "1s web$ true").stderr).toContain("--keep-alive models one client");
+it("says what --keep-alive leaves out", async () => {
+  expect((await load("web --keep-alive --at", "1s web$ true")).stderr).toContain(
+    "--keep-alive models one client",
+  );
 });
