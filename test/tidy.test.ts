@@ -24,7 +24,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   "src/lab":
     "verdict.ts < import < * < live < reach < rules < capacity < diagnosis < check < swarm, kubernetes < registry.ts < file",
   "src/questions":
-    "output.ts, options.ts, set-ups.ts, sockets.ts < question.ts, cause-text.ts, dump-request.ts, ends.ts < start.ts, request.ts, check-text.ts, command-trace.ts < conditions < repair < plan < explain, path < sweep < load, stitch < bench < *",
+    "output.ts, options.ts, set-ups.ts, sockets.ts < question.ts, cause-text.ts, dump-request.ts, ends.ts < start.ts, request.ts, check-text.ts, command-trace.ts < conditions < account < repair < plan < explain, path < sweep < load, stitch < bench < *",
 };
 
 /** It names the types of every layer of the lab, so it is exempt from their order. It imports no values. */

@@ -73,7 +73,7 @@ export function questionMethods(subject: Subject, subjectOf: (handle: LabHandle)
     },
     check: ((callOptions) => check(subject, callOptions)) as Methods["check"],
     bench(callOptions) {
-      const { figures, faults, doubts, clients: _, ...rest } = ask(BENCH, subject, callOptions);
+      const { figures, faults, doubts, clients: _, series: __, ...rest } = ask(BENCH, subject, callOptions);
       if (figures === null)
         failUsage(`no request from ${rest.from} reaches ${rest.to}. ${faults[0].message}`);
       return { ...rest, ...figures, causes: faults.map(causeOf), ...(doubts.length > 0 && { doubts }) };

@@ -1,9 +1,15 @@
 /** `meshwire bench` under load: streams, requests beside them, their backends, and the queue. */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
-import { type SetUpFlags, setUpsOf } from "../../src/cli/bench/set-up.ts";
+import { endpointsOf, type SetUpFlags, setUpsOf, withSetUp } from "../../src/cli/bench/set-up.ts";
+import { Connector } from "../../src/questions/bench/connection.ts";
+import { loadClientOf, UNDER_LOAD_OPTIONS } from "../../src/questions/bench/load-plan.ts";
+import { measureUnderLoad } from "../../src/questions/bench/loaded.ts";
+import { tracePaths } from "../../src/questions/bench/path.ts";
+import { checkOptions } from "../../src/questions/options.ts";
 import { tempDirectory } from "./program.ts";
 
 const FILE = join(tempDirectory(), "lab.md");
@@ -12,7 +18,7 @@ const SLOW = "bandwidth: 1Mbit, queue: 20k";
 const PAYLOAD = 1448 / 1538;
 
 /** The clients a and c call the servers b and d through r. The round trip takes 20 ms. */
-function bench(link: string, flags: SetUpFlags = {}, commands = "") {
+function setUpOf(link: string, flags: SetUpFlags = {}, commands = "") {
   writeFileSync(
     FILE,
     `---
@@ -34,12 +40,28 @@ ${commands}
 ~~~
 `,
   );
-  const [setUp] = setUpsOf(FILE, { from: "a", to: "10.2.0.1:80", ...flags });
-  const result = EXACT_FIGURES.run(
-    { setUp, flows: 1, bytes: null, countsFlows: false },
-    { progress() {}, err() {} },
-  );
-  return { ...result, loaded: result.figures!.loaded!, loadNotes: result.figures!.loadNotes };
+  return setUpsOf(FILE, { from: "a", to: "10.2.0.1:80", ...flags })[0];
+}
+
+const quiet = { progress() {}, err() {} };
+const whole = (...args: Parameters<typeof setUpOf>) =>
+  EXACT_FIGURES.run({ setUp: setUpOf(...args), flows: 1, bytes: null, countsFlows: false }, quiet);
+
+/** Measures the load of one client, without the idle figures. */
+function bench(...args: Parameters<typeof setUpOf>) {
+  const setUp = setUpOf(...args);
+  return withSetUp(setUp, quiet, (start, progress) => {
+    const ends = endpointsOf(start(), setUp);
+    const connector = new Connector(ends.lab, ends.target.protocol);
+    const client = loadClientOf(
+      ends,
+      tracePaths(ends.lab, () => connector.connect(ends)),
+      [],
+    );
+    const options = checkOptions(UNDER_LOAD_OPTIONS, setUp.flags);
+    const { figures = null, notes } = measureUnderLoad(() => start().lab, [client], options, progress);
+    return { loaded: figures!, loadNotes: notes };
+  });
 }
 
 // Linux 7.3 took these times with the same rate, round trip and queue.
@@ -85,15 +107,27 @@ test.each([
   expect(count).toBeLessThanOrEqual(max);
 });
 
+test.each([
+  ["down", null, 4, "b/host/eth0"],
+  ["both", expect.any(Number), 8, expect.any(String)],
+])("with --direction %s, the server sends", (direction, uploadBitsPerSecond, streams, bottleneck) => {
+  const limit = "b$ tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 10k";
+  const { loaded } = bench(SLOW, { direction }, limit);
+  expect(loaded).toMatchObject({ direction, uploadBitsPerSecond, bottleneck });
+  expect(loaded.streamBitsPerSecond).toHaveLength(streams);
+  expect(Math.abs(loaded.downloadBitsPerSecond! / 4.5e5 - 1)).toBeLessThan(0.15);
+  expect(loaded.goodputBitsPerSecond).toBe(loaded.uploadBitsPerSecond! + loaded.downloadBitsPerSecond!);
+});
+
 test("streams come from the clients in turn", () => {
   const limit = "c$ tc qdisc add dev eth0 root tbf rate 100kbit burst 4k limit 10k";
-  const { clients, streamBitsPerSecond } = bench(SLOW, { from: "a,c" }, limit).loaded;
+  const { clients, streamBitsPerSecond } = whole(SLOW, { from: "a,c" }, limit).figures!.loaded!;
   expect(clients).toEqual(["a/host", "c/host"]);
   expect(streamBitsPerSecond.map((rate) => rate! > 1e5)).toEqual([true, false, true, false]);
 });
 
 test("a second client that cannot connect fails the benchmark", () => {
-  const { verdict, causes } = bench(SLOW, { from: "a,c" }, "r$ iptables -A FORWARD -s 10.1.0.2 -j DROP");
+  const { verdict, causes } = whole(SLOW, { from: "a,c" }, "r$ iptables -A FORWARD -s 10.1.0.2 -j DROP");
   expect({ verdict, causes }).toMatchObject({
     verdict: "false",
     causes: [{ code: "firewall", machine: "r" }],
@@ -127,6 +161,8 @@ test.each([
   [{ to: "b:53/udp", streams: 2 }, "the server uses UDP"],
   [{ streams: 0, duration: "1s" }, "there is no load"],
   [{ rate: 10_000, duration: "1h" }, "exceed the limit"],
+  [{ streams: 0, direction: "down" }, "--streams is 0"],
+  [{ direction: "left" }, "--direction"],
   [{ from: "a,x" }, "unknown machine x"],
 ])("rejects %j", (flags, message) => {
   expect(() => bench(SLOW, flags)).toThrow(message);

@@ -6,28 +6,51 @@ import type { BenchRun } from "../../src/cli/bench/run.ts";
 import { createLab } from "../../src/index.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { changesOf, mismatchDoubts, readBaseline } from "../../src/questions/bench/baseline.ts";
+import { Connector } from "../../src/questions/bench/connection.ts";
+import { measureGoodput } from "../../src/questions/bench/goodput.ts";
 import { measureNetwork } from "../../src/questions/bench/network.ts";
+import { tracePaths } from "../../src/questions/bench/path.ts";
+import { ConditionsWatch } from "../../src/questions/conditions/watch.ts";
+import type { Endpoints } from "../../src/questions/ends.ts";
 import { settle } from "../../src/questions/start.ts";
 import { numberText } from "../../src/util/number-text.ts";
 import { endpoints } from "../support/endpoints.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 
-function measureLab(text: string, from: string, to: string, parameters = {}) {
+function endsIn(text: string, from: string, to: string, parameters = {}) {
   const loaded = loadLabFile("bench.md", text, null, undefined, undefined, parameters);
   const run = new LabFileRun(loaded, { traces: false, recordRun: false });
   run.run();
-  const { lab } = run.live;
-  settle(lab);
-  const { figures } = measureNetwork([endpoints(run.live, from, to)], () => {});
-  return { ...figures, notes: lab.notes.lines };
+  settle(run.live.lab);
+  return endpoints(run.live, from, to);
+}
+
+const measureAll = (ends: Endpoints) => ({
+  ...measureNetwork([ends], () => {}).figures,
+  notes: ends.lab.notes.lines,
+});
+
+/** Measures one transfer, without the other direction and the requests. */
+function transfer(ends: Endpoints, isReversed = false) {
+  const watch = new ConditionsWatch(ends.lab);
+  const connector = new Connector(ends.lab, ends.target.protocol);
+  const connect = () => connector.connect(ends);
+  const paths = tracePaths(ends.lab, connect);
+  const { bitsPerSecond, account } = measureGoodput(ends, connect, paths, { isReversed, method: "steady" })!;
+  return {
+    bitsPerSecond,
+    limit: account[0],
+    path: paths[0].figures,
+    conditions: watch.conditions(paths[0].devices, []),
+  };
 }
 
 /**
- * Measures from a to b through the router r. The round trip takes 20 ms, and the slower link has 1 Mbit/s.
+ * Leads from a to b through the router r. The round trip takes 20 ms, and the slower link has 1 Mbit/s.
  */
-const routed = (commands: string, to: string, link = "bandwidth: 1Mbit, queue: 64k") =>
-  measureLab(
+const routedEnds = (commands: string, to: string, link = "bandwidth: 1Mbit, queue: 64k") =>
+  endsIn(
     `---
 segments:
   left: { subnet: 10.1.0.0/24, latency: 1ms }
@@ -46,6 +69,9 @@ ${commands}
     "a",
     to,
   );
+
+const routed = (...args: Parameters<typeof routedEnds>) => measureAll(routedEnds(...args));
+const upload = (commands: string, link: string) => transfer(routedEnds(commands, "10.2.0.1:80", link));
 
 describe("the path and the network", () => {
   test("counts the rules of jumps, gotos, returns and indexed chains, and is limited by the slowest link", () => {
@@ -107,12 +133,25 @@ b$ tc qdisc add dev eth0 root tbf rate 200kbit burst 4k latency 200ms`,
   });
 
   test("does not take the burst of a token bucket for a steady rate", () => {
-    const { network } = routed(
+    const { bitsPerSecond } = upload(
       "a$ tc qdisc add dev eth0 root tbf rate 500kbit burst 5m limit 64k",
-      "b:80",
       "bandwidth: 10Mbit",
     );
-    expect(network.goodputBitsPerSecond! / ((5e5 * 1448) / 1514)).toBeCloseTo(1, 1);
+    expect(bitsPerSecond / ((5e5 * 1448) / 1514)).toBeCloseTo(1, 1);
+  });
+
+  test("names the rule that slows a transfer, although it traces few packets", () => {
+    const rule =
+      "nft add table t; nft add chain t c '{ type filter hook forward priority 0; }'; nft add rule t c";
+    const { limit } = upload(
+      `r$ ${rule} iif eth0 limit rate over 30/second burst 200 packets drop`,
+      "bandwidth: 10Mbit",
+    );
+    expect(limit).toMatchObject({
+      kind: "loss",
+      machine: "r",
+      cause: expect.stringContaining("rule 1 of nft ip t c"),
+    });
   });
 
   test("requests do not wait behind the transfer", () => {
@@ -131,24 +170,19 @@ b$ tc qdisc add dev eth0 root tbf rate 200kbit burst 4k latency 200ms`,
   });
 
   test("fills a long, fast link", () => {
-    const { network } = routed("", "10.2.0.1:80", "bandwidth: 1Gbit");
-    expect(network.goodputBitsPerSecond! / ((1e9 * 1448) / 1538)).toBeCloseTo(1, 2);
+    expect(upload("", "bandwidth: 1Gbit").bitsPerSecond / ((1e9 * 1448) / 1538)).toBeCloseTo(1, 2);
   });
 
   test("averages the cycles of a window that a short queue cuts below the round trip", () => {
     // iperf3 gets 89.5 Mbit/s in this lab, from its 16th to its 40th second.
-    const { network } = routed(
-      "lab$ set right latency=19ms",
-      "10.2.0.1:80",
-      "bandwidth: 100Mbit, queue: 64k",
-    );
-    expect(Math.abs(network.goodputBitsPerSecond! / 89.5e6 - 1)).toBeLessThan(0.04);
+    const { bitsPerSecond } = upload("lab$ set right latency=19ms", "bandwidth: 100Mbit, queue: 64k");
+    expect(Math.abs(bitsPerSecond / 89.5e6 - 1)).toBeLessThan(0.04);
   });
 
   test("a node that forwards through one NIC carries nearly all that its headers allow", () => {
-    const { network } = measureLab(read("captures/publish.md"), "client", "n1:80", { mode: "ingress" });
-    for (const rate of [network.goodputBitsPerSecond!, network.responseBitsPerSecond!])
-      expect(rate / ((1e9 * 1398) / 1538)).toBeGreaterThan(0.96);
+    const ends = endsIn(read("captures/publish.md"), "client", "n1:80", { mode: "ingress" });
+    for (const isReversed of [false, true])
+      expect(transfer(ends, isReversed).bitsPerSecond / ((1e9 * 1398) / 1538)).toBeGreaterThan(0.96);
   });
 
   test("reports no goodput across an MTU black hole", () => {
@@ -163,10 +197,13 @@ b$ tc qdisc add dev eth0 root tbf rate 200kbit burst 4k latency 200ms`,
     ["encryption-cost: 0", (1000 * 1372) / 1538],
   ])("an encrypted overlay with `%s` carries %i Mbit/s", (key, mbits) => {
     const text = read("captures/paths.md").replace("segments:", `${key}\nsegments:`);
-    const { path, network, conditions } = measureLab(text, "n1/client", "10.9.0.2:80", { path: "encrypted" });
+    const { path, bitsPerSecond, limit, conditions } = transfer(
+      endsIn(text, "n1/client", "10.9.0.2:80", { path: "encrypted" }),
+    );
+    expect(limit.kind).toBe(key.endsWith(" 0") ? "rate" : "encryption");
     expect(path.overheadBytes).toBe(50 + 26);
     expect(conditions.assumed).toEqual(key === "" ? ["encryption-cost"] : []);
-    expect(network.goodputBitsPerSecond! / 1e6 / mbits).toBeCloseTo(1, 1);
+    expect(bitsPerSecond / 1e6 / mbits).toBeCloseTo(1, 1);
   });
 
   test.each([
@@ -174,11 +211,8 @@ b$ tc qdisc add dev eth0 root tbf rate 200kbit burst 4k latency 200ms`,
     ["wireguard", 50 + 60],
   ])("the published path %s adds %i bytes, and the manual has its figures", (name, overheadBytes) => {
     const parameters = { link: "lan", path: name };
-    const { path, network, conditions } = measureLab(
-      read("captures/paths.md"),
-      "n1/client",
-      "10.9.0.2:80",
-      parameters,
+    const { path, network, conditions } = measureAll(
+      endsIn(read("captures/paths.md"), "n1/client", "10.9.0.2:80", parameters),
     );
     expect(path).toMatchObject({ overheadBytes, fragmented: false });
     expect(conditions.assumedFree).toEqual(name === "wireguard" ? ["WireGuard"] : []);

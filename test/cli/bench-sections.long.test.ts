@@ -44,16 +44,23 @@ test.each([
 ])("the figures come first, and a later failure marks them (%j)", async (flags) => {
   const { stdout, ...rest } = await untilTiming("", flags);
   expect(rest).toEqual({ stderr: "", error: "timing" });
-  expect(stdout.match(/^[A-Z][a-z ]+(?=:| \()/gm)).toEqual(["Network", "Under load", "Path", "Incomplete"]);
+  expect(stdout.match(/^[A-Z][a-z ]+(?=:| \()/gm)).toEqual([
+    "The path gives",
+    "Limits",
+    "Network",
+    "Under load",
+    "Path",
+    "Incomplete",
+  ]);
   expect(stdout).toMatch(/Goodput.*\nIncomplete: [^\n]*\n$/s);
 });
 
 test.each([
   ["a$ echo one\ntwo", "the figures are undecided"],
-  ["b$ iptables -A INPUT -m length --length 1000:1500 -j DROP", "a broken path"],
+  ["b$ iptables -A INPUT -m length --length 1000:1500 -j DROP", "The path is broken"],
 ])("the figures come with a warning after %j", async (commands, warning) => {
   expect(await untilTiming(commands)).toMatchObject({
-    stderr: expect.stringContaining(warning),
+    stdout: expect.stringContaining(warning),
     error: "timing",
   });
 });

@@ -6,7 +6,8 @@ import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
 import { measure } from "../../src/cli/bench/measure.ts";
 import { endpointsOf, setUpsOf, withSetUp } from "../../src/cli/bench/set-up.ts";
 import type { Method } from "../../src/questions/bench/goodput.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
 const quiet = { progress() {}, err() {} };
 
@@ -46,7 +47,7 @@ test.each([
   [1e5, "bandwidth: 100kbit, queue: 30k", undefined, undefined],
   [5e5, "bandwidth: 1Gbit", "tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 2m", undefined],
   [2e5, "bandwidth: 200kbit", undefined, "10.1.0.2:53/udp"],
-])("a transfer fills %i bit/s, and the swarm keeps its nodes", (rate, link, command, to) => {
+])("a transfer fills %i bit/s, and the swarm keeps its nodes", async (rate, link, command, to) => {
   const { figures, notes } = exact(swarm(link, command, to));
   expect(figures.network.goodputBitsPerSecond).toBeGreaterThan(0.8 * rate);
   expect(figures.network.responseBitsPerSecond).toBeGreaterThan(0.8 * rate);
@@ -72,7 +73,7 @@ test("the timed flows lose nothing on a slow link", () => {
   expect(result).toMatchObject({ arrived: result.sent, resent: 0, more: { flows: 640 } });
 });
 
-test("a baseline without pacing passes on a lossy link", () => {
+test("a baseline without pacing passes on a lossy link", async () => {
   const setUp = swarm("bandwidth: 300kbit, queue: 20k, loss: 0.5%");
   const runs = setUpsOf(setUp.file, { ...setUp.flags, set: { seed: "1,2" } }).map((one) => ({
     ...exact(one, "unpaced").figures,
@@ -83,7 +84,7 @@ test("a baseline without pacing passes on a lossy link", () => {
   writeFileSync(join(directory, "old.json"), JSON.stringify({ version: 1, runs }));
   const args =
     "--from a/client --to web:80 --set seed=1,2 --jobs 1 --streams 0 --baseline old.json --tolerance 0";
-  expect(meshwire(directory, ["bench", setUp.file, ...args.split(" ")])).toMatchObject({
+  expect(await meshwire(directory, ["bench", setUp.file, ...args.split(" ")])).toMatchObject({
     status: 0,
     stderr: expect.stringContaining("predates paced transfers"),
   });

@@ -1,7 +1,9 @@
 /** A comparison on threads behaves as it does on the main thread. */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { meshwire as inProcess } from "./in-process.ts";
 import { meshwire, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
@@ -21,21 +23,16 @@ b$ nc -k -l -u -p <port> > /dev/null &
 `,
 );
 
-function bench(options: string) {
-  const { status, stdout, stderr } = meshwire(
-    directory,
-    `bench lab.md --from a --to 10.1.0.2:9/udp ${options}`.split(" "),
-  );
-  return { status, stdout, stderr };
-}
+const words = (options: string) => `bench lab.md --from a --to 10.1.0.2:9/udp ${options}`.split(" ");
+const bench = (options: string) => meshwire(directory, words(options));
 
 test.each([
   ["the table and the notes", "seed=1..3", 2, /^Undecided: lab.md:7: /],
   ["the causes of dead paths", "port=9..11", 1, /^Undecided: lab.md:7: /],
-])("threads do not change %s", (_, values, status, stderr) => {
+])("threads do not change %s", async (_, values, status, stderr) => {
   const result = bench(`--set ${values} --jobs 2`);
   expect(result).toMatchObject({ status, stderr: expect.stringMatching(stderr) });
-  expect(result).toEqual(bench(`--set ${values} --jobs 1`));
+  expect(result).toEqual(await inProcess(directory, words(`--set ${values} --jobs 1`)));
 });
 
 test("no output replaces a file that a thread has read", () => {

@@ -9,9 +9,10 @@ import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { dropCountJson } from "../../src/questions/bench/delivery.ts";
 import { importedSite } from "../same/sites.ts";
 import { endpoints } from "../support/endpoints.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
-const NS = 1_000_000;
+const NS = 300_000;
 /** Goodput is measured for a limited virtual time, so a slow link carries few packets. */
 const SLOW_LINK = "bandwidth: 100kbit, queue: 16k";
 
@@ -50,7 +51,7 @@ const reasons = ({ losses }: BenchResult) =>
   losses.map(dropCountJson).map(({ place, reason }) => `${place}: ${reason}`);
 
 describe("bench", () => {
-  test("keeps an existing result file if the benchmark fails", () => {
+  test("keeps an existing result file if the benchmark fails", async () => {
     const directory = tempDirectory();
     const file = join(directory, "result.json");
     writeFileSync(file, "earlier");
@@ -59,20 +60,20 @@ describe("bench", () => {
       "---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n",
     );
     const args = ["bench", "lab.md", "--from", "a", "--to", "nosuch:9/udp", "--json", "result.json"];
-    const { status, stderr } = meshwire(directory, args);
+    const { status, stderr } = await meshwire(directory, args);
     expect(status).toBe(2);
     expect(stderr).toContain("cannot resolve nosuch");
     expect(readFileSync(file, "utf8")).toBe("earlier");
   });
 
-  test("writes the place of a loss as a string", () => {
+  test("writes the place of a loss as a string", async () => {
     const directory = tempDirectory();
     const commands = "b$ nc -k -l -u -p 53 > /dev/null &\nb$ iptables -A INPUT -p udp --sport 10001 -j DROP";
     writeFileSync(
       join(directory, "lab.md"),
       `---\nsegments: { lan: { subnet: 10.1.0.0/24, ${SLOW_LINK} } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n\`\`\`console\n${commands}\n\`\`\`\n`,
     );
-    meshwire(directory, [
+    await meshwire(directory, [
       "bench",
       "lab.md",
       "--from",
@@ -88,7 +89,7 @@ describe("bench", () => {
     expect([...losses, ...refusals][0]).toMatchObject({ place: "b/host/eth0" });
   });
 
-  test("compares the set-ups of --set, plots them, and fails for one that is worse than its baseline", () => {
+  test("compares the set-ups of --set, plots them, and fails for one that is worse than its baseline", async () => {
     const directory = tempDirectory();
     const commands =
       "b$ nc -k -l -p 80 &\nb$ for i in $(seq <rules>); do iptables -A INPUT -s 10.9.0.$i; done";
@@ -106,8 +107,8 @@ describe("bench", () => {
     const runs = [0, 20].map((rules) => ({ parameters: { rules }, path, network }));
     writeFileSync(join(directory, "base.json"), JSON.stringify({ version: 1, runs }));
     const args =
-      "bench lab.md --from a --to 10.1.0.2:80 --set rules=0,20 --baseline base.json --json r.json --report r.html";
-    const { status, stdout } = meshwire(directory, args.split(" "));
+      "bench lab.md --from a --to 10.1.0.2:80 --set rules=0,20 --jobs 1 --baseline base.json --json r.json --report r.html";
+    const { status, stdout } = await meshwire(directory, args.split(" "));
     expect(stdout).toMatch(/\nrules=20\n {2}worse {3}Rules for the first packet: 0 -> 20\n.*\n2 figures are/);
     expect(status).toBe(1);
     expect(JSON.parse(readFileSync(join(directory, "r.json"), "utf8")).runs).toMatchObject([
@@ -117,21 +118,33 @@ describe("bench", () => {
     expect(readFileSync(join(directory, "r.html"), "utf8")).toContain(
       '["Rules for the first packet","0","20"]',
     );
-    expect(meshwire(directory, ["check", "lab.md", "--set", "rule=1"]).stderr).toContain(
+    expect((await meshwire(directory, ["check", "lab.md", "--set", "rule=1"])).stderr).toContain(
       "declares no parameter",
     );
   });
 
-  test("a broken path has status 1, and a baseline of other endpoints has status 2", () => {
+  test("adds seeds where they decide a comparison, and keeps one run for each set-up", async () => {
+    const directory = tempDirectory();
+    writeFileSync(
+      join(directory, "lab.md"),
+      "---\nparameters: { loss: 0% }\nsegments: { wan: { subnet: 10.1.0.0/24, latency: 100ms, loss: <loss> } }\nmachines: { a: { wan: 10.1.0.1 }, b: { wan: 10.1.0.2 } }\n---\n~~~console\nb$ nc -k -l -p 80 &\n~~~\n",
+    );
+    const args = "bench lab.md --from a --to b:80 --set loss=2%,3%,10% --streams 0 --jobs 1 --csv r.csv";
+    const { stdout } = await meshwire(directory, args.split(" "));
+    expect(stdout).toMatch(/^loss=2% is best:\n.*random loss on wan \(3%\).*\nSeeds +5 +5 +1\n/s);
+    expect(readFileSync(join(directory, "r.csv"), "utf8").trim().split("\n")).toHaveLength(1 + 3);
+  });
+
+  test("a broken path has status 1, and a baseline of other endpoints has status 2", async () => {
     const directory = tempDirectory();
     const commands = "b$ nc -k -l -p 80 &\nb$ iptables -A OUTPUT -m length --length <size>: -j DROP";
     writeFileSync(
       join(directory, "lab.md"),
       `---\nparameters: { size: 2000 }\nsegments: { lan: { subnet: 10.1.0.0/24, ${SLOW_LINK} } }\nmachines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }\n---\n~~~console\n${commands}\n~~~\n`,
     );
-    const run = (...args: string[]) =>
-      meshwire(directory, ["bench", "lab.md", "--from", "a", "--to", "b:80", ...args]);
-    expect(run("--set", "size=1000,100", "--jobs", "1")).toMatchObject({
+    const run = async (...args: string[]) =>
+      await meshwire(directory, ["bench", "lab.md", "--from", "a", "--to", "b:80", ...args]);
+    expect(await run("--set", "size=1000,100", "--jobs", "1")).toMatchObject({
       status: 1,
       stderr: expect.stringMatching(
         /to the client stalls.*size=1000.*no request gets a response.*size=100\)/s,
@@ -140,17 +153,21 @@ describe("bench", () => {
     const [other] = JSON.parse(readFileSync(join(import.meta.dirname, "bench-baseline.json"), "utf8")).runs;
     const runs = [1, 2].map((seed) => ({ ...other, parameters: { seed } }));
     writeFileSync(join(directory, "other.json"), JSON.stringify({ runs }));
-    expect(run("--baseline", "other.json", "--set", "seed=1,2", "--jobs", "1")).toMatchObject({
+    expect(await run("--baseline", "other.json", "--set", "seed=1,2", "--jobs", "1")).toMatchObject({
       status: 2,
       stderr: expect.stringContaining("was measured from n1/"),
     });
   });
 
-  test("a baseline of an earlier release passes, although encryption now takes time", () => {
+  test("a baseline of an earlier release passes, although encryption now takes time", async () => {
     // Commit 3af2f6dd wrote the file. It must never be edited.
     const args =
-      "bench ../../captures/paths.md --from n1/client --to web:80 --set path=overlay,encrypted --jobs 1 --baseline bench-baseline.json";
-    const { status, stdout } = meshwire(import.meta.dirname, [...args.split(" "), "--tolerance", "0.5"]);
+      "bench ../../captures/paths.md --from n1/client --to web:80 --set path=overlay,encrypted --jobs 1 --streams 0 --baseline bench-baseline.json";
+    const { status, stdout } = await meshwire(import.meta.dirname, [
+      ...args.split(" "),
+      "--tolerance",
+      "0.5",
+    ]);
     expect(stdout).toContain("No figure of the path or the network is more than 0.5% worse");
     expect(status).toBe(0);
   });

@@ -1,6 +1,7 @@
 /** `meshwire bench`: measures the path, the network and the emulator for each set-up of a lab file. */
 
 import { type Doubt, formatDoubts, type Judgement, judge, VERDICT_STATUS } from "../../lab/verdict.ts";
+import { answerOf } from "../../questions/bench/answer.ts";
 import {
   type Baseline,
   bestOf,
@@ -11,12 +12,14 @@ import {
   readBaseline,
 } from "../../questions/bench/baseline.ts";
 import { faultOf } from "../../questions/bench/figures.ts";
-import { MIN_SEEDS } from "../../questions/bench/summary.ts";
+import { answerText } from "../../questions/bench/layout.ts";
+import { MIN_SEEDS, summarize } from "../../questions/bench/summary.ts";
 import { printCause } from "../../questions/cause-text.ts";
 import { isRandom } from "../../questions/conditions/links.ts";
 import { failUsage } from "../../questions/ends.ts";
 import { printNote } from "../../questions/output.ts";
 import { commonKeys } from "../../questions/question.ts";
+import { variedNames } from "../../questions/set-ups.ts";
 import { wrap } from "../../util/wrap.ts";
 import { withoutRepeatedNotes } from "../ask/ask.ts";
 import { prepareOutputFile, readText } from "../io/files.ts";
@@ -27,6 +30,7 @@ import type { TypedLine } from "../typed-line.ts";
 import { baselineText, notesOf } from "./comparison.ts";
 import { EXACT_FIGURES, type ExactResult } from "./exact.ts";
 import { brokenText, documentOf, writeFiles } from "./files.ts";
+import { furtherRuns } from "./further-seeds.ts";
 import { kernelLauncher } from "./kernel/kernel.ts";
 import type { BenchRun } from "./run.ts";
 import { addTimes, prepareKernel, type TimeFlags } from "./sections.ts";
@@ -55,6 +59,14 @@ function printCauses(results: readonly ExactResult[], setUps: readonly SetUp[], 
     terminal.out("`meshwire explain` searches for a fix.\n");
 }
 
+/** Returns what a reader of the answer must know before its figures. */
+const warningsOf = (results: readonly ExactResult[], setUps: readonly SetUp[]): string[] => [
+  ...(results.some(({ doubts }) => doubts.some(({ kind }) => kind === "failed"))
+    ? ["A command of the lab file failed, so the figures are undecided."]
+    : []),
+  ...results.flatMap((result, i) => (result.causes.length === 0 ? [] : brokenText(result, setUps[i]))),
+];
+
 /** Returns the runs as the baseline's release would have measured them. */
 function comparableRuns(
   runs: readonly BenchRun[],
@@ -75,10 +87,11 @@ function comparableRuns(
     const before = baseline.runs[i];
     const method = methodOf(before);
     // Another way to measure must not fail an older baseline by itself.
-    const mayBeMethod =
-      method !== "steady" && changesOf(before, run, tolerance).some(({ isWorse }) => isWorse);
+    const isRandomPath = run.conditions.links.some(isRandom);
+    const isOlder = method !== "steady" || (isRandomPath && before.intervals === undefined);
+    const mayBeMethod = isOlder && changesOf(before, run, tolerance).some(({ isWorse }) => isWorse);
     if (!differs[i] && !mayBeMethod) return run;
-    if (!differs[i])
+    if (!differs[i] && method !== "steady")
       printNote(
         `${setUps[i].prefix}the baseline predates ${method === "paced" ? "steady" : "paced"} transfers, so it is compared with a run that measures as its release did`,
         terminal,
@@ -91,7 +104,7 @@ function comparableRuns(
     };
     let again = { ...run, ...rerun(run.seed) };
     // No seed repeats the random losses of another release, so a figure is worse only if it is with every seed.
-    const seeds = run.conditions.links.some(isRandom) ? MIN_SEEDS : 1;
+    const seeds = isRandomPath ? MIN_SEEDS : 1;
     for (let n = 1; n < seeds && changesOf(before, again, tolerance).some(({ isWorse }) => isWorse); n++)
       again = { ...again, network: bestOf(again.network, rerun(run.seed + n)?.network ?? again.network) };
     return again;
@@ -160,9 +173,13 @@ export async function benchLabFile(
   const results = await runJobs(EXACT_FIGURES, jobs, flags.jobs, terminal);
   const measured = <T>(items: readonly T[]): T[] => items.filter((_, i) => results[i].figures !== null);
   const setUps = measured(all);
-  const { runs, summary } = addTimes(setUps, results, kernel, flags, terminal);
+  const further = await furtherRuns(all, results, flags.jobs, terminal);
+  const exact = [...results.flatMap(({ figures }) => figures ?? []), ...further.runs];
+  const answer = answerOf(summarize(exact), warningsOf(results, all), variedNames(all));
+  if (exact.length > 0) terminal.out(answerText(answer));
+  const { runs, summary } = addTimes(setUps, results, further.runs, kernel, flags, terminal);
   printCauses(results, all, terminal);
-  const notes = notesOf(runs);
+  const notes = [...notesOf(runs, summary), ...further.notes];
   for (const note of [...notes, ...(stored?.notes ?? [])]) printNote(note, terminal);
   const baseline = stored && { ...stored, runs: measured(stored.runs) };
   const judgement = judgeResults(results, { runs, setUps, baseline }, flags, terminal);
@@ -170,7 +187,7 @@ export async function benchLabFile(
   const common = commonKeys(judgement, [
     ...new Set([...results.flatMap((result) => result.notes), ...notes]),
   ]);
-  const outcome = { common, setUps: all, results, runs, summary };
+  const outcome = { common, setUps: all, results, runs, summary, answer };
   json.write(() => documentOf(outcome));
   writeFiles(outcome, flags, line, terminal);
   return VERDICT_STATUS[judgement.verdict];

@@ -1,14 +1,25 @@
 /** The notes on a benchmark's figures, and the text that compares them with a baseline. */
 
+import { MS } from "../../engine/sim/sim.ts";
+import { goDuration } from "../../engine/sim/time-units.ts";
 import type { Change } from "../../questions/bench/baseline.ts";
 import { faultOf } from "../../questions/bench/figures.ts";
-import { bySetUp, lacksSeeds, MIN_SEEDS } from "../../questions/bench/summary.ts";
+import {
+  bySetUp,
+  hasRandomPath,
+  MIN_SEEDS,
+  type Repeats,
+  typicalRun,
+} from "../../questions/bench/summary.ts";
 import { scopedTexts, setUpText, variedNames, withScope } from "../../questions/set-ups.ts";
+import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";
 import { wrap } from "../../util/wrap.ts";
 import type { BenchRun } from "./run.ts";
 
 const P99_REQUESTS = 100;
+/** The advised duration is this multiple of one that was too short. */
+const LONGER = 5;
 
 function runNotes(run: BenchRun): string[] {
   const { kernel, path, responsePath, network, loaded, loadNotes, noisy } = run;
@@ -47,14 +58,34 @@ function unusedBackendNotes(run: BenchRun, runs: readonly BenchRun[]): string[] 
     : [];
 }
 
+/** Returns one note for all set-ups whose latency under load has not settled. */
+function unsettledNotes(summary: readonly Repeats[]): string[] {
+  const loads = summary.flatMap((one) => (typicalRun(one).loaded?.unsettled ? typicalRun(one).loaded! : []));
+  return scopedTexts(summary, (one) => (typicalRun(one).loaded?.unsettled ? [""] : [])).map(({ scope }) => {
+    const duration = goDuration(LONGER * MS * Math.max(...loads.map(({ durationMs }) => durationMs)));
+    const reason = loads.length > 1 ? "" : `: ${loads[0].unsettled}`;
+    return `the latency under load has not settled${scope && ` with ${scope}`}${reason}; try \`--duration ${duration}\``;
+  });
+}
+
+/** A single set-up has no factors that could show its doubt. */
+function spreadNotes(runs: readonly BenchRun[]): string[] {
+  if (runs.length !== 1 || !hasRandomPath(runs[0])) return [];
+  const [low, high] = runs[0].intervals!["network.goodputBitsPerSecond"] ?? [];
+  const range =
+    low === undefined
+      ? ""
+      : `, and the goodput is between ${numberText(low / 1e6)} and ${numberText(high! / 1e6)} Mbit/s`;
+  return [
+    `the path loses or delays packets at random${range}; \`--set seed=1..${MIN_SEEDS}\` gives the range of each figure`,
+  ];
+}
+
 /** Returns the warnings that the figures alone do not show. */
-export const notesOf = (runs: readonly BenchRun[]): string[] => [
+export const notesOf = (runs: readonly BenchRun[], summary: readonly Repeats[]): string[] => [
   ...scopedTexts(runs, (run) => [...runNotes(run), ...unusedBackendNotes(run, runs)]).map(withScope),
-  ...(bySetUp(runs).some(lacksSeeds)
-    ? [
-        `a link loses, delays or reorders packets at random; add \`--set seed=1..${MIN_SEEDS}\` to see how much that varies the figures`,
-      ]
-    : []),
+  ...unsettledNotes(summary),
+  ...spreadNotes(runs),
 ];
 
 /** Lists the changes of each set-up, and ends with the verdict. */

@@ -7,15 +7,14 @@ export function cpuNs(): number {
 }
 
 const IMPROVEMENT_RATIO = 0.95;
-const MIN_ROUNDS = 4;
 const MAX_ROUNDS = 10;
 
-/** Repeats `round`, which returns its time per packet, until it stops getting faster. `isCold` insists on several rounds. */
-export function warmUp(round: () => number, isCold: boolean): void {
+/** Repeats `round`, which returns its time per packet, until it stops getting faster. */
+export function warmUp(round: () => number): void {
   let last = round();
   for (let i = 1; i < MAX_ROUNDS; i++) {
     const now = round();
-    if ((i >= MIN_ROUNDS || !isCold) && now > IMPROVEMENT_RATIO * last) return;
+    if (now > IMPROVEMENT_RATIO * last) return;
     last = now;
   }
 }

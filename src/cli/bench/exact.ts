@@ -43,7 +43,7 @@ export const EXACT_FIGURES: Task<ExactJob, ExactResult> = {
       for (const { kthreads } of live.lab.kernels.values())
         kthreads.frameNs = job.encryptionNs ?? kthreads.frameNs;
       const openFlows = (): number => openTraffic(endpointsOf(start(), setUp), job).traffic.flows;
-      const { figures, faults, clients, ...rest } = answer(
+      const { figures, faults, clients, series, ...rest } = answer(
         BENCH,
         { live },
         { ...setUp.flags, method },
@@ -64,7 +64,12 @@ export const EXACT_FIGURES: Task<ExactJob, ExactResult> = {
       const options = checkOptions(UNDER_LOAD_OPTIONS, setUp.flags);
       const underLoad =
         method === undefined ? measureUnderLoad(() => start().lab, clients, options, progress) : null;
-      const loaded = { loaded: underLoad?.figures ?? null, loadNotes: underLoad?.notes ?? [] };
+      const loaded = {
+        loaded: underLoad?.figures ?? null,
+        loadNotes: underLoad?.notes ?? [],
+        intervals: { ...figures.intervals, ...underLoad?.intervals },
+        series: { ...series, ...underLoad?.series },
+      };
       return {
         ...common,
         figures: {

@@ -2,6 +2,7 @@
 
 import { benchCsv } from "../../questions/bench/csv.ts";
 import { dropCountJson } from "../../questions/bench/delivery.ts";
+import type { Statement } from "../../questions/bench/page/data.ts";
 import { markdownOf, reportOf } from "../../questions/bench/report.ts";
 import { bySetUp, type Repeats, withoutSeed } from "../../questions/bench/summary.ts";
 import type { CommonKeys } from "../../questions/question.ts";
@@ -21,6 +22,7 @@ interface Outcome {
   /** Those of the results that have figures. */
   readonly runs: readonly BenchRun[];
   readonly summary: readonly Repeats[];
+  readonly answer: readonly Statement[];
 }
 
 export function brokenText({ figures, from, to, verdict }: ExactResult, { prefix, flags }: SetUp): string {
@@ -34,7 +36,7 @@ function runObjects({ results, runs }: Outcome) {
   return results.map(({ figures, parameters, seed, from, to, address, causes }) => {
     const none = { conditions: null, path: null, responsePath: null, network: null, loaded: null };
     if (figures === null) return { parameters, seed, from, to, address, causes, ...none };
-    const { loadNotes: _, losses, refusals, ...run } = timed.shift()!;
+    const { loadNotes: _, series: __, losses, refusals, ...run } = timed.shift()!;
     return { ...run, causes, losses: losses?.map(dropCountJson), refusals: refusals?.map(dropCountJson) };
   });
 }
@@ -44,7 +46,7 @@ export function documentOf(outcome: Outcome): CommonKeys & { summary: object[] }
   const summary = bySetUp(outcome.results).map(([first]) => {
     const parameters = withoutSeed(first.parameters);
     const own = outcome.summary.find((one) => JSON.stringify(one.parameters) === JSON.stringify(parameters));
-    return { parameters, figures: own?.figures ?? {} };
+    return { parameters, seeds: own?.runs.map(({ seed }) => seed) ?? [], figures: own?.figures ?? {} };
   });
   return { ...outcome.common, ...(objects.length === 1 ? objects[0] : { runs: objects }), summary };
 }
@@ -71,7 +73,12 @@ export function writeFiles(
   const [{ file }] = outcome.setUps;
   const words = ["meshwire", "bench", file, ...(line?.options.flat() ?? [])];
   const command = words.map(quotedWord).join(" ");
-  const data = reportOf(outcome.summary, { file, command, notes: reportNotes(outcome) });
+  const data = reportOf(outcome.summary, {
+    file,
+    command,
+    answer: outcome.answer,
+    notes: reportNotes(outcome),
+  });
   const isMarkdown = /\.md$/i.test(report);
   const fallback = "`meshwire bench --report FILE.md` writes the same table.";
   const title = `Benchmark of ${file}`;

@@ -30,10 +30,10 @@ export interface BenchOptions {
   /** Payload size. Null selects a minimum-size frame for UDP and the MSS for TCP. */
   readonly bytes: number | null;
   readonly captures: boolean;
-  /** CPU time per round. */
+  /** CPU time per round. The rounds of the packet rate are a few times as long. */
   readonly roundNs: number;
-  /** Whether `roundNs` is too short to warm up V8. The packet rate then has its own warm-up and rounds. */
-  readonly isBrief?: boolean;
+  /** Whether to measure `shares`. Default: true. */
+  readonly hasProfile?: boolean;
 }
 
 export interface BenchResult {
@@ -209,7 +209,7 @@ export function measure(
   progress: (text: string) => void,
 ): BenchResult {
   const { lab } = live;
-  const { flows, captures, roundNs, isBrief = false } = options;
+  const { flows, captures, roundNs, hasProfile = true } = options;
   const isUdp = endpoints.target.protocol === "udp";
   progress("tracing the first packets");
   const { traffic, setupDrops } = openTraffic(endpoints, options);
@@ -223,7 +223,7 @@ export function measure(
     capture.stop();
   };
   const work = captures ? recorded : sendBatch;
-  const rounds = isBrief ? steadyRounds(traffic, work) : timeRounds(traffic, roundNs, work, true);
+  const rounds = steadyRounds(traffic, roundNs, work);
   traffic.drain();
   const counts = { ...traffic.counts };
   const working = traffic.flows;
@@ -236,7 +236,7 @@ export function measure(
   // New rules empty the flow cache, which refills sooner while the flows are few.
   progress("measuring with more rules");
   const plainRounds = (): number[] => timeRounds(traffic, roundNs, sendBatch);
-  const perRule = ruleCost(live, endpoints, captures || isBrief ? plainRounds() : rounds, plainRounds);
+  const perRule = ruleCost(live, endpoints, plainRounds(), plainRounds);
   progress("measuring with more flows");
   const added =
     Math.min(Math.max(FLOW_MULTIPLIER * flows, isUdp ? MIN_UDP_FLOWS : MIN_TCP_FLOWS), MAX_FLOWS) - flows;
@@ -252,7 +252,7 @@ export function measure(
     for (const until = cpuNs() + roundNs; cpuNs() < until; ) traffic.sendBatch();
     return traffic.counts.packets - before;
   };
-  const shares = timePlaces(lab, endpoints.from, timed);
+  const shares = hasProfile ? timePlaces(lab, endpoints.from, timed) : [];
   return {
     flows: working,
     flowsWanted: flows,

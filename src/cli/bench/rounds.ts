@@ -1,5 +1,4 @@
 /** Times traffic in rounds, after V8 has optimised its path. Each round gives a CPU time per packet, in ns. */
-import { MS } from "../../engine/sim/sim.ts";
 import { BATCH, type Traffic } from "../../questions/bench/traffic.ts";
 import { median } from "../../util/median.ts";
 import { cpuNs, warmUp } from "./cpu-time.ts";
@@ -10,13 +9,12 @@ const MAX_SPREAD = 0.25;
 /** The first packets of each flow are slower, so they are sent before the measurement. */
 const FIRST_PACKETS = 12;
 /** The first packets take at most as long as this many rounds. */
-const FIRST_PACKETS_ROUNDS = 20;
+const FIRST_PACKETS_ROUNDS = 200;
 
 /** V8 optimises a function after 30,000 calls (`v8-flags.js`), and some see only the data or only the ACKs. */
 const WARM_UP_PACKETS = 60_000;
-const MAX_WARM_UP_NS = 1500 * MS;
-const MAX_FIRST_PACKETS_NS = 4000 * MS;
-const STEADY_ROUND_NS = 40 * MS;
+/** The times of {@link steadyRounds}, as multiples of a plain round. */
+const STEADY = { round: 3, maxWarmUp: 100 };
 const MAX_STEADY_ROUNDS = 25;
 
 export const isNoisy = (rounds: readonly number[]): boolean =>
@@ -40,10 +38,10 @@ function sendFirstPackets(traffic: Traffic, maxNs: number): void {
 }
 
 /** Returns several rounds, after a warm-up in rounds of the same length. */
-export function timeRounds(traffic: Traffic, roundNs: number, work: () => void, isCold = false): number[] {
+export function timeRounds(traffic: Traffic, roundNs: number, work: () => void): number[] {
   const round = (): number => timeRound(traffic, roundNs, work);
   sendFirstPackets(traffic, FIRST_PACKETS_ROUNDS * roundNs);
-  warmUp(round, isCold);
+  warmUp(round);
   return Array.from({ length: ROUNDS }, round);
 }
 
@@ -51,11 +49,11 @@ export function timeRounds(traffic: Traffic, roundNs: number, work: () => void, 
  * Returns the first run of short rounds that agree, or the last rounds if none do. The warm-up counts packets, so it is
  * short for a path that an earlier set-up has made fast, and long for new code.
  */
-export function steadyRounds(traffic: Traffic, work: () => void): number[] {
-  const round = (): number => timeRound(traffic, STEADY_ROUND_NS, work);
+export function steadyRounds(traffic: Traffic, roundNs: number, work: () => void): number[] {
+  const round = (): number => timeRound(traffic, STEADY.round * roundNs, work);
   const warmPackets = traffic.counts.packets + WARM_UP_PACKETS;
-  sendFirstPackets(traffic, MAX_FIRST_PACKETS_NS);
-  const until = cpuNs() + MAX_WARM_UP_NS;
+  sendFirstPackets(traffic, FIRST_PACKETS_ROUNDS * roundNs);
+  const until = cpuNs() + STEADY.maxWarmUp * roundNs;
   while (traffic.counts.packets < warmPackets && cpuNs() < until) work();
   const rounds = Array.from({ length: ROUNDS }, round);
   while (rounds.length < MAX_STEADY_ROUNDS && isNoisy(rounds.slice(-ROUNDS))) rounds.push(round());

@@ -1,6 +1,6 @@
 /** Adds the CPU times to the exact figures, and prints each section as soon as it has been measured. */
 
-import { faultOf, type Kind } from "../../questions/bench/figures.ts";
+import type { Kind } from "../../questions/bench/figures.ts";
 import { headingText, sectionText } from "../../questions/bench/layout.ts";
 import { bySetUp, type Repeats, summarize } from "../../questions/bench/summary.ts";
 import { tableOf } from "../../questions/bench/table.ts";
@@ -78,18 +78,11 @@ function printEmulator(
   terminal.out(`\n${tableOf(summary).sections.at(-1)!.title}\n${lines.join("\n")}\n`);
 }
 
-/** Announces a bad verdict, because a reader who has the figures may not wait for it. */
-function warn(results: readonly ExactResult[], terminal: Terminal): void {
-  if (results.some(({ doubts }) => doubts.some(({ kind }) => kind === "failed")))
-    printNote("the set-up failed, so the figures are undecided; details follow", terminal);
-  if (results.some(({ figures }) => figures !== null && faultOf(figures) !== null))
-    printNote("the figures include a broken path; details follow", terminal);
-}
-
-/** `setUps` are those of the results that have figures. The seeds of a set-up share its CPU times. */
+/** `setUps` are those of the results that have figures. `further` runs count only in the summary. The seeds of a set-up share its CPU times. */
 export function addTimes(
   setUps: readonly SetUp[],
   results: readonly ExactResult[],
+  further: readonly BenchRun[],
   timeKernel: KernelTimer | null,
   flags: TimeFlags,
   terminal: Terminal,
@@ -100,9 +93,8 @@ export function addTimes(
   const needsEmulator = results.length === 1 || captures || bytes !== null || flags.json !== undefined;
   const groups = bySetUp(setUps);
   const groupOf = setUps.map((setUp) => groups.findIndex((group) => group.includes(setUp)));
-  terminal.out(headingText(tableOf(summarize(exact))));
-  printSections(summarize(exact), ["Network", "Load", "Path"], terminal);
-  if (timeKernel !== null || needsEmulator) warn(results, terminal);
+  terminal.out(headingText(tableOf(summarize([...exact, ...further]))));
+  printSections(summarize([...exact, ...further]), ["Network", "Load", "Path"], terminal);
   try {
     const kernel = timeKernel?.(groups) ?? [];
     const factors = kernel.map(({ summaries }) => summaries);
@@ -111,9 +103,12 @@ export function addTimes(
     );
     printSections(summarize(inKernel, factors), ["Kernel"], terminal);
     const firsts = groups.map(([first]) => first);
-    const emulator = needsEmulator ? timeEmulator(firsts, { flows, bytes, captures }, terminal) : [];
+    const hasProfile = flags.verbose === true || flags.json !== undefined;
+    const emulator = needsEmulator
+      ? timeEmulator(firsts, { flows, bytes, captures, hasProfile }, terminal)
+      : [];
     const runs = inKernel.map((run, i) => ({ ...run, ...emulator[groupOf[i]] }));
-    const summary = summarize(runs, factors);
+    const summary = summarize([...runs, ...further], factors);
     printEmulator(summary, runs, flags, terminal);
     return { runs, summary };
   } catch (error) {

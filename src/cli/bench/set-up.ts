@@ -2,6 +2,7 @@
 
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { LabFileRun } from "../../lab/file/run.ts";
+import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import type { LiveLab } from "../../lab/live/live-lab.ts";
 import { checkUnderLoad, UNDER_LOAD_OPTIONS } from "../../questions/bench/load-plan.ts";
 import { BENCH, benchEnds, clientsIn } from "../../questions/bench/question.ts";
@@ -21,6 +22,7 @@ export type SetUpFlags = {
   readonly to?: string;
   readonly set?: Readonly<Record<string, string>>;
   readonly streams?: number;
+  readonly direction?: string;
   readonly rate?: number;
   readonly duration?: string;
 };
@@ -37,7 +39,8 @@ export interface SetUp {
 }
 
 function start({ file, point }: SetUp, terminal: TaskTerminal): LiveLab {
-  return startLab(new LabFileRun(readLabFile(file, point.seed, point.parameters), UNRECORDED), terminal);
+  const loaded = withClearControl(readLabFile(file, point.seed, point.parameters));
+  return startLab(new LabFileRun(loaded, UNRECORDED), terminal);
 }
 
 /** Returns the first address of a set-up's target. Call it only if the exact figures have found one. */

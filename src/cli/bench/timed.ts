@@ -3,6 +3,7 @@
  * share their caches.
  */
 
+import { MS } from "../../engine/sim/sim.ts";
 import { failUsage } from "../../questions/ends.ts";
 import { printNote } from "../../questions/output.ts";
 import { NotModelledError, SysError, UsageError } from "../../util/errors.ts";
@@ -12,10 +13,7 @@ import { type Copy, copyOf } from "./kernel/kernel.ts";
 import { type BenchOptions, type BenchResult, measure, openTraffic } from "./measure.ts";
 import { endpointsOf, type Measurement, type SetUp, withSetUp } from "./set-up.ts";
 
-/** Shorter rounds end while V8 still compiles the packet path. */
-const ROUND_NS = 200_000_000;
-/** A comparison spends less time on the figures that follow the packet rate. */
-const COMPARISON_ROUND_NS = 15_000_000;
+const ROUND_NS = 15 * MS;
 
 /** The labs' notes are dropped, because they were printed with the exact figures. */
 function inTurn<T>(
@@ -69,17 +67,13 @@ function emulatorMeasurement(options: BenchOptions): (setUp: SetUp) => Measureme
 /** A set-up whose connections break gets a note, and null as its result. */
 export function timeEmulator(
   setUps: readonly SetUp[],
-  options: Pick<BenchOptions, "flows" | "bytes" | "captures">,
+  options: Pick<BenchOptions, "flows" | "bytes" | "captures" | "hasProfile">,
   terminal: Terminal,
 ): (BenchResult | null)[] {
-  const isBrief = setUps.length > 1;
-  const measurement = emulatorMeasurement({
-    ...options,
-    isBrief,
-    roundNs: isBrief ? COMPARISON_ROUND_NS : ROUND_NS,
-  });
+  const measurement = emulatorMeasurement({ ...options, roundNs: ROUND_NS });
   // A discarded pass lets the first set-up find V8 in the same state as the others do.
-  if (isBrief) inTurn(setUps.slice(0, 1), terminal, measurement);
+  if (setUps.length > 1)
+    inTurn(setUps.slice(0, 1), terminal, emulatorMeasurement({ ...options, roundNs: MS }));
   const results = inTurn(setUps, terminal, measurement);
   for (const { prefix } of setUps.filter((_, i) => results[i] === null))
     printNote(

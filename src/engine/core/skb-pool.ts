@@ -41,6 +41,8 @@ export class SkbPool {
   tracers = 0;
   /** Captures that keep packets dropped before reaching any device. */
   readonly lossWatchers: LossWatcher[] = [];
+  /** If set, it sees each dropped packet before that is freed (the kfree_skb tracepoint). */
+  onDrop: ((skb: Skb, reason: DropReason) => void) | null = null;
   /** If set, it gets each IPv4 packet on the way to its transport protocol, and must pass it on. */
   witness: ((skb: Skb, receiver: Receiver) => void) | null = null;
   /** All buffers, whether in use or free. */
@@ -149,8 +151,9 @@ export class SkbPool {
     for (const watcher of this.lossWatchers) watcher.lost(skb);
   }
 
-  countDrop(reason: DropReason): void {
+  countDrop(skb: Skb, reason: DropReason): void {
     this.drops[reason]++;
+    this.onDrop?.(skb, reason);
   }
 
   release(skb: Skb): void {

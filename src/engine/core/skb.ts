@@ -300,7 +300,7 @@ export class Skb {
       this.trace.drop(reason, this.dev, this.dst, this.nextHop, exceededMtu);
       if (!this.trace.isCaptured) this.pool.reportUncaptured(this);
     }
-    this.pool.countDrop(reason);
+    this.pool.countDrop(this, reason);
     this.pool.release(this);
   }
 

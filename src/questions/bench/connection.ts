@@ -82,6 +82,9 @@ export abstract class Connection {
 export const isPeerOf = (client: TcpSock, server: TcpSock): boolean =>
   server.copiedSeq === ((client.iss + 1) | 0);
 
+/** BBR paces by the measured rate, so it neither fills a queue nor follows cycles of losses. */
+export const usesBbr = ({ congestionControl }: { readonly congestionControl: string }): boolean => congestionControl === "bbr";
+
 export class TcpConnection extends Connection {
   readonly client: TcpSock;
   private readonly listeners: readonly TcpSock[];
@@ -109,7 +112,7 @@ export class TcpConnection extends Connection {
   }
 
   get hasGap(): boolean {
-    return (this.isReversed ? this.client : this.server)?.ofoHead != null;
+    return this.receiver?.ofoHead != null;
   }
 
   get isReady(): boolean {
@@ -123,8 +126,7 @@ export class TcpConnection extends Connection {
   /** The payload bytes at the receiver, including those behind a gap, which it would later read in a burst. */
   get arrivedBytes(): number {
     let bytes = this.receivedBytes;
-    const receiver = this.isReversed ? this.client : this.server;
-    for (let skb = receiver?.ofoHead ?? null; skb !== null; skb = skb.next) bytes += skb.length;
+    for (let skb = this.receiver?.ofoHead ?? null; skb !== null; skb = skb.next) bytes += skb.length;
     return bytes;
   }
 
@@ -149,6 +151,10 @@ export class TcpConnection extends Connection {
 
   get sender(): TcpSock {
     return this.isReversed ? this.server! : this.client;
+  }
+
+  get receiver(): TcpSock | null {
+    return this.isReversed ? this.client : this.server;
   }
 
   /**

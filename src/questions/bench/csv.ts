@@ -19,6 +19,12 @@ const DETAILS = [
   ),
 ];
 
+/** These come last, so that the other columns keep their places. */
+const ADDITIONS = [
+  ...["congestionControl.client", "congestionControl.server", "queues"].map((key) => `conditions.${key}`),
+  ...["direction", "uploadBitsPerSecond", "downloadBitsPerSecond"].map((key) => `loaded.${key}`),
+];
+
 /** A list shares one cell, in which `{ name, requests }` becomes `NAME=REQUESTS`. */
 function cellOf(value: unknown): Value | undefined {
   if (!Array.isArray(value)) return (value as Value | null) ?? undefined;
@@ -40,12 +46,13 @@ export function benchCsv(
     runs.some((run) => valueAt(run, key) !== undefined),
   );
   return csvText([
-    [...names, "seed", ...keys, "conditions.links"],
+    [...names, "seed", ...keys, "conditions.links", ...ADDITIONS],
     ...runs.map((run) => [
       ...names.map((name) => run.parameters[name]),
       run.seed,
       ...keys.map((key) => cellOf(valueAt(run, key))),
       run.conditions === null ? undefined : linkTexts(run.conditions).join("; "),
+      ...ADDITIONS.map((key) => cellOf(valueAt(run, key))),
     ]),
   ]);
 }

@@ -2,6 +2,8 @@
 
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { numberText } from "../../util/number-text.ts";
+import { RANKS } from "./request.ts";
+import type { Series } from "./series.ts";
 import type { BenchFigures, LoadedFigures, PathFigures } from "./types.ts";
 
 /** One figure of one set-up over its seeds, in the units of the JSON. */
@@ -11,7 +13,7 @@ export interface FigureSummary {
   readonly max: number;
   /** Relative to the first set-up; null if that has 0 or no value. */
   readonly ratio: number | null;
-  /** Null if chance could explain a difference, and too few repeats were run to tell. */
+  /** Null if the difference is within the spread of the runs, and they are too few to tell. */
   readonly differs: boolean | null;
   /** For the kernel: the 95% confidence interval of `ratio`. */
   readonly interval?: readonly [low: number, high: number];
@@ -43,6 +45,7 @@ export interface SetUpFigures extends BenchFigures {
   readonly seed: number;
   /** Null without load. */
   readonly loaded: LoadedFigures | null;
+  readonly series?: Series;
   /** Only with `--kernel`. The seeds of a set-up share it, and the emulator's figures. */
   readonly kernel?: KernelFigures;
   /** The lab file's name without its directory, and its machines. Earlier releases did not write it. */
@@ -68,8 +71,6 @@ export interface Figure {
   readonly unit?: string;
   /** The number of the JSON's units in one `unit`. */
   readonly scale?: number;
-  /** For a figure of requests: the fraction of them that lies beyond it. */
-  readonly tail?: number;
   readonly isMoreBetter?: boolean;
   /** Whether the baselines of earlier releases lack it. */
   readonly isOptional?: boolean;
@@ -87,14 +88,13 @@ function bothWays(
 const RATE = { unit: "Mbit/s", scale: 1e6, isMoreBetter: true };
 
 const ofRequests = (kind: Kind, object: string): Figure[] => [
-  ...[50, 95, 99].map((rank) => ({
+  ...RANKS.map((rank) => ({
     kind,
     key: `${object}.requestMs.p${rank}`,
     label: `Request latency, p${rank}`,
-    tail: 1 - rank / 100,
     unit: "ms",
   })),
-  { kind, key: `${object}.failedRequests`, label: "Failed requests", tail: 0 },
+  { kind, key: `${object}.failedRequests`, label: "Failed requests" },
 ];
 
 export const FIGURES: readonly Figure[] = [

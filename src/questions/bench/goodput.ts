@@ -1,14 +1,21 @@
 /** Measures the payload rate of one connection in virtual time. */
+
 import { SEGMENT_DEFAULTS } from "../../engine/drivers/segment.ts";
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { accountOf, datagramAccountOf } from "../account/account.ts";
+import type { TimeAccount } from "../account/types.ts";
+import { type Recording, TransferWatch } from "../account/watch.ts";
+import { isRandom } from "../conditions/links.ts";
 import type { LinkCondition } from "../conditions/types.ts";
 import type { Endpoints } from "../ends.ts";
 import { backlogNs, limitWindow, MAX_QUEUE_DELAY_NS } from "../path/pacing.ts";
-import { type Connection, pollUntil, TcpConnection } from "./connection.ts";
+import { type Connection, pollUntil, TcpConnection, usesBbr } from "./connection.ts";
 import { type BackendPath, REQUEST_BYTES, TRIES_PER_BACKEND } from "./path.ts";
-import { steadyRate, TRANSFER_BYTES, TRANSFER_NS, WARM_UP_RTTS } from "./steady.ts";
+import { countInterval, rateInterval } from "./spread.ts";
+import { steadyRate, TRANSFER_BYTES, TRANSFER_NS, type TransferHooks, WARM_UP_RTTS } from "./steady.ts";
 import { REPLY_TIMEOUT_NS } from "./traffic.ts";
+import type { Interval } from "./types.ts";
 
 /** An average covers {@link TRANSFER_BYTES} and at least this many round trips, but at most {@link TRANSFER_NS}. */
 const MIN_RTTS = 30;
@@ -25,19 +32,46 @@ const SEGMENT_FRAMING_BYTES = 90;
 export const METHODS = ["steady", "paced", "unpaced"] as const;
 export type Method = (typeof METHODS)[number];
 
-/** Returns the average rate after slow start, in bit/s. It suits a window that random losses keep small. */
-function averageRate(lab: Lab, connection: TcpConnection, rttNs: number, afterRead: () => void): number {
+export interface Goodput {
+  readonly bitsPerSecond: number;
+  readonly account: TimeAccount;
+  /** Null if nothing on the path is random. */
+  readonly interval: Interval | null;
+}
+
+const STALLED: Goodput = { bitsPerSecond: 0, account: [], interval: null };
+/** The first samples of a transfer are this many round trips apart. An odd fraction meets each phase of a window. */
+const SAMPLE_RTTS = 0.37;
+const SAMPLE_DATAGRAMS = 50;
+
+function finish(watch: TransferWatch, { devices }: BackendPath): Recording {
+  watch.stop();
+  return watch.recording((dev) => devices.includes(dev));
+}
+
+/** A rule can drop at random too. */
+const meetsChance = ({ links }: BackendPath, { drops }: Recording): boolean =>
+  links.some(isRandom) || drops[0]?.isCongestion === false;
+
+/** Returns the average rate after slow start, in bit/s. It suits BBR, and a window that random losses keep small. */
+function averageRate(
+  lab: Lab,
+  connection: TcpConnection,
+  rttNs: number,
+  { afterRead, afterWarmUp }: TransferHooks,
+): number {
   const { sim } = lab;
   const [warmNs, requested] = [sim.now + WARM_UP_RTTS * rttNs, connection.receivedBytes];
-  let [bytes, readNs] = [requested, sim.now];
-  /** An interval starts and ends just after a read. Data behind a gap is read in a burst, so no gap may be open. */
+  let [bytes, readNs, gaplessNs] = [requested, sim.now, sim.now];
+  /** An interval starts and ends just after a read. It waits for a moment without a gap, unless those are rare. */
   const runUntil = (done: () => boolean): boolean => {
     const isOver = (): boolean => {
       if (connection.receivedBytes > bytes) {
         bytes = connection.receivedBytes;
         readNs = sim.now;
       }
-      if (readNs !== sim.now || connection.hasGap) return false;
+      if (!connection.hasGap) gaplessNs = sim.now;
+      if (readNs !== sim.now || (connection.hasGap && sim.now - gaplessNs < MIN_RTTS * rttNs)) return false;
       afterRead();
       return done();
     };
@@ -45,39 +79,67 @@ function averageRate(lab: Lab, connection: TcpConnection, rttNs: number, afterRe
   };
   connection.send(Infinity);
   if (!runUntil(() => sim.now >= warmNs) && bytes === requested) return 0;
-  const [startNs, startBytes] = [sim.now, bytes];
+  afterWarmUp();
+  const [startNs, startBytes] = [sim.now, connection.arrivedBytes];
   runUntil(() => {
     const ns = sim.now - startNs;
     return ns >= TRANSFER_NS || (bytes - startBytes >= TRANSFER_BYTES && ns >= MIN_RTTS * rttNs);
   });
-  return sim.now === startNs ? 0 : (8 * (bytes - startBytes) * SEC) / (sim.now - startNs);
+  return sim.now === startNs ? 0 : (8 * (connection.arrivedBytes - startBytes) * SEC) / (sim.now - startNs);
+}
+
+/** Every 10 s, BBR sends only four segments for each round trip, for at least 200 ms (PROBE_RTT). */
+const BBR_PERIOD_NS = 10 * SEC;
+const BBR_PAUSE_NS = 200 * MS;
+const BBR_PAUSE_SEGMENTS = 4;
+
+/** Returns the long-term rate of a transfer that ended before its first pause. On a fast link, 10 s take gigabytes. */
+function withBbrPauses(rate: number, mss: number, rttNs: number): number {
+  const pauseNs = BBR_PAUSE_NS + rttNs;
+  const pauseRate = Math.min(rate, (8 * BBR_PAUSE_SEGMENTS * mss * SEC) / rttNs);
+  return (rate * BBR_PERIOD_NS + pauseRate * pauseNs) / (BBR_PERIOD_NS + pauseNs);
 }
 
 /** The jitter of a segment keeps the order of frames, but that of netem does not, which TCP takes for loss. */
 const losesAtRandom = ({ kind, loss, reorder, jitterMs }: LinkCondition): boolean =>
   loss > 0 || reorder > 0 || (kind === "netem" && jitterMs > 0);
 
-/** Returns the rate at which the receiver reads an endless stream, in bit/s. */
-function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, method: Method): number {
+/** Returns the rate at which the receiver reads an endless stream. */
+function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, method: Method): Goodput {
   const { figures, bitsPerSecond, requestNs, links } = path;
   // A request takes two round trips.
   const rttNs = Math.min(requestNs, REPLY_TIMEOUT_NS) / 2;
   if (method !== "steady") growQueues(lab, bitsPerSecond, rttNs);
   const mss = figures.mssBytes!;
   const linkRate = (bitsPerSecond * mss) / (mss + SEGMENT_FRAMING_BYTES + figures.overheadBytes);
-  const afterRead = method === "unpaced" ? () => {} : limitWindow(lab, connection.sender, rttNs, linkRate);
-  return method === "steady" && !links.some(losesAtRandom)
-    ? steadyRate(lab, connection, { path, rttNs, linkRate }, afterRead)
-    : averageRate(lab, connection, rttNs, afterRead);
+  // BBR keeps the queues short by itself.
+  const isBbr = usesBbr(connection.sender);
+  const afterRead =
+    method === "unpaced" || isBbr ? () => {} : limitWindow(lab, connection.sender, rttNs, linkRate);
+  let watch: TransferWatch | undefined;
+  const afterWarmUp = (): void => {
+    watch = new TransferWatch(lab);
+    watch.add(connection.sender, connection.receiver);
+    watch.sampleEvery(SAMPLE_RTTS * rttNs);
+  };
+  const startNs = lab.sim.now;
+  const measured =
+    method === "steady" && !isBbr && !links.some(losesAtRandom)
+      ? steadyRate(lab, connection, { path, rttNs, linkRate }, { afterRead, afterWarmUp })
+      : averageRate(lab, connection, rttNs, { afterRead, afterWarmUp });
+  const lacksPause = isBbr && lab.sim.now - startNs < BBR_PERIOD_NS;
+  const rate = Math.round(lacksPause ? withBbrPauses(measured, mss, rttNs) : measured);
+  if (watch === undefined) return STALLED;
+  const recording = finish(watch, path);
+  const bytes = recording.stepsNs.map(() => 0);
+  for (const one of recording.senders[0].activities) bytes[one.step] = one.bytes;
+  const interval = meetsChance(path, recording) ? rateInterval(rate, recording.stepsNs, bytes) : null;
+  return { bitsPerSecond: rate, account: accountOf(recording), interval };
 }
 
 /** Sends datagrams as fast as the slowest segment carries them, and returns the rate at which they arrive. */
-function udpGoodput(
-  lab: Lab,
-  connection: Connection,
-  { figures, bitsPerSecond, ports }: BackendPath,
-  isPaced: boolean,
-): number {
+function udpGoodput(lab: Lab, connection: Connection, path: BackendPath, isPaced: boolean): Goodput {
+  const { figures, bitsPerSecond, ports } = path;
   const { packetBytes, receivedBytes: requested } = connection;
   const intervalNs = Math.ceil(
     (8 * (packetBytes + DATAGRAM_FRAMING_BYTES + figures.overheadBytes) * SEC) / bitsPerSecond,
@@ -91,6 +153,8 @@ function udpGoodput(
     }
     return false;
   };
+  const watch = new TransferWatch(lab);
+  watch.sampleEvery(SAMPLE_DATAGRAMS * intervalNs);
   for (let i = 0; i < count; i++) {
     connection.send(packetBytes);
     pollUntil(lab, connection, noteArrival, intervalNs);
@@ -98,8 +162,20 @@ function udpGoodput(
     // The pause is limited, because the backlog may be that of other traffic.
     if (isPaced && excessNs > 0) pollUntil(lab, connection, noteArrival, Math.min(excessNs, intervalNs));
   }
+  const recording = finish(watch, path);
   pollUntil(lab, connection, noteArrival, REPLY_TIMEOUT_NS);
-  return (8 * (bytes - requested) * SEC) / Math.max(count * intervalNs, lastNs - firstNs + intervalNs);
+  const elapsedNs = Math.max(count * intervalNs, lastNs - firstNs + intervalNs);
+  const rateOf = (datagrams: number): number => Math.round((8 * datagrams * packetBytes * SEC) / elapsedNs);
+  const arrived = (bytes - requested) / packetBytes;
+  const rarer = Math.max(0, Math.min(arrived, count - arrived));
+  const margin = countInterval(rarer)[1] - rarer;
+  return {
+    bitsPerSecond: rateOf(arrived),
+    account: datagramAccountOf(recording, count),
+    interval: meetsChance(path, recording)
+      ? [rateOf(Math.max(0, arrived - margin)), rateOf(arrived + margin)]
+      : null,
+  };
 }
 
 /** Lets the default queues hold two round trips. */
@@ -110,13 +186,13 @@ function growQueues(lab: Lab, bitsPerSecond: number, rttNs: number): void {
       options.queueBytes = Math.max(options.queueBytes, bytes);
 }
 
-/** Returns the goodput to the most distant backend in bit/s, or null if nothing in virtual time limits it. */
+/** Returns the goodput to the most distant backend, or null if nothing in virtual time limits it. */
 export function measureGoodput(
   { lab, target }: Endpoints,
   connect: () => Connection,
   paths: BackendPath[],
   { isReversed, method }: { isReversed: boolean; method: Method },
-): number | null {
+): Goodput | null {
   const path = paths.reduce((far, other) => (other.requestNs > far.requestNs ? other : far));
   const isUdp = target.protocol === "udp";
   if (isUdp ? path.bitsPerSecond === Infinity : path.requestNs === 0) return null;
@@ -127,14 +203,12 @@ export function measureGoodput(
       pollUntil(lab, connection, () => connection.serverBytes > 0, REPLY_TIMEOUT_NS);
       if (connection.backend !== path.backend) continue;
       connection.isReversed = isReversed;
-      return Math.round(
-        connection instanceof TcpConnection
-          ? tcpGoodput(lab, connection, path, method)
-          : udpGoodput(lab, connection, path, method !== "unpaced"),
-      );
+      return connection instanceof TcpConnection
+        ? tcpGoodput(lab, connection, path, method)
+        : udpGoodput(lab, connection, path, method !== "unpaced");
     } finally {
       connection.close();
     }
   }
-  return 0;
+  return STALLED;
 }

@@ -1,13 +1,14 @@
 /** The options of the measurement under load, and the defaults that follow from the path. */
 
 import { MS, SEC } from "../../engine/sim/sim.ts";
-import { anInteger, badArgument } from "../../util/arguments.ts";
-import { type Endpoints, namespaceName, type Target } from "../ends.ts";
+import { anInteger, badArgument, oneOf } from "../../util/arguments.ts";
+import { deviceName, type Endpoints, namespaceName, type Target } from "../ends.ts";
 import { LOAD_OPTIONS, MAX_REQUESTS } from "../load/plan.ts";
 import type { OptionTable, Values } from "../options.ts";
 import { backendName } from "./connection.ts";
 import { type BackendPath, slowestRate } from "./path.ts";
 import { burstBytes } from "./steady.ts";
+import type { Direction } from "./types.ts";
 
 const DEFAULT_STREAMS = 4;
 /** The limit of iperf3. */
@@ -21,7 +22,9 @@ const DEFAULT_REQUESTS = 200;
 /** The default requests take at most this fraction of the slowest link. */
 const REQUESTS_FRACTION = 0.02;
 /** The six frames of a request in one direction, with the headers of a tunnel. */
-const REQUEST_BITS = 8000;
+export const REQUEST_BITS = 8000;
+
+const DIRECTIONS: readonly Direction[] = ["up", "down", "both"];
 
 export const UNDER_LOAD_OPTIONS = {
   streams: {
@@ -29,6 +32,12 @@ export const UNDER_LOAD_OPTIONS = {
     help: `parallel TCP transfers under load; 0 without --rate omits the load (default: ${DEFAULT_STREAMS}, or 0 for UDP)`,
     check: anInteger(0, MAX_STREAMS),
     isNumber: true,
+    only: "program",
+  },
+  direction: {
+    value: "direction",
+    help: "of the streams: up to the server, down from it, or both with --streams each way (default: up)",
+    check: oneOf(DIRECTIONS),
     only: "program",
   },
   rate: {
@@ -61,9 +70,15 @@ export interface LoadClient {
   /** The longest round trip, and the largest burst of a token bucket. */
   readonly rttNs: number;
   readonly burstBytes: number;
+  /** The interfaces of its paths, as `MACHINE/NETNS/DEVICE`. */
+  readonly devices: readonly string[];
 }
 
-export function loadClientOf({ from, target }: Endpoints, paths: readonly BackendPath[]): LoadClient {
+export function loadClientOf(
+  { from, target }: Endpoints,
+  paths: readonly BackendPath[],
+  back: readonly BackendPath[],
+): LoadClient {
   const requestNs = paths.map((path) => path.requestNs).filter(Number.isFinite);
   return {
     from: namespaceName(from),
@@ -77,13 +92,22 @@ export function loadClientOf({ from, target }: Endpoints, paths: readonly Backen
       Math.max(0, ...paths.map(({ bitsPerSecond }) => bitsPerSecond).filter(Number.isFinite)) || Infinity,
     rttNs: Math.max(0, ...requestNs) / 2,
     burstBytes: Math.max(...paths.map(burstBytes)),
+    devices: [...paths, ...back].flatMap(({ devices }) => devices.map(deviceName)),
   };
 }
 
 /** Rejects what the options rule out by themselves, before a lab runs. Throws UsageError. */
-export function checkUnderLoad({ streams, rate, duration }: UnderLoadOptions, isUdp: boolean): void {
+export function checkUnderLoad(
+  { streams, direction, rate, duration }: UnderLoadOptions,
+  isUdp: boolean,
+): void {
   if (isUdp && streams !== undefined && streams > 0)
     throw badArgument("--streams", "streams are TCP transfers, and the server uses UDP; use --rate alone");
+  if (direction !== undefined && direction !== "up" && (isUdp || streams === 0))
+    throw badArgument(
+      "--direction",
+      `it applies to TCP streams, and ${isUdp ? "the server uses UDP" : "--streams is 0"}; omit it`,
+    );
   if (duration !== undefined && rate === undefined && (streams ?? Number(!isUdp)) === 0)
     throw badArgument("--duration", "without streams and --rate, there is no load; add --rate");
   const requests = Math.ceil(((rate ?? 0) * (duration ?? DEFAULT_DURATION_NS)) / SEC);
@@ -94,7 +118,7 @@ export function checkUnderLoad({ streams, rate, duration }: UnderLoadOptions, is
     );
 }
 
-/** Returns the number of streams. There is none if no link limits the path, because its rate would be endless. */
+/** Returns the number of streams in each direction. There is none if no link limits the path, because its rate would be endless. */
 export function streamsOf({ streams }: UnderLoadOptions, clients: readonly LoadClient[]): number {
   const isLimited = clients.some(({ bitsPerSecond }) => bitsPerSecond < Infinity);
   return isLimited && clients[0].target.protocol === "tcp" ? (streams ?? DEFAULT_STREAMS) : 0;

@@ -3,12 +3,15 @@
  * requests follow a schedule whatever becomes of the earlier ones.
  */
 
-import { SEC } from "../../engine/sim/sim.ts";
+import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Waiter } from "../../engine/sim/wait-queue.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { senderOf } from "../../lab/sender.ts";
 import { plural } from "../../util/plural.ts";
-import type { Endpoints } from "../ends.ts";
+import { sum } from "../../util/sum.ts";
+import { accountOf } from "../account/account.ts";
+import { type Recording, TransferWatch } from "../account/watch.ts";
+import { deviceName, type Endpoints } from "../ends.ts";
 import { startNsOf } from "../load/plan.ts";
 import { backendName, Connector, pollUntil, TcpConnection } from "./connection.ts";
 import {
@@ -20,10 +23,11 @@ import {
 } from "./load-plan.ts";
 import { notingLostNodes } from "./network.ts";
 import { REQUEST_BYTES } from "./path.ts";
-import { QueueWatch } from "./queues.ts";
 import { REQUEST_TIMEOUT_NS, Request, type RequestOutcome, requestFigures } from "./request.ts";
+import { distributionCurve, latencyCurve, rateCurve, type Series, waitCurve } from "./series.ts";
+import { rateInterval, requestIntervals, unsettledReason } from "./spread.ts";
 import { readDelayNs } from "./steady.ts";
-import type { LoadedFigures } from "./types.ts";
+import type { Intervals, LoadedFigures } from "./types.ts";
 
 /** The warm-up fills the queues. It takes this long, or ends after these bytes and round trips on a fast link. */
 const WARM_UP_NS = 10 * SEC;
@@ -31,7 +35,7 @@ const WARM_UP_BYTES = 50_000_000;
 const WARM_UP_RTTS = 20;
 const MAX_WARM_UP_NS = 120 * SEC;
 /** A prime, so that the samples do not keep step with the requests. */
-const QUEUE_SAMPLES = 503;
+const SAMPLES = 503;
 /** The streams go on for this fraction of the duration while the last requests are under way. */
 const OVERTIME = 0.25;
 /** Tasks that start during the load are found this often. */
@@ -47,6 +51,47 @@ interface Stream {
 /** A request that is under way. It is advanced when one of its sockets wakes it. */
 interface Open extends Waiter {
   readonly request: Request;
+}
+
+interface Samples {
+  readonly startNs: number;
+  readonly durationNs: number;
+  readonly recording: Recording;
+  /** The payload that arrived in each step, at the server and at the client. */
+  readonly upBytes: readonly number[];
+  readonly downBytes: readonly number[];
+}
+
+export interface UnderLoad {
+  readonly figures: LoadedFigures;
+  readonly intervals: Intervals;
+  readonly series: Series;
+}
+
+/** Adds the spread and the course of the figures. */
+function withSamples(
+  figures: LoadedFigures,
+  requests: readonly RequestOutcome[],
+  samples: Samples,
+): UnderLoad {
+  const { startNs, durationNs, upBytes, downBytes } = samples;
+  const { stepsNs, queues } = samples.recording;
+  const { goodputBitsPerSecond: rate, uploadBitsPerSecond, downloadBitsPerSecond } = figures;
+  const bytes = upBytes.map((up, i) => up + downBytes[i]);
+  return {
+    figures,
+    intervals: {
+      ...(rate !== null && { "loaded.goodputBitsPerSecond": rateInterval(rate, stepsNs, bytes) }),
+      ...requestIntervals("loaded", requests),
+    },
+    series: {
+      ...(uploadBitsPerSecond !== null && { upload: rateCurve(upBytes, durationNs) }),
+      ...(downloadBitsPerSecond !== null && { download: rateCurve(downBytes, durationNs) }),
+      latency: latencyCurve(requests, startNs),
+      queue: waitCurve(queues[0]?.waitsNs ?? stepsNs.map(() => 0), durationNs),
+      loadedDistribution: distributionCurve(requests),
+    },
+  };
 }
 
 class LoadedRun {
@@ -92,17 +137,22 @@ class LoadedRun {
     this.readDelayNs = readDelayNs(Math.min(...clients.map(({ bitsPerSecond }) => bitsPerSecond)));
   }
 
-  run(options: UnderLoadOptions, progress: (text: string) => void): LoadedFigures {
+  run(options: UnderLoadOptions, progress: (text: string) => void): UnderLoad {
     const { sim } = this.lab;
     progress("warming up under load");
-    this.openStreams(streamsOf(options, this.clients));
+    const { direction = "up" } = options;
+    if (direction !== "down") this.openStreams(streamsOf(options, this.clients), false);
+    if (direction !== "up") this.openStreams(streamsOf(options, this.clients), true);
+    this.startStreams();
     const rttNs = Math.max(...this.clients.map((client) => client.rttNs));
     if (this.streams.length === 0) this.warmUpWithRequests();
     const warmRate = this.senders.length === 0 ? 0 : this.warmUp(rttNs, options.duration ?? 0);
     const durationNs = options.duration ?? defaultDurationNs(warmRate, rttNs);
     const rate = options.rate ?? defaultRate(durationNs, this.clients);
     const before = this.streams.map(({ connection }) => connection.arrivedBytes);
-    const queues = this.measure(durationNs, rate, progress);
+    const samples = this.measure(durationNs, rate, progress);
+    const { recording } = samples;
+    const account = direction === "both" || this.senders.length === 0 ? [] : accountOf(recording);
     const rates = this.streams.map(({ connection, isIdle }, i) =>
       isIdle ? null : Math.round((8 * Math.max(0, connection.arrivedBytes - before[i]) * SEC) / durationNs),
     );
@@ -111,22 +161,37 @@ class LoadedRun {
     for (const { connection } of this.streams) connection.close();
     this.senders = [];
     this.finishRequests(Infinity);
-    const sent = rates.filter((one) => one !== null);
-    return {
+    const total = (isReversed?: boolean): number | null => {
+      const own = rates.filter(
+        (_, i) => isReversed === undefined || this.streams[i].connection.isReversed === isReversed,
+      );
+      return own.every((one) => one === null) ? null : sum(own, (one) => one ?? 0);
+    };
+    const requests = this.outcomes.sort((a, b) => a.startNs - b.startNs);
+    const queue = recording.queues.at(0);
+    const figures = {
       clients: this.clients.map(({ from }) => from),
       requestsPerSecond: rate,
       durationMs: durationNs / 1e6,
-      goodputBitsPerSecond: sent.length === 0 ? null : sent.reduce((sum, one) => sum + one),
+      goodputBitsPerSecond: total(),
+      direction,
+      uploadBitsPerSecond: total(false),
+      downloadBitsPerSecond: total(true),
       streamBitsPerSecond: rates,
       streamBackends: this.streams.map(({ connection: { backend } }) => backend && backendName(backend)),
-      ...requestFigures(this.outcomes),
+      ...requestFigures(requests),
       requestsWithLoss: this.requestsWithLoss,
-      ...queues,
+      bottleneck: queue ? deviceName(queue.dev) : null,
+      queueMs: queue ? queue.meanNs / MS : null,
+      queue: queue?.text ?? null,
+      account,
+      unsettled: unsettledReason(requests, recording),
     };
+    return withSamples(figures, requests, samples);
   }
 
   /** Like iperf3, it connects the streams one by one before any sends, so a load balancer sees each in turn. */
-  private openStreams(count: number): void {
+  private openStreams(count: number, isReversed: boolean): void {
     for (let i = 0; i < count; i++) {
       const { unlimited, bitsPerSecond } = this.clients[i % this.clients.length];
       const connection = this.connector.connect(this.ends[i % this.ends.length]) as TcpConnection;
@@ -137,9 +202,13 @@ class LoadedRun {
       const isUnlimited = (name: string): boolean =>
         bitsPerSecond === Infinity || this.lab.sim.now === startNs || unlimited.includes(name);
       const isIdle = !connection.hasFailed && isUnlimited(backendName(connection.backend!));
+      connection.isReversed = isReversed;
       this.streams.push({ connection, isIdle });
       if (!isIdle && !connection.hasFailed) this.senders.push(connection);
     }
+  }
+
+  private startStreams(): void {
     const fastest = Math.max(...this.clients.map(({ peakBitsPerSecond }) => peakBitsPerSecond));
     for (const connection of this.senders) connection.stream(fastest);
     this.serveStreams();
@@ -162,7 +231,7 @@ class LoadedRun {
     const startNs = sim.now;
     const burst = Math.max(...this.clients.map(({ burstBytes }) => burstBytes));
     const minNs = Math.max(WARM_UP_RTTS * rttNs, Math.min(WARM_UP_NS, durationNs / 2));
-    const arrived = (): number => this.senders.reduce((sum, { arrivedBytes }) => sum + arrivedBytes, 0);
+    const arrived = (): number => sum(this.senders, ({ arrivedBytes }) => arrivedBytes);
     for (;;) {
       const [stepNs, before] = [Math.ceil(Math.max(rttNs, (sim.now - startNs) / 4, 1000)), arrived()];
       this.runTo(sim.now + stepNs);
@@ -173,26 +242,40 @@ class LoadedRun {
     }
   }
 
-  /** Sends the requests and samples the queues. */
-  private measure(
-    durationNs: number,
-    rate: number,
-    progress: (text: string) => void,
-  ): ReturnType<QueueWatch["longest"]> {
+  /** Sends the requests and takes the samples. */
+  private measure(durationNs: number, rate: number, progress: (text: string) => void): Samples {
     const startNs = this.lab.sim.now;
-    const queues = new QueueWatch(this.lab);
+    const watch = new TransferWatch(this.lab);
+    for (const { sender, receiver } of this.senders) watch.add(sender, receiver);
+    const arrived = (): number[] =>
+      [false, true].map((isDown) =>
+        sum(this.senders, (one) => (one.isReversed === isDown ? one.arrivedBytes : 0)),
+      );
+    const totals = [arrived()];
     let sent = 0;
-    for (let sample = 1; sample <= QUEUE_SAMPLES; sample++) {
-      const sampleNs = Math.round((sample * durationNs) / QUEUE_SAMPLES);
+    for (let sample = 1; sample <= SAMPLES; sample++) {
+      const sampleNs = Math.round((sample * durationNs) / SAMPLES);
       for (; startNsOf(sent, rate) < sampleNs; sent++) {
         this.runTo(startNs + startNsOf(sent, rate));
         this.startRequest(this.ends[sent % this.ends.length]);
       }
       this.runTo(startNs + sampleNs);
-      queues.sample();
-      if (sample % 50 === 1) progress(`measuring under load, ${Math.floor((100 * sample) / QUEUE_SAMPLES)}%`);
+      watch.sample();
+      totals.push(arrived());
+      if (sample % 50 === 1) progress(`measuring under load, ${Math.floor((100 * sample) / SAMPLES)}%`);
     }
-    return queues.longest();
+    watch.stop();
+    const path = new Set(this.clients.flatMap(({ devices }) => devices));
+    const [upBytes, downBytes] = [0, 1].map((end) =>
+      totals.slice(1).map((now, i) => now[end] - totals[i][end]),
+    );
+    return {
+      startNs,
+      durationNs,
+      upBytes,
+      downBytes,
+      recording: watch.recording((dev) => path.has(deviceName(dev))),
+    };
   }
 
   private startRequest(ends: Endpoints): void {
@@ -255,7 +338,7 @@ class LoadedRun {
       this.open.delete(open);
       if (request.tookNs === null || (connection instanceof TcpConnection && connection.hasResent))
         this.requestsWithLoss++;
-      this.outcomes.push({ tookNs: request.tookNs, backend: request.backend });
+      this.outcomes.push({ startNs: request.startNs, tookNs: request.tookNs, backend: request.backend });
     } else if (connection.isReady) open.onWake();
     else {
       connection.client.wq.add(open);
@@ -285,27 +368,24 @@ class LoadedRun {
   }
 }
 
-/** Uses up a fresh lab. The figures are null if the options and the path leave no load. */
+/** Uses up a fresh lab. There are only notes if the options and the path leave no load. */
 export function measureUnderLoad(
   start: () => Lab,
   clients: readonly LoadClient[],
   options: UnderLoadOptions,
   progress: (text: string) => void,
-): { figures: LoadedFigures | null; notes: string[] } {
+): Partial<UnderLoad> & { notes: string[] } {
   const omitsStreams =
     streamsOf(options, clients) === 0 && clients[0].target.protocol === "tcp" && options.streams !== 0;
   if (streamsOf(options, clients) === 0 && options.rate === undefined)
     return {
-      figures: null,
       notes: omitsStreams ? [`${NO_LIMIT}; add --rate to send requests under load`] : [],
     };
   const lab = start();
   const earlier = new Set(lab.notes.lines);
-  const figures = notingLostNodes(lab, "under load", () =>
-    new LoadedRun(lab, clients).run(options, progress),
-  );
+  const result = notingLostNodes(lab, "under load", () => new LoadedRun(lab, clients).run(options, progress));
   return {
-    figures,
+    ...result,
     notes: [...(omitsStreams ? [NO_LIMIT] : []), ...lab.notes.lines].filter((note) => !earlier.has(note)),
   };
 }

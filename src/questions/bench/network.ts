@@ -6,16 +6,20 @@ import type { MachineObserver } from "../../host/observer.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { UsageError } from "../../util/errors.ts";
+import { queueKindsAt } from "../conditions/links.ts";
 import { ConditionsWatch, servicesAt } from "../conditions/watch.ts";
 import type { Endpoints } from "../ends.ts";
 import { namespaceName } from "../ends.ts";
 import { backlogNs } from "../path/pacing.ts";
 import { LISTEN_NS } from "../start.ts";
 import { type Connection, Connector } from "./connection.ts";
-import { type Method, measureGoodput } from "./goodput.ts";
+import { type Goodput, type Method, measureGoodput } from "./goodput.ts";
 import { type BackendPath, tracePaths, traceResponses, worstFigures } from "./path.ts";
+import { ROUND, willRepeat } from "./repeats.ts";
 import { REQUEST_TIMEOUT_NS, Request, requestFigures } from "./request.ts";
-import type { BenchFigures } from "./types.ts";
+import { distributionCurve, type Series } from "./series.ts";
+import { requestIntervals } from "./spread.ts";
+import type { BenchFigures, Intervals } from "./types.ts";
 
 const REQUESTS = 1000;
 
@@ -26,12 +30,16 @@ function drainQueues(lab: Lab): void {
   for (let i = 0; i < lab.segments.size; i++) lab.wait(backlogNs(lab, ports));
 }
 
-/** Sends requests one after another. One that takes longer than `patienceNs` no longer holds up the next. */
-function sendRequests(lab: Lab, connect: () => Connection, patienceNs: number): Request[] {
+/** Sends requests one after another, until they are known to repeat. A slow one no longer holds up the next. */
+function sendRequests(lab: Lab, connect: () => Connection, paths: readonly BackendPath[]): Request[] {
+  const patienceNs =
+    2 * Math.max(...paths.map(({ requestNs }) => requestNs).filter(Number.isFinite), 10 * MS);
   const { sim } = lab;
   const requests: Request[] = [];
   let pending: Request[] = [];
   while (requests.length < REQUESTS || pending.length > 0) {
+    if (requests.length === 2 * ROUND && pending.length === 0 && willRepeat(lab, paths, requests, REQUESTS))
+      break;
     const last = pending.at(-1);
     const nextNs = requests.length === REQUESTS ? Infinity : (last?.startNs ?? -Infinity) + patienceNs;
     if (sim.now >= nextNs) {
@@ -70,7 +78,10 @@ export class NoPathError extends UsageError {
   }
 }
 
-export type ExactFigures = Pick<BenchFigures, "path" | "responsePath" | "network" | "conditions">;
+export type ExactFigures = Pick<
+  BenchFigures,
+  "path" | "responsePath" | "network" | "conditions" | "intervals"
+>;
 
 /** Runs a measurement, and adds a note if it makes a cluster lose a node. `when` names the measurement. */
 export function notingLostNodes<T>({ machines, notes }: Lab, when: string, work: () => T): T {
@@ -95,7 +106,17 @@ export function notingLostNodes<T>({ machines, notes }: Lab, when: string, work:
 export interface Measurement {
   readonly figures: ExactFigures;
   readonly paths: readonly (readonly BackendPath[])[];
+  /** Those of the first client's responses, which can take other links. */
+  readonly back: readonly BackendPath[];
+  readonly series: Series;
 }
+
+/** A path on which no transfer met chance gives exact figures. */
+const intervalsOf = (up: Goodput | null, down: Goodput | null, requests: readonly Request[]): Intervals => ({
+  ...(up?.interval && { "network.goodputBitsPerSecond": up.interval }),
+  ...(down?.interval && { "network.responseBitsPerSecond": down.interval }),
+  ...((up?.interval ?? down?.interval) && requestIntervals("network", requests)),
+});
 
 /** Measures the figures that are the same on every computer. Throws NoPathError for the first client. */
 export function measureNetwork(
@@ -124,37 +145,41 @@ function measureFigures(
   if (paths.length === 0) throw new NoPathError(namespaceName(from));
   const queues = [...lab.segments.values()].map(({ options }) => [options, options.queueBytes] as const);
   progress("measuring the goodput");
-  const goodputBitsPerSecond = measureGoodput(endpoints, connect, paths, { isReversed: false, method });
+  const up = measureGoodput(endpoints, connect, paths, { isReversed: false, method });
   drainQueues(lab);
   lab.wait(REQUEST_TIMEOUT_NS);
   progress("measuring the request latency");
-  const slowestNs = Math.max(...paths.map(({ requestNs }) => requestNs).filter(Number.isFinite), 10 * MS);
-  const requests = sendRequests(lab, connect, 2 * slowestNs);
-  noteProxies(lab, requests);
+  const sent = sendRequests(lab, connect, paths);
+  const requests = Array.from({ length: REQUESTS }, (_, i) => sent[i % sent.length]);
+  noteProxies(lab, sent);
   // Responses come last, so that the figures above meet the same random losses as in older baselines.
   progress("measuring the goodput of responses");
   const back = traceResponses(lab, connect, paths);
   const isOneWay = back.length === 0 && target.protocol === "udp";
-  const responseBitsPerSecond = isOneWay
+  const down = isOneWay
     ? null
     : measureGoodput(endpoints, connect, back.length > 0 ? back : paths, { isReversed: true, method });
   drainQueues(lab);
   for (const [options, bytes] of queues) options.queueBytes = bytes;
   const all = [paths, ...others.map((other) => tracePaths(lab, () => connector.connect(other)))];
   const traced = [...all.flat(), ...back];
+  const devices = traced.flatMap((path) => path.devices);
+  const servers = traced.map(({ backend }) => servicesAt(lab, backend.ns));
+  const [{ congestionControl }] = paths;
   const figures = {
-    conditions: watch.conditions(
-      traced.flatMap(({ devices }) => devices),
-      traced.map(({ backend }) => servicesAt(lab, backend.ns)),
-    ),
+    conditions: { ...watch.conditions(devices, servers), congestionControl, queues: queueKindsAt(devices) },
     path: worstFigures(paths),
     responsePath: back.length === 0 ? null : worstFigures(back),
     network: {
-      goodputBitsPerSecond,
-      responseBitsPerSecond,
+      goodputBitsPerSecond: up?.bitsPerSecond ?? null,
+      responseBitsPerSecond: down?.bitsPerSecond ?? null,
       encryptionNs: encryptionNs(lab),
       ...requestFigures(requests),
+      emulatedRequests: sent.length,
+      account: up?.account ?? [],
+      responseAccount: down?.account ?? [],
     },
+    intervals: intervalsOf(up, down, requests),
   };
-  return { figures, paths: all };
+  return { figures, paths: all, back, series: { idleDistribution: distributionCurve(requests) } };
 }

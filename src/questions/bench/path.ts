@@ -16,9 +16,9 @@ import { ipTotLen } from "../../engine/wire/inet.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { devicesOf, type Link, linksAt, linksOf } from "../conditions/links.ts";
-import type { LinkCondition } from "../conditions/types.ts";
+import type { Conditions, LinkCondition } from "../conditions/types.ts";
 import { steadyLink, withLinks } from "../path/conditions.ts";
-import { type Connection, pollUntil } from "./connection.ts";
+import { type Connection, pollUntil, TcpConnection } from "./connection.ts";
 import { REPLY_TIMEOUT_NS } from "./traffic.ts";
 import type { PathFigures } from "./types.ts";
 
@@ -35,6 +35,7 @@ export interface BackendPath {
   /** All interfaces that it passes, and their segments and qdiscs. */
   readonly devices: readonly NetDevice[];
   readonly links: readonly LinkCondition[];
+  readonly congestionControl: Conditions["congestionControl"];
 }
 
 /** The payload of a request, and of its response. */
@@ -141,7 +142,17 @@ function analyse(
     mssBytes: connection.client.protocol === IPPROTO_TCP ? connection.packetBytes : null,
     fragmented: isFragmented(later.at(-1)!),
   };
-  return { backend: connection.backend!, figures, requestNs, ...linksOn(lab, links, interfaces) };
+  const congestionControl =
+    connection instanceof TcpConnection
+      ? { client: connection.client.congestionControl, server: connection.server!.congestionControl }
+      : null;
+  return {
+    backend: connection.backend!,
+    figures,
+    requestNs,
+    congestionControl,
+    ...linksOn(lab, links, interfaces),
+  };
 }
 
 /** Opens a connection, and returns its path if `isWanted` accepts its backend. `links` still have their losses. */

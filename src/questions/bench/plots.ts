@@ -1,11 +1,12 @@
-/** Chooses the plots of the benchmark's page: lines along a numeric parameter, or else bars. */
+/** Chooses the plots of the benchmark's page: the samples of each set-up, and the figures along a numeric parameter. */
 
 import type { Value } from "../../lab/file/value-range.ts";
 import { parseDuration, parseRate, parseSize } from "../../lab/live/units.ts";
 import { setUpText, variedNames } from "../set-ups.ts";
 import { FIGURES, type Kind, titleOf } from "./figures.ts";
-import type { FigurePlot } from "./page/data.ts";
-import type { Repeats } from "./summary.ts";
+import type { CurvePlot, FigurePlot } from "./page/data.ts";
+import type { Series } from "./series.ts";
+import { type Repeats, typicalRun } from "./summary.ts";
 
 const parsePlain = (text: string): number | null =>
   /^\d*\.?\d+%?$/.test(text) ? Number.parseFloat(text) : null;
@@ -19,32 +20,49 @@ function numbersOf(values: readonly Value[]): number[] | null {
   return (numbers as number[] | undefined) ?? null;
 }
 
-/** Returns a plot for each rate and time of a section, and for each count that varies. */
+/** Returns a plot for each figure of a section that varies along a numeric parameter. */
 export function plotsOf(setUps: readonly Repeats[], kind: Kind): FigurePlot[] {
   const names = variedNames(setUps);
-  if (names.length === 0) return [];
   const [axis] = names
     .map((name) => ({ name, numbers: numbersOf(setUps.map(({ parameters }) => parameters[name])) }))
     .filter(({ numbers }) => numbers !== null)
     .sort((a, b) => new Set(b.numbers).size - new Set(a.numbers).size);
-  const others = names.filter((name) => name !== axis?.name);
+  // Two points would only repeat the table.
+  if (axis === undefined || setUps.length < 3) return [];
+  const others = names.filter((name) => name !== axis.name);
   return FIGURES.filter((figure) => figure.kind === kind).flatMap((figure) => {
-    const { key, scale = 1, unit } = figure;
+    const { key, scale = 1 } = figure;
     const points = setUps.flatMap(({ parameters, figures }, i) => {
       if (!(key in figures)) return [];
       const { median, min, max } = figures[key];
       const range = kind === "Kernel" ? [median, median] : [min, max];
       return {
-        x: axis?.numbers?.[i] ?? i,
-        label: (axis === undefined ? names : [axis.name]).map((name) => parameters[name]).join(", "),
-        series: axis === undefined ? "" : setUpText(parameters, others),
+        x: axis.numbers![i],
+        label: String(parameters[axis.name]),
+        series: setUpText(parameters, others),
         median: median / scale,
         min: range[0] / scale,
         max: range[1] / scale,
       };
     });
-    const isCount = kind === "Path" || unit === undefined;
     const values = new Set(points.flatMap(({ min, max }) => [min, max]));
-    return values.size > Number(isCount) ? { title: titleOf(figure), axis: axis?.name ?? null, points } : [];
+    return values.size > 1 ? { title: titleOf(figure), axis: axis.name, points } : [];
   });
 }
+
+const CURVES: readonly (readonly [keyof Series, CurvePlot["kind"], string])[] = [
+  ["upload", "rate", "Goodput to the server under load (Mbit/s)"],
+  ["download", "rate", "Goodput from the server under load (Mbit/s)"],
+  ["latency", "requests", "Request latency under load (ms)"],
+  ["queue", "wait", "Wait in the longest queue (ms)"],
+  ["loadedDistribution", "distribution", "Distribution of latency under load"],
+  ["idleDistribution", "distribution", "Distribution of idle latency"],
+];
+
+/** Returns the plots of samples that are not all zero. Each set-up shows its typical run. */
+export const curvePlotsOf = (setUps: readonly Repeats[]): CurvePlot[] =>
+  CURVES.map(([key, kind, title]) => ({
+    title,
+    kind,
+    curves: setUps.map((one) => typicalRun(one).series?.[key] ?? []),
+  })).filter(({ curves }) => curves.flat().some(([x, y]) => x > 0 && y > 0));

@@ -29,6 +29,7 @@ import { faultOf } from "./figures.ts";
 import { METHODS, type Method } from "./goodput.ts";
 import { checkUnderLoad, type LoadClient, loadClientOf, UNDER_LOAD_OPTIONS } from "./load-plan.ts";
 import { type ExactFigures, type Measurement, measureNetwork, NoPathError } from "./network.ts";
+import type { Series } from "./series.ts";
 import type { BenchFigures } from "./types.ts";
 
 /** The clients that `--from` lists. */
@@ -50,6 +51,7 @@ export interface Measured extends Pick<BenchFigures, "from" | "to" | "address"> 
   readonly faults: readonly Fault[];
   /** The clients whose requests reach a server. */
   readonly clients: readonly LoadClient[];
+  readonly series: Series;
 }
 
 type Ends = Resolution & Pick<Endpoints, "from"> & { to: string };
@@ -90,7 +92,7 @@ export const BENCH: Question<
     group: "measure",
     summary: "measure a path's throughput, latency and overhead",
     description:
-      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency when idle and under load, and the emulator's CPU time. With several values in --set, it compares them; seeds are repeats. It then times the emulator only with --json, --bytes or --capture-cost. The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
+      "Run a lab file, then measure the path between two endpoints (rules, translations, tunnel overhead), its goodput and request latency when idle and under load, and the emulator's CPU time. With several values in --set, it says which is better and what limits each; seeds are repeats. A comparison times the emulator only with --json, --bytes or --capture-cost. The exit status is 1 if the path is broken or worse than the baseline, and 2 if that is undecided.",
     example: "my-lab.md --set seed=1..5 --report bench.html",
   },
   options: {
@@ -109,8 +111,9 @@ export const BENCH: Question<
       figures: ExactFigures | null,
       faults: readonly Fault[],
       clients: LoadClient[] = [],
+      series: Series = {},
     ) => ({
-      result: { ...ends, figures, faults, clients },
+      result: { ...ends, figures, faults, clients, series },
       isRefuted:
         faults.some(({ undecided }) => !undecided) || (figures !== null && faultOf(figures) !== null),
       doubts: faults.flatMap(({ undecided }) => undecided ?? []),
@@ -130,7 +133,7 @@ export const BENCH: Question<
         from: one.from,
         target: one.targets[0],
       }));
-      const { figures, paths } = measureNetwork(all, progress, options.method);
+      const { figures, paths, back, series } = measureNetwork(all, progress, options.method);
       for (const note of missingTaskNotes(figures.conditions)) lab.notes.add(note);
       // Random loss also fails requests, and UDP needs no response.
       const { failedRequests, requests } = figures.network;
@@ -139,8 +142,10 @@ export const BENCH: Question<
         ...findFaults(lab, from, isInDoubt ? targets : targets.slice(1)),
         ...furtherFaults(lab, others, paths.slice(1)),
       ];
-      const clients = all.flatMap((one, i) => (paths[i].length === 0 ? [] : loadClientOf(one, paths[i])));
-      return findings(figures, faults, clients);
+      const clients = all.flatMap((one, i) =>
+        paths[i].length === 0 ? [] : loadClientOf(one, paths[i], back),
+      );
+      return findings(figures, faults, clients, series);
     } catch (error) {
       const faults = error instanceof NoPathError ? findFaults(lab, from, targets) : [];
       if (faults.length === 0) throw error;

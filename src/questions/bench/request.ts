@@ -47,16 +47,24 @@ export class Request {
   }
 }
 
-export type RequestOutcome = Pick<Request, "tookNs" | "backend">;
+export type RequestOutcome = Pick<Request, "startNs" | "tookNs" | "backend">;
+
+export const RANKS = [50, 95, 99];
+
+/** Returns the times of the requests that were answered. */
+export const sortedTimesMs = (requests: readonly RequestOutcome[]): number[] =>
+  requests.flatMap(({ tookNs }) => (tookNs === null ? [] : tookNs / MS)).sort((a, b) => a - b);
+
+export const percentileOf = (sorted: readonly number[], rank: number): number | null =>
+  sorted[Math.ceil((rank * sorted.length) / 100) - 1] ?? null;
 
 export function requestFigures(requests: readonly RequestOutcome[]): RequestFigures {
   const answered = requests.filter(({ tookNs }) => tookNs !== null);
-  const times = answered.map(({ tookNs }) => tookNs! / MS).sort((a, b) => a - b);
-  const percentile = (rank: number): number | null =>
-    times[Math.ceil((rank * times.length) / 100) - 1] ?? null;
+  const times = sortedTimesMs(requests);
+  const [p50, p95, p99] = RANKS.map((rank) => percentileOf(times, rank));
   const backends = indexBy(answered, ({ backend }) => backend!);
   return {
-    requestMs: { p50: percentile(50), p95: percentile(95), p99: percentile(99) },
+    requestMs: { p50, p95, p99 },
     requests: requests.length,
     failedRequests: requests.length - answered.length,
     backends: [...backends.keys()].sort().map((name) => ({ name, requests: backends.get(name)!.length })),

@@ -1,14 +1,15 @@
 /** The rows of the benchmark's table, with one cell for each set-up. */
 
 import { numberText } from "../../util/number-text.ts";
+import { sum } from "../../util/sum.ts";
+import type { TimeAccount, TimeKind } from "../account/types.ts";
 import { FIGURES, type FigureSummary, type Kind, type SetUpFigures } from "./figures.ts";
-import { type Range, type Repeats, rangeOf } from "./summary.ts";
+import { CLOSE, type Range, type Repeats, rangeOf } from "./summary.ts";
 import type { RequestFigures } from "./types.ts";
 
 /** More backends get no row each. */
 const MAX_BACKENDS = 6;
-/** Medians that are further apart are not called equal, even if their ranges overlap. */
-const CLOSE = 0.1;
+const RELATIVE = "  relative to the first";
 export const ASSUMED_MARK = "*";
 export const CHANCE_MARK = "?";
 
@@ -25,6 +26,8 @@ export interface Row {
   /** Null where a set-up has no value. */
   readonly cells: readonly (Cell | null)[];
 }
+
+export const cellText = (cell: Cell | null): string => (cell === null ? "-" : cell.value + (cell.rest ?? ""));
 
 type Format = (value: number) => string;
 
@@ -68,10 +71,7 @@ export function figureRows(setUps: readonly Repeats[], kind: Kind): Row[] {
     });
     const factors = setUps.map(({ figures }, i) => (i === 0 ? { value: "" } : relativeCell(figures[key])));
     const hasFactors = !isCount && factors.slice(1).some((cell) => cell !== null);
-    return [
-      { label, unit, cells },
-      ...(hasFactors ? [{ label: "  relative to the first", cells: factors }] : []),
-    ];
+    return [{ label, unit, cells }, ...(hasFactors ? [{ label: RELATIVE, cells: factors }] : [])];
   });
 }
 
@@ -104,6 +104,46 @@ export function textRow(
       : { value, rest: ` (${countOf(value)} of ${runs.length})` };
   });
   return cells.every((cell) => cell === null) ? [] : [{ label, cells }];
+}
+
+const TIME_LABELS: Readonly<Record<TimeKind, string>> = {
+  rate: "Time at the bottleneck's rate",
+  encryption: "Time for decryption",
+  queue: "Time behind other traffic",
+  "receive-window": "Time lost to the receive window",
+  "send-buffer": "Time lost to the send buffer",
+  loss: "Time lost to losses",
+  "round-trips": "Time lost to round trips",
+  application: "Time lost in the programs",
+};
+
+/** Returns where the time of a transfer went, or nothing if a full link explains it in every set-up. */
+export function accountRows(
+  setUps: readonly Repeats[],
+  accountOf: (run: SetUpFigures) => TimeAccount | undefined,
+): Row[] {
+  const accounts = setUps.flatMap(({ runs }) => runs.map((run) => accountOf(run) ?? []));
+  if (accounts.every((account) => (account[0]?.kind ?? "rate") === "rate")) return [];
+  return [...new Set(accounts.flat().map(({ kind }) => kind))].flatMap((kind) => {
+    const shareIn = (account: TimeAccount = []): number | null =>
+      account.length === 0 ? null : sum(account, (part) => (part.kind === kind ? part.share : 0));
+    return numberRow(setUps, { label: TIME_LABELS[kind] }, (run) => shareIn(accountOf(run)), percentText);
+  });
+}
+
+/** Separates the rows that are equal in all set-ups, without their factors. A row stays with those that belong to it. */
+export function splitEqual(rows: readonly Row[]): { differing: Row[]; equal: Row[] } {
+  const groups: Row[][] = [];
+  for (const row of rows)
+    if (row.label.startsWith(" ")) groups.at(-1)!.push(row);
+    else groups.push([row]);
+  const values = (group: readonly Row[]): Row[] => group.filter(({ label }) => label !== RELATIVE);
+  const isEqual = (group: readonly Row[]): boolean =>
+    values(group).every(({ cells }) => cells.length > 1 && new Set(cells.map(cellText)).size === 1);
+  return {
+    differing: groups.filter((group) => !isEqual(group)).flat(),
+    equal: groups.filter(isEqual).flatMap(values),
+  };
 }
 
 /** Returns each machine's part of the kernel's time. */

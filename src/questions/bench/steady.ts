@@ -39,6 +39,12 @@ interface Mark {
   readonly bytes: number;
 }
 
+/** What a transfer calls after each read, and once at the end of its warm-up. */
+export interface TransferHooks {
+  afterRead(): void;
+  afterWarmUp(): void;
+}
+
 /** What is known about the path before the transfer. `linkRate` is the payload rate of its slowest segment. */
 interface Expectation {
   readonly path: BackendPath;
@@ -125,18 +131,20 @@ class SteadyState {
     const rate = rateBetween(marks[0], now);
     if (rates.length < SETTLED_INTERVALS || Math.max(...rates) - Math.min(...rates) > SETTLED_SPREAD * rate)
       return null;
-    // Below the link's rate, a plateau of cubic only looks settled.
-    const isFull = rate >= (1 - SETTLED_SPREAD) * linkRate && hasDeepQueues(this.expected);
+    // Below the link's rate, a plateau of cubic only looks settled. A standing queue shows a full link even where
+    // acknowledgements or padding take a part of it.
+    const hasQueue = (this.sender.srttUs * US) / 8 >= 2 * rttNs && rate >= BUSY_FRACTION * linkRate;
+    const isFull = (hasQueue || rate >= (1 - SETTLED_SPREAD) * linkRate) && hasDeepQueues(this.expected);
     return isFull || this.held.ns <= marks[0].ns ? rate : null;
   }
 }
 
-/** Sends an endless stream, and returns its rate in bit/s. It calls `afterRead` after each read. */
+/** Sends an endless stream, and returns its rate in bit/s. */
 export function steadyRate(
   lab: Lab,
   connection: TcpConnection,
   expected: Expectation,
-  afterRead: () => void,
+  { afterRead, afterWarmUp }: TransferHooks,
 ): number {
   const { sim } = lab;
   const { sender } = connection;
@@ -161,7 +169,10 @@ export function steadyRate(
     nextNs = sim.now + (sender.srttUs * US) / 16;
     lapse.advance();
     const now = mark();
-    if (state === null && isWarm(now)) state = new SteadyState(sender, expected, now);
+    if (state === null && isWarm(now)) {
+      state = new SteadyState(sender, expected, now);
+      afterWarmUp();
+    }
     const rate = state?.sample(now) ?? null;
     if (rate !== null) return Math.min(rate, expected.linkRate);
   }

@@ -3,11 +3,12 @@
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { median } from "../../util/median.ts";
-import { isRandom } from "../conditions/links.ts";
 import { FIGURES, type Figure, type FigureSummary, type SetUpFigures, valueAt } from "./figures.ts";
 
 /** Medians that are closer than this fraction count as equal. */
 const EQUAL_SPREAD = 0.01;
+/** Medians that are further apart are not called equal, even if their ranges overlap. */
+export const CLOSE = 0.1;
 /** The ranges of two equal set-ups with five seeds each fail to overlap once in 126 comparisons. */
 export const MIN_SEEDS = 5;
 
@@ -34,25 +35,40 @@ export type Range = Pick<FigureSummary, "median" | "min" | "max">;
 export const rangeOf = (values: readonly number[]): Range | null =>
   values.length === 0 ? null : { median: median(values), min: Math.min(...values), max: Math.max(...values) };
 
-/** Reports whether a set-up has random links, and too few seeds to show how much they vary its figures. */
-export const lacksSeeds = (runs: readonly SetUpFigures[]): boolean =>
-  runs.length < MIN_SEEDS && runs.some(({ conditions }) => conditions.links.some(isRandom));
+/** Reports whether chance affects a run even without load. */
+export const hasRandomPath = ({ intervals = {} }: SetUpFigures): boolean =>
+  Object.keys(intervals).some((key) => key.startsWith("network."));
 
-/**
- * Reports whether drops at a full queue decide a figure of the requests under load, with too few seeds to show that.
- * Which request meets a drop is chance, also on a link without random loss.
- */
-function restsOnDrops(runs: readonly SetUpFigures[], { kind, tail }: Figure): boolean {
-  if (kind !== "Load" || tail === undefined || runs.length >= MIN_SEEDS) return false;
-  // Half as many as the tail holds can fill it with another seed.
-  return runs.some(({ loaded }) => loaded !== null && loaded.requestsWithLoss > (loaded.requests * tail) / 2);
-}
+/** Returns the run with the median goodput. It stands for its set-up where a median makes no sense. */
+export const typicalRun = ({ runs }: Repeats): SetUpFigures =>
+  runs.toSorted((a, b) => (a.network.goodputBitsPerSecond ?? 0) - (b.network.goodputBitsPerSecond ?? 0))[
+    (runs.length - 1) >> 1
+  ];
 
 function figureRange(runs: readonly SetUpFigures[], { key, kind }: Figure): Range | null {
   const range = rangeOf(runs.map((run) => valueAt(run, key)).filter((value) => typeof value === "number"));
   const [{ spread }] = runs;
   // The emulator's repeats are its rounds.
   return range && kind === "Emulator" && spread ? { ...range, min: spread.minNs, max: spread.maxNs } : range;
+}
+
+/** Returns the values that chance could give a figure. Few seeds show too little of that, so their intervals count too. */
+function plausibleRange(runs: readonly SetUpFigures[], figure: Figure): Range & { isEstimate: boolean } {
+  const { median, min, max } = figureRange(runs, figure)!;
+  const ends = runs.length < MIN_SEEDS ? runs.flatMap(({ intervals }) => intervals?.[figure.key] ?? []) : [];
+  return { median, min: Math.min(min, ...ends), max: Math.max(max, ...ends), isEstimate: ends.length > 0 };
+}
+
+/** Compares a figure that both set-ups have. Returns null if further seeds could show a difference. */
+export function differs(
+  runs: readonly SetUpFigures[],
+  others: readonly SetUpFigures[],
+  figure: Figure,
+): boolean | null {
+  const [own, other] = [plausibleRange(runs, figure), plausibleRange(others, figure)];
+  if (Math.abs(own.median - other.median) <= EQUAL_SPREAD * other.median) return false;
+  if (own.min > other.max || own.max < other.min) return true;
+  return own.isEstimate || other.isEstimate ? null : false;
 }
 
 function summaryOf(
@@ -63,17 +79,10 @@ function summaryOf(
   const [own, first] = [figureRange(runs, figure), figureRange(firstRuns, figure)];
   if (own === null) return null;
   if (first === null) return { ...own, ratio: null, differs: null };
-  const isVirtual = figure.kind === "Network" || figure.kind === "Load";
-  const isApart =
-    Math.abs(own.median - first.median) > EQUAL_SPREAD * first.median &&
-    (own.min > first.max || own.max < first.min);
-  const mayBeChance = [runs, firstRuns].some(
-    (some) => (isVirtual && lacksSeeds(some)) || (isApart && restsOnDrops(some, figure)),
-  );
   return {
     ...own,
     ratio: first.median === 0 ? null : own.median / first.median,
-    differs: mayBeChance ? null : isApart,
+    differs: differs(runs, firstRuns, figure),
   };
 }
 

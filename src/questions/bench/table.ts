@@ -4,11 +4,12 @@ import { MS } from "../../engine/sim/sim.ts";
 import { goDuration } from "../../engine/sim/time-units.ts";
 import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";
-import { costsOf, linkTexts, releaseText } from "../conditions/text.ts";
+import { algorithmTexts, costsOf, linkTexts, releaseText } from "../conditions/text.ts";
 import { type ScopedText, scopedTexts, seedListText, variedNames } from "../set-ups.ts";
 import type { Kind, SetUpFigures } from "./figures.ts";
 import {
   ASSUMED_MARK,
+  accountRows,
   backendRows,
   CHANCE_MARK,
   figureRows,
@@ -54,7 +55,10 @@ function conditionLines(setUps: readonly Repeats[]): { heading: string[]; rest: 
   const seeds = seedListText(runs.map(({ seed }) => seed));
   const releases = [...new Set(runs.map(({ conditions }) => releaseText(conditions)))];
   const ends = [...new Set(runs.map(endsText))];
-  const links = textsOf(setUps, ({ conditions }) => linkTexts(conditions));
+  const links = textsOf(setUps, ({ conditions }) => [
+    ...linkTexts(conditions),
+    ...algorithmTexts(conditions),
+  ]);
   const scoped = links.filter(({ scope }) => scope !== "").map(scopedLine);
   const fits = scoped.length <= MAX_SCOPED_LINES;
   return {
@@ -62,7 +66,7 @@ function conditionLines(setUps: readonly Repeats[]): { heading: string[]; rest: 
       ends.length === 1 ? ends[0] : [...new Set(runs.map(({ from, to }) => `${from} -> ${to}`))].join(", "),
       `${releases.join(" and ")}, ${seeds}${runs.length > setUps.length ? ": medians and ranges" : ""}`,
       ...links.flatMap(({ text, scope }) => (scope === "" ? text : [])),
-      ...(fits ? scoped : ["The links that differ between the set-ups follow the table."]),
+      ...(fits ? scoped : ["The conditions that differ between the set-ups follow the table."]),
     ],
     rest: fits ? [] : scoped,
   };
@@ -71,19 +75,22 @@ function conditionLines(setUps: readonly Repeats[]): { heading: string[]; rest: 
 const hasChanceMark = (rows: readonly Row[]): boolean =>
   rows.some(({ cells }) => cells.some((cell) => cell?.rest === CHANCE_MARK));
 
-const chanceText = ([{ runs }]: readonly Repeats[]): string =>
-  runs.length < MIN_SEEDS
-    ? `chance may explain it; add --set seed=1..${MIN_SEEDS}`
+const chanceText = (setUps: readonly Repeats[]): string =>
+  setUps.some(({ runs }) => runs.length < MIN_SEEDS)
+    ? `it is within the measured spread; add --set seed=1..${MIN_SEEDS}`
     : "the medians are apart, but the ranges overlap";
 
 function networkSection(setUps: readonly Repeats[]): Section {
+  const seeds = setUps.map(({ runs }) => String(runs.length));
   const rows = [
+    ...(new Set(seeds).size > 1 ? [{ label: "Seeds", cells: seeds.map((value) => ({ value })) }] : []),
     ...textRow(
       setUps,
       "Tasks running",
       ({ conditions: { tasks } }) => tasks && `${tasks.running} of ${tasks.wanted}`,
     ),
     ...figureRows(setUps, "Network"),
+    ...accountRows(setUps, ({ network }) => network.account),
     ...backendRows(setUps, ({ network }) => network),
   ];
   const costs = setUps
@@ -105,10 +112,13 @@ function loadText({
   requestsPerSecond,
   durationMs,
   clients,
+  direction,
 }: LoadedFigures): string {
   const requests = `${requestsPerSecond} request${requestsPerSecond === 1 ? "" : "s"} per second`;
   const from = clients.length > 1 ? `, from ${clients.length} clients` : "";
-  return `${streams.length > 0 ? `${plural(streams.length, "stream")} and ` : ""}${requests} for ${goDuration(durationMs * MS)}${from}`;
+  const count = plural(streams.length / (direction === "both" ? 2 : 1), "stream");
+  const way = { up: "", down: " from the server", both: " each way" }[direction];
+  return `${streams.length > 0 ? `${count}${way} and ` : ""}${requests} for ${goDuration(durationMs * MS)}${from}`;
 }
 
 function loadSection(setUps: readonly Repeats[]): Section {
@@ -118,6 +128,10 @@ function loadSection(setUps: readonly Repeats[]): Section {
       const rates = loaded?.streamBitsPerSecond.filter((rate) => rate !== null) ?? [];
       return rates.length > 1 ? pick(...rates) / 1e6 : null;
     });
+  const directionRow = (label: string, key: "uploadBitsPerSecond" | "downloadBitsPerSecond"): Row[] =>
+    numberRow(setUps, { label, unit: "Mbit/s" }, ({ loaded }) =>
+      loaded?.direction === "both" && loaded[key] !== null ? loaded[key] / 1e6 : null,
+    );
   const figures = figureRows(setUps, "Load");
   const queue = textRow(setUps, "Longest queue", ({ loaded }) =>
     loaded === null ? null : (loaded.bottleneck?.replace("/host/", "/") ?? "none"),
@@ -133,6 +147,8 @@ function loadSection(setUps: readonly Repeats[]): Section {
         ({ loaded }) => loaded?.requestsWithLoss,
       ),
       ...numberRow(setUps, { label: "Requests sent" }, ({ loaded }) => loaded?.requests),
+      ...directionRow("Uploads", "uploadBitsPerSecond"),
+      ...directionRow("Downloads", "downloadBitsPerSecond"),
       ...streamRow("Slowest stream", Math.min),
       ...streamRow("Fastest stream", Math.max),
       ...queue,

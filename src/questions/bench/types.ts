@@ -1,5 +1,13 @@
 /** The public result of `lab.bench()`. Its declarations must not depend on bundled packages. */
+import type { TimeAccount } from "../account/types.ts";
 import type { Conditions } from "../conditions/types.ts";
+
+export type Interval = readonly [low: number, high: number];
+/** The 95% confidence intervals of the figures that depend on chance, by JSON path and in their units. */
+export type Intervals = Readonly<Record<string, Interval>>;
+
+/** `up` is from the client to the server. */
+export type Direction = "up" | "down" | "both";
 
 /** What a connection passes in one direction. With several backends, each figure is the worst. */
 export interface PathFigures {
@@ -38,6 +46,11 @@ export interface NetworkFigures extends RequestFigures {
   readonly responseBitsPerSecond: number | null;
   /** The CPU time for an ESP packet, as `encryption-cost` sets it; 0 if no machine uses transport mode. */
   readonly encryptionNs: number;
+  /** Fewer than `requests` if the rest would only have repeated them. */
+  readonly emulatedRequests?: number;
+  /** Where the time of the two transfers went; empty without a goodput. Results of earlier releases lack them. */
+  readonly account?: TimeAccount;
+  readonly responseAccount?: TimeAccount;
 }
 
 /** Results in virtual time, of parallel transfers and of the requests beside them. */
@@ -51,7 +64,15 @@ export interface LoadedFigures extends RequestFigures {
   readonly requestsWithLoss: number;
   /** The sum of the streams; null without one. */
   readonly goodputBitsPerSecond: number | null;
-  /** In starting order. Null for a stream that no link limits, which sends nothing. */
+  readonly direction: Direction;
+  /** The sums of each direction; null without a stream. */
+  readonly uploadBitsPerSecond: number | null;
+  readonly downloadBitsPerSecond: number | null;
+  /** Where the streams' time went; empty without streams, and for both directions at once. */
+  readonly account: TimeAccount;
+  /** Why a longer load may give another latency; null if it has settled. */
+  readonly unsettled: string | null;
+  /** In starting order, uploads first. Null for a stream that no link limits, which sends nothing. */
   readonly streamBitsPerSecond: readonly (number | null)[];
   /** The server of each stream; null if it did not connect. */
   readonly streamBackends: readonly (string | null)[];
@@ -59,6 +80,8 @@ export interface LoadedFigures extends RequestFigures {
   readonly bottleneck: string | null;
   /** Their mean wait there. */
   readonly queueMs: number | null;
+  /** That queue with its kind and its limit, as a noun phrase. */
+  readonly queue: string | null;
 }
 
 /** The figures that are the same on every computer. */
@@ -74,4 +97,6 @@ export interface BenchFigures {
   /** From server to client; null if no response arrives. */
   readonly responsePath: PathFigures | null;
   readonly network: NetworkFigures;
+  /** Results of earlier releases lack them. */
+  readonly intervals?: Intervals;
 }

@@ -53,6 +53,24 @@ function qdiscSettings(qdisc: Qdisc): Partial<LinkCondition> {
   return qdisc.kind === "pfifo" ? { queuePackets: qdisc.limit } : { queueBytes: qdisc.limit };
 }
 
+/** Returns the kind and the limit of the innermost qdisc that has carried most of an interface's traffic, or null. */
+export function queueOf(dev: NetDevice): (Pick<LinkCondition, "kind"> & Partial<LinkCondition>) | null {
+  const all = qdiscsOf(dev);
+  const ownBytes = (qdisc: Qdisc): number =>
+    qdisc.children().reduce((bytes, child) => bytes - (all.includes(child) ? child.bytes : 0), qdisc.bytes);
+  const [busiest] = all.toSorted((a, b) => ownBytes(b) - ownBytes(a));
+  return busiest === undefined ? null : { kind: busiest.kind, ...qdiscSettings(busiest) };
+}
+
+/** These keep their packets in a FIFO, as a link does. */
+const DROP_TAIL = ["pfifo", "bfifo", "pfifo_fast", "tbf", "htb", "netem", "prio"];
+
+/** Returns the kinds of queue that the interfaces have. */
+export function queueKindsAt(devices: readonly NetDevice[]): string[] {
+  const kinds = devices.flatMap((dev) => queueOf(dev)?.kind ?? (dev.ops.kind === "nic" ? "pfifo" : []));
+  return [...new Set(kinds.map((kind) => (DROP_TAIL.includes(kind) ? "drop-tail" : kind)))].sort();
+}
+
 /** A link with the interfaces whose traffic passes it. */
 export interface Link {
   readonly devices: readonly NetDevice[];

@@ -18,25 +18,35 @@ function scaledText(value: number, base: number, units: readonly string[]): stri
 }
 
 /** A lab file's `64k` is a multiple of 1024. */
-const sizeText = (bytes: number): string =>
+export const sizeText = (bytes: number): string =>
   bytes % 1024 === 0
     ? scaledText(bytes, 1024, ["bytes", "KiB", "MiB"])
     : scaledText(bytes, 1000, ["bytes", "kB", "MB"]);
 
+export const rateText = (bitsPerSecond: number): string =>
+  scaledText(bitsPerSecond, 1000, ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"]);
+
+export const probabilityText = (fraction: number): string => `${short(100 * fraction)}%`;
+
+/** Returns a queue's limit, such as `1 MB` or `1000 packets`; null if it has none. */
+export const queueLimitText = ({ queueBytes, queuePackets }: Partial<LinkCondition>): string | null =>
+  queueBytes !== undefined
+    ? sizeText(queueBytes)
+    : queuePackets !== undefined
+      ? `${queuePackets} packets`
+      : null;
+
 function settingsText(link: LinkCondition): string {
-  const { kind, bitsPerSecond, latencyMs, jitterMs, loss, reorder, queueBytes, queuePackets, mtu } = link;
+  const { kind, bitsPerSecond, latencyMs, jitterMs, loss, reorder, mtu } = link;
   const isSegment = kind === "segment";
   return [
     !isSegment && kind,
-    bitsPerSecond === null
-      ? isSegment && "no rate limit"
-      : scaledText(bitsPerSecond, 1000, ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"]),
+    bitsPerSecond === null ? isSegment && "no rate limit" : rateText(bitsPerSecond),
     (isSegment || latencyMs > 0) && `${short(latencyMs)} ms`,
     jitterMs > 0 && `${short(jitterMs)} ms jitter`,
-    loss > 0 && `${short(100 * loss)}% loss`,
-    reorder > 0 && `${short(100 * reorder)}% reordering`,
-    queueBytes !== undefined && `queue ${sizeText(queueBytes)}`,
-    queuePackets !== undefined && `queue ${queuePackets} packets`,
+    loss > 0 && `${probabilityText(loss)} loss`,
+    reorder > 0 && `${probabilityText(reorder)} reordering`,
+    queueLimitText(link) !== null && `queue ${queueLimitText(link)}`,
     mtu !== undefined && mtu !== ETHERNET_MTU && `MTU ${mtu}`,
   ]
     .filter(Boolean)
@@ -51,6 +61,16 @@ export const linkTexts = ({ links }: Conditions): string[] =>
   groupBy(links, settingsText).map(
     (group) => `${shortList(group.map(({ name }) => name))}: ${settingsText(group[0])}`,
   );
+
+/** Returns `TCP cubic, drop-tail queues`, or nothing if neither is known. */
+export function algorithmTexts({ congestionControl, queues = [] }: Conditions): string[] {
+  const { client, server } = congestionControl ?? {};
+  const parts = [
+    client && `TCP ${client}${client === server ? "" : ` at the client and ${server} at the server`}`,
+    queues.length > 0 && `${queues.join(" and ")} queues`,
+  ].filter(Boolean);
+  return parts.length === 0 ? [] : [parts.join(", ")];
+}
 
 /** Returns a clause for each cost that the figures rest on. */
 export function costsOf({

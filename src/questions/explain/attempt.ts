@@ -7,6 +7,8 @@ import type { Trail } from "../../lab/diagnosis/trail.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
+import { RequestWatch } from "../account/request.ts";
+import type { RequestTime } from "../account/types.ts";
 import { Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
 import { suspectsOf } from "./suspects/index.ts";
@@ -18,6 +20,8 @@ export interface Attempt extends Diagnosis {
   readonly result: ShellResult;
   /** The decisions that its packets met, if it failed. */
   readonly suspects: readonly Suspect[];
+  /** Where its time went, if it was slow. Only {@link attemptAll} measures that. */
+  readonly time?: RequestTime | null;
   /** Returns the connections that a machine opened meanwhile, or all. */
   trails(machine?: string): Trail[];
 }
@@ -57,7 +61,9 @@ export function repeat(trial: Trial, request: Request, times: number): Attempt |
 
 /** Repeats a request that works until it meets a backend that fails, if there may be one. */
 export function attemptAll(trial: Trial, request: Request): Attempt {
-  const first = attempt(trial, request);
+  const watch = new RequestWatch(trial.lab);
+  const plain = attempt(trial, request);
+  const first = { ...plain, time: watch.finish(request.machine, plain.trails, plain.faults.length > 0) };
   if (first.faults.length > 0) return first;
   const { repeats, doubts } = otherBackends(trial.lab, first.command.machine, first.trails());
   return repeat(trial, request, repeats) ?? { ...first, doubts: [...first.doubts, ...doubts] };

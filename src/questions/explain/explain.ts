@@ -9,6 +9,7 @@ import type { LoadedLabFile } from "../../lab/file/run.ts";
 import { gapsOf, gapText } from "../../lab/import/gaps.ts";
 import { type Doubt, judge } from "../../lab/verdict.ts";
 import { UsageError } from "../../util/errors.ts";
+import { slownessWarnings } from "../account/request.ts";
 import { caveatsOf, lossClauses, planItems } from "../plan/items.ts";
 import { Baseline } from "../repair/baseline.ts";
 import { hasDesign } from "../repair/goal.ts";
@@ -88,7 +89,7 @@ export function explainRequest(
 ): Explanation {
   const goal = new RequestGoal(loaded, request);
   const { trial, since, initial: attempt } = goal;
-  const { result, faults, doubts } = attempt;
+  const { result, faults, doubts, time } = attempt;
   for (const note of trial.notes) onNote(note);
   const { status, text: output } = result;
   if (isMistyped(result)) throw new UsageError((result.misuse ?? output).trim().split("\n")[0], 2);
@@ -99,6 +100,7 @@ export function explainRequest(
   const state = dumpedStateOn(trial.lab, requests);
   // Beside a proven cause, a full table is a second problem.
   const warnings = [...(isRefuted ? state.doubts.map(({ what }) => what) : []), ...state.warnings];
+  if (time) warnings.push(...slownessWarnings(time));
   const judgement = judge(isRefuted, [
     ...state.doubts,
     ...doubts,
@@ -111,6 +113,7 @@ export function explainRequest(
     ...judgement,
     facts: [...new Set(trails?.flatMap(factsOf))],
     ...(warnings.length > 0 && { warnings }),
+    ...(time && { time }),
   };
   if (!isRefuted) return { ...observed, causes: [], fix: null, status, output, tries: 0 };
   return { ...observed, ...searchFix(goal, onProgress, onPlanning), status, output };

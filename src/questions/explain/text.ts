@@ -3,6 +3,7 @@
 import { formatDoubts } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
+import { requestTimeLines } from "../account/request.ts";
 import { commandText, printCause } from "../cause-text.ts";
 import { printWarnings } from "../check-text.ts";
 import type { Output } from "../output.ts";
@@ -19,6 +20,12 @@ const NOT_DUMPED =
 
 export function printExplanation(explanation: Explanation, hasDumps: boolean, output: Output): void {
   printOutcome(explanation, hasDumps, output);
+  if (explanation.time !== undefined)
+    output.out(
+      `\n${requestTimeLines(explanation.time)
+        .map((line) => `${wrap(line, " ".repeat(7))}\n`)
+        .join("")}`,
+    );
   printWarnings(explanation.warnings ?? [], output);
   if (explanation.verdict === "true" && hasDumps) output.out(`${wrap(NOT_DUMPED)}\n`);
 }

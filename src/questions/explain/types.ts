@@ -3,6 +3,7 @@
 import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
 import type { ReachChange } from "../../lab/reach/types.ts";
 import type { Judgement } from "../../lab/verdict.ts";
+import type { RequestTime } from "../account/types.ts";
 import type { PlanItem } from "../plan/types.ts";
 
 /** A command to run after the commands of a lab file. */
@@ -37,8 +38,10 @@ export interface Explanation extends Judgement {
   readonly ok: boolean;
   /** What was observed: where each failed connection went wrong, and the decisions on its way. */
   readonly facts: readonly string[];
-  /** For dumps: the crowded tables, drop counters and kernel messages on the path. Absent if there are none. */
+  /** What slowed the command and, for dumps, the crowded tables, drop counters and kernel messages on the path. Absent if there are none. */
   readonly warnings?: readonly string[];
+  /** Where the time of its TCP connections went. Absent if they spent under 100 ms in the network. */
+  readonly time?: RequestTime;
   /** In the order in which they were found: each can hide the next. Empty if the command works. */
   readonly causes: readonly Cause[];
   /** null if the command works, or if no harmless candidate helped. */

@@ -1,10 +1,15 @@
 /** Seeds are repeats, and one table goes to the terminal, Markdown, CSV and HTML. */
+
 import { describe, expect, test } from "vitest";
 import { compareRounds } from "../../../src/cli/bench/kernel/statistics.ts";
+import { answerOf } from "../../../src/questions/bench/answer.ts";
 import { benchCsv } from "../../../src/questions/bench/csv.ts";
 import type { SetUpFigures } from "../../../src/questions/bench/figures.ts";
-import { headingText, sectionText } from "../../../src/questions/bench/layout.ts";
+import { answerText, headingText, sectionText } from "../../../src/questions/bench/layout.ts";
+import { undecidedSetUps } from "../../../src/questions/bench/ranking.ts";
 import { markdownOf, reportOf } from "../../../src/questions/bench/report.ts";
+import { requestFigures } from "../../../src/questions/bench/request.ts";
+import { requestIntervals } from "../../../src/questions/bench/spread.ts";
 import { summarize } from "../../../src/questions/bench/summary.ts";
 import { tableOf } from "../../../src/questions/bench/table.ts";
 
@@ -12,14 +17,17 @@ const GOODPUT = "network.goodputBitsPerSecond";
 const COUNTS = { namespaces: 2, interfaces: 2, translations: 0, conntrackEntries: 0, overheadBytes: 0 };
 
 interface Variation {
+  /** With loss, the goodput of each run has an interval of 10% each way. */
   readonly loss?: number;
+  readonly ms?: number;
+  readonly limit?: string;
   readonly assumed?: string[];
   readonly backendsOf?: (seed: number) => string[];
 }
 
 /** Returns one run for each rate in Mbit/s, with the seeds from 1 on. */
 function runsOf(mode: string, rates: readonly number[], variation: Variation = {}): SetUpFigures[] {
-  const { loss = 0, assumed = [], backendsOf = () => ["b/host:80"] } = variation;
+  const { loss = 0, ms = 4, limit = "the link", assumed = [], backendsOf = () => ["b/host:80"] } = variation;
   const link = {
     name: "lan",
     kind: "segment",
@@ -51,11 +59,13 @@ function runsOf(mode: string, rates: readonly number[], variation: Variation = {
       goodputBitsPerSecond: rate * 1e6,
       responseBitsPerSecond: null,
       encryptionNs: 0,
-      requestMs: { p50: 4, p95: 4, p99: 4 },
+      requestMs: { p50: ms, p95: ms, p99: ms },
+      account: [{ kind: "rate", share: 1, machine: "a", cause: limit }],
       requests: 10 * backendsOf(i).length,
       failedRequests: 0,
       backends: backendsOf(i).map((name) => ({ name, requests: 10 })),
     },
+    intervals: Object.fromEntries(loss === 0 ? [] : [[GOODPUT, [0.9e6 * rate, 1.1e6 * rate] as const]]),
     loaded: null,
   }));
 }
@@ -71,7 +81,9 @@ describe("a difference", () => {
     ["with ranges that overlap", [90, 91, 92, 93, 94], [70, 71, 72, 73, 90], 0.01, false],
     ["within 1%", [100], [99.5], 0, false],
     ["of one seed without random links", [100], [98], 0, true],
-    ["of too few seeds with loss", [90, 91, 92, 93], [50, 51, 52, 53], 0.01, null],
+    ["beyond the spread of one run", [90], [81], 0.01, true],
+    ["within that spread", [90], [83], 0.01, null],
+    ["within the spread of too few seeds", [90, 91, 92, 93], [80, 81, 82, 83], 0.01, null],
   ])("%s", (_, first, second, loss, differs) => {
     const [, { parameters, figures }] = summarize([...runsOf("a", first), ...runsOf("b", second, { loss })]);
     expect(parameters).toEqual({ mode: "b" });
@@ -82,8 +94,17 @@ describe("a difference", () => {
   test("under load is undecided for the percentiles that drops at a full queue can move", () => {
     const [first, second] = [1, 2].map((ms) => {
       const [run] = runsOf(`${ms}`, [9]);
-      const loaded = { requestMs: { p50: ms, p95: ms, p99: ms }, requests: 200, requestsWithLoss: 8 };
-      return { ...run, loaded } as SetUpFigures;
+      // Eight of the requests lose their SYN.
+      const requests = Array.from({ length: 200 }, (_, i) => ({
+        startNs: i,
+        tookNs: 1e6 * (i % 25 === 0 ? 1000 + i * ms : ms),
+        backend: "b",
+      }));
+      return {
+        ...run,
+        loaded: requestFigures(requests),
+        intervals: requestIntervals("loaded", requests),
+      } as SetUpFigures;
     });
     const { figures } = summarize([first, second])[1];
     const differs = ["p50", "p95", "p99"].map((rank) => figures[`loaded.requestMs.${rank}`].differs);
@@ -97,6 +118,58 @@ describe("a difference", () => {
     expect([ratio!, ...interval!].map((one) => one.toFixed(4))).toEqual(["1.2000", "1.1895", "1.2105"]);
     expect(differs).toBe(true);
     expect(compareRounds(times(1.04), first).differs).toBe(false);
+  });
+});
+
+describe("the answer", () => {
+  const answer = (...setUps: SetUpFigures[][]) => answerText(answerOf(summarize(setUps.flat())));
+  const LOSSY = { loss: 0.01 };
+
+  test("has the winner, the factor and each limit", () => {
+    expect(answer(runsOf("a", [2.7], { ...LOSSY, limit: "random loss" }), runsOf("b", [579]))).toBe(
+      `mode=b is better:
+  goodput: 579 Mbit/s with mode=b; 2.70 with mode=a (214 times lower)
+  idle latency: no difference, 4 ms
+Limits:
+  goodput with mode=a: random loss
+  goodput with mode=b: the link
+
+`,
+    );
+  });
+
+  test.each([
+    ["The path gives:", []],
+    ["The set-ups perform equally in virtual time:", [runsOf("b", [90.5])]],
+    ["No set-up is clearly better:", [runsOf("b", [85], LOSSY)]],
+    ["mode=b is better:", [runsOf("b", [90], { ms: 3 })]],
+    ["mode=a and mode=c are best:", [runsOf("b", [80]), runsOf("c", [90])]],
+    [
+      "It is a trade-off. Choose mode=a for goodput, or mode=b for idle latency:",
+      [runsOf("b", [80], { ms: 3 })],
+    ],
+    [
+      "mode=a is better, with the assumed cost of encryption:",
+      [runsOf("b", [80], { assumed: ["encryption-cost"] })],
+    ],
+    ["mode=b is broken: a bulk transfer", [runsOf("b", [0], { ms: 1 })]],
+  ])("starts with %j", (start, others) => {
+    expect(answer(runsOf("a", [90]), ...others).slice(0, start.length)).toBe(start);
+  });
+
+  test.each([
+    [[90, 50], ""],
+    [[90, 89], ""],
+    [[90, 80], "90 80"],
+    [[20, 80, 90], "90 80"],
+    [[50, 45, 90], "50 45"],
+  ])("for the rates %j needs further seeds of %j", (rates, repeated) => {
+    const setUps = summarize(rates.flatMap((rate) => runsOf(`${rate}`, [rate], LOSSY)));
+    expect(
+      undecidedSetUps(setUps)
+        .map(({ parameters }) => parameters["mode"])
+        .join(" "),
+    ).toBe(repeated);
   });
 });
 
@@ -115,7 +188,7 @@ describe("the terminal's table", () => {
       "lan: 100 Mbit/s, 1 ms",
     ]);
     for (const row of [
-      /Tasks running +2 of 4 +2 of 4\n/,
+      /Equal in all set-ups:\n +Tasks running +2 of 4 +Failed requests +0\n/,
       /Goodput \(Mbit.s\) +88 \(85-90\) +74 \(70-77\)\*\n +relative to the first +0\.84x\n/,
       /p99 \(ms\) +4 +4\*\n +relative to the first +no difference\n/,
       /Answered by c.host:80 +0% +50%\n/,
@@ -125,8 +198,8 @@ describe("the terminal's table", () => {
   });
 
   test("marks a factor that chance could explain", () => {
-    expect(textOf(runsOf("a", [90]), runsOf("b", [45], { loss: 0.01 }))).toMatch(
-      /With mode=b: lan: .*1% loss\n.*0\.50x\?\n.*\n\? Undecided/s,
+    expect(textOf(runsOf("a", [90]), runsOf("b", [83], { loss: 0.01 }))).toMatch(
+      /With mode=b: lan: .*1% loss\n.*0\.92x\?\n.*\n\? Undecided/s,
     );
   });
 
@@ -147,13 +220,18 @@ describe("the terminal's table", () => {
 
   test("fits many set-ups into 80 columns", () => {
     const text = textOf(...Array.from({ length: 30 }, (_, i) => runsOf(`mode-${i}`, [i + 1])));
-    expect(text).toMatch(/\nPath \(counted\)\n.*mode-29/s);
+    expect(text).toMatch(/mode-29.*\nPath \(counted\)\nEqual in all/s);
     expect(text.split("\n").filter(({ length }) => length > 80)).toEqual([]);
   });
 });
 
 describe("the files", () => {
-  const about = { file: "lab.md", command: "meshwire bench lab.md", notes: ["Note: see `--kernel`."] };
+  const about = {
+    file: "lab.md",
+    command: "meshwire bench lab.md",
+    answer: [],
+    notes: ["Note: see `--kernel`."],
+  };
   const report = (...modes: string[]) =>
     reportOf(summarize(modes.flatMap((mode) => runsOf(mode, [8, 9]))), about);
 
@@ -165,12 +243,18 @@ describe("the files", () => {
   });
 
   test.each([
-    [["500us", "1ms"], "mode", [5e5, 1e6]],
-    [["0", "0.5%"], "mode", [0, 0.5]],
-    [["host", "mesh"], null, [0, 1]],
+    [["500us", "1ms", "1s"], "mode", [5e5, 1e6, 1e9]],
+    [["0", "0.5%", "1%"], "mode", [0, 0.5, 1]],
   ])("the plot of %j", (modes, axis, places) => {
     const [plot] = report(...modes).sections[0].plots;
     expect(plot).toMatchObject({ axis, points: places.map((x) => ({ x, median: 8.5, min: 8, max: 9 })) });
+  });
+
+  test("no plot repeats the table", () => {
+    expect([report("a", "b", "c"), report("1", "2")].map(({ sections }) => sections[0].plots)).toEqual([
+      [],
+      [],
+    ]);
   });
 
   test("CSV has a row for each run", () => {

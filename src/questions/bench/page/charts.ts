@@ -1,47 +1,72 @@
-/** Draws one figure of all set-ups, with its range over the seeds. */
+/** Draws the samples of all set-ups, and a figure along a parameter with its range over the seeds. */
 import * as Plot from "@observablehq/plot";
 import { groupBy } from "../../../util/group-by.ts";
 import { numberText } from "../../../util/number-text.ts";
 import { DASHES, STYLE, tickText, widthOf, withGroupRoles } from "../../sweep/page/plots.ts";
-import type { FigurePlot, Point } from "./data.ts";
+import type { CurvePlot, FigurePlot, Point } from "./data.ts";
 
-const BAR_HEIGHT = 24;
-const BARS_WIDTH = 200;
+const CURVES_WIDTH = 560;
 const LINES_WIDTH = 330;
 const MARGIN = { left: 52, right: 32 };
 /** Values that span this factor get a logarithmic axis. */
 const LOG_SPAN = 50;
 
-/** Draws bars from zero. Each has its value as text, so there is no axis. */
-function barChart(points: readonly Point[]): Element {
-  const marginLeft = widthOf(points.map(({ label }) => label)) + 10;
-  const marginRight = 64;
-  return Plot.plot({
-    style: STYLE,
-    marginLeft,
-    marginRight,
-    marginTop: 0,
-    marginBottom: 0,
-    width: marginLeft + BARS_WIDTH + marginRight,
-    height: points.length * BAR_HEIGHT,
-    x: { axis: null, domain: [0, Math.max(...points.map(({ max }) => max)) || 1] },
-    y: { type: "band", domain: points.map(({ label }) => label), label: null, tickSize: 0, padding: 0.2 },
-    marks: [
-      Plot.barX(points, { x: "median", y: "label", fill: "var(--bar)" }),
-      Plot.ruleY(
-        points.filter(({ min, max }) => min < max),
-        { x1: "min", x2: "max", y: "label", marker: "tick" },
+/** The palette of Okabe and Ito, which stays distinct with colour blindness, without its yellow and black. */
+const COLOURS = ["#0a84d0", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"];
+export const DISTINCT_CURVES = COLOURS.length;
+
+/** Returns the line of a set-up. Dashes keep equal curves visible. */
+export const strokeOf = (setUp: number): { stroke: string; strokeDasharray: string } => ({
+  stroke: COLOURS[setUp % COLOURS.length],
+  strokeDasharray: DASHES[setUp % DASHES.length],
+});
+
+/** A few timeouts would flatten all other latencies on a linear axis. */
+function latencyScale(values: readonly number[]): Plot.ScaleOptions {
+  const [min, max] = [Math.min(...values), Math.max(...values)];
+  if (min <= 0 || max / min < LOG_SPAN / 2) return { domain: [0, max], nice: true, ticks: 5 };
+  const steps = max / min > 1000 ? [1] : [1, 2, 5];
+  const all = Array.from({ length: 12 }, (_, i) => steps.map((step) => step * 10 ** (i - 6))).flat();
+  const ticks = all.slice(
+    all.findLastIndex((tick) => tick <= min),
+    all.findIndex((tick) => tick >= max) + 1,
+  );
+  return { type: "log", domain: [ticks[0], ticks.at(-1)], ticks };
+}
+
+/** Draws the curves of the set-ups with the indexes `shown`. */
+export function curveChart({ title, kind, curves }: CurvePlot, shown: readonly number[]): Element {
+  const isDistribution = kind === "distribution";
+  const values = shown.flatMap((i) => curves[i]).map(([x, y]) => (isDistribution ? x : y));
+  const scale = {
+    ...(kind === "rate" || values.length === 0 ? { zero: true, nice: true, ticks: 5 } : latencyScale(values)),
+    tickFormat: (value: number) => value.toLocaleString("en-US", { maximumSignificantDigits: 4 }),
+  };
+  const x = isDistribution
+    ? { ...scale, label: "Latency (ms)" }
+    : { zero: true, nice: true, label: "Time after the warm-up (s)" };
+  const y = isDistribution
+    ? { domain: [0, 100], ticks: 5, tickFormat: (value: number) => `${value}%` }
+    : scale;
+  const curve = isDistribution ? "step-after" : "linear";
+  return withGroupRoles(
+    Plot.plot({
+      style: STYLE,
+      ariaLabel: title,
+      width: Math.min(CURVES_WIDTH, window.innerWidth - 70),
+      height: 210,
+      marginLeft: MARGIN.left,
+      marginTop: 12,
+      marginBottom: 44,
+      x: { ...x, labelAnchor: "center", labelArrow: "none" },
+      y: { ...y, label: null, grid: true },
+      marks: shown.map((i) =>
+        kind === "requests"
+          ? Plot.dot(curves[i], { fill: strokeOf(i).stroke, r: 1.8 })
+          : Plot.line(curves[i], { ...strokeOf(i), curve }),
       ),
-      Plot.text(points, {
-        x: "max",
-        y: "label",
-        text: ({ median }) => numberText(median),
-        textAnchor: "start",
-        dx: 6,
-      }),
-      Plot.ruleX([0]),
-    ],
-  });
+    }),
+  );
 }
 
 function lineChart(axis: string, points: readonly Point[]): Element {
@@ -92,5 +117,4 @@ function lineChart(axis: string, points: readonly Point[]): Element {
   });
 }
 
-export const chartOf = ({ axis, points }: FigurePlot): Element =>
-  withGroupRoles(axis === null ? barChart(points) : lineChart(axis, points));
+export const chartOf = ({ axis, points }: FigurePlot): Element => withGroupRoles(lineChart(axis, points));

@@ -1,22 +1,84 @@
-/** The script of the benchmark's page: its conditions, its table, and a plot of each figure. */
+/** The script of the benchmark's page: its answer, its conditions, its table and its plots. */
+
 import { type JSX, render } from "preact";
+import { useState } from "preact/hooks";
 import { Drawing } from "../../sweep/page/drawing.tsx";
-import { chartOf } from "./charts.ts";
+import { chartOf, curveChart, DISTINCT_CURVES, strokeOf } from "./charts.ts";
 import type { BenchPageData, PageSection } from "./data.ts";
+
+const withCode = (line: string): (JSX.Element | string)[] =>
+  line.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part));
+
+function Answer({ answer }: Pick<BenchPageData, "answer">): JSX.Element {
+  return (
+    <section class="answer">
+      {answer.map(({ text, items }) => (
+        <div key={text}>
+          <h2>{text}</h2>
+          {items.length > 0 && (
+            <ul>
+              {items.map((item) => (
+                <li key={item}>{withCode(item)}</li>
+              ))}
+            </ul>
+          )}
+        </div>
+      ))}
+    </section>
+  );
+}
+
+function Curves({ legend, curvePlots }: Pick<BenchPageData, "legend" | "curvePlots">): JSX.Element {
+  const [shown, setShown] = useState([...legend.keys()].slice(0, DISTINCT_CURVES));
+  const toggle = (setUp: number): void =>
+    setShown([...legend.keys()].filter((i) => shown.includes(i) !== (i === setUp)));
+  return (
+    <section>
+      <div class="controls">
+        {legend.filter(Boolean).map((name, i) => (
+          <label key={name}>
+            <input type="checkbox" checked={shown.includes(i)} onChange={() => toggle(i)} />
+            <svg width="36" height="10" aria-hidden="true">
+              <path
+                d="M3 5H31"
+                stroke-width="2.5"
+                stroke={strokeOf(i).stroke}
+                stroke-dasharray={strokeOf(i).strokeDasharray}
+              />
+            </svg>
+            {name}
+          </label>
+        ))}
+      </div>
+      <div class="panels">
+        {curvePlots.map((plot) => (
+          <div key={plot.title}>
+            <h3>{plot.title}</h3>
+            <Drawing draw={() => curveChart(plot, shown)} inputs={[shown]} />
+          </div>
+        ))}
+      </div>
+    </section>
+  );
+}
 
 function Lines({ lines }: { lines: readonly string[] }): JSX.Element {
   return (
     <>
       {lines.map((line) => (
-        <p key={line}>
-          {line.split("`").map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}
-        </p>
+        <p key={line}>{withCode(line)}</p>
       ))}
     </>
   );
 }
 
-function Rows({ section: { title, rows }, columns }: { section: PageSection; columns: number }): JSX.Element {
+function Rows({
+  section: { title, rows, equal },
+  columns,
+}: {
+  section: PageSection;
+  columns: number;
+}): JSX.Element {
   return (
     <tbody>
       <tr>
@@ -30,6 +92,14 @@ function Rows({ section: { title, rows }, columns }: { section: PageSection; col
           {cells.map((cell, column) => (
             <td key={column}>{cell}</td>
           ))}
+        </tr>
+      ))}
+      {equal.map(([label, value]) => (
+        <tr key={label} class={label.startsWith(" ") ? "minor soft" : undefined}>
+          <th scope="row">{label}</th>
+          <td colSpan={columns - 1}>
+            {value} <span class="soft">(all)</span>
+          </td>
         </tr>
       ))}
     </tbody>
@@ -52,12 +122,22 @@ function Plots({ title, plots }: PageSection): JSX.Element {
   );
 }
 
-function Benchmark({ file, command, heading, columns, sections, notes }: BenchPageData): JSX.Element {
+function Benchmark({
+  file,
+  command,
+  answer,
+  heading,
+  columns,
+  sections,
+  notes,
+  ...curves
+}: BenchPageData): JSX.Element {
   const plotted = sections.filter(({ plots }) => plots.length > 0);
   return (
     <>
       <header>
         <h1>Benchmark of {file}</h1>
+        <Answer answer={answer} />
         <Lines lines={heading} />
         <pre class="replay">{command}</pre>
         <Lines lines={notes} />
@@ -82,13 +162,12 @@ function Benchmark({ file, command, heading, columns, sections, notes }: BenchPa
           </div>
           <Lines lines={sections.flatMap(({ remarks }) => remarks)} />
         </section>
-        {plotted.length > 0 && (
-          <div class="plots">
-            {plotted.map((section) => (
-              <Plots key={section.title} {...section} />
-            ))}
-          </div>
-        )}
+        <div class="plots">
+          {curves.curvePlots.length > 0 && <Curves {...curves} />}
+          {plotted.map((section) => (
+            <Plots key={section.title} {...section} />
+          ))}
+        </div>
       </main>
     </>
   );

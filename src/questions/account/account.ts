@@ -1,0 +1,170 @@
+/**
+ * Divides the time of a transfer. The busiest resource on the path was either sending, which takes the time that its rate
+ * dictates, or idle. The idle time goes to whatever the senders were waiting for meanwhile.
+ */
+
+import { MS, US } from "../../engine/sim/sim.ts";
+import { indexBy } from "../../util/group-by.ts";
+import { numberText } from "../../util/number-text.ts";
+import { sum } from "../../util/sum.ts";
+import { shortNamespaceName } from "../ends.ts";
+import type { SenderLog, Wait } from "./senders.ts";
+import type { TimeAccount, TimePart } from "./types.ts";
+import type { Recording, ResourceUse } from "./watch.ts";
+
+/** A resource that is busy for this fraction of the time is the limit. */
+const FULL = 0.9;
+/** Resources whose loads are this close carry the same traffic at the same rate. */
+const EQUAL_LOAD = 0.95;
+const MIN_SHARE = 0.01;
+/** More than the headers of a segment in two tunnels, and of its acknowledgement. Traffic beyond that is not the transfer's. */
+const MAX_HEADER_BYTES = 400;
+
+/** The steps from the first activity of a sender to the last, or all. */
+function activeSteps({ stepsNs, senders }: Recording): number[] {
+  const ends = senders.flatMap(({ activities: all }) =>
+    all.length === 0 ? [] : [all[0].step, all.at(-1)!.step],
+  );
+  const [first, last] = [Math.min(...ends), Math.max(...ends)];
+  return [...stepsNs.keys()].filter((step) => senders.length === 0 || (step >= first && step <= last));
+}
+
+/** Returns the time that an account divides, in ns. */
+export const activeNs = (recording: Recording): number =>
+  sum(activeSteps(recording), (step) => recording.stepsNs[step]);
+
+/** Among equally busy resources, the bottleneck is the one with the queue, or else the one that sends. */
+function bottleneckOf(recording: Recording, steps: readonly number[]): ResourceUse | undefined {
+  const { resources, queues } = recording;
+  const totalNs = activeNs(recording);
+  const loads = resources.map(({ busyNs }) =>
+    Math.min(
+      totalNs,
+      sum(steps, (step) => busyNs[step]),
+    ),
+  );
+  const waitNs = ({ resource }: ResourceUse): number =>
+    queues.find(({ dev }) => dev === resource.dev)?.meanNs ?? 0;
+  return resources
+    .filter((_, i) => loads[i] > EQUAL_LOAD * Math.max(...loads))
+    .sort((a, b) => waitNs(b) - waitNs(a) || Number(a.resource.isInbound) - Number(b.resource.isInbound))[0];
+}
+
+/** Returns the time in which the transfer did not use the bottleneck, by what its senders waited for. */
+function idleTimes(
+  { stepsNs, senders }: Recording,
+  steps: readonly number[],
+  ownNs: (step: number) => number,
+): Map<Wait, number> {
+  const idle = new Map<Wait, number>();
+  const add = (wait: Wait, ns: number): unknown => idle.set(wait, (idle.get(wait) ?? 0) + ns);
+  // A proxy stops reading because its other connection is slow, so a program counts only if no sender waits for more.
+  const waiting = senders
+    .flatMap(({ activities }) => activities)
+    .filter(({ wait }) => wait !== "application");
+  const byStep = indexBy(waiting, ({ step }) => step);
+  for (const step of steps) {
+    const activities = byStep.get(step) ?? [];
+    const busyNs = sum(activities, (one) => one.busyNs);
+    const networkNs = Math.min(busyNs, stepsNs[step]);
+    add("application", stepsNs[step] - networkNs);
+    for (const one of activities) add(one.wait, ((networkNs - ownNs(step)) * one.busyNs) / busyNs);
+  }
+  return idle;
+}
+
+function causeOf(wait: Wait, { senders, drops }: Recording): Pick<TimePart, "machine" | "cause"> {
+  const waitedNs = ({ activities }: SenderLog): number =>
+    sum(activities, (one) => (one.wait === wait ? one.busyNs : 0));
+  const [sender] = senders.toSorted((a, b) => waitedNs(b) - waitedNs(a));
+  const { ns, minRttUs, congestionControl, reordSeen } = sender.sk;
+  const machine = ns.kernel.name;
+  const roundTrip = `a round trip of ${numberText((minRttUs * US) / MS)} ms`;
+  if (wait === "application")
+    return { machine, cause: `the programs at the ends of the connection of ${shortNamespaceName(ns)}` };
+  if (wait === "round-trips")
+    return {
+      machine,
+      cause: `the congestion window of ${shortNamespaceName(ns)} (${congestionControl}) on ${roundTrip}`,
+    };
+  if (wait !== "loss") {
+    const buffer = sender.buffer(wait);
+    return { ...buffer, cause: `${buffer.cause} on ${roundTrip}` };
+  }
+  const isSpurious = sum(drops, (one) => one.packets) < sum(senders, (one) => one.retransmissions) / 2;
+  if (drops.length > 0 && !(reordSeen && isSpurious))
+    return { machine: drops[0].machine, cause: drops[0].text };
+  const signal = reordSeen ? "reordered packets" : "delayed or ECN-marked packets";
+  return {
+    machine,
+    cause: `${signal}, which ${congestionControl} on ${shortNamespaceName(ns)} takes for losses`,
+  };
+}
+
+/** Returns how much of a wait is due to other traffic at a full bottleneck, from 0 to 1. */
+function queuedFraction(wait: Wait, { senders, drops }: Recording, queueNs: number): number {
+  if (wait === "application") return 0;
+  if (wait === "loss" && drops[0]?.isCongestion !== false) return 1;
+  const timed = senders.flatMap(({ activities }) => activities).filter(({ rttNs }) => rttNs > 0);
+  return Math.min(1, (queueNs * timed.length) / sum(timed, ({ rttNs }) => rttNs) || 0);
+}
+
+/** Scales the shares to a sum of 1, and puts the limit first. */
+function ranked(parts: readonly TimePart[]): TimeAccount {
+  const total = sum(parts, ({ share }) => Math.max(0, share));
+  const rank = ({ kind, share }: TimePart): number =>
+    (kind === "rate" || kind === "encryption") && share < FULL ? 0 : share;
+  const [limit, ...rest] = parts
+    .map((part) => ({ ...part, share: Number((part.share / total).toFixed(3)) }))
+    .filter(({ share }) => share >= MIN_SHARE)
+    .sort((a, b) => rank(b) - rank(a));
+  return limit === undefined ? [] : [limit, ...rest.sort((a, b) => b.share - a.share)];
+}
+
+const partOf = ({ resource }: ResourceUse, share: number): TimePart => ({
+  kind: resource.kind,
+  share,
+  machine: resource.dev.ns.kernel.name,
+  cause: resource.text(),
+});
+
+/** Returns the account of the recording's TCP senders. It is empty if they had nothing to send. */
+export function accountOf(recording: Recording): TimeAccount {
+  const { senders, queues } = recording;
+  const [steps, totalNs] = [activeSteps(recording), activeNs(recording)];
+  const bottleneck = bottleneckOf(recording, steps);
+  const total = (key: "busyNs" | "bytes"): number => sum(steps, (step) => bottleneck?.[key][step] ?? 0);
+  const mostBytes = sum(
+    senders,
+    ({ sk, activities, retransmissions }) =>
+      (sum(activities, ({ bytes }) => bytes) / sk.mssCache + sk.queue.inFlight + retransmissions) *
+      (sk.mssCache + MAX_HEADER_BYTES),
+  );
+  const own = Math.min(1, mostBytes / total("bytes") || 0);
+  const queue = own < 1 && total("busyNs") >= FULL * totalNs ? queues[0] : undefined;
+  const parts = bottleneck === undefined ? [] : [partOf(bottleneck, own * total("busyNs"))];
+  let queuedNs = 0;
+  for (const [wait, idleNs] of idleTimes(recording, steps, (step) => own * (bottleneck?.busyNs[step] ?? 0))) {
+    const fraction = queue === undefined ? 0 : queuedFraction(wait, recording, queue.meanNs);
+    queuedNs += fraction * idleNs;
+    parts.push({ kind: wait, share: (1 - fraction) * idleNs, ...causeOf(wait, recording) });
+  }
+  if (queue !== undefined)
+    parts.push({
+      kind: "queue",
+      share: queuedNs,
+      machine: queue.dev.ns.kernel.name,
+      cause: `other traffic in ${queue.text}`,
+    });
+  return ranked(parts);
+}
+
+/** Returns the account of `sent` datagrams that were offered at the rate of the slowest link. */
+export function datagramAccountOf(recording: Recording, sent: number): TimeAccount {
+  const bottleneck = bottleneckOf(recording, activeSteps(recording));
+  const losses = recording.drops
+    .filter(({ isCongestion }) => !isCongestion)
+    .map(({ machine, text, packets }): TimePart => ({ kind: "loss", share: packets, machine, cause: text }));
+  const rest = sent - sum(losses, ({ share }) => share);
+  return ranked([...(bottleneck === undefined ? [] : [partOf(bottleneck, rest)]), ...losses]);
+}

@@ -1,0 +1,123 @@
+/** Reads from a TCP socket what it waited for since its last reading, as repeated calls of `ss -i` would show. */
+
+import { US } from "../../engine/sim/sim.ts";
+import { TCP_SYN_SENT } from "../../engine/socket/sock.ts";
+import { type TcpTimes, tcpTimes } from "../../engine/tcp/tcp-chrono.ts";
+import { tcpOf } from "../../engine/tcp/tcp-net.ts";
+import { TCP_CA_CWR, type TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import { sizeText } from "../conditions/text.ts";
+import { shortNamespaceName } from "../ends.ts";
+import type { TimeKind } from "./types.ts";
+
+/**
+ * The congestion window stops growing just above a full buffer, so Linux counts much of that wait as plain busy time.
+ * A buffer is therefore also the limit if this fraction of it is in flight.
+ */
+const FULL_WINDOW = 0.9;
+const FULL_SEND_BUFFER = 0.6;
+const MAX_UNSCALED_WINDOW = 65_535;
+
+export type Wait = Exclude<TimeKind, "rate" | "encryption" | "queue">;
+
+/** What one socket did between two samples. */
+export interface Activity {
+  readonly step: number;
+  readonly endNs: number;
+  /** The time with data to send, and the main reason that it did not send more. */
+  readonly busyNs: number;
+  wait: Wait;
+  /** The payload that was acknowledged. */
+  readonly bytes: number;
+  readonly rttNs: number;
+}
+
+/** Returns the setting that keeps a receive window from growing, or null if it can still grow. */
+function windowLimit(receiver: TcpSock): string | null {
+  const { rmem, moderateRcvbuf } = tcpOf(receiver.ns);
+  if (!receiver.wscaleOk && receiver.rcvBuf > MAX_UNSCALED_WINDOW)
+    return "64 KiB without net.ipv4.tcp_window_scaling";
+  if (receiver.rcvBufLocked) return `SO_RCVBUF, ${sizeText(receiver.rcvBuf)}`;
+  if (moderateRcvbuf === 0) return `net.ipv4.tcp_moderate_rcvbuf=0, ${sizeText(receiver.rcvBuf)}`;
+  return receiver.rcvBuf >= rmem[2] ? `net.ipv4.tcp_rmem, ${sizeText(receiver.rcvBuf)}` : null;
+}
+
+export class SenderLog {
+  readonly sk: TcpSock;
+  /** The other end; null until it exists. */
+  peer: TcpSock | null;
+  readonly activities: Activity[] = [];
+  /** How often its congestion window was cut. */
+  reductions = 0;
+  /** The samples in which TCP Small Queues held it back. */
+  throttled = 0;
+  private readonly startRetrans: number;
+  private times: TcpTimes;
+  private bytesAcked: number;
+  private highSeq: number;
+  /** Whether a loss or an ECN mark has cut its window. A lost SYN does not. */
+  private isCut: boolean;
+
+  constructor(sk: TcpSock, peer: TcpSock | null) {
+    this.sk = sk;
+    this.peer = peer;
+    this.startRetrans = sk.totalRetrans;
+    this.times = tcpTimes(sk);
+    this.bytesAcked = sk.bytesAcked;
+    this.highSeq = sk.highSeq;
+    this.isCut = this.times.recoveryNs > 0 && sk.bytesAcked > 1;
+  }
+
+  get retransmissions(): number {
+    return this.sk.totalRetrans - this.startRetrans;
+  }
+
+  sample(step: number, stepNs: number): void {
+    const { sk, activities, times: before } = this;
+    const { now } = sk.ns.kernel.sim;
+    const times = tcpTimes(sk);
+    const busyNs = sk.state === TCP_SYN_SENT ? stepNs : times.busyNs - before.busyNs;
+    if (sk.highSeq !== this.highSeq && sk.bytesAcked > 1) {
+      this.reductions++;
+      this.isCut = true;
+    }
+    if (sk.tsqThrottled) this.throttled++;
+    if (busyNs > 0) {
+      const [bytes, rttNs] = [sk.bytesAcked - this.bytesAcked, (sk.srttUs * US) / 8];
+      activities.push({ step, endNs: now, busyNs, wait: this.waitOf(times, busyNs), bytes, rttNs });
+    }
+    // A silence turns out to be a timeout only at its end.
+    const silentSinceNs = now - (times.timeoutNs - before.timeoutNs);
+    for (let i = activities.length - 1; i >= 0 && activities[i].endNs > silentSinceNs; i--)
+      activities[i].wait = "loss";
+    [this.times, this.bytesAcked, this.highSeq] = [times, sk.bytesAcked, sk.highSeq];
+  }
+
+  /** Returns the machine and the setting of a full buffer. */
+  buffer(wait: "receive-window" | "send-buffer"): { machine: string; cause: string } {
+    const { sk, peer } = this;
+    const { ns } = wait === "send-buffer" ? sk : peer!;
+    const setting =
+      wait === "send-buffer"
+        ? `${sk.sndBufLocked ? "SO_SNDBUF" : "net.ipv4.tcp_wmem"}, ${sizeText(sk.sndBuf)}`
+        : windowLimit(peer!);
+    return {
+      machine: ns.kernel.name,
+      cause: `the ${wait.replace("-", " ")} of ${shortNamespaceName(ns)} (${setting})`,
+    };
+  }
+
+  private waitOf(times: TcpTimes, busyNs: number): Wait {
+    const { sk, peer } = this;
+    const isMostly = (key: keyof TcpTimes): boolean => times[key] - this.times[key] > busyNs / 2;
+    if (sk.caState >= TCP_CA_CWR || isMostly("recoveryNs")) return "loss";
+    const flightBytes = (sk.sndNxt - sk.sndUna) >>> 0;
+    if (peer !== null && (isMostly("rwndLimitedNs") || flightBytes >= FULL_WINDOW * sk.sndWnd)) {
+      if ((peer.rcvNxt - peer.copiedSeq) >>> 0 > sk.sndWnd) return "application";
+      if (windowLimit(peer) !== null) return "receive-window";
+    }
+    const isBufferFixed = sk.sndBufLocked || sk.sndBuf >= tcpOf(sk.ns).wmem[2];
+    if (isBufferFixed && (isMostly("sndbufLimitedNs") || flightBytes >= FULL_SEND_BUFFER * sk.sndBuf))
+      return "send-buffer";
+    return this.isCut ? "loss" : "round-trips";
+  }
+}

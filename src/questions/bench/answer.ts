@@ -1,0 +1,148 @@
+/** The first lines of a benchmark: which set-up is better, by how much, and what limits each. */
+
+import { shortList } from "../../lab/reach/wording.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { numberText } from "../../util/number-text.ts";
+import type { TimeAccount } from "../account/types.ts";
+import { costsOf } from "../conditions/text.ts";
+import { scopedTexts, setUpText, variedNames } from "../set-ups.ts";
+import { faultOf, quantityText, type SetUpFigures } from "./figures.ts";
+import type { Statement } from "./page/data.ts";
+import { type Criterion, criteriaOf, rankedBy } from "./ranking.ts";
+import { differs, type Repeats, typicalRun } from "./summary.ts";
+
+/** With more values, a line has only the best ones and the worst. */
+const MAX_VALUES = 4;
+const MAX_LIMITS = 6;
+/** A queue is named if it adds this fraction of the latency under load. */
+const QUEUED_FRACTION = 0.1;
+
+const medianOf = ({ figures }: Repeats, { figure }: Criterion): number =>
+  figures[figure.key].median / (figure.scale ?? 1);
+
+/** Names some of the set-ups by as few parameters as possible. */
+function namesOf(some: readonly Repeats[], all: readonly Repeats[]): string {
+  const [{ scope }] = scopedTexts(all, (one) => (some.includes(one) ? [""] : []));
+  return shortList(scope.split(", "), 3).replace(/, (?!.*(?:, | more$))/, " and ");
+}
+
+/** Returns `4% lower` or `26 times higher`. */
+function changeText(value: number, best: number): string {
+  const factor = Math.max(value / best, best / value);
+  const amount =
+    factor < 1.995
+      ? `${Math.round(100 * Math.abs(value / best - 1))}%`
+      : `${factor < 10 ? Number(factor.toFixed(1)) : numberText(Math.round(factor))} times`;
+  return `${factor < Infinity ? `${amount} ` : ""}${value < best ? "lower" : "higher"}`;
+}
+
+/** Returns the set-ups from best to worst, in groups that are equal to their first. */
+function placesOf(setUps: readonly Repeats[], criterion: Criterion): Repeats[][] {
+  const places: Repeats[][] = [];
+  for (const one of rankedBy(setUps, criterion.figure)) {
+    const place = places.at(-1);
+    if (place && criterion.isEqual(place[0], one)) place.push(one);
+    else places.push([one]);
+  }
+  return places;
+}
+
+function criterionText(setUps: readonly Repeats[], criterion: Criterion): string {
+  const { name, figure } = criterion;
+  const places = placesOf(setUps, criterion);
+  const [[best]] = places;
+  const bestText = quantityText(medianOf(best, criterion), figure);
+  const isUnsettled =
+    figure.key.startsWith("loaded.requestMs") && setUps.some((one) => typicalRun(one).loaded?.unsettled);
+  const end = isUnsettled ? "; not settled" : "";
+  if (places[0].length === setUps.length)
+    return `${name}: ${setUps.length > 1 ? "no difference, " : ""}${bestText}${end}`;
+  const texts = places.map((place, i) => {
+    const [value, names] = [medianOf(place[0], criterion), namesOf(place, setUps)];
+    if (i === 0) return `${bestText} with ${names}`;
+    const doubt = differs(place[0].runs, best.runs, figure) ? "" : ", but within the spread";
+    return `${numberText(value)} with ${names} (${changeText(value, medianOf(best, criterion))}${doubt})`;
+  });
+  const shown = texts.length > MAX_VALUES ? [...texts.slice(0, 2), `at worst ${texts.at(-1)}`] : texts;
+  return `${name}: ${shown.join("; ")}${end}`;
+}
+
+function verdictText(setUps: readonly Repeats[], criteria: readonly Criterion[]): string {
+  const isBeatenIn = (one: Repeats, { figure }: Criterion): boolean => {
+    const ranked = rankedBy(setUps, figure);
+    const better = ranked.slice(0, Math.max(0, ranked.indexOf(one)));
+    return better.some((other) => differs(one.runs, other.runs, figure));
+  };
+  const winners = setUps.filter((one) => !criteria.some((criterion) => isBeatenIn(one, criterion)));
+  if (winners.length === setUps.length)
+    return criteria.every((criterion) => placesOf(setUps, criterion).length === 1)
+      ? "The set-ups perform equally in virtual time"
+      : "No set-up is clearly better";
+  if (winners.length > 0) {
+    const names = namesOf(winners, setUps);
+    return `${names} ${names.includes(" and ") ? "are" : "is"} ${setUps.length === 2 ? "better" : "best"}`;
+  }
+  const leads = criteria.flatMap((criterion) => {
+    const leaders = setUps.filter((one) => !isBeatenIn(one, criterion));
+    return leaders.length === setUps.length ? [] : { names: namesOf(leaders, setUps), name: criterion.name };
+  });
+  const texts = groupBy(leads, ({ names }) => names).map(([{ names, name }]) => `${names} for ${name}`);
+  return `It is a trade-off. Choose ${texts.slice(0, 2).join(", or ")}`;
+}
+
+/** Returns the limit of a transfer. Its share would differ between set-ups that have the same limit. */
+const limitText = (account: TimeAccount | undefined): string | undefined => account?.[0]?.cause;
+
+/** Returns what limits each criterion of one run. */
+function limitsOf({ network, loaded }: SetUpFigures): Readonly<Record<string, string | undefined>> {
+  const addedMs = (loaded?.requestMs.p50 ?? 0) - (network.requestMs.p50 ?? 0);
+  const isQueued = Math.min(addedMs, loaded?.queueMs ?? 0) > QUEUED_FRACTION * (loaded?.requestMs.p50 ?? 0);
+  return {
+    "network.goodputBitsPerSecond": limitText(network.account),
+    "network.responseBitsPerSecond": limitText(network.responseAccount),
+    "loaded.goodputBitsPerSecond": limitText(loaded?.account),
+    "loaded.requestMs.p50": isQueued ? loaded!.queue! : undefined,
+  };
+}
+
+function limitItems(setUps: readonly Repeats[], criteria: readonly Criterion[]): string[] {
+  const limits = criteria.flatMap(({ name, figure }) =>
+    groupBy(setUps, (one) => limitsOf(typicalRun(one))[figure.key] ?? "").flatMap((some) => {
+      const cause = limitsOf(typicalRun(some[0]))[figure.key];
+      const scope = some.length === setUps.length ? "" : ` with ${namesOf(some, setUps)}`;
+      return cause === undefined ? [] : { name, scope, cause };
+    }),
+  );
+  const items = groupBy(limits, ({ scope, cause }) => scope + cause).map(
+    (same) => `${same.map(({ name }) => name).join(" and ")}${same[0].scope}: ${same[0].cause}`,
+  );
+  if (items.length <= MAX_LIMITS) return items;
+  return [...items.slice(0, MAX_LIMITS - 1), `${items.length - MAX_LIMITS + 1} more, which --json lists`];
+}
+
+/** `warnings` are sentences about what the figures do not show, such as a set-up without any. `varied` names the set-ups. */
+export function answerOf(
+  all: readonly Repeats[],
+  warnings: readonly string[] = [],
+  varied: readonly string[] = variedNames(all),
+): Statement[] {
+  const names = varied.filter((name) => name !== "seed");
+  const faultIn = ({ runs }: Repeats): string | undefined => runs.flatMap((run) => faultOf(run) ?? [])[0];
+  const subject = ({ parameters }: Repeats): string => setUpText(parameters, names) || "The path";
+  const broken = all.filter(faultIn).map((one) => `${subject(one)} is broken: ${faultIn(one)}.`);
+  const working = all.filter((one) => faultIn(one) === undefined);
+  const sentences = (texts: readonly string[]): Statement[] => texts.map((text) => ({ text, items: [] }));
+  if (working.length === 0) return sentences([...warnings, ...broken]);
+  const criteria = criteriaOf(working);
+  const limits = limitItems(working, criteria);
+  const isAssumed = working.some(({ runs }) => costsOf(runs[0].conditions).some((cost) => cost.isAssumed));
+  const verdict = working.length > 1 ? verdictText(working, criteria) : `${subject(working[0])} gives`;
+  return [
+    ...sentences([...warnings, ...broken]),
+    {
+      text: `${verdict}${isAssumed && working.length > 1 ? ", with the assumed cost of encryption" : ""}:`,
+      items: criteria.map((criterion) => criterionText(working, criterion)),
+    },
+    ...(limits.length === 0 ? [] : [{ text: "Limits:", items: limits }]),
+  ];
+}

@@ -1,0 +1,102 @@
+/** Estimates from the variation within one run how far chance could move its figures. The intervals aim at 95%. */
+
+import { MS } from "../../engine/sim/sim.ts";
+import { numberText } from "../../util/number-text.ts";
+import { sum } from "../../util/sum.ts";
+import type { Recording } from "../account/watch.ts";
+import { usesBbr } from "./connection.ts";
+import { percentileOf, RANKS, type RequestOutcome, sortedTimesMs } from "./request.ts";
+import type { Interval, Intervals } from "./types.ts";
+
+const Z = 1.96;
+/** Few batches are long enough to be nearly independent. `T` is Student's factor for that many. */
+const BATCHES = 6;
+const T = 2.57;
+/** A percentile has not settled if the thirds of the load differ by more than this fraction of it. */
+const MAX_DRIFT = 0.15;
+const MEDIAN_SLACK = 2;
+/** Nor has it if a queue that adds this fraction of the latency has filled fewer times than this for each stream. */
+const QUEUED_FRACTION = 0.25;
+const MIN_REDUCTIONS = 2;
+
+/** Splits a list into parts of nearly equal length. */
+export const partsOf = <T>(items: readonly T[], count: number): T[][] =>
+  Array.from({ length: count }, (_, i) =>
+    items.slice(Math.round((i * items.length) / count), Math.round(((i + 1) * items.length) / count)),
+  );
+
+/** Returns the interval of a rate, from the bytes that each step carried (the method of batch means). */
+export function rateInterval(rate: number, stepsNs: readonly number[], bytes: readonly number[]): Interval {
+  const totalNs = sum(stepsNs);
+  const batches = Array.from({ length: BATCHES }, () => ({ ns: 0, bytes: 0 }));
+  let ns = 0;
+  for (const [i, stepNs] of stepsNs.entries()) {
+    const batch = batches[Math.min(BATCHES - 1, Math.floor((BATCHES * ns) / totalNs))];
+    batch.ns += stepNs;
+    batch.bytes += bytes[i];
+    ns += stepNs;
+  }
+  const mean = sum(bytes) / totalNs;
+  const variance = sum(batches, (one) => ((one.bytes / one.ns / mean || 0) - 1) ** 2) / (BATCHES - 1);
+  const margin = T * Math.sqrt(variance / BATCHES);
+  return [rate * Math.max(0, 1 - margin), rate * (1 + margin)];
+}
+
+/** Returns the interval of a count of rare events, whose square root has a deviation of 1/2. */
+export const countInterval = (count: number): Interval => [
+  Math.max(0, Math.sqrt(count) - Z / 2) ** 2,
+  (Math.sqrt(count + 1) + Z / 2) ** 2,
+];
+
+/** Returns a percentile of each third of the requests, which must be in starting order. */
+const byThirds = (requests: readonly RequestOutcome[], rank: number): number[] =>
+  partsOf(requests, 3).flatMap((third) => percentileOf(sortedTimesMs(third), rank) ?? []);
+
+/**
+ * Returns the intervals of the figures of requests, from their order statistics. Those assume independent requests, but
+ * neighbours under load meet the same queue. There, an interval also covers each third of the time.
+ */
+export function requestIntervals(
+  section: "network" | "loaded",
+  requests: readonly RequestOutcome[],
+): Intervals {
+  const times = sortedTimesMs(requests);
+  const percentiles = RANKS.filter(() => times.length > 0).map((rank) => {
+    const margin = Z * Math.sqrt((rank * (100 - rank)) / times.length);
+    const values = [
+      percentileOf(times, rank - margin) ?? times[0],
+      percentileOf(times, rank + margin) ?? times.at(-1)!,
+      ...(section === "loaded" ? byThirds(requests, rank) : []),
+    ];
+    return [`${section}.requestMs.p${rank}`, [Math.min(...values), Math.max(...values)]];
+  });
+  return {
+    ...Object.fromEntries(percentiles),
+    [`${section}.failedRequests`]: countInterval(requests.length - times.length),
+  };
+}
+
+/** Returns why a longer load may give another latency, or null. */
+export function unsettledReason(
+  requests: readonly RequestOutcome[],
+  { stepsNs, senders, queues }: Pick<Recording, "stepsNs" | "senders" | "queues">,
+): string | null {
+  const times = sortedTimesMs(requests);
+  if (times.length === 0) return null;
+  for (const rank of [50, 95]) {
+    // With two backends, one request more or less moves the median from one's time to the other's.
+    const slack = rank === 50 ? MEDIAN_SLACK : 0;
+    const low = Math.min(...byThirds(requests, rank + slack));
+    const high = Math.max(...byThirds(requests, rank - slack));
+    if (high - low > MAX_DRIFT * percentileOf(times, rank)!)
+      return `p${rank} moved between ${numberText(low)} and ${numberText(high)} ms`;
+  }
+  // A sender does not fill the queue of its own link.
+  const growing = senders.filter(
+    ({ sk, throttled }) => !usesBbr(sk) && sk.isCwndLimited && throttled < stepsNs.length / 2,
+  );
+  const isQueued = (queues[0]?.meanNs ?? 0) / MS > QUEUED_FRACTION * percentileOf(times, 50)!;
+  return isQueued && sum(growing, ({ reductions }) => reductions) < MIN_REDUCTIONS * growing.length
+    ? "the load ended before TCP had filled the queue twice"
+    : null;
+}

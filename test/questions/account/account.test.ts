@@ -1,0 +1,75 @@
+/** The account of a transfer's time names the one limit that each lab was given. */
+import { expect, test } from "vitest";
+import { createLab } from "../../../src/index.ts";
+
+/** a downloads from b through r. The round trip takes 40 ms, and the slower link has 10 Mbit/s. */
+function explain(commands: string, bytes = 150_000, link = "", command = "") {
+  const source = `---
+segments:
+  lan: { subnet: 10.1.0.0/24, latency: 1ms, bandwidth: 100Mbit }
+  wan: { subnet: 10.2.0.0/24, latency: 19ms, bandwidth: 10Mbit }
+machines:
+  a: { lan: 10.1.0.9 }
+  r: { lan: 10.1.0.1, wan: 10.2.0.1, forward: true }
+  b: { wan: 10.2.0.9 }
+  c: { wan: 10.2.0.2 }
+  d: { wan: 10.2.0.3 }
+---
+~~~console
+${link && `lab$ set wan ${link}`}
+${commands}
+b$ whoami --port 80 &
+~~~
+`;
+  return createLab({ source }).explain("a", command || `curl -so /dev/null b/data?size=${bytes}`);
+}
+
+const EVERY_TENTH = "-m length --length 1000: -m statistic --mode nth --every 10 --packet 0 -j DROP";
+const HTB = "tc qdisc add dev eth0 root handle 1: htb default 1; tc class add dev eth0 parent 1: classid 1:1";
+
+test.each([
+  ["", "bandwidth=500kbit", "rate", "b", "bandwidth of wan (500 kbit/s) at b/eth0"],
+  ["r$ tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 1m", "", "rate", "r", "tbf (500 kbit/s)"],
+  [`r$ ${HTB} htb rate 500kbit`, "", "rate", "r", "rate of htb class 1:1"],
+  ["", "latency=100ms", "round-trips", "b", "(cubic) on a round trip of 20"],
+  ["a$ sysctl -w net.ipv4.tcp_rmem='4096 16384 16384'", "", "receive-window", "a", "tcp_rmem, 16 KiB"],
+  ["b$ sysctl -w net.ipv4.tcp_wmem='4096 8192 8192'", "", "send-buffer", "b", "tcp_wmem, 8 KiB"],
+  ["", "loss=10%", "loss", "b", "random loss on wan (10%)"],
+  ["r$ tc qdisc add dev eth0 root netem loss 10%", "", "loss", "r", "random loss in netem (10%)"],
+  ["r$ tc qdisc add dev eth0 root netem delay 20ms limit 3", "", "loss", "r", "queue of netem (3 packets)"],
+  [`r$ iptables -A FORWARD ${EVERY_TENTH}`, "", "loss", "r", "rule 1 of filter FORWARD"],
+])("after `%s` with `%s`, the limit is %s on %s", (commands, link, kind, machine, text) => {
+  const { time, warnings = [], verdict } = explain(commands, undefined, link);
+  expect(time!.account[0]).toMatchObject({ kind, machine, cause: expect.stringContaining(text) });
+  expect(warnings.join().includes(text)).toBe(kind !== "rate" && kind !== "round-trips");
+  expect(verdict).toBe("true");
+});
+
+test("the time at the link's rate is that of the frames", () => {
+  const { durationMs, account } = explain("").time!;
+  const wireMs = (8 * 150_000 * 1538) / 1448 / 1e4;
+  expect((account.find(({ kind }) => kind === "rate")!.share * durationMs) / wireMs).toBeCloseTo(1, 1);
+});
+
+test("a lost SYN costs a second", () => {
+  const rule = "b$ iptables -A INPUT -p tcp --syn -m statistic --mode nth --every 99 --packet 0 -j DROP";
+  expect(explain(rule, 10).warnings).toEqual([
+    expect.stringMatching(/lost (1\.[01]|0\.9)\d* s to drops on b/),
+  ]);
+});
+
+test.each([
+  ["a", "queue"],
+  ["d", "round-trips"],
+])("beside an upload from %s, a request waits for the %s", (sender, kind) => {
+  const upload = `c$ iperf3 -s >/dev/null &\n${sender}$ iperf3 -c c -t 60 >/dev/null &\nlab$ wait 5s`;
+  expect(explain(upload, 10, "bandwidth=500kbit latency=50ms").time!.account[0].kind).toBe(kind);
+});
+
+test.each([
+  "curl -s b",
+  "curl -s b/wait?s=2",
+  "sleep 2; curl -s b",
+])("`%s` on a short path gets no account", (command) => {
+  expect(explain("", 0, "latency=1ms", command)).not.toHaveProperty("time");
+});

@@ -1,0 +1,63 @@
+/** Requests stop early only where nothing could treat later ones differently. */
+import { expect, test } from "vitest";
+import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { Connector } from "../../../src/questions/bench/connection.ts";
+import { tracePaths } from "../../../src/questions/bench/path.ts";
+import { ROUND, willRepeat } from "../../../src/questions/bench/repeats.ts";
+import { settle, UNRECORDED } from "../../../src/questions/start.ts";
+import { endpoints } from "../../support/endpoints.ts";
+
+function repeats(commands: string, change = {}): boolean {
+  const source = `---
+segments: { lan: { subnet: 10.1.0.0/24 } }
+machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
+---
+~~~console
+b$ nc -k -l -p 80 &
+b$ iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT
+${commands}
+~~~
+`;
+  const run = new LabFileRun(loadLabFile("lab.md", source), UNRECORDED);
+  run.run();
+  const { lab } = run.live;
+  settle(lab);
+  const [connector, ends] = [new Connector(lab, "tcp"), endpoints(run.live, "a", "b:80")];
+  const paths = tracePaths(lab, () => connector.connect(ends));
+  const requests = Array.from({ length: 2 * ROUND }, (_, i) => ({
+    startNs: 1e6 * i,
+    tookNs: 1e6,
+    backend: "b",
+    ...(i === 70 && change),
+  }));
+  return willRepeat(lab, paths, requests, 1000);
+}
+
+const NFT =
+  "b$ nft add table t; nft add chain t c '{ type filter hook input priority 0; }'; nft add rule t c";
+
+test.each([
+  ["", true],
+  [`${NFT} tcp dport 22 drop`, true],
+  ["a$ tc qdisc add dev eth0 root tbf rate 100mbit burst 200k limit 1m", true],
+  ["a$ tc qdisc add dev eth0 root tbf rate 1mbit burst 200k limit 1m", false],
+  [`${NFT} limit rate over 1/second burst 5000 packets drop`, false],
+  [`${NFT} numgen inc mod 5000 4999 drop`, false],
+  ["b$ iptables -A INPUT -m statistic --mode nth --every 500 --packet 499 -j DROP", false],
+  ["b$ iptables -A INPUT -p tcp --sport 60000:60999 -j DROP", false],
+  ["b$ sysctl -w net.netfilter.nf_conntrack_max=100", false],
+  ["a$ sysctl -w net.ipv4.ip_local_port_range='40000 40499'", false],
+  ["a$ iptables -t nat -A POSTROUTING -p tcp -j MASQUERADE --to-ports 2000-2499", false],
+  ["b$ (sleep 100; iptables -P INPUT DROP) &", false],
+  ["lab$ set lan loss=0.01%", false],
+])("after `%s`: %s", (commands, expected) => {
+  expect(repeats(commands)).toBe(expected);
+});
+
+test.each([
+  { tookNs: 1.1e6 },
+  { backend: "c" },
+  { tookNs: null, backend: null },
+])("not if one request has %j", (change) => {
+  expect(repeats("", change)).toBe(false);
+});
