@@ -56,6 +56,21 @@ function handshake(): void {
 describe("the TCP tracker", () => {
   afterEach(() => expect(lab.pool.outstanding).toBe(0));
 
+  it.each([
+    [1, 20],
+    [20, 120],
+  ])("an invalid FIN %i ms after the peer's leaves a timeout of %i s", (ms, seconds) => {
+    lab = makeLab();
+    lab.ns.sysctl.set("net.netfilter.nf_conntrack_tcp_timeout_unacknowledged", "20");
+    handshake();
+    lab.sim.runUntil(lab.ns.kernel.timerNs(0));
+    // This FIN ends at an acknowledged number, so FIN_WAIT gets its whole timeout.
+    client({ flags: FIN | ACK, seq: C0, ack: S0 + 1, win: 502 });
+    lab.sim.runUntil(lab.sim.now + ms * 1e6);
+    server({ flags: FIN | ACK, seq: S0 + 1, ack: C0 + 50 });
+    expect(Math.round(secondsLeft())).toBe(seconds);
+  });
+
   it("follows a connection from SYN to TIME_WAIT with the kernel's timeouts", () => {
     lab = makeLab();
     expect(client({ flags: SYN, seq: C0, options: OPTIONS })!.info).toBe(IP_CT_NEW);

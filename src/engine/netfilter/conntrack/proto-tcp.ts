@@ -321,7 +321,9 @@ function handleInvalid(ct: Conntrack, conn: Conn, skb: Skb, tcp: TcpTrack, dir: 
   if ((conn.status & IPS_ASSURED) === 0 || (conn.status & IPS_FIXED_TIMEOUT) !== 0) return;
   if (segment.index !== TCP_RST_SET && segment.index !== TCP_FIN_SET) return;
   if (tcp.lastDir !== dir && (tcp.lastIndex === TCP_FIN_SET || tcp.lastIndex === TCP_RST_SET)) {
-    const leftNs = conn.timeoutNs - ct.now;
+    // Linux counts in ticks, so all 120 s of FIN_WAIT are left until the tick of the first FIN ends.
+    const { wheel } = ct.ns.kernel;
+    const leftNs = ((wheel.jiffiesOf(conn.timeoutNs) - wheel.jiffiesOf(ct.now)) * SEC) / HZ;
     const seconds = ct.tcpTimeouts[TCP_TIMEOUT_UNACK];
     if (leftNs < FIN_RESPONSE_NS || leftNs <= seconds * SEC) return;
     if (ct.logInvalid !== 0) log(ct, skb, lowerText(tcp, dir, seconds));
