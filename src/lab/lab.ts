@@ -6,6 +6,7 @@ import { enableOffloads } from "../engine/core/netdev-features.ts";
 import type { Omission } from "../engine/core/notes.ts";
 import { addressAdd } from "../engine/ctl/address.ts";
 import { linkSetUp } from "../engine/ctl/link.ts";
+import { qdiscAttachDefault } from "../engine/ctl/qdisc.ts";
 import { routeAdd } from "../engine/ctl/route.ts";
 import { type NicDriver, nicOf, nicPinPauses } from "../engine/drivers/nic.ts";
 import type { SegmentOptions } from "../engine/drivers/segment.ts";
@@ -371,6 +372,8 @@ export class Lab extends EmulatedNetwork {
     kernel.isBooting = true;
     for (const [name, value] of spec.sysctl) setParameter(machine, name, value);
     kernel.isBooting = false;
+    if (spec.sysctl.some(([name]) => name === "net.core.default_qdisc"))
+      for (const dev of ns.devices()) qdiscAttachDefault(dev);
     if (spec.forward) ns.sysctl.set("net.ipv4.ip_forward", "1");
     if (spec.forward && this.hasIpv6 && spec.nat === undefined)
       ns.sysctl.set("net.ipv6.conf.all.forwarding", "1");

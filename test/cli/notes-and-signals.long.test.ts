@@ -11,13 +11,13 @@ const directory = tempDirectory();
 writeFileSync(
   join(directory, "lab.md"),
   `---
-parameters: { qdisc: fq }
+parameters: { qdisc: fq_pie }
 segments: { lan: { subnet: 10.1.0.0/24 } }
 machines: { a: { lan: 10.1.0.1 }, b: { lan: 10.1.0.2 } }
 ---
 ~~~
 a$ sysctl -w net.core.default_qdisc=<qdisc>
-net.core.default_qdisc = fq
+net.core.default_qdisc = fq_pie
 b$ (sleep 5; ip mroute) 2> /dev/null &
 ~~~
 `,

@@ -26,11 +26,36 @@ export interface RouteMetrics {
   readonly advmss: number;
   /** This lock only appears in listings. */
   readonly advmssLocked: boolean;
+  /** TCP's initial congestion window, and a limit for its initial receive window, in segments, or 0. */
+  readonly initcwnd: number;
+  readonly initrwnd: number;
+  /** These locks only appear in listings. */
+  readonly initcwndLocked: boolean;
+  readonly initrwndLocked: boolean;
+  /** TCP's minimum RTO in ms. It applies if it is locked. */
+  readonly rtoMin: number;
+  readonly rtoMinLocked: boolean;
+  /** TCP's congestion control algorithm, or "". If it is locked, a program cannot select another. */
+  readonly congctl: string;
+  readonly congctlLocked: boolean;
   /** The hop limit that an IPv6 router advertised. */
   readonly hopLimit?: number;
 }
 
-export const NO_METRICS: RouteMetrics = { mtu: 0, mtuLocked: false, advmss: 0, advmssLocked: false };
+export const NO_METRICS: RouteMetrics = {
+  mtu: 0,
+  mtuLocked: false,
+  advmss: 0,
+  advmssLocked: false,
+  initcwnd: 0,
+  initrwnd: 0,
+  initcwndLocked: false,
+  initrwndLocked: false,
+  rtoMin: 0,
+  rtoMinLocked: false,
+  congctl: "",
+  congctlLocked: false,
+};
 
 export class Dst {
   readonly type: RouteType;

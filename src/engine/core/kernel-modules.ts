@@ -29,6 +29,11 @@ export class KernelModules {
     return this.loaded.has(name) || !OPTIONAL.test(name);
   }
 
+  /** Reports whether anything has asked for a module, even one that counts as built in. */
+  wasRequested(name: string): boolean {
+    return this.loaded.has(name);
+  }
+
   /** Returns why a module cannot be loaded now, or null. `isByName` is true for `modprobe NAME`. */
   obstacle(name: string, isByName = false): ModuleObstacle | null {
     for (const module of withDependencies(name)) {

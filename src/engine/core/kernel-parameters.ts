@@ -90,6 +90,11 @@ export class KernelParameters {
     return Number(this.core.get("net.core.rmem_default"));
   }
 
+  /** The kind of qdisc that a NIC gets at boot, or when its root qdisc is deleted (net.core.default_qdisc). */
+  get defaultQdisc(): string {
+    return this.core.get("net.core.default_qdisc")!.trim();
+  }
+
   register(table: SysctlTable, isInitNs: boolean): void {
     table.register(this.everywhere);
     if (isInitNs) table.register(this.core);

@@ -34,6 +34,8 @@ export interface DeviceOps {
    */
   readonly reads?: "path";
   xmit(skb: Skb, dev: NetDevice): void;
+  /** Returns the ns until the device can send again. Its qdisc is stopped for that long (netif_stop_queue). */
+  busyNs?(dev: NetDevice): number;
   /** Called when the device goes up or down (ndo_open, ndo_stop). */
   open?(dev: NetDevice): void;
   stop?(dev: NetDevice): void;
@@ -87,6 +89,10 @@ export interface WmemOwner {
   wmemFree(skb: Skb): void;
   /** Charges a frame to the socket for the `waitNs` until its link is free. */
   wmemChargeFor(skb: Skb, waitNs: number): void;
+  /** Makes a TCP socket pace its packets from now on. */
+  startPacing?(): void;
+  /** Tells a TCP socket that the qdisc of `dev` had no room for its packet (NET_XMIT_DROP). */
+  onQueueFull?(dev: NetDevice): void;
 }
 
 /** A device's ingress or egress filter (nf_hook_netdev). */
@@ -132,7 +138,7 @@ export class NetDevice {
    */
   qdisc = "noqueue";
   qdiscAttached = false;
-  /** The configured qdiscs, or null for the default qdisc, which never queues. */
+  /** The qdiscs, or null for noqueue and the default pfifo_fast, for which the queue of a NIC's segment stands. */
   egress: EgressQueue | null = null;
   txQueueLen = 1000;
   /** The device group, by which `ip link` can select devices. */

@@ -119,6 +119,8 @@ export class Skb {
   senderSeqCount = 0;
   /** The {@link sender}, while a qdisc or a neighbour holds the packet. */
   wmem: WmemOwner | null = null;
+  /** When fq_codel queued the packet, in µs as int32. A pending encapsulation may still need the control block. */
+  enqueuedUs = 0;
   /** The packet's trace, or null if tracing is off. */
   trace: PacketTrace | null = null;
   /** The flow hash inherited from the sending socket (skb->hash, l4_hash), or 0 to compute it on demand. */

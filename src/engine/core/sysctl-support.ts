@@ -1,10 +1,12 @@
 /** The support for each sysctl. Changing one that is not modelled adds a note. */
+
 import { modelled, noEffect, notModelled, SettingTable, type Shortfall } from "../../util/setting-table.ts";
 
 const REJECTED = "a change is an error";
 
 export const SYSCTL_SUPPORT = new SettingTable([
   modelled("net.core.: rmem_default, rmem_max, somaxconn, txrehash, wmem_default, wmem_max"),
+  modelled("net.core.default_qdisc", "as in Linux, it applies at boot, and when a root qdisc is deleted"),
   modelled(`net.ipv4.: fib_multipath_hash_fields, fib_multipath_hash_policy, fib_multipath_use_neigh,
     fwmark_reflect, icmp_echo_ignore_all, icmp_echo_ignore_broadcasts, icmp_errors_use_inbound_ifaddr,
     icmp_ignore_bogus_error_responses, icmp_msgs_burst, icmp_msgs_per_sec, icmp_ratelimit, icmp_ratemask,
@@ -23,7 +25,11 @@ export const SYSCTL_SUPPORT = new SettingTable([
     keepalive_intvl, keepalive_probes, keepalive_time, max_syn_backlog, moderate_rcvbuf, orphan_retries,
     retries1, retries2, rmem, sack, slow_start_after_idle, syn_linear_timeouts, syn_retries, synack_retries,
     syncookies, timestamps, tw_reuse, window_scaling, wmem`),
-  modelled("net.ipv4.tcp_congestion_control", "Linux's algorithms other than cubic and reno are an error"),
+  modelled(
+    "net.ipv4.tcp_congestion_control",
+    "Linux's algorithms other than cubic, reno and bbr are an error",
+  ),
+  modelled("net.ipv4.tcp_: frto, max_reordering, reordering"),
   modelled("net.ipv4.tcp_: base_mss, mtu_probe_floor, mtu_probing, probe_interval, probe_threshold"),
   modelled(`net.ipv4.vs.: am_droprate, conn_reuse_mode, conntrack, drop_packet, expire_nodest_conn,
     expire_quiescent_template, nat_icmp_send, pmtu_disc, run_estimation, schedule_icmp, sloppy_tcp, snat_reroute`),
@@ -71,7 +77,6 @@ export const SYSCTL_SUPPORT = new SettingTable([
     `net.ipv6.: *anycast*, conf.*.accept_ra_rt_info_max_plen, conf.*.optimistic_dad, conf.*.use_tempaddr,
     fib_multipath_hash_fields, flowlabel_reflect, neigh.*_qlen`,
   ),
-  notModelled("none", "net.core.default_qdisc", "new interfaces keep their default qdisc; use tc"),
   notModelled("filters", "net.core.netdev_max_backlog", "the backlog has no limit"),
   notModelled("filters", "net.ipv4.: tcp_mem, udp_mem", "sockets never come under memory pressure"),
   notModelled("filters", "net.ipv4.tcp_max_orphans", "there is no such limit"),
@@ -95,9 +100,9 @@ export const SYSCTL_SUPPORT = new SettingTable([
   notModelled(
     "none",
     `net.ipv4.tcp_: adv_win_scale, app_win, autocorking, challenge_ack_limit, comp_sack_*,
-    early_retrans, frto, invalid_ratelimit, limit_output_bytes, max_reordering, migrate_req, min_rtt_wlen,
+    early_retrans, invalid_ratelimit, limit_output_bytes, migrate_req, min_rtt_wlen,
     min_snd_mss, min_tso_segs, no_metrics_save, no_ssthresh_metrics_save, notsent_lowat, pacing_*, recovery,
-    reflect_tos, reordering, retrans_collapse, rfc1337, shrink_window, stdurg, thin_linear_timeouts, tso_*,
+    reflect_tos, retrans_collapse, rfc1337, shrink_window, stdurg, thin_linear_timeouts, tso_*,
     workaround_signed_windows`,
   ),
   notModelled("none", "net.netfilter.nf_conntrack_dccp_loose"),
@@ -117,10 +122,16 @@ export const SYSCTL_SUPPORT = new SettingTable([
 /** The sysctls that could drop packets are limits. This is Linux's default backlog, and 4 MB in pages. */
 const AMPLE_LIMIT = 1000;
 
+/** Reports whether a value of net.core.default_qdisc replaces the queue of a NIC's segment. */
+export const isQueueingDefault = (kind: string): boolean =>
+  ["fq_codel", "fq", "sfq", "pfifo", "bfifo"].includes(kind);
+
 /** Returns null if setting a sysctl needs no note. */
 export function sysctlShortfall(name: string, value: string, hasIpv6: boolean): Shortfall | null {
   if (!hasIpv6 && name.startsWith("net.ipv6."))
     return name.endsWith(".disable_ipv6") ? { instead: "IPv6 stays disabled", effect: "none" } : null;
+  if (name === "net.core.default_qdisc" && value.trim() !== "pfifo_fast" && !isQueueingDefault(value.trim()))
+    return { instead: "interfaces keep their drop-tail queue", effect: "none" };
   const shortfall = SYSCTL_SUPPORT.shortfall(name);
   const limit = Number(value.trim().split(/\s+/).at(-1));
   return shortfall?.effect === "filters" && limit >= AMPLE_LIMIT

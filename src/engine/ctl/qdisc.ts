@@ -5,13 +5,16 @@
 import { NotModelledError, SysError } from "../../util/errors.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
+import { isQueueingDefault } from "../core/sysctl-support.ts";
 import { DeviceQueue } from "../sched/device-queue.ts";
-import { Fair } from "../sched/fair.ts";
 import { Fifo } from "../sched/fifo.ts";
+import { Fq, type FqOptions } from "../sched/fq.ts";
+import { FqCodel, type FqCodelOptions } from "../sched/fq-codel.ts";
 import { Htb } from "../sched/htb.ts";
 import { Netem, type NetemChange } from "../sched/netem.ts";
 import { PRIOMAP, Prio } from "../sched/prio.ts";
 import { majorOf, minorOf, type Qdisc, ROOT } from "../sched/qdisc.ts";
+import { Sfq } from "../sched/sfq.ts";
 import { Tbf, type TbfOptions } from "../sched/tbf.ts";
 
 export type QdiscSpec =
@@ -21,7 +24,10 @@ export type QdiscSpec =
   | { readonly kind: "pfifo" | "bfifo"; readonly limit: number | null }
   | { readonly kind: "prio"; readonly bands: number; readonly priomap: readonly number[] }
   | { readonly kind: "htb"; readonly defaultClass: number; readonly quantumRatio: number }
-  | { readonly kind: "fq_codel" | "sfq" | "pfifo_fast"; readonly perturbSec?: number };
+  /** Absent options keep their values. */
+  | { readonly kind: "fq_codel"; readonly options: Partial<FqCodelOptions> }
+  | { readonly kind: "fq"; readonly options: Partial<FqOptions> }
+  | { readonly kind: "sfq" | "pfifo_fast"; readonly perturbSec?: number };
 
 /** The operation that NLM_F_CREATE, NLM_F_EXCL and NLM_F_REPLACE select. */
 export type Mode = "add" | "change" | "replace";
@@ -33,16 +39,19 @@ export interface QdiscPlace {
   readonly handle: number;
 }
 
+const MAX_QUANTUM = 1 << 20;
+const MAX_FLOWS = 65536;
+
 function queueOf(dev: NetDevice): DeviceQueue | null {
   return dev.egress instanceof DeviceQueue ? dev.egress : null;
 }
 
-/** Returns the configured root qdisc, or null if the device has its default one. */
+/** Returns the root qdisc, or null if the device has noqueue or the default pfifo_fast. */
 function rootQdisc(dev: NetDevice): Qdisc | null {
   return queueOf(dev)?.root ?? null;
 }
 
-/** Returns all configured qdiscs, with the root first. */
+/** Returns the qdiscs that can queue, with the root first. One from net.core.default_qdisc has the handle 0. */
 export function qdiscsOf(dev: NetDevice): Qdisc[] {
   const root = rootQdisc(dev);
   if (root === null) return [];
@@ -55,7 +64,7 @@ export function qdiscsOf(dev: NetDevice): Qdisc[] {
 const bucketOf = (handle: number): number => Math.imul(handle, 0x61c88647) >>> 28;
 
 export function qdiscByHandle(dev: NetDevice, handle: number): Qdisc | undefined {
-  return qdiscsOf(dev).find((qdisc) => majorOf(qdisc.handle) === majorOf(handle));
+  return qdiscsOf(dev).find((qdisc) => qdisc.handle !== 0 && majorOf(qdisc.handle) === majorOf(handle));
 }
 
 function reject(code: "EEXIST" | "ENOENT" | "EINVAL", message: string): never {
@@ -64,7 +73,8 @@ function reject(code: "EEXIST" | "ENOENT" | "EINVAL", message: string): never {
 
 function createQdisc(dev: NetDevice, spec: QdiscSpec): Qdisc {
   const { kernel } = dev.ns;
-  const { sim, prng } = kernel;
+  const { sim, prng, hashKey } = kernel;
+  const frameBytes = dev.mtu + dev.hardHeaderLen;
   switch (spec.kind) {
     case "netem": {
       const enqueueAtRoot = (skb: Parameters<Qdisc["enqueue"]>[0]) => void rootQdisc(dev)!.enqueue(skb);
@@ -84,12 +94,17 @@ function createQdisc(dev: NetDevice, spec: QdiscSpec): Qdisc {
       return new Prio(spec.kind, 3, PRIOMAP, dev.txQueueLen);
     case "htb":
       return new Htb(spec.defaultClass, spec.quantumRatio, dev.txQueueLen);
-    default: {
-      const fair = new Fair(spec.kind, dev.mtu + 14, kernel.hashKey, sim);
-      fair.perturbSec = spec.perturbSec ?? 0;
-      if (fair.perturbSec > 0)
+    case "fq":
+    case "fq_codel": {
+      const qdisc = new (spec.kind === "fq" ? Fq : FqCodel)(frameBytes, hashKey, sim);
+      qdisc.change(spec.options);
+      return qdisc;
+    }
+    case "sfq": {
+      const { perturbSec = 0 } = spec;
+      if (perturbSec > 0)
         kernel.noteNotModelled("tc sfq perturb", "flows that share a queue keep sharing it", "none");
-      return fair;
+      return new Sfq({ quantum: frameBytes, perturbSec }, hashKey, sim);
     }
   }
 }
@@ -98,12 +113,24 @@ function changeQdisc(qdisc: Qdisc, spec: QdiscSpec): void {
   if (qdisc.kind !== spec.kind) reject("EINVAL", "Specified qdisc kind does not match existing one");
   if (qdisc instanceof Netem && spec.kind === "netem") qdisc.change(spec.options);
   else if (qdisc instanceof Tbf && spec.kind === "tbf") qdisc.change(spec.options);
-  else if (qdisc instanceof Fifo && (spec.kind === "pfifo" || spec.kind === "bfifo"))
+  else if (qdisc instanceof Fq && spec.kind === "fq") qdisc.change(spec.options);
+  else if (qdisc instanceof FqCodel && spec.kind === "fq_codel") {
+    if (spec.options.flows !== undefined) throw new SysError("EINVAL", "");
+    qdisc.change(spec.options);
+  } else if (qdisc instanceof Fifo && (spec.kind === "pfifo" || spec.kind === "bfifo"))
     qdisc.limit = spec.limit ?? qdisc.limit;
   else if (qdisc instanceof Prio && spec.kind === "prio") {
     if (spec.bands !== qdisc.bands.length) throw new NotModelledError("a change of the number of prio bands");
     qdisc.priomap = spec.priomap;
   } else if (qdisc instanceof Htb) reject("EINVAL", "Change operation not supported by specified qdisc");
+}
+
+function checkRanges(spec: QdiscSpec): void {
+  if (spec.kind !== "fq" && spec.kind !== "fq_codel") return;
+  const { quantum = 1 } = spec.options;
+  if (quantum < 1 || quantum > MAX_QUANTUM)
+    reject("EINVAL", spec.kind === "fq" ? "sch_fq: invalid quantum" : "Invalid quantum");
+  if (spec.kind === "fq_codel" && (spec.options.flows ?? 0) > MAX_FLOWS) throw new SysError("EINVAL", "");
 }
 
 function allocHandle(dev: NetDevice): number {
@@ -112,7 +139,7 @@ function allocHandle(dev: NetDevice): number {
 
 /** Returns the configured qdisc under `parent`, or null if there is none. */
 function leafAt(dev: NetDevice, parent: number): Qdisc | null {
-  if (parent === ROOT) return rootQdisc(dev);
+  if (parent === ROOT) return rootQdisc(dev)?.handle === 0 ? null : rootQdisc(dev);
   const owner = qdiscByHandle(dev, parent);
   if (owner === undefined) return reject("ENOENT", "Failed to find qdisc with specified classid");
   return qdiscsOf(dev).find((qdisc) => qdisc.parent === parent) ?? null;
@@ -120,6 +147,7 @@ function leafAt(dev: NetDevice, parent: number): Qdisc | null {
 
 export function qdiscSet(dev: NetDevice, mode: Mode, { parent, handle }: QdiscPlace, spec: QdiscSpec): void {
   if (parent === 0) reject("EINVAL", "Handle cannot be zero");
+  checkRanges(spec);
   const old = leafAt(dev, parent);
   if (handle !== 0 && old?.handle !== handle) {
     if (old !== null && mode === "add") reject("EEXIST", "Exclusivity flag on, cannot modify");
@@ -166,6 +194,16 @@ export function qdiscDelete(dev: NetDevice, { parent, handle }: QdiscPlace, kind
   queue.reset();
   dev.egress = null;
   dev.qdisc = queue.defaultQdisc;
+  qdiscAttachDefault(dev);
+}
+
+/**
+ * Gives a device that has a queue, but no configured qdisc, one of the kind that net.core.default_qdisc names
+ * (attach_default_qdiscs).
+ */
+export function qdiscAttachDefault(dev: NetDevice, kind = dev.ns.kernel.parameters.defaultQdisc): void {
+  if (dev.qdisc !== "noqueue" && dev.egress === null && isQueueingDefault(kind))
+    graft(dev, createQdisc(dev, { kind, options: {}, limit: null } as QdiscSpec));
 }
 
 /** Returns the classful qdisc with the given handle. Throws ENODEV or EINVAL if there is none. */

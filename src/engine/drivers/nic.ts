@@ -24,6 +24,8 @@ export interface NicPort {
    * `applyLazyEncap` first.
    */
   transmit(skb: Skb): void;
+  /** The ns until the link is free. Default: 0. */
+  readonly txWaitNs?: number;
   /** Delivers the frames that were held while the machine was paused. */
   release(): void;
 }
@@ -61,7 +63,7 @@ class Nic {
   }
 }
 
-const nicOps: DeviceOps = { kind: "nic", reads: "path", xmit: nicXmit };
+const nicOps: DeviceOps = { kind: "nic", reads: "path", xmit: nicXmit, busyNs: nicBusyNs };
 
 /** Creates a NIC that is down and unplugged. The MAC address is given as its upper 16 and lower 32 bits. */
 export function nicCreate(
@@ -153,6 +155,10 @@ function nicPoll(skb: Skb): void {
 /** Overrides the pauses between the frames that a machine reads from its NICs, in ns. */
 export function nicPinPauses(kernel: Kernel, pauses: Pinned<number>): void {
   kernel.rxPauses = new Pauses(kernel, pauses, nicPoll);
+}
+
+function nicBusyNs(dev: NetDevice): number {
+  return (dev.priv as Nic).port?.txWaitNs ?? 0;
 }
 
 function nicXmit(skb: Skb, dev: NetDevice): void {

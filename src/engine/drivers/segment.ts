@@ -6,6 +6,9 @@
  * only by the time at which the link becomes free, so a frame costs one event per receiver. They are limited in
  * bytes, so a short frame can fit where a long one does not.
  *
+ * A frame reserves the receiver's link when it is switched. If it must wait long at its sender, that happens later, so
+ * that the frames of other senders do not wait for it. A NIC with a qdisc sends only when its link is free.
+ *
  * The sending NIC segments a GSO packet and finishes checksums. If nothing can happen to single segments and
  * the receiver's GRO would merge them again, the packet crosses whole, in the time of all its frames.
  */
@@ -18,6 +21,8 @@ import { MacTable } from "../core/mac-table.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import { NETIF_F_GRO } from "../core/netdev-features.ts";
 import type { Skb } from "../core/skb.ts";
+import { DeviceQueue } from "../sched/device-queue.ts";
+import { PacketList } from "../sched/qdisc.ts";
 import { type EventSink, Lane, NO_OWNER, SEC, type Sim } from "../sim/sim.ts";
 import { ETH_HLEN, ethDstHi, ethDstLo, ethSrcHi, ethSrcLo } from "../wire/ethernet.ts";
 import { Flood } from "./flood.ts";
@@ -75,6 +80,9 @@ export interface PortFilter {
  */
 const LIMIT_SPREAD = 2;
 
+/** Frames are switched up to this long before they leave their sender, which saves most events on a fast link. */
+const LOOKAHEAD_NS = 125_000;
+
 /** An entry in the switch's MAC table. */
 class Station {
   port: SwitchPort;
@@ -94,6 +102,11 @@ export abstract class SwitchPort implements EventSink {
   /** The times at which the link from the NIC and the link to it become free, in ns. */
   txFreeNs = 0;
   rxFreeNs = 0;
+  /** When the last frame that was switched has left the NIC, in ns. The `waiting` ones follow it without gaps. */
+  txSentNs = 0;
+  readonly waiting = new PacketList();
+  /** Has an event at `txSentNs` while frames wait. */
+  readonly departures: Lane;
   /**
    * When the last of the frames for this port leaves its sender, in ns. The link is reserved up to `rxFreeNs`, but only
    * the time beyond this one is spent in the port's queue.
@@ -119,6 +132,7 @@ export abstract class SwitchPort implements EventSink {
   constructor(segment: Segment) {
     this.segment = segment;
     this.arrivals = new Lane(segment.sim, this);
+    this.departures = new Lane(segment.sim, segment);
   }
 
   /** How long a frame from the far end would now wait for the link, in ns. A qdisc's backlog is not included. */
@@ -133,6 +147,11 @@ export abstract class SwitchPort implements EventSink {
 
   /** Delivers an arriving frame, an Skb, to the far end. */
   abstract onEvent(arg: unknown): void;
+
+  /** Whether the far end limits its queue itself. */
+  get hasQdisc(): boolean {
+    return false;
+  }
 
   /** Counts a frame that did not fit into the queue of the link to the switch. */
   countTxDrop(): void {}
@@ -198,6 +217,19 @@ class SegmentPort extends SwitchPort implements NicPort {
     return groRestores(this.dev, skb);
   }
 
+  override get hasQdisc(): boolean {
+    return this.dev.egress !== null;
+  }
+
+  /** The time that the link needs for its queue in the busier direction, including the NIC's qdisc, in ns. */
+  get backlogNs(): number {
+    const { egress } = this.dev;
+    const { options, sim } = this.segment;
+    const bytes = egress instanceof DeviceQueue ? egress.root.backlogBytes : 0;
+    const qdiscNs = options.bitsPerSecond === 0 ? 0 : (bytes * 8e9) / options.bitsPerSecond;
+    return Math.max(this.txWaitNs + qdiscNs, this.rxFreeNs - sim.now);
+  }
+
   override countTxDrop(): void {
     this.dev.txDropped++;
   }
@@ -236,6 +268,10 @@ function transmitFrom(skb: Skb, port: SwitchPort): void {
   port.transmit(skb);
 }
 
+function switchFrom(skb: Skb, port: SwitchPort): void {
+  port.segment.switchWaiting(port, skb);
+}
+
 function stationOf(table: MacTable<Station>, hi: number, lo: number, port: SwitchPort): Station {
   const known = table.get(hi, lo);
   if (known !== null) return known;
@@ -244,7 +280,7 @@ function stationOf(table: MacTable<Station>, hi: number, lo: number, port: Switc
   return station;
 }
 
-export class Segment {
+export class Segment implements EventSink {
   readonly name: string;
   readonly options: SegmentOptions;
   /** The ports that have a NIC. */
@@ -354,33 +390,94 @@ export class Segment {
     if (lenBytes !== this.frameBytes || options.bitsPerSecond !== this.frameRate)
       this.cacheFrameTime(lenBytes);
     if (skb.sender !== null) this.chargeSender(from, skb);
+    const waits = this.holdsBack(from, skb);
     from.txFreeNs += this.frameNs;
-    if (options.loss > 0 && this.prng.fraction() < options.loss) {
-      skb.drop(DROP.CABLE_LOSS);
-      return;
-    }
+    if (waits) return;
+    from.txSentNs = from.txFreeNs;
     this.forward(from, skb);
+  }
+
+  /** Keeps a frame that starts at `from.txFreeNs` if it is too early to switch it, and reports whether it did. */
+  private holdsBack(from: SwitchPort, skb: Skb): boolean {
+    if (from.waiting.length === 0) {
+      // Between two ports, there is no other sender.
+      if (from.txFreeNs - this.sim.now <= LOOKAHEAD_NS || this.allPorts.length <= 2) return false;
+      from.txSentNs = from.txFreeNs;
+      from.departures.push(from.txSentNs - this.sim.now, from);
+    }
+    from.waiting.push(skb);
+    return true;
+  }
+
+  /** Switches the next of the frames that wait at a port. */
+  onEvent(arg: unknown): void {
+    const from = arg as SwitchPort;
+    const { waiting } = from;
+    while (waiting.length > 0 && from.txSentNs - this.sim.now <= LOOKAHEAD_NS)
+      this.switchWaiting(from, waiting.shift()!);
+    if (waiting.length > 0) from.departures.push(from.txSentNs - this.sim.now, from);
+  }
+
+  /** Switches a frame that starts at `from.txSentNs`. Consumes the packet. */
+  switchWaiting(from: SwitchPort, skb: Skb): void {
+    if (from.cut) skb.drop(DROP.CABLE_CUT);
+    else if (skb.gsoSize === 0) {
+      if (skb.length !== this.frameBytes || this.options.bitsPerSecond !== this.frameRate)
+        this.cacheFrameTime(skb.length);
+      from.txSentNs += this.frameNs;
+      this.forward(from, skb);
+    } else {
+      const busyNs = this.gsoNs(skb);
+      const to = this.wholeReceiver(from, skb, busyNs);
+      if (to === null) skbFinishOffloads(skb, frameIpOffset(skb), from, switchFrom);
+      else this.deliverWhole(from, to, skb, busyNs);
+    }
   }
 
   /** Sends and consumes a GSO packet if it would arrive whole anyway, and reports whether it did. */
   private transmitWhole(from: SwitchPort, skb: Skb): boolean {
+    const { sim } = this;
+    const busyNs = this.gsoNs(skb);
+    const to = this.wholeReceiver(from, skb, busyNs);
+    if (from.txFreeNs < sim.now) from.txFreeNs = sim.now;
+    if (to === null || !this.hasQueueSpace(from.txFreeNs - sim.now + busyNs)) return false;
+    if (skb.sender !== null) this.chargeSender(from, skb);
+    if (!this.holdsBack(from, skb)) {
+      from.txSentNs = from.txFreeNs;
+      this.deliverWhole(from, to, skb, busyNs);
+    }
+    from.txFreeNs += busyNs;
+    return true;
+  }
+
+  /** Returns the serialisation time of all frames of a GSO packet. */
+  private gsoNs(skb: Skb): number {
+    const firstBytes = skb.length - skb.gsoExcess;
+    const fullFrames = skb.gsoSegs - 1;
+    return (
+      fullFrames * this.serialisationNs(firstBytes) +
+      this.serialisationNs(skb.wireLength - fullFrames * firstBytes)
+    );
+  }
+
+  /** Returns the port at which a GSO packet of `busyNs` would arrive whole, or null. */
+  private wholeReceiver(from: SwitchPort, skb: Skb, busyNs: number): SwitchPort | null {
     const { options, sim } = this;
     const firstBytes = skb.length - skb.gsoExcess;
-    if (options.loss > 0 || options.jitterNs > 0 || options.reorder > 0) return false;
-    if (firstBytes > options.mtu + ETH_HLEN + VLAN_HLEN) return false;
+    if (options.loss > 0 || options.jitterNs > 0 || options.reorder > 0) return null;
+    if (firstBytes > options.mtu + ETH_HLEN + VLAN_HLEN || this.serialisationNs(firstBytes) > GRO_GAP_NS)
+      return null;
     const to = from.learnAndLookUp(skb, this.table);
-    if (to === null || to === from || to.group !== from.group || to.cut || !to.merges(skb)) return false;
-    const fullFrames = skb.gsoSegs - 1;
-    const fullNs = this.serialisationNs(firstBytes);
-    const busyNs = fullFrames * fullNs + this.serialisationNs(skb.wireLength - fullFrames * firstBytes);
-    const waitNs = Math.max(from.txFreeNs, to.rxFreeNs, sim.now) + busyNs - sim.now;
-    if (fullNs > GRO_GAP_NS || !this.hasQueueSpace(waitNs)) return false;
-    if (skb.sender !== null) this.chargeSender(from, skb);
-    from.txFreeNs = Math.max(from.txFreeNs, sim.now) + busyNs;
-    to.rxFreeNs = sim.now + waitNs;
-    to.rxSentNs = Math.max(to.rxSentNs, from.txFreeNs);
-    to.arrivals.push(waitNs + options.latencyNs, skb);
-    return true;
+    if (to === null || to === from || to.group !== from.group || to.cut || !to.merges(skb)) return null;
+    return this.hasQueueSpace(Math.max(to.rxFreeNs - sim.now, 0) + busyNs) ? to : null;
+  }
+
+  /** Passes on a GSO packet that starts at `from.txSentNs`. */
+  private deliverWhole(from: SwitchPort, to: SwitchPort, skb: Skb, busyNs: number): void {
+    to.rxFreeNs = Math.max(from.txSentNs, to.rxFreeNs) + busyNs;
+    from.txSentNs += busyNs;
+    to.rxSentNs = Math.max(to.rxSentNs, from.txSentNs);
+    to.arrivals.push(to.rxFreeNs - this.sim.now + this.options.latencyNs, skb);
   }
 
   /** Lets the socket that sent a frame pay for it until the link is free, which holds its program back. */
@@ -389,8 +486,13 @@ export class Segment {
     skb.sender = null;
   }
 
-  /** Switches a frame to its destination port, or floods it. Its serialisation ends at `from.txFreeNs`. */
+  /** Switches a frame to its destination port, or floods it. Its serialisation ends at `from.txSentNs`. */
   private forward(from: SwitchPort, skb: Skb): void {
+    const { loss } = this.options;
+    if (loss > 0 && this.prng.fraction() < loss) {
+      skb.drop(DROP.CABLE_LOSS);
+      return;
+    }
     const known = from.learnAndLookUp(skb, this.table);
     if (known !== null) {
       if (known === from || known.group !== from.group) skb.drop(DROP.CABLE_CUT);
@@ -421,7 +523,7 @@ export class Segment {
    */
   private reserveIfIdle(from: SwitchPort, to: SwitchPort, skb: Skb): boolean {
     const { latencyNs, jitterNs, reorder } = this.options;
-    const doneNs = from.txFreeNs;
+    const doneNs = from.txSentNs;
     const { arrivals } = to;
     const isDelayed = to.rxFreeNs + this.frameNs > doneNs || doneNs + latencyNs < arrivals.lastNs;
     if (isDelayed || jitterNs > 0 || reorder > 0 || to.cut || skb.trace !== null) return false;
@@ -433,7 +535,7 @@ export class Segment {
 
   private deliver(from: SwitchPort, to: SwitchPort, skb: Skb): void {
     const { options } = this;
-    const doneNs = from.txFreeNs;
+    const doneNs = from.txSentNs;
     if (to.cut) {
       skb.drop(DROP.CABLE_CUT);
       return;
@@ -467,6 +569,7 @@ export class Segment {
 
   /** Reports whether a frame fits into what the longest frames leave of the sender's full queue. */
   private fitsAtSender(from: SwitchPort, lenBytes: number): boolean {
+    if (from.hasQdisc) return true;
     const ownNs = this.serialisationNs(lenBytes);
     from.txLongestNs = Math.max(from.txLongestNs, ownNs);
     return this.hasQueueSpace(from.txFreeNs - this.sim.now + ownNs - from.txLongestNs);

@@ -169,9 +169,8 @@ export class FibAlias {
   }
 
   sameMetrics(other = NO_METRICS): boolean {
-    const { mtu, mtuLocked, advmss, advmssLocked } = this.metrics;
-    const sameLocks = mtuLocked === other.mtuLocked && advmssLocked === other.advmssLocked;
-    return mtu === other.mtu && advmss === other.advmss && sameLocks;
+    const names = Object.keys(NO_METRICS) as (keyof RouteMetrics)[];
+    return this.metrics === other || names.every((name) => this.metrics[name] === other[name]);
   }
 
   /** Compares the next hops (nh_comp). */

@@ -7,7 +7,7 @@ import { frameIpOffset, skbSegment } from "../core/gso.ts";
 import type { EgressQueue, NetDevice } from "../core/net-device.ts";
 import type { Skb } from "../core/skb.ts";
 import { Timer } from "../sim/timer.ts";
-import type { Qdisc } from "./qdisc.ts";
+import { DROPPED, type Enqueued, type Qdisc } from "./qdisc.ts";
 
 /** Reports whether a frame goes from the device's queue straight to a lookup point of the flow cache. */
 function keepsFlowId({ ops, link, ns }: NetDevice): boolean {
@@ -18,10 +18,10 @@ function admitTo(skb: Skb, queue: DeviceQueue): void {
   queue.admit(skb);
 }
 
-function enqueueAt(skb: Skb, root: Qdisc): void {
+function enqueueAt(skb: Skb, root: Qdisc): Enqueued {
   if (root.orphans) skb.sender = null;
   else skb.sender?.wmemCharge(skb);
-  root.enqueue(skb);
+  return root.enqueue(skb);
 }
 
 export class DeviceQueue implements EgressQueue {
@@ -48,31 +48,42 @@ export class DeviceQueue implements EgressQueue {
   /** Passes a frame to the root qdisc and runs the queue. A cached path ends here. Consumes the packet. */
   admit(skb: Skb): void {
     const { root } = this;
+    const { sender } = skb;
     // Linux segments inside the qdisc that needs it. Doing it here keeps the counters of its parents right.
-    if (skb.gsoSize === 0 || !root.needsSegments(skb)) enqueueAt(skb, root);
-    else skbSegment(skb, frameIpOffset(skb, this.dev.hardHeaderLen), false, root, enqueueAt);
+    if (skb.gsoSize !== 0 && root.needsSegments(skb))
+      skbSegment(skb, frameIpOffset(skb, this.dev.hardHeaderLen), false, root, enqueueAt);
+    else if (enqueueAt(skb, root) === DROPPED) sender?.onQueueFull?.(this.dev);
     this.run();
   }
 
-  /** Transmits all packets that are due, and sets the timer for the next one. */
+  /** Transmits the packets that are due while the device is free, and sets the timer for the next one. */
   private run(): void {
+    const { dev, root } = this;
+    const { kernel } = dev.ns;
+    const { now } = kernel.sim;
     if (this.isRunning) return;
     this.isRunning = true;
-    const { kernel } = this.dev.ns;
-    const { now } = kernel.sim;
+    kernel.enter();
     try {
-      kernel.enter();
-      for (let skb = this.root.dequeue(now); skb !== null; skb = this.root.dequeue(now)) {
+      while (this.busyNs() === 0) {
+        const skb = root.dequeue(now);
+        if (skb === null) break;
         skb.wmem?.wmemFree(skb);
-        if (this.dev.tap !== null) applyLazyEncap(skb);
+        if (dev.tap !== null) applyLazyEncap(skb);
         devHardStartXmit(skb);
       }
-      kernel.leave();
     } finally {
       this.isRunning = false;
     }
-    const nextNs = this.root.readyNs(now);
-    if (nextNs < Number.POSITIVE_INFINITY) this.timer.armAt(Math.max(nextNs, now + 1));
+    const busyNs = this.busyNs();
+    const nextNs = busyNs > 0 ? now + busyNs : root.readyNs(now);
+    if (root.needsDequeue && nextNs < Number.POSITIVE_INFINITY) this.timer.armAt(Math.max(nextNs, now + 1));
+    // Senders that were held back resume here, and may run the queue again.
+    kernel.leave();
+  }
+
+  private busyNs(): number {
+    return this.dev.ops.busyNs?.(this.dev) ?? 0;
   }
 
   reset(): void {

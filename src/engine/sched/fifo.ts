@@ -29,6 +29,11 @@ export class Fifo extends Qdisc {
     return skb;
   }
 
+  /** The packet keeps its room in the queue. */
+  override peek(): Skb | null {
+    return this.list.head;
+  }
+
   readyNs(): number {
     return Number.POSITIVE_INFINITY;
   }

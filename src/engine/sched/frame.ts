@@ -20,3 +20,6 @@ export function markCongestion(skb: Skb): boolean {
   skb.flow = FLOW_NONE;
   return true;
 }
+
+/** Reports whether TCP Small Queues limits the sender of a frame. */
+export const isLocalTcp = ({ sender }: Skb): boolean => sender?.startPacing !== undefined;

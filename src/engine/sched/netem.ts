@@ -6,6 +6,7 @@ import { applyLazyEncap } from "../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../core/skb.ts";
 import { skbChecksumHelp } from "../core/skb-checksum.ts";
 import { markCongestion } from "./frame.ts";
+import { deviationTable, type TabledDistribution } from "./netem-tables.ts";
 import { DROPPED_SILENTLY, type Enqueued, PacketList, Qdisc, QUEUED } from "./qdisc.ts";
 import { TimedQueue } from "./timed-queue.ts";
 
@@ -35,7 +36,7 @@ export interface NetemChange {
 }
 
 /** The distribution of delays around their mean. */
-export type Distribution = "uniform" | "normal" | "pareto" | "paretonormal";
+export type Distribution = "uniform" | TabledDistribution;
 
 export const ALWAYS = 0xffffffff;
 
@@ -71,7 +72,8 @@ export class Netem extends Qdisc {
   corrupt = NEVER;
   rate = 0;
   ecn = false;
-  distribution: Distribution = "uniform";
+  /** The table of the distribution, or null for a uniform one. */
+  private deviations: Float64Array | null = null;
   readonly delays: CorrelatedRandom;
   readonly losses: CorrelatedRandom;
   readonly duplicates: CorrelatedRandom;
@@ -118,7 +120,8 @@ export class Netem extends Qdisc {
     this.corruptions.correlation = this.corrupt.correlation;
     this.rate = to.rate ?? this.rate;
     this.ecn = to.ecn ?? this.ecn;
-    this.distribution = to.distribution ?? this.distribution;
+    if (to.distribution !== undefined)
+      this.deviations = to.distribution === "uniform" ? null : deviationTable(to.distribution);
   }
 
   override get orphans(): boolean {
@@ -145,7 +148,7 @@ export class Netem extends Qdisc {
     if (isDuplicated && !isLost) this.enqueueDuplicate(skb.clone());
     if (this.corrupt.probability > 0 && this.corrupt.probability >= this.corruptions.next())
       this.flipBit(skb);
-    if (this.backlogPackets >= this.limit) return this.drop(skb);
+    if (this.queue.length + this.first.length >= this.limit) return this.drop(skb);
     this.countEnqueue(skb.wireLength);
     const { now } = this.clock;
     const isInOrder =
@@ -201,20 +204,9 @@ export class Netem extends Qdisc {
     const { latencyNs, jitterNs } = this;
     if (jitterNs === 0) return latencyNs;
     const random = this.delays.next();
-    if (this.distribution === "uniform") return latencyNs - jitterNs + (random % (2 * jitterNs));
-    const deviation = this.deviation((random + 1) / 0x1_0000_0000);
-    return Math.round(latencyNs + Math.max(-4, Math.min(4, deviation)) * jitterNs);
-  }
-
-  /**
-   * Returns a deviation in units of the jitter, following iproute2's tables (netem/normal.c, pareto.c,
-   * paretonormal.c).
-   */
-  private deviation(share: number): number {
-    const normal = Math.sqrt(-2 * Math.log(share)) * Math.cos(2 * Math.PI * this.prng.fraction());
-    if (this.distribution === "normal") return normal;
-    const pareto = Math.min(4, (share ** (-1 / 3) - 1.5) * (16 / 3));
-    return this.distribution === "pareto" ? pareto : 0.25 * normal + 0.75 * pareto;
+    const deviations = this.deviations;
+    if (deviations === null) return latencyNs - jitterNs + (random % (2 * jitterNs));
+    return Math.round(latencyNs + deviations[random % deviations.length] * jitterNs);
   }
 
   protected dequeueNext(nowNs: number): Skb | null {
@@ -225,8 +217,7 @@ export class Netem extends Qdisc {
       if (this.child === null) return this.out(skb);
       const length = skb.wireLength;
       if (this.child.enqueue(skb) === QUEUED) continue;
-      this.backlogBytes -= length;
-      this.backlogPackets--;
+      this.countLoss(length);
       this.dropped++;
     }
     const skb = this.child?.dequeue(nowNs) ?? null;

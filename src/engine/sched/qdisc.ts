@@ -47,6 +47,11 @@ export abstract class Qdisc {
     return false;
   }
 
+  /** Whether a call of {@link dequeue} could have an effect without another packet. */
+  get needsDequeue(): boolean {
+    return this.backlogPackets > 0;
+  }
+
   /** Whether the qdisc must have the segments of this GSO packet instead of the packet. */
   needsSegments(skb: Skb): boolean {
     return this.children().some((child) => child.needsSegments(skb));

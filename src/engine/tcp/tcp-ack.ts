@@ -1,58 +1,65 @@
-/**
- * Sender-side ACK processing (tcp_ack, tcp_clean_rtx_queue and tcp_sacktag_write_queue in
- * net/ipv4/tcp_input.c).
- */
+/** Sender-side ACK processing (tcp_ack and tcp_clean_rtx_queue in net/ipv4/tcp_input.c). */
 
-import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
+import { MIB, snmpAdd } from "../core/snmp.ts";
 import { neighConfirm } from "../inet/neighbour.ts";
 import { TCP_SYN } from "../wire/tcp.ts";
 import type { TcpOptions } from "../wire/tcp-options.ts";
+import {
+  ackEvent,
+  FLAG_ACKED,
+  FLAG_ALERT,
+  FLAG_DATA,
+  FLAG_DATA_ACKED,
+  FLAG_DSACK,
+  FLAG_ECE,
+  FLAG_MAYBE_DELAYED,
+  FLAG_NOT_DUP,
+  FLAG_ORIGINAL_ARRIVED,
+  FLAG_RETRANS_ACKED,
+  FLAG_SET_TIMER,
+  FLAG_SYN_ACKED,
+  FLAG_UNA_ADVANCED,
+  FLAG_WIN_UPDATE,
+} from "./tcp-ack-event.ts";
 import { CHRONO_BUSY, tcpChronoStop } from "./tcp-chrono.ts";
-import { inCwndReduction, tcpCongAvoid, tcpCwndReduction, tcpLossSsthresh } from "./tcp-cong.ts";
 import { tcpEcnAcceptCwr, tcpEcnEchoed } from "./tcp-ecn.ts";
-import { hystartAcked } from "./tcp-hystart.ts";
 import { tcpMtupAcked } from "./tcp-mtu-probe.ts";
 import { tcpSimpleRetransmit } from "./tcp-pmtu.ts";
 import { TCPCB_EVER_RETRANS, TCPCB_LOST, TCPCB_SACKED_ACKED, TCPCB_SACKED_RETRANS } from "./tcp-queue.ts";
-import { tcpFastretransAlert, tcpRackAdvance } from "./tcp-recovery.ts";
+import { tcpAgeUs, tcpRackAdaptWindow, tcpRackAdvance } from "./tcp-rack.ts";
 import {
+  REXMIT_MTU_PROBE,
+  REXMIT_NEW,
+  REXMIT_NONE,
+  tcpFastretransAlert,
+  tcpProcessTlpAck,
+} from "./tcp-recovery.ts";
+import {
+  tcpEchoedRttUs,
   tcpProbe0WhenNs,
   tcpRearmRto,
   tcpResetXmitTimer,
   tcpRttEstimator,
   tcpScheduleLossProbe,
-  tcpSetRto,
-  tcpUpdatePacing,
 } from "./tcp-rto.ts";
+import { tcpNoteReordering, tcpRemoveRenoSacks, tcpSackTag } from "./tcp-sack.ts";
 import {
   ACK_NOW,
   after,
   before,
   TCP_CA_OPEN,
-  TCP_CA_RECOVERY,
+  TCP_NAGLE_OFF,
   type TcpSock,
   TIME_NONE,
   TIME_PROBE0,
-  TIME_REO_TIMEOUT,
 } from "./tcp-sock.ts";
 import { tcpCurrentMss } from "./tcp-window.ts";
-import { tcpXmitRetransmitQueue } from "./tcp-xmit.ts";
+import { tcpPushPendingFrames, tcpXmitRetransmitQueue } from "./tcp-xmit.ts";
 
 const MIN_RTT_WINDOW_NS = 300_000_000_000;
 
 /** Result for an ACK that is too old to be valid for this connection (RFC 5961 section 5). */
 export const TCP_ACK_TOO_OLD = -2;
-
-/** Scratch state of the ACK being processed, reused to avoid an allocation per packet. */
-const result = {
-  rttNs: -1,
-  caRttNs: -1,
-  acked: 0,
-  delivered: 0,
-  dsack: false,
-  sackedNew: false,
-  synAcked: false,
-};
 
 /** Reports whether a segment is recent enough to update the send window (tcp_may_update_window). */
 function mayUpdateWindow(sk: TcpSock, ack: number, seq: number, window: number): boolean {
@@ -70,154 +77,83 @@ function updateWindow(sk: TcpSock, ack: number, seq: number, window: number): bo
   return true;
 }
 
-/** Marks the queued segments that one SACK block covers. */
-function sackBlock(sk: TcpSock, left: number, right: number): void {
-  const { queue } = sk;
-  for (let index = queue.head; index < queue.sent; index++) {
-    const i = index & queue.mask;
-    if (!before(queue.seq[i], right)) break;
-    const state = queue.state[i];
-    if ((state & TCPCB_SACKED_ACKED) !== 0) continue;
-    if (before(queue.seq[i], left) || after(queue.end[i], right)) continue;
-    if ((state & TCPCB_LOST) !== 0) sk.lostOut--;
-    if ((state & TCPCB_SACKED_RETRANS) !== 0) sk.retransOut--;
-    else if ((state & TCPCB_EVER_RETRANS) === 0 && hasSackedAbove(sk, index)) sk.reordSeen = true;
-    queue.state[i] = (state | TCPCB_SACKED_ACKED) & ~(TCPCB_LOST | TCPCB_SACKED_RETRANS);
-    sk.sackedOut++;
-    result.delivered++;
-    result.sackedNew = true;
-    tcpRackAdvance(sk, state, queue.end[i], queue.sentNs[i]);
-    if ((state & TCPCB_EVER_RETRANS) === 0) sampleRtt(sk, i);
-  }
-}
-
-/**
- * Takes RTT samples: the oldest acknowledged segment feeds the RTO and the newest feeds congestion control.
- */
-function sampleRtt(sk: TcpSock, i: number): void {
-  result.caRttNs = sk.ns.kernel.sim.now - sk.queue.sentNs[i];
-  if (result.rttNs < 0) result.rttNs = result.caRttNs;
-}
-
-function hasSackedAbove(sk: TcpSock, index: number): boolean {
-  const { queue } = sk;
-  for (let at = index + 1; at < queue.sent; at++)
-    if ((queue.state[at & queue.mask] & TCPCB_SACKED_ACKED) !== 0)
-      return sk.sackHigh !== 0 && before(queue.seq[at & queue.mask], sk.sackHigh);
-  return false;
-}
-
-/** Processes the SACK option of an ACK. The first block may report a duplicate (D-SACK, RFC 2883). */
-function sackTag(sk: TcpSock, options: TcpOptions, ack: number): void {
-  const { sackLeft, sackRight, sackCount } = options;
-  let first = 0;
-  const duplicate =
-    before(sackLeft[0], ack) ||
-    (sackCount > 1 && !before(sackLeft[0], sackLeft[1]) && !after(sackRight[0], sackRight[1]));
-  if (duplicate) {
-    first = 1;
-    result.dsack = true;
-    snmpInc(sk.ns, before(sackLeft[0], ack) ? MIB.TcpExtTCPDSACKRecv : MIB.TcpExtTCPDSACKOfoRecv);
-    if (sk.undoMarker !== 0 && sk.undoRetrans > 0 && after(sackRight[0], sk.undoMarker)) sk.undoRetrans--;
-  }
-  let high = sk.sackHigh;
-  for (let b = first; b < sackCount; b++) {
-    if (
-      !after(sackRight[b], sk.sndUna) ||
-      after(sackRight[b], sk.sndNxt) ||
-      !before(sackLeft[b], sackRight[b])
-    )
-      continue;
-    sackBlock(sk, sackLeft[b], sackRight[b]);
-    if (high === 0 || after(sackRight[b], high)) high = sackRight[b];
-  }
-  sk.sackHigh = high;
-}
-
-/** Removes a fully acknowledged segment from the in-flight counters. */
+/** Removes the acknowledged record in slot `i` from the in-flight counters. */
 function recordAcked(sk: TcpSock, i: number): void {
   const { queue } = sk;
   const state = queue.state[i];
+  if ((state & TCPCB_EVER_RETRANS) !== 0) ackEvent.flags |= FLAG_RETRANS_ACKED;
   if ((state & TCPCB_SACKED_RETRANS) !== 0) sk.retransOut--;
+  if ((state & TCPCB_LOST) !== 0) sk.lostOut--;
   if ((state & TCPCB_SACKED_ACKED) !== 0) sk.sackedOut--;
   else {
-    result.delivered++;
-    tcpRackAdvance(sk, state, queue.end[i], queue.sentNs[i]);
-    if ((state & TCPCB_EVER_RETRANS) === 0) sampleRtt(sk, i);
+    if (sk.sackOk) ackEvent.delivered++;
+    tcpRackAdvance(sk, i);
   }
-  if ((state & TCPCB_LOST) !== 0) sk.lostOut--;
-  if ((queue.flags[i] & TCP_SYN) !== 0) {
-    result.synAcked = true;
-    sk.retransStampMs = 0;
-  } else result.acked++;
+  ackEvent.flags |= (queue.flags[i] & TCP_SYN) !== 0 ? FLAG_SYN_ACKED : FLAG_DATA_ACKED;
 }
 
 /** Removes acknowledged segments from the retransmit queue. */
-function cleanRtxQueue(sk: TcpSock, ack: number): void {
-  const { queue } = sk;
+function cleanRtxQueue(sk: TcpSock): void {
+  const { queue, sndUna } = sk;
+  const { head } = queue;
+  // The slots of the first and the last segment that were neither retransmitted nor SACKed.
+  let first = -1;
+  let last = -1;
   while (queue.head < queue.sent) {
     const i = queue.head & queue.mask;
-    if (after(queue.end[i], ack)) {
-      if (before(queue.seq[i], ack)) queue.seq[i] = ack;
+    if (after(queue.end[i], sndUna)) {
+      if (before(queue.seq[i], sndUna)) queue.seq[i] = sndUna;
       break;
+    }
+    if ((queue.state[i] & (TCPCB_EVER_RETRANS | TCPCB_SACKED_ACKED)) === 0) {
+      if (first < 0) first = i;
+      last = i;
     }
     recordAcked(sk, i);
     queue.shift();
   }
   if (queue.inFlight === 0) tcpChronoStop(sk, CHRONO_BUSY);
-  if (sk.sackHigh !== 0 && !after(sk.sackHigh, ack)) sk.sackHigh = 0;
+  if (!sk.sackOk && queue.head > head) tcpRemoveRenoSacks(sk, queue.head - head);
+  if (first >= 0) originalsAcked(sk, first, last);
+}
+
+/** Draws the conclusions from acknowledged first transmissions, in the slots `first` to `last`. */
+function originalsAcked(sk: TcpSock, first: number, last: number): void {
+  const { queue } = sk;
+  const isAmbiguous = ackEvent.has(FLAG_RETRANS_ACKED);
+  if (sk.frto && (sk.sackOk || !isAmbiguous) && !after(queue.end[first], sk.highSeq))
+    ackEvent.flags |= FLAG_ORIGINAL_ARRIVED;
+  if (before(queue.seq[first], ackEvent.priorSackHigh))
+    tcpNoteReordering(sk, queue.seq[first], MIB.TcpExtTCPSACKReorder);
+  if (isAmbiguous) return;
+  ackEvent.oldestRttUs = tcpAgeUs(sk, first);
+  ackEvent.rttUs = tcpAgeUs(sk, last);
+  const isShort = first === last && ((sk.sndUna - ackEvent.priorUna) | 0) < sk.mssCache;
+  if (isShort && !ackEvent.has(FLAG_ALERT | FLAG_SYN_ACKED)) ackEvent.flags |= FLAG_MAYBE_DELAYED;
 }
 
 /**
- * Emulates SACK by counting each duplicate ACK as one delivered segment (tcp_add_reno_sack,
- * tcp_remove_reno_sacks).
+ * Updates the RTT from segments that were never retransmitted, or from the echoed timestamp (tcp_ack_update_rtt).
+ * The oldest segment feeds the RTO, and the newest feeds congestion control.
  */
-function renoSacks(sk: TcpSock, acked: number, duplicate: boolean): void {
-  if (duplicate) {
-    sk.sackedOut = Math.min(sk.sackedOut + 1, Math.max(sk.queue.inFlight - 1, 0));
-    result.delivered++;
-  } else if (acked > 0) sk.sackedOut = acked - 1 >= sk.sackedOut ? 0 : sk.sackedOut - (acked - 1);
-  if (sk.sackedOut + sk.lostOut > sk.queue.inFlight)
-    sk.sackedOut = Math.max(sk.queue.inFlight - sk.lostOut, 0);
-}
-
-/**
- * Updates the RTT from a segment that was never retransmitted, or from the echoed timestamp
- * (tcp_ack_update_rtt).
- */
-function updateRtt(sk: TcpSock, advanced: boolean): void {
-  let us = result.rttNs >= 0 ? Math.floor(result.rttNs / 1000) : -1;
-  let caUs = Math.floor(result.caRttNs / 1000);
-  if (us < 0 && advanced && sk.sawTstamp && sk.rcvTsEcr !== 0) {
-    const ms = (sk.timestamp() - sk.rcvTsEcr) | 0;
-    if (ms >= 0 && ms < 2_000_000) us = Math.max(ms, 1) * 1000;
-    caUs = us;
+function updateRtt(sk: TcpSock): void {
+  if (ackEvent.rttUs < 0 && ackEvent.has(FLAG_ACKED)) {
+    ackEvent.rttUs = tcpEchoedRttUs(sk);
+    ackEvent.oldestRttUs = ackEvent.rttUs;
   }
-  if (us < 0) return;
+  const { rttUs } = ackEvent;
+  if (rttUs < 0) return;
   const { now } = sk.ns.kernel.sim;
-  if (caUs <= sk.minRttUs || now - sk.minRttStampNs > MIN_RTT_WINDOW_NS) {
-    sk.minRttUs = caUs;
+  if (
+    rttUs <= sk.minRttUs ||
+    (now - sk.minRttStampNs > MIN_RTT_WINDOW_NS && !ackEvent.has(FLAG_MAYBE_DELAYED))
+  ) {
+    sk.minRttUs = rttUs;
     sk.minRttStampNs = now;
   }
-  hystartAcked(sk, caUs);
-  tcpRttEstimator(sk, us);
-  tcpSetRto(sk);
+  tcpRttEstimator(sk, ackEvent.oldestRttUs);
   sk.backoff = 0;
-}
-
-/**
- * Ends a tail loss probe episode, reducing the congestion window if the probe repaired a loss
- * (tcp_process_tlp_ack).
- */
-function processTlpAck(sk: TcpSock, ack: number): void {
-  if (before(ack, sk.tlpHighSeq)) return;
-  if (!sk.tlpRetrans || result.dsack) sk.tlpHighSeq = 0;
-  else if (after(ack, sk.tlpHighSeq)) {
-    sk.tlpHighSeq = 0;
-    sk.sndSsthresh = tcpLossSsthresh(sk);
-    sk.sndCwnd = sk.sndSsthresh;
-    snmpInc(sk.ns, MIB.TcpExtTCPLossProbeRecovery);
-  } else if (!result.sackedNew && result.delivered === 0) sk.tlpHighSeq = 0;
+  sk.ca.onRtt?.(sk, rttUs);
 }
 
 /** Stops zero-window probing if the next segment now fits, and otherwise restarts it (tcp_ack_probe). */
@@ -232,19 +168,6 @@ function ackProbe(sk: TcpSock): void {
       sk.writeTimer.cancel();
     }
   } else if (queue.inFlight === 0) tcpResetXmitTimer(sk, TIME_PROBE0, tcpProbe0WhenNs(sk));
-}
-
-/** Grows or reduces the congestion window after an ACK (tcp_cong_control). */
-function congControl(sk: TcpSock, advanced: boolean, lost: number): void {
-  if (inCwndReduction(sk)) tcpCwndReduction(sk, result.delivered, lost, advanced);
-  else if (sk.caState === TCP_CA_OPEN ? advanced : result.delivered > 0) tcpCongAvoid(sk, result.delivered);
-  tcpUpdatePacing(sk);
-}
-
-/** Schedules a tail loss probe or restarts the retransmission timer after progress (tcp_set_xmit_timer). */
-function setXmitTimer(sk: TcpSock): void {
-  if (sk.timePending === TIME_REO_TIMEOUT && sk.queue.inFlight > 0) return;
-  if (!tcpScheduleLossProbe(sk, true)) tcpRearmRto(sk);
 }
 
 /**
@@ -263,56 +186,82 @@ export function tcpAck(
   flags = 0,
 ): number {
   const priorUna = sk.sndUna;
-  result.rttNs = -1;
-  result.caRttNs = -1;
-  result.acked = 0;
-  result.delivered = 0;
-  result.dsack = false;
-  result.sackedNew = false;
-  result.synAcked = false;
+  if (after(ack, sk.sndNxt)) return -1;
+  const hasSacks = sacks !== null && sacks.sackCount > 0 && sk.sackOk;
+  ackEvent.start(sk);
   if (before(ack, priorUna)) {
     if (before(ack, (priorUna - Math.min(sk.maxWindow, sk.bytesAcked)) | 0)) return TCP_ACK_TOO_OLD;
-    if (sacks !== null && sacks.sackCount > 0 && sk.queue.inFlight > 0) {
-      sackTag(sk, sacks, ack);
-      finishAck(sk, false, false);
+    if (hasSacks) {
+      tcpSackTag(sk, sacks, ack);
+      processSacksOnly(sk);
     }
     return 0;
   }
-  if (after(ack, sk.sndNxt)) return -1;
-  const advanced = after(ack, priorUna);
-  const priorInFlight = sk.queue.inFlight;
-  const windowUpdate = updateWindow(sk, ack, seq, window);
-  if (advanced) {
+  if (hasData) ackEvent.flags |= FLAG_DATA;
+  if (updateWindow(sk, ack, seq, window)) ackEvent.flags |= FLAG_WIN_UPDATE;
+  if (tcpEcnEchoed(sk, flags)) ackEvent.flags |= FLAG_ECE;
+  if (ack !== priorUna) {
+    ackEvent.flags |= FLAG_UNA_ADVANCED | FLAG_SET_TIMER;
     sk.retransmits = 0;
     sk.bytesAcked += (ack - priorUna) >>> 0;
     sk.sndUna = ack;
   }
+  if (hasSacks) tcpSackTag(sk, sacks, ack);
   if (tcpEcnAcceptCwr(sk, flags) && hasData) sk.ackPending |= ACK_NOW;
   sk.probesOut = 0;
   sk.rcvTstampNs = sk.ns.kernel.sim.now;
-  if (priorInFlight === 0) {
+  if (sk.queue.inFlight > 0) processFlight(sk);
+  else {
+    if (ackEvent.has(FLAG_DSACK)) processSacksOnly(sk);
     ackProbe(sk);
-    return 1;
+    if (sk.tlpHighSeq !== 0) tcpProcessTlpAck(sk);
   }
-  if (sacks !== null && sacks.sackCount > 0 && sk.sackOk) sackTag(sk, sacks, ack);
-  if (advanced) cleanRtxQueue(sk, ack);
-  if (sk.mtuProbe !== null) tcpMtupAcked(sk, sk.mtuProbe);
-  if (!sk.sackOk) renoSacks(sk, result.acked, !advanced && !hasData && !windowUpdate);
-  updateRtt(sk, advanced);
-  if (sk.tlpHighSeq !== 0) processTlpAck(sk, ack);
-  if (advanced && sk.dst !== null) neighConfirm(sk.dst, sk.daddr);
-  if (advanced) setXmitTimer(sk);
-  finishAck(sk, advanced, tcpEcnEchoed(sk, flags));
   return 1;
 }
 
-/** Updates the congestion state and window, and retransmits lost segments. */
-function finishAck(sk: TcpSock, advanced: boolean, ece: boolean): void {
-  const priorLost = sk.lostOut;
-  const dubious = !advanced || ece || result.sackedNew || sk.caState !== TCP_CA_OPEN || sk.sackedOut > 0;
-  if (dubious && tcpFastretransAlert(sk, advanced, ece)) tcpSimpleRetransmit(sk, tcpCurrentMss(sk));
-  snmpAdd(sk.ns, MIB.TcpExtTCPDelivered, result.delivered);
-  if (ece) snmpAdd(sk.ns, MIB.TcpExtTCPDeliveredCE, result.delivered);
-  congControl(sk, advanced, Math.max(sk.lostOut - priorLost, 0));
-  if (sk.lostOut > sk.retransOut && sk.caState >= TCP_CA_RECOVERY) tcpXmitRetransmitQueue(sk);
+/** An ACK that is old, or finds nothing in flight, can still reveal a loss or undo a recovery. */
+function processSacksOnly(sk: TcpSock): void {
+  const rexmit = tcpFastretransAlert(sk);
+  countDelivered(sk);
+  if (rexmit !== REXMIT_NONE) xmitRecovery(sk, rexmit);
+}
+
+/** Applies an ACK to the segments in flight, the timers and the window, and retransmits what is lost. */
+function processFlight(sk: TcpSock): void {
+  const { queue, lost } = sk;
+  if (ackEvent.has(FLAG_UNA_ADVANCED)) {
+    cleanRtxQueue(sk);
+    if (sk.mtuProbe !== null) tcpMtupAcked(sk, sk.mtuProbe);
+    if (sk.dst !== null) neighConfirm(sk.dst, sk.daddr);
+  } else if (ackEvent.oldestRttUs > tcpAgeUs(sk, queue.head & queue.mask)) {
+    // Segments from before the retransmission still arrive, so that one is not overdue.
+    ackEvent.flags |= FLAG_SET_TIMER;
+  }
+  updateRtt(sk);
+  if (sk.reordSeen > 0) tcpRackAdaptWindow(sk);
+  if (sk.tlpHighSeq !== 0) tcpProcessTlpAck(sk);
+  const isPlain = sk.caState === TCP_CA_OPEN && ackEvent.has(FLAG_NOT_DUP) && !ackEvent.has(FLAG_ALERT);
+  const rexmit = isPlain ? REXMIT_NONE : tcpFastretransAlert(sk);
+  if (ackEvent.has(FLAG_SET_TIMER) && !tcpScheduleLossProbe(sk, true)) tcpRearmRto(sk);
+  countDelivered(sk);
+  ackEvent.lost = sk.lost - lost;
+  sk.ca.onAck(sk, ackEvent);
+  if (rexmit !== REXMIT_NONE) xmitRecovery(sk, rexmit);
+}
+
+function countDelivered(sk: TcpSock): void {
+  sk.delivered += ackEvent.delivered;
+  snmpAdd(sk.ns, MIB.TcpExtTCPDelivered, ackEvent.delivered);
+  if (ackEvent.has(FLAG_ECE)) snmpAdd(sk.ns, MIB.TcpExtTCPDeliveredCE, ackEvent.delivered);
+}
+
+/** Sends what the state machine has asked for (tcp_xmit_recovery). */
+function xmitRecovery(sk: TcpSock, rexmit: number): void {
+  if (rexmit === REXMIT_NEW) {
+    tcpPushPendingFrames(sk, tcpCurrentMss(sk), TCP_NAGLE_OFF);
+    if (after(sk.sndNxt, sk.highSeq)) return;
+    sk.frto = false;
+  }
+  if (rexmit === REXMIT_MTU_PROBE) tcpSimpleRetransmit(sk, tcpCurrentMss(sk));
+  else if (sk.lostOut > sk.retransOut) tcpXmitRetransmitQueue(sk);
 }

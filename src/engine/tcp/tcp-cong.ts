@@ -1,5 +1,5 @@
 /**
- * Congestion window growth, reduction and restart after idle (net/ipv4/tcp_cong.c, tcp_input.c,
+ * Congestion window validation, reduction and restart after idle (net/ipv4/tcp_input.c,
  * tcp_output.c).
  */
 import { CHRONO_SNDBUF_LIMITED, tcpChronoRecovery, tcpChronoStart } from "./tcp-chrono.ts";
@@ -7,6 +7,7 @@ import { tcpEcnQueueCwr } from "./tcp-ecn.ts";
 import { tcpOf } from "./tcp-net.ts";
 import {
   TCP_CA_CWR,
+  TCP_CA_LOSS,
   TCP_CA_OPEN,
   TCP_CA_RECOVERY,
   TCP_INFINITE_SSTHRESH,
@@ -20,23 +21,27 @@ import {
  */
 export function tcpEventDataSent(sk: TcpSock): void {
   const { now } = sk.ns.kernel.sim;
-  if (sk.packetsInFlight() === 0)
-    sk.cubic.txStart(Math.floor((now - sk.lsndTimeNs) / 1_000_000), Math.floor(now / 1_000_000));
   sk.lsndTimeNs = now;
   if (now - sk.lrcvTimeNs < sk.atoNs) sk.pingpong = true;
 }
 
+/** Returns the initial window in segments, which the route can set (tcp_init_cwnd). */
+export function tcpInitCwnd(sk: TcpSock): number {
+  return Math.min(sk.dst?.metrics.initcwnd || TCP_INIT_CWND, sk.sndCwndClamp);
+}
+
 /** Shrinks the congestion window after an idle period (tcp_slow_start_after_idle_check, tcp_cwnd_restart). */
 export function tcpSlowStartAfterIdle(sk: TcpSock): void {
-  if (tcpOf(sk.ns).slowStartAfterIdle === 0 || sk.queue.inFlight > 0) return;
+  if (tcpOf(sk.ns).slowStartAfterIdle === 0 || sk.queue.inFlight > 0 || sk.ca.sampler !== null) return;
   const { now } = sk.ns.kernel.sim;
   let delta = now - sk.lsndTimeNs;
   if (delta <= sk.rtoNs) return;
   sk.sndSsthresh = currentSsthresh(sk);
-  const restart = Math.min(TCP_INIT_CWND, sk.sndCwnd);
+  const restart = Math.min(tcpInitCwnd(sk), sk.sndCwnd);
   let cwnd = sk.sndCwnd;
   for (delta -= sk.rtoNs; delta > 0 && cwnd > restart; delta -= sk.rtoNs) cwnd >>= 1;
   sk.sndCwnd = Math.max(cwnd, restart);
+  sk.sndCwndStampNs = now;
   sk.sndCwndUsed = 0;
 }
 
@@ -53,7 +58,7 @@ export function inSlowStart(sk: TcpSock): boolean {
   return sk.sndCwnd < sk.sndSsthresh;
 }
 
-function isCwndLimited(sk: TcpSock): boolean {
+export function tcpIsCwndLimited(sk: TcpSock): boolean {
   if (sk.isCwndLimited) return true;
   return inSlowStart(sk) && sk.sndCwnd < 2 * sk.maxPacketsOut;
 }
@@ -67,21 +72,21 @@ export function tcpCwndValidate(sk: TcpSock, limited: boolean): void {
     sk.cwndUsageSeq = sk.sndNxt;
   }
   const { now } = sk.ns.kernel.sim;
-  if (isCwndLimited(sk)) {
+  if (tcpIsCwndLimited(sk)) {
     sk.sndCwndUsed = 0;
     sk.sndCwndStampNs = now;
     return;
   }
   if (out > sk.sndCwndUsed) sk.sndCwndUsed = out;
-  if (tcpOf(sk.ns).slowStartAfterIdle !== 0 && now - sk.sndCwndStampNs >= sk.rtoNs)
+  if (tcpOf(sk.ns).slowStartAfterIdle !== 0 && now - sk.sndCwndStampNs >= sk.rtoNs && sk.ca.sampler === null)
     applicationLimited(sk, now);
   if (sk.noSpace && !sk.queue.hasUnsent) tcpChronoStart(sk, CHRONO_SNDBUF_LIMITED);
 }
 
 /** Shrinks an underused congestion window towards its actual use (tcp_cwnd_application_limited). */
 function applicationLimited(sk: TcpSock, now: number): void {
-  if (sk.caState === TCP_CA_OPEN) {
-    const used = Math.max(sk.sndCwndUsed, TCP_INIT_CWND);
+  if (sk.caState === TCP_CA_OPEN && !sk.noSpace) {
+    const used = Math.max(sk.sndCwndUsed, tcpInitCwnd(sk));
     if (used < sk.sndCwnd) {
       sk.sndSsthresh = currentSsthresh(sk);
       sk.sndCwnd = (sk.sndCwnd + used) >> 1;
@@ -89,41 +94,6 @@ function applicationLimited(sk: TcpSock, now: number): void {
     sk.sndCwndUsed = 0;
   }
   sk.sndCwndStampNs = now;
-}
-
-/**
- * Grows the congestion window for `acked` segments (cubictcp_cong_avoid, tcp_reno_cong_avoid,
- * tcp_slow_start, tcp_cong_avoid_ai).
- */
-export function tcpCongAvoid(sk: TcpSock, acked: number): void {
-  if (!isCwndLimited(sk)) return;
-  let rest = acked;
-  if (inSlowStart(sk)) {
-    const cwnd = Math.min(sk.sndCwnd + rest, sk.sndSsthresh);
-    rest -= cwnd - sk.sndCwnd;
-    sk.sndCwnd = Math.min(cwnd, sk.sndCwndClamp);
-    if (rest === 0) return;
-  }
-  const step =
-    sk.congestionControl === "reno"
-      ? sk.sndCwnd
-      : sk.cubic.update(sk.sndCwnd, rest, Math.floor(sk.ns.kernel.sim.now / 1_000_000));
-  if (sk.sndCwndCnt >= step) {
-    sk.sndCwndCnt = 0;
-    sk.sndCwnd++;
-  }
-  sk.sndCwndCnt += rest;
-  if (sk.sndCwndCnt >= step) {
-    const delta = Math.floor(sk.sndCwndCnt / step);
-    sk.sndCwndCnt -= delta * step;
-    sk.sndCwnd += delta;
-  }
-  sk.sndCwnd = Math.min(sk.sndCwnd, sk.sndCwndClamp);
-}
-
-/** Returns the slow start threshold after congestion (tcp_reno_ssthresh, cubictcp_recalc_ssthresh). */
-export function tcpLossSsthresh(sk: TcpSock): number {
-  return sk.congestionControl === "reno" ? Math.max(sk.sndCwnd >> 1, 2) : sk.cubic.ssthresh(sk.sndCwnd);
 }
 
 /** Starts a proportional rate reduction (tcp_init_cwnd_reduction; RFC 6937). */
@@ -134,7 +104,7 @@ export function tcpInitCwndReduction(sk: TcpSock): void {
   sk.priorCwnd = sk.sndCwnd;
   sk.prrDelivered = 0;
   sk.prrOut = 0;
-  sk.sndSsthresh = tcpLossSsthresh(sk);
+  sk.sndSsthresh = sk.ca.ssthresh(sk);
   tcpEcnQueueCwr(sk);
 }
 
@@ -161,24 +131,25 @@ export function tcpCwndReduction(sk: TcpSock, delivered: number, lost: number, a
 }
 
 export function tcpEndCwndReduction(sk: TcpSock): void {
+  if (sk.ca.sampler !== null) return;
   if (sk.sndSsthresh < TCP_INFINITE_SSTHRESH && (sk.undoMarker !== 0 || sk.caState === TCP_CA_CWR)) {
     sk.sndCwnd = sk.sndSsthresh;
     sk.sndCwndStampNs = sk.ns.kernel.sim.now;
   }
 }
 
-/** Reverts a spurious window reduction (tcp_undo_cwnd_reduction). */
-export function tcpUndoCwndReduction(sk: TcpSock): void {
-  if (sk.priorSsthresh !== 0) {
-    sk.sndCwnd = Math.max(sk.sndCwnd, sk.priorCwnd);
-    if (sk.priorSsthresh > sk.sndSsthresh) sk.sndSsthresh = sk.priorSsthresh;
-  }
-  sk.sndCwndStampNs = sk.ns.kernel.sim.now;
-  sk.undoMarker = 0;
-}
-
 /** Changes the congestion state (tcp_set_ca_state). */
 export function tcpSetCaState(sk: TcpSock, state: number): void {
   tcpChronoRecovery(sk);
+  if (state === TCP_CA_LOSS) sk.ca.onLoss?.(sk);
   sk.caState = state;
+}
+
+/** Reduces the window without a loss, after an ECN echo or at a full local queue (tcp_enter_cwr). */
+export function tcpEnterCwr(sk: TcpSock): void {
+  sk.priorSsthresh = 0;
+  if (sk.caState >= TCP_CA_CWR) return;
+  sk.undoMarker = 0;
+  tcpInitCwndReduction(sk);
+  tcpSetCaState(sk, TCP_CA_CWR);
 }

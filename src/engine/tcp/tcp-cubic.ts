@@ -2,14 +2,25 @@
  * CUBIC congestion control (RFC 9438; net/ipv4/tcp_cubic.c). Windows are in segments and times in whole
  * milliseconds. Slow start exit is in tcp-hystart.ts.
  */
+import { MS } from "../sim/sim.ts";
+import { inSlowStart } from "./tcp-cong.ts";
+import type { CongestionControl } from "./tcp-cong-names.ts";
+import { hystartReset, hystartUpdate } from "./tcp-hystart.ts";
+import { Reno } from "./tcp-reno.ts";
+import type { TcpSock } from "./tcp-sock.ts";
+
 const BETA = 717;
 const BETA_SCALE = 1024;
 /** Eight times the windows of ACKs after which Reno, with CUBIC's decrease, would grow by one (beta_scale). */
 const RENO_SCALE = Math.floor((8 * (BETA_SCALE + BETA)) / 3 / (BETA_SCALE - BETA));
 const C = 0.4;
 const DELAY_FLOOR_MS = 1;
+/** RTT samples are ignored for this long after a reduction. */
+const SETTLING_MS = 1000;
 
-export class CubicState {
+const nowMsOf = (sk: TcpSock): number => Math.floor(sk.ns.kernel.sim.now / MS);
+
+export class Cubic extends Reno {
   cnt = 0;
   lastMaxCwnd = 0;
   lastCwnd = 0;
@@ -28,7 +39,25 @@ export class CubicState {
   currRttUs = 0;
   sampleCnt = 0;
 
-  reset(): void {
+  override get name(): CongestionControl {
+    return "cubic";
+  }
+
+  override init(sk: TcpSock): void {
+    super.init(sk);
+    this.onLoss(sk);
+  }
+
+  /** Tracks the minimum RTT, and looks for the end of slow start (cubictcp_acked). */
+  onRtt(sk: TcpSock, rttUs: number): void {
+    if (this.epochStartMs !== 0 && nowMsOf(sk) - this.epochStartMs < SETTLING_MS) return;
+    const delayUs = Math.max(rttUs, 1);
+    if (this.delayMinUs === 0 || this.delayMinUs > delayUs) this.delayMinUs = delayUs;
+    if (!this.found && inSlowStart(sk)) hystartUpdate(sk, this, delayUs);
+  }
+
+  onLoss(sk: TcpSock): void {
+    hystartReset(sk, this);
     this.cnt = 0;
     this.lastMaxCwnd = 0;
     this.lastCwnd = 0;
@@ -45,13 +74,14 @@ export class CubicState {
   /**
    * Shifts the epoch so that idle time does not grow the window (CA_EVENT_TX_START in cubictcp_cwnd_event).
    */
-  txStart(idleMs: number, nowMs: number): void {
-    if (this.epochStartMs === 0 || idleMs <= 0) return;
-    this.epochStartMs = Math.min(nowMs, this.epochStartMs + idleMs);
+  onTxStart(sk: TcpSock): void {
+    if (this.epochStartMs === 0) return;
+    const idleMs = Math.floor((sk.ns.kernel.sim.now - sk.lsndTimeNs) / MS);
+    this.epochStartMs = Math.min(nowMsOf(sk), this.epochStartMs + idleMs);
   }
 
   /** Returns the slow start threshold after a loss (cubictcp_recalc_ssthresh). */
-  ssthresh(cwnd: number): number {
+  override ssthresh({ sndCwnd: cwnd }: TcpSock): number {
     this.epochStartMs = 0;
     if (cwnd < this.lastMaxCwnd)
       this.lastMaxCwnd = Math.floor((cwnd * (BETA_SCALE + BETA)) / (2 * BETA_SCALE));
@@ -60,7 +90,9 @@ export class CubicState {
   }
 
   /** Returns the number of acknowledged segments needed to grow the window by one (bictcp_update). */
-  update(cwnd: number, acked: number, nowMs: number): number {
+  protected override acksPerStep(sk: TcpSock, acked: number): number {
+    const cwnd = sk.sndCwnd;
+    const nowMs = nowMsOf(sk);
     this.ackCnt += acked;
     if (this.lastCwnd === cwnd && nowMs - this.lastTimeMs <= 31) return this.cnt;
     if (this.epochStartMs !== 0 && nowMs === this.lastTimeMs) return this.friendly(cwnd);

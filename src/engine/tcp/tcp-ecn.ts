@@ -88,6 +88,11 @@ export function tcpEcnQueueCwr(sk: TcpSock): void {
   if ((sk.ecnFlags & TCP_ECN_OK) !== 0) sk.ecnFlags |= TCP_ECN_QUEUE_CWR;
 }
 
+/** Cancels that CWR after an undo (tcp_ecn_withdraw_cwr). */
+export function tcpEcnWithdrawCwr(sk: TcpSock): void {
+  sk.ecnFlags &= ~TCP_ECN_QUEUE_CWR;
+}
+
 /**
  * Stops echoing congestion if the segment has CWR (tcp_ecn_accept_cwr). Returns true in that case: the peer's
  * window may now be tiny, so its data must be acknowledged immediately.

@@ -3,7 +3,8 @@
  * RTT, or when the RTT rises (hystart_update in net/ipv4/tcp_cubic.c; Ha and Rhee, PFLDNet 2008).
  */
 import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
-import { inSlowStart } from "./tcp-cong.ts";
+import type { Cubic } from "./tcp-cubic.ts";
+import { tcpIsPaced } from "./tcp-pacing.ts";
 import { after, type TcpSock } from "./tcp-sock.ts";
 import { tcpGsoMaxSize } from "./tcp-window.ts";
 
@@ -17,22 +18,12 @@ const DELAY_MIN_US = 4_000;
 const DELAY_MAX_US = 16_000;
 
 /** Starts a new round (bictcp_hystart_reset). */
-export function hystartReset(sk: TcpSock): void {
-  const { cubic } = sk;
+export function hystartReset(sk: TcpSock, cubic: Cubic): void {
   cubic.roundStartNs = sk.ns.kernel.sim.now;
   cubic.lastAckNs = cubic.roundStartNs;
   cubic.endSeq = sk.sndNxt;
   cubic.currRttUs = 0x7fffffff;
   cubic.sampleCnt = 0;
-}
-
-/** Processes the RTT of the newest segment that an ACK covers (cubictcp_acked). */
-export function hystartAcked(sk: TcpSock, rttUs: number): void {
-  if (sk.congestionControl !== "cubic") return;
-  const { cubic } = sk;
-  const delay = Math.max(rttUs, 1);
-  if (cubic.delayMinUs === 0 || cubic.delayMinUs > delay) cubic.delayMinUs = delay;
-  if (!cubic.found && inSlowStart(sk)) hystartUpdate(sk, delay);
 }
 
 /**
@@ -43,30 +34,30 @@ function ackDelayUs(sk: TcpSock): number {
   return Math.min(ACK_DELAY_MAX_US, (tcpGsoMaxSize() * 4e6) / sk.pacingRate);
 }
 
-function hystartUpdate(sk: TcpSock, delayUs: number): void {
-  const { cubic } = sk;
+/** Processes the RTT of the newest segment that an ACK covers. */
+export function hystartUpdate(sk: TcpSock, cubic: Cubic, delayUs: number): void {
   const { now } = sk.ns.kernel.sim;
-  if (after(sk.sndUna, cubic.endSeq)) hystartReset(sk);
+  if (after(sk.sndUna, cubic.endSeq)) hystartReset(sk, cubic);
   if (sk.sndCwnd < LOW_WINDOW) return;
   if (now - cubic.lastAckNs <= ACK_DELTA_NS) {
     cubic.lastAckNs = now;
-    // Halved because segments are not paced.
-    const thresholdUs = (cubic.delayMinUs + ackDelayUs(sk)) / 2;
+    // Pacing alone spreads a round over half the RTT.
+    const thresholdUs = (cubic.delayMinUs + ackDelayUs(sk)) / (tcpIsPaced(sk) ? 1 : 2);
     if (now - cubic.roundStartNs > thresholdUs * 1000)
-      endSlowStart(sk, MIB.TcpExtTCPHystartTrainDetect, MIB.TcpExtTCPHystartTrainCwnd);
+      endSlowStart(sk, cubic, MIB.TcpExtTCPHystartTrainDetect, MIB.TcpExtTCPHystartTrainCwnd);
   }
   if (cubic.currRttUs > delayUs) cubic.currRttUs = delayUs;
   if (cubic.sampleCnt < MIN_SAMPLES) cubic.sampleCnt++;
   else {
     const tolerance = Math.min(Math.max(cubic.delayMinUs >> 3, DELAY_MIN_US), DELAY_MAX_US);
     if (cubic.currRttUs > cubic.delayMinUs + tolerance)
-      endSlowStart(sk, MIB.TcpExtTCPHystartDelayDetect, MIB.TcpExtTCPHystartDelayCwnd);
+      endSlowStart(sk, cubic, MIB.TcpExtTCPHystartDelayDetect, MIB.TcpExtTCPHystartDelayCwnd);
   }
 }
 
-function endSlowStart(sk: TcpSock, detectMib: number, cwndMib: number): void {
+function endSlowStart(sk: TcpSock, cubic: Cubic, detectMib: number, cwndMib: number): void {
   snmpInc(sk.ns, detectMib);
   snmpAdd(sk.ns, cwndMib, sk.sndCwnd);
-  sk.cubic.found = true;
+  cubic.found = true;
   sk.sndSsthresh = sk.sndCwnd;
 }

@@ -20,16 +20,16 @@ import {
 } from "../socket/sock.ts";
 import { TCP_ACK, TCP_FIN, TCP_PSH, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { TCP_ACK_TOO_OLD, tcpAck } from "./tcp-ack.ts";
-import { CHRONO_SNDBUF_LIMITED, tcpChronoStop } from "./tcp-chrono.ts";
 import { INVALID_RATE_NS, oowLimited, TCP_TIMEWAIT_NS, tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpSendAck } from "./tcp-output.ts";
 import { tcpRcvRttMeasureTs } from "./tcp-rcv-measure.ts";
 import { tcpAckSndCheck, tcpDataQueue, tcpDsackSet, tcpEnterQuickack, tcpPurgeOfo } from "./tcp-receive.ts";
-import { tcpRttEstimator } from "./tcp-rto.ts";
+import { tcpEchoedRttUs, tcpRttEstimator } from "./tcp-rto.ts";
 import type { TcpSegment } from "./tcp-segment.ts";
+import { tcpCheckSpace } from "./tcp-sndbuf.ts";
 import { ACK_SCHED, after, before, RCV_SHUTDOWN, SEND_SHUTDOWN, type TcpSock } from "./tcp-sock.ts";
-import { tcpDone, tcpInitTransfer, tcpReset, tcpSndbufExpand, tcpStoreTsRecent } from "./tcp-state.ts";
+import { tcpDone, tcpInitTransfer, tcpReset, tcpStoreTsRecent } from "./tcp-state.ts";
 import { tcpRcvSynSent } from "./tcp-synsent.ts";
 import { tcpInitializeRcvMss } from "./tcp-window.ts";
 import { tcpDataSndCheck } from "./tcp-xmit.ts";
@@ -154,7 +154,7 @@ function endInTimeWait(sk: TcpSock): void {
 
 /** Processes the ACK, window and options of a valid segment. Returns the result of `tcpAck`. */
 function processAck(sk: TcpSock, seg: TcpSegment): number {
-  replaceTsRecent(sk, seg);
+  if (!before(seg.ack, sk.sndUna) && !after(seg.ack, sk.sndNxt)) replaceTsRecent(sk, seg);
   return tcpAck(
     sk,
     seg.ack,
@@ -175,17 +175,6 @@ function isPredicted(sk: TcpSock, seg: TcpSegment): boolean {
 function countAck(sk: TcpSock, seg: TcpSegment, predicted: boolean): void {
   if (predicted) snmpInc(sk.ns, MIB.TcpExtTCPHPAcks);
   else if (seg.seq === seg.endSeq) snmpInc(sk.ns, MIB.TcpExtTCPPureAcks);
-}
-
-/** Wakes a blocked writer if enough send buffer is free (tcp_check_space, sk_stream_write_space). */
-function checkSpace(sk: TcpSock): void {
-  if (!sk.noSpace) return;
-  if (!sk.sndBufLocked && sk.packetsInFlight() < sk.sndCwnd) tcpSndbufExpand(sk);
-  const used = sk.queue.memory(sk.sndUna, sk.writeSeq);
-  if (sk.sndBuf - used < used >> 1) return;
-  sk.noSpace = false;
-  tcpChronoStop(sk, CHRONO_SNDBUF_LIMITED);
-  sk.wq.wake();
 }
 
 /** Processes a segment in state ESTABLISHED, with `data` at the TCP header. Consumes the packet. */
@@ -211,7 +200,7 @@ export function tcpRcvEstablished(sk: TcpSock, skb: Skb, seg: TcpSegment): void 
   if (seg.seq === seg.endSeq) {
     skb.consume();
     tcpDataSndCheck(sk);
-    checkSpace(sk);
+    tcpCheckSpace(sk);
     return;
   }
   tcpRcvRttMeasureTs(sk, seg);
@@ -224,7 +213,7 @@ export function tcpRcvEstablished(sk: TcpSock, skb: Skb, seg: TcpSegment): void 
 function finishReceive(sk: TcpSock): void {
   if (sk.state === TCP_CLOSE) return;
   tcpDataSndCheck(sk);
-  checkSpace(sk);
+  tcpCheckSpace(sk);
   tcpAckSndCheck(sk, true);
 }
 
@@ -264,14 +253,17 @@ function finAcked(sk: TcpSock, seg: TcpSegment): boolean {
 function synRecvEstablished(sk: TcpSock, seg: TcpSegment): void {
   const req = sk.request;
   sk.delivered++;
-  if (sk.srttUs === 0 && req !== null && req.retransmits === 0)
-    tcpRttEstimator(sk, Math.max(1, Math.floor((sk.ns.kernel.sim.now - req.sentAtNs) / 1000)));
-  if (req !== null && req.retransmits === 0) {
-    sk.minRttUs = Math.max(1, Math.floor((sk.ns.kernel.sim.now - req.sentAtNs) / 1000));
-    sk.minRttStampNs = sk.ns.kernel.sim.now;
+  if (req !== null) {
+    const { now } = sk.ns.kernel.sim;
+    const rttUs =
+      req.retransmits === 0 ? Math.max(1, Math.floor((now - req.sentAtNs) / 1000)) : tcpEchoedRttUs(sk);
+    if (rttUs > 0) {
+      tcpRttEstimator(sk, rttUs);
+      sk.minRttUs = rttUs;
+      sk.minRttStampNs = now;
+    }
   }
   sk.request = null;
-  sk.retransStampMs = 0;
   sk.copiedSeq = sk.rcvNxt;
   tcpInitTransfer(sk);
   sk.state = TCP_ESTABLISHED;

@@ -9,7 +9,7 @@ import { ipBaseHeaderLen } from "../wire/inet.ts";
 import { TCP_ACK, TCP_FIN, TCP_HLEN, TCP_PSH } from "../wire/tcp.ts";
 import { currentSsthresh } from "./tcp-cong.ts";
 import { tcpOf } from "./tcp-net.ts";
-import { tcpEventNewDataSent, tcpTransmit } from "./tcp-output.ts";
+import { tcpEventBurst, tcpEventNewDataSent, tcpTransmit } from "./tcp-output.ts";
 import { TCP_RTO_MAX_NS, TCP_RTO_MIN_NS } from "./tcp-rto.ts";
 import { after, type MtuProbe, TCP_CA_CWR, TCP_CA_OPEN, type TcpSock } from "./tcp-sock.ts";
 import { tcpMtuToMss, tcpSyncMss } from "./tcp-window.ts";
@@ -97,6 +97,7 @@ function sendProbe(sk: TcpSock, probe: MtuProbe, len: number): void {
   probe.seqEnd = (sk.sndNxt + len) | 0;
   // The probe counts as one segment but takes the room of two.
   sk.sndCwnd--;
+  tcpEventBurst(sk, queue.sent, 1, len);
   tcpEventNewDataSent(sk);
   tcpTransmit(sk, probe.seqStart, len, flags, true);
 }

@@ -7,7 +7,7 @@ import { SysError } from "../../util/errors.ts";
 import { hash3 } from "../../util/hash.ts";
 import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
-import { type IntFields, IntSysctls, type SysctlProvider } from "../core/sysctl.ts";
+import { type IntFields, IntSysctls, type SysctlProvider, singleSysctl } from "../core/sysctl.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { reuseportSelect, type Sock, sockOf } from "../socket/sock.ts";
 import { ipHash } from "../wire/ip-address.ts";
@@ -75,6 +75,10 @@ export class TcpNet {
   keepaliveIntvlSec = 75;
   twReuse = 2;
   slowStartAfterIdle = 1;
+  /** The first and the largest value of a connection's `reordering`. */
+  reordering = 3;
+  maxReordering = 300;
+  frto = 2;
   /** The algorithm of new connections. A new namespace inherits it from the initial one. */
   congestionControl: CongestionControl;
   /** 1 starts MTU probing when a black hole is detected, and 2 always probes. */
@@ -258,16 +262,19 @@ class MemorySysctls implements SysctlProvider {
   }
 }
 
-function congestionSysctl(net: TcpNet): SysctlProvider {
-  return {
-    names: () => [CONGESTION_CONTROL],
-    get: (name) => (name === CONGESTION_CONTROL ? net.congestionControl : undefined),
-    set(name, value) {
-      if (name !== CONGESTION_CONTROL) return false;
-      net.congestionControl = tcpCaFind(value.trim());
-      return true;
-    },
+function registerCongestionSysctls(net: TcpNet): void {
+  const { sysctl, kernel } = net.ns;
+  const select = (value: string): void => {
+    net.congestionControl = tcpCaFind(value.trim());
+    if (net.congestionControl === "bbr") kernel.modules.request("tcp_bbr");
   };
+  const available = (): string => (kernel.modules.wasRequested("tcp_bbr") ? "reno cubic bbr" : "reno cubic");
+  sysctl.register(singleSysctl(CONGESTION_CONTROL, () => net.congestionControl, select));
+  sysctl.register(
+    singleSysctl("net.ipv4.tcp_available_congestion_control", available, () => {
+      throw new SysError("EPERM");
+    }),
+  );
 }
 
 const INT_MAX = 0x7fffffff;
@@ -297,6 +304,9 @@ const FIELDS: IntFields<TcpNet> = {
   "net.ipv4.tcp_keepalive_intvl": ["keepaliveIntvlSec", 0, INT_MAX],
   "net.ipv4.tcp_tw_reuse": ["twReuse", 0, 2],
   "net.ipv4.tcp_slow_start_after_idle": ["slowStartAfterIdle", 0, 1],
+  "net.ipv4.tcp_reordering": ["reordering", 0, INT_MAX],
+  "net.ipv4.tcp_max_reordering": ["maxReordering", 0, INT_MAX],
+  "net.ipv4.tcp_frto": ["frto", 0, 255],
   "net.ipv4.tcp_mtu_probing": ["mtuProbing", 0, 255],
   "net.ipv4.tcp_base_mss": ["baseMss", 0, INT_MAX],
   "net.ipv4.tcp_mtu_probe_floor": ["mtuProbeFloor", 48, 65535],
@@ -308,7 +318,7 @@ const FIELDS: IntFields<TcpNet> = {
 export function tcpRegisterSysctls(ns: NetNs): void {
   const net = tcpOf(ns);
   ns.sysctl.register(new MemorySysctls(net));
-  ns.sysctl.register(congestionSysctl(net));
+  registerCongestionSysctls(net);
   ns.sysctl.register(inertTcpSysctls(ns.id === 0));
   ns.sysctl.register(new IntSysctls(net, FIELDS));
 }

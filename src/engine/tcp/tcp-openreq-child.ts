@@ -2,9 +2,11 @@
  * Creates a full socket from a connection request (tcp_v4_syn_recv_sock; tcp_create_openreq_child in
  * net/ipv4/tcp_minisocks.c).
  */
+
 import { MIB, snmpInc } from "../core/snmp.ts";
 import { sockOf, TCP_SYN_RECV } from "../socket/sock.ts";
 import { skDstCheck } from "../socket/sock-route.ts";
+import { tcpCaFromRoute } from "./tcp-cong-select.ts";
 import { tcpEcnChild } from "./tcp-ecn.ts";
 import type { TcpReqSock } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
@@ -42,6 +44,7 @@ export function synRecvSock(req: TcpReqSock, seg: TcpSegment): TcpSock {
   sk.inetId = sockOf(ns).prng.below(65536);
   inheritNegotiated(sk, req, seg);
   const dst = skDstCheck(sk);
+  if (dst !== null) tcpCaFromRoute(sk, dst);
   tcpSyncMss(sk, dst === null ? 576 : tcpDstMtu(sk, dst));
   tcpInitializeRcvMss(sk);
   sk.lrcvTimeNs = ns.kernel.sim.now;

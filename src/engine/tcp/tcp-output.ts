@@ -12,9 +12,10 @@ import { ipDontFragment, skDstCheck } from "../socket/sock-route.ts";
 import { csumFold, csumPartial, pseudoHeaderSum } from "../wire/checksum.ts";
 import { IP_HLEN, IPPROTO_TCP } from "../wire/ipv4.ts";
 import { setTcpCheck, TCP_ACK, TCP_FIN, TCP_HLEN, TCP_PSH, TCP_RST, TCP_SYN, writeTcp } from "../wire/tcp.ts";
-import { tcpEventDataSent } from "./tcp-cong.ts";
+import { tcpEnterCwr, tcpEventDataSent } from "./tcp-cong.ts";
 import { tcpEcnSend, tcpEcnSendSyn, tcpEcnTos } from "./tcp-ecn.ts";
 import { tcpOffloads } from "./tcp-offload.ts";
+import { tcpPaceBurst } from "./tcp-pacing.ts";
 import { tcpRearmRto } from "./tcp-rto.ts";
 import { ACK_PUSHED, ACK_SCHED, ACK_TIMER, type TcpSock, TIME_LOSS_PROBE } from "./tcp-sock.ts";
 import { tcpEstablishedOptionsLen, tcpSackBlocks, tcpSelectWindow } from "./tcp-window.ts";
@@ -83,6 +84,7 @@ export function tcpTransmit(
   isRetransmission = false,
   mss = len,
 ): boolean {
+  sk.foundQueueFull = false;
   const dst = skDstCheck(sk);
   if (dst === null) return false;
   const { ns } = sk;
@@ -117,7 +119,7 @@ export function tcpTransmit(
   if ((flags & TCP_ACK) !== 0) tcpEventAckSent(sk);
   if (len > 0) tcpEventDataSent(sk);
   snmpAdd(ns, MIB.TcpOutSegs, skb.gsoSegs);
-  sk.wstampNs = ns.kernel.sim.now;
+  if (sk.wstampNs < ns.kernel.sim.now) sk.wstampNs = ns.kernel.sim.now;
   const { opt } = sk;
   const hop = ipOptionsHop(opt, sk.daddr);
   skbSetRoute(skb, dst, hop);
@@ -140,6 +142,7 @@ export function tcpTransmit(
   if (opt !== null) ipOptionsBuild(ns, skb, opt, sk.daddr);
   if (defers) skbChecksumDefer(skb);
   ipLocalOut(ns, skb);
+  if (sk.foundQueueFull && len > 0) tcpEnterCwr(sk);
   return true;
 }
 
@@ -157,6 +160,12 @@ function tcpEventAckSent(sk: TcpSock): void {
 export function tcpSendAck(sk: TcpSock): void {
   if (sk.state === TCP_CLOSE) return;
   tcpTransmit(sk, tcpAcceptableSeq(sk), 0, TCP_ACK);
+}
+
+/** Sends one ACK in place of those that were held back. That one does not count as compressed. */
+export function tcpSendCompressedAck(sk: TcpSock): void {
+  sk.compressedAck--;
+  tcpSendAck(sk);
 }
 
 /** Returns a sequence number within the peer's window for a segment without data (tcp_acceptable_seq). */
@@ -190,6 +199,14 @@ export function tcpSendDelayedAck(sk: TcpSock): void {
   sk.ackPending |= ACK_SCHED | ACK_TIMER;
   sk.ackTimeoutNs = due;
   sk.delackTimer.armAt(sk.ns.kernel.timerNs(due - now));
+}
+
+/** Tells congestion control and pacing that `segs` records from `index`, with `len` bytes, are about to leave. */
+export function tcpEventBurst(sk: TcpSock, index: number, segs: number, len: number): void {
+  const { ca } = sk;
+  if (len > 0 && sk.packetsInFlight() === 0) ca.onTxStart?.(sk);
+  ca.sampler?.onSend(sk, index, segs);
+  if (len > 0) tcpPaceBurst(sk, len, segs);
 }
 
 /** Marks the first unsent record as in flight (tcp_event_new_data_sent). */

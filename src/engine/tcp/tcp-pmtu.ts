@@ -5,9 +5,8 @@
 
 import { TCP_FIN, TCP_PSH } from "../wire/tcp.ts";
 import { currentSsthresh, tcpSetCaState } from "./tcp-cong.ts";
-import { hystartReset } from "./tcp-hystart.ts";
 import { TCPCB_LOST, TCPCB_SACKED_ACKED, TCPCB_SACKED_RETRANS, TCPCB_SKB_END } from "./tcp-queue.ts";
-import { tcpMarkLost } from "./tcp-recovery.ts";
+import { tcpMarkLost } from "./tcp-rack.ts";
 import { TCP_CA_LOSS, type TcpSock } from "./tcp-sock.ts";
 import { tcpXmitRetransmitQueue } from "./tcp-xmit.ts";
 
@@ -55,8 +54,7 @@ export function tcpSimpleRetransmit(sk: TcpSock, mss: number): void {
     sk.priorSsthresh = 0;
     sk.undoMarker = 0;
     tcpSetCaState(sk, TCP_CA_LOSS);
-    sk.cubic.reset();
-    hystartReset(sk);
+    sk.frto = false;
   }
   tcpXmitRetransmitQueue(sk);
 }

@@ -18,7 +18,17 @@ export const TCPCB_LOST = 4;
  * sent.
  */
 export const TCPCB_SKB_END = 8;
+/** RACK has marked this transmission as lost. As in Linux, it does not do so again after an undo. */
+export const TCPCB_RACK_JUDGED = 0x10;
 export const TCPCB_EVER_RETRANS = 0x80;
+
+/** Reports whether a record is lost and has not been retransmitted since. */
+export function waitsForRetransmit(state: number): boolean {
+  return (state & (TCPCB_LOST | TCPCB_SACKED_ACKED | TCPCB_SACKED_RETRANS)) === TCPCB_LOST;
+}
+
+/** The numbers for each record in `rateStamps`. */
+export const RATE_FIELDS = 4;
 
 const NO_BYTES = new Uint8Array(0);
 const INITIAL_BYTES = 2048;
@@ -51,6 +61,9 @@ export class TcpWriteQueue {
   flags = new Uint8Array(INITIAL_RECORDS);
   state = new Uint8Array(INITIAL_RECORDS);
   sentNs = new Float64Array(INITIAL_RECORDS);
+  /** For a SACKed record, how many of the next records are known to be SACKed too. A cache for {@link skipSacked}. */
+  private sackedRuns: Int32Array | null = null;
+  private stamps: Float64Array | null = null;
   /** Whether all unacknowledged bytes come from zero blocks. The byte ring is then unused. */
   isAllZeros = false;
   /** The number of bytes from zero blocks at the end of the stream. */
@@ -92,6 +105,43 @@ export class TcpWriteQueue {
   memory(sndUna: number, writeSeq: number): number {
     const bytes = (writeSeq - sndUna) | 0;
     return bytes <= 0 ? 0 : bytes + this.skbs * SKB_OVERHEAD;
+  }
+
+  /** Returns the index of the first sent record that starts at or after `seq`, or else `sent`. */
+  firstFrom(seq: number): number {
+    let low = this.head;
+    let high = this.sent;
+    while (low < high) {
+      const middle = low + ((high - low) >> 1);
+      if (((this.seq[middle & this.mask] - seq) | 0) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Marks the record in slot `i` as SACKed. */
+  markSacked(i: number): void {
+    this.state[i] |= TCPCB_SACKED_ACKED;
+    if (this.sackedRuns !== null) this.sackedRuns[i] = 0;
+  }
+
+  /**
+   * Returns the first index from `index` on that is not SACKed, or else `sent`. A walk over the queue thus costs a step
+   * for each hole, however large the window is.
+   */
+  skipSacked(index: number): number {
+    const { mask, state, sent } = this;
+    if (index >= sent || (state[index & mask] & TCPCB_SACKED_ACKED) === 0) return index;
+    const runs = (this.sackedRuns ??= new Int32Array(mask + 1));
+    let next = index;
+    while (next < sent && (state[next & mask] & TCPCB_SACKED_ACKED) !== 0) next += 1 + runs[next & mask];
+    runs[index & mask] = next - index - 1;
+    return next;
+  }
+
+  /** Returns the records' room for tcp-rate.ts, which most connections never need. */
+  rateStamps(): Float64Array {
+    return (this.stamps ??= new Float64Array((this.mask + 1) * RATE_FIELDS));
   }
 
   /** Appends a record. */
@@ -151,21 +201,18 @@ export class TcpWriteQueue {
    */
   split(index: number, count: number, pshFin: number): void {
     if (this.tail - this.head > this.mask) this.growRecords();
-    const { mask, seq, end, flags, state, sentNs } = this;
-    for (let at = this.tail; at > index + 1; at--) this.moveRecord(at - 1, at);
+    const { mask, seq, end, flags, state } = this;
+    for (let at = this.tail; at > index; at--) this.moveRecord(at - 1, at);
     this.tail++;
     if (index < this.sent) this.sent++;
     const a = index & mask;
     const b = (index + 1) & mask;
     const cut = (seq[a] + count + ((flags[a] & TCP_SYN) !== 0 ? 1 : 0)) | 0;
     seq[b] = cut;
-    end[b] = end[a];
     end[a] = cut;
     flags[b] = flags[a] & ~TCP_SYN;
     flags[a] &= ~pshFin;
-    state[b] = state[a];
     state[a] |= TCPCB_SKB_END;
-    sentNs[b] = sentNs[a];
     this.skbs++;
   }
 
@@ -204,6 +251,9 @@ export class TcpWriteQueue {
     flags[to] = flags[from];
     state[to] = state[from];
     sentNs[to] = sentNs[from];
+    if (fromIndex >= this.sent) return;
+    this.sackedRuns = null;
+    this.stamps?.copyWithin(to * RATE_FIELDS, from * RATE_FIELDS, (from + 1) * RATE_FIELDS);
   }
 
   /** Merges a record with the next one, which must belong to the same buffer. */
@@ -272,6 +322,14 @@ export class TcpWriteQueue {
       state[to] = this.state[from];
       sentNs[to] = this.sentNs[from];
     }
+    if (this.stamps !== null) {
+      // A record's new slot is its old one in either half.
+      const stamps = new Float64Array(size * RATE_FIELDS);
+      stamps.set(this.stamps);
+      stamps.set(this.stamps, this.stamps.length);
+      this.stamps = stamps;
+    }
+    this.sackedRuns = null;
     this.mask = size - 1;
     this.seq = seq;
     this.end = end;

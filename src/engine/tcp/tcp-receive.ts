@@ -10,7 +10,7 @@ import { skbTruesize } from "../socket/sock.ts";
 import { TCP_FIN } from "../wire/tcp.ts";
 import { tcpEcnCheckCe } from "./tcp-ecn.ts";
 import { tcpOf } from "./tcp-net.ts";
-import { TCP_ATO_MIN_NS, tcpSendAck, tcpSendDelayedAck } from "./tcp-output.ts";
+import { TCP_ATO_MIN_NS, tcpSendAck, tcpSendCompressedAck, tcpSendDelayedAck } from "./tcp-output.ts";
 import { tcpMeasureRcvMss, tcpRcvRttMeasure } from "./tcp-rcv-measure.ts";
 import type { TcpSegment } from "./tcp-segment.ts";
 import { ACK_NOMEM, ACK_NOW, ACK_SCHED, ACK_TIMER, after, before, type TcpSock } from "./tcp-sock.ts";
@@ -189,6 +189,14 @@ function sackNew(sk: TcpSock, seq: number, end: number): void {
   sk.sackNum = kept + 1;
 }
 
+/** Reports whether a segment pushes one of the two newest SACK blocks back, which the peer might then never see. */
+function displacesSack(sk: TcpSock, { seq, endSeq }: TcpSegment): boolean {
+  if (sk.sackNum < 2) return false;
+  for (let i = 0; i < 2; i++)
+    if (!after(seq, sk.sackRight[i]) && !before(endSeq, sk.sackLeft[i])) return false;
+  return true;
+}
+
 /** Schedules a D-SACK for duplicate data (tcp_dsack_set). */
 export function tcpDsackSet(sk: TcpSock, left: number, right: number): void {
   if (!sk.sackOk || tcpOf(sk.ns).dsack === 0) return;
@@ -236,7 +244,10 @@ function dataQueueOfo(sk: TcpSock, skb: Skb, seg: TcpSegment): void {
   if (prev === null) sk.ofoHead = skb;
   else prev.next = skb;
   sk.rmemAlloc += skb.truesize;
-  if (sk.sackOk) sackNew(sk, seg.seq, seg.endSeq);
+  // Without SACK, a larger window would keep the sender from counting the ACK as a duplicate.
+  if (!sk.sackOk) return;
+  if (sk.compressedAck > 0 && displacesSack(sk, seg)) tcpSendCompressedAck(sk);
+  sackNew(sk, seg.seq, seg.endSeq);
   growWindow(sk, seg.len, skb.truesize);
 }
 

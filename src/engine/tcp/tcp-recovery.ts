@@ -1,22 +1,33 @@
-/**
- * Loss detection with RACK (RFC 8985; net/ipv4/tcp_recovery.c) and the congestion state machine
- * (tcp_fastretrans_alert).
- */
+/** The congestion state machine (tcp_fastretrans_alert and tcp_enter_loss in net/ipv4/tcp_input.c). */
 
 import { MIB, snmpInc } from "../core/snmp.ts";
-import { JIFFY_NS } from "../sim/timer-wheel.ts";
+import { MS } from "../sim/sim.ts";
 import {
+  ackEvent,
+  FLAG_DATA_SACKED,
+  FLAG_DSACK,
+  FLAG_DSACK_TLP,
+  FLAG_ECE,
+  FLAG_NOT_DUP,
+  FLAG_ORIGINAL_ARRIVED,
+  FLAG_SET_TIMER,
+  FLAG_UNA_ADVANCED,
+} from "./tcp-ack-event.ts";
+import {
+  currentSsthresh,
+  inCwndReduction,
   tcpEndCwndReduction,
+  tcpEnterCwr,
   tcpInitCwndReduction,
-  tcpLossSsthresh,
   tcpSetCaState,
-  tcpUndoCwndReduction,
 } from "./tcp-cong.ts";
 import { tcpEcnQueueCwr } from "./tcp-ecn.ts";
-import { hystartReset } from "./tcp-hystart.ts";
 import { tcpMtupLost } from "./tcp-mtu-probe.ts";
-import { TCPCB_EVER_RETRANS, TCPCB_LOST, TCPCB_SACKED_ACKED, TCPCB_SACKED_RETRANS } from "./tcp-queue.ts";
-import { TCP_TIMEOUT_MIN_NS, tcpResetXmitTimer } from "./tcp-rto.ts";
+import { tcpOf } from "./tcp-net.ts";
+import { TCPCB_LOST, TCPCB_SACKED_ACKED } from "./tcp-queue.ts";
+import { RACK_PERSIST, tcpAgeUs, tcpMarkLost, tcpRackMarkLost } from "./tcp-rack.ts";
+import { tcpResetXmitTimer } from "./tcp-rto.ts";
+import { tcpAddRenoSack, tcpNoteReordering } from "./tcp-sack.ts";
 import {
   after,
   before,
@@ -26,239 +37,245 @@ import {
   TCP_CA_OPEN,
   TCP_CA_RECOVERY,
   type TcpSock,
-  TIME_REO_TIMEOUT,
+  TIME_RETRANS,
 } from "./tcp-sock.ts";
+import {
+  tcpAllWereDuplicates,
+  tcpExpireRetransStamp,
+  tcpHasRetransmitted,
+  tcpInitUndo,
+  tcpMayUndo,
+  tcpUndo,
+  tcpUnmarkLost,
+  tcpWasOnlyDelayed,
+} from "./tcp-undo.ts";
 
-/** Marks a record as lost, including any retransmission of it. */
-export function tcpMarkLost(sk: TcpSock, index: number): void {
-  const { queue } = sk;
-  const i = index & queue.mask;
-  const state = queue.state[i];
-  if ((state & TCPCB_SACKED_ACKED) !== 0) return;
-  if ((state & TCPCB_LOST) === 0) {
-    queue.state[i] |= TCPCB_LOST;
-    sk.lostOut++;
-  } else if ((state & TCPCB_SACKED_RETRANS) !== 0) snmpInc(sk.ns, MIB.TcpExtTCPLostRetransmit);
-  if ((state & TCPCB_SACKED_RETRANS) !== 0) {
-    queue.state[i] &= ~TCPCB_SACKED_RETRANS;
-    sk.retransOut--;
-  }
-}
+/** What to send after an ACK: nothing special, the lost segments, new data to test a timeout, or a lost MTU probe's data. */
+export const REXMIT_NONE = 0;
+const REXMIT_LOST = 1;
+export const REXMIT_NEW = 2;
+export const REXMIT_MTU_PROBE = 3;
 
-/**
- * Updates RACK's most recently delivered segment, against which others are judged late (tcp_rack_advance).
- */
-export function tcpRackAdvance(sk: TcpSock, state: number, end: number, sentNs: number): void {
-  const rttUs = Math.floor((sk.ns.kernel.sim.now - sentNs) / 1000);
-  if (rttUs < sk.minRttUs && (state & TCPCB_EVER_RETRANS) !== 0) return;
-  sk.rackRttUs = rttUs;
-  if (sentNs > sk.rackMstampNs || (sentNs === sk.rackMstampNs && before(sk.rackEndSeq, end))) {
-    sk.rackMstampNs = sentNs;
-    sk.rackEndSeq = end;
-  }
-}
+/** The shortest wait for an ACK that disproves reneging. */
+const RENEGING_WAIT_NS = 10 * MS;
 
-/** Returns the reordering window: how late a segment may be before it counts as lost (tcp_rack_reo_wnd). */
-function reoWindowUs(sk: TcpSock): number {
-  if (!sk.reordSeen) {
-    if (sk.caState >= TCP_CA_RECOVERY) return 0;
-    if (sk.sackedOut >= sk.reordering) return 0;
-  }
-  return Math.min(sk.minRttUs >> 2, sk.srttUs >> 3);
-}
-
-/**
- * Marks the segments that RACK considers lost. Returns the microseconds to wait for the remaining ones, or 0.
- */
-function detectLoss(sk: TcpSock): number {
-  const { queue } = sk;
-  const { now } = sk.ns.kernel.sim;
-  const reo = reoWindowUs(sk);
-  let timeout = 0;
-  for (let index = queue.head; index < queue.sent; index++) {
-    const i = index & queue.mask;
-    const state = queue.state[i];
-    if ((state & TCPCB_SACKED_ACKED) !== 0) continue;
-    if ((state & TCPCB_LOST) !== 0 && (state & TCPCB_SACKED_RETRANS) === 0) continue;
-    const sentNs = queue.sentNs[i];
-    const earlier =
-      sentNs < sk.rackMstampNs || (sentNs === sk.rackMstampNs && before(queue.end[i], sk.rackEndSeq));
-    if (!earlier) continue;
-    const remaining = sk.rackRttUs + reo - Math.floor((now - sentNs) / 1000);
-    if (remaining <= 0) tcpMarkLost(sk, index);
-    else if (remaining > timeout) timeout = remaining;
-  }
-  return timeout;
-}
-
-/** Marks lost segments after an ACK and arms the reordering timer for the rest (tcp_rack_mark_lost). */
-export function tcpRackMarkLost(sk: TcpSock): void {
-  const timeout = detectLoss(sk);
-  if (timeout === 0) return;
-  const waitNs = Math.ceil((timeout * 1000) / JIFFY_NS) * JIFFY_NS;
-  tcpResetXmitTimer(sk, TIME_REO_TIMEOUT, waitNs + TCP_TIMEOUT_MIN_NS);
-}
-
-/**
- * Without SACK, marks the first segment as lost on the third duplicate ACK or a partial ACK
- * (tcp_newreno_mark_lost).
- */
-function tcpNewrenoMarkLost(sk: TcpSock, advanced: boolean): void {
-  const { queue } = sk;
-  if (queue.inFlight === 0) return;
-  if (
-    (sk.caState < TCP_CA_RECOVERY && sk.sackedOut >= sk.reordering) ||
-    (sk.caState === TCP_CA_RECOVERY && advanced)
-  )
-    if ((queue.state[queue.head & queue.mask] & TCPCB_LOST) === 0) tcpMarkLost(sk, queue.head);
-}
-
-function initUndo(sk: TcpSock): void {
-  sk.undoMarker = sk.sndUna === 0 ? 1 : sk.sndUna;
-  sk.undoRetrans = sk.retransOut > 0 ? sk.retransOut : 0;
-}
-
-export function tcpEnterRecovery(sk: TcpSock): void {
+export function tcpEnterRecovery(sk: TcpSock, isEcnEcho: boolean): void {
   snmpInc(sk.ns, sk.sackOk ? MIB.TcpExtTCPSackRecovery : MIB.TcpExtTCPRenoRecovery);
-  sk.priorSsthresh = 0;
-  initUndo(sk);
-  if (sk.caState < TCP_CA_CWR) {
-    sk.priorSsthresh = Math.max(
-      sk.sndSsthresh === 0x7fffffff ? sk.sndCwnd : sk.sndSsthresh,
-      (sk.sndCwnd * 3) >> 2,
-    );
-    tcpInitCwndReduction(sk);
-  }
+  tcpExpireRetransStamp(sk);
+  tcpInitUndo(sk);
+  sk.priorSsthresh = isEcnEcho || inCwndReduction(sk) ? 0 : currentSsthresh(sk);
+  if (!inCwndReduction(sk)) tcpInitCwndReduction(sk);
   tcpSetCaState(sk, TCP_CA_RECOVERY);
 }
 
-/** Marks everything in flight as lost after a retransmission timeout (tcp_enter_loss). */
-export function tcpEnterLoss(sk: TcpSock): void {
+/** Reports whether the peer asks for data that it has SACKed, and so has discarded it. */
+function isReneging({ queue }: TcpSock): boolean {
+  return queue.inFlight > 0 && (queue.state[queue.head & queue.mask] & TCPCB_SACKED_ACKED) !== 0;
+}
+
+/** Marks the first segment as lost, and all that are older than a round trip (tcp_timeout_mark_lost). */
+function markTimedOut(sk: TcpSock): void {
   const { queue } = sk;
+  const reneges = isReneging(sk);
+  if (reneges) snmpInc(sk.ns, MIB.TcpExtTCPSACKReneging);
+  if (reneges || !sk.sackOk) sk.sackedOut = 0;
   for (let index = queue.head; index < queue.sent; index++) {
     const i = index & queue.mask;
-    if (!sk.sackOk) queue.state[i] &= ~TCPCB_SACKED_ACKED;
-    tcpMarkLost(sk, index);
+    if (reneges) queue.state[i] &= ~TCPCB_SACKED_ACKED;
+    if (reneges || index === queue.head || tcpAgeUs(sk, i) >= sk.rackRttUs) tcpMarkLost(sk, index);
   }
-  if (!sk.sackOk) sk.sackedOut = 0;
-  if (
-    sk.caState <= TCP_CA_DISORDER ||
-    !before(sk.sndUna, sk.highSeq) ||
-    (sk.caState === TCP_CA_LOSS && sk.retransmits === 0)
-  ) {
-    sk.priorSsthresh = Math.max(
-      sk.sndSsthresh === 0x7fffffff ? sk.sndCwnd : sk.sndSsthresh,
-      (sk.sndCwnd * 3) >> 2,
-    );
+}
+
+/** Restarts from one segment after a retransmission timeout (tcp_enter_loss). */
+export function tcpEnterLoss(sk: TcpSock): void {
+  const net = tcpOf(sk.ns);
+  const wasOpen = sk.caState <= TCP_CA_DISORDER;
+  markTimedOut(sk);
+  if (wasOpen || !before(sk.sndUna, sk.highSeq) || (sk.caState === TCP_CA_LOSS && sk.retransmits === 0)) {
+    sk.priorSsthresh = currentSsthresh(sk);
     sk.priorCwnd = sk.sndCwnd;
-    sk.sndSsthresh = tcpLossSsthresh(sk);
-    initUndo(sk);
+    sk.sndSsthresh = sk.ca.ssthresh(sk);
+    tcpInitUndo(sk);
   }
   sk.sndCwnd = sk.packetsInFlight() + 1;
   sk.sndCwndCnt = 0;
   sk.sndCwndStampNs = sk.ns.kernel.sim.now;
+  if (wasOpen && sk.sackedOut >= net.reordering) sk.reordering = Math.min(sk.reordering, net.reordering);
+  const isProbingMtu = sk.mtuProbe !== null && sk.mtuProbe.size !== 0;
+  sk.frto = net.frto !== 0 && (sk.caState < TCP_CA_RECOVERY || sk.retransmits > 0) && !isProbingMtu;
   tcpSetCaState(sk, TCP_CA_LOSS);
-  sk.cubic.reset();
-  hystartReset(sk);
   sk.highSeq = sk.sndNxt;
   sk.tlpHighSeq = 0;
   tcpEcnQueueCwr(sk);
 }
 
+function isDuplicateAck(): boolean {
+  return !ackEvent.has(FLAG_UNA_ADVANCED | FLAG_NOT_DUP | FLAG_DSACK);
+}
+
+/** Selects Open, or Disorder while segments are missing (tcp_try_keep_open). */
+function reopen(sk: TcpSock): void {
+  const state = sk.sackedOut + sk.lostOut > 0 || tcpHasRetransmitted(sk) ? TCP_CA_DISORDER : TCP_CA_OPEN;
+  if (state === sk.caState) return;
+  tcpSetCaState(sk, state);
+  sk.highSeq = sk.sndNxt;
+}
+
+/** Selects the state if nothing is lost (tcp_try_to_open). */
+function settleWithoutLoss(sk: TcpSock): void {
+  tcpExpireRetransStamp(sk);
+  if (ackEvent.has(FLAG_ECE)) tcpEnterCwr(sk);
+  if (sk.caState !== TCP_CA_CWR) reopen(sk);
+}
+
+/** Ends a loss probe's episode, and reduces the window if the probe repaired a loss (tcp_process_tlp_ack). */
+export function tcpProcessTlpAck(sk: TcpSock): void {
+  if (before(sk.sndUna, sk.tlpHighSeq)) return;
+  if (!sk.tlpRetrans || ackEvent.has(FLAG_DSACK_TLP)) sk.tlpHighSeq = 0;
+  else if (after(sk.sndUna, sk.tlpHighSeq)) {
+    tcpInitCwndReduction(sk);
+    tcpSetCaState(sk, TCP_CA_CWR);
+    tcpEndCwndReduction(sk);
+    reopen(sk);
+    snmpInc(sk.ns, MIB.TcpExtTCPLossProbeRecovery);
+  } else if (!ackEvent.has(FLAG_UNA_ADVANCED | FLAG_NOT_DUP | FLAG_DATA_SACKED)) sk.tlpHighSeq = 0;
+}
+
 /**
- * Reports whether the retransmission was spurious because the original was acknowledged (tcp_packet_delayed,
- * tcp_may_undo).
+ * Returns to Open, and reports whether it did. Without SACK, that needs an ACK for new data, because the duplicate
+ * ACKs for needless retransmissions would start another recovery (RFC 6582).
  */
-function mayUndo(sk: TcpSock): boolean {
-  if (sk.undoMarker === 0) return false;
-  if (sk.undoRetrans <= 0) return true;
-  return (
-    sk.retransStampMs !== 0 && sk.sawTstamp && sk.rcvTsEcr !== 0 && before(sk.rcvTsEcr, sk.retransStampMs)
-  );
-}
-
-function undo(sk: TcpSock): void {
-  const { queue } = sk;
-  for (let index = queue.head; index < queue.sent; index++) queue.state[index & queue.mask] &= ~TCPCB_LOST;
-  sk.lostOut = 0;
-  tcpUndoCwndReduction(sk);
-}
-
-/** Returns to the Open state once all data of the recovery episode is acknowledged. */
-function leaveEpisode(sk: TcpSock): void {
-  if (mayUndo(sk)) {
-    snmpInc(sk.ns, sk.caState === TCP_CA_LOSS ? MIB.TcpExtTCPLossUndo : MIB.TcpExtTCPFullUndo);
-    tcpUndoCwndReduction(sk);
-  } else if (sk.caState === TCP_CA_RECOVERY) tcpEndCwndReduction(sk);
+function leaveEpisode(sk: TcpSock): boolean {
+  if (!sk.sackOk && sk.sndUna === sk.highSeq) {
+    tcpExpireRetransStamp(sk);
+    return false;
+  }
   tcpSetCaState(sk, TCP_CA_OPEN);
-  sk.undoMarker = 0;
-  sk.retransStampMs = 0;
+  return true;
 }
 
-/** Reduces the window after an ECN mark, without retransmitting (tcp_enter_cwr). */
-function enterCwr(sk: TcpSock): void {
-  sk.priorSsthresh = 0;
-  if (sk.caState >= TCP_CA_CWR) return;
-  sk.undoMarker = 0;
-  tcpInitCwndReduction(sk);
-  tcpSetCaState(sk, TCP_CA_CWR);
+/** Ends Recovery or Loss once all its data is acknowledged, and reports whether it did (tcp_try_undo_recovery). */
+function completeEpisode(sk: TcpSock): boolean {
+  if (tcpMayUndo(sk)) tcpUndo(sk, sk.caState === TCP_CA_LOSS ? MIB.TcpExtTCPLossUndo : MIB.TcpExtTCPFullUndo);
+  else if (sk.rackPersist > 0) sk.rackPersist--;
+  return leaveEpisode(sk);
 }
 
-/**
- * Updates the congestion state after a dubious ACK (tcp_fastretrans_alert). `advanced` is true if the ACK
- * moved SND.UNA, and `ece` if it echoes a congestion mark. Returns true if an MTU probe was lost, which the
- * caller must retransmit.
- */
-export function tcpFastretransAlert(sk: TcpSock, advanced: boolean, ece: boolean): boolean {
-  if (ece) sk.priorSsthresh = 0;
-  if (sk.caState === TCP_CA_CWR) {
-    // Stay in CWR until data above `highSeq` is acknowledged, which proves that the peer received the CWR
-    // flag.
-    if (after(sk.sndUna, sk.highSeq)) {
-      tcpEndCwndReduction(sk);
-      tcpSetCaState(sk, TCP_CA_OPEN);
-    }
-  } else if (sk.caState === TCP_CA_OPEN) {
-    sk.retransStampMs = 0;
-  } else if (!before(sk.sndUna, sk.highSeq) && sk.caState !== TCP_CA_DISORDER) {
-    const keep = !sk.sackOk && sk.sndUna === sk.highSeq;
-    if (!keep) {
-      if (!sk.sackOk) sk.sackedOut = 0;
-      leaveEpisode(sk);
-    }
-  }
-  if (sk.caState === TCP_CA_LOSS) {
-    if (advanced && mayUndo(sk)) {
-      snmpInc(sk.ns, MIB.TcpExtTCPLossUndo);
-      undo(sk);
-      tcpSetCaState(sk, TCP_CA_OPEN);
-      sk.retransmits = 0;
-      sk.undoMarker = 0;
-      return false;
-    }
-    identifyLoss(sk, advanced);
-    return false;
-  }
-  identifyLoss(sk, advanced);
-  if (sk.caState === TCP_CA_RECOVERY) {
-    if (advanced && mayUndo(sk) && sk.retransOut === 0) {
-      snmpInc(sk.ns, sk.undoRetrans <= 0 ? MIB.TcpExtTCPDSACKUndo : MIB.TcpExtTCPPartialUndo);
-      undo(sk);
-      tcpSetCaState(sk, TCP_CA_DISORDER);
-    }
-    return false;
-  }
-  if (sk.lostOut > 0) {
-    if (tcpMtupLost(sk)) return true;
-    tcpEnterRecovery(sk);
-    return false;
-  }
-  if (ece) enterCwr(sk);
-  if (sk.caState <= TCP_CA_DISORDER) tcpSetCaState(sk, sk.sackedOut > 0 ? TCP_CA_DISORDER : TCP_CA_OPEN);
-  return false;
+function undoByDsack(sk: TcpSock): boolean {
+  if (!tcpAllWereDuplicates(sk)) return false;
+  sk.rackPersist = Math.min(sk.rackPersist + 1, RACK_PERSIST);
+  tcpUndo(sk, MIB.TcpExtTCPDSACKUndo);
+  return true;
 }
 
-function identifyLoss(sk: TcpSock, advanced: boolean): void {
-  if (sk.sackOk) tcpRackMarkLost(sk);
-  else tcpNewrenoMarkLost(sk, advanced);
+/** Reverts a timeout that the ACK proves spurious, and reports whether it did (tcp_try_undo_loss). */
+function undoTimeout(sk: TcpSock): boolean {
+  const byEcho = ackEvent.has(FLAG_UNA_ADVANCED) && tcpMayUndo(sk);
+  if (!byEcho && !(sk.frto && ackEvent.has(FLAG_ORIGINAL_ARRIVED))) return false;
+  tcpUnmarkLost(sk);
+  tcpUndo(sk, MIB.TcpExtTCPLossUndo);
+  if (!byEcho) snmpInc(sk.ns, MIB.TcpExtTCPSpuriousRTOs);
+  sk.retransmits = 0;
+  if (!byEcho || sk.sackOk) leaveEpisode(sk);
+  return true;
+}
+
+/** Processes an ACK after a timeout. F-RTO first sends new data, to see whether the old is lost (RFC 5682). */
+function ackInLoss(sk: TcpSock): number {
+  if (undoTimeout(sk)) return REXMIT_NONE;
+  const advanced = ackEvent.has(FLAG_UNA_ADVANCED);
+  const hasSentNew = after(sk.sndNxt, sk.highSeq);
+  if (hasSentNew && (ackEvent.has(FLAG_DATA_SACKED) || isDuplicateAck())) sk.frto = false;
+  if (!before(sk.sndUna, sk.highSeq)) {
+    completeEpisode(sk);
+    return REXMIT_NONE;
+  }
+  if (sk.frto && advanced && !hasSentNew) {
+    if (sk.queue.hasUnsent && after(sk.wndEnd(), sk.sndNxt)) return REXMIT_NEW;
+    sk.frto = false;
+  }
+  if (!sk.sackOk) {
+    if (hasSentNew && isDuplicateAck()) tcpAddRenoSack(sk);
+    else if (advanced) sk.sackedOut = 0;
+  }
+  return REXMIT_LOST;
+}
+
+function ackInRecovery(sk: TcpSock): number {
+  if (!sk.sackOk && isDuplicateAck()) tcpAddRenoSack(sk);
+  if (ackEvent.has(FLAG_UNA_ADVANCED) && tcpWasOnlyDelayed(sk)) {
+    tcpNoteReordering(sk, ackEvent.priorUna, MIB.TcpExtTCPTSReorder);
+    // The other holes may be late too, so only new data follows until the retransmissions are accounted for.
+    if (sk.retransOut > 0) return REXMIT_NONE;
+    tcpExpireRetransStamp(sk);
+    tcpUnmarkLost(sk);
+    tcpUndo(sk, MIB.TcpExtTCPPartialUndo);
+    reopen(sk);
+  }
+  if (undoByDsack(sk)) settleWithoutLoss(sk);
+  identifyLoss(sk);
+  if (sk.caState === TCP_CA_RECOVERY) return REXMIT_LOST;
+  if (sk.lostOut === 0) return REXMIT_NONE;
+  tcpEnterRecovery(sk, ackEvent.has(FLAG_ECE));
+  return REXMIT_LOST;
+}
+
+/** Starts a recovery if the ACK reveals a loss. */
+function ackOutsideRecovery(sk: TcpSock): number {
+  if (!sk.sackOk) {
+    if (ackEvent.has(FLAG_UNA_ADVANCED)) sk.sackedOut = 0;
+    else if (isDuplicateAck()) tcpAddRenoSack(sk);
+  }
+  if (sk.caState <= TCP_CA_DISORDER) undoByDsack(sk);
+  identifyLoss(sk);
+  if (sk.lostOut === 0) {
+    settleWithoutLoss(sk);
+    return REXMIT_NONE;
+  }
+  if (tcpMtupLost(sk)) return REXMIT_MTU_PROBE;
+  tcpEnterRecovery(sk, ackEvent.has(FLAG_ECE));
+  return REXMIT_LOST;
+}
+
+/** Marks lost segments. Without SACK, that is the first one, after enough duplicate ACKs or a partial ACK. */
+function identifyLoss(sk: TcpSock): void {
+  const { queue, caState } = sk;
+  if (queue.inFlight === 0) return;
+  if (sk.sackOk) {
+    if (tcpRackMarkLost(sk)) ackEvent.flags &= ~FLAG_SET_TIMER;
+    return;
+  }
+  const isLost =
+    caState < TCP_CA_RECOVERY
+      ? sk.sackedOut >= sk.reordering
+      : caState === TCP_CA_RECOVERY && ackEvent.has(FLAG_UNA_ADVANCED);
+  if (isLost && (queue.state[queue.head & queue.mask] & TCPCB_LOST) === 0) tcpMarkLost(sk, queue.head);
+}
+
+/** Updates the congestion state after an ACK that is not plain progress. Returns REXMIT_*. */
+export function tcpFastretransAlert(sk: TcpSock): number {
+  if (ackEvent.has(FLAG_ECE)) sk.priorSsthresh = 0;
+  if (ackEvent.has(FLAG_UNA_ADVANCED) && isReneging(sk)) {
+    tcpResetXmitTimer(sk, TIME_RETRANS, Math.max((sk.srttUs >> 4) * 1000, RENEGING_WAIT_NS));
+    ackEvent.flags &= ~FLAG_SET_TIMER;
+    return REXMIT_NONE;
+  }
+  if (sk.caState === TCP_CA_OPEN) sk.retransStampMs = 0;
+  else if (sk.caState === TCP_CA_CWR && after(sk.sndUna, sk.highSeq)) {
+    // Only an ACK above `highSeq` proves that the peer has received the CWR flag.
+    tcpEndCwndReduction(sk);
+    tcpSetCaState(sk, TCP_CA_OPEN);
+  } else if (sk.caState === TCP_CA_RECOVERY) {
+    if (before(sk.sndUna, sk.highSeq)) return ackInRecovery(sk);
+    if (!sk.sackOk) sk.sackedOut = 0;
+    if (!completeEpisode(sk)) return REXMIT_NONE;
+    tcpEndCwndReduction(sk);
+  } else if (sk.caState === TCP_CA_LOSS) {
+    const rexmit = ackInLoss(sk);
+    const { retransOut } = sk;
+    identifyLoss(sk);
+    // A lost retransmission is new congestion.
+    if (sk.caState === TCP_CA_LOSS && sk.retransOut === retransOut) return rexmit;
+  }
+  return ackOutsideRecovery(sk);
 }

@@ -155,7 +155,7 @@ function chooseWindow(req: TcpReqSock): boolean {
   if (listener.userMss > 0 && listener.userMss < req.advmss) req.advmss = listener.userMss;
   const windowMss = req.advmss - (req.tstampOk ? 12 : 0);
   const space = tcpFullSpace(listener);
-  tcpSelectInitialWindow(req, space, windowMss, listener.rcvBufLocked ? space : 0, req.wscaleOk);
+  tcpSelectInitialWindow(req, dst, space, windowMss, listener.rcvBufLocked ? space : 0, req.wscaleOk);
   return true;
 }
 

@@ -9,12 +9,17 @@ import {
   TIME_RETRANS,
 } from "./tcp-sock.ts";
 
-/** Minimum timeout of the loss probe and reordering timers. */
-export const TCP_TIMEOUT_MIN_NS = 2 * JIFFY_NS;
+/** What the loss probe and the reordering timer add to their delay, before it is rounded up to a tick. */
+export const TCP_TIMER_SLACK_NS = 2_000_000;
 export const TCP_RTO_MIN_NS = 200_000_000;
 export const TCP_RTO_MAX_NS = 120_000_000_000;
 export const TCP_TIMEOUT_INIT_NS = 1_000_000_000;
-const RTO_MIN_US = 200_000;
+
+/** Returns the least that the RTO adds to the RTT, which the route can set (tcp_rto_min_us). */
+function rtoMinUs({ dst }: TcpSock): number {
+  if (dst === null || !dst.metrics.rtoMinLocked) return TCP_RTO_MIN_NS / 1000;
+  return Math.min(Math.ceil((dst.metrics.rtoMin * 1e6) / JIFFY_NS) * JIFFY_NS, TCP_RTO_MAX_NS) / 1000;
+}
 
 /** Updates the smoothed RTT, its variance and the RTO from a sample of `us` microseconds. */
 export function tcpRttEstimator(sk: TcpSock, us: number): void {
@@ -23,7 +28,7 @@ export function tcpRttEstimator(sk: TcpSock, us: number): void {
   if (srtt === 0) {
     srtt = m << 3;
     sk.mdevUs = m << 1;
-    sk.rttvarUs = Math.max(sk.mdevUs, RTO_MIN_US);
+    sk.rttvarUs = Math.max(sk.mdevUs, rtoMinUs(sk));
     sk.mdevMaxUs = sk.rttvarUs;
     sk.rttSeq = sk.sndNxt;
   } else {
@@ -41,31 +46,31 @@ export function tcpRttEstimator(sk: TcpSock, us: number): void {
     if (((sk.sndUna - sk.rttSeq) | 0) > 0) {
       if (sk.mdevMaxUs < sk.rttvarUs) sk.rttvarUs -= (sk.rttvarUs - sk.mdevMaxUs) >> 2;
       sk.rttSeq = sk.sndNxt;
-      sk.mdevMaxUs = RTO_MIN_US;
+      sk.mdevMaxUs = rtoMinUs(sk);
     }
   }
   sk.srttUs = Math.max(1, srtt);
   tcpSetRto(sk);
-  tcpUpdatePacing(sk);
 }
 
-export function tcpSetRto(sk: TcpSock): void {
+function tcpSetRto(sk: TcpSock): void {
   sk.rtoNs = Math.min(((sk.srttUs >> 3) + sk.rttvarUs) * 1000, TCP_RTO_MAX_NS);
 }
 
-/**
- * Updates the pacing rate in bytes per second, doubled in slow start (tcp_update_pacing_rate). It sizes GSO
- * packets.
- */
-export function tcpUpdatePacing(sk: TcpSock): void {
-  const ratio = sk.sndCwnd < sk.sndSsthresh / 2 ? 2 : 1.2;
-  const segments = Math.max(sk.sndCwnd, sk.queue.inFlight);
-  sk.pacingRate = (sk.mssCache * segments * ratio * 8_000_000) / Math.max(sk.srttUs, 1);
+/** Returns the RTT by the timestamp that the current segment echoes, or -1. */
+export function tcpEchoedRttUs(sk: TcpSock): number {
+  if (!sk.sawTstamp || sk.rcvTsEcr === 0) return -1;
+  const ms = (sk.timestamp() - sk.rcvTsEcr) | 0;
+  return ms >= 0 && ms < 2_000_000 ? Math.max(ms, 1) * 1000 : -1;
 }
 
 export function tcpResetXmitTimer(sk: TcpSock, event: number, delayNs: number): void {
   sk.timePending = event;
-  sk.writeTimer.armAt(sk.ns.kernel.timerNs(Math.min(delayNs, TCP_RTO_MAX_NS)));
+  const { kernel } = sk.ns;
+  // The peer may delay its ACK until the next burst, so whole ticks of a pacing pause do not count.
+  const pauseNs = sk.wstampNs - kernel.sim.now;
+  const totalNs = pauseNs < JIFFY_NS ? delayNs : delayNs + pauseNs - (pauseNs % JIFFY_NS);
+  sk.writeTimer.armAt(kernel.timerNs(Math.min(totalNs, TCP_RTO_MAX_NS)));
 }
 
 export function tcpClearXmitTimer(sk: TcpSock): void {
@@ -124,8 +129,8 @@ export function tcpScheduleLossProbe(sk: TcpSock, advancing: boolean): boolean {
   if (sk.caState !== 0 && sk.caState !== 2) return false;
   let timeout: number;
   if (sk.srttUs !== 0) {
-    timeout = Math.ceil(((sk.srttUs >> 2) * 1000) / JIFFY_NS) * JIFFY_NS;
-    timeout += queue.inFlight === 1 ? TCP_RTO_MIN_NS : TCP_TIMEOUT_MIN_NS;
+    timeout = (sk.srttUs >> 2) * 1000;
+    timeout += queue.inFlight === 1 ? rtoMinUs(sk) * 1000 : TCP_TIMER_SLACK_NS;
   } else timeout = TCP_TIMEOUT_INIT_NS;
   const { now } = sk.ns.kernel.sim;
   const rtoDelta = advancing ? sk.rtoNs : queue.sentNs[queue.head & queue.mask] + sk.rtoNs - now;

@@ -49,6 +49,7 @@ export function tcpSendmsg(sk: TcpSock, data: Uint8Array, from: number): number 
   if (sk.state === TCP_SYN_SENT || sk.state === TCP_SYN_RECV) return 0;
   if (sk.state !== TCP_ESTABLISHED && sk.state !== TCP_CLOSE_WAIT) throw new SysError("EPIPE");
   tcpLock(sk);
+  sk.ca.sampler?.onWrite(sk);
   tcpSlowStartAfterIdle(sk);
   let queued = 0;
   let mss = tcpCurrentMss(sk);

@@ -7,6 +7,7 @@
 
 import { DOUBLE } from "../../util/double.ts";
 import type { Tasklet } from "../core/kernel.ts";
+import type { NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import type { Skb } from "../core/skb.ts";
 import { Timer } from "../sim/timer.ts";
@@ -14,7 +15,7 @@ import { LinkQueue } from "../socket/link-queue.ts";
 import { SkbQueue, Sock } from "../socket/sock.ts";
 import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import type { CongestionControl } from "./tcp-cong-names.ts";
-import { CubicState } from "./tcp-cubic.ts";
+import type { CongestionOps } from "./tcp-cong-ops.ts";
 import type { TcpReqSock } from "./tcp-minisocks.ts";
 import { TcpWriteQueue } from "./tcp-queue.ts";
 
@@ -50,16 +51,20 @@ export const SEND_SHUTDOWN = 2;
 export const TCP_INIT_CWND = 10;
 export const TCP_INFINITE_SSTHRESH = 0x7fffffff;
 export const TCP_MSS_DEFAULT = 536;
+/** The minimum RTT before the first sample. */
+export const NO_RTT = 0x7fffffff;
 
 /** The memory of a queued frame beyond its length: an sk_buff and a small head, as segmentation allocates them. */
-const FRAME_OVERHEAD = 832;
+export const FRAME_OVERHEAD = 832;
 const BRIEF_WAIT_NS = 1_000_000;
+const BRIEF_SEGMENTS = 64;
 
 /** Timer and tasklet callbacks of a connection, supplied by tcp-timer.ts. */
 export interface TcpTimerHandlers {
   write(sk: TcpSock): void;
   delack(sk: TcpSock): void;
   keep(sk: TcpSock): void;
+  pace(sk: TcpSock): void;
   tsq(sk: TcpSock): void;
 }
 
@@ -185,6 +190,8 @@ export class TcpSock extends Sock implements Tasklet {
   linkQueue: LinkQueue | null = null;
   /** True while TCP Small Queues waits for that memory to be freed (TSQ_THROTTLED). */
   tsqThrottled = false;
+  /** True if the qdisc of the route's device rejected the last segment. */
+  foundQueueFull = false;
   /** True while a writer is waiting for send buffer space (SOCK_NOSPACE). */
   noSpace = false;
   advmss = 0;
@@ -203,14 +210,20 @@ export class TcpSock extends Sock implements Tasklet {
   tsOffset = 0;
   headerLen = 20;
   lsndTimeNs = 0;
+  /** The time of the last transmission or, with pacing, the earliest time of the next. */
   wstampNs = 0;
+  /** The segments sent, counted only until pacing starts. */
+  dataSegsOut = 0;
+  /** True once a segment has passed an fq qdisc (SK_PACING_FQ). */
+  isPacedByQdisc = false;
+  private pacingTimer: Timer | null = null;
 
   srttUs = 0;
   mdevUs = 0;
   mdevMaxUs = 0;
   rttvarUs = 0;
   rttSeq = 0;
-  minRttUs = 0x7fffffff;
+  minRttUs = NO_RTT;
   minRttStampNs = 0;
   rtoNs = 1_000_000_000;
   backoff = 0;
@@ -230,12 +243,19 @@ export class TcpSock extends Sock implements Tasklet {
   prrOut = 0;
   highSeq = 0;
   undoMarker = 0;
+  /** The retransmissions of this recovery that no D-SACK has disproved, or -1 before the first. */
   undoRetrans = 0;
+  /** True while F-RTO tests whether the last timeout was spurious. */
+  frto = false;
   sackedOut = 0;
   lostOut = 0;
   retransOut = 0;
-  reordering = 3;
+  /** The number of segments that may overtake one that is not lost. */
+  reordering = 0;
+  /** The totals of segments that were delivered, marked as lost, and reported as duplicates. */
   delivered = 0;
+  lost = 0;
+  dsackDups = 0;
   maxPacketsOut = 0;
   cwndUsageSeq = 0;
   isCwndLimited = false;
@@ -251,13 +271,18 @@ export class TcpSock extends Sock implements Tasklet {
   rackMstampNs = 0;
   rackEndSeq = 0;
   rackRttUs = 0;
-  /** True once reordering has been observed. */
-  reordSeen = false;
-  /** End of the highest SACK block seen so far, or 0. */
+  /** True if those have changed since the last search for losses. */
+  rackAdvanced = false;
+  /** The reordering window in quarters of the minimum RTT, when it last grew, and the recoveries until it resets. */
+  rackSteps = 1;
+  rackStepNs = 0;
+  rackPersist = 0;
+  rackDsackSeen = false;
+  /** How often reordering has been observed. */
+  reordSeen = 0;
+  /** Read it with {@link highestSack}. */
   sackHigh = 0;
-  /** The algorithm (TCP_CONGESTION). Reno has no state of its own. */
-  congestionControl: CongestionControl = "cubic";
-  readonly cubic = new CubicState();
+  ca: CongestionOps;
 
   /** The accounts of tcp-chrono.ts. Read them with `tcpTimes`. */
   chrono = 0;
@@ -277,15 +302,40 @@ export class TcpSock extends Sock implements Tasklet {
   readonly keepTimer: Timer;
   private readonly handlers: TcpTimerHandlers;
 
-  constructor(ns: NetNs, handlers: TcpTimerHandlers) {
+  constructor(ns: NetNs, handlers: TcpTimerHandlers, ca: CongestionOps) {
     super(ns, IPPROTO_TCP);
     this.handlers = handlers;
+    this.ca = ca;
     this.atoNs = 0;
     this.rethinkTxHash();
     const { sim } = ns.kernel;
     this.writeTimer = new Timer(sim, () => handlers.write(this));
     this.delackTimer = new Timer(sim, () => handlers.delack(this));
     this.keepTimer = new Timer(sim, () => handlers.keep(this));
+  }
+
+  /** The name of the algorithm (TCP_CONGESTION). */
+  get congestionControl(): CongestionControl {
+    return this.ca.name;
+  }
+
+  /** Tunnels, veths and bridges do not pass on what happens behind them. */
+  onQueueFull(dev: NetDevice): void {
+    if (dev === this.dst?.dev) this.foundQueueFull = true;
+  }
+
+  startPacing(): void {
+    this.isPacedByQdisc = true;
+  }
+
+  /** Resumes sending at `wstampNs`. */
+  armPacingTimer(): void {
+    this.pacingTimer ??= this.newPacingTimer();
+    if (!this.pacingTimer.armed) this.pacingTimer.armAt(this.wstampNs);
+  }
+
+  private newPacingTimer(): Timer {
+    return new Timer(this.ns.kernel.sim, () => this.handlers.pace(this));
   }
 
   runTasklet(): void {
@@ -299,8 +349,8 @@ export class TcpSock extends Sock implements Tasklet {
   }
 
   wmemChargeFor(skb: Skb, waitNs: number): void {
-    // Two segments never reach the limit, and no timer fires in so short a wait. Short connections thus need no queue.
-    if (this.linkQueue === null && this.queue.inFlight <= 2 && waitNs < BRIEF_WAIT_NS) return;
+    // A virtual NIC hands a short burst to its host at once, and no timer fires in so short a wait.
+    if (this.linkQueue === null && this.queue.inFlight <= BRIEF_SEGMENTS && waitNs < BRIEF_WAIT_NS) return;
     this.linkQueue ??= this.newLinkQueue();
     this.linkQueue.add(skb, skb.length + FRAME_OVERHEAD, waitNs);
   }
@@ -334,6 +384,16 @@ export class TcpSock extends Sock implements Tasklet {
   /** Returns the estimated number of segments in the network (tcp_packets_in_flight). */
   packetsInFlight(): number {
     return this.queue.inFlight - this.sackedOut - this.lostOut + this.retransOut;
+  }
+
+  /** Returns the end of the highest SACKed segment, or SND.UNA if there is none (tcp_highest_sack_seq). */
+  highestSack(): number {
+    return this.sackedOut > 0 && this.sackOk ? this.sackHigh : this.sndUna;
+  }
+
+  /** Reports whether the current segment echoes a timestamp before `stampMs`. */
+  echoesBefore(stampMs: number): boolean {
+    return this.sawTstamp && this.rcvTsEcr !== 0 && before(this.rcvTsEcr, stampMs);
   }
 
   /** Returns the right edge of the peer's window (tcp_wnd_end). */

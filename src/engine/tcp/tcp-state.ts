@@ -15,31 +15,26 @@ import {
   TCP_SYN_SENT,
 } from "../socket/sock.ts";
 import { CHRONO_BUSY, tcpChronoStop } from "./tcp-chrono.ts";
-import { tcpSetCaState } from "./tcp-cong.ts";
-import { hystartReset } from "./tcp-hystart.ts";
+import { tcpInitCwnd, tcpSetCaState } from "./tcp-cong.ts";
 import { tcpMtupInit } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpPurgeReceive } from "./tcp-receive.ts";
-import { tcpClearXmitTimer, tcpUpdatePacing } from "./tcp-rto.ts";
+import { tcpClearXmitTimer } from "./tcp-rto.ts";
 import type { TcpSegment } from "./tcp-segment.ts";
-import { RCV_SHUTDOWN, SEND_SHUTDOWN, TCP_CA_OPEN, TCP_INIT_CWND, type TcpSock } from "./tcp-sock.ts";
-import { MAX_TCP_HEADER, tcpFullSpace } from "./tcp-window.ts";
-
-const SHARED_INFO = 320;
-const SK_BUFF = 256;
+import { tcpSndbufExpand } from "./tcp-sndbuf.ts";
+import {
+  RCV_SHUTDOWN,
+  SEND_SHUTDOWN,
+  TCP_CA_OPEN,
+  TCP_INFINITE_SSTHRESH,
+  TCP_INIT_CWND,
+  type TcpSock,
+} from "./tcp-sock.ts";
+import { tcpFullSpace } from "./tcp-window.ts";
 
 /** Returns the idle time before the first keepalive probe (keepalive_time_when). */
 export function tcpKeepIdleNs(sk: TcpSock): number {
   return (sk.keepIdleSec || tcpOf(sk.ns).keepaliveTimeSec) * 1e9;
-}
-
-/** Grows the send buffer to twice the congestion window (tcp_sndbuf_expand). */
-export function tcpSndbufExpand(sk: TcpSock): void {
-  const minSize = Math.max(sk.mssClamp, sk.mssCache) + MAX_TCP_HEADER + SHARED_INFO;
-  const perMss = 2 ** Math.ceil(Math.log2(minSize)) + SK_BUFF;
-  const segments = Math.max(TCP_INIT_CWND, sk.sndCwnd, sk.reordering + 1);
-  const memory = 2 * segments * perMss;
-  if (sk.sndBuf < memory) sk.sndBuf = Math.min(memory, tcpOf(sk.ns).wmem[2]);
 }
 
 /** Initialises the buffers and window limits of a new connection (tcp_init_buffer_space). */
@@ -66,12 +61,14 @@ export function tcpStoreTsRecent(sk: TcpSock, seg: TcpSegment): void {
 /** Prepares a connection for the ESTABLISHED state (tcp_init_transfer). */
 export function tcpInitTransfer(sk: TcpSock): void {
   tcpMtupInit(sk);
-  sk.sndCwnd = TCP_INIT_CWND;
-  sk.cubic.reset();
-  hystartReset(sk);
+  // One lost SYN is no sign of congestion, but several are (RFC 6928).
+  sk.sndCwnd = sk.totalRetrans > 1 && sk.undoMarker !== 0 ? 1 : tcpInitCwnd(sk);
+  sk.sndSsthresh = TCP_INFINITE_SSTHRESH;
+  sk.undoMarker = 0;
+  sk.retransStampMs = 0;
   tcpSetCaState(sk, TCP_CA_OPEN);
+  sk.ca.init(sk);
   initBufferSpace(sk);
-  tcpUpdatePacing(sk);
   if (sk.keepAlive) sk.keepTimer.armAt(sk.ns.kernel.timerNs(tcpKeepIdleNs(sk)));
 }
 

@@ -2,6 +2,7 @@
 
 import { DROP } from "../core/drop-reason.ts";
 import type { Skb } from "../core/skb.ts";
+import { JIFFY_NS } from "../sim/timer-wheel.ts";
 import { TCP_ESTABLISHED, TCP_SYN_RECV } from "../socket/sock.ts";
 import { TCP_ACK, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { tcpAck } from "./tcp-ack.ts";
@@ -15,8 +16,7 @@ import { tcpInitTransfer, tcpReset, tcpStoreTsRecent } from "./tcp-state.ts";
 import { tcpDefaultMss, tcpInitializeRcvMss, tcpSyncMss } from "./tcp-window.ts";
 
 const DELACK_MAX_NS = 200_000_000;
-/** TCP_TIMEOUT_MIN: two ticks of a distribution's kernel, which has 250 per second. */
-const TIMEOUT_MIN_NS = 8_000_000;
+const TIMEOUT_MIN_NS = 2 * JIFFY_NS;
 
 /** Applies the options of the peer's SYN. */
 function applySynOptions(sk: TcpSock, seg: TcpSegment): void {

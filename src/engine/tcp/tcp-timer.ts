@@ -1,7 +1,7 @@
 /** TCP timer handlers (net/ipv4/tcp_timer.c), and allocation of sockets that use them. */
 
 import type { NetNs } from "../core/net-ns.ts";
-import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
+import { MIB, snmpInc } from "../core/snmp.ts";
 import {
   TCP_CLOSE,
   TCP_FIN_WAIT2,
@@ -11,16 +11,24 @@ import {
   TCP_TIME_WAIT,
 } from "../socket/sock.ts";
 import { tcpChronoTimeout } from "./tcp-chrono.ts";
+import { tcpCwndReduction } from "./tcp-cong.ts";
+import { tcpCaCreate } from "./tcp-cong-select.ts";
 import { tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpDetectBlackHole } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
-import { TCP_ATO_MIN_NS, tcpSendAck, tcpSendActiveReset, tcpXmitProbe } from "./tcp-output.ts";
-import { tcpEnterLoss, tcpEnterRecovery, tcpRackMarkLost } from "./tcp-recovery.ts";
+import {
+  TCP_ATO_MIN_NS,
+  tcpSendAck,
+  tcpSendActiveReset,
+  tcpSendCompressedAck,
+  tcpXmitProbe,
+} from "./tcp-output.ts";
+import { tcpRackDetectLoss } from "./tcp-rack.ts";
+import { tcpEnterLoss, tcpEnterRecovery } from "./tcp-recovery.ts";
 import { TCP_RTO_MAX_NS, tcpProbe0WhenNs, tcpRearmRto, tcpResetXmitTimer } from "./tcp-rto.ts";
 import {
   ACK_SCHED,
   ACK_TIMER,
-  TCP_CA_CWR,
   TCP_CA_DISORDER,
   TCP_CA_LOSS,
   TCP_CA_RECOVERY,
@@ -48,9 +56,10 @@ const ORPHAN_RETRIES_DEFAULT = 8;
 
 /** Returns a new closed socket with the namespace's default buffers. */
 export function tcpAllocSock(ns: NetNs): TcpSock {
-  const sk = new TcpSock(ns, handlers);
+  const net = tcpOf(ns);
+  const sk = new TcpSock(ns, handlers, tcpCaCreate(net.congestionControl));
   tcpInitBuffers(sk, ns);
-  sk.congestionControl = tcpOf(ns).congestionControl;
+  sk.reordering = net.reordering;
   return sk;
 }
 
@@ -73,13 +82,15 @@ const handlers = {
   write: (sk: TcpSock): void => runInKernel(sk, writeTimer),
   delack: (sk: TcpSock): void => runInKernel(sk, delackTimer),
   keep: (sk: TcpSock): void => runInKernel(sk, keepTimer),
+  pace: (sk: TcpSock): void => runInKernel(sk, tcpTsqWrite),
   tsq: tcpTsqWrite,
 };
 
 function writeTimer(sk: TcpSock): void {
   if (sk.state === TCP_CLOSE || sk.state === TCP_LISTEN) return;
   const event = sk.timePending;
-  sk.timePending = TIME_NONE;
+  // The other two stay pending, so that the RTO that follows them counts from the first segment.
+  if (event === TIME_RETRANS || event === TIME_PROBE0) sk.timePending = TIME_NONE;
   if (event === TIME_LOSS_PROBE || event === TIME_RETRANS) tcpChronoTimeout(sk);
   if (event === TIME_REO_TIMEOUT) reoTimeout(sk);
   else if (event === TIME_LOSS_PROBE) tcpSendLossProbe(sk);
@@ -90,10 +101,7 @@ function writeTimer(sk: TcpSock): void {
 function delackTimer(sk: TcpSock): void {
   if (sk.state === TCP_CLOSE || sk.state === TCP_LISTEN) return;
   if (sk.compressedAck > 0) {
-    // One of the compressed ACKs is sent now, so it is not counted.
-    snmpAdd(sk.ns, MIB.TcpExtTCPAckCompressed, sk.compressedAck - 1);
-    sk.compressedAck = 0;
-    tcpSendAck(sk);
+    tcpSendCompressedAck(sk);
     return;
   }
   if ((sk.ackPending & ACK_TIMER) === 0) return;
@@ -135,13 +143,16 @@ function keepTimer(sk: TcpSock): void {
 
 /** Handles expiry of RACK's reordering timer (tcp_rack_reo_timeout). */
 function reoTimeout(sk: TcpSock): void {
-  const before = sk.lostOut;
-  tcpRackMarkLost(sk);
-  if (sk.lostOut > before) {
-    if (sk.caState !== TCP_CA_RECOVERY && sk.caState <= TCP_CA_CWR) tcpEnterRecovery(sk);
+  const { lost } = sk;
+  tcpRackDetectLoss(sk);
+  if (sk.lost > lost) {
+    if (sk.caState !== TCP_CA_RECOVERY) {
+      tcpEnterRecovery(sk, false);
+      if (sk.ca.sampler === null) tcpCwndReduction(sk, 1, sk.lost - lost, false);
+    }
     tcpXmitRetransmitQueue(sk);
   }
-  if (sk.timePending !== TIME_RETRANS && sk.timePending !== TIME_REO_TIMEOUT) tcpRearmRto(sk);
+  tcpRearmRto(sk);
 }
 
 /**
@@ -152,7 +163,7 @@ function tcpSendLossProbe(sk: TcpSock): void {
   const { queue } = sk;
   const mss = tcpCurrentMss(sk);
   if (sk.tlpHighSeq === 0) {
-    if (queue.hasUnsent && ((queue.seq[queue.sent & queue.mask] - sk.wndEnd()) | 0) < 0) {
+    if (queue.hasUnsent && Math.min(queue.lengthOf(queue.sent), mss) <= ((sk.wndEnd() - sk.sndNxt) | 0)) {
       const out = queue.inFlight;
       tcpWriteXmit(sk, mss, TCP_NAGLE_PUSH, PUSH_PROBE);
       if (queue.inFlight > out) {
@@ -164,7 +175,7 @@ function tcpSendLossProbe(sk: TcpSock): void {
         const cut = (Math.ceil(queue.lengthOf(queue.sent - 1) / mss) - 1) * mss;
         queue.split(queue.sent - 1, cut, 0x09);
       }
-      if (tcpRetransmit(sk, queue.sent - 1)) {
+      if (tcpRetransmit(sk, queue.sent - 1, true)) {
         sk.tlpRetrans = true;
         probeSent(sk);
       }
@@ -175,6 +186,7 @@ function tcpSendLossProbe(sk: TcpSock): void {
 
 function probeSent(sk: TcpSock): void {
   sk.tlpHighSeq = sk.sndNxt;
+  sk.timePending = TIME_NONE;
   snmpInc(sk.ns, MIB.TcpExtTCPLossProbes);
 }
 

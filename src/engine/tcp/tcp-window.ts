@@ -49,6 +49,7 @@ export interface ReceiveWindow {
 /** Sets the initial window, window scale and window clamp for a buffer that allows `spaceBytes`. */
 export function tcpSelectInitialWindow(
   sk: ReceiveWindow,
+  { metrics }: Dst,
   spaceBytes: number,
   mss: number,
   clamp: number,
@@ -59,6 +60,7 @@ export function tcpSelectInitialWindow(
   let space = Math.min(windowClamp, Math.max(spaceBytes, 0));
   if (space > mss) space -= space % mss;
   sk.rcvWnd = tcpOf(ns).measuredWindows ? space : Math.min(space, U16_MAX);
+  if (metrics.initrwnd !== 0) sk.rcvWnd = Math.min(sk.rcvWnd, metrics.initrwnd * mss);
   let wscale = 0;
   if (wscaleOk) {
     space = Math.min(Math.max(space, tcpOf(ns).rmem[2], ns.kernel.parameters.rmemMax), windowClamp);

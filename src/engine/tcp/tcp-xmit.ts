@@ -3,6 +3,7 @@
 import { NETIF_F_GSO, NETIF_F_TSO } from "../core/netdev-features.ts";
 import { MIB, snmpAdd, snmpInc } from "../core/snmp.ts";
 import { inetOfAddr } from "../inet/inet-net.ts";
+import { MS } from "../sim/sim.ts";
 import { TCP_CLOSE, TCP_LISTEN } from "../socket/sock.ts";
 import { skDstCheck } from "../socket/sock-route.ts";
 import { ipBaseHeaderLen } from "../wire/inet.ts";
@@ -13,19 +14,24 @@ import { tcpEcnRetransmitSyn } from "./tcp-ecn.ts";
 import { PROBE_SENT, PROBE_WAITS, tcpMtuProbe } from "./tcp-mtu-probe.ts";
 import { tcpOf } from "./tcp-net.ts";
 import { tcpOffloads } from "./tcp-offload.ts";
-import { tcpEventNewDataSent, tcpTransmit, tcpXmitProbe } from "./tcp-output.ts";
+import { tcpEventBurst, tcpEventNewDataSent, tcpTransmit, tcpXmitProbe } from "./tcp-output.ts";
+import { tcpPacingWaits } from "./tcp-pacing.ts";
 import {
   SKB_OVERHEAD,
   TCPCB_EVER_RETRANS,
   TCPCB_LOST,
+  TCPCB_RACK_JUDGED,
   TCPCB_SACKED_ACKED,
   TCPCB_SACKED_RETRANS,
   TCPCB_SKB_END,
+  waitsForRetransmit,
 } from "./tcp-queue.ts";
-import { tcpCheckProbeTimer, tcpResetXmitTimer, tcpScheduleLossProbe } from "./tcp-rto.ts";
+import { tcpCheckProbeTimer, tcpClearXmitTimer, tcpResetXmitTimer, tcpScheduleLossProbe } from "./tcp-rto.ts";
+import { tcpCheckSpace } from "./tcp-sndbuf.ts";
 import {
   after,
   before,
+  FRAME_OVERHEAD,
   TCP_CA_LOSS,
   TCP_CA_RECOVERY,
   TCP_NAGLE_CORK,
@@ -52,7 +58,7 @@ function tcpTsoSegs(sk: TcpSock, mss: number): number {
   let bytes = sk.pacingRate / 1024;
   const r = sk.minRttUs >>> 9;
   if (r < 32) bytes += GSO_MAX_SIZE >>> r;
-  return Math.max(Math.floor(Math.min(bytes, GSO_MAX_SIZE) / mss), 2);
+  return Math.max(Math.floor(Math.min(bytes, GSO_MAX_SIZE) / mss), sk.ca.minBurst(sk));
 }
 
 /**
@@ -98,8 +104,9 @@ function shouldDefer(sk: TcpSock, len: number, isTail: boolean, flags: number, m
   if (!isTail && limit >= len) return SEND_NOW;
   if (limit >= Math.floor(Math.min(sk.sndWnd, sk.sndCwnd * sk.mssCache) / 3)) return SEND_NOW;
   if (queue.inFlight === 0) return SEND_NOW;
-  const headAge = now - queue.sentNs[queue.head & queue.mask];
-  if (headAge < (sk.srttUs >> 4) * 1000) return SEND_NOW;
+  const srttNs = sk.srttUs * 125;
+  const nextAckInNs = queue.sentNs[queue.head & queue.mask] + srttNs - now;
+  if (nextAckInNs > Math.min(srttNs / 2, MS)) return SEND_NOW;
   if (limit <= len) return congWin < sendWin ? DEFER_CWND_LIMITED : DEFER_RWND_LIMITED;
   return (flags & TCP_FIN) === 0 ? DEFER : SEND_NOW;
 }
@@ -134,7 +141,9 @@ function smallQueueCheck(sk: TcpSock, len: number, factor: number): boolean {
   const queued = inBacklog + sk.wmemHeld + atLink;
   if (queued === 0) return false;
   const wanted = Math.max(2 * (len + SKB_OVERHEAD), sk.pacingRate / 1024);
-  const limit = factor * (Math.min(wanted, LIMIT_OUTPUT_BYTES) | 0);
+  // Linux also charges for the frame that is being sent.
+  const sending = queued > inBacklog ? Math.min(len, sk.mssCache) + FRAME_OVERHEAD : 0;
+  const limit = factor * (Math.min(wanted, LIMIT_OUTPUT_BYTES) | 0) - sending;
   if (queued <= limit || sk.queue.skbsInFlight <= 1) return false;
   if (atLink > 0) sk.linkQueue!.wakeAtOrBelow(limit - sk.wmemHeld);
   if (!sk.tsqThrottled && sk.wmemHeld === 0 && atLink <= limit) sk.ns.kernel.taskletSchedule(sk);
@@ -169,19 +178,21 @@ function usesGso(sk: TcpSock): boolean {
 
 /**
  * Splits the first unsent record of `len` bytes into `mss`-sized segments and sends them, with offloads as one
- * GSO packet. Either way, the last of several has PSH. Returns the number of segments.
+ * GSO packet. Either way, the last of several has PSH. Returns the number of segments that were sent.
  */
 function sendBurst(sk: TcpSock, len: number, mss: number): number {
   const { queue } = sk;
   const index = queue.sent;
   const segs = pcount(len, mss);
   if (segs > 1) queue.splitSegments(index, segs, mss);
+  tcpEventBurst(sk, index, segs, len);
   if (segs > 1 && usesGso(sk)) {
     const seq = queue.seq[index & queue.mask];
     const last = (index + segs - 1) & queue.mask;
     for (let n = 0; n < segs; n++) tcpEventNewDataSent(sk);
     if (len % mss !== 0) sk.sndSml = queue.end[last];
     tcpTransmit(sk, seq, len, queue.flags[last] | TCP_ACK | TCP_PSH, true, false, mss);
+    if (sk.foundQueueFull) return takeBack(sk, index, 0, segs);
     chargeWmem(sk, len, 1);
     return segs;
   }
@@ -194,10 +205,23 @@ function sendBurst(sk: TcpSock, len: number, mss: number): number {
     tcpEventNewDataSent(sk);
     if (count < mss && count > 0) sk.sndSml = end;
     tcpTransmit(sk, seq, count, flags, true);
+    if (sk.foundQueueFull) return takeBack(sk, index, n - 1, segs);
   }
   chargeWmem(sk, len, segs);
   countGsoPacket(sk, segs);
   return segs;
+}
+
+/** Of a burst of `segs` records from `index`, the qdisc took only `sent`. Makes the rest unsent again, and returns `sent`. */
+function takeBack(sk: TcpSock, index: number, sent: number, segs: number): number {
+  const { queue } = sk;
+  snmpAdd(sk.ns, MIB.TcpExtTCPOrigDataSent, index + sent - queue.sent);
+  queue.sent = index + sent;
+  sk.sndNxt = queue.seq[queue.sent & queue.mask];
+  if (sent > 0) queue.endBuffer(queue.sent - 1);
+  for (let n = sent + 1; n < segs; n++) queue.join(queue.sent);
+  if (queue.inFlight === 0) tcpClearXmitTimer(sk);
+  return sent;
 }
 
 /** Corrects the IP counters after segments were sent singly, because Linux counts them as one GSO packet. */
@@ -226,7 +250,7 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
     if (probe === PROBE_WAITS) return false;
     if (probe === PROBE_SENT) sentPackets++;
   }
-  while (queue.hasUnsent) {
+  while (queue.hasUnsent && !tcpPacingWaits(sk)) {
     const i = queue.sent & queue.mask;
     const len = queue.lengthOf(queue.sent);
     const flags = queue.flags[i];
@@ -257,10 +281,11 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
     if (smallQueueCheck(sk, isTail ? limit : grownLength(sk, limit, Math.min(quota, maxSegs) * mss), 1))
       break;
     sentPackets += sendBurst(sk, limit, mss);
-    if (pushOne !== PUSH_NORMAL) break;
+    if (!sk.owned) tcpCheckSpace(sk);
+    if (pushOne !== PUSH_NORMAL || sk.foundQueueFull) break;
   }
   if (wait === DEFER_RWND_LIMITED) tcpChronoStart(sk, CHRONO_RWND_LIMITED);
-  else tcpChronoStop(sk, CHRONO_RWND_LIMITED);
+  else if (sk.chrono === CHRONO_RWND_LIMITED) tcpChronoStop(sk, CHRONO_RWND_LIMITED);
   const limited = wait === DEFER_CWND_LIMITED || sk.packetsInFlight() >= sk.sndCwnd;
   if (sentPackets > 0 || limited) tcpCwndValidate(sk, limited);
   if (sentPackets > 0) {
@@ -288,6 +313,7 @@ export function tcpWriteWakeup(sk: TcpSock): void {
   const at = queue.sent & queue.mask;
   const seq = queue.seq[at];
   const flags = queue.flags[at] | TCP_ACK;
+  tcpEventBurst(sk, queue.sent, 1, count);
   tcpEventNewDataSent(sk);
   tcpTransmit(sk, seq, count, flags, true);
 }
@@ -307,7 +333,7 @@ export function tcpPushOne(sk: TcpSock, mss: number): void {
   tcpWriteXmit(sk, mss, TCP_NAGLE_PUSH, PUSH_ONE);
 }
 
-/** Resumes sending after the local queues have drained (tcp_tsq_write). */
+/** Resumes sending after the local queues have drained, or a pacing pause has ended (tcp_tsq_write). */
 export function tcpTsqWrite(sk: TcpSock): void {
   sk.tsqThrottled = false;
   if (sk.state === TCP_CLOSE || sk.state === TCP_LISTEN) return;
@@ -322,9 +348,9 @@ export function tcpDataSndCheck(sk: TcpSock): void {
 
 /**
  * Retransmits the first MSS of record `index`, or `segs` records as one GSO packet. Returns false if it cannot be
- * sent or is still in a local queue.
+ * sent or is still in a local queue. A loss probe does not count as a segment in flight.
  */
-export function tcpRetransmit(sk: TcpSock, index: number, psh = 0, segs = 1): boolean {
+function retransmit(sk: TcpSock, index: number, psh: number, segs: number, isProbe: boolean): boolean {
   const { queue } = sk;
   if (sk.stillInHostQueue(queue.seq[index & queue.mask])) {
     snmpInc(sk.ns, MIB.TcpExtTCPSpuriousRtxHostQueues);
@@ -345,7 +371,10 @@ export function tcpRetransmit(sk: TcpSock, index: number, psh = 0, segs = 1): bo
   const flags = queue.flags[last & queue.mask];
   if (sk.queue.inFlight > 0 && after((queue.seq[i] + 1) | 0, sk.wndEnd()) && queue.seq[i] !== sk.sndUna)
     return false;
-  for (let at = index; at <= last; at++) queue.sentNs[at & queue.mask] = sk.ns.kernel.sim.now;
+  for (let at = index; at <= last; at++) {
+    queue.sentNs[at & queue.mask] = sk.ns.kernel.sim.now;
+    queue.state[at & queue.mask] &= ~TCPCB_RACK_JUDGED;
+  }
   snmpAdd(sk.ns, MIB.TcpRetransSegs, segs);
   if ((flags & TCP_SYN) !== 0) snmpInc(sk.ns, MIB.TcpExtTCPSynRetrans);
   const ok = tcpTransmit(
@@ -359,20 +388,26 @@ export function tcpRetransmit(sk: TcpSock, index: number, psh = 0, segs = 1): bo
   );
   // OutSegs excludes retransmissions.
   if (ok) snmpAdd(sk.ns, MIB.TcpOutSegs, -segs);
-  else snmpInc(sk.ns, MIB.TcpExtTCPRetransFail);
+  const isSent = ok && !sk.foundQueueFull;
+  if (!isSent) snmpAdd(sk.ns, MIB.TcpExtTCPRetransFail, segs);
   sk.totalRetrans += segs;
+  if (isProbe) {
+    queue.state[i] |= TCPCB_EVER_RETRANS;
+    return isSent;
+  }
   for (let at = index; at <= last; at++) {
-    if ((queue.state[at & queue.mask] & TCPCB_SACKED_RETRANS) === 0) sk.retransOut++;
-    queue.state[at & queue.mask] |= TCPCB_SACKED_RETRANS | TCPCB_EVER_RETRANS;
+    if (isSent && (queue.state[at & queue.mask] & TCPCB_SACKED_RETRANS) === 0) sk.retransOut++;
+    queue.state[at & queue.mask] |= isSent ? TCPCB_SACKED_RETRANS | TCPCB_EVER_RETRANS : TCPCB_EVER_RETRANS;
   }
   if (sk.retransStampMs === 0) sk.retransStampMs = sk.timestamp() || 1;
-  sk.undoRetrans += segs;
-  return ok;
+  sk.undoRetrans = Math.max(sk.undoRetrans, 0) + segs;
+  return isSent;
 }
 
-/** Reports whether a record is lost and has not been retransmitted since. */
-function waitsForRetransmit(state: number): boolean {
-  return (state & TCPCB_LOST) !== 0 && (state & (TCPCB_SACKED_ACKED | TCPCB_SACKED_RETRANS)) === 0;
+/** Retransmits one segment for a timer, whatever the window and the pacing allow. Reports whether it was sent. */
+export function tcpRetransmit(sk: TcpSock, index: number, isProbe = false): boolean {
+  tcpEventBurst(sk, index, 1, Math.min(sk.queue.lengthOf(index), sk.mssCache));
+  return retransmit(sk, index, 0, 1, isProbe);
 }
 
 /**
@@ -401,19 +436,24 @@ export function tcpXmitRetransmitQueue(sk: TcpSock): void {
   const { queue } = sk;
   const mss = tcpCurrentMss(sk);
   const maxSegs = tcpTsoSegs(sk, mss);
-  for (let index = queue.head; index < queue.sent && sk.lostOut > sk.retransOut; index++) {
-    if (!waitsForRetransmit(queue.state[index & queue.mask])) continue;
+  for (
+    let index = queue.head;
+    index < queue.sent && sk.lostOut > sk.retransOut;
+    index = queue.skipSacked(index + 1)
+  ) {
     const room = sk.sndCwnd - sk.packetsInFlight();
-    if (room <= 0) return;
+    if (room <= 0 || tcpPacingWaits(sk)) return;
+    if (!waitsForRetransmit(queue.state[index & queue.mask])) continue;
     const first = index;
     const segs = retransmitSegs(sk, first, mss, Math.min(room, maxSegs));
     if (smallQueueCheck(sk, segs * mss, 2)) return;
     const step = segs > 1 && usesGso(sk) && hasFullSegments(sk, first, segs, mss) ? segs : 1;
     if (step === 1) countGsoPacket(sk, segs);
     queue.endBuffer(first + segs - 1);
+    tcpEventBurst(sk, first, segs, (segs - 1) * mss + Math.min(queue.lengthOf(first + segs - 1), mss));
     for (; index < first + segs; index += step) {
       const psh = segs > 1 && index + step === first + segs ? TCP_PSH : 0;
-      if (!tcpRetransmit(sk, index, psh, step)) return;
+      if (!retransmit(sk, index, psh, step, false)) return;
       const counter = sk.caState === TCP_CA_LOSS ? MIB.TcpExtTCPSlowStartRetrans : MIB.TcpExtTCPFastRetrans;
       snmpAdd(sk.ns, counter, step);
       if (inCwndReduction(sk)) sk.prrOut += step;

@@ -4,7 +4,7 @@
  */
 
 import { SysError } from "../../util/errors.ts";
-import { RTN_LOCAL, RTN_MULTICAST, RTN_UNICAST } from "../core/dst.ts";
+import { type Dst, RTN_LOCAL, RTN_MULTICAST, RTN_UNICAST } from "../core/dst.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { MIB, snmpInc } from "../core/snmp.ts";
 import {
@@ -24,6 +24,7 @@ import {
 import { skBindAddress, skPeer, skRouteOutput } from "../socket/sock-route.ts";
 import { IPPROTO_TCP } from "../wire/ipv4.ts";
 import { TCP_FIN } from "../wire/tcp.ts";
+import { tcpCaFromRoute } from "./tcp-cong-select.ts";
 import { tcpLock, tcpRelease } from "./tcp-lock.ts";
 import { TCP_TIMEWAIT_NS, TcpReqSock, TcpTimewaitSock, tcpTimeWait } from "./tcp-minisocks.ts";
 import { tcpOf } from "./tcp-net.ts";
@@ -115,7 +116,7 @@ export function tcpConnect(sk: TcpSock, addr: number, port: number): void {
   sk.inetId = sockOf(ns).prng.below(65536);
   sk.iss = secureTcpSeq(ns, source, daddr, sk.sport, port);
   sk.tsOffset = secureTcpTsOff(sk);
-  connectInit(sk, tcpDstMtu(sk, dst), dstAdvmss(ns, dst, daddr));
+  connectInit(sk, dst);
   sk.state = TCP_SYN_SENT;
   tcpOf(ns).hash(sk);
   snmpInc(ns, MIB.TcpActiveOpens);
@@ -163,7 +164,8 @@ function selectConnectPort(sk: TcpSock): void {
 }
 
 /** Initialises the windows, sizes and options that the SYN advertises (tcp_connect_init). */
-function connectInit(sk: TcpSock, mtu: number, advmss: number): void {
+function connectInit(sk: TcpSock, dst: Dst): void {
+  const advmss = dstAdvmss(sk.ns, dst, sk.daddr);
   const net = tcpOf(sk.ns);
   sk.tstampOk = net.timestamps !== 0;
   sk.sackOk = net.sack !== 0;
@@ -171,12 +173,13 @@ function connectInit(sk: TcpSock, mtu: number, advmss: number): void {
   sk.headerLen = sk.tstampOk ? 32 : 20;
   sk.mssClamp = 65535;
   sk.maxWindow = 0;
-  tcpSyncMss(sk, mtu);
+  tcpSyncMss(sk, tcpDstMtu(sk, dst));
+  tcpCaFromRoute(sk, dst);
   sk.mssClamp = tcpDefaultMss(sk.daddr);
   sk.advmss = sk.userMss > 0 ? Math.min(advmss, sk.userMss) : advmss;
   tcpInitializeRcvMss(sk);
   const space = tcpFullSpace(sk);
-  tcpSelectInitialWindow(sk, space, sk.advmss, sk.rcvBufLocked ? space : 0, sk.wscaleOk);
+  tcpSelectInitialWindow(sk, dst, space, sk.advmss, sk.rcvBufLocked ? space : 0, sk.wscaleOk);
   sk.rcvSsthresh = sk.rcvWnd;
   sk.sndUna = sk.iss;
   sk.sndNxt = sk.iss;

@@ -14,7 +14,7 @@ import type { Problems } from "./problems.ts";
 type AddFilter = (device: string, side: DeviceSide, line: number, name: string) => void;
 
 /** Returns null for anything else, because some releases of these tools print text or invalid JSON. */
-function listOf<T>(text: string | undefined, schema: z.ZodType<T>): T[] | null {
+export function listOf<T>(text: string | undefined, schema: z.ZodType<T>): T[] | null {
   try {
     return z.array(schema).parse(JSON.parse(text?.trim() || "[]"));
   } catch {

@@ -20,6 +20,7 @@ import { type AttachNic, LinkImporter } from "./import-links.ts";
 import { importModules } from "./import-modules.ts";
 import { importIpvs, importIpvsTimeouts, importSysctls, stopAutoconfiguration } from "./import-netfilter.ts";
 import { importNftables } from "./import-nftables.ts";
+import { importFairQueues } from "./import-queues.ts";
 import { importAddresses, importFdb, importNeighbours } from "./import-routes.ts";
 import { importWireguard, type Keepalive } from "./import-wireguard.ts";
 import type { ImportedNs } from "./imported-ns.ts";
@@ -137,6 +138,7 @@ export function importMachine(machine: Machine, spec: ImportSpec, attachNic: Att
       importIpvsTimeouts(at, problems);
       importIptables(at, problems);
       importNftables(at, problems);
+      if (spec.standIns === undefined) importFairQueues(at);
       importFilters(at, problems);
       importIpsec(at);
       keepalives.push(...importWireguard(at, problems));

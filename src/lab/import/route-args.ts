@@ -1,5 +1,8 @@
 /** Turns the routes and policy rules that `ip` lists into its arguments. */
+
+import { isCongestionControl } from "../../engine/tcp/tcp-cong-names.ts";
 import { PROTOCOLS, ROUTE_TYPES } from "../../userland/net/ip/args.ts";
+import { ROUTE_METRICS } from "../../userland/net/ip/route-metrics.ts";
 import type { DumpSection } from "./dump.ts";
 import { isJson, jsonList, type Values, values } from "./link-json.ts";
 import type { Problems } from "./problems.ts";
@@ -12,8 +15,8 @@ const keywords = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/
 /** These report state, tune TCP or count packets. A route with `nhid` also lists the next hops of that object. */
 const WITHOUT_EFFECT =
   keywords(`linkdown dead offload rt_offload rt_offload_failed trap rt_trap notify pervasive nhid
-  nh_info error expires flow realm realms flow_from flow_to rtt rttvar rto_min ssthresh reordering window cwnd initcwnd initrwnd
-  hoplimit features quickack congctl fastopen_no_cookie iif_detached oif_detached [detached] unresolved [unresolved]`);
+  nh_info error expires flow realm realms flow_from flow_to rtt rttvar ssthresh reordering window cwnd
+  hoplimit features quickack fastopen_no_cookie iif_detached oif_detached [detached] unresolved [unresolved]`);
 /** The JSON keys that complete another key. */
 const SECOND_HALVES = keywords("srclen dstlen fwmask uid_end sport_end dport_end");
 const WITHOUT_VALUE = keywords(
@@ -23,6 +26,7 @@ const WITHOUT_VALUE = keywords(
 const KEYWORDS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     gateway: "via",
+    congestion: "congctl",
     prefsrc: "src",
     protocol: "proto",
     src: "from",
@@ -44,7 +48,7 @@ function jsonOptions(entry: Values): Options {
     if (key === "metrics")
       return objectsOf(value)
         .flatMap(jsonOptions)
-        .filter(([name]) => name === "mtu" || name === "advmss");
+        .filter(([name]) => ROUTE_METRICS.has(name));
     if (key === "nexthops")
       return [
         [
@@ -87,11 +91,13 @@ function textOptions(row: string): Options {
       ];
 }
 
-/** A routing daemon can define its own name for `proto`. */
+/** A routing daemon can define its own name for `proto`. A route with another TCP algorithm still routes. */
 const effective = (options: Options): Options =>
   options.filter(
     ([key, value]) =>
-      !WITHOUT_EFFECT.has(key) && (key !== "proto" || PROTOCOLS.has(value) || /^\d+$/.test(value)),
+      !WITHOUT_EFFECT.has(key) &&
+      (key !== "congctl" || isCongestionControl(value)) &&
+      (key !== "proto" || PROTOCOLS.has(value) || /^\d+$/.test(value)),
   );
 
 /** Returns the options of each route or rule of a section. */

@@ -3,6 +3,7 @@
  * idle. Kernels, programs and the daemons' other timers keep running.
  */
 
+import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../lab.ts";
 import { waitForecast } from "../limits.ts";
@@ -99,7 +100,10 @@ function isDisturbed(lab: Lab): boolean {
     [...lab.machines.values()].some(({ isOn, isFrozen }) => !isOn || isFrozen) ||
     [...lab.segments.values()].some(
       ({ options, ports }) =>
-        options.loss > 0 || ports.some(({ cut, group, dev }) => cut || group !== 0 || dev.egress !== null),
+        options.loss > 0 ||
+        ports.some(
+          ({ cut, group, dev }) => cut || group !== 0 || qdiscsOf(dev).some(({ handle }) => handle !== 0),
+        ),
     ) ||
     lab.devices().some(({ tap }) => tap !== null)
   );

@@ -2,9 +2,11 @@
  * Shortens the cycles of a TCP window. On a fast link, cubic needs ten seconds and a gigabyte to return to the window
  * at which a queue overflowed. Here its clock runs faster, so the window takes the same values in the same
  * proportions of time, and the average rate stays the same. That holds only if no loss is random.
+ * BBR has no such cycle, and is left alone.
  */
 
 import { MS, SEC, US } from "../../engine/sim/sim.ts";
+import { Cubic } from "../../engine/tcp/tcp-cubic.ts";
 import { TCP_CA_OPEN, type TcpSock } from "../../engine/tcp/tcp-sock.ts";
 
 /** A cycle keeps at least this many round trips, so that its recovery stays a small part, and this many bytes. */
@@ -37,11 +39,11 @@ export class TimeLapse {
     // The end of a recovery acknowledges several windows at once.
     const extraAcked = Math.round(extra * Math.min(acked, sk.sndCwnd));
     if (sk.congestionControl === "reno") sk.sndCwndCnt += extraAcked;
-    else if (extra > 0 && sk.cubic.epochStartMs !== 0) {
+    else if (sk.ca instanceof Cubic && extra > 0 && sk.ca.epochStartMs !== 0) {
       // 0 would mean that no cycle has started.
-      sk.cubic.epochStartMs = sk.cubic.epochStartMs - Math.round((extra * elapsedNs) / MS) || -1;
-      sk.cubic.ackCnt += extraAcked;
-      sk.cubic.lastCwnd = 0;
+      sk.ca.epochStartMs = sk.ca.epochStartMs - Math.round((extra * elapsedNs) / MS) || -1;
+      sk.ca.ackCnt += extraAcked;
+      sk.ca.lastCwnd = 0;
     }
   }
 

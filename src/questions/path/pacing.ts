@@ -14,7 +14,7 @@ const MIN_WINDOW_SEGMENTS = 4;
 /** Returns the time that the busiest of the ports needs to send its queue. */
 export function backlogNs({ sim }: Lab, ports: Readonly<Segment["ports"]>): number {
   let freeNs = sim.now;
-  for (const { txFreeNs, rxFreeNs } of ports) freeNs = Math.max(freeNs, txFreeNs, rxFreeNs);
+  for (const port of ports) freeNs = Math.max(freeNs, sim.now + port.backlogNs);
   return Math.ceil(freeNs - sim.now);
 }
 

@@ -130,6 +130,17 @@ test("frames that still wait at their sender take no room in the receiver's queu
   world.done();
 });
 
+test("a frame does not wait for those in another sender's queue", () => {
+  const { world, nics, recorder } = lan(3, { latencyNs: 0, bitsPerSecond: 8e6 });
+  for (const from of [0, 0, 0, 0, 0, 1])
+    send(world, nics[from], frame(mac(nics[2]), mac(nics[from]), `0${from}`.repeat(1000)));
+  recorder.clear();
+  nics[0].tap = nics[1].tap = null;
+  world.run(6 * 1038e3);
+  expect(recorder.frames.map(({ hex }) => hex.at(-1)).join("")).toBe("010000");
+  world.done();
+});
+
 test("the switch floods unknown addresses and ages out entries after 300 seconds", () => {
   const { world, nics, recorder } = lan(3);
   const receivers = (from: number, to: string, afterNs: number): string[] => {

@@ -33,9 +33,9 @@ test.each([
   expect(lab.shell("s", "nstat -as TcpExtPAWSEstab").stdout.includes("PAWS")).toBe(rejects);
 });
 
-test("a SYN that meets an established connection resets it, and is repeated within 20 ms", () => {
+test("a SYN that meets an established connection resets it, and is repeated within three ticks", () => {
   const lab = site("docker-20.10");
   lab.shell("a", "sleep 9 | nc 10.0.2.2 80 & sleep 1");
   lab.shell("gw", "conntrack -F");
-  expect(lab.shell("a", "echo hello | socat - TCP:10.0.2.2:80,connect-timeout=0.025").stdout).toBe("hello\n");
+  expect(lab.shell("a", "echo hello | socat - TCP:10.0.2.2:80,connect-timeout=0.035").stdout).toBe("hello\n");
 });

@@ -29,6 +29,29 @@ test("sysctls that only reflect loaded modules are ignored", () => {
   expect(load(dumpText([ETH0], { sysctl })).notes).toEqual([]);
 });
 
+test("a node keeps its congestion control, fair queueing and route metrics", () => {
+  const options = { limit: 500, flows: 64, quantum: 1514, target: 19999, interval: 99999 };
+  const lab = load(
+    dumpText([{ ...ETH0, qdisc: "mq" }], {
+      sysctl: "net.ipv4.tcp_congestion_control = bbr",
+      qdisc: JSON.stringify([
+        { kind: "mq", dev: "eth0", root: true },
+        { kind: "fq_codel", dev: "eth0", options },
+      ]),
+      route: JSON.stringify([
+        { dst: "default", dev: "eth0", metrics: [{ initcwnd: 30, rto_min: 50, congestion: "reno" }] },
+      ]),
+    }),
+  );
+  expect(lab.notes).toEqual([]);
+  const { stdout } = lab.shell(
+    "n",
+    "sysctl -n net.ipv4.tcp_congestion_control; tc qdisc show dev eth0; ip route",
+  );
+  expect(stdout).toMatch(/^bbr\nqdisc fq_codel .* limit 500p flows 64 .* target 20ms .*32Mb drop_batch/);
+  expect(stdout).toContain("initcwnd 30 rto_min lock 50ms congctl reno");
+});
+
 describe("an invalid dump", () => {
   it.each([
     ["hello\n", "n.dump:1:1: not a node dump"],

@@ -23,7 +23,7 @@ export function congestionFault({ lab, packets }: Failure): Fault | null {
   const [worst] = [...lab.segments.values()]
     .flatMap(({ ports }) => ports)
     .filter(({ dev }) => machines.includes(dev.ns.kernel.name))
-    .map(({ dev, txFreeNs, rxFreeNs }) => ({ dev, waitNs: Math.max(txFreeNs, rxFreeNs) - lab.sim.now }))
+    .map(({ dev, backlogNs }) => ({ dev, waitNs: backlogNs }))
     .sort((a, b) => b.waitNs - a.waitNs);
   if (worst === undefined || worst.waitNs < LONG_QUEUE_NS) return null;
   const { name } = worst.dev.ns.kernel;

@@ -58,7 +58,7 @@ function deviceSettings(dev: NetDevice): Setting[] {
     text: `the ${noun} ${value} on ${name}`,
     set: ipLink(ns, name, `${option} ${value}`),
   });
-  const [qdisc] = qdiscsOf(dev);
+  const qdisc = qdiscsOf(dev).find(({ handle }) => handle !== 0);
   const unqueue = run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root");
   const isDown = !dev.isUp && !FALLBACK_DEVICES.test(name);
   return [

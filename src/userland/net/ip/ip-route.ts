@@ -44,6 +44,7 @@ import {
   routeJson,
   routeText,
 } from "./route-format.ts";
+import { parseMetric, ROUTE_METRICS } from "./route-metrics.ts";
 import { parseNexthops } from "./route-nexthop.ts";
 import { parseIpProto } from "./rule-args.ts";
 import { BUILT_IN_TABLES, type TableNames } from "./table-names.ts";
@@ -301,19 +302,12 @@ function parseRouteOption(
   else if (arg === "pref") spec.pref = parsePref(reader.next());
   else if (arg === "expires") spec.expiresSec = parseNumberArg(reader.next(), '"expires" value is invalid\n');
   else if (arg === "onlink") spec.onlink = true;
-  else if (arg === "mtu" || arg === "advmss") {
-    const next = reader.next();
-    const isLocked = next === "lock";
-    const value = parseNumberArg(
-      isLocked ? reader.next() : next,
-      `"${arg === "mtu" ? arg : "mss"}" value is invalid\n`,
-    );
-    spec.metrics = { ...(spec.metrics ?? NO_METRICS), [arg]: value, [`${arg}Locked`]: isLocked };
-  } else if (arg === "nhid") spec.nhId = parseNumberArg(reader.next(), '"id" value is invalid\n');
+  else if (ROUTE_METRICS.has(arg))
+    spec.metrics = { ...(spec.metrics ?? NO_METRICS), ...parseMetric(arg, reader) };
+  else if (arg === "nhid") spec.nhId = parseNumberArg(reader.next(), '"id" value is invalid\n');
   else if (arg === "nexthop") {
     spec.paths = parseNexthops(reader, ns);
-  } else if (arg === "congctl") rejectCongctl(reader);
-  else if (NOT_MODELLED.has(arg)) throw new NotModelledError(`ip route: ${arg}`);
+  } else if (NOT_MODELLED.has(arg)) throw new NotModelledError(`ip route: ${arg}`);
   else return false;
   return true;
 }
@@ -326,17 +320,9 @@ function parsePref(text: string): RoutePref {
   return bits === 1 ? "high" : bits === 3 ? "low" : "medium";
 }
 
-/** Rejects `congctl`: the kernel rejects an unknown algorithm, and a per-route algorithm is not modelled. */
-function rejectCongctl(reader: InetReader): void {
-  const next = reader.next();
-  const name = next === "lock" ? reader.next() : next;
-  if (name === "cubic" || name === "reno") throw new NotModelledError(`ip route: congctl ${name}`);
-  throw new SysError("EINVAL", "Error: Unknown tcp congestion algorithm.");
-}
-
 const NOT_MODELLED = new Set(
   (
-    "encap weight rtt rttvar rto_min ssthresh reordering window cwnd initcwnd initrwnd hoplimit realm realms " +
+    "encap weight rtt rttvar ssthresh reordering window cwnd hoplimit realm realms " +
     "features quickack fastopen_no_cookie from vrf ttl-propagate pervasive"
   ).split(" "),
 );

@@ -16,6 +16,7 @@ import { formatIp, type IpAddr } from "../../../engine/wire/ip-address.ts";
 import { PROTOCOLS, ROUTE_TYPES, SCOPES } from "./args.ts";
 import type { IpOptions } from "./ip-options.ts";
 import type { RouteFilter } from "./route-filter.ts";
+import { metricsJson, metricsText } from "./route-metrics.ts";
 import { hopFlags, nexthopsJson, nexthopsText } from "./route-nexthop.ts";
 
 /** A route's attributes in output order. */
@@ -53,26 +54,9 @@ function attributesOf(alias: FibAlias, filter: RouteFilter, { details, tables }:
   return out;
 }
 
-/** Returns the name, value and lock of each metric that is set. */
-function listMetrics({ mtu, mtuLocked, advmss, advmssLocked, hopLimit = 0 }: RouteMetrics) {
-  const all = [
-    ["mtu", mtu, mtuLocked],
-    ["advmss", advmss, advmssLocked],
-    ["hoplimit", hopLimit, false],
-  ] as const;
-  return all.filter(([, value, isLocked]) => value !== 0 || isLocked);
-}
-
-function metricsText(metrics: RouteMetrics): string {
-  return listMetrics(metrics)
-    .map(([name, value, isLocked]) => `${name} ${isLocked ? "lock " : ""}${value} `)
-    .join("");
-}
-
 function addMetricsJson(attributes: Attributes, metrics: RouteMetrics): void {
-  const listed = listMetrics(metrics);
-  if (listed.length > 0)
-    attributes.set("metrics", [Object.fromEntries(listed.map(([name, value]) => [name, value]))]);
+  const json = metricsJson(metrics);
+  if (json !== null) attributes.set("metrics", [json]);
 }
 
 /** Returns the metrics of a route with the path MTU that the kernel has learnt. */

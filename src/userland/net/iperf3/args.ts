@@ -32,6 +32,8 @@ export interface IperfArgs {
   /** Whether the server sends. */
   readonly reverse: boolean;
   readonly json: boolean;
+  /** Whether the streams disable Nagle's algorithm. */
+  readonly noDelay: boolean;
   /** Target bits per second for each stream, or 0 for unlimited. */
   readonly rate: number;
   /** Block or datagram size in bytes, or 0 for the default. */
@@ -40,18 +42,21 @@ export interface IperfArgs {
   readonly congestion: CongestionControl | null;
 }
 
-const MODELLED = "6scpvD1tP4iuRJblnkOwfC";
+const MODELLED = "6scpvD1tP4iuRJblnkOwfCN";
 export const UNMODELLED_LONGS =
   `affinity authorized-users-path bidir bind bind-dev connect-timeout cport debug dont-fragment dscp extra-data file
-  flowlabel forceflush fq-rate get-server-output help idle-timeout logfile no-delay nstreams pacing-timer pidfile
+  flowlabel forceflush fq-rate get-server-output help idle-timeout logfile nstreams pacing-timer pidfile
   rcv-timeout repeating-payload rsa-private-key-path rsa-public-key-path sctp server-bitrate-limit set-mss snd-timeout
   time-skew-threshold timestamps title tos udp-counters-64bit username verbose xbind zerocopy`.split(/\s+/);
-const CLIENT_OPTIONS = ["u", "R", "b", "t", "P", "l", "n", "k", "O", "w", "C"];
+const CLIENT_OPTIONS = ["u", "R", "b", "t", "P", "l", "n", "k", "O", "w", "C", "N"];
 const MAX_WINDOW = 512 * 1024 * 1024;
 const MAX_OMIT = 60;
 const UDP_RATE = 1024 * 1024;
 const MAX_BLOCK = 1024 * 1024;
 const MAX_DATAGRAM = 65507;
+
+export const NO_CONGESTION =
+  "unable to set TCP_CONGESTION: Supplied congestion control algorithm not supported on this host";
 
 const reject = (reason: string): never => {
   throw new UsageError(`iperf3: parameter error - ${reason}\n`, 1);
@@ -66,7 +71,7 @@ function amount(text: string, step: number): number {
 
 /** Returns the option values by letter. Throws NotModelledError for unsupported options. */
 function optionsOf(argv: readonly string[]): ReadonlyMap<string, string> {
-  const reader = new OptionReader("iperf3", argv, "sc:p:vD1i:B:t:uP:46b:n:k:l:JRM:w:f:ZO:C:VS:", 1, {
+  const reader = new OptionReader("iperf3", argv, "sc:p:vD1i:B:t:uP:46b:n:k:l:JRM:w:f:ZO:C:NVS:", 1, {
     server: "s",
     version4: "4",
     version6: "6",
@@ -89,6 +94,7 @@ function optionsOf(argv: readonly string[]): ReadonlyMap<string, string> {
     format: "f:",
     json: "J",
     reverse: "R",
+    "no-delay": "N",
     congestion: "C:",
     ...Object.fromEntries(UNMODELLED_LONGS.map((name) => [name, name])),
   });
@@ -107,8 +113,7 @@ function congestionOf(name: string): CongestionControl {
     return tcpCaFind(name);
   } catch (error) {
     if (!(error instanceof SysError)) throw error;
-    const reason = "Supplied congestion control algorithm not supported on this host";
-    throw new UsageError(`iperf3: error - unable to set TCP_CONGESTION: ${reason}`, 1);
+    throw new UsageError(`iperf3: error - ${NO_CONGESTION}`, 1);
   }
 }
 
@@ -153,6 +158,7 @@ export function parseIperf(argv: readonly string[]): IperfArgs {
     interval: interval || Number.POSITIVE_INFINITY,
     udp,
     reverse: found.has("R"),
+    noDelay: found.has("N"),
     json: found.has("J"),
     rate: found.has("b") ? amount(found.get("b")!, 1000) : udp ? UDP_RATE : 0,
     length,

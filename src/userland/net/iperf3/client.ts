@@ -1,6 +1,7 @@
 /** The client of `iperf3` (iperf_client_api.c). */
 
 import { SEC } from "../../../engine/sim/sim.ts";
+import { tcpSetCongestionControl } from "../../../engine/tcp/tcp-cong-select.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { asciiBytes } from "../../../host/ascii.ts";
 import { familyOption, getAddrInfo } from "../../../host/dns/resolver.ts";
@@ -40,7 +41,7 @@ const HELLO_NS = 30 * SEC;
 const COOKIE = `${"meshwire".repeat(5).slice(0, COOKIE_SIZE - 1)}`;
 
 const parametersOf = (
-  { udp, reverse, rate, seconds, streams, omit, bytes, blocks, window, congestion }: IperfArgs,
+  { udp, reverse, rate, seconds, streams, omit, bytes, blocks, window, congestion, noDelay }: IperfArgs,
   len: number,
 ): Parameters => ({
   ...(udp ? { udp: true } : { tcp: true }),
@@ -48,6 +49,7 @@ const parametersOf = (
   time: seconds,
   num: bytes,
   blockcount: blocks,
+  ...(noDelay ? { nodelay: true } : {}),
   parallel: streams,
   ...(reverse ? { reverse: true } : {}),
   len,
@@ -81,8 +83,8 @@ function* connectStreams(args: IperfArgs, addr: number, size: number, process: P
       streams.push(yield* connectUdp(process, addr, args, i, size));
       continue;
     }
-    const sk = yield* connectTcp(process, addr, args.port, { buffer: args.window });
-    if (args.congestion !== null) sk.congestionControl = args.congestion;
+    const sk = yield* connectTcp(process, addr, args.port, { buffer: args.window, noDelay: args.noDelay });
+    if (args.congestion !== null) tcpSetCongestionControl(sk, args.congestion);
     yield* sendTcp(sk, asciiBytes(`${COOKIE}\0`));
     streams.push(new TcpStream(i, size, sk));
   }

@@ -32,6 +32,7 @@ export interface Parameters {
   readonly time: number;
   readonly num: number;
   readonly blockcount: number;
+  readonly nodelay?: true;
   readonly parallel: number;
   readonly reverse?: true;
   readonly len: number;

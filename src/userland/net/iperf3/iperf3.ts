@@ -4,7 +4,7 @@ import { ResolveError } from "../../../host/dns/resolver.ts";
 import type { Coroutine } from "../../../host/process.ts";
 import { SysError, strerror } from "../../../util/errors.ts";
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
-import { type IperfArgs, parseIperf } from "./args.ts";
+import { type IperfArgs, NO_CONGESTION, parseIperf } from "./args.ts";
 import { runClient } from "./client.ts";
 import { cJson } from "./json-report.ts";
 import { serve } from "./server.ts";
@@ -27,6 +27,7 @@ function reasonOf(error: SysError | ResolveError, args: IperfArgs | null): strin
   if (args === null || args.host === "")
     return "unable to start listener for connections: Address already in use";
   if (error.code === "ENOBUFS") return "socket buffer size not set correctly";
+  if (error.code === "EPERM" && args.congestion !== null) return NO_CONGESTION;
   if (error.code === "EPIPE") return "control socket has closed unexpectedly";
   if (error.code === "EAGAIN") return `unable to read from stream socket: ${strerror(error.code)}`;
   return `unable to connect to server - server may have stopped running or use a different port, firewall issue, etc.: ${strerror(error.code)}`;

@@ -35,6 +35,25 @@ const lossJson = (side: Side) => ({
 /** Stands in for a side whose results are unknown: zero bytes over the same time. */
 const emptySide = (side: Side): Side => ({ ...side, bytes: 0 });
 
+/** A sender's windows in bytes and its smoothed RTT in µs, at the end of an interval. */
+interface Sample {
+  readonly snd_cwnd: number;
+  readonly snd_wnd: number;
+  readonly rtt: number;
+}
+
+/** Summarises the samples of a stream. A receiver has none, and reports zeros. */
+function extremesOf(samples: readonly Sample[]): object {
+  const max = (key: keyof Sample): number => samples.reduce((most, sample) => Math.max(most, sample[key]), 0);
+  return {
+    max_snd_cwnd: max("snd_cwnd"),
+    max_snd_wnd: max("snd_wnd"),
+    max_rtt: max("rtt"),
+    min_rtt: samples.reduce((least, { rtt }) => Math.min(least, rtt), max("rtt")),
+    mean_rtt: Math.floor(samples.reduce((sum, { rtt }) => sum + rtt, 0) / (samples.length || 1)),
+  };
+}
+
 const IDLE = {
   host_total: 0,
   host_user: 0,
@@ -49,10 +68,12 @@ export class JsonReport implements Report {
   private readonly isSender: boolean;
   private readonly isUdp: boolean;
   private readonly intervals: unknown[] = [];
+  private readonly samples: Sample[][];
   private end: Record<string, unknown> = {};
 
   constructor(streams: readonly Stream[], isSender: boolean) {
     this.streams = streams;
+    this.samples = streams.map(() => []);
     this.isSender = isSender;
     this.isUdp = !(streams[0] instanceof TcpStream);
   }
@@ -82,6 +103,7 @@ export class JsonReport implements Report {
       rttvar: sk.mdevUs >> 2,
       pmtu: sk.pmtuCookie,
     };
+    if (index >= 0) this.samples[index].push(window);
     return { retransmits: span.retransmits, ...(index < 0 ? {} : window) };
   }
 
@@ -97,19 +119,25 @@ export class JsonReport implements Report {
     const sent = sumOf(sides.map((side) => side.sent));
     const received = sumOf(sides.map((side) => side.received));
     const retransmitsOf = ({ retransmits }: Side) => (knowsSender ? { retransmits } : {});
-    const streams = sides.map(({ stream: { socket }, sent, received }) =>
+    const streams = sides.map(({ stream: { socket, outOfOrder }, sent, received }, i) =>
       this.isUdp
         ? {
             udp: {
               socket,
               ...timesOf(sent),
               ...lossJson({ ...received, packets: sent.packets }),
-              out_of_order: 0,
+              out_of_order: outOfOrder,
               sender,
             },
           }
         : {
-            sender: { socket, ...timesOf(sent), ...retransmitsOf(sent), sender },
+            sender: {
+              socket,
+              ...timesOf(sent),
+              ...retransmitsOf(sent),
+              ...(knowsSender ? extremesOf(this.samples[i]) : {}),
+              sender,
+            },
             receiver: { socket, ...timesOf(received), sender },
           },
     );

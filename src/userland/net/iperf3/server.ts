@@ -6,6 +6,7 @@
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { UdpSock } from "../../../engine/socket/udp-sock.ts";
 import { tcpCaFind } from "../../../engine/tcp/tcp-cong-names.ts";
+import { tcpSetCongestionControl } from "../../../engine/tcp/tcp-cong-select.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import type { Coroutine, Process } from "../../../host/process.ts";
@@ -83,7 +84,7 @@ function* acceptUdp(
 }
 
 function* acceptStreams(
-  { udp, parallel, len, window = 0, congestion }: Parameters,
+  { udp, parallel, len, window = 0, congestion, nodelay }: Parameters,
   control: TcpSock,
   listener: TcpSock,
   process: Process,
@@ -96,7 +97,8 @@ function* acceptStreams(
   const streams: Stream[] = [];
   while (streams.length < parallel) {
     const sk = yield* acceptTcp(process, listener);
-    if (congestion !== undefined) sk.congestionControl = tcpCaFind(congestion);
+    if (congestion !== undefined) tcpSetCongestionControl(sk, tcpCaFind(congestion));
+    sk.noDelay = nodelay === true;
     yield* readBytes(sk, COOKIE_SIZE);
     streams.push(new TcpStream(streams.length, len, sk));
   }

@@ -5,9 +5,10 @@ import type { WaitQueue } from "../../../engine/sim/wait-queue.ts";
 import { UdpSendBuffer } from "../../../engine/socket/udp-send-buffer.ts";
 import type { UdpSock } from "../../../engine/socket/udp-sock.ts";
 import { tcpDiscard, tcpRecvmsg } from "../../../engine/tcp/tcp.ts";
+import { tcpSendmsg } from "../../../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { type Coroutine, type Process, work } from "../../../host/process.ts";
-import { closeSocket, readableTcp, sendTcp } from "../../../host/socket.ts";
+import { closeSocket, readableTcp } from "../../../host/socket.ts";
 import { zeroBlock } from "../../../util/zero-block.ts";
 
 /** CPU time per byte sent. It limits a sender to about 1 Gbit/s, like a small virtual machine. */
@@ -33,6 +34,9 @@ export abstract class Stream {
   bytes = 0;
   packets = 0;
   lost = 0;
+  outOfOrder = 0;
+  /** The bytes of the current block that did not fit into the send buffer. */
+  pending = 0;
   /** Jitter in seconds (RFC 1889 A.8). */
   jitter = 0;
 
@@ -44,6 +48,8 @@ export abstract class Stream {
 
   abstract get retransmits(): number;
   abstract get queue(): WaitQueue;
+  /** Reports whether the socket has room. If not, {@link queue} wakes when it may have. */
+  abstract isWritable(): boolean;
   abstract send(): Coroutine<void>;
   /** Reads pending data, and reports whether there was any. */
   abstract receive(counts: boolean): boolean;
@@ -74,10 +80,20 @@ export class TcpStream extends Stream {
     return this.sk.wq;
   }
 
+  isWritable(): boolean {
+    return !this.sk.noSpace || this.sk.err !== null;
+  }
+
+  /** Writes as much of a block as fits, so that a slow stream holds neither the others nor the timers back. */
   *send(): Coroutine<void> {
-    yield* work(Math.round(this.block.length * NS_PER_BYTE));
-    yield* sendTcp(this.sk, this.block);
-    this.bytes += this.block.length;
+    const { block } = this;
+    if (this.pending === 0) {
+      this.pending = block.length;
+      yield* work(Math.round(block.length * NS_PER_BYTE));
+    }
+    const count = tcpSendmsg(this.sk, block, block.length - this.pending);
+    this.pending -= count;
+    this.bytes += count;
   }
 
   receive(counts: boolean): boolean {
@@ -104,10 +120,12 @@ export class UdpStream extends Stream {
     return this.sk.wq;
   }
 
-  /** Waits for room, and sends one datagram, which starts with a timestamp and a sequence number. */
+  isWritable(): boolean {
+    return (this.sk.sendBuffer ??= new UdpSendBuffer(this.sk)).pollWritable();
+  }
+
+  /** Sends one datagram, which starts with a timestamp and a sequence number. */
   *send(): Coroutine<void> {
-    const buffer = (this.sk.sendBuffer ??= new UdpSendBuffer(this.sk));
-    while (!buffer.pollWritable()) yield { queues: [this.sk.wq] };
     yield* work(Math.round(this.block.length * NS_PER_BYTE));
     const { now } = this.sk.ns.kernel.sim;
     const view = new DataView(this.block.buffer);
@@ -133,7 +151,10 @@ export class UdpStream extends Stream {
     if (number > this.packets) {
       this.lost += number - 1 - this.packets;
       this.packets = number;
-    } else if (this.lost > 0) this.lost--;
+    } else {
+      this.outOfOrder++;
+      if (this.lost > 0) this.lost--;
+    }
     const sentS = view.getUint32(0) + view.getUint32(4) / 1e6;
     const transit = Math.floor(this.sk.ns.kernel.sim.now / 1000) / 1e6 - sentS;
     const change = Number.isNaN(this.transit) ? 0 : Math.abs(transit - this.transit);

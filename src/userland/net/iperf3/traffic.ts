@@ -2,7 +2,7 @@
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import type { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
-import { type Coroutine, sleep } from "../../../host/process.ts";
+import type { Coroutine } from "../../../host/process.ts";
 import { readableTcp } from "../../../host/socket.ts";
 import type { Meter } from "./meter.ts";
 import type { Stream } from "./stream.ts";
@@ -35,18 +35,31 @@ export function* transmit(test: Test, rate: number): Coroutine<void> {
   const startNs = sim.now;
   const fromBytes = bytesOf(test);
   const before = streams.map(({ bytes }) => bytes);
+  const startedBytes = (): number =>
+    streams.reduce((sum, { bytes, pending }) => sum + bytes + pending, -fromBytes);
   while (!isOver(test, fromBytes)) {
     let idle = true;
+    let untilNs = test.endNs;
     for (const [i, stream] of streams.entries()) {
       const bytes = stream.bytes - before[i];
-      if (rate > 0 && bytes > 0 && bytes * 8 * SEC >= rate * (sim.now - startNs)) continue;
-      if (bytesOf(test) - fromBytes >= test.maxBytes) break;
-      yield* stream.send();
-      idle = false;
+      if (rate > 0 && stream.pending === 0 && bytes > 0 && bytes * 8 * SEC >= rate * (sim.now - startNs))
+        untilNs = Math.min(untilNs, sim.now + PACING_NS - ((sim.now - startNs) % PACING_NS));
+      else if (stream.isWritable() && (stream.pending > 0 || startedBytes() < test.maxBytes)) {
+        yield* stream.send();
+        idle = false;
+      }
     }
     meter.tick(Math.min(sim.now, test.endNs));
-    if (idle) yield* sleep(PACING_NS - ((sim.now - startNs) % PACING_NS));
+    if (idle) yield* waitUntil(test, Math.min(untilNs, meter.nextNs));
   }
+}
+
+/** Waits for an event on any socket of the test, but at most until `untilNs`. */
+function* waitUntil({ control, streams }: Test, untilNs: number): Coroutine<void> {
+  const queues = [control.wq, ...streams.map(({ queue }) => queue)];
+  yield untilNs === Number.POSITIVE_INFINITY
+    ? { queues }
+    : { queues, timeoutNs: Math.max(untilNs - control.ns.kernel.sim.now, 1) };
 }
 
 /** Reads once from each stream, and reports whether any had data. */
@@ -61,15 +74,11 @@ function readStreams({ streams, meter }: Test, counted: boolean, nowNs: number):
 
 /** Receives until the test ends. If `counted` is false, it only drains the sockets to unblock the sender. */
 export function* receive(test: Test, counted = true): Coroutine<void> {
-  const { streams, meter, control, endNs } = test;
+  const { streams, meter, endNs } = test;
   const { sim } = streams[0].sk.ns.kernel;
-  const queues = [control.wq, ...streams.map(({ queue }) => queue)];
   const fromBytes = bytesOf(test);
   while (!isOver(test, fromBytes)) {
     if (readStreams(test, counted, sim.now)) continue;
-    const untilNs = Math.min(endNs, counted ? meter.nextNs : endNs);
-    yield untilNs === Number.POSITIVE_INFINITY
-      ? { queues }
-      : { queues, timeoutNs: Math.max(untilNs - sim.now, 1) };
+    yield* waitUntil(test, Math.min(endNs, counted ? meter.nextNs : endNs));
   }
 }

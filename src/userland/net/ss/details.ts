@@ -1,6 +1,9 @@
 /** Formats the optional details of `ss`: timers (-o), inode and cookie (-e), and TCP state (-i). */
+
 import type { Sock } from "../../../engine/socket/sock.ts";
 import { TCP_LISTEN, TCP_TIME_WAIT } from "../../../engine/socket/sock.ts";
+import { Bbr, UNIT_GAIN } from "../../../engine/tcp/tcp-bbr.ts";
+import { tcpTimes } from "../../../engine/tcp/tcp-chrono.ts";
 import { TcpTimewaitSock } from "../../../engine/tcp/tcp-minisocks.ts";
 import { TcpSock } from "../../../engine/tcp/tcp-sock.ts";
 import { socketInode } from "../socket-table.ts";
@@ -50,6 +53,22 @@ function rateText(bitsPerSecond: number): string {
   return `${Math.floor(bitsPerSecond)}bps`;
 }
 
+function bbrText({ estimate, minRttUs, pacingGain, cwndGain }: Bbr, mss: number): string {
+  const gains = `pacing_gain:${general(pacingGain / UNIT_GAIN)},cwnd_gain:${general(cwndGain / UNIT_GAIN)}`;
+  return `bbr:(bw:${rateText(estimate.rate * mss * 8e9)},mrtt:${general(minRttUs / 1000)},${gains})`;
+}
+
+/** Formats the sender's times of at least a millisecond. */
+function timeFields(sk: TcpSock): string[] {
+  const { busyNs, rwndLimitedNs, sndbufLimitedNs } = tcpTimes(sk);
+  return Object.entries({ busy: busyNs, rwnd_limited: rwndLimitedNs, sndbuf_limited: sndbufLimitedNs })
+    .filter(([, ns]) => ns >= 1e6)
+    .map(
+      ([name, ns]) =>
+        `${name}:${Math.floor(ns / 1e6)}ms${name === "busy" ? "" : `(${((100 * ns) / busyNs).toFixed(1)}%)`}`,
+    );
+}
+
 /** Formats the fields of tcp_info that are modelled. */
 export function infoText(sk: Sock): string {
   if (!(sk instanceof TcpSock)) return "";
@@ -74,16 +93,20 @@ export function infoText(sk: Sock): string {
     parts.push(`cwnd:${sk.sndCwnd}`);
     add(sk.sndSsthresh < 0x7fffffff, `ssthresh:${sk.sndSsthresh}`);
     add(sk.bytesAcked > 0, `bytes_acked:${sk.bytesAcked}`);
+    if (sk.ca instanceof Bbr) parts.push(bbrText(sk.ca, sk.mssCache));
     add(rttMs > 0, `send ${rateText((sk.sndCwnd * sk.mssCache * 8000) / rttMs)}`);
     parts.push(
       `lastsnd:${since(sk.lsndTimeNs)} lastrcv:${since(sk.lrcvTimeNs)} lastack:${since(sk.rcvTstampNs)}`,
     );
     add(sk.pacingRate > 0, `pacing_rate ${rateText(sk.pacingRate * 8)}`);
-    parts.push(`delivered:${sk.delivered}`);
+    parts.push(`delivered:${sk.delivered}`, ...timeFields(sk));
     add(sk.queue.inFlight > 0, `unacked:${sk.queue.inFlight}`);
     add(sk.totalRetrans > 0, `retrans:${sk.retransOut}/${sk.totalRetrans}`);
     add(sk.lostOut > 0, `lost:${sk.lostOut}`);
     add(sk.sackedOut > 0, `sacked:${sk.sackedOut}`);
+    add(sk.dsackDups > 0, `dsack_dups:${sk.dsackDups}`);
+    add(sk.reordering !== 3, `reordering:${sk.reordering}`);
+    add(sk.reordSeen > 0, `reord_seen:${sk.reordSeen}`);
     parts.push(`rcv_space:${sk.rcvqSpace} rcv_ssthresh:${sk.rcvSsthresh}`);
     add(sk.minRttUs < 0x7fffffff, `minrtt:${general(sk.minRttUs / 1000)}`);
     parts.push(`snd_wnd:${sk.sndWnd}`);

@@ -2,13 +2,16 @@
 
 import type { NetDevice } from "../../../engine/core/net-device.ts";
 import { qdiscsOf } from "../../../engine/ctl/qdisc.ts";
-import { Fair } from "../../../engine/sched/fair.ts";
 import { Fifo } from "../../../engine/sched/fifo.ts";
+import { Fq } from "../../../engine/sched/fq.ts";
+import { FqCodel } from "../../../engine/sched/fq-codel.ts";
 import { Htb } from "../../../engine/sched/htb.ts";
 import { Netem } from "../../../engine/sched/netem.ts";
 import { PRIOMAP, Prio } from "../../../engine/sched/prio.ts";
 import { type Qdisc, ROOT } from "../../../engine/sched/qdisc.ts";
+import { SFQ_DIVISOR, SFQ_LIMIT, type Sfq } from "../../../engine/sched/sfq.ts";
 import { Tbf } from "../../../engine/sched/tbf.ts";
+import { fqCodelStatistics, fqCodelText, fqStatistics, fqText } from "./fair.ts";
 import { htbText } from "./htb.ts";
 import { netemText } from "./netem.ts";
 import { tbfText } from "./tbf.ts";
@@ -23,11 +26,11 @@ function optionsText(qdisc: Qdisc): string {
   if (qdisc instanceof Htb) return htbText(qdisc);
   if (qdisc instanceof Prio) return bandsText(qdisc.bands.length, qdisc.priomap);
   if (qdisc instanceof Fifo) return `limit ${qdisc.limit}${qdisc.kind === "pfifo" ? "p" : "b"}`;
-  const { kind, quantum, perturbSec } = qdisc as Fair;
+  if (qdisc instanceof Fq) return fqText(qdisc);
+  if (qdisc instanceof FqCodel) return fqCodelText(qdisc);
+  const { quantum, perturbSec } = (qdisc as Sfq).options;
   const perturb = perturbSec === 0 ? "" : `perturb ${perturbSec}sec `;
-  return kind === "sfq"
-    ? `limit 127p quantum ${quantum}b depth 127 divisor 1024 ${perturb}`
-    : `limit 10240p flows 1024 quantum ${quantum} target 5ms interval 100ms memory_limit 32Mb ecn drop_batch 64 `;
+  return `limit ${SFQ_LIMIT}p quantum ${quantum}b depth ${SFQ_LIMIT} divisor ${SFQ_DIVISOR} ${perturb}`;
 }
 
 interface Counters {
@@ -87,10 +90,6 @@ export function qdiscText(dev: NetDevice, withDevice: boolean, withStats: boolea
 }
 
 function fairText(qdisc: Qdisc): string {
-  if (!(qdisc instanceof Fair) || qdisc.kind === "sfq") return "";
-  const { maxPacket, newFlowCount, ecnMarks } = qdisc;
-  return (
-    `  maxpacket ${maxPacket} drop_overlimit 0 new_flow_count ${newFlowCount} ecn_mark ${ecnMarks}\n` +
-    "  new_flows_len 0 old_flows_len 0\n"
-  );
+  if (qdisc instanceof Fq) return fqStatistics(qdisc);
+  return qdisc instanceof FqCodel ? fqCodelStatistics(qdisc) : "";
 }

@@ -19,6 +19,7 @@ import { NotModelledError, SysError, strerror, UsageError } from "../../../util/
 import type { Tool, ToolContext, ToolOutput } from "../../command/tool.ts";
 import { namedNamespaces } from "../netns-files.ts";
 import { formatUsage } from "../usage.ts";
+import { fqCodelOptions, fqOptions } from "./fair.ts";
 import { buildFilter, filtersText, handleTest, parseFilterArgs } from "./filter.ts";
 import { classOptions, classStatistics, classText, htbOptions, inDumpOrder } from "./htb.ts";
 import { qdiscText, statistics } from "./list.ts";
@@ -41,6 +42,7 @@ const QDISC_USAGE = formatUsage("tc qdisc [COMMAND] dev DEV [root|parent ID] [ha
     "bfifo",
     "pfifo_fast",
     "sfq",
+    "fq",
     "fq_codel",
   ],
 });
@@ -143,8 +145,11 @@ function specOf([kind, ...args]: readonly string[]): QdiscSpec {
       if (unknown !== undefined) fail(`${kind}: unknown parameter "${unknown}"`);
       return { kind, limit: args.length === 0 ? null : parseSize(args[1] ?? "", "limit") };
     }
-    case "sfq":
+    case "fq":
+      return { kind, options: fqOptions(args) };
     case "fq_codel":
+      return { kind, options: fqCodelOptions(args) };
+    case "sfq":
     case "pfifo_fast": {
       const isPerturbed = args[0] === "perturb" && kind === "sfq";
       const more = isPerturbed ? args[2] : args[0];
@@ -154,7 +159,7 @@ function specOf([kind, ...args]: readonly string[]): QdiscSpec {
     }
     default:
       if (
-        /^(?:fq|codel|cake|red|choke|hfsc|drr|mq|mqprio|multiq|noqueue|pie|taprio|etf|cbq|gred|plug)$/.test(
+        /^(?:fq_pie|codel|cake|red|choke|hfsc|drr|mq|mqprio|multiq|noqueue|pie|taprio|etf|cbq|gred|plug)$/.test(
           kind,
         )
       )
