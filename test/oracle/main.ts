@@ -1,7 +1,8 @@
-/** `npm run oracle -- [ipvs | tcp | iptables | scripts] [OPTION...]` starts a long comparison with a real system. */
+/** `npm run oracle -- [ipvs | tcp | wan | iptables | scripts] [OPTION...]` starts a long comparison with a real system. */
 const ORACLES = new Map([
   ["ipvs", "./ipvs/main.ts"],
   ["scripts", "./scripts/main.ts"],
+  ["wan", "./wan/main.ts"],
   ["tcp", "./tcp/main.ts"],
   ["iptables", "../engine/netfilter/cli-oracle/main.ts"],
 ]);
