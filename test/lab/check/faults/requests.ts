@@ -57,6 +57,13 @@ function calls(
   ];
 }
 
+const connection = ({ machine, enter }: Caller, host: string, port: number): Request => ({
+  machine,
+  line: `${enter}nc -z -w 4 ${host} ${port}`,
+  reply: /^/,
+  servers: 1,
+});
+
 function controlRequests({ isSwarm, nodes }: Cluster): Request[] {
   const ready = {
     machine: "n1",
@@ -68,12 +75,9 @@ function controlRequests({ isSwarm, nodes }: Cluster): Request[] {
     nodes
       .filter((to) => to !== from)
       .flatMap((to) =>
-        [...(to === nodes[0] ? [isSwarm ? 2377 : 6443] : []), ...(isSwarm ? [7946] : [])].map((port) => ({
-          machine: from.name,
-          line: `nc -z -w 4 ${to.advertised} ${port}`,
-          reply: /^/,
-          servers: 1,
-        })),
+        [...(to === nodes[0] ? [isSwarm ? 2377 : 6443] : []), ...(isSwarm ? [7946] : [])].map((port) =>
+          connection({ machine: from.name, enter: "" }, to.advertised, port),
+        ),
       ),
   );
   return [ready, ...connections];
@@ -91,6 +95,7 @@ function requestsOf(cluster: Cluster, sh: Shell): Request[] {
   const inner = containersOf(cluster, sh).flatMap((caller) => [
     ...services.flatMap((service) => calls(caller, service.name, service)),
     ...calls(caller, OUTSIDE, { name: "client", replicas: 1 }),
+    ...(cluster.isSwarm ? [] : [connection(caller, "kubernetes", 443)]),
   ]);
   return [...controlRequests(cluster), ...published, ...inner];
 }

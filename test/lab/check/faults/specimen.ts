@@ -83,6 +83,15 @@ function drawHealthy(seed: number, prng: Prng): { cluster: Cluster; source: stri
   return { cluster, source, scope: { machines, addresses, sh } };
 }
 
+function drawDumped({ nodes, routers, layout }: Cluster, changes: readonly Change[], prng: Prng): string[] {
+  const hasRouters = changes.some(({ machine }) => routers.includes(machine)) || prng.below(2) === 0;
+  // Without the dump of a NAT between the nodes, the right verdict is "undecided".
+  const hasNat = layout === "nat" || layout === "wireguard";
+  return prng.below(3) > 0
+    ? []
+    : [...nodes.map(({ name }) => name), ...(hasRouters || hasNat ? routers : [])];
+}
+
 /** Of ten seeds, six have one fault, one has two, two have a change that no request notices, and one has only noise. */
 export function drawSpecimen(seed: number, kinds: readonly Kind[] = FAULT_KINDS): Specimen {
   const prng = new Prng(seed, "faults");
@@ -110,17 +119,14 @@ export function drawSpecimen(seed: number, kinds: readonly Kind[] = FAULT_KINDS)
       break;
     }
 
-  const { routers, layout } = cluster;
-  const hasRouters = changes.some(({ machine }) => routers.includes(machine)) || prng.below(2) === 0;
-  // Without the dump of a NAT between the nodes, the right verdict is "undecided".
-  const hasNat = layout === "nat" || layout === "wireguard";
-  const dumped =
-    prng.below(3) > 0 ? [] : scope.machines.filter((name) => hasRouters || hasNat || !routers.includes(name));
+  const dumped = drawDumped(cluster, changes, prng);
+  // The emulated tc has no JSON output, so the dumps of a lab lack its qdiscs.
+  const hasQdisc = sourceWith(changes).includes(" tc qdisc ");
   return {
     cluster,
     source: sourceWith(changes),
     changes,
     failure: failure && `${failure.machine}$ ${failure.line}`,
-    dumped,
+    dumped: hasQdisc ? [] : dumped,
   };
 }
