@@ -176,8 +176,9 @@ export const changedRule: Production = ({ prng, list }) =>
         spec.replace(/-j .*/, table === "nat" ? "-j RETURN" : "-j DROP"),
       ]);
       const rule = `${chain} ${counts.get(chain)}`;
+      const name = `${chain}|no ${/-[jg] (\S+)/.exec(spec)?.[1]} rule`;
       const removal = prng.below(5) === 0 ? `-F ${chain}` : `-D ${rule}`;
-      return edit(`iptables -t ${table} ${changed === spec ? removal : `-R ${rule} ${changed}`}`, chain);
+      return edit(`iptables -t ${table} ${changed === spec ? removal : `-R ${rule} ${changed}`}`, name);
     });
   });
 
