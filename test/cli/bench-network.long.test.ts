@@ -75,7 +75,7 @@ const upload = (commands: string, link: string) => transfer(routedEnds(commands,
 
 describe("the path and the network", () => {
   test("counts the rules of jumps, gotos, returns and indexed chains, and is limited by the slowest link", () => {
-    const { path, network } = routed(
+    const { path, network, conditions } = routed(
       `r$ iptables -N LONG; iptables -N LAST; iptables -A LAST -j RETURN; iptables -A LAST -j DROP
 r$ for i in $(seq 1 100); do iptables -A LONG -s 198.18.0.$i -j DROP; done; iptables -A LONG -g LAST
 r$ iptables -A FORWARD -m conntrack --ctstate ESTABLISHED -j ACCEPT
@@ -97,6 +97,7 @@ b$ for i in $(seq 1 40); do nft add rule ip t in ip saddr 198.18.0.$i drop; done
       mssBytes: 1448,
       fragmented: false,
     });
+    expect(conditions).toMatchObject({ congestionControl: { client: "cubic" }, queues: ["drop-tail"] });
     // A segment of 1448 bytes occupies 1538 on the wire.
     const limit = (1e6 * 1448) / 1538;
     expect(network.goodputBitsPerSecond! / limit).toBeCloseTo(1, 2);
@@ -152,6 +153,21 @@ b$ tc qdisc add dev eth0 root tbf rate 200kbit burst 4k latency 200ms`,
       machine: "r",
       cause: expect.stringContaining("rule 1 of nft ip t c"),
     });
+  });
+
+  test("names the lossy link behind a router, where packets take the flow cache", () => {
+    expect(upload("", "bandwidth: 100Mbit, loss: 3%").limit.cause).toBe(
+      "random loss on right (3%) at r/eth1",
+    );
+  });
+
+  // The rates are those of iperf3 on the same links, over at least 21 s after its start.
+  test.each([
+    ["a$ sysctl -w net.ipv4.tcp_congestion_control=bbr", "80Mbit", 29, 72.9],
+    ["r$ tc qdisc add dev eth1 root fq_codel", "60Mbit", 24, 53.4],
+  ])("after `%s`, a shortened transfer has the long-term rate", (command, bandwidth, ms, mbits) => {
+    const { bitsPerSecond } = upload(`${command}\nlab$ set right latency=${ms}ms`, `bandwidth: ${bandwidth}`);
+    expect(Math.abs(bitsPerSecond / 1e6 / mbits - 1)).toBeLessThan(0.015);
   });
 
   test("requests do not wait behind the transfer", () => {

@@ -63,8 +63,9 @@ function unsettledNotes(summary: readonly Repeats[]): string[] {
   const loads = summary.flatMap((one) => (typicalRun(one).loaded?.unsettled ? typicalRun(one).loaded! : []));
   return scopedTexts(summary, (one) => (typicalRun(one).loaded?.unsettled ? [""] : [])).map(({ scope }) => {
     const duration = goDuration(LONGER * MS * Math.max(...loads.map(({ durationMs }) => durationMs)));
-    const reason = loads.length > 1 ? "" : `: ${loads[0].unsettled}`;
-    return `the latency under load has not settled${scope && ` with ${scope}`}${reason}; try \`--duration ${duration}\``;
+    const reason = loads.length > 1 ? "" : `: ${loads[0].unsettled!.reason}`;
+    const isTail = loads.every(({ unsettled }) => unsettled!.percentile > 50);
+    return `the ${isTail ? "tail of the " : ""}latency under load has not settled${scope && ` with ${scope}`}${reason}; try \`--duration ${duration}\``;
   });
 }
 

@@ -15,7 +15,7 @@ const FIRST_PACKETS_ROUNDS = 200;
 const WARM_UP_PACKETS = 60_000;
 /** The times of {@link steadyRounds}, as multiples of a plain round. */
 const STEADY = { round: 3, maxWarmUp: 100 };
-const MAX_STEADY_ROUNDS = 25;
+const MAX_STEADY_ROUNDS = 15;
 
 export const isNoisy = (rounds: readonly number[]): boolean =>
   Math.max(...rounds) - Math.min(...rounds) > MAX_SPREAD * median(rounds);

@@ -14,7 +14,7 @@
  */
 
 import type { Prng } from "../../util/prng.ts";
-import { DROP } from "../core/drop-reason.ts";
+import { DROP, type DropReason } from "../core/drop-reason.ts";
 import { applyLazyHeaders } from "../core/flow-cache/lazy-encap.ts";
 import { frameIpOffset, skbFinishOffloads } from "../core/gso.ts";
 import { MacTable } from "../core/mac-table.ts";
@@ -156,6 +156,11 @@ export abstract class SwitchPort implements EventSink {
   /** Counts a frame that did not fit into the queue of the link to the switch. */
   countTxDrop(): void {}
 
+  /** Drops a frame that the far end has sent. */
+  drop(skb: Skb, reason: DropReason): void {
+    skb.drop(reason);
+  }
+
   /** Reports whether the far end would merge the segments of a GSO frame. */
   merges(_skb: Skb): boolean {
     return false;
@@ -228,6 +233,12 @@ class SegmentPort extends SwitchPort implements NicPort {
     const bytes = egress instanceof DeviceQueue ? egress.root.backlogBytes : 0;
     const qdiscNs = options.bitsPerSecond === 0 ? 0 : (bytes * 8e9) / options.bitsPerSecond;
     return Math.max(this.txWaitNs + qdiscNs, this.rxFreeNs - sim.now);
+  }
+
+  override drop(skb: Skb, reason: DropReason): void {
+    // A cached path leaves the device of an earlier hop.
+    skb.dev = this.dev;
+    skb.drop(reason);
   }
 
   override countTxDrop(): void {
@@ -367,7 +378,7 @@ export class Segment implements EventSink {
   transmit(from: SwitchPort, skb: Skb): void {
     const { options, sim } = this;
     if (from.cut) {
-      skb.drop(DROP.CABLE_CUT);
+      from.drop(skb, DROP.CABLE_CUT);
       return;
     }
     if (skb.csumStart !== 0) {
@@ -378,13 +389,13 @@ export class Segment implements EventSink {
     }
     const lenBytes = skb.tail - skb.data;
     if (lenBytes > options.mtu + ETH_HLEN + VLAN_HLEN) {
-      skb.drop(DROP.MTU);
+      from.drop(skb, DROP.MTU);
       return;
     }
     if (from.txFreeNs <= sim.now) from.txFreeNs = sim.now;
     else if (!this.hasQueueSpace(from.txFreeNs - sim.now) && !this.fitsAtSender(from, lenBytes)) {
       from.countTxDrop();
-      skb.drop(DROP.CABLE_QUEUE_FULL);
+      from.drop(skb, DROP.CABLE_QUEUE_FULL);
       return;
     }
     if (lenBytes !== this.frameBytes || options.bitsPerSecond !== this.frameRate)
@@ -420,7 +431,7 @@ export class Segment implements EventSink {
 
   /** Switches a frame that starts at `from.txSentNs`. Consumes the packet. */
   switchWaiting(from: SwitchPort, skb: Skb): void {
-    if (from.cut) skb.drop(DROP.CABLE_CUT);
+    if (from.cut) from.drop(skb, DROP.CABLE_CUT);
     else if (skb.gsoSize === 0) {
       if (skb.length !== this.frameBytes || this.options.bitsPerSecond !== this.frameRate)
         this.cacheFrameTime(skb.length);
@@ -490,12 +501,12 @@ export class Segment implements EventSink {
   private forward(from: SwitchPort, skb: Skb): void {
     const { loss } = this.options;
     if (loss > 0 && this.prng.fraction() < loss) {
-      skb.drop(DROP.CABLE_LOSS);
+      from.drop(skb, DROP.CABLE_LOSS);
       return;
     }
     const known = from.learnAndLookUp(skb, this.table);
     if (known !== null) {
-      if (known === from || known.group !== from.group) skb.drop(DROP.CABLE_CUT);
+      if (known === from || known.group !== from.group) from.drop(skb, DROP.CABLE_CUT);
       else this.deliver(from, known, skb);
       return;
     }
@@ -537,13 +548,13 @@ export class Segment implements EventSink {
     const { options } = this;
     const doneNs = from.txSentNs;
     if (to.cut) {
-      skb.drop(DROP.CABLE_CUT);
+      from.drop(skb, DROP.CABLE_CUT);
       return;
     }
     const freeNs = to.rxFreeNs + this.frameNs;
     const sentNs = to.rxSentNs > doneNs ? to.rxSentNs : doneNs;
     if (freeNs > sentNs && !this.hasQueueSpace(freeNs - sentNs) && !this.fitsAtPort(to, doneNs)) {
-      skb.drop(DROP.CABLE_QUEUE_FULL);
+      from.drop(skb, DROP.CABLE_QUEUE_FULL);
       return;
     }
     to.rxSentNs = sentNs;

@@ -109,7 +109,10 @@ export class DropLog {
     });
     if (segment && reason === DROP.CABLE_LOSS) return random(`on ${segment.name}`, segment.options.loss);
     if (segment && reason === DROP.CABLE_QUEUE_FULL)
-      return { isCongestion: true, text: `drops in the full ${linkQueueText(segment)} ${at}` };
+      return {
+        isCongestion: true,
+        text: `drops in the full ${linkQueueText(segment)} after ${shortDeviceName(dev)}`,
+      };
     if (reason === DROP.QDISC_DROP) {
       if (netem && dropsAtRandom(netem)) return random("in netem", netem.loss / ALWAYS);
       return { isCongestion: true, text: `drops in the ${qdiscQueueText(dev)} ${at}` };

@@ -3,6 +3,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import type { Segment } from "../../engine/drivers/segment.ts";
+import { Fq } from "../../engine/sched/fq.ts";
 import { Htb } from "../../engine/sched/htb.ts";
 import { Netem } from "../../engine/sched/netem.ts";
 import { majorOf, minorOf, type Qdisc } from "../../engine/sched/qdisc.ts";
@@ -31,8 +32,8 @@ export interface Resource {
   /** Whether it serves the packets that `dev` receives. */
   readonly isInbound: boolean;
   counters(): Counters;
-  /** Returns the time that it needed for the traffic between two readings of its counters. */
-  busyNs(traffic: Counters): number;
+  /** Returns the time that it needed for the traffic of `flows` senders between two readings of its counters. */
+  busyNs(traffic: Counters, flows: number): number;
   /** Returns a noun phrase with its setting. */
   text(): string;
 }
@@ -76,6 +77,10 @@ function shaperResources(dev: NetDevice, qdisc: Qdisc): Resource[] {
   });
   if (qdisc instanceof Tbf) return [shaper("rate of tbf", qdisc.options.rate)];
   if (qdisc instanceof Netem && qdisc.rate > 0) return [shaper("rate of netem", qdisc.rate)];
+  if (qdisc instanceof Fq && qdisc.options.pacing && qdisc.options.maxRate > 0) {
+    const perFlow = shaper("maxrate of fq", qdisc.options.maxRate);
+    return [{ ...perFlow, busyNs: (traffic, flows) => perFlow.busyNs(traffic, 1) / flows }];
+  }
   if (!(qdisc instanceof Htb)) return [];
   return [...qdisc.classes.values()].map((one) => {
     const name = `htb class ${majorOf(one.id).toString(16)}:${minorOf(one.id).toString(16)}`;

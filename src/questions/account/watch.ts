@@ -81,10 +81,11 @@ export class TransferWatch {
     const stepNs = now - this.lastNs;
     for (const sender of this.senders) sender.sample(this.stepsNs.length, stepNs);
     for (const queue of this.queues) queue.sample();
+    const flows = Math.max(1, this.senders.filter(({ sk }) => sk.queue.inFlight > 0).length);
     for (const use of this.resources) {
       const counters = use.resource.counters();
       const bytes = counters.bytes - use.last.bytes;
-      use.busyNs.push(use.resource.busyNs({ bytes, packets: counters.packets - use.last.packets }));
+      use.busyNs.push(use.resource.busyNs({ bytes, packets: counters.packets - use.last.packets }, flows));
       use.bytes.push(bytes);
       use.last = counters;
     }

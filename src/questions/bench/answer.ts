@@ -14,6 +14,9 @@ import { differs, type Repeats, typicalRun } from "./summary.ts";
 /** With more values, a line has only the best ones and the worst. */
 const MAX_VALUES = 4;
 const MAX_LIMITS = 6;
+/** A set-up that trails by at most the first factor still wins if each other one trails by the second somewhere. */
+const SMALL_DEFICIT = 1.11;
+const LARGE_DEFICIT = 1.5;
 /** A queue is named if it adds this fraction of the latency under load. */
 const QUEUED_FRACTION = 0.1;
 
@@ -52,19 +55,40 @@ function criterionText(setUps: readonly Repeats[], criterion: Criterion): string
   const places = placesOf(setUps, criterion);
   const [[best]] = places;
   const bestText = quantityText(medianOf(best, criterion), figure);
-  const isUnsettled =
-    figure.key.startsWith("loaded.requestMs") && setUps.some((one) => typicalRun(one).loaded?.unsettled);
-  const end = isUnsettled ? "; not settled" : "";
-  if (places[0].length === setUps.length)
-    return `${name}: ${setUps.length > 1 ? "no difference, " : ""}${bestText}${end}`;
+  const isUnsettled = (one: Repeats): boolean =>
+    figure.kind === "Load" &&
+    (typicalRun(one).loaded?.unsettled?.percentile ?? Infinity) <= (figure.percentile ?? 0);
   const texts = places.map((place, i) => {
-    const [value, names] = [medianOf(place[0], criterion), namesOf(place, setUps)];
-    if (i === 0) return `${bestText} with ${names}`;
-    const doubt = differs(place[0].runs, best.runs, figure) ? "" : ", but within the spread";
-    return `${numberText(value)} with ${names} (${changeText(value, medianOf(best, criterion))}${doubt})`;
+    const value = medianOf(place[0], criterion);
+    const remarks = [
+      i > 0 && changeText(value, medianOf(best, criterion)),
+      i > 0 && !differs(place[0].runs, best.runs, figure) && "but within the spread",
+      place.some(isUnsettled) && "not settled",
+    ].filter(Boolean);
+    const end = remarks.length === 0 ? "" : ` (${remarks.join(", ")})`;
+    if (place.length === setUps.length)
+      return `${setUps.length > 1 ? "no difference, " : ""}${bestText}${end}`;
+    return `${i === 0 ? bestText : numberText(value)} with ${namesOf(place, setUps)}${end}`;
   });
   const shown = texts.length > MAX_VALUES ? [...texts.slice(0, 2), `at worst ${texts.at(-1)}`] : texts;
-  return `${name}: ${shown.join("; ")}${end}`;
+  return `${name}: ${shown.join("; ")}`;
+}
+
+/** Returns the largest factor by which a set-up trails the best in one of the criteria. */
+function worstDeficit(
+  setUp: Repeats,
+  setUps: readonly Repeats[],
+  criteria: readonly Criterion[],
+): { setUp: Repeats; factor: number; text: string } {
+  const deficits = criteria.map((criterion) => {
+    const [own, best] = [setUp, rankedBy(setUps, criterion.figure)[0]].map((one) => medianOf(one, criterion));
+    return {
+      setUp,
+      factor: Math.max(own / best, best / own),
+      text: `${changeText(own, best)} ${criterion.name}`,
+    };
+  });
+  return deficits.sort((a, b) => b.factor - a.factor)[0];
 }
 
 function verdictText(setUps: readonly Repeats[], criteria: readonly Criterion[]): string {
@@ -78,10 +102,22 @@ function verdictText(setUps: readonly Repeats[], criteria: readonly Criterion[])
     return criteria.every((criterion) => placesOf(setUps, criterion).length === 1)
       ? "The set-ups perform equally in virtual time"
       : "No set-up is clearly better";
-  if (winners.length > 0) {
-    const names = namesOf(winners, setUps);
+  const praise = (some: readonly Repeats[]): string => {
+    const names = namesOf(some, setUps);
     return `${names} ${names.includes(" and ") ? "are" : "is"} ${setUps.length === 2 ? "better" : "best"}`;
-  }
+  };
+  if (winners.length > 0) return praise(winners);
+  const [least, next] = setUps
+    .map((one) =>
+      worstDeficit(
+        one,
+        setUps,
+        criteria.filter((criterion) => isBeatenIn(one, criterion)),
+      ),
+    )
+    .sort((a, b) => a.factor - b.factor);
+  if (least.factor <= SMALL_DEFICIT && next.factor >= LARGE_DEFICIT)
+    return `${praise([least.setUp])}, at the cost of ${least.text}`;
   const leads = criteria.flatMap((criterion) => {
     const leaders = setUps.filter((one) => !isBeatenIn(one, criterion));
     return leaders.length === setUps.length ? [] : { names: namesOf(leaders, setUps), name: criterion.name };

@@ -83,7 +83,7 @@ export const isPeerOf = (client: TcpSock, server: TcpSock): boolean =>
   server.copiedSeq === ((client.iss + 1) | 0);
 
 /** BBR paces by the measured rate, so it neither fills a queue nor follows cycles of losses. */
-export const usesBbr = ({ congestionControl }: { readonly congestionControl: string }): boolean => congestionControl === "bbr";
+export const usesBbr = ({ congestionControl }: TcpSock): boolean => congestionControl === "bbr";
 
 export class TcpConnection extends Connection {
   readonly client: TcpSock;

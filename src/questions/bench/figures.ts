@@ -71,6 +71,8 @@ export interface Figure {
   readonly unit?: string;
   /** The number of the JSON's units in one `unit`. */
   readonly scale?: number;
+  /** For a latency: 50, 95 or 99. */
+  readonly percentile?: number;
   readonly isMoreBetter?: boolean;
   /** Whether the baselines of earlier releases lack it. */
   readonly isOptional?: boolean;
@@ -92,6 +94,7 @@ const ofRequests = (kind: Kind, object: string): Figure[] => [
     kind,
     key: `${object}.requestMs.p${rank}`,
     label: `Request latency, p${rank}`,
+    percentile: rank,
     unit: "ms",
   })),
   { kind, key: `${object}.failedRequests`, label: "Failed requests" },

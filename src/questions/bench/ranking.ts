@@ -1,9 +1,9 @@
 /** Chooses the figures that decide a comparison, and the set-ups for which further seeds could decide them. */
 
 import { FIGURES, type Figure } from "./figures.ts";
-import { CLOSE, differs, hasRandomPath, type Repeats } from "./summary.ts";
+import { CLOSE, differs, hasRandomPath, plausibleRange, type Repeats } from "./summary.ts";
 
-/** A second rate is worth a line if it is this far from the goodput in some set-up. */
+/** A second rate is worth a line if it is this far from the goodput in some set-up, beyond their spread. */
 const OTHER_RATE = 0.05;
 /** Medians that are closer than this fraction, and within their spread, are not worth further runs. */
 const NEGLIGIBLE = 0.03;
@@ -36,12 +36,12 @@ function criterion(name: string, key: string): Criterion {
 export function criteriaOf(setUps: readonly Repeats[]): Criterion[] {
   const goodput = criterion("goodput", "network.goodputBitsPerSecond");
   const isTwoWay = setUps.some(({ runs }) => runs[0].loaded?.direction === "both");
-  const isOtherRate = ({ figure: { key } }: Criterion): boolean =>
-    setUps.some(
-      ({ figures }) =>
-        key in figures &&
-        distance(figures[key].median, figures[goodput.figure.key]?.median ?? 0) > OTHER_RATE,
-    );
+  const isOtherRate = ({ figure }: Criterion): boolean =>
+    rankedBy(setUps, figure).some(({ runs, figures }) => {
+      if (!(goodput.figure.key in figures)) return true;
+      const [own, main] = [figure, goodput.figure].map((one) => plausibleRange(runs, one));
+      return distance(own.median, main.median) > OTHER_RATE && (own.min > main.max || own.max < main.min);
+    });
   const separates = ({ figure }: Criterion): boolean => {
     const [best, ...others] = rankedBy(setUps, figure);
     return others.some((one) => differs(one.runs, best.runs, figure));

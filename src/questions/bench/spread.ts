@@ -6,7 +6,7 @@ import { sum } from "../../util/sum.ts";
 import type { Recording } from "../account/watch.ts";
 import { usesBbr } from "./connection.ts";
 import { percentileOf, RANKS, type RequestOutcome, sortedTimesMs } from "./request.ts";
-import type { Interval, Intervals } from "./types.ts";
+import type { Interval, Intervals, LoadedFigures } from "./types.ts";
 
 const Z = 1.96;
 /** Few batches are long enough to be nearly independent. `T` is Student's factor for that many. */
@@ -80,7 +80,7 @@ export function requestIntervals(
 export function unsettledReason(
   requests: readonly RequestOutcome[],
   { stepsNs, senders, queues }: Pick<Recording, "stepsNs" | "senders" | "queues">,
-): string | null {
+): LoadedFigures["unsettled"] {
   const times = sortedTimesMs(requests);
   if (times.length === 0) return null;
   for (const rank of [50, 95]) {
@@ -89,7 +89,10 @@ export function unsettledReason(
     const low = Math.min(...byThirds(requests, rank + slack));
     const high = Math.max(...byThirds(requests, rank - slack));
     if (high - low > MAX_DRIFT * percentileOf(times, rank)!)
-      return `p${rank} moved between ${numberText(low)} and ${numberText(high)} ms`;
+      return {
+        percentile: rank,
+        reason: `p${rank} moved between ${numberText(low)} and ${numberText(high)} ms`,
+      };
   }
   // A sender does not fill the queue of its own link.
   const growing = senders.filter(
@@ -97,6 +100,6 @@ export function unsettledReason(
   );
   const isQueued = (queues[0]?.meanNs ?? 0) / MS > QUEUED_FRACTION * percentileOf(times, 50)!;
   return isQueued && sum(growing, ({ reductions }) => reductions) < MIN_REDUCTIONS * growing.length
-    ? "the load ended before TCP had filled the queue twice"
+    ? { percentile: 50, reason: "the load ended before TCP had filled the queue twice" }
     : null;
 }

@@ -15,6 +15,8 @@ import { TimeLapse } from "./time-lapse.ts";
 
 /** Slow start ends well within this many round trips. */
 export const WARM_UP_RTTS = 30;
+/** It has also ended once a buffer has held the sender back for this many. */
+const FULL_BUFFER_RTTS = 3;
 /** A rate that neither settles nor follows cycles is averaged for this long, or over this many bytes. */
 export const TRANSFER_NS = 120 * SEC;
 export const TRANSFER_BYTES = 50_000_000;
@@ -151,8 +153,11 @@ export function steadyRate(
   const mark = (): Mark => ({ ns: sim.now, bytes: connection.arrivedBytes });
   const start = mark();
   const [delayNs, burst] = [readDelayNs(expected.path.bitsPerSecond), burstBytes(expected.path)];
+  /** The last sample at which a window could still grow. */
+  let grown = { ns: start.ns, maxWindow: 0 };
   const isWarm = ({ ns, bytes }: Mark): boolean =>
-    ns - start.ns >= WARM_UP_RTTS * expected.rttNs && (bytes >= 2 * burst || ns - start.ns >= TRANSFER_NS);
+    (ns - start.ns >= WARM_UP_RTTS * expected.rttNs || ns - grown.ns >= FULL_BUFFER_RTTS * expected.rttNs) &&
+    (bytes >= 2 * burst || ns - start.ns >= TRANSFER_NS);
   const lapse = new TimeLapse(sender);
   const isReady = (): boolean => connection.isReady;
   let state: SteadyState | null = null;
@@ -169,6 +174,9 @@ export function steadyRate(
     nextNs = sim.now + (sender.srttUs * US) / 16;
     lapse.advance();
     const now = mark();
+    const { isCwndLimited, sndCwnd, mssCache, maxWindow, sndBuf } = sender;
+    if (isCwndLimited || maxWindow > grown.maxWindow || sndCwnd * mssCache < Math.min(maxWindow, sndBuf))
+      grown = { ns: now.ns, maxWindow };
     if (state === null && isWarm(now)) {
       state = new SteadyState(sender, expected, now);
       afterWarmUp();

@@ -53,7 +53,10 @@ function figureRange(runs: readonly SetUpFigures[], { key, kind }: Figure): Rang
 }
 
 /** Returns the values that chance could give a figure. Few seeds show too little of that, so their intervals count too. */
-function plausibleRange(runs: readonly SetUpFigures[], figure: Figure): Range & { isEstimate: boolean } {
+export function plausibleRange(
+  runs: readonly SetUpFigures[],
+  figure: Figure,
+): Range & { isEstimate: boolean } {
   const { median, min, max } = figureRange(runs, figure)!;
   const ends = runs.length < MIN_SEEDS ? runs.flatMap(({ intervals }) => intervals?.[figure.key] ?? []) : [];
   return { median, min: Math.min(min, ...ends), max: Math.max(max, ...ends), isEstimate: ends.length > 0 };

@@ -5,7 +5,7 @@ import { goDuration } from "../../engine/sim/time-units.ts";
 import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";
 import { algorithmTexts, costsOf, linkTexts, releaseText } from "../conditions/text.ts";
-import { type ScopedText, scopedTexts, seedListText, variedNames } from "../set-ups.ts";
+import { type ScopedText, scopedTexts, seedListText, variedNames, withScope } from "../set-ups.ts";
 import type { Kind, SetUpFigures } from "./figures.ts";
 import {
   ASSUMED_MARK,
@@ -55,10 +55,9 @@ function conditionLines(setUps: readonly Repeats[]): { heading: string[]; rest: 
   const seeds = seedListText(runs.map(({ seed }) => seed));
   const releases = [...new Set(runs.map(({ conditions }) => releaseText(conditions)))];
   const ends = [...new Set(runs.map(endsText))];
-  const links = textsOf(setUps, ({ conditions }) => [
-    ...linkTexts(conditions),
-    ...algorithmTexts(conditions),
-  ]);
+  const links = textsOf(setUps, ({ conditions }) => linkTexts(conditions));
+  const listed = (label: string, texts: readonly ScopedText[]): string[] =>
+    texts.length === 0 ? [] : [`${label}: ${texts.map(withScope).join(", ")}`];
   const scoped = links.filter(({ scope }) => scope !== "").map(scopedLine);
   const fits = scoped.length <= MAX_SCOPED_LINES;
   return {
@@ -66,7 +65,15 @@ function conditionLines(setUps: readonly Repeats[]): { heading: string[]; rest: 
       ends.length === 1 ? ends[0] : [...new Set(runs.map(({ from, to }) => `${from} -> ${to}`))].join(", "),
       `${releases.join(" and ")}, ${seeds}${runs.length > setUps.length ? ": medians and ranges" : ""}`,
       ...links.flatMap(({ text, scope }) => (scope === "" ? text : [])),
-      ...(fits ? scoped : ["The conditions that differ between the set-ups follow the table."]),
+      ...(fits ? scoped : ["The links that differ between the set-ups follow the table."]),
+      ...listed(
+        "congestion control",
+        textsOf(setUps, ({ conditions }) => algorithmTexts(conditions)),
+      ),
+      ...listed(
+        "queues",
+        textsOf(setUps, ({ conditions }) => conditions.queues ?? []),
+      ),
     ],
     rest: fits ? [] : scoped,
   };

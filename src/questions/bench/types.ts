@@ -70,8 +70,8 @@ export interface LoadedFigures extends RequestFigures {
   readonly downloadBitsPerSecond: number | null;
   /** Where the streams' time went; empty without streams, and for both directions at once. */
   readonly account: TimeAccount;
-  /** Why a longer load may give another latency; null if it has settled. */
-  readonly unsettled: string | null;
+  /** The lowest percentile that a longer load may move, and why; null if the latency has settled. */
+  readonly unsettled: { readonly percentile: number; readonly reason: string } | null;
   /** In starting order, uploads first. Null for a stream that no link limits, which sends nothing. */
   readonly streamBitsPerSecond: readonly (number | null)[];
   /** The server of each stream; null if it did not connect. */

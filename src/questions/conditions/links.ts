@@ -4,6 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import type { Segment } from "../../engine/drivers/segment.ts";
 import { Fifo } from "../../engine/sched/fifo.ts";
+import { Fq } from "../../engine/sched/fq.ts";
 import { Htb } from "../../engine/sched/htb.ts";
 import { ALWAYS, Netem } from "../../engine/sched/netem.ts";
 import type { Qdisc } from "../../engine/sched/qdisc.ts";
@@ -44,6 +45,8 @@ function qdiscSettings(qdisc: Qdisc): Partial<LinkCondition> {
       queuePackets: qdisc.limit,
     };
   if (qdisc instanceof Tbf) return { bitsPerSecond: 8 * qdisc.options.rate, queueBytes: qdisc.options.limit };
+  if (qdisc instanceof Fq && qdisc.options.pacing)
+    return { bitsPerSecond: 8 * qdisc.options.maxRate || null };
   if (qdisc instanceof Htb)
     return {
       bitsPerSecond:

@@ -62,14 +62,11 @@ export const linkTexts = ({ links }: Conditions): string[] =>
     (group) => `${shortList(group.map(({ name }) => name))}: ${settingsText(group[0])}`,
   );
 
-/** Returns `TCP cubic, drop-tail queues`, or nothing if neither is known. */
-export function algorithmTexts({ congestionControl, queues = [] }: Conditions): string[] {
-  const { client, server } = congestionControl ?? {};
-  const parts = [
-    client && `TCP ${client}${client === server ? "" : ` at the client and ${server} at the server`}`,
-    queues.length > 0 && `${queues.join(" and ")} queues`,
-  ].filter(Boolean);
-  return parts.length === 0 ? [] : [parts.join(", ")];
+/** Returns `cubic`, or the algorithm of each end; nothing without TCP. */
+export function algorithmTexts({ congestionControl }: Conditions): string[] {
+  if (congestionControl == null) return [];
+  const { client, server } = congestionControl;
+  return [client === server ? client : `${client} at the client and ${server} at the server`];
 }
 
 /** Returns a clause for each cost that the figures rest on. */

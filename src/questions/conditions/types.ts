@@ -6,7 +6,7 @@ export interface LinkCondition {
   readonly name: string;
   /** `segment`, or the kind of the qdisc, such as `netem`. */
   readonly kind: string;
-  /** Null without a limit. For `htb`, the highest ceiling of its classes. */
+  /** Null without a limit. For `htb`, the highest ceiling of its classes; for `fq`, the limit of each flow. */
   readonly bitsPerSecond: number | null;
   /** One way. */
   readonly latencyMs: number;

@@ -31,6 +31,7 @@ test.each([
   ["", "bandwidth=500kbit", "rate", "b", "bandwidth of wan (500 kbit/s) at b/eth0"],
   ["r$ tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 1m", "", "rate", "r", "tbf (500 kbit/s)"],
   [`r$ ${HTB} htb rate 500kbit`, "", "rate", "r", "rate of htb class 1:1"],
+  ["b$ tc qdisc add dev eth0 root fq maxrate 500kbit", "", "rate", "b", "maxrate of fq"],
   ["", "latency=100ms", "round-trips", "b", "(cubic) on a round trip of 20"],
   ["a$ sysctl -w net.ipv4.tcp_rmem='4096 16384 16384'", "", "receive-window", "a", "tcp_rmem, 16 KiB"],
   ["b$ sysctl -w net.ipv4.tcp_wmem='4096 8192 8192'", "", "send-buffer", "b", "tcp_wmem, 8 KiB"],

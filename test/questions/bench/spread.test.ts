@@ -47,7 +47,7 @@ test.each([
 ])("whether it has settled with %s", (_, msOf, congestionControl, reductions, queueMs, reason) => {
   const senders = [{ sk: { congestionControl, isCwndLimited: true }, reductions, throttled: 0 }];
   const recording = { stepsNs: [1], senders, queues: [{ meanNs: 1e6 * queueMs }] } as never;
-  expect(String(unsettledReason(requestsOf(msOf), recording))).toMatch(reason);
+  expect(unsettledReason(requestsOf(msOf), recording)?.reason ?? "null").toMatch(reason);
 });
 
 test("curves have seconds, Mbit/s and milliseconds, and failed requests never arrive", () => {

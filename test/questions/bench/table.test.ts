@@ -143,6 +143,7 @@ Limits:
     ["The set-ups perform equally in virtual time:", [runsOf("b", [90.5])]],
     ["No set-up is clearly better:", [runsOf("b", [85], LOSSY)]],
     ["mode=b is better:", [runsOf("b", [90], { ms: 3 })]],
+    ["mode=b is better, at the cost of 6% lower goodput:", [runsOf("b", [85], { ms: 1 })]],
     ["mode=a and mode=c are best:", [runsOf("b", [80]), runsOf("c", [90])]],
     [
       "It is a trade-off. Choose mode=a for goodput, or mode=b for idle latency:",

@@ -25,7 +25,7 @@ export const strokeOf = (setUp: number): { stroke: string; strokeDasharray: stri
 function latencyScale(values: readonly number[]): Plot.ScaleOptions {
   const [min, max] = [Math.min(...values), Math.max(...values)];
   if (min <= 0 || max / min < LOG_SPAN / 2) return { domain: [0, max], nice: true, ticks: 5 };
-  const steps = max / min > 1000 ? [1] : [1, 2, 5];
+  const steps = max / min > 1000 ? [1] : [1, 3];
   const all = Array.from({ length: 12 }, (_, i) => steps.map((step) => step * 10 ** (i - 6))).flat();
   const ticks = all.slice(
     all.findLastIndex((tick) => tick <= min),
@@ -39,7 +39,9 @@ export function curveChart({ title, kind, curves }: CurvePlot, shown: readonly n
   const isDistribution = kind === "distribution";
   const values = shown.flatMap((i) => curves[i]).map(([x, y]) => (isDistribution ? x : y));
   const scale = {
-    ...(kind === "rate" || values.length === 0 ? { zero: true, nice: true, ticks: 5 } : latencyScale(values)),
+    ...(kind === "rate" || kind === "wait" || values.length === 0
+      ? { zero: true, nice: true, ticks: 5 }
+      : latencyScale(values)),
     tickFormat: (value: number) => value.toLocaleString("en-US", { maximumSignificantDigits: 4 }),
   };
   const x = isDistribution
