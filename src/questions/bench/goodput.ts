@@ -133,8 +133,11 @@ function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, meth
   const recording = finish(watch, path);
   const bytes = recording.stepsNs.map(() => 0);
   for (const one of recording.senders[0].activities) bytes[one.step] = one.bytes;
-  const interval = meetsChance(path, recording) ? rateInterval(rate, recording.stepsNs, bytes) : null;
-  return { bitsPerSecond: rate, account: accountOf(recording), interval };
+  const account = accountOf(recording);
+  const isCut = !isBbr && account.some(({ kind }) => kind === "loss");
+  const losses = isCut ? recording.drops.find(({ isCongestion }) => !isCongestion)?.packets : undefined;
+  const interval = meetsChance(path, recording) ? rateInterval(rate, recording.stepsNs, bytes, losses) : null;
+  return { bitsPerSecond: rate, account, interval };
 }
 
 /** Sends datagrams as fast as the slowest segment carries them, and returns the rate at which they arrive. */

@@ -25,8 +25,16 @@ export const partsOf = <T>(items: readonly T[], count: number): T[][] =>
     items.slice(Math.round((i * items.length) / count), Math.round(((i + 1) * items.length) / count)),
   );
 
-/** Returns the interval of a rate, from the bytes that each step carried (the method of batch means). */
-export function rateInterval(rate: number, stepsNs: readonly number[], bytes: readonly number[]): Interval {
+/**
+ * Returns the interval of a rate, from the bytes that each step carried (the method of batch means). If it rests on few
+ * random `losses`, the batches hide how much their number varies, and TCP's rate follows its square root.
+ */
+export function rateInterval(
+  rate: number,
+  stepsNs: readonly number[],
+  bytes: readonly number[],
+  losses = Infinity,
+): Interval {
   const totalNs = sum(stepsNs);
   const batches = Array.from({ length: BATCHES }, () => ({ ns: 0, bytes: 0 }));
   let ns = 0;
@@ -38,7 +46,7 @@ export function rateInterval(rate: number, stepsNs: readonly number[], bytes: re
   }
   const mean = sum(bytes) / totalNs;
   const variance = sum(batches, (one) => ((one.bytes / one.ns / mean || 0) - 1) ** 2) / (BATCHES - 1);
-  const margin = T * Math.sqrt(variance / BATCHES);
+  const margin = Math.max(T * Math.sqrt(variance / BATCHES), Z / 2 / Math.sqrt(losses));
   return [rate * Math.max(0, 1 - margin), rate * (1 + margin)];
 }
 

@@ -27,6 +27,13 @@ test.each([
   expect(Math.abs(hits / 400 - 0.95)).toBeLessThan(0.035);
 });
 
+test("a rate that rests on few losses is uncertain, however even it was", () => {
+  const even = Array(12).fill(1);
+  expect(
+    [Infinity, 16].map((losses) => rateInterval(1000, even, even, losses).map(Math.round).join()),
+  ).toEqual(["1000,1000", "755,1245"]);
+});
+
 test("under load, an interval covers a drift", () => {
   expect(
     requestIntervals(
