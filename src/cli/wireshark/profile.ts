@@ -139,6 +139,8 @@ function columnsOf({ kind, interfaceNames, hasIp6 }: CaptureTraits): readonly Co
 }
 
 const PREFERENCES = {
+  // The list is above the details and the bytes, which is the default only since Wireshark 4.0.
+  "gui.layout_type": "2",
   "nameres.network_name": "TRUE",
   // The lab's addresses must not be looked up in the real DNS.
   "nameres.use_external_name_resolver": "FALSE",
@@ -204,7 +206,8 @@ export function profileFiles(traits: CaptureTraits): Record<string, string> {
       "gui.zoom_level: -1",
       "gui.byte_view_show: TRUE",
       "gui.geometry_main_upper_pane: 400",
-      "gui.geometry_main_lower_pane: 300",
+      // The width of the details, beside the bytes.
+      "gui.geometry_main_lower_pane: 1050",
       // The widths name a custom column without its occurrence and resolution.
       `column.width: ${columns.map(([, format, width]) => `"${format.replace(/:-?\d:[RU]$/, "")}", ${Math.ceil(width * CHARACTER_PIXELS) + MARGIN_PIXELS}`).join(", ")}`,
     ]),
