@@ -31,6 +31,7 @@ const QUESTIONS: readonly Question[] = [
   { name: "load", argv: LOAD, status: 0 },
   { name: "check", argv: ["check"], status: 0 },
   { name: "check --to", argv: ["check", ...PATH], status: 0 },
+  { name: "bench", argv: ["bench", ...PATH], status: 0 },
   { name: "explain", argv: ["explain", ...REQUEST], isBroken: true, status: 1 },
   { name: "load --together", argv: [...LOAD, "--each-failure", "--together"], status: 0 },
 ];
