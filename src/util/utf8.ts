@@ -37,26 +37,9 @@ export function utf8Encode(text: string): Uint8Array {
   return all < 0x80 ? ascii : encodeLong(text);
 }
 
-const ARENA_BYTES = 16_384;
-
-/** Encodes many short texts into shared buffers, because allocating a buffer costs more than encoding a line. */
-export class Utf8Arena {
-  private buffer = new ArrayBuffer(0);
-  private usedBytes = 0;
-
-  /** Returns the same bytes as {@link utf8Encode}. */
-  encode(text: string): Uint8Array {
-    const { length } = text;
-    if (this.usedBytes + length > this.buffer.byteLength) {
-      this.buffer = new ArrayBuffer(Math.max(ARENA_BYTES, length));
-      this.usedBytes = 0;
-    }
-    const bytes = new Uint8Array(this.buffer, this.usedBytes, length);
-    // Only ASCII fits into one byte per character.
-    if (encoder.encodeInto(text, bytes).read < length) return encodeLong(text);
-    this.usedBytes += length;
-    return bytes;
-  }
+/** Encodes `text` into `to`, which has one byte for each character. Returns false unless the text is ASCII. */
+export function asciiInto(text: string, to: Uint8Array): boolean {
+  return encoder.encodeInto(text, to).read === text.length;
 }
 
 function encodeLong(text: string): Uint8Array {

@@ -30,7 +30,7 @@ export class HttpsFrames {
 
   private selects({ sighting, copy }: IndexedFrame): boolean {
     const { client } = copy!.packet.flow!;
-    const hello = helloIn(sighting.bytes);
+    const hello = helloIn(sighting.data.bytes);
     if (hello !== null && !this.hellos.has(hello)) {
       this.hellos.add(hello);
       this.clients.add(client);

@@ -31,7 +31,7 @@ export class PcapngFiles {
     this.staged = staged;
     capture.markEvents();
     this.merged = capture.mergedWriter({ limits });
-    this.clientFrames = new ClientFrames(capture, limits.controlPorts, this.merged.retransmissions);
+    this.clientFrames = new ClientFrames(capture, limits.controlPorts, this.merged);
     this.writers.set(MERGED_FILE, this.merged);
     for (const name of [CONNECTIONS_FILE, HTTPS_FILE])
       this.writers.set(name, capture.mergedWriter({ limits, reader: null, hasPacketsOnce: true }));

@@ -81,7 +81,7 @@ const BY_IP_PROTOCOL: Readonly<Record<number, HeaderName>> = {
 };
 
 /** VXLAN can use any port, so it is recognized by its flags and its reserved bytes. */
-const isVxlan = (view: DataView, off: number, end: number): boolean =>
+export const isVxlan = (view: DataView, off: number, end: number): boolean =>
   end >= off + VXLAN_HLEN + ETH_HLEN &&
   vxlanFlags(view, off) === VXLAN_HF_VNI &&
   view.getUint8(off + VXLAN_HLEN - 1) === 0;

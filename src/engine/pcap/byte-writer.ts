@@ -69,6 +69,18 @@ export const isShort = (lenBytes: number): boolean => lenBytes >= 4 && lenBytes 
 /** Copies at least 4 bytes without allocating. */
 export function copyShort(from: DataView, off: number, to: DataView, start: number, lenBytes: number): void {
   const last = lenBytes - 4;
-  for (let i = 0; i < last; i += 4) to.setInt32(start + i, from.getInt32(off + i, true), true);
+  let i = 0;
+  // The overhead of an iteration exceeds the cost of copying one word.
+  for (; i + 12 <= last; i += 16) {
+    const a = from.getInt32(off + i, true);
+    const b = from.getInt32(off + i + 4, true);
+    const c = from.getInt32(off + i + 8, true);
+    const d = from.getInt32(off + i + 12, true);
+    to.setInt32(start + i, a, true);
+    to.setInt32(start + i + 4, b, true);
+    to.setInt32(start + i + 8, c, true);
+    to.setInt32(start + i + 12, d, true);
+  }
+  for (; i < last; i += 4) to.setInt32(start + i, from.getInt32(off + i, true), true);
   to.setInt32(start + last, from.getInt32(off + last, true), true);
 }

@@ -22,7 +22,7 @@ export interface FrameSink {
   end(frames: readonly IndexedFrame[]): void;
 }
 
-const sizeOf = ({ sighting }: IndexedFrame): number => sighting.bytes.length + FRAME_OVERHEAD_BYTES;
+const sizeOf = ({ sighting }: IndexedFrame): number => sighting.data.length + FRAME_OVERHEAD_BYTES;
 
 export class FrameQueue {
   /** Holds the bytes of the queued frames. */
@@ -66,7 +66,7 @@ export class FrameQueue {
     if (count === 0) return;
     const ready = this.take(count);
     for (const sink of this.sinks) sink.write(ready);
-    this.buffers.releaseBefore(this.frames[0]?.sighting.bytes ?? null);
+    this.buffers.releaseBefore(this.frames[0]?.sighting.data ?? null);
   }
 
   /** Passes on all frames and ends the sinks. */

@@ -2,8 +2,10 @@
  * Links captured frames to their packets. It numbers the packets, and divides the trace records of each among its frames:
  * a frame gets those up to the packet's next frame, and a record that several copies share goes to the first of them.
  */
+
 import type { PacketType } from "../core/skb.ts";
 import type { PacketTrace, TraceRecord } from "../core/trace.ts";
+import type { ByteRange } from "./byte-range.ts";
 
 /** More records than any trace has. Infinity would be stored as a separate object in every frame. */
 const ALL_RECORDS = 0x3fffffff;
@@ -14,7 +16,7 @@ export interface Sighting {
   readonly interfaceId: number;
   /** PACKET_OUTGOING, or the type of a received frame. */
   readonly type: PacketType;
-  readonly bytes: Uint8Array;
+  readonly data: ByteRange;
   /** Null in a capture without traces. */
   readonly trace: PacketTrace | null;
   /** The number of records that the trace had. */

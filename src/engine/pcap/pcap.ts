@@ -48,10 +48,10 @@ export class PcapWriter {
   ): void {
     const at = this.out.reserve(RECORD_BYTES + lenBytes);
     const { view } = this.out;
-    view.setUint32(at, sec, true);
-    view.setUint32(at + 4, this.micro ? Math.floor(nsec / 1000) : nsec, true);
-    view.setUint32(at + 8, lenBytes, true);
-    view.setUint32(at + 12, origLen, true);
+    view.setInt32(at, sec, true);
+    view.setInt32(at + 4, this.micro ? Math.floor(nsec / 1000) : nsec, true);
+    view.setInt32(at + 8, lenBytes, true);
+    view.setInt32(at + 12, origLen, true);
     const start = at + RECORD_BYTES;
     if (from !== undefined && isShort(lenBytes)) copyShort(from, off, view, start, lenBytes);
     else this.out.bytes.set(lenBytes === bytes.length ? bytes : bytes.subarray(off, off + lenBytes), start);

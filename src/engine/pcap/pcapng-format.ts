@@ -33,3 +33,10 @@ export const OPT_PADDING = 0x8000;
 
 /** The application that the section headers of meshwire name. */
 export const APPLICATION = "meshwire";
+
+/** An option starts with its code and the length of its value, in 16 bits each. */
+export const OPTION_HEADER_BYTES = 4;
+export const MAX_OPTION_BYTES = 0xffff;
+
+/** Frames and the values of options are padded to whole words. */
+export const padded = (lenBytes: number): number => (lenBytes + 3) & ~3;

@@ -2,6 +2,7 @@
 
 import { utf8Encode } from "../../util/utf8.ts";
 import { ip6Word, isIp6 } from "../wire/ip-address.ts";
+import type { ByteRange } from "./byte-range.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { DEFAULT_SNAPLEN } from "./frame.ts";
 import { LINKTYPE_ETHERNET } from "./link-type.ts";
@@ -15,6 +16,7 @@ import {
   BYTE_ORDER_MAGIC,
   EPB_INBOUND,
   EPB_OUTBOUND,
+  MAX_OPTION_BYTES,
   NRB_RECORD_IPV4,
   NRB_RECORD_IPV6,
   OPT_COMMENT,
@@ -26,6 +28,8 @@ import {
   OPT_IF_TSRESOL,
   OPT_PADDING,
   OPT_SHB_USERAPPL,
+  OPTION_HEADER_BYTES,
+  padded,
 } from "./pcapng-format.ts";
 
 /** Secrets types `TLSK` and `WGKL`: the key log formats of NSS and WireGuard. */
@@ -34,24 +38,19 @@ export const WIREGUARD_KEY_LOG = 0x57474b4c;
 const TWO_16 = 0x1_0000;
 const TWO_32 = 0x1_0000_0000;
 const NS_PER_SEC = 1_000_000_000;
-const OPTION_HEADER_BYTES = 4;
-const MAX_OPTION_BYTES = 0xffff;
 /** The length of an enhanced packet block before the frame. */
 const EPB_FIXED_BYTES = 28;
 /** The end of the options, and the repeated length of the block. */
 const TRAILER_BYTES = 8;
-const NO_COMMENT = new Uint8Array(0);
-const NO_COMMENTS: readonly Uint8Array[] = [];
+const NO_COMMENTS = new Uint8Array(0);
 
 /** The optional fields of a frame. */
 export interface FrameOptions {
   /** The length on the wire, if the frame is truncated. */
   readonly origLen?: number;
   readonly outgoing?: boolean;
-  /** UTF-8 text. */
-  readonly comment?: Uint8Array;
-  /** Separate comments after the first. */
-  readonly further?: readonly Uint8Array[];
+  /** The result of a `CommentEncoder`. */
+  readonly comments?: Uint8Array;
   /** Identifies the frames that show the same packet on different interfaces. */
   readonly packetId?: number | bigint;
 }
@@ -128,50 +127,47 @@ export class PcapngWriter {
     interfaceId: number,
     sec: number,
     nsec: number,
-    bytes: Uint8Array,
+    bytes: ByteRange,
     options: FrameOptions = {},
   ): void {
-    const {
-      origLen = bytes.length,
-      outgoing,
-      further = NO_COMMENTS,
-      comment = NO_COMMENT,
-      packetId,
-    } = options;
-    let optionBytes =
-      commentOptionBytes(comment) +
+    const { origLen = bytes.length, outgoing, comments = NO_COMMENTS, packetId } = options;
+    const optionBytes =
+      comments.length +
       (outgoing === undefined ? 0 : OPTION_HEADER_BYTES + 4) +
       (packetId === undefined ? 0 : OPTION_HEADER_BYTES + 8);
-    for (let i = 0; i < further.length; i++) optionBytes += commentOptionBytes(further[i]);
     const lenBytes = EPB_FIXED_BYTES + padded(bytes.length) + optionBytes + TRAILER_BYTES;
-    // Every captured frame passes here, so the block is reserved once and filled in place.
+    // Every captured frame passes here, so the block is reserved once and filled in place. `setInt32` writes the same
+    // bytes as `setUint32`, which V8's mid-tier compiler does not inline.
     const start = this.out.reserve(lenBytes);
     const { view, bytes: to } = this.out;
-    view.setUint32(start, BLOCK_EPB, true);
-    view.setUint32(start + 4, lenBytes, true);
-    view.setUint32(start + 8, interfaceId, true);
+    view.setInt32(start, BLOCK_EPB, true);
+    view.setInt32(start + 4, lenBytes, true);
+    view.setInt32(start + 8, interfaceId, true);
     setTimestamp(view, start + 12, sec, nsec);
-    view.setUint32(start + 20, bytes.length, true);
-    view.setUint32(start + 24, origLen, true);
-    let at = setPadded(view, to, start + EPB_FIXED_BYTES, bytes);
-    at = setComment(view, to, at, comment);
-    for (let i = 0; i < further.length; i++) at = setComment(view, to, at, further[i]);
+    view.setInt32(start + 20, bytes.length, true);
+    view.setInt32(start + 24, origLen, true);
+    let at = start + EPB_FIXED_BYTES + padded(bytes.length);
+    // The frame overwrites all of its last word except the padding.
+    if (bytes.length > 0) view.setInt32(at - 4, 0);
+    bytes.copyTo(this.out, start + EPB_FIXED_BYTES);
+    if (comments.length > 0) to.set(comments, at);
+    at += comments.length;
     if (outgoing !== undefined) {
-      view.setUint32(at, optionHeader(OPT_EPB_FLAGS, 4), true);
-      view.setUint32(at + 4, outgoing ? EPB_OUTBOUND : EPB_INBOUND, true);
+      view.setInt32(at, optionHeader(OPT_EPB_FLAGS, 4), true);
+      view.setInt32(at + 4, outgoing ? EPB_OUTBOUND : EPB_INBOUND, true);
       at += 8;
     }
     if (packetId !== undefined) {
-      view.setUint32(at, optionHeader(OPT_EPB_PACKETID, 8), true);
+      view.setInt32(at, optionHeader(OPT_EPB_PACKETID, 8), true);
       if (typeof packetId === "bigint") view.setBigUint64(at + 4, packetId, true);
       else {
-        view.setUint32(at + 4, packetId, true);
-        view.setUint32(at + 8, Math.floor(packetId / TWO_32), true);
+        view.setInt32(at + 4, packetId, true);
+        view.setInt32(at + 8, Math.floor(packetId / TWO_32), true);
       }
       at += 12;
     }
-    view.setUint32(at, OPT_END, true);
-    view.setUint32(at + 4, lenBytes, true);
+    view.setInt32(at, OPT_END, true);
+    view.setInt32(at + 4, lenBytes, true);
   }
 
   /** Removes and returns the next part of the file. The bytes are valid until the next block is added. */
@@ -207,34 +203,13 @@ export class PcapngWriter {
   }
 }
 
-const padded = (lenBytes: number): number => (lenBytes + 3) & ~3;
-
 const optionHeader = (code: number, lenBytes: number): number => code | (lenBytes << 16);
-
-const commentOptionBytes = ({ length }: Uint8Array): number =>
-  length > 0 ? OPTION_HEADER_BYTES + padded(Math.min(length, MAX_OPTION_BYTES)) : 0;
-
-/** Writes a comment option at `at`, and returns the offset after it. */
-function setComment(view: DataView, to: Uint8Array, at: number, comment: Uint8Array): number {
-  if (comment.length === 0) return at;
-  const kept = comment.length > MAX_OPTION_BYTES ? comment.subarray(0, MAX_OPTION_BYTES) : comment;
-  view.setUint32(at, optionHeader(OPT_COMMENT, kept.length), true);
-  return setPadded(view, to, at + OPTION_HEADER_BYTES, kept);
-}
-
-/** Writes `bytes` at `at`, pads them with zeros to whole words, and returns the offset after them. */
-function setPadded(view: DataView, to: Uint8Array, at: number, bytes: Uint8Array): number {
-  const end = at + padded(bytes.length);
-  if (end > at) view.setUint32(end - 4, 0);
-  to.set(bytes, at);
-  return end;
-}
 
 /** Writes a time as 64 bits of nanoseconds. It multiplies in two halves, which are exact in a double. */
 function setTimestamp(view: DataView, at: number, sec: number, nsec: number): void {
   const upper = (sec >>> 16) * NS_PER_SEC;
   const carry = Math.floor(upper / TWO_16);
   const lower = (upper - carry * TWO_16) * TWO_16 + (sec & 0xffff) * NS_PER_SEC + nsec;
-  view.setUint32(at, carry + Math.floor(lower / TWO_32), true);
-  view.setUint32(at + 4, lower, true);
+  view.setInt32(at, carry + Math.floor(lower / TWO_32), true);
+  view.setInt32(at + 4, lower, true);
 }

@@ -3,6 +3,7 @@
  * capturing a frame costs one copy. With a {@link FrameQueue}, it passes the frames on instead, and holds only those
  * that a sink gives back.
  */
+
 import { devSetPromiscuity } from "../core/dev-rx-flags.ts";
 import type { CaptureTemplate } from "../core/flow-cache/capture-template.ts";
 import { type BatchTap, IFF_LOOPBACK, type NetDevice } from "../core/net-device.ts";
@@ -13,6 +14,8 @@ import { SEC, type Sim } from "../sim/sim.ts";
 import { WaitQueue } from "../sim/wait-queue.ts";
 import { EPOCH_SECONDS } from "../sim/wall-clock.ts";
 import { ETH_P_IP, isIpEtherType } from "../wire/ethernet.ts";
+import { ByteRange } from "./byte-range.ts";
+import { isShort } from "./byte-writer.ts";
 import type { CapturedFrame } from "./frame.ts";
 import type { FrameQueue } from "./frame-queue.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_RAW } from "./link-type.ts";
@@ -207,9 +210,9 @@ export class Recorder implements BatchTap, LossWatcher {
     const traceCount = trace === null ? 0 : trace.records.length;
     const tick = trace === null ? 0 : trace.tick();
     if (this.queue !== null) {
-      const bytes = this.queue.buffers.add(skb, frameOff);
-      this.output?.frame(interfaceId, timeNs, skb, frameOff, bytes);
-      this.queue.add({ timeNs, interfaceId, type, bytes, trace, traceCount, tick });
+      const data = this.queue.buffers.add(skb, frameOff);
+      this.output?.frame(interfaceId, timeNs, skb, frameOff, isShort(lenBytes) ? null : data.bytes);
+      this.queue.add({ timeNs, interfaceId, type, data, trace, traceCount, tick });
       return;
     }
     this.frames.add(timeNs, interfaceId * 8 + type, skb.words, frameOff, lenBytes, traceCount);
@@ -218,9 +221,16 @@ export class Recorder implements BatchTap, LossWatcher {
   }
 
   /** Holds a frame that went to the queue. */
-  hold({ timeNs, interfaceId, type, bytes, trace, traceCount, tick }: Sighting): void {
-    const words = new Int32Array(bytes.buffer);
-    this.frames.add(timeNs, interfaceId * 8 + type, words, bytes.byteOffset, bytes.length, traceCount);
+  hold({ timeNs, interfaceId, type, data, trace, traceCount, tick }: Sighting): void {
+    const { buffer, byteOffset } = data.view;
+    this.frames.add(
+      timeNs,
+      interfaceId * 8 + type,
+      new Int32Array(buffer),
+      byteOffset + data.off,
+      data.length,
+      traceCount,
+    );
     this.holdTrace(trace, tick);
   }
 
@@ -310,7 +320,7 @@ export class Recorder implements BatchTap, LossWatcher {
       timeNs: this.frameTimeNs(index),
       interfaceId: this.frameInterface(index),
       type: this.framePacketType(index),
-      bytes: this.frameBytes(index),
+      data: ByteRange.of(this.frameBytes(index)),
       trace: this.frameTrace(index),
       traceCount: this.frameTraceCount(index),
       tick: this.frameTick(index),

@@ -1,4 +1,5 @@
 /** Writes capture files from frames as data. Both functions accept what `readCapture` returns. */
+
 import {
   aBoolean,
   anInteger,
@@ -9,7 +10,8 @@ import {
   options,
   someBytes,
 } from "../../util/arguments.ts";
-import { utf8Encode } from "../../util/utf8.ts";
+import { ByteRange } from "./byte-range.ts";
+import { CommentEncoder } from "./comment-encoder.ts";
 import { type CaptureSecrets, DEFAULT_SNAPLEN } from "./frame.ts";
 import { LINKTYPE_ETHERNET } from "./link-type.ts";
 import { PcapWriter } from "./pcap.ts";
@@ -116,10 +118,14 @@ export function writePcap(capture: CaptureToWrite): Uint8Array {
 export function writePcapng(capture: CaptureToWrite): Uint8Array {
   const { interfaces, frames, secrets, comment: fileComment } = checked(capture, "writePcapng");
   const writer = new PcapngWriter(fileComment);
+  const encoder = new CommentEncoder();
   for (const { name = "", description = "", linkType } of interfaces)
     writer.addInterface(name, description, linkType);
   for (const { type, bytes } of secrets) writer.addSecrets(type, bytes);
   for (const { bytes, sec = 0, nsec = 0, interfaceId = 0, comment = "", ...fields } of frames)
-    writer.addFrame(interfaceId, sec, nsec, bytes, { ...fields, comment: utf8Encode(comment) });
+    writer.addFrame(interfaceId, sec, nsec, ByteRange.of(bytes), {
+      ...fields,
+      comments: encoder.encode([comment]),
+    });
   return writer.finish();
 }

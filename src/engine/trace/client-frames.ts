@@ -1,24 +1,25 @@
 /** Gives each frame of the clients' view a comment with the whole journey of its packet. */
-import { Utf8Arena } from "../../util/utf8.ts";
+import { CommentEncoder } from "../pcap/comment-encoder.ts";
 import type { ClientFlow, IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { ClientView, type ViewedCapture } from "./client-view.ts";
 import { joined, type Loss, lossText, ruleComments } from "./comment-summary.ts";
 import {
-  CommentCache,
-  dividedLines,
   type FrameComment,
   filterText,
   repeatText,
+  stepComments,
   type WrittenComment,
 } from "./frame-comment.ts";
 import { pathThrough } from "./frame-path.ts";
-import { MERGED_FILE } from "./merge.ts";
+import { MERGED_FILE, type MergedWriter } from "./merge.ts";
 import { hasArrived, interfaceLabel } from "./packet-fate.ts";
-import type { Repeat, Retransmissions } from "./retransmissions.ts";
+import type { Repeat } from "./retransmissions.ts";
 
 /** A frame lists at most this many of the replies that were lost before it. */
 const MAX_LOST_REPLIES = 20;
+/** The number of flows whose previous journey is kept. */
+const MAX_JOURNEYS = 512;
 
 /** Consecutive or selected frames, and the comment of each. */
 export interface CommentedFrames<Comment = WrittenComment> {
@@ -27,11 +28,10 @@ export interface CommentedFrames<Comment = WrittenComment> {
 }
 
 interface Journey extends WrittenComment {
-  /** The summary, which `bytes` encodes. */
-  readonly text: string;
+  readonly hasAllInterfaces: boolean;
   readonly interfaceIds: readonly number[];
   /** The steps from each frame of the path to the next. */
-  readonly hops: readonly FrameComment[];
+  readonly hops: FrameComment[];
 }
 
 interface LostReply {
@@ -42,23 +42,19 @@ interface LostReply {
 export class ClientFrames {
   private readonly capture: ViewedCapture;
   private readonly interfaces: readonly RecordedInterface[];
-  private readonly retransmissions: Retransmissions;
+  private readonly merged: MergedWriter;
   private readonly view: ClientView;
-  private readonly arena = new Utf8Arena();
+  private readonly encoder = new CommentEncoder();
   private readonly labels: string[] = [];
   /** A client never sees a lost reply, so the next frame of its connection reports it. */
   private readonly lostReplies = new WeakMap<ClientFlow["client"], LostReply[]>();
-  /** The previous journey of each flow in this batch. The next packet usually has the same. */
-  private journeys = new Map<ClientFlow, Journey>();
-  /** Those of the previous batch. With many flows, a batch has only a few packets of each. */
-  private olderJourneys = new Map<ClientFlow, Journey>();
-  private readonly encodedHops = new Map<FrameComment, { label: string; comments: Uint8Array[] }>();
+  /** The previous journey of each recent flow. The next packet usually has the same. */
+  private readonly journeys = new Map<ClientFlow, Journey>();
   private batch: CommentedFrames<FrameComment> = { frames: [], comments: [] };
-  private otherHops: CommentCache | null = null;
 
-  /** Connections on `controlPorts` are omitted. */
-  constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>, retransmissions: Retransmissions) {
-    this.retransmissions = retransmissions;
+  /** Connections on `controlPorts` are omitted. `merged` has commented on each batch before it comes here. */
+  constructor(capture: ViewedCapture, controlPorts: ReadonlySet<number>, merged: MergedWriter) {
+    this.merged = merged;
     this.capture = capture;
     this.interfaces = capture.recorder.interfaces;
     this.view = new ClientView(capture, controlPorts);
@@ -78,10 +74,6 @@ export class ClientFrames {
         comments.push(this.commentOf(frame, packet.flow!));
       } else if (packet.frames[0] === frame && packet.flow !== null) this.noteIfLost(frame, packet.flow);
     }
-    this.olderJourneys = this.journeys;
-    this.journeys = new Map();
-    this.encodedHops.clear();
-    this.otherHops = null;
     this.batch = { frames: [], comments: [] };
     return { frames, comments };
   }
@@ -101,11 +93,12 @@ export class ClientFrames {
     const path = pathThrough(frame);
     let journey = this.journeys.get(flow);
     if (journey === undefined || !this.describes(journey, path)) {
-      journey = this.journeyOf(path, this.olderJourneys.get(flow));
+      journey = this.journeyOf(path);
+      if (this.journeys.size >= MAX_JOURNEYS) this.journeys.clear();
       this.journeys.set(flow, journey);
     }
     const lost = this.lostReplies.get(flow.client);
-    const repeat = this.retransmissions.of(frame.copy!.packet);
+    const repeat = this.merged.retransmissions.of(frame.copy!.packet);
     if (lost === undefined && repeat === null) return journey;
     this.lostReplies.delete(flow.client);
     return this.withLosses(journey, path.at(-1)!, repeat, lost ?? []);
@@ -132,30 +125,40 @@ export class ClientFrames {
     ];
     const lines = lost.map(({ packetId, loss }) => `lost reply, packet ${packetId}: ${lossText(loss)}`);
     lines.push(...ruleComments(lost.map((one) => one.loss)));
-    return {
-      bytes: this.arena.encode(parts.reduce(joined)),
-      further: [journey.bytes, ...journey.further, ...lines.map((line) => this.arena.encode(line))],
-      tunnels: [],
-    };
+    const { encoder } = this;
+    const options = encoder.join([
+      encoder.encode([parts.reduce(joined)]),
+      journey.options,
+      encoder.encode(lines),
+    ]);
+    return { options, tunnels: [] };
   }
 
   private describes(journey: Journey, path: readonly IndexedFrame[]): boolean {
-    if (journey.hops.length !== path.length) return false;
+    if (journey.hops.length !== path.length || journey.hasAllInterfaces !== this.capture.hasAllInterfaces)
+      return false;
     for (let i = 0; i < path.length; i++) {
       if (journey.interfaceIds[i] !== path[i].sighting.interfaceId) return false;
-      if (journey.hops[i].steps !== this.hopOf(path, i).steps) return false;
+      const hop = this.hopOf(path, i);
+      if (journey.hops[i] === hop) continue;
+      if (!isSameHop(journey.hops[i], hop)) return false;
+      // The cache of comments has started again, so the next packets will have this object.
+      journey.hops[i] = hop;
     }
     return true;
   }
 
-  private journeyOf(path: readonly IndexedFrame[], older: Journey | undefined): Journey {
+  private journeyOf(path: readonly IndexedFrame[]): Journey {
     const hops = path.map((_, i) => this.hopOf(path, i));
-    const text = this.outcome(path.at(-1)!, hops.at(-1)!) + this.changesAlong(path, hops);
-    if (older?.text === text && this.describes(older, path)) return older;
-    const further: Uint8Array[] = [];
-    for (let i = 0; i < hops.length; i++) further.push(...this.encodeHop(this.labelOf(path[i]), hops[i]));
+    const texts = [this.outcome(path.at(-1)!, hops.at(-1)!) + this.changesAlong(path, hops)];
+    for (let i = 0; i < hops.length; i++) {
+      const { steps, loss } = hops[i];
+      const label = `[${this.labelOf(path[i])}]`;
+      texts.push(...stepComments(steps === "" ? label : `${label}\n${steps}`, loss));
+    }
     const interfaceIds = path.map(({ sighting }) => sighting.interfaceId);
-    return { interfaceIds, hops, text, bytes: this.arena.encode(text), further, tunnels: [] };
+    const { hasAllInterfaces } = this.capture;
+    return { interfaceIds, hops, hasAllInterfaces, options: this.encoder.encode(texts), tunnels: [] };
   }
 
   /** Lists the changes by machine. It omits the ends of tunnels. */
@@ -172,17 +175,6 @@ export class ClientFrames {
         named = name;
       }
     return text;
-  }
-
-  /** Returns the comments for one interface of a journey. */
-  private encodeHop(label: string, hop: FrameComment): readonly Uint8Array[] {
-    const known = this.encodedHops.get(hop);
-    if (known?.label === label) return known.comments;
-    const texts = dividedLines(hop.steps === "" ? `[${label}]` : `[${label}]\n${hop.steps}`);
-    if (hop.loss !== null) texts.push(...ruleComments([hop.loss]));
-    const comments = texts.map((text) => this.arena.encode(text));
-    this.encodedHops.set(hop, { label, comments });
-    return comments;
   }
 
   private outcome(last: IndexedFrame, { loss }: FrameComment): string {
@@ -204,13 +196,20 @@ export class ClientFrames {
       if (isSameRange && (to === from || frame.copy!.records[to - 1] === copy.records[to - 1]))
         return comments[at];
     }
-    this.otherHops ??= new CommentCache({ interfaces: this.interfaces });
-    return this.otherHops.of({ sighting: frame.sighting, number: frame.number, copy, from, to });
+    return this.merged.comments.of({ sighting: frame.sighting, number: frame.number, copy, from, to });
   }
 
   private labelOf({ sighting }: IndexedFrame): string {
     return this.labels[sighting.interfaceId];
   }
+}
+
+function isSameHop(a: FrameComment, b: FrameComment): boolean {
+  return (
+    a.steps === b.steps &&
+    a.loss?.text === b.loss?.text &&
+    a.changes.every(({ text }, i) => text === b.changes[i]?.text)
+  );
 }
 
 function lostRepliesText({ packetId, loss }: LostReply, count: number): string {

@@ -90,7 +90,7 @@ export class ClientView {
 
   /** Returns null for control traffic, and for a request that the client sent before the capture. */
   private classify(first: IndexedFrame): ClientFlow | null {
-    const view = viewOf(first.sighting.bytes);
+    const view = viewOf(first.sighting.data.bytes);
     const ip = innermostIp(view, this.interfaces[first.sighting.interfaceId].linkType);
     // The later ICMPv6 types are neighbour discovery and MLD.
     if (ip < 0 || icmpv6TypeAt(view, ip) > ICMPV6_ECHO_REPLY) return null;
@@ -165,8 +165,8 @@ export class ClientView {
     return flow;
   }
 
-  private endpointsOf({ sighting: { bytes, interfaceId } }: IndexedFrame): Endpoints | null {
-    const view = viewOf(bytes);
+  private endpointsOf({ sighting: { data, interfaceId } }: IndexedFrame): Endpoints | null {
+    const view = viewOf(data.bytes);
     const ip = innermostIp(view, this.interfaces[interfaceId].linkType);
     return ip < 0 ? null : endpointsAt(view, ip);
   }

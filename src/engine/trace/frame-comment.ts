@@ -1,6 +1,7 @@
 /** Words and encodes the comments of frames. The packets of a flow mostly have the same comment at an interface. */
-import { Utf8Arena } from "../../util/utf8.ts";
-import type { TraceRecord } from "../core/trace.ts";
+
+import { TRACE_DROP, TRACE_IPVS, TRACE_NAT, type TraceRecord } from "../core/trace.ts";
+import { CommentEncoder } from "../pcap/comment-encoder.ts";
 import type { IndexedFrame } from "../pcap/packet-index.ts";
 import type { RecordedInterface } from "../pcap/recorder.ts";
 import { traceLines, traceText } from "./comment.ts";
@@ -15,7 +16,7 @@ import {
   nextHopText,
   ruleComments,
 } from "./comment-summary.ts";
-import { eventsOf, kindOf } from "./events.ts";
+import { eventsOf } from "./events.ts";
 import { isDiscard } from "./frame-fate.ts";
 import type { Repeat } from "./retransmissions.ts";
 import type { Tunnel } from "./tunnels.ts";
@@ -28,11 +29,10 @@ const MAX_KEPT_COMMENTS = 4096;
 const COMMENT_LENGTH = 230;
 const NO_RECORDS: readonly TraceRecord[] = [];
 
-/** The comments of a frame, in UTF-8. */
+/** The comments of a frame. The first is one line, because Wireshark's columns show a line break as `\n`. */
 export interface WrittenComment {
-  /** The first comment. It is one line, because Wireshark's columns show a line break as `\n`. */
-  readonly bytes: Uint8Array;
-  readonly further: readonly Uint8Array[];
+  /** The comments as pcapng options. */
+  readonly options: Uint8Array;
   readonly tunnels: readonly Tunnel[];
 }
 
@@ -52,7 +52,7 @@ export interface CommentSource {
 }
 
 /** Divides lines among as few comments as Wireshark shows in full. */
-export function dividedLines(text: string): string[] {
+function dividedLines(text: string): string[] {
   const texts: string[] = [];
   let from = 0;
   while (text.length - from > COMMENT_LENGTH) {
@@ -64,6 +64,11 @@ export function dividedLines(text: string): string[] {
   }
   if (from < text.length) texts.push(text.slice(from));
   return texts;
+}
+
+/** Returns the comments that follow a summary. */
+export function stepComments(steps: string, loss: Loss | null): string[] {
+  return loss === null ? dividedLines(steps) : [...dividedLines(steps), ...ruleComments([loss])];
 }
 
 /** Says why a packet is a retransmission, with the filter for the lost packet; or returns "". */
@@ -79,11 +84,12 @@ export const filterText = (packetId: number, file: string): string =>
 export class CommentCache {
   private readonly byInterface: FrameComment[][] = [];
   private readonly byConnection = new Map<unknown, FrameComment[]>();
-  private readonly arena = new Utf8Arena();
+  private readonly encoder = new CommentEncoder();
   private readonly source: CommentSource;
   private readonly interfaces: readonly RecordedInterface[];
   private count = 0;
-  private describesState = false;
+  /** The lists of comments that have one about a drop. */
+  private readonly withDrops = new Set<FrameComment[]>();
 
   constructor(source: CommentSource) {
     this.source = source;
@@ -92,15 +98,24 @@ export class CommentCache {
 
   /** Whether the cache may serve later batches, as long as no machine's configuration changes. */
   get isReusable(): boolean {
-    return this.count <= MAX_KEPT_COMMENTS && !this.describesState;
+    return this.count <= MAX_KEPT_COMMENTS;
+  }
+
+  /** Call it before each batch. The description of a drop reads state, such as a path MTU, that is not configuration. */
+  forgetDrops(): void {
+    for (const recent of this.withDrops) recent.length = 0;
+    this.withDrops.clear();
   }
 
   /** Returns the comment of a frame: what happened to the packet between this frame and its next one. A drop that is no loss is worded `discard`, so that a filter for `drop` finds only losses. */
   of(frame: IndexedFrame): FrameComment {
-    const { interfaceId, type, bytes } = frame.sighting;
+    const { interfaceId, type, data } = frame.sighting;
     const all = frame.copy?.records ?? NO_RECORDS;
     const to = Math.min(frame.to, all.length);
-    const discards = to > frame.from && isDiscard(all[to - 1], bytes, this.interfaces[interfaceId]);
+    const discards =
+      to > frame.from &&
+      all[to - 1].kind === TRACE_DROP &&
+      isDiscard(all[to - 1], data.bytes, this.interfaces[interfaceId]);
     // Most comments name no connection, and these need neither a search for one nor a hash.
     const place = interfaceId * 8 + type;
     while (this.byInterface.length <= place) this.byInterface.push([]);
@@ -121,17 +136,11 @@ export class CommentCache {
     const { loss, changes, steps } = comment;
     const start = joined(lossText(loss), repeatText(repeat));
     const summary = joined(start, this.changesAt(changes, this.interfaces[frame.sighting.interfaceId]));
-    return { ...comment, bytes: this.arena.encode(summary), further: this.encodeSteps(steps, loss) };
+    return { ...comment, options: this.encoder.encode([summary, ...stepComments(steps, loss)]) };
   }
 
   private changesAt(changes: readonly Change[], { machine }: RecordedInterface): string {
     return changesText(changes, this.source.hasAllInterfaces?.() === true ? machine : "");
-  }
-
-  private encodeSteps(steps: string, loss: Loss | null): Uint8Array[] {
-    const texts = dividedLines(steps);
-    if (loss !== null) texts.push(...ruleComments([loss]));
-    return texts.map((text) => this.arena.encode(text));
   }
 
   private commentsOf(connection: unknown): FrameComment[] {
@@ -154,13 +163,12 @@ export class CommentCache {
     const changes = changesOf(lines);
     const summary = joined(lossText(loss), this.changesAt(changes, at)) || nextHopText(lines);
     const firstStep = summary === "" ? (lines[0]?.text ?? "") : "";
-    const bytes = this.arena.encode(summary + firstStep);
-    const further = this.encodeSteps(summary === "" ? steps.slice(firstStep.length + 1) : steps, loss);
+    const further = stepComments(summary === "" ? steps.slice(firstStep.length + 1) : steps, loss);
+    const options = this.encoder.encode([summary + firstStep, ...further]);
     const tunnels = eventsOf(records, "tunnel");
-    const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, bytes, further };
+    const comment = { records, tunnels, isDiscard: discards, loss, changes, steps, options };
     this.count++;
-    // The description of a drop reads state, such as a path MTU, that is not configuration.
-    this.describesState ||= records.some((record) => kindOf(record) === "drop");
+    if (loss !== null) this.withDrops.add(recent);
     if (recent.unshift(comment) > CACHED_COMMENTS) recent.pop();
     return comment;
   }
@@ -169,8 +177,8 @@ export class CommentCache {
 /** Returns the first conntrack or IPVS connection that translated the packet, or null. Such a comment fits no other flow. */
 function connectionIn(all: readonly TraceRecord[], from: number, to: number): unknown {
   for (let i = from; i < to; i++) {
-    const kind = kindOf(all[i]);
-    if (kind === "nat" || kind === "ipvs") return all[i].ref;
+    const { kind } = all[i];
+    if (kind === TRACE_NAT || kind === TRACE_IPVS) return all[i].ref;
   }
   return null;
 }

@@ -3,14 +3,14 @@
  * capture stays whole. Of a large one, the start of each conversation stays, and the packets that open or close a
  * connection, are retransmitted or are dropped. A packet stays with all its frames or with none.
  */
-import type { PacketTrace, TraceRecord } from "../core/trace.ts";
+import { type PacketTrace, TRACE_RETRANSMIT, type TraceRecord } from "../core/trace.ts";
 import { viewOf } from "../packet/decode.ts";
 import { FRAME_OVERHEAD_BYTES, type FrameSink } from "../pcap/frame-queue.ts";
 import type { IndexedFrame, IndexedPacket } from "../pcap/packet-index.ts";
 import type { Recorder } from "../pcap/recorder.ts";
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN } from "../wire/tcp.ts";
 import { isHarmless } from "./drop-text.ts";
-import { eventOf, kindOf } from "./events.ts";
+import { eventOf } from "./events.ts";
 import { tcpFlagsAt } from "./frame-fate.ts";
 import { conversationKey, endpointsAt, innermostIp } from "./inner-packet.ts";
 
@@ -54,7 +54,7 @@ export class FrameSelection implements FrameSink {
       if (packet.frames[0] === frame && this.selects(packet)) packet.isSelected = true;
       if (!packet.isSelected) continue;
       this.recorder.hold(frame.sighting);
-      this.heldBytes += frame.sighting.bytes.length + FRAME_OVERHEAD_BYTES;
+      this.heldBytes += frame.sighting.data.length + FRAME_OVERHEAD_BYTES;
       if (this.heldBytes > ADMIT_BYTES) this.fullNs ??= frame.sighting.timeNs;
     }
   }
@@ -93,8 +93,8 @@ export class FrameSelection implements FrameSink {
   }
 
   /** Returns null for a frame without IPv4. */
-  private headersOf({ sighting: { bytes, interfaceId } }: IndexedFrame): FrameHeaders | null {
-    const view = viewOf(bytes);
+  private headersOf({ sighting: { data, interfaceId } }: IndexedFrame): FrameHeaders | null {
+    const view = viewOf(data.bytes);
     const ip = innermostIp(view, this.recorder.interfaces[interfaceId].linkType);
     return ip < 0 ? null : { key: conversationKey(endpointsAt(view, ip)), flags: tcpFlagsAt(view, ip) };
   }
@@ -114,6 +114,6 @@ function hasLoss({ frames }: IndexedPacket): boolean {
 function showsLoss(records: readonly TraceRecord[]): boolean {
   const drop = eventOf(records.at(-1), "drop");
   return drop === undefined
-    ? records.some((record) => kindOf(record) === "retransmit")
+    ? records.some((record) => record.kind === TRACE_RETRANSMIT)
     : !isHarmless(drop.reason);
 }

@@ -3,7 +3,7 @@
  * interface, also when an ICMP error quotes them.
  */
 
-import { walkHeaders } from "../packet/headers.ts";
+import { isVxlan, walkHeaders } from "../packet/headers.ts";
 import { LINKTYPE_RAW } from "../pcap/link-type.ts";
 import { ARP_LEN, arpSpa, arpTpa } from "../wire/arp.ts";
 import { ETH_HLEN, ETH_P_ARP, ETH_P_IP, ethType } from "../wire/ethernet.ts";
@@ -17,6 +17,7 @@ import { ipDaddr, ipFragOff, ipHeaderLen, ipProtocol, ipSaddr, ipTtl, isIp6Heade
 import { formatIp, formatIpPort, readIp6 } from "../wire/ip-address.ts";
 import { IP_HLEN, IP_OFFSET, IPPROTO_ICMP, IPPROTO_ICMPV6, IPPROTO_TCP, IPPROTO_UDP } from "../wire/ipv4.ts";
 import { IP6_HLEN } from "../wire/ipv6.ts";
+import { UDP_HLEN } from "../wire/udp.ts";
 
 const PORTS = 4;
 
@@ -28,7 +29,7 @@ export const outermostIp = (linkType: number): number => (linkType === LINKTYPE_
  * A malformed header counts, because the kernel's drop of it is of interest. One that an ICMP error quotes does not.
  */
 export function innermostIp(view: DataView, linkType: number): number {
-  if (linkType !== LINKTYPE_RAW && isPlainTcp(view)) return ETH_HLEN;
+  if (linkType !== LINKTYPE_RAW && isPlain(view)) return ETH_HLEN;
   let ip = -1;
   for (const { name, off, end } of walkHeaders(view, linkType === LINKTYPE_RAW ? "ip" : "ethernet")) {
     if (name === "icmp" || name === "icmp6") break;
@@ -38,11 +39,14 @@ export function innermostIp(view: DataView, linkType: number): number {
   return ip;
 }
 
-/** Most frames are TCP over IPv4 without a tunnel, and need no walk through their headers. */
-const isPlainTcp = (view: DataView): boolean =>
-  view.byteLength >= ETH_HLEN + IP6_HLEN &&
-  ethType(view, 0) === ETH_P_IP &&
-  ipProtocol(view, ETH_HLEN) === IPPROTO_TCP;
+/** Most frames are TCP or UDP over IPv4 without a tunnel, and need no walk through their headers. */
+function isPlain(view: DataView): boolean {
+  const end = view.byteLength;
+  if (end < ETH_HLEN + IP6_HLEN || ethType(view, 0) !== ETH_P_IP) return false;
+  const proto = ipProtocol(view, ETH_HLEN);
+  if (proto !== IPPROTO_UDP) return proto === IPPROTO_TCP;
+  return !isVxlan(view, ETH_HLEN + ipHeaderLen(view, ETH_HLEN) + UDP_HLEN, end);
+}
 
 /** The protocol, addresses, ports and TTL of a packet. */
 export interface Endpoints {

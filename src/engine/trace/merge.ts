@@ -3,10 +3,11 @@
  * their comments and packet IDs, and the interfaces, host names and secrets, each before the frames that need it.
  */
 
-import { utf8Encode } from "../../util/utf8.ts";
 import { PACKET_OUTGOING } from "../core/skb.ts";
 import { viewOf } from "../packet/decode.ts";
+import { ByteRange } from "../pcap/byte-range.ts";
 import { type CaptureLimits, NO_LIMITS } from "../pcap/capture-limits.ts";
+import { CommentEncoder } from "../pcap/comment-encoder.ts";
 import { espKeyTable } from "../pcap/esp-keys.ts";
 import { claimRecords, type IndexedFrame, PacketIndex } from "../pcap/packet-index.ts";
 import { PcapngWriter, TLS_KEY_LOG, WIREGUARD_KEY_LOG } from "../pcap/pcapng.ts";
@@ -55,6 +56,8 @@ export function vxlanPortsInComment(comment: string): number[] {
 
 /** Decodes encrypted payloads for frame comments. */
 export interface FrameReader {
+  /** A quick test of every frame. If it returns false, `lines` does not need the frame. */
+  mayDecode(frame: ByteRange, linkType: number): boolean;
   /**
    * Returns the decoded lines of a frame, or none if it is of another protocol. Frames of an interface come
    * in order, and `frame` is valid only during the call.
@@ -91,12 +94,14 @@ export interface MergeSource extends CommentSource, LossSource {
 export class MergedWriter {
   private readonly source: MergeSource;
   private readonly writer = new PcapngWriter("", FILE_COMMENT_BYTES);
+  private readonly encoder = new CommentEncoder();
   private readonly limits: CaptureLimits;
   /** The number of frames that have been written. */
   frameCount = 0;
   private eventCount = 0;
   private interfaceCount = 0;
-  private comments: CommentCache | null = null;
+  /** The comments of the latest batch. */
+  comments: CommentCache;
   readonly retransmissions: Retransmissions;
   private configGeneration = 0;
   private readonly writtenNames = new Map<number, string>();
@@ -107,6 +112,7 @@ export class MergedWriter {
 
   constructor(source: MergeSource) {
     this.source = source;
+    this.comments = new CommentCache(source);
     this.retransmissions = new Retransmissions(source);
     this.limits = source.limits ?? NO_LIMITS;
   }
@@ -164,28 +170,31 @@ export class MergedWriter {
   /** Returns the cache of comments. It starts again after a change, because a comment can name a device or an MTU. */
   private currentComments(): CommentCache {
     const generation = this.source.configGeneration();
-    if (this.comments === null || !this.comments.isReusable || generation !== this.configGeneration)
+    if (!this.comments.isReusable || generation !== this.configGeneration)
       this.comments = new CommentCache(this.source);
+    this.comments.forgetDrops();
     this.configGeneration = generation;
     return this.comments;
   }
 
   private writeFrame({ sighting, number, copy }: IndexedFrame, comment: WrittenComment): void {
-    const { timeNs, interfaceId, type, bytes } = sighting;
+    const { timeNs, interfaceId, type, data } = sighting;
     for (let i = 0; i < comment.tunnels.length; i++) this.noteTunnel(comment.tunnels[i]);
     const { linkType } = this.source.interfaces[interfaceId];
+    const { reader } = this.source;
     // The reader reassembles streams, so it also needs the frames that the filter rejects.
-    const decoded = this.source.reader?.lines(bytes, linkType, interfaceId) ?? NO_LINES;
+    const decoded = reader?.mayDecode(data, linkType)
+      ? reader.lines(data.bytes, linkType, interfaceId)
+      : NO_LINES;
     const { filter, snapLen } = this.limits;
-    if (filter !== null && !filter(bytes, viewOf(bytes), 0, bytes.length, linkType)) return;
-    const kept = bytes.length > snapLen ? bytes.subarray(0, snapLen) : bytes;
+    if (filter !== null && !filter(data.bytes, viewOf(data.bytes), 0, data.length, linkType)) return;
+    const kept = data.length > snapLen ? new ByteRange(data.view, data.off, snapLen, null) : data;
     this.frameCount++;
-    const written = decoded.length === 0 ? comment : withLines(comment, decoded);
+    const written = decoded.length === 0 ? comment.options : this.withLines(comment.options, decoded);
     this.writer.addFrame(interfaceId, wallSec(timeNs), wallNsec(timeNs), kept, {
-      origLen: bytes.length,
+      origLen: data.length,
       outgoing: type === PACKET_OUTGOING,
-      comment: written.bytes,
-      further: this.withEvents(written, number),
+      comments: this.withEvents(written, number),
       packetId: copy?.packet.id,
     });
   }
@@ -211,25 +220,25 @@ export class MergedWriter {
     if (keys !== undefined) this.writer.addSecrets(WIREGUARD_KEY_LOG, wireguardKeyLog(keys));
   }
 
-  /** Returns a frame's further comments, and one for each earlier event that no frame has named yet. */
-  private withEvents({ further }: WrittenComment, frameNumber: number): readonly Uint8Array[] {
+  /** Returns a frame's comments, and one for each earlier event that no frame has named yet. */
+  private withEvents(options: Uint8Array, frameNumber: number): Uint8Array {
     const { events } = this.source;
-    if (events === undefined) return further;
+    if (events === undefined) return options;
     const from = this.eventCount;
     while (this.eventCount < events.length && events[this.eventCount].frameCount <= frameNumber)
       this.eventCount++;
-    if (from === this.eventCount) return further;
+    if (from === this.eventCount) return options;
     const latest = events.slice(from, this.eventCount).slice(-MAX_LINES);
-    return [...further, ...latest.map((event) => utf8Encode(eventLine(event)))];
+    return this.encoder.join([options, this.encoder.encode(latest.map(eventLine))]);
+  }
+
+  private withLines(options: Uint8Array, lines: readonly string[]): Uint8Array {
+    const shown = lines.slice(0, MAX_LINES);
+    if (shown.length < lines.length) shown.push(`and ${lines.length - shown.length} more lines`);
+    const summary = options.length > 0 ? "" : shown.shift()!;
+    return this.encoder.join([options, this.encoder.encode([summary, shown.join("\n")])]);
   }
 }
 
 const eventLine = ({ timeNs, text }: CaptureEvent): string =>
   `event at ${(timeNs / SEC).toFixed(3)} s: ${text}`;
-
-function withLines(comment: WrittenComment, lines: readonly string[]): WrittenComment {
-  const shown = lines.slice(0, MAX_LINES);
-  if (shown.length < lines.length) shown.push(`and ${lines.length - shown.length} more lines`);
-  const bytes = comment.bytes.length > 0 ? comment.bytes : utf8Encode(shown.shift()!);
-  return { bytes, further: [...comment.further, utf8Encode(shown.join("\n"))], tunnels: comment.tunnels };
-}

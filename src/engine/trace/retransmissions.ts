@@ -136,8 +136,8 @@ export class Retransmissions {
     return lost;
   }
 
-  private segmentOf({ sighting: { bytes, interfaceId } }: IndexedFrame): Segment | null {
-    return segmentIn(bytes, this.source.interfaces[interfaceId].linkType);
+  private segmentOf({ sighting: { data, interfaceId } }: IndexedFrame): Segment | null {
+    return segmentIn(data.bytes, this.source.interfaces[interfaceId].linkType);
   }
 }
 

@@ -1,7 +1,9 @@
 /** Writes all frames as one pcapng file, in corrected time order, with packet IDs and comments. */
+
+import { ByteRange } from "../../engine/pcap/byte-range.ts";
+import { CommentEncoder } from "../../engine/pcap/comment-encoder.ts";
 import { PcapngWriter } from "../../engine/pcap/pcapng.ts";
 import { SEC } from "../../engine/sim/sim.ts";
-import { utf8Encode } from "../../util/utf8.ts";
 import type { Packet } from "./connections.ts";
 import { type Frames, withFragments } from "./frames.ts";
 import { reread } from "./read.ts";
@@ -60,6 +62,7 @@ export function* mergedCapture(stitched: Stitched): Generator<Uint8Array> {
     }
   const sightings = lastSightings(stitched);
   const writer = new PcapngWriter(`Merged by meshwire stitch, on the clock of ${frames.fileName(0)}`);
+  const encoder = new CommentEncoder();
   const interfaces = new Map<string, number>();
   const interfaceIds = frames.places.map((place) => {
     const name = [frames.fileName(place.file), interfaceText(place)].filter((part) => part !== "").join("/");
@@ -84,12 +87,11 @@ export function* mergedCapture(stitched: Stitched): Generator<Uint8Array> {
       interfaceIds[frames.place[frame]],
       baseSec + sec,
       frames.timeNs[frame] - sec * SEC,
-      record.bytes,
+      ByteRange.of(record.bytes),
       {
         origLen: record.origLen,
         outgoing: direction === null ? undefined : direction === "out",
-        comment: utf8Encode(lines[0]),
-        further: [utf8Encode(lines.slice(1).join("\n"))],
+        comments: encoder.encode([lines[0], lines.slice(1).join("\n")]),
         packetId: packet?.id ?? ++lastId,
       },
     );

@@ -3,6 +3,7 @@
  * datagram captured on several interfaces is decrypted once.
  */
 
+import type { ByteRange } from "../../engine/pcap/byte-range.ts";
 import { LINKTYPE_ETHERNET, LINKTYPE_RAW } from "../../engine/pcap/link-type.ts";
 import type { FrameReader } from "../../engine/trace/merge.ts";
 import { ETH_HLEN, ETH_P_IP } from "../../engine/wire/ethernet.ts";
@@ -35,21 +36,20 @@ export function keysInComment(comment: string): string[] {
   return [...comment.matchAll(KEY_LINE)].map(([, key]) => key);
 }
 
-const NO_LINES: readonly string[] = [];
 /** The first byte of an IPv4 header without options. */
 const PLAIN_IPV4 = 0x45;
 
-const u16 = (bytes: Uint8Array, at: number): number => (bytes[at] << 8) | bytes[at + 1];
-
 /** Recognises, without allocating, the common Ethernet frame that is neither gossip nor a fragment. */
-function isOtherTraffic(frame: Uint8Array): boolean {
-  const l4 = ETH_HLEN + IP_HLEN;
+function isOtherTraffic({ view, off, length }: ByteRange): boolean {
+  const ip = off + ETH_HLEN;
+  const l4 = ip + IP_HLEN;
   return (
-    u16(frame, ETH_HLEN - 2) === ETH_P_IP &&
-    frame[ETH_HLEN] === PLAIN_IPV4 &&
-    (u16(frame, ETH_HLEN + 6) & (IP_MF | IP_OFFSET)) === 0 &&
-    u16(frame, l4) !== GOSSIP_PORT &&
-    u16(frame, l4 + 2) !== GOSSIP_PORT
+    l4 + 4 <= off + length &&
+    view.getUint16(ip - 2) === ETH_P_IP &&
+    view.getUint8(ip) === PLAIN_IPV4 &&
+    (view.getUint16(ip + 6) & (IP_MF | IP_OFFSET)) === 0 &&
+    view.getUint16(l4) !== GOSSIP_PORT &&
+    view.getUint16(l4 + 2) !== GOSSIP_PORT
   );
 }
 
@@ -115,8 +115,11 @@ export class GossipReader implements FrameReader {
     return [...this.keys.used].map((key) => `gossip key ${key}`).join("\n");
   }
 
+  mayDecode(frame: ByteRange, linkType: number): boolean {
+    return linkType !== LINKTYPE_ETHERNET || !isOtherTraffic(frame);
+  }
+
   lines(frame: Uint8Array, linkType: number, interfaceId: number): readonly string[] {
-    if (linkType === LINKTYPE_ETHERNET && isOtherTraffic(frame)) return NO_LINES;
     const fragment = fragmentIn(frame, linkType);
     if (fragment !== null) return this.fragment(fragment.slice(), interfaceId);
     const payload = framePayload(frame, linkType);

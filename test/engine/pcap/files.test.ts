@@ -3,12 +3,14 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { pcapText } from "../../../src/analysis/dissect/dissect.ts";
+import { ByteRange } from "../../../src/engine/pcap/byte-range.ts";
 import { CaptureError } from "../../../src/engine/pcap/capture-error.ts";
+import { CommentEncoder } from "../../../src/engine/pcap/comment-encoder.ts";
 import type { CapturedFrame } from "../../../src/engine/pcap/frame.ts";
 import { PcapWriter } from "../../../src/engine/pcap/pcap.ts";
 import { PcapngWriter } from "../../../src/engine/pcap/pcapng.ts";
 import { CaptureStream, readCapture } from "../../../src/engine/pcap/read-capture.ts";
-import { Utf8Arena, utf8Decode, utf8Encode } from "../../../src/util/utf8.ts";
+import { utf8Decode, utf8Encode } from "../../../src/util/utf8.ts";
 
 const frames = fc.array(
   fc.record({
@@ -58,7 +60,10 @@ test("pcapng round-trips interfaces, timestamps and comments", () => {
       expect(writer.addInterface("n1/host/eth0", "first")).toBe(0);
       expect(writer.addInterface("n2/host/eth0", "")).toBe(1);
       list.forEach(({ sec, nsec, bytes }, i) => {
-        writer.addFrame(i & 1, sec, nsec, bytes, { outgoing: i % 3 === 0, comment: utf8Encode(text) });
+        writer.addFrame(i & 1, sec, nsec, ByteRange.of(bytes), {
+          outgoing: i % 3 === 0,
+          comments: new CommentEncoder().encode([text]),
+        });
       });
       const file = readCapture(writer.finish(), "x");
       expect(file.interfaces.map(({ name, description }) => [name, description])).toEqual([
@@ -147,7 +152,10 @@ describe("a corrupt file gives one error with the byte offset", () => {
   test("any truncation or changed byte gives a CaptureError or a valid capture", () => {
     const writer = new PcapngWriter();
     writer.addInterface("a", "b");
-    writer.addFrame(0, 1, 2, Uint8Array.of(1, 2, 3), { outgoing: true, comment: utf8Encode("c") });
+    writer.addFrame(0, 1, 2, ByteRange.of(Uint8Array.of(1, 2, 3)), {
+      outgoing: true,
+      comments: new CommentEncoder().encode(["c"]),
+    });
     for (const good of [whole, writer.finish()]) {
       fc.assert(
         fc.property(fc.nat(good.length), fc.nat(good.length - 1), fc.nat(255), (end, at, value) => {
@@ -173,7 +181,8 @@ describe("CaptureStream", () => {
     nsec: 0,
     bytes: new Uint8Array(i * 7),
   }));
-  for (const { sec, bytes } of classicFrames) pcapng.addFrame(0, sec, 0, bytes, { outgoing: false });
+  for (const { sec, bytes } of classicFrames)
+    pcapng.addFrame(0, sec, 0, ByteRange.of(bytes), { outgoing: false });
 
   test.each([
     ["pcap", classic(classicFrames)],
@@ -225,7 +234,7 @@ test("the UTF-8 codec agrees with TextEncoder", () => {
   );
 });
 
-test("texts in a UTF-8 arena keep their bytes as it fills", () => {
+test("comments of any text become padded options, and later ones leave them intact", () => {
   const invalidBytes = "a\udc80b";
   const texts = [
     "",
@@ -235,8 +244,20 @@ test("texts in a UTF-8 arena keep their bytes as it fills", () => {
     "x".repeat(9000),
     "y".repeat(9000),
     "z".repeat(20_000),
+    "w".repeat(70_000),
     "end",
   ];
-  const arena = new Utf8Arena();
-  expect(texts.map((text) => arena.encode(text))).toEqual(texts.map(utf8Encode));
+  const option = (text: string) => {
+    const bytes = utf8Encode(text).subarray(0, 0xffff);
+    const header = Uint8Array.of(1, 0, bytes.length, bytes.length >> 8);
+    return text === ""
+      ? ""
+      : Buffer.concat([header, bytes, new Uint8Array(-bytes.length & 3)]).toString("hex");
+  };
+  const encoder = new CommentEncoder();
+  const lists = texts.flatMap((text) => [[text], ["four", text, "ab"]]);
+  const encoded = lists.map((list) => encoder.encode(list));
+  expect(encoded.map((bytes) => Buffer.from(bytes).toString("hex"))).toEqual(
+    lists.map((list) => list.map(option).join("")),
+  );
 });

@@ -3,10 +3,12 @@
  * same path share one {@link FlowActions}. A replay only updates its pending counters; {@link
  * FlowActions.flushCounters} applies them later.
  */
+
 import { DOUBLE } from "../../../util/double.ts";
 import type { Kernel } from "../kernel.ts";
 import type { BatchTap, NetDevice, Tap } from "../net-device.ts";
 import type { PacketType, Skb } from "../skb.ts";
+import type { TraceNote } from "./capture-template.ts";
 import { EndState } from "./end-state.ts";
 import { FrameShape } from "./headers.ts";
 import type { FlowOwner, OwnerTable } from "./table.ts";
@@ -195,6 +197,8 @@ export class FlowActions {
   tapsBeforeWait: number[] = [];
   /** Whether the packets carry a trace. */
   isTraced = false;
+  /** The trace notes of the newest flow, which the next one can share. */
+  latestNotes: readonly TraceNote[] = [];
   /** What the path adds to `PacketTrace.rulesEvaluated`. */
   rulesEvaluated = 0;
   /** Whether the packets are captured or traced. If so, each flow has a `CaptureTemplate`. */

@@ -19,9 +19,32 @@ export interface TraceNote {
 }
 
 /** Copies a note with its record. Replayed packets share that, so it must not be the recorded packet's own. */
-export function copyNote({ record, effects, taps, leg }: TraceNote): TraceNote {
+function copyNote({ record, effects, taps, leg }: TraceNote): TraceNote {
   const { kind, a, b, ref, packets, bytes } = record;
   return { record: { kind, a, b, ref, packets, bytes }, effects, taps, leg };
+}
+
+/**
+ * Copies the notes of a flow, but reuses those that another flow of its path has too. Only translations differ, so the
+ * notes of many flows stay in the processor's cache.
+ */
+export function copyNotes(notes: readonly TraceNote[], others: readonly TraceNote[]): TraceNote[] {
+  return notes.map((note, i) =>
+    i < others.length && isSameNote(note, others[i]) ? others[i] : copyNote(note),
+  );
+}
+
+/** A replay reads the current counters, so it matters only whether a record has any. */
+function isSameNote({ record, effects, taps, leg }: TraceNote, other: TraceNote): boolean {
+  const { kind, a, b, ref, packets } = other.record;
+  if (effects !== other.effects || taps !== other.taps || leg !== other.leg) return false;
+  return (
+    record.kind === kind &&
+    record.a === a &&
+    record.b === b &&
+    record.ref === ref &&
+    (record.packets === 0) === (packets === 0)
+  );
 }
 
 /**

@@ -7,7 +7,7 @@ import type { DeferredCounters } from "../../sim/sim.ts";
 import type { Kernel } from "../kernel.ts";
 import { applyEffects, type FlowActions, PendingCounters, type Periodic } from "./actions.ts";
 import { AdmissionPolicy } from "./admission.ts";
-import { type CaptureTemplate, copyNote } from "./capture-template.ts";
+import { type CaptureTemplate, copyNotes } from "./capture-template.ts";
 import { H_WORDS } from "./headers.ts";
 import type { FlowKey } from "./key.ts";
 import { type FlowRecorder, rec } from "./recorder.ts";
@@ -97,7 +97,8 @@ export class FlowStore implements DeferredCounters {
     for (const periodic of recorded.periodics) this.watch(periodic);
     if (flowActions.isObserved) {
       const headers = recorded.headers.slice(0, last + H_WORDS);
-      const notes = recorded.notes.map(copyNote);
+      const notes = copyNotes(recorded.notes, flowActions.latestNotes);
+      flowActions.latestNotes = notes;
       this.templates[e / ENTRY_WORDS] = {
         headers,
         taps: flowActions.taps,
