@@ -334,6 +334,22 @@ export class Lab extends EmulatedNetwork {
     this.orchestrators.byKey(spec.orchestrator)?.start(machine, restarts);
   }
 
+  /** Adds a machine without a NIC, for an experiment that restores `spec` and the machines afterwards. */
+  addStandIn(name: string): Machine {
+    const spec = {
+      name,
+      nics: [],
+      isInvented: true,
+      forward: false,
+      nameservers: [],
+      gateway: null,
+      sysctl: [],
+    };
+    Object.assign(this, { spec: { ...this.spec, machines: [...this.spec.machines, spec] } });
+    this.machines.set(name, this.build(spec));
+    return this.machine(name);
+  }
+
   private build(spec: MachineSpec): Machine {
     const uptimeNs = this.pins.nodes?.[spec.name]?.uptimeNs;
     const machine = new Machine(spec.name, this.addKernel(spec.name, uptimeNs), this.pki);

@@ -116,6 +116,11 @@ export class Orchestrators {
     return this.conventions.some(({ managedRules }) => managedRules?.test(name));
   }
 
+  /** Reports whether a chain enforces network policies. */
+  enforcesPolicy(chain: string): boolean {
+    return this.conventions.some(({ policyChains }) => policyChains?.test(chain));
+  }
+
   isCommand(type: "management" | "exec", text: string): boolean {
     return this.conventions.some(({ commands }) => commands[type].test(text));
   }

@@ -117,6 +117,8 @@ export interface Conventions {
   readonly publishing?: Publishing;
   /** Matches the iptables chains and nftables tables that it keeps rewriting, so that no experiment changes them. */
   readonly managedRules?: RegExp;
+  /** Matches the chains in which its network policies are enforced. */
+  readonly policyChains?: RegExp;
   /** The address of a name server that it runs inside each container. */
   readonly embeddedDns?: number;
   /** The domain that its daemons look up to pull an image. */
@@ -237,10 +239,8 @@ export interface Orchestrator {
   /** Returns the candidates for `word`, which follows `words`; null if the command is not its own. */
   complete?(machine: Machine, words: readonly string[], word: string): readonly string[] | null;
 
-  /** Runs the checks of `meshwire check` on its nodes. `family` limits those of workloads. Virtual time passes. */
+  /** Checks the invariants of its nodes, and lists their traffic. `family` limits that of workloads. Virtual time passes. */
   check(nodes: readonly ClusterNode[], family?: IpFamily, focus?: Focus): CheckResult;
-  /** Probes with other senders and ports than `check`, if its workloads' traffic meets the hosts' firewalls. Virtual time passes. */
-  retest?(nodes: readonly ClusterNode[]): readonly Fault[];
   /** Returns the cluster for which `meshwire check` makes a plan, or null if the lab has built none. */
   deployment?(history: readonly PastCommand[]): Deployment | null;
   /** Checks dumped hosts that are in no cluster, but may run its containers. */

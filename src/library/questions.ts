@@ -1,6 +1,5 @@
-/** The library's method for each question. Most only check their options, and call `answer`. */
-
 import { checkNotInHandler } from "../engine/api/context.ts";
+import { certaintyOf } from "../lab/diagnosis/failure.ts";
 import { causeOf } from "../lab/diagnosis/index.ts";
 import { BENCH } from "../questions/bench/question.ts";
 import { CHECK, isAboutCluster, isPath } from "../questions/check.ts";
@@ -46,7 +45,7 @@ function ask<Table extends OptionTable, Result extends object, About extends Sub
 function check(subject: Subject, callOptions: unknown): PathCheck | ClusterCheck {
   if (isPath((optional(anObject)(callOptions, "check") ?? {}) as Given)) {
     const { faults, ...rest } = ask(PATH_CHECK, subject, callOptions);
-    return { ...rest, causes: faults.map(causeOf) };
+    return { ...rest, causes: faults.map((one) => ({ ...causeOf(one), certainty: certaintyOf(one) })) };
   }
   if (!isAboutCluster(subject.live.lab.spec, {}))
     failUsage("check: no machine is part of a cluster; give `to`");

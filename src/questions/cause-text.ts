@@ -1,6 +1,7 @@
 /** Prints causes and the commands of fixes, for `explain`, `trace`, `check` and `run`. */
 
 import type { Fault } from "../lab/diagnosis/failure.ts";
+import { certaintyOf } from "../lab/diagnosis/failure.ts";
 import { thirdPartyAdvice } from "../lab/diagnosis/machine-owner.ts";
 import { commandsOf, notesOf, type Remedy } from "../lab/diagnosis/remedy.ts";
 import type { Cause, FixCommand } from "../lab/diagnosis/types.ts";
@@ -17,15 +18,15 @@ export function printCause(
   output.out(`${output.red(`${heading}: ${code} on ${machine}${mark}`)}\n${wrap(`  ${message}.`)}\n`);
 }
 
-/** Prints a remedy that no run has verified. */
-export function printUntriedFix(fix: Remedy, output: Output): void {
+/** Prints the remedy of one cause. */
+export function printRemedy(fix: Remedy, output: Output, isVerified: boolean = false): void {
   const { disruption, thirdParty } = fix;
   if (thirdParty !== undefined) {
     output.out(`${wrap(`  fix: ${thirdPartyAdvice(thirdParty)}.`, "    ")}\n`);
     return;
   }
   output.out(
-    `${wrap(`  fix (not tried${disruption === undefined ? "" : `; it ${disruption}`}):`, "    ")}\n`,
+    `${wrap(`  fix (${isVerified ? "tried in a fresh run" : "not tried"}${disruption === undefined ? "" : `; it ${disruption}`}):`, "    ")}\n`,
   );
   for (const command of commandsOf(fix)) output.out(`${commandText(command, "    ")}\n`);
   for (const note of notesOf(fix)) output.out(`${wrap(`    ${note}`)}\n`);
@@ -63,10 +64,10 @@ export function commandText({ machine, command }: FixCommand, indent: string): s
 }
 
 /** Prints each fault with its first remedy, and an empty line. */
-export function printFaults(faults: readonly Fault[], output: Output): void {
+export function printFaults(faults: readonly (Fault & { isVerified?: true })[], output: Output): void {
   for (const cause of faults) {
-    printCause(cause, "Cause", output);
-    if (cause.remedies.length > 0) printUntriedFix(cause.remedies[0], output);
+    printCause({ ...cause, certainty: certaintyOf(cause) }, "Cause", output);
+    if (cause.remedies.length > 0) printRemedy(cause.remedies[0], output, cause.isVerified);
     output.out("\n");
   }
 }

@@ -3,7 +3,7 @@
 import type { DutyResult } from "../lab/check/duty-list.ts";
 import type { Finding } from "../lab/check/finding.ts";
 import { wrap } from "../util/wrap.ts";
-import { printCause, printUntriedFix } from "./cause-text.ts";
+import { printCause, printRemedy } from "./cause-text.ts";
 import type { Output } from "./output.ts";
 
 /** Groups the findings that have the same cause and the same fix. */
@@ -28,7 +28,7 @@ function printProblem(group: readonly Finding[], earlier: Finding | undefined, o
   printFindings(group, output);
   if (remedy !== undefined && JSON.stringify(remedy) === JSON.stringify(earlier?.cause.remedies[0]))
     output.out("  fix: as above\n");
-  else if (remedy !== undefined) printUntriedFix(remedy, output);
+  else if (remedy !== undefined) printRemedy(remedy, output);
   else if (advice !== undefined) output.out(`${wrap(`  fix: ${advice}`, "    ")}\n`);
   output.out("\n");
 }

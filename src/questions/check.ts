@@ -2,7 +2,7 @@
 
 import type { LabCheck } from "../lab/check/check-lab.ts";
 import { checkExposure, familyOf } from "../lab/check/exposure.ts";
-import type { Fault } from "../lab/diagnosis/failure.ts";
+import { certaintyOf } from "../lab/diagnosis/failure.ts";
 import { commandsOf } from "../lab/diagnosis/remedy.ts";
 import { addOutside } from "../lab/file/dumps.ts";
 import { withGateways } from "../lab/file/stand-in-gateways.ts";
@@ -14,6 +14,7 @@ import { printProblems, printWarnings } from "./check-text.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
 import { aChoice, aSwitch, aText, type Given, type Option, type Values } from "./options.ts";
+import type { PathFault } from "./path/causes.ts";
 import { PATH_CHECK, type PathResult } from "./path/check-path.ts";
 import { assess } from "./plan/assess.ts";
 import { suspectedReasons } from "./plan/reasons.ts";
@@ -72,12 +73,20 @@ function checkScope(spec: LabSpec, options: Options): void {
     );
 }
 
-function causeJson({ code, machine, message, evidence, remedies: [remedy] }: Fault): object {
+function causeJson({
+  code,
+  machine,
+  message,
+  evidence,
+  remedies: [remedy],
+  proof,
+  isVerified,
+}: PathFault): object {
   const fix =
     remedy === undefined || remedy.thirdParty !== undefined
       ? null
-      : { commands: commandsOf(remedy), verified: false };
-  return { code, machine, message, certainty: "suspected", evidence, fix };
+      : { commands: commandsOf(remedy), verified: isVerified === true };
+  return { code, machine, message, certainty: certaintyOf({ proof }), evidence, fix };
 }
 
 function checkCluster(subject: Subject, options: Options, { early, progress }: Caller): Checked {

@@ -1,7 +1,3 @@
-/**
- * `meshwire run`: runs a lab file, prints the transcript, checks the output, and writes captures and results.
- */
-
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Observed } from "../../lab/diagnosis/diagnoser.ts";
@@ -13,7 +9,7 @@ import { resultDocument } from "../../lab/file/result-document.ts";
 import { LabFileRun, type LoadedLabFile } from "../../lab/file/run.ts";
 import { withClearControl } from "../../lab/file/unread-traffic.ts";
 import { formatDoubts, VERDICT_STATUS } from "../../lab/verdict.ts";
-import { printCause, printUntriedFix } from "../../questions/cause-text.ts";
+import { printCause, printRemedy } from "../../questions/cause-text.ts";
 import { failedRequests } from "../../questions/explain/replay.ts";
 import { printNote } from "../../questions/output.ts";
 import { commonKeys } from "../../questions/question.ts";
@@ -227,7 +223,7 @@ function printCauses(
       printed.add(cause.message);
       terminal.out("\n");
       printCause(cause, `Cause of the failure at line ${command.line}`, terminal);
-      if (cause.remedies.length > 0) printUntriedFix(cause.remedies[0], terminal);
+      if (cause.remedies.length > 0) printRemedy(cause.remedies[0], terminal);
     }
 }
 

@@ -296,6 +296,13 @@ export class Sim {
     return this.nextNs() !== Number.POSITIVE_INFINITY && this.step();
   }
 
+  /** Cancels the queued events of some sinks. The caller must restore the queue afterwards. */
+  discard(selects: (sink: EventSink) => boolean): void {
+    const nobody: EventSink = { onEvent() {} };
+    for (const [slot, sink] of this.sinks.entries())
+      if (sink !== null && selects(sink)) this.sinks[slot] = nobody;
+  }
+
   /** Resets the state that an interrupted event has left, so that the caller can catch the exception and go on. */
   private recover(): void {
     this.isArriving = false;

@@ -50,6 +50,12 @@ export class Timer implements EventSink {
     this.fire = nothing;
   }
 
+  /** Cancels a timer whose queue entry was discarded, so that it can be set again. */
+  forget(): void {
+    this.expiresNs = -1;
+    this.queuedNs = -1;
+  }
+
   onEvent(arg: unknown): void {
     if (arg !== this.queuedNs) return;
     this.queuedNs = -1;

@@ -1,21 +1,18 @@
 /** Tells a firewall that admits only some clients to a port, such as an office, from one that closes it. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { addressAdd, addressDel } from "../../engine/ctl/address.ts";
-import { routeAdd, routeDel } from "../../engine/ctl/route.ts";
+import { addressAdd } from "../../engine/ctl/address.ts";
+import { routeAdd } from "../../engine/ctl/route.ts";
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { ipAdd } from "../../engine/wire/ip-address.ts";
-import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
-import type { Machine } from "../../host/machine.ts";
-import { attachmentsIn, contains, underlayOf } from "../diagnosis/underlay.ts";
-import { succeeds } from "../import/problems.ts";
+import { attachmentsIn, contains } from "../diagnosis/underlay.ts";
+import { type Exchange, inKernel } from "../exchange/exchange.ts";
 import type { Lab } from "../lab.ts";
 import { addressTexts, MAX_ADDRESS, rangesOf, single, sizeOf, spansOf, subtract } from "../reach/ranges.ts";
 import { reach } from "../reach/reach.ts";
 import type { ReachOutcome } from "../reach/types.ts";
 import type { Doubt } from "../verdict.ts";
+import type { Call } from "./calls.ts";
 import { skipped } from "./finding.ts";
-import type { Probe } from "./probe.ts";
 
 /** The sender only stands in for those clients, so their replies need not return to it. */
 const isAdmitted = ({ verdict }: ReachOutcome): boolean => verdict === "open" || verdict === "unanswered";
@@ -26,10 +23,9 @@ const isAdmitted = ({ verdict }: ReachOutcome): boolean => verdict === "open" ||
  */
 export function admittedClients(
   lab: Lab,
-  { from, address, proto, port }: Pick<Probe, "from" | "address" | "proto" | "port">,
+  { from, address, protocol, port }: Exchange,
   insiders: readonly string[],
 ): string[] | null {
-  const protocol = proto === IPPROTO_TCP ? "tcp" : "udp";
   const query = { from: from.kernel.name, to: formatIp4(address), ports: `${port}`, source: "any" };
   const rows = reach(lab, { ...query, protocol }).rows.filter(
     ({ outcomes }) => outcomes.length > 0 && outcomes.every(isAdmitted),
@@ -41,37 +37,23 @@ export function admittedClients(
 }
 
 /**
- * Runs `probe` with the first of the admitted `clients` as its source, because the firewall has hidden all that lies behind
- * it. Another machine on the link of `address` lends itself as that client. Returns undefined if there is none.
+ * Returns a call with the first of the admitted clients as its source, because the firewall has hidden all that lies behind
+ * it. Returns undefined unless the caller is on the server's link, where it can pose as that client.
  */
-export function asAdmitted<T>(
-  lab: Lab,
-  address: number,
-  [range]: readonly string[],
-  probe: (from: Machine, source: number) => T,
-): T | undefined {
-  const hosts = underlayOf(lab);
-  const server = hosts.find(({ addr }) => addr === address);
-  const lender = hosts.find((one) => one.machine !== server?.machine && contains(one, address));
+export function asAdmitted(lab: Lab, call: Call, [range]: readonly string[]): Call | undefined {
+  const server = attachmentsIn(lab.machine(call.to).hostNs).find(({ addr }) => addr === call.address);
+  const lender = attachmentsIn(call.from).find(
+    (one) => one.machine !== call.to && contains(one, call.address),
+  );
   if (server === undefined || lender === undefined) return undefined;
-  const [first] = range.split(/[-/]/);
   // The first address of a prefix may be no host's.
-  const local = ipAdd(parseIp4(first)!, range.includes("/") ? 1 : 0);
-  const route = { dst: local, dstLen: 32, dev: server.dev, gateway: lender.addr };
-  const isLent = inKernel(lender.dev.ns, () => addressAdd(lender.dev, { local, prefixLen: 32 }));
-  const isRouted = inKernel(server.dev.ns, () => routeAdd(server.dev.ns, route));
-  const result = probe(lab.machine(lender.machine), local);
-  if (isRouted) inKernel(server.dev.ns, () => routeDel(server.dev.ns, route));
-  if (isLent) inKernel(lender.dev.ns, () => addressDel(lender.dev, local, 32));
-  return result;
-}
-
-/** Returns false if the kernel rejects the change, as it does if the address or route exists. */
-function inKernel({ kernel }: NetNs, change: () => void): boolean {
-  kernel.enter();
-  const isDone = succeeds(change);
-  kernel.leave();
-  return isDone;
+  const source = ipAdd(parseIp4(range.split(/[-/]/)[0])!, range.includes("/") ? 1 : 0);
+  const { dev } = server;
+  const prepare = (): void => {
+    inKernel(call.from, () => addressAdd(lender.dev, { local: source, prefixLen: 32 }));
+    inKernel(dev.ns, () => routeAdd(dev.ns, { dst: source, dstLen: 32, dev, gateway: lender.addr }));
+  };
+  return { ...call, source, prepare };
 }
 
 export const unadmittedDoubt = (node: string, port: string): Doubt =>

@@ -3,28 +3,31 @@
 import { forgetLearnedNeighbours6 } from "../../engine/ctl/neighbour.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { unfitNodes } from "../diagnosis/causes/kernel-module.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
+import { distinctSteps } from "../search/cause.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
+import { withCalls } from "./check-calls.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "./duties.ts";
 import type { Duty, DutyResult } from "./duty-list.ts";
 import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import type { Focus } from "./focus.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
+import { limitWarnings, lossyQueueWarnings } from "./limits.ts";
 import { takeUnexplainedLosses } from "./probe.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
 import { checkTunnels } from "./tunnels.ts";
-import { lossyQueueWarnings, untestedRuleWarnings } from "./untested-rules.ts";
 
 /** The longest wait for the tasks that the last commands have created. */
 const STARTUP_SEC = 10;
 const CHANGE_SEC = 20;
 const FIRST_START_SEC = 300;
 
-export interface LabCheck extends Required<Omit<CheckResult, "cleared">>, Judgement {
+export interface LabCheck extends Required<Omit<CheckResult, "cleared" | "workload">>, Judgement {
   readonly duties: readonly DutyResult[];
   /** The checks that were skipped. */
   readonly notes: readonly string[];
@@ -81,11 +84,21 @@ function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doub
       doubts: [...idle, ...idleDoubts(lab)],
       warnings: hostProgramWarnings(lab),
     },
-    { duty: "rate", scope: "unused", warnings: [...untestedRuleWarnings(lab), ...lossyQueueWarnings(lab)] },
+    { duty: "rate", scope: "unused", warnings: [...limitWarnings(lab), ...lossyQueueWarnings(lab)] },
     onlyNew("workloads", checkHostPorts(lab)),
     onlyNew("kernel", checkStaticNeighbours(lab)),
   ];
 }
+
+/** Gives the findings about one drop one cause, whose fix has the exceptions of all. */
+const withEqualCausesJoined = (findings: readonly Finding[]): Finding[] =>
+  groupBy(findings, ({ cause }) => cause.message).flatMap((group) => {
+    const [{ cause: first }] = group;
+    if (first.remedies[0]?.effect !== "admits") return group;
+    const steps = distinctSteps(group.flatMap(({ cause }) => cause.remedies[0].steps));
+    const cause = { ...first, remedies: first.remedies.with(0, { steps, effect: "admits" }) };
+    return group.map((one) => ({ ...one, cause }));
+  });
 
 /** Returns a doubt for each duty that was not examined, although no check has given a reason. */
 const unexplained = (duties: readonly DutyResult[]): Doubt[] =>
@@ -100,9 +113,27 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const since = lab.notes.mark();
   for (const { isOn, hostNs } of lab.machines.values()) if (isOn) forgetLearnedNeighbours6(hostNs);
   const unfit = unfitNodes(lab);
-  const results = lab.orchestrators
-    .clusters()
-    .map(([orchestrator, nodes]) => withinDumps(lab, orchestrator.check(nodes, family, focus)));
+  // An experiment may send packets to objects that the cluster's own traffic does not meet.
+  const omissions = () => ({
+    unmodelled: lab.doubts("delivered", since),
+    opaque: lab.doubts("failed", since),
+    losses: takeUnexplainedLosses(lab),
+  });
+  const met: ReturnType<typeof omissions>[] = [];
+  const results = lab.orchestrators.clusters().map(([orchestrator, nodes]) => {
+    const invariants = (): CheckResult => withinDumps(lab, orchestrator.check(nodes, family, focus));
+    const { workload, ...result } = invariants();
+    if (workload === undefined) return result;
+    const whole = withCalls(
+      lab,
+      result,
+      workload,
+      () => invariants().findings,
+      () => met.push(omissions()),
+    );
+    return workload.revise?.(whole) ?? whole;
+  });
+  const { unmodelled, opaque } = met.at(-1) ?? omissions();
   const probed = results.flatMap((result) => result.findings);
   const state = checkDumpedState(lab);
   const evidence: Evidence[] = [
@@ -113,12 +144,11 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };
   if (tunnels.findings.length + tunnels.doubts.length > 0)
     evidence.push({ duty: "overlay", scope: "whole", ...tunnels });
-  const losses = takeUnexplainedLosses(lab);
+  const losses = [...met.flatMap((one) => one.losses), ...takeUnexplainedLosses(lab)];
   if (losses.length > 0) evidence.push({ duty: "overlay", scope: "part", doubts: losses });
-  const unmodelled = lab.doubts("delivered", since);
   const shared = combine([...evidence, { duty: "settings", scope: "whole", doubts: unmodelled }]);
-  const findings = withKernelFeatures(unfit, [...probed, ...shared.findings]);
-  const isProven = state.findings.length + unfit.length > 0 || lab.doubts("failed", since).length === 0;
+  const findings = withKernelFeatures(unfit, [...probed, ...withEqualCausesJoined(shared.findings)]);
+  const isProven = state.findings.length + unfit.length > 0 || opaque.length === 0;
   const cleared = results.map((result) => merged([result.cleared ?? {}, shared.cleared]));
   const duties = dutiesOf(cleared, isProven ? findings : []);
   const own = [...results, shared].flatMap(({ doubts }) => doubts).filter((one) => !unmodelled.includes(one));

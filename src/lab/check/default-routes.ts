@@ -6,7 +6,7 @@
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type FibAlias, RT_TABLE_MAIN } from "../../engine/inet/fib.ts";
-import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { formatIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { divertingRuleText } from "../diagnosis/causes/policy-rule.ts";
@@ -26,13 +26,12 @@ import {
   subnetText,
 } from "../diagnosis/underlay.ts";
 import { dumpedNetns } from "../dumped-netns.ts";
+import { INTERNET_ADDRESSES } from "../exchange/internet.ts";
 import { isUnresolved, learnedMacOf } from "../import/import-routes.ts";
 import type { Lab } from "../lab.ts";
-import type { CheckResult, Finding } from "./finding.ts";
+import type { Evidence } from "./duties.ts";
+import type { Finding } from "./finding.ts";
 import { DISCARD_PORT, runProbes } from "./probe.ts";
-
-/** VPN clients override a default route with one for each half of all addresses. The reserved ones are all in the upper half. */
-const LOWER_HALF = parseIp4("100.128.0.1")!;
 
 /** A next hop of a node toward an address outside. A multipath route has several. */
 interface NextHop {
@@ -121,11 +120,10 @@ function checkGateway(lab: Lab, hops: readonly NextHop[], near: readonly NextHop
   };
 }
 
-/** No probe comes from the outside, or goes there with a full size. Returns the signs that those packets would be lost. */
+/** No call follows a default route into a tunnel, so a node that leaves by another interface than its neighbours gets a warning. */
 function pathWarnings(lab: Lab, own: NextHop, near: readonly NextHop[]): string[] {
-  const { dev, gateway } = own;
+  const { dev } = own;
   const name = nameOf(own);
-  const router = realOwnerOf(lab, gateway);
   const usual = near.find((one) => one.state !== "silent" && one.dev.ns !== dev.ns);
   const link = usual && linkTo(lab, dev.ns, usual)!.dev;
   if (link !== undefined && link !== dev) {
@@ -135,11 +133,7 @@ function pathWarnings(lab: Lab, own: NextHop, near: readonly NextHop[]): string[
         : `its replies to outside clients on ${link.name} may be lost`;
     return [`${name} reaches the outside through ${dev.name}, unlike ${nameOf(usual!)}, so ${effect}`];
   }
-  return router !== undefined && router.dev.mtu < dev.mtu
-    ? [
-        `${router.dev.name} of the gateway ${router.machine} has MTU ${router.dev.mtu}, but its nodes have ${dev.mtu}, so large packets to and from the outside may be lost`,
-      ]
-    : [];
+  return [];
 }
 
 function checkHost(
@@ -167,13 +161,10 @@ function checkHost(
   return results.length > 0 || own.length === 0 ? results : pathWarnings(lab, own[0], near);
 }
 
-/** `address` is an int32 address outside the lab. */
-export function checkDefaultRoutes(
-  lab: Lab,
-  hosts: readonly NetNs[],
-  address: number,
-): Required<Pick<CheckResult, "findings" | "warnings">> {
-  const addresses = [address, LOWER_HALF];
+/** Checks the nodes that have these container bridges. */
+export function checkDefaultRoutes(lab: Lab, bridges: readonly Attachment[]): Evidence {
+  const hosts = [...new Set(bridges.map(({ dev }) => dev.ns))];
+  const addresses = INTERNET_ADDRESSES;
   const all = hosts.flatMap((ns) => addresses.flatMap((one) => nextHopsOf(lab, ns, one)));
   // A large cluster has few different next hops.
   const distinct = (ns: NetNs): NextHop[] => [
@@ -186,6 +177,8 @@ export function checkDefaultRoutes(
   const segments = new Map(all.map((one) => [one, segmentOf(lab, one.dev)?.name]));
   const results = hosts.flatMap((ns) => checkHost(lab, ns, addresses, distinct(ns)));
   return {
+    duty: "egress",
+    scope: "unused",
     findings: results.filter((one) => typeof one !== "string"),
     warnings: results.filter((one) => typeof one === "string"),
   };

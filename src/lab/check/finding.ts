@@ -2,6 +2,7 @@
 
 import type { Fault } from "../diagnosis/failure.ts";
 import type { Doubt } from "../verdict.ts";
+import type { Workload } from "./calls.ts";
 import type { Cleared } from "./duties.ts";
 import type { Duty } from "./duty-list.ts";
 
@@ -46,6 +47,8 @@ export interface CheckResult {
   readonly links?: readonly LinkFault[];
   /** The names of the nodes whose paths to the others were not probed. */
   readonly unprobed?: readonly string[];
+  /** The traffic that remains to be tested with exchanges. */
+  readonly workload?: Workload;
 }
 
 export const RECOLLECT = "collect the dump again as root, with all tools installed";

@@ -4,7 +4,6 @@
  */
 
 import { NF_INET_FORWARD } from "../../engine/core/hooks.ts";
-import type { NetNs } from "../../engine/core/net-ns.ts";
 import { hopsOf } from "../../engine/trace/hops.ts";
 import { formatIp, type IpAddr, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
 import type { Machine } from "../../host/machine.ts";
@@ -27,22 +26,15 @@ import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import { chainText, identityOf, keysIn, type MissingRule, missingRules } from "../rules/missing.ts";
 import { type Request, type RuleTrial, tryWith } from "../rules/trial.ts";
-import { dropRule, isSourceNat, type RuleView, specText } from "../rules/view.ts";
+import { dropRule, specText } from "../rules/view.ts";
+import type { WrittenRules } from "../search/edit.ts";
 import type { Doubt } from "../verdict.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { DISCARD_PORT, REMOTE } from "./probe.ts";
 import { attachClient, spareAddress } from "./probe-client.ts";
 import { REMOTE6 } from "./tunnel-leaks.ts";
 
-/** The rules that a program would have written on a machine. */
-export interface Reference {
-  readonly program: string;
-  /** A namespace that has those rules. */
-  readonly ns: NetNs;
-  /** Selects the rules that apply to the machine. Default: all. */
-  readonly applies?: (rule: RuleView) => boolean;
-  /** A setting that a dump does not show, as a sentence. The rules that it adds are restored only if a request needs them. */
-  readonly assumption?: string;
+export interface Reference extends WrittenRules {
   /** The host ports that the program only reserves. A connection to such a socket gets no reply. */
   readonly heldPorts?: readonly number[];
   /** The remedies that make the program write them again. */
@@ -261,25 +253,6 @@ const remotesOf = (family?: IpFamily): IpAddr[] =>
 /** Reports whether a machine lacks IPv4 rules of its orchestrator, whether or not a request needs them. */
 export const lacksRules = (lab: Lab, machine: string, referencesOf: References): boolean =>
   new Comparison(lab, referencesOf, 4).lostOn(machine).length > 0;
-
-/** Returns the fault if rules that a machine has lost would masquerade a request. */
-export function lostNatFault(
-  lab: Lab,
-  machine: string,
-  referencesOf: References,
-  request: Request,
-): Fault | null {
-  const lost = new Comparison(lab, referencesOf, 4)
-    .lostOn(machine)
-    .filter(({ rule }) => rule.stage === "nat");
-  const used = lost.length === 0 ? [] : (tryWith(lab, lost, request)?.used ?? []);
-  const needed = lost.filter((one) => used.includes(one));
-  // The neighbours of such a rule exempt the traffic inside the cluster.
-  const chains = lost.filter(({ siblings }) => needed.some((one) => one.siblings === siblings));
-  const leadsToNat = ({ rule }: LostRule): boolean => isSourceNat(rule) || rule.action === "chain";
-  const trial = needed.some(leadsToNat) ? tryWith(lab, chains, request) : null;
-  return trial && faultOf(chains, needed, trial);
-}
 
 /** Tries what no probe covers on the nodes that lack rules: from a container of each bridge to the next, and outwards. */
 export function checkLostRules(

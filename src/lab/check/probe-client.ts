@@ -28,7 +28,7 @@ export function attachClient(bridge: Attachment, name: string, mtu = bridge.dev.
     const ns = kernel.createNs(name, "");
     const port = linkAdd(host, {
       kind: "veth",
-      name: "vethcheck",
+      name: host.device("vethcheck") === undefined ? "vethcheck" : "vethcheck2",
       address,
       mtu,
       peer: "eth0",

@@ -1,6 +1,6 @@
-/** Sends the probes of `meshwire check`, and diagnoses those that fail. An orchestrator supplies probes and expectations. */
+/** Sends the single packets with which `meshwire check` tests the paths between nodes, and diagnoses those that are lost. */
 
-import { DROP, type DropReasonName } from "../../engine/core/drop-reason.ts";
+import type { DropReasonName } from "../../engine/core/drop-reason.ts";
 import { conntrackDelete } from "../../engine/ctl/conntrack.ts";
 import { natGatewayOf } from "../../engine/nat-gateway/gateway.ts";
 import { NetworkCapture } from "../../engine/network-capture.ts";
@@ -19,9 +19,9 @@ import { fragmentationFault, mtuFault } from "../diagnosis/causes/mtu.ts";
 import { connectionOf, hasFlag, isIcmpError } from "../diagnosis/connections.ts";
 import { Diagnoser, type Observed, observe, unroutedFault } from "../diagnosis/diagnoser.ts";
 import type { Detector, Fault } from "../diagnosis/failure.ts";
+import { hasUnexpectedSource, type MarkedPacket } from "../diagnosis/outcome.ts";
 import { lastVni } from "../diagnosis/wire-packet.ts";
 import type { Lab } from "../lab.ts";
-import { dropRule, dropsByChance, rulesOf } from "../rules/view.ts";
 import type { Doubt } from "../verdict.ts";
 import { Arrivals, isComplete, type WatchedProbe } from "./arrivals.ts";
 import { skipped } from "./finding.ts";
@@ -34,8 +34,6 @@ export { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
 export const REMOTE = parseIp4("198.51.100.1")!;
 
 export interface Probe extends WatchedProbe {
-  /** Replaces the whole judgement, for a probe that is expected to end in a drop. */
-  readonly judge?: (observed: Observed) => Deviation | null;
   /** Judges a probe of which no packet was lost. Returns null if it went where it should. */
   readonly expect?: (observed: Observed) => Deviation | null;
 }
@@ -105,6 +103,20 @@ export function endOf({ packets }: Observed, keyPacket: number): Deviation {
   };
 }
 
+/** Expects that a SYN arrives, and that the reply to a small one returns from the called address. */
+export function unanswered({ lengthBytes }: Probe, observed: Observed): Deviation | null {
+  const { connection, packets } = observed;
+  const hasEnded = ({ path }: MarkedPacket): boolean => path.arrived || path.end?.byReceiver === true;
+  if (!hasEnded(packets[0])) return endOf(observed, 0);
+  if (lengthBytes !== undefined) return null;
+  const index = packets.findIndex(({ isReply, summary }) => isReply && summary.tcp !== undefined);
+  if (index < 0) return endOf(observed, 0);
+  const reply = packets[index];
+  const { at } = reply.path.stops.at(-1)!;
+  const isBack = at.machine === connection.at.machine && at.netns === connection.at.netns;
+  return isBack && hasEnded(reply) && !hasUnexpectedSource(connection, reply) ? null : endOf(observed, index);
+}
+
 /** Finds the loss of the probe or its reply. The ICMP errors and resets that follow them are not needed. */
 function dropOf({ proto, vni, lengthBytes }: Probe, observed: Observed): Deviation | null {
   const keyPacket = observed.packets.findIndex(({ path: { end }, summary, isReply }) => {
@@ -146,7 +158,7 @@ function unsent(diagnoser: Diagnoser, { from, address }: Probe, { message }: Sys
 export type Sender = (lab: Lab, probes: readonly Probe[], firstId: number) => (SysError | null)[];
 
 /** Sends the probes of all machines side by side. */
-export function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
+function sendAll(lab: Lab, probes: readonly Probe[], firstId: number): (SysError | null)[] {
   const queues = groupBy([...probes.keys()], (i) => probes[i].from.kernel.name);
   const errors: (SysError | null)[] = [];
   for (let sent = 0; queues.some(({ length }) => length > sent); sent += BURST) {
@@ -207,9 +219,7 @@ export function traceOnce(lab: Lab, probes: readonly Probe[], sender: Sender, wa
     const observed = byProbe.get(key) ?? byIpId.get(key);
     if (observed === undefined && errors[i] === null) noteUnexplained(lab, probe, "left no trace");
     if (observed === undefined) return errors[i] && unsent(diagnoser, probe, errors[i]);
-    const deviation = probe.judge
-      ? probe.judge(observed)
-      : (dropOf(probe, observed) ?? probe.expect?.(observed) ?? fragmentation(probe, observed));
+    const deviation = dropOf(probe, observed) ?? probe.expect?.(observed) ?? fragmentation(probe, observed);
     if (deviation === null) return null;
     const { keyPacket, detector } = deviation;
     const { packets } = observed;
@@ -273,37 +283,6 @@ function screenAll(lab: Lab, probes: readonly Probe[]): { open: number[]; lost: 
   };
 }
 
-const hasChanceDrops = (lab: Lab): boolean =>
-  [...lab.machines.values()].some(
-    ({ isOn, hostNs }) =>
-      isOn && [...rulesOf(hostNs, "mangle"), ...rulesOf(hostNs, "filter")].some(dropsByChance),
-  );
-
-function isChanceDrop({ packets, keyPacket }: UndiagnosedLoss): boolean {
-  const rule = packets[keyPacket] && dropRule(packets[keyPacket].path);
-  return rule !== undefined && dropsByChance(rule);
-}
-
-/** Repeats the probes that have passed, because one probe seldom meets a drop by chance. Other losses stem from the repeats. */
-function repeatForChance(
-  lab: Lab,
-  probes: readonly Probe[],
-  passed: readonly number[],
-  report: (index: number, loss: UndiagnosedLoss) => void,
-): void {
-  const repeats = Math.min(MAX_REPEATS, Math.ceil(BATCH / passed.length));
-  const drops = (): number => lab.pool.drops[DROP.NETFILTER_DROP];
-  for (const batch of batchesOf(Array<readonly number[]>(repeats).fill(passed).flat())) {
-    const [all, before] = [batch.map((i) => probes[i]), drops()];
-    // Traces are slow, and most batches meet no such rule.
-    sendAll(lab, all, takeIds(lab, all.length));
-    lab.wait(ANSWER_NS);
-    if (drops() === before) continue;
-    for (const [n, { loss }] of traceOnce(lab, all, sendAll).entries())
-      if (loss !== null && isChanceDrop(loss)) report(batch[n], loss);
-  }
-}
-
 /** `finish` gets each loss before the next batch changes the lab. */
 function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: UndiagnosedLoss) => T): (T | null)[] {
   const results = Array<T | null>(probes.length).fill(null);
@@ -326,11 +305,6 @@ function probeAll<T>(lab: Lab, probes: readonly Probe[], finish: (loss: Undiagno
   trace(unexplained().flatMap((i) => Array<number>(repeats).fill(i)));
   const [first] = unexplained();
   if (first !== undefined) noteUnexplained(lab, probes[first], "was lost, but none of its repeats");
-  const passed = [...probes.keys()].filter((i) => results[i] === null);
-  if (passed.length > 0 && hasChanceDrops(lab))
-    repeatForChance(lab, probes, passed, (i, loss) => {
-      results[i] ??= finish(loss);
-    });
   return results;
 }
 

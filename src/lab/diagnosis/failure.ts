@@ -38,6 +38,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly doubt?: string | undefined;
   /** It was read from an orchestrator's own state, so its remedies are tried before any experiment. */
   readonly isFromCluster?: true;
+  /** The experiment that has proven it, with the object as its own tool lists it. */
+  readonly proof?: string | undefined;
   /** The event of the engine's history that it states. No experiment may replace such a cause. */
   readonly state?: StateEvent;
   /** Identifies the firewall rule, whatever its position, and the traffic that it dropped. */
@@ -123,6 +125,9 @@ export function forRealHosts<T extends Fault>(lab: Lab, found: T): T {
   const real = usable.map((one) => ({ ...one, steps: one.steps.map(rekeyed) }));
   return { ...found, remedies: withThirdParties(lab, real) };
 }
+
+export const certaintyOf = ({ proof }: Pick<Fault, "proof">): Cause["certainty"] =>
+  proof === undefined ? "suspected" : "confirmed";
 
 export const isKnown = ({ code }: Fault): boolean => code !== "unknown";
 

@@ -126,4 +126,19 @@ export const placement = ({ rule, newChains, index }: Placement): Step[] => [
   ...copy(rule, index),
 ];
 
-export const newPolicy = (chain: RuleView, policy: "ACCEPT"): Step[] => edit(chain, "-P", policy);
+export function newPolicy(view: RuleView, policy: "ACCEPT"): Step[] {
+  const { ns, table, chain, origin } = view;
+  if (origin.tool === "iptables" || isOwned(view)) return edit(view, "-P", policy);
+  return run(
+    "nft",
+    ns,
+    table,
+    "nft",
+    "add",
+    "chain",
+    origin.chain.table.family,
+    table,
+    chain,
+    "{ policy accept; }",
+  );
+}

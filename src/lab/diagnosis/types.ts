@@ -39,7 +39,7 @@ export interface Cause {
   readonly message: string;
   /** The observations that lead to it, one for each line. */
   readonly evidence: readonly string[];
-  /** `confirmed` if the request worked in a fresh run in which this cause was undone, and no other cause explains it. Only `explain` tests that. */
+  /** `confirmed` if the request worked once this cause was undone, and no other cause explains it. Only `check` and `explain` test that. */
   readonly certainty: "confirmed" | "suspected";
 }
 

@@ -1,40 +1,32 @@
-/** The checks of `meshwire check` on nodes of Kubernetes: settings, the pod network, and then the Services. */
+/** Checks the invariants of a Kubernetes cluster, and lists its traffic for `meshwire check`. */
 
 import type { IpFamily } from "../../engine/wire/ip-address.ts";
-import { groupBy } from "../../util/group-by.ts";
+import type { Workload } from "../check/calls.ts";
+import { checkDefaultRoutes } from "../check/default-routes.ts";
 import { combine, type Evidence } from "../check/duties.ts";
-import { checkEgress } from "../check/egress.ts";
-import { type CheckResult, type Finding, RECOLLECT, skipped } from "../check/finding.ts";
+import { type CheckResult, type Finding, type LinkFault, RECOLLECT, skipped } from "../check/finding.ts";
 import { type Focus, involves } from "../check/focus.ts";
 import { checkLostRules, lacksRules, type Reference } from "../check/lost-rules.ts";
-import { removeClient } from "../check/probe-client.ts";
 import { checkTunnelRate } from "../check/tunnel-rate.ts";
 import { isMisaddressed } from "../check/unseen-gateways.ts";
 import { downLinkFault } from "../diagnosis/causes/link.ts";
-import { type Attachment, isPrivate } from "../diagnosis/underlay.ts";
+import { isPrivate } from "../diagnosis/underlay.ts";
 import { gapsOf, gapText } from "../import/gaps.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
 import { builtCluster } from "./built.ts";
+import { ClusterCalls } from "./calls.ts";
 import { ClusterState, type NodeState } from "./causes/cluster-state.ts";
+import { ingressPaths } from "./causes/ingress.ts";
 import { checkControlPlane, etcdAddressWarnings, optionalPortWarnings } from "./control-check.ts";
 import { checkDumpedPaths } from "./dumped-paths.ts";
-import { hostEndpointChecks } from "./host-endpoints.ts";
 import { inspectNode, inspectNodePorts } from "./inspection.ts";
-import { checkEndpoints, isLeftover, unprogrammedFault } from "./intent.ts";
+import { checkEndpoints } from "./intent.ts";
 import { Ledger, PROBED } from "./ledger.ts";
 import { withNatFindings } from "./nat-check.ts";
-import { Prober } from "./prober.ts";
-import {
-  addProbePod,
-  endpointChecks,
-  ingressChecks,
-  nodeChecks,
-  type Probed,
-  serviceChecks,
-} from "./probes.ts";
-import { isProbed, placeOf } from "./proxy-rules.ts";
+import { checkPodNetwork } from "./pod-network.ts";
+import { isProbed } from "./proxy-rules.ts";
 import { kubernetesReferences } from "./reference-rules.ts";
 import { checkSubnets } from "./subnets.ts";
 
@@ -55,26 +47,51 @@ function probeableNodes(cluster: ClusterState, ledger: Ledger): NodeState[] {
   });
 }
 
-/** Inspects each node, and returns the pod that sends its probes. */
-function prepareNodes(cluster: ClusterState, nodes: readonly NodeState[], ledger: Ledger): Probed["clients"] {
-  const clients = new Map<NodeState, Attachment>();
+function inspectNodes(cluster: ClusterState, nodes: readonly NodeState[], ledger: Ledger): void {
   for (const node of nodes) {
     inspectNode(cluster, ledger, node);
     checkSubnets(cluster, node, ledger);
     if (node.bridge?.dev.isUp === false) {
       ledger.report("overlay", node.name, "no pod can send or receive", downLinkFault(node.bridge.dev));
       for (const duty of PROBED) ledger.cover(duty, false);
-      continue;
-    }
-    const client = node.bridge === undefined ? node.pods[0] : addProbePod(node, node.bridge);
-    if (client === undefined)
+    } else if (node.bridge === undefined && node.pods.length === 0)
       ledger.skip(`${node.name} has no pod to send probes from`, "start a pod on it", ...PROBED);
-    else clients.set(node, client);
   }
-  return clients;
+  for (const { ingress, servers } of ingressPaths(cluster))
+    if (typeof servers === "string")
+      ledger.warnings.add(`Traefik skips a rule of the Ingress ${ingress}: ${servers}`);
 }
 
-function checkNodes(cluster: ClusterState, nodes: readonly NodeState[], focus: Focus, ledger: Ledger): void {
+/** Reads the cluster again, because pods may have started or ended during the probes. */
+function workloadOf(
+  lab: Lab,
+  members: readonly ClusterNode[],
+  probed: readonly string[],
+  altered: readonly ClusterNode[],
+  links: readonly LinkFault[],
+  focus: Focus,
+): Workload {
+  const cluster = new ClusterState(lab, members);
+  const nodes = cluster.nodes.filter(({ name }) => probed.includes(name));
+  const calls = new ClusterCalls(cluster, nodes, altered);
+  return {
+    calls: () => calls.list(links).filter(({ from, to }) => involves(focus, from.kernel.name, to)),
+    doors: calls.doors().filter(({ to }) => involves(focus, to)),
+    bridges: nodes.flatMap(({ name, bridge }) => (involves(focus, name) && bridge) || []),
+    prefixes: cluster.podNetworks(),
+    isComplete: nodes.length === members.length,
+    referencesOf: (name) => kubernetesReferences(cluster, name),
+    excuse: (loss) => calls.excuse(loss),
+  };
+}
+
+/** Returns the nodes whose rules differ from those of their daemons. */
+function checkNodes(
+  cluster: ClusterState,
+  nodes: readonly NodeState[],
+  focus: Focus,
+  ledger: Ledger,
+): ClusterNode[] {
   const frontends = nodes.flatMap((node) => node.frontends.filter(isProbed));
   if (frontends.length === 0)
     ledger.skip(
@@ -94,45 +111,22 @@ function checkNodes(cluster: ClusterState, nodes: readonly NodeState[], focus: F
   );
   for (const { where, problem, cause } of checkLostRules(cluster.lab, altered, referencesOf))
     ledger.report("tables", where, problem, cause);
-  const clients = prepareNodes(cluster, nodes, ledger);
+  inspectNodes(cluster, nodes, ledger);
   // Real clusters often keep idle Services, and a dump does not show whether a pod is due.
   if (nodes.every(({ dump }) => dump === undefined)) inspectNodePorts(frontends, ledger);
-  const probed = { cluster, nodes, frontends, clients };
-  const prober = new Prober(probed, focus, ledger);
-  const isBroken =
-    !prober.probe(nodeChecks(probed, false), false) ||
-    ledger.findings.some(({ cause }) => cause.code === "link-down");
-  // A frontend that few nodes have may be left over, so the others need not have it.
-  const programmed = nodes.filter((node) => node.frontends.length > 0).length;
-  const distinct = groupBy(frontends, placeOf)
-    .filter((group) => 2 * group.length >= programmed || !isLeftover(cluster, group[0]))
-    .map(([first]) => first);
-  prober.probe(
-    [
-      ...endpointChecks(probed),
-      ...hostEndpointChecks(cluster, clients),
-      ...ingressChecks(cluster, ledger),
-      ...nodes
-        .filter((node) => involves(focus, node.name) && unprogrammedFault(cluster, node) === null)
-        .flatMap((node) => serviceChecks(probed, node, distinct, altered.includes(node.member))),
-    ],
-    isBroken,
-  );
-  if (!isBroken) prober.callNodePorts(clients);
-  // A full-size probe makes the nodes learn a path MTU, so those come last.
-  prober.probe(nodeChecks(probed, true), isBroken);
-  for (const [{ bridge }, pod] of clients) if (bridge !== undefined) removeClient(pod);
+  checkPodNetwork(cluster, nodes, focus, ledger);
   for (const doubt of endpoints.doubts) ledger.doubt(doubt, "tables");
   ledger.cover("tables");
   ledger.cover("subnets");
   // A single node has no overlay, a cluster may have no node port, and its API server may be outside the lab.
   for (const duty of PROBED) ledger.waive(duty);
-  if (endpoints.findings.length === 0) return;
+  if (endpoints.findings.length === 0) return altered;
   // kube-proxy may have been about to apply a change, for which the probes have left it time.
   const { findings } = checkEndpoints(new ClusterState(cluster.lab, members), names);
   for (const { where, problem, cause } of findings)
     if (endpoints.findings.some((earlier) => earlier.cause.message === cause.message))
       ledger.report("tables", where, problem, cause);
+  return altered;
 }
 
 export function checkCluster(
@@ -146,7 +140,7 @@ export function checkCluster(
   const cluster = new ClusterState(lab, members);
   const ledger = new Ledger(cluster, control);
   const nodes = probeableNodes(cluster, ledger);
-  checkNodes(cluster, nodes, focus, ledger);
+  const altered = checkNodes(cluster, nodes, focus, ledger);
   if (built?.members.length) ledger.cover("control");
   const dumped = checkDumpedPaths(cluster);
   for (const doubt of dumped.doubts) ledger.doubt(doubt, ...PROBED);
@@ -176,7 +170,7 @@ export function checkCluster(
   const evidence: Evidence[] = [
     ...ledger.evidence(findings),
     { duty: "encryption", scope: "unused" },
-    checkEgress(lab, bridges, (name) => kubernetesReferences(cluster, name), findings),
+    checkDefaultRoutes(lab, bridges),
     links.length > 0
       ? { duty: "rate", scope: "part" }
       : checkTunnelRate(
@@ -184,5 +178,13 @@ export function checkCluster(
           nodes.map(({ member }) => member),
         ),
   ];
-  return { nodes: names, ...combine(evidence), links, unprobed };
+  const workload = workloadOf(
+    lab,
+    members,
+    nodes.map(({ name }) => name),
+    altered,
+    links,
+    focus,
+  );
+  return { nodes: names, ...combine(evidence), links, unprobed, workload };
 }

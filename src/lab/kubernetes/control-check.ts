@@ -5,8 +5,7 @@ import type { Cluster } from "../../kube/cluster.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
 import type { Finding } from "../check/finding.ts";
-import { type Probe, runProbes } from "../check/probe.ts";
-import { deviationOf } from "../check/service-probe.ts";
+import { type Probe, runProbes, unanswered } from "../check/probe.ts";
 import { type Fault, fault, isSameFault } from "../diagnosis/failure.ts";
 import type { Lab } from "../lab.ts";
 import { silenceText, staleReason, staleText } from "./node-contact.ts";
@@ -30,7 +29,7 @@ export function nodeProbe(
     proto: IPPROTO_TCP,
     port,
   };
-  return { ...probe, expect: (observed) => deviationOf(probe, false, observed) };
+  return { ...probe, expect: (observed) => unanswered(probe, observed) };
 }
 
 /** Returns a probe from each running node to each port that it needs on a running member. */

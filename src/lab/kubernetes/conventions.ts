@@ -14,6 +14,8 @@ export const CONVENTIONS: Conventions = {
   controlPorts: [],
   dataPort: FLANNEL_PORT,
   managedRules: /^(KUBE-|FLANNEL-|kube-proxy$|flannel-ipv4$)/,
+  // Those of kube-router and Calico.
+  policyChains: /^(KUBE-(POD-FW|NWPLCY)|cali-)/,
   bridges: /^cni0$/,
   internalDevices: /^(flannel\.\d+|flannel-wg|kube-ipvs0)$/,
   programs: /^kube-proxy$/,

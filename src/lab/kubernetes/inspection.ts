@@ -4,18 +4,28 @@ import { routeDump } from "../../engine/ctl/route.ts";
 import { formatCidr, formatIp4 } from "../../engine/wire/address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
-import { listensOn, refusal } from "../check/servers.ts";
+import { listenersFor, listensOn, refusal } from "../check/servers.ts";
 import { conntrackFlows, unknownFlowWarnings } from "../check/udp-flows.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { underlayOf } from "../diagnosis/underlay.ts";
+import { isApi } from "./calls.ts";
 import { bridgeNetfilterFault, hairpinModeFault, portMtuFault } from "./causes/bridge.ts";
 import { type ClusterState, frontendText, type NodeState, podText } from "./causes/cluster-state.ts";
 import { divertedPodsFault, misledEntryFaults } from "./causes/flannel.ts";
 import { emptyFault, endpointFault, servedPort, staleEntryFault } from "./causes/services.ts";
-import { isApi, showsDaemons } from "./host-endpoints.ts";
 import { unprogrammedFault } from "./intent.ts";
 import { type Ledger, PROBED } from "./ledger.ts";
 import { type Endpoint, type Frontend, isProbed, proxyModeOf } from "./proxy-rules.ts";
+
+/** The ports of kubelet and of kube-proxy's health check, which no built node opens. */
+const DAEMON_PORTS = [10250, 10256];
+
+/** Reports whether the nodes' sockets show if the API server runs. The dumps of a built cluster may never have had one. */
+const showsDaemons = ({ lab, nodes }: ClusterState): boolean =>
+  nodes.some(
+    ({ dump, ns }) =>
+      dump !== undefined && listenersFor(lab, ns, 4).some(({ port }) => DAEMON_PORTS.includes(port)),
+  );
 
 /** Returns the fault of the server at an endpoint, which may be a pod or a machine. */
 function serverFault(

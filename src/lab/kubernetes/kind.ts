@@ -28,7 +28,6 @@ import { importedInventory } from "./imported.ts";
 import { readCluster, SYNTAX } from "./keys.ts";
 import { obstaclesOf, pendingEvictionsOf } from "./node-contact.ts";
 import { frontendsOf } from "./proxy-rules.ts";
-import { retestPods } from "./retest.ts";
 import { SplitWatch } from "./split-watch.ts";
 
 export const KUBERNETES: OrchestratorKind = {
@@ -116,6 +115,5 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
     },
     deployment: () => k3sDeployment(lab, builtCluster(lab)),
     check: (nodes, family, focus) => checkCluster(lab, nodes, family, focus),
-    retest: (nodes) => retestPods(lab, nodes),
   };
 }

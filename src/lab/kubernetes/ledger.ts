@@ -56,10 +56,6 @@ export class Ledger {
     this.doubt(skipped(what, remedy), ...duties);
   }
 
-  hasCause(key: string): boolean {
-    return this.causes.has(key);
-  }
-
   /** Faults with the same `key` have one cause. */
   report(
     duty: Duty,

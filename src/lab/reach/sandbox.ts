@@ -38,6 +38,19 @@ function statelessStatements(lab: Lab): NftStatement[] {
     .flatMap(({ statements }) => statements.filter(isStateless));
 }
 
+/** Saves the kernels, links and events of a lab, and `more`. It stops at the objects in `excluded`. */
+export function snapshotOf(
+  lab: Lab,
+  more: readonly object[] = [],
+  excluded: readonly object[] = [],
+): Snapshot {
+  lab.sim.flushCounters();
+  return new Snapshot(
+    [lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways, ...more],
+    [...statelessStatements(lab), ...excluded],
+  );
+}
+
 /** The snapshots that sandboxes share, while `withSharedSnapshots` runs. */
 let shared: Map<Lab, Snapshot> | null = null;
 
@@ -54,10 +67,7 @@ export function withSharedSnapshots<T>(work: () => T): T {
 
 /** Runs `work` in the sandbox. It must intercept all deliveries to sockets before it calls {@link settle}. */
 export function inSandbox<T>(lab: Lab, work: () => T): T {
-  lab.sim.flushCounters();
-  const snapshot =
-    shared?.get(lab) ??
-    new Snapshot([lab.sim, lab.pool, lab.kernels, lab.segments, lab.gateways], statelessStatements(lab));
+  const snapshot = shared?.get(lab) ?? snapshotOf(lab);
   shared?.set(lab, snapshot);
   try {
     isolate(lab);
@@ -67,20 +77,13 @@ export function inSandbox<T>(lab: Lab, work: () => T): T {
   }
 }
 
-function isolate(lab: Lab): void {
-  override(lab.pool, { tracers: 1, lossWatchers: [] });
+/** Keeps packets and changes from the programs and captures that watch the kernels. A snapshot must undo it. */
+export function detachObservers(lab: Lab): void {
+  override(lab.pool, { lossWatchers: [] });
   // Freeing a packet would wake the program that sent it.
   lab.pool.eachLive((skb) => override(skb, { wmem: null, sk: null }));
-  for (const { options } of lab.segments.values())
-    override(options, {
-      latencyNs: 0,
-      bitsPerSecond: 0,
-      jitterNs: 0,
-      reorder: 0,
-      loss: Math.floor(options.loss),
-    });
   for (const kernel of lab.kernels.values()) {
-    override(kernel, { notes: new Notes(), rxPauses: null, espPauses: null });
+    override(kernel, { rxPauses: null, espPauses: null });
     kernel.flowCache.enabled = false;
     kernel.invalidateFlows();
     for (const ns of kernel.namespaces) {
@@ -91,8 +94,22 @@ function isolate(lab: Lab): void {
       forgetLearnedNeighbours6(ns);
     }
   }
-  // No timer runs here, so a new IPv6 address would stay tentative, and its ports would look blocked.
+  // Without its timer, a new IPv6 address would stay tentative, and its ports would look blocked.
   for (const ns of namespacesOf(lab)) ns.devices().forEach(settleAddresses);
+}
+
+function isolate(lab: Lab): void {
+  lab.pool.tracers = 1;
+  for (const { options } of lab.segments.values())
+    override(options, {
+      latencyNs: 0,
+      bitsPerSecond: 0,
+      jitterNs: 0,
+      reorder: 0,
+      loss: Math.floor(options.loss),
+    });
+  for (const kernel of lab.kernels.values()) kernel.notes = new Notes();
+  detachObservers(lab);
 }
 
 function isolateDevice(dev: NetDevice): void {

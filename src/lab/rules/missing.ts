@@ -132,16 +132,24 @@ function positionOf({ rule, siblings }: MissingRule, present: readonly string[])
   return next.length > 0 ? Math.min(...next) : users < 0 ? present.length : afterEarlier;
 }
 
+export function placementOf(missing: MissingRule): Placement {
+  const { rule } = missing;
+  const present = keysIn(rule, rule.chain) ?? [];
+  const index = positionOf(missing, present);
+  const newChains = chainsOf(rule).filter(
+    (name) => keysIn(rule, name) === undefined && (name !== rule.chain || rule.hook === -1),
+  );
+  return { rule, newChains, index: index < present.length ? index : null };
+}
+
 /**
  * Adds a rule to its host. Returns its place, and a test of whether a packet may have matched it
  * since. Throws SysError if the kernel rejects it.
  */
 export function restore(missing: MissingRule): Placement & { isUsed(): boolean } {
-  const { rule } = missing;
+  const { rule, newChains, index: before } = placementOf(missing);
   const { ns, chain, origin } = rule;
-  const present = keysIn(rule, chain) ?? [];
-  const index = positionOf(missing, present);
-  const before = index < present.length ? index : null;
+  const index = before ?? keysIn(rule, chain)?.length ?? 0;
   if (origin.tool === "nft") {
     const table = { family: origin.chain.table.family, table: rule.table };
     const position = { before: before !== null, handle: null, index: before, replaces: false };
@@ -150,7 +158,6 @@ export function restore(missing: MissingRule): Placement & { isUsed(): boolean }
   }
   const table = tableOf(rule);
   return inBackendOf(rule, () => {
-    const newChains = chainsOf(rule).filter((name) => xtOf(ns).table(table).chain(name) === undefined);
     for (const name of newChains) iptNewChain(ns, table, name);
     const added = iptInsert(ns, table, chain, origin.rule!.spec, index);
     return { rule, newChains, index: before, isUsed: () => added.packets > 0 };

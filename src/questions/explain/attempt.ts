@@ -4,6 +4,7 @@ import { otherBackends } from "../../lab/check/backends.ts";
 import { isKnown } from "../../lab/diagnosis/failure.ts";
 import { type Diagnosis, Observation } from "../../lab/diagnosis/observation.ts";
 import type { Trail } from "../../lab/diagnosis/trail.ts";
+import { branchesIn, branchesText, onBranch } from "../../lab/exchange/branches.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { ShellResult } from "../../lab/live/results.ts";
@@ -59,6 +60,30 @@ export function repeat(trial: Trial, request: Request, times: number): Attempt |
   return null;
 }
 
+/** Repeats a request that works on each branch of the routes and rules that it has passed. Returns the first that fails. */
+function onOtherBranches(trial: Trial, request: Request, working: Attempt): Attempt | null {
+  if (branchesIn(trial.lab).length === 1) return null;
+  const hops = working.trails().flatMap((one) => [...one.request.hops, ...(one.reply?.hops ?? [])]);
+  const branches = branchesIn(
+    trial.lab,
+    hops.map(({ machine }) => machine),
+  );
+  if (branches.length === 1) return null;
+  const results = branches.map((branch) => onBranch(branch, () => repeat(trial, request, 1)));
+  const failed = results.find((one) => one !== null);
+  if (failed === undefined) return null;
+  const note = `the command fails on ${
+    branchesText(
+      branches.filter((_, i) => results[i] !== null),
+      branches,
+    ) || "a repetition"
+  }`;
+  return {
+    ...failed,
+    faults: failed.faults.map((one) => ({ ...one, evidence: one.evidence.with(0, note) })),
+  };
+}
+
 /** Repeats a request that works until it meets a backend that fails, if there may be one. */
 export function attemptAll(trial: Trial, request: Request): Attempt {
   const watch = new RequestWatch(trial.lab);
@@ -66,5 +91,8 @@ export function attemptAll(trial: Trial, request: Request): Attempt {
   const first = { ...plain, time: watch.finish(request.machine, plain.trails, plain.faults.length > 0) };
   if (first.faults.length > 0) return first;
   const { repeats, doubts } = otherBackends(trial.lab, first.command.machine, first.trails());
-  return repeat(trial, request, repeats) ?? { ...first, doubts: [...first.doubts, ...doubts] };
+  return (
+    repeat(trial, request, repeats) ??
+    onOtherBranches(trial, request, first) ?? { ...first, doubts: [...first.doubts, ...doubts] }
+  );
 }

@@ -57,14 +57,17 @@ function searchFix(
   goal: RequestGoal,
   onProgress: (progress: ExplainProgress) => void,
   onPlanning: (text: string) => void,
-): Pick<Explanation, "causes" | "fix" | "tries"> {
+): Pick<Explanation, "causes" | "fix" | "tries" | "rivals"> {
   const { maxTries } = goal;
   const search = new Search(new Baseline(goal.failing, goal), goal, (tries, moves) =>
     onProgress({ tries, maxTries, commands: moves.flatMap(({ remedy }) => commandsOf(remedy)) }),
   );
   search.repair({
     designs: designsFor(goal, onPlanning),
-    first: (found, moves) => goal.suspects(found, moves, "unusual"),
+    *first(found, moves) {
+      yield* goal.suspects(found, moves, "unusual");
+      yield* goal.proven(moves, true);
+    },
     *last(found, moves) {
       yield* goal.experiments(found);
       if (search.fix === undefined) yield* goal.suspects(found, moves, "suspect");
@@ -72,8 +75,14 @@ function searchFix(
   });
   simplify(search, goal);
   tryRivals(search, goal);
-  const { causes, fix } = conclude(goal.initial.faults, search.finish());
-  return { causes, fix: fix && fixOf(withUndumped(search, fix)), tries: search.tries };
+  if (search.fix === undefined) for (const moves of goal.proven([], false)) search.tryOut(moves);
+  const { causes, fix, rivals = [] } = conclude(goal.initial.faults, search.finish());
+  return {
+    causes,
+    fix: fix && fixOf(withUndumped(search, fix)),
+    tries: search.tries,
+    ...(rivals.length > 0 && { rivals }),
+  };
 }
 
 /**

@@ -1,13 +1,18 @@
 /** The goal of `explain`: one request must work, and the cluster around it must get no new fault. */
 
+import { parseIp } from "../../engine/wire/ip-address.ts";
 import { checkLab } from "../../lab/check/check-lab.ts";
 import type { Finding } from "../../lab/check/finding.ts";
 import { type Focus, focusAfter, isLarge } from "../../lab/check/focus.ts";
 import { type Fault, isSameFault } from "../../lab/diagnosis/failure.ts";
 import type { Remedy } from "../../lab/diagnosis/remedy.ts";
 import { isBroadcast, type Trail } from "../../lab/diagnosis/trail.ts";
+import { namespaceOf } from "../../lab/diagnosis/underlay.ts";
+import type { Exchange } from "../../lab/exchange/exchange.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { isAbout, type ProvenCause } from "../../lab/search/cause.ts";
+import { causesOfRequest, type RequestCauses } from "../../lab/search/request.ts";
 import { completedPlan } from "../plan/items.ts";
 import { type Failing, settledTrial } from "../repair/baseline.ts";
 import { type Goal, hasDesign, isExperiment, type Move, stepsOf } from "../repair/goal.ts";
@@ -16,6 +21,7 @@ import { holdUpkeep, settle } from "../start.ts";
 import { type Attempt, attempt, attemptAll, repeat } from "./attempt.ts";
 import { isBypass } from "./bypass.ts";
 import { History } from "./history/history.ts";
+import { isEndOfPath } from "./rank.ts";
 import type { Request } from "./types.ts";
 
 /** A fixed request is repeated this often, so that it does not pass only by chance. */
@@ -65,6 +71,7 @@ export class RequestGoal implements Goal<Attempt> {
   readonly client: string;
   readonly failing: Failing;
   private readonly request: Request;
+  private causes: RequestCauses | undefined;
   /** The findings without a fix, by focus. */
   private readonly findings = new Map<string, readonly Finding[]>();
 
@@ -141,6 +148,32 @@ export class RequestGoal implements Goal<Attempt> {
     return detectedMoves(this.trial.lab, found).flatMap((move) =>
       move.remedy.thirdParty === undefined ? [] : [[move]],
     );
+  }
+
+  /** Proposes the fixes of the objects whose change lets the failed connection work, all together. `isEarly` is before any other remedy. */
+  proven(moves: readonly Move[], isEarly: boolean): Move[][] {
+    const { lab } = this.trial;
+    const [{ state, isFromCluster, drop }] = this.initial.faults;
+    // No experiment may get around a limit, or around what an orchestrator forbids.
+    if (moves.length > 0 || this.trails.length === 0 || state !== undefined || (isFromCluster && drop))
+      return [];
+    // A snapshot of a large cluster costs as much as a fresh run.
+    if (isEarly && (isLarge(lab) || !isEndOfPath(this.initial.faults[0]))) return [];
+    const {
+      connection: { at, protocol },
+      request,
+    } = this.trails[0];
+    const { dst, dport: port = 0 } = request.hops[0].before;
+    const from = namespaceOf(lab, at.machine, at.netns);
+    if (from === undefined || (protocol !== "tcp" && protocol !== "udp")) return [];
+    this.causes ??= causesOfRequest(lab, [{ from, protocol, address: parseIp(dst)!, port }]);
+    const { proven, paths } = this.causes;
+    // The diagnosis has more fixes for an object that it names itself, and one that may be right must compete with its rivals.
+    const isNew = ({ edit }: ProvenCause<Exchange>): boolean =>
+      (edit.rank === "unusual" || paths !== "") && !isAbout(edit, this.initial.faults[0]);
+    if (isEarly && !proven.every(isNew)) return [];
+    const all = proven.flatMap(({ cause }) => movesOf(lab, cause, cause.remedies.slice(0, 1), "proven"));
+    return all.length === 0 ? [] : [all];
   }
 
   /** Proposes to undo the unusual or the ordinary decisions that the packets met. */

@@ -3,14 +3,19 @@
 import { aFunction, type Check } from "../../util/arguments.ts";
 import { commandText } from "../cause-text.ts";
 import type { Option } from "../options.ts";
+import { aSwitch } from "../options.ts";
 import { findingsOf, type Question } from "../question.ts";
 import { prepareRequest, REQUEST_OPTIONS, requestOf } from "../request.ts";
 import { explainRequest } from "./explain.ts";
-import { printExplanation } from "./text.ts";
+import { printExplanation, withoutSearchLog } from "./text.ts";
 import type { ExplainProgress, Explanation, Request } from "./types.ts";
 
 const OPTIONS = {
   ...REQUEST_OPTIONS,
+  verbose: {
+    ...aSwitch("also print the other changes that work, and the number of attempts"),
+    short: "v",
+  } satisfies Option,
   onProgress: {
     help: "receives each fix before it is tried",
     check: aFunction as Check<(progress: ExplainProgress) => void>,
@@ -54,10 +59,10 @@ export const EXPLAIN: Question<typeof OPTIONS, Explanation & Pick<Request, "mach
     return findingsOf({ ...explanation, notes, machine: request.machine, command: request.command });
   },
 
-  print(answer, output, _options, { loaded }) {
+  print(answer, output, { verbose }, { loaded }) {
     output.out(`${answer.machine}$ ${answer.command}\n`);
     printExplanation(
-      answer,
+      verbose ? answer : withoutSearchLog(answer),
       loaded!.spec.machines.some(({ imported }) => imported),
       output,
     );

@@ -46,7 +46,7 @@ function behind(root: Fault, first: Fault): Fault {
 export function conclude<Tried extends Outcome>(
   first: readonly Fault[],
   outcomes: readonly Tried[],
-): { causes: Cause[]; fix: Tried | null } {
+): { causes: Cause[]; fix: Tried | null; rivals?: string[] } {
   const best = bestOf(outcomes);
   // Waiting tests no cause, and what `check` adds did not stop the request.
   const moves = best?.moves.filter(({ basis, remedy }) => basis !== "check" && !onlyWaits(remedy)) ?? [];
@@ -67,7 +67,9 @@ export function conclude<Tried extends Outcome>(
     const fault = move.basis === "root" ? behind(move.fault, first[0]) : move.fault;
     // The moves after an experiment may only repair what it broke.
     const isAlone =
-      !isExperiment(move) || moves.slice(i).every((next) => next.fault.code === move.fault.code);
+      move.basis === "proven" ||
+      !isExperiment(move) ||
+      moves.slice(i).every((next) => next.fault.code === move.fault.code);
     const isSure = best.verified && isAlone && rivals.length === 0 && !fault.needsProbes && !fault.doubt;
     const remarks = [
       fault.doubt,
@@ -81,5 +83,9 @@ export function conclude<Tried extends Outcome>(
       ? [{ ...causeOf(fault), evidence, certainty: isSure ? "confirmed" : "suspected" }]
       : [];
   });
-  return { causes: [...tested, ...left.map(causeOf)], fix: best.harm ? null : best };
+  return {
+    causes: [...tested, ...left.map(causeOf)],
+    fix: best.harm ? null : best,
+    rivals: [...new Set(rivals)],
+  };
 }

@@ -42,6 +42,7 @@ const isConclusive = ({ fault, remedy, basis }: Move) =>
   fault.isFromCluster ||
   fault.state !== undefined ||
   basis === "unusual" ||
+  basis === "proven" ||
   basis === "design" ||
   (basis === "detector" && !isEndOfPath(fault));
 

@@ -1,5 +1,3 @@
-/** Prints an explanation. */
-
 import { formatDoubts } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";
@@ -17,6 +15,19 @@ const OUTPUT_LINES = 3;
 
 const NOT_DUMPED =
   "The real request can still fail: dumps do not show programs, tracked connections, ARP caches, offloads, secret keys, the client's address (--source), or the network around the hosts. If it does, compare `tcpdump -ni any` at both ends with `meshwire trace`.";
+
+/** Returns an explanation without the log of its search: the other changes that work, and the number of attempts. */
+export function withoutSearchLog(explanation: Explanation): Explanation {
+  const { causes, rivals = [] } = explanation;
+  return {
+    ...explanation,
+    tries: 0,
+    causes: causes.map((one) => ({
+      ...one,
+      evidence: one.evidence.filter((line) => !rivals.includes(line)),
+    })),
+  };
+}
 
 export function printExplanation(explanation: Explanation, hasDumps: boolean, output: Output): void {
   printOutcome(explanation, hasDumps, output);

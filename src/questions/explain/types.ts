@@ -49,6 +49,8 @@ export interface Explanation extends Judgement {
   /** The exit status of the command, and its standard output and standard error, without any fix. */
   readonly status: number;
   readonly output: string;
+  /** The lines of the evidence that are about other changes which also work. Absent if there are none. */
+  readonly rivals?: readonly string[];
   /** The number of candidate fixes that were tried. */
   readonly tries: number;
 }

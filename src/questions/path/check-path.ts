@@ -4,8 +4,13 @@ import type { NetNs } from "../../engine/core/net-ns.ts";
 import { formatIpPort, isIp6 } from "../../engine/wire/ip-address.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
+import { fault } from "../../lab/diagnosis/failure.ts";
+import { vetted } from "../../lab/diagnosis/observation.ts";
+import { namespaceOf } from "../../lab/diagnosis/underlay.ts";
+import { branchesIn, onBranch } from "../../lab/exchange/branches.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { placeOf } from "../../lab/reach/traced-rules.ts";
+import { causesOfRequest, type RequestCauses } from "../../lab/search/request.ts";
 import type { Doubt, Judgement } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { printFaults } from "../cause-text.ts";
@@ -13,7 +18,9 @@ import { ConditionsWatch, servicesAt } from "../conditions/watch.ts";
 import { withClient } from "../dump-request.ts";
 import { clientNs, clientOf, type Destination, failEndpoint, resolve, type Target } from "../ends.ts";
 import type { Findings, Question } from "../question.ts";
+import type { Trial } from "../repair/trial.ts";
 import { LISTEN_NS } from "../start.ts";
+import { type PathFault, rootFaults, wantedOf, withTriedFixes } from "./causes.ts";
 import { steadyLink, withContainersKept, withLinks } from "./conditions.ts";
 import { discover } from "./discovery.ts";
 import { assumedValues } from "./origin.ts";
@@ -26,7 +33,7 @@ import type { AssumedValue, PathCheck, PathLimits } from "./types.ts";
 
 /** A {@link PathCheck} whose causes still have their remedies. */
 export interface PathResult extends Omit<PathCheck, "causes" | keyof Judgement> {
-  readonly faults: readonly Fault[];
+  readonly faults: readonly PathFault[];
 }
 
 /** A lab file marks its own guesses, with the key `undecided`. */
@@ -162,6 +169,44 @@ function worstOf(families: readonly Examined[]): Examined {
   };
 }
 
+/** Examines a path, with a complete exchange on each of its branches. */
+function examineAll(
+  lab: Lab,
+  from: NetNs,
+  targets: readonly Target[],
+  plan: PathPlan,
+  progress: (text: string) => void,
+): Examined {
+  const search = (): RequestCauses => causesOfRequest(lab, wantedOf(from, targets));
+  const branched = branchesIn(lab).length > 1 ? search() : null;
+  const partial = branched?.paths ? branched.losses : [];
+  // The table shows the worst branch on which connections start.
+  const worst = partial.find(({ echoes }) => echoes > 0)?.exchange.branch ?? [];
+  const found = onBranch(worst, () =>
+    worstOf(inEachFamily(lab, from, targets, (prober) => examine(prober, plan, progress))),
+  );
+  const seen = found.result.faults;
+  if (seen.length + partial.length === 0 || seen.some(({ state }) => state !== undefined)) return found;
+  const faults = distinctFaults(
+    vetted(lab, [...rootFaults(branched ?? search(), seen)], { machine: from.kernel.name, netns: from.name }),
+  );
+  const doubts = faults.flatMap(({ undecided }) => undecided ?? []);
+  return doubts.length > 0
+    ? { ...found, doubts: [...found.doubts, ...doubts] }
+    : { ...found, isRefuted: true, result: { ...found.result, faults } };
+}
+
+/** Returns the faults that complete exchanges meet in another run of the lab. */
+function faultsIn({ lab, run }: Trial, client: NetNs, server: Destination): Fault[] {
+  const from = namespaceOf(lab, client.kernel.name, client.name);
+  if (from === undefined) return [fault("unknown", client.kernel.name, "The client has ended")];
+  const resolved = resolve(run.live, from, server);
+  if (resolved.fault !== null) return [resolved.fault];
+  return distinctFaults(
+    causesOfRequest(lab, wantedOf(from, resolved.targets), 0).losses.map(({ suspicion }) => suspicion),
+  );
+}
+
 function unresolved(fault: Fault): Examined {
   const result = {
     path: null,
@@ -190,7 +235,7 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     return loaded;
   },
 
-  ask({ live, client }, plan, { progress }) {
+  ask({ live, client, loaded }, plan, { progress }) {
     const { lab } = live;
     const server = serverOf(plan);
     // The start time decides which heartbeats meet a full queue. This pause keeps the results of earlier releases.
@@ -199,9 +244,7 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
     const { targets, fault } = resolve(live, from, server);
     const watch = withLinks(lab, steadyLink, () => new ConditionsWatch(lab));
     const { routes, result, ...found } =
-      fault === null
-        ? worstOf(inEachFamily(lab, from, targets, (prober) => examine(prober, plan, progress)))
-        : unresolved(fault);
+      fault === null ? examineAll(lab, from, targets, plan, progress) : unresolved(fault);
     const to =
       targets.length === 1 ? formatIpPort(targets[0].addr, server.port) : `${server.host}:${server.port}`;
     const namespaces = [from, ...namespacesOn(routes)];
@@ -209,9 +252,13 @@ export const PATH_CHECK: Omit<Question<typeof PATH_OPTIONS, PathResult>, "help">
       watch.activeDevices().filter(({ ns }) => namespaces.includes(ns)),
       routes.map(({ backend }) => servicesAt(lab, backend.ns)),
     );
+    const faults =
+      loaded === undefined
+        ? result.faults
+        : withTriedFixes(loaded, from.kernel.name, result.faults, (trial) => faultsIn(trial, from, server));
     return {
       ...found,
-      result: { from: placeOf(from), to: `${to}/${server.protocol}`, ...result, conditions },
+      result: { from: placeOf(from), to: `${to}/${server.protocol}`, ...result, faults, conditions },
     };
   },
 

@@ -3,6 +3,7 @@
 import type { LabCheck } from "../../lab/check/check-lab.ts";
 import type { Finding } from "../../lab/check/finding.ts";
 import { fault } from "../../lab/diagnosis/failure.ts";
+import { ownRemedy } from "../../lab/diagnosis/machine-owner.ts";
 import { commandsOf, wait } from "../../lab/diagnosis/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { shortList } from "../../lab/reach/wording.ts";
@@ -111,8 +112,16 @@ function untriedAdvice(lab: Lab, survey: Survey, findings: readonly Finding[]): 
     : "No change to your own machines is known to remove every fault.";
 }
 
+/** Keeps only the remedies that no trial can run. The others have failed, done harm, or were not reached. */
+function withoutRejected(lab: Lab, finding: Finding): Finding {
+  const remedies = finding.cause.remedies.filter(
+    (one) => needsDaemon(lab, one) || ownRemedy(lab, [one]) === undefined,
+  );
+  return { ...finding, cause: { ...finding.cause, remedies } };
+}
+
 function withoutPlan(
-  { status, reason, advice, partial }: Unsolved,
+  { status, reason, advice, partial, isUntried }: Unsolved,
   { lab }: Examined,
   survey: Survey,
 ): Pick<Assessment, "plan" | "reasons"> {
@@ -123,7 +132,11 @@ function withoutPlan(
   const reasons = [
     ...(partial === undefined ? [] : triedReasons(partial.completed, partial, cured)),
     ...reasonsOf(reason === null ? [] : [reason], findings.filter(isExplained), null),
-    ...suspectedReasons(rootFindings(findings).filter((one) => !isExplained(one))),
+    ...suspectedReasons(
+      rootFindings(findings)
+        .filter((one) => !isExplained(one))
+        .map((one) => (isUntried ? one : withoutRejected(lab, one))),
+    ),
   ];
   const text = advice ?? untriedAdvice(lab, survey, findings);
   if (partial === undefined) return { plan: withoutCommands(status, text), reasons };
@@ -150,7 +163,7 @@ function outcomeOf(
   const { lab, loaded } = examined;
   const untried = (advice: string): Unsolved => {
     const [reason = null] = sharedAddressObstacles(survey.deployment?.members ?? []);
-    return { status: "not-found", reason, advice };
+    return { status: "not-found", reason, advice, isUntried: true };
   };
   if (loaded === undefined) return untried(AT_PROMPT);
   if (!examined.mayDiffer) return searchPlan(loaded, lab, survey, problemOf(examined, survey), progress);

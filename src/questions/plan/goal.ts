@@ -68,23 +68,6 @@ function rootFaults(findings: readonly Finding[]): Fault[] {
   return causes.filter((cause, i) => causes.findIndex((one) => isSameFault(one, cause)) === i);
 }
 
-/** Returns the traffic between other workloads, and at other ports, that a rule still drops after the moves against it. */
-function stillDropped(lab: Lab, moves: readonly Move[]): Finding[] {
-  const rules = moves.flatMap(({ fault: { machine, drop } }) =>
-    drop === undefined ? [] : `${machine} ${drop.rule}`,
-  );
-  if (rules.length === 0) return [];
-  return lab.orchestrators
-    .clusters()
-    .flatMap(([orchestrator, nodes]) => orchestrator.retest?.(nodes) ?? [])
-    .filter(({ machine, drop }) => rules.includes(`${machine} ${drop?.rule}`))
-    .map((cause) => ({
-      where: cause.machine,
-      problem: "other traffic between workloads is still dropped",
-      cause,
-    }));
-}
-
 export class ClusterGoal implements Goal<ClusterState> {
   readonly client = null;
   readonly maxTries = 14;
@@ -104,11 +87,14 @@ export class ClusterGoal implements Goal<ClusterState> {
     // The first design has the remedies for such faults, each for all flows and not only for the probe that found it.
     const isDesigned = deployment !== null && survey.check.findings.some(isOfDesign);
     // A design needs a fresh run of its own, which a large cluster can often do without.
-    const choices =
-      isLarge(lab) && state.choices.every((all) => all.some(isKernelRepair)) ? state.choices : [];
-    this.initial = isDesigned
-      ? { ...state, choices: choices.map((all) => all.filter(isKernelRepair).slice(0, 1)), further: [] }
-      : state;
+    const isQuick = isLarge(lab) && state.choices.every((all) => all.some(isKernelRepair));
+    // No design may replace a proven cause. Its first one only opens the same ports, also for the nodes that have yet to join.
+    const isSettled = ([first]: readonly Move[]): boolean =>
+      first?.fault.proof !== undefined && first.remedy.effect !== "admits";
+    const choices = isQuick
+      ? state.choices.map((all) => all.filter(isKernelRepair).slice(0, 1))
+      : state.choices.filter(isSettled);
+    this.initial = isDesigned ? { ...state, choices, further: [] } : state;
   }
 
   /** Dumps do not show how a machine is configured at boot, so their plan says that in words. */
@@ -134,8 +120,7 @@ export class ClusterGoal implements Goal<ClusterState> {
 
   examine(trial: Trial, moves: readonly Move[]): ClusterState {
     const { lab } = trial;
-    const checked = this.checkAtOnce(lab, moves) ?? this.checkLater(lab);
-    const check = checked.findings.length > 0 ? checked : { ...checked, findings: stillDropped(lab, moves) };
+    const check = this.checkAtOnce(lab, moves) ?? this.checkLater(lab);
     const deployment = trial.deployment();
     const state = this.stateOf(lab, check, deployment);
     const missing = (this.deployment?.members ?? [])

@@ -1,6 +1,7 @@
 /** Reduces the findings of many probes to one reason for each mistake. */
 
 import type { Finding } from "../../lab/check/finding.ts";
+import { certaintyOf } from "../../lab/diagnosis/failure.ts";
 import { thirdPartyAdvice } from "../../lab/diagnosis/machine-owner.ts";
 import { commandsOf, notesOf } from "../../lab/diagnosis/remedy.ts";
 import type { FixCommand } from "../../lab/diagnosis/types.ts";
@@ -8,8 +9,10 @@ import { byCause } from "../check-text.ts";
 import type { Repair } from "./repairs.ts";
 import type { Reason } from "./types.ts";
 
-const evidenceOf = (findings: readonly Finding[]): string[] =>
-  findings.map(({ where, problem }) => `${where}: ${problem}`);
+const evidenceOf = (findings: readonly Finding[]): string[] => [
+  ...findings.map(({ where, problem }) => `${where}: ${problem}`),
+  ...new Set(findings.flatMap(({ cause }) => cause.proof ?? [])),
+];
 
 /** Omits the consequences: tables that blocked gossip has left stale, and losses without a cause beside known ones. */
 export function rootFindings(findings: readonly Finding[]): Finding[] {
@@ -32,7 +35,7 @@ export const suspectedReasons = (findings: readonly Finding[]): Reason[] =>
       code,
       machine,
       message,
-      certainty: "suspected",
+      certainty: certaintyOf(cause),
       evidence: evidenceOf(group),
       fix,
       disruption,

@@ -30,6 +30,8 @@ export interface Unsolved {
   readonly reason: Omit<Repair, "changes"> | null;
   /** Why the trials failed, or what to obtain, in sentences. Absent if nothing was left to try. */
   readonly advice?: string | undefined;
+  /** There is no lab file from which a trial could start. */
+  readonly isUntried?: true;
   /** Harmless remedies that have removed some of the faults. */
   readonly partial?: Tried<ClusterState> | undefined;
 }

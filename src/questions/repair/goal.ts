@@ -13,11 +13,11 @@ export interface Move {
   readonly fault: Fault;
   readonly remedy: Remedy;
   /**
-   * A `detector` named the fault, it is part of a `design` of the cluster, or it is an `unusual` or an ordinary `suspect`.
+   * Exchanges have `proven` the fault, a `detector` named it, it is part of a `design` of the cluster, or it is an `unusual` or an ordinary `suspect`.
    * A `root` would explain the failure better than those, and a `rival` would only compete with them. The goal does not
    * need a move for `check`, but the cluster does after the other moves.
    */
-  readonly basis: "detector" | "design" | "unusual" | "suspect" | "check" | "root" | "rival";
+  readonly basis: "proven" | "detector" | "design" | "unusual" | "suspect" | "check" | "root" | "rival";
   /** The steps of `remedy` as items of a plan. Those must replace no file, and survive a restart. */
   readonly changes?: readonly Change[];
   /** For a part of a design: the changes that close the ports which that design does not use. */

@@ -188,7 +188,7 @@ test("passes dumps of a healthy swarm and reports faults edited into them", () =
   };
   const published = "swarm-manager -> swarm-worker2: 8080/tcp (published port): dropped at swarm-worker2";
   expect(edited(/.*-A DOCKER-INGRESS .* DNAT .*\n/, "")).toEqual([
-    `${published}/host/eth0: no DNAT rule forwards the port`,
+    `${published.replace("dropped", "ends")}/host/eth0: no server of the port is there`,
   ]);
   expect(edited(/^-a -f .*\n/gm, "")).toContainEqual(
     expect.stringContaining("swarm-worker2: ingress_sbox sends no request for the port 8080/tcp"),

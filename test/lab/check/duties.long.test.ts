@@ -54,7 +54,7 @@ test.each([
   ["egress", "n2", "n2$ iptables -I DOCKER-USER -i eth0 -p tcp --sport 443 -j DROP"],
   ["egress", "n2", "n2$ iptables -t nat -D POSTROUTING -s 172.18.0.0/16 ! -o docker_gwbridge -j MASQUERADE"],
   ["egress", "n2", "n2$ iptables -t nat -I POSTROUTING -o eth0 -j ACCEPT"],
-  ["egress", "n2", "n2$ iptables -t raw -A PREROUTING -d 198.51.100.0/24 -p udp --dport 53 -j DROP"],
+  ["egress", "n2", "n2$ iptables -t raw -A PREROUTING -p udp --dport 53 -j DROP"],
   ["egress", "n2", "n2$ iptables -t nat -A PREROUTING -p tcp --dport 80 -j REDIRECT --to-port 8000"],
   ["rate", "n2", `n2$ iptables -A INPUT ${LIMIT}; iptables -A INPUT -p udp --dport 4789 -j DROP`],
   [
@@ -186,13 +186,12 @@ test("a rule that drops a small share of the packets gets a warning", () => {
 });
 
 test.each([
-  ["-p tcp --tcp-flags PSH PSH -j DROP", 1],
-  ["-m conntrack --ctstate ESTABLISHED --ctdir ORIGINAL -j DROP", 1],
-  ["-p tcp --tcp-flags ALL NONE -j DROP", 0],
-  ["-p tcp ! --syn -m conntrack --ctstate NEW -j DROP", 0],
-])("the rule `%s` gets %i warnings about the data of connections", (rule, count) => {
-  const { warnings } = checkLab(swarm(`n2$ iptables -I FORWARD ${rule}`).lab);
-  expect(warnings).toEqual(Array(count).fill(expect.stringContaining("may stop the data of connections")));
+  ["-p tcp --tcp-flags PSH PSH -j DROP", "false, egress, firewall on n2"],
+  ["-m conntrack --ctstate ESTABLISHED --ctdir ORIGINAL -j DROP", "false, egress, firewall on n2"],
+  ["-p tcp --tcp-flags ALL NONE -j DROP", "true"],
+  ["-p tcp ! --syn -m conntrack --ctstate NEW -j DROP", "true"],
+])("the rule `%s` for later segments gives %s", (rule, summary) => {
+  expect(summaryOf(swarm(`n2$ iptables -I FORWARD ${rule}`)).text).toBe(summary);
 });
 
 test("a lossy netem gets a warning", () => {

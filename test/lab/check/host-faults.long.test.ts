@@ -36,13 +36,13 @@ function dumpsOf(live: LiveLab): LiveLab {
 }
 
 /** Expects the same cause in the lab and in its dumps, and types the fix from the dumps into the lab. */
-function expectRepair(live: LiveLab, message: string) {
+function expectRepair(live: LiveLab, message: string | RegExp) {
   const results = [dumpsOf(live), live].map(({ lab }) => checkLab(lab));
   for (const { verdict, findings } of results) {
     expect(verdict).toBe("false");
     const causes = findings.filter(({ isStaleState }) => !isStaleState).map(({ cause }) => cause);
     expect([...new Set(causes.map(({ machine }) => machine))]).toEqual(["n3"]);
-    for (const cause of causes) expect(cause.message).toContain(message);
+    for (const cause of causes) expect(cause.message).toMatch(message);
   }
   for (const { machine, command } of commandsOf(results[0].findings[0].cause.remedies[0]))
     expect(live.shell(machine, command).status).toBe(0);
@@ -72,7 +72,7 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
     ["ip route add blackhole 128.0.0.0/1", "the route `blackhole 128.0.0.0/1`"],
     [
       "iptables -t nat -I POSTROUTING -o eth0 ! -d 10.1.0.0/24 -j SNAT --to-source 10.1.0.99",
-      "to 10.1.0.99, which it does not have",
+      "-j SNAT --to-source 10.1.0.99",
     ],
     [
       "iptables -I FORWARD -m statistic --mode random --probability 0.05 -j DROP",
@@ -88,7 +88,7 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
   ])("a gateway does not answer after `%s`", (change) => {
     const pings = NODES.map((name) => `${name}$ ping -c 1 10.1.0.1 >/dev/null`);
     const live = cluster(kind, `n3$ ${change}`, ...pings, "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true");
-    expectRepair(live, "no ARP reply on eth0 from its gateway 10.1.0.77, and n");
+    expectRepair(live, /no ARP reply.* 10\.1\.0\.77/);
   });
 
   test("dumps cannot show whether a router sends a foreign source back", () => {
@@ -107,13 +107,17 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
   test("a route puts the gateway's other network on the link", () => {
     const live = cluster(kind, "n3$ ip route add 203.0.113.0/24 dev eth0");
     const [{ cause }] = checkLab(live.lab).findings;
-    expect(cause.message).toContain("n3 looks for 203.0.113.0/24 on eth0, but that network is behind gw");
+    expect(cause.message).toContain("n3 has the route `203.0.113.0/24 dev eth0 scope link`");
     live.shell("gw", "sysctl -w net.ipv4.conf.eth0.proxy_arp=1");
     expect(checkLab(live.lab).verdict).toBe("true");
   });
 
+  test("a gateway with a smaller MTU than its nodes loses their large packets", () => {
+    const [{ cause }] = checkLab(cluster(kind, "gw$ ip link set eth0 mtu 1400").lab).findings;
+    expect(cause).toMatchObject({ code: "mtu", machine: "gw" });
+  });
+
   test.each([
-    ["gw$ ip link set eth0 mtu 1400", "eth0 of the gateway gw has MTU 1400, but its nodes have 1500"],
     [
       "n3$ ip link add vpn up type dummy; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn; sysctl -qw net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0",
       "n3 reaches the outside through vpn, unlike n1, so its reverse path filter drops",
@@ -137,8 +141,8 @@ test.each([
 test("a table for the packets from the uplink lacks the route to the containers", () => {
   const table = "ip route add default via 10.1.0.1 table 100; ip route add 10.1.0.0/24 dev eth0 table 100";
   const live = cluster("docker", `n3$ ${table}; ip rule add iif eth0 lookup 100 priority 100`);
-  const { cause } = checkLab(live.lab).findings.find(({ duty }) => duty === "egress")!;
-  expect(cause.message).toContain("to eth0: the policy rule `priority 100 from all iif eth0 lookup 100`");
+  const [{ cause }] = checkLab(live.lab).findings;
+  expect(cause.message).toContain("the policy rule `priority 100 from all iif eth0 lookup 100`");
   for (const { machine, command } of commandsOf(cause.remedies[0])) live.shell(machine, command);
   expect(checkLab(live.lab).verdict).toBe("true");
 });

@@ -247,12 +247,12 @@ test.each([
   expect(checkLab(live.lab).verdict).toBe("true");
 });
 
-test("the fix for one published port leaves the other containers closed", () => {
+test("the fix for published ports admits only the requests that called them", () => {
   const live = mutate(swarm(), `${TWO_PORTS}; iptables -I DOCKER-USER -p tcp --dport 80 -j DROP`);
-  applyFixOfDumps(live, /the published port 7001/);
-  expect([7001, 7002].map((port) => live.shell("n1", `curl -m 3 192.168.10.12:${port}`).status)).toEqual([
-    0, 28,
-  ]);
+  applyFixOfDumps(live, /the published port 700[12]/);
+  for (const port of [7001, 7002]) expect(live.shell("n1", `curl -m 3 192.168.10.12:${port}`).status).toBe(0);
+  mutate(live, "docker run -d -p 7003:80 whoami; sleep 2");
+  expect(live.shell("n1", "curl -m 3 192.168.10.12:7003").status).toBe(28);
 });
 
 test.each([
@@ -332,7 +332,7 @@ test("a firewall that keeps containers from the nodes gets a warning", () => {
     "iptables -I DOCKER-USER -i docker_gwbridge -d 192.168.0.0/16 -m conntrack --ctstate NEW -j DROP";
   expect(checkLab(mutate(swarm(), line).lab)).toMatchObject({
     verdict: "true",
-    warnings: [expect.stringContaining("n2 keeps its containers from 8002/tcp of n1")],
+    warnings: [expect.stringContaining("n2 keeps its containers from 8001/tcp of n1")],
   });
 });
 

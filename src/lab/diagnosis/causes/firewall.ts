@@ -341,6 +341,14 @@ export function chanceFault({ machine, journey, packet, isProbe }: Failure): Fau
   return { ...found, isFromCluster: true, drop: { rule: ruleKey(rule), traffic } };
 }
 
+/** Says that a reply takes another path than its request, or returns "". */
+function asymmetryText({ machine, packet, request, journey, wire }: Failure): string {
+  const [there, back] = [request, journey].map(({ hops }) => hops.map((hop) => hop.machine));
+  const other = there.slice(1).findLast((name) => !back.includes(name));
+  if (!packet.isReply || wire.isTunnel || there.includes(machine) || other === undefined) return "";
+  return `. The request passed ${other}, so ${machine} has no state for the reply`;
+}
+
 export function firewallFault(failure: Failure): Fault | null {
   const { reason, machine, packet, wire, journey } = failure;
   if (reason !== "NETFILTER_DROP") return null;
@@ -360,7 +368,7 @@ export function firewallFault(failure: Failure): Fault | null {
   const why = bridge
     ? `. The packet only crosses the bridge ${bridge.name}, but br_netfilter passes it to the firewall`
     : "";
-  const found = fault("firewall", machine, message + why, [
+  const found = fault("firewall", machine, message + why + asymmetryText(failure), [
     ...policyRemedies(failure, rule),
     ...(bridge ? bridgeRemedies(failure, bridge) : []),
     ...accepts,

@@ -1,20 +1,20 @@
-/** Runs the checks of `meshwire check` on the nodes of a swarm. */
+/** Checks the invariants of a swarm, and lists its traffic for `meshwire check`. */
 
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatIp, type IpFamily } from "../../../engine/wire/ip-address.ts";
 import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { GW_BRIDGE } from "../../../swarm/network/ingress.ts";
+import type { Call, Workload } from "../../check/calls.ts";
+import { checkDefaultRoutes } from "../../check/default-routes.ts";
 import { combine, type Evidence, type Scope, scopeIf } from "../../check/duties.ts";
 import type { Duty } from "../../check/duty-list.ts";
-import { checkEgress } from "../../check/egress.ts";
 import { type CheckResult, type Finding, skipped } from "../../check/finding.ts";
 import { type Focus, involves } from "../../check/focus.ts";
 import { checkLostRules } from "../../check/lost-rules.ts";
-import { checkOutbound } from "../../check/outbound.ts";
 import { checkTunnelRate } from "../../check/tunnel-rate.ts";
 import { isMisaddressed } from "../../check/unseen-gateways.ts";
 import { onlyWaits } from "../../diagnosis/remedy.ts";
-import { attachmentsIn } from "../../diagnosis/underlay.ts";
+import { attachmentsIn, subnetText } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 import type { Doubt } from "../../verdict.ts";
@@ -29,22 +29,23 @@ import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
 import { restartEffect } from "../state.ts";
+import { controlCalls, serviceCalls, unservedPortExcuse } from "./calls.ts";
 import { checkDumpedPaths } from "./dumped-paths.ts";
 import { checkFullSize } from "./full-size.ts";
 import { checkIpsecKeys } from "./ipsec-keys.ts";
 import { checkIpsecPort } from "./ipsec-port.ts";
-import { checkPublished, ip4Of } from "./published.ts";
+import { ip4Of, publishedOn } from "./published.ts";
 import { checkReach, hasIpsec } from "./reach.ts";
 import { checkSources } from "./sources.ts";
 import { checkFlows } from "./stale-flows.ts";
 import { checkRoutedNetworks, checkSubnets } from "./subnets.ts";
-import { taskCalls } from "./task-calls.ts";
 import { withinTornDumps } from "./torn-dumps.ts";
-import { checkVips } from "./vips.ts";
 
 /** A node that has missed a gossip message gets the record with a bulk synchronisation, which runs every 30 s. */
 const SYNC_SEC = 90;
 const SYNC_STEP_SEC = 5;
+
+const namesOf = (nodes: readonly ClusterNode[]): string[] => nodes.map(({ name }) => name);
 
 function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage): Finding[] {
   const [withEntries, withBackends] = [coverage.nodesFor("entries"), coverage.nodesFor("backends")];
@@ -85,32 +86,6 @@ function unlistedWarnings(lab: Lab, { services, owners }: IntendedNetwork): stri
       ([task]) =>
         `no node sends requests to ${endpointText(task)}, which is right only while it starts or stops`,
     );
-}
-
-/** Calls the VIPs. `known` are the findings about ports and tables, and `isComplete` says that every node is in the lab. */
-function checkServices(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  coverage: Coverage,
-  known: readonly Finding[],
-  isComplete: boolean,
-  focus: Focus,
-): Evidence {
-  const networks = intendedNetworks(lab, overlaysOf(nodes));
-  const covered = coverage
-    .nodesFor("forwarding")
-    .filter((node) => coverage.nodesFor("backends").includes(node));
-  const clients = known.some(({ blocksControl }) => blocksControl) ? [] : covered.map(({ name }) => name);
-  const isSound = isComplete && known.length === 0 && covered.length === nodes.length;
-  const isNamed = networks.every(({ overlay, owners }) => owners.size === overlay.endpoints.length);
-  const { findings, warnings } = checkVips(lab, networks, clients, isSound, focus);
-  const unchecked = isNamed
-    ? networks.flatMap((network) => unlistedWarnings(lab, network))
-    : ["the dumps do not name all containers, so the services of some were not checked"];
-  const hasClients = networks.some(({ isIngress }) => !isIngress);
-  const scope = hasClients ? scopeIf(isSound) : "unused";
-  const doubts = networks.flatMap(strayDoubts);
-  return { duty: "services", scope, findings, doubts, warnings: [...warnings, ...unchecked] };
 }
 
 /** Returns the findings about tables that remain after gossip has had the time to repair them. */
@@ -187,33 +162,60 @@ function checkPaths(
   ];
 }
 
-/** Calls the published ports, from other machines and from containers. `known` are the findings that may explain losses. */
-function checkPorts(
+/** Lists the traffic of the tasks, as far as dumps have the state for it, and says what that leaves out. */
+function trafficOf(
   lab: Lab,
   nodes: readonly ClusterNode[],
   coverage: Coverage,
-  known: readonly Finding[],
   family: IpFamily | undefined,
   focus: Focus,
-): Evidence[] {
+): Pick<Workload, "calls" | "doors" | "bridges" | "prefixes"> & { evidence: Evidence[] } {
+  const networks = intendedNetworks(lab, overlaysOf(nodes));
+  const forwarding = coverage.nodesFor("forwarding");
+  const clients = forwarding
+    .filter((node) => coverage.nodesFor("backends").includes(node))
+    .map(({ name }) => name);
+  // Tasks on a node behind NAT are unreachable if the lab lacks that NAT.
   const isCovered =
-    nodes.every((node) => ip4Of(node) !== undefined) &&
-    coverage.nodesFor("forwarding").length === nodes.length;
+    forwarding.length === nodes.length &&
+    nodes.every((node) => ip4Of(node) !== undefined && !node.isTranslated);
   const publishing = isCovered ? coverage.nodesFor("publishing") : [];
   const targets = publishing.filter(({ name }) => involves(focus, name));
-  const ingress = intendedNetworks(lab, overlaysOf(nodes)).find(({ isIngress }) => isIngress);
-  const { open, ...published } = checkPublished(lab, nodes, targets, ingress, known, family);
-  const isWhole =
-    publishing.length === nodes.length &&
-    known.length === 0 &&
-    !nodes.some(({ isTranslated }) => isTranslated);
-  const scope = isWhole && open.length === 0 && family !== 6 ? "unused" : scopeIf(isWhole);
-  return [
-    { doubts: ip6Doubts(nodes) },
-    published,
-    checkSources(lab, targets),
-    checkOutbound(lab, taskCalls(lab, targets, known.length === 0 ? open : [])),
-  ].map((part) => ({ ...part, duty: "published-ports", scope }));
+  const { doors, relays, doubts } = publishedOn(
+    lab,
+    nodes,
+    targets,
+    networks.find(({ isIngress }) => isIngress),
+    family,
+  );
+  const inner = forwarding
+    .flatMap(({ machine }) => attachmentsIn(machine.hostNs))
+    .filter(({ dev }) => lab.orchestrators.isInternalDevice(dev));
+  const bridges = inner.filter(
+    ({ dev, machine }) => dev.name === GW_BRIDGE && family !== 6 && involves(focus, machine),
+  );
+  const isNamed = networks.every(({ overlay, owners }) => owners.size === overlay.endpoints.length);
+  const warnings = isNamed
+    ? networks.flatMap((network) => unlistedWarnings(lab, network))
+    : ["the dumps do not name all containers, so the services of some were not checked"];
+  const scopeOf = ({ length }: readonly unknown[]): Scope => (length === nodes.length ? "unused" : "part");
+  const isChecked = ({ to, servers }: Call): boolean =>
+    clients.includes(to) && involves(focus, to, ...servers.map(({ kernel }) => kernel.name));
+  return {
+    calls: () => [
+      ...relays,
+      ...serviceCalls(lab, intendedNetworks(lab, overlaysOf(nodes))).filter(isChecked),
+    ],
+    doors,
+    bridges,
+    prefixes: inner.map(subnetText),
+    evidence: [
+      { duty: "published-ports", scope: scopeOf(publishing), doubts: [...ip6Doubts(nodes), ...doubts] },
+      { duty: "published-ports", scope: "unused", ...checkSources(lab, targets) },
+      { duty: "services", scope: scopeOf(clients), doubts: networks.flatMap(strayDoubts), warnings },
+      { ...checkDefaultRoutes(lab, bridges), scope: scopeOf(forwarding) },
+    ],
+  };
 }
 
 export function checkSwarm(
@@ -232,8 +234,7 @@ export function checkSwarm(
   const subnets = checkSubnets(lab, nodes, overlays, networks);
   const missing = absentDoubts(overlays, nodes);
   const referencesOf = (name: string) => dockerReferences(lab, name);
-  const forwarding = coverage.nodesFor("forwarding");
-  const lost = checkLostRules(lab, forwarding, referencesOf, family);
+  const lost = checkLostRules(lab, coverage.nodesFor("forwarding"), referencesOf, family);
   const flows = checkFlows(
     lab,
     nodes,
@@ -252,36 +253,29 @@ export function checkSwarm(
   const reach = [...dumped.findings, ...combine(paths).findings];
   const hasGossip = !reach.some(({ blocksControl }) => blocksControl);
   const stale = hasGossip ? afterGossip(lab, nodes, coverage, tables) : tables;
-  const known = [...reach, ...stale, ...subnets];
-  const blocking = known.filter(({ link }) => link?.state !== "fragments");
-  const evidence: Evidence[] = [
+  const { evidence, ...traffic } = trafficOf(lab, nodes, coverage, family, focus);
+  const found = combine([
     { duty: "overlay", scope: "unused", ...dumped },
     ...paths,
     { duty: "tables", scope: scopeIf(isComplete), findings: stale, doubts: coverage.doubts() },
     { duty: "subnets", scope: "whole", findings: subnets },
     { duty: "overlay", scope: "unused", doubts: missing },
-    ...checkPorts(lab, nodes, coverage, known, family, focus),
-    checkServices(lab, nodes, coverage, blocking, isComplete, focus),
+    ...evidence,
     { duty: "tables", scope: "whole", ...flows },
     { duty: "subnets", scope: "whole", ...checkRoutedNetworks(lab, nodes, networks) },
     { duty: "encryption", scope: "unused", ...checkIpsecKeys(lab, nodes) },
     { duty: "tables", scope: "whole", findings: lost },
     { duty: "api", scope: "unused" },
-  ];
-  const bridges = forwarding
-    .filter(({ name }) => family !== 6 && involves(focus, name))
-    .flatMap(({ machine }) => attachmentsIn(machine.hostNs).filter(({ dev }) => dev.name === GW_BRIDGE));
-  const { findings, ...rest } = combine([
-    ...evidence,
-    checkEgress(lab, bridges, referencesOf, combine(evidence).findings),
-    { duty: "egress", scope: forwarding.length === nodes.length ? "unused" : "part" },
   ]);
-  return withinTornDumps(lab, overlays, {
-    nodes: nodes.map(({ name }) => name),
-    findings: findings.map(withAdvice),
-    ...rest,
-    unprobed: nodes
-      .filter((node) => dumped.unprobed.includes(node.name) || !probed.includes(node))
-      .map(({ name }) => name),
-  });
+  const control = controlCalls(lab, probed, reach, focus);
+  const workload: Workload = {
+    ...traffic,
+    calls: () => [...control, ...traffic.calls()],
+    isComplete: isComplete && coverage.doubts().length === 0,
+    referencesOf,
+    excuse: (loss) => unservedPortExcuse(lab, loss),
+    revise: (all) => withinTornDumps(lab, overlays, { ...all, findings: all.findings.map(withAdvice) }),
+  };
+  const unprobed = nodes.filter((node) => dumped.unprobed.includes(node.name) || !probed.includes(node));
+  return { ...found, nodes: namesOf(nodes), unprobed: namesOf(unprobed), workload };
 }

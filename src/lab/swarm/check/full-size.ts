@@ -23,7 +23,7 @@ function probeOf(from: ClusterNode, to: ClusterNode, network: UsableNetwork): Si
   const { vni, mtu, isEncrypted } = network;
   const lengthBytes = mtu + vxlanHeadroom(ipFamily(to.dataPath)) + (isEncrypted ? ENCRYPTION_OVERHEAD : 0);
   const service = isEncrypted ? { proto: IPPROTO_ESP, port: 0 } : { proto: IPPROTO_UDP, port: to.dataPort };
-  return { from, to, address: to.dataPath, ...service, vni, lengthBytes, isPublished: false, network };
+  return { from, to, address: to.dataPath, ...service, vni, lengthBytes, network };
 }
 
 function findingOf({ from, to, network, lengthBytes }: SizeProbe, loss: ProbeLoss): Finding {

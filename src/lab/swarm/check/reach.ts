@@ -18,7 +18,7 @@ import type { UsableNetwork } from "../intent/networks.ts";
 import type { Overlay } from "../intent/overlays.ts";
 import { type NodeProbe, probeNodes } from "./probes.ts";
 
-export interface PortCheck {
+interface PortCheck {
   readonly probe: NodeProbe;
   /** The port as printed, such as `7946/udp`. */
   readonly port: string;
@@ -43,7 +43,7 @@ function portCheck(from: ClusterNode, to: ClusterNode, spec: PortSpec): PortChec
   const address = data ? to.dataPath : to.address;
   const name = proto === IPPROTO_ESP ? "ESP" : `${port}/${proto === IPPROTO_TCP ? "tcp" : "udp"}`;
   return {
-    probe: { from, to, address, proto, port, vni, isPublished: false },
+    probe: { from, to, address, proto, port, vni },
     port: name,
     use,
   };
@@ -68,7 +68,7 @@ function portChecks(
 
 export const atText = ({ place }: ProbeLoss) => (place === null ? "" : ` at ${interfaceLabel(place)}`);
 
-export function findingOf(check: PortCheck, loss: ProbeLoss): Finding {
+function findingOf(check: PortCheck, loss: ProbeLoss): Finding {
   const { probe, port, use } = check;
   return {
     where: `${probe.from.name} -> ${probe.to.name}`,

@@ -1,0 +1,174 @@
+/** Lists the edits of routing: policy rules, routes and addresses. */
+
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { routeDump } from "../../engine/ctl/route.ts";
+import { ruleDump } from "../../engine/ctl/rule.ts";
+import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
+import type { FibRule } from "../../engine/inet/fib-rules.ts";
+import { RTPROT_RA } from "../../engine/ipv6/fib6.ts";
+import { formatIp, formatIpPrefix, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
+import { leaksPrivate } from "../diagnosis/internet.ts";
+import { ipAddr, ipRoute } from "../diagnosis/remedy.ts";
+import {
+  mtuRemoval,
+  policyRuleEdit,
+  policyRuleSpec,
+  routeEdit,
+  routeSpec,
+} from "../diagnosis/route-edits.ts";
+import {
+  addressesIn,
+  attachmentsIn,
+  contains,
+  hopText,
+  interfacesWith,
+  isPrivate,
+  isRouter,
+  isTunnelDevice,
+  matchingRoutes,
+  subnetText,
+  underlayOf,
+} from "../diagnosis/underlay.ts";
+import { isBalancer } from "../inventory.ts";
+import { type Edit, edit, type Rank, type Site } from "./edit.ts";
+
+const familiesIn = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
+const prefixOf = ({ dst, prefixLen }: FibAlias): string => formatIpPrefix(dst, prefixLen);
+const hasRoute = (ns: NetNs, prefix: string): boolean =>
+  routeDump(ns).some((route) => route.table === RT_TABLE_MAIN && prefixOf(route) === prefix);
+
+export function policyRules({ ns, fresh }: Site): Edit[] {
+  const textOf = (rule: FibRule): string => policyRuleSpec(ns, rule);
+  const [own, usual] = [familiesIn(ns).flatMap((family) => ruleDump(ns, family)), ruleDump(fresh)];
+  const onlyIn = (rules: readonly FibRule[], others: readonly FibRule[]): FibRule[] =>
+    rules.filter((rule) => !others.some((other) => textOf(other) === textOf(rule)));
+  return [
+    ...onlyIn(own, usual).map((rule) =>
+      edit(
+        ns,
+        "no-route",
+        "unusual",
+        `has the policy rule \`${textOf(rule)}\``,
+        policyRuleEdit(ns, "del", rule),
+      ),
+    ),
+    ...onlyIn(usual, own).map((rule) =>
+      edit(
+        ns,
+        "no-route",
+        "unusual",
+        `lacks the policy rule \`${textOf(rule)}\``,
+        policyRuleEdit(ns, "add", rule),
+      ),
+    ),
+  ];
+}
+
+/** Returns the next hops that a namespace could use for an address: the routers on its links, or a container's bridge. */
+function gatewaysFor({ lab, ns }: Site, address: number): string[] {
+  const candidates =
+    ns.name === "host"
+      ? underlayOf(lab).filter(({ machine, dev }) => dev.ns !== ns && isRouter(lab, machine))
+      : attachmentsIn(ns.kernel.initNs).filter(({ dev }) => lab.orchestrators.isContainerBridge(dev));
+  return attachmentsIn(ns).flatMap((own) =>
+    candidates
+      .filter(({ addr }) => contains(own, addr) && !leaksPrivate(lab, address, own.dev, addr))
+      .map(({ addr }) => hopText(own.dev, addr)),
+  );
+}
+
+function routeEdits(site: Site, route: FibAlias): Edit[] {
+  const { lab, ns } = site;
+  const { dev, gateway, dst, prefixLen, table, family, metric } = route;
+  const text = `has the route \`${routeSpec(ns, route)}\``;
+  const via = interfacesWith(lab, gateway).find((one) => one.dev.ns !== ns);
+  const isForwarded =
+    via !== undefined && (isRouter(lab, via.machine) || lab.orchestrators.isInternalDevice(via.dev));
+  const hidesAnother =
+    table !== RT_TABLE_MAIN ||
+    matchingRoutes(ns, dst, table).some((one) => one !== route && one.prefixLen <= prefixLen);
+  const plain = mtuRemoval(ns, route);
+  const hasMtu = plain[0].line !== routeEdit(ns, "replace", route)[0].line;
+  // Without its route into a tunnel, traffic may still arrive, but in cleartext.
+  const rank =
+    dev !== null && isTunnelDevice(dev) ? "ordinary" : isForwarded || hasMtu ? "plausible" : "unusual";
+  // Another site's router is no way to the internet.
+  const isUplink = prefixLen === 0 && via !== undefined && !isPrivate(gateway);
+  const others =
+    !isUplink && table === RT_TABLE_MAIN && family !== 6 && rank !== "ordinary" ? gatewaysFor(site, dst) : [];
+  return [
+    ...(hasMtu ? [edit(ns, "mtu", "unusual", text, plain)] : []),
+    ...(hidesAnother ? [edit(ns, "no-route", rank, text, routeEdit(ns, "del", route))] : []),
+    ...others
+      .filter((hop) => dev === null || route.paths.length > 0 || hop !== hopText(dev, gateway))
+      .map((hop) =>
+        edit(
+          ns,
+          "no-route",
+          "plausible",
+          `${text}, but the path that works is ${hop}`,
+          ipRoute(
+            ns,
+            "replace",
+            prefixLen === 0 ? "default" : prefixOf(route),
+            metric === 0 ? hop : `${hop} metric ${metric}`,
+          ),
+        ),
+      ),
+  ];
+}
+
+export const presentRoutes = (site: Site): Edit[] =>
+  familiesIn(site.ns)
+    .flatMap((family) => routeDump(site.ns, family))
+    .filter(
+      ({ protocol, dev, onlink }) =>
+        protocol !== RTPROT_KERNEL &&
+        protocol !== RTPROT_RA &&
+        !(onlink && site.lab.orchestrators.isInternalDevice(dev!)),
+    )
+    .flatMap((route) => routeEdits(site, route));
+
+export function absentRoutes(site: Site): Edit[] {
+  const { lab, ns, peers } = site;
+  const lack = (rank: Rank, prefix: string, hop: string): Edit =>
+    edit(ns, "no-route", rank, `lacks the route \`${prefix} ${hop}\``, ipRoute(ns, "add", prefix, hop));
+  const connected = attachmentsIn(ns)
+    .filter((own) => own.prefixLen < 32 && own.dev.isUp && !hasRoute(ns, subnetText(own)))
+    .map((own) => lack("unusual", subnetText(own), `dev ${own.dev.name} src ${formatIp(own.addr)}`));
+  const hasDefault = (one: NetNs): boolean => hasRoute(one, "0.0.0.0/0");
+  const isOfCluster =
+    ns.name !== "host" || lab.orchestrators.nodes().some(({ machine }) => machine.hostNs === ns);
+  const needsDefault = isOfCluster && !hasDefault(ns) && peers.some(hasDefault);
+  return [
+    ...connected,
+    ...(needsDefault ? gatewaysFor(site, 0).map((hop) => lack("unusual", "default", hop)) : []),
+  ];
+}
+
+/** The first address of a NIC, a tunnel or a container's link is its purpose. Any other may hide a host or a network. */
+export function addresses({ lab, ns }: Site): Edit[] {
+  const all = addressesIn(ns);
+  return all.flatMap(({ dev, addr, prefixLen }) => {
+    const isFirst =
+      all.find((one) => one.dev === dev && ipFamily(one.addr) === ipFamily(addr))!.addr === addr;
+    const isInternal = lab.orchestrators.isInternalDevice(dev);
+    const isSpare =
+      dev.name === "lo" ||
+      (!isInternal &&
+        /^(dummy|bridge)$/.test(dev.ops.kind) &&
+        !ns.devices().some(({ master }) => master === dev));
+    // Each node's load balancer has all virtual IPs.
+    const isVirtual =
+      prefixLen === 32 && !isSpare && (isInternal || isBalancer(lab.orchestrators.roleOf(ns.name)));
+    if ((isFirst && !isSpare) || isVirtual) return [];
+    const cidr = formatIpPrefix(addr, prefixLen);
+    return edit(
+      ns,
+      "subnet-overlap",
+      "unusual",
+      `has the address ${cidr} on ${dev.name}`,
+      ipAddr(ns, "del", cidr, dev.name),
+    );
+  });
+}
