@@ -1,3 +1,5 @@
+/** The library's method for each question. Most only check their options, and call `answer`. */
+
 import { checkNotInHandler } from "../engine/api/context.ts";
 import { certaintyOf } from "../lab/diagnosis/failure.ts";
 import { causeOf } from "../lab/diagnosis/index.ts";

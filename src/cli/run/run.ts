@@ -1,3 +1,7 @@
+/**
+ * `meshwire run`: runs a lab file, prints the transcript, checks the output, and writes captures and results.
+ */
+
 import type { NetworkCapture } from "../../engine/network-capture.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import type { Observed } from "../../lab/diagnosis/diagnoser.ts";

@@ -158,6 +158,12 @@ export function thinned(lab: Lab, calls: Call[]): Call[] {
   return calls.map((call) => (others.has(call.to) ? { maxConnections: SAMPLED_CONNECTIONS, ...call } : call));
 }
 
+const hasRules = (ns: NetNs): boolean =>
+  nftOf(ns).tables.length > 0 ||
+  xtOf(ns).tables.some(({ chains }) =>
+    chains.some(({ policy, rules }) => policy === "DROP" || rules.length > 0),
+  );
+
 /** A container with a VPN avoids its node on purpose, and is left out. */
 const containersOn = ({ orchestrators }: Lab, bridge: Attachment): NetNs[] =>
   bridge.dev.ns.kernel.namespaces.filter(
@@ -176,6 +182,7 @@ export class OuterCalls {
   private readonly underlay: readonly Attachment[];
   /** The hosts of the lab that are neither nodes nor routers, each with the machines that have a path to it. */
   private readonly outsiders: readonly (Attachment & { readonly linked: ReadonlyMap<string, unknown> })[];
+  private readonly internet: Internet;
   private readonly exits: ReadonlyMap<string, Exit | null>;
   /** The IPv4 address at which the others call each node behind NAT. */
   private readonly advertised: ReadonlyMap<string, number>;
@@ -207,11 +214,11 @@ export class OuterCalls {
       )
       .slice(0, MAX_OUTSIDERS)
       .map((one) => ({ ...one, linked: pathsTo(lab, one) }));
-    const internet = new Internet(
+    this.internet = new Internet(
       lab,
       this.nodes.map((name) => lab.machine(name).hostNs),
     );
-    this.exits = new Map(workload.bridges.map(({ machine, dev }) => [machine, internet.exitOf(dev.ns)]));
+    this.exits = new Map(workload.bridges.map(({ machine, dev }) => [machine, this.internet.exitOf(dev.ns)]));
   }
 
   list(): Call[] {
@@ -236,8 +243,13 @@ export class OuterCalls {
       near.find(({ machine }) => nodes.includes(machine)) ??
       near.find(({ machine }) => !isRouter(lab, machine)) ??
       near[0];
-    return lab.machine(neighbour?.machine ?? nodes.find((name) => name !== to && !isIp6(address)) ?? to)
-      .hostNs;
+    // The firewall of a machine outside the cluster may stop its own requests.
+    const isFiltered = neighbour && !nodes.includes(neighbour.machine) && hasRules(neighbour.dev.ns);
+    const standIn = isFiltered && own && !isIp6(address) ? this.internet.neighbourOf(own) : undefined;
+    return (
+      standIn ??
+      lab.machine(neighbour?.machine ?? nodes.find((name) => name !== to && !isIp6(address)) ?? to).hostNs
+    );
   }
 
   private visits(door: Door): Call[] {

@@ -41,8 +41,8 @@ const MAX_EVIDENCE = 4;
 const MAX_TRACED = 120;
 
 function findingOf(loss: Loss<Call>, cause: Fault): Finding {
-  const { from, to, what, duty } = loss.exchange;
-  const sender = isInternet(from.kernel.name) ? "the internet" : from.kernel.name;
+  const { from, to, what, duty, exit } = loss.exchange;
+  const sender = isInternet(from.kernel.name) ? (exit ? "the internet" : "a neighbour") : from.kernel.name;
   const isLink = sender !== to && (duty === "control" || duty === "overlay");
   return {
     where: sender === to ? to : `${sender} -> ${to}`,

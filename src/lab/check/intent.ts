@@ -90,9 +90,9 @@ export class Intent {
       const listens = listensOn(this.lab, server, protocol, request.at(-1)!.after.dport, ipFamily(address));
       if (typeof listens !== "boolean") return { doubt: listens };
     }
-    return option === undefined
-      ? null
-      : (this.offPath(loss) ?? this.floatingSource(loss) ?? this.block(loss, option));
+    // A security group can also stand between the neighbours on a link.
+    if (option === undefined) return loss.exchange.duty === "published-ports" ? this.offPath(loss) : null;
+    return this.offPath(loss) ?? this.floatingSource(loss) ?? this.block(loss, option);
   }
 
   /** Reports whether an edit shows a mistake. A path that nobody may want could also be made to work by building it. */

@@ -7,11 +7,19 @@ import type { Finding, LinkFault } from "./finding.ts";
 /** The causes that describe state which a daemon could not set up. */
 const CONSEQUENCES: readonly CauseCode[] = ["kernel-module", "overlay-state", "no-backend", "unknown"];
 
+/** The duties whose traffic needs that state. */
+const CALLED: readonly Finding["duty"][] = ["egress", "services", "published-ports", "api"];
+
 function follows({ cause, where, isStaleState, blocksControl, duty }: Finding, machine: string): boolean {
   if (blocksControl || (cause.machine !== machine && where !== machine)) return false;
   // The restart that the module needs also restores what the orchestrator maintains.
   const isRestored = cause.remedies[0]?.steps.every(({ owner }) => owner === "orchestrator") === true;
-  return isStaleState === true || isRestored || duty === "egress" || CONSEQUENCES.includes(cause.code);
+  return (
+    isStaleState === true ||
+    isRestored ||
+    (cause.drop === undefined && CALLED.includes(duty)) ||
+    CONSEQUENCES.includes(cause.code)
+  );
 }
 
 /** The ports of a node without VXLAN may be open, but it exchanges no overlay traffic with the others of its cluster. */

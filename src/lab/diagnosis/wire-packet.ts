@@ -88,3 +88,6 @@ export const withPort = (address: string, port?: number): string =>
 export const VXLAN_PORT = 4789;
 /** The port of probes that need no server. It stands for every port. */
 export const DISCARD_PORT = 9;
+
+/** An unassigned port. Like the discard port, it stands for any, so a rule that admits only one of them does not pass. */
+export const SPARE_PORT = 47_123;

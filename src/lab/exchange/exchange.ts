@@ -42,6 +42,8 @@ export interface Exchange {
   readonly others?: readonly NetNs[];
   /** The most connections. Default: enough for a random load balancer to choose each server. */
   readonly maxConnections?: number;
+  /** Its datagrams need only arrive, because real replies go to the same port, as requests of the other side. */
+  readonly isOneWay?: boolean;
   /** The time between two connections, in ns. Default: none. */
   readonly pauseNs?: number;
   /** Adds what only this exchange needs, such as a socket or an address. */
@@ -52,7 +54,8 @@ export interface Exchange {
 
 /** The connection with which an exchange has failed. */
 export interface FailedConnection {
-  readonly sport: number;
+  /** The `tagOf` its first packet. */
+  readonly tag: string;
   /** The number of messages that came back. */
   readonly echoes: number;
   /** The namespace that received its messages, although it is no server of the exchange. */
@@ -105,6 +108,13 @@ export function listen(
     tcpBind(sk, addr, port);
     tcpListen(sk, BACKLOG);
   });
+}
+
+/** Identifies a connection by its first IP packet, because a host can translate that before any interface sees it. */
+export function tagOf(packet: Uint8Array, tcpSeq: number | undefined): string {
+  if (tcpSeq !== undefined) return `tcp ${tcpSeq | 0}`;
+  const message = viewOf(packet.subarray(-SIZES.udp[0]));
+  return message.getInt32(0) === MAGIC ? `udp ${message.getInt32(4)}` : "";
 }
 
 /** Calls `poll` now, and whenever a socket has news. */
@@ -163,6 +173,12 @@ class Client {
     if (isRight) this.server = ns;
     else this.stranger = ns;
     return isRight;
+  }
+
+  /** Takes the arrival of a datagram as its echo. */
+  acknowledge(bytes: number): void {
+    if (bytes === this.dueBytes) this.dueBytes = 0;
+    this.sk?.wq.wake();
   }
 
   private onTimer(): void {
@@ -242,7 +258,8 @@ class Client {
   }
 
   private fail(error: SysError | null): void {
-    this.failure = { sport: this.sk!.sport, echoes: this.echoes, stranger: this.stranger, error };
+    const tag = this.sk instanceof UdpSock ? `udp ${this.index}` : `tcp ${this.sk!.iss | 0}`;
+    this.failure = { tag, echoes: this.echoes, stranger: this.stranger, error };
     this.sk = null;
     this.end();
   }
@@ -255,10 +272,9 @@ class Client {
 
 /** Makes a listening socket echo the messages of the clients that accept it. */
 function serve(listener: Socket, clients: readonly Client[]): void {
+  const clientOf = (data: Uint8Array): Client => clients[viewOf(data).getInt32(4)];
   const isMeant = (data: Uint8Array, local: IpAddr): boolean =>
-    data.length >= 8 &&
-    viewOf(data).getInt32(0) === MAGIC &&
-    clients[viewOf(data).getInt32(4)].accepts(listener.ns, local);
+    data.length >= 8 && viewOf(data).getInt32(0) === MAGIC && clientOf(data).accepts(listener.ns, local);
   const echo = (sk: TcpSock): void => {
     let unsent: Uint8Array = new Uint8Array(0);
     let isAccepted = false;
@@ -275,8 +291,12 @@ function serve(listener: Socket, clients: readonly Client[]): void {
   override(listener, { wq: new WaitQueue() });
   watch(listener, () => {
     if (listener instanceof UdpSock) {
-      for (let got = listener.receive(); got !== null; got = listener.receive())
-        if (isMeant(got.data, got.daddr)) listener.reply(got.data, got);
+      for (let got = listener.receive(); got !== null; got = listener.receive()) {
+        if (!isMeant(got.data, got.daddr)) continue;
+        const client = clientOf(got.data);
+        if (client.exchange.isOneWay) client.acknowledge(got.data.length);
+        else listener.reply(got.data, got);
+      }
     } else for (let sk = tcpAccept(listener); sk !== null; sk = tcpAccept(listener)) echo(sk);
   });
 }

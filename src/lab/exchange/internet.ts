@@ -89,6 +89,18 @@ export class Internet {
     return null;
   }
 
+  /** Adds a plain host to the link of an interface. Returns undefined if the link has no room for one. */
+  neighbourOf(own: Attachment): NetNs | undefined {
+    const [segment, addr] = [segmentOf(this.lab, own.dev), this.freeAddressOn(own)];
+    return segment && addr !== undefined ? this.standInAt(segment, addr, own) : undefined;
+  }
+
+  private standInAt(segment: Segment, addr: number, { prefixLen, dev }: Attachment): NetNs {
+    const key = `${segment.name} ${addr}`;
+    if (!this.standIns.has(key)) this.standIns.set(key, this.create(segment, { addr, prefixLen }, dev.mtu));
+    return this.standIns.get(key)!;
+  }
+
   private isInvented(machine: string): boolean {
     return this.lab.spec.machines.some(({ name, isInvented }) => isInvented && name === machine);
   }
@@ -141,13 +153,7 @@ export class Internet {
 
   /** Makes the stand-in at an int32 address of a link answer the machine of `own`, and the networks behind a router. */
   private attach(own: Attachment, address: number, isOnSpareLink: boolean): void {
-    const { lab } = this;
-    const segment = segmentOf(lab, own.dev)!;
-    const key = `${segment.name} ${address}`;
-    const ns =
-      this.standIns.get(key) ??
-      this.create(segment, { addr: address, prefixLen: own.prefixLen }, own.dev.mtu);
-    this.standIns.set(key, ns);
+    const ns = this.standInAt(segmentOf(this.lab, own.dev)!, address, own);
     const isHost = this.hosts.includes(own.dev.ns);
     const inner = routeDump(own.dev.ns).filter(
       ({ table, dev, prefixLen }) =>

@@ -17,7 +17,7 @@ import { VXLAN_PORT, wirePacketOf } from "../diagnosis/wire-packet.ts";
 import type { Lab } from "../lab.ts";
 import { namespacesOf } from "../reach/sandbox.ts";
 import { dropRule, type RuleView } from "../rules/view.ts";
-import { type Exchange, type FailedConnection, runExchanges } from "./exchange.ts";
+import { type Exchange, type FailedConnection, runExchanges, tagOf } from "./exchange.ts";
 import { isInternet } from "./internet.ts";
 import type { Testbed } from "./testbed.ts";
 
@@ -48,7 +48,7 @@ export interface Loss<E extends Exchange = Exchange> extends Pick<FailedConnecti
 export function lossText({ place, cause, reason, isReply, isAtStart }: Loss): string {
   const packet = isReply ? "reply " : isAtStart ? "" : "later packet ";
   const at = isInternet(place.machine)
-    ? "the gateway to the internet"
+    ? "a host outside"
     : place.name === ""
       ? placeText(place)
       : interfaceLabel(place);
@@ -121,12 +121,6 @@ function located(
   };
 }
 
-function clientKey({ connection: { protocol }, packets: [{ path }] }: Observed): string {
-  // A host can translate its own packet before any interface sees it.
-  const [{ machine, netns, before }] = hopsOf(path);
-  return [machine, netns, protocol, before.sport].join();
-}
-
 function traced<E extends Exchange>(lab: Lab, exchanges: readonly E[], isProbe: boolean): Loss<E>[] {
   const capture = new NetworkCapture(lab, "check", { promiscuous: false, traces: true });
   const failures = runExchanges(lab, exchanges);
@@ -135,15 +129,19 @@ function traced<E extends Exchange>(lab: Lab, exchanges: readonly E[], isProbe: 
   const chains = namespacesOf(lab).flatMap((ns) => xtOf(ns).tables.flatMap((table) => table.chains));
   const matched = new Set(chains.flatMap(({ rules }) => rules.filter(({ packets }) => packets > 0)));
   const diagnoser = new Diagnoser(lab, capture.recorder, { isProbe });
-  const connections = indexBy(diagnoser.observed, clientKey);
+  const connections = indexBy(diagnoser.observed, ({ packets: [{ path, summary }] }) =>
+    tagOf(path.bytes, summary.tcp?.seq),
+  );
   const known = new Map<string, Fault>();
   return exchanges.flatMap((exchange, i) => {
-    const [failure, { from, protocol, address }] = [failures[i], exchange];
+    const failure = failures[i];
     if (failure === null) return [];
-    const own = connections.get([from.kernel.name, from.name, protocol, failure.sport].join()) ?? [];
-    // A packet that no interface has seen shows only its translated destination.
-    const observed =
-      own.findLast(({ packets }) => hopsOf(packets[0].path)[0].before.daddr === address) ?? own.at(-1);
+    const observed = connections
+      .get(failure.tag)
+      ?.findLast(
+        ({ connection: { at } }) =>
+          at.machine === exchange.from.kernel.name && at.netns === exchange.from.name,
+      );
     const found =
       observed === undefined
         ? unsent(diagnoser, exchange, failure)

@@ -12,7 +12,7 @@ import { singledOutIn, withOwnRules } from "../check/singled-out.ts";
 import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import { placeText } from "../diagnosis/failure.ts";
 import { type Attachment, interfacesWith, matchingRoute, underlayOf } from "../diagnosis/underlay.ts";
-import { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
+import { SPARE_PORT } from "../diagnosis/wire-packet.ts";
 import { listen } from "../exchange/exchange.ts";
 import type { Loss } from "../exchange/loss.ts";
 import type { ClusterNode } from "../orchestrator.ts";
@@ -219,7 +219,7 @@ export class ClusterCalls {
         what,
         protocol,
         address,
-        port: DISCARD_PORT,
+        port: SPARE_PORT,
         servers: [dev.ns],
       });
     };

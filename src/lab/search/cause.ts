@@ -51,6 +51,7 @@ export function isAbout({ fault: own, steps, rule, isSuggested }: Edit, other: F
   if (other.drop !== undefined) return rule !== undefined && other.drop.rule === ruleKey(rule);
   const theirs = other.remedies.flatMap((one) => one.steps);
   if (theirs.some((one) => lineOf(one) === lineOf(steps[0]))) return true;
+  if (rule?.action === "DNAT" && other.code === "nat-no-mapping") return true;
   if (rule !== undefined) return other.message.includes(`ule ${positionText(rule)}`);
   const listing = /`.*`|address [\d.]+/.exec(own.message)?.[0];
   if (listing !== undefined && other.message.includes(listing)) return true;
@@ -180,8 +181,9 @@ class Proof<E extends Exchange> {
     const drops = agreeing.filter(({ drop }) => drop !== undefined);
     if (drops.length === 0) return this.objectCause(agreeing);
     const [first] = drops;
+    const isOfSyns = this.losses.every(({ isAtStart }) => isAtStart);
     const selects =
-      rule.conditions.every(({ field }) => SELECTORS.includes(field)) &&
+      rule.conditions.every(({ field }) => SELECTORS.includes(field) || (field === "tcp" && isOfSyns)) &&
       !lists(rule, { state: "ESTABLISHED" });
     this.search.testbed.reset();
     const [isNeeded, unreached] = [isDefaultDeny(rule), unreachedText(rule)];

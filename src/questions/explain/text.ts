@@ -1,3 +1,5 @@
+/** Prints an explanation. */
+
 import { formatDoubts } from "../../lab/verdict.ts";
 import { plural } from "../../util/plural.ts";
 import { COLUMNS, wrap } from "../../util/wrap.ts";

@@ -71,7 +71,8 @@ describe("dumps", () => {
   });
 
   test("get no verified plan while a probe fails for an undecided cause", () => {
-    const astray = "n1$ iptables -t nat -A OUTPUT -p udp --dport 4789 -j DNAT --to-destination 10.1.0.77";
+    const astray =
+      "n1$ ip route add default dev eth0 table 7; ip rule add fwmark 7 lookup 7; iptables -t mangle -A OUTPUT -p udp --dport 4789 -j MARK --set-mark 7";
     const { plan, reasons } = checkDumps([astray, "n2$ iptables -A INPUT -p udp --dport 7946 -j DROP"]);
     expect(plan).toMatchObject({
       status: "not-found",
@@ -170,7 +171,10 @@ test("a rule that admits only the probes of check does not meet its goal", () =>
   const { check } = goal.examine(trial, [
     { fault: goal.initial.faults[0], remedy: { steps }, basis: "detector" },
   ]);
-  expect(check.findings[0]).toMatchObject({ where: "n2", problem: expect.stringContaining("other traffic") });
+  expect(check.findings[0]).toMatchObject({
+    cause: { machine: "n2" },
+    problem: expect.stringContaining("pod to pod"),
+  });
 });
 
 test.each([

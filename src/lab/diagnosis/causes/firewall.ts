@@ -39,7 +39,7 @@ import {
   segmentOf,
   subnetText,
 } from "../underlay.ts";
-import { DISCARD_PORT, hasPorts, portText, protocolOf } from "../wire-packet.ts";
+import { DISCARD_PORT, hasPorts, portText, protocolOf, SPARE_PORT } from "../wire-packet.ts";
 import { advertisedDevice } from "./routing.ts";
 import { goesToRandomPort } from "./wireguard.ts";
 
@@ -73,7 +73,10 @@ function isAnyPort(failure: Failure): boolean {
   if (!isProbe || wire.isTunnel || wire.proto === IPPROTO_ESP) return false;
   const rule = dropRule(packet.path);
   const isByAddress = tests(rule, "src", "dst") && !tests(rule, "sport", "dport");
-  return connection.dport === DISCARD_PORT || (isByAddress && containerSubnets(failure).length > 0);
+  return (
+    [DISCARD_PORT, SPARE_PORT].includes(connection.dport) ||
+    (isByAddress && containerSubnets(failure).length > 0)
+  );
 }
 
 /** Returns the interface with an address, in a namespace that the request or the lost packet passed. */
@@ -84,7 +87,7 @@ const holderOf = ({ lab, request, journey }: Failure, address: number): Attachme
 
 /** Returns the container with an address, if a probe has called it only as one of many. */
 const probeContainer = ({ lab, isProbe, connection }: Failure, address: number): Attachment | undefined =>
-  isProbe && connection.dport === DISCARD_PORT
+  isProbe && [DISCARD_PORT, SPARE_PORT].includes(connection.dport)
     ? interfacesWith(lab, address).find(({ dev }) => dev.ns.name !== "host")
     : undefined;
 

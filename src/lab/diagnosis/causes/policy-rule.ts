@@ -1,6 +1,5 @@
 /** A rule of `ip rule` discards a packet, or takes it away from the route of the main table. */
 
-import type { NetDevice } from "../../../engine/core/net-device.ts";
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { ruleDump } from "../../../engine/ctl/rule.ts";
 import { RT_TABLE_MAIN } from "../../../engine/inet/fib.ts";
@@ -10,7 +9,7 @@ import { formatIp, formatIpPrefix, ipFamily, ipInPrefix } from "../../../engine/
 import { type Fault, fault, placeText } from "../failure.ts";
 import { ipRule, type Remedy, remedy } from "../remedy.ts";
 import { policyRuleEdit, policyRuleSpec, routeSpec } from "../route-edits.ts";
-import { type Attachment, matchingRoute, routeTo, subnetText } from "../underlay.ts";
+import { matchingRoute, routeTo } from "../underlay.ts";
 
 /** The number of a rule's selectors that the destination does not decide. */
 const otherSelectors = (rule: FibRule): number =>
@@ -92,13 +91,4 @@ export function divertingRuleText(ns: NetNs, address: number): string {
   return rule === undefined || rule.priority === 0
     ? ""
     : `: the policy rule \`${policyRuleSpec(ns, rule)}\` selects that route`;
-}
-
-/** Explains why another `table` routes the subnet of a container bridge to the device `taken`. Returns null if no rule selects it. */
-export function divertedBridgeFault(bridge: Attachment, table: number, taken: NetDevice): Fault | null {
-  const { machine, addr, dev } = bridge;
-  const rule = rulesBeforeMain(dev.ns, addr).find((one) => one.action === "lookup" && one.table === table);
-  if (rule === undefined || matchingRoute(dev.ns, addr) === undefined) return null;
-  const message = `${machine} routes the packets for its containers (${subnetText(bridge)}) to ${taken.name}: the policy rule \`${policyRuleSpec(dev.ns, rule)}\` selects a table without the route to ${dev.name}`;
-  return { ...fault("no-route", machine, message, exemption(dev.ns, rule, addr)), isFromCluster: true };
 }

@@ -39,7 +39,7 @@ export function controlCalls(
   const ports = [
     { protocol: "tcp", port: MANAGER_PORT, use: "cluster management" },
     { protocol: "tcp", port: GOSSIP_PORT, use: "gossip" },
-    { protocol: "udp", port: GOSSIP_PORT, use: "gossip" },
+    { protocol: "udp", port: GOSSIP_PORT, isOneWay: true, use: "gossip" },
   ] as const;
   const call = (from: ClusterNode, to: ClusterNode, { use, ...service }: (typeof ports)[number]): Call =>
     withServer({

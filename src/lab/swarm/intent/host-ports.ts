@@ -92,7 +92,7 @@ const isAt = ({ ns, target }: HostPort, [address, port]: Destination): boolean =
   port === target && attachmentsIn(ns).some(({ addr }) => addr === address);
 
 /** Returns the port that a request has called, if the host translated it to something else than its target. */
-export function missedPort(
+function missedPort(
   ports: readonly HostPort[],
   protocol: string,
   called: Destination,
