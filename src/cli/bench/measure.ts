@@ -32,6 +32,8 @@ export interface BenchOptions {
   readonly captures: boolean;
   /** CPU time per round. The rounds of the packet rate are a few times as long. */
   readonly roundNs: number;
+  /** Whether this thread has just sent many packets along the same path. */
+  readonly isWarm?: boolean;
   /** Whether to measure `shares`. Default: true. */
   readonly hasProfile?: boolean;
 }
@@ -223,7 +225,7 @@ export function measure(
     capture.stop();
   };
   const work = captures ? recorded : sendBatch;
-  const rounds = steadyRounds(traffic, roundNs, work);
+  const rounds = steadyRounds(traffic, roundNs, work, options.isWarm === true && !captures);
   traffic.drain();
   const counts = { ...traffic.counts };
   const working = traffic.flows;

@@ -12,7 +12,9 @@ const FIRST_PACKETS = 12;
 const FIRST_PACKETS_ROUNDS = 200;
 
 /** V8 optimises a function after 30,000 calls (`v8-flags.js`), and some see only the data or only the ACKs. */
-const WARM_UP_PACKETS = 60_000;
+export const WARM_UP_PACKETS = 60_000;
+/** If V8 has optimised the path already, only the flow cache has to fill. */
+const WARM_PATH_PACKETS = 10_000;
 /** The times of {@link steadyRounds}, as multiples of a plain round. */
 const STEADY = { round: 3, maxWarmUp: 100 };
 const MAX_STEADY_ROUNDS = 15;
@@ -49,9 +51,9 @@ export function timeRounds(traffic: Traffic, roundNs: number, work: () => void):
  * Returns the first run of short rounds that agree, or the last rounds if none do. The warm-up counts packets, so it is
  * short for a path that an earlier set-up has made fast, and long for new code.
  */
-export function steadyRounds(traffic: Traffic, roundNs: number, work: () => void): number[] {
+export function steadyRounds(traffic: Traffic, roundNs: number, work: () => void, isWarm: boolean): number[] {
   const round = (): number => timeRound(traffic, STEADY.round * roundNs, work);
-  const warmPackets = traffic.counts.packets + WARM_UP_PACKETS;
+  const warmPackets = traffic.counts.packets + (isWarm ? WARM_PATH_PACKETS : WARM_UP_PACKETS);
   sendFirstPackets(traffic, FIRST_PACKETS_ROUNDS * roundNs);
   const until = cpuNs() + STEADY.maxWarmUp * roundNs;
   while (traffic.counts.packets < warmPackets && cpuNs() < until) work();

@@ -12,6 +12,7 @@ import type { ExactResult } from "./exact.ts";
 import { type Copy, type KernelResult, measureKernel } from "./kernel/kernel.ts";
 import { missingPrograms } from "./kernel/programs.ts";
 import { emulatorLines } from "./report.ts";
+import { WARM_UP_PACKETS } from "./rounds.ts";
 import { type BenchRun, isTimed } from "./run.ts";
 import type { SetUp } from "./set-up.ts";
 import { planCopies, timeEmulator } from "./timed.ts";
@@ -78,6 +79,11 @@ function printEmulator(
   terminal.out(`\n${tableOf(summary).sections.at(-1)!.title}\n${lines.join("\n")}\n`);
 }
 
+const loadedSegments = ({ loaded, path }: BenchRun): number =>
+  loaded?.goodputBitsPerSecond
+    ? (loaded.goodputBitsPerSecond * loaded.durationMs) / 8000 / path.mssBytes!
+    : 0;
+
 /** `setUps` are those of the results that have figures. `further` runs count only in the summary. The seeds of a set-up share its CPU times. */
 export function addTimes(
   setUps: readonly SetUp[],
@@ -103,9 +109,11 @@ export function addTimes(
     );
     printSections(summarize(inKernel, factors), ["Kernel"], terminal);
     const firsts = groups.map(([first]) => first);
+    // A single run took place on this thread.
+    const isWarm = results.length === 1 && loadedSegments(exact[0]) >= WARM_UP_PACKETS;
     const hasProfile = flags.verbose === true || flags.json !== undefined;
     const emulator = needsEmulator
-      ? timeEmulator(firsts, { flows, bytes, captures, hasProfile }, terminal)
+      ? timeEmulator(firsts, { flows, bytes, captures, hasProfile, isWarm }, terminal)
       : [];
     const runs = inKernel.map((run, i) => ({ ...run, ...emulator[groupOf[i]] }));
     const summary = summarize([...runs, ...further], factors);

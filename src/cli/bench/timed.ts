@@ -67,7 +67,7 @@ function emulatorMeasurement(options: BenchOptions): (setUp: SetUp) => Measureme
 /** A set-up whose connections break gets a note, and null as its result. */
 export function timeEmulator(
   setUps: readonly SetUp[],
-  options: Pick<BenchOptions, "flows" | "bytes" | "captures" | "hasProfile">,
+  options: Pick<BenchOptions, "flows" | "bytes" | "captures" | "hasProfile" | "isWarm">,
   terminal: Terminal,
 ): (BenchResult | null)[] {
   const measurement = emulatorMeasurement({ ...options, roundNs: ROUND_NS });

@@ -82,11 +82,13 @@ function causeOf(wait: Wait, { senders, drops }: Recording): Pick<TimePart, "mac
   const roundTrip = `a round trip of ${numberText((minRttUs * US) / MS)} ms`;
   if (wait === "application")
     return { machine, cause: `the programs at the ends of the connection of ${shortNamespaceName(ns)}` };
-  if (wait === "round-trips")
+  if (wait === "round-trips") {
+    const phase = congestionControl === "bbr" ? "probing" : "slow start from initcwnd";
     return {
       machine,
-      cause: `the congestion window of ${shortNamespaceName(ns)} (${congestionControl}) on ${roundTrip}`,
+      cause: `the handshake and ${phase} (${congestionControl} on ${shortNamespaceName(ns)}) on ${roundTrip}`,
     };
+  }
   if (wait !== "loss") {
     const buffer = sender.buffer(wait);
     return { ...buffer, cause: `${buffer.cause} on ${roundTrip}` };

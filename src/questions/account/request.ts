@@ -30,6 +30,10 @@ const WARNING_SHARE = 0.25;
 const receivesFrom = (receiver: TcpSock, { iss, sndNxt }: TcpSock): boolean =>
   (receiver.rcvNxt - iss) >>> 0 <= (sndNxt - iss) >>> 0;
 
+/** A command can end before its last acknowledgements arrive. */
+const arrivedBytes = ({ sk, peer }: SenderLog): number =>
+  sk.bytesAcked + (peer === null ? 0 : (peer.rcvNxt - sk.sndUna) | 0);
+
 const opensIn = ({ mib }: NetNs): number => mib[MIB.TcpActiveOpens] + mib[MIB.TcpPassiveOpens];
 
 export class RequestWatch {
@@ -50,7 +54,7 @@ export class RequestWatch {
   /** Ends the watch. Returns null if the command on `machine` was fast, or failed before it had transferred much. */
   finish(machine: string, trailsOf: () => readonly Trail[], hasFailed: boolean): RequestTime | null {
     this.watch.stop();
-    const bytesOf = (logs: readonly SenderLog[]): number => sum(logs, ({ sk }) => sk.bytesAcked);
+    const bytesOf = (logs: readonly SenderLog[]): number => sum(logs, arrivedBytes);
     const minBytes = hasFailed ? PROGRESS_BYTES : 1;
     const busyNs = sum(this.logs, ({ activities }) => sum(activities, (one) => one.busyNs));
     if (busyNs < SLOW_NS || bytesOf(this.logs) < minBytes) return null;

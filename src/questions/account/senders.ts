@@ -4,7 +4,7 @@ import { US } from "../../engine/sim/sim.ts";
 import { TCP_SYN_SENT } from "../../engine/socket/sock.ts";
 import { type TcpTimes, tcpTimes } from "../../engine/tcp/tcp-chrono.ts";
 import { tcpOf } from "../../engine/tcp/tcp-net.ts";
-import { TCP_CA_CWR, type TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import { ACK_SCHED, TCP_CA_CWR, type TcpSock } from "../../engine/tcp/tcp-sock.ts";
 import { sizeText } from "../conditions/text.ts";
 import { shortNamespaceName } from "../ends.ts";
 import type { TimeKind } from "./types.ts";
@@ -15,6 +15,8 @@ import type { TimeKind } from "./types.ts";
  */
 const FULL_WINDOW = 0.9;
 const FULL_SEND_BUFFER = 0.6;
+/** Linux can queue nearly twice a smaller buffer, which is not modelled. */
+const SMALL_SEND_BUFFER = 1 << 20;
 const MAX_UNSCALED_WINDOW = 65_535;
 
 export type Wait = Exclude<TimeKind, "rate" | "encryption" | "queue">;
@@ -96,9 +98,10 @@ export class SenderLog {
   buffer(wait: "receive-window" | "send-buffer"): { machine: string; cause: string } {
     const { sk, peer } = this;
     const { ns } = wait === "send-buffer" ? sk : peer!;
+    const caveat = sk.sndBuf < SMALL_SEND_BUFFER ? ", with which Linux can be up to 50% faster" : "";
     const setting =
       wait === "send-buffer"
-        ? `${sk.sndBufLocked ? "SO_SNDBUF" : "net.ipv4.tcp_wmem"}, ${sizeText(sk.sndBuf)}`
+        ? `${sk.sndBufLocked ? "SO_SNDBUF" : "net.ipv4.tcp_wmem"}, ${sizeText(sk.sndBuf)}${caveat}`
         : windowLimit(peer!);
     return {
       machine: ns.kernel.name,
@@ -110,6 +113,14 @@ export class SenderLog {
     const { sk, peer } = this;
     const isMostly = (key: keyof TcpTimes): boolean => times[key] - this.times[key] > busyNs / 2;
     if (sk.caState >= TCP_CA_CWR || isMostly("recoveryNs")) return "loss";
+    // A delayed acknowledgement holds nothing up if all data has arrived.
+    if (
+      !sk.queue.hasUnsent &&
+      !sk.noSpace &&
+      peer?.rcvNxt === sk.sndNxt &&
+      (peer.ackPending & ACK_SCHED) !== 0
+    )
+      return "application";
     const flightBytes = (sk.sndNxt - sk.sndUna) >>> 0;
     if (peer !== null && (isMostly("rwndLimitedNs") || flightBytes >= FULL_WINDOW * sk.sndWnd)) {
       if ((peer.rcvNxt - peer.copiedSeq) >>> 0 > sk.sndWnd) return "application";

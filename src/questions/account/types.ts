@@ -38,7 +38,7 @@ export type TimeAccount = readonly TimePart[];
 export interface RequestTime {
   /** From the first handshake to the last acknowledgement. */
   readonly durationMs: number;
-  /** Acknowledged in both directions. */
+  /** Received in both directions. */
   readonly bytes: number;
   readonly account: TimeAccount;
 }

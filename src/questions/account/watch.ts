@@ -39,10 +39,13 @@ export class TransferWatch {
   private readonly resources: (ResourceUse & { last: Counters })[];
   private readonly queues: readonly QueueLog[];
   private readonly drops: DropLog;
+  private readonly warmUp: DropLog | undefined;
   private timer: Timer | null = null;
 
-  /** A lab can have one watch at a time. */
-  constructor(lab: Lab) {
+  /** A lab can have one watch at a time. It ends the log of the warm-up, whose drops can hold a window down for long. */
+  constructor(lab: Lab, warmUp?: DropLog) {
+    warmUp?.stop();
+    this.warmUp = warmUp;
     this.lab = lab;
     this.startNs = lab.sim.now;
     this.lastNs = lab.sim.now;
@@ -103,6 +106,7 @@ export class TransferWatch {
   /** Call it right after {@link stop}. */
   recording(isOnPath: (dev: NetDevice) => boolean): Recording {
     const { stepsNs, senders } = this;
+    const drops = this.drops.on(isOnPath);
     return {
       stepsNs,
       senders,
@@ -111,7 +115,7 @@ export class TransferWatch {
         .filter(({ dev }) => isOnPath(dev))
         .flatMap((queue) => queue.use(stepsNs) ?? [])
         .sort((a, b) => b.meanNs - a.meanNs),
-      drops: this.drops.on(isOnPath),
+      drops: drops.length > 0 ? drops : (this.warmUp?.on(isOnPath) ?? []),
     };
   }
 }

@@ -14,7 +14,7 @@ import { differs, type Repeats, typicalRun } from "./summary.ts";
 /** With more values, a line has only the best ones and the worst. */
 const MAX_VALUES = 4;
 const MAX_LIMITS = 6;
-/** A set-up that trails by at most the first factor still wins if each other one trails by the second somewhere. */
+/** A set-up that trails by at most the first factor still wins if another trails by the second somewhere. */
 const SMALL_DEFICIT = 1.11;
 const LARGE_DEFICIT = 1.5;
 /** A queue is named if it adds this fraction of the latency under load. */
@@ -74,31 +74,37 @@ function criterionText(setUps: readonly Repeats[], criterion: Criterion): string
   return `${name}: ${shown.join("; ")}`;
 }
 
-/** Returns the largest factor by which a set-up trails the best in one of the criteria. */
+/** How far a set-up trails another in one criterion. */
+interface Deficit {
+  readonly setUp: Repeats;
+  readonly leader: Repeats;
+  readonly criterion: Criterion;
+  readonly factor: number;
+}
+
+/** Returns the largest deficit of a set-up against its rivals that is beyond the spread. */
 function worstDeficit(
   setUp: Repeats,
-  setUps: readonly Repeats[],
+  rivals: readonly Repeats[],
   criteria: readonly Criterion[],
-): { setUp: Repeats; factor: number; text: string } {
-  const deficits = criteria.map((criterion) => {
-    const [own, best] = [setUp, rankedBy(setUps, criterion.figure)[0]].map((one) => medianOf(one, criterion));
-    return {
-      setUp,
-      factor: Math.max(own / best, best / own),
-      text: `${changeText(own, best)} ${criterion.name}`,
-    };
+): Deficit | undefined {
+  const deficits = criteria.flatMap((criterion) => {
+    const ranked = rankedBy([setUp, ...rivals], criterion.figure);
+    const ahead = ranked.slice(0, Math.max(0, ranked.indexOf(setUp)));
+    const leader = ahead.find(({ runs }) => differs(setUp.runs, runs, criterion.figure));
+    if (leader === undefined) return [];
+    const ratio = medianOf(setUp, criterion) / medianOf(leader, criterion);
+    return { setUp, leader, criterion, factor: Math.max(ratio, 1 / ratio) };
   });
   return deficits.sort((a, b) => b.factor - a.factor)[0];
 }
 
+/** The best set-up is the one whose worst deficit is smallest. */
 function verdictText(setUps: readonly Repeats[], criteria: readonly Criterion[]): string {
-  const isBeatenIn = (one: Repeats, { figure }: Criterion): boolean => {
-    const ranked = rankedBy(setUps, figure);
-    const better = ranked.slice(0, Math.max(0, ranked.indexOf(one)));
-    return better.some((other) => differs(one.runs, other.runs, figure));
-  };
-  const winners = setUps.filter((one) => !criteria.some((criterion) => isBeatenIn(one, criterion)));
-  if (winners.length === setUps.length)
+  const deficits = setUps
+    .flatMap((one) => worstDeficit(one, setUps, criteria) ?? [])
+    .sort((a, b) => a.factor - b.factor);
+  if (deficits.length === 0)
     return criteria.every((criterion) => placesOf(setUps, criterion).length === 1)
       ? "The set-ups perform equally in virtual time"
       : "No set-up is clearly better";
@@ -106,24 +112,16 @@ function verdictText(setUps: readonly Repeats[], criteria: readonly Criterion[])
     const names = namesOf(some, setUps);
     return `${names} ${names.includes(" and ") ? "are" : "is"} ${setUps.length === 2 ? "better" : "best"}`;
   };
-  if (winners.length > 0) return praise(winners);
-  const [least, next] = setUps
-    .map((one) =>
-      worstDeficit(
-        one,
-        setUps,
-        criteria.filter((criterion) => isBeatenIn(one, criterion)),
-      ),
-    )
-    .sort((a, b) => a.factor - b.factor);
-  if (least.factor <= SMALL_DEFICIT && next.factor >= LARGE_DEFICIT)
-    return `${praise([least.setUp])}, at the cost of ${least.text}`;
-  const leads = criteria.flatMap((criterion) => {
-    const leaders = setUps.filter((one) => !isBeatenIn(one, criterion));
-    return leaders.length === setUps.length ? [] : { names: namesOf(leaders, setUps), name: criterion.name };
-  });
-  const texts = groupBy(leads, ({ names }) => names).map(([{ names, name }]) => `${names} for ${name}`);
-  return `It is a trade-off. Choose ${texts.slice(0, 2).join(", or ")}`;
+  const unbeaten = setUps.filter((one) => !deficits.some(({ setUp }) => setUp === one));
+  if (unbeaten.length > 0) return praise(unbeaten);
+  const [{ setUp, leader, criterion, factor }] = deficits;
+  const advantage = worstDeficit(leader, [setUp], criteria);
+  if (advantage === undefined || (factor <= SMALL_DEFICIT && deficits.at(-1)!.factor >= LARGE_DEFICIT)) {
+    const cost = changeText(medianOf(setUp, criterion), medianOf(leader, criterion));
+    return `${praise([setUp])}, at the cost of ${cost} ${criterion.name}`;
+  }
+  const [own, other] = [setUp, leader].map((one) => namesOf([one], setUps));
+  return `It is a trade-off. Choose ${own} for ${advantage.criterion.name}, or ${other} for ${criterion.name}`;
 }
 
 /** Returns the limit of a transfer. Its share would differ between set-ups that have the same limit. */

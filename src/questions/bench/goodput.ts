@@ -4,6 +4,7 @@ import { SEGMENT_DEFAULTS } from "../../engine/drivers/segment.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { accountOf, datagramAccountOf } from "../account/account.ts";
+import { DropLog } from "../account/drops.ts";
 import type { TimeAccount } from "../account/types.ts";
 import { type Recording, TransferWatch } from "../account/watch.ts";
 import { isRandom } from "../conditions/links.ts";
@@ -116,9 +117,10 @@ function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, meth
   const isBbr = usesBbr(connection.sender);
   const afterRead =
     method === "unpaced" || isBbr ? () => {} : limitWindow(lab, connection.sender, rttNs, linkRate);
+  const warmUp = new DropLog(lab);
   let watch: TransferWatch | undefined;
   const afterWarmUp = (): void => {
-    watch = new TransferWatch(lab);
+    watch = new TransferWatch(lab, warmUp);
     watch.add(connection.sender, connection.receiver);
     watch.sampleEvery(SAMPLE_RTTS * rttNs);
   };
@@ -129,6 +131,7 @@ function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, meth
       : averageRate(lab, connection, rttNs, { afterRead, afterWarmUp });
   const lacksPause = isBbr && lab.sim.now - startNs < BBR_PERIOD_NS;
   const rate = Math.round(lacksPause ? withBbrPauses(measured, mss, rttNs) : measured);
+  warmUp.stop();
   if (watch === undefined) return STALLED;
   const recording = finish(watch, path);
   const bytes = recording.stepsNs.map(() => 0);

@@ -10,6 +10,7 @@ import { senderOf } from "../../lab/sender.ts";
 import { plural } from "../../util/plural.ts";
 import { sum } from "../../util/sum.ts";
 import { accountOf } from "../account/account.ts";
+import { DropLog } from "../account/drops.ts";
 import { type Recording, TransferWatch } from "../account/watch.ts";
 import { deviceName, type Endpoints } from "../ends.ts";
 import { startNsOf } from "../load/plan.ts";
@@ -143,6 +144,7 @@ class LoadedRun {
     const { direction = "up" } = options;
     if (direction !== "down") this.openStreams(streamsOf(options, this.clients), false);
     if (direction !== "up") this.openStreams(streamsOf(options, this.clients), true);
+    const warmUpDrops = new DropLog(this.lab);
     this.startStreams();
     const rttNs = Math.max(...this.clients.map((client) => client.rttNs));
     if (this.streams.length === 0) this.warmUpWithRequests();
@@ -150,7 +152,7 @@ class LoadedRun {
     const durationNs = options.duration ?? defaultDurationNs(warmRate, rttNs);
     const rate = options.rate ?? defaultRate(durationNs, this.clients);
     const before = this.streams.map(({ connection }) => connection.arrivedBytes);
-    const samples = this.measure(durationNs, rate, progress);
+    const samples = this.measure(new TransferWatch(this.lab, warmUpDrops), durationNs, rate, progress);
     const { recording } = samples;
     const account = direction === "both" || this.senders.length === 0 ? [] : accountOf(recording);
     const rates = this.streams.map(({ connection, isIdle }, i) =>
@@ -243,9 +245,13 @@ class LoadedRun {
   }
 
   /** Sends the requests and takes the samples. */
-  private measure(durationNs: number, rate: number, progress: (text: string) => void): Samples {
+  private measure(
+    watch: TransferWatch,
+    durationNs: number,
+    rate: number,
+    progress: (text: string) => void,
+  ): Samples {
     const startNs = this.lab.sim.now;
-    const watch = new TransferWatch(this.lab);
     for (const { sender, receiver } of this.senders) watch.add(sender, receiver);
     const arrived = (): number[] =>
       [false, true].map((isDown) =>

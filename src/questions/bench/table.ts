@@ -83,9 +83,9 @@ const hasChanceMark = (rows: readonly Row[]): boolean =>
   rows.some(({ cells }) => cells.some((cell) => cell?.rest === CHANCE_MARK));
 
 const chanceText = (setUps: readonly Repeats[]): string =>
-  setUps.some(({ runs }) => runs.length < MIN_SEEDS)
+  setUps.every(({ runs }) => runs.length < MIN_SEEDS)
     ? `it is within the measured spread; add --set seed=1..${MIN_SEEDS}`
-    : "the medians are apart, but the ranges overlap";
+    : "the medians are apart, but the spreads overlap";
 
 function networkSection(setUps: readonly Repeats[]): Section {
   const seeds = setUps.map(({ runs }) => String(runs.length));
@@ -128,6 +128,11 @@ function loadText({
   return `${streams.length > 0 ? `${count}${way} and ` : ""}${requests} for ${goDuration(durationMs * MS)}${from}`;
 }
 
+/** A request meets a shared queue twice. With flow queues or priorities, it hardly waits. */
+const requestsPassQueue = ({ network, loaded }: SetUpFigures): boolean =>
+  loaded?.queueMs != null &&
+  (loaded.requestMs.p50 ?? Infinity) - (network.requestMs.p50 ?? 0) < loaded.queueMs / 2;
+
 function loadSection(setUps: readonly Repeats[]): Section {
   const loads = textsOf(setUps, ({ loaded }) => (loaded === null ? [] : [loadText(loaded)]));
   const streamRow = (label: string, pick: (...rates: number[]) => number): Row[] =>
@@ -164,6 +169,9 @@ function loadSection(setUps: readonly Repeats[]): Section {
     ],
     remarks: [
       ...(loads.length === 1 ? [] : loads.map((load) => `${scopedLine(load)}.`)),
+      ...(setUps.some(({ runs }) => requestsPassQueue(runs[0]))
+        ? ["The mean wait is that of the streams' packets; requests wait less."]
+        : []),
       ...(hasChanceMark(figures) ? [`${CHANCE_MARK} Undecided: ${chanceText(setUps)}.`] : []),
     ],
   };

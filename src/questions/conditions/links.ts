@@ -44,7 +44,10 @@ function qdiscSettings(qdisc: Qdisc): Partial<LinkCondition> {
       reorder: qdisc.gap === 0 ? 0 : fractionOf(qdisc.reorder.probability),
       queuePackets: qdisc.limit,
     };
-  if (qdisc instanceof Tbf) return { bitsPerSecond: 8 * qdisc.options.rate, queueBytes: qdisc.options.limit };
+  if (qdisc instanceof Tbf) {
+    const hasOwnQueue = qdisc.children()[0].handle === 0;
+    return { bitsPerSecond: 8 * qdisc.options.rate, ...(hasOwnQueue && { queueBytes: qdisc.options.limit }) };
+  }
   if (qdisc instanceof Fq && qdisc.options.pacing)
     return { bitsPerSecond: 8 * qdisc.options.maxRate || null };
   if (qdisc instanceof Htb)

@@ -32,7 +32,7 @@ test.each([
   ["r$ tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 1m", "", "rate", "r", "tbf (500 kbit/s)"],
   [`r$ ${HTB} htb rate 500kbit`, "", "rate", "r", "rate of htb class 1:1"],
   ["b$ tc qdisc add dev eth0 root fq maxrate 500kbit", "", "rate", "b", "maxrate of fq"],
-  ["", "latency=100ms", "round-trips", "b", "(cubic) on a round trip of 20"],
+  ["", "latency=100ms", "round-trips", "b", "(cubic on b) on a round trip of 20"],
   ["a$ sysctl -w net.ipv4.tcp_rmem='4096 16384 16384'", "", "receive-window", "a", "tcp_rmem, 16 KiB"],
   ["b$ sysctl -w net.ipv4.tcp_wmem='4096 8192 8192'", "", "send-buffer", "b", "tcp_wmem, 8 KiB"],
   ["", "loss=10%", "loss", "b", "random loss on wan (10%)"],
@@ -47,7 +47,8 @@ test.each([
 });
 
 test("the time at the link's rate is that of the frames", () => {
-  const { durationMs, account } = explain("").time!;
+  const { durationMs, bytes, account } = explain("").time!;
+  expect(bytes).toBeCloseTo(150_300, -3);
   const wireMs = (8 * 150_000 * 1538) / 1448 / 1e4;
   expect((account.find(({ kind }) => kind === "rate")!.share * durationMs) / wireMs).toBeCloseTo(1, 1);
 });

@@ -144,9 +144,13 @@ Limits:
     ["No set-up is clearly better:", [runsOf("b", [85], LOSSY)]],
     ["mode=b is better:", [runsOf("b", [90], { ms: 3 })]],
     ["mode=b is better, at the cost of 6% lower goodput:", [runsOf("b", [85], { ms: 1 })]],
+    [
+      "mode=c is best, at the cost of 2% lower goodput:",
+      [runsOf("b", [85], { ms: 1 }), runsOf("c", [88], { ms: 1 })],
+    ],
     ["mode=a and mode=c are best:", [runsOf("b", [80]), runsOf("c", [90])]],
     [
-      "It is a trade-off. Choose mode=a for goodput, or mode=b for idle latency:",
+      "It is a trade-off. Choose mode=b for idle latency, or mode=a for goodput:",
       [runsOf("b", [80], { ms: 3 })],
     ],
     [
@@ -206,7 +210,7 @@ describe("the terminal's table", () => {
 
   test("does not call distant medians equal because their ranges overlap", () => {
     const first = runsOf("a", [90, 91, 92, 93, 94]);
-    expect(textOf(first, runsOf("b", [70, 71, 72, 73, 90]))).toMatch(/0\.78x\?\n.*the ranges overlap/s);
+    expect(textOf(first, runsOf("b", [70, 71, 72, 73, 90]))).toMatch(/0\.78x\?\n.*the spreads overlap/s);
     expect(textOf(first, runsOf("b", [87, 88, 89, 90, 91]))).not.toContain("?");
   });
 
