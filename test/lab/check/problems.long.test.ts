@@ -1,7 +1,10 @@
-/** The verdict and the causes of `check` for every lab in `captures/problems/`. */
+/** Every lab in `captures/problems/`: its form, its expected output, and the answers of `check` and `explain`. */
 import { readdirSync, readFileSync } from "node:fs";
-import { expect, test } from "vitest";
-import { createLab } from "../../../src/index.ts";
+import { describe, expect, test } from "vitest";
+import { CHECK } from "../../../src/questions/check.ts";
+import { answer, type Subject } from "../../../src/questions/question.ts";
+import { explainProblem, PROBLEMS } from "../../questions/explain/problems.ts";
+import { subjectOfSource } from "../../questions/plan/judge.ts";
 
 const DIRECTORY = new URL("../../../captures/problems/", import.meta.url);
 
@@ -79,32 +82,65 @@ const ANSWERS: Readonly<Record<string, readonly [before: string, after?: string]
   "segment-out-of-window": [WORKS],
 };
 
-function answerFor(source: string): string {
+/** In these labs, the plan supplies the cause. The others skip its search, which would take most of their time. */
+const CAUSE_FROM_PLAN = [
+  "encrypted-overlay-over-ipv6",
+  "encrypted-overlay-through-nat",
+  "kube-nodes-behind-nat",
+  "two-clouds-encrypted",
+  "vmware-checksum-offload",
+  "wrong-advertise-address",
+];
+
+const read = (name: string): string => readFileSync(new URL(`${name}.md`, DIRECTORY), "utf8");
+
+function answerOf(name: string, subject: Subject): string {
+  const { live, results } = subject;
   try {
-    const { verdict, causes } = createLab({ source }).check();
+    const asked = CAUSE_FROM_PLAN.includes(name) ? subject : { live, results };
+    const { verdict, reasons } = answer(CHECK, asked, {});
     if (verdict !== "false") return verdict === "true" ? WORKS : verdict;
-    return [...new Set(causes.map(({ code, machine }) => `${code} on ${machine}`))].sort().join(", ");
+    return [...new Set(reasons!.map(({ code, machine }) => `${code} on ${machine}`))].sort().join(", ");
   } catch (error) {
     if (error instanceof Error && error.message.includes("no machine is part of a swarm")) return NO_CLUSTER;
     throw error;
   }
 }
 
-test("every lab has a row", () => {
-  const names = readdirSync(DIRECTORY).filter((name) => name !== "README.md");
+test("every lab has a row, and one link in the index", () => {
+  const files = readdirSync(DIRECTORY)
+    .filter((name) => name !== "README.md")
+    .sort();
+  const linked = [...read("README").matchAll(/\]\(([\w-]+\.md)\)/g)].map(([, name]) => name);
   expect(
     Object.keys(ANSWERS)
       .map((name) => `${name}.md`)
       .sort(),
-  ).toEqual(names.sort());
+  ).toEqual(files);
+  expect(linked.sort()).toEqual(files);
+  expect(Object.keys(ANSWERS)).toEqual(expect.arrayContaining(Object.keys(PROBLEMS)));
 });
 
-function expectAnswers(name: string): void {
-  const [before, after = WORKS] = ANSWERS[name];
-  const text = readFileSync(new URL(`${name}.md`, DIRECTORY), "utf8");
-  const [symptom, fix] = text.split(/^## Fix/m);
-  const found = answerFor(symptom);
-  expect([found, fix.includes("```console") ? answerFor(text) : found]).toEqual([before, after]);
-}
+describe.each(Object.keys(ANSWERS))("%s", (name) => {
+  test("prints its expected output, and check answers before and after the fix", () => {
+    const text = read(name);
+    expect(text.match(/^## .*/gm)).toEqual(["## Symptom", "## Cause", "## Fix"]);
+    const whole = subjectOfSource(text);
+    expect(
+      whole.run.results.flatMap(({ command, diff }) => (diff.length > 0 ? [command.text, ...diff] : [])),
+    ).toEqual([]);
+    expect(whole.run.problems).toBe(0);
+    whole.run.checkPins();
 
-test.each(Object.keys(ANSWERS))("%s", expectAnswers);
+    const [before, after = WORKS] = ANSWERS[name];
+    const [symptom, fix] = text.split(/^## Fix/m);
+    const atEnd = answerOf(name, whole);
+    const beforeFix = fix.includes("```console") ? answerOf(name, subjectOfSource(symptom)) : atEnd;
+    expect([beforeFix, atEnd]).toEqual([before, after]);
+  });
+
+  if (name in PROBLEMS)
+    test("is explained", () => {
+      expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
+    });
+});

@@ -1,8 +1,7 @@
-/** Explains every known problem and a sample of the reported labs. `npm run hit-rate -- --update` records changed results. */
+/** Explains a sample of the reported labs. `npm run hit-rate -- --update` records changed results. */
 import { expect, test } from "vitest";
 import { sampled } from "../../support/sample.ts";
 import { judgeReported, RECORDED, REPORTED } from "./hit-rate.ts";
-import { explainProblem, PROBLEMS } from "./problems.ts";
 
 /** `explain` names only the symptom in these labs, as a suspected cause. */
 const MISSES = [
@@ -12,10 +11,6 @@ const MISSES = [
   "a service publishes the swarm's gossip port",
   "two stacks share a service name on one network",
 ];
-
-test.each(Object.keys(PROBLEMS))("explains the known problem %s", (name) => {
-  expect(explainProblem(name)).toBe(PROBLEMS[name][2]);
-});
 
 test.each(sampled(Object.keys(REPORTED), 3))("explains a reported lab: %s", (name) => {
   const fix = RECORDED[name].endsWith("no fix") ? "none" : "works";
