@@ -47,16 +47,21 @@ export function ownSideFirst(lab: Lab, found: Fault, client: string): Fault {
   return { ...found, remedies: found.remedies.toSorted((a, b) => rank(a) - rank(b)) };
 }
 
-function isPublicLink(dev: NetDevice, like: IpAddr): boolean {
+export function isPublicLink(dev: NetDevice, like: IpAddr): boolean {
   const own = attachmentsLike(dev.ns, like).filter((one) => one.dev === dev);
   return !isTunnelDevice(dev) && own.length > 0 && !own.some(({ addr }) => isPrivate(addr));
 }
 
 /** Reports whether a machine on a link already routes a private prefix over it, as on a leased line. */
-function hasPrivateRoutes(lab: Lab, link: NetDevice, like: IpAddr): boolean {
+export function hasPrivateRoutes(lab: Lab, link: NetDevice, like: IpAddr): boolean {
   const devices = segmentOf(lab, link)?.ports.map(({ dev }) => dev) ?? [link];
+  // The stand-in for the internet has no NIC in the lab's definition. It routes back to every site.
+  const isStandIn = ({ ns }: NetDevice): boolean =>
+    lab.spec.machines.some(
+      ({ name, isInvented, nics }) => name === ns.kernel.name && isInvented && nics.length === 0,
+    );
   return devices
-    .filter((dev) => isPublicLink(dev, like))
+    .filter((dev) => isPublicLink(dev, like) && !isStandIn(dev))
     .flatMap((dev) => routeDump(dev.ns, ipFamily(like)).filter((route) => route.dev === dev))
     .some(({ dst, gateway }) => gateway !== 0 && isPrivate(dst));
 }

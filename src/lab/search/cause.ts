@@ -243,14 +243,14 @@ class Proof<E extends Exchange> {
   }
 }
 
-/** An interface that goes down or leaves its bridge loses its routes, entries and flags, so their edits belong to its own. */
+/** An interface that goes down, loses its address or leaves its bridge also loses its routes, entries and flags, so their edits belong to its own. */
 function withConsequences(edits: readonly Edit[]): Edit[] {
-  const follows = ({ steps: [step], rule }: Edit, { steps: [link], fault }: Edit): boolean =>
-    fault.code === "link-down" &&
+  const follows = ({ steps: [step], rule }: Edit, { steps: [link], fault, device }: Edit): boolean =>
+    (fault.code === "link-down" || device !== undefined) &&
     rule === undefined &&
     step.machine === link.machine &&
     step.netns === link.netns &&
-    step.line.split(" ").includes(link.object);
+    step.line.split(" ").includes(device ?? link.object);
   const rootOf = (edit: Edit): Edit => edits.find((other) => other === edit || follows(edit, other))!;
   return [...indexBy(edits, rootOf)].map(([root, group]) => {
     const steps = stepsOfEdits(group);

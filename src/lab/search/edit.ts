@@ -25,6 +25,8 @@ export interface Edit {
   readonly rank: Rank;
   /** The rule or policy that it removes. */
   readonly rule?: RuleView;
+  /** The interface whose address it restores. The routes through it went with that address. */
+  readonly device?: string;
   /** It comes from a diagnosis, and not from a lister. */
   readonly isSuggested?: true;
 }

@@ -146,6 +146,31 @@ export function absentRoutes(site: Site): Edit[] {
   ];
 }
 
+/** Returns the addresses that the lab file gives to NICs which now have none. The default route went with its address. */
+export function absentAddresses({ lab, ns }: Site): Edit[] {
+  const spec = lab.spec.machines.find(({ name }) => name === ns.kernel.name);
+  if (ns.name !== "host" || spec === undefined || spec.imported !== undefined) return [];
+  return spec.nics.flatMap(({ address: addr, segment }, i) => {
+    const dev = ns.device(`eth${i}`);
+    if (addr === 0 || dev === undefined || dev.master !== null) return [];
+    if (interfacesWith(lab, addr).length > 0 || attachmentsIn(ns).some((one) => one.dev === dev)) return [];
+    const subnet = lab.spec.segments.find(({ name }) => name === segment)!;
+    const { prefixLen } = subnet;
+    const { gateway = i === 0 && !spec.forward ? subnet.gateway : null } = spec;
+    const hadDefault =
+      gateway !== null &&
+      gateway !== addr &&
+      contains({ addr, prefixLen }, gateway) &&
+      !hasRoute(ns, "0.0.0.0/0");
+    const cidr = formatIpPrefix(addr, prefixLen);
+    const restored = edit(ns, "no-neighbour", "unusual", `lacks the address ${cidr} on ${dev.name}`, [
+      ...ipAddr(ns, "add", cidr, dev.name),
+      ...(hadDefault ? ipRoute(ns, "add", "default", hopText(dev, gateway)) : []),
+    ]);
+    return { ...restored, device: dev.name };
+  });
+}
+
 /** The first address of a NIC, a tunnel or a container's link is its purpose. Any other may hide a host or a network. */
 export function addresses({ lab, ns }: Site): Edit[] {
   const all = addressesIn(ns);

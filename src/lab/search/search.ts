@@ -14,9 +14,11 @@ import { namespacesOf } from "../reach/sandbox.ts";
 import { writtenAfresh } from "../rules/missing.ts";
 import type { RuleView } from "../rules/view.ts";
 import { type Edit, RANKS, type Rank, type Site, stepsOfEdits, type WrittenRules } from "./edit.ts";
-import { absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
+import { absentAddresses, absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
 import { absentRules, isDrop, presentRules, removalOf } from "./rules.ts";
 import { bridgeEntries, devices, neighbours, parameters, realServers } from "./settings.ts";
+import { absentPeers, absentTunnelAddresses, blockingPolicies } from "./tunnels.ts";
+import { absentSiteRoutes, absentSourceNat } from "./uplinks.ts";
 
 /** In the order of preference: a parameter such as `rp_filter` often only reacts to a wrong rule or route. */
 const LISTERS = [
@@ -25,12 +27,18 @@ const LISTERS = [
   presentRoutes,
   addresses,
   devices,
+  absentAddresses,
+  absentTunnelAddresses,
   absentRoutes,
+  absentSiteRoutes,
   neighbours,
   bridgeEntries,
   realServers,
+  blockingPolicies,
+  absentPeers,
   parameters,
   absentRules,
+  absentSourceNat,
 ];
 const MAX_PEERS = 4;
 /** The most faults that hide each other on the path of one exchange. */

@@ -17,7 +17,7 @@ import { parameterCode } from "../diagnosis/parameters.ts";
 import { bridgeLink, ipLink, run, step, sysctl } from "../diagnosis/remedy.ts";
 import { wordsOf } from "../diagnosis/shell-line.ts";
 import type { CauseCode } from "../diagnosis/types.ts";
-import { forwardingName, isTunnelDevice, segmentOf } from "../diagnosis/underlay.ts";
+import { attachmentsIn, forwardingName, isTunnelDevice, segmentOf } from "../diagnosis/underlay.ts";
 import { isInternet } from "../exchange/internet.ts";
 import { isBalancer } from "../inventory.ts";
 import { type Edit, edit, type Rank, type Site } from "./edit.ts";
@@ -40,7 +40,10 @@ function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | []
   if (FORWARDING.test(name)) {
     const isImplied = name !== forwardingName(0) && ns.sysctl.get(forwardingName(0)) === "0";
     const forwards = ns.name === "host" || isBalancer(lab.orchestrators.roleOf(ns.name));
-    return value === "0" && forwards && !isImplied ? change("forwarding-off", "unusual", "1") : [];
+    // A host with one interface can relay packets that a wrong route sends to it, but was hardly meant to.
+    const isRouting = lab.spec.machines.some((one) => one.name === ns.kernel.name && one.forward);
+    const rank = ns.name === "host" && !isRouting && attachmentsIn(ns).length === 1 ? "ordinary" : "unusual";
+    return value === "0" && forwards && !isImplied ? change("forwarding-off", rank, "1") : [];
   }
   const [usual, initial] = [peers.flatMap((peer) => valueIn(peer) ?? []), valueIn(fresh)];
   if (usual.length > 0 && !usual.includes(value))

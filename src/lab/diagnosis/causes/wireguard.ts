@@ -24,18 +24,20 @@ const RETRY_S = REKEY_TIMEOUT_NS / SEC + 1;
 /** Holds a key while a trial sets it. */
 const TRIAL_FILE = "/tmp/preshared.key";
 
-const devicesOf = (lab: Lab): WgDevice[] =>
+export const devicesOf = (lab: Lab): WgDevice[] =>
   [...lab.machines.values()]
     .flatMap(({ isOn, kernel }) => (isOn ? kernel.namespaces : []))
     .flatMap((ns) => ns.devices().flatMap((dev) => wgOf(dev) ?? []));
 
 const machineOf = ({ dev }: WgDevice) => dev.ns.kernel.name;
 const nameOf = (wg: WgDevice) => `${wg.dev.name} on ${machineOf(wg)}`;
-const ownKey = ({ identity }: WgDevice) => (identity === null ? "" : keyText(identity.publicKey));
+export const ownKey = ({ identity }: WgDevice): string =>
+  identity === null ? "" : keyText(identity.publicKey);
 export const peerKey = ({ keys }: WgPeer): string => keyText(keys.publicKey);
 export const allowedOf = (peer: WgPeer): string[] =>
   wgAllowedIps(peer).map(({ addr, bits, family }) => formatIpPrefix(addr, bits, family));
-const peerFor = (wg: WgDevice, remote: WgDevice) => wg.peers.find((one) => peerKey(one) === ownKey(remote));
+export const peerFor = (wg: WgDevice, remote: WgDevice): WgPeer | undefined =>
+  wg.peers.find((one) => peerKey(one) === ownKey(remote));
 
 /** Reports whether a packet goes from WireGuard's fixed port to a peer whose port changes with each start. */
 export function goesToRandomPort({ lab, wire }: Failure): boolean {

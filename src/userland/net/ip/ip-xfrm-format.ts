@@ -159,6 +159,15 @@ function tmplText(tmpl: XfrmTmpl, family: IpFamily, stats: boolean): string {
   return stats ? `${text}\t\tenc-mask ffffffff auth-mask ffffffff comp-mask ffffffff\n` : text;
 }
 
+/** Returns the arguments that identify a policy in `ip xfrm policy delete`. */
+export function policyIdText({ spec: { sel, dir, mark }, family, ifId }: XfrmPolicy, ns: NetNs): string {
+  return [
+    `${selectorText(sel, family, ns, false).trimEnd()} dir ${DIRECTIONS[dir][0]}`,
+    ...(mark.mask === 0 ? [] : [`mark ${hexAlternate(mark.value)} mask ${hexAlternate(mark.mask)}`]),
+    ...(ifId === 0 ? [] : [`if_id ${hexAlternate(ifId)}`]),
+  ].join(" ");
+}
+
 /** Formats a policy. */
 export function policyText(policy: XfrmPolicy, ns: NetNs, stats: boolean): string {
   const { sel, dir, action, priority, mark, tmpl } = policy.spec;
