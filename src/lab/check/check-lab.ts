@@ -10,6 +10,7 @@ import type { Lab } from "../lab.ts";
 import { distinctSteps } from "../search/cause.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { withCalls } from "./check-calls.ts";
+import { checkConntrackRoom } from "./conntrack-room.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "./duties.ts";
 import type { Duty, DutyResult } from "./duty-list.ts";
@@ -139,6 +140,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const evidence: Evidence[] = [
     ...checkMachines(lab, probed, idle),
     { duty: "kernel", scope: "whole", findings: state.findings },
+    { duty: "kernel", scope: "whole", findings: checkConntrackRoom(lab, [...probed, ...state.findings]) },
   ];
   const isFaultless = probed.length + unfit.length + combine(evidence).findings.length === 0;
   const tunnels = isFaultless ? checkTunnels(lab) : { findings: [], doubts: [] };

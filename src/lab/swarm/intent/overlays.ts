@@ -42,10 +42,11 @@ function overlayNodesOf(node: ClusterNode): (OverlayNode & { vni: number })[] {
   );
 }
 
-/** Returns the endpoints attached to the network's bridge. */
+/** Returns the endpoints of the network's bridge. One that has left the bridge still belongs to its task. */
 function endpointsOf({ node, ns, tunnel }: OverlayNode): Endpoint[] {
   return ns.devices().flatMap((port) => {
-    const dev = port.master === tunnel.master ? vethPeer(port) : null;
+    const dev =
+      port.master === tunnel.master || (port.master === null && ns.id !== 0) ? vethPeer(port) : null;
     if (dev === null) return [];
     // A load balancer's secondary addresses are service VIPs.
     return addressesOf(dev)

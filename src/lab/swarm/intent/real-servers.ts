@@ -195,7 +195,7 @@ function absentService(lab: Lab, offer: Offer): OfferFinding | null {
           ...step("ipvs", ns, `${mark}`, `ipvsadm -A -f ${mark} -s rr`),
           ...service.tasks.flatMap(({ ip }) => editServer(offer, "a", mark, { addr: ip, port: 0 })),
         ];
-  const text = `has no IPVS service for ${frontendText(frontend, service)}`;
+  const text = `has no IPVS service for ${frontendText(frontend, service)}${mark === undefined ? "" : ` (FWM ${mark})`}`;
   return {
     ...findingOf(lab, offer, "no-backend", [
       { text, steps },

@@ -1,0 +1,22 @@
+/** Faults that exchanges alone would miss or misplace. */
+
+import { expect, test } from "vitest";
+import { checkLab } from "../../../src/lab/check/check-lab.ts";
+import { checkConntrackRoom } from "../../../src/lab/check/conntrack-room.ts";
+import { startCluster } from "../../support/cluster.ts";
+
+test("a conntrack table must hold the connections of one TIME_WAIT at one per second", () => {
+  const live = startCluster({ nodes: 1 });
+  const counts = [0, 119, 120].map((limit) => {
+    live.shell("n1", `sysctl -w net.netfilter.nf_conntrack_max=${limit}`);
+    return checkConntrackRoom(live.lab, []).length;
+  });
+  expect(counts).toEqual([0, 1, 0]);
+});
+
+test("a task that has left its overlay's bridge is no stale real server", () => {
+  const overlay = "/var/run/docker/netns/1-$(docker network ls -q -f name=app | cut -c1-10)";
+  const { lab } = startCluster({ commands: [`n2$ nsenter --net=${overlay} ip link set veth1 nomaster`] });
+  const messages = new Set(checkLab(lab).findings.map(({ cause }) => cause.message));
+  expect([...messages]).toEqual([expect.stringMatching(/^veth1, .* on n2, is no port of br0/)]);
+});
