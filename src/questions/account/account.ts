@@ -8,7 +8,7 @@ import { indexBy } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";
 import { sum } from "../../util/sum.ts";
 import { shortNamespaceName } from "../ends.ts";
-import type { SenderLog, Wait } from "./senders.ts";
+import type { Activity, SenderLog, Wait } from "./senders.ts";
 import type { TimeAccount, TimePart } from "./types.ts";
 import type { Recording, ResourceUse } from "./watch.ts";
 
@@ -50,6 +50,9 @@ function bottleneckOf(recording: Recording, steps: readonly number[]): ResourceU
     .sort((a, b) => waitNs(b) - waitNs(a) || Number(a.resource.isInbound) - Number(b.resource.isInbound))[0];
 }
 
+/** A proxy's short connection is often busy beside its long one, but holds nothing up. A handshake has no round trip yet. */
+const weightOf = ({ busyNs, rttNs }: Activity): number => busyNs * Math.max(rttNs, MS);
+
 /** Returns the time in which the transfer did not use the bottleneck, by what its senders waited for. */
 function idleTimes(
   { stepsNs, senders }: Recording,
@@ -68,14 +71,15 @@ function idleTimes(
     const busyNs = sum(activities, (one) => one.busyNs);
     const networkNs = Math.min(busyNs, stepsNs[step]);
     add("application", stepsNs[step] - networkNs);
-    for (const one of activities) add(one.wait, ((networkNs - ownNs(step)) * one.busyNs) / busyNs);
+    const total = sum(activities, weightOf);
+    for (const one of activities) add(one.wait, ((networkNs - ownNs(step)) * weightOf(one)) / total);
   }
   return idle;
 }
 
 function causeOf(wait: Wait, { senders, drops }: Recording): Pick<TimePart, "machine" | "cause"> {
   const waitedNs = ({ activities }: SenderLog): number =>
-    sum(activities, (one) => (one.wait === wait ? one.busyNs : 0));
+    sum(activities, (one) => (one.wait === wait ? weightOf(one) : 0));
   const [sender] = senders.toSorted((a, b) => waitedNs(b) - waitedNs(a));
   const { ns, minRttUs, congestionControl, reordSeen } = sender.sk;
   const machine = ns.kernel.name;

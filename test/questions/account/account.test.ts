@@ -53,6 +53,13 @@ test("the time at the link's rate is that of the frames", () => {
   expect((account.find(({ kind }) => kind === "rate")!.share * durationMs) / wireMs).toBeCloseTo(1, 1);
 });
 
+test("behind a proxy, the account follows the slow connection to the backend", () => {
+  const proxy = "r$ printf 'listen web\\n bind :81\\n server b b:80\\n' > conf; haproxy -D -f conf";
+  const { bytes, account } = explain(proxy, 0, "", "curl -so /dev/null r:81/data?size=150000").time!;
+  expect(account[0]).toMatchObject({ kind: "round-trips", machine: "b" });
+  expect(bytes).toBeCloseTo(150_300, -3);
+});
+
 test("a lost SYN costs a second", () => {
   const rule = "b$ iptables -A INPUT -p tcp --syn -m statistic --mode nth --every 99 --packet 0 -j DROP";
   expect(explain(rule, 10).warnings).toEqual([
