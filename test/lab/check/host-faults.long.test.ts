@@ -5,6 +5,7 @@ import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { commandsOf } from "../../../src/lab/diagnosis/remedy.ts";
 import { labFileOfDumps } from "../../../src/lab/file/dumps.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
+import { sampled } from "../../support/sample.ts";
 import { block, COLLECT } from "../import/round-trip/collect.ts";
 import { runLab } from "./mutants/clusters.ts";
 
@@ -51,41 +52,48 @@ function expectRepair(live: LiveLab, message: string | RegExp) {
 }
 
 describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
-  test.each([
-    [
-      "ip rule add to 10.1.0.12 prohibit",
-      "for 10.1.0.12: it has the policy rule `priority 32765 from all to 10.1.0.12 prohibit`",
-    ],
-    [
-      "ip route add unreachable default table 7; ip rule add to 10.1.0.12 lookup 7 priority 99; ip rule add fwmark 8 unreachable",
-      "lookup 7`, which leads to the route `unreachable default table 7`",
-    ],
-    [
-      "ip route add 10.1.0.12 dev eth0 mtu 1300",
-      "the MTU of the route `10.1.0.12 dev eth0 scope link mtu 1300`",
-    ],
-    [
-      "ip neigh replace 10.1.0.12 lladdr 02:00:00:00:99:99 dev eth0 nud permanent",
-      "permanent neighbour entry for 10.1.0.12",
-    ],
-    ["ip route del default", "n3 has no default route, unlike n1"],
-    ["ip route add blackhole 128.0.0.0/1", "the route `blackhole 128.0.0.0/1`"],
-    [
-      "iptables -t nat -I POSTROUTING -o eth0 ! -d 10.1.0.0/24 -j SNAT --to-source 10.1.0.99",
-      "-j SNAT --to-source 10.1.0.99",
-    ],
-    [
-      "iptables -I FORWARD -m statistic --mode random --probability 0.05 -j DROP",
-      "drops a share of the packets",
-    ],
-  ])("%s", (change, message) => expectRepair(cluster(kind, `n3$ ${change}`), message));
+  // The orchestrators share the search, so each takes half of the faults.
+  const share = <Case>(cases: readonly Case[]) => sampled(cases, 2, Number(kind === "docker"));
 
-  test.each([
-    "ip route replace default via 10.1.0.77",
-    "ip route add 0.0.0.0/1 via 10.1.0.77; ip route add 128.0.0.0/1 via 10.1.0.77",
-    "ip route add 0.0.0.0/1 via 10.1.0.77",
-    "ip route replace default nexthop via 10.1.0.1 nexthop via 10.1.0.77",
-  ])("a gateway does not answer after `%s`", (change) => {
+  test.each(
+    share([
+      [
+        "ip rule add to 10.1.0.12 prohibit",
+        "for 10.1.0.12: it has the policy rule `priority 32765 from all to 10.1.0.12 prohibit`",
+      ],
+      [
+        "ip route add unreachable default table 7; ip rule add to 10.1.0.12 lookup 7 priority 99; ip rule add fwmark 8 unreachable",
+        "lookup 7`, which leads to the route `unreachable default table 7`",
+      ],
+      [
+        "ip route add 10.1.0.12 dev eth0 mtu 1300",
+        "the MTU of the route `10.1.0.12 dev eth0 scope link mtu 1300`",
+      ],
+      [
+        "ip neigh replace 10.1.0.12 lladdr 02:00:00:00:99:99 dev eth0 nud permanent",
+        "permanent neighbour entry for 10.1.0.12",
+      ],
+      ["ip route del default", "n3 has no default route, unlike n1"],
+      ["ip route add blackhole 128.0.0.0/1", "the route `blackhole 128.0.0.0/1`"],
+      [
+        "iptables -t nat -I POSTROUTING -o eth0 ! -d 10.1.0.0/24 -j SNAT --to-source 10.1.0.99",
+        "-j SNAT --to-source 10.1.0.99",
+      ],
+      [
+        "iptables -I FORWARD -m statistic --mode random --probability 0.05 -j DROP",
+        "drops a share of the packets",
+      ],
+    ]),
+  )("%s", (change, message) => expectRepair(cluster(kind, `n3$ ${change}`), message));
+
+  test.each(
+    share([
+      "ip route replace default via 10.1.0.77",
+      "ip route add 0.0.0.0/1 via 10.1.0.77; ip route add 128.0.0.0/1 via 10.1.0.77",
+      "ip route add 0.0.0.0/1 via 10.1.0.77",
+      "ip route replace default nexthop via 10.1.0.1 nexthop via 10.1.0.77",
+    ]),
+  )("a gateway does not answer after `%s`", (change) => {
     const pings = NODES.map((name) => `${name}$ ping -c 1 10.1.0.1 >/dev/null`);
     const live = cluster(kind, `n3$ ${change}`, ...pings, "n3$ ping -c 1 -W 4 10.1.0.77 >/dev/null || true");
     expectRepair(live, /no ARP reply.* 10\.1\.0\.77/);

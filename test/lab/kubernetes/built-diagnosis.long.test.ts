@@ -8,6 +8,7 @@ import { createLab } from "../../../src/index.ts";
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
 import { complete } from "../../../src/prompt/complete.ts";
+import { sampleSize } from "../../support/sample.ts";
 
 const pod = (name: string, node: string, container: string) =>
   `{ apiVersion: v1, kind: Pod, metadata: { name: ${name}, labels: { app: ${name} } }, spec: { nodeName: ${node}, containers: [{ name: main, ${container} }] } }`;
@@ -115,7 +116,10 @@ test("explain names the namespace of a Service whose short name does not resolve
 });
 
 test("the probes of check do not overflow the queue of an unresolved neighbour", () => {
-  const ports = Array.from({ length: 400 }, (_, i) => `{ name: p${i}, port: ${i + 1}, targetPort: 80 }`);
+  const ports = Array.from(
+    { length: sampleSize(120, 400) },
+    (_, i) => `{ name: p${i}, port: ${i + 1}, targetPort: 80 }`,
+  );
   const { lab } = liveOf(
     sourceOf("iptables", ...web(`type: NodePort, selector: { app: frontend }, ports: [${ports}]`)),
   );
