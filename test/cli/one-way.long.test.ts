@@ -9,7 +9,7 @@ import { meshwire as spawn, tempDirectory } from "./program.ts";
 const directory = tempDirectory();
 const nic = (host: number) => `lan: { address: 10.1.0.${host}, address6: "2001:db8::${host}" }`;
 const source = (...lines: string[]) => `---
-parameters: { mode: [a, b] }
+parameters: { mode: [a, b, c] }
 segments: { lan: { subnet: 10.1.0.0/24, subnet6: "2001:db8::/64", bandwidth: 200kbit, queue: 30000 } }
 machines: { client: { ${nic(9)} }, n1: { ${nic(1)}, docker: true } }
 ---
@@ -109,11 +109,7 @@ test("--set with several values asks once for each, and prints equal answers onc
     "mode=a,b,c",
   );
   expect([status, text]).toEqual([1, expect.stringContaining("Failed with mode=b.")]);
-  expect(text.match(/^With .*/gm)).toEqual([
-    "With mode=a:",
-    "With mode=b:",
-    "With mode=c: the same as with mode=a.",
-  ]);
+  expect(text).toMatch(/With mode=a: From .* With mode=b: From .* With mode=c: the same as with mode=a\./);
   expect(json).toMatchObject({
     verdict: "false",
     runs: [{ parameters: { mode: "a" }, ok: true }, { ok: false }, { ok: true }],
