@@ -24,6 +24,8 @@ export const linux612Init: PernetInit = (ns) => {
   tcp.advertisesPathMtu = false;
   tcp.tsOffsetUsesPorts = true;
   tcp.growsBursts = true;
+  // Small heads have a cache of their own, of 640 bytes.
+  tcp.sndbufOverhead = 896;
   ns.sysctl.register(new StoredSysctls(IPVS_ESTIMATION, new Set(["net.ipv4.vs.est_cpulist"])));
   // An unanswered SYN is retransmitted five times at one-second intervals before exponential backoff starts
   // (tcp_retransmit_timer since 6.5).

@@ -90,6 +90,20 @@ test.each([
   expect(run("sleep 2 | nc 10.1.0.2 5201 & sleep 1; ss -ti")).toMatch(info);
 });
 
+test("with -w 32K at 60 ms, a stream gets the 4.97 Mbit/s of Linux 6.12", () => {
+  const lab = createLab({
+    source: `---
+profile: docker-29
+segments: { wan: { subnet: 10.1.0.0/24, latency: 30ms } }
+machines: { a: { wan: 10.1.0.1 }, b: { wan: 10.1.0.2 } }
+---
+`,
+  });
+  lab.shell("b", "iperf3 -s -D");
+  const { end } = JSON.parse(lab.shell("a", "iperf3 -c 10.1.0.2 -O 1 -t 3 -w 32K -J").stdout);
+  expect(end.sum_received.bits_per_second / 4.97e6).toBeCloseTo(1, 1);
+});
+
 test("a route can lock its algorithm", () => {
   const script = "ip route add 10.1.0.2 dev eth0 congctl lock reno; iperf3 -c 10.1.0.2 -C bbr";
   expect(sender()(script)).toContain("unable to set TCP_CONGESTION");

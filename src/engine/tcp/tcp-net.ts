@@ -12,6 +12,7 @@ import { ipv4Of } from "../ipv4/ipv4-net.ts";
 import { reuseportSelect, type Sock, sockOf } from "../socket/sock.ts";
 import { ipHash } from "../wire/ip-address.ts";
 import { CONGESTION_CONTROL, type CongestionControl, tcpCaFind } from "./tcp-cong-names.ts";
+import { SKB_OVERHEAD } from "./tcp-queue.ts";
 import type { TcpSock } from "./tcp-sock.ts";
 import { inertTcpSysctls } from "./tcp-sysctl-inert.ts";
 
@@ -60,6 +61,8 @@ export class TcpNet {
   tsOffsetUsesPorts = false;
   /** Whether TCP Small Queues allows for full bursts whatever the buffers' boundaries, as in Linux 6.12. */
   growsBursts = false;
+  /** The bytes of the send buffer that a burst takes beyond its data. */
+  sndbufOverhead = SKB_OVERHEAD;
   /** Send a zero-window ACK when a full buffer drops data (since Linux 6.6) instead of staying silent. */
   acksZeroWindowOnDrop = false;
   maxSynBacklog = 128;

@@ -102,9 +102,9 @@ export class TcpWriteQueue {
   }
 
   /** Returns the bytes of memory charged for the queue (sk_wmem_queued). */
-  memory(sndUna: number, writeSeq: number): number {
+  memory(sndUna: number, writeSeq: number, skbOverhead: number): number {
     const bytes = (writeSeq - sndUna) | 0;
-    return bytes <= 0 ? 0 : bytes + this.skbs * SKB_OVERHEAD;
+    return bytes <= 0 ? 0 : bytes + this.skbs * skbOverhead;
   }
 
   /** Returns the index of the first sent record that starts at or after `seq`, or else `sent`. */

@@ -6,6 +6,7 @@ import { TCP_PSH } from "../wire/tcp.ts";
 import { CHRONO_BUSY, tcpChronoStart } from "./tcp-chrono.ts";
 import { tcpSlowStartAfterIdle } from "./tcp-cong.ts";
 import { tcpLock, tcpRelease } from "./tcp-lock.ts";
+import { tcpOf } from "./tcp-net.ts";
 import { tcpMarkPush } from "./tcp-output.ts";
 import { after, SEND_SHUTDOWN, TCP_NAGLE_PUSH, type TcpSock } from "./tcp-sock.ts";
 import { tcpCurrentMss, tcpXmitSizeGoal } from "./tcp-window.ts";
@@ -23,7 +24,7 @@ function appendData(
   let room = 0;
   if (queue.hasUnsent) room = goal - queue.lengthOf(queue.tail - 1);
   if (room <= 0) {
-    if (queue.memory(sk.sndUna, sk.writeSeq) >= sk.sndBuf) return 0;
+    if (queue.memory(sk.sndUna, sk.writeSeq, tcpOf(sk.ns).sndbufOverhead) >= sk.sndBuf) return 0;
     queue.push(sk.writeSeq, sk.writeSeq, 0);
     tcpChronoStart(sk, CHRONO_BUSY);
     room = goal;

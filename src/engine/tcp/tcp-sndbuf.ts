@@ -20,7 +20,7 @@ export function tcpSndbufExpand(sk: TcpSock): void {
 export function tcpCheckSpace(sk: TcpSock): void {
   if (!sk.noSpace) return;
   if (!sk.sndBufLocked && sk.packetsInFlight() < sk.sndCwnd) tcpSndbufExpand(sk);
-  const used = sk.queue.memory(sk.sndUna, sk.writeSeq);
+  const used = sk.queue.memory(sk.sndUna, sk.writeSeq, tcpOf(sk.ns).sndbufOverhead);
   if (sk.sndBuf - used < used >> 1) return;
   sk.noSpace = false;
   tcpChronoStop(sk, CHRONO_SNDBUF_LIMITED);

@@ -105,9 +105,11 @@ test("-w sets the socket buffers and therefore the window", () => {
 
 test("the server prints JSON with -J", () => {
   lab.shell("b", "iperf3 -s -1 -J -p 5300 > server.json &");
-  a("iperf3 -c 192.168.200.2 -p 5300 -n 1M");
+  const client = JSON.parse(a("iperf3 -c 192.168.200.2 -p 5300 -n 1M -J"));
   const { start, end } = JSON.parse(lab.shell("b", "sleep 1; cat server.json").stdout);
   expect(start.accepted_connection.host).toBe("192.168.200.1");
-  expect(end.sum_received.bytes).toBeGreaterThan(900_000);
+  expect(end.sum_received.bytes).toBe(client.end.sum_received.bytes);
+  // The rest is still in the send buffer. Linux 7.3 delivered 895 to 935 kB.
+  expect(Math.abs(end.sum_received.bytes / 915_000 - 1)).toBeLessThan(0.1);
   expect(end.sum_sent.bytes).toBe(0);
 });
