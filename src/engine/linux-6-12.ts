@@ -18,6 +18,7 @@ export const linux612Init: PernetInit = (ns) => {
   ns.kernel.natReusesClosedPorts = true;
   ns.kernel.recentMaxHits = 0xffff;
   ns.kernel.reportsXfrmLastUse = true;
+  ns.kernel.fqHasFastPath = true;
   const tcp = tcpOf(ns);
   tcp.measuredWindows = true;
   tcp.acksZeroWindowOnDrop = true;

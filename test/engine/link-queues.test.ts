@@ -4,9 +4,10 @@ import { deviationTable } from "../../src/engine/sched/netem-tables.ts";
 import { createLab } from "../../src/index.ts";
 
 /** Returns the shell of a machine whose link has 2 Mbit/s and a round trip of 20 ms. */
-function sender(keys = "", link = "") {
+function sender(keys = "", link = "", profile = "docker-20.10") {
   const lab = createLab({
     source: `---
+profile: ${profile}
 segments: { wan: { subnet: 10.1.0.0/24, bandwidth: 2Mbit, latency: 10ms, ${link} } }
 machines: { a: { wan: 10.1.0.1, ${keys} }, b: { wan: 10.1.0.2 } }
 ---
@@ -47,6 +48,14 @@ test.each([
   expect(
     sender()(`${ROOT} ${qdisc}; ping -q -Q 2 -c 60 -i 0.002 -s 1400 10.1.0.2; tc -s qdisc show dev eth0`),
   ).toMatch(counters);
+});
+
+test.each([
+  ["docker-20.10", 9],
+  ["docker-29", 15],
+])("with %s, fq with a flow_limit of 5 passes %i of 20 packets at six times its rate", (profile, count) => {
+  const script = `${ROOT} fq flow_limit 5; ping -q -c 20 -i 0.001 -s 1400 10.1.0.2; sleep 1; tc -s qdisc show dev eth0`;
+  expect(sender("", "", profile)(script)).toContain(`flows_plimit ${20 - count}\n`);
 });
 
 test("maxrate limits each flow of fq", () => {

@@ -85,6 +85,8 @@ export class Kernel {
   recentMaxHits = 255;
   /** Whether a dump of IPsec states includes their time of last use, as in Linux 6.12. */
   reportsXfrmLastUse = false;
+  /** Whether fq has a short FIFO before its flow queues, as since Linux 6.7. */
+  fqHasFastPath = false;
   /**
    * Whether the settings of a boot are being applied. A real boot does that before it configures devices, so a
    * sysctl under `default` then reaches those that already have an address.

@@ -96,7 +96,10 @@ function createQdisc(dev: NetDevice, spec: QdiscSpec): Qdisc {
       return new Htb(spec.defaultClass, spec.quantumRatio, dev.txQueueLen);
     case "fq":
     case "fq_codel": {
-      const qdisc = new (spec.kind === "fq" ? Fq : FqCodel)(frameBytes, hashKey, sim);
+      const qdisc =
+        spec.kind === "fq"
+          ? new Fq(frameBytes, hashKey, sim, kernel.fqHasFastPath)
+          : new FqCodel(frameBytes, hashKey, sim);
       qdisc.change(spec.options);
       return qdisc;
     }

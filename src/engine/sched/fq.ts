@@ -4,7 +4,7 @@ import type { Skb } from "../core/skb.ts";
 import { MS, SEC } from "../sim/sim.ts";
 import { Flow, FlowList, FlowQueues } from "./flow-queues.ts";
 import { isLocalTcp } from "./frame.ts";
-import { type Enqueued, QUEUED } from "./qdisc.ts";
+import { type Enqueued, PacketList, QUEUED } from "./qdisc.ts";
 
 export interface FqOptions {
   /** The limits of all flows together and of each, in packets. */
@@ -34,6 +34,7 @@ const DEFAULTS = {
 /** Forwarded packets share this many flows. Linux has one for each local socket, which a wider hash stands for. */
 export const FQ_ORPHAN_FLOWS = 1024;
 const SOCKET_FLOWS = 65536;
+const FAST_PATH_PACKETS = 8;
 
 class PacedFlow extends Flow {
   /** The time of its last packet, and the earliest time of its next. */
@@ -48,11 +49,15 @@ export class Fq extends FlowQueues<PacedFlow> {
   throttled = new FlowList<PacedFlow>();
   throttleCount = 0;
   flowLimitDrops = 0;
+  /** Packets that found no flow waiting. They leave first, in the order of their arrival. */
+  private readonly fastPath = new PacketList();
+  private readonly hasFastPath: boolean;
   private releaseNs = Number.POSITIVE_INFINITY;
 
   /** `frameBytes` is the length of the device's longest frame. */
-  constructor(frameBytes: number, key: number, clock: { readonly now: number }) {
+  constructor(frameBytes: number, key: number, clock: { readonly now: number }, hasFastPath: boolean) {
     super(key, clock);
+    this.hasFastPath = hasFastPath;
     this.options = { ...DEFAULTS, quantum: 2 * frameBytes, initialQuantum: 10 * frameBytes };
   }
 
@@ -71,6 +76,11 @@ export class Fq extends FlowQueues<PacedFlow> {
     const { sender } = skb;
     if (this.backlogPackets >= options.limit) return this.drop(skb);
     if (options.pacing) sender?.startPacing?.();
+    if (this.takesFastPath(skb)) {
+      this.fastPath.push(skb);
+      this.countEnqueue(skb.wireLength);
+      return QUEUED;
+    }
     const flow = this.flowOf(skb, sender === null ? FQ_ORPHAN_FLOWS : SOCKET_FLOWS);
     // Linux counts a local TCP burst as one packet, and TCP Small Queues allows only a few of those.
     if (flow.list.length >= options.flowLimit && !isLocalTcp(skb)) {
@@ -83,7 +93,19 @@ export class Fq extends FlowQueues<PacedFlow> {
     return QUEUED;
   }
 
+  /** A paced segment reaches Linux's fq before its time, and so joins its flow (fq_fastpath_check). */
+  private takesFastPath(skb: Skb): boolean {
+    if (!this.hasFastPath || this.options.maxRate > 0 || isLocalTcp(skb)) return false;
+    const waitingFlows = this.newFlows.length + this.oldFlows.length + this.throttled.length;
+    return waitingFlows === 0 && this.fastPath.length < FAST_PATH_PACKETS;
+  }
+
   protected override dequeueNext(): Skb | null {
+    const skb = this.fastPath.shift();
+    if (skb !== null) {
+      this.countDequeue(skb);
+      return skb;
+    }
     if (this.releaseNs <= this.clock.now) this.release();
     return super.dequeueNext();
   }
@@ -128,6 +150,7 @@ export class Fq extends FlowQueues<PacedFlow> {
 
   override purge(): void {
     super.purge();
+    this.fastPath.clear();
     this.throttled = new FlowList();
     this.releaseNs = Number.POSITIVE_INFINITY;
   }
