@@ -351,7 +351,7 @@ export function withCalls(
   recheck: () => readonly Finding[],
   onTraffic: () => void,
 ): CheckResult {
-  return inTestbed(lab, (testbed) => {
+  return inTestbed(lab, { withLosses: true }, (testbed) => {
     const list = (): Call[] =>
       testbed.onEachBranch(thinned(lab, [...workload.calls(), ...new OuterCalls(lab, workload).list()]));
     const cleared = (calls: readonly Call[]): Evidence[] =>

@@ -86,12 +86,13 @@ function numbers(view: RuleView, { statements }: NftRule): Choice[] {
 }
 
 /** Returns the alternatives of each such object. An orchestrator's rules choose a server, which an exchange covers itself. */
-function forksIn({ orchestrators }: Lab, ns: NetNs): Choice[][] {
+function forksIn({ orchestrators }: Lab, ns: NetNs, withLosses: boolean): Choice[][] {
   const routes = [...routeDump(ns), ...(ns.ipv6 === null ? [] : routeDump(ns, 6))];
   const rules = [...xtOf(ns).tables, ...nftOf(ns).tables]
     .filter(({ name }) => !orchestrators.managesRules(name))
     .flatMap(({ chains }): readonly (Chain | NftChain)[] => chains)
-    .flatMap((chain) => (orchestrators.managesRules(chain.name) ? [] : rulesIn(ns, chain)));
+    .flatMap((chain) => (orchestrators.managesRules(chain.name) ? [] : rulesIn(ns, chain)))
+    .filter(({ action }) => withLosses || action !== "DROP");
   return [
     ...routes.map((route) => nextHops(ns, route)),
     ...rules.map((view) =>
@@ -100,11 +101,18 @@ function forksIn({ orchestrators }: Lab, ns: NetNs): Choice[][] {
   ].filter(({ length }) => length > 1);
 }
 
-/** Returns the branches of a lab, or of some machines. If nothing has alternatives, the only branch is empty. */
-export function branchesIn(lab: Lab, machines?: readonly string[]): Branch[] {
+export interface BranchOptions {
+  /** Default: all machines. */
+  readonly machines?: readonly string[];
+  /** A rule that drops by chance has branches too. That is a fault of a cluster, but one request survives it by retransmission. */
+  readonly withLosses?: boolean;
+}
+
+/** Returns the branches of a lab. If nothing has alternatives, the only branch is empty. */
+export function branchesIn(lab: Lab, { machines, withLosses = false }: BranchOptions = {}): Branch[] {
   const forks = namespacesOf(lab)
     .filter(({ kernel }) => machines?.includes(kernel.name) ?? true)
-    .flatMap((ns) => forksIn(lab, ns));
+    .flatMap((ns) => forksIn(lab, ns, withLosses));
   if (forks.reduce((product, { length }) => product * length, 1) <= MAX_COMBINATIONS)
     return forks.reduce<Branch[]>(
       (all, fork) => fork.flatMap((choice) => all.map((one) => [...one, choice])),

@@ -34,7 +34,7 @@ import { realListenersOf } from "../listeners.ts";
 import { newShellState } from "../live/autostart.ts";
 import { detachObservers, namespacesOf, override, snapshotOf } from "../reach/sandbox.ts";
 import type { Snapshot } from "../reach/snapshot.ts";
-import { type Branch, branchesIn, onBranch } from "./branches.ts";
+import { type Branch, type BranchOptions, branchesIn, onBranch } from "./branches.ts";
 import { type Exchange, inKernel, listen, runExchanges, socketsIn } from "./exchange.ts";
 
 /** A smaller random loss is a property of a link, which retransmissions hide. A larger one counts as total. */
@@ -89,10 +89,10 @@ export class Testbed {
   private readonly original: Snapshot;
   private start: Snapshot | null = null;
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, options: BranchOptions) {
     this.lab = lab;
     this.spec = lab.spec;
-    this.branches = branchesIn(lab);
+    this.branches = branchesIn(lab, options);
     this.original = this.snapshot();
     this.pause();
   }
@@ -190,9 +190,9 @@ export class Testbed {
 }
 
 /** Runs experiments, and leaves the lab as it was. */
-export function inTestbed<T>(lab: Lab, work: (testbed: Testbed) => T): T {
+export function inTestbed<T>(lab: Lab, options: BranchOptions, work: (testbed: Testbed) => T): T {
   const watchers = lab.watchers.splice(0);
-  const testbed = new Testbed(lab);
+  const testbed = new Testbed(lab, options);
   try {
     return work(testbed);
   } finally {

@@ -6,10 +6,29 @@
 
 type Fields = Record<string, unknown>;
 
+function isZero(bytes: Uint8Array): boolean {
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
+  return true;
+}
+
+/** `saved` has the keys in their order, and then the values. */
+function hasEntries(map: Map<unknown, unknown>, saved: readonly unknown[]): boolean {
+  if (2 * map.size !== saved.length) return false;
+  let i = 0;
+  for (const key of map.keys()) if (key !== saved[i++]) return false;
+  for (const value of map.values()) if (value !== saved[i++]) return false;
+  return true;
+}
+
 export class Snapshot {
   private readonly buffers: [Uint8Array, Uint8Array][] = [];
+  /** Most buffers, arrays and maps of a kernel are empty, and need no copy. */
+  private readonly zeroed: Uint8Array[] = [];
+  private readonly emptyArrays: unknown[][] = [];
+  private readonly emptyMaps: (Map<unknown, unknown> | Set<unknown>)[] = [];
   private readonly arrays: [unknown[], unknown[]][] = [];
-  private readonly maps: [Map<unknown, unknown>, [unknown, unknown][]][] = [];
+  /** Each map with its keys, which its values follow. */
+  private readonly maps: [Map<unknown, unknown>, unknown[]][] = [];
   private readonly sets: [Set<unknown>, unknown[]][] = [];
   /** Each object, then its keys, then their values. A tuple for each would double the number of objects. */
   private readonly objects: unknown[] = [];
@@ -28,14 +47,18 @@ export class Snapshot {
   /** Writes only what differs, so that V8 keeps the code that it has optimised for constant fields. */
   restore(): void {
     for (const [bytes, saved] of this.buffers) bytes.set(saved);
+    for (const bytes of this.zeroed) bytes.fill(0);
+    for (const array of this.emptyArrays) if (array.length > 0) array.length = 0;
+    for (const map of this.emptyMaps) if (map.size > 0) map.clear();
     for (const [array, saved] of this.arrays) {
       if (array.length > saved.length) array.length = saved.length;
       for (let i = 0; i < saved.length; i++)
         if (i === array.length || array[i] !== saved[i]) array[i] = saved[i];
     }
     for (const [map, saved] of this.maps) {
+      if (hasEntries(map, saved)) continue;
       map.clear();
-      for (const [key, value] of saved) map.set(key, value);
+      for (let i = 0, size = saved.length / 2; i < size; i++) map.set(saved[i], saved[size + i]);
     }
     for (const [set, saved] of this.sets) {
       set.clear();
@@ -75,14 +98,19 @@ export class Snapshot {
 
   private save(object: object): void {
     if (Array.isArray(object)) {
-      this.arrays.push([object, object.slice()]);
+      if (object.length === 0) this.emptyArrays.push(object);
+      else this.arrays.push([object, object.slice()]);
       this.visitAll(object);
     } else if (object instanceof ArrayBuffer) {
       const bytes = new Uint8Array(object);
-      this.buffers.push([bytes, bytes.slice()]);
+      if (isZero(bytes)) this.zeroed.push(bytes);
+      else this.buffers.push([bytes, bytes.slice()]);
+    } else if ((object instanceof Map || object instanceof Set) && object.size === 0) {
+      this.emptyMaps.push(object);
     } else if (object instanceof Map) {
-      this.maps.push([object, [...object]]);
-      this.visitAll([...object.keys(), ...object.values()]);
+      const saved = [...object.keys()].concat([...object.values()]);
+      this.maps.push([object, saved]);
+      this.visitAll(saved);
     } else if (object instanceof Set) {
       this.sets.push([object, [...object]]);
       this.visitAll([...object]);

@@ -57,7 +57,7 @@ export const causesOfRequest = (
   wanted: readonly Wanted[],
   maxTrials: number = MAX_TRIALS,
 ): RequestCauses =>
-  inTestbed(lab, (testbed) => {
+  inTestbed(lab, {}, (testbed) => {
     const all = exchangesFor(testbed, wanted);
     testbed.save();
     const failed = testbed.failing(all);

@@ -64,10 +64,7 @@ export function repeat(trial: Trial, request: Request, times: number): Attempt |
 function onOtherBranches(trial: Trial, request: Request, working: Attempt): Attempt | null {
   if (branchesIn(trial.lab).length === 1) return null;
   const hops = working.trails().flatMap((one) => [...one.request.hops, ...(one.reply?.hops ?? [])]);
-  const branches = branchesIn(
-    trial.lab,
-    hops.map(({ machine }) => machine),
-  );
+  const branches = branchesIn(trial.lab, { machines: hops.map(({ machine }) => machine) });
   if (branches.length === 1) return null;
   const results = branches.map((branch) => onBranch(branch, () => repeat(trial, request, 1)));
   const failed = results.find((one) => one !== null);

@@ -7,7 +7,7 @@ import type { RequestCauses, Wanted } from "../../lab/search/request.ts";
 import type { Target } from "../ends.ts";
 import { Baseline, settledTrial } from "../repair/baseline.ts";
 import { type Examination, type Goal, stepsOf } from "../repair/goal.ts";
-import { Search } from "../repair/search.ts";
+import { bestOf, Search } from "../repair/search.ts";
 import { checkedCommands, type Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
 
@@ -77,11 +77,17 @@ export function withTriedFixes(
   const search = new Search(new Baseline(failing, goal), goal, () => {});
   search.repair({ designs: [] });
   const moves = search.fix?.moves ?? [];
+  const harm = bestOf(search.outcomes)?.harm;
+  const rejection = harm === undefined ? "" : `. A change that works is not offered, because ${harm}`;
   return faults.map((fault, i) => {
     // The first cause also gets the moves against what it had hidden.
     const own = moves.filter((move) => move.fault === fault || (i === 0 && !faults.includes(move.fault)));
     if (own.length === 0)
-      return { ...fault, remedies: fault.remedies.filter(({ thirdParty }) => thirdParty !== undefined) };
+      return {
+        ...fault,
+        message: fault.message + rejection,
+        remedies: fault.remedies.filter(({ thirdParty }) => thirdParty !== undefined),
+      };
     const disruption = own.flatMap(({ remedy }) => remedy.disruption ?? []).join(" and ");
     return {
       ...fault,

@@ -68,11 +68,11 @@ test.each([
     "1 of 2 paths: app via 10.1.0.2 dev eth0",
   ],
   [
-    "r1$ iptables -A FORWARD -m statistic --mode random --probability 0.01 -j DROP",
+    "r1$ iptables -A FORWARD -m statistic --mode random --probability 0.01 -j REJECT",
     "1 of 2 paths: rule 1 of filter FORWARD on r1 matches",
   ],
   [
-    "r1$ nft 'add table ip t; add chain ip t c { type filter hook forward priority 0; }; add rule ip t c numgen random mod 3 == 1 drop'",
+    "r1$ nft 'add table ip t; add chain ip t c { type filter hook forward priority 0; }; add rule ip t c numgen random mod 3 == 1 reject'",
     "1 of 3 paths: rule 1 of the nftables chain ip t c on r1 draws 1",
   ],
 ])("no seed hides a branch of `%s`", (command, paths) => {
