@@ -5,9 +5,16 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { RFC4106, xfrmPolicyAdd, xfrmStateAdd, xfrmStateDump } from "../../engine/ctl/xfrm.ts";
+import { parseCidr } from "../../engine/wire/address.ts";
 import { ipHash, isIp6, parseIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
-import { XFRM_POLICY_OUT } from "../../engine/xfrm/xfrm-policy.ts";
+import {
+  XFRM_POLICY_FWD,
+  XFRM_POLICY_IN,
+  XFRM_POLICY_OUT,
+  type XfrmDir,
+  type XfrmPolicySpec,
+} from "../../engine/xfrm/xfrm-policy.ts";
 import { ANY_MARK, ANY_SELECTOR } from "../../engine/xfrm/xfrm-selector.ts";
 import { NO_LIMITS } from "../../engine/xfrm/xfrm-state.ts";
 import type { DumpNetns } from "./dump.ts";
@@ -29,6 +36,35 @@ const POLICY = new RegExp(
     String.raw`mark (?:0xd0c4e3|${MARK})/0xffffffff tmpl src \1 dst \2 proto esp spi (\w+) reqid ${MARK} mode transport$`,
 );
 
+/** Matches a policy that drops all packets between two IPv4 prefixes. It needs no key. */
+const BLOCK = /^src ([\d./]+) dst ([\d./]+) dir (in|out|fwd) action block priority (\d+)(?: ptype main)?$/;
+const DIRECTIONS: Readonly<Record<string, XfrmDir>> = {
+  in: XFRM_POLICY_IN,
+  out: XFRM_POLICY_OUT,
+  fwd: XFRM_POLICY_FWD,
+};
+
+/** Returns the text of each policy, with single spaces. */
+function policyTexts({ sections }: DumpNetns): string[] {
+  const text = sections.get("xfrm")?.text.trim() ?? "";
+  return (text === "" ? [] : text.split(/\n(?=src )/)).map((one) => one.trim().replace(/\s+/g, " "));
+}
+
+function blockingPolicy(text: string): XfrmPolicySpec | null {
+  const [, from = "", to = "", dir, priority] = BLOCK.exec(text) ?? [];
+  const [src, dst] = [parseCidr(from), parseCidr(to)];
+  if (src === null || dst === null) return null;
+  const ends = { saddr: src.addr, prefixLenS: src.prefixLen, daddr: dst.addr, prefixLenD: dst.prefixLen };
+  return {
+    sel: { ...ANY_SELECTOR, ...ends },
+    dir: DIRECTIONS[dir],
+    action: "block",
+    priority: Number(priority),
+    mark: ANY_MARK,
+    tmpl: null,
+  };
+}
+
 /** A policy that encrypts the marked VXLAN packets to one node. Addresses are int32 values. */
 interface OverlayPolicy {
   readonly local: number;
@@ -38,12 +74,12 @@ interface OverlayPolicy {
   readonly spi: number;
 }
 
-/** Returns the IPsec policies of a namespace, or null if one of them is not that of an encrypted overlay. */
+/** Returns the policies of a namespace's encrypted overlays, or null if it has another that does not merely block. */
 export function overlayPoliciesOf(netns: DumpNetns): OverlayPolicy[] | null {
-  const text = netns.sections.get("xfrm")?.text.trim() ?? "";
   const hasIpv6 = hasIpv6State(netns);
-  const policies = (text === "" ? [] : text.split(/\n(?=src )/)).map((block) => {
-    const [, src = "", dst = "", port, spi] = POLICY.exec(block.trim().replace(/\s+/g, " ")) ?? [];
+  const texts = policyTexts(netns).filter((text) => blockingPolicy(text) === null);
+  const policies = texts.map((text) => {
+    const [, src = "", dst = "", port, spi] = POLICY.exec(text) ?? [];
     const [local, remote] = [parseIp(src), parseIp(dst)];
     if (local === null || remote === null || isIp6(local) !== isIp6(remote)) return null;
     return isIp6(local) && !hasIpv6 ? null : { local, remote, port: Number(port), spi: Number(spi) };
@@ -85,7 +121,12 @@ function addSubstitute(ns: NetNs, saddr: number, daddr: number): void {
 
 /** Docker installs the SAs of both directions together with the policy for a node. Either can be lost later. */
 export function importIpsec({ ns, dump, hasIpv6 }: ImportedNs): void {
-  for (const { local: saddr, remote: daddr, port, spi } of overlayPoliciesOf(dump) ?? []) {
+  const overlays = overlayPoliciesOf(dump);
+  // A policy that is skipped may take precedence over one that blocks.
+  if (overlays === null) return;
+  for (const spec of policyTexts(dump).flatMap((text) => blockingPolicy(text) ?? []))
+    xfrmPolicyAdd(ns, spec, true);
+  for (const { local: saddr, remote: daddr, port, spi } of overlays) {
     if (isIp6(saddr) && !hasIpv6) continue;
     if (dumpedSpis(dump, daddr, saddr)?.length !== 0) addSubstitute(ns, daddr, saddr);
     if (dumpedSpis(dump, saddr, daddr)?.includes(spi) !== false) addSubstitute(ns, saddr, daddr);

@@ -89,6 +89,8 @@ export function presentRules({ lab, ns, peers, written }: Site): Edit[] {
   return everyRule(ns).flatMap((rule) => {
     const { action, stage } = rule;
     if (action === "LOG" || (stage === "filter" && action === "ACCEPT")) return [];
+    // The lab has only a placeholder for such a rule, which no command could name.
+    if (action === "OPAQUE" || tests(rule, "opaque")) return [];
     if (intended.has(identityOf(rule)) || isEssential(lab, rule)) return [];
     const isUsual = peers.length === 0 || shared.has(shapeOf(rule));
     if (isManaged(lab, rule) && isUsual) return ns.name === "host" ? [] : removalOf(rule, "ordinary");

@@ -153,7 +153,8 @@ export class CauseSearch<E extends Exchange> {
     for (let depth = 0; depth < MAX_DEPTH; depth++) {
       const [loss] = this.observe([exchange], stepsOfEdits([...this.edits, ...base]));
       if (loss === undefined) return depth === 0 ? [] : this.bestOf(exchange, [base], others);
-      if (this.options.isWanted?.(loss) === false) break;
+      // The real host may pass what the lab drops at an object that is not modelled.
+      if (loss.cause === "NOT_MODELLED" || this.options.isWanted?.(loss) === false) break;
       const candidates = this.candidatesFor(loss, base);
       const ranked = (rank: Rank): Edit[] =>
         candidates.filter((one) => one.rank === rank).slice(0, MAX_PER_RANK);

@@ -175,3 +175,11 @@ describe("WireGuard devices", () => {
     );
   });
 });
+
+test.each([
+  ["", 28],
+  ["\nsrc 192.168.200.0/24 dst 0.0.0.0/0\n\tdir in priority 1", 0],
+])("an IPsec policy that blocks is imported, unless a skipped one could precede it: %j", (other, status) => {
+  const xfrm = `src 192.168.0.0/16 dst 0.0.0.0/0 \n\tdir in action block priority 9 ptype main ${other}`;
+  expect(statusAt(load(dumpText([ETH0], { xfrm }), WITH_SERVER), 80)).toBe(status);
+});

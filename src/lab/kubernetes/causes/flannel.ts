@@ -154,7 +154,7 @@ function routeFault(node: NodeState, peer: NodeState, address: number): Fault | 
 }
 
 const staleText = (peer: NodeState, remote: number): string =>
-  `a stale forwarding (FDB) entry for ${peer.name}: it leads to ${formatIp4(remote)}, but that node is at ${vtepOf(peer)}`;
+  `a stale forwarding (FDB) entry for ${peer.name}: ${macOf(peer)} leads to ${formatIp4(remote)}, but that node is at ${vtepOf(peer)}`;
 
 function entryFault({ lab }: ClusterState, node: NodeState, peer: NodeState): Fault | null {
   const dev = node.tunnel!;
