@@ -48,9 +48,8 @@ if (isMainThread && (recordsPackets || isWatched || needsWorker(argv))) {
   // This import also sets the flags of `v8-flags.js`.
   const { startPhases } = await import("./launch/v8-phases.js");
   const [command] = argv;
-  // Like `load`, `check` spends its time on many short connections.
-  const phases = command === "run" ? "run" : command === "load" || command === "check" ? "load" : null;
-  const tuneV8 = phases && startPhases(phases, has("--report") && !isWatched);
+  const hasPhases = command === "run" || command === "load" || command === "check";
+  const tuneV8 = hasPhases ? startPhases(command, has("--report") && !isWatched) : undefined;
   const { exports, saveCache } = loadCached(BUNDLE);
   const watchHeap = isMainThread ? heapWatcher() : undefined;
   process.exitCode = await exports.main(argv, () => {

@@ -10,9 +10,9 @@ const MB = 2 ** 20;
 /** A small lab ends before its heap has this size. */
 const FIRST_COLLECTION_BYTES = 72 * MB;
 /** V8 would let the heap of a large cluster grow to four times its live size, and keep its dead buffers. With 0, it chooses. */
-const GROWTH_PERCENT = { run: 40, load: 0 };
-/** The young generation doubles until it has this size. Few objects of `load` outlive their request. */
-const YOUNG_BYTES = { run: 12 * MB, load: 6 * MB };
+const GROWTH_PERCENT = { run: 40, load: 0, check: 50 };
+/** The young generation doubles until it has this size. Few objects of `load` and `check` outlive their request. */
+const YOUNG_BYTES = { run: 12 * MB, load: 6 * MB, check: 6 * MB };
 /** Collecting it takes longer in a large heap, so it may also grow to this fraction of the old generation. */
 const YOUNG_FRACTION = 1 / 5;
 /** After this many batches of up to 64 events, a run is likely to be long. */
@@ -69,7 +69,7 @@ function isYoungBelow(capBytes) {
 
 /**
  * Call it before the bundle loads. Returns the function to call before each batch of events.
- * @param {"run" | "load"} command
+ * @param {"run" | "load" | "check"} command
  * @param {boolean} isSingleReport whether the process writes one report, and then exits
  * @returns {() => void}
  */
@@ -84,7 +84,7 @@ export function startPhases(command, isSingleReport) {
   setGrowth(growthFlag(command === "run"));
   // The threads of a pool have a maximum of their own.
   process.on("worker", () => setGrowth(YOUNG_GROWTH));
-  if (command === "load") setFlags(...LOAD_FLAGS);
+  if (command !== "run") setFlags(...LOAD_FLAGS);
   else if (isSingleReport && HAS_MAGLEV) setFlags(...SHORT_RUN_FLAGS);
   deferFullCollection();
   const heapGrowth = `--heap-growing-percent=${HEAP_GROWTH_PERCENT || GROWTH_PERCENT[command]}`;
