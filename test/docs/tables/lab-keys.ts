@@ -67,7 +67,11 @@ const SEGMENT: Descriptions = {
   mtu: ["68 to 9216", "1500", "The MTU of the segment and its NICs."],
   loss: ["percentage", "0", "The probability that a frame is lost."],
   reorder: ["percentage", "0", "The probability that a frame is delayed by another `latency`."],
-  queue: ["size", "1,000,000 bytes", "The size of each link's drop-tail queue. A NIC's qdisc replaces it for the frames that it sends."],
+  queue: [
+    "size",
+    "1,000,000 bytes",
+    "The size of each link's drop-tail queue. A NIC's qdisc replaces it for the frames that it sends.",
+  ],
 };
 
 const MACHINE: Descriptions = {

@@ -29,6 +29,7 @@ test("a journey has the decision as data", () => {
     field: "src",
     from: "10.0.0.2:5000",
     to: "203.0.113.1:5000",
+    step: { name: "SNAT", brief: "SNAT -> 203.0.113.1", text: "SNAT 10.0.0.2 -> 203.0.113.1" },
     text: "gateway new mapping, source 10.0.0.2:5000 -> 203.0.113.1:5000 (home: 30 s)",
   });
 });
