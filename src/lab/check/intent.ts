@@ -29,10 +29,13 @@ export interface Block {
   readonly rule: "default" | "source" | "port" | "other" | "nothing";
   /** The same call works for another node. */
   readonly worksElsewhere: boolean;
+  /** A gateway forwards the port to the node, which serves it to its neighbours. */
+  readonly isEntrance?: boolean;
 }
 
 /** Reports whether a block is clearly intended. To admit a request and then drop its packets is a mistake. */
-export function isIntended({ option, isStandIn, at, packet, rule, worksElsewhere }: Block): boolean {
+export function isIntended(block: Block): boolean {
+  const { option, isStandIn, at, packet, rule, worksElsewhere, isEntrance } = block;
   if (at === "host") return true;
   // A list of clients also stops the replies of other hosts.
   if (packet !== "first")
@@ -45,6 +48,7 @@ export function isIntended({ option, isStandIn, at, packet, rule, worksElsewhere
   if (option === "loop") return true;
   if (option === "egress")
     return at === "node" ? !worksElsewhere && rule !== "nothing" : !worksElsewhere || rule === "default";
+  if (at === "node" && isEntrance && rule !== "source") return false;
   if (at !== "router") return isStandIn || !worksElsewhere;
   if (isStandIn) return rule !== "port" || !worksElsewhere;
   return rule === "default" && worksElsewhere;
@@ -154,6 +158,13 @@ export class Intent {
     return this.working.some((other) => other.group === group && other.to !== to);
   }
 
+  private isEntrance({ address, to, what }: Call): boolean {
+    return (
+      ownerOf(this.lab, address)?.machine !== to &&
+      this.working.some((other) => other.option === undefined && other.to === to && other.what === what)
+    );
+  }
+
   private hasRealRouter({ routers: [first] }: Exit): boolean {
     return this.lab.spec.machines.some(({ name, isInvented }) => name === first && !isInvented);
   }
@@ -217,6 +228,7 @@ export class Intent {
       // Docker admits its containers' traffic, so a bare policy that stops it has lost those rules.
       rule: at === "node" && rule.conditions.length === 0 ? "nothing" : selection,
       worksElsewhere: this.worksElsewhere(exchange),
+      isEntrance: option === "visit" && this.isEntrance(exchange),
     };
     if (!servesOthers && !isIntended(block)) return null;
     // Most sites admit no stranger.

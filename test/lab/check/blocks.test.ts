@@ -33,3 +33,18 @@ test.each<[boolean, Block["option"], string, Block["at"], Block["packet"], Block
   };
   expect(isIntended(block)).toBe(expected);
 });
+
+test.each([
+  [true, "other", false],
+  [false, "other", true],
+  [true, "source", true],
+] as const)("%s: every node stops a host by %s, and a gateway forwards the port: %s", (expected, rule, isEntrance) => {
+  const block = {
+    option: "visit",
+    at: "node",
+    packet: "first",
+    isStandIn: false,
+    worksElsewhere: false,
+  } as const;
+  expect(isIntended({ ...block, rule, isEntrance })).toBe(expected);
+});
