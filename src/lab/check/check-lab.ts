@@ -16,6 +16,7 @@ import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "./
 import type { Duty, DutyResult } from "./duty-list.ts";
 import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import type { Focus } from "./focus.ts";
+import { gatewayMtuWarnings } from "./gateway-mtu.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
 import { limitWarnings, lossyQueueWarnings } from "./limits.ts";
 import { takeUnexplainedLosses } from "./probe.ts";
@@ -85,7 +86,11 @@ function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doub
       doubts: [...idle, ...idleDoubts(lab)],
       warnings: hostProgramWarnings(lab),
     },
-    { duty: "rate", scope: "unused", warnings: [...limitWarnings(lab), ...lossyQueueWarnings(lab)] },
+    {
+      duty: "rate",
+      scope: "unused",
+      warnings: [...limitWarnings(lab), ...lossyQueueWarnings(lab), ...gatewayMtuWarnings(lab)],
+    },
     onlyNew("workloads", checkHostPorts(lab)),
     onlyNew("kernel", checkStaticNeighbours(lab)),
   ];

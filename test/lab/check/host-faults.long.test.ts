@@ -120,12 +120,8 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
     expect(checkLab(live.lab).verdict).toBe("true");
   });
 
-  test("a gateway with a smaller MTU than its nodes loses their large packets", () => {
-    const [{ cause }] = checkLab(cluster(kind, "gw$ ip link set eth0 mtu 1400").lab).findings;
-    expect(cause).toMatchObject({ code: "mtu", machine: "gw" });
-  });
-
   test.each([
+    ["gw$ ip link set eth0 mtu 1400", "eth0 of the gateway gw has MTU 1400, but its nodes have 1500"],
     [
       "n3$ ip link add vpn up type dummy; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn; sysctl -qw net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0",
       "n3 reaches the outside through vpn, unlike n1, so its reverse path filter drops",
