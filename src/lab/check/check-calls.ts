@@ -269,12 +269,13 @@ class Inquiry {
     return isBetweenMachines && this.evidence.ofPath(suspicion) !== null;
   }
 
-  /** Reports whether the invariants have a fault already, or the stale tables from which it follows. */
+  /** Reports whether the invariants have a fault already, or the stale tables or overlapping subnets from which it follows. */
   private follows({ code, machine, drop, needsProbes }: Fault): boolean {
     const isOfTables = needsProbes || /^(overlay-state|no-backend|unknown)$/.test(code);
     return this.known.some(
       ({ cause, isStaleState, blocksControl }) =>
         (isOfTables && (isStaleState || blocksControl)) ||
+        (code === "no-route" && cause.code === "subnet-overlap" && cause.machine === machine) ||
         (cause.code === code && cause.machine === machine && cause.drop?.rule === drop?.rule),
     );
   }
