@@ -74,7 +74,7 @@ export function absentSourceNat(site: Site): Edit[] {
       const text = `has no ${target.action.toUpperCase()} rule in nat POSTROUTING for ${subnetText(node)} on ${uplink.name}`;
       return edit(
         ns,
-        "no-route",
+        target.action === "snat" ? "node-address" : "nat-no-mapping",
         "unusual",
         text,
         newNatRule(lab, name, { traffic, ...target, isLast: true }),
