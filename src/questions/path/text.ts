@@ -156,7 +156,8 @@ function advice({ path, to, assertions }: PathResult): string[] {
   const lines = fails("minIdle") ? keepaliveAdvice(path, isUdp) : [];
   if (fails("minConnections") || fails("minRate"))
     lines.push("To go beyond a capacity, reuse connections or raise its setting.");
-  if (fails("minRate") && !isUdp && path.rate?.setting === "net.ipv4.ip_local_port_range")
+  // This is a condition of the figure, which `load` would otherwise seem to contradict.
+  if (!isUdp && path.rate?.setting === "net.ipv4.ip_local_port_range")
     lines.push(
       "The rate applies to a client that closes first, which keeps its port in TIME-WAIT. `load` lets the server close first, so it can exceed this rate.",
     );
