@@ -169,8 +169,10 @@ export class RequestGoal implements Goal<Attempt> {
     this.causes ??= causesOfRequest(lab, [{ from, protocol, address: parseIp(dst)!, port }]);
     const { proven, paths } = this.causes;
     // The diagnosis has more fixes for an object that it names itself, and one that may be right must compete with its rivals.
+    // A port redirect may serve others, so an exemption from it is tried before its removal.
     const isNew = ({ edit }: ProvenCause<Exchange>): boolean =>
-      (edit.rank === "unusual" || paths !== "") && !isAbout(edit, this.initial.faults[0]);
+      ((edit.rank === "unusual" && edit.rule?.action !== "REDIRECT") || paths !== "") &&
+      !isAbout(edit, this.initial.faults[0]);
     if (isEarly && !proven.every(isNew)) return [];
     const all = proven.flatMap(({ cause }) => movesOf(lab, cause, cause.remedies.slice(0, 1), "proven"));
     return all.length === 0 ? [] : [all];
