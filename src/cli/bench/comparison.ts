@@ -33,6 +33,8 @@ function runNotes(run: BenchRun): string[] {
     fault !== null && `the path is broken: ${fault}; \`meshwire explain\` finds the cause`,
     network.goodputBitsPerSecond === null &&
       "goodput has no value, because no link limits it and CPU time is not modelled",
+    [network.account, network.responseAccount].some((account) => account?.[0]?.carriesAcks) &&
+      "the goodput may be too low: ACKs fill the return path, and the idle transfer keeps their queue short; `--streams 1` under load lets it grow",
     ...loadNotes,
     loaded !== null &&
       loaded.requests < P99_REQUESTS &&

@@ -16,6 +16,8 @@ import type { Recording, ResourceUse } from "./watch.ts";
 const FULL = 0.9;
 /** Resources whose loads are this close carry the same traffic at the same rate. */
 const EQUAL_LOAD = 0.95;
+/** A resource that carries less than this fraction of one sender's payload is on the return path. */
+const MAX_ACK_FRACTION = 0.25;
 const MIN_SHARE = 0.01;
 /** More than the headers of a segment in two tunnels, and of its acknowledgement. Traffic beyond that is not the transfer's. */
 const MAX_HEADER_BYTES = 400;
@@ -80,7 +82,9 @@ function idleTimes(
 function causeOf(wait: Wait, { senders, drops }: Recording): Pick<TimePart, "machine" | "cause"> {
   const waitedNs = ({ activities }: SenderLog): number =>
     sum(activities, (one) => (one.wait === wait ? weightOf(one) : 0));
-  const [sender] = senders.toSorted((a, b) => waitedNs(b) - waitedNs(a));
+  // A client waits for its handshake, but the slow start is that of the end with the data.
+  const rank = (one: SenderLog): number => waitedNs(one) * (wait === "round-trips" ? one.sk.bytesAcked : 1);
+  const [sender] = senders.toSorted((a, b) => rank(b) - rank(a));
   const { ns, minRttUs, congestionControl, reordSeen } = sender.sk;
   const machine = ns.kernel.name;
   const roundTrip = `a round trip of ${numberText((minRttUs * US) / MS)} ms`;
@@ -127,11 +131,12 @@ function ranked(parts: readonly TimePart[]): TimeAccount {
   return limit === undefined ? [] : [limit, ...rest.sort((a, b) => b.share - a.share)];
 }
 
-const partOf = ({ resource }: ResourceUse, share: number): TimePart => ({
+const partOf = ({ resource }: ResourceUse, share: number, carriesAcks = false): TimePart => ({
   kind: resource.kind,
   share,
   machine: resource.dev.ns.kernel.name,
-  cause: resource.text(),
+  cause: `${resource.text()}${carriesAcks ? " for the ACKs" : ""}`,
+  ...(carriesAcks && { carriesAcks }),
 });
 
 /** Returns the account of the recording's TCP senders. It is empty if they had nothing to send. */
@@ -147,8 +152,11 @@ export function accountOf(recording: Recording): TimeAccount {
       (sk.mssCache + MAX_HEADER_BYTES),
   );
   const own = Math.min(1, mostBytes / total("bytes") || 0);
+  const carriesAcks =
+    total("bytes") <
+    MAX_ACK_FRACTION * Math.max(...senders.map(({ activities }) => sum(activities, ({ bytes }) => bytes)));
   const queue = own < 1 && total("busyNs") >= FULL * totalNs ? queues[0] : undefined;
-  const parts = bottleneck === undefined ? [] : [partOf(bottleneck, own * total("busyNs"))];
+  const parts = bottleneck === undefined ? [] : [partOf(bottleneck, own * total("busyNs"), carriesAcks)];
   let queuedNs = 0;
   for (const [wait, idleNs] of idleTimes(recording, steps, (step) => own * (bottleneck?.busyNs[step] ?? 0))) {
     const fraction = queue === undefined ? 0 : queuedFraction(wait, recording, queue.meanNs);

@@ -29,6 +29,8 @@ export interface TimePart {
   readonly machine: string;
   /** A noun phrase with that link, rule or setting. */
   readonly cause: string;
+  /** Present if that link is on the return path. */
+  readonly carriesAcks?: true;
 }
 
 /** The parts of at least 1%. The first is the limit: the bottleneck if it was full, and otherwise what kept it idle most. */

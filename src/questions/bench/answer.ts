@@ -3,6 +3,7 @@
 import { shortList } from "../../lab/reach/wording.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { numberText } from "../../util/number-text.ts";
+import { plural } from "../../util/plural.ts";
 import type { TimeAccount } from "../account/types.ts";
 import { costsOf } from "../conditions/text.ts";
 import { scopedTexts, setUpText, variedNames } from "../set-ups.ts";
@@ -18,7 +19,7 @@ const MAX_LIMITS = 6;
 const SMALL_DEFICIT = 1.11;
 const LARGE_DEFICIT = 1.5;
 /** A queue is named if it adds this fraction of the latency under load. */
-const QUEUED_FRACTION = 0.1;
+const QUEUED_FRACTION = 0.15;
 
 const medianOf = ({ figures }: Repeats, { figure }: Criterion): number =>
   figures[figure.key].median / (figure.scale ?? 1);
@@ -71,7 +72,8 @@ function criterionText(setUps: readonly Repeats[], criterion: Criterion): string
     return `${i === 0 ? bestText : numberText(value)} with ${namesOf(place, setUps)}${end}`;
   });
   const shown = texts.length > MAX_VALUES ? [...texts.slice(0, 2), `at worst ${texts.at(-1)}`] : texts;
-  return `${name}: ${shown.join("; ")}`;
+  const streams = figure.kind === "Load" ? (best.runs[0].loaded?.streamBitsPerSecond.length ?? 0) : 0;
+  return `${name}${streams > 0 ? ` (${plural(streams, "stream")})` : ""}: ${shown.join("; ")}`;
 }
 
 /** How far a set-up trails another in one criterion. */
@@ -148,7 +150,7 @@ function limitItems(setUps: readonly Repeats[], criteria: readonly Criterion[]):
     }),
   );
   const items = groupBy(limits, ({ scope, cause }) => scope + cause).map(
-    (same) => `${same.map(({ name }) => name).join(" and ")}${same[0].scope}: ${same[0].cause}`,
+    (same) => `${same.map(({ name }) => name).join(", ")}${same[0].scope}: ${same[0].cause}`,
   );
   if (items.length <= MAX_LIMITS) return items;
   return [...items.slice(0, MAX_LIMITS - 1), `${items.length - MAX_LIMITS + 1} more, which --json lists`];

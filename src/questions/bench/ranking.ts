@@ -35,7 +35,7 @@ function criterion(name: string, key: string): Criterion {
 /** Returns goodput and latency, and each further figure that says something else. */
 export function criteriaOf(setUps: readonly Repeats[]): Criterion[] {
   const goodput = criterion("goodput", "network.goodputBitsPerSecond");
-  const isTwoWay = setUps.some(({ runs }) => runs[0].loaded?.direction === "both");
+  const [direction] = setUps.flatMap(({ runs }) => runs[0].loaded?.direction ?? []);
   const isOtherRate = ({ figure }: Criterion): boolean =>
     rankedBy(setUps, figure).some(({ runs, figures }) => {
       if (!(goodput.figure.key in figures)) return true;
@@ -56,15 +56,11 @@ export function criteriaOf(setUps: readonly Repeats[]): Criterion[] {
       ...(setUps.some(({ figures }) => figures[failed.figure.key]?.median > 0) ? [failed] : []),
     ];
   };
+  const responses = [criterion("goodput of responses", "network.responseBitsPerSecond")].filter(isOtherRate);
+  const loadedName = `goodput under load${direction === "both" ? ", sum of both directions" : ""}`;
   return [
-    goodput,
-    ...[
-      criterion("goodput of responses", "network.responseBitsPerSecond"),
-      criterion(
-        `goodput under load${isTwoWay ? ", sum of both directions" : ""}`,
-        "loaded.goodputBitsPerSecond",
-      ),
-    ].filter(isOtherRate),
+    ...(direction === "down" ? [...responses, goodput] : [goodput, ...responses]),
+    ...[criterion(loadedName, "loaded.goodputBitsPerSecond")].filter(isOtherRate),
     ...ofRequests("loaded", "latency under load", "failed requests under load"),
     ...ofRequests("network", "idle latency", "failed requests"),
   ].filter(({ figure }) => rankedBy(setUps, figure).length > 0);

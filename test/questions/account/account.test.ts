@@ -32,6 +32,7 @@ test.each([
   ["r$ tc qdisc add dev eth0 root tbf rate 500kbit burst 4k limit 1m", "", "rate", "r", "tbf (500 kbit/s)"],
   [`r$ ${HTB} htb rate 500kbit`, "", "rate", "r", "rate of htb class 1:1"],
   ["b$ tc qdisc add dev eth0 root fq maxrate 500kbit", "", "rate", "b", "maxrate of fq"],
+  ["a$ tc qdisc add dev eth0 root netem rate 10kbit", "", "rate", "a", "at a/eth0 for the ACKs"],
   ["", "latency=100ms", "round-trips", "b", "(cubic on b) on a round trip of 20"],
   ["a$ sysctl -w net.ipv4.tcp_rmem='4096 16384 16384'", "", "receive-window", "a", "tcp_rmem, 16 KiB"],
   ["b$ sysctl -w net.ipv4.tcp_wmem='4096 8192 8192'", "", "send-buffer", "b", "tcp_wmem, 8 KiB"],
@@ -58,6 +59,13 @@ test("behind a proxy, the account follows the slow connection to the backend", (
   const { bytes, account } = explain(proxy, 0, "", "curl -so /dev/null r:81/data?size=150000").time!;
   expect(account[0]).toMatchObject({ kind: "round-trips", machine: "b" });
   expect(bytes).toBeCloseTo(150_300, -3);
+});
+
+test("slow start is that of the sender, even if the handshake takes longer", () => {
+  expect(explain("", 5000, "latency=100ms").time!.account[0]).toMatchObject({
+    kind: "round-trips",
+    machine: "b",
+  });
 });
 
 test("a lost SYN costs a second", () => {
