@@ -35,7 +35,7 @@ export const UNDER_LOAD_OPTIONS = {
     only: "program",
   },
   direction: {
-    value: "direction",
+    value: "up|down|both",
     help: "of the streams: up to the server, down from it, or both with --streams each way (default: up)",
     check: oneOf(DIRECTIONS),
     only: "program",
