@@ -10,7 +10,7 @@ const UNIT_DIRECTORIES = "util,engine,host,analysis,userland";
 /** What `npm run test:long` runs, and `npm test` leaves out. */
 const LONG = ["test/**/*.long.test.ts"];
 
-/** For the Node.js that package.json pins. With V8's defaults, a worker spends a third of its time on garbage. */
+/** For the Node.js that package.json pins. */
 const V8_FLAGS = [
   // The stack of a thread. The sources need more than the bundle to reach the shell's limits on nesting.
   "--stack-size=3900",

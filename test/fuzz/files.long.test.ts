@@ -8,6 +8,9 @@ import { Prng } from "../../src/util/prng.ts";
 
 const shipped = (name: string) => readFileSync(new URL(`../../captures/${name}`, import.meta.url));
 
+/** A sample of valid input may follow the line of an error. */
+const EXAMPLE = " For example:\n\n";
+
 /** Runs `count` attempts and returns the errors that are not one-line errors of type `kind`. */
 function unexpectedErrors(
   count: number,
@@ -21,7 +24,7 @@ function unexpectedErrors(
       attempt();
     } catch (error) {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      if (!(error instanceof kind) || error.message.includes("\n")) found.push(text);
+      if (!(error instanceof kind) || error.message.split(EXAMPLE)[0].includes("\n")) found.push(text);
     }
   }
   return found;

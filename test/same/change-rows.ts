@@ -214,6 +214,10 @@ export const OPERATIONS: Readonly<Record<string, Row>> = {
     run.shell("tc qdisc change dev eth1 root netem delay 2ms");
   }),
   qdiscDelete: queue("tc qdisc del dev eth1 root", "tc qdisc add dev eth1 root netem delay 1ms"),
+  qdiscAttachDefault: queue(
+    "sysctl -w net.core.default_qdisc=fq_codel; tc qdisc del dev eth1 root",
+    "tc qdisc add dev eth1 root netem delay 1ms",
+  ),
   classSet: queue("tc class change dev eth1 parent 1: classid 1:1 htb rate 100kbit burst 700", HTB),
   classDelete: queue("tc class del dev eth1 classid 1:1", HTB),
   filterAdd: queue(FILTER, HTB),
