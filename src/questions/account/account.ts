@@ -79,11 +79,14 @@ function idleTimes(
   return idle;
 }
 
+/** A short download ends before its sender has received any ACK. */
+const sentBytes = ({ sk }: SenderLog): number => sk.bytesAcked + ((sk.sndNxt - sk.sndUna) | 0);
+
 function causeOf(wait: Wait, { senders, drops }: Recording): Pick<TimePart, "machine" | "cause"> {
   const waitedNs = ({ activities }: SenderLog): number =>
     sum(activities, (one) => (one.wait === wait ? weightOf(one) : 0));
   // A client waits for its handshake, but the slow start is that of the end with the data.
-  const rank = (one: SenderLog): number => waitedNs(one) * (wait === "round-trips" ? one.sk.bytesAcked : 1);
+  const rank = (one: SenderLog): number => waitedNs(one) * (wait === "round-trips" ? sentBytes(one) : 1);
   const [sender] = senders.toSorted((a, b) => rank(b) - rank(a));
   const { ns, minRttUs, congestionControl, reordSeen } = sender.sk;
   const machine = ns.kernel.name;
