@@ -6,7 +6,7 @@ import { viewOf } from "../../engine/packet/decode.ts";
 import { type EventSink, MS, SEC } from "../../engine/sim/sim.ts";
 import { Timer } from "../../engine/sim/timer.ts";
 import { type Waiter, WaitQueue } from "../../engine/sim/wait-queue.ts";
-import { type Sock, TCP_LISTEN, TCP_SYN_SENT } from "../../engine/socket/sock.ts";
+import { type Sock, TCP_CLOSE, TCP_CLOSE_WAIT, TCP_LISTEN, TCP_SYN_SENT } from "../../engine/socket/sock.ts";
 import { UdpSock } from "../../engine/socket/udp-sock.ts";
 import {
   tcpAccept,
@@ -17,13 +17,16 @@ import {
   tcpListen,
   tcpNewSock,
   tcpRecvmsg,
+  tcpShutdown,
 } from "../../engine/tcp/tcp.ts";
 import { tcpSendmsg } from "../../engine/tcp/tcp-sendmsg.ts";
 import type { TcpSock } from "../../engine/tcp/tcp-sock.ts";
+import { RCV_SHUTDOWN, SEND_SHUTDOWN } from "../../engine/tcp/tcp-sock.ts";
 import type { IpAddr, IpFamily } from "../../engine/wire/ip-address.ts";
 import { tcpSockets, udpSockets } from "../../userland/net/socket-table.ts";
 import { SysError } from "../../util/errors.ts";
 import { groupBy } from "../../util/group-by.ts";
+import { DNS_PORT } from "../diagnosis/causes/dns.ts";
 import type { Lab } from "../lab.ts";
 import { namespacesOf, override } from "../reach/sandbox.ts";
 import type { Branch } from "./branches.ts";
@@ -63,8 +66,20 @@ export interface FailedConnection {
   readonly error: SysError | null;
 }
 
-/** The messages of a connection, in bytes. The last of TCP fills several segments of any usual MTU. */
-const SIZES = { tcp: [100, 400, 12_000], udp: [16, 100, 500] } as const;
+/** The messages of a connection, in bytes. The last of TCP fills several segments of any usual MTU, and that of UDP is QUIC's smallest. */
+const SIZES = { tcp: [100, 400, 12_000], udp: [16, 100, 1200] } as const;
+/** A firewall may hold DNS to its classic limit of 512 bytes. */
+const DNS_SIZES = [16, 100, 480] as const;
+
+/** On a web server's port, the second message and its echo have the words of HTTP, which a rule may search for. */
+const WEB_PORTS = [80, 8080];
+const HTTP = {
+  request: new TextEncoder().encode("GET / HTTP/1.1\r\nHost: \r\nUser-Agent: \r\nAccept: */*\r\n\r\n"),
+  response: new TextEncoder().encode(
+    "HTTP/1.1 200 OK\r\nDate: \r\nContent-Length: \r\nContent-Type: text/\r\n\r\n",
+  ),
+};
+const HEADER_BYTES = 8;
 /** A random choice misses a given server in this many connections for each server with a probability below 0.001 %. */
 const CONNECTIONS_PER_SERVER = 12;
 /** Allows for three retransmissions of a SYN, and for a second handshake of WireGuard. */
@@ -143,6 +158,7 @@ class Client {
   private readonly answered = new Set<NetNs>();
   private readonly unanswered: Set<NetNs>;
   private readonly timer: Timer;
+  private readonly sizes: readonly number[];
   private connections = 0;
   private sk: Socket | null = null;
   private server: NetNs | null = null;
@@ -150,11 +166,16 @@ class Client {
   private echoes = 0;
   private tries = 0;
   private dueBytes = 0;
+  /** The server listens on one of the `WEB_PORTS`. */
+  private isWeb = false;
+  private isClosing = false;
   private unsent: Uint8Array = new Uint8Array(0);
 
   constructor(exchange: Exchange, index: number) {
     this.exchange = exchange;
     this.index = index;
+    this.sizes =
+      exchange.protocol === "udp" && exchange.port === DNS_PORT ? DNS_SIZES : SIZES[exchange.protocol];
 
     this.unanswered = new Set(exchange.servers);
     this.timer = new Timer(exchange.from.kernel.sim, () => this.onTimer());
@@ -164,8 +185,9 @@ class Client {
     this.timer.armIn(delayNs);
   }
 
-  /** Reports whether a namespace that has received a message at the address `local` may answer it. */
-  accepts(ns: NetNs, local: IpAddr): boolean {
+  /** Reports whether a socket that has received a message at the address `local` may answer it. */
+  accepts({ ns, sport }: Socket, local: IpAddr): boolean {
+    this.isWeb = this.exchange.protocol === "tcp" && WEB_PORTS.includes(sport);
     const { from, servers, others = [] } = this.exchange;
     const isSidecar = ns === from && from.name !== "host" && local >>> 24 === 127;
     if (isSidecar) this.unanswered.clear();
@@ -198,6 +220,7 @@ class Client {
     sk.usesPins = false;
     this.sk = sk;
     this.echoes = 0;
+    this.isClosing = false;
     this.connections++;
     this.attempt(() => {
       if (sk instanceof UdpSock) {
@@ -214,9 +237,10 @@ class Client {
   }
 
   private send(): void {
-    const message = new Uint8Array(SIZES[this.exchange.protocol][this.echoes]);
+    const message = new Uint8Array(this.sizes[this.echoes]);
     viewOf(message).setInt32(0, MAGIC);
     viewOf(message).setInt32(4, this.index);
+    if (this.isWeb && this.echoes === 1) message.set(HTTP.request, HEADER_BYTES);
     this.dueBytes = message.length;
     this.timer.armIn(this.sk instanceof UdpSock ? PATIENCE_NS / DATAGRAM_TRIES : PATIENCE_NS);
     if (this.sk instanceof UdpSock) this.sk.send(message);
@@ -235,12 +259,17 @@ class Client {
       // A slow path is no broken one.
       if (bytes > 0) this.timer.armIn(PATIENCE_NS);
     }
-    if (this.dueBytes > 0) return;
+    if (this.isClosing && ((sk as TcpSock).shutdown & RCV_SHUTDOWN) !== 0) this.close(sk);
+    if (this.dueBytes > 0 || this.isClosing) return;
     this.tries = 0;
     // A server that a random choice repeats has echoed all sizes already.
     const isRoutine = this.answered.has(this.server!);
-    if (++this.echoes < SIZES[this.exchange.protocol].length && !isRoutine) this.send();
-    else this.close(sk);
+    if (++this.echoes < this.sizes.length && !isRoutine) this.send();
+    else if (sk instanceof UdpSock || this.connections > 1) this.close(sk);
+    else {
+      this.isClosing = true;
+      tcpShutdown(sk, SEND_SHUTDOWN);
+    }
   }
 
   private close(sk: Socket): void {
@@ -250,7 +279,7 @@ class Client {
     this.unanswered.delete(this.server!);
     // An open UDP socket keeps its port from a later connection, which would meet this one's conntrack entries.
     if (!(sk instanceof UdpSock)) {
-      sk.lingerReset = true;
+      sk.lingerReset = !this.isClosing;
       tcpClose(sk);
     }
     if (this.unanswered.size > 0 && this.connections < maxConnections) this.startIn(pauseNs);
@@ -274,15 +303,22 @@ class Client {
 function serve(listener: Socket, clients: readonly Client[]): void {
   const clientOf = (data: Uint8Array): Client => clients[viewOf(data).getInt32(4)];
   const isMeant = (data: Uint8Array, local: IpAddr): boolean =>
-    data.length >= 8 && viewOf(data).getInt32(0) === MAGIC && clientOf(data).accepts(listener.ns, local);
+    data.length >= HEADER_BYTES &&
+    viewOf(data).getInt32(0) === MAGIC &&
+    clientOf(data).accepts(listener, local);
   const echo = (sk: TcpSock): void => {
     let unsent: Uint8Array = new Uint8Array(0);
     let isAccepted = false;
     sk.noDelay = true;
     watch(sk, () => {
+      // Most connections end with a reset, and an exception for each would be slow.
+      if (sk.state === TCP_CLOSE) return;
       for (unsent = sendSome(sk, unsent); unsent.length === 0; ) {
         const data = tcpRecvmsg(sk, Infinity);
+        if (data?.length === 0 && sk.state === TCP_CLOSE_WAIT && isAccepted) tcpClose(sk);
         if (!data?.length) return;
+        if (data.length === SIZES.tcp[1] && data[HEADER_BYTES] === HTTP.request[0])
+          data.set(HTTP.response, HEADER_BYTES);
         isAccepted ||= isMeant(data, sk.saddr);
         if (isAccepted) unsent = sendSome(sk, data);
       }

@@ -38,6 +38,10 @@ const NOISE = "r1$ iptables -t mangle -A FORWARD -j MARK --set-mark 1";
 test.each([
   [["r1$ iptables -A FORWARD -p tcp --tcp-flags PSH PSH -j DROP"], [/^r1 .*PSH PSH -j DROP/]],
   [["db$ iptables -A OUTPUT -m length --length 1000:1500 -j DROP"], [/^db .*--length 1000:1500/]],
+  [["r1$ iptables -A FORWARD -p tcp --tcp-flags FIN FIN -j DROP"], [/^r1 .*FIN FIN -j DROP/]],
+  [["db$ iptables -A INPUT -m string --algo bm --string 'GET /' -j DROP"], [/^db .*GET/]],
+  [["app$ iptables -A INPUT -m string --algo bm --string '200 OK' -j DROP"], [/^app .*200 OK/]],
+  [["app$ iptables -A INPUT -m string --algo bm --string 'GET /' -j DROP"], []],
   [["app$ sysctl -w net.ipv4.ip_default_ttl=1"], [/^app has net.ipv4.ip_default_ttl = 1 instead of 64/]],
   [["r1$ ip link set eth1 arp off"], [/^r1 has the flag NOARP on eth1/]],
   [["r1$ tc qdisc add dev eth1 root netem loss 20%"], [/^r1 has the qdisc netem/]],
