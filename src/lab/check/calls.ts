@@ -2,8 +2,6 @@
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { addressesOf } from "../../engine/ctl/address.ts";
-import { routeDump } from "../../engine/ctl/route.ts";
-import { ruleDump } from "../../engine/ctl/rule.ts";
 import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { formatIp, ipFamily, isIp6 } from "../../engine/wire/ip-address.ts";
@@ -98,7 +96,6 @@ const INTERNET_PORTS = [
 ] as const;
 const MAX_OUTSIDERS = 4;
 const MAX_PORTS = 4;
-const SAMPLED_CONNECTIONS = 2;
 
 /** Returns a call whose servers get a socket for it. */
 export const withServer = (call: Call): Call => ({
@@ -136,26 +133,6 @@ export function partnersOf<T extends { readonly name: string }>(
       .filter((to, j) => to !== from && (!isSampled || isChosen(to, j)))
       .map((to) => [from, to] as const);
   });
-}
-
-/**
- * In a large cluster, the invariants compare each node's entries for each backend. Of the nodes with equally many rules and
- * routes, only the first and the last therefore call all backends.
- */
-export function thinned(lab: Lab, calls: Call[]): Call[] {
-  if (!isLarge(lab)) return calls;
-  const sizeOf = (ns: NetNs): number[] => [
-    ...[...xtOf(ns).tables, ...nftOf(ns).tables].map(({ chains }) =>
-      chains.reduce((sum, { rules }) => sum + rules.length, 0),
-    ),
-    routeDump(ns).length,
-    ruleDump(ns).length,
-  ];
-  const alike = groupBy(lab.orchestrators.nodes(), ({ machine }) =>
-    machine.kernel.namespaces.map(sizeOf).sort().join(" "),
-  );
-  const others = new Set(alike.flatMap((nodes) => nodes.slice(1, -1).map(({ name }) => name)));
-  return calls.map((call) => (others.has(call.to) ? { maxConnections: SAMPLED_CONNECTIONS, ...call } : call));
 }
 
 const hasRules = (ns: NetNs): boolean =>
@@ -275,7 +252,7 @@ export class OuterCalls {
         ? { ...visit, from: ns, address, group: `${machine} ${portText(door)}` }
         : [];
     });
-    const exit = this.exits.get(door.to);
+    const exit = this.exits.get(door.to) ?? this.exitBeside(door);
     if (!exit || exit.routers.some((name) => lab.gateways.has(name))) return fromHosts;
     if (!addressesOf(exit.uplink).some(({ local }) => local === door.address)) return fromHosts;
     const sources = [exit.addresses[0], ...exit.addresses.slice(INTERNET_ADDRESSES.length)];
@@ -289,6 +266,18 @@ export class OuterCalls {
         group: `${i} ${portText(door)}`,
       })),
     ];
+  }
+
+  /** A node whose own way out is a tunnel still gets requests through the gateway of its neighbours. */
+  private exitBeside({ to, address }: Door): Exit | undefined {
+    const { lab } = this;
+    const uplink = this.underlay.find(({ machine, addr }) => machine === to && addr === address)?.dev;
+    const taken = uplink && routeTo(uplink.ns, INTERNET_ADDRESSES[0])?.dst.dev;
+    if (uplink === undefined || taken === undefined || segmentOf(lab, taken) !== undefined) return undefined;
+    const near = [...this.exits.values()].find(
+      (one) => one && segmentOf(lab, one.uplink) === segmentOf(lab, uplink),
+    );
+    return near ? { ...near, uplink } : undefined;
   }
 
   /** A new container calls everything. Each real one adds only its own state, so it makes fewer calls. */

@@ -24,13 +24,14 @@ import { type Edit, stepsOfEdits } from "../search/edit.ts";
 import { everyRule } from "../search/rules.ts";
 import { CauseSearch } from "../search/search.ts";
 import { admittedClients, asAdmitted, unadmittedDoubt } from "./admitted-clients.ts";
-import { type Call, type Excuse, OuterCalls, portText, thinned, type Workload } from "./calls.ts";
+import { type Call, type Excuse, OuterCalls, portText, type Workload } from "./calls.ts";
 import { combine, type Evidence, merged } from "./duties.ts";
 import type { Duty } from "./duty-list.ts";
 import type { CheckResult, Finding } from "./finding.ts";
 import { isLarge } from "./focus.ts";
 import { egressTraffic, Intent } from "./intent.ts";
 import { limitsConnections } from "./limits.ts";
+import { thinned } from "./sampling.ts";
 
 const MAX_TRIALS = 300;
 /** A trial of a large cluster takes about a second. */

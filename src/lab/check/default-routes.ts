@@ -120,7 +120,7 @@ function checkGateway(lab: Lab, hops: readonly NextHop[], near: readonly NextHop
   };
 }
 
-/** No call follows a default route into a tunnel, so a node that leaves by another interface than its neighbours gets a warning. */
+/** No container's call follows a default route into a tunnel, so a node that leaves by another interface than its neighbours gets a warning. */
 function pathWarnings(lab: Lab, own: NextHop, near: readonly NextHop[]): string[] {
   const { dev } = own;
   const name = nameOf(own);

@@ -24,6 +24,7 @@ import { type Edit, edit, type Rank, type Site } from "./edit.ts";
 
 /** Counters, aliases, and the values for interfaces that do not exist yet. */
 const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding/;
+export const isSetting = (name: string): boolean => name.startsWith("net.") && !NOT_SETTINGS.test(name);
 const FORWARDING = /^net\.ipv4\.(ip_forward|conf\..*\.forwarding)$/;
 /** The devices that a tunnel module creates when it loads. They stay down. */
 export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
@@ -54,7 +55,7 @@ function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | []
 export const parameters = (site: Site): Edit[] =>
   site.ns.sysctl
     .names()
-    .filter((name) => name.startsWith("net.") && !NOT_SETTINGS.test(name))
+    .filter(isSetting)
     .flatMap((name) => parameterEdit(site, name));
 
 function deviceEdits({ lab, ns, peers }: Site, dev: NetDevice): Edit[] {

@@ -120,14 +120,10 @@ describe.each(["docker", "kubernetes"] as const)("with %s", (kind) => {
     expect(checkLab(live.lab).verdict).toBe("true");
   });
 
-  test.each([
-    ["gw$ ip link set eth0 mtu 1400", "eth0 of the gateway gw has MTU 1400, but its nodes have 1500"],
-    [
-      "n3$ ip link add vpn up type dummy; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn; sysctl -qw net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0",
-      "n3 reaches the outside through vpn, unlike n1, so its reverse path filter drops",
-    ],
-  ])("`%s` gets a warning", (change, warning) => {
-    expect(checkLab(cluster(kind, change).lab).warnings).toContainEqual(expect.stringContaining(warning));
+  test("a gateway with a smaller MTU gets a warning", () => {
+    expect(checkLab(cluster(kind, "gw$ ip link set eth0 mtu 1400").lab).warnings).toContainEqual(
+      expect.stringContaining("eth0 of the gateway gw has MTU 1400, but its nodes have 1500"),
+    );
   });
 
   test("a cluster without any default route passes", () => {

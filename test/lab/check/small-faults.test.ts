@@ -20,3 +20,16 @@ test("a task that has left its overlay's bridge is no stale real server", () => 
   const messages = new Set(checkLab(lab).findings.map(({ cause }) => cause.message));
   expect([...messages]).toEqual([expect.stringMatching(/^veth1, .* on n2, is no port of br0/)]);
 });
+
+const VPN = "ip link add vpn up type dummy; ip route add 0.0.0.0/1 dev vpn; ip route add 128.0.0.0/1 dev vpn";
+
+test.each([
+  [`n3$ ${VPN}`, ["n3"]],
+  [
+    `n3$ ${VPN}; ip route add default via 192.168.1.1 table 9; ip rule add to 198.52.0.0/16 lookup 9; ip rule add to 100.128.0.0/16 lookup 9`,
+    [],
+  ],
+])("a node with a VPN must answer the internet, as its neighbours do: %s", (command, machines) => {
+  const { lab } = startCluster({ orchestrator: "kubernetes", nodes: 3, commands: [command] });
+  expect([...new Set(checkLab(lab).findings.map(({ cause }) => cause.machine))]).toEqual(machines);
+});
