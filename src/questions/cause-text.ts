@@ -64,7 +64,7 @@ export function commandText({ machine, command }: FixCommand, indent: string): s
 }
 
 /** Prints each fault with its first remedy, and an empty line. */
-export function printFaults(faults: readonly (Fault & { isVerified?: true })[], output: Output): void {
+export function printFaults(faults: readonly Fault[], output: Output): void {
   for (const cause of faults) {
     printCause({ ...cause, certainty: certaintyOf(cause) }, "Cause", output);
     if (cause.remedies.length > 0) printRemedy(cause.remedies[0], output, cause.isVerified);

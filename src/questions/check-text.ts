@@ -2,6 +2,7 @@
 
 import type { DutyResult } from "../lab/check/duty-list.ts";
 import type { Finding } from "../lab/check/finding.ts";
+import { certaintyOf } from "../lab/diagnosis/failure.ts";
 import { wrap } from "../util/wrap.ts";
 import { printCause, printRemedy } from "./cause-text.ts";
 import type { Output } from "./output.ts";
@@ -17,7 +18,7 @@ export function byCause(findings: readonly Finding[]): Finding[][] {
 }
 
 function printFindings(group: readonly Finding[], output: Output): void {
-  printCause(group[0].cause, "Cause", output);
+  printCause({ ...group[0].cause, certainty: certaintyOf(group[0].cause) }, "Cause", output);
   for (const { where, problem: what } of group) output.out(`${wrap(`  - ${where}: ${what}`, "    ")}\n`);
 }
 
@@ -28,7 +29,7 @@ function printProblem(group: readonly Finding[], earlier: Finding | undefined, o
   printFindings(group, output);
   if (remedy !== undefined && JSON.stringify(remedy) === JSON.stringify(earlier?.cause.remedies[0]))
     output.out("  fix: as above\n");
-  else if (remedy !== undefined) printRemedy(remedy, output);
+  else if (remedy !== undefined) printRemedy(remedy, output, cause.isVerified);
   else if (advice !== undefined) output.out(`${wrap(`  fix: ${advice}`, "    ")}\n`);
   output.out("\n");
 }

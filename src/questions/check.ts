@@ -1,8 +1,9 @@
 /** `check`: finds problems between the nodes of a cluster, on a dumped host, or on one path. */
 
 import type { LabCheck } from "../lab/check/check-lab.ts";
-import { checkExposure, familyOf } from "../lab/check/exposure.ts";
-import { certaintyOf } from "../lab/diagnosis/failure.ts";
+import { checkExposure, checkHosts, familyOf } from "../lab/check/exposure.ts";
+import type { Finding } from "../lab/check/finding.ts";
+import { certaintyOf, type Fault } from "../lab/diagnosis/failure.ts";
 import { commandsOf } from "../lab/diagnosis/remedy.ts";
 import { addOutside } from "../lab/file/dumps.ts";
 import { withGateways } from "../lab/file/stand-in-gateways.ts";
@@ -14,7 +15,6 @@ import { printProblems, printWarnings } from "./check-text.ts";
 import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
 import { aChoice, aSwitch, aText, type Given, type Option, type Values } from "./options.ts";
-import type { PathFault } from "./path/causes.ts";
 import { PATH_CHECK, type PathResult } from "./path/check-path.ts";
 import { assess } from "./plan/assess.ts";
 import { suspectedReasons } from "./plan/reasons.ts";
@@ -22,6 +22,7 @@ import { surveyCluster } from "./plan/survey.ts";
 import { printAssessment, printMesh } from "./plan/text.ts";
 import type { Assessment } from "./plan/types.ts";
 import { type Answer, type Caller, findingsOf, judged, type Question, type Subject } from "./question.ts";
+import { withTriedFixes } from "./repair/tried-fixes.ts";
 
 const OPTIONS = {
   ...PATH_CHECK.options,
@@ -81,12 +82,25 @@ function causeJson({
   remedies: [remedy],
   proof,
   isVerified,
-}: PathFault): object {
+}: Fault): object {
   const fix =
     remedy === undefined || remedy.thirdParty !== undefined
       ? null
       : { commands: commandsOf(remedy), verified: isVerified === true };
   return { code, machine, message, certainty: certaintyOf({ proof }), evidence, fix };
+}
+
+function withHostFixes(
+  { loaded }: Subject,
+  findings: readonly Finding[],
+  options: Options,
+): readonly Finding[] {
+  if (loaded === undefined) return findings;
+  const causesOf = (all: readonly Finding[]): Fault[] => all.map(({ cause }) => cause);
+  const causes = withTriedFixes(loaded, null, causesOf(findings), ({ lab }) =>
+    causesOf(checkHosts(lab, familyOf(options)).findings),
+  );
+  return findings.map((one, i) => ({ ...one, cause: causes[i] }));
 }
 
 function checkCluster(subject: Subject, options: Options, { early, progress }: Caller): Checked {
@@ -137,7 +151,12 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
     }
     if (hasOnlyHosts(lab.spec)) {
       const { family, entrance, publicAddress } = options;
-      const { findings, warnings, ...exposure } = checkExposure(lab, { family, entrance, publicAddress });
+      const {
+        findings: found,
+        warnings,
+        ...exposure
+      } = checkExposure(lab, { family, entrance, publicAddress });
+      const findings = withHostFixes(subject, found, options);
       const { verdict, doubts } = exposure;
       return findingsOf({ verdict, doubts, notes: [], nodes: [], findings, warnings, exposure });
     }

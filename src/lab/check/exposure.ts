@@ -9,10 +9,26 @@ import type { ReachQuery, ReachResult } from "../reach/types.ts";
 import { isDoubtful, reachesSocket } from "../reach/wording.ts";
 import { judge } from "../verdict.ts";
 import { checkDumpedState } from "./dumped-state.ts";
-import type { Finding } from "./finding.ts";
+import type { CheckResult, Finding } from "./finding.ts";
 
 export const familyOf = ({ family }: Pick<ReachQuery, "family">): IpFamily | undefined =>
   family && (family === "ipv6" ? 6 : 4);
+
+/** Finds lost rules and full tables. Without `isProven`, the findings may follow from something that is not modelled. */
+export function checkHosts(
+  lab: Lab,
+  family: IpFamily | undefined,
+): Required<Pick<CheckResult, "findings" | "doubts" | "warnings">> & { readonly isProven: boolean } {
+  const hosts = lab.spec.machines.flatMap(({ name, imported }) => (imported ? lab.machine(name) : []));
+  const rules = lab.orchestrators.all.flatMap((one) => one.checkHosts?.(hosts, family) ?? []);
+  const state = checkDumpedState(lab);
+  return {
+    findings: [...rules, state].flatMap((result) => result.findings),
+    doubts: rules.flatMap(({ doubts }) => doubts),
+    warnings: state.warnings,
+    isProven: state.findings.length > 0 || lab.doubts("failed", NO_TRAFFIC).length === 0,
+  };
+}
 
 /**
  * Lists the exposed ports of a lab with `outside`. The verdict is undecided if the list may be wrong, and false if a
@@ -28,19 +44,15 @@ export function checkExposure(
     .filter(({ outcomes }) => outcomes.some((outcome) => reachesSocket(outcome) || outcome.translated))
     .flatMap(({ ports, protocol }) => ports.map((range) => `${range}/${protocol}`));
   const asserted = reach(lab, { from: OUTSIDE, ...query, onlyOpen: listed.join() || "none" });
-  const hosts = lab.spec.machines.flatMap(({ name, imported }) => (imported ? lab.machine(name) : []));
-  const rules = lab.orchestrators.all.flatMap((one) => one.checkHosts?.(hosts, familyOf(query)) ?? []);
-  const state = checkDumpedState(lab);
-  const findings = [...rules, state].flatMap((result) => result.findings);
-  const isProven = state.findings.length > 0 || lab.doubts("failed", NO_TRAFFIC).length === 0;
+  const { findings, warnings, isProven, ...hosts } = checkHosts(lab, familyOf(query));
   const { verdict, doubts } = judge(
     findings.length > 0 && isProven,
-    [asserted, ...rules].flatMap((one) => one.doubts),
+    [asserted, hosts].flatMap((one) => one.doubts),
   );
   return {
     ...listing,
     findings,
-    warnings: state.warnings,
+    warnings,
     ok: verdict === "true",
     verdict,
     doubts: doubts.map((doubt) => ({ ...doubt, what: doubt.what.replace("--only-open: ", "") })),

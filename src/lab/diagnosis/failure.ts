@@ -40,6 +40,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly isFromCluster?: true;
   /** The experiment that has proven it, with the object as its own tool lists it. */
   readonly proof?: string | undefined;
+  /** Its only remedy has worked in a fresh run, together with those of the other causes. */
+  readonly isVerified?: true;
   /** The event of the engine's history that it states. No experiment may replace such a cause. */
   readonly state?: StateEvent;
   /** Identifies the firewall rule, whatever its position, and the traffic that it dropped. */

@@ -42,7 +42,8 @@ export function inventedValue(
     .flatMap(({ path, sections }) => [path, ...[...sections.values()].map(({ text }) => text)])
     .concat(typed)
     .join("\n");
-  const real = new Set(matches(known, ADDRESS));
+  const isReal = (address: string): boolean =>
+    known.includes(address) && matches(known, ADDRESS).includes(address);
   const standIns = lab
     .devices()
     .filter((dev) => dumped.isInvented(dev.ns.kernel.name))
@@ -53,7 +54,7 @@ export function inventedValue(
     .map((one) => formatIp(one));
   const text = withRealKeys(lab, command);
   return (
-    matches(text, ADDRESS).find((address) => standIns.includes(address) && !real.has(address)) ??
+    matches(text, ADDRESS).find((address) => standIns.includes(address) && !isReal(address)) ??
     [...matches(text, WIREGUARD_KEY), ...matches(text, OPAQUE_VALUE)].find((value) => !known.includes(value))
   );
 }

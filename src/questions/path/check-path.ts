@@ -19,8 +19,9 @@ import { withClient } from "../dump-request.ts";
 import { clientNs, clientOf, type Destination, failEndpoint, resolve, type Target } from "../ends.ts";
 import type { Findings, Question } from "../question.ts";
 import type { Trial } from "../repair/trial.ts";
+import { withTriedFixes } from "../repair/tried-fixes.ts";
 import { LISTEN_NS } from "../start.ts";
-import { type PathFault, rootFaults, wantedOf, withTriedFixes } from "./causes.ts";
+import { rootFaults, wantedOf } from "./causes.ts";
 import { steadyLink, withContainersKept, withLinks } from "./conditions.ts";
 import { discover } from "./discovery.ts";
 import { assumedValues } from "./origin.ts";
@@ -33,7 +34,7 @@ import type { AssumedValue, PathCheck, PathLimits } from "./types.ts";
 
 /** A {@link PathCheck} whose causes still have their remedies. */
 export interface PathResult extends Omit<PathCheck, "causes" | keyof Judgement> {
-  readonly faults: readonly PathFault[];
+  readonly faults: readonly Fault[];
 }
 
 /** A lab file marks its own guesses, with the key `undecided`. */

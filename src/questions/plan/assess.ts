@@ -12,10 +12,10 @@ import type { Move } from "../repair/goal.ts";
 import { namedLosses } from "../repair/losses.ts";
 import { persistenceOf } from "../repair/persistence.ts";
 import type { Tried } from "../repair/search.ts";
-import { RECOVERY_S } from "../repair/trial.ts";
+import { needsDaemon, RECOVERY_S } from "../repair/trial.ts";
 import { sharedAddressObstacles } from "./designs.ts";
 import { freshStartCommand } from "./fresh-start.ts";
-import { type ClusterState, needsDaemon } from "./goal.ts";
+import type { ClusterState } from "./goal.ts";
 import { caveatsOf, changesOf, lossClauses, moveOf, planItems } from "./items.ts";
 import { isExposed, presentLayout } from "./layouts.ts";
 import { reasonsOf, rootFindings, suspectedReasons } from "./reasons.ts";
@@ -188,7 +188,8 @@ export function assess(examined: Examined, survey: Survey, progress: (text: stri
         ? withoutCommands("not-needed", null)
         : withoutCommands("not-found", "The check is undecided, so no plan was tried.");
     const warnings = [...check.warnings, ...(survey.lacksDoor ? [NO_DOOR] : []), ...exposure];
-    return { ...check, mesh, plan, reasons: suspectedReasons(findings), warnings };
+    const reasons = suspectedReasons(findings.map((one) => withoutRejected(examined.lab, one)));
+    return { ...check, mesh, plan, reasons, warnings };
   }
   const result = outcomeOf(examined, survey, progress);
   if (result.status === "verified") return withPlan(result, examined, survey);

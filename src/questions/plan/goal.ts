@@ -13,7 +13,7 @@ import { isKind, type Remedy, RULE_KINDS } from "../../lab/diagnosis/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { type Examination, type Goal, hasDesign, type Move, stepsOf } from "../repair/goal.ts";
-import { RECOVERY_S, type Recheck, type Trial } from "../repair/trial.ts";
+import { needsDaemon, RECOVERY_S, type Recheck, type Trial } from "../repair/trial.ts";
 import { settle } from "../start.ts";
 import { entrancesOf } from "./entrances.ts";
 import { completedPlan, moveOf, withChanges } from "./items.ts";
@@ -43,14 +43,6 @@ export const isOfDesign = ({ link, blocksControl, cause: { code } }: Finding): b
   code === "node-address" ||
   code === "nat-no-mapping" ||
   (code !== "overlay-state" && (link !== undefined || blocksControl === true));
-
-/** Dumps show the kernel, and neither the daemons nor their files. */
-export const needsDaemon = (lab: Lab, { steps }: Remedy): boolean =>
-  steps.some(
-    (one) =>
-      isKind(one, "workload", "daemon", "file") &&
-      lab.spec.machines.some(({ name, imported }) => imported && name === one.machine),
-  );
 
 /** Reports whether a move only changes rules or routes, which takes effect at once and restarts nothing. */
 const isKernelRepair = ({ remedy: { disruption, steps } }: Move): boolean =>

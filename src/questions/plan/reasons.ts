@@ -22,14 +22,14 @@ export function rootFindings(findings: readonly Finding[]): Finding[] {
   return roots.length > 0 ? roots : [...findings];
 }
 
-/** Returns the reasons of a cluster without a verified plan. Their fixes have not been tried. */
+/** Returns the reasons of a cluster without a verified plan.  */
 export const suspectedReasons = (findings: readonly Finding[]): Reason[] =>
   byCause(findings).map((group) => {
     const [{ cause, advice }] = group;
     const { code, machine, message, remedies } = cause;
     const { thirdParty, disruption, remainder } = remedies.at(0) ?? {};
     const isOffered = remedies.length > 0 && thirdParty === undefined;
-    const fix = isOffered ? { commands: commandsOf(remedies[0]), verified: false } : null;
+    const fix = isOffered ? { commands: commandsOf(remedies[0]), verified: cause.isVerified === true } : null;
     const notes = isOffered ? [...notesOf(remedies[0]), ...(remainder === undefined ? [] : [remainder])] : [];
     return {
       code,

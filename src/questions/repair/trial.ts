@@ -3,7 +3,7 @@
 import type { Deployment, PastCommand, PlanStep } from "../../lab/check/deployment.ts";
 import { namesClient } from "../../lab/diagnosis/command-line.ts";
 import { type Diagnosis, diagnoseCommand } from "../../lab/diagnosis/observation.ts";
-import { commandsOf, isKind, trialCommandsOf } from "../../lab/diagnosis/remedy.ts";
+import { commandsOf, isKind, type Remedy, trialCommandsOf } from "../../lab/diagnosis/remedy.ts";
 import type { FixCommand } from "../../lab/diagnosis/types.ts";
 import type { CommandResult } from "../../lab/file/command-result.ts";
 import { fillWildcards } from "../../lab/file/expectation.ts";
@@ -162,3 +162,11 @@ export class Trial {
     return checks;
   }
 }
+
+/** Dumps show the kernel, and neither the daemons nor their files. */
+export const needsDaemon = (lab: Lab, { steps }: Remedy): boolean =>
+  steps.some(
+    (one) =>
+      isKind(one, "workload", "daemon", "file") &&
+      lab.spec.machines.some(({ name, imported }) => imported && name === one.machine),
+  );

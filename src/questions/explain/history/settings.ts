@@ -18,6 +18,7 @@ import { policyRuleEdit, policyRuleSpec, routeEdit, routeSpec } from "../../../l
 import { wordsOf } from "../../../lab/diagnosis/shell-line.ts";
 import type { CauseCode } from "../../../lab/diagnosis/types.ts";
 import { addressesIn, subnetText } from "../../../lab/diagnosis/underlay.ts";
+import { FALLBACK_DEVICES } from "../../../lab/search/settings.ts";
 
 export interface Setting {
   /** Settings with the same key replace each other. */
@@ -36,8 +37,6 @@ export interface Setting {
 
 /** Counters, and the parameters that `ip_forward` sets. A detector knows when forwarding is off. */
 const DERIVED_PARAMETERS = /_count$|forward|all\.accept_redirects/;
-/** The devices that a tunnel module creates when it loads. They stay down. */
-const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
 
 function parameters(ns: NetNs): Setting[] {
   const names = ns.sysctl.names().filter((name) => name.startsWith("net.") && !DERIVED_PARAMETERS.test(name));

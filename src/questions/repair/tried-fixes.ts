@@ -1,0 +1,75 @@
+/** Passes the fixes for one path, or for hosts without a cluster, through the gate of all repairs. */
+
+import type { Fault } from "../../lab/diagnosis/failure.ts";
+import type { LoadedLabFile } from "../../lab/file/run.ts";
+import { settle } from "../start.ts";
+import { Baseline, settledTrial } from "./baseline.ts";
+import { type Examination, type Goal, stepsOf } from "./goal.ts";
+import { bestOf, Search } from "./search.ts";
+import { checkedCommands, needsDaemon, type Trial } from "./trial.ts";
+
+const MAX_TRIES = 8;
+
+/** `faultsIn` examines another run of the lab. */
+function goalOf(
+  client: string | null,
+  faults: readonly Fault[],
+  faultsIn: (trial: Trial) => readonly Fault[],
+): Goal<Examination> {
+  return {
+    client,
+    maxTries: MAX_TRIES,
+    initial: { faults, trails: () => [] },
+    prepare: ({ lab }) => settle(lab),
+    examine: (trial) => ({ faults: faultsIn(trial), trails: () => [] }),
+    choices: (found) =>
+      found.faults.map((fault) =>
+        fault.remedies
+          .filter(({ thirdParty }) => thirdParty === undefined)
+          .map((remedy) => ({ fault, remedy, basis: "detector" })),
+      ),
+    isSymptom: ({ command, faults: own }) => command.machine === client && own.length > 0,
+  };
+}
+
+/** Keeps only the remedies that work and do no harm. If no fresh run has the faults, nothing can be tried, and all stay. */
+export function withTriedFixes(
+  loaded: LoadedLabFile,
+  client: string | null,
+  faults: readonly Fault[],
+  faultsIn: (trial: Trial) => readonly Fault[],
+): readonly Fault[] {
+  if (faults.every(({ remedies }) => remedies.length === 0)) return faults;
+  const before = settledTrial(loaded);
+  if (faultsIn(before).length === 0) return faults;
+  const goal = goalOf(client, faults, faultsIn);
+  const failing = {
+    loaded,
+    lab: before.lab,
+    checks: checkedCommands(loaded),
+    deployment: () => before.deployment(),
+  };
+  const search = new Search(new Baseline(failing, goal), goal, () => {});
+  search.repair({ designs: [] });
+  const moves = search.fix?.moves ?? [];
+  const harm = bestOf(search.outcomes)?.harm;
+  const rejection = harm === undefined ? "" : `. A change that works is not offered, because ${harm}`;
+  return faults.map((fault, i) => {
+    // The first cause also gets the moves against what it had hidden.
+    const own = moves.filter((move) => move.fault === fault || (i === 0 && !faults.includes(move.fault)));
+    if (own.length === 0)
+      return {
+        ...fault,
+        message: fault.message + rejection,
+        remedies: fault.remedies.filter(
+          (one) => one.thirdParty !== undefined || needsDaemon(before.lab, one),
+        ),
+      };
+    const disruption = own.flatMap(({ remedy }) => remedy.disruption ?? []).join(" and ");
+    return {
+      ...fault,
+      remedies: [{ ...own[0].remedy, steps: stepsOf(own), ...(disruption && { disruption }) }],
+      isVerified: true,
+    };
+  });
+}
