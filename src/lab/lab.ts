@@ -147,12 +147,27 @@ export interface LabSpec {
   readonly flowCache?: boolean;
   /** The names of the omissions that no verdict doubts. */
   readonly assumedHarmless?: readonly string[];
+  /** Default: those that the running workloads declare. */
+  readonly calls?: readonly ListedCall[] | undefined;
   readonly guesses?: readonly Guess[];
   readonly profile?: LabProfile;
   /** The CPU time that a machine needs for one ESP packet in transport mode. Default: that of `Kthreads`. */
   readonly encryptionNs?: number;
   /** The stand-ins for one request in a lab of dumps. */
   readonly surroundings?: Surroundings;
+}
+
+/** A call that a service or workload must be able to make. */
+export interface ListedCall {
+  readonly from: string;
+  readonly host: string;
+  /** Null for any port of the server. */
+  readonly port: number | null;
+  readonly protocol: "tcp" | "udp";
+  /** The setting that declares it, or "". */
+  readonly origin: string;
+  /** Its failure is only a warning. */
+  readonly isOptional: boolean;
 }
 
 /** A kernel rejected a sysctl setting of the lab specification. */

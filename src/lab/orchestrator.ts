@@ -15,7 +15,9 @@ import type { NetworkCapture } from "../engine/network-capture.ts";
 import type { CaptureLimits } from "../engine/pcap/capture-limits.ts";
 import type { FrameReader } from "../engine/trace/merge.ts";
 import type { IpFamily } from "../engine/wire/ip-address.ts";
+import type { MainOptions } from "../host/container/main-program.ts";
 import type { ResolverConfig } from "../host/dns/resolver.ts";
+import type { Files } from "../host/fs/file-system.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Coroutine } from "../host/process.ts";
 import type { Prng } from "../util/prng.ts";
@@ -241,6 +243,8 @@ export interface Orchestrator {
 
   /** Checks the invariants of its nodes, and lists their traffic. `family` limits that of workloads. Virtual time passes. */
   check(nodes: readonly ClusterNode[], family?: IpFamily, focus?: Focus): CheckResult;
+  /** Returns null if the lab has built no cluster. Dumps do not show the settings of containers. */
+  applications?(): Applications | null;
   /** Returns the cluster for which `meshwire check` makes a plan, or null if the lab has built none. */
   deployment?(history: readonly PastCommand[]): Deployment | null;
   /** Checks dumped hosts that are in no cluster, but may run its containers. */
@@ -366,6 +370,31 @@ export interface LabContainer {
   /** The ports that it publishes on its machine, such as `8080->80/tcp`. */
   readonly published: readonly string[];
   resolver(): ResolverConfig | undefined;
+}
+
+/** A container of a task or pod, with the settings that can declare calls. */
+export interface RunningContainer {
+  /** The name of its service or workload. */
+  readonly workload: string;
+  readonly ns: NetNs;
+  readonly options: MainOptions;
+  readonly env: ReadonlyMap<string, string>;
+  readonly argv: readonly string[];
+  files(): Files;
+  resolver(): ResolverConfig;
+}
+
+/** The callers and servers of a cluster's declared calls. */
+export interface Applications {
+  containers(): RunningContainer[];
+  /** Returns the services that have a host name on any network or in any namespace. */
+  servicesCalled(host: string): string[];
+  /** Describes a virtual IP. Without `ports`, it forwards every port unchanged. */
+  frontendAt(
+    address: number,
+  ):
+    | { readonly servers: readonly NetNs[]; readonly ports?: readonly Omit<PublishedPort, "address">[] }
+    | undefined;
 }
 
 /** A daemon whose heartbeats `skip` omits while nothing changes. */

@@ -14,6 +14,7 @@ export function runLabFrom(lab: string, path: string) {
   run.run();
   return {
     lab,
+    run,
     text: readFileSync(lab, "utf8"),
     output: run.results.map(({ result }) => result.text).join(""),
     failed: [

@@ -219,7 +219,7 @@ test("copies have no secrets, and missing objects are assumptions", () => {
 
 test.each([
   ["{}", /^$/],
-  ["{ to: [{ podSelector: {} }] }", /lab-caller -- nc .* db 80/],
+  ["{ to: [{ podSelector: {} }] }", /deployment\/web -- nc .* db 80/],
 ])("a pod calls the Services in its variables under the egress rule %s", (rule, failure) => {
   const documents = [
     web(`${OWN}, env: [{ name: URL, value: "http://db/a" }]`),

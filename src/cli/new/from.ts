@@ -1,4 +1,5 @@
 /** `meshwire new --from`: writes a lab around a user's files. */
+
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, relative, sep } from "node:path";
 import { formatDoubts, judge } from "../../lab/verdict.ts";
@@ -7,6 +8,7 @@ import { hasReplacedPattern } from "../allowlist/patterns.ts";
 import { FileError, OK } from "../failure.ts";
 import { createFile, readStdin, readText, STDIN, withFileErrors } from "../io/files.ts";
 import type { Terminal } from "../io/terminal.ts";
+import { CALLS_ASSUMPTION } from "./calls.ts";
 import { createLabFromDumps } from "./dumps/create.ts";
 import { hasRecordings } from "./dumps/read.ts";
 import { readManifests } from "./manifests/read.ts";
@@ -64,15 +66,20 @@ export function createLabFrom(file: string, from: string, terminal: Terminal, un
   const copies = privateCopies(plan, directory);
   const files = new Map([...plan.files, ...copies.files]);
   const notes = [...copies.notes, ...patternNotes(files)];
-  const assumptions = [...plan.assumptions, ...notes];
+  const assumptions = [
+    ...new Set(plan.assumptions),
+    ...(plan.settings.calls?.length ? [CALLS_ASSUMPTION] : []),
+    ...notes,
+  ];
+  const warnings = [...new Set(plan.warnings)].map((one) => `Warning: ${one}.`);
   createFile(
     file,
-    renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts, files, assumptions }),
+    renderPlan(basename(file).replace(/\.[^.]*$/, ""), { ...plan, doubts, files, assumptions, warnings }),
   );
   terminal.out(
     sh`Created ${file}. Check its assumptions.\nTo send its requests, and to list the exposed ports:\n\n  npx meshwire run ${file}\n  npx meshwire reach ${file} --from client\n`,
   );
-  for (const note of notes) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
+  for (const note of [...notes, ...warnings]) terminal.out(`\n${wrap(oneLine(note), "")}\n`);
   if (doubts.length > 0) terminal.out(`\n${formatDoubts(doubts)}`);
   return OK;
 }

@@ -1,25 +1,22 @@
 /** Classifies the images in a user's files. */
+
 import type { ImageSpec } from "../../host/images/image-spec.ts";
-import { findImage, imageTable, registryImage, repositoryOf } from "../../host/images/images.ts";
+import { builtInImage, repositoryOf } from "../../host/images/images.ts";
 import type { Page } from "../../host/images/start-script.ts";
+import type { ContainerSettings } from "../../lab/declared/calls.ts";
+import { listening } from "../../lab/declared/listeners.ts";
 import type { Doubt } from "../../lab/verdict.ts";
-
-export type ProxyName = "nginx" | "traefik" | "haproxy";
-
-/** Returns null if the lab file must declare the image. */
-export const builtInImage = (name: string): ImageSpec | null =>
-  findImage(imageTable(), name) ?? registryImage(name);
+import type { Stage } from "./build/dockerfile.ts";
+import type { BuiltImage } from "./build/image.ts";
 
 /** Reports whether an image is that of a language, and so runs a program of the user's. */
 export const runsOwnProgram = ({ languages }: ImageSpec, reference: string): boolean =>
   languages !== undefined || /(?:^|\/)python$/.test(repositoryOf(reference));
 
-/** Returns the proxy in an image, if the lab follows its configuration. */
-export const proxyIn = (image: ImageSpec | null): ProxyName | undefined =>
-  image?.runs ?? (image?.cmd[0] === "haproxy" && !image.closed ? "haproxy" : undefined);
-
 /** Returns a doubt if the response of an image's stand-in says nothing about the services behind it. */
-export function standInDoubts(repository: string): Doubt[] {
+export function standInDoubts(name: string, built: BuiltImage | undefined): Doubt[] {
+  if (built?.doubts.length) return [];
+  const repository = repositoryOf(built?.stage?.base ?? name);
   if (
     !/(?:nginx|traefik|haproxy|caddy|envoy|kong|varnish|openresty|swag|api.?gateway|(?<!socket-)proxy)(?!.*exporter)[^/]*$/.test(
       repository,
@@ -32,6 +29,33 @@ export function standInDoubts(repository: string): Doubt[] {
       what: `${repository} seems to be a proxy, but its stand-in answers instead of forwarding`,
       remedy: "use the image nginx, haproxy or traefik, and mount its configuration",
     },
+  ];
+}
+
+/** Returns a doubt if a container is called on `ports`, and neither its Dockerfile nor its settings name any of them. */
+export function unexposedDoubts(
+  title: string,
+  stage: Stage,
+  ports: readonly number[],
+  { env, argv }: ContainerSettings,
+): Doubt[] {
+  const exposed = stage.exposed.map(({ port }) => port);
+  const server = {
+    image: null,
+    ports: [
+      ...exposed,
+      ...(builtInImage(stage.base)?.tcp ?? []),
+      ...(/:.*apache/.test(stage.base) ? [80] : []),
+    ],
+    env: new Map([...stage.env, ...env]),
+    argv: [...stage.entrypoint, ...stage.command, ...argv],
+    mounts: [],
+  };
+  if (exposed.length === 0 || ports.length === 0 || ports.some((port) => listening(server, port) === "yes"))
+    return [];
+  const what = `${title} is called on port ${[...new Set(ports)].join(", ")}, but its Dockerfile exposes ${exposed.join(", ")}`;
+  return [
+    { kind: "guessed", what, remedy: "correct the port, or delete this entry if the program listens there" },
   ];
 }
 

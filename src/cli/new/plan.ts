@@ -46,9 +46,13 @@ export interface LabPlan {
   readonly orchestrator: "docker" | "kubernetes";
   /** Their addresses follow from {@link nodeAddress}. */
   readonly nodes: readonly string[];
-  readonly settings: Pick<Topology, "profile" | "kubernetes" | "images">;
+  readonly settings: Pick<Topology, "profile" | "kubernetes" | "images" | "calls">;
   /** Sentences about the assumptions that no section states. */
   readonly assumptions: readonly string[];
+  /** Clauses about calls that are not made, or that may fail. They leave the lab decided. */
+  readonly warnings: readonly string[];
+  /** The statuses other than 200 with which the project's own proxies answer on purpose. */
+  readonly ownStatuses: readonly number[];
   /** The files to embed, by a name without white space or backticks. */
   readonly files: ReadonlyMap<string, string>;
   /** The user's files that the lab reads in place, by their names in the lab. */

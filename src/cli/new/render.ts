@@ -33,7 +33,8 @@ function frontMatter({ orchestrator, nodes, settings, doubts, replaced = [] }: L
   });
   visit(document, {
     Map(key, map, parents) {
-      map.flow = key === "value" && parents.length > 3;
+      const isBlock = map.has("files") || map.items.some((pair) => String(pair.key).startsWith("/"));
+      map.flow = map.has("to") || (key === "value" && parents.length > 3 && !isBlock);
     },
   });
   return `---\n${document.toString({ lineWidth: 0 })}---`;
@@ -53,14 +54,29 @@ const isResolvable = (host: string): boolean => !/(?:^|\.)localhost$|^[\d.]+$/.t
 /** A random choice misses one of three backends in 0.03 % of the runs. */
 const REPEATS = 20;
 
-function requestSteps(request: Request, index: number, isRepeated = false): Step[] {
+function requestSteps(
+  request: Request,
+  index: number,
+  { backendsDiffer: isRepeated, ownStatuses }: LabPlan,
+): Step[] {
   const { scheme, node, port, host, path = "/", status = "200 OK", backends } = request;
   const [machine, name] = ["client", host === undefined ? node : sh`${host}`];
   if (scheme === "tcp") return [{ machine, command: `nc -zv -w 5 ${name} ${port}` }];
   if (scheme === "udp")
     return [{ machine, command: `printf hello | nc -u -w 2 ${name} ${port} | grep from=` }];
   const url = `${scheme}://${name}${port === (scheme === "http" ? 80 : 443) ? "" : `:${port}`}${sh`${path}`}`;
-  const command = `curl -${request.status === undefined ? "f" : ""}sSikL -m 10 ${isResolvable(host ?? "") ? "" : `--connect-to ::${node}: `}${url} | summary`;
+  const rest = `-m 10 ${isResolvable(host ?? "") ? "" : `--connect-to ::${node}: `}${url} | summary`;
+  if (ownStatuses.length > 0 && request.status === undefined) {
+    const follows = ownStatuses.some((one) => one < 400) ? "" : "L";
+    const accepted = [...new Set([200, ...ownStatuses])].join("|");
+    return [
+      {
+        machine,
+        command: `curl -sSik${follows} ${rest} | tee /dev/stderr \\\n    | grep -cE '^HTTP/1.1 (${accepted}${follows ? "" : "|30."})'`,
+      },
+    ];
+  }
+  const command = `curl -${request.status === undefined ? "f" : ""}sSikL ${rest}`;
   const expected = ["...", `HTTP/1.1 ${status}`, "..."];
   const loop = `for i in $(seq ${REPEATS}); do ${command}; done \\\n    | grep -c '${status}' # tries the other backends`;
   if (backends === undefined)
@@ -84,7 +100,8 @@ const SUMMARY = `set -o pipefail; summary() { grep -iE \\
 /** A command, so that the output of a run shows it. */
 const GUESS = ": 'Assumed: the real images listen on the ports under `images`.'";
 
-function requestSections({ nodes, requests, backendsDiffer, settings }: LabPlan): Section[] {
+function requestSections(plan: LabPlan): Section[] {
+  const { nodes, requests, settings } = plan;
   const hosts = requests.flatMap(({ host, node }, i) =>
     host === undefined || !isResolvable(host) || requests.findIndex((other) => other.host === host) < i
       ? []
@@ -99,11 +116,7 @@ function requestSections({ nodes, requests, backendsDiffer, settings }: LabPlan)
     },
     ...requests.map((request, i) => ({
       text: `${request.text}:`,
-      steps: [
-        ...(request.before ?? []),
-        ...requestSteps(request, i, backendsDiffer),
-        ...(request.after ?? []),
-      ],
+      steps: [...(request.before ?? []), ...requestSteps(request, i, plan), ...(request.after ?? [])],
     })),
   ];
 }
@@ -120,6 +133,7 @@ export function renderPlan(title: string, plan: LabPlan): string {
     "The client and the nodes share one segment, without a firewall.",
     ...plan.assumptions,
   ];
+  const warnings = plan.warnings.map((text) => ({ machine: "client", command: sh`: ${text}` }));
   const files = [...plan.files].map(([name, text]) =>
     fenced(`${/\.ya?ml$/.test(name) ? "yaml" : "text"} ${name}`, text),
   );
@@ -130,6 +144,10 @@ export function renderPlan(title: string, plan: LabPlan): string {
     ...part("Set-up", [...plan.setup, CAPTURE].flatMap(section)),
     ...part("Requests", plan.requests.length === 0 ? [] : requestSections(plan).flatMap(section)),
     ...part("Inside the cluster", (plan.inside ?? []).flatMap(section)),
+    ...part(
+      "Warnings",
+      section({ text: "These commands only show the warnings in a run.", steps: warnings }),
+    ),
     ...part("Files", files),
   ].join("\n\n")}\n`;
 }

@@ -207,6 +207,7 @@ const CONFIGURATION = {
 export function isConfigured(options: MainOptions, files: Files): boolean {
   const { spec, cmdline: words, env, mounts } = options;
   if (spec.runs === undefined) return false;
+  if (spec.isConfigured) return true;
   const pattern = CONFIGURATION[spec.runs];
   // An empty mounted directory counts too, because the server reads it on each request.
   if (mounts.some(({ target }) => pattern.test(`${target}/`))) return true;

@@ -33,6 +33,8 @@ export interface ImageSpec {
    * runs.
    */
   readonly runs?: "nginx" | "traefik";
+  /** True if the image holds such a configuration. */
+  readonly isConfigured?: boolean;
   /** Interpreters and compilers that the image provides but that are not emulated. */
   readonly languages?: readonly string[];
   /** Files in addition to those of the distribution, by absolute path. */
@@ -44,6 +46,12 @@ export interface ImageSpec {
   /** Image ID: 64 hex digits, the same on every machine. "" until the image table assigns it. */
   readonly id: string;
 }
+
+export type ProxyName = "nginx" | "traefik" | "haproxy";
+
+/** Returns the proxy in an image, if the lab follows its configuration. */
+export const proxyIn = (image: ImageSpec | null): ProxyName | undefined =>
+  image?.runs ?? (image?.cmd[0] === "haproxy" && !image.closed ? "haproxy" : undefined);
 
 /** A container's `--entrypoint` (null for the image's) and the arguments after the image name. */
 export interface CommandLine {

@@ -9,6 +9,10 @@ type Ports = number | readonly number[];
 
 /** An image declaration in a lab file, such as `whoami: { http: 80, udp-echo: 5353 }`. */
 export interface ImageDecl {
+  /** The built-in image that it extends. */
+  readonly from?: string;
+  /** The text of its own files, by absolute path. Null removes a file or directory of the base image. */
+  readonly files?: Readonly<Record<string, string | null>>;
   readonly http?: Ports;
   readonly "udp-echo"?: Ports;
   readonly command?: readonly string[];
@@ -64,12 +68,25 @@ const idOf = (name: string): string => new Prng(0, `image/${name}`).hex(64);
 const portsOf = (ports: Ports): readonly number[] =>
   (typeof ports === "number" ? [ports] : ports).filter((port) => port > 0);
 
+function withFiles(image: ImageSpec, own: NonNullable<ImageDecl["files"]>): ImageSpec {
+  const entries = Object.entries(own);
+  const kept = [...(image.files ?? [])].filter(
+    ([path]) => !entries.some(([other]) => `${path}/`.startsWith(`${other}/`)),
+  );
+  const added = entries.flatMap(([path, text]) => (text === null ? [] : [[path, text] as const]));
+  return { ...image, files: new Map([...kept, ...added]), isConfigured: true };
+}
+
+/** Returns null if the lab file must declare the image. */
+export const builtInImage = (name: string): ImageSpec | null =>
+  findImage(imageTable(), name) ?? registryImage(name);
+
 /** Returns the built-in images merged with those of a lab file, which take precedence. */
 export function imageTable(declared: Readonly<Record<string, ImageDecl>> = {}): ImageTable {
   const table = new Map(Object.entries(BUILT_IN).map(([name, spec]) => [name, { ...spec, id: idOf(name) }]));
   for (const [name, decl] of Object.entries(declared)) {
     const program = name.replace(/^.*\//, "");
-    const base = table.get(name) ?? {
+    const base = (decl.from === undefined ? table.get(name) : builtInImage(decl.from)) ?? {
       ...WHOAMI,
       tcp: [],
       cmd: [`/${program}`],
@@ -80,7 +97,7 @@ export function imageTable(declared: Readonly<Record<string, ImageDecl>> = {}): 
     // A declaration describes ports and commands, and so a database keeps its volume.
     const [, image] = withVolume([withoutHub(name), base]);
     table.set(name, {
-      ...image,
+      ...(decl.files === undefined ? image : withFiles(image, decl.files)),
       ...(http === undefined ? {} : { tcp: portsOf(http) }),
       ...(udp === undefined ? {} : { udp: portsOf(udp) }),
       ...(command === undefined ? {} : { entrypoint: [], cmd: command, servers: base.servers ?? [] }),
@@ -117,6 +134,8 @@ function versionFile(
 
 /** Adjusts an image for its tag: `alpine` tags have the BusyBox commands, and proxies know their version. */
 function forTag(spec: ImageSpec, reference: string): ImageSpec {
+  // The tag of a user's image is not the version of its proxy.
+  if (spec.isConfigured) return spec;
   const file = versionFile(spec, reference);
   const own = file === null ? spec : { ...spec, files: new Map([...(spec.files ?? []), file]) };
   return !own.busybox && /:[^/]*alpine/.test(reference) ? { ...own, busybox: true } : own;
@@ -128,7 +147,8 @@ function forTag(spec: ImageSpec, reference: string): ImageSpec {
  */
 export function findImage(table: ImageTable, reference: string): ImageSpec | null {
   const name = repositoryOf(reference);
-  const named = table.get(name) ?? table.get(withoutHub(name));
+  const named =
+    table.get(withTag(reference.replace(/@.*/, ""))) ?? table.get(name) ?? table.get(withoutHub(name));
   if (named !== undefined) return forTag(named, reference);
   if (!/^[0-9a-f]{4,64}$/.test(reference)) return null;
   const found = [...table.values()].filter(({ id }) => id.startsWith(reference));

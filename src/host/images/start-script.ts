@@ -39,7 +39,8 @@ const HOST_VARIABLES = [
   [/(?<![\w/-])(?:mysql|mariadb)(?:-?admin)? (?![^;&|\n]*(?<= )(?:-h|--host|-S|--socket))/, "MYSQL_HOST"],
 ] as const;
 
-const expanded = (line: string, env: ReadonlyMap<string, string>): string =>
+/** Fills in the variables that have a value. */
+export const expanded = (line: string, env: ReadonlyMap<string, string>): string =>
   line.replace(
     /\$+(?:\{(\w+)\}|\((\w+)\)|(\w+))/g,
     (all, braced, enclosed, bare) => env.get(braced ?? enclosed ?? bare) ?? all,

@@ -11,7 +11,7 @@ import {
 import type { Machine } from "../../host/machine.ts";
 import { fromBase64 } from "../../util/base64.ts";
 import type { Pod } from "../api/pod.ts";
-import type { ContainerSpec, Objects } from "../api/schema.ts";
+import type { ContainerSpec, Objects, PodSpec } from "../api/schema.ts";
 import { DOMAIN } from "../api/settings.ts";
 import type { Store } from "../api/store.ts";
 
@@ -24,8 +24,13 @@ export interface Placement {
 }
 
 /** Returns the entries of a ConfigMap or a Secret. One that is missing counts as empty. */
-function dataOf({ store, pod }: Placement, kind: "ConfigMap" | "Secret", name = ""): Record<string, string> {
-  const object = store.get(kind, pod.namespace, name);
+function dataOf(
+  store: Store,
+  namespace: string | undefined,
+  kind: "ConfigMap" | "Secret",
+  name = "",
+): Record<string, string> {
+  const object = store.get(kind, namespace, name);
   return object === undefined || kind === "ConfigMap" ? (object?.data ?? {}) : secretData(object);
 }
 
@@ -90,18 +95,30 @@ function hostsFile(placement: Placement): string {
   return formatHosts(hostNetwork ? machine.hosts : [own], LOCAL_HOSTS) + aliases.join("");
 }
 
-/** Returns the files of kubelet, and those of the mounted ConfigMaps and Secrets. Other volumes are empty directories. */
-export function filesOf(placement: Placement, { volumeMounts = [] }: ContainerSpec): Map<string, string> {
-  const files = new Map([
+/** Returns the files of kubelet, and those of the container's volumes. */
+export function filesOf(placement: Placement, container: ContainerSpec): Map<string, string> {
+  const { store, pod } = placement;
+  return new Map([
     ["/etc/hostname", `${hostnameOf(placement)}\n`],
     ["/etc/hosts", hostsFile(placement)],
     ["/etc/resolv.conf", resolvConf(placement)],
+    ...volumeFiles(store, pod.namespace, pod.spec, container),
   ]);
+}
+
+/** Returns the files of the mounted ConfigMaps and Secrets. Other volumes are empty directories. */
+export function volumeFiles(
+  store: Store,
+  namespace: string | undefined,
+  { volumes }: PodSpec,
+  { volumeMounts = [] }: ContainerSpec,
+): Map<string, string> {
+  const files = new Map<string, string>();
   for (const { name, mountPath, subPath } of volumeMounts) {
-    const { configMap, secret } = placement.pod.spec.volumes?.find((volume) => volume.name === name) ?? {};
+    const { configMap, secret } = volumes?.find((volume) => volume.name === name) ?? {};
     const data = {
-      ...dataOf(placement, "ConfigMap", configMap?.name),
-      ...dataOf(placement, "Secret", secret?.secretName),
+      ...dataOf(store, namespace, "ConfigMap", configMap?.name),
+      ...dataOf(store, namespace, "Secret", secret?.secretName),
     };
     const items = (configMap ?? secret)?.items ?? Object.keys(data).map((key) => ({ key, path: key }));
     const target = mountPath.replace(/\/$/, "");

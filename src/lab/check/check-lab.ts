@@ -11,6 +11,7 @@ import { distinctSteps } from "../search/cause.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { withCalls } from "./check-calls.ts";
 import { checkConntrackRoom } from "./conntrack-room.ts";
+import { withDeclaredCalls } from "./declared-calls.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "./duties.ts";
 import type { Duty, DutyResult } from "./duty-list.ts";
@@ -91,6 +92,7 @@ function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doub
       scope: "unused",
       warnings: [...limitWarnings(lab), ...lossyQueueWarnings(lab), ...gatewayMtuWarnings(lab)],
     },
+    { duty: "calls", scope: "unused" },
     onlyNew("workloads", checkHostPorts(lab)),
     onlyNew("kernel", checkStaticNeighbours(lab)),
   ];
@@ -128,7 +130,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const met: ReturnType<typeof omissions>[] = [];
   const results = lab.orchestrators.clusters().map(([orchestrator, nodes]) => {
     const invariants = (): CheckResult => withinDumps(lab, orchestrator.check(nodes, family, focus));
-    const { workload, ...result } = invariants();
+    const { workload, ...result } = withDeclaredCalls(lab, orchestrator, invariants);
     if (workload === undefined) return result;
     const whole = withCalls(
       lab,

@@ -9,6 +9,7 @@ export const DUTIES = {
   rate: "no firewall throttles the tunnels between the nodes",
   tables: "each node's tables and rules match the cluster's state",
   services: "containers reach the services, and their DNS server",
+  calls: "each workload reaches the services that its settings name",
   "published-ports": "published ports work on each node",
   egress: "containers reach hosts outside the cluster",
   subnets: "the cluster's subnets overlap no other network, and have free addresses",

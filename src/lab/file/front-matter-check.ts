@@ -22,7 +22,7 @@ import { NAME, NAME_RULE } from "../live/lab-command.ts";
 import { QUANTITIES, type Quantity, segmentOption } from "../live/segment-option.ts";
 import { parseDuration, parseRate } from "../live/units.ts";
 import { ORCHESTRATORS, PROFILES } from "../registry.ts";
-import type { FrontMatter, FrontMatterLocations } from "./front-matter.ts";
+import { type FrontMatter, type FrontMatterLocations, listedCalls } from "./front-matter.ts";
 import { address6In, gateway6Of, ipv6Switch, subnet6Of, subnetText } from "./ipv6-check.ts";
 import { importedMachine, isDeviceName } from "./machine-import.ts";
 import { withGateway } from "./machine-nat.ts";
@@ -101,6 +101,7 @@ export function labSpec(
     profile,
     encryptionNs,
     assumedHarmless: data["assume-harmless"],
+    calls: listedCalls(data),
     guesses: guessesOf(data, locations),
     ...ipv6Switch(data, segments, machines, tunnels, locations),
   };

@@ -7,7 +7,10 @@
 import { type Document, isMap, isNode, isPair, isScalar, parseDocument, visit } from "yaml";
 import * as z from "zod";
 import { MAX_SEGMENT_MTU } from "../../engine/drivers/segment.ts";
+import { builtInImage } from "../../host/images/images.ts";
 import { suggestion } from "../../util/suggestion.ts";
+import { endpointOf } from "../declared/settings.ts";
+import type { ListedCall } from "../lab.ts";
 import { MAX_MACHINES } from "../limits.ts";
 import { ORCHESTRATORS, PROFILE_NAMES } from "../registry.ts";
 import {
@@ -47,7 +50,39 @@ const image = z.strictObject({
   "udp-echo": ports.optional(),
   command: z.array(text).optional(),
   expose: z.array(z.union([port, z.string().regex(/^\d+\/(?:tcp|udp|sctp)$/)])).optional(),
+  from: z
+    .string()
+    .refine((name) => builtInImage(name) !== null, "expected a built-in image, such as `nginx`")
+    .optional(),
+  files: z
+    .record(z.string(), z.string().nullable())
+    .refine(
+      (files) => Object.keys(files).every((path) => path.startsWith("/")),
+      "expected absolute paths as keys",
+    )
+    .optional(),
 });
+
+function serverOf(to: string): Pick<ListedCall, "host" | "port" | "protocol"> | null {
+  const [found] = endpointOf(to.replace(/(?<=:\d+)\/(?:tcp|udp)$/, ""));
+  if (!found?.host || (found.port === null && to.includes(":"))) return null;
+  return { host: found.host, port: found.port, protocol: to.endsWith("/udp") ? "udp" : "tcp" };
+}
+
+const call = z.strictObject({
+  from: z.string(),
+  to: z.string().refine((to) => serverOf(to) !== null, "expected HOST, HOST:PORT or HOST:PORT/udp"),
+  origin: z.string().optional(),
+  optional: z.boolean().optional(),
+});
+
+export const listedCalls = ({ calls }: FrontMatter): ListedCall[] | undefined =>
+  calls?.map(({ from, to, origin = "", optional = false }) => ({
+    from,
+    ...serverOf(to)!,
+    origin,
+    isOptional: optional,
+  }));
 
 const tunnel = z.strictObject({
   type: z.enum(["wireguard"]),
@@ -84,6 +119,7 @@ const schema = z.strictObject({
   ...ORCHESTRATORS.reduce<object>((keys, { syntax }) => Object.assign(keys, syntax.labKeys), {}),
   prompt: z.string().optional(),
   pace: text.optional(),
+  calls: z.array(call).optional(),
   replaced: z.array(REPLACEMENT).optional(),
   undecided: z.array(missingInput).optional(),
   "assume-harmless": z.array(z.string()).optional(),
@@ -249,6 +285,7 @@ export const KNOWN_KEYS: Readonly<Record<string, readonly string[]>> = {
   "segments/*": Object.keys(segment.shape),
   "tunnels/*": Object.keys(tunnel.shape),
   "images/*": Object.keys(image.shape),
+  "calls/*": Object.keys(call.shape),
   sweep: Object.keys(sweepSchema.shape),
   ...Object.fromEntries(ORCHESTRATORS.flatMap(({ syntax }) => Object.entries(syntax.knownKeys))),
 };

@@ -71,6 +71,10 @@ export interface TunnelTopology {
 
 /** What listens in a container image. */
 export interface ImageTopology {
+  /** The built-in image that it extends, such as `nginx:alpine`. */
+  readonly from?: string;
+  /** The text of its own files, by absolute path. Null removes a file or directory of the base image. */
+  readonly files?: Readonly<Record<string, string | null>>;
   readonly http?: number | readonly number[];
   readonly "udp-echo"?: number | readonly number[];
   readonly command?: readonly string[];
@@ -85,6 +89,13 @@ export interface Topology {
   readonly machines: Readonly<Record<string, MachineTopology>>;
   readonly tunnels?: Readonly<Record<string, TunnelTopology>>;
   readonly images?: Readonly<Record<string, ImageTopology>>;
+  /** The calls that `check` makes, to `HOST[:PORT[/udp]]`. Default: those that the running workloads declare. */
+  readonly calls?: readonly {
+    readonly from: string;
+    readonly to: string;
+    readonly origin?: string;
+    readonly optional?: boolean;
+  }[];
   /** The mode of kube-proxy, and the subnets of pods and of Services, such as `10.244.0.0/16`. */
   readonly kubernetes?: {
     readonly proxy?: "iptables" | "nftables";

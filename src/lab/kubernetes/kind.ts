@@ -8,6 +8,7 @@ import { runProbes } from "../check/probe.ts";
 import type { MapService } from "../inventory.ts";
 import type { Lab } from "../lab.ts";
 import type { Orchestrator, OrchestratorKind, PublishedPort } from "../orchestrator.ts";
+import { kubernetesApplications } from "./applications.ts";
 import {
   type Built,
   buildCluster,
@@ -113,6 +114,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       const cluster = command === "kubectl" ? clusterOf(machine) : null;
       return cluster && completeKubectl(cluster, args);
     },
+    applications: () => kubernetesApplications(lab),
     deployment: () => k3sDeployment(lab, builtCluster(lab)),
     check: (nodes, family, focus) => checkCluster(lab, nodes, family, focus),
   };

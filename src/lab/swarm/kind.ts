@@ -25,6 +25,7 @@ import type {
   OrchestratorKind,
   OrchestratorSpec,
 } from "../orchestrator.ts";
+import { swarmApplications } from "./applications.ts";
 import { dockerCommandFault } from "./causes/address-pool.ts";
 import { backendFault } from "./causes/backend.ts";
 import { cleartextFault } from "./causes/docker-rules.ts";
@@ -153,6 +154,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     idleWorkloads: () => idleWorkloadsOf(lab),
     complete: completeDocker,
     check: (nodes, family, focus) => checkSwarm(lab, nodes, family, focus),
+    applications: () => swarmApplications(lab),
     deployment: (history) => swarmDeployment(lab, history),
     checkHosts: (machines, family) =>
       checkHostRules(lab, machines, (name) => dockerReferences(lab, name), family),

@@ -40,6 +40,14 @@ export function serviceOfContainer(
   return replica.services.get(replica.tasks.get(options.labels.get(TASK_LABEL) ?? "")?.serviceId ?? "");
 }
 
+/** Returns the services that have a host name as their name, or as an alias on one of their networks. */
+export function servicesCalled({ replica }: SwarmState, host: string): ServiceObject[] {
+  const wanted = host.toLowerCase().replace(/^tasks\./, "");
+  return [...replica.services.values()].filter(({ spec }) =>
+    [spec.name, ...(spec.task.aliases?.values() ?? [])].flat().some((name) => name.toLowerCase() === wanted),
+  );
+}
+
 export const tasksOf = ({ replica }: SwarmState, { id }: ServiceObject): TaskObject[] =>
   [...replica.tasks.values()].filter(({ serviceId, desired }) => serviceId === id && mayRun(desired));
 

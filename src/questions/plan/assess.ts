@@ -17,7 +17,7 @@ import { sharedAddressObstacles } from "./designs.ts";
 import { freshStartCommand } from "./fresh-start.ts";
 import type { ClusterState } from "./goal.ts";
 import { caveatsOf, changesOf, lossClauses, moveOf, planItems } from "./items.ts";
-import { isExposed, presentLayout } from "./layouts.ts";
+import { exposedNetworks } from "./layouts.ts";
 import { reasonsOf, rootFindings, suspectedReasons } from "./reasons.ts";
 import { distinct, remedyRepair } from "./repairs.ts";
 import { searchPlan, type Unsolved, type Verified } from "./search.ts";
@@ -179,9 +179,7 @@ export interface Assessed extends LabCheck, Assessment {}
 export function assess(examined: Examined, survey: Survey, progress: (text: string) => void): Assessed {
   const { check, mesh, deployment } = survey;
   const { findings, verdict } = check;
-  const exposure = exposureWarnings(
-    deployment && isExposed(presentLayout(deployment)) ? deployment.plainNetworks : [],
-  );
+  const exposure = exposureWarnings(exposedNetworks(examined.lab, deployment));
   if (verdict !== "false") {
     const plan =
       verdict === "true"

@@ -17,7 +17,7 @@ import { needsDaemon, RECOVERY_S, type Recheck, type Trial } from "../repair/tri
 import { settle } from "../start.ts";
 import { entrancesOf } from "./entrances.ts";
 import { completedPlan, moveOf, withChanges } from "./items.ts";
-import { isExposed, presentLayout } from "./layouts.ts";
+import { exposedNetworks } from "./layouts.ts";
 import { rootFindings } from "./reasons.ts";
 import { distinct, type Repair, remedyRepair } from "./repairs.ts";
 import { positionsOf } from "./sites.ts";
@@ -174,8 +174,7 @@ export class ClusterGoal implements Goal<ClusterState> {
       lacksDoor: false,
       choices,
       further: restart === undefined ? [] : [{ ...stale[0], changes: [restart] }],
-      plainNetworks:
-        deployment !== null && isExposed(presentLayout(deployment)) ? deployment.plainNetworks : [],
+      plainNetworks: exposedNetworks(lab, deployment),
     };
   }
 

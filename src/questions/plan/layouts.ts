@@ -2,6 +2,7 @@
 
 import type { Deployment, Layout, Member, NodeAddresses } from "../../lab/check/deployment.ts";
 import { contains, isPrivate, isTunnelDevice } from "../../lab/diagnosis/underlay.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { type Position, type Positions, sharesAddress } from "./sites.ts";
 
 /** The disruption of a change, in units of one worker that joins again. */
@@ -102,6 +103,12 @@ export const isExposed = ({ addresses, transport }: Layout): boolean =>
   transport.protocol === "vxlan" &&
   addresses.size > 1 &&
   [...addresses.values()].some(({ dataPath }) => !isPrivate(dataPath));
+
+/** Returns the networks that cross the internet unencrypted. The only segment of a lab is a LAN, whatever its addresses. */
+export const exposedNetworks = ({ spec }: Lab, deployment: Deployment | null): readonly string[] =>
+  deployment !== null && spec.segments.length > 1 && isExposed(presentLayout(deployment))
+    ? deployment.plainNetworks
+    : [];
 
 /** Reports whether the operator meant the cluster to run in a VPN, which a plan must then not leave. */
 export function isMeantForTunnel({ members }: Deployment, positions: Positions): boolean {

@@ -22,6 +22,11 @@ const TOP: Descriptions = {
   kubernetes: ["map", "None", "The settings of the [Kubernetes cluster](kubernetes.md#the-lab-file)."],
   pins: ["map", "None", "[Overrides](#pins) for random outcomes."],
   prompt: ["machine name", "None", "The machine for commands whose prompt names none."],
+  calls: [
+    "list",
+    "Those of the running workloads",
+    "The [declared calls](inputs.md#declared-calls) that `check` makes. Each has `from` (a service, or `WORKLOAD[.NAMESPACE]`) and `to` (`HOST[:PORT[/udp]]`). `origin` labels it, and `optional: true` makes its failure a warning.",
+  ],
   replaced: [
     "list",
     "None",
@@ -128,6 +133,12 @@ const IMAGE: Descriptions = {
   "udp-echo": ["port or list", "None", "The ports of the UDP echo server."],
   command: ["list", "The declared servers", "The command that a container starts with."],
   expose: ["list", "None", "The ports that `docker run -P` publishes, such as `[80, 53/udp]`."],
+  from: ["image", "None", "The built-in image that it extends, such as `nginx:alpine`."],
+  files: [
+    "map",
+    "None",
+    "The text of its own files, by absolute path. `null` removes a file or directory of the base image.",
+  ],
 };
 
 const SECTIONS: Readonly<Record<string, readonly [readonly string[], Descriptions]>> = {

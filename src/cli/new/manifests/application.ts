@@ -1,4 +1,5 @@
 /** Reads the Kubernetes objects of a file or a directory tree, and names what it leaves out. */
+
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
@@ -10,17 +11,21 @@ import {
   parseManifests,
   sortedJson,
 } from "../../../kube/api/manifest.ts";
-import type { KubeObject, PodSpec, Service } from "../../../kube/api/schema.ts";
+import type { ContainerSpec, KubeObject, PodSpec, Service } from "../../../kube/api/schema.ts";
 import { type Labels, matches } from "../../../kube/api/selector.ts";
 import { Store } from "../../../kube/api/store.ts";
+import { servicesCalled } from "../../../lab/kubernetes/applications.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { FileError } from "../../failure.ts";
 import { readText, withFileErrors } from "../../io/files.ts";
+import type { BuiltImage } from "../build/image.ts";
 import { valuesIn, withoutValues } from "../invalid-file.ts";
 import type { Input } from "../plan.ts";
 import { createdByCluster } from "./exported.ts";
 
 const MAX_FILES = 1000;
+/** The files of tools that create clusters look like manifests. */
+const TOOL_CONFIG = /^apiVersion: *(?:kind\.x-k8s\.io|k3d\.io|eksctl\.io|skaffold)\//m;
 const RENDER = "pass the output of `helm template` or `kubectl kustomize` to --from";
 
 /** The pods of a workload, or a single pod. */
@@ -50,6 +55,10 @@ export class Application {
   readonly copies: string[] = [];
   readonly assumptions = new Set<string>();
   readonly doubts: Doubt[] = [];
+  readonly warnings: string[] = [];
+  readonly built = new Map<ContainerSpec, BuiltImage>();
+  /** The objects whose manifests name no namespace. */
+  readonly unplaced = new Set<KubeObject>();
   private readonly paths: string[] = [];
 
   /** Throws FileError. */
@@ -88,6 +97,28 @@ export class Application {
     );
   }
 
+  /** Returns the ports of a pod to which its Services lead. */
+  targetPortsOf(pod: Template): number[] {
+    const named = pod.spec.containers.flatMap(({ ports = [] }) => ports);
+    return this.store
+      .list("Service")
+      .filter((one) => this.selectedBy(one).includes(pod))
+      .flatMap(({ spec }) => spec.ports ?? [])
+      .flatMap(({ port, targetPort }) =>
+        typeof targetPort === "string"
+          ? (named.find(({ name }) => name === targetPort)?.containerPort ?? [])
+          : targetPort || port,
+      );
+  }
+
+  /** Returns the Service that a name resolves to in a pod. */
+  resolve({ owner }: Template, host: string): Service | undefined {
+    return servicesCalled(this.store, host).find(
+      ({ metadata: { name, namespace } }) =>
+        namespace === owner.metadata.namespace || host.includes(`${name}.${namespace}`),
+    );
+  }
+
   private walk(directory: string): void {
     const entries = readdirSync(directory, { withFileTypes: true }).sort((a, b) =>
       a.name < b.name ? -1 : 1,
@@ -117,7 +148,7 @@ export class Application {
         );
       return null;
     }
-    if (!/\b(?:apiVersion|kind)["']? *:/.test(text)) return null;
+    if (!/\b(?:apiVersion|kind)["']? *:/.test(text) || TOOL_CONFIG.test(text)) return null;
     const remedy = /\{\{|\$\{/.test(text)
       ? `fill in its placeholders, or ${RENDER}`
       : "correct or remove the file";
@@ -145,6 +176,7 @@ export class Application {
     try {
       const object = manifest.read();
       const { kind, metadata } = object;
+      if (metadata.namespace === undefined) this.unplaced.add(object);
       metadata.namespace = kindOf(object).isNamespaced ? (metadata.namespace ?? "default") : undefined;
       const old = this.store.find(object);
       if (

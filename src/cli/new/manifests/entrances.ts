@@ -27,19 +27,20 @@ export const kubectl = (namespace: string | undefined, rest: string, expected?: 
   ...(expected && { expected }),
 });
 
-const hasProxy = (pods: readonly Template[]): boolean =>
-  pods.some(({ spec }) => spec.containers.some(isProxy));
+const hasProxy = (app: Application, pods: readonly Template[]): boolean =>
+  pods.some(({ spec }) => spec.containers.some((one) => isProxy(app, one)));
 const isTls = (port: number, name = ""): boolean => port === 443 || name.startsWith("https");
 
 /** A stand-in server answers plain HTTP on all of its TCP ports. */
 function schemeOf(
+  app: Application,
   pods: readonly Template[],
   protocol: string,
   port: number,
   name?: string,
 ): Request["scheme"] {
   if (protocol === "UDP") return "udp";
-  return hasProxy(pods) && isTls(port, name) ? "https" : "http";
+  return hasProxy(app, pods) && isTls(port, name) ? "https" : "http";
 }
 
 export class Entrances {
@@ -80,7 +81,7 @@ export class Entrances {
         else
           this.requests.push({
             text,
-            scheme: schemeOf([pod], protocol, port, name),
+            scheme: schemeOf(app, [pod], protocol, port, name),
             node: this.nodeOf(pod),
             port,
           });
@@ -129,7 +130,7 @@ export class Entrances {
     const winner = routes.find((other) => routeMatches(other, host, path)) ?? route;
     if (/[(*$[?]/.test(path))
       undecided(`the paths of ${title} are patterns, which the built-in Traefik takes literally`);
-    else if (port !== undefined && isTls(port.port, port.name) && !hasProxy(app.selectedBy(service!)))
+    else if (port !== undefined && isTls(port.port, port.name) && !hasProxy(app, app.selectedBy(service!)))
       undecided(`Traefik sends TLS to ${titleOf(service!)}, whose stand-in server has none`);
     else if (winner !== route && pathType !== "Default")
       app.assumptions.add(`Several rules match ${host}${path}, and that of ${titleOf(winner.ingress)} wins.`);
@@ -182,7 +183,7 @@ export class Entrances {
     for (const [i, { port, nodePort, protocol, name }] of (spec.ports ?? []).entries()) {
       const request = {
         text: `Port ${port} of ${titleOf(service)} (${spec.type})`,
-        scheme: schemeOf(pods, protocol, port, name),
+        scheme: schemeOf(this.app, pods, protocol, port, name),
       };
       this.requests.push(...addresses.map((address) => ({ ...request, node: address, port })));
       if (spec.type === "NodePort")
@@ -218,7 +219,7 @@ export class Entrances {
           ? declared.find((one) => one.name === targetPort)?.containerPort
           : targetPort;
       const port = (spec.clusterIP === "None" && target) || own;
-      const overTcp = hasProxy(pods)
+      const overTcp = hasProxy(this.app, pods)
         ? sh`nc -zv -w 5 ${name} ${port}`
         : sh`curl -sS -m 5 ${name}:${port} | grep -E 'RemoteAddr|client_address'`;
       const command =

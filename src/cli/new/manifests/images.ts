@@ -1,11 +1,20 @@
 /** Declares the ports of unknown images. A Service counts only if the pod names no port, so a wrong targetPort stays wrong. */
+
 import { guessPorts } from "../../../host/images/guessed-ports.ts";
-import type { ImageSpec } from "../../../host/images/image-spec.ts";
-import { assumedImage, type ImageDecl, registryImage, repositoryOf } from "../../../host/images/images.ts";
+import { type ImageSpec, proxyIn } from "../../../host/images/image-spec.ts";
+import {
+  assumedImage,
+  builtInImage,
+  type ImageDecl,
+  registryImage,
+  repositoryOf,
+} from "../../../host/images/images.ts";
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../../kube/api/schema.ts";
+import { declaredVariables } from "../../../lab/kubernetes/applications.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { builtInImage, proxyIn, runsOwnProgram, standInDoubts } from "../images.ts";
+import { proxyImages } from "../build/image.ts";
+import { runsOwnProgram, standInDoubts, unexposedDoubts } from "../images.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 
 interface Port {
@@ -19,8 +28,9 @@ function knownImage({ image }: ContainerSpec): ImageSpec | null {
   return found !== null && runsOwnProgram(found, image) ? null : found;
 }
 
-/** Reports whether the lab runs the container's server with a mounted configuration. */
-export function isProxy(container: ContainerSpec): boolean {
+/** Reports whether the lab runs the container's server with its configuration. */
+export function isProxy({ built }: Application, container: ContainerSpec): boolean {
+  if (built.get(container)?.proxy !== undefined) return true;
   return container.volumeMounts !== undefined && proxyIn(knownImage(container)) !== undefined;
 }
 
@@ -76,7 +86,7 @@ function listenersOf(app: Application, { owner }: Template, container: Container
     );
   const known = knownImage(container);
   if (!isController && proxyIn(known) === undefined && named.length > 0)
-    app.doubts.push(...standInDoubts(repositoryOf(container.image)));
+    app.doubts.push(...standInDoubts(container.image, app.built.get(container)));
   if (known !== null) {
     const defaults = [...known.tcp.map(tcp), ...known.udp.map((port) => ({ port, protocol: "UDP" }))];
     const isGuess = known.closed && known.runs === undefined;
@@ -103,9 +113,30 @@ function listenersOf(app: Application, { owner }: Template, container: Container
   return { container, isGuess: true, isDeclared: true, ports: [...named, ...probed, ...variable, ...argued] };
 }
 
+/** Adds what a container's Dockerfile shows. */
+function builtListeners(app: Application, pod: Template, container: ContainerSpec): Listeners {
+  const { stage, proxy } = app.built.get(container) ?? {};
+  if (proxy !== undefined) return { container, ports: [], isGuess: false, isDeclared: false };
+  const found = listenersOf(app, pod, container);
+  if (stage === undefined) return found;
+  const env = declaredVariables(app.store, pod.owner.metadata.namespace, container, true);
+  const argv = [...(container.command ?? []), ...(container.args ?? [])];
+  const targets = containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : [];
+  app.doubts.push(...unexposedDoubts(titleOf(pod.owner), stage, targets, { env, argv }));
+  // `containerPort` is only documentation too, and may be the one that is wrong.
+  const exposed = stage.exposed.filter(({ port }) => found.ports.length > 0 && targets.includes(port));
+  return {
+    ...found,
+    ports: [
+      ...found.ports,
+      ...exposed.map(({ port, protocol }) => ({ port, protocol: protocol.toUpperCase() })),
+    ],
+  };
+}
+
 export function declareImages(app: Application): Record<string, ImageDecl> {
   const pods = new Map(
-    app.templates.map((pod) => [pod, containersOf(pod.spec).map((one) => listenersOf(app, pod, one))]),
+    app.templates.map((pod) => [pod, containersOf(pod.spec).map((one) => builtListeners(app, pod, one))]),
   );
   const portless = new Set(
     [...pods.values()].flat().filter(({ isDeclared, ports }) => isDeclared && ports.length === 0),
@@ -116,7 +147,7 @@ export function declareImages(app: Application): Record<string, ImageDecl> {
         const [port, all] = [targetPort || own, pods.get(pod)!];
         if (
           typeof port === "string" ||
-          all.some(({ ports, container }) => isProxy(container) || !lacks(ports, { port, protocol }))
+          all.some(({ ports, container }) => isProxy(app, container) || !lacks(ports, { port, protocol }))
         )
           continue;
         if (portless.has(all[0])) {
@@ -143,7 +174,11 @@ export function declareImages(app: Application): Record<string, ImageDecl> {
       );
   }
   const byImage = groupBy([...pods.values()].flat(), ({ container }) => repositoryOf(container.image));
-  return Object.fromEntries(byImage.flatMap((uses) => declarationOf(app, uses)));
+  const built = [...app.built].map(([{ image }, one]) => [image, one] as const);
+  return {
+    ...Object.fromEntries(byImage.flatMap((uses) => declarationOf(app, uses))),
+    ...proxyImages(built, app.doubts),
+  };
 }
 
 /** A declared image has the same ports in all of its containers, and runs their scripts. An unknown one does neither. */

@@ -1,5 +1,6 @@
 /** Plans a lab around Kubernetes manifests. */
 
+import { dirname } from "node:path";
 import { KINDS, kindOf } from "../../../kube/api/kinds.ts";
 import { isMapping } from "../../../kube/api/manifest.ts";
 import { isPassive } from "../../../kube/control/custom-resources.ts";
@@ -7,9 +8,11 @@ import { SYSTEM_NAMESPACES } from "../../../kube/control/system-objects.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
 import { FileError } from "../../failure.ts";
+import { callsKey } from "../calls.ts";
 import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
 import { Application, titleOf } from "./application.ts";
-import { callSections } from "./calls.ts";
+import { readBuilds } from "./builds.ts";
+import { callSections, keepsRunning, podCalls } from "./calls.ts";
 import { addressRanges, placeNodes } from "./cluster.ts";
 import { Entrances, kubectl } from "./entrances.ts";
 import { declareImages, isProxy } from "./images.ts";
@@ -32,6 +35,19 @@ function* referencesIn(
       };
 }
 
+function noteStandIns({ assumptions, copies }: Application, hasPolicies: boolean): void {
+  assumptions.add(
+    `The cluster runs flannel and kube-proxy${hasPolicies ? ", and enforces NetworkPolicy objects" : ""}.`,
+  );
+  assumptions.add(
+    "A server that answers every HTTP request stands in for each application, on the ports of its image.",
+  );
+  if (copies.length > 0)
+    assumptions.add(
+      "Manifests that the lab cannot apply in place are copied below, with placeholders for the values that packets do not need.",
+    );
+}
+
 function noteOmissions(app: Application): void {
   const { store, assumptions } = app;
   for (const { owner, spec } of app.templates)
@@ -40,7 +56,7 @@ function noteOmissions(app: Application): void {
       assumptions.add(
         `The ${kind} ${name} exists, although no manifest defines it. Without it, pods would not start.`,
       );
-      if (isMounted && kind === "ConfigMap" && spec.containers.some(isProxy))
+      if (isMounted && kind === "ConfigMap" && spec.containers.some((one) => isProxy(app, one)))
         app.doubt("skipped", `${titleOf(owner)} mounts the missing ConfigMap ${name}`, "add its manifest");
     }
   for (const { metadata, spec } of store.list("Ingress")) {
@@ -113,17 +129,10 @@ export function readManifests(input: Input): LabPlan | null {
     throw new FileError(`${doubts[0].what}; ${doubts[0].remedy}`);
   }
   const hasPolicies = store.list("NetworkPolicy").length > 0;
-  assumptions.add(
-    `The cluster runs flannel and kube-proxy${hasPolicies ? ", and enforces NetworkPolicy objects" : ""}.`,
-  );
-  assumptions.add(
-    "A server that answers every HTTP request stands in for each application, on the ports of its image.",
-  );
-  if (copies.length > 0)
-    assumptions.add(
-      "Manifests that the lab cannot apply in place are copied below, with placeholders for the values that packets do not need.",
-    );
+  noteStandIns(app, hasPolicies);
   const nodes = placeNodes(app);
+  readBuilds(app, input.text === null ? input.path : dirname(input.path));
+  const calls = podCalls(app);
   const images = declareImages(app);
   noteOmissions(app);
   doubtWaits(app);
@@ -146,14 +155,20 @@ export function readManifests(input: Input): LabPlan | null {
   return {
     orchestrator: "kubernetes",
     nodes: [...nodes.keys()],
-    settings: { kubernetes, ...(Object.keys(images).length > 0 && { images }) },
+    settings: {
+      kubernetes,
+      ...(Object.keys(images).length > 0 && { images }),
+      calls: callsKey(calls.filter(({ pod }) => keepsRunning(pod))),
+    },
+    warnings: app.warnings,
+    ownStatuses: [...app.built.values()].flatMap(({ proxy }) => proxy?.statuses ?? []),
     assumptions: [...assumptions],
     files: allowedFiles(new Map(copies.length > 0 ? [[COPY, copies.join("---\n")]] : [])),
     inPlace: app.names,
     setup: [...deployment(app, nodes), ...startupWait(app), ...setup],
     requests,
     backendsDiffer: hasPolicies || store.list("Service").some((one) => app.selectedBy(one).length > 1),
-    inside: [...inside, ...(hasPolicies ? callSections(app) : [])],
+    inside: [...inside, ...callSections(calls)],
     doubts,
   };
 }

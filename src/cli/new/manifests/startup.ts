@@ -1,6 +1,6 @@
 /** Finds what pods wait for before they listen: time, which the lab lets pass, and servers that may be missing. */
 
-import { type ImageDecl, repositoryOf } from "../../../host/images/images.ts";
+import { builtInImage, type ImageDecl, repositoryOf } from "../../../host/images/images.ts";
 import {
   awaitedIn,
   type Call,
@@ -15,8 +15,9 @@ import {
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../../kube/api/schema.ts";
 import { variablesOf } from "../../../kube/node/environment.ts";
-import { dictOf, listOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
-import { builtInImage, deadlockDoubt, isStockNginx, missingPageDoubts } from "../images.ts";
+import { declaredVariables } from "../../../lab/kubernetes/applications.ts";
+import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
+import { deadlockDoubt, isStockNginx, missingPageDoubts } from "../images.ts";
 import type { Section } from "../plan.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 
@@ -26,24 +27,11 @@ const configData = ({ store }: Application, { owner }: Template, name: unknown):
   (typeof name === "string" ? store.get("ConfigMap", owner.metadata.namespace, name)?.data : undefined) ?? {};
 
 /** Returns a container's variables, with those from ConfigMaps. Secrets stay out of the lab file. */
-function variablesIn(app: Application, pod: Template, container: ContainerSpec): Map<string, string> {
-  const { envFrom, env } = dictOf(container);
-  const imported = listOf(envFrom)
-    .map(dictOf)
-    .flatMap(({ configMapRef, prefix = "" }) =>
-      Object.entries(configData(app, pod, dictOf(configMapRef).name)).map(
-        ([key, value]) => [`${prefix}${key}`, value] as const,
-      ),
-    );
-  const selected = listOf(env)
-    .map(dictOf)
-    .flatMap(({ name, valueFrom }) => {
-      const reference = dictOf(dictOf(valueFrom).configMapKeyRef);
-      const value = configData(app, pod, reference.name)[String(reference.key)];
-      return typeof value === "string" ? [[String(name), value] as const] : [];
-    });
-  return new Map([...imported, ...selected, ...variablesOf(container)]);
-}
+const variablesIn = (
+  { store }: Application,
+  { owner }: Template,
+  container: ContainerSpec,
+): Map<string, string> => declaredVariables(store, owner.metadata.namespace, container, false);
 
 /** The name of a Service, or of one of its pods, resolves. */
 function isDefined({ store }: Application, { owner }: Template, { host, port }: Call): boolean {
@@ -96,7 +84,7 @@ export function doubtCircularWaits(app: Application): void {
   if (stuck.length > 0) app.doubts.push(deadlockDoubt(stuck.map(({ owner }) => titleOf(owner))));
 }
 
-const probesOf = (one: ContainerSpec) => [one.startupProbe, one.readinessProbe, one.livenessProbe];
+export const probesOf = (one: ContainerSpec) => [one.startupProbe, one.readinessProbe, one.livenessProbe];
 const execLineOf = (probe: unknown): string => textsOf(dictOf(dictOf(probe).exec).command).join(" ");
 
 const isStock = ({ image, volumeMounts, command, args, workingDir, lifecycle }: ContainerSpec): boolean =>

@@ -1,36 +1,19 @@
 /** Finds the ports, host names and paths in the configuration of nginx and HAProxy. */
 
+import { nginxView } from "../../../lab/declared/upstreams.ts";
 import { parametersOf, type Section, sectionsOf } from "../../../userland/servers/haproxy/config.ts";
-import { substituted } from "../../../userland/servers/nginx/files.ts";
 import { type Location, serverOf } from "../../../userland/servers/nginx/locations.ts";
 import { newScope, own, settingOf } from "../../../userland/servers/nginx/scope.ts";
-import { type ConfigFiles, type Directive, readConfig } from "../../../userland/servers/nginx/syntax.ts";
+import { type Directive, readConfig } from "../../../userland/servers/nginx/syntax.ts";
 import { UsageError } from "../../../util/errors.ts";
-import { fnmatch } from "../../../util/fnmatch.ts";
 import type { Service } from "./load.ts";
-import type { Route } from "./routes.ts";
+import { type Route, textsByTarget } from "./routes.ts";
 
 /** A server of nginx or a frontend of HAProxy. */
 interface Site {
   readonly listeners: readonly { readonly address: string; readonly isSecure: boolean }[];
   readonly hosts: readonly string[];
   readonly paths: readonly string[];
-}
-
-/** Ends a cycle of includes. */
-const MAX_INCLUDES = 500;
-
-/** An included file that the stack does not mount belongs to the image, and counts as empty. */
-function nginxFiles({ files, env }: Service): ConfigFiles {
-  const texts = new Map(files.map(({ target, text }) => [target, substituted(text, env)]));
-  let reads = 0;
-  return {
-    baseDir: "/etc/nginx/",
-    read: (name) => (reads++ > MAX_INCLUDES ? null : (texts.get(name) ?? "")),
-    glob: (pattern) => [...texts.keys()].filter((name) => fnmatch(pattern, name)),
-    isDirectory: () => false,
-    mtimeNs: () => 0,
-  };
 }
 
 const forwards = ({ name, block }: Directive): boolean =>
@@ -73,7 +56,8 @@ const isHostName = (name: string): boolean =>
 
 function sitesIn(service: Service, { target, text }: Service["files"][number]): Site[] {
   try {
-    if (service.proxy === "nginx") return readConfig(target, nginxFiles(service)).flatMap(nginxSites);
+    if (service.proxy === "nginx")
+      return readConfig(target, nginxView(textsByTarget(service), service.env)).flatMap(nginxSites);
     return sectionsOf(text, target, service.env).map(haproxySite);
   } catch (error) {
     // If the proxy reads this file, it reports the error when the lab runs.

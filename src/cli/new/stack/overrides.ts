@@ -71,7 +71,12 @@ const SCRIPT = /\.(?:sh|py|js)\b|\b(?:npm|yarn|pip|apk|apt-get) /;
 const argvOf = ({ keys }: Service): string[] => [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
 export const commandLineOf = (service: Service): string => argvOf(service).join(" ");
 
-function rewritesOf(service: Service, isStandIn: boolean, assumesCheck: boolean): Rewrite[] {
+function rewritesOf(
+  service: Service,
+  isStandIn: boolean,
+  assumesCheck: boolean,
+  isClient: boolean,
+): Rewrite[] {
   const { keys, proxy, ports } = service;
   const argv = argvOf(service);
   const line = argv.join(" ");
@@ -80,7 +85,15 @@ function rewritesOf(service: Service, isStandIn: boolean, assumesCheck: boolean)
     // A database keeps its command, which selects its keepalives and idle timeout.
     if (/^[^-]/.test(argv[0] ?? "") && !isDatabase(argv[0]))
       rewrites.push(delaysStart(line) ? REWRITES.delay : REWRITES.command);
-  } else if (proxy === undefined && ports.length === 0 && SCRIPT.test(line)) rewrites.push(REWRITES.script);
+  } else if (proxy === undefined && ports.length === 0 && (isClient || SCRIPT.test(line)))
+    rewrites.push(REWRITES.script);
+  if (service.replacedProxy !== undefined)
+    rewrites.push({
+      what: "the proxy",
+      instead: "a stand-in answers",
+      effect: "none",
+      keys: { image: keys.image },
+    });
   if (assumesCheck) rewrites.push(REWRITES.check);
   if (!/^(?:json-file|local|none)$/.test(String(dictOf(keys.logging).driver ?? "local")))
     rewrites.push(REWRITES.logging);
@@ -98,16 +111,17 @@ function keysOf(rewrites: readonly Rewrite[]): Record<string, unknown> {
   };
 }
 
-/** Returns a second Compose file and what it replaces, or null if none is needed. */
+/** Returns a second Compose file and what it replaces, or null if none is needed. `isClient` selects the commands that could end before the lab makes their calls. */
 export function overridesOf(
   { written, compose, services }: Stack,
   isStandIn: (service: Service) => boolean,
   assumedChecks: readonly Service[],
+  isClient: (service: Service) => boolean,
 ): { text: string; replaced: Replacement[] } | null {
   const changed = services
     .map((one) => ({
       name: one.name,
-      rewrites: rewritesOf(one, isStandIn(one), assumedChecks.includes(one)),
+      rewrites: rewritesOf(one, isStandIn(one), assumedChecks.includes(one), isClient(one)),
     }))
     .filter(({ rewrites }) => rewrites.length > 0);
   const volumes = [...compose.volumes]

@@ -1,4 +1,5 @@
 /** Plans a lab around a Swarm stack file. */
+
 import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { stringify } from "yaml";
 import { repositoryOf } from "../../../host/images/images.ts";
@@ -13,12 +14,16 @@ import { escapeRegex } from "../../../util/escape-regex.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
 import { FileError } from "../../failure.ts";
 import { withFileErrors } from "../../io/files.ts";
+import { callsKey } from "../calls.ts";
 import { valuesIn, withoutValues } from "../invalid-file.ts";
 import { type Input, type LabPlan, nodeAddress, type Section, sh } from "../plan.ts";
 import { oneLine } from "../render.ts";
+import { withBuilds } from "./builds.ts";
+import { callSections, callsOf, type ServiceCall, serviceCalls } from "./calls.ts";
 import { assumedChecks } from "./health.ts";
 import { declareImages } from "./images.ts";
 import { loadStack, readEnv, type Service, type Stack } from "./load.ts";
+import { hasName } from "./names.ts";
 import { commandLineOf, OVERRIDES, overridesOf } from "./overrides.ts";
 import { place } from "./placement.ts";
 import { requestsTo } from "./requests.ts";
@@ -33,6 +38,7 @@ export interface Draft {
   readonly name: string;
   readonly nodes: string[];
   readonly assumptions: string[];
+  readonly warnings: string[];
   readonly files: Map<string, string>;
   readonly inPlace: string[];
   readonly setup: Section[];
@@ -44,7 +50,11 @@ export interface Draft {
 function addFiles({ stack, files, inPlace, assumptions }: Draft, { path, nameInLab }: Input): string {
   const envFilesOf = ({ keys }: Service): string[] =>
     textsOf(keys.env_file).flatMap((name) => (name.startsWith("/") ? [] : resolve(dirname(path), name)));
-  const copies = new Map(stack.services.flatMap((one) => one.files).map((file) => [file.path, file.text]));
+  const copies = new Map(
+    stack.services
+      .flatMap((one) => one.files)
+      .flatMap((file) => (file.path === null ? [] : [[file.path, file.text]])),
+  );
   if ([path, dirname(path), ...copies.keys()].every((file) => nameInLab(file) !== null)) {
     const others = [...copies.keys(), ...stack.services.flatMap(envFilesOf)];
     const name = `${nameInLab(dirname(path))}/${basename(path)}`;
@@ -144,6 +154,9 @@ function stackName({ compose, services }: Stack): string {
       ...traefikLabels(one).map((pair) => pair.join("=")),
       ...textsOf(one.keys.command),
       configText(one),
+      ...callsOf(one).flatMap(({ host, isOptional }) =>
+        isOptional || services.some((other) => hasName(other, host, "")) ? [] : `//${host}`,
+      ),
     ])
     .join("\n");
   const own = ["default", ...compose.networks.keys(), ...compose.services.keys()];
@@ -155,13 +168,24 @@ function stackName({ compose, services }: Stack): string {
   return [...text.matchAll(pattern)].find(([full]) => !declared.includes(full))?.[1] ?? "app";
 }
 
-function deployWithStandIns(draft: Draft, input: Input, images: Record<string, ImageTopology>): void {
+function deployWithStandIns(
+  draft: Draft,
+  input: Input,
+  images: Record<string, ImageTopology>,
+  calls: readonly ServiceCall[],
+): void {
   const { stack, assumptions } = draft;
   const files = [addFiles(draft, input)];
-  const isDeclared = ({ keys }: Service) => Object.hasOwn(images, repositoryOf(String(keys.image)));
+  const isDeclared = ({ keys, built }: Service) =>
+    built?.proxy !== undefined || Object.hasOwn(images, repositoryOf(String(keys.image)));
   const isStandIn = (one: Service) => one.proxy === undefined && (one.image?.closed || isDeclared(one));
   const checks = assumedChecks(draft, files[0], input, isDeclared);
-  const overrides = overridesOf(stack, isStandIn, checks);
+  const isClient = (one: Service): boolean =>
+    one.image?.tcp.length === 0 &&
+    calls.some(({ caller }) => caller === one) &&
+    !calls.some(({ server }) => server === one) &&
+    traefikLabels(one).length === 0;
+  const overrides = overridesOf(stack, isStandIn, checks, isClient);
   for (const service of stack.services) {
     if (isStandIn(service)) draft.doubts.push(...waitDoubts(service, draft));
     if (isStandIn(service) || service.image?.closed || checks.includes(service))
@@ -180,30 +204,8 @@ function deployWithStandIns(draft: Draft, input: Input, images: Record<string, I
   addDeployment(draft, files);
 }
 
-function planStack(input: Input, stack: Stack): LabPlan {
-  const assumptions = [
-    "Only nginx, HAProxy and Traefik follow their configuration. Other programs, including databases, answer HTTP and echo UDP on their usual ports or on those under images.",
-  ];
-  const draft: Draft = {
-    stack,
-    name: stackName(stack),
-    nodes: [],
-    assumptions,
-    files: new Map(),
-    inPlace: [],
-    setup: [],
-    replaced: [],
-    doubts: [],
-  };
-  const images = declareImages(draft);
-  deployWithStandIns(draft, input, images);
-  const services = [...stack.services];
-  const dynamic = traefikConfig(services, draft.doubts);
-  if (
-    dynamic.routers.size + dynamic.tcpRouters.size > 0 &&
-    !services.some(({ keys }) => /traefik$/.test(repositoryOf(String(keys.image))))
-  )
-    services.push(addTraefik(draft, dynamic));
+function addStartup(draft: Draft): void {
+  const { services } = draft.stack;
   const intervalsNs = services.map(({ keys }) =>
     keys.healthcheck ? (durationOf(dictOf(keys.healthcheck).interval) ?? 30e9) : 0,
   );
@@ -219,7 +221,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
         machine: draft.nodes[0],
         command: "docker service ls --format '{{.Replicas}} {{.Name}} {{.Ports}}'",
       },
-      ...stack.services
+      ...services
         .filter(({ proxy }) => proxy !== undefined)
         .map(({ name }) => ({
           machine: draft.nodes[0],
@@ -227,14 +229,52 @@ function planStack(input: Input, stack: Stack): LabPlan {
         })),
     ],
   });
+}
+
+function planStack(input: Input, stack: Stack): LabPlan {
+  const assumptions = [
+    "Only nginx, HAProxy and Traefik follow their configuration. Other programs, including databases, answer HTTP and echo UDP on their usual ports or on those under images.",
+  ];
+  const draft: Draft = {
+    stack,
+    name: stackName(stack),
+    nodes: [],
+    assumptions,
+    warnings: [...stack.warnings],
+    files: new Map(),
+    inPlace: [],
+    setup: [],
+    replaced: [],
+    doubts: [],
+  };
+  const calls = serviceCalls(draft);
+  const images = declareImages(draft, calls);
+  deployWithStandIns(draft, input, images, calls);
+  const services = [...stack.services];
+  const dynamic = traefikConfig(services, draft.doubts);
+  if (
+    dynamic.routers.size + dynamic.tcpRouters.size > 0 &&
+    !services.some(
+      ({ keys, proxy }) => proxy === "traefik" || /traefik$/.test(repositoryOf(String(keys.image))),
+    )
+  )
+    services.push(addTraefik(draft, dynamic));
+  addStartup(draft);
   const requests = services.flatMap((service) => requestsTo(service, dynamic, draft));
-  if (requests.length === 0)
+  if (requests.length + calls.length === 0)
     draft.doubts.push({
       kind: "skipped",
       what: "the stack has no published port or Traefik router to test",
       remedy: "add a request to the lab",
     });
-  return { ...draft, orchestrator: "docker", settings: { profile: "docker-29", images }, requests };
+  return {
+    ...draft,
+    orchestrator: "docker",
+    settings: { profile: "docker-29", images, calls: callsKey(calls) },
+    requests,
+    inside: callSections(calls, draft),
+    ownStatuses: services.flatMap(({ built }) => built?.proxy?.statuses ?? []),
+  };
 }
 
 const SERVICES_KEY = /^(?:["']?|[ \t{]*")services["']?\s*:/m;
@@ -244,7 +284,7 @@ export function readStack(input: Input): LabPlan | null {
   const { path, text } = input;
   if (text === null || !SERVICES_KEY.test(text)) return null;
   try {
-    return withFileErrors(path, () => planStack(input, loadStack(path, text)));
+    return withFileErrors(path, () => planStack(input, withBuilds(loadStack(path, text))));
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const envFile = join(dirname(path), ".env");

@@ -35,6 +35,18 @@ export const traefikLabels = ({ keys }: Service): [string, string][] =>
     /^traefik\./i.test(key),
   );
 
+/** Returns the TCP ports of a service that it publishes, or offers to Traefik. */
+export const offeredPorts = (service: Service): number[] =>
+  [
+    ...service.ports.filter(({ protocol }) => protocol === "tcp").map(({ targetPort }) => targetPort),
+    ...traefikLabels(service)
+      .filter(([key]) => /(?:server|^traefik)\.port$/i.test(key))
+      .map(([, port]) => Number(port)),
+  ].filter((port) => port > 0 && port < 65536);
+
+export const textsByTarget = ({ files }: Pick<Service, "files">): Map<string, string> =>
+  new Map(files.map(({ target, text }) => [target, text]));
+
 export const configText = ({ files, env }: Service): string =>
   files
     .map(({ text }) => text.replace(/(?:^|\s)#.*/g, ""))
@@ -79,7 +91,7 @@ const DEFAULT_RULE = "Host(`.`)";
 
 export function traefikOptions({ keys, env, files }: Service, doubts: Doubt[]): Tree {
   const argv = textsOf(keys.command).filter((word, i) => i > 0 || word !== "traefik");
-  const options = staticOptions(argv, env, new Map(files.map(({ target, text }) => [target, text])));
+  const options = staticOptions(argv, env, textsByTarget({ files }));
   for (const kind of UNSUPPORTED_PROVIDERS)
     if ((at(options, "providers", kind) ?? at(options, kind)) !== undefined)
       doubts.push({

@@ -12,21 +12,16 @@ import {
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { networkNames } from "../../../userland/docker/stack/convert.ts";
-import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { staticOptions } from "../../../userland/servers/traefik/options.ts";
 import { at, type Tree } from "../../../userland/servers/traefik/tree.ts";
 import { PLACEHOLDER } from "../../allowlist/placeholders.ts";
 import { deadlockDoubt, isStockNginx, missingPageDoubts } from "../images.ts";
 import { checkCalls, checkLineOf } from "./health.ts";
 import type { Service } from "./load.ts";
+import { hasName } from "./names.ts";
 import { commandLineOf } from "./overrides.ts";
 import type { Draft } from "./read.ts";
 import { traefikOptions } from "./routes.ts";
-
-function hasName({ name, keys }: Service, { host }: Call, stackName: string): boolean {
-  const aliases = Object.values(dictOf(keys.networks)).flatMap((one) => textsOf(dictOf(one).aliases));
-  return [name, `${stackName}_${name}`, keys.hostname, ...aliases].includes(host.replace(/^tasks\./, ""));
-}
 
 const isWritten = ({ host }: Call): boolean => !host.includes(PLACEHOLDER);
 
@@ -42,7 +37,7 @@ export function waitDoubts(service: Service, { stack, name }: Draft): Doubt[] {
     JSON.stringify([peer.keys, [...peer.env]]).includes(String(port));
   const missing = awaitedIn(commandLineOf(service), service.env)
     .filter(isWritten)
-    .filter((call) => !peers.some((peer) => hasName(peer, call, name) && mayListen(peer, call)));
+    .filter((call) => !peers.some((peer) => hasName(peer, call.host, name) && mayListen(peer, call)));
   return [...new Set(missing.map(callText))].map((server) => ({
     kind: "skipped",
     what: `${service.name} waits for ${server}, which no service on its networks provides, so its real tasks may never start`,
@@ -54,7 +49,7 @@ export function waitDoubts(service: Service, { stack, name }: Draft): Doubt[] {
 export function circularWaitDoubts({ stack: { services }, name }: Draft): Doubt[] {
   const waitsOf = (service: Service): Service[][] =>
     prerequisitesIn(commandLineOf(service), service.env).map((call) =>
-      services.filter((peer) => hasName(peer, call, name)),
+      services.filter((peer) => hasName(peer, call.host, name)),
     );
   const stuck = deadlocked(new Map(services.map((one) => [one, waitsOf(one)])));
   return stuck.length === 0 ? [] : [deadlockDoubt(stuck.map((one) => one.name))];
@@ -79,8 +74,9 @@ export function checkDoubts(
   return [...calls].flatMap(([server, call]): Doubt[] => {
     const check = `the health check of ${service.name} calls ${server}`;
     if (!isWritten(call)) return [];
-    const isLocal = isLoopback(call) || (hasName(service, call, name) && isInHostsFile(service, call, name));
-    if (!isLocal && hasName(service, call, name))
+    const isLocal =
+      isLoopback(call) || (hasName(service, call.host, name) && isInHostsFile(service, call, name));
+    if (!isLocal && hasName(service, call.host, name))
       return [
         {
           kind: "skipped",

@@ -6,7 +6,14 @@ import { type Lookup, unresolvedFault } from "../../diagnosis/causes/dns.ts";
 import { type DiagnosisContext, type Fault, fault } from "../../diagnosis/failure.ts";
 import { CONVERGE_S, type Remedy, remedy, run, wait } from "../../diagnosis/remedy.ts";
 import { command } from "../../diagnosis/shell-line.ts";
-import { attachRemedy, containersOn, type SwarmState, serviceUpdate, swarmStateOf } from "../state.ts";
+import {
+  attachRemedy,
+  containersOn,
+  type SwarmState,
+  servicesCalled,
+  serviceUpdate,
+  swarmStateOf,
+} from "../state.ts";
 import { noTaskFault, staleNodeFault } from "./backend.ts";
 
 /** Returns the remedies that attach the client to a service's network, or the service to one of the client's. */
@@ -35,11 +42,13 @@ function sharingRemedies(
 /** Explains why Docker's embedded DNS server does not know the name of a service. */
 function serviceNameFault(context: DiagnosisContext, { name, machine, netns }: Lookup): Fault | null {
   const swarm = swarmStateOf(context.lab);
-  const service = [...(swarm?.replica.services.values() ?? [])].find(
-    ({ spec }) => spec.name === name.replace(/^tasks\./, ""),
-  );
-  if (swarm === null || service === undefined) return null;
+  if (swarm === null) return null;
   const client = containersOn(context.lab, machine).find(({ ns }) => ns?.name === netns);
+  const named = servicesCalled(swarm, name);
+  // Several stacks can give a service the same alias.
+  const service =
+    named.find(({ spec }) => client?.name.startsWith(spec.name.replace(/[^_]*$/, ""))) ?? named.at(0);
+  if (service === undefined) return null;
   const networks = service.spec.task.networks.flatMap((id) => swarm.replica.networks.get(id)?.name ?? []);
   const sharing = sharingRemedies(context, swarm, service, machine, client);
   if (!networks.some((network) => client?.networkNames.includes(network) ?? true)) {

@@ -65,7 +65,7 @@ export function configFiles(files: Files, config: string): ConfigFiles {
   };
 }
 
-const TEMPLATE = /^\/etc\/nginx\/templates\/(.+)\.template$/;
+export const TEMPLATE = /^\/etc\/nginx\/templates\/(.+)\.template$/;
 
 /**
  * Substitutes environment variables in templates, as the official image's entrypoint does

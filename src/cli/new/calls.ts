@@ -1,0 +1,68 @@
+/** What stacks and manifests share in planning the calls that their files declare. */
+import { callText } from "../../host/images/start-script.ts";
+import type { DeclaredCall } from "../../lab/declared/calls.ts";
+import type { Topology } from "../../lab/file/topology.ts";
+import type { ListedCall } from "../../lab/lab.ts";
+import type { Doubt } from "../../lab/verdict.ts";
+import { groupBy } from "../../util/group-by.ts";
+import { sh } from "./plan.ts";
+
+export interface Remarks {
+  readonly warnings: string[];
+  readonly doubts: Doubt[];
+}
+
+export const CALLS_ASSUMPTION =
+  "The programs make the calls that their settings name. After you change such a setting or a Dockerfile, create the lab again.";
+
+/** Reports whether only the cluster's own DNS could know a name. */
+export const isInternalName = (host: string): boolean => /^(?:tasks\.)?[^.]+$|\.svc(?:\.|$)/.test(host);
+
+/**
+ * Records the calls of one workload that name no service of the project. `mayBeElsewhere` says that it can reach services
+ * of other projects. The name of a host outside can be a secret, and `isSecret` selects further ones.
+ */
+export function noteUnserved(
+  caller: string,
+  calls: readonly DeclaredCall[],
+  { warnings, doubts }: Remarks,
+  { mayBeElsewhere = false, isSecret = (_: DeclaredCall): boolean => false },
+): void {
+  const wanted = calls.filter(({ isOptional }) => !isOptional);
+  const missing = wanted.filter(({ host }) => isInternalName(host) && !mayBeElsewhere);
+  for (const [call] of groupBy(missing, ({ host }) => host))
+    doubts.push({
+      kind: "skipped",
+      what: `${caller} calls ${isSecret(call) ? "a server" : callText(call)} (${call.origin}), but no service of the project has that name`,
+      remedy: "correct the name, or delete this entry if the server is optional or exists elsewhere",
+    });
+  const reasonOf = ({ host }: DeclaredCall): string =>
+    host === "" ? "the files do not show the host" : "the host is outside the project";
+  for (const group of groupBy(
+    wanted.filter((call) => !missing.includes(call)),
+    reasonOf,
+  ))
+    warnings.push(
+      `the lab makes no call for ${[...new Set(group.map(({ origin }) => origin))].join(", ")} of ${caller}, because ${reasonOf(group[0])}`,
+    );
+}
+
+/** Returns the lab file's key `calls`. */
+export const callsKey = (calls: readonly ListedCall[]): NonNullable<Topology["calls"]> =>
+  calls.map((call) => ({
+    from: call.from,
+    to: `${callText(call)}${call.protocol === "udp" && call.port !== null ? "/udp" : ""}`,
+    origin: call.origin,
+    ...(call.isOptional && { optional: true }),
+  }));
+
+/** Returns the command that makes a call in a container. Without a port, it only resolves the name. */
+export function clientCommand({ host, port, protocol }: ListedCall): string {
+  if (port === null) return sh`getent hosts ${host}`;
+  return protocol === "tcp"
+    ? sh`nc -zv -w 5 ${host} ${port}`
+    : sh`sh -c ${`echo hello | nc -u -w 2 ${host} ${port} | grep from=`}`;
+}
+
+/** Follows the command of a call that may fail. */
+export const OPTIONAL = " || echo 'Warning: this call fails, but may not be needed.'";

@@ -1,0 +1,63 @@
+/** Gives the containers of an application what their Dockerfiles show. */
+
+import { containersOf } from "../../../kube/api/pod.ts";
+import type { ContainerSpec } from "../../../kube/api/schema.ts";
+import { volumeFiles } from "../../../kube/node/environment.ts";
+import type { Endpoint } from "../../../lab/declared/settings.ts";
+import { declaredVariables } from "../../../lab/kubernetes/applications.ts";
+import { builtImage, type Use } from "../build/image.ts";
+import { Project } from "../build/project.ts";
+import { Sources } from "../build/sources.ts";
+import type { Application, Template } from "./application.ts";
+import { probesOf } from "./startup.ts";
+
+export const mountedFiles = (
+  { store }: Application,
+  { owner, spec }: Template,
+  container: ContainerSpec,
+): Map<string, string> =>
+  new Map(
+    [...volumeFiles(store, owner.metadata.namespace, spec, container)].filter(
+      ([path]) => !path.endsWith("/"),
+    ),
+  );
+
+function reach(app: Application, pod: Template, { host, port }: Endpoint): ReturnType<Use["reaches"]> {
+  const service = app.resolve(pod, host);
+  if (service?.spec.selector === undefined) return "elsewhere";
+  return service.spec.ports?.some((one) => one.port === port) ? "yes" : "no";
+}
+
+/** Fills `app.built`. `directory` holds the manifests. */
+export function readBuilds(app: Application, directory: string): void {
+  const project = new Project(directory);
+  const sources = new Sources(
+    project,
+    app.templates.flatMap(({ spec }) => containersOf(spec)).map(({ image }) => image),
+  );
+  for (const pod of app.templates)
+    for (const container of containersOf(pod.spec)) {
+      const { name, image, command = [], args = [], ports = [], volumeMounts = [] } = container;
+      const { metadata } = pod.owner;
+      const source = sources.find(
+        image,
+        containersOf(pod.spec).length === 1 ? [metadata.name, name] : [name],
+      );
+      if (source === null) continue;
+      const built = builtImage(project, source, {
+        image,
+        env: declaredVariables(app.store, metadata.namespace, container, false),
+        argv: [...command, ...args],
+        mounts: volumeMounts.map(({ mountPath }) => mountPath),
+        mounted: () => mountedFiles(app, pod, container),
+        ports: [...ports.map(({ containerPort }) => containerPort), ...app.targetPortsOf(pod)],
+        nameServer: "kube-dns.kube-system.svc.cluster.local",
+        probed: probesOf(container).flatMap((probe) => probe?.httpGet?.path ?? []),
+        reaches: (server) => reach(app, pod, server),
+      });
+      app.built.set(container, built);
+      app.assumptions.add(built.assumption);
+      app.doubts.push(...built.doubts);
+    }
+  app.warnings.push(...sources.warnings());
+}
