@@ -87,6 +87,27 @@ test.each<[string, Files, string]>([
   ],
   ["a mounted proxy", { ...MOUNTED, ...nginx(SITE) }, "db:5432"],
   ["a mounted proxy of an outside host", { ...MOUNTED, ...nginx(pass("example.com")) }, "undecided warning"],
+  ["an unusual port of a server with many", stack({ image: "rabbitmq" }), "undecided"],
+  ["the same in a pod", manifests({ image: "rabbitmq" }), "undecided"],
+  [
+    "the same beside a usual one",
+    manifests({ image: "rabbitmq", ports: [{ containerPort: 80 }, { containerPort: 5672 }] }),
+    "",
+  ],
+  [
+    "a patch",
+    {
+      ...manifests(podUrl("db")),
+      "k8s/kustomization.yaml": "patches: [path: p.yaml]",
+      "k8s/p.yaml": JSON.stringify(deployment("web", {})),
+    },
+    "db:5432 undecided",
+  ],
+  [
+    "the file of a cluster tool",
+    { ...manifests({}), "k8s/kind.yaml": "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4" },
+    "",
+  ],
   ["a Secret", manifests(IMPORTS, {}, secret("db")), "db:5432"],
   ["an unknown host in a Secret", manifests(IMPORTS, {}, secret("hunter2")), "undecided"],
   [

@@ -64,5 +64,6 @@ export function clientCommand({ host, port, protocol }: ListedCall): string {
     : sh`sh -c ${`echo hello | nc -u -w 2 ${host} ${port} | grep from=`}`;
 }
 
-/** Follows the command of a call that may fail. */
-export const OPTIONAL = " || echo 'Warning: this call fails, but may not be needed.'";
+/** Returns the end of a call's command line. Its comment tells the reader of a run which setting declares the call. */
+export const commandEnd = ({ isOptional, origin }: ListedCall): string =>
+  `${isOptional ? " || echo 'Warning: this call fails, but may not be needed.'" : ""} # ${origin.replace(/[^\w.: -]/g, "_")}`;

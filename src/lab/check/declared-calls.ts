@@ -181,7 +181,7 @@ class DeclaredCalls {
       this.fail(
         lookup,
         "the name does not resolve",
-        cause,
+        { ...cause, message: `${titleOf(call)}. ${cause.message}` },
         "correct the name, or let the caller reach that service",
         isSymptom ? this.symptoms : this.findings,
       );

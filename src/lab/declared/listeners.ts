@@ -21,6 +21,8 @@ const FIXED_PORTS = /^(?:postgres|mysqld|mongod|redis-server|memcached)$/;
 const OWN_PORT = /^(?:(?:HTTP|SERVER|APP|LISTEN)_)?PORT$/;
 const PORT_SETTING = /PORT|LISTEN|BIND|ADDR|URLS|OPTS|ARGS|FLAGS|CONFIG/i;
 
+export const hasFixedPorts = ({ cmd }: ImageSpec): boolean => FIXED_PORTS.test(cmd[0] ?? "");
+
 export function listening({ image, ports, env, argv, mounts }: Server, port: number): Listening {
   const number = new RegExp(String.raw`(?<![\d.])${port}(?![\d.])`);
   const isArgued = number.test(argv.join(" "));
@@ -31,7 +33,7 @@ export function listening({ image, ports, env, argv, mounts }: Server, port: num
     return hasOwn || ports.length > 0 ? "unlikely" : "unknown";
   }
   const isUsual = [...image.tcp, ...image.udp].includes(port);
-  if (!FIXED_PORTS.test(image.cmd[0] ?? ""))
+  if (!hasFixedPorts(image))
     return isUsual || isArgued || naming.length > 0 || ports.includes(port) ? "yes" : "unlikely";
   const own = [...env].filter(([name]) => /^PGPORT$|_TCP_PORT$|_PORT_NUMBER$/.test(name));
   if (isArgued || own.some(([, value]) => number.test(value))) return "yes";

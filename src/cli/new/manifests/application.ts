@@ -1,7 +1,7 @@
 /** Reads the Kubernetes objects of a file or a directory tree, and names what it leaves out. */
 
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { stringify } from "yaml";
 import { kindOf, WORKLOAD_KINDS } from "../../../kube/api/kinds.ts";
 import {
@@ -16,6 +16,8 @@ import { type Labels, matches } from "../../../kube/api/selector.ts";
 import { Store } from "../../../kube/api/store.ts";
 import { servicesCalled } from "../../../lab/kubernetes/applications.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
+import { dictOf, listOf } from "../../../userland/docker/stack/normalise.ts";
+import { readYaml } from "../../allowlist/yaml.ts";
 import { FileError } from "../../failure.ts";
 import { readText, withFileErrors } from "../../io/files.ts";
 import type { BuiltImage } from "../build/image.ts";
@@ -46,6 +48,15 @@ interface ManifestFile {
 export const titleOf = ({ kind, metadata: { name, namespace = "default" } }: KubeObject): string =>
   `the ${kind} ${name}${namespace === "default" ? "" : ` in ${namespace}`}`;
 
+const isKustomization = (path: string): boolean => /kustomization\.ya?ml$/.test(path);
+
+/** A patch looks like a manifest, but would replace its object with a part of it. */
+function patchesOf(kustomization: string): string[] {
+  const { patches, patchesStrategicMerge } = dictOf(readYaml(readText(kustomization))?.roots[0]);
+  const names = [...listOf(patches), ...listOf(patchesStrategicMerge)].map((one) => dictOf(one).path ?? one);
+  return names.flatMap((name) => (typeof name === "string" ? join(dirname(kustomization), name) : []));
+}
+
 export class Application {
   readonly store = new Store();
   readonly templates: readonly Template[];
@@ -65,7 +76,10 @@ export class Application {
   constructor(input: Input) {
     if (input.text === null) withFileErrors(input.path, () => this.walk(input.path));
     else this.paths.push(input.path);
-    const files = this.paths.flatMap((path) => this.parse(path, input.text ?? readText(path)) ?? []);
+    const patches = input.text === null ? this.paths.filter(isKustomization).flatMap(patchesOf) : [];
+    const files = this.paths
+      .filter((path) => !patches.includes(path))
+      .flatMap((path) => this.parse(path, input.text ?? readText(path)) ?? []);
     const omitted = createdByCluster(files.flatMap(({ manifests }) => manifests));
     if (omitted.size > 0)
       this.assumptions.add(
@@ -137,7 +151,7 @@ export class Application {
   }
 
   private parse(path: string, text: string): ManifestFile | null {
-    if (/kustomization\.ya?ml$/.test(path)) {
+    if (isKustomization(path)) {
       this.assumptions.add(`Kustomize does not run: all manifests are applied, whichever ${path} lists.`);
       const keys = text.match(/^(?!apiVersion|kind|metadata|resources)\w+(?=:)/gm);
       if (keys !== null)

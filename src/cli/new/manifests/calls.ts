@@ -10,7 +10,7 @@ import { declaredVariables, servicesCalled } from "../../../lab/kubernetes/appli
 import { labelText } from "../../../lab/kubernetes/causes/manifests.ts";
 import type { ListedCall } from "../../../lab/lab.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { clientCommand, noteUnserved, OPTIONAL } from "../calls.ts";
+import { clientCommand, commandEnd, noteUnserved } from "../calls.ts";
 import { type Section, sh } from "../plan.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 import { mountedFiles } from "./builds.ts";
@@ -182,7 +182,7 @@ const execLine = (call: PodCall): string => {
 
 function podSection(calls: readonly PodCall[]): Section {
   const [{ pod }] = calls;
-  const lines = calls.map((call) => execLine(call) + (call.isOptional ? OPTIONAL : ""));
+  const lines = calls.map((call) => execLine(call) + commandEnd(call));
   const start = sh`run lab-caller --labels ${labelText(pod.labels) || "run=lab-caller"} --image nicolaka/netshoot -- sleep infinity`;
   return {
     text: `A pod ${keepsRunning(pod) ? "" : "with the labels "}of ${titleOf(pod.owner)} calls ${calls.map((call) => `${callText(call)} (${call.origin})`).join(", ")}:`,

@@ -11,6 +11,7 @@ import {
 } from "../../../host/images/images.ts";
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../../kube/api/schema.ts";
+import { hasFixedPorts, listening } from "../../../lab/declared/listeners.ts";
 import { declaredVariables } from "../../../lab/kubernetes/applications.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { proxyImages } from "../build/image.ts";
@@ -58,6 +59,46 @@ interface Listeners {
   readonly isDeclared: boolean;
 }
 
+/** A well-known image can have more ports than its usual ones, or be configured for others. */
+function knownListeners(
+  app: Application,
+  owner: Template["owner"],
+  container: ContainerSpec,
+  image: ImageSpec,
+): Listeners {
+  const { ports = [], command = [], args = [], volumeMounts = [] } = container;
+  const named = ports.map(({ containerPort: port, protocol }) => ({ port, protocol }));
+  const defaults = [...image.tcp.map(tcp), ...image.udp.map((port) => ({ port, protocol: "UDP" }))];
+  const isGuess = image.closed && image.runs === undefined;
+  // A manifest that lists a usual port was written for this image, so its other ports count too.
+  const isInformed =
+    !hasFixedPorts(image) && (named.some((port) => !lacks(defaults, port)) || /:.*fpm/.test(container.image));
+  const server = {
+    image,
+    ports: isInformed ? named.map(({ port }) => port) : [],
+    env: declaredVariables(app.store, owner.metadata.namespace, container, true),
+    argv: [...command, ...args],
+    mounts: volumeMounts.map(({ mountPath }) => mountPath),
+  };
+  const further = named.filter(
+    (one) => isGuess && lacks(defaults, one) && listening(server, one.port) !== "no",
+  );
+  for (const { port } of further.filter((one) => listening(server, one.port) !== "yes"))
+    app.doubt(
+      "guessed",
+      `${titleOf(owner)} has the containerPort ${port}, which is no usual port of ${repositoryOf(container.image)}`,
+      "correct the port, or delete this entry if the program listens there",
+    );
+  const isMoved =
+    further.some(({ port }) => listening({ ...server, ports: [] }, port) === "yes") && defaults.length === 1;
+  return {
+    container,
+    isGuess,
+    isDeclared: further.length > 0,
+    ports: isMoved ? named : [...defaults, ...further],
+  };
+}
+
 function listenersOf(app: Application, { owner }: Template, container: ContainerSpec): Listeners {
   const {
     ports = [],
@@ -87,12 +128,7 @@ function listenersOf(app: Application, { owner }: Template, container: Container
   const known = knownImage(container);
   if (!isController && proxyIn(known) === undefined && named.length > 0)
     app.doubts.push(...standInDoubts(container.image, app.built.get(container)));
-  if (known !== null) {
-    const defaults = [...known.tcp.map(tcp), ...known.udp.map((port) => ({ port, protocol: "UDP" }))];
-    const isGuess = known.closed && known.runs === undefined;
-    const isDeclared = isGuess && named.some((port) => lacks(defaults, port) && isSet(port));
-    return { container, isGuess, isDeclared, ports: isDeclared ? named : defaults };
-  }
+  if (known !== null) return knownListeners(app, owner, container, known);
   const probed = [startupProbe, readinessProbe, livenessProbe].flatMap((probe) => {
     const port = (probe?.httpGet ?? probe?.tcpSocket ?? probe?.grpc)?.port;
     return typeof port === "number" ? tcp(port) : [];

@@ -7,7 +7,7 @@ import { type Listening, listening } from "../../../lab/declared/listeners.ts";
 import type { ListedCall } from "../../../lab/lab.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { clientCommand, noteUnserved, OPTIONAL } from "../calls.ts";
+import { clientCommand, commandEnd, noteUnserved } from "../calls.ts";
 import { runsOwnProgram } from "../images.ts";
 import { type Section, sh } from "../plan.ts";
 import { checkCalls } from "./health.ts";
@@ -190,9 +190,7 @@ export function callSections(calls: readonly ServiceCall[], { nodes }: Draft): S
           machine: nodes[0],
           command: sh`docker service ps ${own[0].from} --format '{{.CurrentState}}' | grep -c Running`,
         },
-        ...own.flatMap((call) =>
-          onNodes(sh`from ${call.from} ` + clientCommand(call) + (call.isOptional ? OPTIONAL : "")),
-        ),
+        ...own.flatMap((call) => onNodes(sh`from ${call.from} ` + clientCommand(call) + commandEnd(call))),
       ],
     })),
   ];

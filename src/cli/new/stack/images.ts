@@ -1,7 +1,9 @@
 /** Declares the ports of a stack's images, and reports what their stand-ins cannot show. */
 
+import type { ImageSpec } from "../../../host/images/image-spec.ts";
 import { repositoryOf } from "../../../host/images/images.ts";
 import { callText, isLoopback } from "../../../host/images/start-script.ts";
+import { hasFixedPorts } from "../../../lab/declared/listeners.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { escapeRegex } from "../../../util/escape-regex.ts";
@@ -107,11 +109,42 @@ function checkInputs(
     assumptions.push(`No program fills the volumes of ${name}, so requests for static files can fail.`);
 }
 
+/** Reports whether a well-known image refuses the unusual `ports`. If that is only likely, it records a doubt instead. */
+function keepsUsualPorts(
+  { name, keys, env }: Service,
+  image: ImageSpec,
+  ports: readonly number[],
+  { assumptions, doubts }: Draft,
+): boolean {
+  const settings = JSON.stringify([keys.command, keys.entrypoint, [...env]]);
+  const isConfigured =
+    keys.configs !== undefined || /conf|\/etc\/(?!localtime)/.test(JSON.stringify(keys.volumes));
+  const isFpm = /:.*fpm/.test(String(keys.image)) && ports.includes(9000);
+  if (
+    image.tcp.length === 0 ||
+    isConfigured ||
+    isFpm ||
+    ports.some((port) => settings.includes(String(port)))
+  )
+    return false;
+  const usual = `${repositoryOf(String(keys.image))} listens on ${image.exposed.join(", ")}`;
+  if (hasFixedPorts(image) || image.tcp.length === 1) {
+    assumptions.push(`${usual}. If it listens on ${ports.join(", ")}, declare it under images.`);
+    return true;
+  }
+  doubts.push({
+    kind: "guessed",
+    what: `${name} is called on port ${ports.join(", ")}, but by default ${usual}`,
+    remedy: "correct the port, or delete this entry if the program listens there",
+  });
+  return false;
+}
+
 export function declareImages(draft: Draft, calls: readonly ServiceCall[]): Record<string, ImageTopology> {
-  const { assumptions, doubts } = draft;
+  const { doubts } = draft;
   const images = new Map<string, Record<string, number[]>>();
   for (const service of draft.stack.services) {
-    const { keys, env, image, ports, proxy } = service;
+    const { keys, image, ports, proxy } = service;
     checkInputs(service, draft);
     if (proxy !== undefined) continue;
     const repository = repositoryOf(String(keys.image));
@@ -126,20 +159,8 @@ export function declareImages(draft: Draft, calls: readonly ServiceCall[]): Reco
         ...udp.filter((port) => !image.udp.includes(port)),
       ];
       if (others.length === 0 || !(image.closed || runsOwnProgram(image, repository))) continue;
-      const settings = JSON.stringify([keys.command, keys.entrypoint, [...env]]);
-      const isConfigured =
-        keys.configs !== undefined || /conf|\/etc\/(?!localtime)/.test(JSON.stringify(keys.volumes));
-      if (
-        image.tcp.length > 0 &&
-        others.length === tcp.length + udp.length &&
-        !isConfigured &&
-        !others.some((port) => settings.includes(String(port)))
-      ) {
-        assumptions.push(
-          `${repository} listens on ${image.exposed.join(", ")}. If it listens on ${others.join(", ")}, declare it under images.`,
-        );
+      if (others.length === tcp.length + udp.length && keepsUsualPorts(service, image, others, draft))
         continue;
-      }
     }
     // Without other evidence, the image listens where its health check calls it.
     const checked = checkCalls(service).flatMap((call) => (isLoopback(call) ? (call.port ?? []) : []));
