@@ -26,6 +26,7 @@ test.each([
   ["DSN=host=db port=5433 dbname=shop", "db:5433"],
   ["DSN=u:p@tcp(db)/shop", "db:3306"],
   ["DB_HOST=db | DB_PORT=5433", "db:5433"],
+  ["Redis__ConnectionString=cache:6379,password=a", "cache:6379"],
   ["PGHOST=db", "db"],
   ["API_HOST=http://api", "api:80~"],
   ["API_URL=http://api | API_PORT=81", "api:81~"],
