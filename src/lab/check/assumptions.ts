@@ -6,6 +6,8 @@ import { groupBy } from "../../util/group-by.ts";
 import { gatewayOn } from "../diagnosis/provider-settings.ts";
 import { isRouter, ownerOf, pathFrom, segmentOf, underlayOf } from "../diagnosis/underlay.ts";
 import type { Lab } from "../lab.ts";
+import { observedIn } from "../observed/compare.ts";
+import { decidedNodes } from "../observed/coverage.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import { shortList } from "../reach/wording.ts";
 import type { Assumption } from "../verdict.ts";
@@ -13,7 +15,8 @@ import type { Assumption } from "../verdict.ts";
 /** Returns an assumption for each router that the import has invented between the nodes. */
 function guessedRouters(lab: Lab, nodes: readonly ClusterNode[]): Assumption[] {
   const invented = lab.spec.machines.filter(({ isInvented }) => isInvented).map(({ name }) => name);
-  if (invented.length === 0) return [];
+  const names = nodes.map(({ name }) => name);
+  if (invented.length === 0 || decidedNodes(observedIn(lab), names).length === names.length) return [];
   const owners = nodes.flatMap(({ dataPath }) => ownerOf(lab, dataPath) ?? []);
   const sites = groupBy(owners, ({ dev }) => segmentOf(lab, dev)?.name ?? "").map(([first]) => first);
   const hops = sites.flatMap((from) =>

@@ -7,6 +7,7 @@ import { groupBy } from "../../util/group-by.ts";
 import { unfitNodes } from "../diagnosis/causes/kernel-module.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import type { Lab } from "../lab.ts";
+import type { PathCoverage } from "../observed/types.ts";
 import { distinctSteps } from "../search/cause.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { withCalls } from "./check-calls.ts";
@@ -20,6 +21,7 @@ import type { Focus } from "./focus.ts";
 import { gatewayMtuWarnings } from "./gateway-mtu.ts";
 import { linksWithoutVxlan, withKernelFeatures } from "./kernel-features.ts";
 import { limitWarnings, lossyQueueWarnings } from "./limits.ts";
+import { coverageOf, withObservations } from "./observations.ts";
 import { takeUnexplainedLosses } from "./probe.ts";
 import { checkHostPorts, hostProgramWarnings, idleDoubts } from "./servers.ts";
 import { checkStaticNeighbours } from "./static-neighbours.ts";
@@ -32,6 +34,8 @@ const FIRST_START_SEC = 300;
 
 export interface LabCheck extends Required<Omit<CheckResult, "cleared" | "workload">>, Judgement {
   readonly duties: readonly DutyResult[];
+  /** For dumps, what real probes have tested. */
+  readonly observed?: PathCoverage;
   /** The checks that were skipped. */
   readonly notes: readonly string[];
 }
@@ -139,7 +143,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
       () => invariants().findings,
       () => met.push(omissions()),
     );
-    return workload.revise?.(whole) ?? whole;
+    return withObservations(lab, workload.revise?.(whole) ?? whole);
   });
   const { unmodelled, opaque } = met.at(-1) ?? omissions();
   const probed = results.flatMap((result) => result.findings);
@@ -168,6 +172,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
     duties,
+    ...coverageOf(lab, results),
     links: results.flatMap((result) => [
       ...(result.links ?? result.findings.flatMap(({ link }) => link ?? [])),
       ...linksWithoutVxlan(unfit, result.nodes),

@@ -1,20 +1,19 @@
 /** What the dumps of nodes behind NAT prove about the gateways that have no dump, and what remains to be tested. */
 
 import { formatIp } from "../../engine/wire/ip-address.ts";
-import { groupBy } from "../../util/group-by.ts";
 import { fault } from "../diagnosis/failure.ts";
 import { ANYWHERE, publicExit, routersOf, translates } from "../diagnosis/translation.ts";
 import { addressesIn, contains, isPrivate, ownerOf, routeTo } from "../diagnosis/underlay.ts";
 import { dumpedFlows, dumpedNetns } from "../dumped-netns.ts";
 import { dumpedFdb } from "../import/announced.ts";
 import type { Lab, MachineSpec } from "../lab.ts";
+import { observedIn } from "../observed/compare.ts";
+import { decidedNodes } from "../observed/coverage.ts";
+import { COLLECT_PROBES } from "../observed/wording.ts";
 import type { ClusterNode } from "../orchestrator.ts";
 import { shortList } from "../reach/wording.ts";
 import type { Doubt } from "../verdict.ts";
 import type { Finding } from "./finding.ts";
-
-/** The IP and ICMP headers of a ping, in bytes. */
-const PING_HEADERS = 28;
 
 /** A node that its peers call at an address which only a gateway without a dump can translate. */
 interface HiddenNode {
@@ -45,52 +44,11 @@ function hasReceivedVxlan(lab: Lab, { name, machine, dataPort }: ClusterNode): b
   );
 }
 
-/** Returns a command that sends full-size packets of a device with the MTU `mtu` to int32 addresses. */
-export function pingCommand(prefix: string, mtu: number, targets: readonly number[]): string {
-  const ping = `${prefix}ping -c 2 -M do -s ${mtu - PING_HEADERS}`;
-  const addresses = targets.map((one) => formatIp(one)).join(" ");
-  return targets.length === 1 ? `${ping} ${addresses}` : `for a in ${addresses}; do ${ping} $a; done`;
-}
-
-/** Returns the hidden node that should run the test. One that shares its gateway also tests the hairpin. */
-const testerOf = (hidden: readonly HiddenNode[]): ClusterNode =>
-  groupBy(hidden, ({ standIn, node }) => standIn?.name ?? node.name).sort((a, b) => b.length - a.length)[0][0]
-    .node;
-
-/** What an orchestrator knows of the paths between its dumped nodes. */
-export interface PathKnowledge {
-  /** Its tables show that the nodes exchange control traffic. That proves a VPN too, which carries it with all else. */
-  readonly hasGossip: boolean;
-  /** Returns a command for `node` that sends overlay packets to the `peers`, or null. */
-  test(node: ClusterNode, peers: readonly ClusterNode[]): string | null;
-}
-
-/** Returns the remedy that tests the real path from a node, and then `addition`. */
-function remedyAt(
-  node: ClusterNode,
-  peers: readonly ClusterNode[],
-  known: PathKnowledge,
-  addition: string,
-): string {
-  const test = known.test(
-    node,
-    peers.filter((one) => one !== node),
-  );
-  return test === null
-    ? addition
-    : `run \`${test}\` as root on ${node.name}: the overlay works if every address replies. For a cause, ${addition}`;
-}
-
-function gatewayDoubt(
-  lab: Lab,
-  nodes: readonly ClusterNode[],
-  hidden: readonly HiddenNode[],
-  known: PathKnowledge,
-): Doubt {
+function gatewayDoubt(lab: Lab, hidden: readonly HiddenNode[], hasGossip: boolean): Doubt {
   const places = hidden.map(({ node, address }) => `${node.name} at ${formatIp(address)}`);
   const receivers = hidden.filter(({ node }) => hasReceivedVxlan(lab, node)).map(({ node }) => node.name);
   const facts = [
-    ...(known.hasGossip ? ["gossip passes"] : []),
+    ...(hasGossip ? ["gossip passes"] : []),
     ...(receivers.length > 0 ? [`VXLAN has recently reached ${shortList(receivers)}`] : []),
   ];
   const unprobed = hidden.filter(({ standIn }) => standIn === undefined).map(({ node }) => node.name);
@@ -104,14 +62,14 @@ function gatewayDoubt(
       ? `The lab lacks that NAT, so the ports and the MTU of ${shortList(unprobed)} were not checked`
       : "They do not show whether the NAT now passes overlay packets of every size",
   ];
-  const addition =
+  const remedy =
     unprobed.length > 0
       ? "add each gateway to the lab file, with `import` or `nat`"
-      : `add the ${gateways.length === 1 ? "dump of the gateway" : "dumps of the gateways"} ${shortList(gateways)}`;
+      : `${COLLECT_PROBES}, or add the ${gateways.length === 1 ? "dump of the gateway" : "dumps of the gateways"} ${shortList(gateways)}`;
   return {
     kind: "guessed",
     what: sentences.join(". "),
-    remedy: remedyAt(testerOf(hidden), nodes, known, addition),
+    remedy,
   };
 }
 
@@ -158,15 +116,20 @@ export const publicPeerOf = (node: ClusterNode, nodes: readonly ClusterNode[]): 
   });
 
 /** An invented router delivers packets from the internet to private addresses, so only received packets show whether the real ones do. */
-function privateAddresses(lab: Lab, nodes: readonly ClusterNode[], known: PathKnowledge): Gateways[] {
+function privateAddresses(lab: Lab, nodes: readonly ClusterNode[], decided: readonly string[]): Gateways[] {
   const isInvented = (name: string) => lab.spec.machines.some((one) => one.name === name && one.isInvented);
   return nodes.flatMap((node): Gateways | [] => {
     const peer = publicPeerOf(node, nodes);
-    if (peer === undefined || !routersOf(lab, node.name).some(isInvented) || hasReceivedVxlan(lab, node))
+    if (
+      peer === undefined ||
+      decided.includes(node.name) ||
+      !routersOf(lab, node.name).some(isInvented) ||
+      hasReceivedVxlan(lab, node)
+    )
       return [];
     const start = `${node.name} is known only by the private address ${formatIp(node.dataPath)}, to which ${peer.name} at ${formatIp(peer.dataPath)} has only its default route`;
     if (!hasReceivedVxlan(lab, peer)) {
-      const remedy = remedyAt(node, [peer], known, "add the dumps of the routers");
+      const remedy = `${COLLECT_PROBES}, or add the dumps of the routers`;
       return { findings: [], doubts: [{ kind: "guessed", what: start, remedy }] };
     }
     const finding: Finding = {
@@ -186,22 +149,29 @@ interface Gateways {
   readonly doubts: readonly Doubt[];
 }
 
-/** Checks the addresses by which the dumped ones of a cluster's nodes know each other. `unproven` names the nodes behind unseen gateways. */
+/**
+ * Checks the addresses by which the dumped ones of a cluster's nodes know each other. `unproven` names the nodes behind unseen gateways.
+ * `hasGossip` says that the nodes exchange control traffic. That proves a VPN too, which carries it with all else.
+ */
 export function checkGateways(
   lab: Lab,
   all: readonly ClusterNode[],
-  known: PathKnowledge,
+  hasGossip: boolean,
 ): Gateways & { unproven: string[] } {
   const nodes = all.filter(({ machine }) => dumpedNetns(lab, machine.hostNs) !== undefined);
-  const hidden = hiddenNodes(lab, nodes).filter(
-    ({ node, address }) => address === node.dataPath || !known.hasGossip,
+  const decided = decidedNodes(
+    observedIn(lab),
+    nodes.map(({ name }) => name),
   );
-  const others = privateAddresses(lab, nodes, known);
+  const hidden = hiddenNodes(lab, nodes).filter(
+    ({ node, address }) => !decided.includes(node.name) && (address === node.dataPath || !hasGossip),
+  );
+  const others = privateAddresses(lab, nodes, decided);
   return {
     unproven: hidden.map(({ node }) => node.name),
     findings: [...unusableAddresses(lab, nodes), ...others.flatMap(({ findings }) => findings)],
     doubts: [
-      ...(hidden.length > 0 ? [gatewayDoubt(lab, nodes, hidden, known)] : []),
+      ...(hidden.length > 0 ? [gatewayDoubt(lab, hidden, hasGossip)] : []),
       ...others.flatMap(({ doubts }) => doubts),
     ],
   };

@@ -240,6 +240,7 @@ function dumpOf(
   const sections = new Map(Object.entries(texts).map(([name, body]) => [name, { text: body, line: 1 }]));
   return {
     file,
+    kernel: "",
     machine: "host",
     runtime: new Map(),
     namespaces: [{ path: HOST_NETNS, line: 1, sections, missing: new Map() }],

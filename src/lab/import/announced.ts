@@ -1,9 +1,11 @@
 /** Reads the addresses at which other dumps call a machine. Behind NAT, the machine itself has none of them. Addresses are int32 values. */
 
 import { isPrivateIp4, parseIp4 } from "../../engine/wire/address.ts";
+import { isIp6 } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { DumpNetns, NodeDump } from "./dump.ts";
 import { ip4Addresses, isJson, jsonList, linksOf, type Values, values } from "./link-json.ts";
+import { membershipOf } from "./membership.ts";
 import { rows } from "./names.ts";
 import { Problems } from "./problems.ts";
 import { macsOf } from "./shared-links.ts";
@@ -47,7 +49,7 @@ function endpointsOf(dump: NodeDump, others: readonly NodeDump[]): Announced[] {
   });
 }
 
-/** Returns, for each dump, the VTEP and the WireGuard endpoints by which the others know it, unless they are its own. */
+/** Returns, for each dump, the advertised address, the VTEP and the WireGuard endpoints by which the others know it, unless they are its own. */
 export function announcedAddresses(dumps: readonly NodeDump[]): Map<NodeDump, Announced[]> {
   const entries = dumps.flatMap((by) =>
     by.namespaces.flatMap(dumpedFdb).flatMap(({ mac, dst }) => {
@@ -64,6 +66,9 @@ export function announcedAddresses(dumps: readonly NodeDump[]): Map<NodeDump, An
         .sort((a, b) => b.length - a.length)
         .slice(0, 1)
         .map(([{ address }]) => ({ address }));
+      const { advertised } = membershipOf(dump);
+      if (advertised !== null && !isIp6(advertised) && ![...own, vteps[0]?.address].includes(advertised))
+        vteps.unshift({ address: advertised });
       const others = dumps.filter((other) => other !== dump);
       return [dump, [...endpointsOf(dump, others).filter(({ address }) => !own.includes(address)), ...vteps]];
     }),

@@ -1,5 +1,6 @@
 /** The read-only shell script that dumps the network state of a real node. */
 import { DUMP_VERSION, HOST_NETNS } from "./dump.ts";
+import { probeFunctions } from "./probe-script.ts";
 import { KERNEL_MESSAGES } from "./state/past-drops.ts";
 
 /** What an orchestrator adds to the script. */
@@ -8,15 +9,21 @@ export interface CollectPart {
   readonly netnsFiles?: string;
   /** The lines of the collect script that print its sections. */
   readonly script: string;
+  /** The lines that print `ROLE NAMESPACE ADDRESS PORT [limit]` for each address to probe. `probes.ts` has the roles. */
+  readonly probeTargets?: string;
 }
 
+const PROBE_NOTICE = `
+# It then sends pings, TCP handshakes and single datagrams to the other nodes of its cluster, for at most 40 s.`;
+
 /** Returns a POSIX shell script. It must run as root and writes the dump to standard output. */
-export const collectScript = (parts: readonly CollectPart[]): string => `#!/bin/sh
+export const collectScript = (parts: readonly CollectPart[], withProbes = false): string => `#!/bin/sh
 # Prints this node's network state for import into a meshwire lab: namespaces, interfaces, addresses, routes,
 # policy rules, neighbours, FDB entries, iptables, nftables, IP sets, IPVS, WireGuard peers, tc filters,
 # attached BPF programs, sockets, sysctls, the names of containers and pods, the fill of kernel tables,
-# drop counters, the kernel's messages about them, the backends of UDP flows, and the state of the IPVS and VXLAN modules.
-# It changes nothing, and copies no connections, secret keys, tokens or environment variables.
+# drop counters, the kernel's messages about them, the backends of UDP flows, the state of the IPVS and VXLAN modules,
+# the drivers and offloads of NICs, and the addresses and states of the cluster's nodes.
+# It changes nothing, and copies no connections, secret keys, tokens or environment variables.${withProbes ? PROBE_NOTICE : ""}
 #   sudo sh collect.sh > node1.dump
 set -u
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/bin"
@@ -39,6 +46,8 @@ missing() {
 
 has() { command -v "$1" > /dev/null; }
 inside() { nsenter --net="$ns" "$@" 2> /dev/null; }
+# A control plane without a quorum lets its clients wait.
+briefly() { if has timeout; then timeout 10 "$@"; else "$@"; fi 2> /dev/null; }
 
 # section NAME COMMAND...: runs COMMAND in the namespace $ns and prints its output as a section.
 section() {
@@ -269,6 +278,20 @@ modules() {
   echo "xt_ipvs $(module_state xt_ipvs ipvs_mt 'install|blacklist')"
 }
 
+# Prints each NIC with its driver, and the checksum and tunnel offloads that are on. Without ethtool, those are "unknown".
+nics() {
+  echo "@section nics"
+  inside ip -o link | while read -r _ device _; do
+    device=\${device%:}; device=\${device%@*}
+    case $device in lo|veth*|cali*|br-*|docker*) continue ;; esac
+    if has ethtool; then
+      echo "$device" $({ inside ethtool -i "$device"; inside ethtool -k "$device"; } |
+        sed -nE 's/^driver: //p; s/^[[:space:]]*([a-z_-]*(checksum|segmentation|receive-offload)[a-z0-9-]*): on.*/\\1/p')
+    elif driver=$(readlink "/sys/class/net/$device/device/driver"); then echo "$device \${driver##*/} unknown"
+    fi
+  done
+}
+
 netns() {
   ns=$1
   echo "@netns $ns"
@@ -299,7 +322,7 @@ netns() {
   ports
   udp_backends
 }
-
+${withProbes ? probeFunctions(parts.flatMap(({ probeTargets }) => probeTargets ?? [])) : ""}
 has ipvsadm || echo "collect: ipvsadm is not installed; reading /proc/net/ip_vs instead" >&2
 echo "@meshwire-dump ${DUMP_VERSION}"
 echo "@machine $(uname -n)"
@@ -308,6 +331,7 @@ netns ${HOST_NETNS}
 table_names
 ipsec_spis
 kernel_state
+nics
 modules 2> /dev/null
 seen=" $(stat -L -c %i ${HOST_NETNS}) "
 for file in ${parts.flatMap(({ netnsFiles }) => netnsFiles ?? []).join(" ")} /var/run/netns/*; do
@@ -325,5 +349,5 @@ stat -L -c '%i %n' /proc/[0-9]*/ns/net 2> /dev/null | while read -r inode ns; do
 done
 echo "@docker"
 ${parts.map(({ script }) => script).join("\n")}
-echo "@end"
+${withProbes ? "probes 2> /dev/null < /dev/null\n" : ""}echo "@end"
 `;

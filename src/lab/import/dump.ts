@@ -30,9 +30,11 @@ export interface NodeDump {
   readonly file: string;
   /** The node's hostname. */
   readonly machine: string;
+  /** The output of `uname -r`; "" if the dump lacks it. */
+  readonly kernel: string;
   /** The namespaces, starting with the host's. */
   readonly namespaces: readonly DumpNetns[];
-  /** The sections after `@docker`, which describe the container runtime: `networks`, `containers` and `pods`. */
+  /** The sections after `@docker`, which describe the container runtime and its cluster, such as `containers` and `probes`. */
   readonly runtime: ReadonlyMap<string, DumpSection>;
 }
 
@@ -46,6 +48,7 @@ class DumpParser {
   readonly namespaces: DumpNetns[] = [];
   readonly runtime = new Map<string, DumpSection>();
   machine = "";
+  kernel = "";
   private readonly file: string;
   private readonly lines: readonly string[];
   private target: Map<string, DumpSection> | null = null;
@@ -99,6 +102,7 @@ class DumpParser {
     const [word, value = ""] = this.lines[i].split(/ (.*)/);
     if (word === "@section") return this.section(i, value);
     if (word === "@machine") this.machine = value;
+    else if (word === "@kernel") this.kernel = value;
     else if (word === "@missing") {
       const [section, reason = ""] = value.split(/ (.*)/);
       this.missing.set(section, reason);
@@ -106,7 +110,7 @@ class DumpParser {
     else if (word === "@netns") {
       [this.target, this.missing] = [new Map(), new Map()];
       this.namespaces.push({ path: value, line: i + 1, sections: this.target, missing: this.missing });
-    } else if (word !== "" && word !== "@kernel")
+    } else if (word !== "")
       throw this.error(
         i + 1,
         `expected a marker such as \`@section addr\`, found \`${this.lines[i].slice(0, 40)}\``,
@@ -143,8 +147,8 @@ function isLeftover({ path, sections, missing }: DumpNetns, runtime: NodeDump["r
 export function parseDump(file: string, text: string): NodeDump {
   const reader = new DumpParser(file, text);
   reader.read();
-  const { machine, namespaces, runtime } = reader;
+  const { machine, kernel, namespaces, runtime } = reader;
   const couldEnter = namespaces[0].sections.has("addr");
   const real = namespaces.filter((netns) => !(couldEnter && isLeftover(netns, runtime)));
-  return { file, machine, namespaces: real, runtime };
+  return { file, machine, kernel, namespaces: real, runtime };
 }

@@ -2,6 +2,7 @@
 import type { DumpNetns, NodeDump } from "../import/dump.ts";
 import { basename, type NamespaceNamer, rows } from "../import/names.ts";
 import type { DumpSupport } from "../orchestrator.ts";
+import { MEMBERSHIP, PROBE_TARGETS } from "./collect-cluster.ts";
 
 export interface DumpedPod {
   /** `NAMESPACE/NAME`, or the name of its namespace's file if the dump lacks the list of pods. */
@@ -71,7 +72,9 @@ export const DUMPS: DumpSupport = {
       echo "$row"
   done
 elif [ -d /var/lib/kubelet ]; then missing pods "crictl is not installed, or failed"
-fi`,
+fi
+${MEMBERSHIP}`,
+  probeTargets: PROBE_TARGETS,
   nameNamespace,
   isNode,
   portHolders: /^kube-proxy$/,

@@ -9,6 +9,7 @@ import { IPTABLES_SECTIONS } from "../import/imported-ns.ts";
 import { basename, type NamespaceNamer, rows } from "../import/names.ts";
 import { bindAddressOf, portHolder, type StandInChooser } from "../import/stand-ins.ts";
 import type { DumpSupport } from "../orchestrator.ts";
+import { IS_STOPPED, MEMBERSHIP, PROBE_TARGETS } from "./collect-cluster.ts";
 import { isNodeWithoutVxlan } from "./nodes.ts";
 
 /** Matches a task's container name, `NAME.SLOT.<25-character task ID>`. */
@@ -119,8 +120,7 @@ const standIn: StandInChooser = (listener, { sections }) => {
 export const DUMPS: DumpSupport = {
   netnsFiles: "/var/run/docker/netns/*",
   script: `if ! has docker; then missing containers "docker is not installed"
-# A request to Docker's socket would make systemd start a daemon that was stopped.
-elif systemctl is-active docker.socket > /dev/null 2>&1 && ! systemctl is-active docker > /dev/null 2>&1
+elif ${IS_STOPPED}
 then missing containers "dockerd is not running"
 elif ! ids=$(docker ps -q 2> /dev/null); then missing containers "docker failed"
 else
@@ -137,7 +137,9 @@ else
   for id in $ids; do
     docker inspect --format '{{.NetworkSettings.SandboxKey}} {{.Config.Hostname}} {{.Name}}' "$id"
   done
+${MEMBERSHIP}
 fi`,
+  probeTargets: PROBE_TARGETS,
   nameNamespace,
   standIn,
   servicesQuery: "`docker service ls` on a manager",

@@ -17,6 +17,7 @@ import { dumpedFlows } from "../dumped-netns.ts";
 import type { NodeDump } from "../import/dump.ts";
 import { routableAddresses } from "../import/families.ts";
 import { dumpedModuleState } from "../import/import-modules.ts";
+import { membershipOf } from "../import/membership.ts";
 import { dumpedSockets } from "../import/sockets.ts";
 import type { Lab } from "../lab.ts";
 import type { ClusterNode } from "../orchestrator.ts";
@@ -179,11 +180,14 @@ export function swarmNodes(lab: Lab): ClusterNode[] {
     if (dump === undefined || !dumped.includes(machine)) return [];
     const peers = dumped.filter((one) => one !== machine);
     const isActive = tunnelsOf(machine).length > 0 || isNodeWithoutVxlan(dump);
-    const address =
-      namedAddress(machine, entries) ?? (isActive ? guessedAddress(lab, machine, peers, entries) : undefined);
-    if (address === undefined) return [];
-    const isTranslated = isUnmapped(lab, name, address);
+    const { advertised } = membershipOf(dump);
+    const dataPath =
+      namedAddress(machine, entries) ??
+      (isActive ? (advertised ?? guessedAddress(lab, machine, peers, entries)) : undefined);
+    if (dataPath === undefined) return [];
+    const address = advertised ?? dataPath;
+    const isTranslated = [address, dataPath].some((one) => isUnmapped(lab, name, one));
     const isManager = isDumpedManager(dump);
-    return [nodeOf({ name, machine, address, dataPath: address, isTranslated, isManager, dataPort })];
+    return [nodeOf({ name, machine, address, dataPath, isTranslated, isManager, dataPort })];
   });
 }

@@ -1,6 +1,7 @@
 /** Summarises a mesh in one sentence and one table. The terminal and the report's page both show them. */
 
 import type { LabCheck } from "../../lab/check/check-lab.ts";
+import { coverageText } from "../../lab/observed/wording.ts";
 import type { Assumption } from "../../lab/verdict.ts";
 import { groupBy } from "../../util/group-by.ts";
 import type { Entrance, LinkState, Mesh } from "./types.ts";
@@ -49,17 +50,26 @@ export function pairsText({ nodes, links }: Mesh): string | null {
   return common === undefined ? null : `${start} only between ${common} and other nodes.`;
 }
 
-export type Outcome = Pick<LabCheck, "verdict" | "findings"> & { readonly assumed?: readonly Assumption[] };
+export type Outcome = Pick<LabCheck, "verdict" | "findings" | "observed"> & {
+  readonly assumed?: readonly Assumption[];
+};
 
-export function headlineOf({ nodes, links }: Mesh, { verdict, findings, assumed = [] }: Outcome): string {
+export function headlineOf(
+  { nodes, links }: Mesh,
+  { verdict, findings, observed, assumed = [] }: Outcome,
+): string {
   const states = links.flat();
   const scope = nodes.length === 1 ? `on ${nodes[0].name}, the only node` : "from every node";
   const names = nodes.length > MAX_NODES ? `${nodes.length} nodes` : nodes.map(({ name }) => name).join(", ");
+  const untested = observed && coverageText(observed);
+  if (verdict === "true" && untested)
+    return `No problems found on ${names}: the nodes are configured correctly. ${untested}`;
   if (verdict === "true")
     return nodes.length === 1
       ? `No problems found ${scope}.`
       : [
           `The mesh works ${scope}. No problems found between ${names}.`,
+          ...(observed ? ["Real probes confirm the path between them."] : []),
           ...assumed.map(({ what }) => `This assumes that ${what}.`),
         ].join(" ");
   if (verdict === "undecided")

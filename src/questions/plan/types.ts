@@ -2,6 +2,7 @@
 
 import type { DutyResult } from "../../lab/check/duty-list.ts";
 import type { Cause, FixCommand } from "../../lab/diagnosis/types.ts";
+import type { PathCoverage } from "../../lab/observed/types.ts";
 import type { ReachChange } from "../../lab/reach/types.ts";
 import type { Assumption, Judgement } from "../../lab/verdict.ts";
 
@@ -97,6 +98,8 @@ export interface ClusterCheck extends Judgement, Pick<Assessment, "mesh" | "plan
   readonly causes: readonly Reason[];
   /** What the cluster must do. The verdict is true only if each of them works. */
   readonly duties: readonly DutyResult[];
+  /** For dumps of several nodes, what `collect --probe` has tested between them. */
+  readonly observed?: PathCoverage;
   readonly assumed: readonly Assumption[];
   readonly warnings: readonly string[];
   readonly notes: readonly string[];

@@ -5,6 +5,7 @@ import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { afterRecovery } from "../../../src/lab/check/recovery.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { runLab } from "../check/mutants/clusters.ts";
+import { checkDumps, probeNodes } from "../observed/probed.ts";
 import { collectAll, labOfDumps, natSource, PUBLIC_A, PUBLIC_B, summaryOf } from "./behind-nat.ts";
 import { COLLECT } from "./round-trip/collect.ts";
 
@@ -13,10 +14,10 @@ const GATEWAYS = [...NODES, "gw-a", "gw-b"];
 const ALL = [...GATEWAYS, "isp"];
 
 /** Runs the command of the only doubt. */
-function followAdvice(live: LiveLab, { doubts }: ReturnType<typeof summaryOf>): number {
+function followAdvice(live: LiveLab, { doubts }: ReturnType<typeof summaryOf>): string {
   expect(doubts).toHaveLength(1);
-  const [, command, machine] = /`(.*?)` as root on ([\w-]+)/.exec(doubts[0].remedy)!;
-  return live.shell(machine, command).status;
+  expect(doubts[0].remedy).toContain("collect --probe");
+  return checkDumps(probeNodes(live)).verdict;
 }
 
 test.each([
@@ -30,7 +31,7 @@ test.each([
   expect(answer(GATEWAYS)).toMatchObject({ verdict: "true", nodes: NODES });
   const alone = answer(NODES);
   expect(alone.verdict).toBe("undecided");
-  expect(followAdvice(live, alone)).toBe(0);
+  expect(followAdvice(live, alone)).toBe("true");
 
   const drop = `-p udp --dport ${port} -j DROP`;
   for (const [machine, rule, names] of [
@@ -40,7 +41,7 @@ test.each([
     live.shell(machine, `iptables -I ${rule}`);
     const changed = new Map(dumps).set(machine, live.shell(machine, COLLECT).stdout);
     expect(summaryOf(labOfDumps(changed, names)).causes).toEqual([`firewall on ${machine}`]);
-    expect(followAdvice(live, alone)).not.toBe(0);
+    expect(followAdvice(live, alone)).toBe("false");
     live.shell(machine, `iptables -D ${rule}`);
   }
 

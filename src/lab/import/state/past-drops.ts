@@ -58,6 +58,8 @@ const SOURCES: readonly Source[] = [
       TcpExtTCPTimeWaitOverflow: "sockets closed early at net.ipv4.tcp_max_tw_buckets",
       TcpExtIPReversePathFilter: "packets dropped by rp_filter",
       UdpRcvbufErrors: "drops at a full receive buffer; see net.core.rmem_default",
+      UdpInCsumErrors:
+        "wrong UDP checksums, as with faulty offloading of VXLAN; `collect --probe` tests that",
       IpReasmFails: "failures to reassemble fragments",
     },
   },

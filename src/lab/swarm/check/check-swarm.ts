@@ -230,7 +230,7 @@ export function checkSwarm(
   const coverage = new Coverage(lab, nodes);
   const compared = checkTables(lab, nodes, coverage);
   const tables = withGossipSplit(lab, coverage.nodesFor("entries"), overlays, compared);
-  const dumped = checkDumpedPaths(lab, nodes, overlays, tables);
+  const dumped = checkDumpedPaths(lab, nodes, tables);
   const subnets = checkSubnets(lab, nodes, overlays, networks);
   const missing = absentDoubts(overlays, nodes);
   const referencesOf = (name: string) => dockerReferences(lab, name);
