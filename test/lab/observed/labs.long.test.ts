@@ -1,0 +1,58 @@
+/** `collect --probe` on emulated clusters, whose routers are not dumped. */
+import { expect, test } from "vitest";
+import { loadDumps } from "../../../src/lab/file/dumps.ts";
+import { loadLabFile } from "../../../src/lab/file/run.ts";
+import { CHECK } from "../../../src/questions/check.ts";
+import { answer } from "../../../src/questions/question.ts";
+import { subjectOf } from "../../../src/questions/start.ts";
+import { type ClusterOptions, startCluster } from "../../support/cluster.ts";
+import { natSource, start } from "../import/behind-nat.ts";
+import { checkDumps, PROBE_SCRIPT, probeNodes } from "./probed.ts";
+
+const cluster = (command: string, options: ClusterOptions = {}) =>
+  startCluster({ sites: 2, commands: command.split("\n"), ...options });
+
+test.each([
+  [
+    /^node-address: .* from n2 to n1 the source 192.168.1.1/,
+    () => cluster("router$ iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE"),
+  ],
+  [
+    /^node-address: b1 advertises 10.2.0.11/,
+    () => start(loadLabFile("lab.md", natSource({ isSwarm: true, isPrivate: true }))),
+  ],
+  [
+    /^firewall: .* 51820\/udp/,
+    () =>
+      cluster("router$ iptables -A FORWARD -p udp -j DROP", {
+        orchestrator: "kubernetes",
+        settings: { kubernetes: { flannel: "wireguard" } },
+      }),
+  ],
+])("the one cause is %s", (cause, build) => {
+  expect(checkDumps(probeNodes(build())).causes).toEqual([expect.stringMatching(cause)]);
+});
+
+test.each([
+  "n2$ iptables -A INPUT -p udp --dport 4789 -j DROP",
+  "n1$ iptables -A INPUT -p tcp --dport 2377 -j DROP\nlab$ wait 60s",
+])("failed probes do not spoil the plan for %j", (command) => {
+  const loaded = loadDumps(probeNodes(cluster(command)), null);
+  expect(answer(CHECK, subjectOf(loaded, { err() {}, progress() {} }), {})).toMatchObject({
+    reasons: [{ code: "firewall" }],
+    plan: { status: "verified" },
+  });
+});
+
+test("missing tools leave their probes untested", () => {
+  const script = PROBE_SCRIPT.replace(/ (ping -n|tcpdump -p)/g, " no-$1");
+  expect(checkDumps(probeNodes(cluster("n1$ true"), script))).toMatchObject({
+    verdict: "true",
+    observed: {
+      untested: [
+        { traffic: "full-size packets", tool: "ping" },
+        { traffic: "UDP gossip", tool: "tcpdump" },
+      ],
+    },
+  });
+});
