@@ -22,7 +22,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   "src/userland": "command < text < net < procfs < docker, kubectl < servers < system < shell < *",
   "src/userland/shell": "syntax < runtime < programs < builtins < exec",
   "src/lab":
-    "verdict.ts, declared < import < * < live < reach < rules < capacity < diagnosis < exchange < search < check < swarm, kubernetes < registry.ts < file",
+    "verdict.ts, declared < import < * < live < reach < rules < capacity < diagnosis < exchange < search < observed < check < swarm, kubernetes < registry.ts < file",
   "src/questions":
     "output.ts, options.ts, set-ups.ts, sockets.ts < question.ts, cause-text.ts, dump-request.ts, ends.ts < start.ts, request.ts, check-text.ts, command-trace.ts < conditions < account < repair < plan < explain, path < sweep < load, stitch < bench < *",
 };

@@ -6,7 +6,6 @@ import type { Finding } from "../lab/check/finding.ts";
 import { certaintyOf, type Fault } from "../lab/diagnosis/failure.ts";
 import { commandsOf } from "../lab/diagnosis/remedy.ts";
 import { addOutside } from "../lab/file/dumps.ts";
-import { withGateways } from "../lab/file/stand-in-gateways.ts";
 import type { LabSpec } from "../lab/lab.ts";
 import { reachText } from "../lab/reach/text.ts";
 import type { ReachResult } from "../lab/reach/types.ts";
@@ -138,7 +137,7 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
   prepare(loaded, options) {
     checkScope(loaded.spec, options);
     if (isPath(options)) return PATH_CHECK.prepare!(loaded, options);
-    return hasOnlyHosts(loaded.spec) ? addOutside(loaded) : withGateways(loaded);
+    return hasOnlyHosts(loaded.spec) ? addOutside(loaded) : loaded;
   },
 
   ask(subject, options, caller) {

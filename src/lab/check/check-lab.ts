@@ -168,6 +168,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   // A task that does not run explains the doubts about its ports, so it comes first.
   const reasons = [...unmodelled, ...idle, ...own];
   const verdict = verdictOf(duties);
+  const doubts = verdict === "undecided" && reasons.length === 0 ? unexplained(duties) : reasons;
   return {
     nodes: results.flatMap(({ nodes }) => nodes),
     findings,
@@ -181,9 +182,6 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
     notes: [...new Set(own.filter(({ kind }) => kind !== "failed").map(({ what }) => what))],
     // A short answer shows the last warnings, and past drops matter least.
     warnings: [state, ...results, shared].flatMap(({ warnings = [] }) => warnings),
-    ...judge(
-      verdict === "false",
-      verdict === "undecided" && reasons.length === 0 ? unexplained(duties) : reasons,
-    ),
+    ...judge(verdict === "false", doubts),
   };
 }

@@ -13,6 +13,7 @@ import { dropCountersOf, kernelMessagesOf } from "../import/state/past-drops.ts"
 import type { Lab } from "../lab.ts";
 import type { Doubt } from "../verdict.ts";
 import { type Finding, skipped } from "./finding.ts";
+import { probeDoubts } from "./observations.ts";
 
 /** Entries expire all the time, so a table that overflows is seldom exactly at its limit. */
 const FULL = 0.99;
@@ -149,7 +150,13 @@ export function dumpedStateOn(
   );
   const crowded = places.flatMap(crowdedTables).filter((usage) => requests.some((one) => needs(one, usage)));
   return {
-    doubts: crowded.filter(isFull).map(doubtOf),
+    doubts: [
+      ...crowded.filter(isFull).map(doubtOf),
+      ...probeDoubts(
+        lab,
+        places.map(({ machine }) => machine),
+      ),
+    ],
     warnings: [...crowded.filter((one) => !isFull(one)).map(warningOf), ...places.flatMap(pastDrops)],
   };
 }

@@ -12,6 +12,7 @@ import { untestedBetween } from "../observed/coverage.ts";
 import type { PathCoverage } from "../observed/types.ts";
 import { COLLECT_PROBES, commonEnd, DESCRIBE, probeText } from "../observed/wording.ts";
 import { shortList } from "../reach/wording.ts";
+import type { Doubt } from "../verdict.ts";
 import { checkNodeStates, type DumpedMember, driverWarnings, dumpedMembers } from "./dumped-members.ts";
 import { combine, type Evidence, merged } from "./duties.ts";
 import type { Duty } from "./duty-list.ts";
@@ -179,3 +180,14 @@ export function coverageOf(lab: Lab, clusters: readonly CheckResult[]): { observ
   const untested = probedBy.length === 0 ? [] : groups.flatMap((names) => untestedBetween(observed, names));
   return { observed: { probedBy, untested } };
 }
+
+/** Returns a doubt for each fault that real probes have met between the machines of a request. */
+export const probeDoubts = (lab: Lab, machines: readonly string[]): Doubt[] =>
+  faultsOutside(observedIn(lab))
+    .map((losses) => losses.filter(({ from, to }) => machines.includes(from) && machines.includes(to)))
+    .filter(({ length }) => length > 0)
+    .map((losses) => ({
+      kind: "guessed",
+      what: `real probes failed that work in the lab. ${DESCRIBE[losses[0].criterion](losses).message}`,
+      remedy: "run `meshwire check` on the dumps, repair that fault, and repeat the real request",
+    }));

@@ -9,6 +9,7 @@ import { type Entrance, entrancesOf } from "./entrances.ts";
 import { routableAddresses } from "./families.ts";
 import type { Guess } from "./guesses.ts";
 import type { ImportSpec } from "./import-machine.ts";
+import type { StandInRouter } from "./stand-in-router.ts";
 
 /** The parts of a lab that this layer reads. */
 export interface ImportedLab extends EmulatedNetwork {
@@ -17,6 +18,7 @@ export interface ImportedLab extends EmulatedNetwork {
       readonly name: string;
       readonly imported?: ImportSpec;
       readonly isInvented?: boolean;
+      readonly standIn?: StandInRouter;
     }[];
     readonly guesses?: readonly Guess[];
   };

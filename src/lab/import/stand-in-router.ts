@@ -10,25 +10,27 @@ import { succeeds } from "./problems.ts";
 
 export const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
-export interface Translation extends Announced {
+interface Translation extends Announced {
   /** The dumped machine that is called at `address`, and the address to which the stand-in forwards. */
   readonly machine: string;
   readonly inner: number;
 }
 
 export interface StandInRouter {
+  readonly aliases: readonly { readonly device: string; readonly address: number }[];
   readonly routes: readonly { readonly dst: number; readonly dstLen: number; readonly gateway: number }[];
   /** A gateway has its inside on eth0, and its outside on eth1. */
   readonly translations: readonly Translation[];
 }
 
-/** The stand-in is the best gateway there could be: it passes everything, also in a hairpin. */
-function translate(ns: NetNs, translations: readonly Translation[]): void {
-  const append = (chain: string, rule: string) => iptAppend(ns, "nat", chain, rule);
+/** Returns the chain and text of each rule in the nat table. The stand-in is the best gateway there could be: it passes everything, also in a hairpin. */
+export function natRules({ translations }: StandInRouter): [chain: string, rule: string][] {
+  if (translations.length === 0) return [];
+  const rules: [string, string][] = [];
+  const append = (chain: string, rule: string) => rules.push([chain, rule.replaceAll("  ", " ")]);
   const ordered = translations.toSorted((a, b) => Number(!a.ports) - Number(!b.ports));
   const sources: string[] = [];
   for (const { address, inner, ports } of ordered) {
-    succeeds(() => addressAdd(ns.device("eth1")!, { local: address, prefixLen: 32 }));
     const [outside, inside] = [formatIp4(address), formatIp4(inner)];
     const [inward, outward] = ports ? [`-p udp --dport ${ports[0]}`, `-p udp --sport ${ports[1]}`] : ["", ""];
     append(
@@ -43,11 +45,14 @@ function translate(ns: NetNs, translations: readonly Translation[]): void {
   for (const range of translations.every(({ address }) => !isPrivateIp4(address)) ? PRIVATE_RANGES : [])
     append("POSTROUTING", `-d ${range} -j RETURN`);
   append("POSTROUTING", `-o eth1 -j SNAT --to-source ${formatIp4(translations[0].address)}`);
+  return rules;
 }
 
-export function configureStandIn(ns: NetNs, { routes, translations }: StandInRouter): void {
+export function configureStandIn(ns: NetNs, standIn: StandInRouter): void {
   for (const name of ns.sysctl.names().filter((one) => /\.(send_redirects|rp_filter)$/.test(one)))
     ns.sysctl.set(name, "0");
-  for (const route of routes) succeeds(() => routeAdd(ns, route));
-  if (translations.length > 0) translate(ns, translations);
+  for (const { device, address } of standIn.aliases)
+    succeeds(() => addressAdd(ns.device(device)!, { local: address, prefixLen: 32 }));
+  for (const route of standIn.routes) succeeds(() => routeAdd(ns, route));
+  for (const [chain, rule] of natRules(standIn)) iptAppend(ns, "nat", chain, rule);
 }

@@ -26,7 +26,7 @@ import { type Entrance, isDefault, routesThrough } from "./entrances.ts";
 import { familiesOf, routableAddresses } from "./families.ts";
 import { deviceFacing } from "./outside.ts";
 import { succeeds } from "./problems.ts";
-import { PRIVATE_RANGES } from "./stand-in-router.ts";
+import { configureStandIn, PRIVATE_RANGES, type StandInRouter } from "./stand-in-router.ts";
 import { startStandIns } from "./stand-ins.ts";
 
 /** What the user knows about the network around the dumps, as typed. */
@@ -105,43 +105,58 @@ class Builder {
   private readonly outside: Machine;
   /** The entrances of the host namespaces that have an address. */
   private readonly entrances: readonly Entrance[];
+  /** The public addresses that the dumps show, which the guessed gateways translate. */
+  private readonly announced: StandInRouter["translations"];
 
   constructor(lab: ImportedLab, outside: Machine) {
     this.lab = lab;
     this.dumped = new DumpedNetwork(lab);
     this.outside = outside;
+    this.announced = lab.spec.machines.flatMap(({ standIn }) => standIn?.translations ?? []);
     this.entrances = this.dumped.entrances.filter(
       ({ dev }) => dev.ns.id === 0 && routableAddresses(dev, 4, 6).length > 0,
     );
   }
 
   /** Returns the private address behind each public one. */
-  translate(list: string | undefined, router: Machine): Map<number, number> {
+  translate(list: string | undefined, invented: readonly Machine[]): Map<number, number> {
     const routed = this.entrances.filter(({ dev }) => routesThrough(dev).some(isDefault));
     const uplinks = (routed.length > 0 ? routed : this.entrances).flatMap(({ dev }) =>
       addressesOf(dev).map(({ local }) => local),
     );
     const isOwned = (address: number): boolean => this.dumped.ownersOf(address | 0).length > 0;
     const pairs = (list?.split(",") ?? []).map((word) => parsePublicAddress(word.trim(), uplinks, isOwned));
-    const ns = router.hostNs;
-    // A gateway does not translate between private networks.
-    for (const range of pairs.length > 0 ? PRIVATE_RANGES : [])
-      iptAppend(ns, "nat", "POSTROUTING", `-d ${range} -m conntrack ! --ctstate DNAT -j RETURN`);
     for (const pair of pairs) {
-      succeeds(() => addressAdd(ns.devices().at(-1)!, { local: pair[0] | 0, prefixLen: 32 }));
       const [outer, inner] = pair.map((address) => formatIp4(address | 0));
       const dnat = `-d ${outer} -j DNAT --to-destination ${inner}`;
-      const snat = `-s ${inner} -j SNAT --to-source ${outer}`;
       iptAppend(this.outside.hostNs, "nat", "OUTPUT", dnat);
+      if (this.announced.some(({ address, ports }) => address === (pair[0] | 0) && !ports)) continue;
+      const isNear = ({ hostNs }: Machine): boolean =>
+        hostNs.devices().some((dev) => isOnLink(dev, pair[1] | 0));
+      const ns = (invented.slice(0, -1).find(isNear) ?? invented[0]).hostNs;
+      succeeds(() => addressAdd(ns.devices().at(-1)!, { local: pair[0] | 0, prefixLen: 32 }));
       iptAppend(ns, "nat", "PREROUTING", dnat);
-      iptAppend(ns, "nat", "POSTROUTING", snat);
+      // A gateway does not translate between private networks.
+      for (const range of PRIVATE_RANGES)
+        iptAppend(
+          ns,
+          "nat",
+          "POSTROUTING",
+          `-s ${inner} -d ${range} -m conntrack ! --ctstate DNAT -j RETURN`,
+        );
+      iptAppend(ns, "nat", "POSTROUTING", `-s ${inner} -j SNAT --to-source ${outer}`);
     }
     return new Map(pairs.map(([outer, inner]) => [outer | 0, inner | 0]));
   }
 
   /** Starts a server at an address, unless the dumps account for it. */
   serve(addr: number, command: string): void {
-    if (this.dumped.has(addr) || this.dumped.isInternal(addr)) return;
+    if (
+      this.dumped.has(addr) ||
+      this.announced.some(({ address }) => address === addr) ||
+      this.dumped.isInternal(addr)
+    )
+      return;
     this.claim(addr);
     // Like most real servers, it has no route to containers.
     const family = ipFamily(addr);
@@ -227,13 +242,15 @@ class Builder {
       succeeds(() => routeAdd(hostNs, { family, dst, dstLen: HOST_BITS[family], prefSrc, ...hop }));
   }
 
-  /** Lets the router between the nodes send everything else to `outside`. */
+  /** Lets a router between the nodes send everything else to `outside`. */
   linkRouter({ hostNs }: Machine): void {
     const gateway = this.outside.hostNs
       .devices()
       .flatMap((dev) => addressesOf(dev).map(({ local }) => local))
       .find((local) => isUnicast(local) && hostNs.devices().some((dev) => isOnLink(dev, local)));
-    if (gateway !== undefined) routeAdd(hostNs, { dst: 0, dstLen: 0, gateway });
+    // The two halves of all addresses win over the default route of a gateway.
+    for (const dst of gateway === undefined ? [] : [0, 1 << 31])
+      routeAdd(hostNs, { dst, dstLen: 1, gateway: gateway! });
   }
 
   /** Takes an address, and the next hops towards it that no machine has. */
@@ -262,13 +279,11 @@ export function buildSurroundings(
   remote: number,
   { command, isFromOutside, source, entrance, publicAddress }: Surroundings,
 ): void {
-  const [router, outside] = [invented[0], invented.at(-1)!];
+  const outside = invented.at(-1)!;
   const builder = new Builder(lab, outside);
-  for (const { hostNs } of invented)
-    for (const name of hostNs.sysctl.names().filter((one) => /\.(send_redirects|rp_filter)$/.test(one)))
-      hostNs.sysctl.set(name, "0");
-  if (router !== outside) builder.linkRouter(router);
-  const privateOf = builder.translate(publicAddress, router);
+  configureStandIn(outside.hostNs, { aliases: [], routes: [], translations: [] });
+  for (const router of invented.slice(0, -1)) builder.linkRouter(router);
+  const privateOf = builder.translate(publicAddress, invented);
   const targets = familiesOf(outside.hostNs)
     .flatMap((family) => addressesInText(command, family))
     .filter(isUnicast);

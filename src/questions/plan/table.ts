@@ -62,16 +62,13 @@ export function headlineOf(
   const scope = nodes.length === 1 ? `on ${nodes[0].name}, the only node` : "from every node";
   const names = nodes.length > MAX_NODES ? `${nodes.length} nodes` : nodes.map(({ name }) => name).join(", ");
   const untested = observed && coverageText(observed);
-  if (verdict === "true" && untested)
-    return `No problems found on ${names}: the nodes are configured correctly. ${untested}`;
+  const claim = untested
+    ? `No problems found on ${names}: the nodes are configured correctly. ${untested}`
+    : `The mesh works ${scope}. No problems found between ${names}.${observed ? " Real probes confirm the path between them." : ""}`;
   if (verdict === "true")
     return nodes.length === 1
       ? `No problems found ${scope}.`
-      : [
-          `The mesh works ${scope}. No problems found between ${names}.`,
-          ...(observed ? ["Real probes confirm the path between them."] : []),
-          ...assumed.map(({ what }) => `This assumes that ${what}.`),
-        ].join(" ");
+      : [claim, ...assumed.map(({ what }) => `This assumes that ${what}.`)].join(" ");
   if (verdict === "undecided")
     return `The check is incomplete: it is undecided whether the mesh works ${scope}.`;
   if (states.includes("fails") || nodes.length === 1) return `The mesh does not work ${scope}.`;

@@ -3,7 +3,6 @@
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { loadDumps } from "../../../src/lab/file/dumps.ts";
 import { LabFileRun, type LoadedLabFile } from "../../../src/lab/file/run.ts";
-import { withGateways } from "../../../src/lab/file/stand-in-gateways.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { rootFindings } from "../../../src/questions/plan/reasons.ts";
 import { block, COLLECT } from "./round-trip/collect.ts";
@@ -90,11 +89,9 @@ export const collectAll = (live: LiveLab): Map<string, string> =>
 /** Returns the lab that `check` makes of the dumps of some machines. */
 export const labOfDumps = (dumps: ReadonlyMap<string, string>, names: readonly string[]): LiveLab =>
   start(
-    withGateways(
-      loadDumps(
-        names.map((name) => ({ name, text: dumps.get(name)! })),
-        null,
-      ),
+    loadDumps(
+      names.map((name) => ({ name, text: dumps.get(name)! })),
+      null,
     ),
   );
 

@@ -1,7 +1,6 @@
 /** Runs `collect --probe` on the nodes of a lab, and checks their dumps. */
 import { checkLab } from "../../../src/lab/check/check-lab.ts";
 import { type DumpFile, loadDumps } from "../../../src/lab/file/dumps.ts";
-import { withGateways } from "../../../src/lab/file/stand-in-gateways.ts";
 import { collectScript } from "../../../src/lab/import/collect-script.ts";
 import type { LiveLab } from "../../../src/lab/live/live-lab.ts";
 import { ORCHESTRATORS } from "../../../src/lab/registry.ts";
@@ -26,7 +25,7 @@ export function probeNodes(live: LiveLab, script = PROBE_SCRIPT): DumpFile[] {
 
 /** `causes` are `CODE: MESSAGE`. */
 export function checkDumps(dumps: readonly DumpFile[]) {
-  const check = checkLab(start(withGateways(loadDumps(dumps, null))).lab);
+  const check = checkLab(start(loadDumps(dumps, null)).lab);
   const causes = [
     ...new Set(rootFindings(check.findings).map(({ cause }) => `${cause.code}: ${cause.message}`)),
   ];

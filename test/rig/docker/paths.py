@@ -35,7 +35,9 @@ STATES = {
 }
 # Prints the failures among six requests through the routing mesh, and six through the encrypted network.
 REQUESTS = """
-get() { "${@:2}" curl -sSZ --parallel-immediate -m 6 "$1/data?size=12000&n=[1-6]" 2>&1 >/dev/null | grep -a ^curl; }
+get() {
+  "${@:2}" curl -sSZ --parallel-immediate -m 6 "$1/data?size=12000&n=[1-6]" 2>&1 >/dev/null | grep -a ^curl
+}
 get "$(hostname -I | cut -d' ' -f1):8080" env &
 get 10.0.1.2 nsenter -n -t "$(pgrep -o whoami)"
 wait
@@ -97,7 +99,8 @@ def record_state(directory, rules):
         seconds = {name: collect(name) for name in ADDRESSES}
     else:
         seconds = nodes.in_parallel(collect, list(ADDRESSES))
-    (directory / "state.json").write_text(json.dumps({"rules": rules, "failures": failed, "seconds": seconds}))
+    state = {"rules": rules, "failures": failed, "seconds": seconds}
+    (directory / "state.json").write_text(json.dumps(state))
     print(f"{directory.name}: {len(failed)} failed requests; seconds: {seconds}", flush=True)
 
 

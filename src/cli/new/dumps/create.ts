@@ -3,6 +3,8 @@
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { formatIpPort } from "../../../engine/wire/ip-address.ts";
+import { type Network, prefixText } from "../../../lab/file/around/network.ts";
+import { buildNetwork } from "../../../lab/file/around/sites.ts";
 import { LabFileRun, type LoadedLabFile, loadLabFile } from "../../../lab/file/run.ts";
 import { type Doubt, formatDoubts } from "../../../lab/verdict.ts";
 import { UNRECORDED } from "../../../questions/start.ts";
@@ -16,7 +18,6 @@ import type { Terminal } from "../../io/terminal.ts";
 import { type Section, sh } from "../plan.ts";
 import { labText, type MissingInput } from "./lab-text.ts";
 import { Losses } from "./losses.ts";
-import { type Network, prefixText } from "./network.ts";
 import { readRecordings } from "./read.ts";
 import {
   endsAtHandshake,
@@ -28,7 +29,6 @@ import {
   requestOf,
   transferCommand,
 } from "./request.ts";
-import { buildNetwork } from "./sites.ts";
 import { type Flow, type Place, Traffic } from "./traffic.ts";
 
 /** A failed connection of the captures. `lab` is null if no machine of the lab can send it. */

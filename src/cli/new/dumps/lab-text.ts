@@ -1,11 +1,12 @@
 /** Writes a network of dumps and guesses as a lab file. */
 import { Document, visit } from "yaml";
 import { formatIp4 } from "../../../engine/wire/address.ts";
-import { groupBy } from "../../../util/group-by.ts";
+import { type Machine, type Network, prefixText } from "../../../lab/file/around/network.ts";
+import { standInOf, topologyOf } from "../../../lab/file/around/topology.ts";
+import { natRules, type StandInRouter } from "../../../lab/import/stand-in-router.ts";
 import { wrap } from "../../../util/wrap.ts";
 import type { Section } from "../plan.ts";
 import { prose, section } from "../render.ts";
-import { type Machine, type Network, prefixText, type Segment } from "./network.ts";
 
 /** An entry of the lab key `undecided`. */
 export interface MissingInput {
@@ -15,54 +16,24 @@ export interface MissingInput {
   readonly observed?: readonly string[] | undefined;
 }
 
-const segmentKeys = ({ subnet, subnet6, mtu }: Segment): object => ({
-  ...(subnet !== null && { subnet: prefixText(subnet) }),
-  ...(subnet6 !== undefined && { subnet6 }),
-  ...(mtu !== undefined && { mtu }),
-});
-
 const BRIDGE_COMMANDS = [
   "modprobe br_netfilter",
   "ip link add br0 up type bridge",
   "for nic in eth0 eth1; do ip address flush dev $nic; ip link set $nic master br0; done",
 ];
 
-/** The most common next hop is the default of a host. A router gets only the routes that it needs. */
-function routesOf(network: Network, machine: Machine): { gateway: number | null; commands: string[] } {
-  if (machine.isBridge) return { gateway: null, commands: BRIDGE_COMMANDS };
-  const hops = [...network.nextHops(machine)].filter(([{ subnet }]) => subnet !== null);
-  const [common] = groupBy(hops, ([, hop]) => `${hop}`).sort((a, b) => b.length - a.length);
-  const gateway = machine.isRouter ? null : (common?.[0][1] ?? null);
-  const commands = hops
-    .filter(([, hop]) => hop !== gateway)
-    .map(([{ subnet }, hop]) => `ip route add ${prefixText(subnet!)} via ${formatIp4(hop)}`);
-  return { gateway, commands };
-}
+const commandsOf = (standIn: StandInRouter): string[] => [
+  ...standIn.aliases.map(({ device, address }) => `ip address add ${formatIp4(address)}/32 dev ${device}`),
+  ...standIn.routes.map(
+    ({ dst, dstLen, gateway }) => `ip route add ${formatIp4(dst)}/${dstLen} via ${formatIp4(gateway)}`,
+  ),
+  ...natRules(standIn).map(([chain, rule]) => `iptables -t nat -A ${chain} ${rule}`),
+];
 
-function machineKeys(network: Network, machine: Machine): object {
-  const { dumped, nics, nat, isRouter } = machine;
-  if (dumped !== undefined) {
-    const moved = nics.flatMap(({ bridgedTo, segment, device }) =>
-      bridgedTo || segment.isRepeated ? [[(bridgedTo ?? segment).name, device]] : [],
-    );
-    const observed = machine.observed.size > 0 && { observed: [...machine.observed] };
-    return { import: dumped.path, listen: "dumped", ...Object.fromEntries(moved), ...observed };
-  }
-  const addresses = Object.fromEntries(
-    nics.map(({ segment, address }) => [segment.name, formatIp4(address)]),
-  );
-  const { gateway } = routesOf(network, machine);
-  if (!isRouter && !machine.isBridge)
-    return { ...addresses, gateway: gateway === null ? "none" : formatIp4(gateway) };
-  if (nat === undefined) return { ...addresses, forward: true };
-  const keys = Object.entries(nat).filter(([, value]) => Object.keys(value).length > 0);
-  return { ...addresses, nat: keys.length === 0 ? "linux" : { like: "linux", ...Object.fromEntries(keys) } };
-}
-
-function roleOf({ isRouter, isBridge, nat, nics }: Machine): string {
+function roleOf({ isRouter, isBridge, nat, translations, nics }: Machine): string {
   if (isBridge) return `a filter in ${prefixText(nics[0].segment.subnet!)}, such as a security group`;
   const addresses = nics.map(({ address }) => formatIp4(address)).join(", ");
-  return `the ${nat ? "NAT gateway" : isRouter ? "router" : "host"} at ${addresses}`;
+  return `the ${nat || translations ? "NAT gateway" : isRouter ? "router" : "host"} at ${addresses}`;
 }
 
 function guessOf(machine: Machine): MissingInput {
@@ -77,7 +48,7 @@ function guessOf(machine: Machine): MissingInput {
 }
 
 function frontMatter(network: Network, others: readonly MissingInput[]): string {
-  const { segments, machines } = network;
+  const { machines } = network;
   // A bridge receives no IP packets itself, so the machine behind it carries its doubt too.
   const bridged = machines.flatMap(({ name, nics }) =>
     machines
@@ -90,8 +61,7 @@ function frontMatter(network: Network, others: readonly MissingInput[]): string 
     ...others,
   ];
   const document = new Document({
-    segments: Object.fromEntries(segments.map((segment) => [segment.name, segmentKeys(segment)])),
-    machines: Object.fromEntries(machines.map((machine) => [machine.name, machineKeys(network, machine)])),
+    ...topologyOf(network, { listen: "dumped" }),
     ...(undecided.length > 0 && { undecided }),
   });
   visit(document, {
@@ -103,12 +73,9 @@ function frontMatter(network: Network, others: readonly MissingInput[]): string 
 }
 
 function setupOf(network: Network, machine: Machine): Section {
-  const { name, nics, facts, commands } = machine;
-  const devices = nics.flatMap(({ aliases = [] }, i) =>
-    aliases.map((alias) => `ip address add ${formatIp4(alias)}/32 dev eth${i}`),
-  );
+  const { name, isBridge, facts, commands } = machine;
   const shown = facts.size === 0 ? "" : ` The captures show that ${[...facts].join("; ")}.`;
-  const all = [...devices, ...routesOf(network, machine).commands, ...commands];
+  const all = [...(isBridge ? BRIDGE_COMMANDS : commandsOf(standInOf(network, machine))), ...commands];
   return {
     text: `${name} stands in for ${roleOf(machine)}.${shown} The rest is a guess.`,
     steps: all.map((command) => ({ machine: name, command, expected: [] })),

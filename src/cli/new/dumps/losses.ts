@@ -1,8 +1,14 @@
 /** Gives the guessed routers and links the losses that the captures show: blocked ports, narrow links and idle timeouts. */
 import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { parseIp4 } from "../../../engine/wire/address.ts";
+import {
+  contains,
+  type Machine,
+  type Network,
+  type Nic,
+  type Segment,
+} from "../../../lab/file/around/network.ts";
 import { lossNames } from "../../../lab/import/guesses.ts";
-import { contains, type Machine, type Network, type Nic, type Segment } from "./network.ts";
 import type { Replay } from "./request.ts";
 import type { Flow, Traffic } from "./traffic.ts";
 

@@ -3,12 +3,12 @@ import type { Hop, Journey } from "../../../engine/trace/journey.ts";
 import { formatIp, formatIpPort } from "../../../engine/wire/ip-address.ts";
 import { isControlTraffic } from "../../../lab/diagnosis/diagnoser.ts";
 import type { Trail } from "../../../lab/diagnosis/trail.ts";
+import type { Namespace } from "../../../lab/file/around/dumped-host.ts";
+import type { Machine, Network } from "../../../lab/file/around/network.ts";
 import type { LoadedLabFile } from "../../../lab/file/run.ts";
 import { strayOf } from "../../../lab/import/stray-frame.ts";
 import { attemptAfter } from "../../../questions/explain/attempt.ts";
 import { sh } from "../plan.ts";
-import type { Namespace } from "./dumped-host.ts";
-import type { Machine, Network } from "./network.ts";
 import type { Flow, Place } from "./traffic.ts";
 
 export interface LabRequest {

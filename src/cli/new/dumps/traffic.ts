@@ -4,6 +4,8 @@ import { walkCaptured } from "../../../engine/packet/headers.ts";
 import { ETH_HLEN, ethType } from "../../../engine/wire/ethernet.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
 import { IPPROTO_TCP, IPPROTO_UDP } from "../../../engine/wire/ipv4.ts";
+import type { DumpedHost } from "../../../lab/file/around/dumped-host.ts";
+import type { Captured, End, Translation } from "../../../lab/file/around/sites.ts";
 import { Packet } from "../../../questions/stitch/connections.ts";
 import {
   DATAGRAM,
@@ -20,33 +22,6 @@ import type { Routes } from "../../../questions/stitch/routes.ts";
 import type { Stitched } from "../../../questions/stitch/stitch.ts";
 import type { ConnectionResult } from "../../../questions/stitch/types.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import type { DumpedHost } from "./dumped-host.ts";
-
-/** An address at which packets start or end. */
-export interface End {
-  readonly address: number;
-  /** The capture that was recorded there. */
-  readonly file: string | null;
-  readonly role: "client" | "server";
-  /** The port on which it answered, or for which a lost request was meant. */
-  readonly service?: { readonly protocol: string; readonly port: number };
-}
-
-/** A change of the outermost header by a machine without a dump. */
-export interface Translation {
-  /** A change of the source, or else of the destination. */
-  readonly isSource: boolean;
-  readonly inner: number;
-  readonly outer: number;
-  /** The other end, as the inner machine sees it. */
-  readonly peer: number;
-  readonly protocol: string;
-  /** The destination ports, or 0. */
-  readonly innerPort: number;
-  readonly outerPort: number;
-  /** The capture of the gateway. */
-  readonly file: string | null;
-}
 
 /** Where a packet was last seen, among the captures of dumped machines and hosts. */
 export interface Place {
@@ -96,7 +71,7 @@ const outerPortOf = ({ tunnel, tunnelPort, dport, proto }: Form): number =>
 const distinct = <T>(items: readonly T[], keyOf: (item: T) => string = JSON.stringify): T[] =>
   groupBy(items, (item) => keyOf(item)).map(([first]) => first);
 
-export class Traffic {
+export class Traffic implements Captured {
   readonly failures: readonly Flow[];
   /** The number of distinct failures beyond those. */
   readonly omitted: number;
@@ -105,7 +80,6 @@ export class Traffic {
   readonly translations: readonly Translation[];
   /** Those of the failures are first. */
   readonly ends: readonly End[];
-  /** The captures of routers without a dump, with the addresses of the packets that they forwarded. */
   readonly routers = new Map<string, Set<number>>();
   /** The destinations that packets reached from another capture. */
   readonly reached = new Set<number>();

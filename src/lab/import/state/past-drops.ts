@@ -58,8 +58,7 @@ const SOURCES: readonly Source[] = [
       TcpExtTCPTimeWaitOverflow: "sockets closed early at net.ipv4.tcp_max_tw_buckets",
       TcpExtIPReversePathFilter: "packets dropped by rp_filter",
       UdpRcvbufErrors: "drops at a full receive buffer; see net.core.rmem_default",
-      UdpInCsumErrors:
-        "wrong UDP checksums, as with faulty offloading of VXLAN; `collect --probe` tests that",
+      UdpInCsumErrors: "wrong UDP checksums, as with faulty offloading of VXLAN",
       IpReasmFails: "failures to reassemble fragments",
     },
   },

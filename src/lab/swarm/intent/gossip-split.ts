@@ -98,7 +98,7 @@ function explain(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): E
       ownerOf(lab, address)?.machine !== name && routersOf(lab, name).some((one) => isNatGateway(lab, one)),
   );
   // A provider's router is assumed to pass everything, but NAT is not.
-  const isPathKnown = lab.spec.machines.every(({ standIn }) => standIn === undefined);
+  const isPathKnown = lab.spec.machines.every(({ standIn }) => !standIn?.translations.length);
   if (hidden === undefined || !isPathKnown)
     return { cause: fault("overlay-state", lost.name, split), advice: ADVICE };
   const message = `${split}. Its ports are open at ${formatIp(hidden.address)}, so ${hidden.name} or a peer probably advertises a private address`;

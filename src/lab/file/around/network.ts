@@ -1,7 +1,7 @@
-/** The network that `new` builds around dumps: segments, machines and the routes between them. Addresses are int32 values. */
+/** The network around dumps: segments, machines and the routes between them. Addresses are int32 values. */
 import { formatIp4, prefixToMask } from "../../../engine/wire/address.ts";
-import { machineName } from "../../../lab/file/dumps.ts";
 import { UsageError } from "../../../util/errors.ts";
+import type { StandInRouter } from "../../import/stand-in-router.ts";
 import type { DumpedHost } from "./dumped-host.ts";
 
 export interface Prefix {
@@ -48,6 +48,9 @@ export interface Machine {
   /** Absent if the machine is a guess. */
   readonly dumped?: DumpedHost;
   readonly nat?: Nat;
+  /** The addresses at which the dumps call the machines behind this gateway, and its own next hop. */
+  readonly translations?: StandInRouter["translations"];
+  readonly upstream?: number | undefined;
   /** It filters between a segment and one machine of that subnet. */
   readonly isBridge?: boolean;
   /** Commands that repeat what the captures show. */
@@ -59,6 +62,10 @@ export interface Machine {
   /** The segments to which the captures show that it has no route. */
   readonly unrouted: Set<Segment>;
 }
+
+/** Converts a hostname to a valid machine name. */
+export const machineName = (text: string) =>
+  text.replace(/[^A-Za-z0-9-]/g, "-").replace(/^(?=lab$|outside$|[^A-Za-z0-9])/, "host-") || "host";
 
 export const prefixOf = (address: number, prefixLen: number): Prefix => ({
   network: address & prefixToMask(prefixLen),
@@ -84,6 +91,10 @@ export class Network {
   readonly machines: Machine[] = [];
   /** The addresses of real machines, which no guessed one may take. */
   readonly reserved = new Set<number>();
+  /** The public addresses that are in no segment, each with the NIC that receives its packets. */
+  readonly routed = new Map<number, Nic>();
+  /** The link between the guessed gateways of such addresses. */
+  transit: Segment | undefined;
 
   addSegment(subnet: Prefix | null, subnet6?: string): Segment {
     let number = this.segments.length + 1;
@@ -112,7 +123,7 @@ export class Network {
   addMachine(
     wanted: string,
     nics: Nic[],
-    keys: Pick<Machine, "isRouter" | "dumped" | "nat" | "isBridge">,
+    keys: Pick<Machine, "isRouter" | "dumped" | "nat" | "isBridge" | "translations" | "upstream">,
   ): Machine {
     const stem = machineName(wanted);
     let name = stem;

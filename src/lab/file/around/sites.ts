@@ -1,13 +1,48 @@
 /** Puts the dumped machines on segments, and fills the gaps between them with guessed hosts, gateways and routers. */
-import { type Cidr, formatIp4, parseCidr } from "../../../engine/wire/address.ts";
+
+import { MAX_SEGMENT_MTU } from "../../../engine/drivers/segment.ts";
+import { type Cidr, formatIp4, isPrivateIp4, parseCidr } from "../../../engine/wire/address.ts";
 import { isIp6 } from "../../../engine/wire/ip-address.ts";
-import { ipv6Links } from "../../../lab/file/dumps.ts";
-import type { DumpedNic } from "../../../lab/import/import-machine.ts";
-import { byLink } from "../../../lab/import/shared-links.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import type { DumpedHost } from "./dumped-host.ts";
+import { announcedAddresses, dumpedAddresses } from "../../import/announced.ts";
+import type { DumpedNic } from "../../import/import-machine.ts";
+import { byLink } from "../../import/shared-links.ts";
+import { type DumpedHost, ipv6Links } from "./dumped-host.ts";
 import { contains, isHostIn, type Machine, Network, type Nic, prefixOf, type Segment } from "./network.ts";
-import type { End, Traffic, Translation } from "./traffic.ts";
+
+/** An address at which packets start or end. */
+export interface End {
+  readonly address: number;
+  /** The capture that was recorded there. */
+  readonly file: string | null;
+  readonly role: "client" | "server";
+  /** The port on which it answered, or for which a lost request was meant. */
+  readonly service?: { readonly protocol: string; readonly port: number };
+}
+
+/** A change of the outermost header by a machine without a dump. */
+export interface Translation {
+  /** A change of the source, or else of the destination. */
+  readonly isSource: boolean;
+  readonly inner: number;
+  readonly outer: number;
+  /** The other end, as the inner machine sees it. */
+  readonly peer: number;
+  readonly protocol: string;
+  /** The destination ports, or 0. */
+  readonly innerPort: number;
+  readonly outerPort: number;
+  /** The capture of the gateway. */
+  readonly file: string | null;
+}
+
+/** What captures add to the dumps. */
+export interface Captured {
+  readonly ends: readonly End[];
+  readonly translations: readonly Translation[];
+  /** The captures of routers without a dump, with the addresses of the packets that they forwarded. */
+  readonly routers: ReadonlyMap<string, ReadonlySet<number>>;
+}
 
 /** The NIC of a router without a dump: a next hop that no machine has. */
 interface Edge extends Nic {
@@ -18,6 +53,8 @@ interface Edge extends Nic {
 
 const MAX_GUESSED_HOSTS = 16;
 const ETHERNET_MTU = 1500;
+const SOURCE_NAT = /\b(masquerade|snat)\b/i;
+const MIN_MTU = 68;
 
 class Sites {
   readonly network = new Network();
@@ -29,7 +66,7 @@ class Sites {
     const { network } = this;
     const all = [...hosts.values()];
     // A NIC joins the first segment that it has an address in.
-    for (const { subnet6, subnets } of ipv6Links(all.map(({ dump }) => dump))) {
+    for (const { subnet6, subnets } of ipv6Links(all)) {
       const free = subnets.map((text) => parseCidr(text)!).find(({ addr }) => !network.segmentOf(addr));
       network.addSegment(free ? prefixOf(free.addr, free.prefixLen) : null, subnet6);
     }
@@ -42,7 +79,7 @@ class Sites {
       const nics = dumped.nics.flatMap((nic) => {
         const segment = segments.get(nic);
         if (segment === undefined) return [];
-        if (nic.mtu > (segment.mtu ?? ETHERNET_MTU)) segment.mtu = nic.mtu;
+        if (nic.mtu > (segment.mtu ?? ETHERNET_MTU)) segment.mtu = Math.min(nic.mtu, MAX_SEGMENT_MTU);
         return {
           segment,
           device: nic.name,
@@ -137,7 +174,7 @@ class Sites {
   }
 
   /** Adds a host for each end of the captured connections that no dump accounts for. */
-  addHosts({ ends, translations, routers }: Traffic, hosts: ReadonlyMap<string, DumpedHost>): void {
+  addHosts({ ends, translations, routers }: Captured, hosts: ReadonlyMap<string, DumpedHost>): void {
     const { network } = this;
     for (const { address } of ends) network.reserved.add(address);
     for (const { outer } of translations) network.reserved.add(outer);
@@ -176,20 +213,25 @@ class Sites {
     return members.find(({ isRouter }) => isRouter)?.nics.find((nic) => nic.segment === segment)?.address;
   }
 
-  /** Joins the edges through which two machines call each other, unless a dumped router lies between them. */
-  findGaps(): void {
+  /** Joins the edges through which two machines call each other, unless a dumped router lies between them. With captures, that `isComplete`. */
+  findGaps(isComplete: boolean): void {
     const { machines } = this.network;
     for (const [i, a] of machines.entries())
       for (const b of machines.slice(0, i))
         for (const [from, to] of a.nics.flatMap((x) => b.nics.map((y) => [x.address, y.address]))) {
           const [near, far] = [this.exit(a, to), this.exit(b, from)];
-          if (near === undefined || far === undefined) continue;
+          if (near === undefined || far === undefined || near.gap === far.gap) continue;
           const isBetween = (router: Machine): boolean => {
             const exits = [near, far, this.exit(router, from), this.exit(router, to)];
             return !exits.includes(undefined) && new Set(exits).size === exits.length;
           };
           if (!machines.some((one) => one.isRouter && isBetween(one))) this.join(near, far);
         }
+    // The route that would join an edge to the others may be missing, which is then the fault.
+    const edges = machines.length > 1 ? [...this.edges.values()] : [];
+    const lone = edges.filter((edge) => !edges.some((other) => other !== edge && other.gap === edge.gap));
+    for (const edge of isComplete ? [] : lone)
+      this.join(edges.find((one) => !lone.includes(one)) ?? lone[0], edge);
   }
 
   /** Replaces the edge of each site whose addresses were translated with a NAT gateway. */
@@ -245,8 +287,74 @@ class Sites {
     return gateway;
   }
 
+  /** Follows the default routes from a dumped machine to an edge. Returns nothing if they end inside the dumps. */
+  private uplinksOf(from: Machine): { machine: Machine; nic: Nic }[] {
+    const chain: { machine: Machine; nic: Nic }[] = [];
+    for (let machine = from; !chain.some((one) => one.machine === machine); ) {
+      const hop = machine.dumped?.routes.find(({ prefixLen }) => prefixLen === 0)?.gateway;
+      const nic = hop && machine.nics.find(({ segment }) => segment === this.segmentToward(machine, hop));
+      if (!nic) break;
+      chain.push({ machine, nic });
+      const next = this.network.ownerOf(hop, nic.segment);
+      if (next === undefined) return this.edges.has(nic.segment) ? chain : [];
+      machine = next;
+    }
+    return [];
+  }
+
+  /** Replaces the edge of each site with a NAT gateway, if nothing else explains the addresses at which its machines are called. */
+  addAnnounced(): void {
+    const { network } = this;
+    const dumped = network.machines.filter((one) => one.dumped !== undefined);
+    if (dumped.length < 2 || this.edges.size === 0) return;
+    const dumps = dumped.map((one) => one.dumped!.dump);
+    const [announced, owned] = [announcedAddresses(dumps), dumps.flatMap(dumpedAddresses)];
+    const hidden = dumped.flatMap((machine, i) => {
+      const [own, ...routers] = this.uplinksOf(machine);
+      return (own === undefined ? [] : announced.get(dumps[i])!).flatMap((one) => {
+        const { address } = one;
+        const { nic: last } = routers.at(-1) ?? own;
+        const near = (isPrivateIp4(address) ? dumped : [machine]).flatMap(({ nics }) => nics);
+        const mention = new RegExp(`(?<![\\d.])${formatIp4(address).replaceAll(".", "\\.")}(?!\\d)`);
+        const isExplained =
+          owned.includes(address) ||
+          near.some(({ segment }) => contains(segment.subnet, address)) ||
+          routers.some(
+            (router) => !isPrivateIp4(router.nic.address) || router.machine.dumped!.hasRule(mention),
+          );
+        if (isExplained && routers.length > 0 && !contains(last.segment.subnet, address))
+          network.routed.set(address, last);
+        // The gateway forwards to the outermost dumped router that translates too, or else to the machine itself.
+        const inner = routers.findLast((router) => router.machine.dumped!.hasRule(SOURCE_NAT)) ?? own;
+        return isExplained
+          ? []
+          : { ...one, machine: machine.name, inner: inner.nic.address, site: last.segment };
+      });
+    });
+    for (const translations of groupBy(hidden, ({ site }) => site.name)) {
+      const [{ site, address, machine }] = translations;
+      const [edge, wan] = [this.edges.get(site)!, network.segmentOf(address)];
+      if (wan === undefined) network.transit ??= Object.assign(network.addLink(), { mtu: MAX_SEGMENT_MTU });
+      const segment = wan ?? network.transit!;
+      const upstream = this.gatewayOn(segment);
+      if (this.edges.has(segment)) this.join(this.edges.get(segment)!, edge);
+      this.edges.delete(site);
+      const nic = { segment, address: wan ? address : network.freeAddress(segment) };
+      const aliases = [...new Set(translations.map((one) => one.address))].filter(
+        (one) => one !== nic.address,
+      );
+      const outside = { ...nic, aliases };
+      for (const alias of aliases) network.routed.set(alias, outside);
+      network.addMachine(`gateway-of-${machine}`, [edge, outside], {
+        isRouter: true,
+        translations,
+        upstream,
+      });
+    }
+  }
+
   /** Adds a router for each gap. One with a single edge leads nowhere, so it is needed only if it was called. */
-  addRouters(traffic: Traffic | null): void {
+  addRouters(traffic: Captured | null, name: string): void {
     const edges = [...this.edges.values()];
     for (const gap of new Set(edges.map((edge) => edge.gap))) {
       // One router cannot be at two sites of a subnet.
@@ -254,23 +362,52 @@ class Sites {
         edges.filter((edge) => edge.gap === gap),
         ({ segment }) => JSON.stringify(segment.subnet),
       ).map(([first]) => first);
-      if (nics.length === 1 && !traffic?.ends.some(({ address }) => address === nics[0].address)) continue;
-      const isOfGap = ([name, addresses]: [string, Set<number>]): boolean =>
+      const isCalled =
+        nics[0].segment === this.network.transit ||
+        traffic?.ends.some(({ address }) => address === nics[0].address);
+      if (nics.length === 1 && !isCalled) continue;
+      const isOfGap = ([name, addresses]: [string, ReadonlySet<number>]): boolean =>
         !this.network.named(name) &&
         nics.filter(({ segment }) => [...addresses].some((one) => contains(segment.subnet, one))).length > 1;
       const captured = [...(traffic?.routers ?? [])].filter(isOfGap);
-      this.network.addMachine(captured.length === 1 ? captured[0][0] : "gap", nics, { isRouter: true });
+      const router = this.network.addMachine(captured.length === 1 ? captured[0][0] : name, nics, {
+        isRouter: true,
+      });
+      if (traffic === null) this.assumeProvider(router);
+    }
+  }
+
+  /** Unless captures show otherwise, a router has the MTU of its dumped neighbours, as with PPPoE, and no route through their NAT. */
+  private assumeProvider(router: Machine): void {
+    const { network } = this;
+    for (const { segment } of router.nics) {
+      const nics = network.machines.flatMap(({ dumped }) => dumped?.nics ?? []);
+      const mtu = Math.max(
+        ...nics.flatMap((nic) =>
+          nic.addresses.some(({ addr }) => contains(segment.subnet, addr)) ? nic.mtu : [],
+        ),
+      );
+      if (mtu >= MIN_MTU && mtu < ETHERNET_MTU) segment.mtu = mtu;
+    }
+    for (const [segment, hop] of network.nextHops(router)) {
+      const next = network.ownerOf(hop)?.dumped;
+      if (next && (!isPrivateIp4(hop) || next.hasRule(SOURCE_NAT))) router.unrouted.add(segment);
     }
   }
 }
 
 /** `hosts` has the dumps by the names of their machines. Throws UsageError if they cannot be joined. */
-export function buildNetwork(hosts: ReadonlyMap<string, DumpedHost>, traffic: Traffic | null): Network {
+export function buildNetwork(
+  hosts: ReadonlyMap<string, DumpedHost>,
+  traffic: Captured | null,
+  routerName = "gap",
+): Network {
   const sites = new Sites();
   sites.addDumps(hosts);
   if (traffic !== null) sites.addHosts(traffic, hosts);
-  sites.findGaps();
+  sites.findGaps(traffic !== null);
   sites.addGateways(traffic?.translations ?? []);
-  sites.addRouters(traffic);
+  sites.addAnnounced();
+  sites.addRouters(traffic, routerName);
   return sites.network;
 }
