@@ -127,7 +127,7 @@ function originalsAcked(sk: TcpSock, first: number, last: number): void {
     tcpNoteReordering(sk, queue.seq[first], MIB.TcpExtTCPSACKReorder);
   if (isAmbiguous) return;
   ackEvent.oldestRttUs = tcpAgeUs(sk, first);
-  ackEvent.rttUs = tcpAgeUs(sk, last);
+  ackEvent.rttUs = first === last ? ackEvent.oldestRttUs : tcpAgeUs(sk, last);
   const isShort = first === last && ((sk.sndUna - ackEvent.priorUna) | 0) < sk.mssCache;
   if (isShort && !ackEvent.has(FLAG_ALERT | FLAG_SYN_ACKED)) ackEvent.flags |= FLAG_MAYBE_DELAYED;
 }

@@ -16,8 +16,7 @@ import { tcpEnterCwr, tcpEventDataSent } from "./tcp-cong.ts";
 import { tcpEcnSend, tcpEcnSendSyn, tcpEcnTos } from "./tcp-ecn.ts";
 import { tcpOffloads } from "./tcp-offload.ts";
 import { tcpPaceBurst } from "./tcp-pacing.ts";
-import { tcpRearmRto } from "./tcp-rto.ts";
-import { ACK_PUSHED, ACK_SCHED, ACK_TIMER, type TcpSock, TIME_LOSS_PROBE } from "./tcp-sock.ts";
+import { ACK_PUSHED, ACK_SCHED, ACK_TIMER, type TcpSock } from "./tcp-sock.ts";
 import { tcpEstablishedOptionsLen, tcpSackBlocks, tcpSelectWindow } from "./tcp-window.ts";
 
 /** Minimum and default delayed ACK timeout. */
@@ -209,16 +208,14 @@ export function tcpEventBurst(sk: TcpSock, index: number, segs: number, len: num
   if (len > 0) tcpPaceBurst(sk, len, segs);
 }
 
-/** Marks the first unsent record as in flight (tcp_event_new_data_sent). */
+/** Marks the first unsent record as in flight (tcp_event_new_data_sent). The caller arms the timer. */
 export function tcpEventNewDataSent(sk: TcpSock): void {
   const { queue } = sk;
-  const prior = queue.inFlight;
   const i = queue.sent & queue.mask;
   queue.sentNs[i] = sk.ns.kernel.sim.now;
   sk.sndNxt = queue.end[i];
   queue.sent++;
   snmpInc(sk.ns, MIB.TcpExtTCPOrigDataSent);
-  if (prior === 0 || sk.timePending === TIME_LOSS_PROBE) tcpRearmRto(sk);
 }
 
 /** Queues and sends the SYN that opens a connection (tcp_connect). */

@@ -69,7 +69,7 @@ export function tcpResetXmitTimer(sk: TcpSock, event: number, delayNs: number): 
   const { kernel } = sk.ns;
   // The peer may delay its ACK until the next burst, so whole ticks of a pacing pause do not count.
   const pauseNs = sk.wstampNs - kernel.sim.now;
-  const totalNs = pauseNs < JIFFY_NS ? delayNs : delayNs + pauseNs - (pauseNs % JIFFY_NS);
+  const totalNs = pauseNs < JIFFY_NS ? delayNs : delayNs + ((pauseNs / JIFFY_NS) | 0) * JIFFY_NS;
   sk.writeTimer.armAt(kernel.timerNs(Math.min(totalNs, TCP_RTO_MAX_NS)));
 }
 

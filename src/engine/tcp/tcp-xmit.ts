@@ -26,7 +26,7 @@ import {
   TCPCB_SKB_END,
   waitsForRetransmit,
 } from "./tcp-queue.ts";
-import { tcpCheckProbeTimer, tcpClearXmitTimer, tcpResetXmitTimer, tcpScheduleLossProbe } from "./tcp-rto.ts";
+import { tcpCheckProbeTimer, tcpRearmRto, tcpResetXmitTimer, tcpScheduleLossProbe } from "./tcp-rto.ts";
 import { tcpCheckSpace } from "./tcp-sndbuf.ts";
 import {
   after,
@@ -38,6 +38,7 @@ import {
   TCP_NAGLE_OFF,
   TCP_NAGLE_PUSH,
   type TcpSock,
+  TIME_LOSS_PROBE,
   TIME_REO_TIMEOUT,
   TIME_RETRANS,
 } from "./tcp-sock.ts";
@@ -220,7 +221,6 @@ function takeBack(sk: TcpSock, index: number, sent: number, segs: number): numbe
   sk.sndNxt = queue.seq[queue.sent & queue.mask];
   if (sent > 0) queue.endBuffer(queue.sent - 1);
   for (let n = sent + 1; n < segs; n++) queue.join(queue.sent);
-  if (queue.inFlight === 0) tcpClearXmitTimer(sk);
   return sent;
 }
 
@@ -242,7 +242,7 @@ function countGsoPacket(sk: TcpSock, segs: number): void {
  */
 export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne: number): boolean {
   const { queue } = sk;
-  const maxSegs = tcpTsoSegs(sk, mss);
+  const maxSegs = ((sk.writeSeq - sk.sndNxt) | 0) > mss ? tcpTsoSegs(sk, mss) : 1;
   let sentPackets = 0;
   let wait = SEND_NOW;
   if (sk.mtuProbe !== null && pushOne === PUSH_NORMAL) {
@@ -290,7 +290,9 @@ export function tcpWriteXmit(sk: TcpSock, mss: number, nonagle: number, pushOne:
   if (sentPackets > 0 || limited) tcpCwndValidate(sk, limited);
   if (sentPackets > 0) {
     if (inCwndReduction(sk)) sk.prrOut += sentPackets;
-    if (pushOne !== PUSH_PROBE) tcpScheduleLossProbe(sk, false);
+    const hasProbeTimer = pushOne !== PUSH_PROBE && tcpScheduleLossProbe(sk, false);
+    if (!hasProbeTimer && (queue.inFlight === sentPackets || sk.timePending === TIME_LOSS_PROBE))
+      tcpRearmRto(sk);
     return false;
   }
   return queue.inFlight === 0 && queue.hasUnsent;
@@ -315,6 +317,7 @@ export function tcpWriteWakeup(sk: TcpSock): void {
   const flags = queue.flags[at] | TCP_ACK;
   tcpEventBurst(sk, queue.sent, 1, count);
   tcpEventNewDataSent(sk);
+  tcpRearmRto(sk);
   tcpTransmit(sk, seq, count, flags, true);
 }
 
