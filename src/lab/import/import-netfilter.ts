@@ -160,13 +160,18 @@ export function importSysctls(all: readonly ImportedNs[], problems: Problems, no
     const known = new Set(ns.sysctl.names());
     const rows = section.text.split("\n").map((row, i) => {
       const [name, value = ""] = row.split(/\s*=\s*(.*)/);
-      return { name: name.trim(), value: value.trim().replace(/\s+/g, "\t"), line: section.line + i };
+      return {
+        name: name.trim(),
+        value: value.trim().replace(/\s+/g, "\t"),
+        line: section.line + i,
+        order: rank(name.trim()),
+      };
     });
     const forward = rows.find(({ name }) => name === FORWARD);
     // ip_forward and conf.all.forwarding are aliases. If they differ, the user edited ip_forward, so it wins.
     if (forward?.value === "0" && section.text.includes("net.ipv4.conf.all.forwarding = 1"))
       for (const row of rows) if (/^net\.ipv4\..*\.forwarding$/.test(row.name)) row.value = "0";
-    for (const { name, value, line } of rows.sort((a, b) => rank(a.name) - rank(b.name))) {
+    for (const { name, value, line } of rows.sort((a, b) => a.order - b.order)) {
       if (!name.startsWith("net.") || IGNORED_SYSCTLS.test(name)) continue;
       if (name.startsWith("net.ipv6.") && (!hasIpv6 || name.split(".").at(-1)! in AUTOCONFIGURATION))
         continue;

@@ -93,7 +93,8 @@ export function jsonList<T>(section: DumpSection | undefined, schema: z.ZodType<
   if (section === undefined || section.text === "") return [];
   let value: unknown;
   try {
-    value = JSON.parse(section.text, withPlainText);
+    // A reviver makes parsing several times slower.
+    value = JSON.parse(section.text, section.text.includes("\\") ? withPlainText : undefined);
   } catch {
     problems.error(section.line, "invalid JSON: expected the output of `ip -j`");
     return [];

@@ -20,6 +20,22 @@ function hasEntries(map: Map<unknown, unknown>, saved: readonly unknown[]): bool
   return true;
 }
 
+/** A longer array with a null is taken for the buckets of a hash table. */
+const MIN_BUCKETS = 64;
+
+/** Buckets are most of a kernel's array elements. This loop is fast because V8 sees no array of numbers in it. */
+function hasBuckets(array: readonly unknown[], saved: readonly unknown[]): boolean {
+  if (array.length !== saved.length) return false;
+  for (let i = 0; i < saved.length; i++)
+    if (saved[i] === null ? array[i] !== null : array[i] !== saved[i]) return false;
+  return true;
+}
+
+function restoreArray(array: unknown[], saved: readonly unknown[]): void {
+  if (array.length > saved.length) array.length = saved.length;
+  for (let i = 0; i < saved.length; i++) if (i === array.length || array[i] !== saved[i]) array[i] = saved[i];
+}
+
 export class Snapshot {
   private readonly buffers: [Uint8Array, Uint8Array][] = [];
   /** Most buffers, arrays and maps of a kernel are empty, and need no copy. */
@@ -27,6 +43,7 @@ export class Snapshot {
   private readonly emptyArrays: unknown[][] = [];
   private readonly emptyMaps: (Map<unknown, unknown> | Set<unknown>)[] = [];
   private readonly arrays: [unknown[], unknown[]][] = [];
+  private readonly buckets: [unknown[], unknown[]][] = [];
   /** Each map with its keys, which its values follow. */
   private readonly maps: [Map<unknown, unknown>, unknown[]][] = [];
   private readonly sets: [Set<unknown>, unknown[]][] = [];
@@ -50,11 +67,8 @@ export class Snapshot {
     for (const bytes of this.zeroed) bytes.fill(0);
     for (const array of this.emptyArrays) if (array.length > 0) array.length = 0;
     for (const map of this.emptyMaps) if (map.size > 0) map.clear();
-    for (const [array, saved] of this.arrays) {
-      if (array.length > saved.length) array.length = saved.length;
-      for (let i = 0; i < saved.length; i++)
-        if (i === array.length || array[i] !== saved[i]) array[i] = saved[i];
-    }
+    for (const [array, saved] of this.arrays) restoreArray(array, saved);
+    for (const [array, saved] of this.buckets) if (!hasBuckets(array, saved)) restoreArray(array, saved);
     for (const [map, saved] of this.maps) {
       if (hasEntries(map, saved)) continue;
       map.clear();
@@ -97,7 +111,10 @@ export class Snapshot {
   }
 
   private save(object: object): void {
-    if (Array.isArray(object)) {
+    if (Array.isArray(object) && object.length >= MIN_BUCKETS && object.includes(null)) {
+      this.buckets.push([object, object.slice()]);
+      for (let i = 0; i < object.length; i++) if (object[i] !== null) this.visit(object[i]);
+    } else if (Array.isArray(object)) {
       if (object.length === 0) this.emptyArrays.push(object);
       else this.arrays.push([object, object.slice()]);
       this.visitAll(object);
