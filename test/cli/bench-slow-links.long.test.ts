@@ -55,6 +55,18 @@ test.each([
   expect(notes).toBe("");
 });
 
+test.each([
+  // One ACK of 116 bytes for every four segments would allow 3.1 Mbit/s.
+  ["limit 2k", 4e6, 6e6],
+  ["limit 2m", 1.4e6, 3.2e6],
+])("if ACKs fill a return path with `%s`, the goodput is %i to %i bit/s", (limit, least, most) => {
+  const shaper = `[ $(hostname) = a ] || tc qdisc add dev eth0 root tbf rate 64kbit burst 4k ${limit}`;
+  const { network } = exact(swarm("bandwidth: 6Mbit", shaper)).figures;
+  expect(network.goodputBitsPerSecond).toBeGreaterThan(least);
+  expect(network.goodputBitsPerSecond).toBeLessThan(most);
+  expect(network.failedRequests).toBe(0);
+});
+
 test("a note names a node that goes down", () => {
   expect(exact(swarm("bandwidth: 500kbit"), "unpaced").notes).toMatch(/gossip marked 10\.1\.0\.\d as down/);
 });

@@ -34,7 +34,7 @@ function runNotes(run: BenchRun): string[] {
     network.goodputBitsPerSecond === null &&
       "goodput has no value, because no link limits it and CPU time is not modelled",
     [network.account, network.responseAccount].some((account) => account?.[0]?.carriesAcks) &&
-      "the goodput may be too low: ACKs fill the return path, and the idle transfer keeps their queue short; `--streams 1` under load lets it grow",
+      "ACKs fill the return path, so the goodput depends on how many of them its queue drops, and a short transfer can be much slower",
     ...loadNotes,
     loaded !== null &&
       loaded.requests < P99_REQUESTS &&

@@ -33,6 +33,12 @@ const SEGMENT_FRAMING_BYTES = 90;
 export const METHODS = ["steady", "paced", "unpaced"] as const;
 export type Method = (typeof METHODS)[number];
 
+interface GoodputOptions {
+  readonly isReversed: boolean;
+  /** `unlimited` lets the window grow freely through the lab's own queues, which can starve a cluster's control traffic. */
+  readonly method: Method | "unlimited";
+}
+
 export interface Goodput {
   readonly bitsPerSecond: number;
   readonly account: TimeAccount;
@@ -106,17 +112,24 @@ const losesAtRandom = ({ kind, loss, reorder, jitterMs }: LinkCondition): boolea
   loss > 0 || reorder > 0 || (kind === "netem" && jitterMs > 0);
 
 /** Returns the rate at which the receiver reads an endless stream. */
-function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, method: Method): Goodput {
+function tcpGoodput(
+  lab: Lab,
+  connection: TcpConnection,
+  path: BackendPath,
+  method: GoodputOptions["method"],
+): Goodput {
   const { figures, bitsPerSecond, requestNs, links } = path;
   // A request takes two round trips.
   const rttNs = Math.min(requestNs, REPLY_TIMEOUT_NS) / 2;
-  if (method !== "steady") growQueues(lab, bitsPerSecond, rttNs);
+  if (method === "paced" || method === "unpaced") growQueues(lab, bitsPerSecond, rttNs);
   const mss = figures.mssBytes!;
   const linkRate = (bitsPerSecond * mss) / (mss + SEGMENT_FRAMING_BYTES + figures.overheadBytes);
   // BBR keeps the queues short by itself.
   const isBbr = usesBbr(connection.sender);
   const afterRead =
-    method === "unpaced" || isBbr ? () => {} : limitWindow(lab, connection.sender, rttNs, linkRate);
+    method === "unpaced" || method === "unlimited" || isBbr
+      ? () => {}
+      : limitWindow(lab, connection.sender, rttNs, linkRate);
   const warmUp = new DropLog(lab);
   let watch: TransferWatch | undefined;
   const afterWarmUp = (): void => {
@@ -125,6 +138,8 @@ function tcpGoodput(lab: Lab, connection: TcpConnection, path: BackendPath, meth
     watch.sampleEvery(SAMPLE_RTTS * rttNs);
   };
   const startNs = lab.sim.now;
+  // The window needs far longer than slow start to overflow a queue of ACKs.
+  if (method === "unlimited") averageRate(lab, connection, rttNs, { afterRead, afterWarmUp() {} });
   const measured =
     method === "steady" && !isBbr && !links.some(losesAtRandom)
       ? steadyRate(lab, connection, { path, rttNs, linkRate }, { afterRead, afterWarmUp })
@@ -197,7 +212,7 @@ export function measureGoodput(
   { lab, target }: Endpoints,
   connect: () => Connection,
   paths: BackendPath[],
-  { isReversed, method }: { isReversed: boolean; method: Method },
+  { isReversed, method }: GoodputOptions,
 ): Goodput | null {
   const path = paths.reduce((far, other) => (other.requestNs > far.requestNs ? other : far));
   const isUdp = target.protocol === "udp";

@@ -30,6 +30,23 @@ function drainQueues(lab: Lab): void {
   for (let i = 0; i < lab.segments.size; i++) lab.wait(backlogNs(lab, ports));
 }
 
+/** Behind a queue of ACKs that takes seconds, the rate swings by up to this factor without any lasting gain. */
+const LOST_ACKS_GAIN = 1.15;
+
+/**
+ * A limited window keeps the queue of a full return path short. A real sender overflows it, and each ACK that survives then
+ * covers more data. This repeats such a transfer without the limit. It can disturb a cluster, so call it last.
+ */
+function withLostAcks(
+  paced: Goodput | null,
+  ...[endpoints, connect, paths, options]: Parameters<typeof measureGoodput>
+): Goodput | null {
+  if (options.method !== "steady" || !paced?.account[0]?.carriesAcks) return paced;
+  const unlimited = measureGoodput(endpoints, connect, paths, { ...options, method: "unlimited" })!;
+  drainQueues(endpoints.lab);
+  return unlimited.bitsPerSecond > LOST_ACKS_GAIN * paced.bitsPerSecond ? unlimited : paced;
+}
+
 /** Sends requests one after another, until they are known to repeat. A slow one no longer holds up the next. */
 function sendRequests(lab: Lab, connect: () => Connection, paths: readonly BackendPath[]): Request[] {
   const patienceNs =
@@ -145,7 +162,7 @@ function measureFigures(
   if (paths.length === 0) throw new NoPathError(namespaceName(from));
   const queues = [...lab.segments.values()].map(({ options }) => [options, options.queueBytes] as const);
   progress("measuring the goodput");
-  const up = measureGoodput(endpoints, connect, paths, { isReversed: false, method });
+  const pacedUp = measureGoodput(endpoints, connect, paths, { isReversed: false, method });
   drainQueues(lab);
   lab.wait(REQUEST_TIMEOUT_NS);
   progress("measuring the request latency");
@@ -156,9 +173,10 @@ function measureFigures(
   progress("measuring the goodput of responses");
   const back = traceResponses(lab, connect, paths);
   const isOneWay = back.length === 0 && target.protocol === "udp";
-  const down = isOneWay
+  const downPaths = back.length > 0 ? back : paths;
+  const pacedDown = isOneWay
     ? null
-    : measureGoodput(endpoints, connect, back.length > 0 ? back : paths, { isReversed: true, method });
+    : measureGoodput(endpoints, connect, downPaths, { isReversed: true, method });
   drainQueues(lab);
   for (const [options, bytes] of queues) options.queueBytes = bytes;
   const all = [paths, ...others.map((other) => tracePaths(lab, () => connector.connect(other)))];
@@ -166,8 +184,15 @@ function measureFigures(
   const devices = traced.flatMap((path) => path.devices);
   const servers = traced.map(({ backend }) => servicesAt(lab, backend.ns));
   const [{ congestionControl }] = paths;
+  const conditions = {
+    ...watch.conditions(devices, servers),
+    congestionControl,
+    queues: queueKindsAt(devices),
+  };
+  const up = withLostAcks(pacedUp, endpoints, connect, paths, { isReversed: false, method });
+  const down = withLostAcks(pacedDown, endpoints, connect, downPaths, { isReversed: true, method });
   const figures = {
-    conditions: { ...watch.conditions(devices, servers), congestionControl, queues: queueKindsAt(devices) },
+    conditions,
     path: worstFigures(paths),
     responsePath: back.length === 0 ? null : worstFigures(back),
     network: {
