@@ -9,7 +9,8 @@ import { viewOf } from "../../src/engine/packet/decode.ts";
 import { type CapturedFrame, readCapture, writePcapng } from "../../src/pcap.ts";
 import { commandLabel } from "../../src/userland/shell/syntax/command-label.ts";
 import { requires } from "../support/requires.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { meshwire as spawn, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const at = (...names: string[]): string => join(directory, ...names);
@@ -76,9 +77,9 @@ function matching(frames: readonly CapturedFrame[], expression: string): Capture
   return frames.filter(({ bytes }) => filter(bytes, viewOf(bytes), 0, bytes.length));
 }
 
-beforeAll(() => {
+beforeAll(async () => {
   writeFileSync(at("lab.md"), LAB);
-  expect(run("--captures", "out")).toMatchObject({ status: 0, stdout: "", stderr: "" });
+  expect(await run("--captures", "out")).toMatchObject({ status: 0, stdout: "", stderr: "" });
 });
 
 describe("connections.pcapng", () => {
@@ -150,8 +151,8 @@ describe("options", () => {
   const filesOf = (...names: string[]): string[] =>
     readdirSync(at(...names)).filter((name) => name[0] !== ".");
 
-  test("--capture-format pcap writes the same pcap files, and no others", () => {
-    run("--captures", "plain", "--capture-format", "pcap");
+  test("--capture-format pcap writes the same pcap files, and no others", async () => {
+    await run("--captures", "plain", "--capture-format", "pcap");
     for (const capture of filesOf("out")) {
       const names = filesOf("out", capture).filter((name) => name.endsWith(".pcap"));
       expect(filesOf("plain", capture)).toEqual(names);
@@ -166,9 +167,9 @@ describe("options", () => {
   test.each([
     ["pcap", [CLIENT]],
     ["pcapng", [CLIENT, CONNECTIONS, "all.pcapng"]],
-  ])("the filter sees whole frames, which --snaplen then truncates: %s", (format, names) => {
+  ])("the filter sees whole frames, which --snaplen then truncates: %s", async (format, names) => {
     const limits = ["--snaplen", "30", "--capture-filter", "dst host client and tcp port 8080"];
-    expect(run("--captures", format, "--capture-format", format, ...limits).status).toBe(0);
+    expect((await run("--captures", format, "--capture-format", format, ...limits)).status).toBe(0);
     for (const name of names) {
       const whole = matching(framesOf("out/healthy", name), "dst host 10.1.0.99 and tcp port 8080");
       const { frames, interfaces } = readCapture(readFileSync(at(format, "healthy", name)));
@@ -185,27 +186,27 @@ describe("options", () => {
     [["--captures", "bad", "--snaplen", "1k"], "262144"],
     [["--captures", "bad", "--capture-filter", "tcp.port == 80"], "--capture-filter: "],
     [["--captures", "bad", "--capture-filter", "host nobody"], "nobody"],
-  ])("rejects %j", (args, message) => {
-    expect(run(...args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
+  ])("rejects %j", async (args, message) => {
+    expect(await run(...args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) });
   });
 });
 
 describe("other files", () => {
-  test("pcap reads gzip, up to the damage", () => {
-    const { stdout } = meshwire(directory, ["pcap", "out/healthy/all.pcapng"]);
+  test("pcap reads gzip, up to the damage", async () => {
+    const { stdout } = await meshwire(directory, ["pcap", "out/healthy/all.pcapng"]);
     const packed = gzipSync(readFileSync(at("out/healthy/all.pcapng")));
     const print = (bytes: Uint8Array) => {
       writeFileSync(at("a.gz"), bytes);
       return meshwire(directory, ["pcap", "a.gz"]);
     };
-    expect(print(packed)).toMatchObject({ status: 0, stdout });
-    expect(print(Buffer.concat([packed, Buffer.alloc(100_000)]))).toMatchObject({ status: 0, stdout });
-    expect(print(packed.subarray(0, -4))).toMatchObject({
+    expect(await print(packed)).toMatchObject({ status: 0, stdout });
+    expect(await print(Buffer.concat([packed, Buffer.alloc(100_000)]))).toMatchObject({ status: 0, stdout });
+    expect(await print(packed.subarray(0, -4))).toMatchObject({
       status: 2,
       stdout,
       stderr: expect.stringContaining("truncated"),
     });
-    expect(print(packed.fill(255, 10))).toMatchObject({
+    expect(await print(packed.fill(255, 10))).toMatchObject({
       status: 2,
       stderr: expect.stringContaining("damaged gzip"),
     });
@@ -225,6 +226,6 @@ describe("other files", () => {
     const interfaces = [{ name: "eth0" }, { name: "eth1" }];
     writeFileSync(at("mine.pcapng"), writePcapng({ interfaces, frames: framesOf("out/lost", CLIENT) }));
     const args = ["wireshark", "mine.pcapng", "--tshark", "--", "-Y", "tcp.analysis.retransmission"];
-    expect(meshwire(directory, args).stdout).toContain("[SYN]");
+    expect(spawn(directory, args).stdout).toContain("[SYN]");
   });
 });

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
-import { meshwire } from "./in-process.ts";
+import { runInProcess } from "./in-process.ts";
 import { BIN, tempDirectory } from "./program.ts";
 
 const cwd = tempDirectory();
@@ -56,7 +56,7 @@ function paste(line: string) {
 /** As `paste`, but the shell only splits the line into arguments. */
 function pasteInProcess(line: string) {
   const { stdout } = paste(`meshwire() { printf '%s\\0' "$@"; }\n${line}`);
-  return meshwire(cwd, stdout.split("\0").slice(0, -1));
+  return runInProcess(cwd, stdout.split("\0").slice(0, -1));
 }
 
 const commandIn = (text: string): string => /^ {2}meshwire (?:.*\\\n)*.*/m.exec(text)?.[0] ?? text;
@@ -82,7 +82,7 @@ test.each([
   ["load kube.md --duration 1s", ":30080/"],
   ["explain n1.dump n2.dump", "n2.dump --from outside 'curl -fsS -m 2 http://10.1.0.10:8080/'"],
 ])("meshwire %s suggests %s", async (line, expected) => {
-  const { status, stderr } = paste(`meshwire ${line}`);
+  const { status, stderr } = await pasteInProcess(`meshwire ${line}`);
   expect(status).toBe(2);
   expect(stderr).not.toMatch(/.{81}/);
   const command = commandIn(stderr);

@@ -14,8 +14,8 @@ export interface Ended {
   readonly stderr: string;
 }
 
-/** Returns the same as its namesake in `program.ts`. It changes the working directory, so await each call. */
-export async function meshwire(directory: string, args: readonly string[]): Promise<Ended> {
+/** Returns the status and the exact output. It changes the working directory, so await each call. */
+export async function runInProcess(directory: string, args: readonly string[]): Promise<Ended> {
   let [stdout, stderr] = ["", ""];
   const out = (text: string): void => void (stdout += text);
   const err = (text: string): void => void (stderr += text);
@@ -30,10 +30,16 @@ export async function meshwire(directory: string, args: readonly string[]): Prom
   process.chdir(directory);
   try {
     const status = await runOnce(args, terminal);
-    return { status, stdout, stderr: unwrapped(stderr) };
+    return { status, stdout, stderr };
   } finally {
     process.chdir(previous);
     forgetFiles();
     forgetInputs();
   }
+}
+
+/** As {@link runInProcess}, with the result of its namesake in `program.ts`. */
+export async function meshwire(directory: string, args: readonly string[]): Promise<Ended> {
+  const ended = await runInProcess(directory, args);
+  return { ...ended, stderr: unwrapped(ended.stderr) };
 }

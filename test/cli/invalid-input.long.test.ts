@@ -1,12 +1,11 @@
 /** Tests that invalid input gives a one-line error with its position, exit status 2, and no stack trace. */
-import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { ScenarioError } from "../../src/util/errors.ts";
+import { runInProcess } from "./in-process.ts";
 import { unwrapped } from "./program.ts";
 
 const FRONT = `seed: 1
@@ -172,7 +171,6 @@ describe("commands", () => {
 });
 
 describe("the command line", () => {
-  const bin = fileURLToPath(new URL("../../src/cli/bin.js", import.meta.url));
   const cwd = mkdtempSync(join(tmpdir(), "meshwire-wrong-"));
   afterAll(() => rmSync(cwd, { recursive: true }));
   writeFileSync(join(cwd, "ok.md"), `---\n${FRONT}---\n# T\n\`\`\`console\na$ true\n\`\`\`\n`);
@@ -217,11 +215,8 @@ describe("the command line", () => {
     ["pcap nosuch.pcap", "meshwire: nosuch.pcap: No such file or directory"],
     ["pcap cut.pcap", "cut.pcap: byte 24: truncated: the file ends inside the header of frame 1"],
     ["pcap empty.pcap", "empty.pcap: byte 0: the file is empty"],
-  ])("meshwire %s", (line, message) => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [bin, ...line.split(" ")], {
-      cwd,
-      encoding: "utf8",
-    });
+  ])("meshwire %s", async (line, message) => {
+    const { status, stdout, stderr } = await runInProcess(cwd, line.split(" "));
     expect(unwrapped(stderr)).toBe(`${message}\n`);
     expect(stderr).not.toMatch(/.{81}/);
     expect(stdout).toBe("");

@@ -7,13 +7,14 @@ import { PRESET_NAMES } from "../../src/engine/nat-gateway/presets.ts";
 import { checkLab } from "../../src/lab/check/check-lab.ts";
 import { LabFileRun, loadLabFile } from "../../src/lab/file/run.ts";
 import { freshStartCommand } from "../../src/questions/plan/fresh-start.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 
 function play(options: SitesOptions): LabFileRun {
   const run = new LabFileRun(loadLabFile("lab.md", sitesLab("lab", options), null), {
-    traces: true,
+    traces: false,
     recordRun: false,
   });
   run.run();
@@ -79,10 +80,10 @@ test("a direct lab names the command for the same sites with a tunnel", () => {
   expect(commandOf("wireguard")).toBeNull();
 });
 
-test("two commands give the answer", () => {
-  const made = meshwire(directory, ["new", "dc.md", "--site", "aws-sg", "--site", "home:1"]);
+test("two commands give the answer", async () => {
+  const made = await meshwire(directory, ["new", "dc.md", "--site", "aws-sg", "--site", "home:1"]);
   expect(made.stdout).toMatch(/npx meshwire check dc\.md\n$/);
-  expect(meshwire(directory, ["check", "dc.md"]).status).toBe(0);
+  expect((await meshwire(directory, ["check", "dc.md"])).status).toBe(0);
 });
 
 test.each([
@@ -92,8 +93,8 @@ test.each([
   ["--site home:200 --site home", "at most 200 nodes"],
   ["--cluster k3s", "--cluster needs the sites"],
   ["--site home,home --template sites", "cannot be used with"],
-])("%s is an error", (options, message) => {
-  const { status, stderr } = meshwire(directory, ["new", "bad.md", ...options.split(" ")]);
+])("%s is an error", async (options, message) => {
+  const { status, stderr } = await meshwire(directory, ["new", "bad.md", ...options.split(" ")]);
   expect(stderr).toContain(message);
   expect([status, existsSync(join(directory, "bad.md"))]).toEqual([2, false]);
 });

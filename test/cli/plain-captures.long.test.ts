@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { readCapture } from "../../src/engine/pcap/read-capture.ts";
 import { requires } from "../support/requires.ts";
+import { meshwire } from "./in-process.ts";
 import { BIN, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
@@ -34,9 +35,12 @@ function invocation(command: Command, requests: number, out: string, options: st
   };
 }
 
-function capture(command: Command, out: string, ...options: string[]): void {
+async function capture(command: Command, out: string, ...options: string[]): Promise<void> {
   const { args, input } = invocation(command, 3, out, options);
-  const result = spawnSync(process.execPath, args, { cwd: directory, input, encoding: "utf8" });
+  const result =
+    input === ""
+      ? await meshwire(directory, args.slice(1))
+      : spawnSync(process.execPath, args, { cwd: directory, input, encoding: "utf8" });
   expect(result.status, result.stderr).toBe(0);
 }
 
@@ -70,8 +74,8 @@ describe.each(["run", "load", "shell"] as const)("%s", (command) => {
       expect(readFileSync(at(out, command, name))).toEqual(readFileSync(at("full", command, name)));
   }
 
-  test("writes the pcap files of a full capture, and keeps them if a later write fails", () => {
-    capture(command, "plain", PLAIN);
+  test("writes the pcap files of a full capture, and keeps them if a later write fails", async () => {
+    await capture(command, "plain", PLAIN);
     expectPlainFiles("plain");
     const { args, input } = invocation(command, 150, "plain", [PLAIN]);
     const limited = ["-c", 'ulimit -f 50; exec "$@" 2>&1', "sh", process.execPath, ...args];
@@ -80,16 +84,26 @@ describe.each(["run", "load", "shell"] as const)("%s", (command) => {
     expectPlainFiles("plain");
   });
 
-  test.each(["pcap", "pcapng"])("selects the frames that tcpdump does: %s", requires("tcpdump"), (format) => {
-    const filter = "arp or (src port 80 and greater 100)";
-    capture(command, format, `--capture-format=${format}`, "--snaplen=60", `--capture-filter=${filter}`);
-    for (const name of format === "pcap" ? FILES : [...FILES, "all.pcapng", "connections.pcapng"]) {
-      const selected = readCapture(tcpdump("-r", at("full", command, name), "-w-", filter)).frames;
-      const written = readCapture(tcpdump("-r", at(format, command, name), "-w-")).frames;
-      expect(selected.length).toBeGreaterThanOrEqual(3);
-      expect(written).toEqual(selected.map((frame) => ({ ...frame, bytes: frame.bytes.subarray(0, 60) })));
-    }
-  });
+  test.each(["pcap", "pcapng"])(
+    "selects the frames that tcpdump does: %s",
+    requires("tcpdump"),
+    async (format) => {
+      const filter = "arp or (src port 80 and greater 100)";
+      await capture(
+        command,
+        format,
+        `--capture-format=${format}`,
+        "--snaplen=60",
+        `--capture-filter=${filter}`,
+      );
+      for (const name of format === "pcap" ? FILES : [...FILES, "all.pcapng", "connections.pcapng"]) {
+        const selected = readCapture(tcpdump("-r", at("full", command, name), "-w-", filter)).frames;
+        const written = readCapture(tcpdump("-r", at(format, command, name), "-w-")).frames;
+        expect(selected.length).toBeGreaterThanOrEqual(3);
+        expect(written).toEqual(selected.map((frame) => ({ ...frame, bytes: frame.bytes.subarray(0, 60) })));
+      }
+    },
+  );
 
   test("completes its plain files on Ctrl-C", requires("tcpdump"), async () => {
     expect(await interrupt(command, "stopped", PLAIN)).toBe(130);
@@ -109,7 +123,7 @@ test.each([
   ["host b", "host 10.1.0.2 or host fd01::2"],
   ["ip6 dst host b", "dst host fd01::2"],
   ["ip host b", "ip host 10.1.0.2"],
-])("the filter '%s' selects the frames of '%s'", (named, numeric) => {
+])("the filter '%s' selects the frames of '%s'", async (named, numeric) => {
   const lab = `---
 segments: { lan: { subnet: 10.1.0.0/24, subnet6: "fd01::/64" } }
 machines:
@@ -121,11 +135,12 @@ a$ ping -c 1 10.1.0.2; ping -c 1 fd01::2
 \`\`\`
 `;
   writeFileSync(at("dual.md"), lab);
-  const [actual, expected] = [named, numeric].map((filter) => {
-    const args = [BIN, "run", "dual.md", "--captures=dual", PLAIN, `--capture-filter=${filter}`];
-    expect(spawnSync(process.execPath, args, { cwd: directory }).status).toBe(0);
+  const selectedBy = async (filter: string) => {
+    const args = ["run", "dual.md", "--captures=dual", PLAIN, `--capture-filter=${filter}`];
+    expect((await meshwire(directory, args)).status).toBe(0);
     return framesOf("dual", "run", FILES[0]);
-  });
+  };
+  const [actual, expected] = [await selectedBy(named), await selectedBy(numeric)];
   expect(expected.length).toBeGreaterThan(0);
   expect(actual).toEqual(expected);
 });

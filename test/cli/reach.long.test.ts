@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { ReachResult } from "../../src/index.ts";
 import { convertDumps } from "../lab/import/convert.ts";
-import { meshwire, tempDirectory } from "./program.ts";
+import { meshwire } from "./in-process.ts";
+import { meshwire as spawn, tempDirectory } from "./program.ts";
 
 const directory = tempDirectory();
 const NODES = ["swarm-manager", "swarm-worker1", "swarm-worker2"];
@@ -32,53 +33,61 @@ function writeDumps(name: string, sockets: string, edit = (text: string) => text
   return name;
 }
 
-function reach(name: string, ...args: string[]) {
-  const result = meshwire(directory, ["reach", name, ...QUERY, "--json", `${name}.json`, ...args]);
+async function reach(name: string, ...args: string[]) {
+  const result = await meshwire(directory, ["reach", name, ...QUERY, "--json", `${name}.json`, ...args]);
   const { rows }: ReachResult = JSON.parse(readFileSync(join(directory, `${name}.json`), "utf8"));
   const open = rows.filter(({ outcomes }) => outcomes.some(({ verdict }) => verdict === "open"));
   return { ...result, open: open.map(({ ports, protocol }) => `${ports}/${protocol}`) };
 }
 
-test("listeners come from the dump, and diff compares directories", () => {
-  const { open, status, stdout } = reach(writeDumps("whole", SOCKETS), "--only-open", "22/tcp");
+test("listeners come from the dump, and diff compares directories", async () => {
+  const { open, status, stdout } = await reach(writeDumps("whole", SOCKETS), "--only-open", "22/tcp");
   expect([open, status], stdout).toEqual([
     ["22/tcp", "27/tcp", "2377/tcp", "8080/tcp", "123/udp", "4789/udp", "7946/udp"],
     1,
   ]);
   expect(stdout).toContain("cluster management port");
   const later = writeDumps("later", SOCKETS.replace("127.0.0.1:25", "0.0.0.0:25"));
-  const changed = meshwire(directory, ["diff", "whole", later, ...QUERY]);
+  const changed = await meshwire(directory, ["diff", "whole", later, ...QUERY]);
   expect(changed).toMatchObject({ status: 1, stdout: expect.stringMatching(/25\/tcp +opened/) });
 }, 120_000);
 
-test("explain has the same client outside", () => {
+test("explain has the same client outside", async () => {
   const dump = join(import.meta.dirname, "../truth/docker-29/worker.dump");
-  const result = meshwire(directory, ["explain", dump, "--from", "outside", "curl 192.168.200.11:8080"]);
+  const result = await meshwire(directory, [
+    "explain",
+    dump,
+    "--from",
+    "outside",
+    "curl 192.168.200.11:8080",
+  ]);
   expect(result).toMatchObject({
     status: 0,
     stdout: expect.stringContaining("The dumped rules and routes let"),
   });
 }, 120_000);
 
-test("no assertion passes on a dump without sockets", () => {
-  const { status, stdout } = reach(writeDumps("partial", ""), "--only-open", "8080/tcp,4789/udp");
+test("no assertion passes on a dump without sockets", async () => {
+  const { status, stdout } = await reach(writeDumps("partial", ""), "--only-open", "8080/tcp,4789/udp");
   expect([status, stdout]).toEqual([2, expect.stringContaining("missing sockets")]);
 }, 120_000);
 
-test("no assertion passes on a published port whose tasks are on nodes without a dump", () => {
+test("no assertion passes on a published port whose tasks are on nodes without a dump", async () => {
   writeDumps("one", SOCKETS);
   const query = ["--from", "outside", "--ports", "8080", "--only-open", "none"];
-  const statuses = NODES.map((node) => meshwire(directory, ["reach", `one/${node}.dump`, ...query]).status);
+  const statuses = [];
+  for (const node of NODES)
+    statuses.push((await meshwire(directory, ["reach", `one/${node}.dump`, ...query])).status);
   // Two nodes have a task of their own.
   expect(statuses.sort()).toEqual([1, 1, 2]);
 }, 120_000);
 
-test("diff waits for the tasks of a new service", () => {
+test("diff waits for the tasks of a new service", async () => {
   const machines = "machines: { a: { lan: 10.1.0.2 }, b: { lan: 10.1.0.3, docker: true } }";
   const lab = `---\nsegments: { lan: { subnet: 10.1.0.0/24 } }\n${machines}\n---\n~~~\nb$ docker swarm init\n~~~\n`;
   writeFileSync(join(directory, "swarm.md"), lab);
   const create = "b$ docker service create -d -p 80:80 whoami";
-  const { stdout } = meshwire(directory, ["diff", "swarm.md", "--from", "a", "--run", create]);
+  const { stdout } = await meshwire(directory, ["diff", "swarm.md", "--from", "a", "--run", create]);
   expect(stdout).toMatch(/80\/tcp +opened/);
 }, 120_000);
 
@@ -88,11 +97,7 @@ test("the prompt examines the running lab", () => {
     join(directory, "lab.md"),
     `---\nsegments: { lan: { subnet: 10.0.0.0/24 } }\n${machines}\n---\n`,
   );
-  const { stdout } = meshwire(
-    directory,
-    ["shell", "lab.md"],
-    "@b nc -lk 80 &\n@lab wait 1s\n@a reach --to b\n",
-  );
+  const { stdout } = spawn(directory, ["shell", "lab.md"], "@b nc -lk 80 &\n@lab wait 1s\n@a reach --to b\n");
   expect(stdout).toMatch(/80\/tcp +open +b:80/);
 }, 120_000);
 
@@ -106,13 +111,13 @@ test.each([
   ],
   ["nothing", "\n", 2, "standard input is empty"],
 ])("`reach -` with %s on standard input", (_, input, expected, text) => {
-  const { status, stdout, stderr } = meshwire(directory, ["reach", "-", "--only-open", "none"], input);
+  const { status, stdout, stderr } = spawn(directory, ["reach", "-", "--only-open", "none"], input);
   expect((stdout + stderr).replace(/\s+/g, " ")).toContain(text);
   expect(status).toBe(expected);
 });
 
-test("an empty rule file is reported as such", () => {
+test("an empty rule file is reported as such", async () => {
   writeFileSync(join(directory, "empty.rules"), "");
-  const { status, stderr } = meshwire(directory, ["reach", "empty.rules"]);
+  const { status, stderr } = await meshwire(directory, ["reach", "empty.rules"]);
   expect([status, stderr]).toEqual([2, expect.stringContaining("empty.rules is empty")]);
 });

@@ -1,29 +1,13 @@
 /** Creates a temporary project in which the manual's examples run as they do for a user who installed meshwire. */
-import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildSync } from "esbuild";
 import { findPaths, ROOT } from "./pages.ts";
 
-/** Bundles the library's entry points into the project, and adds vitest and an `npx` that starts meshwire. */
+/** Links the built checkout into the project, and adds vitest and an `npx` that starts meshwire. */
 export function installInto(project: string): void {
   const modules = join(project, "node_modules");
-  const { compilerOptions } = JSON.parse(readFileSync(join(ROOT, "tsconfig.json"), "utf8")) as {
-    compilerOptions: { paths: Record<string, [string]> };
-  };
-  const entries = Object.entries(compilerOptions.paths);
-  buildSync({
-    absWorkingDir: ROOT,
-    entryPoints: entries.map(([name, [file]]) => ({ in: file, out: `${name}/index` })),
-    outdir: join(modules, "meshwire"),
-    bundle: true,
-    splitting: true,
-    format: "esm",
-    external: ["vitest"],
-  });
-  const exports = Object.fromEntries(
-    entries.map(([name]) => [name.replace("meshwire", "."), `./${name}/index.js`]),
-  );
-  writeFileSync(join(modules, "meshwire/package.json"), JSON.stringify({ type: "module", exports }));
+  mkdirSync(modules);
+  symlinkSync(ROOT, join(modules, "meshwire"), "junction");
   writeFileSync(join(project, "package.json"), JSON.stringify({ type: "module" }));
   symlinkSync(join(ROOT, "node_modules/vitest"), join(modules, "vitest"), "junction");
 

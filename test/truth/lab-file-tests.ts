@@ -21,8 +21,17 @@ function captureFiles(lab: LabHandle, name: string): Map<string, Uint8Array> {
   return new Map(capture.files.map((file) => [file, capture.pcap(file)]));
 }
 
-/** Defines tests that compare every capture file with the recorded one. */
-export function testCaptures(dir: string, ipv6 = false): void {
+/** How the final state is compared. */
+export interface DumpComparison {
+  readonly commands?: readonly string[];
+  /** Normalises a command's output. */
+  readonly read?: typeof canonical;
+  /** The real dumps were taken sequentially. If set, the lab file ends at the first one, and the lab sleeps between them. */
+  readonly timed?: boolean;
+}
+
+/** Runs each lab file once, and defines tests that compare every capture file and dump with the recorded one. */
+export function testRecordings(dir: string, comparison: DumpComparison = {}, ipv6 = false): void {
   const scenarios = readdirSync(dir).filter((name) => existsSync(labFile(dir, name)));
   describe.each(scenarios)("%s matches the real cluster", (scenario) => {
     const lab = runLabFile(labFile(dir, scenario));
@@ -38,6 +47,10 @@ export function testCaptures(dir: string, ipv6 = false): void {
     it.each(captures)("%s", (capture) => {
       expect(compareCapture(join(dir, scenario, capture), captureFiles(lab, capture), ipv6)).toEqual([]);
     });
+
+    // These come last, because they run further commands in the lab.
+    const dumps = join(dir, scenario, "dump");
+    if (existsSync(dumps)) testDumps(lab, dumps, comparison);
   });
 }
 
@@ -62,24 +75,13 @@ function secondOf(text: string): number {
   return hours === undefined ? Infinity : (Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds);
 }
 
-/**
- * Defines tests that compare the final state of every namespace with the recorded dumps. `read` normalises a
- * command's output. The real dumps were taken sequentially; with `timed`, the lab file ends at the first one
- * and the lab sleeps for the recorded intervals between them.
- */
-export function testDumps(
+function testDumps(
+  lab: LabHandle,
   dir: string,
-  commands: readonly string[] = DUMP_COMMANDS,
-  read: typeof canonical = canonical,
-  timed = false,
+  { commands = DUMP_COMMANDS, read = canonical, timed = false }: DumpComparison,
 ): void {
-  const dumps = (scenario: string): string => join(dir, scenario, "dump");
-  const scenarios = readdirSync(dir).filter(
-    (name) => existsSync(labFile(dir, name)) && existsSync(dumps(name)),
-  );
-  describe.each(scenarios)("state after %s", (scenario) => {
-    const lab = runLabFile(labFile(dir, scenario));
-    const list = lastDumps(dumps(scenario));
+  describe("final state", () => {
+    const list = lastDumps(dir);
     if (timed) list.sort((a, b) => secondOf(a.text) - secondOf(b.text));
     let now = timed ? secondOf(list[0].text) : Infinity;
     it.each(list)("$machine $netns", ({ machine, netns, text }) => {

@@ -3,7 +3,7 @@
  * format and interfaces by their common fields.
  */
 import { canonical } from "./dumps.ts";
-import { testDumps } from "./lab-file-tests.ts";
+import type { DumpComparison } from "./lab-file-tests.ts";
 
 const COMMANDS = [
   "iptables-save -c",
@@ -32,4 +32,4 @@ function read(command: string, text: string, netns: string): string[] {
     .map((line) => line.replace(/ qlen 0$|(?<=link.* brd [\w:]+) .*/, "").trimEnd());
 }
 
-export const testNewerDumps = (dir: string): void => testDumps(dir, COMMANDS, read, true);
+export const NEWER_DUMPS: DumpComparison = { commands: COMMANDS, read, timed: true };

@@ -28,7 +28,10 @@ export function programOf(
       // Every switch is off by default, so the help need not repeat that.
       optionDescription: (option) => new Help().optionDescription(option).replace(" (default: false)", ""),
     })
-    .configureOutput({ outputError: usageErrorWriter("meshwire") });
+    .configureOutput({
+      writeErr: (text) => context.terminal.err(text),
+      outputError: usageErrorWriter("meshwire"),
+    });
   for (const [heading, commands] of Object.entries(groups)) {
     program.commandsGroup(heading);
     for (const add of commands) add(program, context);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { backendOf } from "../../../src/lab/import/iptables-backends.ts";
 import { requires } from "../../support/requires.ts";
-import { openPorts, realListing } from "./real-loaders.ts";
+import { openPorts, realListings } from "./real-loaders.ts";
 
 const fileWith = (rules: string, header = "") => ({
   name: "rules.v4",
@@ -33,8 +33,12 @@ test.each(NEITHER)("%j does not pass", (rules) => {
 });
 
 test("the real backends agree", requires("netns", "nft", "iptables-legacy"), () => {
+  const all = [...ONLY_NFT, ...NEITHER];
   const loadedBy = (backend: string) =>
-    [...ONLY_NFT, ...NEITHER].filter((rules) => realListing(fileWith(rules), backend) !== null);
+    realListings(
+      all.map((rules) => fileWith(rules)),
+      backend,
+    ).flatMap((listing, i) => (listing === null ? [] : [all[i]]));
   expect(loadedBy("nft")).toEqual(ONLY_NFT);
   expect(loadedBy("legacy")).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../src/util/prng.ts";
 import { mutatedText } from "../../fuzz/mutate.ts";
 import { requires } from "../../support/requires.ts";
-import { openPorts, realListing } from "./real-loaders.ts";
+import { openPorts, realListings } from "./real-loaders.ts";
 
 const MUTANTS_PER_FILE = 25;
 const DIRECTORY = new URL("rule-files/", import.meta.url);
@@ -16,7 +16,8 @@ const options = { ...requires("netns", "nft", "iptables-legacy"), timeout: 600_0
 
 test("the originals load and pass", options, () => {
   expect(files.length).toBeGreaterThanOrEqual(30);
-  expect(files.filter((file) => realListing(file) === null || openPorts(file) === null)).toEqual([]);
+  const listings = realListings(files);
+  expect(files.filter((file, i) => listings[i] === null || openPorts(file) === null)).toEqual([]);
 });
 
 test(
@@ -27,10 +28,14 @@ test(
       const prng = new Prng(1, name);
       return Array.from({ length: MUTANTS_PER_FILE }, () => ({ name, text: mutatedText(prng, text) }));
     });
-    const loads = mutants.map((file) => ({ ...file, listing: realListing(file) }));
+    const listings = realListings(mutants);
+    const loads = mutants.map((file, i) => ({ ...file, listing: listings[i] }));
     const rejected = loads.filter(({ listing }) => listing === null);
     // The host's backend is unknown, so meshwire may refuse a file that only one of them loads.
-    const accepted = loads.filter((file) => file.listing && realListing(file, "legacy") !== null);
+    const listed = loads.filter(({ listing }) => listing);
+    const accepted = realListings(listed, "legacy").flatMap((listing, i) =>
+      listing === null ? [] : [listed[i]],
+    );
     const passed = rejected.filter((file) => openPorts(file) !== null);
     const changed = accepted.filter(
       (file) => openPorts(file) !== openPorts({ ...file, text: file.listing! }),

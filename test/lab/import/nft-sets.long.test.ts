@@ -1,7 +1,7 @@
 /** Well-formed nftables files whose parts do not fit together. Damaging the text of a file rarely produces these. */
 import { expect, test } from "vitest";
 import { requires } from "../../support/requires.ts";
-import { openPorts, realListing } from "./real-loaders.ts";
+import { openPorts, realListings } from "./real-loaders.ts";
 
 const fileOf = (options: string, rule: string) => ({
   name: "rules.nft",
@@ -46,5 +46,6 @@ test("a set passes if and only if nft loads it", { ...requires("netns", "nft"), 
   files.push(fileOf("", "meter m { ip saddr timeout 1m ct count 3 }"));
   files.push(fileOf("", "ip saddr vmap { 192.0.2.1 timeout 1m : drop }"));
   files.push(fileOf("", `drop comment "${"é".repeat(64)}"`));
-  expect(files.filter((file) => (realListing(file) === null) !== (openPorts(file) === null))).toEqual([]);
+  const listings = realListings(files);
+  expect(files.filter((file, i) => (listings[i] === null) !== (openPorts(file) === null))).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /** Loads rule files with the real iptables and nft, and asks meshwire about them. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DumpFile } from "../../../src/lab/file/dumps.ts";
@@ -9,17 +9,31 @@ import { LabFileRun } from "../../../src/lab/file/run.ts";
 import { reach } from "../../../src/lab/reach/reach.ts";
 import { ScenarioError, UsageError } from "../../../src/util/errors.ts";
 
-/** Loads a file in a new namespace. Returns the kernel's listing, or null if the loader rejects the file. */
-export function realListing({ name, text }: DumpFile, backend = "nft"): string | null {
-  const program = `${name.endsWith(".v6") ? "ip6tables" : "iptables"}-${backend}`;
-  const script = /\.(?:conf|nft)$/.test(name)
-    ? "nft -f ./rules > /dev/null && nft list ruleset"
-    : `${program}-restore --wait < rules > /dev/null && ${program}-save`;
+/** Loads each file in a new namespace. Returns the kernel's listing, or null if the loader rejects the file. */
+export function realListings(files: readonly DumpFile[], backend = "nft"): (string | null)[] {
   const cwd = mkdtempSync(join(tmpdir(), "meshwire-rules-"));
   try {
-    writeFileSync(join(cwd, "rules"), text);
-    const { status, stdout } = spawnSync("unshare", ["-n", "sh", "-c", script], { cwd, encoding: "utf8" });
-    return status === 0 ? stdout : null;
+    const lines = files.map(({ name, text }, i) => {
+      const directory = join(cwd, `${i}`);
+      mkdirSync(directory);
+      writeFileSync(join(directory, "rules"), text);
+      const program = `${name.endsWith(".v6") ? "ip6tables" : "iptables"}-${backend}`;
+      const script = /\.(?:conf|nft)$/.test(name)
+        ? "nft -f ./rules > /dev/null && nft list ruleset"
+        : `${program}-restore --wait < rules > /dev/null && ${program}-save`;
+      return `unshare -n sh -c 'cd ${i} && ${script}' < /dev/null > ${i}.out && echo ${i}`;
+    });
+    // A shell starts a program much faster than this large process does.
+    const { stdout } = spawnSync("sh", {
+      cwd,
+      input: lines.join("\n"),
+      encoding: "utf8",
+      stdio: ["pipe", "pipe", "ignore"],
+    });
+    const loaded = stdout.split("\n");
+    return files.map((_, i) =>
+      loaded.includes(`${i}`) ? readFileSync(join(cwd, `${i}.out`), "utf8") : null,
+    );
   } finally {
     rmSync(cwd, { recursive: true });
   }

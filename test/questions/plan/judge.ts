@@ -2,6 +2,7 @@
 
 import type { FixCommand } from "../../../src/lab/diagnosis/types.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { withClearControl } from "../../../src/lab/file/unread-traffic.ts";
 import { CHECK } from "../../../src/questions/check.ts";
 import type { PlanItem } from "../../../src/questions/plan/types.ts";
 import { answer } from "../../../src/questions/question.ts";
@@ -11,7 +12,7 @@ import { belongings, type Shell } from "./usage.ts";
 
 /** Asks `check` about the text of a lab file. */
 export const subjectOfSource = (source: string) =>
-  subjectOf(loadLabFile("lab.md", source), { err() {}, progress() {} });
+  subjectOf(withClearControl(loadLabFile("lab.md", source)), { err() {}, progress() {} });
 
 export const checkSource = (source: string) => answer(CHECK, subjectOfSource(source), {});
 
@@ -21,7 +22,7 @@ export function withPlan(source: string, commands: readonly FixCommand[]): strin
 }
 
 function start(source: string): Shell {
-  const run = new LabFileRun(loadLabFile("lab.md", source), UNRECORDED);
+  const run = new LabFileRun(withClearControl(loadLabFile("lab.md", source)), UNRECORDED);
   run.run();
   return run.live;
 }

@@ -2,7 +2,7 @@
  * The lab files in this directory reproduce three dual-stack swarms of Docker 28. Their seeds give the random
  * addresses as many digits as the recorded ones, because responses quote them.
  */
-import { testCaptures, testDumps } from "../lab-file-tests.ts";
+import { testRecordings } from "../lab-file-tests.ts";
 import { maskIp6 } from "../normalise.ts";
 
 /** The parts of each command's output that are compared. Counters and interface numbers depend on earlier swarms. */
@@ -22,5 +22,4 @@ function read(command: string, text: string): string[] {
   return command.startsWith("ip6tables") ? [...parts] : parts.toSorted();
 }
 
-testCaptures(import.meta.dirname, true);
-testDumps(import.meta.dirname, Object.keys(PARTS), read);
+testRecordings(import.meta.dirname, { commands: Object.keys(PARTS), read }, true);
