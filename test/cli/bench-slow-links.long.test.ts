@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { EXACT_FIGURES } from "../../src/cli/bench/exact.ts";
 import { measure } from "../../src/cli/bench/measure.ts";
 import { endpointsOf, setUpsOf, withSetUp } from "../../src/cli/bench/set-up.ts";
+import { createLab } from "../../src/index.ts";
 import type { Method } from "../../src/questions/bench/goodput.ts";
 import { meshwire } from "./in-process.ts";
 import { tempDirectory } from "./program.ts";
@@ -55,16 +56,30 @@ test.each([
   expect(notes).toBe("");
 });
 
-test.each([
-  // One ACK of 116 bytes for every four segments would allow 3.1 Mbit/s.
-  ["limit 2k", 4e6, 6e6],
-  ["limit 2m", 1.4e6, 3.2e6],
-])("if ACKs fill a return path with `%s`, the goodput is %i to %i bit/s", (limit, least, most) => {
-  const shaper = `[ $(hostname) = a ] || tc qdisc add dev eth0 root tbf rate 64kbit burst 4k ${limit}`;
-  const { network } = exact(swarm("bandwidth: 6Mbit", shaper)).figures;
-  expect(network.goodputBitsPerSecond).toBeGreaterThan(least);
-  expect(network.goodputBitsPerSecond).toBeLessThan(most);
-  expect(network.failedRequests).toBe(0);
+const ACK_SHAPER = "tc qdisc add dev eth0 root tbf rate 64kbit burst 4k";
+
+test("if ACKs overflow their queue, the goodput is that of a long run of iperf3", () => {
+  const source = `---
+segments: { wan: { subnet: 10.1.0.0/24, latency: 20ms, bandwidth: 8Mbit } }
+machines: { a: { wan: 10.1.0.1 }, b: { wan: 10.1.0.2 } }
+---
+~~~console
+b$ ${ACK_SHAPER} limit 6k; iperf3 -s -D; whoami --port 80 &
+~~~
+`;
+  const file = join(tempDirectory(), "lab.md");
+  writeFileSync(file, source);
+  const { network } = exact(setUpsOf(file, { from: "a", to: "b:80", streams: 0 })[0]).figures;
+  const { end } = JSON.parse(createLab({ source }).shell("a", "iperf3 -c b -O 40 -t 60 -J").stdout);
+  expect(Math.abs(network.goodputBitsPerSecond! / end.sum_received.bits_per_second - 1)).toBeLessThan(0.1);
+});
+
+test("a swarm keeps its nodes if ACKs fill the return path", () => {
+  const { figures, notes } = exact(
+    swarm("bandwidth: 6Mbit", `[ $(hostname) = a ] || ${ACK_SHAPER} limit 30k`),
+  );
+  expect(figures.network.account![0].carriesAcks).toBe(true);
+  expect(notes).toBe("");
 });
 
 test("a note names a node that goes down", () => {

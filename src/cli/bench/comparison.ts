@@ -34,7 +34,7 @@ function runNotes(run: BenchRun): string[] {
     network.goodputBitsPerSecond === null &&
       "goodput has no value, because no link limits it and CPU time is not modelled",
     [network.account, network.responseAccount].some((account) => account?.[0]?.carriesAcks) &&
-      "ACKs fill the return path, so the goodput depends on how many of them its queue drops, and a short transfer can be much slower",
+      "ACKs fill the return path, so the goodput depends on how many of them its queue drops; in a cluster, the idle transfer keeps that queue short, and its goodput may be too low",
     ...loadNotes,
     loaded !== null &&
       loaded.requests < P99_REQUESTS &&

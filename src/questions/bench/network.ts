@@ -35,13 +35,16 @@ const LOST_ACKS_GAIN = 1.15;
 
 /**
  * A limited window keeps the queue of a full return path short. A real sender overflows it, and each ACK that survives then
- * covers more data. This repeats such a transfer without the limit. It can disturb a cluster, so call it last.
+ * covers more data. This repeats such a transfer without the limit.
  */
 function withLostAcks(
   paced: Goodput | null,
   ...[endpoints, connect, paths, options]: Parameters<typeof measureGoodput>
 ): Goodput | null {
   if (options.method !== "steady" || !paced?.account[0]?.carriesAcks) return paced;
+  // A cluster would lose its control traffic in that queue, and with it the path.
+  if (endpoints.lab.spec.machines.filter(({ orchestrator }) => orchestrator !== undefined).length > 1)
+    return paced;
   const unlimited = measureGoodput(endpoints, connect, paths, { ...options, method: "unlimited" })!;
   drainQueues(endpoints.lab);
   return unlimited.bitsPerSecond > LOST_ACKS_GAIN * paced.bitsPerSecond ? unlimited : paced;
