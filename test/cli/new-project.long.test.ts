@@ -18,6 +18,7 @@ import {
   secret,
   stack,
   url,
+  withProxy,
   writeProject,
 } from "./projects.ts";
 
@@ -90,6 +91,18 @@ test.each<[string, Files, string, string]>([
     "true",
   ],
   ["a port that a Service lacks", manifests(podUrl("db:1")), "false", "no-listener"],
+  [
+    "a proxy of an outside host",
+    withProxy(`${pass("web")} location /a { proxy_pass http://example.com; }`),
+    "undecided",
+    "undecided",
+  ],
+  [
+    "a server with its own program and user",
+    stack({ environment: { DB_HOST: "db" } }, { image: "python", command: "serve", user: "app" }),
+    "true",
+    "true",
+  ],
   ["a headless Service", manifests(podUrl("db"), { clusterIP: "None" }), "true", "true"],
   ["a policy against the caller", manifests(podUrl("db"), {}, admitting("job")), "false", "firewall"],
   ["a policy for one user of a Secret", shared("job"), "true", "true"],

@@ -19,6 +19,7 @@ import {
   secret,
   stack,
   url,
+  withProxy,
   writeProject,
 } from "./projects.ts";
 
@@ -108,6 +109,9 @@ test.each<[string, Files, string]>([
     { ...manifests({}), "k8s/kind.yaml": "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4" },
     "",
   ],
+  ["a proxy in a ConfigMap", withProxy(SITE), "db:5432"],
+  ["the same for an outside host", withProxy(pass("example.com")), "undecided warning"],
+  ["a key in a command", stack({ command: "dig -y hunter2 db" }), ""],
   ["a Secret", manifests(IMPORTS, {}, secret("db")), "db:5432"],
   ["an unknown host in a Secret", manifests(IMPORTS, {}, secret("hunter2")), "undecided"],
   [

@@ -27,7 +27,7 @@ export const stack = (web: object, db: object = {}, others: object = {}): Files 
   }),
 });
 
-export const deployment = (name: string, container: object) => ({
+export const deployment = (name: string, container: object, volumes?: object[]) => ({
   apiVersion: "apps/v1",
   kind: "Deployment",
   metadata: { name },
@@ -35,7 +35,7 @@ export const deployment = (name: string, container: object) => ({
     selector: { matchLabels: { name } },
     template: {
       metadata: { labels: { name } },
-      spec: { containers: [{ name, image: `team/${name}`, ...container }] },
+      spec: { containers: [{ name, image: `team/${name}`, ...container }], volumes },
     },
   },
 });
@@ -86,3 +86,19 @@ export const nginx = (site: string, rest = ""): Files => ({
 });
 export const pass = (to: string) => `location / { proxy_pass http://${to}; }`;
 export const COMPOSE: Files = { "compose.yml": "services: { web: { build: ./web } }" };
+
+/** Manifests with a further nginx, whose site is in a ConfigMap. */
+export const withProxy = (site: string): Files =>
+  manifests(
+    {},
+    {},
+    deployment("edge", { image: "nginx", volumeMounts: [{ name: "site", mountPath: "/etc/nginx/conf.d" }] }, [
+      { name: "site", configMap: { name: "site" } },
+    ]),
+    {
+      apiVersion: "v1",
+      kind: "ConfigMap",
+      metadata: { name: "site" },
+      data: { "a.conf": `server { ${site} }` },
+    },
+  );

@@ -28,7 +28,10 @@ export function noteUnserved(
   { warnings, doubts }: Remarks,
   { mayBeElsewhere = false, isSecret = (_: DeclaredCall): boolean => false },
 ): void {
-  const wanted = calls.filter(({ isOptional }) => !isOptional);
+  // A bare argument that is the name of no service may be anything, even a key.
+  const wanted = calls.filter(
+    ({ isOptional, source, port }) => !isOptional && (source !== "command" || port !== null),
+  );
   const missing = wanted.filter(({ host }) => isInternalName(host) && !mayBeElsewhere);
   for (const [call] of groupBy(missing, ({ host }) => host))
     doubts.push({

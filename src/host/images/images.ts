@@ -147,8 +147,7 @@ function forTag(spec: ImageSpec, reference: string): ImageSpec {
  */
 export function findImage(table: ImageTable, reference: string): ImageSpec | null {
   const name = repositoryOf(reference);
-  const named =
-    table.get(withTag(reference.replace(/@.*/, ""))) ?? table.get(name) ?? table.get(withoutHub(name));
+  const named = table.get(imageKey(reference)) ?? table.get(name) ?? table.get(withoutHub(name));
   if (named !== undefined) return forTag(named, reference);
   if (!/^[0-9a-f]{4,64}$/.test(reference)) return null;
   const found = [...table.values()].filter(({ id }) => id.startsWith(reference));
@@ -203,3 +202,6 @@ export const isReference = (text: string): boolean => REFERENCE.test(text);
 export function withTag(reference: string): string {
   return /(:[^:/]+|@sha256:[0-9a-f]+)$/.test(reference) ? reference : `${reference}:latest`;
 }
+
+/** Returns the name under which a lab file declares only one tag of an image. */
+export const imageKey = (reference: string): string => withTag(reference.replace(/@.*/, ""));

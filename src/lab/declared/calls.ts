@@ -17,7 +17,7 @@ export interface ContainerSettings {
 
 export interface DeclaredCall extends Endpoint {
   readonly source: "variable" | "command" | "proxy";
-  /** The name of the variable or option, `the command`, or a file with its line. */
+  /** The name of the variable or option, `the command`, or the name of a file. */
   readonly origin: string;
 }
 
@@ -83,7 +83,7 @@ export function declaredCalls(settings: ContainerSettings): DeclaredCall[] {
   const upstreams = proxy === undefined ? [] : upstreamsOf(proxy, files, env);
   return [
     ...upstreams.map(
-      (one): DeclaredCall => ({ ...one, source: "proxy", origin: one.origin.replace(/.*\//, "") }),
+      (one): DeclaredCall => ({ ...one, source: "proxy", origin: one.origin.replace(/.*\/|:\d+$/g, "") }),
     ),
     // A proxy follows only its configuration. Its other variables are usually for the pages that it serves.
     ...settingCalls([...env], "variable").map((call) => ({

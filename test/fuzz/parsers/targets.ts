@@ -55,10 +55,11 @@ function build(loaded: LoadedLabFile): void {
 
 const SILENT: Terminal = { ...colours(false), out() {}, err() {}, progress() {}, async outAndDrain() {} };
 
-function newLabFrom(input: string): void {
+function newLabFrom(input: string, dockerfile?: string): void {
   const directory = mkdtempSync(join(tmpdir(), "meshwire-"));
   try {
     writeFileSync(join(directory, "in.yml"), input);
+    if (dockerfile !== undefined) writeFileSync(join(directory, "Dockerfile"), dockerfile);
     createLabFrom(join(directory, "lab.md"), join(directory, "in.yml"), SILENT);
   } finally {
     rmSync(directory, { recursive: true });
@@ -124,6 +125,10 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   "rule-file": {
     corpus: () => [valid("*.{rules,nft}"), nftRules(), iptablesRules("{extensions,ip6tables}")],
     run: (text) => build(loadRuleFiles([{ name: "rules", text }], 1)[0]),
+  },
+  dockerfile: {
+    corpus: () => [valid("Dockerfile")],
+    run: (text) => newLabFrom("services: { web: { image: team/web, build: . } }", text),
   },
   nginx: { corpus: () => [valid("nginx.conf")], run: onMachine(`nginx -c $PWD/in.yml & ${REQUESTS}`) },
   haproxy: { corpus: () => [valid("haproxy.cfg")], run: onMachine(`haproxy -f in.yml & ${REQUESTS}`) },

@@ -1,7 +1,7 @@
 /** Describes an image that the project builds, and decides whether the lab can run its proxy. */
 import { posix } from "node:path";
 import { type ProxyName, proxyIn } from "../../../host/images/image-spec.ts";
-import { builtInImage, type ImageDecl, isReference, withTag } from "../../../host/images/images.ts";
+import { builtInImage, type ImageDecl, imageKey, isReference } from "../../../host/images/images.ts";
 import { callText } from "../../../host/images/start-script.ts";
 import type { Endpoint } from "../../../lab/declared/settings.ts";
 import { flattened, nginxConfig, nginxView, upstreamsOf } from "../../../lab/declared/upstreams.ts";
@@ -126,6 +126,16 @@ function pagesOf(all: readonly Directive[], { probed = [] }: Use): string[] {
   return roots.flatMap((root) => pages.map((page) => posix.resolve("/etc/nginx", root, `./${page}`)));
 }
 
+const isBelow = (path: string, mount: string): boolean => `${path}/`.startsWith(mount.replace(/\/?$/, "/"));
+
+/** No program fills a volume in the lab, and its `try_files` looks only below an absolute `root`. */
+function lacksPages(all: readonly Directive[], { mounts }: Use): boolean {
+  const has = (wanted: string): boolean => all.some(({ name }) => name === wanted);
+  const roots = all.flatMap(({ name, args: [path = ""] }) => (name === "root" ? path : []));
+  if (has("try_files") && (has("alias") || roots.some((path) => !path.startsWith("/")))) return true;
+  return roots.some((path) => mounts.some((mount) => isBelow(path, mount)));
+}
+
 function declarationOf(
   name: ProxyName,
   stage: Stage,
@@ -161,7 +171,6 @@ function proxyOf(
   image.start([...stage.entrypoint, ...stage.command], stage.directory, env);
   if (use.argv.length > 0 && use.argv[0] !== name && !use.argv[0].startsWith("-"))
     return "the container has a command of its own";
-  const isBelow = (path: string, mount: string): boolean => `${path}/`.startsWith(mount.replace(/\/?$/, "/"));
   const mounted = use.mounted();
   const unknown = use.mounts.find(
     (mount) =>
@@ -182,10 +191,6 @@ function proxyOf(
     if (!(error instanceof UsageError)) throw error;
     if (isGuessed) return "nginx rejects its configuration";
   }
-  // No program fills a volume in the lab.
-  const hasEmptyRoot = flattened(config).some(
-    ({ name, args }) => name === "root" && use.mounts.some((mount) => isBelow(args[0], mount)),
-  );
   const obstacle =
     image.obstacles.at(0) ??
     (name === "nginx" ? nginxObstacle(flattened(config), absent, use, isGuessed) : undefined) ??
@@ -195,7 +200,7 @@ function proxyOf(
       name,
       files,
       declaration: declarationOf(name, stage, image.config, pagesOf(flattened(config), use)),
-      statuses: [...ownStatuses(config), ...(hasEmptyRoot ? [403, 404] : [])],
+      statuses: [...ownStatuses(config), ...(lacksPages(flattened(config), use) ? [403, 404] : [])],
     }
   );
 }
@@ -243,7 +248,7 @@ export function proxyImages(
   const images = new Map<string, ImageDecl>();
   for (const [reference, { proxy } = { proxy: undefined }] of built) {
     if (proxy === undefined) continue;
-    const name = withTag(reference.replace(/@.*/, ""));
+    const name = imageKey(reference);
     if (images.has(name) && JSON.stringify(images.get(name)) !== JSON.stringify(proxy.declaration))
       doubts.push({
         kind: "skipped",

@@ -68,6 +68,7 @@ export class Application {
   readonly doubts: Doubt[] = [];
   readonly warnings: string[] = [];
   readonly built = new Map<ContainerSpec, BuiltImage>();
+  readonly replacedProxies = new Set<ContainerSpec>();
   /** The objects whose manifests name no namespace. */
   readonly unplaced = new Set<KubeObject>();
   private readonly paths: string[] = [];

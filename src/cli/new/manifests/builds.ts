@@ -1,14 +1,18 @@
-/** Gives the containers of an application what their Dockerfiles show. */
+/** Gives the containers of an application what their Dockerfiles show, and finds the proxies that the lab cannot run. */
 
+import { proxyIn } from "../../../host/images/image-spec.ts";
+import { builtInImage, type ImageDecl, imageKey } from "../../../host/images/images.ts";
+import { isLoopback } from "../../../host/images/start-script.ts";
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec } from "../../../kube/api/schema.ts";
-import { volumeFiles } from "../../../kube/node/environment.ts";
+import { variablesOf, volumeFiles } from "../../../kube/node/environment.ts";
 import type { Endpoint } from "../../../lab/declared/settings.ts";
+import { upstreamsOf } from "../../../lab/declared/upstreams.ts";
 import { declaredVariables } from "../../../lab/kubernetes/applications.ts";
 import { builtImage, type Use } from "../build/image.ts";
 import { Project } from "../build/project.ts";
 import { Sources } from "../build/sources.ts";
-import type { Application, Template } from "./application.ts";
+import { type Application, type Template, titleOf } from "./application.ts";
 import { probesOf } from "./startup.ts";
 
 export const mountedFiles = (
@@ -60,4 +64,36 @@ export function readBuilds(app: Application, directory: string): void {
       app.doubts.push(...built.doubts);
     }
   app.warnings.push(...sources.warnings());
+}
+
+/** Returns stand-ins for the images of nginx and HAProxy that would fail only because the lab lacks one of their servers. */
+export function proxyStandIns(app: Application): Record<string, ImageDecl> {
+  const uses = app.templates.flatMap((pod) =>
+    containersOf(pod.spec).map((container) => ({ pod, container })),
+  );
+  const images: Record<string, ImageDecl> = {};
+  for (const { pod, container } of uses) {
+    const proxy = proxyIn(builtInImage(container.image));
+    if (proxy === undefined || proxy === "traefik") continue;
+    const outside = upstreamsOf(proxy, mountedFiles(app, pod, container), variablesOf(container)).find(
+      (server) =>
+        !isLoopback(server) &&
+        reach(app, pod, server) === "elsewhere" &&
+        (server.host.includes(".") || app.resolve(pod, server.host)),
+    );
+    if (outside === undefined) continue;
+    const name = imageKey(container.image);
+    const same = uses.filter((one) => imageKey(one.container.image) === name);
+    const ports = same.flatMap(
+      (one) => one.container.ports?.map(({ containerPort }) => containerPort) ?? app.targetPortsOf(one.pod),
+    );
+    images[name] = { http: [...new Set(ports)] };
+    for (const one of same) app.replacedProxies.add(one.container);
+    app.doubt(
+      "skipped",
+      `a stand-in answers for ${name}, because ${outside.origin} of ${titleOf(pod.owner)} forwards to a server that the manifests do not provide`,
+      "correct that name, or add the server to the lab and remove the image from `images`",
+    );
+  }
+  return images;
 }

@@ -30,7 +30,8 @@ function knownImage({ image }: ContainerSpec): ImageSpec | null {
 }
 
 /** Reports whether the lab runs the container's server with its configuration. */
-export function isProxy({ built }: Application, container: ContainerSpec): boolean {
+export function isProxy({ built, replacedProxies }: Application, container: ContainerSpec): boolean {
+  if (replacedProxies.has(container)) return false;
   if (built.get(container)?.proxy !== undefined) return true;
   return container.volumeMounts !== undefined && proxyIn(knownImage(container)) !== undefined;
 }

@@ -11,7 +11,7 @@ import { FileError } from "../../failure.ts";
 import { callsKey } from "../calls.ts";
 import { type Input, type LabPlan, type Section, sh } from "../plan.ts";
 import { Application, titleOf } from "./application.ts";
-import { readBuilds } from "./builds.ts";
+import { proxyStandIns, readBuilds } from "./builds.ts";
 import { callSections, keepsRunning, podCalls } from "./calls.ts";
 import { addressRanges, placeNodes } from "./cluster.ts";
 import { Entrances, kubectl } from "./entrances.ts";
@@ -133,7 +133,7 @@ export function readManifests(input: Input): LabPlan | null {
   const nodes = placeNodes(app);
   readBuilds(app, input.text === null ? input.path : dirname(input.path));
   const calls = podCalls(app);
-  const images = declareImages(app);
+  const images = { ...declareImages(app), ...proxyStandIns(app) };
   noteOmissions(app);
   doubtWaits(app);
   doubtCircularWaits(app);

@@ -1,4 +1,4 @@
-/** Gives the services of a stack what their Dockerfiles show. */
+/** Gives the services of a stack what their Dockerfiles show, and finds the proxies that the lab cannot run. */
 
 import { builtInImage } from "../../../host/images/images.ts";
 import { isLoopback } from "../../../host/images/start-script.ts";

@@ -25,6 +25,9 @@ export interface ServiceCall extends ListedCall {
 
 type Matched = DeclaredCall & Pick<ServiceCall, "from" | "caller" | "server">;
 
+/** Any port shows the path to a server whose own is not known. */
+const STAND_IN_PORT = 80;
+
 const isStopped = ({ keys }: Service): boolean => dictOf(keys.deploy).replicas === 0;
 const dependsOn = ({ keys }: Service, { name }: Service): boolean => textsOf(keys.depends_on).includes(name);
 const isShared = ({ caller, source, origin }: Matched): boolean =>
@@ -88,7 +91,7 @@ function withPort(call: Matched, draft: Draft): ServiceCall {
   const host = isServiceName(server, call.host, draft.name) ? call.host : `tasks.${server.name}`;
   const isStandIn =
     proxy === undefined && (image === null || image.closed || runsOwnProgram(image, String(keys.image)));
-  const port = call.port ?? (isStandIn ? (namedPorts(server).at(0) ?? null) : null);
+  const port = call.port ?? (isStandIn ? (namedPorts(server).at(0) ?? STAND_IN_PORT) : null);
   const nameOnly = { ...call, host, port: null, opensPort: false };
   if (port === null) return nameOnly;
   const isUdp =
@@ -174,6 +177,9 @@ export function serviceCalls(draft: Draft): ServiceCall[] {
 const IN_TASKS = `from() { for id in $(docker ps -qf "label=com.docker.swarm.service.name=$1"); \\
   do docker exec $id "\${@:2}" || return; done; }`;
 
+/** Only a proxy runs its own program, so another task may fail to start only in the lab. */
+const NO_TASK = " \\\n    || echo 'Warning: no task runs, so its calls are not made.'";
+
 /** The swarm chooses the nodes of the callers, so each node runs each command. */
 export function callSections(calls: readonly ServiceCall[], { nodes }: Draft): Section[] {
   if (calls.length === 0) return [];
@@ -188,7 +194,9 @@ export function callSections(calls: readonly ServiceCall[], { nodes }: Draft): S
       steps: [
         {
           machine: nodes[0],
-          command: sh`docker service ps ${own[0].from} --format '{{.CurrentState}}' | grep -c Running`,
+          command:
+            sh`docker service ps ${own[0].from} --format '{{.CurrentState}}' | grep -c Running` +
+            (own[0].caller.proxy === undefined ? NO_TASK : ""),
         },
         ...own.flatMap((call) => onNodes(sh`from ${call.from} ` + clientCommand(call) + commandEnd(call))),
       ],

@@ -43,6 +43,7 @@ const REWRITES = {
     effect: "none",
     keys: { healthcheck: { test: "true" } },
   },
+  user: { what: "the user", instead: "the container runs as root", effect: "none", keys: { user: "0" } },
   logging: {
     what: "the logging driver",
     instead: "json-file replaces it",
@@ -94,6 +95,9 @@ function rewritesOf(
       effect: "none",
       keys: { image: keys.image },
     });
+  // The lab does not know the accounts of the image.
+  if ((isStandIn || service.built !== undefined) && /^(?!root$).*[a-z]/i.test(String(keys.user ?? "")))
+    rewrites.push(REWRITES.user);
   if (assumesCheck) rewrites.push(REWRITES.check);
   if (!/^(?:json-file|local|none)$/.test(String(dictOf(keys.logging).driver ?? "local")))
     rewrites.push(REWRITES.logging);
