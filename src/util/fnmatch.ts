@@ -4,7 +4,9 @@ export function fnmatch(pattern: string, text: string): boolean {
   const fits = (part: string, c: string): boolean => {
     if (part === "?") return true;
     if (part.length < 3) return part.slice(-1) === c;
-    return new RegExp(part.replace(/^\[!/, "[^").replace(/^(\[\^?)\]/, "$1\\]")).test(c);
+    const isNegated = part[1] === "!" || part[1] === "^";
+    const ranges = part.slice(isNegated ? 2 : 1, -1).matchAll(/\\?(.)(?:-\\?(.))?/gs);
+    return isNegated !== [...ranges].some(([, first, last = first]) => first <= c && c <= last);
   };
   let [at, star, mark] = [0, -1, 0];
   for (let i = 0; i < text.length; ) {

@@ -25,6 +25,9 @@ import {
 const root = tempDirectory();
 const calling = (host: string) => ({ environment: { DB_URL: url(host) } });
 const BUILT = stack({ build: "web" });
+const GPU = {
+  resources: { reservations: { generic_resources: [{ discrete_resource_spec: { kind: "gpu", value: 1 } }] } },
+};
 const PAGES = "listen [::]:80; root /srv; location / { try_files $uri $uri/ /index.html; }";
 const shared = (admitted: string) =>
   manifests(
@@ -98,8 +101,11 @@ test.each<[string, Files, string, string]>([
     "undecided",
   ],
   [
-    "a server with its own program and user",
-    stack({ environment: { DB_HOST: "db" } }, { image: "python", command: "serve", user: "app" }),
+    "a server with its own program, user and GPU",
+    stack(
+      { environment: { DB_HOST: "db" } },
+      { image: "python", command: "serve", user: "app", deploy: GPU },
+    ),
     "true",
     "true",
   ],

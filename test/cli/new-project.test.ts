@@ -157,6 +157,7 @@ test.each([
   ["RUN rm /etc/nginx/conf.d/*", "proxy"],
   ["RUN sed -i s/5432/1/ /etc/nginx/conf.d/default.conf", "undecided"],
   ["WORKDIR /etc/nginx/conf.d\nRUN sed -i s/5432/1/ *", "undecided"],
+  ["RUN rm /etc/nginx/conf.d/[z-a]*", "db:5432 proxy"],
   ["RUN make", "undecided"],
   ["COPY --from=build site.conf /etc/nginx/conf.d/", "undecided"],
   ["COPY <<END /etc/nginx/conf.d/default.conf\nserver {}\nEND", "undecided"],

@@ -4,7 +4,7 @@ import { stringify } from "yaml";
 import { isDatabase } from "../../../host/images/server-settings.ts";
 import { delaysStart } from "../../../host/images/start-script.ts";
 import type { Replacement } from "../../../lab/file/front-matter.ts";
-import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
+import { type Dict, dictOf, listOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import type { Service, Stack } from "./load.ts";
 import { configText } from "./routes.ts";
@@ -61,7 +61,6 @@ const REWRITES = {
     what: "the resource reservation",
     instead: "every node has room",
     effect: "none",
-    deploy: { resources: { reservations: { cpus: "0.001", memory: "6M" } } },
   },
 } as const satisfies Record<string, Rewrite>;
 
@@ -71,6 +70,15 @@ const SCRIPT = /\.(?:sh|py|js)\b|\b(?:npm|yarn|pip|apk|apt-get) /;
 
 const argvOf = ({ keys }: Service): string[] => [...textsOf(keys.entrypoint), ...textsOf(keys.command)];
 export const commandLineOf = (service: Service): string => argvOf(service).join(" ");
+
+/** An empty list would override nothing, so each generic resource, such as a GPU, gets the count 0. */
+function withoutReservation({ generic_resources: generic }: Dict): Rewrite {
+  const none = listOf(generic).map((one) => ({
+    discrete_resource_spec: { ...dictOf(dictOf(one).discrete_resource_spec), value: 0 },
+  }));
+  const reservations = { cpus: "0.001", memory: "6M", ...(none.length > 0 && { generic_resources: none }) };
+  return { ...REWRITES.reservation, deploy: { resources: { reservations } } };
+}
 
 function rewritesOf(
   service: Service,
@@ -103,7 +111,8 @@ function rewritesOf(
     rewrites.push(REWRITES.logging);
   if (proxy === "traefik" && /endpoint\W+(?:tcp|http):\/\/\S+:2375/i.test(`${line} ${configText(service)}`))
     rewrites.push(REWRITES.socket);
-  if (dictOf(dictOf(keys.deploy).resources).reservations) rewrites.push(REWRITES.reservation);
+  const { reservations } = dictOf(dictOf(keys.deploy).resources);
+  if (reservations) rewrites.push(withoutReservation(dictOf(reservations)));
   return rewrites;
 }
 
