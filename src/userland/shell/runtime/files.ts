@@ -20,6 +20,9 @@ import { LinearRegExp } from "../../text/linear-regex.ts";
 import { patternSource } from "../../text/pattern.ts";
 import type { Sink } from "./streams.ts";
 
+/** V8 allocates the bytes of a repeated string at its first use, so all readers share one. */
+const ZEROS = "\0".repeat(INFINITE_FILE_BYTES);
+
 /** Number of pseudo-random bytes that /dev/urandom generates before it repeats. */
 const RANDOM_BYTES = 65536;
 const PROC_SYS = "/proc/sys/";
@@ -164,7 +167,7 @@ export class FileView {
   /** Returns the contents of a file. Throws SysError if it cannot be read. */
   read(name: string): string {
     const path = this.resolve(name);
-    if (path === "/dev/zero") return "\0".repeat(INFINITE_FILE_BYTES);
+    if (path === "/dev/zero") return ZEROS;
     if (path === "/dev/urandom" || path === "/dev/random") return this.randomBytes();
     if (isDevice(path)) return "";
     if (path.startsWith(PROC_SYS)) return this.sysctl(path);
