@@ -46,6 +46,8 @@ export class QueueLog {
   private readonly startBytes: number;
   private readonly linkWaitsNs: number[] = [];
   private readonly backlogBytes: number[] = [];
+  /** The counter of the qdisc at each sample. */
+  private readonly sentBytes: number[] = [];
 
   constructor(dev: NetDevice, port: Port | undefined) {
     this.dev = dev;
@@ -58,6 +60,7 @@ export class QueueLog {
     const { port, root } = this;
     this.linkWaitsNs.push(port === undefined ? 0 : Math.max(port.txWaitNs, port.rxWaitNs));
     this.backlogBytes.push(root?.backlogBytes ?? 0);
+    this.sentBytes.push(root?.bytes ?? 0);
   }
 
   /** `stepsNs` has the time before each sample. Returns null if packets hardly waited. */
@@ -75,12 +78,23 @@ export class QueueLog {
     const staysNs = this.backlogBytes.map((bytes) => (sentBytes > 0 ? (bytes * elapsedNs) / sentBytes : 0));
     const qdiscNs = meanOf(staysNs) > DELAY_MARGIN * delayNs + MIN_WAIT_NS ? meanOf(staysNs) - delayNs : 0;
     if (linkNs + qdiscNs === 0) return null;
+    const byteNs = this.byteNs(stepsNs);
     return {
       dev,
-      waitsNs: linkWaitsNs.map((ns, i) => ns + (qdiscNs > 0 ? Math.max(0, staysNs[i] - delayNs) : 0)),
+      waitsNs: linkWaitsNs.map(
+        (ns, i) => ns + (qdiscNs > 0 ? Math.max(0, this.backlogBytes[i] * byteNs - delayNs) : 0),
+      ),
       meanNs: linkNs + qdiscNs,
       text: `the ${qdiscNs > linkNs ? qdiscQueueText(dev) : linkQueueText(port!.segment)} at ${shortDeviceName(dev)}`,
     };
+  }
+
+  /** Returns the time that the qdisc took for a byte while it had a backlog. Idle steps say nothing about its rate. */
+  private byteNs(stepsNs: readonly number[]): number {
+    const { sentBytes, startBytes, backlogBytes } = this;
+    const busy = [...stepsNs.keys()].filter((i) => backlogBytes[i] > 0);
+    const bytes = sum(busy, (i) => sentBytes[i] - (sentBytes[i - 1] ?? startBytes));
+    return bytes > 0 ? sum(busy, (i) => stepsNs[i]) / bytes : 0;
   }
 }
 

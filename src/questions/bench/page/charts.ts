@@ -5,7 +5,7 @@ import { numberText } from "../../../util/number-text.ts";
 import { DASHES, STYLE, tickText, widthOf, withGroupRoles } from "../../sweep/page/plots.ts";
 import type { CurvePlot, FigurePlot, Point } from "./data.ts";
 
-const CURVES_WIDTH = 560;
+const CURVES_WIDTH = 520;
 const LINES_WIDTH = 330;
 const MARGIN = { left: 52, right: 32 };
 /** Values that span this factor get a logarithmic axis. */
