@@ -54,6 +54,31 @@ test("the loss probe and the reordering timer add 2 ms, and round up to ticks", 
   expect(reorderMs).toBeLessThanOrEqual(40);
 });
 
+test.each([
+  [2, []],
+  [3, [0]],
+])("after %i SACKed segments, %j is retransmitted at once", (count, segments) => {
+  expect(
+    afterFirstFlight()
+      .ack(0, [1, 1 + count])
+      .take(),
+  ).toEqual(segments);
+});
+
+test.each([
+  [1, 0],
+  [100, 5],
+])("an ACK %i ms after a retransmission marks %i older segments as lost", (ms, lost) => {
+  expect(afterFirstFlight().ack(0, [1, 5]).wait(ms).ack(5).sk.lostOut).toBe(lost);
+});
+
+test("without SACK there is no loss probe, and the first segment starts the retransmission timer", () => {
+  const peer = new Peer().connect();
+  peer.sk.sackOk = false;
+  expect(peer.write(2).wait(290).take()).toEqual([0, 1]);
+  expect(peer.write(1).wait(40).take()).toEqual([2, 0]);
+});
+
 test("a D-SACK for the only retransmission restores slow start", () => {
   const peer = afterFirstFlight().ack(0, [1, 5]);
   expect(peer.take()).toEqual([0]);

@@ -6,7 +6,7 @@ import { answerOf } from "../../../src/questions/bench/answer.ts";
 import { benchCsv } from "../../../src/questions/bench/csv.ts";
 import type { SetUpFigures } from "../../../src/questions/bench/figures.ts";
 import { answerText, headingText, sectionText } from "../../../src/questions/bench/layout.ts";
-import { undecidedSetUps } from "../../../src/questions/bench/ranking.ts";
+import { criteriaOf, undecidedSetUps } from "../../../src/questions/bench/ranking.ts";
 import { markdownOf, reportOf } from "../../../src/questions/bench/report.ts";
 import { requestFigures } from "../../../src/questions/bench/request.ts";
 import { requestIntervals } from "../../../src/questions/bench/spread.ts";
@@ -20,6 +20,7 @@ interface Variation {
   /** With loss, the goodput of each run has an interval of 10% each way. */
   readonly loss?: number;
   readonly ms?: number;
+  readonly tailMs?: number;
   readonly limit?: string;
   readonly assumed?: string[];
   readonly backendsOf?: (seed: number) => string[];
@@ -28,6 +29,7 @@ interface Variation {
 /** Returns one run for each rate in Mbit/s, with the seeds from 1 on. */
 function runsOf(mode: string, rates: readonly number[], variation: Variation = {}): SetUpFigures[] {
   const { loss = 0, ms = 4, limit = "the link", assumed = [], backendsOf = () => ["b/host:80"] } = variation;
+  const { tailMs = ms } = variation;
   const link = {
     name: "lan",
     kind: "segment",
@@ -59,7 +61,7 @@ function runsOf(mode: string, rates: readonly number[], variation: Variation = {
       goodputBitsPerSecond: rate * 1e6,
       responseBitsPerSecond: null,
       encryptionNs: 0,
-      requestMs: { p50: ms, p95: ms, p99: ms },
+      requestMs: { p50: ms, p95: tailMs, p99: tailMs },
       account: [{ kind: "rate", share: 1, machine: "a", cause: limit }],
       requests: 10 * backendsOf(i).length,
       failedRequests: 0,
@@ -273,4 +275,13 @@ describe("the files", () => {
       "a,2,9000000,b/host:80=10",
     ]);
   });
+});
+
+test.each([
+  [{ tailMs: 40 }, true],
+  [{ ms: 20, tailMs: 40 }, false],
+  [{}, false],
+])("beside 4 ms, %j makes the tail a criterion: %s", (variation, expected) => {
+  const criteria = criteriaOf(summarize([...runsOf("a", [90]), ...runsOf("b", [90], variation)]));
+  expect(criteria.some(({ name }) => name === "p95 of idle latency")).toBe(expected);
 });
