@@ -109,6 +109,8 @@ test.each<[string, Files, string, string]>([
     "true",
     "true",
   ],
+  ["a proxy of localhost", withProxy(pass("localhost:5432")), "false", "no-listener"],
+  ["only depends_on", stack({ depends_on: ["db"] }, { networks: ["back"] }), "true", "true"],
   ["a headless Service", manifests(podUrl("db"), { clusterIP: "None" }), "true", "true"],
   ["a policy against the caller", manifests(podUrl("db"), {}, admitting("job")), "false", "firewall"],
   ["a policy for one user of a Secret", shared("job"), "true", "true"],

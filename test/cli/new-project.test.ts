@@ -60,14 +60,14 @@ const MOUNTED = stack({ image: "nginx", volumes: ["./web/site.conf:/etc/nginx/co
 
 test.each<[string, Files, string]>([
   ["separate networks", stack(calling("db"), BACK), "db:5432"],
-  ["depends_on alone", stack({ depends_on: ["db"] }, BACK), "warning"],
-  ["a link to another network", stack({ environment: { SITE_URL: "http://db" } }, BACK), "warning"],
+  ["depends_on alone", stack({ depends_on: ["db"] }, BACK), "db? warning"],
+  ["a link to another network", stack({ environment: { SITE_URL: "http://db" } }, BACK), "db:80? warning"],
   ["a value from .env", { ...stack({ environment: { DB_URL: "$DB_URL" } }), ...ENV }, "db:5432"],
   ["an invented port", stack(calling("db:$DB_PORT")), "db:5432"],
   ["an invented host", stack(calling("$DB_HOST")), "warning"],
   ["a missing env_file", stack(SHARED), "warning"],
   ["an env_file for one service", { ...stack(SHARED, BACK), ...ENV }, "db:5432"],
-  ["an env_file for two", { ...stack(SHARED, BACK, WORKER), ...ENV }, "db:5432 warning"],
+  ["an env_file for two", { ...stack(SHARED, BACK, WORKER), ...ENV }, "db:5432 db:5432? warning"],
   [
     "the same with depends_on",
     { ...stack({ ...SHARED, depends_on: ["db"] }, BACK, WORKER), ...ENV },
@@ -112,6 +112,29 @@ test.each<[string, Files, string]>([
   ["a proxy in a ConfigMap", withProxy(SITE), "db:5432"],
   ["the same for an outside host", withProxy(pass("example.com")), "undecided warning"],
   ["a key in a command", stack({ command: "dig -y hunter2 db" }), ""],
+  ["a database on localhost", stack(calling("localhost")), "undecided"],
+  ["the same in a pod", manifests({ env: [{ name: "DB_HOST", value: "127.0.0.1" }] }), "undecided"],
+  [
+    "other uses of localhost",
+    stack({ environment: { API_URL: "http://localhost", HOST: "0.0.0.0" } }, calling("localhost")),
+    "",
+  ],
+  ["a proxy of localhost", { ...MOUNTED, ...nginx(pass("localhost:5432")) }, "localhost:5432"],
+  [
+    "a computed port in a health check",
+    stack({ ports: ["80:81"], healthcheck: { test: "get 'http://localhost:'+p" } }),
+    "",
+  ],
+  ["another namespace", manifests(podUrl("db.prod")), "undecided"],
+  [
+    "a missing key",
+    manifests(
+      { env: [{ name: "A", valueFrom: { secretKeyRef: { name: "all", key: "a" } } }] },
+      {},
+      secret("db"),
+    ),
+    "undecided",
+  ],
   ["a Secret", manifests(IMPORTS, {}, secret("db")), "db:5432"],
   ["an unknown host in a Secret", manifests(IMPORTS, {}, secret("hunter2")), "undecided"],
   [

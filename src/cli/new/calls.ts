@@ -1,6 +1,8 @@
 /** What stacks and manifests share in planning the calls that their files declare. */
-import { callText } from "../../host/images/start-script.ts";
+import type { ImageSpec } from "../../host/images/image-spec.ts";
+import { callText, isLoopback } from "../../host/images/start-script.ts";
 import type { DeclaredCall } from "../../lab/declared/calls.ts";
+import { hasFixedPorts } from "../../lab/declared/listeners.ts";
 import type { Topology } from "../../lab/file/topology.ts";
 import type { ListedCall } from "../../lab/lab.ts";
 import type { Doubt } from "../../lab/verdict.ts";
@@ -11,6 +13,8 @@ export interface Remarks {
   readonly warnings: string[];
   readonly doubts: Doubt[];
 }
+
+const DATABASE_SETTING = /DB|DATABASE|SQL|POSTGRES|^PG|MONGO|REDIS/i;
 
 export const CALLS_ASSUMPTION =
   "The programs make the calls that their settings name. After you change such a setting or a Dockerfile, create the lab again.";
@@ -26,13 +30,13 @@ export function noteUnserved(
   caller: string,
   calls: readonly DeclaredCall[],
   { warnings, doubts }: Remarks,
-  { mayBeElsewhere = false, isSecret = (_: DeclaredCall): boolean => false },
+  { mayBeElsewhere = false, isInternal = isInternalName, isSecret = (_: DeclaredCall): boolean => false },
 ): void {
   // A bare argument that is the name of no service may be anything, even a key.
   const wanted = calls.filter(
     ({ isOptional, source, port }) => !isOptional && (source !== "command" || port !== null),
   );
-  const missing = wanted.filter(({ host }) => isInternalName(host) && !mayBeElsewhere);
+  const missing = wanted.filter(({ host }) => isInternal(host) && !mayBeElsewhere);
   for (const [call] of groupBy(missing, ({ host }) => host))
     doubts.push({
       kind: "skipped",
@@ -48,6 +52,45 @@ export function noteUnserved(
     warnings.push(
       `the lab makes no call for ${[...new Set(group.map(({ origin }) => origin))].join(", ")} of ${caller}, because ${reasonOf(group[0])}`,
     );
+}
+
+/** Another workload of the project, which a call of loopback may mean. */
+export interface Peer {
+  readonly name: string;
+  readonly image: ImageSpec | null;
+  readonly ports: readonly number[];
+}
+
+/**
+ * Judges the loopback calls of a container that has its namespace to itself. `peers` are the workloads that it does not
+ * call by name. Returns the calls of a proxy that seem meant for one of them. Other programs may hold their own database,
+ * and their other local URLs are usually for a browser.
+ */
+export function strayLoopbackCalls(
+  caller: string,
+  calls: readonly DeclaredCall[],
+  peers: readonly Peer[],
+  { doubts }: Remarks,
+): DeclaredCall[] {
+  const local = calls.filter((call) => isLoopback(call) && !call.isOptional);
+  for (const call of local.filter(({ source }) => source !== "proxy")) {
+    const { port, origin } = call;
+    const meant = peers.find(
+      ({ image }) =>
+        image !== null &&
+        hasFixedPorts(image) &&
+        (port === null ? DATABASE_SETTING.test(origin) : image.tcp.includes(port)),
+    );
+    if (meant !== undefined)
+      doubts.push({
+        kind: "guessed",
+        what: `${caller} calls ${callText(call)} (${origin}), which is its own container and not ${meant.name}`,
+        remedy: "name the service, or delete this entry if the program does not use that setting",
+      });
+  }
+  return local.filter(
+    ({ source, port }) => source === "proxy" && peers.some(({ ports }) => ports.includes(port!)),
+  );
 }
 
 /** Returns the lab file's key `calls`. */

@@ -24,7 +24,7 @@ export interface Call {
 const HOST = String.raw`(?<host>[a-z][\w.-]*|\d+(?:\.\d+){3}|\[::1\])(?![\w.$@-])`;
 const OPTIONS = String.raw`(?: +-\S+(?: +\d+(?= ))?)*`;
 const CALLS = [
-  String.raw`\b(?<scheme>https?|tcp)://(?:[^\s/]*@)?${HOST}(?!:\S*@)(?::(?<port>\d+|\$))?`,
+  String.raw`\b(?<scheme>https?|tcp)://(?:[^\s/]*@)?${HOST}(?!:\S*@)(?::(?<port>\d*))?`,
   String.raw`\b(?:curl|wget|wait[-_]?for\S*)${OPTIONS} +["']?${HOST}:(?<port>\d+)`,
   String.raw`\b(?:nc|ncat|netcat|telnet)${OPTIONS} +["']?${HOST}["']?${OPTIONS} +["']?(?<port>\d+|\$)`,
   String.raw`/dev/tcp/${HOST}/(?<port>\d+|\$)`,

@@ -15,6 +15,7 @@ import { addressesIn } from "../diagnosis/underlay.ts";
 import { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
 import { type Loss, lossText } from "../exchange/loss.ts";
 import type { Lab, ListedCall } from "../lab.ts";
+import { listenersOf } from "../listeners.ts";
 import type { Applications, Orchestrator, RunningContainer } from "../orchestrator.ts";
 import type { Doubt } from "../verdict.ts";
 import { type Call, type Excuse, portText, type Workload, withServer } from "./calls.ts";
@@ -203,12 +204,17 @@ class DeclaredCalls {
     const isServer = (ns: NetNs): boolean =>
       front?.servers.includes(ns) ?? addressesIn(ns).some(({ addr }) => addr === address);
     const hosts = [...lab.machines.values()].map(({ hostNs }) => hostNs);
-    const servers = [...new Set([...containers.map(({ ns }) => ns), ...hosts])].filter(isServer);
+    const isLocal = address >>> 24 === 127;
+    const servers = isLocal
+      ? [caller.ns]
+      : [...new Set([...containers.map(({ ns }) => ns), ...hosts])].filter(isServer);
     if (servers.length === 0) {
       this.warnings.add(`${titleOf(call)}, but the lab has no server behind ${formatIp(address)}`);
       return [];
     }
-    const offered = front?.ports ?? listenersFor(lab, servers[0], 4).filter(({ program }) => program !== "");
+    const offered =
+      front?.ports ??
+      (isLocal ? listenersOf : listenersFor)(lab, servers[0], 4).filter(({ program }) => program !== "");
     const fitting = offered.filter(({ port }) => port === (wanted.port ?? port));
     // Most settings do not show their protocol.
     const open = fitting.find(({ protocol }) => protocol === wanted.protocol) ?? fitting.at(0);

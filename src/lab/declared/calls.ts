@@ -1,7 +1,7 @@
 /** Extracts the calls that a container's variables, command and proxy configuration declare. */
 
 import type { ProxyName } from "../../host/images/image-spec.ts";
-import { callsIn, callText, expanded, isLoopback } from "../../host/images/start-script.ts";
+import { callsIn, callText, expanded } from "../../host/images/start-script.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { type Endpoint, endpointOf, portOf, settingEndpoints, urlEndpoints, wordsOf } from "./settings.ts";
 import { upstreamsOf } from "./upstreams.ts";
@@ -77,7 +77,7 @@ function commandCalls({ argv, env }: ContainerSettings): DeclaredCall[] {
   ].map((call) => ({ ...call, isOptional: call.isOptional || isConditional }));
 }
 
-/** Returns the calls that leave the container. A server can appear in several. */
+/** Returns the calls, including those of loopback. A server can appear in several. */
 export function declaredCalls(settings: ContainerSettings): DeclaredCall[] {
   const { env, proxy, files = new Map<string, string>() } = settings;
   const upstreams = proxy === undefined ? [] : upstreamsOf(proxy, files, env);
@@ -91,7 +91,7 @@ export function declaredCalls(settings: ContainerSettings): DeclaredCall[] {
       isOptional: call.isOptional || proxy !== undefined,
     })),
     ...commandCalls(settings),
-  ].filter((call) => !isLoopback(call));
+  ];
 }
 
 /** Keeps one call of each server by each workload, a required one if there is any. */

@@ -40,12 +40,9 @@ test.each([
   ["CACHE_HOST=redis | CACHE_ENABLED=false", "redis?"],
   ["BANNER=see http://docs", "docs:80?"],
   ["VITE_API_URL=http://api | NEXT_PUBLIC_API=http://api | CORS_ORIGIN=http://web | ALLOWED_HOSTS=web", ""],
-  [
-    "LISTEN_ADDR=api:80 | KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092 | HOST=0.0.0.0 | RABBITMQ_VHOST=shop",
-    "",
-  ],
+  ["LISTEN_ADDR=api:80 | KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092 | RABBITMQ_VHOST=shop", ""],
   ["DB_NAME=db | POSTGRES_USER=postgres | CACHE=redis | BASE=redis:7 | DB_PASSWORD=db:5432", ""],
-  ["FILES=s3://media | ROUTE=lb://orders | DB=sqlite:///db | API_URL=http://localhost:1", ""],
+  ["FILES=s3://media | ROUTE=lb://orders | DB=sqlite:///db", ""],
 ])("the variables %s declare `%s`", (text, calls) => {
   expect(found({ env: envOf(text) })).toBe(calls);
 });

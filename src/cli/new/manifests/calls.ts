@@ -1,16 +1,18 @@
 /** Plans the calls of Services that an application's pods declare. */
+
 import { proxyIn } from "../../../host/images/image-spec.ts";
 import { builtInImage } from "../../../host/images/images.ts";
-import { awaitedIn, callText } from "../../../host/images/start-script.ts";
+import { awaitedIn, callText, isLoopback } from "../../../host/images/start-script.ts";
 import { labName } from "../../../kube/api/kinds.ts";
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec, Service } from "../../../kube/api/schema.ts";
 import { type DeclaredCall, declaredCalls, distinctCalls } from "../../../lab/declared/calls.ts";
+import { hasFixedPorts } from "../../../lab/declared/listeners.ts";
 import { declaredVariables, servicesCalled } from "../../../lab/kubernetes/applications.ts";
 import { labelText } from "../../../lab/kubernetes/causes/manifests.ts";
 import type { ListedCall } from "../../../lab/lab.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { clientCommand, commandEnd, noteUnserved } from "../calls.ts";
+import { clientCommand, commandEnd, isInternalName, noteUnserved, strayLoopbackCalls } from "../calls.ts";
 import { type Section, sh } from "../plan.ts";
 import { type Application, type Template, titleOf } from "./application.ts";
 import { mountedFiles } from "./builds.ts";
@@ -104,6 +106,34 @@ function portOf(
 
 const isStopped = ({ owner }: Template): boolean => Object(owner).spec.replicas === 0;
 
+/** Reports whether `NAME.WORD` is more likely a Service in the wrong namespace than a domain. */
+function hasOtherNamespace({ store }: Application, host: string): boolean {
+  const name = /^([^.]+)\.(?!(?:com|org|net|io|local)$)[^.]+$/.exec(host)?.[1];
+  return name !== undefined && servicesCalled(store, name).length > 0;
+}
+
+function loopbackCalls(app: Application, pod: Template, named: readonly PodCall[]): PodCall[] {
+  const [container, ...sidecars] = containersOf(pod.spec);
+  const image = builtInImage(container.image);
+  if (sidecars.length > 0 || pod.spec.hostNetwork || (image !== null && hasFixedPorts(image))) return [];
+  const called = named
+    .flatMap(({ host }) => servicesCalled(app.store, host))
+    .flatMap((one) => app.selectedBy(one));
+  const peers = app.templates
+    .filter((one) => one !== pod && !called.includes(one))
+    .map((one) => ({
+      name: titleOf(one.owner),
+      image: builtInImage(one.spec.containers[0].image),
+      ports: app.targetPortsOf(one),
+    }));
+  return strayLoopbackCalls(titleOf(pod.owner), callsOf(app, pod, container), peers, app).map((call) => ({
+    ...call,
+    pod,
+    from: labName(pod.owner),
+    isShared: false,
+  }));
+}
+
 function podCallsOf(app: Application, pod: Template): PodCall[] {
   const { containers, initContainers = [], hostAliases = [] } = pod.spec;
   const unserved: ContainerCall[] = [];
@@ -117,7 +147,7 @@ function podCallsOf(app: Application, pod: Template): PodCall[] {
     .flatMap((call): PodCall | [] => {
       const target = targetOf(app, pod, call.host);
       if (target === null) {
-        if (!call.isAwaited) unserved.push(call);
+        if (!call.isAwaited && !isLoopback(call)) unserved.push(call);
         return [];
       }
       const servers = app.selectedBy(target.service);
@@ -140,9 +170,10 @@ function podCallsOf(app: Application, pod: Template): PodCall[] {
       };
     });
   noteUnserved(titleOf(pod.owner), unserved, app, {
+    isInternal: (host) => isInternalName(host) || hasOtherNamespace(app, host),
     isSecret: (call) => unserved.some((one) => one === call && one.isSecret),
   });
-  return calls;
+  return [...calls, ...loopbackCalls(app, pod, calls)];
 }
 
 export function podCalls(app: Application): PodCall[] {

@@ -5,6 +5,7 @@ import { KINDS, kindOf } from "../../../kube/api/kinds.ts";
 import { isMapping } from "../../../kube/api/manifest.ts";
 import { isPassive } from "../../../kube/control/custom-resources.ts";
 import { SYSTEM_NAMESPACES } from "../../../kube/control/system-objects.ts";
+import { dictOf } from "../../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { allowedFiles } from "../../allowlist/files.ts";
 import { FileError } from "../../failure.ts";
@@ -23,7 +24,7 @@ const COPY = "copied-manifests.yaml";
 /** Finds the Secrets and ConfigMaps without which a pod cannot start. */
 function* referencesIn(
   value: unknown,
-): Generator<{ kind: "Secret" | "ConfigMap"; name: string; isMounted: boolean }> {
+): Generator<{ kind: "Secret" | "ConfigMap"; name: string; isMounted: boolean; entry: unknown }> {
   if (typeof value !== "object" || value === null) return;
   for (const [key, inner] of Object.entries(value))
     if (!/^(?:secret|configMap)(?:Ref|KeyRef)?$/.test(key) || !isMapping(inner)) yield* referencesIn(inner);
@@ -31,6 +32,7 @@ function* referencesIn(
       yield {
         kind: key.startsWith("secret") ? "Secret" : "ConfigMap",
         name: String(inner["name"] ?? inner["secretName"]),
+        entry: inner["key"],
         isMounted: !key.endsWith("Ref"),
       };
 }
@@ -48,17 +50,33 @@ function noteStandIns({ assumptions, copies }: Application, hasPolicies: boolean
     );
 }
 
-function noteOmissions(app: Application): void {
+function noteReferences(app: Application): void {
   const { store, assumptions } = app;
   for (const { owner, spec } of app.templates)
-    for (const { kind, name, isMounted } of referencesIn(spec)) {
-      if (store.get(kind, owner.metadata.namespace, name) !== undefined) continue;
+    for (const { kind, name, isMounted, entry } of referencesIn(spec)) {
+      const found = store.get(kind, owner.metadata.namespace, name);
+      const { data, stringData } = dictOf(found);
+      if (
+        found !== undefined &&
+        typeof entry === "string" &&
+        !Object.hasOwn({ ...dictOf(data), ...dictOf(stringData) }, entry)
+      )
+        app.doubt(
+          "failed",
+          `${titleOf(owner)} needs the key ${entry}, which the ${kind} ${name} lacks, so its real pods do not start`,
+          "add the key, or delete this entry if the cluster's object has it",
+        );
+      if (found !== undefined) continue;
       assumptions.add(
         `The ${kind} ${name} exists, although no manifest defines it. Without it, pods would not start.`,
       );
       if (isMounted && kind === "ConfigMap" && spec.containers.some((one) => isProxy(app, one)))
         app.doubt("skipped", `${titleOf(owner)} mounts the missing ConfigMap ${name}`, "add its manifest");
     }
+}
+
+function noteOmissions(app: Application): void {
+  const { store, assumptions } = app;
   for (const { metadata, spec } of store.list("Ingress")) {
     assumptions.add(
       "Traefik serves every Ingress, as in k3s, whatever its class and annotations. Another installation can report another client address.",
@@ -134,6 +152,7 @@ export function readManifests(input: Input): LabPlan | null {
   readBuilds(app, input.text === null ? input.path : dirname(input.path));
   const calls = podCalls(app);
   const images = { ...declareImages(app), ...proxyStandIns(app) };
+  noteReferences(app);
   noteOmissions(app);
   doubtWaits(app);
   doubtCircularWaits(app);

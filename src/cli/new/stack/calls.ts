@@ -1,16 +1,18 @@
 /** Plans the calls between the services of a stack. */
+
 import { proxyIn } from "../../../host/images/image-spec.ts";
 import { builtInImage } from "../../../host/images/images.ts";
 import { awaitedIn, callText, isLoopback } from "../../../host/images/start-script.ts";
 import { type DeclaredCall, declaredCalls, distinctCalls } from "../../../lab/declared/calls.ts";
-import { type Listening, listening } from "../../../lab/declared/listeners.ts";
+import { hasFixedPorts, type Listening, listening } from "../../../lab/declared/listeners.ts";
 import type { ListedCall } from "../../../lab/lab.ts";
+import { networkNames } from "../../../userland/docker/stack/convert.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { clientCommand, commandEnd, noteUnserved } from "../calls.ts";
+import { clientCommand, commandEnd, noteUnserved, strayLoopbackCalls } from "../calls.ts";
 import { runsOwnProgram } from "../images.ts";
 import { type Section, sh } from "../plan.ts";
-import { checkCalls } from "./health.ts";
+import { checkCalls, checkLineOf } from "./health.ts";
 import { mountsOf, type Service } from "./load.ts";
 import { hasName, isExtraHost, isServiceName, seesOthers, sharesNetwork } from "./names.ts";
 import type { Draft } from "./read.ts";
@@ -75,7 +77,12 @@ function listeningOf(server: Service, port: number, { stack }: Draft): Listening
     {
       image: isOwn ? null : image,
       env: new Map([...(built?.stage?.env ?? []), ...declared.env]),
-      argv: [...declared.argv, ...(built?.stage?.entrypoint ?? []), ...(built?.stage?.command ?? [])],
+      argv: [
+        ...declared.argv,
+        checkLineOf(server),
+        ...(built?.stage?.entrypoint ?? []),
+        ...(built?.stage?.command ?? []),
+      ],
       ports: namedPorts(server),
       mounts: mountsOf(keys, stack.compose).map(([, target]) => target),
     },
@@ -88,7 +95,8 @@ function listeningOf(server: Service, port: number, { stack }: Draft): Listening
 function withPort(call: Matched, draft: Draft): ServiceCall {
   const { caller, server, origin, isOptional } = call;
   const { image, proxy, ports, keys } = server;
-  const host = isServiceName(server, call.host, draft.name) ? call.host : `tasks.${server.name}`;
+  const host =
+    isLoopback(call) || isServiceName(server, call.host, draft.name) ? call.host : `tasks.${server.name}`;
   const isStandIn =
     proxy === undefined && (image === null || image.closed || runsOwnProgram(image, String(keys.image)));
   const port = call.port ?? (isStandIn ? (namedPorts(server).at(0) ?? STAND_IN_PORT) : null);
@@ -121,9 +129,10 @@ function withPort(call: Matched, draft: Draft): ServiceCall {
 function matchedCalls(caller: Service, draft: Draft): Matched[] {
   const { stack, name } = draft;
   const unserved: DeclaredCall[] = [];
-  const matched = callsOf(caller).flatMap((call): Matched | [] => {
+  const calls = callsOf(caller);
+  const matched = calls.flatMap((call): Matched | [] => {
     const named = stack.services.filter((one) => hasName(one, call.host, name));
-    if (named.includes(caller) || isExtraHost(caller, call.host)) return [];
+    if (isLoopback(call) || named.includes(caller) || isExtraHost(caller, call.host)) return [];
     const server = named.find((one) => sharesNetwork(stack, caller, one) && !isStopped(one)) ?? named.at(0);
     if (server !== undefined) return { ...call, from: `${name}_${caller.name}`, caller, server };
     unserved.push(call);
@@ -137,7 +146,19 @@ function matchedCalls(caller: Service, draft: Draft): Matched[] {
     draft,
     { mayBeElsewhere: seesOthers(stack, caller) },
   );
-  return matched;
+  if (
+    networkNames(caller.keys).some((key) => /host/.test(key)) ||
+    (caller.image !== null && hasFixedPorts(caller.image))
+  )
+    return matched;
+  const peers = stack.services
+    .filter((one) => one !== caller && !matched.some(({ server }) => server === one))
+    .map((one) => ({ ...one, ports: namedPorts(one) }));
+  const stray = strayLoopbackCalls(caller.name, calls, peers, draft);
+  return [
+    ...matched,
+    ...stray.map((call) => ({ ...call, from: `${name}_${caller.name}`, caller, server: caller })),
+  ];
 }
 
 /** Returns the calls that the lab makes. A call that may not be needed and cannot work becomes a warning. */
@@ -163,14 +184,24 @@ export function serviceCalls(draft: Draft): ServiceCall[] {
     warnings.push(
       `${origin} of ${caller.name} names ${callText(call)}, but ${isStopped(server) ? "that service has no replicas" : "the two share no network"}`,
     );
+    if (!isStopped(server)) draft.unlinked.push({ ...call, isOptional: true });
     return false;
   });
   for (const caller of running)
     for (const server of running.filter(
       (one) => dependsOn(caller, one) && !sharesNetwork(stack, caller, one),
     ))
-      if (!all.some((call) => call.caller === caller && call.server === server))
+      if (!all.some((call) => call.caller === caller && call.server === server)) {
         warnings.push(`${caller.name} depends on ${server.name}, but the two share no network`);
+        draft.unlinked.push({
+          from: `${draft.name}_${caller.name}`,
+          host: server.name,
+          port: null,
+          protocol: "tcp",
+          origin: "depends_on",
+          isOptional: true,
+        });
+      }
   return distinctCalls(distinctCalls(made).map((call) => withPort(call, draft)));
 }
 

@@ -6,6 +6,7 @@ import { repositoryOf } from "../../../host/images/images.ts";
 import { sleepSecOf } from "../../../host/images/start-script.ts";
 import type { Replacement } from "../../../lab/file/front-matter.ts";
 import type { ImageTopology } from "../../../lab/file/topology.ts";
+import type { ListedCall } from "../../../lab/lab.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
 import { externalName } from "../../../userland/docker/stack/networks.ts";
 import { dictOf, durationOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
@@ -39,6 +40,8 @@ export interface Draft {
   readonly nodes: string[];
   readonly assumptions: string[];
   readonly warnings: string[];
+  /** The optional calls between services without a common network. `check` repeats their warnings. */
+  readonly unlinked: ListedCall[];
   readonly files: Map<string, string>;
   readonly inPlace: string[];
   readonly setup: Section[];
@@ -241,6 +244,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
     nodes: [],
     assumptions,
     warnings: [...stack.warnings],
+    unlinked: [],
     files: new Map(),
     inPlace: [],
     setup: [],
@@ -270,7 +274,7 @@ function planStack(input: Input, stack: Stack): LabPlan {
   return {
     ...draft,
     orchestrator: "docker",
-    settings: { profile: "docker-29", images, calls: callsKey(calls) },
+    settings: { profile: "docker-29", images, calls: callsKey([...calls, ...draft.unlinked]) },
     requests,
     inside: callSections(calls, draft),
     ownStatuses: services.flatMap(({ built }) => built?.proxy?.statuses ?? []),
