@@ -17,6 +17,7 @@ import {
   pass,
   podUrl,
   secret,
+  service,
   stack,
   url,
   withProxy,
@@ -144,7 +145,7 @@ test.each<[string, Files, string]>([
   ],
   ["a port that a Service lacks", manifests(podUrl("db:1")), "db:1"],
   ["a port that a headless Service lacks", manifests(podUrl("db:1"), { clusterIP: "None" }), "db undecided"],
-  ["a namespace from kubectl", manifests(podUrl("db.shop.svc.cluster.local")), "db:5432"],
+  ["a namespace from kubectl", manifests(podUrl("db.shop.svc.cluster.local")), "db:5432 warning"],
   ["a domain that starts like a Service", manifests(podUrl("db.example.com")), "warning"],
   ["build in a Compose file", { ...stack({}), ...COMPOSE, ...nginx(pass("db:1")) }, "db:1 proxy"],
   ["the same for manifests", { ...manifests({}), ...COMPOSE, ...nginx(pass("db:1")) }, "db:1 proxy"],
@@ -199,6 +200,18 @@ test.each([
     "web/template": `server { ${pass("$TO")} }`,
   };
   expect(summaryOf(writeProject(root, { ...BUILT, ...nginx(SITE, rest), ...others }))).toBe(summary);
+});
+
+test("a sidecar gets the port that only a Service names", () => {
+  const web = deployment("web", { ports: [{ containerPort: 80 }] });
+  web.spec.template.spec.containers.push({ name: "metrics", image: "team/metrics" });
+  const objects = [web, service("web", 80, {}), service("metrics", 4040, { selector: { name: "web" } })];
+  const input = writeProject(root, {
+    "k8s/all.yaml": objects.map((one) => JSON.stringify(one)).join("\n---\n"),
+    ...nginx(""),
+  });
+  expect(summaryOf(input)).toBe("proxy");
+  expect(readFileSync(join(input, "../lab.md"), "utf8")).toContain("team/metrics: { http: [ 4040 ] }");
 });
 
 test("a link out of the project is not followed", () => {

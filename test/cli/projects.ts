@@ -40,7 +40,7 @@ export const deployment = (name: string, container: object, volumes?: object[]) 
   },
 });
 
-const service = (name: string, port: number, spec: object) => ({
+export const service = (name: string, port: number, spec: object) => ({
   apiVersion: "v1",
   kind: "Service",
   metadata: { name },

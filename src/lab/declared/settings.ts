@@ -60,7 +60,7 @@ const HOST_SETTING = lastWord(`[A-Z]*HOSTS? HOST_?NAME ADDRS? ADDRESS(?:ES)?
 /** Without a port, the value of these may be a kind of server, as in `BROKER=redis`. */
 const SERVER_SETTING =
   lastWord(`SERVERS? SERVICE ENDPOINTS? UR[LI]S? BROKERS? NODES SEEDS PEERS UPSTREAM BACKEND TARGET
-  CONNECT CONNECTION CONNECTION_?STRING DSN`);
+  CONNECT CONNECTION CONNECTION_?STRING DSN LOCATION`);
 
 /** Converts `--db.host` and `Db__Host` to `DB_HOST`. */
 export const wordsOf = (name: string): string =>

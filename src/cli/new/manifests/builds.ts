@@ -54,7 +54,10 @@ export function readBuilds(app: Application, directory: string): void {
         argv: [...command, ...args],
         mounts: volumeMounts.map(({ mountPath }) => mountPath),
         mounted: () => mountedFiles(app, pod, container),
-        ports: [...ports.map(({ containerPort }) => containerPort), ...app.targetPortsOf(pod)],
+        ports: [
+          ...ports.map(({ containerPort }) => containerPort),
+          ...(containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : []),
+        ],
         nameServer: "kube-dns.kube-system.svc.cluster.local",
         probed: probesOf(container).flatMap((probe) => probe?.httpGet?.path ?? []),
         reaches: (server) => reach(app, pod, server),

@@ -57,8 +57,8 @@ function targetOf(app: Application, pod: Template, host: string): { service: Ser
   const [, short, namespace] = /^(.+)\.([^.]+)\.svc(?:\.cluster\.local\.?)?$/.exec(host) ?? [];
   const moved = short === undefined ? undefined : app.resolve(pod, short);
   if (moved !== undefined && app.unplaced.has(moved)) {
-    app.assumptions.add(
-      `The objects without a namespace are applied to ${namespace}, so the lab calls them by their short names.`,
+    app.warnings.push(
+      `${host} resolves only if you apply the manifests to the namespace ${namespace}; the lab uses default, and calls ${short}`,
     );
     return { service: moved, host: short };
   }

@@ -171,10 +171,30 @@ function builtListeners(app: Application, pod: Template, container: ContainerSpe
   };
 }
 
+/** If Services lead to a port that a pod names, their further ports are taken to be those of its one sidecar that names none. */
+function openSidecarPorts(app: Application, pod: Template, all: readonly Listeners[]): void {
+  const [sidecar, ...others] = all.filter(({ container }) => !container.ports?.length);
+  if (!sidecar?.isDeclared || others.length > 0) return;
+  const named = all
+    .flatMap(({ container }) => container.ports ?? [])
+    .map(({ containerPort }) => containerPort);
+  const targets = app.targetPortsOf(pod);
+  if (!targets.some((port) => named.includes(port))) return;
+  for (const port of targets.filter(
+    (one) => !named.includes(one) && all.every(({ ports }) => lacks(ports, tcp(one))),
+  )) {
+    sidecar.ports.push(tcp(port));
+    app.assumptions.add(
+      `The sidecar ${sidecar.container.image} listens on port ${port}, which only a Service names.`,
+    );
+  }
+}
+
 export function declareImages(app: Application): Record<string, ImageDecl> {
   const pods = new Map(
     app.templates.map((pod) => [pod, containersOf(pod.spec).map((one) => builtListeners(app, pod, one))]),
   );
+  for (const [pod, all] of pods) openSidecarPorts(app, pod, all);
   const portless = new Set(
     [...pods.values()].flat().filter(({ isDeclared, ports }) => isDeclared && ports.length === 0),
   );
