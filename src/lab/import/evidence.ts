@@ -234,7 +234,11 @@ export class DumpEvidence {
   private unknownTarget({ hops }: Journey): Doubt | null {
     const [{ machine, after }] = hops;
     const isForeign = ({ after: { dst } }: Hop): boolean => !this.dumped.has(parseIp(dst)!);
-    if (!this.dumped.isInvented(machine) || !hops.every(isForeign)) return null;
+    // A guessed gateway forwards every port, but the real one may forward only those of the cluster.
+    const isGuessed = this.lab.spec.machines.some(({ standIn }) =>
+      standIn?.translations.some(({ address }) => address === parseIp(after.dst)),
+    );
+    if (!this.dumped.isInvented(machine) || !(isGuessed || hops.every(isForeign))) return null;
     if (this.surroundings?.entrance !== undefined && hops.length > 1) return null;
     return guessed(
       `no dump has the address ${after.dst}, so the dumps do not show where the request arrives`,
