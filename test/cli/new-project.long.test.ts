@@ -60,7 +60,9 @@ test.each<[string, Files, string, string]>([
     "a built nginx before PHP",
     {
       ...stack({ build: "web" }, { image: "php:8-fpm" }),
-      ...nginx(`${PAGES} index index.php; location ~ php$ { fastcgi_pass db:9000; }`),
+      ...nginx(
+        `${PAGES} index index.php; location ~ php$ { fastcgi_pass db:9000; fastcgi_param SCRIPT_FILENAME $document_root$fastcgi_script_name; }`,
+      ),
     },
     "true",
     "true",

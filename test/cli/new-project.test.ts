@@ -166,6 +166,7 @@ test.each<[string, Files, string]>([
   ],
   ["a proxy without a model", { ...BUILT, "web/Dockerfile": "FROM caddy" }, "undecided"],
   ["an outside upstream", { ...BUILT, ...nginx(pass("example.com")) }, "undecided"],
+  ["a guessed Dockerfile with a wrong directive", { ...stack({}), ...nginx("wrong on;") }, "undecided"],
   ["a missing include", { ...BUILT, ...nginx("include other.conf;") }, "undecided"],
   [
     "a credential in a header",

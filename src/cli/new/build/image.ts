@@ -1,4 +1,5 @@
 /** Describes an image that the project builds, and decides whether the lab can run its proxy. */
+
 import { posix } from "node:path";
 import { type ProxyName, proxyIn } from "../../../host/images/image-spec.ts";
 import { builtInImage, type ImageDecl, imageKey, isReference } from "../../../host/images/images.ts";
@@ -6,6 +7,7 @@ import { callText } from "../../../host/images/start-script.ts";
 import type { Endpoint } from "../../../lab/declared/settings.ts";
 import { flattened, nginxConfig, nginxView, upstreamsOf } from "../../../lab/declared/upstreams.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
+import { checkDirectives } from "../../../userland/servers/nginx/check.ts";
 import { PACKAGED } from "../../../userland/servers/nginx/files.ts";
 import type { Directive } from "../../../userland/servers/nginx/syntax.ts";
 import { UsageError } from "../../../util/errors.ts";
@@ -187,6 +189,7 @@ function proxyOf(
   let config: Directive[] = [];
   try {
     if (name === "nginx") config = nginxConfig(nginxView(all, use.env, (path) => absent.push(path)));
+    checkDirectives(config);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     if (isGuessed) return "nginx rejects its configuration";

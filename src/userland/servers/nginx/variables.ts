@@ -6,6 +6,7 @@ import { formatSocketIp, inNetwork } from "../../../host/host-text.ts";
 import { headerOf } from "../../../host/http/http-message.ts";
 import { CIPHER_SUITE, schemeOf, tlsOf } from "../../../host/tls/session.ts";
 import type { Exchange, Tables } from "./exchange.ts";
+import { settingOf } from "./scope.ts";
 import { type Directive, emerg } from "./syntax.ts";
 
 const VARIABLE = /\$(?:\{(\w+)\}|(\w+))/g;
@@ -34,6 +35,8 @@ const ifSecure =
   ({ request }: Exchange): string =>
     tlsOf(request.sk) === null ? "" : value;
 
+const documentRoot = ({ scope }: Exchange): string => settingOf(scope, "root", "html");
+
 const VALUES: Readonly<Record<string, (exchange: Exchange) => string>> = {
   args: ({ args }) => args,
   body_bytes_sent: ({ bytes }) => String(bytes),
@@ -42,7 +45,10 @@ const VALUES: Readonly<Record<string, (exchange: Exchange) => string>> = {
   content_length: (exchange) => header(exchange, "content-length"),
   content_type: (exchange) => header(exchange, "content-type"),
   binary_remote_addr: ({ request }) => formatSocketIp(request.client, request.client.daddr),
+  document_root: documentRoot,
   document_uri: ({ uri }) => uri,
+  fastcgi_path_info: () => "",
+  fastcgi_script_name: ({ uri }) => uri,
   host: ({ host }) => host,
   hostname: ({ info: around }) => around.hostname,
   http2: () => "",
@@ -65,6 +71,7 @@ const VALUES: Readonly<Record<string, (exchange: Exchange) => string>> = {
   proxy_protocol_server_port: ({ request }) => String(request.proxied?.sport ?? ""),
   realip_remote_addr: ({ peer }) => formatSocketIp(peer, peer.daddr),
   realip_remote_port: ({ peer }) => String(peer.dport),
+  realpath_root: documentRoot,
   query_string: ({ args }) => args,
   remote_addr: ({ request }) => formatSocketIp(request.client, request.client.daddr),
   remote_port: ({ request }) => String(request.client.dport || ""),
@@ -110,6 +117,11 @@ const FAMILIES: readonly (readonly [RegExp, (exchange: Exchange, name: string) =
         ?.slice(name.length + 1) ?? "",
   ],
   [/^(?:sent_http|upstream_http|upstream_cookie|ssl)_/, () => ""],
+  // Only logs use these statistics, and show them as `-`.
+  [
+    /^(?:upstream_(?:connect_time|header_time|response_length|bytes_(?:sent|received))|connection_(?:requests|time)|gzip_ratio|request_completion|limit_(?:req|conn)_status)$/,
+    () => "",
+  ],
   [/^\d$/, ({ captures }, name) => captures[Number(name)] ?? ""],
 ];
 
