@@ -4,7 +4,8 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_ESP } from "../../engine/wire/ipv4.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { fault } from "../diagnosis/failure.ts";
-import { addressesIn } from "../diagnosis/underlay.ts";
+import { addressesIn, routeTo } from "../diagnosis/underlay.ts";
+import { unansweredOf } from "../import/shared-links.ts";
 import type { Lab } from "../lab.ts";
 import { type Comparison, isDescribed, type Observed, observedIn, pairOf } from "../observed/compare.ts";
 import { faultsOutside, type PathLoss } from "../observed/contrast.ts";
@@ -51,6 +52,23 @@ function hiddenNode(
     const message = `${name} advertises ${formatIp(advertised)}, which no real probe reaches, and NAT translates its own connections to ${formatIp(source)}`;
     const advice = `let ${name} advertise an address that is forwarded to it, or run the cluster in a VPN.`;
     return { cause: fault("node-address", name, message), advice };
+  }
+  return undefined;
+}
+
+/** Finds that the next hop of lost probes does not answer ARP. In the lab, it always does. */
+function silentHop(
+  lab: Lab,
+  members: readonly DumpedMember[],
+  losses: readonly PathLoss[],
+): Pick<Finding, "cause" | "advice"> | undefined {
+  for (const { machine, daddr } of losses.flatMap(({ lost }) => lost.map(({ outer }) => outer!))) {
+    const dump = members.find(({ name }) => name === machine)?.dump;
+    const hop = routeTo(lab.machine(machine).hostNs, daddr)?.dst.gateway || daddr;
+    if (dump === undefined || !unansweredOf(dump.namespaces[0]).includes(hop)) continue;
+    const message = `${machine} gets no ARP reply from ${formatIp(hop)}, so its real probes to ${formatIp(daddr)} are lost`;
+    const advice = `check \`ip route get ${formatIp(daddr)}\` on ${machine}, and the link, switch and VLAN to that next hop.`;
+    return { cause: fault("no-neighbour", machine, message), advice };
   }
   return undefined;
 }
@@ -139,8 +157,10 @@ export function withObservations(lab: Lab, result: CheckResult): CheckResult {
   const outside = faultsOutside(observed).flatMap((group): Evidence | [] => {
     const losses = group.filter((loss) => !kept.some((finding) => explains(finding, loss)));
     if (losses.length === 0) return [];
-    const hidden = losses[0].criterion === "port" && hiddenNode(lab, members, losses, comparisons);
-    const findings = findingsOf(losses).map((one) => ({ ...one, ...hidden }));
+    const root =
+      losses[0].criterion === "port" &&
+      (silentHop(lab, members, losses) ?? hiddenNode(lab, members, losses, comparisons));
+    const findings = findingsOf(losses).map((one) => ({ ...one, ...root }));
     const [{ duty, cause }] = findings;
     if (!isDescribed(lab.spec)) return { duty: duty!, scope: "part", findings };
     const what = `real probes failed that work in this lab. ${cause.message}`;

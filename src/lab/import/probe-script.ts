@@ -28,7 +28,8 @@ connect() {
   for tool in bash timeout; do has $tool || { untested $tool; return; }; done
   for _ in 1 2; do
     out=$(inside timeout 8 bash -c "for i in $*; do true < /dev/tcp/$to/$port && echo open; done 2>&1")
-    case $out in *"No such file"*) untested bash; return ;; esac
+    # After any other message, it has not tried to connect.
+    case $out in ''|*open*|*connect:*) ;; *) untested bash; return ;; esac
     replies=$(printf '%s\\n' "$out" | grep -cE '^open|/dev/tcp.*refused')
     [ "$replies" = $# ] && break
   done

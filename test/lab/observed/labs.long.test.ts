@@ -14,6 +14,10 @@ const cluster = (command: string, options: ClusterOptions = {}) =>
 
 test.each([
   [
+    /^no-neighbour: n2 .* 192.168.2.77/,
+    () => cluster("n2$ ip route replace default via 192.168.2.77\nlab$ wait 4s"),
+  ],
+  [
     /^node-address: .* from n2 to n1 the source 192.168.1.1/,
     () => cluster("router$ iptables -t nat -A POSTROUTING -o eth0 -j MASQUERADE"),
   ],

@@ -20,7 +20,7 @@ export function probeNodes(live: LiveLab, script = PROBE_SCRIPT): DumpFile[] {
       name,
       `cat > /tmp/probe.sh <<'COLLECT'\n${script}COLLECT\ntimeout 60 sh /tmp/probe.sh > /tmp/${name}.dump 2> /dev/null &`,
     );
-  return names.map((name) => ({ name, text: live.shell(name, `wait; cat /tmp/${name}.dump`).stdout }));
+  return names.map((name) => ({ name, text: live.shell(name, `wait $!; cat /tmp/${name}.dump`).stdout }));
 }
 
 /** `causes` are `CODE: MESSAGE`. */
