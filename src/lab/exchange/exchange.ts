@@ -47,6 +47,8 @@ export interface Exchange {
   readonly maxConnections?: number;
   /** Its datagrams need only arrive, because real replies go to the same port, as requests of the other side. */
   readonly isOneWay?: boolean;
+  /** Its last datagram needs fragments. */
+  readonly hasFragments?: boolean;
   /** The time between two connections, in ns. Default: none. */
   readonly pauseNs?: number;
   /** Adds what only this exchange needs, such as a socket or an address. */
@@ -70,6 +72,9 @@ export interface FailedConnection {
 const SIZES = { tcp: [100, 400, 12_000], udp: [16, 100, 1200] } as const;
 /** A firewall may hold DNS to its classic limit of 512 bytes. */
 const DNS_SIZES = [16, 100, 480] as const;
+const FRAGMENTED_BYTES = 3000;
+/** One retransmission can be due to a tunnel's handshake. */
+const MIN_DETOURS = 2;
 
 /** On a web server's port, the second message and its echo have the words of HTTP, which a rule may search for. */
 const WEB_PORTS = [80, 8080];
@@ -169,13 +174,16 @@ class Client {
   /** The server listens on one of the `WEB_PORTS`. */
   private isWeb = false;
   private isClosing = false;
+  /** The tags of the connections whose first packet had to be sent again. */
+  private readonly detours: string[] = [];
   private unsent: Uint8Array = new Uint8Array(0);
 
   constructor(exchange: Exchange, index: number) {
     this.exchange = exchange;
     this.index = index;
-    this.sizes =
+    const sizes =
       exchange.protocol === "udp" && exchange.port === DNS_PORT ? DNS_SIZES : SIZES[exchange.protocol];
+    this.sizes = exchange.hasFragments ? [...sizes, FRAGMENTED_BYTES] : sizes;
 
     this.unanswered = new Set(exchange.servers);
     this.timer = new Timer(exchange.from.kernel.sim, () => this.onTimer());
@@ -261,6 +269,8 @@ class Client {
     }
     if (this.isClosing && ((sk as TcpSock).shutdown & RCV_SHUTDOWN) !== 0) this.close(sk);
     if (this.dueBytes > 0 || this.isClosing) return;
+    if (this.echoes === 0 && (sk instanceof UdpSock ? this.tries : sk.totalRetrans) > 0)
+      this.detours.push(this.tag);
     this.tries = 0;
     // A server that a random choice repeats has echoed all sizes already.
     const isRoutine = this.answered.has(this.server!);
@@ -283,12 +293,23 @@ class Client {
       tcpClose(sk);
     }
     if (this.unanswered.size > 0 && this.connections < maxConnections) this.startIn(pauseNs);
-    else this.end();
+    // A load balancer chooses again for a retransmission, which hides a server that cannot be reached.
+    else if (
+      this.unanswered.size > 0 &&
+      this.detours.length >= MIN_DETOURS &&
+      this.exchange.maxConnections === undefined
+    ) {
+      this.failure = { tag: this.detours.at(-1)!, echoes: 0, stranger: null, error: null };
+      this.end();
+    } else this.end();
+  }
+
+  private get tag(): string {
+    return this.sk instanceof UdpSock ? `udp ${this.index}` : `tcp ${this.sk!.iss | 0}`;
   }
 
   private fail(error: SysError | null): void {
-    const tag = this.sk instanceof UdpSock ? `udp ${this.index}` : `tcp ${this.sk!.iss | 0}`;
-    this.failure = { tag, echoes: this.echoes, stranger: this.stranger, error };
+    this.failure = { tag: this.tag, echoes: this.echoes, stranger: this.stranger, error };
     this.sk = null;
     this.end();
   }

@@ -136,12 +136,12 @@ function traced<E extends Exchange>(lab: Lab, exchanges: readonly E[], isProbe: 
   return exchanges.flatMap((exchange, i) => {
     const failure = failures[i];
     if (failure === null) return [];
-    const observed = connections
-      .get(failure.tag)
-      ?.findLast(
-        ({ connection: { at } }) =>
-          at.machine === exchange.from.kernel.name && at.netns === exchange.from.name,
-      );
+    const own = (connections.get(failure.tag) ?? []).filter(
+      ({ connection: { at } }) => at.machine === exchange.from.kernel.name && at.netns === exchange.from.name,
+    );
+    // The UDP connections of one exchange share their tag.
+    const observed =
+      (failure.stranger === null ? own.findLast(({ keyPacket }) => keyPacket >= 0) : undefined) ?? own.at(-1);
     const found =
       observed === undefined
         ? unsent(diagnoser, exchange, failure)

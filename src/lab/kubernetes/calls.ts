@@ -229,7 +229,7 @@ export class ClusterCalls {
       ...nodes.map((node) => call(node.ns, node, "tcp", "node to its own pod")),
       ...partnersOf(this.cluster.lab, nodes, failed).flatMap(([from, to]) => [
         call(clients.get(from)!.dev.ns, to, "tcp", "pod to pod"),
-        call(clients.get(from)!.dev.ns, to, "udp", "pod to pod, over UDP"),
+        { ...call(clients.get(from)!.dev.ns, to, "udp", "pod to pod, over UDP"), hasFragments: true },
         call(from.ns, to, "tcp", "node to pod"),
       ]),
     ];

@@ -33,3 +33,16 @@ test.each([
   const { lab } = startCluster({ orchestrator: "kubernetes", nodes: 3, commands: [command] });
   expect([...new Set(checkLab(lab).findings.map(({ cause }) => cause.machine))]).toEqual(machines);
 });
+
+test.each([
+  ["bridge link set dev $(ip -br link show master cni0 | tail -n 1 | cut -d@ -f1) isolated on", /isolated/],
+  [
+    "nft 'add table netdev t; add chain netdev t c { type filter hook ingress device flannel.1 priority 0; }; add rule netdev t c ip frag-off & 0x1fff != 0 drop'",
+    /frag-off/,
+  ],
+])("neither a retransmission nor small datagrams hide `%s`", (command, message) => {
+  const { lab } = startCluster({ orchestrator: "kubernetes", nodes: 3, commands: [`n3$ ${command}`] });
+  expect([...new Set(checkLab(lab).findings.map(({ cause }) => cause.message))]).toEqual([
+    expect.stringMatching(message),
+  ]);
+});

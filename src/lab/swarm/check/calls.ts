@@ -98,6 +98,7 @@ function targetsOf(lab: Lab, network: IntendedNetwork): Target[] {
     return (ports.length > 0 ? ports : [{ protocol: "tcp", port: DISCARD_PORT } as const]).map((port) => ({
       ...target,
       ...port,
+      hasFragments: port.protocol === "udp" && port.port !== DNS_PORT,
       prepare() {
         for (const ns of port.port === DISCARD_PORT ? target.servers : [])
           listen(ns, port.protocol, port.port);
