@@ -69,7 +69,10 @@ export interface Door
   extends Pick<
     Call,
     "to" | "what" | "protocol" | "address" | "port" | "servers" | "others" | "maxConnections"
-  > {}
+  > {
+  /** The int32 address for clients outside, if `address` is in a tunnel and the node serves the port on a NIC too. */
+  readonly outerAddress?: number | undefined;
+}
 
 /** What an orchestrator knows of its cluster's traffic. */
 export interface Workload {
@@ -202,7 +205,9 @@ export class OuterCalls {
     const { doors, bridges } = this.workload;
     return [
       ...doors.map((door): Call => ({ ...door, duty: "published-ports", from: this.neighbourOf(door) })),
-      ...doors.filter(({ address }) => !isIp6(address)).flatMap((door) => this.visits(door)),
+      ...doors
+        .filter(({ address }) => !isIp6(address))
+        .flatMap((door) => this.visits({ ...door, address: door.outerAddress ?? door.address })),
       ...bridges.filter(({ dev }) => dev.isUp).flatMap((bridge) => this.fromContainers(bridge)),
     ];
   }

@@ -118,6 +118,7 @@ class Inquiry {
       maxTrials: isLarge(testbed.lab) ? MAX_LARGE_TRIALS : MAX_TRIALS,
       writtenOn: this.workload.referencesOf,
       differences: known.filter(({ duty }) => duty === "tables").map(({ cause }) => cause),
+      classOf: ({ option, exit }) => `${option} ${exit === undefined}`,
       isWanted: (loss) => this.excuseOf(loss) === null,
       counts: (edit, loss) => this.intent.counts(edit, loss) && !this.restsOnGuess(edit, loss),
     });

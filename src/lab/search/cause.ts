@@ -23,6 +23,8 @@ import { type CauseSearch, sampleOf } from "./search.ts";
 
 /** One exception can reveal the need for another, such as that for the replies. */
 const MAX_ROUNDS = 4;
+/** Each exception that may be needless costs a trial. */
+const MAX_PRUNED = 16;
 const MAX_OBSERVED = 40;
 /** A rule with only these conditions selects connections, so an exception can pass it. Any other breaks them midway. */
 const SELECTORS: readonly Field[] = [
@@ -213,16 +215,16 @@ class Proof<E extends Exchange> {
       (options.known ?? []).filter((one) => isAbout(edit, one)).flatMap((one) => narrowest(one, [])),
     );
     const required = steps.length;
-    let early: Step[] = [];
+
     for (let round = 0; round <= MAX_ROUNDS; round++) {
       const failing = steps.length === 0 ? null : this.failingAfter(steps);
-      // An exception of an earlier round may have had no effect, as one for established connections that conntrack does not know.
+      // A later exception may cover an earlier one, and one for established connections has no effect without conntrack.
       if (failing?.length === 0)
-        return early.reduce((needed, spare) => {
+        return steps.slice(required, steps.length > 1 ? required + MAX_PRUNED : 0).reduce((needed, spare) => {
           const rest = needed.filter((one) => one !== spare);
           return this.failingAfter(rest).length === 0 ? rest : needed;
         }, steps);
-      early = steps.slice(required);
+
       const losses =
         failing === null
           ? this.losses

@@ -61,6 +61,8 @@ export interface SearchOptions<E extends Exchange> {
   readonly differences?: readonly Fault[];
   /** Reports whether a loss that an edit reveals is a fault too. Default: each is. */
   readonly isWanted?: (loss: Loss<E>) => boolean;
+  /** A failed search stands only for the exchanges of its class, because another class may lack its further obstacle. */
+  readonly classOf?: (exchange: E) => string;
   /** Reports whether an edit would count as the cause of a loss. Default: each does. */
   readonly counts?: (edit: Edit, loss: Loss<E>) => boolean;
 }
@@ -116,8 +118,8 @@ export class CauseSearch<E extends Exchange> {
 
   /** Adds to `cures`, and returns the losses that remain. */
   run(losses: readonly Loss<E>[]): Loss<E>[] {
-    const kindOf = ({ suspicion: { code, machine, drop } }: Loss): string =>
-      `${code} ${machine} ${drop?.rule}`;
+    const kindOf = ({ suspicion: { code, machine, drop }, exchange }: Loss<E>): string =>
+      `${code} ${machine} ${drop?.rule} ${this.options.classOf?.(exchange)}`;
     let open = [...losses];
     while (this.testbed.trials < this.lastTrial) {
       const next = open.find((one) => !this.hopeless.has(kindOf(one)));

@@ -10,7 +10,7 @@ import { groupBy } from "../../../util/group-by.ts";
 import { type Call, type Door, portText } from "../../check/calls.ts";
 import { skipped } from "../../check/finding.ts";
 import { listenersFor, listensOn } from "../../check/servers.ts";
-import { addressesIn, attachmentsIn, contains } from "../../diagnosis/underlay.ts";
+import { addressesIn, attachmentsIn, contains, isTunnelDevice, segmentOf } from "../../diagnosis/underlay.ts";
 import type { MapService } from "../../inventory.ts";
 import type { Lab } from "../../lab.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
@@ -113,11 +113,14 @@ function overIp4(lab: Lab, node: ClusterNode, mesh: readonly MeshDoor[]): Publis
         what: `${portText(one)} (host-mode port)`,
       })),
     );
+  const isInTunnel = own.some(({ addr, dev }) => addr === address && isTunnelDevice(dev));
+  const outerAddress = isInTunnel ? own.find(({ dev }) => segmentOf(lab, dev))?.addr : undefined;
   return {
     doors: groupBy([...mesh, ...single], portText).map(([port]) => ({
       ...port,
       to: node.name,
       address,
+      ...(mesh.includes(port) && { outerAddress }),
       ...(isRelayed(port) && { servers: [hostNs] }),
     })),
     relays: mesh.filter(isRelayed).flatMap((port) => relayOf(node, port)),
