@@ -21,7 +21,7 @@ import type { Files } from "../host/fs/file-system.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Coroutine } from "../host/process.ts";
 import type { Prng } from "../util/prng.ts";
-import type { Deployment, PastCommand } from "./check/deployment.ts";
+import type { Deployment, OverlayEnds, PastCommand } from "./check/deployment.ts";
 import type { CheckResult } from "./check/finding.ts";
 import type { Focus } from "./check/focus.ts";
 import type { Lookup } from "./diagnosis/causes/dns.ts";
@@ -247,6 +247,8 @@ export interface Orchestrator {
   applications?(): Applications | null;
   /** Returns the cluster for which `meshwire check` makes a plan, or null if the lab has built none. */
   deployment?(history: readonly PastCommand[]): Deployment | null;
+  /** Tells the last step of a plan where to send its pings. */
+  overlayEnds?(): OverlayEnds;
   /** Checks dumped hosts that are in no cluster, but may run its containers. */
   checkHosts?(machines: readonly Machine[], family?: IpFamily): Pick<CheckResult, "findings" | "doubts">;
   /** Reports whether a connection to a target such as `10.244.0.2:80` is one of its health checks. */

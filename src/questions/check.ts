@@ -15,7 +15,7 @@ import { PUBLIC_ADDRESS } from "./dump-request.ts";
 import { failUsage } from "./ends.ts";
 import { aChoice, aSwitch, aText, type Given, type Option, type Values } from "./options.ts";
 import { PATH_CHECK, type PathResult } from "./path/check-path.ts";
-import { assess } from "./plan/assess.ts";
+import { type Assessed, assess } from "./plan/assess.ts";
 import { suspectedReasons } from "./plan/reasons.ts";
 import { surveyCluster } from "./plan/survey.ts";
 import { printAssessment, printMesh } from "./plan/text.ts";
@@ -41,6 +41,7 @@ type Options = Values<typeof OPTIONS>;
 
 /** The check of a cluster has an assessment, and neither `limits` nor `exposure`. */
 export interface Checked extends Omit<LabCheck, "links" | "unprobed" | "duties">, Partial<Assessment> {
+  readonly changes?: Assessed["changes"];
   readonly duties?: LabCheck["duties"];
   readonly assumed?: readonly Assumption[];
   /** The start of its text has gone to the caller's `early`. */
@@ -181,7 +182,7 @@ export const CHECK: Question<typeof OPTIONS, Checked> = {
 
   column: ({ limits }, output) => (limits === undefined ? null : PATH_CHECK.column!(limits, output)),
 
-  json({ findings, limits, reasons, isMeshPrinted, ...rest }) {
+  json({ findings, limits, reasons, changes, isMeshPrinted, ...rest }) {
     if (limits !== undefined) {
       const { faults, ...path } = limits;
       return { ...rest, ...path, causes: faults.map(causeJson) };

@@ -54,6 +54,7 @@ const PACKAGES = {
   ping: "iputils-ping",
   "redis-cli": "redis-tools",
   "redis-server": "redis-server",
+  shellcheck: "shellcheck",
   socat: "socat",
   ss: "iproute2",
   sysctl: "procps",

@@ -1,6 +1,7 @@
 /** What the plan of `meshwire check` needs from an orchestrator: its intended nodes, their traffic, and how to change them. */
 
 import type { Step } from "../diagnosis/remedy.ts";
+import type { Premises } from "./facts.ts";
 
 /** The addresses of a node, as int32 values. */
 export interface NodeAddresses {
@@ -72,6 +73,8 @@ export interface Flow {
 export interface PlanStep extends Step {
   /** Later steps write `<NAME>` for the output of this one, which only a run can tell. */
   readonly binds?: string;
+  /** It tests the result of the whole plan, so a trial runs it only once its own checks have passed. */
+  readonly isFinal?: true;
 }
 
 /** One numbered item of a plan. */
@@ -87,6 +90,19 @@ export interface Change {
   readonly unproven?: string | undefined;
   /** What to install first, or how to tell that it worked, in sentences. */
   readonly note?: string | undefined;
+  /** The flows for which it opens a gateway, each with the source that the gateway sees. */
+  readonly admits?: readonly Flow[];
+  /** Why no plan may have it, as a clause, although a trial may be lucky. */
+  readonly hazard?: string | undefined;
+}
+
+/** Where a node has addresses of its own in the overlay networks, as shell text. */
+export interface OverlayEnds {
+  /** The words for the networks that a node may have. The last part of each path is equal on all nodes. */
+  readonly networks: string;
+  /** The prefix that runs a command at the end of the network `$net`, and the interface there. */
+  readonly enter: string;
+  readonly device: string;
 }
 
 /** A command of the lab file, with the programs in it that failed. */
@@ -129,6 +145,8 @@ export interface Deployment {
   safeguards?(changes: readonly Change[]): Change[];
   /** Returns why no safe commands lead to a layout, and the design, in sentences; undefined if `move` has such commands. */
   refusal?(layout: Layout): string | undefined;
+  /** Returns what the commands of a plan assume about the real cluster. */
+  premises(changes: readonly Change[]): Premises;
   flows(layout: Layout): Flow[];
   /** Returns the changes that give the members this layout; none if they have it. `passes` probes a flow after the earlier changes. */
   move(layout: Layout, passes: (flow: Flow) => boolean): Change[];

@@ -24,7 +24,7 @@ const SAMPLED_SERVICES = 2;
 const SERIALS = /0x\w+|(?<=127\.0\.0\.11:|--sport )\d{5}\b|(?<=veth|br-)\w+/g;
 
 /** Returns the rules, routes and parameters of a namespace, with names for its own addresses. The invariants compare the overlay's routes. */
-function settingsOf({ orchestrators }: Lab, ns: NetNs): string[] {
+export function configurationOf({ orchestrators }: Lab, ns: NetNs): string[] {
   const roles = new Map(
     [ns.kernel.initNs, ns].flatMap(attachmentsIn).flatMap((one): [string, string][] => [
       [subnetText(one), `subnet of ${one.dev.name}`],
@@ -55,8 +55,8 @@ function settingsOf({ orchestrators }: Lab, ns: NetNs): string[] {
 /** Returns the nodes whose settings two others have too. */
 export function representedNodes(lab: Lab): Set<string> {
   const alike = groupBy(lab.orchestrators.nodes(), ({ machine: { kernel, hostNs } }) => {
-    const inner = kernel.namespaces.flatMap((ns) => (ns === hostNs ? [] : settingsOf(lab, ns)));
-    return [...new Set([...settingsOf(lab, hostNs), ...inner.sort()])].join("\n");
+    const inner = kernel.namespaces.flatMap((ns) => (ns === hostNs ? [] : configurationOf(lab, ns)));
+    return [...new Set([...configurationOf(lab, hostNs), ...inner.sort()])].join("\n");
   });
   return new Set(alike.flatMap((nodes) => nodes.slice(1, -1).map(({ name }) => name)));
 }

@@ -4,7 +4,7 @@ import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { type IpAddr, type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
 import { iptablesProgram } from "../../userland/net/iptables/backend.ts";
-import { command, concatenated, polled, type Word, wordsOf } from "./shell-line.ts";
+import { command, concatenated, polled, stopUnless, type Test, type Word, wordsOf } from "./shell-line.ts";
 import type { FixCommand } from "./types.ts";
 
 export const RULE_KINDS = ["iptables", "ip6tables", "nft", "ufw", "firewalld"] as const;
@@ -35,6 +35,16 @@ export interface Step {
   readonly standIn?: StandIn;
   /** The lines that repeat it at boot, if they differ from `line`. Empty if it must not be repeated. */
   readonly atBoot?: readonly string[];
+  /** The statements of a `line` that is one subshell. A script gives each its own line. */
+  readonly statements?: readonly string[];
+  /** What its machine must have. A plan tests that before its first change. */
+  readonly needs?: readonly Test[];
+  /** Its precondition on other machines. The journal covers the earlier steps on its own. */
+  readonly guard?: Test;
+  /** Its test of completion, if the exit status does not tell, or a second run would fail. */
+  readonly done?: Test;
+  /** Its place in the record of a plan. Only such a step runs its `guard` and `done`. */
+  readonly journal?: { readonly file: string; readonly number: number };
 }
 
 /** What a trial runs instead of the printed command. */
@@ -76,13 +86,33 @@ export function step(kind: StepKind, at: NetNs | string, object: string, ...line
 export const run = (kind: StepKind, at: NetNs | string, object: string, ...words: Word[]): Step[] =>
   step(kind, at, object, command(...words));
 
+const subshell = (statements: readonly string[]): string => `(${statements.join("; ")})`;
+
+/** Returns the step that runs statements in a subshell, so that `exit` keeps the terminal open. */
+export const block = (
+  kind: StepKind,
+  machine: string,
+  object: string,
+  statements: readonly string[],
+): Step => ({
+  ...step(kind, machine, object, subshell(statements))[0],
+  statements,
+});
+
+export const withTests = (steps: readonly Step[], tests: Pick<Step, "needs" | "guard" | "done">): Step[] =>
+  steps.map((one) => ({ ...one, ...tests }));
+
 /** Gives a step the line that trials run in its place. */
 export const withStandIn = (steps: readonly Step[], line: string, note: string): Step[] =>
   steps.map((one) => ({ ...one, standIn: { line, note } }));
 
-/** Returns the step that waits until a line succeeds on a machine, and fails after `limitS` seconds. */
-export const waitUntil = (machine: string, object: string, line: string, limitS?: number): Step[] =>
-  step("condition", machine, object, polled(line, limitS));
+/** Returns the step that waits until a test passes on a machine, and fails after `limitS` seconds. */
+export const waitUntil = (
+  machine: string,
+  object: string,
+  { line, failure }: Test,
+  limitS?: number,
+): Step[] => step("condition", machine, object, polled(line, limitS, failure));
 
 /** Returns the name of an interface's parameter. sysctl writes a dot in an interface name as a slash. */
 export const confName = (dev: string | undefined, key: string, family: IpFamily = 4): string =>
@@ -155,10 +185,34 @@ export const changes = ({ steps }: Remedy, ...kinds: StepKind[]): boolean =>
 
 export const onlyWaits = ({ steps }: Remedy): boolean => steps.every(({ kind }) => kind === "wait");
 
-const commandOf = (one: Step, line: string): FixCommand => ({
-  machine: isKind(one, ...CONSOLE_KINDS) ? "lab" : one.machine,
-  command: one.netns === null ? line : `${command("nsenter", `--net=${one.netns}`)} ${line}`,
-});
+export const isForConsole = (one: Step): boolean => isKind(one, ...CONSOLE_KINDS);
+
+/** A daemon may finish a command after its client has reported a timeout. */
+const COMPLETION_LIMIT_S = 60;
+
+/** Returns the precondition, the action and the test of a step. They need a shell of their own. */
+export function statementsOf(one: Step, line: string = one.line): readonly string[] {
+  const { netns, journal, guard, done } = one;
+  const action = one.statements ?? [
+    netns === null ? line : `${command("nsenter", `--net=${netns}`)} ${line}`,
+  ];
+  if (journal === undefined) return action;
+  return [
+    `step=${journal.number}; . ${journal.file} || exit`,
+    ...(guard === undefined ? [] : [stopUnless(guard)]),
+    ...(done === undefined
+      ? action
+      : [`ok() { ${done.line}; }`, "ok && exit", ...action, polled("ok", COMPLETION_LIMIT_S, done.failure)]),
+  ];
+}
+
+function commandOf(one: Step, line: string): FixCommand {
+  const statements = statementsOf(one, line);
+  return {
+    machine: isForConsole(one) ? "lab" : one.machine,
+    command: statements.length === 1 ? statements[0] : subshell(statements),
+  };
+}
 
 /** Returns the commands to print. */
 export const commandsOf = ({ steps }: Remedy): FixCommand[] => steps.map((one) => commandOf(one, one.line));

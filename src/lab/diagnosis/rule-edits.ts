@@ -8,10 +8,10 @@ import type { NatTarget } from "../../engine/netfilter/xt/target/nat.ts";
 import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { ruleText } from "../../userland/net/nft/list.ts";
 import type { Placement } from "../rules/missing.ts";
-import { programOf, type RuleView } from "../rules/view.ts";
+import { programOf, type RuleView, specText } from "../rules/view.ts";
 import { firewalldAdmission, isFirewallds } from "./firewalld.ts";
 import { run, type Step } from "./remedy.ts";
-import { command, outputOf, pipeline, type Word } from "./shell-line.ts";
+import { anyOf, command, outputOf, pipeline, type Word } from "./shell-line.ts";
 import { iptablesMatch, nftMatch, type Traffic } from "./traffic.ts";
 import { ufwAdmission } from "./ufw.ts";
 
@@ -29,13 +29,33 @@ const isOwned = (rule: RuleView): boolean =>
 
 const edit: typeof directEdit = (rule, ...words) => (isOwned(rule) ? [] : directEdit(rule, ...words));
 
-/** At boot, a chain can be shorter than now or missing, so the rule then goes to its top. `words` are those of the rule. */
+/** Returns the words that give the place of a rule when they run, whatever precedes it then. */
+function placeOf(rule: RuleView): Word[] {
+  const { origin, table, chain } = rule;
+  if (origin.tool === "nft") return handleOf(rule, origin.chain, origin.rule!);
+  const lookup = pipeline(
+    command(programOf(rule), "-t", table, "-S", chain),
+    "sed 1d",
+    command("grep", "-nxF", "-m", 1, "-e", specText(rule)),
+    "cut -d: -f1",
+  );
+  return [outputOf(lookup)];
+}
+
+/**
+ * At boot, a chain can be shorter than now or missing. The new rule, whose words are `words`, then goes before `rule`
+ * wherever that is. If it is not there yet, the new one goes last, so that it overtakes no other.
+ */
 function positioned(steps: Step[], rule: RuleView, words: readonly Word[]): Step[] {
   const isNft = rule.origin.tool === "nft";
+  const [insert, append] = isNft ? ["insert", "add"] : ["-I", "-A"];
+  const lineOf = (verb: string, ...all: Word[]): string => directEdit(rule, verb, ...all)[0].line;
   const atBoot = [
-    ...(isNft || rule.hook !== -1 ? [] : directEdit(rule, "-N")),
-    ...directEdit(rule, isNft ? "insert" : "-I", ...words),
-  ].map(({ line }) => line);
+    ...(isNft || rule.hook !== -1 ? [] : [lineOf("-N")]),
+    rule.number === 1
+      ? lineOf(insert, ...words)
+      : anyOf(lineOf(insert, ...placeOf(rule), ...words), lineOf(append, ...words)),
+  ];
   return steps.map((one) => ({ ...one, atBoot }));
 }
 
@@ -109,12 +129,12 @@ export function copy(rule: RuleView, index: number | null): Step[] {
     const text = origin.rule!.text();
     return index === null
       ? edit(rule, "add", text)
-      : positioned(edit(rule, "insert", "index", index, text), rule, [text]);
+      : positioned(edit(rule, "insert", "index", index, text), { ...rule, number: 1 }, [text]);
   }
   const words = splitArgs(origin.rule!.text);
   return index === null
     ? edit(rule, "-A", ...words)
-    : positioned(edit(rule, "-I", index + 1, ...words), rule, words);
+    : positioned(edit(rule, "-I", index + 1, ...words), { ...rule, number: 1 }, words);
 }
 
 /** Creates a chain in the iptables table of a rule. */

@@ -51,10 +51,40 @@ export const printLines = (lines: readonly Word[]): string => command("printf", 
 export const newFile = (line: string, path: string, isSecret = false): string =>
   `(${isSecret ? "umask 077; " : ""}set -C; ${redirected(line, ">", path)})`;
 
+/** A read-only command line, with the sentences that say what its failure means and what to do. */
+export interface Test {
+  readonly line: string;
+  readonly failure: string;
+}
+
+export const complaint = (text: string): string => `${command("echo", text)} >&2`;
+
+/** Ends the shell with a message if a test fails. A terminal shows no exit status. */
+export const stopUnless = ({ line, failure }: Test): string =>
+  `${line} || { ${complaint(failure)}; exit 1; }`;
+
+/** Tests the placeholder of an earlier command, which prints `word` only if it succeeds. That links two machines. */
+export const printed = (name: string, word: string, failure: string): Test => ({
+  line: `[ "${command(placeholder(name))}" = ${word} ]`,
+  failure,
+});
+
+export const installed = (program: string): Test => ({
+  line: `command -v ${program} >/dev/null`,
+  failure: `The plan needs the program ${program}. Install it.`,
+});
+
+export const absent = (path: string): Test => ({
+  line: command("test", "!", "-e", path),
+  failure: `Only the cluster has the file ${path}, which the plan would create.`,
+});
+
 const POLL_INTERVAL_S = 2;
 
-/** Repeats a line until it succeeds, and fails after pauses of `limitS` seconds in all. The subshell keeps the terminal open. */
-export function polled(line: string, limitS = 300): string {
+/** Repeats a line until it succeeds, and fails with the message `failure` after pauses of `limitS` seconds in all. The subshell keeps the terminal open. */
+export function polled(line: string, limitS = 300, failure?: string): string {
   const pauses = Math.ceil(limitS / POLL_INTERVAL_S);
-  return `(n=0; until ${line}; do [ $((n+=1)) -le ${pauses} ] || exit 1; sleep ${POLL_INTERVAL_S}; done)`;
+  const inTime = `[ $((n+=1)) -le ${pauses} ]`;
+  const stop = failure === undefined ? `${inTime} || exit 1` : stopUnless({ line: inTime, failure });
+  return `(n=0; until ${line}; do ${stop}; sleep ${POLL_INTERVAL_S}; done)`;
 }

@@ -2,15 +2,25 @@
 
 import { formatIp4, parseIp4 } from "../../engine/wire/address.ts";
 import { labName } from "../../kube/api/kinds.ts";
+import type { Workload } from "../../kube/api/schema.ts";
 import { type Cluster, PUBLIC_IP_ANNOTATION } from "../../kube/cluster.ts";
 import { FLANNEL_PORT } from "../../kube/node/flannel.ts";
 import { WIREGUARD_DEVICE, WIREGUARD_PORT } from "../../kube/node/flannel-wireguard.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import { API_PORT, PEER_PORT } from "../../kube/plane/control-plane.ts";
-import type { Change, Deployment, Flow, Layout, Member, Transport } from "../check/deployment.ts";
+import type {
+  Change,
+  Deployment,
+  Flow,
+  Layout,
+  Member,
+  OverlayEnds,
+  Transport,
+} from "../check/deployment.ts";
+import type { Facts, Premises } from "../check/facts.ts";
 import { VXLAN_OVERHEAD, WIREGUARD_OVERHEAD } from "../diagnosis/causes/mtu.ts";
 import { ipLink, run, type Step, step, waitUntil } from "../diagnosis/remedy.ts";
-import { command, outputOf, pipeline } from "../diagnosis/shell-line.ts";
+import { command, outputOf, pipeline, polled } from "../diagnosis/shell-line.ts";
 import type { Lab } from "../lab.ts";
 import { listenersOf } from "../listeners.ts";
 import { shortList } from "../reach/wording.ts";
@@ -29,6 +39,12 @@ const VXLAN: Transport = { protocol: "vxlan", port: FLANNEL_PORT };
 const WIREGUARD: Transport = { protocol: "wireguard", port: WIREGUARD_PORT };
 const LOOPBACK = parseIp4("127.0.0.1")!;
 const VXLAN_DEVICE = "flannel.1";
+
+export const OVERLAY_ENDS: OverlayEnds = {
+  networks: `${VXLAN_DEVICE} ${WIREGUARD_DEVICE}`,
+  enter: "",
+  device: '"$net"',
+};
 
 const namesOf = (nodes: readonly KubeNode[]): string => shortList(nodes.map(({ name }) => name));
 
@@ -53,6 +69,22 @@ const restarting = (title: string, nodes: readonly KubeNode[], steps: readonly S
   steps,
   disruption: `restarts k3s on ${namesOf(nodes)}`,
 });
+
+/** The object of the steps that replace pods. */
+const PODS = "pods";
+
+/** A plan replaces only the pods whose volumes it knows. */
+function volumeFacts(workload: Workload): Facts {
+  const { kind, metadata, spec } = workload;
+  const target = `${kind.toLowerCase()}/${metadata.name}`;
+  const path = "jsonpath={.spec.template.spec.volumes[*].name}";
+  return {
+    query: command("kubectl", "get", target, "-n", metadata.namespace!, "-o", path),
+    filter: pipeline("tr ' ' '\\n'", command("sed", `s|..*|the volume & of ${target}|`)),
+    lines: (spec.template.spec.volumes ?? []).map(({ name }) => `the volume ${name} of ${target}`),
+    relation: "within",
+  };
+}
 
 class K3sDeployment implements Deployment {
   readonly members: readonly Member[];
@@ -162,7 +194,7 @@ class K3sDeployment implements Deployment {
     };
     const change = {
       ...restarting(`In the options of k3s, ${goals.join(", and ")}`, nodes, restarts),
-      note: `If a node does not become Ready, stop, and read \`journalctl -u 'k3s*'\` on it.${roles}`,
+      note: `If a node does not become Ready, stop, and read \`journalctl -u 'k3s*'\` on it. ServiceLB publishes a node's external IP, also if that is in a tunnel. With embedded etcd, first run \`k3s etcd-snapshot save\`.${roles}`,
     };
     return [preparation, change];
   }
@@ -193,6 +225,23 @@ class K3sDeployment implements Deployment {
     const nodes = this.nodes.filter(({ name }) => names.includes(name));
     const steps = this.inTurn(nodes, (node) => this.restartStep(node));
     return restarting(`Restart k3s on ${namesOf(nodes)}`, nodes, steps);
+  }
+
+  premises(changes: readonly Change[]): Premises {
+    const { cluster, nodes, members } = this;
+    const known: Facts = {
+      query: "kubectl get nodes -o name",
+      lines: cluster.nodes.map(({ name }) => `node/${name}`),
+      relation: "within",
+    };
+    const isReplacing = changes.some(({ steps }) => steps.some(({ object }) => object === PODS));
+    const volumes = (isReplacing ? workloadsOf(cluster).replaceable : []).map(volumeFacts);
+    const setUp = [polled("kubectl get nodes >/dev/null 2>&1")];
+    return {
+      nodes: [],
+      cluster: { machine: nodes[0].name, setUp, facts: [known, ...volumes] },
+      isLate: cluster.plane.outage !== null || members[0].state !== "ready",
+    };
   }
 
   contents(): Map<string, string> {
@@ -253,7 +302,10 @@ class K3sDeployment implements Deployment {
     if (this.servers.length === 0 || this.isServer(node)) return [];
     const { name } = this.servers[0];
     const socket = `/dev/tcp/${formatIp4(addresses.get(name)!.address)}/${API_PORT}`;
-    return waitUntil(node.name, name, command("timeout", 5, "bash", "-c", `: < ${socket}`));
+    return waitUntil(node.name, name, {
+      line: command("timeout", 5, "bash", "-c", `: < ${socket}`),
+      failure: `${node.name} does not reach ${API_PORT}/tcp of ${name}. Open that port.`,
+    });
   }
 
   /** Returns the steps for each node. etcd needs its majority, so each server is ready again before the next one follows. */
@@ -275,7 +327,10 @@ class K3sDeployment implements Deployment {
       command("kubectl", "get", "node", ...nodes.map(({ name }) => name)),
       command("grep", "-cw", "Ready"),
     );
-    return waitUntil(asked.name, namesOf(nodes), command("test", outputOf(count), "=", nodes.length));
+    return waitUntil(asked.name, namesOf(nodes), {
+      line: command("test", outputOf(count), "=", nodes.length),
+      failure: `${namesOf(nodes)} did not become Ready. Read the journal of k3s there.`,
+    });
   }
 
   private restartStep(node: KubeNode): Step[] {
@@ -293,7 +348,7 @@ class K3sDeployment implements Deployment {
         ...(namespace === "default" ? [] : ["-n", namespace!]),
       ];
       return [
-        ...run("workload", machine, "pods", "kubectl", "rollout", "restart", ...target),
+        ...run("workload", machine, PODS, "kubectl", "rollout", "restart", ...target),
         ...run("condition", machine, name, "kubectl", "rollout", "status", ...target, "--timeout=30m"),
       ];
     });

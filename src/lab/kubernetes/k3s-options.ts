@@ -6,8 +6,8 @@ import { formatIp4 } from "../../engine/wire/address.ts";
 import { DROP_INS } from "../../kube/node/k3s-config.ts";
 import type { KubeNode } from "../../kube/node/node.ts";
 import type { Layout } from "../check/deployment.ts";
-import { type Step, step } from "../diagnosis/remedy.ts";
-import { allOf, command, newFile, printLines } from "../diagnosis/shell-line.ts";
+import { type Step, step, withTests } from "../diagnosis/remedy.ts";
+import { absent, allOf, command, newFile, printLines } from "../diagnosis/shell-line.ts";
 import { attachmentsIn } from "../diagnosis/underlay.ts";
 
 /** Values by the names of the options. */
@@ -59,12 +59,16 @@ export function writeOptions(node: KubeNode, options: Options): Step[] {
   const lines = Object.entries(options).map(([key, value]) => `${key}: ${value}`);
   const path = dropInPath(node);
   const line = allOf(command("mkdir", "-p", DROP_INS), newFile(printLines(lines), path));
-  return lines.length === 0 ? [] : step("file", node.name, path, line);
+  return lines.length === 0 ? [] : withTests(step("file", node.name, path, line), { needs: [absent(path)] });
 }
 
 /** Returns the step that fails, and prints their names, if the node's unit has flags that would beat these options. */
 export function refuseFlags(node: KubeNode, options: Options): Step[] {
   const keys = Object.keys(options);
   const grep = command("grep", "-rsowE", "-e", `--(${keys.join("|")})`);
-  return keys.length === 0 ? [] : step("condition", node.name, "k3s", `! ${grep} /etc/systemd/system/k3s*`);
+  const line = `! ${grep} /etc/systemd/system/k3s*`;
+  const failure = "Remove those flags from the unit of k3s, because they would override the plan's options.";
+  return keys.length === 0
+    ? []
+    : withTests(step("condition", node.name, "k3s", line), { needs: [{ line: `${line} >&2`, failure }] });
 }

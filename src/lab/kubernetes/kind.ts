@@ -22,7 +22,7 @@ import { checkCluster } from "./check.ts";
 import { completeKubectl } from "./completion.ts";
 import { controlProbes } from "./control-check.ts";
 import { CONVENTIONS } from "./conventions.ts";
-import { k3sDeployment } from "./deployment.ts";
+import { k3sDeployment, OVERLAY_ENDS } from "./deployment.ts";
 import { diagnosisOf } from "./diagnosis.ts";
 import { DUMPS } from "./dumps.ts";
 import { importedInventory } from "./imported.ts";
@@ -115,6 +115,7 @@ function kubernetesOf(lab: Lab, built: Built | null): Orchestrator {
       return cluster && completeKubectl(cluster, args);
     },
     applications: () => kubernetesApplications(lab),
+    overlayEnds: () => OVERLAY_ENDS,
     deployment: () => k3sDeployment(lab, builtCluster(lab)),
     check: (nodes, family, focus) => checkCluster(lab, nodes, family, focus),
   };

@@ -65,7 +65,7 @@ import {
 import { swarmNodes } from "./nodes.ts";
 import { swarmObstacles } from "./obstacles.ts";
 import { type CheckedPins, checkPins, PIN_KEYS, type PinsData, pinProblems, pinsSchema } from "./pins.ts";
-import { swarmDeployment } from "./plan/deployment.ts";
+import { overlayEnds, swarmDeployment } from "./plan/deployment.ts";
 import { recreateOverlay } from "./recreate-overlay.ts";
 import { dockerReferences } from "./reference-rules.ts";
 import { hasStartingTask, isChanging } from "./settling.ts";
@@ -156,6 +156,7 @@ function swarmOf(lab: Lab, fabric: LabFabric, engines: ReadonlyMap<string, Profi
     check: (nodes, family, focus) => checkSwarm(lab, nodes, family, focus),
     applications: () => swarmApplications(lab),
     deployment: (history) => swarmDeployment(lab, history),
+    overlayEnds: () => overlayEnds(lab),
     checkHosts: (machines, family) =>
       checkHostRules(lab, machines, (name) => dockerReferences(lab, name), family),
     probeControlPorts: (nodes) => probeControlPorts(lab, nodes),

@@ -4,6 +4,7 @@ import { isWanted, type Mount, type NodeObject, type ServiceObject } from "../..
 import { fitsConstraints } from "../../swarm/manager/scheduler/constraint.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { run, type Step } from "../diagnosis/remedy.ts";
+import { command, concatenated, outputOf, type Word } from "../diagnosis/shell-line.ts";
 import type { SwarmState } from "./state.ts";
 
 /** Paths that every node has, and that hold no data of a task. */
@@ -28,10 +29,21 @@ export function isLocal({ type, source, readOnly, options }: Mount): boolean {
   return type === "volume" && source !== "" && !isRemote;
 }
 
-/** Returns none for a global service, whose tasks cannot move. */
-export function dataPlaces({ replica }: SwarmState, { id, spec }: ServiceObject): DataPlace[] {
-  const sources = (spec.task.mounts ?? []).filter(isLocal).map(({ source }) => source);
-  if (sources.length === 0 || spec.replicas === null || spec.job !== undefined) return [];
+/** Reports whether a service's tasks can move away from their data. Those of a global service cannot. */
+export const hasLocalData = ({ spec }: ServiceObject): boolean =>
+  (spec.task.mounts ?? []).some(isLocal) && spec.replicas !== null && spec.job === undefined;
+
+export const isSingleTask = (places: readonly DataPlace[]): boolean =>
+  places.length === 1 && places[0].tasks === 1;
+
+/** Returns the command that prints the node of each task. The real scheduler may have chosen others than the lab's. */
+export const taskNodes = ({ spec }: ServiceObject): string =>
+  command("docker", "service", "ps", "-f", "desired-state=running", "--format", "{{.Node}}", spec.name);
+
+export function dataPlaces({ replica }: SwarmState, service: ServiceObject): DataPlace[] {
+  if (!hasLocalData(service)) return [];
+  const { id, spec } = service;
+  const sources = spec.task.mounts!.filter(isLocal).map(({ source }) => source);
   const isPerSlot = sources.some((source) => source.includes(".Task.Slot"));
   const tasks = [...replica.tasks.values()].filter(
     ({ serviceId, desired, nodeId }) => serviceId === id && isWanted(desired) && replica.nodes.has(nodeId),
@@ -95,9 +107,10 @@ export function pinSteps(
   if (places.length === 0) return [];
   const { name, task, update } = service.spec;
   const others = strangers(swarm, service, newcomers);
-  const constraints =
+  const home = isSingleTask(places) ? outputOf(taskNodes(service)) : places[0].hostname;
+  const constraints: Word[] =
     places.length === 1 && others.length > 0
-      ? [`node.hostname==${places[0].hostname}`]
+      ? [concatenated("node.hostname==", home)]
       : others.map((hostname) => `node.hostname!=${hostname}`);
   const most = Math.max(...places.map(({ tasks }) => tasks));
   // An update that starts the new task first needs room for both.

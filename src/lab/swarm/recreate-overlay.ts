@@ -12,11 +12,11 @@ import {
 } from "../../swarm/api/objects.ts";
 import { isTaskContainer } from "../../swarm/dockerd/dockerd.ts";
 import type { PlanStep } from "../check/deployment.ts";
-import { disruptive, type Remedy, run, type Step, step, waitUntil } from "../diagnosis/remedy.ts";
-import { command, pipeline, placeholder, polled } from "../diagnosis/shell-line.ts";
+import { disruptive, type Remedy, run, type Step, step, waitUntil, withTests } from "../diagnosis/remedy.ts";
+import { command, outputOf, pipeline, placeholder, polled, type Test } from "../diagnosis/shell-line.ts";
 import type { Lab } from "../lab.ts";
 import { shortList } from "../reach/wording.ts";
-import { pinSteps } from "./local-data.ts";
+import { hasLocalData, pinSteps } from "./local-data.ts";
 import { swarmNodes } from "./nodes.ts";
 import { containersOn, isRunning, MTU_OPTION, publishText, type SwarmState, swarmStateOf } from "./state.ts";
 
@@ -144,12 +144,32 @@ function replacement(
   // The managers learn of a disconnected container only later, and its node deletes the network after that.
   const hosts = containerReattachments(lab, network, true).map(({ detach: [{ machine }] }) => machine);
   const patient = hosts.length === 0 ? removal : polled(removal);
-  const isGone = `! ${command("docker", "network", "inspect", name)} >/dev/null 2>&1`;
+  const exists = `${command("docker", "network", "inspect", name)} >/dev/null 2>&1`;
+  const isGone = {
+    line: `docker info >/dev/null 2>&1 && ! ${exists}`,
+    failure: `The network ${name} still exists. Find its users with docker network inspect.`,
+  };
+  const creation = run(
+    "workload",
+    manager,
+    name,
+    "docker",
+    "network",
+    "create",
+    "-d",
+    "overlay",
+    ...flags,
+    name,
+  );
   return [
     ...query.map((one) => ({ ...one, binds })),
-    ...step("workload", manager, name, ingress ? pipeline("echo y", removal) : patient),
+    ...withTests(step("workload", manager, name, ingress ? pipeline("echo y", removal) : patient), {
+      done: isGone,
+    }),
     ...[...new Set([manager, ...hosts])].flatMap((machine) => waitUntil(machine, name, isGone)),
-    ...run("workload", manager, name, "docker", "network", "create", "-d", "overlay", ...flags, name),
+    ...withTests(creation, {
+      done: { line: exists, failure: `Docker has not created the network ${name}.` },
+    }),
   ];
 }
 
@@ -157,7 +177,7 @@ function replacement(
 const ON_COURSE: readonly TaskState[] = ["assigned", "accepted", "preparing", "running"];
 
 /** Without `-d`, `service update` waits until all tasks run, which is for ever if one cannot. */
-const converges = ({ replica }: SwarmState, { id, spec }: ServiceObject): boolean =>
+export const converges = ({ replica }: SwarmState, { id, spec }: ServiceObject): boolean =>
   spec.job === undefined &&
   [...replica.tasks.values()].every(
     ({ serviceId, desired, status }) =>
@@ -178,7 +198,10 @@ function releases(
   const records = [...swarm.replica.nodes.values()];
   // A container leaves `docker ps` before it leaves its networks. One endpoint is the load balancer's.
   const count = command("docker", "network", "inspect", "-f", "{{len .Containers}}", network.name);
-  const isReleased = `! ${pipeline(`${count} 2>/dev/null`, command("grep", "-qvxE", "[01]?"))}`;
+  const isReleased = {
+    line: `! ${pipeline(`${count} 2>/dev/null`, command("grep", "-qvxE", "[01]?"))}`,
+    failure: `Containers still use the network ${network.name}. Stop them.`,
+  };
   return swarmNodes(lab)
     .filter(
       ({ machine }) =>
@@ -241,7 +264,21 @@ function disruptionOf(networks: readonly NetworkObject[], users: readonly Servic
   return `${effects.join(", ")} and restarts ${whose} tasks${reruns}${bridged}`;
 }
 
-/** Each service is updated twice, however many of the networks it uses. */
+/** `docker service update` also succeeds if the service has rolled back. */
+function isAttached({ spec: { name, task }, ports }: ServiceObject): Test {
+  const format = "{{len .Spec.TaskTemplate.Networks}} {{len .Endpoint.Ports}}";
+  return {
+    line: command(
+      "test",
+      outputOf(command("docker", "service", "inspect", "-f", format, name)),
+      "=",
+      `${task.networks.length} ${ports.length}`,
+    ),
+    failure: `${name} lacks a network or a port. Find the cause with docker service ps --no-trunc ${name}.`,
+  };
+}
+
+/** The tasks of each service restart twice, however many of the networks it uses. */
 export function recreation(
   lab: Lab,
   swarm: SwarmState,
@@ -257,7 +294,15 @@ export function recreation(
       const { name } = service.spec;
       const options = networks.flatMap((network) => serviceOptions(service, network)[phase]);
       const mode = converges(swarm, service) ? "-q" : "-d";
-      return run("workload", swarm.manager, name, "docker", "service", "update", mode, ...options, name);
+      const update = (...words: string[]): Step[] =>
+        run("workload", swarm.manager, name, "docker", "service", "update", ...words, name);
+      // After a new constraint that its node meets, Swarm keeps a task although its ports change.
+      if (phase === "detach") return update(mode, ...(hasLocalData(service) ? ["--force"] : []), ...options);
+      // Docker keeps one previous spec. An update without a change makes that a whole one, so a rollback removes nothing.
+      return [
+        ...withTests(update(mode, ...options), { done: isAttached(service) }),
+        ...(service.spec.job === undefined ? update("-d") : []),
+      ];
     }),
   ];
   const activation = setPaused(swarm, users, "active");

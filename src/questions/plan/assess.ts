@@ -1,11 +1,16 @@
 /** Answers whether a cluster works from every node: the table of its nodes, the reasons, and one plan. */
 
+import { parseIp } from "../../engine/wire/ip-address.ts";
 import type { LabCheck } from "../../lab/check/check-lab.ts";
+import type { Change } from "../../lab/check/deployment.ts";
 import type { Finding } from "../../lab/check/finding.ts";
+import { configurationOf } from "../../lab/check/sampling.ts";
 import { fault } from "../../lab/diagnosis/failure.ts";
 import { ownRemedy } from "../../lab/diagnosis/machine-owner.ts";
 import { commandsOf, wait } from "../../lab/diagnosis/remedy.ts";
+import { ownerOf, segmentOf, underlayOf } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
+import { namespacesOf } from "../../lab/reach/sandbox.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { settledTrial } from "../repair/baseline.ts";
 import type { Move } from "../repair/goal.ts";
@@ -30,7 +35,7 @@ const NO_DOOR =
 const AT_PROMPT =
   "A plan needs fresh runs of a lab file: save the lab, and run `meshwire check` on the file.";
 const CHANGED =
-  "A plan needs fresh runs of the lab file, and those have other faults than this lab. Add your commands to the file.";
+  "A plan needs fresh runs of the lab file, and those differ from this lab. Add your commands to the file.";
 
 const exposureWarnings = (networks: readonly string[]): string[] =>
   networks.length === 0 ? [] : [`${UNENCRYPTED} (${shortList(networks)})`];
@@ -67,9 +72,17 @@ function triedReasons(
   return reasonsOf(faults, findings, parts);
 }
 
+/** The inside address of a NAT gateway is no stranger. */
+function isGatewayInside(lab: Lab, source: string): boolean {
+  const owner = ownerOf(lab, parseIp(source) ?? 0);
+  const gateway = owner && lab.gateways.get(owner.machine);
+  return gateway !== undefined && gateway.outside !== owner!.dev;
+}
+
 function withPlan({ outcome, addsTunnel }: Verified, { lab, loaded }: Examined, survey: Survey): Assessed {
   const { check, mesh } = survey;
-  const { found, breaks, opens } = outcome;
+  const { found, breaks } = outcome;
+  const opens = outcome.opens.filter(({ sources }) => !sources.every((one) => isGatewayInside(lab, one)));
   const moves = outcome.completed.length > 0 ? outcome.completed : [waiting(check)];
   const reasons = triedReasons(moves, outcome, check.findings);
   const persistence = hasDumpedNodes(lab, survey) ? persistenceOf(moves.map(({ remedy }) => remedy)) : [];
@@ -98,7 +111,7 @@ function withPlan({ outcome, addsTunnel }: Verified, { lab, loaded }: Examined, 
   const isLeft = ({ what }: LabCheck["doubts"][number]) =>
     found.check.doubts.some((one) => one.what === what);
   const doubts = hasDumpedNodes(lab, survey) ? found.check.doubts : check.doubts.filter(isLeft);
-  return { ...check, mesh, plan, reasons, warnings, doubts };
+  return { ...check, mesh, plan, reasons, warnings, doubts, changes: changesOf(moves) };
 }
 
 /** Says why the faults of a cluster had no remedy to try. */
@@ -150,10 +163,17 @@ function withoutPlan(
   };
 }
 
-const faultsText = ({ check }: Survey): string =>
-  distinct(check.findings.map(({ cause }) => `${cause.code} ${cause.machine}`))
-    .sort()
-    .join();
+/** Describes what a plan depends on: the faults, the machines' settings, and the cluster's objects. */
+const stateText = (lab: Lab, { check, deployment }: Survey): string =>
+  JSON.stringify([
+    distinct(check.findings.map(({ cause }) => `${cause.code} ${cause.machine}`)).sort(),
+    distinct(
+      namespacesOf(lab).flatMap((ns) => configurationOf(lab, ns).map((line) => `${ns.kernel.name} ${line}`)),
+    ).sort(),
+    underlayOf(lab).map(({ addr, dev }) => [addr, dev.mtu, dev.isUp, segmentOf(lab, dev)?.options.mtu]),
+    [...lab.gateways.values()].map(({ settings }) => [settings.open, settings.options]),
+    [...(deployment?.contents() ?? [])].filter(([key]) => !deployment!.fleeting?.().includes(key)).sort(),
+  ]);
 
 function outcomeOf(
   examined: Examined,
@@ -170,10 +190,15 @@ function outcomeOf(
   const trial = settledTrial(loaded);
   const copy = { lab: trial.lab, loaded, results: trial.results };
   const fresh = surveyCluster(copy, survey.family);
-  return faultsText(fresh) === faultsText(survey) ? outcomeOf(copy, fresh, progress) : untried(CHANGED);
+  return stateText(trial.lab, fresh) === stateText(lab, survey)
+    ? outcomeOf(copy, fresh, progress)
+    : untried(CHANGED);
 }
 
-export interface Assessed extends LabCheck, Assessment {}
+export interface Assessed extends LabCheck, Assessment {
+  /** The typed steps of a verified plan, from which its script is written. */
+  readonly changes?: readonly Change[];
+}
 
 /** Searches for a plan if the survey has found a fault. */
 export function assess(examined: Examined, survey: Survey, progress: (text: string) => void): Assessed {

@@ -112,9 +112,7 @@ function gatewayChanges(lab: Lab, nodes: readonly Inbound[]): Change[] {
     ),
   );
   const ports = labelsOf(entries.map(({ port }) => port));
-  return [
-    { title: `On ${shortList(gateways)}, close ${ports}, which the cluster no longer needs there`, steps },
-  ];
+  return [{ title: `On ${shortList(gateways)}, close the unused ${ports}`, steps }];
 }
 
 /** VXLAN has no authentication, so a node that the plan moves into a tunnel closes it to its own site too. */

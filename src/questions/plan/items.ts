@@ -7,6 +7,7 @@ import type { Lab } from "../../lab/lab.ts";
 import { type Move, stepsOf } from "../repair/goal.ts";
 import { namedLosses } from "../repair/losses.ts";
 import type { Design } from "./designs.ts";
+import { guarded } from "./guarded.ts";
 import { lastingChanges } from "./lasting.ts";
 import { distinct, type Repair, remedyRepair } from "./repairs.ts";
 import type { PlanItem } from "./types.ts";
@@ -41,20 +42,24 @@ function marked(change: Change, deployment: Deployment | null): Change {
   return { ...change, unproven: deployment?.unproven ?? (kinds.filter(Boolean).join(", ") || undefined) };
 }
 
-/** Returns the moves of a plan, the first of which saves endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
+/** Returns the moves of a plan, the first of which compares the cluster and saves endangered data, and the last of which closes ports and makes all steps permanent. `lab` is the one before the plan. */
 export function completedPlan(lab: Lab, deployment: Deployment | null, moves: readonly Move[]): Move[] {
   const closings = moves.find((move) => move.closings !== undefined)?.closings ?? [];
   const steps = [...stepsOf(moves), ...closings.flatMap((change) => change.steps)];
   const ending = [...closings, ...lastingChanges(lab, steps)];
   const last = moves.findLastIndex(({ remedy }) => !onlyWaits(remedy));
   const start = deployment?.safeguards?.(changesOf(moves)) ?? [];
-  return moves.map((move, i) => {
-    const changes = [...(i === 0 ? start : []), ...changesOf([move]), ...(i === last ? ending : [])];
-    return withChanges(
-      move,
+  const groups = moves.map((move, i) => [
+    ...(i === 0 ? start : []),
+    ...changesOf([move]),
+    ...(i === last ? ending : []),
+  ]);
+  return (deployment === null ? groups : guarded(lab, deployment, groups)).map((changes, i) =>
+    withChanges(
+      moves[i],
       changes.map((change) => marked(change, deployment)),
-    );
-  });
+    ),
+  );
 }
 
 export const withChanges = (move: Move, changes: readonly Change[]): Move => ({

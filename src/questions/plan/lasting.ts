@@ -5,8 +5,8 @@
 
 import { wgOf } from "../../engine/drivers/wireguard/device.ts";
 import type { Change } from "../../lab/check/deployment.ts";
-import { isKind, type Step, type StepKind, step } from "../../lab/diagnosis/remedy.ts";
-import { allOf, command, newFile, printLines } from "../../lab/diagnosis/shell-line.ts";
+import { isKind, type Step, type StepKind, step, withTests } from "../../lab/diagnosis/remedy.ts";
+import { absent, allOf, command, newFile, printLines } from "../../lab/diagnosis/shell-line.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { shortList } from "../../lab/reach/wording.ts";
 import { CLUSTER_UNITS } from "../../userland/system/local-unit.ts";
@@ -71,7 +71,9 @@ export function bootSteps(steps: readonly Step[], name: string, tunnels: readonl
     newFile(printLines(unit), unitPath(name)),
     command("systemctl", "enable", name),
   );
-  return step("file", steps[0].machine, scriptPath(name), line);
+  return withTests(step("file", steps[0].machine, scriptPath(name), line), {
+    needs: [scriptPath(name), unitPath(name)].map(absent),
+  });
 }
 
 /** Returns the change that makes `steps` permanent; none if a reboot undoes none of them. `lab` is the one before the plan. */

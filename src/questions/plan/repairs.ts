@@ -181,6 +181,11 @@ const publicSenders = (needs: readonly Need[]): string[] =>
     "source" in one && !one.flow.isFromAnywhere && !isPrivate(one.source) ? one.flow.from : [],
   );
 
+function admitted(needs: readonly Need[]): Pick<Change, "admits"> {
+  const admits = needs.flatMap((one) => (one.kind === "forward" ? { ...one.flow, source: one.source } : []));
+  return admits.length === 0 ? {} : { admits };
+}
+
 function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair {
   const needs = group.flatMap((one) => one.needs);
   const [first] = needs;
@@ -195,11 +200,12 @@ function repairOf(lab: Lab, positions: Positions, group: readonly Met[]): Repair
     .sort()
     .join(", ");
   const unproven = first.kind === "hairpin" ? "turning on hairpin NAT" : undefined;
+
   const repair = (code: Repair["code"], message: string, title: string): Repair => ({
     code,
     machine,
     message,
-    changes: [{ title: `On ${shortList(machines)}, ${title}`, steps, note, unproven }],
+    changes: [{ title: `On ${shortList(machines)}, ${title}`, steps, note, unproven, ...admitted(needs) }],
     opens: needs.map(({ flow }) => flow),
     ...(first.kind === "forward" && { admits: needs.map(({ flow }) => flow) }),
   });

@@ -80,20 +80,17 @@ export function headlineOf(
 export const FRESH_START = "If you have built nothing yet, skip the plan, and start from this lab:";
 export const BREAKS = "After it, these commands of the lab no longer give their expected result:";
 
-/** Omits a clause such as "restarts k3s on a" beside "restarts k3s on a, b". */
-function withoutCovered(clauses: readonly string[]): string[] {
-  const parts = clauses.map((one) => one.split(/ on |, /));
-  const covers = (wide: string[], [action, ...names]: string[]): boolean =>
-    wide[0] === action &&
-    names.length > 0 &&
-    wide.length > names.length + 1 &&
-    names.every((name) => wide.includes(name));
-  return clauses.filter((_, i) => !parts.some((wide) => covers(wide, parts[i])));
+/** Joins clauses such as "restarts k3s on a" and "restarts k3s on a, b". */
+function withMachinesJoined(clauses: readonly string[]): string[] {
+  const parts = clauses.map((one) => /^(.* on )([\w.-]+(?:, [\w.-]+)*)$/.exec(one)?.slice(1) ?? [one, ""]);
+  return groupBy(parts, ([action]) => action).map(
+    (group) => group[0][0] + [...new Set(group.flatMap(([, names]) => names.split(", ")))].join(", "),
+  );
 }
 
 /** Returns the disruptions of a plan as sentences. Those with the same single verb share one. */
 export const disruptionText = (disruptions: readonly string[]): string =>
-  groupBy(withoutCovered(disruptions), (one) => (one.includes(" and ") ? one : one.split(" ")[0]))
+  groupBy(withMachinesJoined(disruptions), (one) => (one.includes(" and ") ? one : one.split(" ")[0]))
     .map(([first, ...rest]) => `It ${[first, ...rest.map((one) => one.replace(/^\S+ /, ""))].join(" and ")}.`)
     .join(" ") || "It restarts nothing.";
 

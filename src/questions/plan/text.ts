@@ -28,6 +28,8 @@ const MAX_LINES = 46;
 const MAX_ITEMS = 4;
 /** The most openings, and the most notes, of a plan without `-v`. */
 const MAX_EFFECTS = 2;
+/** Nobody would type a plan with more commands, so its titles are enough. */
+const MAX_TYPED = 12;
 const COMMAND_INDENT = "       ";
 
 type Assessed = Assessment & Pick<LabCheck, "findings" | "warnings" | "doubts" | "verdict" | "duties">;
@@ -188,6 +190,13 @@ export function printAssessment(answer: Assessed, isVerbose: boolean, output: Ou
     printDuties(answer.duties, output);
     printProbes(answer.findings, output);
     print(bodyLines(answer, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY));
+    return;
+  }
+  if (answer.plan.commands.length > MAX_TYPED) {
+    print([
+      ...bodyLines(answer, 2, 0),
+      "--script FILE writes the plan as a script, and -v prints every command.",
+    ]);
     return;
   }
   const room = MAX_LINES - 1 - meshLines(answer.mesh, answer, output).length;

@@ -4,9 +4,11 @@ import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import type { Change, Flow, PlanStep } from "../../lab/check/deployment.ts";
 import { type Step, step, waitUntil } from "../../lab/diagnosis/remedy.ts";
 import {
+  absent,
   allOf,
   command,
   concatenated,
+  installed,
   newFile,
   outputOf,
   pipeline,
@@ -24,7 +26,9 @@ export const VPN_PREFIX_LEN = 24;
 const KEEPALIVE_S = 25;
 /** A handshake is repeated every 5 s, and a keepalive starts one every 25 s. */
 const HANDSHAKE_LIMIT_S = 60;
-const PING_HEADER_BYTES = 28;
+export const PING_HEADER_BYTES = 28;
+
+const TUNNEL_FAILURE = "A peer does not answer in the tunnel. Look at wg show, and at the gateways.";
 
 export interface Peer {
   readonly name: string;
@@ -124,7 +128,7 @@ function configOf(vpn: Vpn, own: Peer, mtu: number): Word[] {
 }
 
 /** Returns the change that sets the tunnel up. Each machine makes its own private key. `mtu` is in bytes. */
-export function vpnChange(vpn: Vpn, mtu: number): Change {
+export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): Change {
   const { device, peers, hub } = vpn;
   const [key, config, forwarding] = vpnFiles(device);
   const makeKey = ({ name }: Peer): PlanStep => {
@@ -135,14 +139,18 @@ export function vpnChange(vpn: Vpn, mtu: number): Change {
       newFile("wg genkey", key, true),
       `wg pubkey < ${command(key)}`,
     );
-    return { ...step("file", name, key, line)[0], binds: `key-${name}` };
+    return {
+      ...step("file", name, key, line)[0],
+      binds: `key-${name}`,
+      needs: [installed("wg"), absent(key), absent(config)],
+    };
   };
   const start = (peer: Peer): Step[] => {
     const secret = concatenated("PrivateKey = ", outputOf(command("cat", key)));
     const write = newFile(printLines(["[Interface]", secret, ...configOf(vpn, peer, mtu)]), config, true);
-    // One line, so that a file which was there already is never started.
+    // A file that was there already must never be started. Without a journal, only one line ensures that.
     const enable = command("systemctl", "enable", "--now", `wg-quick@${device}`);
-    return step("file", peer.name, config, allOf(write, enable));
+    return step("file", peer.name, config, ...(hasJournal ? [write, enable] : [allOf(write, enable)]));
   };
   // Docker gives FORWARD the policy DROP only if it turns forwarding on itself, so nodes get no such file.
   const relay = peers.find(({ name, isNode }) => name === hub && !isNode);
@@ -165,7 +173,11 @@ export function vpnChange(vpn: Vpn, mtu: number): Change {
 /** Returns the step that waits until a machine gets answers to pings of `mtu` bytes from each address. */
 export function pingSteps(machine: string, addresses: readonly number[], mtu: number): Step[] {
   const ping = (target: string): string =>
-    polled(`ping -c 1 -W 2 -M do -s ${mtu - PING_HEADER_BYTES} ${target} >/dev/null`, HANDSHAKE_LIMIT_S);
+    polled(
+      `ping -c 1 -W 2 -M do -s ${mtu - PING_HEADER_BYTES} ${target} >/dev/null`,
+      HANDSHAKE_LIMIT_S,
+      TUNNEL_FAILURE,
+    );
   const targets = addresses.map((address) => formatIp(address));
   if (targets.length === 0) return [];
   const line =
@@ -177,7 +189,7 @@ export function pingSteps(machine: string, addresses: readonly number[], mtu: nu
 
 /** Returns the change that tests each pair of peers with full-size packets. */
 export const pingTest = ({ peers }: Vpn, mtu: number): Change => ({
-  title: "Test the tunnel with full-size pings, and stop here if a command fails",
+  title: "Test the tunnel with full-size pings",
   steps: peers.flatMap(({ name }, i) =>
     pingSteps(
       name,
@@ -195,7 +207,9 @@ export function handshakeTest({ device, calls }: Vpn): Change {
   );
   const callers = [...new Set(calls.map(({ from }) => from))];
   return {
-    title: "Wait for the tunnel's handshakes, and stop here if a command fails",
-    steps: callers.flatMap((name) => waitUntil(name, "the tunnel", line, HANDSHAKE_LIMIT_S)),
+    title: "Wait for the tunnel's handshakes",
+    steps: callers.flatMap((name) =>
+      waitUntil(name, "the tunnel", { line, failure: TUNNEL_FAILURE }, HANDSHAKE_LIMIT_S),
+    ),
   };
 }

@@ -4,11 +4,12 @@ import { SEC } from "../../engine/sim/sim.ts";
 import type { Deployment } from "../../lab/check/deployment.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import { remoteMachines } from "../../lab/diagnosis/internet.ts";
+import { isKind, RULE_KINDS } from "../../lab/diagnosis/remedy.ts";
 import type { LabFileCommand } from "../../lab/file/parse.ts";
 import type { LoadedLabFile } from "../../lab/file/run.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { settle } from "../start.ts";
-import { comparing, exposureOf } from "./exposure.ts";
+import { comparing, type Exposure, exposureOf, newlyAdmitted } from "./exposure.ts";
 import { type Candidate, overreach } from "./gate.ts";
 import { type Effects, type Examination, type Goal, type Move, stepsOf } from "./goal.ts";
 import { lossNotes, lossOf } from "./losses.ts";
@@ -78,6 +79,8 @@ export class Baseline {
       const passed = this.failing.checks.filter((one) => isRequest(one) && !broken.includes(one));
       broken = [...broken, ...this.brokenChecks(trial, passed)];
     }
+    const reopened =
+      restarted === null ? undefined : (restarted.harm ?? this.openedByReboot(trial, moves, exposure));
     const remote = client === null ? [] : remoteMachines(this.lab, stepsOf(moves), client);
     return {
       breaks: broken.map(({ machine, text }) => ({ machine, command: text })),
@@ -95,8 +98,21 @@ export class Baseline {
         ...new Set(remaining.map(({ message }) => `\`meshwire check\` still reports: ${message}.`)),
       ],
       added,
-      harm: found ?? restarted?.harm,
+      harm: found ?? reopened,
     };
+  }
+
+  /** A boot script can put a rule at another place than the plan did. `earlier` was measured before the restarts. */
+  private openedByReboot({ lab }: Trial, moves: readonly Move[], earlier: Exposure): Effects["harm"] {
+    if (!stepsOf(moves).some((one) => isKind(one, ...RULE_KINDS))) return undefined;
+    const harm = comparing(
+      this.lab,
+      lab,
+      () =>
+        newlyAdmitted(earlier, exposureOf(this.lab, lab, moves, this.goal.client)) ??
+        strangerHarm(this.lab, lab, moves),
+    );
+    return harm && `after a restart, ${harm}`;
   }
 
   /** What only the failed request or a probe set up, such as a tunnel's session, is no loss. */

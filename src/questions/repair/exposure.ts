@@ -163,6 +163,26 @@ export interface Exposure extends Required<Pick<Outcome, "opens" | "notes" | "di
 export const isOpened = ({ change, before, after }: ReachChange): boolean =>
   change === "opened" || after.some((now) => isOpen(now) && !before.some(({ port }) => port === now.port));
 
+/** Describes, as a clause, a connection that a firewall had stopped, and that only the `later` measurement finds open. */
+export function newlyAdmitted(
+  earlier: Pick<Exposure, "opens">,
+  later: Pick<Exposure, "opens">,
+): string | undefined {
+  const isKnown = ({ sources, protocol, ports }: ReachChange): boolean =>
+    earlier.opens.some(
+      (old) =>
+        old.protocol === protocol &&
+        old.sources.includes(sources[0]) &&
+        has(setsOf(old)[1], Number.parseInt(ports[0], 10)),
+    );
+  const added = later.opens.find(
+    (change) =>
+      change.before.every(({ verdict, reason }) => verdict === "rejected" || reason === "NETFILTER_DROP") &&
+      !isKnown(change),
+  );
+  return added && `it opens ${rangeText(added)}`;
+}
+
 const isExposing = (moves: readonly Move[], opens: readonly ReachChange[]): boolean =>
   moves.some(({ remedy: { effect } }) => effect === "exposes" || (effect === "removes" && opens.length > 0));
 

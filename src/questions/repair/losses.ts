@@ -42,6 +42,8 @@ export function lossOf(
   trial: Trial,
   moves: readonly Move[],
 ): string | undefined {
+  const [hazard] = moves.flatMap(({ changes = [] }) => changes.flatMap((one) => one.hazard ?? []));
+  if (hazard !== undefined) return hazard;
   const [file] = trial.replacedFiles;
   if (file !== undefined && isPlan(moves)) return `it overwrites ${file}`;
   if (!touchesCluster(moves)) return undefined;

@@ -72,6 +72,18 @@ function inItem(error: string, moves: readonly Move[], { applied }: Trial): stri
   return item === undefined ? error : `in the step "${item.title}", ${error}`;
 }
 
+export const UNTESTED_OVERLAY =
+  "The plan ends without a test of the overlay, because its pings get no answer in this lab. Send a request of your own.";
+
+/** That test would end a trial which has removed only one of several faults. */
+const withoutFinalTest = (moves: readonly Move[]): Move[] =>
+  moves.map((move) => {
+    const changes = move.changes?.filter(({ steps }) => !steps.some(({ isFinal }) => isFinal));
+    return changes === undefined || changes.length === move.changes!.length
+      ? move
+      : { ...move, changes, remedy: { ...move.remedy, steps: changes.flatMap(({ steps }) => steps) } };
+  });
+
 /** Where a branch of the search stands. */
 interface Branch<Found> {
   readonly moves: readonly Move[];
@@ -227,7 +239,8 @@ export class Search<Found extends Examination> {
 
   private run(moves: readonly Move[], mayNarrow: boolean = true): Tried<Found> | null {
     this.onTry(++this.tries, moves);
-    const completed = this.goal.complete?.(moves) ?? moves;
+    const whole = this.goal.complete?.(moves) ?? moves;
+    const completed = withoutFinalTest(whole);
     const trial = this.start(moves);
     const startNs = trial.lab.sim.now;
     const error = trial.apply(stepsOf(completed));
@@ -244,9 +257,12 @@ export class Search<Found extends Examination> {
     const narrower = mayNarrow && this.tries < this.goal.maxTries ? narrowed(candidate) : [];
     const confined = narrower.length > 0 ? this.run(narrower, false) : null;
     if (confined?.verified) return confined;
+    const isTested = trial.apply(stepsOf(whole).filter(({ isFinal }) => isFinal)) === null;
+    const ending = isTested ? { completed: whole, applied: new Map(trial.applied) } : {};
     const again = this.goal.repeat?.(trial) ?? found;
     const measured = this.baseline.measure(trial, { ...candidate, moves: completed });
-    return { ...tried, found: again, faults: again.faults, ...measured };
+    const notes = isTested ? measured.notes : [...measured.notes, UNTESTED_OVERLAY];
+    return { ...tried, ...ending, found: again, faults: again.faults, ...measured, notes };
   }
 }
 

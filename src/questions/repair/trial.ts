@@ -64,6 +64,14 @@ export const checkedCommands = ({ labFile }: LoadedLabFile): LabFileCommand[] =>
         ORCHESTRATORS.some(({ conventions }) => conventions.commands.query.test(command.text))),
   );
 
+/** Returns the line of a failed step's output that has the reason. A block or a journal ends with general advice. */
+const errorLine = ({ statements, journal }: PlanStep, text: string): string =>
+  text
+    .trim()
+    .split("\n")
+    .at((statements ?? journal) ? 0 : -1)!
+    .replace(/\.$/, "");
+
 export class Trial {
   readonly run: LabFileRun;
   /** The results of the lab file's own commands. */
@@ -122,8 +130,9 @@ export class Trial {
     if (step.binds !== undefined) this.bindings.set(step.binds, stdout.trim());
     if (status === 0) return null;
     // The error of a stand-in could repeat its secret.
-    const error = step.standIn === undefined ? text.trim().split("\n").at(-1)!.replace(/\.$/, "") : "";
-    const quoted = printed.length > QUOTED_LENGTH ? `${printed.slice(0, QUOTED_LENGTH)}...` : printed;
+    const error = step.standIn === undefined ? errorLine(step, text) : "";
+    const { line } = step;
+    const quoted = line.length > QUOTED_LENGTH ? `${line.slice(0, QUOTED_LENGTH)}...` : line;
     const what = isKind(step, "condition") ? `the test of ${step.object}` : `\`${quoted}\``;
     return `${what} failed on ${machine}${error === "" ? "" : `: ${error}`}`;
   }

@@ -19,7 +19,7 @@ test("three servers enter a tunnel with their node IPs, and the agent gets their
       peers: { n1: 10.99.0.1/24, n2: 10.99.0.2/24, n3: 10.99.0.3/24, n4: 10.99.0.4/24 } } }`,
   });
   expect(commands).toContainEqual(expect.stringMatching(/^n4\$ .*server: https:\/\/10\.99\.0\.1:6443/));
-  const afterRestarts = commands.filter((_, i) => commands[i - 1]?.endsWith("restart k3s"));
+  const afterRestarts = commands.filter((_, i) => commands[i - 1]?.endsWith("restart k3s)"));
   expect(afterRestarts).toEqual(
     ["n1", "n2", "n3"].map((name) => expect.stringContaining(`kubectl get node ${name} |`)),
   );
@@ -32,8 +32,11 @@ test("a server behind NAT joins etcd through a new tunnel, at the node IPs", () 
 
 test("a narrow link gets a new flannel.1, and pods with volumes are not replaced", () => {
   const commands = expectLastingPlan({ ...PAIR, mtu: 1400 }).join("\n");
-  expect(commands).toMatch(/n2\$ ip link del flannel\.1.*\nn2\$ systemctl restart k3s-agent/);
-  expect(commands.match(/(?<=rollout restart )\S+/g)?.sort()).toEqual(["daemonset/web", "deployment/api"]);
+  expect(commands).toMatch(/n2\$ .*ip link del flannel\.1.*\nn2\$ .*systemctl restart k3s-agent/);
+  expect(commands.match(/(?<=rollout restart )[^\s)]+/g)?.sort()).toEqual([
+    "daemonset/web",
+    "deployment/api",
+  ]);
 });
 
 test("without servers in the lab, no node gets an option of servers", () => {
@@ -54,8 +57,8 @@ test("the commands stop at a flag or a file that only the real machine has", () 
   shell(`mkdir -p /etc/systemd/system $(dirname ${path}); echo mine > ${path}`);
   shell("echo 'ExecStart=k3s agent --token swordfish --server x' > /etc/systemd/system/k3s-agent.service");
   const flags = shell(lines.find((line) => line.includes("/etc/systemd/system/k3s*"))!);
-  expect(flags).toMatchObject({ status: 1, stdout: expect.stringMatching(/--server\n$/) });
+  expect(flags).toMatchObject({ status: 1, stderr: expect.stringMatching(/--server\n/) });
   expect(flags.text).not.toContain("swordfish");
-  expect(shell(lines.find((line) => line.includes(path))!).status).not.toBe(0);
+  expect(shell(lines.findLast((line) => line.includes(path))!).status).not.toBe(0);
   expect(shell(`cat ${path}`).stdout).toBe("mine\n");
 });

@@ -7,13 +7,16 @@ import { formatIp } from "../../../src/engine/wire/ip-address.ts";
 import type { Flow, PlanStep } from "../../../src/lab/check/deployment.ts";
 import { forwardAdmission } from "../../../src/lab/diagnosis/new-nat-rule.ts";
 import { ipLink, sysctl } from "../../../src/lab/diagnosis/remedy.ts";
+import { insertion } from "../../../src/lab/diagnosis/rule-edits.ts";
 import { LabFileRun, loadLabFile } from "../../../src/lab/file/run.ts";
+import { everyRule } from "../../../src/lab/search/rules.ts";
 import { holderOf } from "../../../src/questions/plan/forwards.ts";
 import { onlyFrom } from "../../../src/questions/plan/host-rules.ts";
 import { lastingChanges } from "../../../src/questions/plan/lasting.ts";
 import { positionsOf } from "../../../src/questions/plan/sites.ts";
 import { pingTest, vpnChange } from "../../../src/questions/plan/wg-quick.ts";
 import { designVpn } from "../../../src/questions/plan/wireguard.ts";
+import { newlyAdmitted } from "../../../src/questions/repair/exposure.ts";
 import { UNRECORDED } from "../../../src/questions/start.ts";
 
 /** Two homes and a public server. `west` is the key `nat` of one router. */
@@ -143,4 +146,50 @@ test("a host whose forward chain is nftables' gets its rule there", () => {
     forwardAdmission(live.lab, name, { kind: "translated" }).map(({ line }) => line);
   expect(linesOn("gw1")).toEqual(["nft insert rule inet f pass 'ct status dnat accept'"]);
   expect(linesOn("vps")).toEqual(["iptables -I FORWARD -m conntrack --ctstate DNAT -j ACCEPT"]);
+});
+
+test.each([
+  [
+    "iptables -A INPUT -s 10.1.0.66 -j DROP; iptables -A INPUT -p tcp -j DROP",
+    "iptables -I INPUT -s 10.1.0.67 -j DROP",
+    "iptables -S INPUT | sed 1d",
+  ],
+  [
+    "nft 'add table ip t; add chain ip t c; add rule ip t c ip saddr 10.1.0.66 drop; add rule ip t c tcp dport 1-99 drop'",
+    "nft insert rule ip t c ip saddr 10.1.0.67 drop",
+    "nft list chain ip t c",
+  ],
+])("at boot, an exception goes right before its rule: %s", (rules, earlier, listing) => {
+  const { live } = start("nat: home", `n1$ ${rules}`);
+  const [{ atBoot }] = insertion(
+    everyRule(live.lab.machine("n1").hostNs)[1],
+    { protocol: "tcp", port: ["dport", 80] },
+    "ACCEPT",
+  );
+  for (const line of [earlier, ...atBoot!]) live.shell("n1", line);
+  expect(
+    live
+      .shell("n1", listing)
+      .stdout.toLowerCase()
+      .match(/drop|accept/g),
+  ).toEqual(["drop", "drop", "accept", "drop"]);
+});
+
+test.each([
+  ["10.1.0.66", "NETFILTER_DROP", "it opens 80/tcp of 10.2.0.1 from 10.1.0.66"],
+  ["10.1.0.66", "IP_NOROUTE", undefined],
+  ["10.1.0.99", "NETFILTER_DROP", undefined],
+])("a reboot admits %s, which met %s before", (source, reason, harm) => {
+  const opening = (from: string) => ({
+    opens: [
+      {
+        protocol: "tcp",
+        sources: [from],
+        destinations: ["10.2.0.1"],
+        ports: ["80"],
+        before: [{ verdict: "dropped", reason }],
+      },
+    ] as never,
+  });
+  expect(newlyAdmitted(opening("10.1.0.99"), opening(source))).toBe(harm);
 });

@@ -75,7 +75,7 @@ test("a public server becomes the hub, and the answer fits one screen", () => {
   const output = { ...colours(false), out: (part: string) => (text += part), err() {} };
   CHECK.print!(answer, output, {}, subjectOfSource(source));
   expect(text).toMatch(/vps\s+is\s+the\s+hub/);
-  expect(text.split("\n").length).toBeLessThanOrEqual(50);
+  expect(text.split("\n").length).toBeLessThanOrEqual(46);
   expect(text.split("\n").filter(({ length }) => length > 80)).toEqual([]);
 });
 
@@ -87,7 +87,9 @@ test("a plan that moves the first manager keeps the others, and their labels", (
       "-q manager\n<token>\nn3$ docker swarm join --token <token> 10.1.0.10\nn1$ docker node update --label-add db=1 n3\n",
     );
   const { plan } = checkSource(source);
-  expect(plan!.commands.map(({ command }) => command)).toContain("docker node update --label-add db=1 n3");
+  expect(plan!.commands.map(({ command }) => command).join()).toContain(
+    "docker node update --label-add db=1 n3",
+  );
   expect(failedRequest({ ...PAIR, nodes: ["n1", "n2", "n3"] }, withPlan(source, plan!.commands))).toBeNull();
 });
 
@@ -138,7 +140,7 @@ n1$ docker service create -d --name web --network app --mode global -p 80:80 who
 `);
   expect(plan!.commands).toContainEqual({
     machine: "n2",
-    command: "docker network connect --alias db --ip 10.50.0.100 app solo",
+    command: expect.stringContaining("docker network connect --alias db --ip 10.50.0.100 app solo"),
   });
 });
 
@@ -212,7 +214,10 @@ test("a standalone container on a node that joins again is connected again", () 
       "n1$ docker network create -d overlay --attachable app\nn2$ docker run -d --name solo --network app whoami\n$&",
     );
   const { commands } = checkSource(source).plan!;
-  expect(commands).toContainEqual({ machine: "n2", command: "docker network connect app solo" });
+  expect(commands).toContainEqual({
+    machine: "n2",
+    command: expect.stringContaining("docker network connect app solo"),
+  });
 });
 
 test("a node that has yet to join becomes the entrance", () => {

@@ -103,6 +103,7 @@ n1$ docker service create -d --name web --constraint node.id==$(docker node insp
       "n1$ docker service create -d --name db --replicas 2 --mount 'source=db{{.Task.Slot}},target=/d' whoami";
     const deployment = swarm(lines).deployment()!;
     expect(deployment.refusal!(onNew(deployment))).toContain("each task of db has a volume of its own");
+    expect(deployment.safeguards!([deployment.restart(["n2"])])[0].hazard).toContain("it restarts db");
   });
 });
 
@@ -173,32 +174,25 @@ ${create("held", `${options} whoami`)}`).deployment()!;
     expect(deployment.safeguards!(changes).map(({ disruption }) => disruption)).toEqual([
       "may start tasks of eager away from their data in up",
     ]);
+    expect(deployment.safeguards!(changes)[0].hazard).toBeUndefined();
     expect(changes[0].disruption).toContain("on the default bridge, which is not internal");
   });
-});
-
-test("each step with a join says that a timeout does not end the plan", () => {
-  const deployment = swarm("").deployment()!;
-  const joins = [onNew(deployment), otherPort(deployment)]
-    .flatMap((layout) => deployment.move(layout, () => true))
-    .filter(({ steps }) => steps.some(({ line }) => line.startsWith("docker swarm join ")));
-  expect(joins.map(({ note }) => note?.includes("reports a timeout, go on"))).toEqual([
-    true,
-    true,
-    true,
-    true,
-  ]);
 });
 
 test("a fix for one of several networks names the others, and a wait that fails names its object", () => {
   const trial = swarm("n1$ docker network create -d overlay back");
   const [{ remainder }] = recreateOverlay(trial.lab, 4096, { mtu: 1280 });
   expect(remainder).toBe("This replaces only ingress. The fault stays until back has that MTU too.");
-  expect(trial.apply(waitUntil("n1", "back", "false", 2))).toBe("the test of back failed on n1");
+  expect(trial.apply(waitUntil("n1", "back", { line: "false", failure: "It stays." }, 2))).toBe(
+    "the test of back failed on n1: It stays",
+  );
 });
 
 test("a heading names each restart once", () => {
   expect(disruptionText(["restarts k3s on a1, b1", "restarts k3s on a1"])).toBe("It restarts k3s on a1, b1.");
+  expect(disruptionText(["restarts the tasks on a1", "restarts the tasks on b1, b2"])).toBe(
+    "It restarts the tasks on a1, b1, b2.",
+  );
 });
 
 describe("a new swarm", () => {
@@ -209,8 +203,7 @@ describe("a new swarm", () => {
     );
     const changes = trial.deployment()!.move(otherPort(trial.deployment()!), () => true);
     expect(lossesAfter(trial, () => changes)).toEqual(changes.flatMap(({ loses = [] }) => loses));
-    expect(sh(trial, "ls /var/lib/docker/swarm-backup/swarm")).toContain("raft");
-    expect(trial.apply(changes[0].steps)).toContain("File exists");
+    expect(sh(trial, "ls /var/lib/docker/swarm-backup.*/swarm")).toContain("raft");
   });
 
   test.each([

@@ -53,6 +53,17 @@ test("the library has no plan for a fault that the lab file lacks", () => {
   });
 });
 
+test.each([
+  ["n2", "iptables -F INPUT; iptables -A OUTPUT -p udp --dport 4789 -j DROP"],
+  ["n1", "docker node update --label-add ssd=1 n2"],
+])("the library has no plan once a program has run on %s: %s", (machine, line) => {
+  const lab = createLab({
+    source: routedSwarm(PRIVATE, ["n2$ iptables -A INPUT -p udp --dport 4789 -j DROP"]),
+  });
+  lab.shell(machine, line);
+  expect(lab.check().plan.advice).toContain("Add your commands");
+});
+
 describe("dumps", () => {
   function checkDumps(lines: readonly string[]) {
     const lab = createLab({ source: routedSwarm(PRIVATE, lines) });

@@ -33,12 +33,12 @@ export function versionOf(executable: string | null): string {
   return commit.status === 0 ? `${version} (${commit.stdout.trim()})` : version;
 }
 
-/** Returns the JSON of `meshwire check`. Throws UsageError if it writes none. */
-export function checkLab(executable: string | null, lab: string): string {
+/** Returns the JSON of `meshwire check`, which gets `options` too. Throws UsageError if it writes none. */
+export function checkLab(executable: string | null, lab: string, options: readonly string[]): string {
   const directory = mkdtempSync(join(tmpdir(), "meshwire-rig-"));
   try {
     const file = join(directory, "check.json");
-    const { stderr } = meshwire(executable, ["check", lab, "--json", file]);
+    const { stderr } = meshwire(executable, ["check", lab, "--json", file, ...options]);
     if (!existsSync(file)) throw new UsageError(`\`meshwire check\` gave no answer: ${stderr.trim()}`, 2);
     return readFileSync(file, "utf8");
   } finally {

@@ -5,6 +5,7 @@ import { formatIp4 } from "../../../src/engine/wire/address.ts";
 import { ScenarioError, UsageError } from "../../../src/util/errors.ts";
 import { checkLab, parseAnswer, versionOf, withRealIds } from "./answer.ts";
 import { linesOf } from "./machines.ts";
+import { manualSteps } from "./operator.ts";
 import { RealMachines } from "./real-machines.ts";
 import { type Observer, Rehearsal } from "./rehearsal.ts";
 import { loadSwarmLab, requireSupport, type SwarmLab } from "./swarm-lab.ts";
@@ -21,6 +22,7 @@ interface Options {
   readonly lab: string;
   readonly meshwire: string | null;
   readonly answer: string | null;
+  readonly script: string | null;
   readonly transcript: string | null;
   readonly until: PhaseName | null;
   readonly keep: boolean;
@@ -58,13 +60,16 @@ function withHubs(lab: SwarmLab, plan: readonly Command[], entrances: readonly E
 async function tryPlan(options: Options): Promise<boolean> {
   const lab = loadSwarmLab(options.lab);
   requireSupport(lab, []);
-  const {
-    status,
-    commands,
-    entrances: present,
-  } = parseAnswer(
-    options.answer === null ? checkLab(options.meshwire, options.lab) : readFileSync(options.answer, "utf8"),
-  );
+  const scripting = options.script === null ? [] : ["--script", options.script];
+  const json =
+    options.answer === null
+      ? checkLab(options.meshwire, options.lab, scripting)
+      : readFileSync(options.answer, "utf8");
+  const { status, commands, entrances: present } = parseAnswer(json);
+  const scripted =
+    options.script === null || status !== "verified"
+      ? undefined
+      : { script: readFileSync(options.script, "utf8"), manual: manualSteps(JSON.parse(json).plan.steps) };
   const meshwire = options.answer === null ? versionOf(options.meshwire) : null;
   const plan = withRealIds(options.meshwire, options.lab, commands);
   requireSupport(lab, plan);
@@ -82,10 +87,17 @@ async function tryPlan(options: Options): Promise<boolean> {
     await machines.build();
     const system = (await machines.query(lab.nodes[0], SYSTEM)).stdout.trim();
     const phases = await new Rehearsal(machines, lab, entrances, PRINTER).run(
-      plan,
+      scripted ?? plan,
       options.until ?? undefined,
     );
-    const transcript: Transcript = { format: TRANSCRIPT_FORMAT, meshwire, system, entrances, phases };
+    const transcript: Transcript = {
+      format: TRANSCRIPT_FORMAT,
+      meshwire,
+      system,
+      entrances,
+      ...(scripted && { scripted }),
+      phases,
+    };
     if (options.transcript !== null)
       writeFileSync(options.transcript, `${JSON.stringify(transcript, null, 2)}\n`);
     return passes(phases.at(-1)!);

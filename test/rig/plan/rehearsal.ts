@@ -5,6 +5,7 @@ import { fillWildcards, matchLines } from "../../../src/lab/file/expectation.ts"
 import { type Cluster, progressOf, readCluster } from "./cluster.ts";
 import { type Contents, containersOf, contentsOf, fillVolumes, lossesOf } from "./contents.ts";
 import { linesOf, type Machines, poll, type Result } from "./machines.ts";
+import { Operator, type ScriptedPlan } from "./operator.ts";
 import { Requests } from "./requests.ts";
 import type { SwarmLab } from "./swarm-lab.ts";
 import {
@@ -24,6 +25,9 @@ const PATIENCE_S = { before: 15, after: 150 };
 const KEPT_CHARACTERS = 1500;
 /** With the default of 5 s, a busy host makes nodes miss their heartbeats. */
 const SLOW_HEARTBEAT = "docker swarm update --dispatcher-heartbeat 15s";
+
+/** The worst moments for an interruption. */
+const DESTRUCTIVE = /^docker swarm leave|docker network rm ingress/m;
 
 export interface Observer {
   typed(command: Typed): void;
@@ -61,10 +65,10 @@ export class Rehearsal {
   }
 
   /** Runs the phases up to `last`, or up to the first that fails after the plan has started. */
-  async run(plan: readonly Command[], last: PhaseName = "reboot"): Promise<Phase[]> {
+  async run(plan: readonly Command[] | ScriptedPlan, last: PhaseName = "reboot"): Promise<Phase[]> {
     const actions: [PhaseName, () => Promise<void>][] = [
       ["before", () => this.typeLab()],
-      ["plan", () => this.typePlan(plan)],
+      ["plan", () => ("script" in plan ? this.runScript(plan) : this.typePlan(plan))],
       ["restart", () => this.restartManagers()],
       ["reboot", () => this.reboot()],
     ];
@@ -114,6 +118,39 @@ export class Rehearsal {
   /** Stops at a command that fails, as an operator would. */
   private async typePlan(plan: readonly Command[]): Promise<void> {
     for (const command of plan) if ((await this.type(command)).status !== 0) return;
+  }
+
+  /** Runs a script on a cluster that differs, then with a connection that breaks, and then to its end. */
+  private async runScript(plan: ScriptedPlan): Promise<void> {
+    const operator = new Operator(this.machines, plan);
+    const run = async (purpose: string, expected: RegExp): Promise<void> => {
+      const start = this.machines.now();
+      const { status, text } = await operator.run();
+      const seconds = Math.round(this.machines.now() - start);
+      this.typed.push({
+        machine: "operator",
+        command: purpose,
+        status: Number(!expected.test(`${text}[${status}]`)),
+        text,
+        seconds,
+      });
+      this.observer?.typed(this.typed.at(-1)!);
+    };
+    const [machine] = this.hosts("manager");
+    if (plan.script.includes("Compare the cluster")) {
+      await this.type({ machine, command: "docker service create -d --name stranger --replicas 0 whoami" });
+      await run(
+        "the script stops at a service that the lab lacks",
+        /^(?!.*\[2\/).*Only the cluster has the replicated service stranger.*\[1\]$/s,
+      );
+      await this.type({ machine, command: "docker service rm stranger" });
+    }
+    if (DESTRUCTIVE.test(plan.script)) {
+      operator.afterCall = (_, commands) => DESTRUCTIVE.test(commands);
+      await run("the script stops when its connection breaks", /Connection closed.*\[1\]$/s);
+      operator.afterCall = () => false;
+    }
+    await run("the script runs to its end", /\[0\]$/);
   }
 
   private hosts(role: string): string[] {

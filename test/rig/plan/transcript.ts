@@ -1,5 +1,7 @@
 /** The record of one run of a plan, as `lab plan --transcript` writes it. */
 
+import type { ScriptedPlan } from "./operator.ts";
+
 export const TRANSCRIPT_FORMAT = 1;
 
 export interface Command {
@@ -51,6 +53,8 @@ export interface Transcript {
   /** The releases of Docker and Linux on the nodes. */
   readonly system: string;
   readonly entrances: readonly Entrance[];
+  /** Present if the plan ran as a script. The phase `plan` then lists the runs of that script. */
+  readonly scripted?: ScriptedPlan;
   /** The run ends with the first phase that fails, except `before`. */
   readonly phases: readonly Phase[];
 }

@@ -11,10 +11,14 @@ import { kindsOf } from "./step-kinds.ts";
 import { RECORDINGS } from "./transcripts.ts";
 
 const SUCCESSES = RECORDINGS.filter(({ transcript: { phases } }) => passes(phases.at(-1)!));
+const SCRIPTED = SUCCESSES.flatMap(({ transcript }) => [
+  ...(transcript.scripted?.script ?? "").matchAll(/<<'END'\n(.*?)\nEND\n/gs),
+]).flatMap(([, command]) => kindsOf({ machine: "", command }));
 const PROVEN = new Set(
   SUCCESSES.flatMap(({ transcript }) => transcript.phases)
     .filter(({ name }) => name !== "before")
-    .flatMap(({ commands }) => commands.flatMap(kindsOf)),
+    .flatMap(({ commands }) => commands.filter(({ machine }) => machine !== "operator").flatMap(kindsOf))
+    .concat(SCRIPTED),
 );
 
 const LABS = [

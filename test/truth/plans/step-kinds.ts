@@ -1,11 +1,13 @@
 /** Names the kinds of step in a command of a plan, such as `docker node demote` or `iptables -t nat -j DNAT`. */
 
 /** The words that only lead to the next command. */
-const PREFIX = /^(?:(?:until|while|if|then|else|do|!|xargs(?: -r)?|timeout \d+|\w+=\S*)(?: |$))+/;
-/** These act the same on every machine, and change neither the network nor the cluster. */
-const PLAIN = new Set(
-  "[ awk cat command done echo exit fi for grep mkdir printf set sleep test umask yes".split(" "),
-);
+const PREFIX =
+  /^(?:(?:until|while|if|then|else|do|!|\{|xargs(?: -r)?(?: -n 1)?|timeout \d+|\w+=\S*)(?: |$))+/;
+/** The other programs act the same on every machine, and change neither the network nor the cluster. */
+const EXAMINED =
+  /^(arping|bash|bridge|conntrack|cp|docker|firewall-cmd|ip|ip6?tables\S*|ipvsadm|kubectl|modprobe|nft|nsenter|ping|sysctl|systemctl|tc|ufw|wg)$/;
+/** Only a plan for a new swarm has these listings. If one fails, the plan stops before its first change. */
+const LISTINGS = /^docker (secret|config) ls$/;
 /** The options that give these commands of Docker another effect. */
 const DECISIVE: Readonly<Record<string, RegExp>> = {
   "docker service update": /^--/,
@@ -32,7 +34,7 @@ const simpleCommands = (line: string): string[][] =>
     .replace(/\)"[^;&|()]*/g, ")")
     .split(/[;&|()\n]/)
     .map((part) => part.trim().replace(/\s+/g, " ").replace(PREFIX, "").split(" "))
-    .filter(([program]) => program !== "" && !PLAIN.has(program));
+    .filter(([program]) => EXAMINED.test(program));
 
 function kindsOfWords(words: readonly string[]): string[] {
   const [program] = words;
@@ -48,7 +50,10 @@ function kindsOfWords(words: readonly string[]): string[] {
 }
 
 export function kindsOf({ machine, command }: { machine: string; command: string }): string[] {
-  if (machine !== "lab") return simpleCommands(command).flatMap(kindsOfWords);
+  if (machine !== "lab")
+    return simpleCommands(command)
+      .flatMap(kindsOfWords)
+      .filter((kind) => !LISTINGS.test(kind));
   const [verb] = command.split(" ");
   return verb === "set"
     ? [...command.matchAll(/ ([\w-]+)=/g)].map(([, key]) => `lab set ${key}`)

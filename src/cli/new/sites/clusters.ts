@@ -1,8 +1,8 @@
 /** The parts of a lab of several sites that depend on its orchestrator. */
 
 import type { PlanStep } from "../../../lab/check/deployment.ts";
-import { step, waitUntil } from "../../../lab/diagnosis/remedy.ts";
-import { allOf, newFile, printLines } from "../../../lab/diagnosis/shell-line.ts";
+import { step } from "../../../lab/diagnosis/remedy.ts";
+import { allOf, newFile, polled, printLines } from "../../../lab/diagnosis/shell-line.ts";
 import { commandText } from "../../../questions/cause-text.ts";
 import type { Port } from "../../../questions/plan/flows.ts";
 import { VPN_DEVICE } from "../../../questions/plan/wg-quick.ts";
@@ -61,9 +61,14 @@ function swarmBody(design: Design): string {
   const at = `${manager.name}$`;
   const ingress = [
     ...stepLines([
-      ...waitUntil(manager.name, "ingress", "docker network inspect ingress >/dev/null 2>&1"),
+      ...step("condition", manager.name, "ingress", polled("docker network inspect ingress >/dev/null 2>&1")),
       ...step("workload", manager.name, "ingress", "echo y | docker network rm ingress >/dev/null"),
-      ...waitUntil(manager.name, "ingress", "! docker network inspect ingress >/dev/null 2>&1"),
+      ...step(
+        "condition",
+        manager.name,
+        "ingress",
+        polled("! docker network inspect ingress >/dev/null 2>&1"),
+      ),
     ]),
     `${at} docker network create -d overlay --ingress \\`,
     `    --opt com.docker.network.driver.mtu=${mtu} ingress >/dev/null`,

@@ -3,6 +3,7 @@
 import { VXLAN_ID_LIST } from "../../../swarm/api/network-extras.ts";
 import type { NetworkObject, ServiceObject } from "../../../swarm/api/objects.ts";
 import { TASK_LABEL } from "../../../swarm/dockerd/container/task-container.ts";
+import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import type { Lab } from "../../lab.ts";
 import { type DataPlace, dataPlaces, isPinned, namesNode } from "../local-data.ts";
 import { containersOn, MTU_OPTION, type SwarmState } from "../state.ts";
@@ -55,7 +56,9 @@ function serviceSettings(swarm: SwarmState, service: ServiceObject): unknown[] {
   const maxReplicasPerNode = dataPlaces(swarm, service).length > 1 ? 0 : spec.task.maxReplicasPerNode;
   // `docker service update` sorts the mounts.
   const mounts = spec.task.mounts?.toSorted((a, b) => (a.target < b.target ? -1 : 1));
-  return [{ ...spec, ports, task: { ...spec.task, constraints, maxReplicasPerNode, mounts } }];
+  return [
+    { ...spec, ports, task: { ...spec.task, constraints, maxReplicasPerNode, mounts, forceUpdate: 0 } },
+  ];
 }
 
 const placeKey = ({ spec }: ServiceObject, { hostname, sources }: DataPlace): string =>
@@ -74,6 +77,21 @@ function standaloneContainers(lab: Lab): Entry[] {
       }),
   );
 }
+
+const hostsKey = ({ spec }: ServiceObject): string => `the set of nodes with a volume of ${spec.name}`;
+
+/** A task that has run elsewhere for a moment leaves an empty volume there. */
+const volumeHosts = (lab: Lab, swarm: SwarmState): Entry[] =>
+  [...swarm.replica.services.values()].flatMap((service): Entry[] => {
+    const places = dataPlaces(swarm, service);
+    const hosts = [...lab.machines.values()].filter((machine) =>
+      places.some(
+        ({ hostname, sources }) =>
+          hostname === machine.hostname || sources.some((name) => dockerdOf(machine)?.volumes.find(name)),
+      ),
+    );
+    return places.length === 0 ? [] : [[hostsKey(service), hosts.map(({ name }) => name).join()]];
+  });
 
 export function contentsOf(lab: Lab, swarm: SwarmState): Map<string, string> {
   const { cluster, nodes, networks, services, secrets, configs } = swarm.replica;
@@ -108,10 +126,14 @@ export function contentsOf(lab: Lab, swarm: SwarmState): Map<string, string> {
     ]),
     ...taskData(lab, swarm).map(({ key, identity }): Entry => [key, identity]),
     ...standaloneContainers(lab),
+    ...volumeHosts(lab, swarm),
   ]);
 }
 
 export const unpinnedPlaces = (swarm: SwarmState): string[] =>
   [...swarm.replica.services.values()]
     .filter((service) => !isPinned(swarm, service))
-    .flatMap((service) => dataPlaces(swarm, service).map((place) => placeKey(service, place)));
+    .flatMap((service) => [
+      hostsKey(service),
+      ...dataPlaces(swarm, service).map((place) => placeKey(service, place)),
+    ]);

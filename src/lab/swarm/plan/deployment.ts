@@ -11,14 +11,16 @@ import type {
   Flow,
   Layout,
   Member,
+  OverlayEnds,
   PastCommand,
   Transport,
 } from "../../check/deployment.ts";
+import type { Premises } from "../../check/facts.ts";
 import { type Step, step } from "../../diagnosis/remedy.ts";
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
-import { canBeHeld, dataPlaces, pinSteps } from "../local-data.ts";
+import { canBeHeld, dataPlaces, isSingleTask, pinSteps } from "../local-data.ts";
 import { outerMtuOf, recreation } from "../recreate-overlay.ts";
 import { MTU_OPTION, restartEffect, restartStep, type SwarmState, swarmStateOf } from "../state.ts";
 import { contentsOf, unpinnedPlaces } from "./contents.ts";
@@ -26,7 +28,8 @@ import { membersOf, stoppedJoins } from "./members.ts";
 import { Move } from "./move.ts";
 import { creationsOf, newSwarm, newSwarmObstacle } from "./new-swarm.ts";
 import { awaitLeader, awaitReady, namesOf } from "./node-steps.ts";
-import { safeguards, taskData, VOLUME_NOTE } from "./task-data.ts";
+import { premisesOf } from "./premises.ts";
+import { safeguards, taskData } from "./task-data.ts";
 
 /** The data path ports of a new swarm. Docker accepts 1024 to 49151. */
 const OTHER_PORTS = [7789, 24789];
@@ -82,18 +85,17 @@ function fitNetworks(
       title: `Take all services and containers off ${names}`,
       steps: [...ready, ...detach],
       disruption,
-      note: VOLUME_NOTE,
+
       unproven,
     },
     {
-      title: `Create the network${networks.length > 1 ? "s" : ""} ${names} again with ${MTU_OPTION}=${mtu}`,
+      title: `Create ${names} again with ${MTU_OPTION}=${mtu}`,
       steps: replace,
       note: networks.flatMap((network) => stackAdvice(network, mtu)).join(" ") || undefined,
     },
     {
       title: "Attach them again",
       steps: attach,
-      note: "Afterwards, `docker service ls` shows all replicas.",
     },
   ];
   return attach.length === 0 ? [{ ...changes[1], steps: [...ready, ...detach, ...replace] }] : changes;
@@ -117,7 +119,7 @@ function pinTasks(lab: Lab, swarm: SwarmState, absent: readonly Member[]): Chang
     const steps = pinSteps(swarm, service, newcomers);
     if (steps.length === 0) return [];
     const places = dataPlaces(swarm, service);
-    const nodes = shortList(places.map(({ hostname }) => hostname));
+    const nodes = isSingleTask(places) ? "its node" : shortList(places.map(({ hostname }) => hostname));
     const stack = service.spec.labels.get(NAMESPACE_LABEL);
     const advice = stack === undefined ? "" : ` Add it to the file of the stack ${stack}.`;
     const data = canBeHeld(swarm, service)
@@ -126,7 +128,7 @@ function pinTasks(lab: Lab, swarm: SwarmState, absent: readonly Member[]): Chang
     return {
       title: `Keep the service ${service.spec.name} on ${nodes} from now on, ${data}`,
       steps,
-      note: `Check the node first with \`docker service ps ${service.spec.name}\`. The plan does not remove this constraint, because without it any restart can move a task away from its data.${advice}`,
+      note: `The plan does not remove this constraint, because without it any restart can move a task away from its data.${advice}`,
     };
   });
 }
@@ -172,6 +174,10 @@ class SwarmDeployment implements Deployment {
 
   contents(): ReadonlyMap<string, string> {
     return contentsOf(this.lab, this.swarm);
+  }
+
+  premises(changes: readonly Change[]): Premises {
+    return { ...premisesOf(this.lab, this.swarm, this.members, changes), isLate: !this.hasLeader };
   }
 
   unpinned(): string[] {
@@ -256,6 +262,18 @@ class SwarmDeployment implements Deployment {
   private moveTo(layout: Layout): Move {
     return new Move(this.lab, this.swarm, this.members, layout);
   }
+}
+
+/** Every overlay takes the path of `ingress`, unless IPsec encrypts it. The load balancers' namespaces have no firewall. */
+export function overlayEnds(lab: Lab): OverlayEnds {
+  const directory = "/var/run/docker/netns";
+  const networks = [...(swarmStateOf(lab)?.replica.networks.values() ?? [])];
+  const isAlike = networks.some(({ ingress }) => ingress) && !networks.some(isEncrypted);
+  return {
+    networks: isAlike ? "ingress_sbox" : `ingress_sbox ${directory}/lb_*`,
+    enter: `nsenter --net=${directory}/\${net##*/} `,
+    device: "eth0",
+  };
 }
 
 /** Returns null if no manager runs, as in dumps. */

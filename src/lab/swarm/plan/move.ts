@@ -1,5 +1,5 @@
 /**
- * Gives swarm nodes other addresses, which Docker allows only by joining again. `--force-new-cluster` is no way to do that,
+ * Gives swarm nodes other addresses, which Docker allows only by joining again.`--force-new-cluster` is no way to do that,
  * because it keeps the manager's address in Raft. So managers join again one at a time, and a worker stands in for the only one.
  */
 
@@ -16,10 +16,15 @@ import { dataPlaces } from "../local-data.ts";
 import type { SwarmState } from "../state.ts";
 import { type Detour, detourSteps } from "./detours.ts";
 import { raftAddressOf, recordsOf } from "./members.ts";
-import { awaitLeader, awaitReady, connects, JOIN_TIMEOUT_NOTE, NodeSteps, namesOf } from "./node-steps.ts";
-import { VOLUME_NOTE } from "./task-data.ts";
-
-const JOIN_NOTE = `A node that joins again keeps only the labels that these commands add. ${VOLUME_NOTE} ${JOIN_TIMEOUT_NOTE}`;
+import {
+  awaitLeader,
+  awaitReady,
+  BACKUP_NOTE,
+  connects,
+  NodeSteps,
+  namesOf,
+  raftBackup,
+} from "./node-steps.ts";
 
 const managementFlow = (from: Member, to: Member, address: number): Flow => ({
   from: from.name,
@@ -190,14 +195,19 @@ export class Move {
     ];
     const movesManager = seated.some((node) => this.nodes.includes(node));
     const quorum = movesManager ? awaitReady(lab, lead.name, seated, "manager") : awaitLeader(lead.name);
-    const test = `that the nodes reach the manager${seated.length > 1 ? "s" : ""}`;
+    const test = `that the nodes reach the manager${seated.length > 1 ? "s" : ""}${movesManager ? ", and save the Raft state" : ""}`;
     return {
       title:
         detours.length === 0
           ? `Test ${test}`
-          : `Redirect the old management address for now, and test ${test}`,
-      steps: [...detourSteps(detours, "-I"), ...tests, ...(seated.length > 1 ? quorum : [])],
-      note: "If a command fails, do not go on: no node has left the swarm yet.",
+          : `Redirect the old management address for now, ${movesManager ? "" : "and "}test ${test}`,
+      steps: [
+        ...detourSteps(detours, "-I"),
+        ...tests,
+        ...(seated.length > 1 ? quorum : []),
+        ...(movesManager ? [raftBackup(lead.name)] : []),
+      ],
+      note: movesManager ? BACKUP_NOTE : undefined,
     };
   }
 
@@ -229,11 +239,11 @@ export class Move {
     return {
       title: `Join ${node.name} as a second manager, which keeps the swarm's state while ${lead.name} leaves`,
       steps: [
-        ...steps.remove(node, lead),
+        ...steps.remove(node, lead, "manager"),
         ...steps.join(node, lead, "manager", "pause"),
         ...awaitReady(lab, node.name, [lead, node], "manager"),
       ],
-      note: `Do not restart Docker on ${lead.name} or ${node.name} until ${node.name} is a worker again. ${JOIN_TIMEOUT_NOTE}`,
+      note: `Do not restart Docker on ${lead.name} or ${node.name} until ${node.name} is a worker again.`,
     };
   }
 
@@ -247,13 +257,12 @@ export class Move {
       steps: [
         ...(node === this.lead ? connects(node.name, steps.addressOf(via)) : []),
         ...(isNew ? [] : steps.demote(node, via)),
-        ...steps.remove(node, via),
+        ...steps.remove(node, via, "manager"),
         ...detourSteps(own, "-D"),
         ...steps.join(node, via, "manager"),
         ...awaitReady(lab, node.name, [node, via], "manager"),
         ...steps.relabel(node, via),
       ],
-      note: JOIN_NOTE,
     };
   }
 
@@ -271,11 +280,13 @@ export class Move {
       disruption: running.length === 0 ? undefined : `restarts the tasks on ${namesOf(running)}`,
       steps: [
         ...(standIn === undefined ? [] : steps.demote(standIn, lead)),
-        ...workers.flatMap((node) => [...steps.remove(node, lead), ...steps.join(node, lead, "worker")]),
+        ...workers.flatMap((node) => [
+          ...steps.remove(node, lead, "worker"),
+          ...steps.join(node, lead, "worker"),
+        ]),
         ...awaitReady(lab, lead.name, workers),
         ...workers.flatMap((node) => steps.relabel(node, lead)),
       ],
-      note: `${JOIN_NOTE} Afterwards, \`docker service ls\` shows all replicas.`,
     };
     return [change];
   }

@@ -3,18 +3,18 @@
 import { SEC } from "../../../engine/sim/sim.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import type { ClusterObject } from "../../../swarm/api/objects.ts";
-import { STATE_DIR } from "../../../swarm/dockerd/state-dir/disk.ts";
 import { DEFAULT_SETTINGS } from "../../../swarm/manager/cluster-object.ts";
 import type { Change, Layout, Member, PastCommand } from "../../check/deployment.ts";
-import { type Step, step } from "../../diagnosis/remedy.ts";
-import { allOf, command, outputOf } from "../../diagnosis/shell-line.ts";
+import { run, type Step, step, withTests } from "../../diagnosis/remedy.ts";
+import { printed } from "../../diagnosis/shell-line.ts";
 import type { Lab } from "../../lab.ts";
 import { isPinned } from "../local-data.ts";
 import type { SwarmState } from "../state.ts";
 import { SWARM_ITSELF } from "./contents.ts";
-import { awaitReady, connects, docker, JOIN_TIMEOUT_NOTE, NodeSteps } from "./node-steps.ts";
+import { awaitReady, BACKUP_NOTE, connects, docker, isInSwarm, NodeSteps, raftBackup } from "./node-steps.ts";
 
-const BACKUP = "/var/lib/docker/swarm-backup";
+const SAVED = "saved";
+const IS_SAVED = printed(SAVED, SAVED, "The manager has not saved the state of the swarm.");
 
 const CHANGES_OBJECTS =
   /\bdocker\s+(network|service|config|stack)\s+(create|update|scale|deploy|up|rollback|rm|remove|down)\b/;
@@ -82,28 +82,26 @@ export function newSwarm(
   const { port } = layout.transport;
   const steps = new NodeSteps(lab, swarm, layout);
   const backup: Change = {
-    title: `Save the swarm's state in ${BACKUP}, and test that it has no secrets and that the nodes reach ${lead.name}`,
+    title: `Test that the nodes reach ${lead.name}, and save the Raft state`,
     steps: [
-      ...step(
-        "file",
-        lead.name,
-        BACKUP,
-        allOf(command("mkdir", "-m", 700, BACKUP), command("cp", "-a", STATE_DIR, BACKUP)),
-      ),
-      ...step("condition", lead.name, "secrets", command("test", "-z", outputOf("docker secret ls -q"))),
       ...(steps.isDeaf(lead) ? [] : others.flatMap(({ name }) => connects(name, steps.addressOf(lead)))),
+      raftBackup(lead.name),
     ],
-    note: "If a command fails, do not go on: no node has left the swarm yet.",
+    note: BACKUP_NOTE,
   };
   const flags = [...steps.initFlags(lead), "--data-path-port", port, ...clusterFlags(swarm.replica.cluster!)];
   const cluster: Change = {
     title: `Create the swarm again with the data path port ${port}, and join all nodes`,
     disruption: "deletes all services, networks and configs, and creates only those of the lab again",
     loses: [SWARM_ITSELF],
-    note: JOIN_TIMEOUT_NOTE,
+
     steps: [
-      ...members.toReversed().flatMap((node) => steps.leave(node, ...(node.isManager ? ["--force"] : []))),
-      ...docker(lead.name, "swarm", "init", ...flags),
+      // The other nodes leave only once the manager has come this far.
+      { ...run("condition", lead.name, "the backup", "echo", SAVED)[0], binds: SAVED },
+      ...members
+        .toReversed()
+        .flatMap((node) => steps.leave(node, IS_SAVED, ...(node.isManager ? ["--force"] : []))),
+      ...withTests(docker(lead.name, "swarm", "init", ...flags), { done: isInSwarm(lead.name) }),
       ...others.flatMap((node) => steps.join(node, lead, node.isManager ? "manager" : "worker")),
       ...awaitReady(lab, lead.name, members),
       ...members.flatMap((node) => steps.relabel(node, lead)),

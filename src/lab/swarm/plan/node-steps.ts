@@ -4,8 +4,17 @@ import { formatIp, formatIpPort } from "../../../engine/wire/ip-address.ts";
 import type { Availability, Role } from "../../../swarm/api/objects.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import type { Change, Layout, Member, PlanStep } from "../../check/deployment.ts";
-import { run, type Step, step, waitUntil } from "../../diagnosis/remedy.ts";
-import { command, outputOf, pipeline, placeholder, type Word } from "../../diagnosis/shell-line.ts";
+import { run, type Step, step, waitUntil, withTests } from "../../diagnosis/remedy.ts";
+import {
+  allOf,
+  command,
+  outputOf,
+  pipeline,
+  placeholder,
+  printed,
+  type Test,
+  type Word,
+} from "../../diagnosis/shell-line.ts";
 import { isTunnelDevice, underlayOf } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
@@ -19,9 +28,6 @@ const CONNECT_LIMIT_S = 40;
 /** The object of the step by which a node leaves, which ends all its tasks and its ID. */
 export const NODE_TASKS = "the node's tasks";
 
-export const JOIN_TIMEOUT_NOTE =
-  "If a join reports a timeout, go on: it continues in the background, and the wait that follows decides.";
-
 export const namesOf = (members: readonly Member[]): string => shortList(members.map(({ name }) => name));
 
 export const docker = (machine: string, ...words: Word[]): Step[] =>
@@ -30,11 +36,40 @@ export const docker = (machine: string, ...words: Word[]): Step[] =>
 /** Returns the step that tests whether a machine reaches the management port at an int32 address. */
 export function connects(machine: string, address: number): Step[] {
   const line = command("timeout", 5, "bash", "-c", `</dev/tcp/${formatIp(address)}/${MANAGER_PORT}`);
-  return waitUntil(machine, formatIpPort(address, MANAGER_PORT), line, CONNECT_LIMIT_S);
+  const target = formatIpPort(address, MANAGER_PORT);
+  const failure = `${machine} does not reach ${target}. Open that port in the gateways and firewalls on the way.`;
+  return waitUntil(machine, target, { line, failure }, CONNECT_LIMIT_S);
 }
 
 export const awaitLeader = (manager: string): Step[] =>
-  waitUntil(manager, "a leader", "docker node ls >/dev/null");
+  waitUntil(manager, "a leader", {
+    line: "docker node ls >/dev/null",
+    failure: "The swarm has no leader. Connect a majority of its managers.",
+  });
+
+/** Tests a field of a node's own view of the swarm. */
+const reports = (field: string, value: string, failure: string): Test => ({
+  line: command("test", outputOf(command("docker", "info", "-f", `{{.Swarm.${field}}}`)), "=", value),
+  failure: `${failure} Read its log with journalctl -u docker.`,
+});
+
+export const isInSwarm = (name: string): Test =>
+  reports("LocalNodeState", "active", `${name} is not in the swarm yet.`);
+
+export const BACKUP_NOTE =
+  "The copy is swarm-backup.* in Docker's root directory. Docker keeps running, so change nothing in the swarm meanwhile.";
+
+/** Returns the step that copies a manager's Raft state. To stop its daemon first would restart its tasks, and could end the quorum. */
+export function raftBackup(manager: string): PlanStep {
+  const line = allOf(
+    `root=$(docker info -f '{{.DockerRootDir}}')`,
+    'copy=$(mktemp -d "$root/swarm-backup.XXXXXX")',
+    'cp -a "$root/swarm" "$copy"',
+  );
+  return step("file", manager, "the swarm's state", line)[0];
+}
+
+const tokenName = (role: Role): string => (role === "manager" ? "manager-token" : "token");
 
 /** Returns the step that waits until a manager lists these members as ready, and as reachable if they are to be managers. */
 export function awaitReady(lab: Lab, manager: string, nodes: readonly Member[], role?: "manager"): Step[] {
@@ -44,7 +79,10 @@ export function awaitReady(lab: Lab, manager: string, nodes: readonly Member[], 
     command("docker", "node", "ls", "--format", `{{.Hostname}} {{.Status}}${field}`),
     command("grep", "-cxE", `${nodes.length > 1 ? `(${hostnames})` : hostnames} Ready${wanted}`),
   );
-  return waitUntil(manager, namesOf(nodes), command("test", outputOf(count), "=", nodes.length));
+  return waitUntil(manager, namesOf(nodes), {
+    line: command("test", outputOf(count), "=", nodes.length),
+    failure: `${namesOf(nodes)} did not become ready. Read the log there with journalctl -u docker.`,
+  });
 }
 
 /** Writes the steps for the members of one swarm, on their way to a layout. */
@@ -110,42 +148,76 @@ export class NodeSteps {
     return [...this.flags(node), ...(mustListen ? ["--listen-addr", formatIp(nics[0].addr)] : [])];
   }
 
-  /** A manager leaves without `--force` only after it has learned of its demotion. */
+  /** A manager leaves without `--force` only after it has learned of its demotion. Unless paused, it would get the tasks of workers. */
   demote(node: Member, via: Member): Step[] {
-    const query = command("docker", "info", "-f", "{{.Swarm.ControlAvailable}}");
+    const isActive = !this.joined.has(node) && this.availabilityOf(node) === "active";
     return [
+      ...(isActive ? this.onRecords(via, node, "update", "--availability", "pause") : []),
       ...this.onRecords(via, node, "demote"),
-      ...waitUntil(node.name, "its demotion", command("test", outputOf(query), "=", "false")),
+      ...waitUntil(
+        node.name,
+        "its demotion",
+        reports("ControlAvailable", "false", `${node.name} is still a manager.`),
+      ),
       ...awaitLeader(via.name),
     ];
   }
 
   /** Real nodes sometimes keep an overlay, with addresses that the swarm then gives to others. */
-  leave(node: Member, ...flags: string[]): Step[] {
+  leave(node: Member, guard: Test, ...flags: string[]): Step[] {
     if (node.state === "absent" && !this.joined.has(node)) return [];
-    const cleanup = pipeline("docker network ls -q --filter driver=overlay", "xargs -r docker network rm");
+    const cleanup = pipeline(
+      "docker network ls -q --filter driver=overlay",
+      "xargs -r docker network rm >/dev/null",
+    );
+    const done = reports("LocalNodeState", "inactive", `${node.name} is still in the swarm.`);
     return [
-      ...run("workload", node.name, NODE_TASKS, "docker", "swarm", "leave", ...flags),
+      ...withTests(run("workload", node.name, NODE_TASKS, "docker", "swarm", "leave", ...flags), {
+        guard,
+        done,
+      }),
       ...step("workload", node.name, "membership", cleanup),
     ];
   }
 
-  /** Takes a worker out of the swarm, and out of the managers' list. */
-  remove(node: Member, via: Member): Step[] {
-    return [...this.leave(node), ...this.onRecords(via, node, "rm", "--force")];
+  /** Takes a worker out of the swarm, and out of the managers' list. It leaves only with the token for its next `role`. */
+  remove(node: Member, via: Member, role: Role): PlanStep[] {
+    const hasToken = {
+      line: `echo "${command(placeholder(tokenName(role)))}" | grep -q ^SWMTKN`,
+      failure: `${node.name} stays in the swarm, because no manager has printed a join token.`,
+    };
+    const [leave, cleanup] = this.leave(node, hasToken);
+    const removal = this.onRecords(via, node, "rm", "--force");
+    if (leave === undefined) return removal;
+    const binds = `left-${node.name}${this.joined.has(node) ? "-again" : ""}`;
+    return [
+      ...this.token(via, role),
+      leave,
+      { ...cleanup, line: allOf(cleanup.line, "echo left"), binds },
+      ...withTests(removal, { guard: printed(binds, "left", `${node.name} has not left the swarm.`) }),
+    ];
   }
 
   join(node: Member, via: Member, role: Role, availability?: Availability): PlanStep[] {
-    const binds = role === "manager" ? "manager-token" : "token";
-    const query = this.tokens.has(role) ? [] : docker(via.name, "swarm", "join-token", "-q", role);
-    this.tokens.add(role);
     this.joined.add(node);
     const target = formatIpPort(this.addressOf(via), MANAGER_PORT);
     const flags = this.flags(node, availability);
-    return [
-      ...query.map((one) => ({ ...one, binds })),
-      ...docker(node.name, "swarm", "join", "--token", placeholder(binds), ...flags, target),
-    ];
+    const join = docker(
+      node.name,
+      "swarm",
+      "join",
+      "--token",
+      placeholder(tokenName(role)),
+      ...flags,
+      target,
+    );
+    return [...this.token(via, role), ...withTests(join, { done: isInSwarm(node.name) })];
+  }
+
+  private token(via: Member, role: Role): PlanStep[] {
+    const query = this.tokens.has(role) ? [] : docker(via.name, "swarm", "join-token", "-q", role);
+    this.tokens.add(role);
+    return query.map((one) => ({ ...one, binds: tokenName(role) }));
   }
 
   relabel({ name }: Member, via: Member): Step[] {
@@ -172,16 +244,17 @@ export class NodeSteps {
     ];
   }
 
-  /** Runs `docker node` on a member's records. Docker needs exactly one with the hostname, which an unfinished join has yet to report. */
+  /** Runs `docker node` on a member's records. A hostname would not do, because the real swarm may keep records of earlier joins. */
   private onRecords(via: Member, node: Member, ...words: string[]): Step[] {
     const { hostname } = this.lab.machine(node.name);
     const count = this.joined.has(node) ? 1 : recordsOf(this.lab, this.swarm, node.name).length;
-    if (count === 1) return docker(via.name, "node", ...words, hostname);
+
     if (count === 0 && node.state === "absent") return [];
+    const listing = command("docker", "node", "ls", "--format", "{{.ID}} {{.Hostname}}");
     const line = pipeline(
-      command("docker", "node", "ls", "--format", "{{.ID}} {{.Hostname}}"),
+      `nodes=$(${listing}) && echo "$nodes"`,
       command("awk", "-v", `name=${hostname}`, "$2 == name { print $1 }"),
-      command("xargs", "-r", "docker", "node", ...words),
+      command("xargs", "-r", "-n", 1, "docker", "node", ...words),
     );
     return step("workload", via.name, "membership", line);
   }

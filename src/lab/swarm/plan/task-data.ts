@@ -6,7 +6,7 @@ import { TemplateError } from "../../../swarm/go-template/errors.ts";
 import { fitsConstraints } from "../../../swarm/manager/scheduler/constraint.ts";
 import { expandContainer, templateContext } from "../../../swarm/manager/task-template.ts";
 import type { Change, Member } from "../../check/deployment.ts";
-import { isKind, run, step } from "../../diagnosis/remedy.ts";
+import { isKind, step } from "../../diagnosis/remedy.ts";
 import { allOf, command, concatenated } from "../../diagnosis/shell-line.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
@@ -18,10 +18,7 @@ import { NODE_TASKS } from "./node-steps.ts";
 const BACKUPS = "/var/backups/volumes";
 /** From this version on, the image of PostgreSQL declares the parent of its data directory. */
 const POSTGRES_PARENT_SINCE = 18;
-
-/** The lab knows the volumes of only a few images. */
-export const VOLUME_NOTE =
-  "Each new task gets empty anonymous volumes, also those that its image declares: look for them first with `docker volume ls`.";
+const POSTGRES_DATA = /(?<=postgresql)\/data$/;
 
 /** A volume or a writable bind mount of one task. */
 export interface TaskData {
@@ -37,12 +34,20 @@ export interface TaskData {
 }
 
 /** Returns the paths at which the task's image gets an anonymous volume. */
-function imageVolumes(lab: Lab, swarm: SwarmState, { spec: { image, mounts = [] } }: TaskObject): string[] {
+function imageVolumes(lab: Lab, swarm: SwarmState, { image, mounts = [] }: TaskObject["spec"]): string[] {
   const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(image)?.volume;
   if (declared === undefined) return [];
   const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
-  const path = isOld ? declared : declared.replace(/(?<=postgresql)\/data$/, "");
+  const path = isOld ? declared : declared.replace(POSTGRES_DATA, "");
   return mounts.some(({ target }) => `${target}/`.startsWith(`${path}/`)) ? [] : [path];
+}
+
+/** Returns the paths at which a service may have anonymous volumes that a plan saves. An image's release decides between two. */
+export function anonymousPaths(lab: Lab, swarm: SwarmState, { spec: { task } }: ServiceObject): string[] {
+  const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(task.image)?.volume;
+  const own = (task.mounts ?? []).filter(({ type, source }) => type === "volume" && source === "");
+  const above = declared === undefined ? [] : [declared, declared.replace(POSTGRES_DATA, "")];
+  return [...own.map(({ target }) => target), ...above];
 }
 
 /** Returns the names of a task's mounts on its node; none if a template is wrong, so that the task cannot start. */
@@ -85,7 +90,7 @@ export function taskData(lab: Lab, swarm: SwarmState): TaskData[] {
       const holdsData = isLocal(mount) || (mount.type === "volume" && endsWith !== null);
       return holdsData ? data(mount.target, source, endsWith) : [];
     });
-    return [...own, ...imageVolumes(lab, swarm, task).map((path) => data(path, "", "task"))];
+    return [...own, ...imageVolumes(lab, swarm, task.spec).map((path) => data(path, "", "task"))];
   });
 }
 
@@ -104,6 +109,24 @@ function copyLine(service: ServiceObject, target: string, isOnlyHost: boolean): 
   );
   const list = command("docker", "ps", "-q", ...containersOf(service));
   return `(mkdir -p ${BACKUPS} && ids=$(${list}) && ${isOnlyHost ? '[ -n "$ids" ] && ' : ""}for c in $ids; do ${copy} || exit 1; done)`;
+}
+
+/** Returns the change that lists the tasks of a service which no constraint can hold on their nodes. */
+function placeRecord(swarm: SwarmState, service: ServiceObject, hosts: readonly string[]): Change {
+  const { name } = service.spec;
+  const [{ sources, slots }] = dataPlaces(swarm, service);
+  const list = ["docker", "ps", ...containersOf(service), "--format", "{{.Names}}"];
+  return {
+    title: `Note which tasks of ${name} run on each node`,
+    steps: [...new Set(hosts)].flatMap((host) => step("condition", host, name, `${command(...list)} >&2`)),
+    disruption: `may start tasks of ${name} away from their data in ${shortList(sources)}`,
+    hazard:
+      slots.length > 0
+        ? `it restarts ${name}, whose tasks each have a volume of their own, and no constraint returns each to its node`
+        : undefined,
+    unproven: "listing a service's containers",
+    note: "No constraint returns each of these tasks to its node. Compare after the plan: the data stays on the node where it was written.",
+  };
 }
 
 /** Returns the changes that name the data which `changes` endanger, and save what they lose. */
@@ -155,22 +178,13 @@ export function safeguards(
     steps: [...new Map(copies.map((one) => [`${one.machine} ${one.line}`, one])).values()],
     loses: lost.map(({ key }) => key),
     unproven: "copying a task's volume",
-    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. The plan does not restore the copies. Stop all writes first, but keep the tasks running: Swarm deletes an anonymous volume with its task. Check that each task has a copy, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
+    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. The plan does not restore the copies, whose files belong to root. Stop all writes first, but keep the tasks running: Swarm deletes an anonymous volume with its task. Check that each task has a copy, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
   };
   const adrift = [...swarm.replica.services.values()].filter(
     (service) => !canBeHeld(swarm, service) && all.some((one) => one.service === service && isReplaced(one)),
   );
-  const records = adrift.map((service): Change => {
-    const { name } = service.spec;
-    const hosts = new Set(all.filter((one) => one.service === service).flatMap(hostsOf));
-    const list = ["docker", "ps", ...containersOf(service), "--format", "{{.Names}}"];
-    return {
-      title: `Note which tasks of ${name} run on each node`,
-      steps: [...hosts].flatMap((host) => run("condition", host, name, ...list)),
-      disruption: `may start tasks of ${name} away from their data in ${shortList(dataPlaces(swarm, service)[0].sources)}`,
-      unproven: "listing a service's containers",
-      note: "No constraint returns each of these tasks to its node. Compare after the plan: the data stays on the node where it was written.",
-    };
-  });
+  const records = adrift.map((service) =>
+    placeRecord(swarm, service, all.filter((one) => one.service === service).flatMap(hostsOf)),
+  );
   return [...(lost.length === 0 ? [] : [backup]), ...records];
 }

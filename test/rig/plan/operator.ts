@@ -1,0 +1,84 @@
+/** Runs the script of a plan with the real sh. Its calls of ssh go to the machines of a lab, real or emulated. */
+
+import { spawn } from "node:child_process";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
+import { command } from "../../../src/lab/diagnosis/shell-line.ts";
+import type { Machines, Result } from "./machines.ts";
+
+/** Announces a call on descriptor 3, and reads its status from descriptor 4. */
+const SSH = `cat >input; echo "$*" >&3; read -r status <&4; cat stdout; cat stderr >&2; exit "$status"`;
+const DISCONNECTED: Result = { status: 255, stdout: "", stderr: "Connection closed\n" };
+
+export interface ScriptedPlan {
+  readonly script: string;
+  /** The console commands that the operator carries out when the script prints a title. */
+  readonly manual: readonly { readonly title: string; readonly commands: readonly string[] }[];
+}
+
+export class Operator {
+  /** Runs after each call, with its commands. If it returns true, the connection breaks before the script learns the result. */
+  afterCall: (machine: string, commands: string, result: Result) => boolean | Promise<boolean> = () => false;
+  private readonly machines: Machines;
+  private readonly script: string;
+  private readonly manual: Set<ScriptedPlan["manual"][number]>;
+
+  constructor(machines: Machines, { script, manual }: ScriptedPlan) {
+    this.machines = machines;
+    this.script = script;
+    this.manual = new Set(manual);
+  }
+
+  /** Returns the script's status, and all that it has printed. */
+  async run(waitS = 30): Promise<{ status: number; text: string }> {
+    const cwd = mkdtempSync(join(tmpdir(), "meshwire-operator-"));
+    const read = (name: string) => readFileSync(join(cwd, name), "utf8");
+    writeFileSync(join(cwd, "plan.sh"), this.script);
+    writeFileSync(join(cwd, "ssh"), SSH);
+    const log = openSync(join(cwd, "log"), "a");
+    const env = { ...process.env, MESHWIRE_SSH: "sh ./ssh", MESHWIRE_WAIT: `${waitS}` };
+    const child = spawn("sh", ["plan.sh"], { cwd, env, stdio: ["ignore", log, log, "pipe", "pipe"] });
+    const exit = new Promise<number>((resolve) => child.on("exit", (status) => resolve(status ?? 128)));
+    try {
+      for await (const call of createInterface(child.stdio[3] as Readable)) {
+        await this.follow(read("log"));
+        const [machine, ...words] = call.split(" ");
+        const line = `${command("printf", "%s", read("input"))} | ${command("sh", "-c", words.join(" "))}`;
+        const result = await this.machines.type(machine, line);
+        const { status, stdout, stderr } = (await this.afterCall(machine, read("input"), result))
+          ? DISCONNECTED
+          : result;
+        writeFileSync(join(cwd, "stdout"), stdout);
+        writeFileSync(join(cwd, "stderr"), stderr);
+        (child.stdio[4] as Writable).write(`${status}\n`);
+      }
+      return { status: await exit, text: read("log") };
+    } finally {
+      child.kill();
+      child.stdio[4]?.destroy();
+      closeSync(log);
+      rmSync(cwd, { recursive: true });
+    }
+  }
+
+  private async follow(printed: string): Promise<void> {
+    for (const item of this.manual) {
+      if (!printed.replace(/\s+/g, " ").includes(item.title)) continue;
+      this.manual.delete(item);
+      for (const line of item.commands) await this.machines.type("lab", line);
+    }
+  }
+}
+
+export const manualSteps = (
+  steps: readonly { title: string; commands: readonly { machine: string; command: string }[] }[],
+): ScriptedPlan["manual"] =>
+  steps
+    .map(({ title, commands }) => ({
+      title,
+      commands: commands.flatMap((one) => (one.machine === "lab" ? one.command : [])),
+    }))
+    .filter(({ commands }) => commands.length > 0);
