@@ -1,11 +1,12 @@
 /** What the dumps of nodes behind NAT prove about the gateways that have no dump, and what remains to be tested. */
 
-import { formatIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, ipFamily } from "../../engine/wire/ip-address.ts";
 import { fault } from "../diagnosis/failure.ts";
 import { ANYWHERE, publicExit, routersOf, translates } from "../diagnosis/translation.ts";
 import { addressesIn, contains, isPrivate, ownerOf, routeTo } from "../diagnosis/underlay.ts";
 import { dumpedFlows, dumpedNetns } from "../dumped-netns.ts";
 import { dumpedFdb } from "../import/announced.ts";
+import { routableAddresses } from "../import/families.ts";
 import type { Lab, MachineSpec } from "../lab.ts";
 import { observedIn } from "../observed/compare.ts";
 import { decidedNodes } from "../observed/coverage.ts";
@@ -78,6 +79,11 @@ function lostAddress(lab: Lab, { name, machine, dataPath }: ClusterNode): string
   if (ownerOf(lab, dataPath) !== undefined) return undefined;
   const link = addressesIn(machine.hostNs).find((one) => contains(one, dataPath));
   if (link !== undefined) return `its address on that link is ${formatIp(link.addr)}`;
+  const outer = machine.hostNs
+    .devices()
+    .filter((dev) => dev.name !== "lo" && !lab.orchestrators.isInternalDevice(dev));
+  if (outer.every((dev) => routableAddresses(dev, ipFamily(dataPath)).length === 0))
+    return "none of its NICs has an address";
   const routers = isPrivate(dataPath) ? [] : routersOf(lab, name);
   const exit = routers.some((one) => translates(lab, one, dataPath)) ? undefined : publicExit(lab, routers);
   return exit && `its gateway ${exit.machine} has the public address ${formatIp(exit.addr)}`;
@@ -163,13 +169,17 @@ export function checkGateways(
     observedIn(lab),
     nodes.map(({ name }) => name),
   );
+  const unusable = unusableAddresses(lab, nodes);
   const hidden = hiddenNodes(lab, nodes).filter(
-    ({ node, address }) => !decided.includes(node.name) && (address === node.dataPath || !hasGossip),
+    ({ node, address }) =>
+      !decided.includes(node.name) &&
+      !(node.isTranslated && isMisaddressed(unusable, node.name)) &&
+      (address === node.dataPath || !hasGossip),
   );
   const others = privateAddresses(lab, nodes, decided);
   return {
     unproven: hidden.map(({ node }) => node.name),
-    findings: [...unusableAddresses(lab, nodes), ...others.flatMap(({ findings }) => findings)],
+    findings: [...unusable, ...others.flatMap(({ findings }) => findings)],
     doubts: [
       ...(hidden.length > 0 ? [gatewayDoubt(lab, hidden, hasGossip)] : []),
       ...others.flatMap(({ doubts }) => doubts),

@@ -14,6 +14,10 @@ const cluster = (command: string, options: ClusterOptions = {}) =>
 
 test.each([
   [
+    /^node-address: .* n2 at 192.168.1.12, but none/,
+    () => cluster("n2$ ip address flush dev eth0", { sites: 1 }),
+  ],
+  [
     /^no-neighbour: n2 .* 192.168.2.77/,
     () => cluster("n2$ ip route replace default via 192.168.2.77\nlab$ wait 4s"),
   ],
