@@ -113,6 +113,18 @@ test.each<[string, Files, string, string]>([
   ],
   ["a proxy of localhost", withProxy(pass("localhost:5432")), "false", "no-listener"],
   ["only depends_on", stack({ depends_on: ["db"] }, { networks: ["back"] }), "true", "true"],
+  [
+    "a headless Service without pods",
+    manifests(podUrl("db"), { clusterIP: "None", selector: { name: "other" } }),
+    "false",
+    "dns",
+  ],
+  [
+    "an exporter",
+    stack({ image: "prom/mysqld-exporter", ports: ["80:9104"], command: "--mysqld.address=db:5432" }),
+    "true",
+    "true",
+  ],
   ["a headless Service", manifests(podUrl("db"), { clusterIP: "None" }), "true", "true"],
   ["a policy against the caller", manifests(podUrl("db"), {}, admitting("job")), "false", "firewall"],
   ["a policy for one user of a Secret", shared("job"), "true", "true"],

@@ -136,6 +136,21 @@ test.each<[string, Files, string]>([
     ),
     "undecided",
   ],
+  ["a proxy of itself", { ...MOUNTED, ...nginx(pass("localhost")) }, "undecided"],
+  ["a selector without pods", manifests(podUrl("db"), { selector: { name: "other" } }), "db:5432"],
+  [
+    "unindented lines in brackets",
+    {
+      "stack.yml":
+        "services:\n  db: { image: redis }\n  web:\n    image: team/web\n    command: [\n    nc, 'db\n    6379'\n  ]\n",
+    },
+    "db:6379",
+  ],
+  [
+    "an unindented line in quotes",
+    { "k8s/all.yaml": manifests({ args: ["LINE"] })["k8s/all.yaml"].replace("LINE", "'nc db\n  5432'") },
+    "db:5432",
+  ],
   ["a Secret", manifests(IMPORTS, {}, secret("db")), "db:5432"],
   ["an unknown host in a Secret", manifests(IMPORTS, {}, secret("hunter2")), "undecided"],
   [

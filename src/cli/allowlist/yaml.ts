@@ -11,7 +11,7 @@ import {
   visit,
 } from "yaml";
 import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
-import { withDocumentMarkers } from "../../util/yaml-text.ts";
+import { withDocumentMarkers, withIndentedContinuations } from "../../util/yaml-text.ts";
 import type { Placeholders } from "./placeholders.ts";
 
 export type Path = readonly (string | number)[];
@@ -55,6 +55,8 @@ export function readYaml(source: string): YamlFile | null {
     prettyErrors: false,
     logLevel: "error",
   });
+  const indented = withIndentedContinuations(text, documents.flatMap(({ errors }) => errors).at(0));
+  if (indented !== null) return readYaml(indented);
   if (documents.some(({ errors }) => errors.length > 0) || aliasProblem(documents) !== null) return null;
   try {
     return { text, documents, roots: documents.map((document) => document.toJS({ maxAliasCount: -1 })) };

@@ -67,7 +67,7 @@ export interface Peer {
  * and their other local URLs are usually for a browser.
  */
 export function strayLoopbackCalls(
-  caller: string,
+  { name: caller, ports: entrances }: Omit<Peer, "image">,
   calls: readonly DeclaredCall[],
   peers: readonly Peer[],
   { doubts }: Remarks,
@@ -88,6 +88,12 @@ export function strayLoopbackCalls(
         remedy: "name the service, or delete this entry if the program does not use that setting",
       });
   }
+  for (const call of local.filter(({ source, port }) => source === "proxy" && entrances.includes(port!)))
+    doubts.push({
+      kind: "guessed",
+      what: `${caller} forwards to its own entrance ${callText(call)} (${call.origin}), so requests may loop`,
+      remedy: "name the service, or delete this entry if another route takes those requests",
+    });
   return local.filter(
     ({ source, port }) => source === "proxy" && peers.some(({ ports }) => ports.includes(port!)),
   );

@@ -23,6 +23,8 @@ export const mayListenOn = ({ named, hasConfigFile, hasDefaults }: PortGuess, po
 export const portGuesses = new WeakMap<Process, PortGuess>();
 
 const PORT_OPTION = /(?:port|listen|addr(?:ess)?|bind|(?:^| )-p)[= ](?:[\w.[\]:]*:)?(\d+)(?= |$)/gi;
+/** An option such as `--redis.addr=cache:6379` names another server. */
+const CLIENT_OPTION = /(?:sqld?|redis|db|database|memcached)[._-]addr(?:ess)?[= ]\S+/gi;
 const LOOPBACK_OPTION =
   /(?:(?:bind|listen)[\w.-]*|--host|(?:^| )-l)[= ]'?(?:127\.[\d.]+|localhost)(?::\d+)?'?(?= \D|$)/i;
 const CONFIG_PATH = /^\/etc\/(?!localtime|timezone|ssl)|conf|\.(?:ya?ml|toml|ini|cnf|json)$/;
@@ -45,7 +47,9 @@ export function guessPorts(
   const hasConfigOption = args.some((arg) => /^(?:-c$|--config)/.test(arg));
   if (!(spec.quiet ? spec.closed || hasConfigOption : spec.closed && defaults.length === 0)) return null;
   const settings = [...env.filter((variable) => !isClientSetting(variable, env)), ...args].join(" ");
-  const named = [...settings.matchAll(PORT_OPTION)].map(([, port]) => Number(port));
+  const named = [...settings.replace(CLIENT_OPTION, "").matchAll(PORT_OPTION)].map(([, port]) =>
+    Number(port),
+  );
   const isLocal = LOOPBACK_OPTION.test(settings);
   return {
     named,

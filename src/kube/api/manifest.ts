@@ -3,7 +3,7 @@
 import { type Document, isMap, isNode, isScalar, LineCounter, parseAllDocuments } from "yaml";
 import { nearest } from "../../util/suggestion.ts";
 import { aliasProblem, yamlLengthProblem } from "../../util/yaml-limits.ts";
-import { withDocumentMarkers, withoutSource } from "../../util/yaml-text.ts";
+import { withDocumentMarkers, withIndentedContinuations, withoutSource } from "../../util/yaml-text.ts";
 import { groupOf, KINDS, kindOf } from "./kinds.ts";
 import { type KubeObject, schemaOf } from "./schema.ts";
 
@@ -152,6 +152,8 @@ export function parseManifests(file: string, text: string): Manifest[] | string 
   if (problem !== null) return `${file}: invalid YAML: ${problem}`;
   for (const document of documents) {
     const [syntax] = document.errors;
+    const indented = withIndentedContinuations(text, syntax);
+    if (indented !== null) return parseManifests(file, indented);
     if (syntax !== undefined)
       return `${place(syntax.pos[0])}: invalid YAML: ${withoutSource(syntax.message)}`;
     const add = (value: unknown, root: Path): void => {

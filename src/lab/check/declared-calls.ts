@@ -222,7 +222,7 @@ class DeclaredCalls {
     const to = caller.ns.kernel.name;
     if (open === undefined && wanted.port !== null) {
       const ports = [...new Set(offered.map(portText))].join(", ") || "no port";
-      const message = `${call.host} serves ${ports}, but ${call.from} calls ${portText({ protocol, port })}`;
+      const message = `${call.host}${isLocal ? " is the caller's own container, which" : ""} serves ${ports}, but ${call.from} calls ${portText({ protocol, port })}`;
       const programs = containers.filter(({ ns }) => ns === servers[0]);
       // A lab file that lists its calls also lists all ports of the images that it declares.
       const isListed = lab.spec.calls !== undefined && programs.every(({ options }) => !options.spec.quiet);
@@ -231,7 +231,7 @@ class DeclaredCalls {
           lookup,
           "the port is closed",
           fault("no-listener", servers[0].kernel.name, message),
-          `correct the port in ${call.origin || "the call"}`,
+          `${isLocal ? "name the service" : "correct the port"} in ${call.origin || "the call"}`,
         );
       this.warnings.add(`the stand-in for ${message}; the real server is assumed to listen there`);
     }

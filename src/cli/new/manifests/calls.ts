@@ -3,7 +3,7 @@
 import { proxyIn } from "../../../host/images/image-spec.ts";
 import { builtInImage } from "../../../host/images/images.ts";
 import { awaitedIn, callText, isLoopback } from "../../../host/images/start-script.ts";
-import { labName } from "../../../kube/api/kinds.ts";
+import { KINDS, kindOf, labName } from "../../../kube/api/kinds.ts";
 import { containersOf } from "../../../kube/api/pod.ts";
 import type { ContainerSpec, Service } from "../../../kube/api/schema.ts";
 import { type DeclaredCall, declaredCalls, distinctCalls } from "../../../lab/declared/calls.ts";
@@ -126,13 +126,24 @@ function loopbackCalls(app: Application, pod: Template, named: readonly PodCall[
       image: builtInImage(one.spec.containers[0].image),
       ports: app.targetPortsOf(one),
     }));
-  return strayLoopbackCalls(titleOf(pod.owner), callsOf(app, pod, container), peers, app).map((call) => ({
+  return strayLoopbackCalls(
+    { name: titleOf(pod.owner), ports: app.targetPortsOf(pod) },
+    callsOf(app, pod, container),
+    peers,
+    app,
+  ).map((call) => ({
     ...call,
     pod,
     from: labName(pod.owner),
     isShared: false,
   }));
 }
+
+/** Reports whether a Service can have servers that the lab does not start, such as the pods of an operator. */
+const mayHaveOtherPods = ({ store }: Application, { spec }: Service): boolean =>
+  spec.selector === undefined ||
+  spec.type === "ExternalName" ||
+  store.list().some((one) => !KINDS.includes(kindOf(one)) || one.kind === "ReplicationController");
 
 function podCallsOf(app: Application, pod: Template): PodCall[] {
   const { containers, initContainers = [], hostAliases = [] } = pod.spec;
@@ -152,7 +163,7 @@ function podCallsOf(app: Application, pod: Template): PodCall[] {
       }
       const servers = app.selectedBy(target.service);
       if (servers.includes(pod)) return [];
-      if (servers.every(isStopped)) {
+      if (servers.length > 0 ? servers.every(isStopped) : mayHaveOtherPods(app, target.service)) {
         app.warnings.push(
           `the lab makes no call for ${call.origin} of ${titleOf(pod.owner)}, because ${titleOf(target.service)} has no pods`,
         );

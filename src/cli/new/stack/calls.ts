@@ -154,7 +154,7 @@ function matchedCalls(caller: Service, draft: Draft): Matched[] {
   const peers = stack.services
     .filter((one) => one !== caller && !matched.some(({ server }) => server === one))
     .map((one) => ({ ...one, ports: namedPorts(one) }));
-  const stray = strayLoopbackCalls(caller.name, calls, peers, draft);
+  const stray = strayLoopbackCalls({ name: caller.name, ports: offeredPorts(caller) }, calls, peers, draft);
   return [
     ...matched,
     ...stray.map((call) => ({ ...call, from: `${name}_${caller.name}`, caller, server: caller })),

@@ -1,4 +1,5 @@
 /** Parses Compose YAML as the client's library does (gopkg.in/yaml.v2, or yaml.v3 in Docker 28). */
+
 import {
   type Document,
   isMap,
@@ -12,6 +13,7 @@ import {
 import type { ComposeTraits } from "../../../swarm/profile/command-texts.ts";
 import { UsageError } from "../../../util/errors.ts";
 import { aliasProblem, yamlLengthProblem } from "../../../util/yaml-limits.ts";
+import { withIndentedContinuations } from "../../../util/yaml-text.ts";
 import { type Dict, isDict } from "./normalise.ts";
 import { duplicateKeyErrors, yamlErrorMessage } from "./yaml-errors.ts";
 
@@ -86,6 +88,8 @@ export function composeYaml(text: string, reading: ComposeTraits): Dict {
   const isOlder = reading.yesIsBoolean;
   // Only the first document of a multi-document file is used.
   const error = document.errors.find(({ code }) => code !== "MULTIPLE_DOCS");
+  const indented = withIndentedContinuations(text, error);
+  if (indented !== null) return composeYaml(indented, reading);
   if (error !== undefined) fail(`yaml: ${yamlErrorMessage(error, text, lineCounter, !isOlder)}`);
   const duplicates = isOlder ? "" : duplicateKeyErrors(document, lineCounter);
   if (duplicates !== "") fail(`yaml: unmarshal errors:\n${duplicates}`);
