@@ -11,7 +11,7 @@ import { dumpedNetns } from "../dumped-netns.ts";
 import type { Exit } from "../exchange/internet.ts";
 import { type Loss, lossText } from "../exchange/loss.ts";
 import type { Lab } from "../lab.ts";
-import { lists, tests } from "../rules/conditions.ts";
+import { lists, onlyValue, tests } from "../rules/conditions.ts";
 import { dropsByChance, type RuleView } from "../rules/view.ts";
 import type { Edit } from "../search/edit.ts";
 import { isDefaultDeny } from "../search/rules.ts";
@@ -192,6 +192,15 @@ export class Intent {
       : {};
   }
 
+  /** A rule against the one address of a visitor is a ban, unless the cluster has no other visitor. */
+  private isBan({ exchange: { option, from }, isAtStart }: Loss<Call>, rule: RuleView): boolean {
+    const isNamed = addressesIn(from).some(({ addr }) => addr === onlyValue(rule, "src"));
+    const hasOthers = this.working.some(
+      (other) => other.option === "visit" && other.exit === undefined && other.from !== from,
+    );
+    return option === "visit" && isAtStart && isNamed && hasOthers;
+  }
+
   private block(loss: Loss<Call>, option: Block["option"]): Excuse | null {
     const { exchange, rule, place, isReply, isAtStart, reason } = loss;
     if (
@@ -230,7 +239,7 @@ export class Intent {
       worksElsewhere: this.worksElsewhere(exchange),
       isEntrance: option === "visit" && this.isEntrance(exchange),
     };
-    if (!servesOthers && !isIntended(block)) return null;
+    if (!servesOthers && !this.isBan(loss, rule) && !isIntended(block)) return null;
     // Most sites admit no stranger.
     if (option === "visit" && block.isStandIn && at === "router") return {};
     const caller =

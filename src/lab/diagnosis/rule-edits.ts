@@ -99,6 +99,14 @@ export function deletion(rule: RuleView): Step[] {
     : edit(rule, "-D", ...splitArgs(origin.rule!.text));
 }
 
+/** Replaces a rule with one that only counts, so that the later rules keep their numbers. */
+export function blanking(rule: RuleView): Step[] {
+  const { origin, number } = rule;
+  return origin.tool === "nft"
+    ? edit(rule, "replace", ...handleOf(rule, origin.chain, origin.rule!), "counter")
+    : edit(rule, "-R", number);
+}
+
 /** Replaces a rule that has a `nat` with one that translates differently, or matches only `traffic`. */
 export function natReplacement(rule: RuleView, change: Partial<NatTarget>, traffic: Traffic = {}): Step[] {
   const { ns, origin, nat, number } = rule;

@@ -6,7 +6,7 @@ import { plural } from "../../util/plural.ts";
 import { ruleKey } from "../diagnosis/causes/firewall.ts";
 import { type Fault, forRealHosts, isKnown, isSameFault } from "../diagnosis/failure.ts";
 import { commandsOf, type Remedy, type Step } from "../diagnosis/remedy.ts";
-import { insertion } from "../diagnosis/rule-edits.ts";
+import { blanking, insertion } from "../diagnosis/rule-edits.ts";
 import type { Traffic } from "../diagnosis/traffic.ts";
 import type { CauseCode } from "../diagnosis/types.ts";
 import { branchesText } from "../exchange/branches.ts";
@@ -104,7 +104,12 @@ class Proof<E extends Exchange> {
     this.search = search;
     this.edit = edit;
     this.options = options;
-    this.others = stepsOfEdits(all.filter((one) => one !== edit));
+    // The cause and its fix have the number of a rule, which the deletion of an earlier one would change.
+    const isInChain = ({ ns, chain, number }: RuleView): boolean =>
+      number > 0 && ns === edit.rule?.ns && chain === edit.rule.chain;
+    this.others = all
+      .filter((one) => one !== edit)
+      .flatMap(({ rule, steps }) => (rule && isInChain(rule) ? blanking(rule) : steps));
     const cured = search.cures.flatMap(({ losses }) => losses);
     this.losses =
       this.others.length === 0

@@ -72,17 +72,21 @@ function triedReasons(
   return reasonsOf(faults, findings, parts);
 }
 
-/** The inside address of a NAT gateway is no stranger. */
-function isGatewayInside(lab: Lab, source: string): boolean {
-  const owner = ownerOf(lab, parseIp(source) ?? 0);
-  const gateway = owner && lab.gateways.get(owner.machine);
-  return gateway !== undefined && gateway.outside !== owner!.dev;
+/** The NAT gateway of a node's site is no stranger. */
+function isOwnGateway(lab: Lab, { mesh, positions }: Survey, source: string): boolean {
+  const { machine = "" } = ownerOf(lab, parseIp(source) ?? 0) ?? {};
+  return (
+    lab.gateways.has(machine) &&
+    mesh.nodes.some(({ name }) => positions.get(name)?.crossings.some(({ gateway }) => gateway === machine))
+  );
 }
 
 function withPlan({ outcome, addsTunnel }: Verified, { lab, loaded }: Examined, survey: Survey): Assessed {
   const { check, mesh } = survey;
   const { found, breaks } = outcome;
-  const opens = outcome.opens.filter(({ sources }) => !sources.every((one) => isGatewayInside(lab, one)));
+  const opens = outcome.opens.filter(
+    ({ sources }) => !sources.every((one) => isOwnGateway(lab, survey, one)),
+  );
   const moves = outcome.completed.length > 0 ? outcome.completed : [waiting(check)];
   const reasons = triedReasons(moves, outcome, check.findings);
   const persistence = hasDumpedNodes(lab, survey) ? persistenceOf(moves.map(({ remedy }) => remedy)) : [];

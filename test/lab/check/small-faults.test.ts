@@ -46,3 +46,14 @@ test.each([
     expect.stringMatching(message),
   ]);
 });
+
+test.each([
+  ["192.168.1.2", { other: { site1: "192.168.1.3" } }, "true"],
+  ["192.168.1.2/31", { other: { site1: "192.168.1.3" } }, "false"],
+  ["192.168.1.2", {}, "false"],
+])("a rule against %s is a ban only if it names one of several visitors: %j", (source, machines, verdict) => {
+  const commands = [`n2$ iptables -I FORWARD -s ${source} -j DROP`];
+  expect(checkLab(startCluster({ orchestrator: "kubernetes", machines, commands }).lab).verdict).toBe(
+    verdict,
+  );
+});

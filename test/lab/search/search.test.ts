@@ -96,3 +96,10 @@ test("the search leaves the lab as it was", () => {
   ];
   expect(stateOf(searched)).toEqual(stateOf(untouched));
 });
+
+test("two causes in one chain keep the numbers of their rules", () => {
+  const { proven } = start([
+    "db$ iptables -A INPUT -s 10.1.0.10 -j DROP; iptables -A INPUT -p tcp --dport 80 -j DROP",
+  ]).search();
+  expect(proven.map(({ cause }) => /rule (\d)/.exec(cause.message)![1])).toEqual(["1", "2"]);
+});
