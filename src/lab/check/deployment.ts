@@ -147,6 +147,8 @@ export interface Deployment {
   refusal?(layout: Layout): string | undefined;
   /** Returns what the commands of a plan assume about the real cluster. */
   premises(changes: readonly Change[]): Premises;
+  /** Returns the steps that wait until each service that runs now has a running task. */
+  awaitServices?(): Step[];
   flows(layout: Layout): Flow[];
   /** Returns the changes that give the members this layout; none if they have it. `passes` probes a flow after the earlier changes. */
   move(layout: Layout, passes: (flow: Flow) => boolean): Change[];

@@ -48,11 +48,12 @@ function machineFacts(lab: Lab, machine: string): Facts[] {
   ];
 }
 
-const bindingOf = (machine: string): string => `compared-${machine}`;
+const bindingOf = (machine: string, isLater = false): string =>
+  `compared-${machine}${isLater ? "-again" : ""}`;
 
 /** Returns the test that the comparison on a machine has passed. */
-export const hasPassed = (machine: string): Test =>
-  printed(bindingOf(machine), SAME, `The comparison on ${machine} has not passed.`);
+export const hasPassed = (machine: string, isLater = false): Test =>
+  printed(bindingOf(machine, isLater), SAME, `The comparison on ${machine} has not passed.`);
 
 function comparing(machine: string, parts: readonly Assumed[], tests: readonly Test[]): string[] {
   return [
@@ -101,6 +102,18 @@ export function comparison(
   };
 }
 
-/** Returns the step that compares the cluster's objects again, since the operator may have taken days over a gateway. */
-export const laterComparison = ({ cluster }: Premises): PlanStep =>
-  block("condition", cluster.machine, "the lab", comparing(cluster.machine, [cluster], []));
+/** Returns the steps that compare again, since the operator may have taken days over a gateway. */
+export function laterComparison({ nodes, cluster }: Premises): PlanStep[] {
+  const others = nodes.filter(({ machine }) => machine !== cluster.machine);
+  const own = [...nodes.filter((one) => !others.includes(one)), cluster];
+  return [
+    ...others.map((one) => ({
+      ...block("condition", one.machine, "the lab", [...comparing(one.machine, [one], []), `echo ${SAME}`]),
+      binds: bindingOf(one.machine, true),
+    })),
+    block("condition", cluster.machine, "the lab", [
+      ...others.map(({ machine }) => stopUnless(hasPassed(machine, true))),
+      ...comparing(cluster.machine, own, []),
+    ]),
+  ];
+}

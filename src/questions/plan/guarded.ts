@@ -1,6 +1,6 @@
 /** Surrounds a plan that restarts or removes something with its comparison, its journal and its last test. */
 
-import type { Change, Deployment } from "../../lab/check/deployment.ts";
+import type { Change, Deployment, PlanStep } from "../../lab/check/deployment.ts";
 import { isForConsole, isKind } from "../../lab/diagnosis/remedy.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { comparison, hasPassed, laterComparison } from "./comparison.ts";
@@ -33,11 +33,14 @@ export function guarded(
     .some(({ steps }) => steps.some((one) => isKind(one, "gateway", "condition")));
   const compared = (change: Change): Change =>
     change === changes[first] && (premises.isLate || mayPause)
-      ? { ...change, steps: [laterComparison(premises), ...change.steps] }
+      ? { ...change, steps: [...laterComparison(premises), ...change.steps] }
       : change;
   const recorded = groups.map((group) => group.map((change) => journal.add(compared(change))));
   const members = deployment.members.map(({ name }) => name);
-  const ending = overlayTest(lab, members);
+  const ending = overlayTest(lab, members).map((change): Change => {
+    const waits = (deployment.awaitServices?.() ?? []).map((one): PlanStep => ({ ...one, isFinal: true }));
+    return { ...change, steps: [...waits, ...change.steps] };
+  });
   const steps = [...changes, ...ending].flatMap((one) => one.steps).filter((one) => !isForConsole(one));
   const machines = distinct([...members, ...steps.map(({ machine }) => machine)]).filter((name) =>
     isAwake(lab, name),

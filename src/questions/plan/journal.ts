@@ -24,11 +24,14 @@ export const journalFile = (directory: string): string => `${directory}/step`;
 /** The record of a command holds its output, which later commands may need again. */
 const journalLines = (directory: string): string[] => [
   `journal=${directory}`,
+  // A command outlives a broken connection, and the next run waits for it.
+  'trap "" HUP PIPE',
+  "exec 9>$journal/lock; flock 9",
   "[ ! -e $journal/$step ] || { cat $journal/$step; exit; }",
   '[ $step = 1 ] || [ -e $journal/$((step - 1)) ] || { echo "Not run: an earlier command on this machine has not succeeded." >&2; exit 1; }',
   'failed() { echo "This command has failed. Remove the cause, and run the plan again: it skips what is finished." >&2; exit 1; }',
-  "ended() { cat $journal/output >&3; [ $1 = 0 ] || failed; mv $journal/output $journal/$step; }",
-  "exec 3>&1 >$journal/output",
+  "ended() { cat $journal/errors >&4; cat $journal/output >&3; [ $1 = 0 ] || failed 2>&4; mv $journal/output $journal/$step; }",
+  "exec 3>&1 4>&2 >$journal/output 2>$journal/errors",
   'trap "ended \\$?" EXIT',
 ];
 

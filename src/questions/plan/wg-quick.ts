@@ -15,6 +15,7 @@ import {
   placeholder,
   polled,
   printLines,
+  type Test,
   type Word,
 } from "../../lab/diagnosis/shell-line.ts";
 import { subnetText } from "../../lab/diagnosis/underlay.ts";
@@ -127,11 +128,25 @@ function configOf(vpn: Vpn, own: Peer, mtu: number): Word[] {
   ];
 }
 
+function tunnelNeeds(device: string, port: number): Test[] {
+  const advice = `If a stopped plan has left it, and no node uses that tunnel, run systemctl disable --now wg-quick@${device} and delete it.`;
+  return [
+    installed("wg"),
+    ...vpnFiles(device)
+      .map(absent)
+      .map(({ line, failure }) => ({ line, failure: `${failure} ${advice}` })),
+    {
+      line: `! ss -lun | grep -q ':${port} '`,
+      failure: `Only the cluster has a program or a tunnel on ${port}/udp.`,
+    },
+  ];
+}
+
 /** Returns the change that sets the tunnel up. Each machine makes its own private key. `mtu` is in bytes. */
 export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): Change {
   const { device, peers, hub } = vpn;
   const [key, config, forwarding] = vpnFiles(device);
-  const makeKey = ({ name }: Peer): PlanStep => {
+  const makeKey = ({ name, port }: Peer): PlanStep => {
     // Without the first test, a missing package would leave an empty key that blocks the next try.
     const line = allOf(
       "command -v wg >/dev/null",
@@ -142,7 +157,7 @@ export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): C
     return {
       ...step("file", name, key, line)[0],
       binds: `key-${name}`,
-      needs: [installed("wg"), absent(key), absent(config)],
+      needs: tunnelNeeds(device, port),
     };
   };
   const start = (peer: Peer): Step[] => {

@@ -68,7 +68,7 @@ describe("the comparison", () => {
       "the cluster has the network app,alias=sql of db",
     ],
     [
-      "n1$ docker service update -d --mount-add src=logs,dst=/l web",
+      "n1$ docker service update -d --mount-add src=logs,dst=/l,readonly web",
       "the cluster has the volume mount logs:/l of web",
     ],
     [

@@ -16,13 +16,14 @@ import type {
   Transport,
 } from "../../check/deployment.ts";
 import type { Premises } from "../../check/facts.ts";
-import { type Step, step } from "../../diagnosis/remedy.ts";
+import { type Step, step, waitUntil } from "../../diagnosis/remedy.ts";
+import { command, pipeline } from "../../diagnosis/shell-line.ts";
 import { VXLAN_PORT } from "../../diagnosis/wire-packet.ts";
 import type { Lab } from "../../lab.ts";
 import { shortList } from "../../reach/wording.ts";
 import { canBeHeld, dataPlaces, isSingleTask, pinSteps } from "../local-data.ts";
-import { outerMtuOf, recreation } from "../recreate-overlay.ts";
-import { MTU_OPTION, restartEffect, restartStep, type SwarmState, swarmStateOf } from "../state.ts";
+import { converges, outerMtuOf, recreation } from "../recreate-overlay.ts";
+import { MTU_OPTION, restartEffect, restartStep, type SwarmState, swarmStateOf, tasksOf } from "../state.ts";
 import { contentsOf, unpinnedPlaces } from "./contents.ts";
 import { membersOf, stoppedJoins } from "./members.ts";
 import { Move } from "./move.ts";
@@ -178,6 +179,17 @@ class SwarmDeployment implements Deployment {
 
   premises(changes: readonly Change[]): Premises {
     return { ...premisesOf(this.lab, this.swarm, this.members, changes), isLate: !this.hasLeader };
+  }
+
+  awaitServices(): Step[] {
+    const { swarm } = this;
+    const names = [...swarm.replica.services.values()]
+      .filter((one) => converges(swarm, one) && tasksOf(swarm, one).length > 0)
+      .map(({ spec }) => spec.name);
+    const line = `! ${pipeline(command("docker", "service", "ls", "--format", "{{.Name}} {{.Replicas}}"), command("grep", "-qE", `^(${names.join("|")}) 0/[1-9]`))}`;
+    const failure =
+      "A service has no running task. Find it with docker service ls, and the cause with docker service ps --no-trunc.";
+    return names.length === 0 ? [] : waitUntil(swarm.manager, "the services", { line, failure });
   }
 
   unpinned(): string[] {

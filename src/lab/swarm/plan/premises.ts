@@ -72,11 +72,11 @@ function constraintFacts(swarm: SwarmState): Facts[] {
     "service",
     `{{with .Spec.TaskTemplate.Placement}}${lineFor(".Constraints", `the constraint {{.}} of ${NAME}`)}{{end}}`,
   );
-  const filter = naming("node ls", "Hostname");
+  const filter = pipeline(naming("node ls", "Hostname"), "sed -E 's/ *([=!]=) */\\1/'");
   const lines = ofServices(swarm, ({ spec }) =>
     spec.task.constraints.map(
       (text) =>
-        `the constraint ${text.replace(/\w+$/, (id) => swarm.replica.nodes.get(id)?.hostname ?? id)} of`,
+        `the constraint ${text.replace(/ *([=!]=) */, "$1").replace(/\w+$/, (id) => swarm.replica.nodes.get(id)?.hostname ?? id)} of`,
     ),
   );
   // A further constraint only narrows a task's choice, unless it names an ID that ends when its node leaves.
@@ -112,7 +112,7 @@ function dataFacts(swarm: SwarmState): Facts[] {
 }
 
 function serviceFacts(swarm: SwarmState): Facts[] {
-  const mount = `{{if not .ReadOnly}}the {{.Type}} mount {{if eq .Type "volume"}}{{.Source}}:{{end}}{{.Target}} of ${NAME}{{end}}`;
+  const mount = `{{if or (not .ReadOnly) (eq .Type "volume")}}the {{.Type}} mount {{if eq .Type "volume"}}{{.Source}}:{{end}}{{.Target}} of ${NAME}{{end}}`;
   return [
     same(
       "docker service ls --format 'the {{.Mode}} service {{.Name}}'",
@@ -122,7 +122,7 @@ function serviceFacts(swarm: SwarmState): Facts[] {
       each("service", lineFor(".Spec.TaskTemplate.ContainerSpec.Mounts", mount)),
       ofServices(swarm, ({ spec }) =>
         (spec.task.mounts ?? [])
-          .filter(({ readOnly }) => !readOnly)
+          .filter(({ readOnly, type }) => !readOnly || type === "volume")
           .map(
             ({ type, source, target }) =>
               `the ${type} mount ${type === "volume" ? `${source}:` : ""}${target} of`,

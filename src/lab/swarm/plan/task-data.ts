@@ -18,7 +18,6 @@ import { NODE_TASKS } from "./node-steps.ts";
 const BACKUPS = "/var/backups/volumes";
 /** From this version on, the image of PostgreSQL declares the parent of its data directory. */
 const POSTGRES_PARENT_SINCE = 18;
-const POSTGRES_DATA = /(?<=postgresql)\/data$/;
 
 /** A volume or a writable bind mount of one task. */
 export interface TaskData {
@@ -33,20 +32,24 @@ export interface TaskData {
   readonly endsWith: "task" | "node" | null;
 }
 
+function pathInRelease(image: string, declared: string): string {
+  const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
+  return isOld ? declared : declared.replace(/(?<=postgresql)\/data$/, "");
+}
+
 /** Returns the paths at which the task's image gets an anonymous volume. */
 function imageVolumes(lab: Lab, swarm: SwarmState, { image, mounts = [] }: TaskObject["spec"]): string[] {
   const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(image)?.volume;
   if (declared === undefined) return [];
-  const isOld = Number(/:(\d+)[^/]*$/.exec(image.split("@")[0])?.[1]) < POSTGRES_PARENT_SINCE;
-  const path = isOld ? declared : declared.replace(POSTGRES_DATA, "");
+  const path = pathInRelease(image, declared);
   return mounts.some(({ target }) => `${target}/`.startsWith(`${path}/`)) ? [] : [path];
 }
 
-/** Returns the paths at which a service may have anonymous volumes that a plan saves. An image's release decides between two. */
+/** Returns the paths at which a service may have anonymous volumes that a plan saves. The lab's images have no releases. */
 export function anonymousPaths(lab: Lab, swarm: SwarmState, { spec: { task } }: ServiceObject): string[] {
   const declared = dockerdOf(lab.machine(swarm.manager))!.findImage(task.image)?.volume;
   const own = (task.mounts ?? []).filter(({ type, source }) => type === "volume" && source === "");
-  const above = declared === undefined ? [] : [declared, declared.replace(POSTGRES_DATA, "")];
+  const above = declared === undefined ? [] : [declared, pathInRelease(task.image, declared)];
   return [...own.map(({ target }) => target), ...above];
 }
 
