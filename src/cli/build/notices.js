@@ -6,6 +6,9 @@ import { ROOT } from "./stale.js";
 /** Source files with code of another project, by that project's name. Each has its notice in a `/*!` comment. */
 const DERIVED = new Map([["src/userland/text/jq/prelude.ts", "jq"]]);
 
+/** Packages that port another project but omit its licence, with our copy of it. re2js ports github.com/google/re2j. */
+const PORTS = new Map([["re2js", "src/cli/build/re2j-licence.txt"]]);
+
 /** Only the command of markdown-it uses this dependency. */
 const UNUSED = ["argparse"];
 
@@ -57,8 +60,11 @@ function licencesOf(directory, code) {
   const inlined = Object.keys(dependencies).filter(
     (other) => !UNUSED.includes(other) && !new RegExp(`(?:from |require\\()["']${other}["'/]`).test(code),
   );
+  const texts = new Set([licenceOf(directory), ...creditsIn(code)]);
+  const original = PORTS.get(name);
+  if (original !== undefined) texts.add(read(original).trim());
   return [
-    [name, [...new Set([licenceOf(directory), ...creditsIn(code)])].join("\n\n")],
+    [name, [...texts].join("\n\n")],
     ...inlined.flatMap((other) => licencesOf(`node_modules/${other}`, "")),
   ];
 }
