@@ -21,8 +21,8 @@ import { MapBuilder } from "./network-map.ts";
 
 /** A page has room for more nodes than a terminal. */
 const MAX_NODES = 10;
-/** A step with more commands starts collapsed. */
-const SHORT_STEP = 4;
+/** A step with more characters in its commands starts collapsed. */
+const SHORT_STEP = 300;
 
 function marksOf({ nodes, links }: Mesh, { steps }: Plan): Mark[] {
   const failing = nodes.filter((_, i) => links[i].includes("fails")).map(({ name }) => name);
@@ -62,7 +62,7 @@ export function reportCheck(answer: Checked): ReportCheck {
       script: commands
         .flatMap(({ machine, command, output = [] }) => [`${machine}$ ${command}`, output].flat())
         .join("\n"),
-      isShort: commands.length <= SHORT_STEP,
+      isShort: commands.reduce((sum, { command }) => sum + command.length, 0) <= SHORT_STEP,
     })),
     commands: plan.commands,
     remarks: [

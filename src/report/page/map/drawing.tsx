@@ -99,6 +99,14 @@ function SegmentLabel({ bar, map, layout }: DrawingProps & { bar: Bar }) {
   );
 }
 
+/** The numbers of a plan's steps end at the card's top right. Those that do not fit go into rows above. */
+function markPosition(card: Card, fromLast: number): string {
+  const spacing = 19;
+  const right = card.w - 26;
+  const perRow = Math.floor(right / spacing) + 1;
+  return `translate(${right - spacing * (fromLast % perRow)} ${-2 - spacing * Math.floor(fromLast / perRow)})`;
+}
+
 function Machine(props: DrawingProps & { card: Card }) {
   const { card, map, found, onToggle } = props;
   const { name, isOn, gateway } = map.machines[card.machine];
@@ -135,11 +143,7 @@ function Machine(props: DrawingProps & { card: Card }) {
         <CellView key={i} cell={cell} {...props} />
       ))}
       {mark?.steps.map((number, i, all) => (
-        <g
-          key={number}
-          class="plan-mark"
-          transform={`translate(${card.w - 26 - 19 * (all.length - 1 - i)} -2)`}
-        >
+        <g key={number} class="plan-mark" transform={markPosition(card, all.length - 1 - i)}>
           <title>{`Step ${number} of the plan changes ${name}`}</title>
           <circle r={9} />
           <text y={4}>{number}</text>
