@@ -79,18 +79,29 @@ function findingsOf(losses: readonly PathLoss[]): Finding[] {
   const standIn = commonStandIn(losses);
   const cause = fault(code, standIn ?? commonEnd(losses), message);
   return losses.flatMap((loss) =>
-    groupBy(loss.lost, (one) => `${one.from} ${dutyOf(one)}`).map(([first]): Finding => {
-      const { from, to } = loss.isDirected ? loss : first;
+    groupBy(loss.lost, dutyOf).flatMap(([first]) => {
+      const { from, to } = loss;
+      // The request or its reply may have been lost, whichever node has sent the probe.
+      const ways = loss.isDirected
+        ? [{ from, to }]
+        : [
+            { from, to },
+            { from: to, to: from },
+          ];
       const duty = dutyOf(first);
-      return {
-        where: `${first.from} -> ${first.to}`,
-        problem: `${probeText(first)}, although the lab delivers the same packets`,
-        cause,
-        advice,
-        duty,
-        link: { from, to, state: "fails" },
-        blocksControl: duty === "control" || duty === "api",
-      };
+      return ways.map(
+        (way): Finding => ({
+          where: `${way.from} -> ${way.to}`,
+          problem: `on ${first.observation.protocol === "udp" ? first.to : first.from}, ${probeText(first)}, although the lab delivers the same packets`,
+          cause,
+          advice: losses.some(({ isDirected }) => isDirected)
+            ? advice
+            : `${advice} The probes do not show the direction.`,
+          duty,
+          link: { ...way, state: "fails" },
+          blocksControl: duty === "control" || duty === "api",
+        }),
+      );
     }),
   );
 }

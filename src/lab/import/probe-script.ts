@@ -48,6 +48,14 @@ echoes() {
   [ "$replies" != 0 ]
 }
 
+# Prints the MTU that the kernel has learned for the address, or else that of the interface.
+path_mtu() {
+  out=$(inside ip route get "$to")
+  case $out in *" mtu "*) ;; *) out=\${out#* dev }; out=$(inside ip link show "\${out%% *}") ;; esac
+  out=\${out#* mtu }; out=\${out#lock }
+  echo "\${out%%[!0-9]*}"
+}
+
 # Sends small pings, and then full-size ones. If only those are lost, it searches for the largest size that passes.
 pings() {
   low=84
@@ -57,20 +65,21 @@ pings() {
   result icmp $low "$sent" "$replies"
   [ "$replies" != 0 ] || return 0
   role=full-size
-  out=$(inside ip route get "$to"); out=\${out#* dev }
-  out=$(inside ip link show "\${out%% *}"); out=\${out#* mtu }
-  high=\${out%% *}
-  case $high in ''|*[!0-9]*) untested ip; return ;; esac
-  for _ in 1 2; do
+  high=
+  # If path MTU discovery lowers the size, real traffic uses that too. A size counts as lost when it has failed twice.
+  for try in 1 2 3 4; do
+    last=$high high=$(path_mtu)
+    case $high in ''|*[!0-9]*) untested ip; return ;; esac
     if echoes "$high" -c 1 -i 0.5 -w 3; then result icmp "$high" 1 1; return; fi
-    # Path MTU discovery works, so real traffic uses the size that it reports.
-    case $out in *mtu*=*) out=\${out#*mtu*=}; out=\${out# }; high=\${out%%[!0-9]*} ;; esac
+    [ "$high" = "$last" ] && break
+    [ $try != 4 ] || { untested ping; return; }
   done
   result icmp "$high" 1 0
   while [ $((high - low)) -gt 1 ]; do
     if echoes $(((low + high) / 2)) -c 1 -i 0.3 -w 1; then low=$bytes; else high=$bytes; fi
   done
-  result icmp $low 1 1
+  # If that size now fails too, the loss does not depend on the size.
+  if echoes $low -c 1 -i 0.3 -w 2; then result icmp $low 1 1; else role=overlay; result icmp $low 1 0; fi
 }
 
 # Gossip answers only encrypted datagrams, so this watches the daemon's own. It prints no payload.

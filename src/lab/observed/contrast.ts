@@ -72,8 +72,14 @@ export function faultsOutside({ comparisons, runs }: Pick<Observed, "comparisons
   const isNear = ({ from, to }: PathLoss): boolean =>
     lossy.some((one) => [one.from, one.to].some((name) => name === from || name === to));
   // NAT also breaks the checksums inside ESP, and changes the ports of gossip.
-  const translated = losses.filter(({ criterion }) => criterion === "source").map(pairOf);
-  const roots = losses.filter((one) => one.criterion === "source" || !translated.includes(pairOf(one)));
+  const roots = losses.flatMap((one) => {
+    const nat = losses.find((other) => other.criterion === "source" && pairOf(other) === pairOf(one));
+    return nat === undefined
+      ? one
+      : one.lost[0].outer!.isTunnel
+        ? { ...nat, lost: one.lost, passed: one.passed }
+        : [];
+  });
   return groupBy(
     roots.map((one): PathLoss => (isNear(one) ? { ...one, criterion: "chance", isDirected: false } : one)),
     ({ criterion }) => criterion,

@@ -76,6 +76,14 @@ test.each<[string, Comparison[], string[], number?]>([
   ["some flows are lost", [probe("overlay tcp 9 6 2"), PING, NO_CONTROL], ["chance a-b, chance a-b"]],
   ["the flow of the pings is lost", [TCP, NO_PING], ["chance a-b"]],
   ["replies come from a gateway", [{ ...NO_TCP, stranger: 1 }, NO_CONTROL], ["source b>a"]],
+  [
+    "ESP is lost beside NAT",
+    [
+      { ...NO_TCP, stranger: 1 },
+      { ...NO_TCP, outer: { ...NO_TCP.outer!, proto: 50 } },
+    ],
+    ["source b>a, source b>a"],
+  ],
   ["one container is silent", [TCP, PING, TO_TASK], []],
   ["the only target is a silent container", [TO_TASK], ["port a-b"]],
 ])("faults if %s", (_, comparisons, expected, errors = 0) => {

@@ -64,3 +64,11 @@ test("missing tools leave their probes untested", () => {
     },
   });
 });
+
+test("a path MTU that a node has learned is no black hole", () => {
+  const live = cluster("n1$ ip route add 192.168.2.12 via 192.168.1.1 mtu 1400");
+  for (const _run of ["learns it", "finds it in the cache"])
+    expect(probeNodes(live)[0].text.match(/(?<=full-size \S+ingress_sbox \S+ ).*/g)).toEqual([
+      "icmp 1350 1 1",
+    ]);
+});

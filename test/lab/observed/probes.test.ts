@@ -39,3 +39,8 @@ test("a rule that real probes have passed is undecided", () => {
   expect(verdict).toBe("undecided");
   expect(doubts.map(({ what }) => what).join()).toMatch(/but the lab loses them \(The firewall of/);
 });
+
+test("a loss without a known direction fails in both", () => {
+  const { links } = checkDumps([edited(/tcp 9 6 6/, "tcp 9 6 1")[0], dumps[1]]);
+  expect(links.map(({ from }) => from).sort()).toEqual(["a1", "b1"]);
+});
