@@ -174,7 +174,7 @@ function replacement(
 }
 
 /** The states of a task that runs, or that waits only for its node. */
-const ON_COURSE: readonly TaskState[] = ["assigned", "accepted", "preparing", "running"];
+export const ON_COURSE: readonly TaskState[] = ["assigned", "accepted", "preparing", "running"];
 
 /** Without `-d`, `service update` waits until all tasks run, which is for ever if one cannot. */
 export const converges = ({ replica }: SwarmState, { id, spec }: ServiceObject): boolean =>

@@ -10,7 +10,7 @@ import { isKind } from "../../diagnosis/remedy.ts";
 import { command, pipeline, polled } from "../../diagnosis/shell-line.ts";
 import type { Lab } from "../../lab.ts";
 import { dataPlaces, hasLocalData, isSingleTask, taskNodes } from "../local-data.ts";
-import { converges } from "../recreate-overlay.ts";
+import { converges, ON_COURSE } from "../recreate-overlay.ts";
 import { containersOn, type SwarmState } from "../state.ts";
 import { SWARM_ITSELF } from "./contents.ts";
 import { awaitLeader, NODE_TASKS } from "./node-steps.ts";
@@ -249,7 +249,10 @@ function creationFacts(swarm: SwarmState): Facts[] {
 function stuckTasks(swarm: SwarmState): Facts {
   return {
     query: "tasks '{{.Name}} {{.CurrentState}}'",
-    filter: "grep -v -e ' Running ' -e '^$' | sed 's/\\(.*\\)\\.[^.]* .*/a task that does not run, of \\1/'",
+    filter: pipeline(
+      command("grep", "-viE", `^$| (${ON_COURSE.join("|")}) `),
+      "sed 's/\\(.*\\)\\.[^.]* .*/a task that does not run, of \\1/'",
+    ),
     lines: ofServices(swarm, (one) => (converges(swarm, one) ? [] : ["a task that does not run, of"])),
     relation: "within",
   };
