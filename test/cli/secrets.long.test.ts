@@ -63,7 +63,7 @@ const RUNS: readonly { readonly args: readonly string[]; readonly input?: string
   {
     args: [...words("trace lab.md -v --json out/trace.json"), ...FROM, "wg showconf wg0; ping -c 1 10.9.0.2"],
   },
-  { args: words("check cluster.md -v --report out/plan.html --json out/plan.json") },
+  { args: words("check cluster.md -v --report out/plan.html --json out/plan.json --script out/plan.sh") },
   { args: [...words("explain lab.md --json out/explain.json"), ...FROM, "ping -c 1 10.5.0.7"] },
   { args: [...words("reach lab.md --ports 80 --json out/reach.json"), ...FROM] },
   { args: [...words("diff lab.md lab.md --ports 80 --json out/diff.json"), ...FROM] },
@@ -138,7 +138,12 @@ describe("a lab with the user's keys", () => {
   let directory = "";
   const printed: string[] = [];
   beforeAll(async () => {
-    directory = saved({ ...TUNNELS, "cluster.md": CLUSTER, ...Object.fromEntries(app), "out/.keep": "" });
+    directory = saved({
+      ...TUNNELS,
+      "cluster.md": CLUSTER,
+      ...Object.fromEntries(app),
+      "out/plan.sh": "old",
+    });
     for (const { args, input } of RUNS) {
       const { status, stdout, stderr } = NEED_PROCESS.includes(args[0])
         ? meshwire(directory, args, input)
@@ -151,6 +156,7 @@ describe("a lab with the user's keys", () => {
   test("no output holds a planted value", () => {
     expect(keysIn(Buffer.from(Object.values(TUNNELS).join("\n")))).toEqual(Object.keys(KEYS));
     const named = RUNS.flatMap(({ args }) => args.filter((word) => word.startsWith("out/")));
+    expect(readFileSync(join(directory, "out/plan.sh"), "utf8")).toMatch(/^#!/);
     expect(named.filter((path) => !existsSync(join(directory, path)))).toEqual([]);
     const files = readdirSync(join(directory, "out"), { recursive: true, encoding: "utf8" })
       .map((name) => join(directory, "out", name))

@@ -49,7 +49,15 @@ export function addCheck(program: Command, context: CommandContext): void {
             script === undefined ? "" : writeScript(script, loaded!, live.lab, answer as Assessed);
           return report === undefined ? written : `Report: ${report}\n${written}`;
         };
-        context.status = askFiles(CHECK, files, flags, context.terminal, readOne, write);
+        // A script that an option names would be read as an input of the lab.
+        context.status = askFiles(
+          CHECK,
+          files,
+          { ...flags, script: undefined },
+          context.terminal,
+          readOne,
+          write,
+        );
       },
     );
 }
