@@ -230,6 +230,12 @@ test("a sidecar gets the port that only a Service names", () => {
   expect(readFileSync(join(input, "../lab.md"), "utf8")).toContain("team/metrics: { http: [ 4040 ] }");
 });
 
+test("a containerPort that no Service calls does not replace the image's proxy", () => {
+  const objects = [deployment("web", { ports: [{ containerPort: 3000 }] }), service("web", 80, {})];
+  const all = objects.map((one) => JSON.stringify(one)).join("\n---\n");
+  expect(summaryOf(writeProject(root, { "k8s/all.yaml": all, ...nginx("") }))).toBe("proxy");
+});
+
 test("a link out of the project is not followed", () => {
   const input = writeProject(root, {
     ...BUILT,

@@ -48,16 +48,15 @@ export function readBuilds(app: Application, directory: string): void {
         containersOf(pod.spec).length === 1 ? [metadata.name, name] : [name],
       );
       if (source === null) continue;
+      const targets = containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : [];
       const built = builtImage(project, source, {
         image,
         env: declaredVariables(app.store, metadata.namespace, container, false),
         argv: [...command, ...args],
         mounts: volumeMounts.map(({ mountPath }) => mountPath),
         mounted: () => mountedFiles(app, pod, container),
-        ports: [
-          ...ports.map(({ containerPort }) => containerPort),
-          ...(containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : []),
-        ],
+        // A containerPort is only a note, and is often out of date.
+        ports: targets.length > 0 ? targets : ports.map(({ containerPort }) => containerPort),
         nameServer: "kube-dns.kube-system.svc.cluster.local",
         probed: probesOf(container).flatMap((probe) => probe?.httpGet?.path ?? []),
         reaches: (server) => reach(app, pod, server),
