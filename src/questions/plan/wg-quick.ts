@@ -29,7 +29,7 @@ const KEEPALIVE_S = 25;
 const HANDSHAKE_LIMIT_S = 60;
 export const PING_HEADER_BYTES = 28;
 
-const TUNNEL_FAILURE = "A peer does not answer in the tunnel. Look at wg show, and at the gateways.";
+const TUNNEL_FAILURE = "A peer does not answer. Check wg show and the gateways.";
 
 export interface Peer {
   readonly name: string;
