@@ -57,11 +57,11 @@ export interface Test {
   readonly failure: string;
 }
 
-export const complaint = (text: string): string => `${command("echo", text)} >&2`;
+export const echoError = (text: string): string => `${command("echo", text)} >&2`;
 
 /** Ends the shell with a message if a test fails. A terminal shows no exit status. */
 export const stopUnless = ({ line, failure }: Test): string =>
-  `${line} || { ${complaint(failure)}; exit 1; }`;
+  `${line} || { ${echoError(failure)}; exit 1; }`;
 
 /** Tests the placeholder of an earlier command, which prints `word` only if it succeeds. That links two machines. */
 export const printed = (name: string, word: string, failure: string): Test => ({

@@ -4,7 +4,7 @@ import { formatIp } from "../../engine/wire/ip-address.ts";
 import type { Change, PlanStep } from "../../lab/check/deployment.ts";
 import type { Assumed, Facts, Premises } from "../../lab/check/facts.ts";
 import { block, type Step } from "../../lab/diagnosis/remedy.ts";
-import { command, complaint, printed, stopUnless, type Test } from "../../lab/diagnosis/shell-line.ts";
+import { command, echoError, printed, stopUnless, type Test } from "../../lab/diagnosis/shell-line.ts";
 import { attachmentsIn, segmentOf } from "../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../lab/lab.ts";
 
@@ -59,7 +59,7 @@ function comparing(machine: string, parts: readonly Assumed[], tests: readonly T
   return [
     ...FUNCTIONS,
     ...parts.flatMap(({ setUp = [], facts }) => [...setUp, ...facts.flatMap(factStatements)]),
-    ...new Set(tests.map(({ line, failure }) => `${line} || { ${complaint(failure)}; result=; }`)),
+    ...new Set(tests.map(({ line, failure }) => `${line} || { ${echoError(failure)}; result=; }`)),
     stopUnless({
       line: '[ -n "$result" ]',
       failure: `The plan stops, because ${machine} differs from the lab. ${ADVICE}`,
