@@ -18,6 +18,7 @@ import {
 import { Diagnoser } from "../lab/diagnosis/diagnoser.ts";
 import { vetted } from "../lab/diagnosis/observation.ts";
 import {
+  isDuplicate,
   type MarkedPacket,
   markPackets,
   type Verdict,
@@ -269,7 +270,7 @@ class CaptureWriter {
     const keyOf = (frame: number, packet: number) => (frame < 0 ? `uncaptured ${packet}` : frame);
     const rows = new Map(frames.map(({ index, packet }, row) => [keyOf(index, packet), row]));
     const packets = entries.map(({ packet, connection }, i) =>
-      this.packetOf(packet, connection, (frame) => rows.get(keyOf(frame, i))!),
+      this.packetOf(asShown(packet, included[connection]), connection, (frame) => rows.get(keyOf(frame, i))!),
     );
     const indexes = new Map(entries.map(({ packet }, i) => [packet, i]));
     const isOmitted = ({ packets, verdict }: Analysis) => !indexes.has(packets[verdict.keyPacket]);
@@ -346,6 +347,14 @@ class CaptureWriter {
       omittedFrames: frameCount(packets) - frameCount(selected),
     };
   }
+}
+
+/** TCP calls a duplicate invalid once its window has moved on. Such a packet has arrived, as any other duplicate. */
+function asShown(packet: MarkedPacket, { packets }: Analysis): MarkedPacket {
+  const { path } = packet;
+  const isSpare =
+    path.end?.cause === "TCP_INVALID" && path.end.state === undefined && isDuplicate(packets, packet);
+  return isSpare ? { ...packet, path: { ...path, end: null, arrived: true } } : packet;
 }
 
 function labelOf(recorder: Recorder, { path, summary }: ConnectionPacket): string {

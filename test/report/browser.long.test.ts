@@ -66,7 +66,7 @@ describe("in a browser", requires("chromium"), () => {
 
   test("the first heading names the failure, and the arrow keys step through the packet's path", async () => {
     await open(SWARM);
-    expect(await text("h2")).toBe("The firewall on n2 blocks the request (suspected)");
+    expect(await text("h2")).toBe("The firewall on n2 blocks the connection (suspected)");
     expect(await text(".rule")).toContain("-A INPUT -p udp -m udp --dport 4789 -j DROP");
     expect(await text(".device-box.lost")).toContain("eth0");
     const steps = await page.locator(".steps > li").count();
@@ -183,6 +183,6 @@ describe("in a browser", requires("chromium"), () => {
     const many = "pc$ for i in $(seq 80); do curl -s 192.168.5.1 > /dev/null; done";
     await open(SWARM.replace("pc$ curl -s 192.168.5.1\n", `${many}\n`));
     expect(await text(".sampled")).toMatch(/of which [\d,]+ are shown/);
-    expect(await text("h2")).toBe("The firewall on n2 blocks the request (suspected)");
+    expect(await text("h2")).toBe("The firewall on n2 blocks the connection (suspected)");
   });
 });

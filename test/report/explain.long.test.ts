@@ -18,7 +18,7 @@ test.each([
     "a DROP policy",
     ["r1$ iptables -P FORWARD DROP", CURL],
     [
-      "The firewall on r1 blocks the request",
+      "The firewall on r1 blocks the connection",
       "The firewall of r1 drops 80/tcp: policy DROP of filter FORWARD.",
     ],
   ],
@@ -110,7 +110,7 @@ test.each([
   [
     "flushed Docker NAT rules",
     [`${WEB} whoami`, "lab$ wait 5s", "n1$ iptables -t nat -F", "pc$ curl -m 2 192.168.5.1"],
-    ["The firewall on n1 blocks the request", "n1 lacks 10 rules that Docker writes in the nat table."],
+    ["The firewall on n1 blocks the connection", "n1 lacks 10 rules that Docker writes in the nat table."],
   ],
   [
     "a failure from the state at that time, although the service started later",

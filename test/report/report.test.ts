@@ -84,10 +84,14 @@ test.each([
   expect(findings(reportOf(officesLab(commands)))).toEqual(expected);
 });
 
-test("a failed request is not merged with a successful one whose last packets the same rule dropped", () => {
+test("a request whose close alone was dropped has not failed, and its duplicates arrive", () => {
   const source = SWARM.replace("curl -s", "curl -m 2").replace("/24,", "/24, latency: 5ms,");
   const report = reportOf(source);
-  expect(findings(report).map((text) => text.split(" ")[0])).toEqual(["unanswered", "lossy"]);
+  expect(findings(report).map((text) => text.split(" ")[0])).toEqual(["unanswered"]);
+  const repeats = report.captures[0].packets.filter(
+    ({ isReply, mark }) => isReply && mark === "retransmission",
+  );
+  expect(new Set(repeats.map(({ journey }) => journey.fate.kind))).toEqual(new Set(["arrived"]));
 });
 
 const loop = (count: number, command: string): string =>

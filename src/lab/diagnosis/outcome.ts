@@ -106,6 +106,39 @@ function hitExpiredConnection(lab: Lab, connection: Connection, packet: MarkedPa
   );
 }
 
+/** Reports whether `reply` acknowledges all of `segment`. Its sender then has the segment, even if `reply` is lost. */
+function acknowledges(reply: MarkedPacket, segment: MarkedPacket): boolean {
+  const { summary } = segment;
+  if (reply.isReply === segment.isReply || !hasFlag(reply.summary, "A")) return false;
+  const end = summary.tcp!.seq + dataBytes(segment) + Number(hasFlag(summary, "S"));
+  return ((reply.summary.tcp!.ack - end) | 0) >= 0;
+}
+
+/** Reports whether a packet repeats data or a SYN that its receiver had acknowledged before. */
+export function isDuplicate(packets: readonly MarkedPacket[], packet: MarkedPacket): boolean {
+  if (dataBytes(packet) === 0 && !hasFlag(packet.summary, "S")) return false;
+  return packets.slice(0, packets.indexOf(packet)).some((one) => acknowledges(one, packet));
+}
+
+const firstLoss = (packets: readonly MarkedPacket[]): number =>
+  packets.findIndex((one) => wasLost(one) && !isIcmpError(one.summary));
+
+/**
+ * Reports whether all data arrived, and the losses from index `lost` on hit only the close. A FIN that follows further
+ * data does not show that, because a client also closes when it gives up on a transfer whose ACKs are lost.
+ */
+function lostOnlyClose(packets: readonly MarkedPacket[], lost: number): boolean {
+  const data = packets.filter((one) => dataBytes(one) > 0);
+  const next = packets.findIndex((one, i) => i >= lost && dataBytes(one) > 0);
+  const isFinal = (fin: MarkedPacket) =>
+    hasFlag(fin.summary, "F") && data.every((one) => one.isReply === fin.isReply || acknowledges(fin, one));
+  return (
+    packets.slice(0, next < 0 ? undefined : next).some(isFinal) &&
+    !packets.slice(lost).some(({ summary }) => hasFlag(summary, "S")) &&
+    data.every((one) => one.path.end === null || isDuplicate(packets, one))
+  );
+}
+
 export function verdictOf(
   lab: Lab,
   recorder: Recorder,
@@ -118,13 +151,14 @@ export function verdictOf(
       isProxiedArp(recorder, one),
   );
   if (!hasReply) return verdictWithoutReply(connection, packets);
+  const lost = firstLoss(packets);
+  if (lost >= 0 && lostOnlyClose(packets, lost)) return { outcome: "answered", keyPacket: -1 };
   const expired = packets.findIndex((one) => hitExpiredConnection(lab, connection, one));
   if (expired >= 0) return { outcome: "stalled", keyPacket: expired };
   const missing = packets.findLastIndex(
     (one, i) => wasLost(one) && dataBytes(one) > 0 && staysMissing(packets, i),
   );
   if (missing >= 0) return { outcome: "stalled", keyPacket: missing };
-  const lost = packets.findIndex((one) => wasLost(one) && !isIcmpError(one.summary));
   return lost < 0 ? { outcome: "answered", keyPacket: -1 } : { outcome: "lossy", keyPacket: lost };
 }
 
@@ -164,6 +198,9 @@ export function verdictOfFailed(packets: readonly MarkedPacket[], verdict: Verdi
     (one) => one.mark !== "reset" && !hasFlag(one.summary, "F") && isRejectedOnTheWay(packets[0], one),
   );
   if (reset >= 0) return { outcome: "stalled", keyPacket: reset };
+  // The command may have waited for a close that was lost.
+  const lost = verdict.outcome === "answered" ? firstLoss(packets) : -1;
+  if (lost >= 0) return { outcome: "lossy", keyPacket: lost };
   const lastData = (isReply: boolean) =>
     packets.findLastIndex((one) => one.isReply === isReply && dataBytes(one) > 0);
   const request = lastData(false);

@@ -63,7 +63,7 @@ export type PacketMark = "" | "retransmission" | "gap" | "reset" | "icmp error";
 
 /**
  * The outcome of a connection.
- *   answered: the client received a reply.
+ *   answered: the client received a reply, and at most the close of the connection was lost.
  *   lossy: it received a reply, but some packets were dropped.
  *   refused: it received only a RST or an ICMP error.
  *   unanswered: it received nothing from the address that it called.

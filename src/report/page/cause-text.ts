@@ -3,7 +3,7 @@
 import type { Finding, ReportCause } from "../model.ts";
 
 const HEADLINES: Readonly<Record<ReportCause["code"], string>> = {
-  firewall: "The firewall on {} blocks the request",
+  firewall: "The firewall on {} blocks the connection",
   "no-route": "A route is missing or wrong on {}",
   "forwarding-off": "IP forwarding is off on {}",
   "no-neighbour": "Address resolution fails because of {}",
