@@ -153,10 +153,11 @@ function isLost(records: readonly TraceRecord[]): boolean {
   const last = records[records.length - 1];
   if (kindOf(last) !== "drop") return records.some(isTooBig);
   const { reason } = eventOf(last, "drop")!;
-  // The receiver has processed a duplicate or a RST, and fragments time out because a sibling was lost.
+  // TCP has seen a RST or a duplicate, which is invalid if it is before the window. Fragments time out because a sibling was lost.
   return (
     !isHarmless(reason) &&
     reason !== DROP.TCP_OLD_DATA &&
+    reason !== DROP.TCP_INVALID &&
     reason !== DROP.TCP_RESET &&
     reason !== DROP.FRAG_TIMEOUT
   );

@@ -43,6 +43,13 @@ test("a segment that arrived names its lost ACK, across NAT", () => {
   expect(repeats.join("\n")).toContain(`its ACK, packet ${dropped[1]}, was dropped at gw/host/eth1`);
 });
 
+test("a duplicate that TCP discards is not taken for the loss", () => {
+  const drop = "iptables -A FORWARD -p tcp --sport 80 -m limit --limit 1/hour --limit-burst 4 -j DROP";
+  const { repeats } = download("gw", drop);
+  expect(repeats.filter((text) => text.includes("its ACK")).length).toBeGreaterThan(1);
+  expect(repeats.join("\n")).not.toContain("TCP_INVALID");
+});
+
 test("a loss before the first interface has no packet ID", () => {
   expect(download("a", `iptables -A OUTPUT -p tcp ${ONCE} 0 -j DROP`).repeats).toEqual([
     "Retransmission of an uncaptured packet, dropped at a/host/eth0 by filter OUTPUT #1 DROP",
