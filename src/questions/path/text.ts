@@ -18,6 +18,7 @@ import type {
   LargeTransfer,
   LimitOrigin,
   LimitSymptom,
+  PathAssertion,
   PathLimits,
   PathOptions,
   PathRow,
@@ -147,12 +148,17 @@ function keepaliveAdvice({ idle }: PathLimits, isUdp: boolean): string[] {
   ];
 }
 
+const isFor = ({ name }: PathAssertion, key: keyof PathOptions): boolean => name.startsWith(flagOf(key));
+
+const failedIn = ({ assertions }: PathResult): PathAssertion[] =>
+  assertions.filter(({ holds }) => holds === false);
+
 /** Returns advice for the assertions that fail. Every path has limits, and only an assertion shows which ones matter. */
-function advice({ path, to, assertions }: PathResult): string[] {
+function advice(result: PathResult): string[] {
+  const { path, to } = result;
   if (path === null) return [];
   const isUdp = to.endsWith("/udp");
-  const fails = (key: keyof PathOptions): boolean =>
-    assertions.some(({ name, holds }) => holds === false && name.startsWith(flagOf(key)));
+  const fails = (key: keyof PathOptions): boolean => failedIn(result).some((one) => isFor(one, key));
   const lines = fails("minIdle") ? keepaliveAdvice(path, isUdp) : [];
   if (fails("minConnections") || fails("minRate"))
     lines.push("To go beyond a capacity, reuse connections or raise its setting.");
@@ -166,19 +172,40 @@ function advice({ path, to, assertions }: PathResult): string[] {
   return lines;
 }
 
-function headline({ from, to, path, faults, verdict }: Answer<PathResult>): string {
+/** Returns the value that an assertion missed as a sentence, or "" if only its own trial failed. */
+function missedValue(assertion: PathAssertion, { path, faults }: PathResult): string {
+  const { clientAddress, idle, connections, rate } = path!;
+  const idleSec = Math.min(idle.clientFirst?.seconds ?? Infinity, idle.serverFirst?.seconds ?? Infinity);
+  if (isFor(assertion, "keepsAddress")) return `The server sees ${shortList(clientAddress.seen)}.`;
+  if (isFor(assertion, "minIdle") && idleSec < Infinity) return `The idle limit is ${figure(idleSec)} s.`;
+  if (isFor(assertion, "minConnections") && connections !== null)
+    return `The limit is ${figure(connections.count)}.`;
+  // A backend that fails makes the trial fail at any rate.
+  if (isFor(assertion, "minRate") && rate !== null && faults.length === 0)
+    return `The limit is ${figure(rate.perSecond)}/s.`;
+  return "";
+}
+
+function headline(result: Answer<PathResult>): string {
+  const { from, to, path, faults, verdict } = result;
   if (path === null)
     return `${from} -> ${to} ${verdict === "false" ? "fails" : "gets no response in the lab"}.`;
   const backends = path.backends.length === 1 ? path.backends[0] : plural(path.backends.length, "backend");
-  return faults.length === 0
+  if (faults.length > 0) return `${from} -> ${to} fails in part. Small requests reach ${backends}.`;
+  const failed = failedIn(result).length;
+  return failed === 0
     ? `${from} -> ${to} works, to ${backends}.`
-    : `${from} -> ${to} fails in part. Small requests reach ${backends}.`;
+    : `${from} -> ${to} fails ${plural(failed, "assertion")}. Requests reach ${backends}.`;
 }
 
-/** Returns the headline and the table, each followed by an empty line. */
+/** Returns the headline with the failed assertions, and the table, each followed by an empty line. */
 export function limitsText(result: Answer<PathResult>): string {
   const table = rowsIn(result).map(([label, { text }]) => `${rowLine(label, text)}\n`);
-  return `${wrap(headline(result))}\n\n${table.join("")}${table.length > 0 ? "\n" : ""}`;
+  const failures = failedIn(result).map((one) =>
+    `Assertion ${one.name} fails. ${missedValue(one, result)}`.trimEnd(),
+  );
+  const start = [headline(result), ...failures].map((line) => wrap(line)).join("\n");
+  return `${start}\n\n${table.join("")}${table.length > 0 ? "\n" : ""}`;
 }
 
 /** Returns the advice, the assumptions and the warnings. */
@@ -194,12 +221,12 @@ function remarks(result: PathResult): string[] {
 function assertionTexts({ assertions, doubts, endsAtProxy }: Answer<PathResult>): string[] {
   const scope = endsAtProxy ? " up to that server, and was not tested behind it" : "";
   const passed = (doubts.length === 0 ? "holds" : "holds in the lab") + scope;
-  return assertions.map(
-    ({ name, holds }) => `Assertion ${name} ${holds === null ? "is undecided" : holds ? passed : "fails"}.`,
-  );
+  return assertions
+    .filter(({ holds }) => holds !== false)
+    .map(({ name, holds }) => `Assertion ${name} ${holds ? passed : "is undecided"}.`);
 }
 
-/** Returns the advice, the conditions, the assertions and the doubts. */
+/** Returns the advice, the conditions, the other assertions and the doubts. */
 export function conclusionText(result: Answer<PathResult>): string {
   const paragraphs = [
     ...remarks(result).map((line) => wrap(line)),
