@@ -1,7 +1,7 @@
 /** Results state the releases, links, tasks and assumed costs under which they hold. */
 import { expect, test } from "vitest";
 import { createLab } from "../../src/index.ts";
-import { conditionTexts } from "../../src/questions/conditions/text.ts";
+import { conditionTexts, queueSizeText } from "../../src/questions/conditions/text.ts";
 import { columnsText, scopedTexts } from "../../src/questions/set-ups.ts";
 
 const SOURCE = `---
@@ -32,7 +32,7 @@ test("a load names its kernel, the links that it used and the tasks that ran bef
   expect(conditions).toMatchObject({ linux: "6.12", tasks: { running: 1, wanted: 3 }, assumed: [] });
   expect(conditionTexts(conditions)).toEqual([
     "docker-29 (Linux 6.12)",
-    "lan: 10 Mbit/s, 1 ms, queue 64 KiB",
+    "lan: 10 Mbit/s, 1 ms, queue 64 kB",
     "client/host/eth0: netem, 5 ms, 0.1% loss, queue 1000 packets",
     "web runs 1 of 3 tasks",
   ]);
@@ -57,4 +57,12 @@ test("set-ups share one table, and each detail is printed once", () => {
   expect(columnsText(columns)).toBe(
     "app -> db\n\nnat   a     b\nIdle  60 s  -\n\nSend keepalives.\n\nWith nat=a:\nkernel a\n\nWith nat=b:\nkernel b\n",
   );
+});
+
+test.each([
+  [2 * 1024 * 1024, "2 MB"],
+  [1536 * 1024, "1.5 MB"],
+  [1_000_000, "1,000,000 bytes"],
+])("a queue of %i bytes is %s, as in a lab file", (bytes, text) => {
+  expect(queueSizeText(bytes)).toBe(text);
 });

@@ -9,7 +9,7 @@ import { SEC } from "../../engine/sim/sim.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { sum } from "../../util/sum.ts";
 import { devicesOf, queueOf } from "../conditions/links.ts";
-import { queueLimitText, sizeText } from "../conditions/text.ts";
+import { queueLimitText, queueSizeText } from "../conditions/text.ts";
 import { shortDeviceName } from "../ends.ts";
 
 /** A wait below that for this many full frames is no queue: a frame often meets another that is being sent. */
@@ -31,7 +31,7 @@ export interface QueueUse {
 }
 
 export const linkQueueText = ({ name, options }: Segment): string =>
-  `drop-tail queue of ${name} (${sizeText(options.queueBytes)})`;
+  `drop-tail queue of ${name} (${queueSizeText(options.queueBytes)})`;
 
 export function qdiscQueueText(dev: NetDevice): string {
   const queue = queueOf(dev);

@@ -17,21 +17,25 @@ function scaledText(value: number, base: number, units: readonly string[]): stri
   return `${short(value / base ** power)} ${units[power]}`;
 }
 
-/** A lab file's `64k` is a multiple of 1024. */
+/** Socket buffers are usually multiples of 1024. */
 export const sizeText = (bytes: number): string =>
   bytes % 1024 === 0
     ? scaledText(bytes, 1024, ["bytes", "KiB", "MiB"])
     : scaledText(bytes, 1000, ["bytes", "kB", "MB"]);
+
+/** Uses the units of a lab file and of tc, in which `2MB` is 2 * 1024 * 1024 bytes. Other sizes are exact. */
+export const queueSizeText = (bytes: number): string =>
+  bytes % 1024 === 0 ? scaledText(bytes, 1024, ["bytes", "kB", "MB"]) : `${bytes.toLocaleString("en")} bytes`;
 
 export const rateText = (bitsPerSecond: number): string =>
   scaledText(bitsPerSecond, 1000, ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"]);
 
 export const probabilityText = (fraction: number): string => `${short(100 * fraction)}%`;
 
-/** Returns a queue's limit, such as `1 MB` or `1000 packets`; null if it has none. */
+/** Returns a queue's limit, such as `2 MB` or `1000 packets`; null if it has none. */
 export const queueLimitText = ({ queueBytes, queuePackets }: Partial<LinkCondition>): string | null =>
   queueBytes !== undefined
-    ? sizeText(queueBytes)
+    ? queueSizeText(queueBytes)
     : queuePackets !== undefined
       ? `${queuePackets} packets`
       : null;
@@ -56,7 +60,7 @@ function settingsText(link: LinkCondition): string {
 /** Returns `docker-29 (Linux 6.12)`. */
 export const releaseText = ({ profile, linux }: Conditions): string => `${profile} (Linux ${linux})`;
 
-/** Returns lines such as `lan: 1 Gbit/s, 0.2 ms, queue 1 MB`. Equal links share one. */
+/** Returns lines such as `lan: 1 Gbit/s, 0.2 ms, queue 2 MB`. Equal links share one. */
 export const linkTexts = ({ links }: Conditions): string[] =>
   groupBy(links, settingsText).map(
     (group) => `${shortList(group.map(({ name }) => name))}: ${settingsText(group[0])}`,
