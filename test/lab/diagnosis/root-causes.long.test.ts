@@ -133,6 +133,7 @@ describe("a reply that leaves beside the tunnel", () => {
     const { causes, text } = chain(source, "pc", "curl -fsS -m 2 203.0.113.20:2000");
     expect(causes).toEqual(["hairpin on vps"]);
     expect(text).not.toMatch(/Hairpin| -s /);
+    expect(text).toContain("The return path is asymmetric");
   });
 });
 

@@ -24,7 +24,7 @@ import { dnatTargets, hasDecision } from "../nat-rules.ts";
 import { newNatRule } from "../new-nat-rule.ts";
 import { hasUnexpectedSource } from "../outcome.ts";
 import type { Step } from "../remedy.ts";
-import { ipAddr, iptables, type Remedy, remedy, sysctl } from "../remedy.ts";
+import { disruptive, ipAddr, ipRoute, iptables, type Remedy, remedy, sysctl } from "../remedy.ts";
 import { deletion, insertion, natReplacement } from "../rule-edits.ts";
 import { serviceMatch } from "../traffic.ts";
 import {
@@ -32,10 +32,12 @@ import {
   attachmentsLike,
   contains,
   freeAddress,
+  hopText,
   isNatGateway,
   isPrivate,
   isRouter,
   isTunnelDevice,
+  matchingRoute,
   namespaceOf,
   ownerOf,
   routeTo,
@@ -66,6 +68,16 @@ function masquerade(
 const translatorOf = ({ request }: Failure): Hop | undefined =>
   request.hops.find(({ before, after }) => before.dst !== after.dst || before.dport !== after.dport);
 
+/** Returns the fix for a server whose default route leads to another gateway on the same link; no steps otherwise. */
+function returnRoute({ lab }: Failure, { machine, netns, after }: Hop, server: Attachment): Step[] {
+  const route = matchingRoute(server.dev.ns, parseIp(after.src)!);
+  const ns = namespaceOf(lab, machine, netns);
+  const via = ns && attachmentsLike(ns, server.addr).find(({ addr }) => contains(server, addr));
+  if (!via || route?.prefixLen !== 0 || route.dev !== server.dev || route.gateway === via.addr) return [];
+  const metric = route.metric === 0 ? "" : ` metric ${route.metric}`;
+  return ipRoute(server.dev.ns, "replace", "default", hopText(server.dev, via.addr) + metric);
+}
+
 /** Returns the fault of a gateway whose translation a reply does not pass. */
 function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const { connection } = failure;
@@ -81,8 +93,15 @@ function bypassed(failure: Failure, gateway: Hop, effect: string): Fault {
   const rule = isIpvs
     ? iptables(gateway.machine, "nat", forIpvs, connection.address)
     : masquerade(failure, gateway.machine, client, dst, dport);
-  const message = `${isHairpin ? "Hairpin NAT: " : ""}${gateway.machine} translates the destination ${connection.target} but not the source, so ${effect}`;
-  return fault("hairpin", gateway.machine, message, [remedy(tracking, rule)]);
+  const cause = `${gateway.machine} translates the destination ${connection.target} but not the source, so ${effect}`;
+  if (isHairpin) return fault("hairpin", gateway.machine, `Hairpin NAT: ${cause}`, [remedy(tracking, rule)]);
+  const message = `${cause}. The return path is asymmetric`;
+  const hidden = client === null || isIpvs ? "every client's address" : "the client's address";
+  const snat = disruptive(`hides ${hidden} from the server`, tracking, rule);
+  const route = server === undefined || isIpvs ? [] : returnRoute(failure, gateway, server);
+  if (route.length === 0) return fault("hairpin", gateway.machine, message, [snat]);
+  const detour = `${message}, because the default route of ${server!.machine} leads to another gateway`;
+  return fault("no-route", server!.machine, detour, [remedy(route), snat]);
 }
 
 /** Finds the reply to a forwarded request that its host sends through another interface, and so away from the gateway. */
