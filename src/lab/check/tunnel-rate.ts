@@ -26,6 +26,8 @@ const FLIGHT_NS = 500 * MS;
 
 const DECIDING = ["ACCEPT", "DROP", "REJECT", "RETURN", "chain"];
 
+const COUNTING_SELECTORS = /^(numgen|ct (\w+ )?(bytes|packets))\b/;
+
 interface Stream extends Probe {
   readonly where: string;
 }
@@ -39,7 +41,7 @@ export function counts(rule: RuleView): boolean {
       one.kind === "named" ||
       one.kind === "dynamic" ||
       (one.kind === "test" && (one.test instanceof NftLimit || one.test instanceof NftQuota)) ||
-      (one.kind === "match" && one.selector.text.startsWith("numgen")),
+      (one.kind === "match" && COUNTING_SELECTORS.test(one.selector.text)),
   );
 }
 
@@ -76,6 +78,30 @@ const steadily: Sender = (lab, probes, firstId) =>
     return sendProbe(probe, firstId + i);
   });
 
+/** Sends each probe many times, as one flow. */
+const asOneFlow: Sender = (lab, probes, firstId) =>
+  probes.map((probe, i) => {
+    for (let sent = 1; sent < JUDGED; sent++) {
+      sendProbe(probe, firstId + i);
+      lab.wait(MS);
+    }
+    return sendProbe(probe, firstId + i);
+  });
+
+/** Returns the finding if a firewall cuts a flow of a tunnel that is longer than an exchange. */
+function checkLongFlow(lab: Lab, stream: Stream): Finding[] {
+  const [{ loss }] = traceOnce(lab, [stream], asOneFlow, FLIGHT_NS);
+  if (loss?.cause !== "NETFILTER_DROP") return [];
+  const cause = loss.diagnose();
+  return [
+    {
+      where: stream.where,
+      problem: `a flow of ${JUDGED} packets is cut after ${loss.keyPacket}: ${loss.reason}`,
+      cause: { ...cause, message: `${cause.message}. Short flows pass, but long ones lose packets` },
+    },
+  ];
+}
+
 /** Returns the finding if a firewall drops a part of a stream. A full queue only shows the speed of a link. */
 function checkStream(lab: Lab, stream: Stream): Finding[] {
   for (let ms = 0; ms < LEAD_MS; ms++) {
@@ -86,7 +112,8 @@ function checkStream(lab: Lab, stream: Stream): Finding[] {
   const losses = traceOnce(lab, Array<Probe>(JUDGED).fill(stream), steadily, FLIGHT_NS).flatMap(({ loss }) =>
     loss?.cause === "NETFILTER_DROP" ? loss : [],
   );
-  if (losses.length === 0) return [];
+  // ESP has no ports, so its stream was one flow.
+  if (losses.length === 0) return stream.proto === IPPROTO_ESP ? [] : checkLongFlow(lab, stream);
   const cause = losses[0].diagnose();
   const share = `${Math.max(1, Math.round((100 * losses.length) / JUDGED))} %`;
   return [

@@ -56,6 +56,15 @@ path_mtu() {
   echo "\${out%%[!0-9]*}"
 }
 
+# Follows a full-size ping that has passed with more, because a middlebox may cut a flow after some kilobytes.
+series() {
+  echoes "$high" -c 20 -i 0.2 -W 3
+  total=$((sent + 1)) heard=$((replies + 1))
+  # A longer series tells a slight loss from a heavy one.
+  if [ "$replies" != "$sent" ]; then echoes "$high" -c 40 -i 0.1 -W 3; total=$((total + sent)) heard=$((heard + replies)); fi
+  result icmp "$high" $total $heard
+}
+
 # Sends small pings, and then full-size ones. If only those are lost, it searches for the largest size that passes.
 pings() {
   low=84
@@ -70,7 +79,7 @@ pings() {
   for try in 1 2 3 4; do
     last=$high high=$(path_mtu)
     case $high in ''|*[!0-9]*) untested ip; return ;; esac
-    if echoes "$high" -c 1 -i 0.5 -w 3; then result icmp "$high" 1 1; return; fi
+    if echoes "$high" -c 1 -i 0.5 -w 3; then series; return; fi
     [ "$high" = "$last" ] && break
     [ $try != 4 ] || { untested ping; return; }
   done

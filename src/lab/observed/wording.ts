@@ -131,7 +131,7 @@ function describeChecksum(losses: readonly PathLoss[]): Description {
 function describeChance(losses: readonly PathLoss[]): Description {
   const pings = losses
     .flatMap(({ lost, passed }) => [...lost, ...passed].map(({ observation }) => observation))
-    .filter(({ role, protocol }) => role === "overlay" && protocol === "icmp");
+    .filter(({ protocol }) => protocol === "icmp");
   const total = (key: "sent" | "answered"): number => pings.reduce((sum, one) => sum + one[key], 0);
   const count =
     total("sent") > total("answered")
@@ -140,7 +140,7 @@ function describeChance(losses: readonly PathLoss[]): Description {
   return {
     code: "loss",
     message: `${NETWORK} drops a part of ${trafficText(losses)}${count}`,
-    advice: `look for a lossy link, a rate limit, or one broken path among several. Firewalls must admit ${servicesOf(losses)} from every source port, and for every network.`,
+    advice: `look for a lossy link, a limit on the rate or the length of flows, or one broken path among several. Firewalls must admit ${servicesOf(losses)} from every source port, and for every network.`,
   };
 }
 

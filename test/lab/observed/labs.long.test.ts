@@ -12,6 +12,8 @@ import { checkDumps, PROBE_SCRIPT, probeNodes } from "./probed.ts";
 const cluster = (command: string, options: ClusterOptions = {}) =>
   startCluster({ sites: 2, commands: command.split("\n"), ...options });
 
+const AFTER_16_KB = "-m connbytes --connbytes 16000 --connbytes-dir both --connbytes-mode bytes";
+
 test.each([
   [
     /^node-address: .* n2 at 192.168.1.12, but none/,
@@ -37,6 +39,10 @@ test.each([
         settings: { kubernetes: { flannel: "wireguard" } },
       }),
   ],
+  [
+    /^loss: .* a part of 4789\/udp/,
+    () => cluster(`router$ iptables -A FORWARD -p udp --dport 4789 ${AFTER_16_KB} -j DROP`),
+  ],
 ])("the one cause is %s", (cause, build) => {
   expect(checkDumps(probeNodes(build())).causes).toEqual([expect.stringMatching(cause)]);
 });
@@ -50,6 +56,13 @@ test.each([
     reasons: [{ code: "firewall" }],
     plan: { status: "verified" },
   });
+});
+
+test("a node that cuts its own flows is not reported as a fault outside the dumps", () => {
+  const live = cluster(`n2$ iptables -A INPUT -p udp --dport 4789 ${AFTER_16_KB} -j DROP`);
+  const { verdict, causes } = checkDumps(probeNodes(live));
+  expect(verdict).toBe("false");
+  expect(causes).toEqual([expect.stringMatching(/^firewall: .*n2.*connbytes/)]);
 });
 
 test("missing tools leave their probes untested", () => {
@@ -69,6 +82,6 @@ test("a path MTU that a node has learned is no black hole", () => {
   const live = cluster("n1$ ip route add 192.168.2.12 via 192.168.1.1 mtu 1400");
   for (const _run of ["learns it", "finds it in the cache"])
     expect(probeNodes(live)[0].text.match(/(?<=full-size \S+ingress_sbox \S+ ).*/g)).toEqual([
-      "icmp 1350 1 1",
+      "icmp 1350 21 21",
     ]);
 });
