@@ -27,6 +27,8 @@ export interface DeviceListener {
   up?(dev: NetDevice): void;
   down?(dev: NetDevice): void;
   addressChanged?(dev: NetDevice): void;
+  /** Called after IFF_NOARP has changed on a device that is up (NETDEV_CHANGE). */
+  arpChanged?(dev: NetDevice): void;
   mtuChanged?(dev: NetDevice, oldMtu: number): void;
   /** Called after an address is removed from the device (inetaddr notifier, NETDEV_DOWN). */
   inetAddrRemoved?(dev: NetDevice, addr: number): void;

@@ -11,7 +11,7 @@ import { bridgeOf, bridgePortOf } from "../bridge/br-private.ts";
 import { brStpChangeBridgeId } from "../bridge/br-stp.ts";
 import { devSetAllmulti, devSetPromiscuity } from "../core/dev-rx-flags.ts";
 import { netifCarrierOff, netifCarrierOn, rtmsgIfinfo } from "../core/link-watch.ts";
-import { IFF_ALLMULTI, IFF_PROMISC, IFF_UP, type NetDevice } from "../core/net-device.ts";
+import { IFF_ALLMULTI, IFF_NOARP, IFF_PROMISC, IFF_UP, type NetDevice } from "../core/net-device.ts";
 import type { NetNs } from "../core/net-ns.ts";
 import { rtnlNotify } from "../core/rtnl-notify.ts";
 import { dummyNewlink } from "../drivers/dummy.ts";
@@ -319,7 +319,10 @@ export function linkSetNetns(dev: NetDevice, ns: NetNs, newName?: string): void 
 /** Sets or clears a flag that needs no driver action: IFF_NOARP, IFF_MULTICAST or IFF_DYNAMIC. */
 export function linkSetFlag(dev: NetDevice, flag: number, on: boolean): void {
   changeAndNotify(dev, () => {
-    dev.flags = on ? dev.flags | flag : dev.flags & ~flag;
+    const old = dev.flags;
+    dev.flags = on ? old | flag : old & ~flag;
+    if (dev.isUp && ((old ^ dev.flags) & IFF_NOARP) !== 0)
+      for (const listener of dev.ns.listeners) listener.arpChanged?.(dev);
   });
 }
 

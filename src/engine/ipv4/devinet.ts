@@ -217,6 +217,11 @@ export const deviceListener: DeviceListener = {
     net.flushRoutes();
     if (Math.max(net.confAll.arpNotify, inDev.conf.arpNotify) !== 0) inetdevSendGratuitousArp(dev);
   },
+  arpChanged(dev) {
+    const net = ipv4Of(dev.ns);
+    net.neighbours.flushDev(dev, false);
+    net.flushRoutes();
+  },
   mtuChanged(dev, oldMtu) {
     const net = ipv4Of(dev.ns);
     net.exceptions.deviceMtuChanged(dev, oldMtu);

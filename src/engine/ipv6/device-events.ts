@@ -134,6 +134,7 @@ const LISTENER: DeviceListener = {
   unregistering: ifEnabled(unregister),
   up: ifEnabled(startDevice),
   down: ifEnabled((in6) => stopDevice(in6, true)),
+  arpChanged: ifEnabled((in6, net) => net.neighbours.flushDev(in6.dev, false)),
   addressChanged: ifEnabled((in6, net) => {
     net.neighbours.flushDev(in6.dev, false);
     for (const ifa of in6.addresses) announce(in6, ifa);

@@ -43,7 +43,10 @@ test.each([
   [["app$ iptables -A INPUT -m string --algo bm --string '200 OK' -j DROP"], [/^app .*200 OK/]],
   [["app$ iptables -A INPUT -m string --algo bm --string 'GET /' -j DROP"], []],
   [["app$ sysctl -w net.ipv4.ip_default_ttl=1"], [/^app has net.ipv4.ip_default_ttl = 1 instead of 64/]],
-  [["r1$ ip link set eth1 arp off"], [/^r1 has the flag NOARP on eth1/]],
+  [
+    ["r1$ ip link set eth1 arp off", "r1$ ping -c 1 -W 1 10.2.0.10 || true"],
+    [/^r1 has the flag NOARP on eth1/],
+  ],
   [["r1$ tc qdisc add dev eth1 root netem loss 20%"], [/^r1 has the qdisc netem/]],
   [["db$ ip addr add 10.1.0.10/32 dev lo"], [/^db has the address 10.1.0.10\/32/]],
   [
