@@ -57,3 +57,12 @@ test.each([
     verdict,
   );
 });
+
+test("an endpoint with a changed MAC address is the cause, and not the nodes that know the right one", () => {
+  const change =
+    "n1$ nsenter --net=/var/run/docker/netns/ingress_sbox ip link set eth0 address 02:00:00:00:00:77";
+  const { findings } = checkLab(startCluster({ commands: [change] }).lab);
+  expect([...new Set(findings.map(({ cause }) => `${cause.machine}: ${cause.message}`))]).toEqual([
+    expect.stringMatching(/^n1: eth0 .* has the MAC address 02:00:00:00:00:77/),
+  ]);
+});

@@ -7,6 +7,7 @@ import { vethPeer } from "../../../engine/drivers/veth.ts";
 import type { Neighbour } from "../../../engine/inet/neighbour.ts";
 import { formatMac } from "../../../engine/wire/address.ts";
 import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
 import { groupBy } from "../../../util/group-by.ts";
 import { plural } from "../../../util/plural.ts";
 import type { Finding } from "../../check/finding.ts";
@@ -37,14 +38,35 @@ function fdbProblem(entry: FdbDumpEntry | undefined, { node }: Endpoint): string
   return (entry.vni ?? entry.port) === null ? null : "the wrong VNI or port in the FDB entry";
 }
 
+/** Docker derives an endpoint's MAC address from its IP address, so an entry with that one is right, and the endpoint is wrong. */
+const hasChangedMac = (entry: Neighbour | undefined, { dev, ip }: Endpoint): boolean =>
+  entry?.haHi === DOCKER_MAC_HI && entry.haLo === ip && macOf(dev) !== formatMac(DOCKER_MAC_HI, ip);
+
+function changedMacFinding(from: ClusterNode, endpoint: Endpoint): EntryFinding {
+  const { node, ns, dev, ip } = endpoint;
+  const announced = formatMac(DOCKER_MAC_HI, ip);
+  const message = `${dev.name} of ${endpointText(endpoint)} has the MAC address ${macOf(dev)}, but Docker has announced ${announced} to the other nodes`;
+  return {
+    where: from.name,
+    problem: `its frames for ${endpointText(endpoint)} go to another MAC address`,
+    cause: fault("overlay-state", node.name, message, [
+      restoration(ipLink(ns, dev.name, `address ${announced}`)),
+    ]),
+    link: { from: from.name, to: node.name, state: "fails" },
+    endpoints: [endpoint],
+  };
+}
+
 /** Returns a finding for each node whose endpoints `part` cannot reach. Its remedy writes what dockerd would. */
 export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: OverlayNode): EntryFinding[] {
   const resolved = neighbourDump(ns).filter((one) => one.dev === tunnel && neighbourHasAddress(one));
   const neighbours = new Map(resolved.map((one) => [one.ip, one]));
   const remotes = fdbDump(ns, { dev: tunnel }).filter(({ dst }) => dst !== null);
   const fdb = new Map(remotes.map((one) => [formatMac(one.macHi, one.macLo), one]));
-  const wrong = overlay.endpoints.flatMap((endpoint) => {
-    if (endpoint.node === node) return [];
+  const others = overlay.endpoints.filter((one) => one.node !== node);
+  const changed = others.filter((one) => hasChangedMac(neighbours.get(one.ip), one));
+  const wrong = others.flatMap((endpoint) => {
+    if (changed.includes(endpoint)) return [];
     const mac = macOf(endpoint.dev);
     const inArp = neighbourProblem(neighbours.get(endpoint.ip), endpoint);
     const inFdb = fdbProblem(fdb.get(mac), endpoint);
@@ -59,10 +81,10 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
     ].filter((line) => line !== null);
     return { endpoint, problem, steps: step("entry", ns, address, ...lines) };
   });
-  return groupBy(wrong, ({ endpoint }) => endpoint.node.name).map((group) => {
-    const [{ endpoint, problem: first }, ...others] = group;
+  const stale = groupBy(wrong, ({ endpoint }) => endpoint.node.name).map((group): EntryFinding => {
+    const [{ endpoint, problem: first }, ...rest] = group;
     const more =
-      others.length === 0 ? "" : `, and wrong entries for ${plural(others.length, "more endpoint")} there`;
+      rest.length === 0 ? "" : `, and wrong entries for ${plural(rest.length, "more endpoint")} there`;
     const problem = `${first} for ${endpointText(endpoint)} in VNI ${overlay.vni}${more}`;
     const remedies = [restoration(...group.map(({ steps }) => steps)), ...dockerRestart(lab, node.name)];
     return {
@@ -74,6 +96,7 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
       endpoints: group.map((one) => one.endpoint),
     };
   });
+  return [...changed.map((one) => changedMacFinding(node, one)), ...stale];
 }
 
 /** Returns the endpoints for which `part` has neither a neighbour nor an FDB entry. */
