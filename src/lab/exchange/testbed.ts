@@ -11,6 +11,8 @@ import { neighbourFlush } from "../../engine/ctl/neighbour.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { routeFlushCache } from "../../engine/ctl/route.ts";
 import { SwitchPort } from "../../engine/drivers/segment.ts";
+import type { WgDevice } from "../../engine/drivers/wireguard/device.ts";
+import { REKEY_TIMEOUT_NS } from "../../engine/drivers/wireguard/messages.ts";
 import { NUD_NOARP, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
 import { Netem } from "../../engine/sched/netem.ts";
@@ -27,6 +29,7 @@ import { startChild } from "../../userland/shell/runtime/context.ts";
 import { Input, TextSink } from "../../userland/shell/runtime/streams.ts";
 import { NotModelledError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
+import { devicesOf } from "../diagnosis/causes/wireguard.ts";
 import { isKind, type Step, trialCommandsOf } from "../diagnosis/remedy.ts";
 import { withSubstituteKeys } from "../import/invented-values.ts";
 import type { Lab, LabSpec } from "../lab.ts";
@@ -87,12 +90,14 @@ export class Testbed {
   trials = 0;
   private readonly spec: LabSpec;
   private readonly original: Snapshot;
+  private readonly tunnels: readonly WgDevice[];
   private start: Snapshot | null = null;
 
   constructor(lab: Lab, options: BranchOptions) {
     this.lab = lab;
     this.spec = lab.spec;
     this.branches = branchesIn(lab, options);
+    this.tunnels = devicesOf(lab);
     this.original = this.snapshot();
     this.pause();
   }
@@ -122,7 +127,12 @@ export class Testbed {
   reset(steps: readonly Step[] = []): boolean {
     this.trials++;
     this.start?.restore();
-    return steps.every((one) => isKind(one, "wait") || this.apply(one));
+    const isApplied = steps.every((one) => isKind(one, "wait") || this.apply(one));
+    // The timers of keepalives are cancelled, and a peer behind NAT can be called only after it has sent one.
+    for (const { dev, peers } of this.tunnels)
+      for (const peer of peers)
+        if (dev.isUp && peer.keepaliveSec > 0) inKernel(dev.ns, () => peer.sendKeepalive());
+    return isApplied;
   }
 
   /** Runs `work` with the exchanges of each branch, after `steps`. If a step fails, `isApplied` is false. */
@@ -166,7 +176,8 @@ export class Testbed {
       override(machine, { cpu: new Cpu(lab.sim, machine.kernel.owner) });
     for (const { options } of lab.segments.values()) override(options, { loss: Math.floor(options.loss) });
     for (const ns of namespacesOf(lab)) pauseNamespace(lab, ns);
-    lab.wait(DRAIN_NS);
+    // WireGuard starts no handshake so soon after the last.
+    lab.wait(this.tunnels.length > 0 ? REKEY_TIMEOUT_NS : DRAIN_NS);
   }
 
   private apply(step: Step): boolean {

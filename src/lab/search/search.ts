@@ -17,8 +17,8 @@ import { type Edit, RANKS, type Rank, type Site, stepsOfEdits, type WrittenRules
 import { absentAddresses, absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
 import { absentRules, isDrop, presentRules, removalOf } from "./rules.ts";
 import { bridgeEntries, devices, neighbours, parameters, realServers } from "./settings.ts";
-import { absentPeers, absentTunnelAddresses, blockingPolicies } from "./tunnels.ts";
-import { absentSiteRoutes, absentSourceNat } from "./uplinks.ts";
+import { absentAllowedIps, absentPeers, absentTunnelAddresses, blockingPolicies } from "./tunnels.ts";
+import { absentForwardedAddresses, absentSiteRoutes, absentSourceNat } from "./uplinks.ts";
 
 /** In the order of preference: a parameter such as `rp_filter` often only reacts to a wrong rule or route. */
 const LISTERS = [
@@ -29,6 +29,7 @@ const LISTERS = [
   devices,
   absentAddresses,
   absentTunnelAddresses,
+  absentForwardedAddresses,
   absentRoutes,
   absentSiteRoutes,
   neighbours,
@@ -36,6 +37,7 @@ const LISTERS = [
   realServers,
   blockingPolicies,
   absentPeers,
+  absentAllowedIps,
   parameters,
   absentRules,
   absentSourceNat,
@@ -206,7 +208,9 @@ export class CauseSearch<E extends Exchange> {
         left.filter((one) => working.includes(one)),
         edits,
       );
-      if (broken.length === 0 && left.length < (best?.left ?? Infinity)) best = { edits, left: left.length };
+      // An exchange that another fault hits by chance can fail without the edits too.
+      const isHarmless = this.failing(broken, []).length === broken.length;
+      if (isHarmless && left.length < (best?.left ?? Infinity)) best = { edits, left: left.length };
     }
     return best?.edits ?? null;
   }

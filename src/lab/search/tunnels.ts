@@ -4,7 +4,7 @@ import { xfrmPolicyDump } from "../../engine/ctl/xfrm.ts";
 import type { WgDevice } from "../../engine/drivers/wireguard/device.ts";
 import { formatIpPort, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { policyIdText } from "../../userland/net/ip/ip-xfrm-format.ts";
-import { devicesOf, ownKey, peerFor, peerKey } from "../diagnosis/causes/wireguard.ts";
+import { allowedOf, devicesOf, ownKey, peerFor, peerKey, peerStep } from "../diagnosis/causes/wireguard.ts";
 import { ipAddr, run } from "../diagnosis/remedy.ts";
 import { wordsOf } from "../diagnosis/shell-line.ts";
 import { addressesIn, ownerOf, routeTo, subnetText } from "../diagnosis/underlay.ts";
@@ -82,4 +82,19 @@ export function absentPeers({ lab, ns }: Site): Edit[] {
           );
         }),
     );
+}
+
+/** Returns the peers whose allowed IPs lack the address of their own end of the tunnel. */
+export function absentAllowedIps({ lab, ns }: Site): Edit[] {
+  if (!ns.devices().some(({ ops }) => ops.kind === "wireguard")) return [];
+  const all = devicesOf(lab);
+  const pairs = all.filter(({ dev }) => dev.ns === ns).flatMap((wg) => all.map((remote) => ({ wg, remote })));
+  return pairs.flatMap(({ wg, remote }) => {
+    const peer = peerFor(wg, remote);
+    const end = addressesIn(remote.dev.ns).find(({ dev }) => dev === remote.dev);
+    if (peer === undefined || end === undefined || wg.allowedIps.find(end.addr) !== null) return [];
+    const [present, missing] = [allowedOf(peer), formatIpPrefix(end.addr)];
+    const text = `has the allowed IPs ${present.join(", ") || "(none)"} for the WireGuard peer ${end.machine} on ${wg.dev.name}, without ${missing}`;
+    return edit(ns, "no-route", "unusual", text, peerStep(peer, "allowed-ips", [...present, missing].join()));
+  });
 }

@@ -1,10 +1,13 @@
-/** Lists what a router lacks to connect the sites of a cluster: a route to another site, or source NAT for its own. */
+/** Lists what a router lacks to connect the sites of a cluster: a route to another site, or source NAT or a public address for its own. */
 
-import { formatIp } from "../../engine/wire/ip-address.ts";
+import { NF_INET_POST_ROUTING } from "../../engine/core/hooks.ts";
+import type { NetDevice } from "../../engine/core/net-device.ts";
+import type { NetNs } from "../../engine/core/net-ns.ts";
+import { formatIp, formatIpPrefix } from "../../engine/wire/ip-address.ts";
 import { groupBy } from "../../util/group-by.ts";
 import { hasPrivateRoutes, isPublicLink, leaksPrivate } from "../diagnosis/internet.ts";
-import { newNatRule } from "../diagnosis/new-nat-rule.ts";
-import { ipRoute } from "../diagnosis/remedy.ts";
+import { type NatRule, newNatRule } from "../diagnosis/new-nat-rule.ts";
+import { ipAddr, ipRoute, type Step, step } from "../diagnosis/remedy.ts";
 import {
   type Attachment,
   attachmentsIn,
@@ -21,6 +24,8 @@ import {
   underlayOf,
 } from "../diagnosis/underlay.ts";
 import type { Lab } from "../lab.ts";
+import { mayMatch, onlyValue } from "../rules/conditions.ts";
+import { isSourceNat, positionText, type RuleView, rulesOf, specText } from "../rules/view.ts";
 import { type Edit, edit, type Site } from "./edit.ts";
 
 const isLinuxRouter = ({ lab, ns: { name, kernel } }: Site): boolean =>
@@ -29,12 +34,13 @@ const isLinuxRouter = ({ lab, ns: { name, kernel } }: Site): boolean =>
   !lab.gateways.has(kernel.name) &&
   !lab.orchestrators.nodes().some((node) => node.name === kernel.name);
 
-/** Returns the NIC of one node in each subnet. */
-function sitesOf(lab: Lab): Attachment[] {
+function nicsOfNodes(lab: Lab): Attachment[] {
   const nodes = lab.orchestrators.nodes().map(({ name }) => name);
-  const nics = underlayOf(lab).filter(({ machine, dev }) => nodes.includes(machine) && !isTunnelDevice(dev));
-  return groupBy(nics, subnetText).map(([first]) => first);
+  return underlayOf(lab).filter(({ machine, dev }) => nodes.includes(machine) && !isTunnelDevice(dev));
 }
+
+/** Returns the NIC of one node in each subnet. */
+const sitesOf = (lab: Lab): Attachment[] => groupBy(nicsOfNodes(lab), subnetText).map(([first]) => first);
 
 export function absentSiteRoutes(site: Site): Edit[] {
   const { lab, ns } = site;
@@ -56,28 +62,82 @@ export function absentSiteRoutes(site: Site): Edit[] {
   });
 }
 
+/** The source NAT that one node needs. */
+interface Translation {
+  readonly node: Attachment;
+  readonly rule: NatRule;
+  /** The first rule for all of the node's packets, which gives them another source or none. */
+  readonly rival: RuleView | undefined;
+}
+
+/** Returns nothing if a rule of the router already does what the node needs. */
+function translationOf(
+  { lab, ns }: Site,
+  uplink: NetDevice,
+  node: Attachment,
+  source: string,
+): Translation[] {
+  // The other nodes expect packets from the address that this one advertises.
+  const { dataPath } = lab.orchestrators.nodes().find((one) => one.name === node.machine)!;
+  const isAdvertised = ownerOf(lab, dataPath)?.dev === uplink;
+  const rival = rulesOf(ns, "nat").find(
+    (one) =>
+      one.hook === NF_INET_POST_ROUTING &&
+      (isSourceNat(one) || one.action === "ACCEPT" || one.action === "RETURN") &&
+      one.conditions.every(({ field }) => field === "src" || field === "out") &&
+      mayMatch(one, { src: node.addr, out: uplink.name }),
+  );
+  const given = rival?.nat?.minAddr || attachmentsIn(ns).find(({ dev }) => dev === uplink)?.addr;
+  if (rival !== undefined && isSourceNat(rival) && (!isAdvertised || given === dataPath)) return [];
+  const target = isAdvertised
+    ? ({ action: "snat", to: formatIp(dataPath) } as const)
+    : ({ action: "masquerade" } as const);
+  const traffic = { sources: [isAdvertised ? source : subnetText(node)], output: uplink.name };
+  return [{ node, rival, rule: { traffic, ...target, isLast: rival === undefined } }];
+}
+
+/** WireGuard keeps its one flow alive, and with it the translation that its first packet got. */
+const forgetTunnel = (router: NetNs, { dev, addr }: Attachment): Step[] =>
+  dev.ns.devices().some(({ ops }) => ops.kind === "wireguard")
+    ? step("entry", router, "conntrack", `conntrack -D -p udp --orig-src ${formatIp(addr)} || true`)
+    : [];
+
 export function absentSourceNat(site: Site): Edit[] {
   const { lab, ns } = site;
-  const { name } = ns.kernel;
-  const uplink = isLinuxRouter(site) && !isNatGateway(lab, name) ? matchingRoute(ns, 0)?.dev : null;
+  const uplink = isLinuxRouter(site) ? matchingRoute(ns, 0)?.dev : null;
   if (!uplink || !isPublicLink(uplink, 0) || hasPrivateRoutes(lab, uplink, 0)) return [];
-  return sitesOf(lab)
-    .filter(({ addr }) => isPrivate(addr) && attachmentsIn(ns).some((own) => contains(own, addr)))
-    .map((node) => {
-      // The other nodes expect packets from the address that this one advertises.
-      const { dataPath } = lab.orchestrators.nodes().find((one) => one.name === node.machine)!;
-      const target =
-        ownerOf(lab, dataPath)?.dev === uplink
-          ? ({ action: "snat", to: formatIp(dataPath) } as const)
-          : ({ action: "masquerade" } as const);
-      const traffic = { sources: [subnetText(node)], output: uplink.name };
-      const text = `has no ${target.action.toUpperCase()} rule in nat POSTROUTING for ${subnetText(node)} on ${uplink.name}`;
-      return edit(
-        ns,
-        target.action === "snat" ? "node-address" : "nat-no-mapping",
-        "unusual",
-        text,
-        newNatRule(lab, name, { traffic, ...target, isLast: true }),
-      );
-    });
+  const inside = nicsOfNodes(lab).filter(
+    ({ addr }) => isPrivate(addr) && attachmentsIn(ns).some((own) => contains(own, addr)),
+  );
+  return groupBy(inside, subnetText).flatMap((nodes) => {
+    const needed = nodes.flatMap((node) =>
+      translationOf(site, uplink, node, nodes.length === 1 ? subnetText(node) : formatIp(node.addr)),
+    );
+    if (needed.length === 0) return [];
+    const rules = groupBy(needed, ({ rule }) => JSON.stringify(rule)).map(([{ rule }]) => rule);
+    const [{ rival }] = needed;
+    const [{ action }] = rules;
+    const sources = rules.flatMap(({ traffic }) => traffic.sources).join(", ");
+    const wanted = `${action.toUpperCase()} rule in nat POSTROUTING for ${sources} on ${uplink.name}`;
+    const text = rival
+      ? `has rule ${positionText(rival)}: ${specText(rival)}, and no earlier ${wanted}`
+      : `has no ${wanted}`;
+    return edit(ns, action === "snat" ? "node-address" : "nat-no-mapping", "unusual", text, [
+      ...rules.flatMap((rule) => newNatRule(lab, ns.kernel.name, rule)),
+      ...needed.flatMap(({ node }) => forgetTunnel(ns, node)),
+    ]);
+  });
+}
+
+/** A router answers ARP only for its own addresses, so it needs each address of its links that it forwards. */
+export function absentForwardedAddresses(site: Site): Edit[] {
+  const { lab, ns } = site;
+  const forwards = isLinuxRouter(site) ? rulesOf(ns, "nat").filter(({ action }) => action === "DNAT") : [];
+  return [...new Set(forwards.flatMap((rule) => onlyValue(rule, "dst") ?? []))].flatMap((address) => {
+    const link = attachmentsIn(ns).find((own) => contains(own, address));
+    if (link === undefined || ownerOf(lab, address) !== undefined) return [];
+    const [cidr, { name }] = [formatIpPrefix(address, 32), link.dev];
+    const text = `lacks the address ${cidr} on ${name}, which its DNAT rules forward`;
+    return edit(ns, "node-address", "unusual", text, ipAddr(ns, "add", cidr, name));
+  });
 }

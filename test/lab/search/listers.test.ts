@@ -57,7 +57,14 @@ test.each([
   ["r1", "ip xfrm policy add dst 10.2.0.0/24 dir out tmpl proto esp", []],
   ["r2", "ip route del 198.51.100.0/24", ["ip route add 198.51.100.0/24 via 203.0.113.1 dev eth1"]],
   // r1 gets no route to a private network over its public link.
-  ["r2", "iptables -t nat -F", ["iptables -t nat -A POSTROUTING -s 10.2.0.0/24 -o eth1 -j MASQUERADE"]],
+  [
+    "r2",
+    "iptables -t nat -F",
+    [
+      "iptables -t nat -A POSTROUTING -s 10.2.0.0/24 -o eth1 -j MASQUERADE",
+      "conntrack -D -p udp --orig-src 10.2.0.12 || true",
+    ],
+  ],
 ])("lists the edits after %s runs `%s`, and none after them", (machine, line, expected) => {
   const live = runLab(SOURCE);
   const { lab } = live;

@@ -36,7 +36,9 @@ function misdelivery(probe: NodeProbe, { packets }: Observed): Deviation | null 
   const { from, to, address, proto, port } = probe;
   const { at: place, ends } = packets[0].path.stops.at(-1)!;
   if (place.machine !== to.name) {
-    const reason = `${place.machine} owns ${formatIp(address)} and does not forward the packet`;
+    const reason = packets[0].path.stops.at(-1)!.outgoing
+      ? "it goes no further"
+      : `${place.machine} owns ${formatIp(address)} and does not forward the packet`;
     return { place, reason, cause: "OTHER_MACHINE", keyPacket: 0 };
   }
   if (proto !== IPPROTO_ESP && ends.dport !== port && ends.proto === proto) {
