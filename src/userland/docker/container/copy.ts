@@ -3,11 +3,15 @@
  * container and its host.
  */
 
+import { EPOCH_SECONDS } from "../../../engine/sim/wall-clock.ts";
+import { ownerOf } from "../../../host/fs/file-owners.ts";
 import { absolutePath, HOME } from "../../../host/fs/paths.ts";
 import { WorkingFiles } from "../../../host/fs/working-files.ts";
 import { DockerError, NoSuchObjectError } from "../../../swarm/errors/docker-error.ts";
 import { NotModelledError, SysError, UsageError } from "../../../util/errors.ts";
+import { byteText, utf8Encode } from "../../../util/utf8.ts";
 import type { ToolOutput } from "../../command/tool.ts";
+import { archiveBytes, type Entry } from "../../text/tar-archive.ts";
 import { type DockerCommand, ok } from "../command.ts";
 import { userlandOf } from "../userland.ts";
 
@@ -61,6 +65,31 @@ function copyFile(text: string, from: string, target: WorkingFiles, to: string):
   target.set(target.hasDirectory(to) ? `${to}/${baseName(from)}` : to, text);
 }
 
+/** Returns the tar stream of a file or a directory. Its names start with the last part of `path`. */
+function archiveOf(files: WorkingFiles, path: string): string {
+  const isDirectory = files.hasDirectory(path);
+  const members = isDirectory ? [["", ""], ...entriesUnder(files, path)] : [["", files.get(path)!]];
+  const entries = members.map(([rest, text]): Entry => {
+    const name = isDirectory ? `${baseName(path)}/${rest}` : baseName(path);
+    const source = absolutePath(`${path}/${rest}`, files.cwd());
+    const { uid, gid, mode } = ownerOf(files, source);
+    const kind = name.endsWith("/") ? "directory" : "file";
+    return {
+      name,
+      kind,
+      mode: kind === "directory" && !files.owners.has(source) ? 0o755 : mode,
+      uid: Number(uid),
+      gid: Number(gid),
+      user: "",
+      group: "",
+      seconds: EPOCH_SECONDS + Math.floor(files.mtimeNs(source) / 1e9),
+      data: utf8Encode(text),
+      target: "",
+    };
+  });
+  return byteText(archiveBytes(entries));
+}
+
 /** Converts a failed write to the error that docker reports. */
 function writeError(error: unknown, to: CopyPath, target: WorkingFiles): unknown {
   if (!(error instanceof SysError)) return error;
@@ -82,7 +111,7 @@ export const cp: DockerCommand = {
     const [from, to] = flags.args.map(parseCopyPath);
     if (from.path === "") throw new UsageError("source can not be empty", 1);
     if (to.path === "") throw new UsageError("destination can not be empty", 1);
-    if (from.path === "-" || to.path === "-") throw new NotModelledError("docker cp of an archive");
+    if (from.path === "-") throw new NotModelledError("docker cp from an archive");
     if (from.container !== "" && to.container !== "")
       throw new UsageError("copying between containers is not supported", 1);
     if (from.container === to.container)
@@ -106,6 +135,10 @@ export const cp: DockerCommand = {
           1,
         );
       throw missing;
+    }
+    if (to.container === "" && to.path === "-") {
+      container.emit("archive-path");
+      return ok(archiveOf(source, from.path));
     }
     try {
       if (text === undefined) copyDirectory(source, from.path, target, to.path);

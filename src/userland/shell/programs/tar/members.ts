@@ -3,7 +3,7 @@
 import { wallTimeOf } from "../../../../engine/sim/wall-clock.ts";
 import { formatMode } from "../../../../host/fs/file-owners.ts";
 import { patternMatches } from "../../../text/pattern.ts";
-import type { Entry } from "./archive.ts";
+import type { Entry } from "../../../text/tar-archive.ts";
 
 const bare = (name: string): string => name.replace(/\/+$/, "");
 

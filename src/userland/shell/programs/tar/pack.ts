@@ -5,11 +5,11 @@ import { userName } from "../../../../host/fs/accounts.ts";
 import { ownerOf } from "../../../../host/fs/file-owners.ts";
 import { SysError, strerror } from "../../../../util/errors.ts";
 import { utf8Encode } from "../../../../util/utf8.ts";
+import type { Entry } from "../../../text/tar-archive.ts";
 import { lastValue, type Options } from "../../../text/utility.ts";
 import type { RunningShell } from "../../runtime/context.ts";
 import type { Sink } from "../../runtime/streams.ts";
 import { descendants } from "../copy.ts";
-import type { Entry } from "./archive.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { isExcluded } from "./members.ts";
 

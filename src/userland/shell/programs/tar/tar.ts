@@ -2,12 +2,12 @@
 import { gzip, ungzip } from "pako";
 import { SysError, strerror, UsageError } from "../../../../util/errors.ts";
 import { byteText, utf8Encode } from "../../../../util/utf8.ts";
+import { archiveBytes, type Entry, readArchive } from "../../../text/tar-archive.ts";
 import { getopt, lastValue, type Options } from "../../../text/utility.ts";
 import type { Builtin } from "../../runtime/builtin.ts";
 import type { RunningShell } from "../../runtime/context.ts";
 import { writeNamed } from "../../runtime/descriptor-files.ts";
 import { checkOutput, NULL_SINK, type Sink } from "../../runtime/streams.ts";
-import { archiveBytes, type Entry, readArchive } from "./archive.ts";
 import { Diagnostics } from "./diagnostics.ts";
 import { isExcluded, isWithin, listLine } from "./members.ts";
 import { memberName, pack } from "./pack.ts";

@@ -4,10 +4,10 @@ import { EPOCH_SECONDS } from "../../../../engine/sim/wall-clock.ts";
 import { canonicalPath } from "../../../../host/fs/paths.ts";
 import { SysError, strerror } from "../../../../util/errors.ts";
 import { byteText } from "../../../../util/utf8.ts";
+import type { Entry } from "../../../text/tar-archive.ts";
 import { lastValue, type Options } from "../../../text/utility.ts";
 import type { RunningShell } from "../../runtime/context.ts";
 import type { Sink } from "../../runtime/streams.ts";
-import type { Entry } from "./archive.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { memberName } from "./pack.ts";
 

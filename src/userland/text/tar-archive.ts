@@ -2,7 +2,7 @@
  * The archive format of GNU tar 1.34: ustar headers with GNU's magic, and separate entries for long names
  * (src/create.c, header.c).
  */
-import { byteText, utf8Encode } from "../../../../util/utf8.ts";
+import { byteText, utf8Encode } from "../../util/utf8.ts";
 
 export interface Entry {
   readonly name: string;
