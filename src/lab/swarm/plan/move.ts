@@ -4,6 +4,7 @@
  */
 
 import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { GOSSIP_PORT } from "../../../swarm/gossip/packets.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
 import { parseConstraint } from "../../../swarm/manager/scheduler/constraint.ts";
 import type { Change, Flow, Layout, Member } from "../../check/deployment.ts";
@@ -21,6 +22,7 @@ import {
   awaitReady,
   BACKUP_NOTE,
   connects,
+  getsReply,
   NodeSteps,
   namesOf,
   raftBackup,
@@ -181,18 +183,34 @@ export class Move {
     return [...inbound, ...outbound];
   }
 
+  /** The leader calls back each node that joins as a manager, and refuses the join if that fails. By then the node has left. */
+  private pathTests(): Step[] {
+    const { lead, standIn, steps } = this;
+    const callbacks = this.managers
+      .filter((to) => this.nodes.includes(to))
+      .flatMap((to) =>
+        this.managers
+          .filter((from) => from !== to)
+          .flatMap(({ name }) => (to.state === "absent" ? getsReply : connects)(name, steps.addressOf(to))),
+      );
+    const tests = [
+      ...this.nodes
+        .filter((node) => node !== lead)
+        .flatMap(({ name }) => [
+          ...connects(name, steps.addressOf(lead)),
+          ...getsReply(name, steps.addressOf(lead), GOSSIP_PORT),
+        ]),
+      ...this.calls().flatMap(({ from, to }) => connects(from.name, this.raftAddressOf(to))),
+      ...callbacks,
+      ...(standIn === undefined ? [] : getsReply(lead.name, steps.addressOf(standIn))),
+    ];
+    return [...new Map(tests.map((one) => [`${one.machine} ${one.object}`, one])).values()];
+  }
+
   /** A new manager that cannot call the others takes the quorum with it, so each path is tested first. */
   private preparation(detours: readonly Detour[]): Change {
-    const { lab, lead, steps } = this;
+    const { lab, lead } = this;
     const seated = this.managers.filter(({ state }) => state !== "absent");
-    const tests = [
-      ...this.nodes.flatMap((node) => (node === lead ? [] : connects(node.name, steps.addressOf(lead)))),
-      ...this.calls().flatMap(({ from, to }) =>
-        to === lead && this.nodes.includes(from) && this.raftAddressOf(to) === steps.addressOf(to)
-          ? []
-          : connects(from.name, this.raftAddressOf(to)),
-      ),
-    ];
     const movesManager = seated.some((node) => this.nodes.includes(node));
     const quorum = movesManager ? awaitReady(lab, lead.name, seated, "manager") : awaitLeader(lead.name);
     const test = `that the nodes reach the manager${seated.length > 1 ? "s" : ""}${movesManager ? ", and save the Raft state" : ""}`;
@@ -203,7 +221,7 @@ export class Move {
           : `Redirect the old management address for now, ${movesManager ? "" : "and "}test ${test}`,
       steps: [
         ...detourSteps(detours, "-I"),
-        ...tests,
+        ...this.pathTests(),
         ...(seated.length > 1 ? quorum : []),
         ...(movesManager ? [raftBackup(lead.name)] : []),
       ],
@@ -255,8 +273,7 @@ export class Move {
       title: `Join ${node.name} ${isNew ? "" : "again "}as a manager, advertising ${this.addressesOf([node])}`,
       disruption: isNew ? undefined : `restarts the tasks on ${node.name}`,
       steps: [
-        ...(node === this.lead ? connects(node.name, steps.addressOf(via)) : []),
-        ...(isNew ? [] : steps.demote(node, via)),
+        ...(isNew ? [] : [...connects(node.name, steps.addressOf(via)), ...steps.demote(node, via)]),
         ...steps.remove(node, via, "manager"),
         ...detourSteps(own, "-D"),
         ...steps.join(node, via, "manager"),
@@ -279,6 +296,10 @@ export class Move {
       title: `Join ${namesOf(workers)} again, advertising ${this.addressesOf(workers)}`,
       disruption: running.length === 0 ? undefined : `restarts the tasks on ${namesOf(running)}`,
       steps: [
+        // The manager has only now begun to serve at its new address.
+        ...(this.nodes.includes(lead)
+          ? workers.flatMap(({ name }) => connects(name, steps.addressOf(lead)))
+          : []),
         ...(standIn === undefined ? [] : steps.demote(standIn, lead)),
         ...workers.flatMap((node) => [
           ...steps.remove(node, lead, "worker"),

@@ -11,7 +11,16 @@ import type { Lab } from "../../lab.ts";
 import { isPinned } from "../local-data.ts";
 import type { SwarmState } from "../state.ts";
 import { SWARM_ITSELF } from "./contents.ts";
-import { awaitReady, BACKUP_NOTE, connects, docker, isInSwarm, NodeSteps, raftBackup } from "./node-steps.ts";
+import {
+  awaitReady,
+  BACKUP_NOTE,
+  connects,
+  docker,
+  getsReply,
+  isInSwarm,
+  NodeSteps,
+  raftBackup,
+} from "./node-steps.ts";
 
 const SAVED = "saved";
 const IS_SAVED = printed(SAVED, SAVED, "The manager has not saved the state of the swarm.");
@@ -84,7 +93,10 @@ export function newSwarm(
   const backup: Change = {
     title: `Test that the nodes reach ${lead.name}, and save the Raft state`,
     steps: [
-      ...(steps.isDeaf(lead) ? [] : others.flatMap(({ name }) => connects(name, steps.addressOf(lead)))),
+      ...others.flatMap((node) => [
+        ...(steps.isDeaf(lead) ? getsReply : connects)(node.name, steps.addressOf(lead)),
+        ...(node.isManager ? getsReply(lead.name, steps.addressOf(node)) : []),
+      ]),
       raftBackup(lead.name),
     ],
     note: BACKUP_NOTE,

@@ -33,12 +33,33 @@ export const namesOf = (members: readonly Member[]): string => shortList(members
 export const docker = (machine: string, ...words: Word[]): Step[] =>
   run("workload", machine, "membership", "docker", ...words);
 
-/** Returns the step that tests whether a machine reaches the management port at an int32 address. */
-export function connects(machine: string, address: number): Step[] {
-  const line = command("timeout", 5, "bash", "-c", `</dev/tcp/${formatIp(address)}/${MANAGER_PORT}`);
-  const target = formatIpPort(address, MANAGER_PORT);
-  const failure = `${machine} does not reach ${target}. Open that port in the gateways and firewalls on the way.`;
+const connection = (address: number, port: number): string =>
+  command("timeout", 5, "bash", "-c", `</dev/tcp/${formatIp(address)}/${port}`);
+
+function awaitPort(machine: string, address: number, port: number, line: string): Step[] {
+  const target = formatIpPort(address, port);
+  const failure = `${machine} does not reach ${target}. Open that port in the gateways and firewalls on the way, including those of both nodes.`;
   return waitUntil(machine, target, { line, failure }, CONNECT_LIMIT_S);
+}
+
+/** Returns the step that tests whether a machine reaches the management port at an int32 address. */
+export const connects = (machine: string, address: number): Step[] =>
+  awaitPort(machine, address, MANAGER_PORT, connection(address, MANAGER_PORT));
+
+/**
+ * Returns the step that tests a TCP port on which nothing may listen yet. A reset then proves the path. A firewall's ICMP
+ * error gives the client the same message, so a rule without a target counts the replies.
+ */
+export function getsReply(machine: string, address: number, port: number = MANAGER_PORT): Step[] {
+  const rule = `PREROUTING -s ${formatIp(address)} -p tcp --sport ${port}`;
+  const statements = [
+    `iptables -t mangle -I ${rule} || exit`,
+    `${connection(address, port)} 2>/dev/null`,
+    "packets=$(iptables -t mangle -nvxL PREROUTING 1 | awk '{ print $1 }')",
+    `iptables -t mangle -D ${rule}`,
+    '[ "$packets" -gt 0 ]',
+  ];
+  return awaitPort(machine, address, port, `(${statements.join("; ")})`);
 }
 
 export const awaitLeader = (manager: string): Step[] =>
