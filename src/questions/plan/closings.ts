@@ -112,7 +112,7 @@ function gatewayChanges(lab: Lab, nodes: readonly Inbound[]): Change[] {
     ),
   );
   const ports = labelsOf(entries.map(({ port }) => port));
-  return [{ title: `On ${shortList(gateways)}, close the unused ${ports}`, steps }];
+  return [{ title: `On ${shortList(gateways.toSorted())}, close the unused ${ports}`, steps }];
 }
 
 /** VXLAN has no authentication, so a node that the plan moves into a tunnel closes it to its own site too. */
@@ -139,7 +139,7 @@ function tunnelChanges(lab: Lab, nodes: readonly Inbound[], { before, flows }: T
 }
 
 const machinesOf = (steps: readonly Step[]): string =>
-  shortList(distinct(steps.map(({ machine }) => machine)));
+  shortList(distinct(steps.map(({ machine }) => machine)).sort());
 
 /** Returns the UDP ports on which a machine listens only because of the plan. */
 function addedPorts(lab: Lab, name: string, { before, flows }: Traffic, device: string | undefined): Port[] {

@@ -12,6 +12,7 @@ import type { Lab } from "../../lab/lab.ts";
 const SAME = "same";
 const ADVICE =
   "Add to the lab file what only the cluster has, remove what only the lab has, and run meshwire check again.";
+const LATER_ADVICE = `${ADVICE} Do not undo the finished steps, and do not add them to the lab file: the new plan takes them over.`;
 
 const FUNCTIONS = [
   `result=${SAME}`,
@@ -55,14 +56,19 @@ const bindingOf = (machine: string, isLater = false): string =>
 export const hasPassed = (machine: string, isLater = false): Test =>
   printed(bindingOf(machine, isLater), SAME, `The comparison on ${machine} has not passed.`);
 
-function comparing(machine: string, parts: readonly Assumed[], tests: readonly Test[]): string[] {
+function comparing(
+  machine: string,
+  parts: readonly Assumed[],
+  tests: readonly Test[],
+  advice: string,
+): string[] {
   return [
     ...FUNCTIONS,
     ...parts.flatMap(({ setUp = [], facts }) => [...setUp, ...facts.flatMap(factStatements)]),
     ...new Set(tests.map(({ line, failure }) => `${line} || { ${echoError(failure)}; result=; }`)),
     stopUnless({
       line: '[ -n "$result" ]',
-      failure: `The plan stops, because ${machine} differs from the lab. ${ADVICE}`,
+      failure: `The plan stops, because ${machine} differs from the lab. ${advice}`,
     }),
   ];
 }
@@ -91,7 +97,7 @@ export function comparison(
     const statements = [
       ...(isLast ? others.map((name) => stopUnless(hasPassed(name))) : []),
       `[ ! -e ${begun} ] || { echo ${SAME}; exit; }`,
-      ...comparing(machine, parts, needs),
+      ...comparing(machine, parts, needs, ADVICE),
       `echo ${SAME}`,
     ];
     return { ...block("condition", machine, "the lab", statements), binds: bindingOf(machine) };
@@ -108,12 +114,15 @@ export function laterComparison({ nodes, cluster }: Premises): PlanStep[] {
   const own = [...nodes.filter((one) => !others.includes(one)), cluster];
   return [
     ...others.map((one) => ({
-      ...block("condition", one.machine, "the lab", [...comparing(one.machine, [one], []), `echo ${SAME}`]),
+      ...block("condition", one.machine, "the lab", [
+        ...comparing(one.machine, [one], [], LATER_ADVICE),
+        `echo ${SAME}`,
+      ]),
       binds: bindingOf(one.machine, true),
     })),
     block("condition", cluster.machine, "the lab", [
       ...others.map(({ machine }) => stopUnless(hasPassed(machine, true))),
-      ...comparing(cluster.machine, own, []),
+      ...comparing(cluster.machine, own, [], LATER_ADVICE),
     ]),
   ];
 }

@@ -89,7 +89,7 @@ export function lastingChanges(lab: Lab, steps: readonly Step[]): Change[] {
   );
   const tunnelsOf = ({ isOn, hostNs }: (typeof machines)[number]): string[] =>
     isOn ? hostNs.devices().flatMap((dev) => (wgOf(dev) === null ? [] : dev.name)) : [];
-  const names = shortList(machines.map((one) => one.name));
+  const names = shortList(machines.map((one) => one.name).sort());
   return [
     {
       title: `On ${names}, repeat the plan's settings at each boot`,

@@ -6,6 +6,7 @@ import { type Step, step, waitUntil } from "../../lab/diagnosis/remedy.ts";
 import {
   absent,
   allOf,
+  anyOf,
   command,
   concatenated,
   installed,
@@ -20,10 +21,13 @@ import {
 } from "../../lab/diagnosis/shell-line.ts";
 import { subnetText } from "../../lab/diagnosis/underlay.ts";
 import { shortList } from "../../lab/reach/wording.ts";
+import { hashString } from "../../util/hash.ts";
 
 /** Not `wg0`, which most hosts with a VPN already have. */
 export const VPN_DEVICE = "wg-mesh";
 export const VPN_PREFIX_LEN = 24;
+/** A shorter prefix stands for the internet, as the halves of a default route do. */
+export const MIN_PREFIX_LEN = 8;
 const KEEPALIVE_S = 25;
 /** A handshake is repeated every 5 s, and a keepalive starts one every 25 s. */
 const HANDSHAKE_LIMIT_S = 60;
@@ -53,6 +57,8 @@ export interface Vpn<Link extends Call = Call> {
   readonly calls: readonly Link[];
   /** The peer that forwards between those without a session; undefined if all have one. */
   readonly hub: string | undefined;
+  /** The lab's routes leave no subnet free, so the plan does not ask that of the real routes. */
+  readonly overlapsRoute?: boolean;
 }
 
 /** The address at which one peer can call another. Of the two directions, the one with the lower cost is used. */
@@ -128,49 +134,70 @@ function configOf(vpn: Vpn, own: Peer, mtu: number): Word[] {
   ];
 }
 
-function tunnelNeeds(device: string, port: number): Test[] {
-  const advice = `If a stopped plan has left it, and no node uses that tunnel, run systemctl disable --now wg-quick@${device} and delete it.`;
-  return [
-    installed("wg"),
-    ...vpnFiles(device)
-      .map(absent)
-      .map(({ line, failure }) => ({ line, failure: `${failure} ${advice}` })),
+/** Each test passes if the machine already has this very tunnel, which `isBuilt` tests. */
+function tunnelNeeds(vpn: Vpn, { port }: Peer, isBuilt: string): Test[] {
+  const { device } = vpn;
+  const files = vpnFiles(device);
+  const subnet = subnetOf(vpn);
+  const routes = pipeline(
+    `for kind in root match; do ip -4 route show table all $kind ${subnet}; done`,
+    command("grep", "-vE", `(^| )(default|[0-9.]+/[0-${MIN_PREFIX_LEN - 1}]|dev ${device}) |nexthop `),
+    "sed 's/^/Only the cluster has the route /'",
+    "grep . >&2",
+  );
+  const tests = [
+    {
+      line: `{ ${allOf(...files.map((path) => absent(path).line))}; }`,
+      failure: `Only the cluster has files of another tunnel ${device}. If a stopped plan has left them, and no node advertises an address in it, run this on each of its machines: systemctl disable --now wg-quick@${device}; rm -f ${files.join(" ")}`,
+    },
     {
       line: `! ss -lun | grep -q ':${port} '`,
       failure: `Only the cluster has a program or a tunnel on ${port}/udp.`,
     },
+    ...(vpn.overlapsRoute
+      ? []
+      : [{ line: `! ${routes}`, failure: `The tunnel would take ${subnet} from that route.` }]),
   ];
+  return [installed("wg"), ...tests.map(({ line, failure }) => ({ line: anyOf(isBuilt, line), failure }))];
 }
 
-/** Returns the change that sets the tunnel up. Each machine makes its own private key. `mtu` is in bytes. */
+/**
+ * Returns the change that sets the tunnel up. Each machine makes its own private key. `mtu` is in bytes.
+ * With a journal, a comment identifies the design, so that a plan for a corrected lab takes over the tunnel of a stopped one.
+ */
 export function vpnChange(vpn: Vpn, mtu: number, hasJournal: boolean = false): Change {
   const { device, peers, hub } = vpn;
   const [key, config, forwarding] = vpnFiles(device);
-  const makeKey = ({ name, port }: Peer): PlanStep => {
+  const design = hashString(JSON.stringify(peers.map((peer) => configOf(vpn, peer, mtu)))) >>> 0;
+  const mark = `# meshwire design ${design.toString(16)}`;
+  const isBuilt = `${command("grep", "-qx", mark, config)} 2>/dev/null`;
+  const unlessBuilt = (line: string): string => (hasJournal ? `{ ${anyOf(isBuilt, line)}; }` : line);
+  const makeKey = (peer: Peer): PlanStep => {
     // Without the first test, a missing package would leave an empty key that blocks the next try.
     const line = allOf(
       "command -v wg >/dev/null",
       "mkdir -p /etc/wireguard",
-      newFile("wg genkey", key, true),
+      unlessBuilt(newFile("wg genkey", key, true)),
       `wg pubkey < ${command(key)}`,
     );
     return {
-      ...step("file", name, key, line)[0],
-      binds: `key-${name}`,
-      needs: tunnelNeeds(device, port),
+      ...step("file", peer.name, key, line)[0],
+      binds: `key-${peer.name}`,
+      needs: tunnelNeeds(vpn, peer, isBuilt),
     };
   };
   const start = (peer: Peer): Step[] => {
     const secret = concatenated("PrivateKey = ", outputOf(command("cat", key)));
-    const write = newFile(printLines(["[Interface]", secret, ...configOf(vpn, peer, mtu)]), config, true);
-    // A file that was there already must never be started. Without a journal, only one line ensures that.
+    const lines = [...(hasJournal ? [mark] : []), "[Interface]", secret, ...configOf(vpn, peer, mtu)];
+    const write = unlessBuilt(newFile(printLines(lines), config, true));
+    // Another file that was there already must never be started. Without a journal, only one line ensures that.
     const enable = command("systemctl", "enable", "--now", `wg-quick@${device}`);
     return step("file", peer.name, config, ...(hasJournal ? [write, enable] : [allOf(write, enable)]));
   };
   // Docker gives FORWARD the policy DROP only if it turns forwarding on itself, so nodes get no such file.
   const relay = peers.find(({ name, isNode }) => name === hub && !isNode);
   const forward = allOf(
-    newFile(printLines(["net.ipv4.ip_forward = 1"]), forwarding),
+    unlessBuilt(newFile(printLines(["net.ipv4.ip_forward = 1"]), forwarding)),
     command("sysctl", "-p", forwarding),
   );
   const names = shortList(peers.map(({ name }) => name));

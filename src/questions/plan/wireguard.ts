@@ -13,6 +13,7 @@ import { type Position, type Positions, publicHosts, sharesAddress } from "./sit
 import {
   connected,
   type Endpoint,
+  MIN_PREFIX_LEN,
   type Peer,
   VPN_DEVICE,
   VPN_PREFIX_LEN,
@@ -29,8 +30,6 @@ const SUBNETS = [
   ["192.168.99.0", 1 << 8],
   ["100.99.0.0", 1 << 8],
 ] as const;
-/** A shorter prefix stands for the internet, as the halves of a default route do. */
-const MIN_PREFIX_LEN = 8;
 
 /** A node of the cluster. */
 interface VpnNode {
@@ -53,7 +52,7 @@ function configured(lab: Lab, name: string, keys: string): string[] {
 }
 
 /** Avoids the routes of the machines too, unless they cover all private ranges. */
-function freeSubnet(lab: Lab): number {
+function freeSubnet(lab: Lab): { subnet: number; overlapsRoute: boolean } {
   const machines = [...lab.machines.values()].filter(({ isOn }) => isOn);
   const addresses = machines.flatMap(({ kernel }) => kernel.namespaces.flatMap(attachmentsIn));
   const routes = machines
@@ -67,7 +66,8 @@ function freeSubnet(lab: Lab): number {
   );
   const avoiding = (used: readonly Cidr[]): number | undefined =>
     candidates.find((addr) => !used.some((one) => overlaps(one, { addr, prefixLen: VPN_PREFIX_LEN })));
-  return avoiding([...addresses, ...routes]) ?? avoiding(addresses) ?? candidates[0];
+  const free = avoiding([...addresses, ...routes]);
+  return { subnet: free ?? avoiding(addresses) ?? candidates[0], overlapsRoute: free === undefined };
 }
 
 /** Returns the fixed address of a host for each peer that can reach it only through the tunnel. */
@@ -83,8 +83,13 @@ function routedOf(
   return new Map(distant.map(({ name }) => [name, fixed]));
 }
 
-function peersOf(lab: Lab, hosts: readonly Position[], nodes: readonly VpnNode[], firstPort: number): Peer[] {
-  const subnet = freeSubnet(lab);
+function peersOf(
+  lab: Lab,
+  hosts: readonly Position[],
+  nodes: readonly VpnNode[],
+  subnet: number,
+  firstPort: number,
+): Peer[] {
   const taken = new Set<string>();
   return hosts.map((host, i) => {
     const shared = host.crossings.filter(({ isShared }) => isShared);
@@ -121,7 +126,8 @@ function vpnOf(
   refused: ReadonlySet<string>,
   firstPort: number,
 ): Vpn<Flow> | null {
-  const peers = peersOf(lab, hosts, nodes, firstPort);
+  const { subnet, overlapsRoute } = freeSubnet(lab);
+  const peers = peersOf(lab, hosts, nodes, subnet, firstPort);
   const device = freeName(VPN_DEVICE, (one) =>
     hosts
       .map(({ name }) => lab.machine(name))
@@ -130,7 +136,13 @@ function vpnOf(
   const vpn = connected(device, peers, (i, j) =>
     refused.has(callKey({ from: hosts[i].name, to: hosts[j].name })) ? null : endpointOf(hosts[i], hosts[j]),
   );
-  return vpn && { ...vpn, calls: vpn.calls.map((call) => ({ ...call, protocol: "udp", use: "WireGuard" })) };
+  return (
+    vpn && {
+      ...vpn,
+      overlapsRoute,
+      calls: vpn.calls.map((call) => ({ ...call, protocol: "udp", use: "WireGuard" })),
+    }
+  );
 }
 
 /** Returns null if no machine can be the hub. `refused` has the {@link callKey} of each call that is known to fail. */

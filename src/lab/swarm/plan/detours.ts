@@ -2,7 +2,8 @@
 
 import { formatIp } from "../../../engine/wire/ip-address.ts";
 import { MANAGER_PORT } from "../../../swarm/manager/manager-port.ts";
-import { run, type Step } from "../../diagnosis/remedy.ts";
+import { type Step, step } from "../../diagnosis/remedy.ts";
+import { anyOf, command } from "../../diagnosis/shell-line.ts";
 
 /** A rule of the table `nat`, for connections to the management port. */
 export interface Detour {
@@ -18,18 +19,9 @@ export const detourSteps = (detours: readonly Detour[], verb: "-I" | "-D"): Step
   detours.flatMap(({ machine, chain, address, to }) => {
     const match = ["-d", formatIp(address), "-p", "tcp", "--dport", MANAGER_PORT];
     const target = to === undefined ? ["MASQUERADE"] : ["DNAT", "--to-destination", formatIp(to)];
-    const steps = run(
-      "iptables",
-      machine,
-      "nat",
-      "iptables",
-      "-t",
-      "nat",
-      verb,
-      chain,
-      ...match,
-      "-j",
-      ...target,
-    );
-    return steps.map((one) => ({ ...one, atBoot: [] }));
+    const rule = (action: string): string =>
+      command("iptables", "-t", "nat", action, chain, ...match, "-j", ...target);
+    // A plan that has stopped may have left the rule, and a second copy would outlast this plan.
+    const line = verb === "-I" ? anyOf(`${rule("-C")} 2>/dev/null`, rule(verb)) : rule(verb);
+    return step("iptables", machine, "nat", line).map((one) => ({ ...one, atBoot: [] }));
   });
