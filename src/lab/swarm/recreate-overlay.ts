@@ -13,7 +13,15 @@ import {
 import { isTaskContainer } from "../../swarm/dockerd/dockerd.ts";
 import type { PlanStep } from "../check/deployment.ts";
 import { disruptive, type Remedy, run, type Step, step, waitUntil, withTests } from "../diagnosis/remedy.ts";
-import { command, outputOf, pipeline, placeholder, polled, type Test } from "../diagnosis/shell-line.ts";
+import {
+  command,
+  outputOf,
+  pipeline,
+  placeholder,
+  polled,
+  type Test,
+  type Word,
+} from "../diagnosis/shell-line.ts";
 import type { Lab } from "../lab.ts";
 import { shortList } from "../reach/wording.ts";
 import { hasLocalData, pinSteps } from "./local-data.ts";
@@ -27,6 +35,9 @@ const SUBNET_FORMAT = "{{(index .IPAM.Config 0).Subnet}}";
 
 const DEFAULT_MTU = 1500;
 
+/** No node meets this constraint, so it stops a service that has no number of replicas. */
+const NO_NODE = "node.labels.stopped-by==meshwire";
+
 /** Docker subtracts the headers of VXLAN and ESP from this value itself. */
 export const outerMtuOf = ({ options }: NetworkObject): number =>
   Number(options.get(MTU_OPTION)) || DEFAULT_MTU;
@@ -35,8 +46,8 @@ export const outerMtuOf = ({ options }: NetworkObject): number =>
 export interface NetworkChange {
   readonly mtu?: number;
   readonly subnet?: string;
-  /** Asks Docker for a subnet that it chose itself, because the real one can differ from the lab's, and requests it again. */
-  readonly keepsSubnet?: true;
+  /** Asks Docker for the numbers of replicas, and for a subnet that it chose itself, because they can differ from the lab's. */
+  readonly asksCluster?: true;
 }
 
 /** What takes a user off networks, and what puts it back. */
@@ -45,13 +56,13 @@ export interface Reattachment<T = Step> {
   readonly attach: readonly T[];
 }
 
-export interface Recreation extends Reattachment {
+export interface Recreation extends Reattachment<PlanStep> {
   /** The steps between the two others. */
   readonly replace: readonly PlanStep[];
   /** How the steps disrupt running services, as in "it closes ...". */
   readonly disruption: string;
-  /** Its kinds of steps that never ran on real Docker. */
-  readonly unproven: string | undefined;
+  /** The kinds of steps in each phase that never ran on real Docker. */
+  readonly unproven: Reattachment<string>;
 }
 
 /** Returns the options of `service update`; none if the service does not use the network. */
@@ -121,14 +132,14 @@ function replacement(
   lab: Lab,
   manager: string,
   network: NetworkObject,
-  { mtu, subnet, keepsSubnet }: NetworkChange,
+  { mtu, subnet, asksCluster }: NetworkChange,
 ): PlanStep[] {
   const { name, ingress, attachable, internal, labels } = network;
   const options = new Map([...network.options].filter(([key]) => key !== VXLAN_ID_LIST));
   if (mtu !== undefined) options.set(MTU_OPTION, String(mtu));
   const binds = `subnet-${name}`.replace(/[^\w.-]/g, "-");
   const query =
-    keepsSubnet && network.wantedSubnet === null
+    asksCluster && network.wantedSubnet === null
       ? run("condition", manager, name, "docker", "network", "inspect", "-f", SUBNET_FORMAT, name)
       : [];
   const flags = [
@@ -186,15 +197,17 @@ export const converges = ({ replica }: SwarmState, { id, spec }: ServiceObject):
 
 /**
  * A node that is told to delete a network while a task uses it keeps the network, and then cannot create the new one.
- * The end of an update proves that the old tasks are gone, unless they stop after the new ones start, or their node is down.
+ * The end of a rolling update proves that the old tasks are gone, unless they stop after the new ones start, or their node is down.
  */
 function releases(
   lab: Lab,
   swarm: SwarmState,
   network: NetworkObject,
-  users: readonly ServiceObject[],
+  stopped: readonly ServiceObject[],
 ): Step[] {
-  const isProven = users.every((one) => converges(swarm, one) && one.spec.update.order === "stop-first");
+  const isProven = usersOf(swarm, [network]).every(
+    (one) => !stopped.includes(one) && converges(swarm, one) && one.spec.update.order === "stop-first",
+  );
   const records = [...swarm.replica.nodes.values()];
   // A container leaves `docker ps` before it leaves its networks. One endpoint is the load balancer's.
   const count = command("docker", "network", "inspect", "-f", "{{len .Containers}}", network.name);
@@ -242,26 +255,18 @@ function setPaused(swarm: SwarmState, users: readonly ServiceObject[], availabil
     );
 }
 
-function disruptionOf(networks: readonly NetworkObject[], users: readonly ServiceObject[]): string {
+function disruptionOf(networks: readonly NetworkObject[], stopped: readonly ServiceObject[]): string {
   const names = networks.filter(({ ingress }) => !ingress).map(({ name }) => name);
+  const [jobs, services] = [true, false].map((isJob) =>
+    stopped.filter(({ spec }) => (spec.job !== undefined) === isJob).map(({ spec }) => spec.name),
+  );
   const effects = [
-    ...(names.length < networks.length ? ["interrupts traffic to all published ports"] : []),
+    ...(names.length < networks.length ? ["interrupts all published ports", "restarts their services"] : []),
     ...(names.length > 0 ? [`disconnects everything on ${shortList(names)}`] : []),
+    ...(services.length > 0 ? [`stops ${shortList(services)} meanwhile`] : []),
+    ...(jobs.length > 0 ? [`runs ${shortList(jobs)} once more`] : []),
   ];
-  const whose = networks.length === 1 && names.length === 1 ? "its" : "their";
-  // Each update of a job runs it.
-  const jobs = users.filter(({ spec }) => spec.job !== undefined).map(({ spec }) => spec.name);
-  const reruns = jobs.length === 0 ? "" : `, and runs ${shortList(jobs)} twice more`;
-  // A task without a network of its own gets the default bridge.
-  const isReplacedInternal = (id: string): boolean => networks.some((one) => one.id === id && one.internal);
-  const exposed = users
-    .filter(({ spec: { task } }) => task.networks.length > 0 && task.networks.every(isReplacedInternal))
-    .map(({ spec }) => spec.name);
-  const bridged =
-    exposed.length === 0
-      ? ""
-      : `, and meanwhile runs ${shortList(exposed)} on the default bridge, which is not internal`;
-  return `${effects.join(", ")} and restarts ${whose} tasks${reruns}${bridged}`;
+  return effects.length === 1 ? effects[0] : `${effects.slice(0, -1).join(", ")} and ${effects.at(-1)}`;
 }
 
 /** `docker service update` also succeeds if the service has rolled back. */
@@ -278,7 +283,97 @@ function isAttached({ spec: { name, task }, ports }: ServiceObject): Test {
   };
 }
 
-/** The tasks of each service restart twice, however many of the networks it uses. */
+const update = ({ manager }: SwarmState, { spec: { name } }: ServiceObject, ...words: Word[]): Step[] =>
+  run("workload", manager, name, "docker", "service", "update", ...words, name);
+
+const optionsFor = (service: ServiceObject, networks: readonly NetworkObject[]): Reattachment<string> => ({
+  detach: networks.flatMap((network) => serviceOptions(service, network).detach),
+  attach: networks.flatMap((network) => serviceOptions(service, network).attach),
+});
+
+/** Docker keeps one previous spec. An update without a change makes that a whole one, so a rollback removes nothing. */
+const forgetDetached = (swarm: SwarmState, service: ServiceObject): Step[] =>
+  service.spec.job === undefined ? update(swarm, service, "-d") : [];
+
+/** A service that loses only its published ports keeps running, and its tasks restart twice. */
+function rolling(
+  swarm: SwarmState,
+  service: ServiceObject,
+  networks: readonly NetworkObject[],
+): Reattachment {
+  const { detach, attach } = optionsFor(service, networks);
+  const mode = converges(swarm, service) ? "-q" : "-d";
+  return {
+    // After a new constraint that its node meets, Swarm keeps a task although its ports change.
+    detach: update(swarm, service, mode, ...(hasLocalData(service) ? ["--force"] : []), ...detach),
+    attach: [
+      ...withTests(update(swarm, service, mode, ...attach), { done: isAttached(service) }),
+      ...forgetDetached(swarm, service),
+    ],
+  };
+}
+
+/** Reports whether a user of these networks must not run while they are replaced. Each update of a job would run it. */
+export const mustStop = ({ spec }: ServiceObject, networks: readonly NetworkObject[]): boolean =>
+  spec.job !== undefined || networks.some(({ id, ingress }) => !ingress && spec.task.networks.includes(id));
+
+export const isScalable = ({ spec }: ServiceObject): boolean =>
+  spec.replicas !== null && spec.job === undefined;
+
+/** The placeholder for the real number of replicas. */
+export const replicasBinding = ({ spec }: ServiceObject): string => `replicas-${spec.name}`;
+
+/**
+ * One update stops a service and detaches it, and one attaches and starts it, so no task runs without its networks.
+ * Neither is a rolling update, which would pause or roll back if a program exits because its database starts later.
+ */
+function stopping(
+  swarm: SwarmState,
+  service: ServiceObject,
+  networks: readonly NetworkObject[],
+  { asksCluster }: NetworkChange,
+): Reattachment<PlanStep> {
+  const { name, replicas } = service.spec;
+  const { detach, attach } = optionsFor(service, networks);
+  const binds = replicasBinding(service);
+  const format = "{{.Spec.Mode.Replicated.Replicas}}";
+  const query = run("condition", swarm.manager, name, "docker", "service", "inspect", "-f", format, name);
+  const [stop, start] = isScalable(service)
+    ? [
+        ["--replicas", 0],
+        ["--replicas", asksCluster ? placeholder(binds) : replicas!],
+      ]
+    : [
+        ["--constraint-add", NO_NODE],
+        ["--constraint-rm", NO_NODE],
+      ];
+  return {
+    detach: [
+      ...(asksCluster && isScalable(service) ? [{ ...query[0], binds }] : []),
+      ...update(swarm, service, "-d", ...stop, ...detach),
+    ],
+    attach: [
+      ...withTests(update(swarm, service, "-d", ...start, ...attach), { done: isAttached(service) }),
+      ...forgetDetached(swarm, service),
+    ],
+  };
+}
+
+/** Returns the step that waits for all tasks of these services, except those that cannot start in the lab either. */
+function awaitTasks(swarm: SwarmState, services: readonly ServiceObject[]): Step[] {
+  const names = services.filter((one) => converges(swarm, one)).map(({ spec }) => spec.name);
+  if (names.length === 0) return [];
+  const count = pipeline(
+    command("docker", "service", "ls", "--format", "{{.Name}} {{.Replicas}}"),
+    command("awk", "-F", "[ /]", "$2 == $3 { print $1 }"),
+    command("grep", "-cxE", names.join("|")),
+  );
+  const failure = `Not all tasks of ${shortList(names)} run. Find the cause with docker service ps --no-trunc.`;
+  const line = command("test", outputOf(count), "=", names.length);
+  return waitUntil(swarm.manager, shortList(names), { line, failure }, UPDATE_LIMIT_S);
+}
+
+/** Each service is detached once and attached once, however many of the networks it uses. */
 export function recreation(
   lab: Lab,
   swarm: SwarmState,
@@ -287,32 +382,33 @@ export function recreation(
 ): Recreation {
   const containers = networks.flatMap((one) => containerReattachments(lab, one, change.subnet === undefined));
   const users = usersOf(swarm, networks);
-  // The containers come first, so that no task takes one of their fixed addresses.
-  const all = (phase: keyof Reattachment): Step[] => [
-    ...containers.flatMap((one) => one[phase]),
-    ...users.flatMap((service) => {
-      const { name } = service.spec;
-      const options = networks.flatMap((network) => serviceOptions(service, network)[phase]);
-      const mode = converges(swarm, service) ? "-q" : "-d";
-      const update = (...words: string[]): Step[] =>
-        run("workload", swarm.manager, name, "docker", "service", "update", ...words, name);
-      // After a new constraint that its node meets, Swarm keeps a task although its ports change.
-      if (phase === "detach") return update(mode, ...(hasLocalData(service) ? ["--force"] : []), ...options);
-      // Docker keeps one previous spec. An update without a change makes that a whole one, so a rollback removes nothing.
-      return [
-        ...withTests(update(mode, ...options), { done: isAttached(service) }),
-        ...(service.spec.job === undefined ? update("-d") : []),
-      ];
-    }),
-  ];
+  const stopped = users.filter((one) => mustStop(one, networks));
+  const stops = stopped.map((one) => stopping(swarm, one, networks, change));
+  const rolls = users.filter((one) => !stopped.includes(one)).map((one) => rolling(swarm, one, networks));
   const activation = setPaused(swarm, users, "active");
-  const waits = networks.flatMap((one) => releases(lab, swarm, one, usersOf(swarm, [one])));
+  // A rolling update needs the services that its tasks call, so it runs only while none is stopped.
   return {
-    detach: [...activation, ...all("detach"), ...waits],
-    unproven: activation.length > 0 ? "activating a paused node" : undefined,
+    detach: [
+      ...activation,
+      ...[...rolls, ...containers, ...stops].flatMap(({ detach }) => detach),
+      ...networks.flatMap((one) => releases(lab, swarm, one, stopped)),
+    ],
     replace: networks.flatMap((network) => replacement(lab, swarm.manager, network, change)),
-    disruption: disruptionOf(networks, users),
-    attach: [...all("attach"), ...setPaused(swarm, users, "pause")],
+    attach: [
+      // The containers come first, so that no task takes one of their fixed addresses.
+      ...[...containers, ...stops].flatMap(({ attach }) => attach),
+      ...awaitTasks(swarm, stopped),
+      ...rolls.flatMap(({ attach }) => attach),
+      ...setPaused(swarm, users, "pause"),
+    ],
+    disruption: disruptionOf(networks, stopped),
+    unproven: {
+      detach: [
+        ...(activation.length > 0 ? ["activating a paused node"] : []),
+        ...(stopped.length > 0 ? ["stopping the services of a network"] : []),
+      ],
+      attach: stopped.length > 0 ? ["starting them again"] : [],
+    },
   };
 }
 

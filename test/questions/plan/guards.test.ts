@@ -13,6 +13,7 @@ function start() {
   const live = startCluster({
     commands: [
       "n2$ ip addr add 192.168.1.22/24 dev eth0; ip route add 192.168.1.11 dev eth0 src 192.168.1.22",
+      "n1$ docker network create -d overlay x",
       "n1$ docker service create -d --name db --mount src=data,dst=/d -p 81:80 whoami; sleep 5",
     ],
   });
@@ -56,7 +57,7 @@ describe("the comparison", () => {
     ["n1$ docker service create -d --name api whoami", "the cluster has the replicated service api"],
     ["n1$ docker node update --label-add ssd=1 n2", "the cluster has the label ssd=1 on n2"],
     [
-      "n1$ docker network create -d overlay --internal --opt encrypted x",
+      "n1$ docker network rm x; sleep 1; docker network create -d overlay --internal --opt encrypted x",
       "the cluster has the option encrypted= of x",
     ],
     [

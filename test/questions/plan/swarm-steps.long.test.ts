@@ -154,7 +154,7 @@ ${create("agent", "--mode global --mount 'src=a-{{.Node.ID}},dst=/d' whoami")}`)
       "the data of pg.1 in /var/lib/postgresql/data",
     ]);
     expect(lossesAfter(trial, () => [backup, ...move])).toEqual(backup.loses);
-    expect(sh(trial, "cat /var/backups/volumes/anon-d.*/d/file", "n2")).toBe("mine\n");
+    expect(sh(trial, "tar -xOf /var/backups/volumes/anon-d.*/volume.tar d/file", "n2")).toBe("mine\n");
   });
 
   test("cannot be saved once the task is gone, and the step then fails", () => {
@@ -165,7 +165,7 @@ ${create("agent", "--mode global --mount 'src=a-{{.Node.ID}},dst=/d' whoami")}`)
     expect(trial.apply(backup.steps)).not.toBeNull();
   });
 
-  test("that no constraint can hold, and the default bridge, are among the disruptions", () => {
+  test("that no constraint can hold, and the stopped services, are among the disruptions", () => {
     const options = "--network vault --replicas 2 --mount src=up,dst=/d";
     const deployment = swarm(`n1$ docker network create -d overlay --internal vault
 ${create("eager", `${options} --update-order start-first whoami`)}
@@ -175,7 +175,7 @@ ${create("held", `${options} whoami`)}`).deployment()!;
       "may start tasks of eager away from their data in up",
     ]);
     expect(deployment.safeguards!(changes)[0].hazard).toBeUndefined();
-    expect(changes[0].disruption).toContain("on the default bridge, which is not internal");
+    expect(changes[0].disruption).toContain("stops eager, held meanwhile");
   });
 });
 

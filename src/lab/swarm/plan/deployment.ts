@@ -78,7 +78,7 @@ function fitNetworks(
   if (networks.length === 0) return [];
   const { detach, replace, attach, disruption, unproven } = recreation(lab, swarm, networks, {
     mtu,
-    keepsSubnet: true,
+    asksCluster: true,
   });
   const names = shortList(networks.map(({ name }) => name));
   const changes: Change[] = [
@@ -86,8 +86,7 @@ function fitNetworks(
       title: `Take all services and containers off ${names}`,
       steps: [...ready, ...detach],
       disruption,
-
-      unproven,
+      unproven: unproven.detach.join(", ") || undefined,
     },
     {
       title: `Create ${names} again with ${MTU_OPTION}=${mtu}`,
@@ -97,6 +96,7 @@ function fitNetworks(
     {
       title: "Attach them again",
       steps: attach,
+      unproven: unproven.attach.join(", ") || undefined,
     },
   ];
   return attach.length === 0 ? [{ ...changes[1], steps: [...ready, ...detach, ...replace] }] : changes;

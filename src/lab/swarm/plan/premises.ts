@@ -2,7 +2,7 @@
 
 import { formatCidr } from "../../../engine/wire/address.ts";
 import { VXLAN_ID_LIST } from "../../../swarm/api/network-extras.ts";
-import type { ServiceObject } from "../../../swarm/api/objects.ts";
+import type { NetworkObject, ServiceObject } from "../../../swarm/api/objects.ts";
 import { dockerdOf, isTaskContainer } from "../../../swarm/dockerd/dockerd.ts";
 import type { Change, Member } from "../../check/deployment.ts";
 import type { Facts, Premises } from "../../check/facts.ts";
@@ -10,7 +10,7 @@ import { isKind } from "../../diagnosis/remedy.ts";
 import { command, pipeline, polled } from "../../diagnosis/shell-line.ts";
 import type { Lab } from "../../lab.ts";
 import { dataPlaces, hasLocalData, isSingleTask, taskNodes } from "../local-data.ts";
-import { converges, ON_COURSE } from "../recreate-overlay.ts";
+import { converges, isScalable, mustStop, ON_COURSE, replicasBinding } from "../recreate-overlay.ts";
 import { containersOn, type SwarmState } from "../state.ts";
 import { SWARM_ITSELF } from "./contents.ts";
 import { awaitLeader, NODE_TASKS } from "./node-steps.ts";
@@ -39,6 +39,9 @@ const same = (query: string, lines: readonly string[], filter?: string): Facts =
   relation: "same",
   ...(filter && { filter }),
 });
+
+const overlaysOf = ({ replica }: SwarmState): NetworkObject[] =>
+  [...replica.networks.values()].filter(({ driver }) => driver === "overlay");
 
 function nodeFacts({ replica }: SwarmState, rejoins: boolean): Facts[] {
   const nodes = [...replica.nodes.values()].filter(({ hostname }) => hostname !== "");
@@ -122,12 +125,13 @@ function serviceFacts(swarm: SwarmState): Facts[] {
       each("service", lineFor(".Spec.TaskTemplate.ContainerSpec.Mounts", mount)),
       ofServices(swarm, ({ spec }) =>
         (spec.task.mounts ?? [])
-          .filter(({ readOnly, type }) => !readOnly || type === "volume")
+          .filter(({ readOnly, type }) => type === "volume" || (!readOnly && type !== "tmpfs"))
           .map(
             ({ type, source, target }) =>
               `the ${type} mount ${type === "volume" ? `${source}:` : ""}${target} of`,
           ),
       ),
+      "sed '/^the tmpfs /d'",
     ),
     ...constraintFacts(swarm),
     ...dataFacts(swarm),
@@ -176,10 +180,11 @@ function attachmentFacts(swarm: SwarmState): Facts[] {
   ];
 }
 
-function networkFacts({ replica }: SwarmState): Facts[] {
-  const overlays = [...replica.networks.values()].filter(({ driver }) => driver === "overlay");
-  const query = (template: string): string =>
-    each("network", `{{if eq .Driver "overlay"}}${template}{{end}}`);
+/** Another overlay matters only through its users, which are compared anyway, unless the plan `deletesAll`. */
+function networkFacts(overlays: readonly NetworkObject[], deletesAll: boolean): Facts[] {
+  const names = overlays.map(({ name }) => JSON.stringify(name)).join(" ");
+  const isCompared = deletesAll ? 'eq .Driver "overlay"' : `and (eq .Driver "overlay") (eq .Name ${names})`;
+  const query = (template: string): string => each("network", `{{if ${isCompared}}}${template}{{end}}`);
   const settings = [
     "the network {{.Name}}{{if .Attachable}} --attachable{{end}}{{if .Internal}} --internal{{end}}{{if .EnableIPv6}} --ipv6{{end}}",
     "{{range .IPAM.Config}}{{with .IPRange}} --ip-range {{.}}{{end}}{{end}}{{println}}",
@@ -218,6 +223,20 @@ function networkFacts({ replica }: SwarmState): Facts[] {
         ]),
   ];
 }
+
+/** A fix that stops a service without asking for its number of replicas starts the lab's number. */
+const replicaFacts = ({ spec: { name, replicas } }: ServiceObject): Facts =>
+  same(
+    command(
+      "docker",
+      "service",
+      "inspect",
+      "-f",
+      `{{.Spec.Mode.Replicated.Replicas}} replicas of ${NAME}`,
+      name,
+    ),
+    [`${replicas} replicas of ${name}`],
+  );
 
 /** A new swarm gets only what the commands of the lab file create. The values of variables may be secret, and are not read. */
 function creationFacts(swarm: SwarmState): Facts[] {
@@ -258,12 +277,35 @@ function stuckTasks(swarm: SwarmState): Facts {
   };
 }
 
-function localFacts(
+/** A stopped container cannot start once its network is replaced. A worker does not list an overlay that only such containers use. */
+function containerFacts(
   lab: Lab,
   swarm: SwarmState,
-  { name: machine, state }: Member,
-  detaches: boolean,
-): Facts[] {
+  machine: string,
+  touched: readonly NetworkObject[],
+): Facts {
+  const list = (networks: string, flags: string): string =>
+    `for net in ${networks}; do docker ps ${flags} "network=$net" --format "{{if not (.Label \\"${SERVICE_LABEL}\\")}}the container {{.Names}} on $net{{end}}" || exit; done`;
+  const names = touched.filter(({ ingress }) => !ingress).map(({ name }) => name);
+  const queries = [
+    list("$(docker network ls -f driver=overlay --format '{{.Name}}')", "-f"),
+    ...(names.length === 0 ? [] : [list(command(...names), "-a -f")]),
+  ];
+  const lines = containersOn(lab, machine)
+    .filter((one) => !isTaskContainer(one))
+    .flatMap(({ name, requests, state }) =>
+      overlaysOf(swarm)
+        .filter(
+          (network) =>
+            (state === "running" || touched.includes(network)) &&
+            requests.some(({ target, networkId }) => target === network.name || networkId === network.id),
+        )
+        .map((network) => `the container ${name} on ${network.name}`),
+    );
+  return same(queries.join("; "), lines, "sort -u");
+}
+
+function localFacts(lab: Lab, swarm: SwarmState, { state }: Member): Facts[] {
   const membership = same(
     `docker info -f '{{if eq .Swarm.LocalNodeState "active"}}this machine in the swarm{{end}}'`,
     state === "absent" ? [] : ["this machine in the swarm"],
@@ -277,21 +319,7 @@ function localFacts(
     ),
     relation: "within",
   };
-  const containers = same(
-    `for net in $(docker network ls -f driver=overlay --format '{{.Name}}'); do docker ps -f "network=$net" --format "{{if not (.Label \\"${SERVICE_LABEL}\\")}}the container {{.Names}} on $net{{end}}" || exit; done`,
-    containersOn(lab, machine)
-      .filter((one) => !isTaskContainer(one) && one.state === "running")
-      .flatMap(({ name, requests }) =>
-        [...swarm.replica.networks.values()]
-          .filter(
-            (network) =>
-              network.driver === "overlay" &&
-              requests.some(({ target, networkId }) => target === network.name || networkId === network.id),
-          )
-          .map((network) => `the container ${name} on ${network.name}`),
-      ),
-  );
-  return [...(state === "lost" ? [] : [membership]), volumes, ...(detaches ? [containers] : [])];
+  return [...(state === "lost" ? [] : [membership]), volumes];
 }
 
 export function premisesOf(
@@ -303,8 +331,18 @@ export function premisesOf(
   const steps = changes.flatMap((change) => change.steps);
   const isNew = changes.some(({ loses }) => loses?.includes(SWARM_ITSELF));
   const rejoins = steps.some(({ object }) => object === NODE_TASKS);
-  const networks = [...swarm.replica.networks.values()].map(({ name }) => name);
-  const replaces = isNew || steps.some((one) => isKind(one, "workload") && networks.includes(one.object));
+  const isChanged = (name: string): boolean =>
+    steps.some((one) => isKind(one, "workload") && one.object === name);
+  const touched = overlaysOf(swarm).filter(({ name }) => isNew || isChanged(name));
+  const replaces = isNew || touched.length > 0;
+  const rescaled = [...swarm.replica.services.values()].filter(
+    (one) =>
+      !isNew &&
+      isScalable(one) &&
+      isChanged(one.spec.name) &&
+      mustStop(one, touched) &&
+      !steps.some(({ binds }) => binds === replicasBinding(one)),
+  );
   const autolock = same(
     "docker info -f '{{if .Swarm.Cluster.Spec.EncryptionConfig.AutoLockManagers}}autolock{{end}}'",
     swarm.replica.cluster!.unlockKey === "" ? [] : ["autolock"],
@@ -315,7 +353,13 @@ export function premisesOf(
   return {
     nodes: members
       .filter(({ name }) => dockerdOf(lab.machine(name))?.isDown === false)
-      .map((one) => ({ machine: one.name, facts: localFacts(lab, swarm, one, rejoins || replaces) })),
+      .map((one) => ({
+        machine: one.name,
+        facts: [
+          ...localFacts(lab, swarm, one),
+          ...(rejoins || replaces ? [containerFacts(lab, swarm, one.name, touched)] : []),
+        ],
+      })),
     cluster: {
       machine: swarm.manager,
       setUp: [
@@ -328,7 +372,8 @@ export function premisesOf(
       facts: [
         ...nodeFacts(swarm, rejoins),
         ...serviceFacts(swarm),
-        ...(replaces ? [...attachmentFacts(swarm), ...networkFacts(swarm)] : []),
+        ...(replaces ? [...attachmentFacts(swarm), ...networkFacts(touched, isNew)] : []),
+        ...rescaled.map(replicaFacts),
         ...stuck,
         ...(isNew ? creationFacts(swarm) : []),
         ...(isNew || steps.some((one) => isKind(one, "daemon")) ? [autolock] : []),

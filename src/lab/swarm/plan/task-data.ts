@@ -102,13 +102,20 @@ const containersOf = ({ spec }: ServiceObject): string[] => [
   `label=com.docker.swarm.service.name=${spec.name}`,
 ];
 
-/** Each copy gets a new directory, so that none is overwritten. On the only node that can have the task, it must find one. */
+/**
+ * Each copy gets a new directory, so that none is overwritten. Only an archive keeps the owners of the files.
+ * On the only node that can have the task, it must find one.
+ */
 function copyLine(service: ServiceObject, target: string, isOnlyHost: boolean): string {
   const each = { shell: "$c" };
-  const directory = concatenated(`${BACKUPS}/${service.spec.name}${target.replaceAll("/", "-")}.`, each);
+  const pattern = concatenated(
+    `${BACKUPS}/${service.spec.name}${target.replaceAll("/", "-")}.`,
+    each,
+    ".XXXXXX",
+  );
   const copy = allOf(
-    command("mkdir", "-m", 700, directory),
-    command("docker", "cp", "-a", concatenated(each, `:${target}`), directory),
+    `copy=$(${command("mktemp", "-d", pattern)})`,
+    `${command("docker", "cp", concatenated(each, `:${target}`), "-")} > "$copy/volume.tar"`,
   );
   const list = command("docker", "ps", "-q", ...containersOf(service));
   return `(mkdir -p ${BACKUPS} && ids=$(${list}) && ${isOnlyHost ? '[ -n "$ids" ] && ' : ""}for c in $ids; do ${copy} || exit 1; done)`;
@@ -181,7 +188,7 @@ export function safeguards(
     steps: [...new Map(copies.map((one) => [`${one.machine} ${one.line}`, one])).values()],
     loses: lost.map(({ key }) => key),
     unproven: "copying a task's volume",
-    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. The plan does not restore the copies, whose files belong to root. Stop all writes first, but keep the tasks running: Swarm deletes an anonymous volume with its task. Check that each task has a copy, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
+    note: "The new tasks start with empty volumes, because the present ones are anonymous, or named after the ID of a task or node. Each copy is a tar archive that keeps the owners of the files, and the plan does not restore it. Stop all writes first, but keep the tasks running: Swarm deletes an anonymous volume with its task. Check that each task has a copy, and dump a database with its own tool too. To avoid the loss, move the data to a volume with a fixed name, and check again.",
   };
   const adrift = [...swarm.replica.services.values()].filter(
     (service) => !canBeHeld(swarm, service) && all.some((one) => one.service === service && isReplaced(one)),
