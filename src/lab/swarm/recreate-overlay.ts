@@ -188,11 +188,15 @@ function replacement(
 export const ON_COURSE: readonly TaskState[] = ["assigned", "accepted", "preparing", "running"];
 
 /** Without `-d`, `service update` waits until all tasks run, which is for ever if one cannot. */
-export const converges = ({ replica }: SwarmState, { id, spec }: ServiceObject): boolean =>
+export const converges = (
+  { replica }: SwarmState,
+  { id, spec }: ServiceObject,
+  states: readonly TaskState[] = ON_COURSE,
+): boolean =>
   spec.job === undefined &&
   [...replica.tasks.values()].every(
     ({ serviceId, desired, status }) =>
-      serviceId !== id || !isWanted(desired) || (mayRun(desired) && ON_COURSE.includes(status.state)),
+      serviceId !== id || !isWanted(desired) || (mayRun(desired) && states.includes(status.state)),
   );
 
 /**
@@ -360,8 +364,14 @@ function stopping(
 }
 
 /** Returns the step that waits for all tasks of these services, except those that cannot start in the lab either. */
-function awaitTasks(swarm: SwarmState, services: readonly ServiceObject[]): Step[] {
-  const names = services.filter((one) => converges(swarm, one)).map(({ spec }) => spec.name);
+function awaitTasks(
+  swarm: SwarmState,
+  services: readonly ServiceObject[],
+  { subnet }: NetworkChange,
+): Step[] {
+  // A task stays new while it lacks an address, which another subnet provides.
+  const states: readonly TaskState[] = subnet === undefined ? ON_COURSE : ["new", ...ON_COURSE];
+  const names = services.filter((one) => converges(swarm, one, states)).map(({ spec }) => spec.name);
   if (names.length === 0) return [];
   const count = pipeline(
     command("docker", "service", "ls", "--format", "{{.Name}} {{.Replicas}}"),
@@ -397,7 +407,7 @@ export function recreation(
     attach: [
       // The containers come first, so that no task takes one of their fixed addresses.
       ...[...containers, ...stops].flatMap(({ attach }) => attach),
-      ...awaitTasks(swarm, stopped),
+      ...awaitTasks(swarm, stopped, change),
       ...rolls.flatMap(({ attach }) => attach),
       ...setPaused(swarm, users, "pause"),
     ],
