@@ -34,9 +34,9 @@ const THREATS: Readonly<Record<Claim, Threats>> = {
 
 export { NO_TRAFFIC } from "../engine/core/notes.ts";
 
-export function threatens({ effect, isOpaque, meetings }: Omission, claim: Claim): boolean {
+export function threatens({ effect, isOpaque, meetings, step }: Omission, claim: Claim): boolean {
   const { anywhere, met, opaque } = THREATS[claim];
-  if (isOpaque) return opaque;
+  if (isOpaque || step?.mayCauseFailures) return opaque;
   return (meetings === undefined ? anywhere : met).includes(effect);
 }
 

@@ -193,7 +193,7 @@ test("Helm, Kustomize and invalid manifests are named", () => {
   const chart = { "chart/Chart.yaml": "apiVersion: v2" };
   const files = {
     ...chart,
-    "kustomization.yaml": "namePrefix: a-",
+    "custom/kustomization.yaml": "namePrefix: a-",
     "old.yaml": object("extensions/v1beta1 Ingress", ""),
   };
   expect(labFor([web(), NODE_PORT], files, "labs/lab.md").failed).toMatch(

@@ -29,7 +29,13 @@ function frontMatter({ orchestrator, nodes, settings, doubts, replaced = [] }: L
     machines: { client: { lan: CLIENT_ADDRESS }, ...Object.fromEntries(machines) },
     ...settings,
     ...(replaced.length > 0 && { replaced: replaced.map((one) => ({ ...one, what: oneLine(one.what) })) }),
-    ...(doubts.length > 0 && { undecided: doubts.map(({ what, remedy }) => ({ what, remedy })) }),
+    ...(doubts.length > 0 && {
+      undecided: doubts.map(({ what, remedy, mayCauseFailures }) => ({
+        what,
+        remedy,
+        ...(mayCauseFailures && { "may-cause-failures": true }),
+      })),
+    }),
   });
   visit(document, {
     Map(key, map, parents) {

@@ -106,6 +106,7 @@ const missingInput = z.strictObject({
   remedy: z.string(),
   machine: z.string().optional(),
   observed: z.array(z.string()).optional(),
+  "may-cause-failures": z.boolean().optional(),
 });
 
 const schema = z.strictObject({

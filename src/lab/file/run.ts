@@ -100,8 +100,11 @@ export function loadLabFile(
     secrets,
     paceNs: paceOf(data, places),
     replaced: data.replaced ?? [],
-    undecided: (data.undecided ?? []).flatMap(({ what, remedy, machine }) =>
-      machine === undefined ? { kind: "skipped" as const, what, remedy } : [],
+    undecided: (data.undecided ?? []).flatMap(
+      ({ what, remedy, machine, "may-cause-failures": mayCauseFailures }) =>
+        machine === undefined
+          ? { kind: "skipped" as const, what, remedy, ...(mayCauseFailures && { mayCauseFailures }) }
+          : [],
     ),
     declarations: frontMatter.declarations,
     parameters: new Map(

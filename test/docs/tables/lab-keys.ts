@@ -35,7 +35,7 @@ const TOP: Descriptions = {
   undecided: [
     "list",
     "None",
-    "Missing inputs, each with `what` and `remedy`. They prevent a pass. With `machine`, an entry marks [a guess](inputs.md#labs-from-dumps).",
+    "Missing inputs, each with `what` and `remedy`. They prevent a pass, and with `may-cause-failures: true` also a failure. With `machine`, an entry marks [a guess](inputs.md#labs-from-dumps).",
   ],
   "assume-harmless": [
     "list",

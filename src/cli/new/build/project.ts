@@ -6,7 +6,7 @@ import { readText } from "../../io/files.ts";
 
 /** A directory with such a name holds only the deployment, and the sources are beside it. */
 const DEPLOYMENT_DIRECTORY =
-  /^(?:[._-]?(?:k[38]s|kube|kubernetes|manifests?|specifications|yaml|deploy(?:ments?)?|infra(?:structure)?|(?:dev)?ops|docker|swarm|stacks?|base|prod(?:uction)?))+$/i;
+  /^(?:[._-]?(?:k[38]s|kube|kubernetes|manifests?|specifications|yaml|deploy(?:ments?)?|infra(?:structure)?|(?:dev)?ops|docker|swarm|stacks?|kustomize|overlays?|base|prod(?:uction)?))+$/i;
 const MAX_FILE_BYTES = 1 << 20;
 
 /** Returns a directory and those above it, without the home directory and those that users share, such as `/tmp`. */
@@ -28,7 +28,9 @@ export class Project {
     const isTop = (one: string): boolean =>
       one === workTree ||
       (workTree === undefined && [".gitignore", "LICENSE"].some((name) => existsSync(join(one, name))));
-    const last = ancestors.findIndex((one) => isTop(one) || !DEPLOYMENT_DIRECTORY.test(basename(one)));
+    const isDeployment = (one: string): boolean =>
+      DEPLOYMENT_DIRECTORY.test(basename(one)) || basename(dirname(one)) === "overlays";
+    const last = ancestors.findIndex((one) => isTop(one) || !isDeployment(one));
     this.directories = last < 0 ? ancestors : ancestors.slice(0, last + 1);
     this.root = workTree ?? this.directories.at(-1)!;
   }

@@ -1,7 +1,6 @@
 /** Reads the Kubernetes objects of a file or a directory tree, and names what it leaves out. */
 
-import { readdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { stringify } from "yaml";
 import { kindOf, WORKLOAD_KINDS } from "../../../kube/api/kinds.ts";
 import {
@@ -16,19 +15,23 @@ import { type Labels, matches } from "../../../kube/api/selector.ts";
 import { Store } from "../../../kube/api/store.ts";
 import { servicesCalled } from "../../../lab/kubernetes/applications.ts";
 import type { Doubt } from "../../../lab/verdict.ts";
-import { dictOf, listOf } from "../../../userland/docker/stack/normalise.ts";
-import { readYaml } from "../../allowlist/yaml.ts";
-import { FileError } from "../../failure.ts";
 import { readText, withFileErrors } from "../../io/files.ts";
 import type { BuiltImage } from "../build/image.ts";
 import { valuesIn, withoutValues } from "../invalid-file.ts";
 import type { Input } from "../plan.ts";
 import { createdByCluster } from "./exported.ts";
+import {
+  changesObjects,
+  customize,
+  isKustomization,
+  ManifestFiles,
+  ONE_VARIANT,
+  RENDER,
+  type SelectedFile,
+} from "./files.ts";
 
-const MAX_FILES = 1000;
 /** The files of tools that create clusters look like manifests. */
 const TOOL_CONFIG = /^apiVersion: *(?:kind\.x-k8s\.io|k3d\.io|eksctl\.io|skaffold)\//m;
-const RENDER = "pass the output of `helm template` or `kubectl kustomize` to --from";
 
 /** The pods of a workload, or a single pod. */
 export interface Template {
@@ -37,9 +40,8 @@ export interface Template {
   readonly spec: PodSpec;
 }
 
-interface ManifestFile {
+interface ManifestFile extends SelectedFile {
   readonly text: string;
-  readonly path: string;
   readonly manifests: readonly Manifest[];
   /** The advice if kubectl rejects one of them. */
   readonly remedy: string;
@@ -47,15 +49,6 @@ interface ManifestFile {
 
 export const titleOf = ({ kind, metadata: { name, namespace = "default" } }: KubeObject): string =>
   `the ${kind} ${name}${namespace === "default" ? "" : ` in ${namespace}`}`;
-
-const isKustomization = (path: string): boolean => /kustomization\.ya?ml$/.test(path);
-
-/** A patch looks like a manifest, but would replace its object with a part of it. */
-function patchesOf(kustomization: string): string[] {
-  const { patches, patchesStrategicMerge } = dictOf(readYaml(readText(kustomization))?.roots[0]);
-  const names = [...listOf(patches), ...listOf(patchesStrategicMerge)].map((one) => dictOf(one).path ?? one);
-  return names.flatMap((name) => (typeof name === "string" ? join(dirname(kustomization), name) : []));
-}
 
 export class Application {
   readonly store = new Store();
@@ -71,16 +64,16 @@ export class Application {
   readonly replacedProxies = new Set<ContainerSpec>();
   /** The objects whose manifests name no namespace. */
   readonly unplaced = new Set<KubeObject>();
-  private readonly paths: string[] = [];
 
   /** Throws FileError. */
   constructor(input: Input) {
-    if (input.text === null) withFileErrors(input.path, () => this.walk(input.path));
-    else this.paths.push(input.path);
-    const patches = input.text === null ? this.paths.filter(isKustomization).flatMap(patchesOf) : [];
-    const files = this.paths
-      .filter((path) => !patches.includes(path))
-      .flatMap((path) => this.parse(path, input.text ?? readText(path)) ?? []);
+    const directory =
+      input.text === null ? input.path : isKustomization(input.path) ? dirname(input.path) : null;
+    const tree = directory === null ? null : withFileErrors(directory, () => new ManifestFiles(directory));
+    this.doubts.push(...(tree?.doubts ?? []));
+    const files =
+      tree?.files.flatMap((file) => this.parse(file, readText(file.path)) ?? []) ??
+      [this.parse({ path: input.path, layers: [] }, input.text!) ?? []].flat();
     const omitted = createdByCluster(files.flatMap(({ manifests }) => manifests));
     if (omitted.size > 0)
       this.assumptions.add(
@@ -88,8 +81,8 @@ export class Application {
       );
     for (const file of files) {
       const manifests = file.manifests.filter((one) => !omitted.has(one));
-      const isWhole = manifests.length === file.manifests.length;
-      this.addFile({ ...file, manifests }, isWhole ? input.nameInLab(file.path) : null);
+      const isUnchanged = manifests.length === file.manifests.length && !file.layers.some(changesObjects);
+      this.addFile({ ...file, manifests }, isUnchanged ? input.nameInLab(file.path) : null);
     }
     this.templates = [
       ...this.store.list("Pod").map((pod) => ({ ...pod, owner: pod })),
@@ -134,35 +127,7 @@ export class Application {
     );
   }
 
-  private walk(directory: string): void {
-    const entries = readdirSync(directory, { withFileTypes: true }).sort((a, b) =>
-      a.name < b.name ? -1 : 1,
-    );
-    if (entries.some(({ name }) => name === "Chart.yaml"))
-      this.doubt("skipped", `the Helm chart ${directory} is not rendered`, RENDER);
-    else
-      for (const entry of entries.filter(({ name }) => !/^\.|^node_modules$/.test(name))) {
-        const path = join(directory, entry.name);
-        if (entry.isDirectory()) this.walk(path);
-        else if (/\.(?:ya?ml|json)$/.test(path) && this.paths.push(path) > MAX_FILES)
-          throw new FileError(
-            `${directory}: more than ${MAX_FILES} files; name the directory of one application`,
-          );
-      }
-  }
-
-  private parse(path: string, text: string): ManifestFile | null {
-    if (isKustomization(path)) {
-      this.assumptions.add(`Kustomize does not run: all manifests are applied, whichever ${path} lists.`);
-      const keys = text.match(/^(?!apiVersion|kind|metadata|resources)\w+(?=:)/gm);
-      if (keys !== null)
-        this.doubt(
-          "skipped",
-          `Kustomize does not run, so ${path} has no effect (${keys.join(", ")})`,
-          RENDER,
-        );
-      return null;
-    }
+  private parse({ path, layers }: SelectedFile, text: string): ManifestFile | null {
     if (!/\b(?:apiVersion|kind)["']? *:/.test(text) || TOOL_CONFIG.test(text)) return null;
     const remedy = /\{\{|\$\{/.test(text)
       ? `fill in its placeholders, or ${RENDER}`
@@ -175,7 +140,8 @@ export class Application {
     const manifests = parsed.filter(
       ({ given }) => isMapping(given) && ("kind" in given || "apiVersion" in given),
     );
-    return { path, text, manifests, remedy };
+    for (const layer of layers) for (const { given } of manifests) customize(given, layer);
+    return { path, layers, text, manifests, remedy };
   }
 
   /** `name` is null if the lab needs a copy of the objects. */
@@ -199,7 +165,12 @@ export class Application {
         !["Namespace", "Secret"].includes(kind) &&
         sortedJson(old) !== sortedJson(object)
       )
-        this.doubt("guessed", `${path} replaces ${titleOf(object)}`, "pass only one variant to --from");
+        this.doubts.push({
+          kind: "guessed",
+          what: `${path} replaces ${titleOf(object)}`,
+          remedy: ONE_VARIANT,
+          mayCauseFailures: true,
+        });
       this.store.put(object);
       if (isCopied) this.copies.push(stringify(manifest.given, { lineWidth: 0 }));
       return null;
