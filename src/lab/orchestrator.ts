@@ -389,6 +389,7 @@ export interface RunningContainer {
 /** The callers and servers of a cluster's declared calls. */
 export interface Applications {
   containers(): RunningContainer[];
+  failedStarts?(): FailedStart[];
   /** Returns the services that have a host name on any network or in any namespace. */
   servicesCalled(host: string): string[];
   /** Describes a virtual IP. Without `ports`, it forwards every port unchanged. */
@@ -397,6 +398,13 @@ export interface Applications {
   ):
     | { readonly servers: readonly NetNs[]; readonly ports?: readonly Omit<PublishedPort, "address">[] }
     | undefined;
+}
+
+/** A workload whose proxy exits at startup, because `host` does not resolve. */
+export interface FailedStart {
+  readonly workload: string;
+  readonly host: string;
+  readonly cause: Fault;
 }
 
 /** A daemon whose heartbeats `skip` omits while nothing changes. */

@@ -7,6 +7,8 @@ import { certaintyOf, type Fault } from "../lab/diagnosis/failure.ts";
 import { commandsOf } from "../lab/diagnosis/remedy.ts";
 import { addOutside } from "../lab/file/dumps.ts";
 import type { LabSpec } from "../lab/lab.ts";
+import { isHarmlessFailure } from "../lab/live/failed-step.ts";
+import { programsOf } from "../lab/live/terminal.ts";
 import { reachText } from "../lab/reach/text.ts";
 import type { ReachResult } from "../lab/reach/types.ts";
 import type { Assumption } from "../lab/verdict.ts";
@@ -103,6 +105,24 @@ function withHostFixes(
   return findings.map((one, i) => ({ ...one, cause: causes[i] }));
 }
 
+/** A declared call that fails is also a failed request of the lab file, which then needs no correction. */
+function withoutExplainedRequests(
+  { verdict, findings, doubts }: Pick<LabCheck, "verdict" | "findings" | "doubts">,
+  { live, loaded, results = [] }: Subject,
+): LabCheck["doubts"] {
+  if (verdict !== "false" || !findings.some(({ duty }) => duty === "calls")) return doubts;
+  const isCall = (words: readonly string[]): boolean =>
+    (live.lab.spec.calls ?? []).some(({ from, host }) => words.includes(from) && words.includes(host));
+  const places = results
+    .filter(
+      ({ command, result }) =>
+        result.status !== 0 &&
+        (isCall(command.text.split(" ")) || isHarmlessFailure(result.status, programsOf(result))),
+    )
+    .map(({ command }) => `${loaded?.labFile.source.file}:${command.line}:`);
+  return doubts.filter(({ what }) => !places.some((place) => what.startsWith(place)));
+}
+
 function checkCluster(subject: Subject, options: Options, { early, progress }: Caller): Checked {
   const { live, loaded, results, mayDiffer } = subject;
   const examined = { lab: live.lab, loaded, results, mayDiffer };
@@ -116,7 +136,13 @@ function checkCluster(subject: Subject, options: Options, { early, progress }: C
   if (early !== undefined) printMesh(survey.mesh, { ...survey.check, assumed }, early);
   const { links, unprobed, ...result } = assess(examined, survey, progress);
   const notes = [...result.notes, ...assumed.map(({ what }) => `assumed: ${what}`)];
-  return { ...result, notes, assumed, isMeshPrinted: early !== undefined };
+  return {
+    ...result,
+    doubts: withoutExplainedRequests(result, subject),
+    notes,
+    assumed,
+    isMeshPrinted: early !== undefined,
+  };
 }
 
 export const CHECK: Question<typeof OPTIONS, Checked> = {

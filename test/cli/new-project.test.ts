@@ -87,6 +87,16 @@ test.each<[string, Files, string]>([
     stack(calling("db:5433"), { image: "team/db", ports: ["5433:5432"] }),
     "db undecided",
   ],
+  [
+    "a local image with the name of a proxy",
+    { ...stack({ image: "nginx-demo" }, { image: "team/db" }), Dockerfile: "FROM node\nEXPOSE 80" },
+    "",
+  ],
+  [
+    "the same with another port",
+    { ...stack({ image: "nginx-demo" }, { image: "team/db" }), Dockerfile: "FROM node\nEXPOSE 81" },
+    "undecided",
+  ],
   ["a mounted proxy", { ...MOUNTED, ...nginx(SITE) }, "db:5432"],
   ["a mounted proxy of an outside host", { ...MOUNTED, ...nginx(pass("example.com")) }, "undecided warning"],
   ["an unusual port of a server with many", stack({ image: "rabbitmq" }), "undecided"],
@@ -100,7 +110,7 @@ test.each<[string, Files, string]>([
     "a patch",
     {
       ...manifests(podUrl("db")),
-      "k8s/kustomization.yaml": "patches: [path: p.yaml]",
+      "k8s/kustomization.yaml": "{ resources: [all.yaml], patches: [path: p.yaml] }",
       "k8s/p.yaml": JSON.stringify(deployment("web", {})),
     },
     "db:5432 undecided",

@@ -41,7 +41,10 @@ export function noteUnserved(
     doubts.push({
       kind: "skipped",
       what: `${caller} calls ${isSecret(call) ? "a server" : callText(call)} (${call.origin}), but no service of the project has that name`,
-      remedy: "correct the name, or delete this entry if the server is optional or exists elsewhere",
+      remedy:
+        call.source === "proxy"
+          ? "correct the name in the proxy's configuration, or add that service"
+          : "correct the name, or delete this entry if the server is optional or exists elsewhere",
     });
   const reasonOf = ({ host }: DeclaredCall): string =>
     host === "" ? "the files do not show the host" : "the host is outside the project";

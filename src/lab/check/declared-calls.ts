@@ -16,7 +16,8 @@ import { DISCARD_PORT } from "../diagnosis/wire-packet.ts";
 import { type Loss, lossText } from "../exchange/loss.ts";
 import type { Lab, ListedCall } from "../lab.ts";
 import { listenersOf } from "../listeners.ts";
-import type { Applications, Orchestrator, RunningContainer } from "../orchestrator.ts";
+import type { Applications, FailedStart, Orchestrator, RunningContainer } from "../orchestrator.ts";
+import { placeOf } from "../reach/traced-rules.ts";
 import type { Doubt } from "../verdict.ts";
 import { type Call, type Excuse, portText, type Workload, withServer } from "./calls.ts";
 import { combine, merged } from "./duties.ts";
@@ -73,6 +74,7 @@ function extractedCalls(
 class DeclaredCalls {
   private readonly lab: Lab;
   private readonly applications: Applications;
+  private readonly failedStarts: readonly FailedStart[];
   private readonly lookups: Lookup[] = [];
   private readonly findings: Finding[] = [];
   /** These count only in a cluster without another fault, from which they may follow. */
@@ -86,7 +88,20 @@ class DeclaredCalls {
     this.applications = applications;
     const calls = lab.spec.calls ?? extractedCalls(applications, orchestrator);
     const containers = applications.containers();
+    // A listed host is a name from the user's files, and no placeholder.
+    this.failedStarts = (applications.failedStarts?.() ?? []).filter(
+      ({ workload, host }) =>
+        lab.spec.calls?.some((call) => call.from === workload && call.host === host) ?? true,
+    );
+    for (const { workload, host, cause } of this.failedStarts)
+      this.findings.push({
+        where: cause.machine,
+        problem: `${workload} calls ${host}: the name does not resolve`,
+        cause,
+        advice: cause.advice!,
+      });
     for (const call of distinctCalls(calls)) {
+      if (this.failedStarts.some(({ workload }) => workload === call.from)) continue;
       const own = containers.filter(({ workload }) => workload === call.from);
       if (own.length === 0 && !call.isOptional)
         this.doubts.push(
@@ -103,7 +118,7 @@ class DeclaredCalls {
   }
 
   get isNeeded(): boolean {
-    return this.lookups.length + this.doubts.length > 0;
+    return this.lookups.length + this.doubts.length + this.findings.length > 0;
   }
 
   /** Returns the workload with these calls. */
@@ -183,7 +198,7 @@ class DeclaredCalls {
         lookup,
         "the name does not resolve",
         { ...cause, message: `${titleOf(call)}. ${cause.message}` },
-        "correct the name, or let the caller reach that service",
+        cause.advice ?? "correct the name, or let the caller reach that service",
         isSymptom ? this.symptoms : this.findings,
       );
     // The search finds what stops the query.
@@ -255,9 +270,18 @@ class DeclaredCalls {
     const own = combine([
       { duty: "calls", scope: this.symptoms.length > 0 ? "part" : "unused", findings, doubts: this.doubts },
     ]);
+    // A proxy that is about to exit again has a namespace, and no listener.
+    const places = this.applications
+      .containers()
+      .flatMap(({ workload, ns }) =>
+        this.failedStarts.some((one) => one.workload === workload) ? placeOf(ns) : [],
+      );
+    const others = result.findings.filter(
+      ({ cause }) => cause.code !== "no-listener" || !places.some((place) => cause.message.includes(place)),
+    );
     return {
       ...result,
-      findings: [...result.findings, ...own.findings],
+      findings: [...others, ...own.findings],
       doubts: [...result.doubts, ...own.doubts],
       warnings: [...(result.warnings ?? []), ...this.warnings],
       cleared: merged([result.cleared ?? {}, own.cleared]),

@@ -28,6 +28,8 @@ export interface Fault extends Omit<Cause, "certainty"> {
   readonly trails?: readonly Trail[];
   /** The narrowest change comes first. None has been tried. */
   readonly remedies: readonly Remedy[];
+  /** The change to the user's files, in words. */
+  readonly advice?: string;
   /** The fault can be a consequence of blocked control traffic, which the capture does not show. */
   readonly needsProbes?: true;
   /** It is what probes look for: the fault of the control traffic or the health checks, and not of the request's own packets. */

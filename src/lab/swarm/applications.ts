@@ -4,6 +4,7 @@ import { userlandOf } from "../../userland/docker/userland.ts";
 import { environmentOf } from "../../userland/net/image-userland.ts";
 import type { Lab } from "../lab.ts";
 import type { Applications, RunningContainer } from "../orchestrator.ts";
+import { failedStart } from "./causes/backend.ts";
 import { containersOn, type SwarmState, serviceOfContainer, servicesCalled, swarmStateOf } from "./state.ts";
 
 function tasksIn(lab: Lab, swarm: SwarmState): RunningContainer[] {
@@ -31,6 +32,8 @@ export function swarmApplications(lab: Lab): Applications | null {
   if (swarm === null) return null;
   return {
     containers: () => tasksIn(lab, swarm),
+    failedStarts: () =>
+      [...swarm.replica.services.values()].flatMap((one) => failedStart(lab, swarm, one) ?? []),
     servicesCalled: (host) => servicesCalled(swarm, host).map(({ spec }) => spec.name),
     frontendAt(address) {
       const service = [...swarm.replica.services.values()].find(({ vips }) =>

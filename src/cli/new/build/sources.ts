@@ -90,15 +90,15 @@ export class Sources {
     );
   }
 
-  /** `names` are those of the service, or of the workload and its container. `build` is the stack's own key. */
-  find(image: string, names: readonly string[], build?: unknown): Source | null {
+  /** `names` are those of the service, or of the workload and its container. It is called on `ports`. `build` is the stack's own key. */
+  find(image: string, names: readonly string[], ports: readonly number[], build?: unknown): Source | null {
     if (!build && builtInImage(image) !== null) return null;
-    const source = build ? sourceOf(build, this.project.directories[0]) : this.search(image, names);
+    const source = build ? sourceOf(build, this.project.directories[0]) : this.search(image, names, ports);
     this.found.push(source);
     return source;
   }
 
-  private search(image: string, names: readonly string[]): Source | null {
+  private search(image: string, names: readonly string[], ports: readonly number[]): Source | null {
     const where = (test: (one: Sources["composed"][number]) => boolean): Source | null =>
       single(this.composed.filter(test).map(({ source }) => source));
     const exact = where((one) => one.image === image);
@@ -123,8 +123,16 @@ export class Sources {
       byPath(isNamed) ??
       (this.ownImages === 1
         ? byPath(() => true)
-        : byPath((name) => name !== basename(this.project.directories.at(-1)!) && isCalled(name)));
+        : byPath((name) => name !== basename(this.project.directories.at(-1)!) && isCalled(name))) ??
+      this.localSource(image, ports);
     return similar && { ...similar, isGuessed: true };
+  }
+
+  /** A compound name without an owner is usually a local image. The project's only Dockerfile fits if it exposes its port. */
+  private localSource(image: string, ports: readonly number[]): Source | null {
+    const [only, ...others] = this.dockerfiles;
+    if (only === undefined || others.length > 0 || !/^[^/:]*[-_][^/]*$/.test(image)) return null;
+    return this.stageAt(only)?.exposed.some(({ port }) => ports.includes(port)) ? this.sourceAt(only) : null;
   }
 
   /** Returns a warning for each Dockerfile of a proxy that was not found, although an image has none. */

@@ -46,6 +46,7 @@ export function readBuilds(app: Application, directory: string): void {
       const source = sources.find(
         image,
         containersOf(pod.spec).length === 1 ? [metadata.name, name] : [name],
+        ports.map(({ containerPort }) => containerPort),
       );
       if (source === null) continue;
       const targets = containersOf(pod.spec).length === 1 ? app.targetPortsOf(pod) : [];

@@ -67,7 +67,7 @@ export function withBuilds(stack: Stack): Stack {
     const image = String(keys.image);
     const build =
       keys.build ?? stack.services.find((one) => one.keys.image === image && one.keys.build)?.keys.build;
-    const source = sources.find(image, [name], build);
+    const source = sources.find(image, [name], offeredPorts(service), build);
     if (source === null) return withRunnableProxy(stack, service);
     const mounted = (): Service["files"] => proxyFiles(keys, compose).files;
     const built = builtImage(project, source, {

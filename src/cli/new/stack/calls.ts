@@ -9,7 +9,7 @@ import type { ListedCall } from "../../../lab/lab.ts";
 import { networkNames } from "../../../userland/docker/stack/convert.ts";
 import { dictOf, textsOf } from "../../../userland/docker/stack/normalise.ts";
 import { groupBy } from "../../../util/group-by.ts";
-import { clientCommand, commandEnd, noteUnserved, strayLoopbackCalls } from "../calls.ts";
+import { clientCommand, commandEnd, isInternalName, noteUnserved, strayLoopbackCalls } from "../calls.ts";
 import { runsOwnProgram } from "../images.ts";
 import { type Section, sh } from "../plan.ts";
 import { checkCalls, checkLineOf } from "./health.ts";
@@ -23,6 +23,8 @@ export interface ServiceCall extends ListedCall {
   readonly server: Service;
   /** The server's stand-in must listen on the port. */
   readonly opensPort: boolean;
+  /** The server's own files name only other ports. */
+  readonly isContradicted?: true;
 }
 
 type Matched = DeclaredCall & Pick<ServiceCall, "from" | "caller" | "server">;
@@ -115,7 +117,8 @@ function withPort(call: Matched, draft: Draft): ServiceCall {
     );
   if (found === "yes" || found === "unknown") return { ...whole, opensPort: true };
   const isPublished = ports.some(({ publishedPort }) => publishedPort === port);
-  const what = `${caller.name} calls ${server.name} on ${isPublished ? "its published " : ""}port ${port} (${origin}), on which the real container is not known to listen`;
+  const own = [...new Set(namedPorts(server))].filter((one) => one !== port).join(", ");
+  const what = `${caller.name} calls ${server.name} on ${isPublished ? "its published " : ""}port ${port} (${origin}), on which the real container is not known to listen${own && `; its own port is ${own}`}`;
   if (isOptional) draft.warnings.push(what);
   else
     draft.doubts.push({
@@ -123,7 +126,9 @@ function withPort(call: Matched, draft: Draft): ServiceCall {
       what,
       remedy: "call the container's own port, or delete this entry if it listens on both",
     });
-  return nameOnly;
+  // The lab's requests pass through a proxy. They must not fail over what is only a doubt.
+  const isForwarded = call.source === "proxy" && isStandIn && !isOptional;
+  return isForwarded ? { ...whole, opensPort: true, isContradicted: true } : nameOnly;
 }
 
 function matchedCalls(caller: Service, draft: Draft): Matched[] {
@@ -138,6 +143,10 @@ function matchedCalls(caller: Service, draft: Draft): Matched[] {
     unserved.push(call);
     return [];
   });
+  // `check` then knows that the name is the user's, if the proxy exits because of it.
+  for (const call of caller.proxy === undefined ? [] : unserved)
+    if (call.source === "proxy" && call.host !== "" && isInternalName(call.host))
+      draft.unlinked.push({ ...call, from: `${name}_${caller.name}`, isOptional: true });
   // `waitDoubts` reports the servers that a command waits for.
   const awaited = awaitedIn(caller.declared.argv.join(" "), caller.env).map(({ host }) => host);
   noteUnserved(

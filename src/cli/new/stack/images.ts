@@ -167,9 +167,13 @@ export function declareImages(draft: Draft, calls: readonly ServiceCall[]): Reco
     const exposed = (service.built?.stage?.exposed ?? []).flatMap(({ port, protocol }) =>
       protocol === "tcp" ? port : [],
     );
+    const named = [...checked, ...exposed].filter((port) => port < 65536);
+    // The port of a caller is no evidence against the server's own files.
+    const isContradicted =
+      offeredPorts(service).length === 0 && calls.some((one) => one.server === service && one.isContradicted);
     const declared = images.get(repository) ?? {};
     for (const [key, own, usual = []] of [
-      ["http", tcp.length > 0 ? tcp : [...checked, ...exposed].filter((port) => port < 65536), image?.tcp],
+      ["http", tcp.length === 0 || isContradicted ? [...named, ...tcp] : tcp, image?.tcp],
       ["udp-echo", udp, image?.udp],
     ] as const)
       if (own.length + usual.length > 0) declared[key] = [...new Set([...(declared[key] ?? usual), ...own])];

@@ -40,7 +40,7 @@ export interface Draft {
   readonly nodes: string[];
   readonly assumptions: string[];
   readonly warnings: string[];
-  /** The optional calls between services without a common network. `check` repeats their warnings. */
+  /** The optional calls that cannot reach a server. Only `check` makes them. */
   readonly unlinked: ListedCall[];
   readonly files: Map<string, string>;
   readonly inPlace: string[];

@@ -74,6 +74,11 @@ export class ServiceManifest {
 
   /** Returns null if the Service does have endpoints for the frontend's port. */
   whyEmpty(frontend: Frontend): Emptiness | null {
+    return this.whyNoPod() ?? this.whyNoPort(frontend);
+  }
+
+  /** Returns null if the Service selects a ready pod. */
+  whyNoPod(): Emptiness | null {
     const { spec, metadata } = this.service;
     if (Object.keys(spec.selector ?? {}).length === 0)
       return {
@@ -98,15 +103,24 @@ export class ServiceManifest {
         isMistake: true,
       };
     if (pods.length === 0) return this.whyUnmatched(`${subject} no pod`);
-    const ready = pods.filter(({ isReady }) => isReady);
+    if (pods.some(({ isReady }) => isReady)) return null;
     const [{ name: first, condition, isLost }] = pods;
-    if (ready.length === 0)
-      return {
-        reason: `none of its pods is ready; ${first} is ${isLost ? "lost" : condition}`,
-        isMistake: true,
-      };
+    return {
+      reason: `none of its pods is ready; ${first} is ${isLost ? "lost" : condition}`,
+      isMistake: true,
+    };
+  }
+
+  private whyNoPort(frontend: Frontend): Emptiness | null {
+    const ready = this.cluster.pods.find(
+      (pod) =>
+        pod.isReady &&
+        !pod.isTerminating &&
+        pod.namespace === this.service.metadata.namespace &&
+        selects(this.service, pod.object.metadata.labels),
+    )!;
     const { targetPort, protocol } = this.portOf(frontend) ?? {};
-    const declared = containersOf(ready[0].spec).flatMap(({ ports = [] }) =>
+    const declared = containersOf(ready.spec).flatMap(({ ports = [] }) =>
       ports.filter((port) => port.protocol === protocol),
     );
     if (typeof targetPort !== "string" || declared.some(({ name }) => name === targetPort)) return null;

@@ -7,6 +7,7 @@ import { DNS_PORT, type Lookup, unresolvedFault } from "../../diagnosis/causes/d
 import { type DiagnosisContext, type Fault, fault } from "../../diagnosis/failure.ts";
 import { builtCluster, selects } from "../built.ts";
 import { silenceText } from "../node-contact.ts";
+import { ServiceManifest } from "./manifests.ts";
 
 /** Returns why a name of the form `HOST.SERVICE[.NAMESPACE]` has no record, if its pod is not ready. */
 function unreadyMemberReason(cluster: Cluster, client: Pod, name: string): string | null {
@@ -43,12 +44,22 @@ export function serviceNameFault(context: DiagnosisContext, lookup: Lookup): Fau
   const [short, namespace = pod.namespace, ...more] = relative.split(".");
   const namesakes = cluster.store.list("Service").filter(({ metadata }) => metadata.name === short);
   const isClusterName = more.length === 0 && (relative !== name || !name.includes("."));
-  const exists = namesakes.some(({ metadata }) => metadata.namespace === namespace);
+  const service = namesakes.find(({ metadata }) => metadata.namespace === namespace);
   if (silentServer !== null || !isClusterName) return unresolvedFault(context, lookup);
-  if (exists)
-    return unresolved(
-      "its Service is headless and has no ready pod, or the pod does not use the cluster's name server",
-    );
+  if (service !== undefined) {
+    const isHeadless = service.spec.clusterIP === "None";
+    const why = isHeadless ? new ServiceManifest(cluster, service, machine).whyNoPod() : null;
+    if (why === null)
+      return {
+        ...unresolved("its Service exists, but the pod's name server has no address for it"),
+        advice: "check the pod's dnsPolicy, and the Service's type and ports",
+      };
+    return {
+      ...unresolved(`its Service is headless and has no ready pod: ${why.reason}`),
+      remedies: why.remedies ?? [],
+      advice: `let the Service ${short} select a ready pod`,
+    };
+  }
   const other = namesakes.at(0)?.metadata.namespace;
   const reason =
     other === undefined

@@ -22,13 +22,17 @@ import { CONVERGE_S, disruptive, type Remedy, remedy, run, sysctl, wait } from "
 import { namespaceOf } from "../../diagnosis/underlay.ts";
 import type { Lab } from "../../lab.ts";
 import { listenersOf } from "../../listeners.ts";
+import type { FailedStart } from "../../orchestrator.ts";
 import { onlyValue } from "../../rules/conditions.ts";
 import { rulesOf } from "../../rules/view.ts";
 import { ingressSandboxOf, meshRuleTest } from "../mesh-rules.ts";
 import {
+  containersOn,
   dockerRestart,
   isRunning,
   type SwarmState,
+  serviceOfContainer,
+  servicesCalled,
   serviceUpdate,
   swarmStateOf,
   tasksOf,
@@ -73,14 +77,47 @@ function schedulingRemedies(swarm: SwarmState, service: ServiceObject): Remedy[]
   ];
 }
 
-/** Returns the containers of a service whose health check has run, oldest first. */
-const checkedContainers = ({ lab }: DiagnosisContext, { id }: ServiceObject): Container[] =>
+/** Returns the containers of a service with their machines, oldest first. */
+const containersOf = (lab: Lab, { id }: ServiceObject): { machine: string; container: Container }[] =>
   [...lab.machines.keys()]
-    .flatMap((name) => dockerdOf(lab.machine(name))?.containers ?? [])
-    .filter(
-      ({ options, health }) => options.labels.get("com.docker.swarm.service.id") === id && health?.log.length,
+    .flatMap((machine) =>
+      (dockerdOf(lab.machine(machine))?.containers ?? []).map((container) => ({ machine, container })),
     )
-    .toSorted((a, b) => a.createdNs - b.createdNs);
+    .filter(({ container }) => container.options.labels.get("com.docker.swarm.service.id") === id)
+    .toSorted((a, b) => a.container.createdNs - b.container.createdNs);
+
+/** The messages with which nginx and HAProxy exit. The lab cannot judge a name with a domain. */
+const UNRESOLVED = /(?:host not found in upstream "|could not resolve address ')((?:tasks\.)?[\w-]+)[:"']/;
+
+/** Finds that a service's proxy exits because of a name that no restart will resolve. */
+export function failedStart(lab: Lab, swarm: SwarmState, service: ServiceObject): FailedStart | null {
+  const all = containersOf(lab, service);
+  const last = all.findLast(({ container }) => container.state === "exited");
+  const line = last?.container.log.lines.findLast(({ text }) => UNRESOLVED.test(text))?.text.trim();
+  if (last === undefined || line === undefined || service.spec.replicas === 0) return null;
+  const host = UNRESOLVED.exec(line)![1];
+  const { name, task } = service.spec;
+  const named = servicesCalled(swarm, host);
+  const isServing = ({ container: { ns, state } }: (typeof all)[number]): boolean =>
+    state === "running" &&
+    ns !== null &&
+    listenersOf(lab, ns).some(({ addr, program }) => program !== "" && addr >>> 24 !== 127);
+  if (
+    all.some(isServing) ||
+    named.some(({ spec }) => spec.task.networks.some((id) => task.networks.includes(id)))
+  )
+    return null;
+  const [reason, advice] =
+    named.length === 0
+      ? ["no service has that name", `correct the name ${host} in the proxy's configuration`]
+      : ["the two services share no network", `add a network of ${named[0].spec.name} to ${name}`];
+  const message = `The tasks of ${name} exit at startup, because their upstream ${host} does not resolve: ${reason}`;
+  return {
+    workload: name,
+    host,
+    cause: { ...fault("dns", last.machine, message), evidence: [line], advice },
+  };
+}
 
 /** Explains why a service has no running task. Returns null if it has one. */
 export function noTaskFault(
@@ -100,13 +137,18 @@ export function noTaskFault(
       ),
     ]);
   const exhausted = waitingTasksFault(context.lab, swarm, service, machine);
-  if (exhausted !== null) return exhausted;
+  const known = exhausted ?? failedStart(context.lab, swarm, service)?.cause;
+  if (known !== undefined) return known;
   const all = [...swarm.replica.tasks.values()].filter(({ serviceId }) => serviceId === service.id);
   const error = (
     tasks.find(({ status }) => status.err !== "") ?? all.findLast(({ status }) => status.err !== "")
   )?.status.err;
   const state = tasks.length === 0 ? "" : `: its task is ${tasks[0].status.state}`;
-  const checked = tasks.some((task) => task.status.err !== "") ? [] : checkedContainers(context, service);
+  const checked = tasks.some((task) => task.status.err !== "")
+    ? []
+    : containersOf(context.lab, service).flatMap(({ container }) =>
+        container.health?.log.length ? container : [],
+      );
   const health = checked.at(-1)?.health;
   const status = health?.failing ? health.log.at(-1)!.exitCode : undefined;
   // A slow server can still pass its check, unless that check is about to end a task, or has ended one.
@@ -302,10 +344,19 @@ function pausedContainerFault({ lab, request, reason }: Failure): Fault | null {
   );
 }
 
+/** Finds that a request reached a proxy between its start and its next exit. */
+function exitingTaskFault({ lab, reason, request: { fate } }: Failure): Fault | null {
+  const swarm = reason === "NO_SOCKET" && fate.netns.startsWith("ctr-") ? swarmStateOf(lab) : null;
+  if (swarm === null) return null;
+  const container = containersOn(lab, fate.machine).find(({ ns }) => ns?.name === fate.netns);
+  const service = container && serviceOfContainer(swarm, container);
+  return service === undefined ? null : (failedStart(lab, swarm, service)?.cause ?? null);
+}
+
 export function backendFault(failure: Failure): Fault | null {
   const { reason, packet, wire } = failure;
-  const paused = pausedContainerFault(failure);
-  if (paused !== null || packet.isReply) return paused;
+  const idle = pausedContainerFault(failure) ?? exitingTaskFault(failure);
+  if (idle !== null || packet.isReply) return idle;
   if (reason === "" && failure.outcome === "stalled")
     return stoppedTaskFault(failure) ?? unbalancedFault(failure);
   if (reason === "IPVS_DEST_GONE" || /^(NEIGH_|VXLAN_NO_REMOTE)/.test(reason))

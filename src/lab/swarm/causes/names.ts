@@ -53,12 +53,12 @@ function serviceNameFault(context: DiagnosisContext, { name, machine, netns }: L
   const sharing = sharingRemedies(context, swarm, service, machine, client);
   if (!networks.some((network) => client?.networkNames.includes(network) ?? true)) {
     const place = networks.length === 0 ? "has no overlay network" : `is on ${networks.join(", ")}`;
-    return fault(
-      "dns",
-      machine,
-      `The name ${name} resolves only on the service's own networks: it ${place}, and the client shares none with it`,
-      sharing,
-    );
+    const reason = `The name ${name} resolves only on the service's own networks: it ${place}, and the client shares none with it`;
+    const advice =
+      networks.length === 0
+        ? `add one of the client's networks to the service ${service.spec.name}`
+        : `add the network ${networks.join(" or ")} to the calling service`;
+    return { ...fault("dns", machine, reason, sharing), advice };
   }
   const message = `Docker's DNS server on ${machine} does not know the service ${name} on the client's networks`;
   const symptom = fault("dns", machine, message, client === undefined ? sharing : [remedy(wait(CONVERGE_S))]);
