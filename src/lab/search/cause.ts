@@ -18,8 +18,9 @@ import { shortList } from "../reach/wording.ts";
 import { type Field, lists, tests } from "../rules/conditions.ts";
 import { isBeside, positionText, type RuleView, specText } from "../rules/view.ts";
 import { type Edit, stepsOfEdits } from "./edit.ts";
+import { sampleOf } from "./listing.ts";
 import { everyRule, isDefaultDeny, isDrop } from "./rules.ts";
-import { type CauseSearch, sampleOf } from "./search.ts";
+import type { CauseSearch } from "./search.ts";
 
 /** One exception can reveal the need for another, such as that for the replies. */
 const MAX_ROUNDS = 4;

@@ -1,6 +1,7 @@
 /** What the listers of kernel objects are given, and what they return. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
+import type { Hop } from "../../engine/trace/journey.ts";
 import { type Fault, fault, placeText } from "../diagnosis/failure.ts";
 import type { Step } from "../diagnosis/remedy.ts";
 import type { CauseCode } from "../diagnosis/types.ts";
@@ -29,6 +30,11 @@ export interface Edit {
   readonly device?: string;
   /** It comes from a diagnosis, and not from a lister. */
   readonly isSuggested?: true;
+  /**
+   * Returns its rank for one packet that has passed the namespace, or null if the object had no say. A fresh run costs
+   * much more than a snapshot, so `explain` spends one only on the edits that have such a rank.
+   */
+  readonly rankAt?: (hop: Hop) => Rank | null;
 }
 
 /** The rules that a program would have written on a machine. */
@@ -68,5 +74,11 @@ export function edit(
     rank,
   };
 }
+
+/** Gives an edit a rank for the packets that meet its object. */
+export const metBy = (found: Edit, rank: Rank, meets: (hop: Hop) => boolean): Edit => ({
+  ...found,
+  rankAt: (hop) => (meets(hop) ? rank : null),
+});
 
 export const stepsOfEdits = (edits: readonly Edit[]): Step[] => edits.flatMap(({ steps }) => steps);

@@ -6,7 +6,8 @@ import { ruleDump } from "../../engine/ctl/rule.ts";
 import { type FibAlias, RT_TABLE_MAIN, RTPROT_KERNEL } from "../../engine/inet/fib.ts";
 import type { FibRule } from "../../engine/inet/fib-rules.ts";
 import { RTPROT_RA } from "../../engine/ipv6/fib6.ts";
-import { formatIp, formatIpPrefix, type IpFamily, ipFamily } from "../../engine/wire/ip-address.ts";
+import type { Hop } from "../../engine/trace/journey.ts";
+import { formatIp, formatIpPrefix, type IpFamily, ipFamily, parseIp } from "../../engine/wire/ip-address.ts";
 import { leaksPrivate } from "../diagnosis/internet.ts";
 import { ipAddr, ipRoute } from "../diagnosis/remedy.ts";
 import {
@@ -17,8 +18,10 @@ import {
   routeSpec,
 } from "../diagnosis/route-edits.ts";
 import {
+  type Attachment,
   addressesIn,
   attachmentsIn,
+  attachmentsLike,
   contains,
   hopText,
   interfacesWith,
@@ -26,13 +29,15 @@ import {
   isRouter,
   isTunnelDevice,
   matchingRoutes,
+  overlaps,
+  segmentOf,
   subnetText,
   underlayOf,
 } from "../diagnosis/underlay.ts";
 import { isBalancer } from "../inventory.ts";
-import { type Edit, edit, type Rank, type Site } from "./edit.ts";
+import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
 
-const familiesIn = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
+export const familiesIn = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
 const prefixOf = ({ dst, prefixLen }: FibAlias): string => formatIpPrefix(dst, prefixLen);
 const hasRoute = (ns: NetNs, prefix: string): boolean =>
   routeDump(ns).some((route) => route.table === RT_TABLE_MAIN && prefixOf(route) === prefix);
@@ -171,10 +176,24 @@ export function absentAddresses({ lab, ns }: Site): Edit[] {
   });
 }
 
+/** Returns the interfaces, of this host or on a segment, whose subnets overlap that of a virtual device without an uplink. */
+function overlappedBy({ lab, ns }: Site, own: Attachment): Attachment[] {
+  const { dev, addr } = own;
+  const hasUplink = ns.devices().some(({ master, ops }) => master === dev && ops.kind !== "veth");
+  const isLocal = ns.name === "host" && /^(bridge|dummy|veth)$/.test(dev.ops.kind) && !hasUplink;
+  // A single address, such as a virtual IP, takes no subnet.
+  const isSingle = formatIpPrefix(addr, own.prefixLen) === formatIpPrefix(addr);
+  if (!isLocal || isSingle || lab.orchestrators.isContainerBridge(dev)) return [];
+  const nics = underlayOf(lab, addr).filter((one) => segmentOf(lab, one.dev) !== undefined);
+  return [...attachmentsLike(ns, addr), ...nics].filter((one) => one.dev !== dev && overlaps(one, own));
+}
+
 /** The first address of a NIC, a tunnel or a container's link is its purpose. Any other may hide a host or a network. */
-export function addresses({ lab, ns }: Site): Edit[] {
+export function addresses(site: Site): Edit[] {
+  const { lab, ns } = site;
   const all = addressesIn(ns);
-  return all.flatMap(({ dev, addr, prefixLen }) => {
+  return all.flatMap((own) => {
+    const { dev, addr, prefixLen } = own;
     const isFirst =
       all.find((one) => one.dev === dev && ipFamily(one.addr) === ipFamily(addr))!.addr === addr;
     const isInternal = lab.orchestrators.isInternalDevice(dev);
@@ -186,14 +205,16 @@ export function addresses({ lab, ns }: Site): Edit[] {
     // Each node's load balancer has all virtual IPs.
     const isVirtual =
       prefixLen === 32 && !isSpare && (isInternal || isBalancer(lab.orchestrators.roleOf(ns.name)));
-    if ((isFirst && !isSpare) || isVirtual) return [];
+    const hidden = overlappedBy(site, own);
+    if ((isFirst && !isSpare && hidden.length === 0) || isVirtual) return [];
     const cidr = formatIpPrefix(addr, prefixLen);
-    return edit(
-      ns,
-      "subnet-overlap",
-      "unusual",
-      `has the address ${cidr} on ${dev.name}`,
-      ipAddr(ns, "del", cidr, dev.name),
-    );
+    const text = `has the address ${cidr} on ${dev.name}`;
+    const removal = ipAddr(ns, "del", cidr, dev.name);
+    if (hidden.length === 0) return edit(ns, "subnet-overlap", "unusual", text, removal);
+    const overlap = `${text}, whose subnet overlaps that of ${hidden[0].dev.name} on ${hidden[0].machine}`;
+    const isTaken = ({ decisions, after }: Hop): boolean =>
+      decisions.some((one) => one.kind === "route" && one.dev === dev.name) &&
+      [own, ...hidden].filter((one) => contains(one, parseIp(after.dst)!)).length > 1;
+    return metBy(edit(ns, "subnet-overlap", "unusual", overlap, removal), "unusual", isTaken);
   });
 }

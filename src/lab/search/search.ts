@@ -1,48 +1,19 @@
 /** Finds the smallest set of objects whose change makes failing exchanges work, and breaks no other. */
 
-import type { NetNs } from "../../engine/core/net-ns.ts";
-import { groupBy, indexBy } from "../../util/group-by.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { ruleKey } from "../diagnosis/causes/firewall.ts";
 import type { Fault } from "../diagnosis/failure.ts";
 import { commandsOf, type Step } from "../diagnosis/remedy.ts";
 import type { CauseCode } from "../diagnosis/types.ts";
-import { attachmentsIn, isRouter, ownerOf } from "../diagnosis/underlay.ts";
+import { ownerOf } from "../diagnosis/underlay.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { type Loss, lossesOf } from "../exchange/loss.ts";
 import { isForKernel, type Testbed } from "../exchange/testbed.ts";
-import { namespacesOf } from "../reach/sandbox.ts";
-import { writtenAfresh } from "../rules/missing.ts";
 import type { RuleView } from "../rules/view.ts";
-import { type Edit, RANKS, type Rank, type Site, stepsOfEdits, type WrittenRules } from "./edit.ts";
-import { absentAddresses, absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
-import { absentRules, isDrop, presentRules, removalOf } from "./rules.ts";
-import { bridgeEntries, devices, neighbours, parameters, realServers } from "./settings.ts";
-import { absentAllowedIps, absentPeers, absentTunnelAddresses, blockingPolicies } from "./tunnels.ts";
-import { absentForwardedAddresses, absentSiteRoutes, absentSourceNat } from "./uplinks.ts";
+import { type Edit, RANKS, type Rank, stepsOfEdits, type WrittenRules } from "./edit.ts";
+import { Listing, MAX_PEERS, sampleOf } from "./listing.ts";
+import { isDrop, removalOf } from "./rules.ts";
 
-/** In the order of preference: a parameter such as `rp_filter` often only reacts to a wrong rule or route. */
-const LISTERS = [
-  presentRules,
-  policyRules,
-  presentRoutes,
-  addresses,
-  devices,
-  absentAddresses,
-  absentTunnelAddresses,
-  absentForwardedAddresses,
-  absentRoutes,
-  absentSiteRoutes,
-  neighbours,
-  bridgeEntries,
-  realServers,
-  blockingPolicies,
-  absentPeers,
-  absentAllowedIps,
-  parameters,
-  absentRules,
-  absentSourceNat,
-];
-const MAX_PEERS = 4;
 /** The most faults that hide each other on the path of one exchange. */
 const MAX_DEPTH = 5;
 /** The most edits of one rank that are tried for one loss. */
@@ -75,10 +46,6 @@ export interface Cure<E extends Exchange> {
   readonly losses: readonly Loss<E>[];
 }
 
-/** Returns at most `count` items, evenly spread. */
-export const sampleOf = <T>(all: readonly T[], count: number): T[] =>
-  all.filter((_, i) => i % Math.ceil(all.length / count) === 0);
-
 const keyOf = ({ steps }: Edit): string => JSON.stringify(commandsOf({ steps }));
 
 function suggestedBy(fault: Fault, rank: Rank): Edit[] {
@@ -91,9 +58,7 @@ export class CauseSearch<E extends Exchange> {
   readonly testbed: Testbed;
   private readonly options: SearchOptions<E>;
   private readonly listed = new Map<string, readonly Edit[]>();
-  private readonly roles: ReadonlyMap<string, readonly NetNs[]>;
-  private readonly nodes: readonly string[];
-  private readonly fresh = writtenAfresh(() => {});
+  private readonly listing: Listing;
   /** The suspicions for which a search has failed. */
   private readonly hopeless = new Set<string>();
   private readonly lastTrial: number;
@@ -102,11 +67,7 @@ export class CauseSearch<E extends Exchange> {
     this.testbed = testbed;
     this.options = options;
     this.lastTrial = testbed.trials + options.maxTrials;
-    this.nodes = testbed.lab.orchestrators.nodes().map(({ name }) => name);
-    this.roles = indexBy(
-      namespacesOf(testbed.lab).filter((ns) => this.isEditable(ns)),
-      (ns) => this.roleOf(ns),
-    );
+    this.listing = new Listing(testbed.lab);
   }
 
   get edits(): Edit[] {
@@ -220,7 +181,7 @@ export class CauseSearch<E extends Exchange> {
     const { suspicion, rule, matched, exchange } = loss;
     const { differences = [], counts = () => true } = this.options;
     // A machine that does not answer ARP is on no packet's path.
-    const unseen = [...(this.roles.get("router") ?? []), ...exchange.servers.slice(0, MAX_PEERS)].map(
+    const unseen = [...(this.listing.roles.get("router") ?? []), ...exchange.servers.slice(0, MAX_PEERS)].map(
       ({ kernel }) => kernel.name,
     );
     const called = ownerOf(this.testbed.lab, exchange.address)?.machine ?? [];
@@ -260,55 +221,15 @@ export class CauseSearch<E extends Exchange> {
         (one) =>
           one.steps.length > 0 &&
           !used.includes(keyOf(one)) &&
-          !this.isInvented(one.steps[0].machine) &&
+          !this.listing.isInvented(one.steps[0].machine) &&
           counts(one, loss),
       );
   }
 
   private editsOn(machine: string): readonly Edit[] {
     if (this.listed.has(machine)) return this.listed.get(machine)!;
-    const { lab } = this.testbed;
     this.testbed.reset();
-    const sites = [...this.roles.values()].flatMap((group) =>
-      group
-        .filter(({ kernel }) => kernel.name === machine)
-        .map(
-          (ns): Site => ({
-            lab,
-            ns,
-            peers: sampleOf(
-              group.filter((other) => other !== ns),
-              MAX_PEERS,
-            ),
-            written: (ns.name === "host" && this.options.writtenOn?.(machine)) || [],
-            fresh: this.fresh,
-          }),
-        ),
-    );
-    this.listed.set(
-      machine,
-      LISTERS.flatMap((list) => sites.flatMap(list)),
-    );
+    this.listed.set(machine, this.listing.editsOn(machine, this.options.writtenOn?.(machine) ?? []));
     return this.listed.get(machine)!;
-  }
-
-  private isInvented(machine: string): boolean {
-    return this.testbed.lab.spec.machines.some(({ name, isInvented }) => isInvented && name === machine);
-  }
-
-  /** No command can enter a namespace without a file. */
-  private isEditable({ name, path, kernel }: NetNs): boolean {
-    return (name === "host" || path !== "") && !this.isInvented(kernel.name);
-  }
-
-  private roleOf(ns: NetNs): string {
-    const { lab } = this.testbed;
-    const { name } = ns.kernel;
-    // A container on the ingress network has one more interface than the others, and rules for it.
-    if (ns.name !== "host")
-      return lab.orchestrators.roleOf(ns.name) === "container"
-        ? `container ${attachmentsIn(ns).length}`
-        : lab.orchestrators.roleOf(ns.name);
-    return this.nodes.includes(name) ? "node" : isRouter(lab, name) ? "router" : "host";
   }
 }

@@ -9,18 +9,32 @@ import { neighbourDump } from "../../engine/ctl/neighbour.ts";
 import { qdiscsOf } from "../../engine/ctl/qdisc.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import { NUD_NOARP, NUD_PERMANENT } from "../../engine/inet/neighbour.ts";
+import type { Hop } from "../../engine/trace/journey.ts";
 import { formatMac } from "../../engine/wire/address.ts";
 import { formatIp, formatIpPort } from "../../engine/wire/ip-address.ts";
 import { IPPROTO_UDP } from "../../engine/wire/ipv4.ts";
 import { FORWARD_OPTION } from "../../userland/net/ipvsadm/render.ts";
-import { parameterCode } from "../diagnosis/parameters.ts";
+import { ipvsConntrackFault } from "../diagnosis/causes/conntrack.ts";
+import { staleNeighbourFault } from "../diagnosis/causes/neighbour.ts";
+import { hasDecision } from "../diagnosis/nat-rules.ts";
+import { bridgeNetfilterOn, NF_CALL, parameterCode } from "../diagnosis/parameters.ts";
 import { bridgeLink, ipLink, run, step, sysctl } from "../diagnosis/remedy.ts";
 import { wordsOf } from "../diagnosis/shell-line.ts";
 import type { CauseCode } from "../diagnosis/types.ts";
-import { attachmentsIn, forwardingName, isTunnelDevice, segmentOf } from "../diagnosis/underlay.ts";
+import {
+  attachmentsIn,
+  forwardingName,
+  interfacesWith,
+  isTunnelDevice,
+  segmentOf,
+} from "../diagnosis/underlay.ts";
 import { isInternet } from "../exchange/internet.ts";
 import { isBalancer } from "../inventory.ts";
-import { type Edit, edit, type Rank, type Site } from "./edit.ts";
+import { tests } from "../rules/conditions.ts";
+import { isSourceNat } from "../rules/view.ts";
+import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
+import { familiesIn } from "./routes.ts";
+import { everyRule } from "./rules.ts";
 
 /** Counters, aliases, and the values for interfaces that do not exist yet. */
 const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding/;
@@ -28,6 +42,18 @@ export const isSetting = (name: string): boolean => name.startsWith("net.") && !
 const FORWARDING = /^net\.ipv4\.(ip_forward|conf\..*\.forwarding)$/;
 /** The devices that a tunnel module creates when it loads. They stay down. */
 export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
+
+/** Daemons set these as a matter of course. If a limit or a timeout stops a packet, the engine's history names it. */
+const SET_BY_DAEMONS =
+  /redirects|route_localnet|nf_log|unprivileged_port|ping_group|^net\.unix\.|conntrack_max|timeout|\.vs\./;
+
+/** Reports whether a parameter applies to the interfaces and the family of a packet. */
+function appliesTo(name: string, { interfaces, before }: Hop): boolean {
+  const dev = /\.(?:conf|neigh)\.([^.]+)/.exec(name)?.[1].replaceAll("/", ".") ?? "all";
+  return (
+    (dev === "all" || interfaces.includes(dev)) && (before.dst.includes(":") || !name.includes(".ipv6."))
+  );
+}
 
 function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | [] {
   const general = name.replace(/\.(conf|neigh)\.(?!all\.)[^.]+/, ".$1.default");
@@ -47,9 +73,14 @@ function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | []
     return value === "0" && forwards && !isImplied ? change("forwarding-off", rank, "1") : [];
   }
   const [usual, initial] = [peers.flatMap((peer) => valueIn(peer) ?? []), valueIn(fresh)];
+  const changeTo = (wanted: string, rank: Rank): Edit => {
+    const found = change(parameterCode(name), rank, wanted);
+    if (SET_BY_DAEMONS.test(name)) return found;
+    return metBy(found, rank === "unusual" ? "plausible" : "ordinary", (hop) => appliesTo(name, hop));
+  };
   if (usual.length > 0 && !usual.includes(value))
-    return change(parameterCode(name), value === initial ? "plausible" : "unusual", usual[0]);
-  return initial === undefined || initial === value ? [] : change(parameterCode(name), "ordinary", initial);
+    return changeTo(usual[0], value === initial ? "plausible" : "unusual");
+  return initial === undefined || initial === value ? [] : changeTo(initial, "ordinary");
 }
 
 export const parameters = (site: Site): Edit[] =>
@@ -90,17 +121,75 @@ function deviceEdits({ lab, ns, peers }: Site, dev: NetDevice): Edit[] {
         run("interface", ns, name, "tc", "qdisc", "del", "dev", name, "root"),
       ),
     port?.isolated &&
-      edit(
-        ns,
-        "firewall",
-        "unusual",
-        `has the bridge port ${name} isolated`,
-        bridgeLink(dev, "isolated off"),
+      metBy(
+        edit(
+          ns,
+          "firewall",
+          "unusual",
+          `has the bridge port ${name} isolated`,
+          bridgeLink(dev, "isolated off"),
+        ),
+        "plausible",
+        ({ interfaces }) => interfaces[0] === name,
       ),
   ].flatMap((one) => one || []);
 }
 
 export const devices = (site: Site): Edit[] => site.ns.devices().flatMap((dev) => deviceEdits(site, dev));
+
+const translates = (ns: NetNs): boolean =>
+  serviceList(ns).length > 0 || everyRule(ns).some(({ action }) => action === "DNAT");
+
+/** Without bridge netfilter, a reply from one port to another misses the hooks that translated its request. */
+export function bridgeNetfilter({ ns }: Site): Edit[] {
+  const steps = ns.name === "host" && ns.devices().some(bridgePortOf) ? bridgeNetfilterOn(ns) : [];
+  if (steps.length === 0 || !translates(ns)) return [];
+  const text = `bridges replies without translating them back, because ${NF_CALL} is not 1`;
+  const isBridged = (hop: Hop): boolean => hasDecision(hop, "bridge") && !hasDecision(hop, "route");
+  return [metBy(edit(ns, parameterCode(NF_CALL), "plausible", text, steps), "unusual", isBridged)];
+}
+
+/** With bridge netfilter, a translated packet can be for the port that it came from. */
+export function hairpinPorts({ ns }: Site): Edit[] {
+  if (ns.name !== "host" || bridgeNetfilterOn(ns).length > 0 || !translates(ns)) return [];
+  return ns
+    .devices()
+    .filter((dev) => bridgePortOf(dev)?.hairpin === false)
+    .map((dev) => {
+      const text = `has hairpin mode off on the bridge port ${dev.name}, so no translated packet returns to that port`;
+      const isTranslated = (hop: Hop): boolean =>
+        hop.interfaces[0] === dev.name && (hasDecision(hop, "nat") || hasDecision(hop, "ipvs"));
+      return metBy(
+        edit(ns, "hairpin", "ordinary", text, bridgeLink(dev, "hairpin on")),
+        "plausible",
+        isTranslated,
+      );
+    });
+}
+
+/** Returns the entries whose MAC address is not that of the address's only owner. */
+export const wrongNeighbours = ({ lab, ns }: Site): Edit[] =>
+  familiesIn(ns)
+    .flatMap((family) => neighbourDump(ns, family))
+    .flatMap(({ dev, ip, nudState }) => {
+      if (dev.hardHeaderLen === 0 || nudState === NUD_NOARP) return [];
+      const owners = interfacesWith(lab, ip).flatMap((owner) => {
+        if (owner.dev.name !== "lo") return owner;
+        // The NIC on the link answers ARP for an address of the loopback device.
+        const nic = segmentOf(lab, dev)?.ports.find((port) => port.dev.ns === owner.dev.ns);
+        return nic === undefined ? [] : { ...owner, dev: nic.dev };
+      });
+      const found = owners.length === 1 ? staleNeighbourFault(dev, owners[0]) : null;
+      const isNextHop = ({ decisions }: Hop): boolean =>
+        decisions.some((one) => one.kind === "route" && one.dev === dev.name && one.via === formatIp(ip));
+      return (found?.remedies ?? []).map(({ steps }) =>
+        metBy(
+          { fault: { ...found!, remedies: [{ steps }] }, steps, rank: "plausible" },
+          "unusual",
+          isNextHop,
+        ),
+      );
+    });
 
 /** The entries of a VXLAN device are compared with the orchestrator's state instead. */
 export const neighbours = ({ ns }: Site): Edit[] =>
@@ -145,12 +234,21 @@ export const realServers = ({ ns }: Site): Edit[] =>
       if (weight > 0 && method === "-m") return [];
       const wanted = weight === 0 ? `${method} -w 1` : `-m -w ${weight}`;
       const steps = step("ipvs", ns, formatIpPort(addr, port), `ipvsadm -e ${server} ${wanted}`);
-      return edit(
-        ns,
-        "no-backend",
-        "plausible",
-        `has the real server \`${server} ${method} -w ${weight}\``,
-        steps,
-      );
+      const text = `has the real server \`${server} ${method} -w ${weight}\``;
+      const isDrained = ({ after: { dst, dport } }: Hop): boolean =>
+        weight === 0 && dst === formatIp(key.addr) && dport === key.port;
+      return metBy(edit(ns, "no-backend", "plausible", text, steps), "plausible", isDrained);
     });
   });
+
+/** By default IPVS discards the conntrack entries of its connections, which source NAT and stateful rules need. */
+export function ipvsConntrack({ ns }: Site): Edit[] {
+  const rules = serviceList(ns).length === 0 ? [] : everyRule(ns);
+  const fault = ipvsConntrackFault(
+    ns,
+    rules.find((rule) => isSourceNat(rule) || tests(rule, "state")),
+  );
+  if (fault === null) return [];
+  const { steps } = fault.remedies[0];
+  return [metBy({ fault, steps, rank: "plausible" }, "unusual", (hop) => hasDecision(hop, "ipvs"))];
+}

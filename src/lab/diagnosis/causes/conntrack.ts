@@ -3,9 +3,7 @@
 import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { eventsOf } from "../../../engine/trace/events.ts";
 import { transitOf } from "../../../engine/trace/hops.ts";
-import type { Hop } from "../../../engine/trace/journey.ts";
 import { ipFamily, parseIp } from "../../../engine/wire/ip-address.ts";
-import type { Lab } from "../../lab.ts";
 import { tests } from "../../rules/conditions.ts";
 import { positionText, type RuleView, ruleAt, rulesOf, specText } from "../../rules/view.ts";
 import { type Failure, type Fault, fault, placeText } from "../failure.ts";
@@ -57,21 +55,24 @@ export function untrackedFault({ lab, connection: { protocol }, request }: Failu
   return null;
 }
 
-/** Finds a rule that `needs` conntrack, on a hop where IPVS discards the entries of its connections. */
-export function ipvsConntrackFault(lab: Lab, hop: Hop, needs: (rule: RuleView) => boolean): Fault | null {
+/** Finds that IPVS discards the conntrack entries of its connections, although `rule` needs them. */
+export function ipvsConntrackFault(ns: NetNs, rule: RuleView | undefined): Fault | null {
   const name = "net.ipv4.vs.conntrack";
-  const ns = namespaceOf(lab, hop.machine, hop.netns);
-  if (!hasDecision(hop, "ipvs") || ns?.sysctl.get(name) !== "0") return null;
-  const family = ipFamily(parseIp(hop.before.dst)!);
-  const rule = [...rulesOf(ns, "nat", family), ...rulesOf(ns, "filter", family)].find(needs);
-  if (rule === undefined) return null;
-  const message = `${name} is 0 in ${placeText(hop)}, so conntrack does not see the connections of IPVS, which this rule needs: ${specText(rule)}`;
-  return fault("nat-no-mapping", hop.machine, message, [remedy(sysctl(ns, name, 1))]);
+  if (rule === undefined || ns.sysctl.get(name) !== "0") return null;
+  const machine = ns.kernel.name;
+  const message = `${name} is 0 in ${placeText({ machine, netns: ns.name })}, so conntrack does not see the connections of IPVS, which this rule needs: ${specText(rule)}`;
+  return fault("nat-no-mapping", machine, message, [remedy(sysctl(ns, name, 1))]);
 }
 
 export function ipvsUntrackedFault({ lab, request }: Failure): Fault | null {
   const hop = request.hops.find((one) => hasDecision(one, "ipvs") && one.before.src === one.after.src);
-  return hop ? ipvsConntrackFault(lab, hop, (rule) => rule.stage === "nat" && tests(rule, "ipvs")) : null;
+  const ns = hop && namespaceOf(lab, hop.machine, hop.netns);
+  if (ns === undefined) return null;
+  const rules = rulesOf(ns, "nat", ipFamily(parseIp(hop!.before.dst)!));
+  return ipvsConntrackFault(
+    ns,
+    rules.find((rule) => tests(rule, "ipvs")),
+  );
 }
 
 /** Finds a segment that the namespace which translates its connection took for its own, and answered with a RST. */

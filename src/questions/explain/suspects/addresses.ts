@@ -1,8 +1,8 @@
-/** The addresses that decide a packet's way: the subnets of interfaces, the choice of a source, and IPsec's selectors. */
+/** The addresses that decide a packet's way: the choice of a source, and IPsec's selectors. */
 
 import { formatIp, formatIpPrefix, parseIp } from "../../../engine/wire/ip-address.ts";
 import { policyFor } from "../../../lab/diagnosis/causes/ipsec.ts";
-import { ipAddr, ipRoute, step } from "../../../lab/diagnosis/remedy.ts";
+import { ipRoute, step } from "../../../lab/diagnosis/remedy.ts";
 import {
   attachmentsIn,
   attachmentsLike,
@@ -11,33 +11,10 @@ import {
   interfacesWith,
   matchingRoute,
   ownerOf,
-  segmentOf,
   subnetText,
 } from "../../../lab/diagnosis/underlay.ts";
 import { routeOf } from "./routes.ts";
 import { packetNoun, type Suspect, suspect, type Visit } from "./visit.ts";
-
-/** Suspects a virtual device whose subnet is also that of another device or network, and which takes its packets. */
-function overlap(visit: Visit): Suspect[] {
-  const { lab, ns, hop } = visit;
-  const address = parseIp(hop.after.dst)!;
-  const [taken, ...others] = [true, false].flatMap((isTaken) =>
-    attachmentsLike(ns, address).filter(
-      (own) => contains(own, address) && (own.dev.name === routeOf(hop)?.dev) === isTaken,
-    ),
-  );
-  if (taken === undefined || taken.dev.name !== routeOf(hop)?.dev) return [];
-  const isElsewhere = segmentOf(lab, ownerOf(lab, address)?.dev ?? taken.dev) !== undefined;
-  const hasUplink = ns.devices().some((dev) => dev.master === taken.dev && dev.ops.kind !== "veth");
-  const isLocal = /^(bridge|dummy|veth)$/.test(taken.dev.ops.kind) && !hasUplink && ns.name === "host";
-  const twin = others.find(({ dev }) => dev !== taken.dev);
-  if (!isLocal || lab.orchestrators.isContainerBridge(taken.dev) || (twin === undefined && !isElsewhere))
-    return [];
-  const other = twin?.dev.name ?? `the network of ${ownerOf(lab, address)!.machine}`;
-  const predicate = `sends the ${packetNoun(visit)} for ${hop.after.dst} to ${taken.dev.name}, whose subnet ${subnetText(taken)} overlaps that of ${other}`;
-  const undo = ipAddr(ns, "del", formatIpPrefix(taken.addr, taken.prefixLen), taken.dev.name);
-  return [suspect(visit, "subnet-overlap", true, predicate, undo)];
-}
 
 /** Suspects the source address that the sender's route chose, if the sender has others. */
 function source(visit: Visit): Suspect[] {
@@ -82,4 +59,4 @@ function wideSelector(visit: Visit): Suspect[] {
   return [suspect(visit, "no-route", true, predicate, undo("out"), undo("out", "in", "fwd"))];
 }
 
-export const ADDRESS_FINDERS = [overlap, wideSelector, source];
+export const ADDRESS_FINDERS = [wideSelector, source];

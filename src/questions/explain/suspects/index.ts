@@ -1,24 +1,40 @@
 /** Lists the decisions that the packets of a failed request met, for experiments. No detector needs to know them. */
 
+import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { parseIp } from "../../../engine/wire/ip-address.ts";
 import { isResolution } from "../../../lab/diagnosis/connections.ts";
 import { type Fault, forRealHosts } from "../../../lab/diagnosis/failure.ts";
 import { namespaceOf } from "../../../lab/diagnosis/underlay.ts";
 import type { Lab } from "../../../lab/lab.ts";
+import type { Edit } from "../../../lab/search/edit.ts";
+import { Listing } from "../../../lab/search/listing.ts";
 import { ADDRESS_FINDERS } from "./addresses.ts";
-import { IPVS_FINDERS } from "./ipvs.ts";
 import { ROUTE_FINDERS } from "./routes.ts";
 import { ruleSuspects } from "./rules.ts";
-import { SETTING_FINDERS } from "./settings.ts";
-import type { Suspect } from "./visit.ts";
+import type { Suspect, Visit } from "./visit.ts";
 
-const FINDERS = [ADDRESS_FINDERS, ROUTE_FINDERS, IPVS_FINDERS, ruleSuspects, SETTING_FINDERS].flat();
+/** These need a packet's addresses, for a fix that is narrower than an object's removal, or for state that never existed. */
+const FINDERS = [ADDRESS_FINDERS, ROUTE_FINDERS, ruleSuspects].flat();
+
+/** Returns the finder of the objects that the listers of the search know. */
+function listedIn(lab: Lab): (visit: Visit) => Suspect[] {
+  const listing = new Listing(lab);
+  const edits = new Map<NetNs, readonly Edit[]>();
+  return ({ ns, hop }) => {
+    if (!edits.has(ns)) edits.set(ns, listing.packetEditsIn(ns));
+    return edits.get(ns)!.flatMap(({ fault, rankAt }) => {
+      const rank = rankAt?.(hop);
+      return rank ? { ...fault, isUnusual: rank === "unusual", isRoutine: rank === "ordinary" } : [];
+    });
+  };
+}
 
 /** Returns the suspects in the order in which the packets met them. The lab must still be as it was at the failure. */
 export function suspectsOf(lab: Lab, faults: readonly Fault[]): Suspect[] {
-  if (faults[0]?.state !== undefined) return [];
+  if (faults.length === 0 || faults[0].state !== undefined) return [];
   // No experiment may get around what an orchestrator forbids.
   if (faults.some((one) => one.undecided || (one.isFromCluster && one.drop))) return [];
+  const listed = listedIn(lab);
   const all = faults.flatMap(({ trails = [], isFromCluster }) =>
     trails.flatMap((trail) =>
       [trail.request, trail.reply].flatMap((journey) =>
@@ -27,8 +43,17 @@ export function suspectsOf(lab: Lab, faults: readonly Fault[]): Suspect[] {
           if (ns === undefined) return [];
           const address = parseIp(hop.after.dst)!;
           const visit = { lab, trail, hop, ns, address, isReply: journey === trail.reply };
-          return (isResolution(trail.connection.protocol) ? SETTING_FINDERS : FINDERS)
-            .flatMap((find) => find(visit).map((found) => forRealHosts(lab, found)))
+          const objects = listed(visit);
+          const others = isResolution(trail.connection.protocol)
+            ? []
+            : FINDERS.flatMap((find) => find(visit));
+          // A parameter often only reacts to a wrong rule or route.
+          return [
+            ...objects.filter((one) => one.isUnusual),
+            ...others,
+            ...objects.filter((one) => !one.isUnusual),
+          ]
+            .map((found) => forRealHosts(lab, found))
             .map((found) => ({ ...found, trails, isUnusual: found.isUnusual && !isFromCluster }));
         }),
       ),
