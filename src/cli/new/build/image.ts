@@ -46,6 +46,8 @@ export interface BuiltProxy {
   readonly declaration: ImageDecl;
   /** The statuses from 300 to 499 with which it answers on purpose. */
   readonly statuses: readonly number[];
+  /** No file says that the image is built from its Dockerfile. */
+  readonly isGuessed: boolean;
 }
 
 export interface BuiltImage {
@@ -204,6 +206,7 @@ function proxyOf(
       files,
       declaration: declarationOf(name, stage, image.config, pagesOf(flattened(config), use)),
       statuses: [...ownStatuses(config), ...(lacksPages(flattened(config), use) ? [403, 404] : [])],
+      isGuessed,
     }
   );
 }

@@ -109,6 +109,13 @@ function withPort(call: Matched, draft: Draft): ServiceCall {
   const whole = { ...nameOnly, port, ...(isUdp && isStandIn && { protocol: "udp" as const }) };
   const found = call.port === null ? "yes" : listeningOf(server, port, draft);
   const isCertain = !isOptional && !call.isPortGuessed;
+  if (server.built?.proxy?.isGuessed && isCertain && ![STAND_IN_PORT, ...namedPorts(server)].includes(port))
+    draft.doubts.push({
+      kind: "guessed",
+      what: `${caller.name} calls ${server.name} on port ${port} (${origin}), which the Dockerfile that was guessed for it does not expose`,
+      remedy: `give ${server.name} its \`build\` key, and create the lab again`,
+      mayCauseFailures: true,
+    });
   if (found === "modelled") return isCertain && whole.protocol === "tcp" ? whole : nameOnly;
   if (found === "no" && isCertain) return whole;
   if (found === "unknown")

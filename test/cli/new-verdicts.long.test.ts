@@ -52,6 +52,16 @@ test.each<[string, Files, number, RegExp, RegExp]>([
     /health check of db calls|502/,
   ],
   [
+    "a call that contradicts a guessed Dockerfile",
+    {
+      ...stack({ image: "node", environment: { DB_HOST: "db", DB_PORT: "3000" } }, { image: "team/store" }),
+      ...nginx("return 200;"),
+    },
+    2,
+    /Dockerfile that was guessed/,
+    /has a fault/,
+  ],
+  [
     "separate networks",
     stack({ environment: { DB_URL: url("db") } }, { networks: ["back"] }),
     1,
