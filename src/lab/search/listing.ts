@@ -7,6 +7,7 @@ import type { Lab } from "../lab.ts";
 import { namespacesOf } from "../reach/sandbox.ts";
 import { writtenAfresh } from "../rules/missing.ts";
 import type { Edit, Site, WrittenRules } from "./edit.ts";
+import { absentLocalRoutes, attachments, netmasks } from "./links.ts";
 import { absentAddresses, absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
 import { absentRules, presentRules } from "./rules.ts";
 import {
@@ -30,6 +31,9 @@ const LISTERS = [
   presentRoutes,
   addresses,
   devices,
+  attachments,
+  netmasks,
+  absentLocalRoutes,
   absentAddresses,
   absentTunnelAddresses,
   absentForwardedAddresses,

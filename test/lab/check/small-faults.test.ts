@@ -58,11 +58,26 @@ test.each([
   );
 });
 
-test("an endpoint with a changed MAC address is the cause, and not the nodes that know the right one", () => {
-  const change =
-    "n1$ nsenter --net=/var/run/docker/netns/ingress_sbox ip link set eth0 address 02:00:00:00:00:77";
-  const { findings } = checkLab(startCluster({ commands: [change] }).lab);
-  expect([...new Set(findings.map(({ cause }) => `${cause.machine}: ${cause.message}`))]).toEqual([
-    expect.stringMatching(/^n1: eth0 .* has the MAC address 02:00:00:00:00:77/),
-  ]);
+const SANDBOX = "nsenter --net=/var/run/docker/netns/ingress_sbox";
+const TASK = "nsenter --net=$(docker inspect -f '{{.NetworkSettings.SandboxKey}}' $(docker ps -q))";
+const limitServers = (count: number) =>
+  `${SANDBOX} ipvsadm -Sn | awk '/^-a/ { print $3, $5 }' | while read m r; do ${SANDBOX} ipvsadm -e -f $m -r $r -m -x ${count}; done`;
+const POD_PORT = "$(ip -br link show master cni0 | tail -n 1 | cut -d@ -f1)";
+
+test.each([
+  ["swarm", `${SANDBOX} ip link set eth0 address 02:00:00:00:00:77`, /has the MAC address 02:00:00:00:00:77/],
+  ["swarm", `${TASK} ip addr flush dev eth1`, /eth1 .* has lost its address 10\.0\./],
+  ["swarm", limitServers(119), /--u-threshold 119/],
+  ["swarm", limitServers(120), null],
+  ["kubernetes", "ip link set flannel.1 type vxlan ttl 1", /ttl 1 on the VXLAN device/],
+  [
+    "kubernetes",
+    `ip link set cni0 type bridge ageing_time 0; bridge link set dev ${POD_PORT} flood off`,
+    /flood off/,
+  ],
+] as const)("in %s, only the node that has run `%s` is blamed", (orchestrator, command, message) => {
+  const { findings } = checkLab(startCluster({ orchestrator, sites: 2, commands: [`n2$ ${command}`] }).lab);
+  expect([...new Set(findings.map(({ cause }) => cause))]).toMatchObject(
+    message === null ? [] : [{ machine: "n2", message: expect.stringMatching(message) }],
+  );
 });

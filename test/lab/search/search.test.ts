@@ -48,6 +48,12 @@ test.each([
     [/^r1 has the flag NOARP on eth1/],
   ],
   [["r1$ tc qdisc add dev eth1 root netem loss 20%"], [/^r1 has the qdisc netem/]],
+  [["db$ ip route del table local 10.2.0.10"], [/^db lacks the route `local 10.2.0.10/]],
+  [
+    ["app$ ip addr add 10.1.0.10/8 dev eth0; ip addr del 10.1.0.10/24 dev eth0"],
+    [/^app has the address 10.1.0.10\/8/],
+  ],
+  [["r1$ ip link add br0 up type bridge; ip link set eth1 master br0"], [/^r1 has eth1 with master br0/]],
   [["db$ ip addr add 10.1.0.10/32 dev lo"], [/^db has the address 10.1.0.10\/32/]],
   [
     ["r1$ ip rule add to 10.2.0.10 prohibit", "db$ ip route add blackhole 10.1.0.0/28"],

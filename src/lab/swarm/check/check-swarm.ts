@@ -24,7 +24,13 @@ import { withGossipSplit } from "../intent/gossip-split.ts";
 import { type IntendedNetwork, intendedNetworks } from "../intent/intent.ts";
 import { type UsableNetwork, usableNetworks } from "../intent/networks.ts";
 import { checkOverlayDevices } from "../intent/overlay-devices.ts";
-import { checkDuplicates, endpointText, type Overlay, overlaysOf } from "../intent/overlays.ts";
+import {
+  checkAddresses,
+  checkDuplicates,
+  endpointText,
+  type Overlay,
+  overlaysOf,
+} from "../intent/overlays.ts";
 import { checkRealServers, strayDoubts } from "../intent/real-servers.ts";
 import { dumpOf } from "../nodes.ts";
 import { dockerReferences } from "../reference-rules.ts";
@@ -53,6 +59,7 @@ function checkTables(lab: Lab, nodes: readonly ClusterNode[], coverage: Coverage
     const { overlay, balancers } = network;
     return [
       ...checkDuplicates(overlay),
+      ...checkAddresses(overlay),
       ...overlay.parts.flatMap((part) => checkPortMtus(overlay, part)),
       ...overlay.parts.flatMap((part) =>
         withEntries.includes(part.node) ? checkEntries(lab, overlay, part) : [],

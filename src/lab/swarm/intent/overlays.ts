@@ -5,9 +5,11 @@ import type { NetNs } from "../../../engine/core/net-ns.ts";
 import { addressesOf } from "../../../engine/ctl/address.ts";
 import { vethPeer } from "../../../engine/drivers/veth.ts";
 import { vxlanOf } from "../../../engine/vxlan/vxlan-private.ts";
-import { formatIp } from "../../../engine/wire/ip-address.ts";
+import { formatIp, formatIpPrefix, ipInPrefix } from "../../../engine/wire/ip-address.ts";
+import { DOCKER_MAC_HI } from "../../../swarm/network/types.ts";
 import type { Finding } from "../../check/finding.ts";
 import { fault } from "../../diagnosis/failure.ts";
+import { ipAddr, restoration } from "../../diagnosis/remedy.ts";
 import type { ClusterNode } from "../../orchestrator.ts";
 
 /** An address in an overlay network. */
@@ -42,6 +44,13 @@ function overlayNodesOf(node: ClusterNode): (OverlayNode & { vni: number })[] {
   );
 }
 
+/** Docker derives an endpoint's MAC address from its IP address, which is in the subnet of the bridge. */
+function lostAddressOf(dev: NetDevice, bridge: NetDevice): { local: number; prefixLen: number } | undefined {
+  if (!dev.isUp || dev.addrHi !== DOCKER_MAC_HI) return undefined;
+  const subnet = addressesOf(bridge).find(({ local, prefixLen }) => ipInPrefix(dev.addrLo, local, prefixLen));
+  return subnet && { local: dev.addrLo, prefixLen: subnet.prefixLen };
+}
+
 /** Returns the endpoints of the network's bridge. One that has left the bridge still belongs to its task. */
 function endpointsOf({ node, ns, tunnel }: OverlayNode): Endpoint[] {
   return ns.devices().flatMap((port) => {
@@ -49,9 +58,8 @@ function endpointsOf({ node, ns, tunnel }: OverlayNode): Endpoint[] {
       port.master === tunnel.master || (port.master === null && ns.id !== 0) ? vethPeer(port) : null;
     if (dev === null) return [];
     // A load balancer's secondary addresses are service VIPs.
-    return addressesOf(dev)
-      .slice(0, 1)
-      .map(({ local, prefixLen }) => ({ node, ns: dev.ns, dev, ip: local, prefixLen }));
+    const own = addressesOf(dev).at(0) ?? lostAddressOf(dev, tunnel.master!);
+    return own === undefined ? [] : { node, ns: dev.ns, dev, ip: own.local, prefixLen: own.prefixLen };
   });
 }
 
@@ -84,3 +92,17 @@ export function checkDuplicates({ vni, endpoints }: Overlay): Finding[] {
     };
   });
 }
+
+export const checkAddresses = ({ endpoints }: Overlay): Finding[] =>
+  endpoints
+    .filter(({ dev }) => addressesOf(dev).length === 0)
+    .map(({ node, ns, dev, ip, prefixLen }) => {
+      const cidr = formatIpPrefix(ip, prefixLen);
+      const problem = `${dev.name} of ${ns.name} has lost its address ${cidr}`;
+      const remedies = [restoration(ipAddr(ns, "add", cidr, dev.name))];
+      return {
+        where: node.name,
+        problem,
+        cause: fault("overlay-state", node.name, `On ${node.name}, ${problem}`, remedies),
+      };
+    });

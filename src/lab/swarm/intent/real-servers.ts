@@ -78,6 +78,15 @@ function editServer(
 const holdersOf = ({ network }: Offer, { addr }: DestInfo): Endpoint[] =>
   network.overlay.endpoints.filter(({ ip }) => ip === addr);
 
+/** IPVS counts a closed connection for 120 s, so a lower limit refuses even one connection per second. */
+const MIN_THRESHOLD = 120;
+
+function wrongSetting(service: IntendedService, { port, forward, upperThreshold }: DestInfo): string | null {
+  if (port !== 0) return `the wrong port, ${port}`;
+  if (forward !== (isDirect(service) ? "Route" : "Masq")) return `the wrong forwarding method, ${forward}`;
+  return upperThreshold > 0 && upperThreshold < MIN_THRESHOLD ? `--u-threshold ${upperThreshold}` : null;
+}
+
 /** Tells why a real server must not get the requests of a service, if that is known. */
 function flawOf(offer: Offer, dest: DestInfo): "stale" | "stranger" | "settings" | null {
   const { network, service } = offer;
@@ -86,9 +95,7 @@ function flawOf(offer: Offer, dest: DestInfo): "stale" | "stranger" | "settings"
   if (holders.length === 0) return isOnAbsentPeer(network.overlay, dest.addr) ? null : "stale";
   if (holders.every((one) => (network.owners.get(one) ?? service.name) !== service.name)) return "stranger";
   const isTask = holders.some((one) => service.tasks.includes(one));
-  return isTask && (dest.port !== 0 || dest.forward !== (isDirect(service) ? "Route" : "Masq"))
-    ? "settings"
-    : null;
+  return isTask && wrongSetting(service, dest) !== null ? "settings" : null;
 }
 
 function serverDifferences(offer: Offer, { mark, dests }: MarkService): Difference[] {
@@ -105,7 +112,7 @@ function serverDifferences(offer: Offer, { mark, dests }: MarkService): Differen
     const target = {
       stale: `the stale real server ${formatIp(dest.addr)}, which no task has`,
       stranger: `${holders}, outside that service`,
-      settings: `${holders} with the wrong ${dest.port === 0 ? `forwarding method, ${dest.forward}` : `port, ${dest.port}`}`,
+      settings: `${holders} with ${wrongSetting(offer.service, dest)}`,
     }[flaw];
     const steps = [
       ...(flaw === "settings" ? add(dest.addr) : []),
