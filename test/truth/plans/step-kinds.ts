@@ -6,8 +6,8 @@ const PREFIX =
 /** The other programs act the same on every machine, and change neither the network nor the cluster. */
 const EXAMINED =
   /^(arping|bash|bridge|conntrack|cp|docker|firewall-cmd|ip|ip6?tables\S*|ipvsadm|kubectl|modprobe|nft|nsenter|ping|sysctl|systemctl|tc|ufw|wg)$/;
-/** Only a plan for a new swarm has these listings. If one fails, the plan stops before its first change. */
-const LISTINGS = /^docker (secret|config) ls$/;
+/** Only the first comparison of a plan has these listings, and they change nothing. */
+const LISTINGS = /^(docker (secret|config) ls|ip route show)$/;
 /** The options that give these commands of Docker another effect. */
 const DECISIVE: Readonly<Record<string, RegExp>> = {
   "docker service update": /^--/,
@@ -43,6 +43,7 @@ function kindsOfWords(words: readonly string[]): string[] {
   if (/^ip6?tables/.test(program))
     return [`${program} -t ${argumentOf("-t") ?? "filter"} -j ${argumentOf("-j")}`];
   const name = words
+    .filter((word) => word !== "-4")
     .slice(0, NAME_LENGTH[program] ?? 1)
     .filter((word, i) => i === 0 || /^[a-z][a-z-]*$/.test(word))
     .join(" ");
