@@ -47,12 +47,10 @@ export const FALLBACK_DEVICES = /^(tunl|gre|gretap|erspan)0$/;
 const SET_BY_DAEMONS =
   /redirects|route_localnet|nf_log|unprivileged_port|ping_group|^net\.unix\.|conntrack_max|timeout|\.vs\./;
 
-/** Reports whether a parameter applies to the interfaces and the family of a packet. */
-function appliesTo(name: string, { interfaces, before }: Hop): boolean {
+/** Reports whether a parameter applies to the interfaces that a packet has passed. */
+function appliesTo(name: string, { interfaces }: Hop): boolean {
   const dev = /\.(?:conf|neigh)\.([^.]+)/.exec(name)?.[1].replaceAll("/", ".") ?? "all";
-  return (
-    (dev === "all" || interfaces.includes(dev)) && (before.dst.includes(":") || !name.includes(".ipv6."))
-  );
+  return dev === "all" || interfaces.includes(dev);
 }
 
 function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | [] {
@@ -75,7 +73,8 @@ function parameterEdit({ lab, ns, peers, fresh }: Site, name: string): Edit | []
   const [usual, initial] = [peers.flatMap((peer) => valueIn(peer) ?? []), valueIn(fresh)];
   const changeTo = (wanted: string, rank: Rank): Edit => {
     const found = change(parameterCode(name), rank, wanted);
-    if (SET_BY_DAEMONS.test(name)) return found;
+    // Another value than the default can take a program around its fault. The fresh kernel has IPv6 turned off.
+    if (wanted !== initial || name.startsWith("net.ipv6.") || SET_BY_DAEMONS.test(name)) return found;
     return metBy(found, rank === "unusual" ? "plausible" : "ordinary", (hop) => appliesTo(name, hop));
   };
   if (usual.length > 0 && !usual.includes(value))

@@ -54,6 +54,7 @@ test.each<[string, string[], string, string[]]>([
     `c$ ${CURL} 10.2.0.9`,
     ["unusual: ip neigh del 10.2.0.9 dev eth1"],
   ],
+  ["a parameter that only a peer has set", ["s$ sysctl -w net.ipv4.tcp_sack=0"], `c$ ${CURL} 10.1.0.1`, []],
   [
     "parameters",
     [
