@@ -194,12 +194,17 @@ export class Observation {
     return { ...diagnosis, faults: first, depth: "probed" };
   }
 
-  /** Diagnoses a connection that belongs to no command. Returns null if it works, or if its reply may still arrive. */
-  connectionFault(isWanted: (connection: Connection) => boolean): Fault | null {
+  /**
+   * Diagnoses a connection that belongs to no command. Returns null if it works, or if its reply may still arrive.
+   * With `isLossFinal`, nothing has made up for a lost packet.
+   */
+  connectionFault(isWanted: (connection: Connection) => boolean, isLossFinal = false): Fault | null {
     const diagnoser = this.diagnoser();
     const observed = diagnoser.observed.find(({ connection }) => isWanted(connection));
-    if (observed === undefined || observed.keyPacket < 0 || observed.outcome === "lossy") return null;
-    const fault = diagnoser.faultOf(observed);
+    if (observed === undefined || observed.keyPacket < 0) return null;
+    const isLossy = observed.outcome === "lossy";
+    if (isLossy && !isLossFinal) return null;
+    const fault = diagnoser.faultOf(isLossy ? { ...observed, outcome: "stalled" } : observed);
     if (fault.code === "unknown" && observed.packets[observed.keyPacket].path.end === null) return null;
     return vetted(this.lab, [fault], { ...observed.connection.at, text: observed.connection.target })[0];
   }

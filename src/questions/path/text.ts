@@ -79,7 +79,7 @@ function transferText({ request, response, datagramBytes, lostAt, fragmentedBy }
   const fragments = fragmentedBy.length === 0 ? "" : `; fragmented by ${shortList(fragmentedBy)}`;
   if (datagramBytes !== undefined) {
     const sizes = `datagrams up to ${figure(datagramBytes.request)} bytes, replies up to ${figure(datagramBytes.response)}`;
-    return `${sizes}${lostAt === undefined ? fragments : `: ${originText(lostAt)}`}`;
+    return `${sizes}${lostAt === undefined ? fragments : `; the next size is lost at ${originText(lostAt)}`}`;
   }
   if (request === response) return `${request ? "pass" : "stall"} in both directions${fragments}`;
   return `${request ? "responses stall, requests pass" : "requests stall, responses pass"}${fragments}`;

@@ -4,6 +4,7 @@ import { MIB } from "../../engine/core/snmp.ts";
 import { routeCacheDump, routeFlushCache } from "../../engine/ctl/route.ts";
 import { SEC } from "../../engine/sim/sim.ts";
 import { type IpFamily, isIp6 } from "../../engine/wire/ip-address.ts";
+import type { Connection } from "../../lab/diagnosis/connections.ts";
 import type { Fault } from "../../lab/diagnosis/failure.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { faultOf, observe } from "./discovery.ts";
@@ -79,12 +80,34 @@ function stallFault(
   }
 }
 
+/** Diagnoses the loss of a datagram of `bytes`, where larger ones arrive. */
+function holeFault(
+  prober: Prober,
+  routes: readonly Route[],
+  sender: Side,
+  bytes: number,
+  patienceNs: number,
+): Fault {
+  const observation = observe(prober);
+  try {
+    return onEachRoute(prober, routes, (probes) => {
+      const [lost = probes[0]] = prober.deliver(probes, sender, bytes, patienceNs);
+      const isOwn = ({ at, sport }: Connection): boolean =>
+        at.machine === prober.from.kernel.name && sport === lost.client.sport;
+      const what = `A datagram of ${bytes} bytes is lost, although larger ones arrive`;
+      return observation.connectionFault(isOwn, true) ?? faultOf(prober, observation, lost, what);
+    })!;
+  } finally {
+    observation.stop();
+  }
+}
+
 /** A black hole loses whole datagrams but passes fragments, so the sizes around each MTU are tried in order. */
 function largestDatagram(
   prober: Prober,
   routes: readonly Route[],
   sender: Side,
-): { bytes: number; lostAt?: LimitOrigin } {
+): { bytes: number; lostAt?: LimitOrigin; fault?: Fault } {
   const { lab, target } = prober;
   const { headerBytes, maxBytes } = isIp6(target.addr) ? DATAGRAM6 : DATAGRAM4;
   const transmissionNs = (8 * maxBytes * SEC) / slowestRate(lab);
@@ -114,7 +137,12 @@ function largestDatagram(
       if (loss === null) passed = middle;
       else [failed, lostAt] = [middle, loss];
     }
-    return { bytes: passed, lostAt };
+    const isBlackHole = sizes.some((larger) => larger > size && lossOf(larger) === null);
+    return {
+      bytes: passed,
+      lostAt,
+      ...(isBlackHole && { fault: holeFault(prober, routes, sender, size, patienceNs) }),
+    };
   }
   return { bytes: passed };
 }
@@ -122,7 +150,7 @@ function largestDatagram(
 const fragmentsOf = (ns: NetNs): number =>
   ns.mib[MIB.IpFragCreates] + (ns.ipv6?.mibOf(ns)[MIB.IpFragCreates] ?? 0);
 
-/** Also returns the causes of stalled TCP transfers. */
+/** Also returns the causes of stalled TCP transfers, and of black holes for datagrams. */
 export function checkTransfers(
   prober: Prober,
   routes: readonly Route[],
@@ -154,6 +182,6 @@ export function checkTransfers(
     datagramBytes: { request: request.bytes, response: response.bytes },
     ...(lostAt && { lostAt }),
     fragmentedBy: fragmenting(),
-    faults: [],
+    faults: [request, response].flatMap(({ fault }) => fault ?? []),
   };
 }

@@ -113,6 +113,14 @@ test("each row has the worst backend of a least-connection scheduler", () => {
   });
 });
 
+test("datagrams that are lost, although larger ones arrive as fragments, are a fault", () => {
+  const commands = ["r2$ ip link set eth1 mtu 1400", "r2$ iptables -A OUTPUT -p icmp -j DROP"];
+  expect(check(chain(commands), UDP)).toMatchObject({
+    verdict: "false",
+    causes: [{ machine: "r2", message: expect.stringContaining("-p icmp -j DROP") }],
+  });
+});
+
 test("UDP has a largest datagram, two idle times, and a table that evicts", () => {
   const commands = [`r1$ ${MASQUERADE}`, "r1$ sysctl -qw net.netfilter.nf_conntrack_max=100"];
   expect(check(chain(commands, "nat: azure-nat"), UDP).path).toMatchObject({
