@@ -62,6 +62,36 @@ test.each<[string, Files, number, RegExp, RegExp]>([
     /has a fault/,
   ],
   [
+    "an Ingress whose requests meet a setting that is not modelled",
+    manifests(
+      {},
+      {},
+      {
+        apiVersion: "networking.k8s.io/v1",
+        kind: "Ingress",
+        metadata: { name: "web", annotations: { "nginx.ingress.kubernetes.io/rewrite-target": "/" } },
+        spec: {
+          rules: [
+            {
+              http: {
+                paths: [
+                  {
+                    path: "/api",
+                    pathType: "Prefix",
+                    backend: { service: { name: "web", port: { number: 80 } } },
+                  },
+                ],
+              },
+            },
+          ],
+        },
+      },
+    ),
+    2,
+    /declare no call.*rewrite-target|rewrite-target.*declare no call/,
+    /No problems found/,
+  ],
+  [
     "separate networks",
     stack({ environment: { DB_URL: url("db") } }, { networks: ["back"] }),
     1,

@@ -12,7 +12,7 @@ import { distinctSteps } from "../search/cause.ts";
 import { type Doubt, type Judgement, judge } from "../verdict.ts";
 import { withCalls } from "./check-calls.ts";
 import { checkConntrackRoom } from "./conntrack-room.ts";
-import { withDeclaredCalls } from "./declared-calls.ts";
+import { projectEvidence, withDeclaredCalls } from "./declared-calls.ts";
 import { checkDumpedState } from "./dumped-state.ts";
 import { combine, dutiesOf, type Evidence, merged, scopeIf, verdictOf } from "./duties.ts";
 import type { Duty, DutyResult } from "./duty-list.ts";
@@ -96,7 +96,7 @@ function checkMachines(lab: Lab, probed: readonly Finding[], idle: readonly Doub
       scope: "unused",
       warnings: [...limitWarnings(lab), ...lossyQueueWarnings(lab), ...gatewayMtuWarnings(lab)],
     },
-    { duty: "calls", scope: "unused" },
+    projectEvidence(lab),
     onlyNew("workloads", checkHostPorts(lab)),
     onlyNew("kernel", checkStaticNeighbours(lab)),
   ];
@@ -117,6 +117,11 @@ const unexplained = (duties: readonly DutyResult[]): Doubt[] =>
   duties
     .filter(({ state }) => state === "not-examined")
     .map(({ what }) => skipped(`no probe has shown that ${what}`, "test that with real requests"));
+
+const isNotIn =
+  (known: readonly Doubt[]) =>
+  ({ what }: Doubt): boolean =>
+    !known.some((one) => one.what === what);
 
 /** Checks the nodes of the lab's clusters. Advances virtual time by several seconds. */
 export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabCheck {
@@ -164,7 +169,7 @@ export function checkLab(lab: Lab, family?: IpFamily, focus: Focus = null): LabC
   const isProven = state.findings.length + unfit.length > 0 || opaque.length === 0;
   const cleared = results.map((result) => merged([result.cleared ?? {}, shared.cleared]));
   const duties = dutiesOf(cleared, isProven ? findings : []);
-  const own = [...results, shared].flatMap(({ doubts }) => doubts).filter((one) => !unmodelled.includes(one));
+  const own = [...results, shared].flatMap(({ doubts }) => doubts).filter(isNotIn(unmodelled));
   // A task that does not run explains the doubts about its ports, so it comes first.
   const reasons = [...unmodelled, ...idle, ...own];
   const verdict = verdictOf(duties);

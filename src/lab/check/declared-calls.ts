@@ -20,9 +20,13 @@ import type { Applications, FailedStart, Orchestrator, RunningContainer } from "
 import { placeOf } from "../reach/traced-rules.ts";
 import type { Doubt } from "../verdict.ts";
 import { type Call, type Excuse, portText, type Workload, withServer } from "./calls.ts";
+import type { Evidence } from "./duties.ts";
 import { combine, merged } from "./duties.ts";
 import { type CheckResult, type Finding, skipped } from "./finding.ts";
 import { listenersFor } from "./servers.ts";
+
+const NO_CALLS =
+  "the project's files declare no call between its services, so none was tested; source code was not read";
 
 const LOOKUP_TIMEOUT_NS = 120 * SEC;
 /** The most replicas of a workload that make its calls. Each is on another node. */
@@ -310,4 +314,15 @@ export function withDeclaredCalls(
   return declared?.isNeeded && result.workload
     ? { ...result, workload: declared.join(result.workload) }
     : result;
+}
+
+/**
+ * In the lab of a project, the file's requests are the calls from outside. Exchanges carry no HTTP, so only those requests
+ * meet the settings of a proxy that are not modelled.
+ */
+export function projectEvidence(lab: Lab): Evidence {
+  const { calls } = lab.spec;
+  const doubts = calls === undefined ? [] : lab.doubts("expected");
+  const warnings = calls?.length === 0 ? [NO_CALLS] : [];
+  return { duty: "calls", scope: doubts.length > 0 ? "part" : "unused", doubts, warnings };
 }
