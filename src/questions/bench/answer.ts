@@ -51,20 +51,21 @@ function placesOf(setUps: readonly Repeats[], criterion: Criterion): Repeats[][]
   return places;
 }
 
+const isUnsettled = (one: Repeats, { figure }: Criterion): boolean =>
+  figure.kind === "Load" &&
+  (typicalRun(one).loaded?.unsettled?.percentile ?? Infinity) <= (figure.percentile ?? 0);
+
 function criterionText(setUps: readonly Repeats[], criterion: Criterion): string {
   const { name, figure } = criterion;
   const places = placesOf(setUps, criterion);
   const [[best]] = places;
   const bestText = quantityText(medianOf(best, criterion), figure);
-  const isUnsettled = (one: Repeats): boolean =>
-    figure.kind === "Load" &&
-    (typicalRun(one).loaded?.unsettled?.percentile ?? Infinity) <= (figure.percentile ?? 0);
   const texts = places.map((place, i) => {
     const value = medianOf(place[0], criterion);
     const remarks = [
       i > 0 && changeText(value, medianOf(best, criterion)),
       i > 0 && !differs(place[0].runs, best.runs, figure) && "but within the spread",
-      place.some(isUnsettled) && "not settled",
+      place.some((one) => isUnsettled(one, criterion)) && "not settled",
     ].filter(Boolean);
     const end = remarks.length === 0 ? "" : ` (${remarks.join(", ")})`;
     if (place.length === setUps.length)
@@ -96,7 +97,10 @@ function worstDeficit(
     const leader = ahead.find(({ runs }) => differs(setUp.runs, runs, criterion.figure));
     if (leader === undefined) return [];
     const ratio = medianOf(setUp, criterion) / medianOf(leader, criterion);
-    return { setUp, leader, criterion, factor: Math.max(ratio, 1 / ratio) };
+    const factor = Math.max(ratio, 1 / ratio);
+    // A longer load may reverse a small difference.
+    const isOpen = factor < LARGE_DEFICIT && [setUp, leader].some((one) => isUnsettled(one, criterion));
+    return isOpen ? [] : { setUp, leader, criterion, factor };
   });
   return deficits.sort((a, b) => b.factor - a.factor)[0];
 }
