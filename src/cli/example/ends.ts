@@ -46,7 +46,9 @@ const noServer = ({ lab, clients }: Scratch, kind?: string): string =>
 
 /** Reads what it can from a value of `--to`, such as `web`, `8080` or `http://web:8080/`. */
 function partialTarget(text: string): PartialTarget {
-  const protocol = /\/(tcp|udp)$/.exec(text)?.[1] as Protocol | undefined;
+  const protocol = (nearest(/\/(\w{3})$/.exec(text)?.[1] ?? "", ["tcp", "udp"]) ?? undefined) as
+    | Protocol
+    | undefined;
   const [authority] = text.replace(/^\w+:\/\//, "").split("/");
   if (/^[^[]*:.*:/.test(authority)) return { host: `[${authority}]`, protocol };
   const [, host, digits] = /^(.*?)(?:(?:^|:)(\d*))?$/s.exec(authority)!;

@@ -214,7 +214,10 @@ class K3sDeployment implements Deployment {
       ...this.restartStep(node),
     ]);
     const title = `On ${namesOf(nodes)}, fit flannel and its interface to the MTU ${pathMtu}, and restart k3s`;
-    const changes = [...(nodes.length === 0 ? [] : [restarting(title, nodes, restarts)]), ...this.newPods()];
+    const note = `Some NICs, and all veth devices, drop received frames above their MTU. Give the other machines on these nodes' links the MTU ${pathMtu} too.`;
+    const isLowered = nodes.some((node) => deviceOf(node).mtu > pathMtu);
+    const fitting = { ...restarting(title, nodes, restarts), ...(isLowered && { note }) };
+    const changes = [...(nodes.length === 0 ? [] : [fitting]), ...this.newPods()];
     // Nodes that closed ports had separated must first connect again.
     return changes.map((change, i) =>
       i === 0 ? { ...change, steps: [...this.awaitReady(this.nodes), ...change.steps] } : change,
