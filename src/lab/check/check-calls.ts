@@ -12,6 +12,7 @@ import { dumpedNetns } from "../dumped-netns.ts";
 import { POLITE_PAUSE_NS } from "../exchange/exchange.ts";
 import { isInternet } from "../exchange/internet.ts";
 import { type Loss, lossesOf, lossText } from "../exchange/loss.ts";
+import { silentServers } from "../exchange/silent-servers.ts";
 import { inTestbed, type Testbed } from "../exchange/testbed.ts";
 import { DumpEvidence } from "../import/evidence.ts";
 import { isUnresolved } from "../import/import-routes.ts";
@@ -343,6 +344,15 @@ function withProvenCauses(
   return [...joined, ...added];
 }
 
+/** The calls to a server that answers no ARP request run again, without the server's own. */
+function failingCalls(testbed: Testbed, calls: readonly Call[]): Call[] {
+  const failed = testbed.failing(calls);
+  const silent = silentServers(testbed.lab, calls);
+  const isHidden = (call: Call): boolean =>
+    !failed.includes(call) && !silent.includes(call.from) && call.servers.some((ns) => silent.includes(ns));
+  return silent.length === 0 ? failed : [...failed, ...testbed.failing(calls.filter(isHidden))];
+}
+
 /**
  * Adds the calls of a workload to the result of the invariants. `recheck` returns the invariants' findings in the lab as it
  * then is. `onTraffic` is called when the cluster's own traffic has ended, before any experiment. The lab does not change.
@@ -373,7 +383,7 @@ export function withCalls(
     // A second snapshot of a large cluster costs more than its calls, and a healthy one needs none.
     if (isLarge(lab) && result.findings.length === 0 && testbed.branches.length === 1) {
       const calls = list();
-      const isHealthy = testbed.failing(calls).length === 0;
+      const isHealthy = testbed.failing(calls).length === 0 && silentServers(lab, calls).length === 0;
       onTraffic();
       if (isHealthy) return joined([], cleared(calls));
       testbed.clear();
@@ -386,7 +396,7 @@ export function withCalls(
       { ...workload, isComplete },
       result.findings,
       calls,
-      testbed.failing(calls),
+      failingCalls(testbed, calls),
     );
     onTraffic();
     inquiry.run();

@@ -84,6 +84,7 @@ export class Internet {
         routers.push(next.machine);
         ns = next.dev.ns;
       } else if (ns === host && link.some(({ machine }) => isRouter(lab, machine))) return null;
+      else if (this.isOfMachine(hop.gateway)) return null;
       else this.attach(own, hop.gateway, false);
     }
     return null;
@@ -99,6 +100,13 @@ export class Internet {
     const key = `${segment.name} ${addr}`;
     if (!this.standIns.has(key)) this.standIns.set(key, this.create(segment, { addr, prefixLen }, dev.mtu));
     return this.standIns.get(key)!;
+  }
+
+  /** The lab file gives this int32 address to a machine, which has lost it. A stand-in would hide that. */
+  private isOfMachine(address: number): boolean {
+    return this.lab.spec.machines.some(
+      ({ nics, forward, imported }) => forward && !imported && nics.some((nic) => nic.address === address),
+    );
   }
 
   private isInvented(machine: string): boolean {

@@ -112,7 +112,12 @@ export function checkControlPlane(lab: Lab, cluster: Cluster): Finding[] {
       roots.get(node) ??
       fault("overlay-state", node.name, `${node.name} gets no updates from the API server`);
     const advice = "Once the path to the API server works, the node connects again within 90 s.";
-    findings.push({ where: node.name, problem, cause, ...(roots.has(node) ? {} : { advice }) });
+    findings.push({
+      where: node.name,
+      problem,
+      cause,
+      ...(roots.has(node) ? {} : { advice, isStaleState: true }),
+    });
   }
   return findings;
 }

@@ -9,7 +9,7 @@ import { writtenAfresh } from "../rules/missing.ts";
 import type { Edit, Site, WrittenRules } from "./edit.ts";
 import { absentLocalRoutes, attachments, netmasks } from "./links.ts";
 import { absentAddresses, absentRoutes, addresses, policyRules, presentRoutes } from "./routes.ts";
-import { absentRules, presentRules } from "./rules.ts";
+import { absentRules, presentRules, replacedRules } from "./rules.ts";
 import {
   bridgeEntries,
   bridgeNetfilter,
@@ -50,6 +50,7 @@ const LISTERS = [
   ipvsConntrack,
   bridgeNetfilter,
   absentRules,
+  replacedRules,
   absentSourceNat,
   hairpinPorts,
 ];

@@ -37,6 +37,8 @@ import {
 import { isBalancer } from "../inventory.ts";
 import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
 
+const PLAIN_TUNNELS = /^(gre|ipip)$/;
+
 export const familiesIn = ({ ipv6 }: NetNs): IpFamily[] => (ipv6 === null ? [4] : [4, 6]);
 const prefixOf = ({ dst, prefixLen }: FibAlias): string => formatIpPrefix(dst, prefixLen);
 const hasRoute = (ns: NetNs, prefix: string): boolean =>
@@ -94,9 +96,13 @@ function routeEdits(site: Site, route: FibAlias): Edit[] {
     matchingRoutes(ns, dst, table).some((one) => one !== route && one.prefixLen <= prefixLen);
   const plain = mtuRemoval(ns, route);
   const hasMtu = plain[0].line !== routeEdit(ns, "replace", route)[0].line;
+  const isOfOwnLink = attachmentsIn(ns).some(
+    (own) => own.dev !== dev && own.prefixLen < prefixLen && contains(own, dst),
+  );
   // Without its route into a tunnel, traffic may still arrive, but in cleartext.
-  const rank =
-    dev !== null && isTunnelDevice(dev) ? "ordinary" : isForwarded || hasMtu ? "plausible" : "unusual";
+  const isTunnelled =
+    dev !== null && isTunnelDevice(dev) && !(isOfOwnLink && PLAIN_TUNNELS.test(dev.ops.kind));
+  const rank = isTunnelled ? "ordinary" : isForwarded || hasMtu ? "plausible" : "unusual";
   // Another site's router is no way to the internet.
   const isUplink = prefixLen === 0 && via !== undefined && !isPrivate(gateway);
   const others =

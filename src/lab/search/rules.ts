@@ -3,6 +3,7 @@
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import { nftOf } from "../../engine/netfilter/nft/nft-table.ts";
 import { xtOf } from "../../engine/netfilter/x-tables.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { restoration, type Step } from "../diagnosis/remedy.ts";
 import { deletion, newPolicy, placement } from "../diagnosis/rule-edits.ts";
 import { isRouter } from "../diagnosis/underlay.ts";
@@ -98,6 +99,22 @@ export function presentRules({ lab, ns, peers, written }: Site): Edit[] {
     if (action === "chain") return isUsual ? [] : removalOf(rule, "ordinary");
     const isExemption = stage === "filter" && action === "RETURN";
     return removalOf(rule, isDefaultDeny(rule) || (isExemption && isUsual) ? "plausible" : "unusual");
+  });
+}
+
+/** Returns the chains of an orchestrator that lack one of its rules, and have another in its place. */
+export function replacedRules({ lab, ns, written }: Site): Edit[] {
+  const intended = new Set(written.flatMap((one) => everyRule(one.ns)).map(identityOf));
+  const foreign = everyRule(ns).filter((rule) => isManaged(lab, rule) && !intended.has(identityOf(rule)));
+  return written.flatMap(({ program, ns: model, applies }) => {
+    const missing = missingRules(ns, model, 4).filter(({ rule }) => applies?.(rule) ?? true);
+    return groupBy(missing, ({ rule }) => chainText(rule)).flatMap(([lost, ...more]) => {
+      const [rule, ...others] = foreign.filter((one) => chainText(one) === chainText(lost.rule));
+      if (rule === undefined || more.length + others.length > 0) return [];
+      const text = `has rule ${positionText(rule)}: ${specText(rule)}, where ${program} writes ${specText(lost.rule)}`;
+      const { steps } = restoration(placement(placementOf(lost)), deletion(rule));
+      return edit(ns, "firewall", "plausible", text, steps);
+    });
   });
 }
 

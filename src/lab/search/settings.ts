@@ -36,8 +36,8 @@ import { type Edit, edit, metBy, type Rank, type Site } from "./edit.ts";
 import { familiesIn } from "./routes.ts";
 import { everyRule } from "./rules.ts";
 
-/** Counters, aliases, and the values for interfaces that do not exist yet. */
-const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding/;
+/** Counters, aliases, a delay that stops nothing, and the values for interfaces that do not exist yet. */
+const NOT_SETTINGS = /_count$|^net\.nf_|\.conf\.default\.|\.all\.forwarding|mc_forwarding|proxy_delay/;
 export const isSetting = (name: string): boolean => name.startsWith("net.") && !NOT_SETTINGS.test(name);
 const FORWARDING = /^net\.ipv4\.(ip_forward|conf\..*\.forwarding)$/;
 /** The devices that a tunnel module creates when it loads. They stay down. */

@@ -69,6 +69,17 @@ test.each([
   ["swarm", `${TASK} ip addr flush dev eth1`, /eth1 .* has lost its address 10\.0\./],
   ["swarm", limitServers(119), /--u-threshold 119/],
   ["swarm", limitServers(120), null],
+  ["kubernetes", "iptables -t nat -R KUBE-MARK-MASQ 1 -j RETURN", /-j RETURN, where kube-proxy writes/],
+  [
+    "kubernetes",
+    "ip -n $(ip netns | tail -n 1 | cut -d' ' -f1) addr flush dev eth0",
+    /has no address, and no pod/,
+  ],
+  [
+    "kubernetes",
+    "ip netns exec $(ip netns | tail -n 1 | cut -d' ' -f1) sysctl -w net.ipv4.conf.all.arp_ignore=8",
+    /arp_ignore/,
+  ],
   ["kubernetes", "ip link set flannel.1 type vxlan ttl 1", /ttl 1 on the VXLAN device/],
   [
     "kubernetes",
@@ -80,4 +91,11 @@ test.each([
   expect([...new Set(findings.map(({ cause }) => cause))]).toMatchObject(
     message === null ? [] : [{ machine: "n2", message: expect.stringMatching(message) }],
   );
+});
+
+test("no stand-in takes the address that a router has lost", () => {
+  const { lab } = startCluster({ sites: 2, commands: ["router$ ip addr del 192.168.2.1/24 dev eth1"] });
+  expect([...new Set(checkLab(lab).findings.flatMap(({ cause }) => cause.proof ?? []))]).toEqual([
+    expect.stringMatching(/^router lacks the address 192.168.2.1\/24/),
+  ]);
 });

@@ -33,6 +33,8 @@ export class NodeState {
   readonly subnet: Pick<Attachment, "addr" | "prefixLen"> | undefined;
   /** The first address of each pod. */
   readonly pods: readonly Attachment[];
+  /** The namespaces of pods whose interface has no address. */
+  readonly bare: readonly NetNs[];
   /** Its own address on the network between the nodes, as an int32. A NAT may hide it behind `member.dataPath`. */
   readonly address: number;
   readonly frontends: readonly Frontend[];
@@ -53,6 +55,11 @@ export class NodeState {
     this.subnet = this.bridge ?? (vtep && { addr: vtep.addr, prefixLen: NODE_PREFIX_LEN });
     const namespaces = new Set(lab.orchestrators.containers(machine).map(({ ns }) => ns));
     this.pods = [...namespaces].flatMap((ns) => (ns && ns !== this.ns ? attachmentsIn(ns).slice(0, 1) : []));
+    this.bare = [...namespaces].flatMap((ns) =>
+      ns?.devices().some((dev) => dev.isUp && dev.ops.kind === "veth") && attachmentsIn(ns).length === 0
+        ? ns
+        : [],
+    );
     const fallback = this.dump === undefined ? member.address : (spec.nics[0]?.address ?? 0);
     this.address = (this.tunnel && vxlanOf(this.tunnel)!.cfg.local) || fallback;
     this.frontends = frontendsOf(this.ns);

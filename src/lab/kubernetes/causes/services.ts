@@ -125,13 +125,15 @@ export function endpointFault(
   { address, port }: Endpoint,
 ): Fault | null {
   const pod = cluster.podWith(address);
-  if (pod === undefined)
-    return cluster.nodeWith(address) === undefined || interfacesWith(cluster.lab, address).length > 0
-      ? null
-      : outdated(
-          node,
-          `${node.name} sends the ${serviceText(frontend)} to ${formatIp4(address)}, which no pod has`,
-        );
+  if (pod === undefined) {
+    const owner = cluster.nodeWith(address);
+    if (owner === undefined || interfacesWith(cluster.lab, address).length > 0) return null;
+    const text = formatIp4(address);
+    if (owner.bare.length !== 1)
+      return outdated(node, `${node.name} sends the ${serviceText(frontend)} to ${text}, which no pod has`);
+    const message = `${owner.bare[0].name} on ${owner.name} has no address, and no pod has the endpoint ${text}. Delete that pod, so that its workload creates a new one`;
+    return fault("no-neighbour", owner.name, message);
+  }
   const sockets = socketsOf(cluster, pod)?.filter(
     ({ protocol }) => protocol === protoName(frontend.protocol),
   );

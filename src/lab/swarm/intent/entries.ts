@@ -79,10 +79,10 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
       inArp && `ip neigh replace ${address} lladdr ${mac} dev ${tunnel.name} nud permanent`,
       inFdb && `bridge fdb replace ${mac} dev ${tunnel.name} dst ${vtep} self permanent`,
     ].filter((line) => line !== null);
-    return { endpoint, problem, steps: step("entry", ns, address, ...lines) };
+    return { endpoint, problem, mac, steps: step("entry", ns, address, ...lines) };
   });
   const stale = groupBy(wrong, ({ endpoint }) => endpoint.node.name).map((group): EntryFinding => {
-    const [{ endpoint, problem: first }, ...rest] = group;
+    const [{ endpoint, problem: first, mac }, ...rest] = group;
     const more =
       rest.length === 0 ? "" : `, and wrong entries for ${plural(rest.length, "more endpoint")} there`;
     const problem = `${first} for ${endpointText(endpoint)} in VNI ${overlay.vni}${more}`;
@@ -90,7 +90,12 @@ export function checkEntries(lab: Lab, overlay: Overlay, { node, ns, tunnel }: O
     return {
       where: node.name,
       problem,
-      cause: fault("overlay-state", node.name, `${node.name} has ${problem}`, remedies),
+      cause: fault(
+        "overlay-state",
+        node.name,
+        `${node.name} has ${problem}. Its MAC address is ${mac}`,
+        remedies,
+      ),
       link: { from: node.name, to: endpoint.node.name, state: "fails" },
       isStaleState: true,
       endpoints: group.map((one) => one.endpoint),
