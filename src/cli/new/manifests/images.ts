@@ -216,7 +216,7 @@ export function declareImages(app: Application): Record<string, ImageDecl> {
           app.doubt(
             "guessed",
             `${titleOf(service)} has the targetPort ${port}, on which ${titleOf(pod.owner)} is not known to listen`,
-            "correct the targetPort, or add the port under `images`",
+            "correct the targetPort and create the lab again, or add the port under `images`",
           );
       }
   for (const [{ owner }, all] of pods) {
