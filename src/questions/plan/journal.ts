@@ -52,7 +52,7 @@ export class Journal {
 
   add(change: Change): Change {
     const steps = change.steps.map((one): PlanStep => {
-      if (isForConsole(one) || !isAwake(this.lab, one.machine)) return one;
+      if (one.isRepeated || isForConsole(one) || !isAwake(this.lab, one.machine)) return one;
       const number = (this.counts.get(one.machine) ?? 0) + 1;
       this.counts.set(one.machine, number);
       return { ...one, journal: { file: journalFile(this.directory), number } };

@@ -1,7 +1,7 @@
 /** Writes a plan as a POSIX script, which runs on the operator's computer and calls the machines with ssh. */
 
 import type { PlanStep } from "../../lab/check/deployment.ts";
-import { type Step, statementsOf } from "../../lab/diagnosis/remedy.ts";
+import { isKind, type Step, statementsOf } from "../../lab/diagnosis/remedy.ts";
 import { command } from "../../lab/diagnosis/shell-line.ts";
 import { wrap } from "../../util/wrap.ts";
 import { freeName } from "./lasting.ts";
@@ -25,6 +25,7 @@ const FUNCTIONS = String.raw`say() { printf '%s\n' "$@"; }
 
 stop() {
   say "" "$1" "The plan has stopped. Another run skips what is finished." >&2
+  [ -z "$outage" ] || say "Services may stay down until the plan is complete." >&2
   exit 1
 }
 
@@ -151,6 +152,7 @@ class Writer {
         ...paragraph(`[${number}/${count}] ${title}.`, "  "),
         ...(note === undefined ? [] : paragraph(`  ${note}`, "  ")),
       ]),
+      ...(steps.some((one) => isKind(one, "workload", "daemon")) ? ["outage=possible"] : []),
       ...(manual.length === 0 ? [] : [`is_finished ${record} || ${saying(manualLines(manual))}`]),
       ...steps.filter((one) => !isManual(one)).flatMap((one) => this.step(one)),
       ...(handover === undefined ? [] : handoverLines(handover, record)),
@@ -202,7 +204,7 @@ export function scriptText(script: Script): string {
       ...HEADER.flatMap((text) => [...commentOf(text), "#"]),
       "# shellcheck disable=SC2016 # the machines expand their commands themselves",
     ],
-    ["set -u"],
+    ["set -u", "outage="],
     [
       "# Prints the destination of ssh for a machine. Change it here, as in user@host.",
       "host_of() {",

@@ -6,6 +6,7 @@ import type { Change, Deployment, Layout } from "../../../src/lab/check/deployme
 import { waitUntil } from "../../../src/lab/diagnosis/remedy.ts";
 import { loadLabFile } from "../../../src/lab/file/run.ts";
 import { recreateOverlay } from "../../../src/lab/swarm/recreate-overlay.ts";
+import { Journal } from "../../../src/questions/plan/journal.ts";
 import { presentLayout } from "../../../src/questions/plan/layouts.ts";
 import { disruptionText } from "../../../src/questions/plan/table.ts";
 import { Trial } from "../../../src/questions/repair/trial.ts";
@@ -155,6 +156,25 @@ ${create("agent", "--mode global --mount 'src=a-{{.Node.ID}},dst=/d' whoami")}`)
     ]);
     expect(lossesAfter(trial, () => [backup, ...move])).toEqual(backup.loses);
     expect(sh(trial, "tar -xOf /var/backups/volumes/anon-d.*/volume.tar d/file", "n2")).toBe("mine\n");
+  });
+
+  test("is saved again by a further run, as long as the same task runs", () => {
+    const trial = swarm(create("anon", "--constraint node.hostname==n2 --mount dst=/d busybox sleep 9999"));
+    const deployment = trial.deployment()!;
+    const [backup] = deployment.safeguards!(deployment.move(onNew(deployment), () => true));
+    const { steps } = new Journal(trial.lab, "/run/journal").add(backup);
+    const unrecorded = steps.filter(({ journal }) => journal === undefined);
+    const saved = () =>
+      sh(
+        trial,
+        "for f in /var/backups/volumes/*/volume.tar; do tar -tf $f; done | grep -c late || true",
+        "n2",
+      );
+    expect(trial.apply(backup.steps)).toBeNull();
+    sh(trial, "docker exec $(docker ps -q -f name=anon) touch /d/late", "n2");
+    expect([saved(), trial.apply(unrecorded), saved()]).toEqual(["0\n", null, "1\n"]);
+    sh(trial, "docker service scale anon=0; sleep 15");
+    expect([trial.apply(unrecorded), saved()]).toEqual([null, "1\n"]);
   });
 
   test("cannot be saved once the task is gone, and the step then fails", () => {

@@ -5,7 +5,7 @@ import { dockerdOf } from "../../../swarm/dockerd/dockerd.ts";
 import { TemplateError } from "../../../swarm/go-template/errors.ts";
 import { fitsConstraints } from "../../../swarm/manager/scheduler/constraint.ts";
 import { expandContainer, templateContext } from "../../../swarm/manager/task-template.ts";
-import type { Change, Member } from "../../check/deployment.ts";
+import type { Change, Member, PlanStep } from "../../check/deployment.ts";
 import { isKind, step } from "../../diagnosis/remedy.ts";
 import { allOf, command, concatenated } from "../../diagnosis/shell-line.ts";
 import type { Lab } from "../../lab.ts";
@@ -104,21 +104,25 @@ const containersOf = ({ spec }: ServiceObject): string[] => [
 
 /**
  * Each copy gets a new directory, so that none is overwritten. Only an archive keeps the owners of the files.
- * On the only node that can have the task, it must find one.
+ * On the only node that can have the task, it must find one. A plan that has stopped may go on days later, so each
+ * further run first copies the same containers again, as long as they still run.
  */
-function copyLine(service: ServiceObject, target: string, isOnlyHost: boolean): string {
+function copySteps(machine: string, service: ServiceObject, target: string, isOnlyHost: boolean): PlanStep[] {
   const each = { shell: "$c" };
-  const pattern = concatenated(
-    `${BACKUPS}/${service.spec.name}${target.replaceAll("/", "-")}.`,
-    each,
-    ".XXXXXX",
-  );
+  const prefix = `${BACKUPS}/${service.spec.name}${target.replaceAll("/", "-")}.`;
   const copy = allOf(
-    `copy=$(${command("mktemp", "-d", pattern)})`,
+    `copy=$(${command("mktemp", "-d", concatenated(prefix, each, ".XXXXXX"))})`,
     `${command("docker", "cp", concatenated(each, `:${target}`), "-")} > "$copy/volume.tar"`,
+    'echo "Saved $copy/volume.tar" >&2',
   );
-  const list = command("docker", "ps", "-q", ...containersOf(service));
-  return `(mkdir -p ${BACKUPS} && ids=$(${list}) && ${isOnlyHost ? '[ -n "$ids" ] && ' : ""}for c in $ids; do ${copy} || exit 1; done)`;
+  const list = `ids=$(${command("docker", "ps", "-q", ...containersOf(service))})`;
+  const hasCopy = `${command("ls", "-d", concatenated(prefix, each))}.* >/dev/null 2>&1`;
+  const again = `(${list}; for c in $ids; do ${hasCopy} || continue; ${copy} || exit 1; done)`;
+  const first = `(mkdir -p ${BACKUPS} && ${list} && ${isOnlyHost ? '[ -n "$ids" ] && ' : ""}for c in $ids; do ${copy} || exit 1; done)`;
+  return [
+    ...step("file", machine, BACKUPS, again).map((one): PlanStep => ({ ...one, isRepeated: true })),
+    ...step("file", machine, BACKUPS, first),
+  ];
 }
 
 /** Returns the change that lists the tasks of a service which no constraint can hold on their nodes. */
@@ -179,9 +183,7 @@ export function safeguards(
       : one.endsWith === "task" && (isReplaced(one) || hasFailed(one.service)),
   );
   const copies = lost.flatMap((one) =>
-    hostsOf(one).flatMap((name) =>
-      step("file", name, BACKUPS, copyLine(one.service, one.target, hostsOf(one).length === 1)),
-    ),
+    hostsOf(one).flatMap((name) => copySteps(name, one.service, one.target, hostsOf(one).length === 1)),
   );
   const backup: Change = {
     title: `Copy the data of ${shortList([...new Set(lost.map(({ service }) => service.spec.name))])} to ${BACKUPS}`,
