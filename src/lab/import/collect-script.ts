@@ -23,7 +23,8 @@ export const collectScript = (parts: readonly CollectPart[], withProbes = false)
 # attached BPF programs, sockets, sysctls, the names of containers and pods, the fill of kernel tables,
 # drop counters, the kernel's messages about them, the backends of UDP flows, the state of the IPVS and VXLAN modules,
 # the drivers and offloads of NICs, and the addresses and states of the cluster's nodes.
-# It changes nothing, and copies no connections, secret keys, tokens or environment variables.${withProbes ? PROBE_NOTICE : ""}
+# It changes no setting, but tools such as nft and ss may load their kernel modules.
+# It copies no connections, secret keys, tokens or environment variables.${withProbes ? PROBE_NOTICE : ""}
 #   sudo sh collect.sh > node1.dump
 set -u
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/bin"

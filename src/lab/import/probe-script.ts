@@ -99,7 +99,8 @@ listen() {
   for seconds in 4 18; do
     heard="$heard $(inside timeout $seconds tcpdump -p -l -nn -q -t -c 5000 -i any udp port "$port")"
     silent=
-    for to; do case $heard in *" $to.$port > "*) ;; *) silent="$silent $to " ;; esac; done
+    # A gateway may have changed the source port.
+    for to; do printf '%s\\n' "$heard" | grep -qE " $to[.][0-9]+ > " || silent="$silent $to "; done
     [ -n "$silent" ] || break
   done
   for to; do

@@ -65,6 +65,17 @@ test("a node that cuts its own flows is not reported as a fault outside the dump
   expect(causes).toEqual([expect.stringMatching(/^firewall: .*n2.*connbytes/)]);
 });
 
+test("a router that changes only the source ports of gossip is no fault", () => {
+  const rule = "udp dport 7946 udp sport set 40000";
+  const live = cluster(
+    `router$ nft 'add table ip t; add chain ip t c { type filter hook forward priority 0; }; add rule ip t c ${rule}'`,
+  );
+  expect(probeNodes(live).flatMap(({ text }) => text.match(/(?<=^probe gossip .* )udp.*/gm))).toEqual([
+    "udp 7946 1 1",
+    "udp 7946 1 1",
+  ]);
+});
+
 test("missing tools leave their probes untested", () => {
   const script = PROBE_SCRIPT.replace(/ (ping -n|tcpdump -p)/g, " no-$1");
   expect(checkDumps(probeNodes(cluster("n1$ true"), script))).toMatchObject({
