@@ -6,7 +6,6 @@ import { judgeReported, RECORDED, REPORTED } from "./hit-rate.ts";
 /** `explain` names only the symptom in these labs, as a suspected cause. */
 const MISSES = [
   "a port redirect misses local connections",
-  "a bridge port keeps the host's address",
   "a router has cached a real server's MAC address for the virtual one",
   "a service publishes the swarm's gossip port",
   "two stacks share a service name on one network",
