@@ -13,6 +13,7 @@ import * as pcap from "../../src/pcap.ts";
 
 const { createLab } = main;
 const { readCapture } = pcap;
+const { commands } = buildProgram();
 
 const read = (path: string): Buffer => readFileSync(new URL(path, import.meta.url));
 
@@ -116,7 +117,7 @@ machines:
   });
 
   test.each(Object.entries<string>(names.options))("%s keeps all its options", (name, options) => {
-    const command = buildProgram().commands.find((one) => one.name() === name)!;
+    const command = commands.find((one) => one.name() === name)!;
     expect(command.options.map(({ long }) => long)).toEqual(
       expect.arrayContaining(options.match(/\S+/g) ?? []),
     );
