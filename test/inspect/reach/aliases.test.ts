@@ -1,15 +1,15 @@
 /** The addresses that only NAT rules have. */
 import { expect, test } from "vitest";
-import { parseIpNumber } from "../../../src/engine/wire/ip-number.ts";
+
 import { aliasesIn } from "../../../src/inspect/reach/aliases.ts";
 import { diffReach } from "../../../src/inspect/reach/diff.ts";
 import { reach } from "../../../src/inspect/reach/reach.ts";
 import { addressList } from "../../../src/inspect/reach/wording.ts";
-import { addressTexts } from "../../../src/lab/rules/ranges.ts";
+import { addressTexts, rangesOf, spansOf } from "../../../src/lab/rules/ranges.ts";
 import { changed, hostOf, paused, ROUTED, startLab } from "../../check/labs.ts";
 
 const { lab } = paused(startLab(ROUTED));
-const KNOWN = ["10.2.0.10", "10.2.1.20", "10.3.0.30", "fd00::7"].map((text) => parseIpNumber(text)!);
+const KNOWN = rangesOf(spansOf("10.2.0.10", "10.2.1.20", "10.3.0.30", "fd00::7"));
 const nat = (rule: string) => `iptables -t nat -A PREROUTING ${rule}`;
 const nft = (rule: string) =>
   `nft 'table ip t { chain c { type nat hook prerouting priority -100; ${rule}; }; }'`;
@@ -20,6 +20,8 @@ test.each([
   [nat("-j DNAT --to 10.2.0.10"), []],
   [nat("-d 192.0.2.0/24 -j DNAT --to 10.2.0.10"), ["192.0.2.0-192.0.2.255"]],
   [NETMAP, MAPPED],
+  [nat("-d 192.0.2.0/28 -j NETMAP --to 10.2.0.0/28"), ["192.0.2.0-192.0.2.15"]],
+  [`${NETMAP}; ${nat("-d 192.0.2.1 -j DNAT --to 10.3.0.30")}`, [...MAPPED, "192.0.2.1"]],
   [`${NETMAP}; ${nat("-d 192.0.2.0/24 -j DNAT --to 10.2.0.10")}`, [...MAPPED, "192.0.2.0-192.0.2.255"]],
   [`${NETMAP}; ${nat("-d 172.16.0.0 -j DNAT --to 10.2.0.10")}`, ["172.16.0.0", ...MAPPED]],
   [nat("-d 192.0.2.0/24 -j NETMAP --to 172.16.0.0/24"), ["192.0.2.10", "192.0.2.20", "192.0.2.30"]],
@@ -37,9 +39,22 @@ test.each([
   [nft("ip daddr 192.0.2.0/24 dnat to 10.2.0.10"), ["192.0.2.0-192.0.2.255"]],
   [nft("ip daddr 172.16.0.0/16 dnat prefix to 10.2.0.0/16"), MAPPED],
 ])("%s serves %j", (line, expected) => {
-  expect(changed(lab, `r1$ ${line}`, () => addressTexts(aliasesIn(hostOf(lab, "r1"), KNOWN)))).toEqual(
+  expect(changed(lab, `r1$ ${line}`, () => addressTexts(aliasesIn(hostOf(lab, "r1"), KNOWN, [])))).toEqual(
     expected,
   );
+});
+
+const SMALL_MAP = nft("dnat ip prefix to ip daddr map { 172.16.0.0/24 : 10.2.0.0/24 }");
+
+test.each([
+  [NETMAP, ["10.2.5.0/25", "10.9.0.1"], [...MAPPED, "172.16.5.0-172.16.5.127"]],
+  [SMALL_MAP, ["10.2.4.254/31", "10.2.5.0/27"], ["172.16.0.0-172.16.0.31", "172.16.0.254-172.16.0.255"]],
+  [SMALL_MAP, ["10.2.4.0/24", "10.2.5.0"], ["172.16.0.0-172.16.0.255"]],
+])("%s leads to the aliases %j from %j", (line, further, expected) => {
+  const aliases = rangesOf(spansOf(...further));
+  expect(
+    changed(lab, `r1$ ${line}`, () => addressTexts(aliasesIn(hostOf(lab, "r1"), KNOWN, aliases))),
+  ).toEqual(expected);
 });
 
 test("reach and diff find a port that is open only at such an address", () => {
@@ -53,6 +68,30 @@ test("reach and diff find a port that is open only at such an address", () => {
   expect(changes.filter(({ change }) => change === "opened")).toMatchObject([
     { destinations: ["172.16.0.10"], ports: ["22"] },
   ]);
+});
+
+test.each([
+  ["-d 192.168.0.50 -j DNAT --to 10.2.0.10", "172.16.0.50"],
+  ["-d 192.168.0.128/25 -j NETMAP --to 10.2.0.0/25", "172.16.0.138"],
+])("reach follows NETMAP to a second router's rule %s", (rule, address) => {
+  const { lab } = startLab(
+    `segments: { west: { subnet: 10.1.0.0/24 }, link: { subnet: 192.168.0.0/30 }, east: { subnet: 10.2.0.0/24 } }
+machines:
+  app: { west: 10.1.0.10 }
+  r1: { west: 10.1.0.1, link: 192.168.0.1, forward: true }
+  r2: { link: 192.168.0.2, east: 10.2.0.1, forward: true }
+  db: { east: 10.2.0.10 }`,
+    "db$ whoami --port 22 &",
+    "r1$ ip route add 192.168.0.0/24 via 192.168.0.2",
+    "r1$ iptables -t raw -A PREROUTING -s 10.1.0.10 ! -d 172.16.0.0/24 -j DROP",
+    `r1$ ${nat("-d 172.16.0.0/24 -j NETMAP --to 192.168.0.0/24")}`,
+    `r2$ ${nat(rule)}`,
+    "lab$ wait 1s",
+  );
+  const verdicts = [address, undefined].map(
+    (to) => reach(lab, { from: "app", to, onlyOpen: "80/tcp" }).verdict,
+  );
+  expect(verdicts).toEqual(["false", "false"]);
 });
 
 test.each([
