@@ -2,9 +2,12 @@
 
 import { expect, test } from "vitest";
 import { buildProgram } from "../../src/cli/commands/index.ts";
+import { processTerminal } from "../../src/cli/io/terminal.ts";
 import { shellWords } from "../../src/userland/docker/opts/shell-words.ts";
 
-const program = buildProgram();
+// Each terminal adds listeners to standard output, so all programs share one.
+const context = { terminal: processTerminal(), status: 0, seed: null };
+const program = buildProgram(context);
 
 test.each(
   [program, ...program.commands].map((command) => [command.name(), command] as const),
@@ -38,7 +41,7 @@ test("every command that runs a lab file has --seed and --set", () => {
 test.each(
   program.commands.map((command) => command.name()),
 )("the help of %s has an example that it accepts", async (name) => {
-  const own = buildProgram();
+  const own = buildProgram(context);
   const command = own.commands.find((one) => one.name() === name)!;
   let help = "";
   let isAccepted = false;
