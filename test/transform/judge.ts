@@ -1,8 +1,10 @@
 /** Asks the same question about a broken lab and about its transformations, and names what differs. */
 
-import { labFileOfDumps } from "../../src/lab/file/dumps.ts";
+import { labFileOfDumps, loadDumps } from "../../src/lab/file/dumps.ts";
 import { loadLabFile } from "../../src/lab/file/run.ts";
 import { createLab, type LabHandle } from "../../src/library/create-lab.ts";
+import { withSurroundings } from "../../src/questions/dump-request.ts";
+import { explainRequest } from "../../src/questions/explain/explain.ts";
 import { Trial } from "../../src/questions/repair/trial.ts";
 import { ScenarioError } from "../../src/util/errors.ts";
 import { Prng } from "../../src/util/prng.ts";
@@ -24,12 +26,12 @@ export interface Essence {
 /** Returns null if a transformation changes nothing in a lab, or changes which of its requests work. */
 type Asker = (transformation: string) => Essence | null;
 
-export const FOR_MISTAKES = [...Object.keys(REWRITES), "namespaces", "library", "dumps"];
+export const FOR_MISTAKES = [...Object.keys(REWRITES), "namespaces", "library", "dumps", "outside"];
 export const FOR_FAULTS = [...Object.keys(REWRITES), "grow", "library", "dumps"];
 
 export function differenceOf(plain: Essence, other: Essence, transformation: string): string {
   if (other.verdict === "true" && plain.verdict !== "true") return "wrong pass";
-  if (transformation === "dumps" && other.verdict === "undecided") return "same";
+  if (["dumps", "outside"].includes(transformation) && other.verdict === "undecided") return "same";
   const keys = ["verdict", "cause", "effects"] as const;
   return keys.find((key) => other[key] !== undefined && other[key] !== plain[key]) ?? "same";
 }
@@ -51,20 +53,43 @@ function byCalls(lines: readonly string[]): LabHandle {
   return lab;
 }
 
-function fromDumps(lines: readonly string[]): LabHandle {
+function dumpsWithout(lines: readonly string[], machine?: string) {
   const { run } = new Trial(loadLabFile("lab.md", lines.join("\n")));
   run.live.shell("lab", "wait 1s");
-  const dumps = dumpsOf(run.live, ...run.live.lab.machines.keys());
+  return dumpsOf(run.live, ...[...run.live.lab.machines.keys()].filter((name) => name !== machine));
+}
+
+function fromDumps(lines: readonly string[]): LabHandle {
+  const dumps = dumpsWithout(lines);
   return createLab({
     source: labFileOfDumps(dumps),
     files: Object.fromEntries(dumps.map(({ name, text }) => [name, text])),
   });
 }
 
+/** Leaves the client out of the dumps. That loses nothing if it has one address and no commands. */
+function fromOutside(
+  lines: readonly string[],
+  { machine, command }: FailingMutant["request"],
+): Essence | null {
+  const [source, ...more] = Object.values(topologyOf(lines).machines[machine]);
+  if (
+    more.length > 0 ||
+    !/^[\d.]+$/.test(`${source}`) ||
+    lines.some((line) => line.startsWith(`${machine}$`))
+  )
+    return null;
+  const loaded = withSurroundings(loadDumps(dumpsWithout(lines, machine), null, true), "outside", command, {
+    source: `${source}`,
+  });
+  return { verdict: explainRequest(loaded, { machine: "outside", command }).verdict };
+}
+
 /** The cause is a line, and the effects are the requests of the set-up that work after the fix. */
 export const aboutMistake =
   ({ setUp, lines: plain, request }: FailingMutant, seed: number): Asker =>
   (transformation) => {
+    if (transformation === "outside") return fromOutside(plain, request);
     const lines = rewritten(plain, transformation, seed);
     if (lines === null) return null;
     const placeOf = (name: string) => (transformation === "namespaces" ? [HOST, name] : [name, "host"]);

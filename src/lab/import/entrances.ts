@@ -12,13 +12,15 @@ import type { Kernel } from "../../engine/core/kernel.ts";
 import type { NetDevice } from "../../engine/core/net-device.ts";
 import type { NetNs } from "../../engine/core/net-ns.ts";
 import type { VlanDev } from "../../engine/core/vlan.ts";
+import { addresses6Of, addressesOf } from "../../engine/ctl/address.ts";
 import { nicOf } from "../../engine/drivers/nic.ts";
 import { vethPeer } from "../../engine/drivers/veth.ts";
 import { vlanDevOf } from "../../engine/drivers/vlan-dev.ts";
 import type { FibAlias } from "../../engine/inet/fib.ts";
 import { inetOf } from "../../engine/inet/inet-net.ts";
-import { type IpFamily, ipNeedsZone } from "../../engine/wire/ip-address.ts";
-import { FAMILIES } from "../../engine/wire/ip-number.ts";
+import { type IpFamily, ipInPrefix, ipNeedsZone } from "../../engine/wire/ip-address.ts";
+import { FAMILIES, familyOfNumber, type IpNumber } from "../../engine/wire/ip-number.ts";
+import { has, routeRange } from "../rules/ranges.ts";
 import { familiesOf, routableAddresses } from "./families.ts";
 
 type Tag = Pick<VlanDev, "protocol" | "id">;
@@ -93,3 +95,39 @@ export const routesThrough = (dev: NetDevice, family: IpFamily = 4): FibAlias[] 
 
 /** A VPN client replaces the default route with two halves. IPv6 has all its public addresses in 2000::/3. */
 export const isDefault = ({ prefixLen, family }: FibAlias): boolean => prefixLen <= (family === 6 ? 3 : 1);
+
+/** Returns the most specific of the routes that cover an address. */
+const longestMatch = (routes: readonly FibAlias[], address: IpNumber): FibAlias | undefined =>
+  routes.filter((one) => has(routeRange(one), address)).sort((a, b) => b.prefixLen - a.prefixLen)[0];
+
+/** Returns the namespace that has the next hop of a route on one of the entrances `all`. */
+export function dumpedGateway({ gateway, dev: own }: FibAlias, all: readonly Entrance[]): NetNs | undefined {
+  // A link-local address is unique only on its link.
+  const isNear = (dev: NetDevice): boolean =>
+    !ipNeedsZone(gateway) ||
+    routableAddresses(dev, 6).some(({ local, prefixLen }) =>
+      routableAddresses(own!, 6).some((one) => ipInPrefix(one.local, local, prefixLen)),
+    );
+  return all.find(
+    ({ dev }) =>
+      [...addressesOf(dev), ...addresses6Of(dev)].some(({ local }) => local === gateway) && isNear(dev),
+  )?.dev.ns;
+}
+
+/**
+ * Returns the entrance of the dumped gateway that a client must pass before `dev`, because the route back leads to it.
+ * There is none for a client inside that gateway, such as a pod of a cluster's node.
+ */
+export function entranceBefore(
+  dev: NetDevice,
+  source: IpNumber,
+  all: readonly Entrance[],
+): Entrance | undefined {
+  const family = familyOfNumber(source);
+  const route = longestMatch(routesThrough(dev, family), source);
+  const gateway = route && dumpedGateway(route, all);
+  if (gateway === undefined) return undefined;
+  const own = all.filter((one) => one.dev.ns === gateway && carries(one.dev, family));
+  const back = longestMatch(nextHopsOf(gateway, family), source);
+  return own.find((one) => one.dev === back?.dev) ?? (isDefault(route!) ? own[0] : undefined);
+}

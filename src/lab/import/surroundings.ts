@@ -17,12 +17,13 @@ import {
   isIp6,
   parseIp,
 } from "../../engine/wire/ip-address.ts";
+import { ipNumber } from "../../engine/wire/ip-number.ts";
 import type { Machine } from "../../host/machine.ts";
 import { UsageError } from "../../util/errors.ts";
 import { suggestion } from "../../util/suggestion.ts";
 import type { NodeDump } from "./dump.ts";
 import { DumpedNetwork, type ImportedLab, isOnLink } from "./dumped-network.ts";
-import { type Entrance, isDefault, routesThrough } from "./entrances.ts";
+import { type Entrance, entranceBefore, isDefault, routesThrough } from "./entrances.ts";
 import { familiesOf, routableAddresses } from "./families.ts";
 import { deviceFacing } from "./outside.ts";
 import { succeeds } from "./problems.ts";
@@ -98,6 +99,13 @@ export function parsePublicAddress(
 
 const routesTo = (dev: NetDevice, address: number) =>
   routesThrough(dev, ipFamily(address)).filter(({ dst, prefixLen }) => ipInPrefix(address, dst, prefixLen));
+
+/** Follows the route back to a client through the dumped gateways, whose firewalls it must pass. */
+function outermost(entrance: Entrance, source: number, all: readonly Entrance[]): Entrance {
+  const others = all.filter(({ dev }) => dev.ns !== entrance.dev.ns);
+  const outer = entranceBefore(entrance.dev, ipNumber(source), others);
+  return outer === undefined ? entrance : outermost(outer, source, others);
+}
 
 class Builder {
   private readonly lab: ImportedLab;
@@ -216,15 +224,16 @@ class Builder {
       4 * Number(owners.some(({ ns }) => ns.kernel === dev.ns.kernel)) +
       2 * Number(owners.includes(dev)) +
       Number(routesTo(dev, source ?? target).length > 0);
-    const [entrance] = allowed
+    const [nearest] = allowed
       .filter(({ dev }) => routableAddresses(dev, family).length > 0)
       .sort((a, b) => rank(b) - rank(a));
-    if (entrance === undefined && allowed.length < this.entrances.length)
+    if (nearest === undefined && allowed.length < this.entrances.length)
       throw new UsageError(
         `--entrance: ${allowed[0].dev.name} has no IPv${family} address; choose another device`,
         2,
       );
-    if (entrance === undefined) return;
+    if (nearest === undefined) return;
+    const entrance = source === undefined ? nearest : outermost(nearest, source, this.entrances);
     if (source !== undefined) this.claim(source);
     const { hostNs } = this.outside;
     const dev = deviceFacing(this.lab, hostNs, entrance.inlets[0]);

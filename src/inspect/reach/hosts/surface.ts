@@ -9,11 +9,13 @@ import { inDevOf } from "../../../engine/ipv4/in-device.ts";
 import { ipv4Of } from "../../../engine/ipv4/ipv4-net.ts";
 import { in6DevOf } from "../../../engine/ipv6/inet6-device.ts";
 import { type IpFamily, ipNeedsZone } from "../../../engine/wire/ip-address.ts";
-import { familyOfNumber, type IpNumber, ipNumber, plus } from "../../../engine/wire/ip-number.ts";
+import { familyOfNumber, type IpNumber, plus } from "../../../engine/wire/ip-number.ts";
 import type { ClientAddresses } from "../../../lab/import/clients.ts";
 import {
   carries,
+  dumpedGateway,
   type Entrance,
+  entranceBefore,
   entrancesOf,
   isDefault,
   nextHopsOf,
@@ -269,7 +271,9 @@ export class Surface {
     return this.exposed.flatMap(({ entrances, uplinks, addresses, routed, family }): [Ranges, Ranges][] => {
       const own = to === null ? routed : subtract(ofFamilies(to, family), subtract(known, routed));
       const gateways = entrances.flatMap(({ routes }) =>
-        routes.flatMap((route) => this.gatewayOf(route) ?? []),
+        routes
+          .filter(isDefault)
+          .flatMap((route) => this.exposedIn(dumpedGateway(route, this.entrances()), family) ?? []),
       );
       return [
         [
@@ -316,12 +320,8 @@ export class Surface {
     });
   }
 
-  /** Returns the dumped host that a default route leads to. The nodes of a cluster route only their pods to each other. */
-  private gatewayOf({ gateway, prefixLen }: FibAlias): Exposed | undefined {
-    if (gateway === 0 || prefixLen > 0) return undefined;
-    return this.exposed.find(({ entrances }) =>
-      entrances.some(({ addresses }) => has(addresses, ipNumber(gateway))),
-    );
+  private exposedIn(ns: NetNs | undefined, family: IpFamily): Exposed | undefined {
+    return this.exposed.find((one) => one.ns === ns && one.family === family);
   }
 
   /** A client that a host reaches through a dumped gateway must pass that gateway too. */
@@ -332,10 +332,11 @@ export class Surface {
     passed: readonly Exposed[] = [],
   ): ServedEntrance {
     const entrance = owner.entranceFor(source, destination);
-    const [route] = entrance.routes
-      .filter((one) => has(routeRange(one), source))
-      .sort((a, b) => b.prefixLen - a.prefixLen);
-    const gateway = route === undefined || has(entrance.clients, source) ? undefined : this.gatewayOf(route);
+    if (has(entrance.clients, source)) return entrance;
+    const gateway = this.exposedIn(
+      entranceBefore(entrance.dev, source, this.entrances())?.dev.ns,
+      owner.family,
+    );
     return gateway === undefined || passed.includes(gateway)
       ? entrance
       : this.outermost(gateway, source, destination, [...passed, owner]);
