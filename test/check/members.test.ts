@@ -5,6 +5,7 @@ import { brotliDecompressSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { checkSandboxes } from "../../src/check/swarm/sandboxes.ts";
 import { checkLab } from "../../src/check/verdict/check-lab.ts";
+import { checkExposure } from "../../src/check/verdict/exposure.ts";
 import { reach } from "../../src/inspect/reach/reach.ts";
 import { addOutside, loadDumps } from "../../src/lab/file/dumps.ts";
 import { rootFindings } from "../../src/questions/plan/reasons.ts";
@@ -98,4 +99,5 @@ test.each([
   const text = bridged.text.replace("@section nft\n", `@section ${section}\n${listing}\n$&`);
   const { lab } = new Trial(addOutside(loadDumps([{ ...bridged, text }], null)));
   expect(reach(lab, { from: "outside", open: "80/tcp" }).verdict).toBe(verdict);
+  expect(checkExposure(lab, {}).verdict).toBe(verdict);
 });

@@ -53,7 +53,8 @@ export function checkExposure(
   const { findings, warnings, isProven, ...hosts } = checkHosts(lab, familyOf(query));
   const { verdict, doubts } = judge(
     findings.length > 0 && isProven,
-    [asserted, hosts].flatMap((one) => one.doubts),
+    // A filter that the import has skipped may close a listed port.
+    [...asserted.doubts, ...hosts.doubts, ...(listed.length > 0 ? lab.doubts("delivered", NO_TRAFFIC) : [])],
   );
   return {
     ...listing,
