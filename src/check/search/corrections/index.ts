@@ -5,10 +5,10 @@ import { isSameObject, objectId, ruleObject } from "../../../inspect/failure/obj
 import { stepsKey } from "../../../inspect/fix/remedy.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { tests } from "../../../lab/rules/conditions.ts";
-import { baseChainsBeside, isBeside, type RuleView } from "../../../lab/rules/view.ts";
+import { baseChainsBeside, type RuleView } from "../../../lab/rules/view.ts";
 import { distinct } from "../../../util/group-by.ts";
 import type { Edit } from "../edit.ts";
-import { isDefaultDeny, isDrop, isInterception, isManaged } from "../rules.ts";
+import { isDefaultDeny, isInterception, isManaged } from "../rules.ts";
 import { Configuration } from "./configuration.ts";
 import { confusions } from "./confusions.ts";
 import type { Scene } from "./correction.ts";
@@ -42,15 +42,8 @@ const withDoubt = (found: Fault, doubt: string): Fault => ({
   doubt: found.doubt === undefined ? doubt : `${found.doubt}; ${doubt}`,
 });
 
-/** A firewall's default is seldom the mistake. This doubts such a cause if the operator has written exceptions to it, and also a ban. */
+/** A cure proves where a firewall drops a request, but not that its author wants that request. So this doubts such a cause. */
 export function withClosestRule(lab: Lab, found: Fault): Fault {
-  const ban = banOf(lab, found);
-  if (
-    ban?.conditions.some(({ field }) => field === "src" || field === "set") &&
-    !isManaged(lab, ban) &&
-    !found.trails?.some(({ isCarrier }) => isCarrier)
-  )
-    return withDoubt(found, "the rule lists this address, so the block may be intended");
   const scene = found.drop === undefined ? null : sceneOf(lab, found);
   // Neighbour discovery is dropped on a machine that no packet of the connection has reached.
   const policies =
@@ -59,21 +52,20 @@ export function withClosestRule(lab: Lab, found: Fault): Fault {
   const drop = [...(scene?.packets.flatMap((one) => one.drop ?? []) ?? []), ...policies].find((one) =>
     isSameObject(ruleObject(one), found.object),
   );
-  if (scene === null || drop === undefined || !isDefaultDeny(drop)) return found;
-  const hasExceptions = scene.config
-    .in(drop.ns)
-    .some(
-      ({ rule }) =>
-        rule &&
-        isBeside(rule, drop) &&
-        (rule.chain === drop.chain ? !isDrop(rule) : rule.action === "ACCEPT"),
+  if (scene === null || drop === undefined || isManaged(lab, drop)) return found;
+  if (isDefaultDeny(drop))
+    return withDoubt(
+      found,
+      closestRules(scene)[0] ??
+        "the firewall drops all that it does not admit, so an earlier rule may be missing",
     );
-  const [
-    doubt = hasExceptions
-      ? "the firewall drops all that it does not admit, so an earlier rule may be missing"
-      : undefined,
-  ] = closestRules(scene);
-  return doubt === undefined ? found : withDoubt(found, doubt);
+  // A cluster states which traffic it needs, but not which clients it serves.
+  const isNeeded =
+    lab.orchestrators.nodes().length > 0 &&
+    (found.trails?.some(({ isCarrier }) => isCarrier) || !tests(drop, "src", "set"));
+  return isNeeded || !tests(drop, "src", "dst", "dport", "set", "in", "out", "mark")
+    ? found
+    : withDoubt(found, "the rule selects this request, so the block may be intended");
 }
 
 /** Returns the drop of a fault if a rule has singled the request out, and not the firewall's default. */

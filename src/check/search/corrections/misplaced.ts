@@ -58,6 +58,15 @@ const moved = (
     relocation(setting.rule!, place, isAfter),
   );
 
+/** A rule that hides `later` ones may lack a condition, unless the firewall needs it as its last. */
+function isComplete(config: Configuration, rule: RuleView, later: readonly Setting[]): boolean {
+  const deniesAnyway =
+    later.some((one) => isDrop(one.rule!)) ||
+    hasDropPolicy(rule) ||
+    callersOf(config, rule).some((one) => denies(config, one.rule!));
+  return (isDrop(rule) && !deniesAnyway) || (rule.action !== "DROP" && rule.conditions.length === 0);
+}
+
 /** An earlier rule of its chain has decided. That is a mistake if it always does, or if the later one is an exception to nothing. */
 function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): Edit[] {
   const rule = setting.rule!;
@@ -98,9 +107,7 @@ function shadowed(config: Configuration, setting: Setting, packet: SeenPacket): 
       isDefaultDeny(first.rule!) ||
       (tests(rule, "dport") && !tests(first.rule, "src", "set")));
   if (!isNarrower && !isException && !(isGeneral && !includes(setting, first))) return [];
-  // A rule with conditions may lack a further one, unless it is the chain's only drop.
-  const isComplete = isDrop(first.rule!) && !later.some((one) => isDrop(one.rule!)) && !hasDropPolicy(rule);
-  const isCertain = isException || (isNarrower && (isComplete || first.rule!.conditions.length === 0));
+  const isCertain = isException || (isNarrower && isComplete(config, first.rule!, later));
   const likelihood = isCertain
     ? USELESS
     : {

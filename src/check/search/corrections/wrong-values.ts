@@ -159,7 +159,10 @@ function server(doubted: Doubted): DeadEnd | null {
     config.within(field.value).length === 0 ||
     config.within(value).some(({ dev }) => valuesIn(config, dev.ns, "server").includes(field.value)) ||
     (isTypo(field.value, value) && config.agreeing(field, value).length > config.agreeing(field).length);
-  return found && { ...found, values: found.values.filter(isLikely) };
+  // A translation to the called address cures only this request, and sends all others there too.
+  return (
+    found && { ...found, values: found.values.filter((one) => one !== packet.before.dst && isLikely(one)) }
+  );
 }
 
 /** Returns the ports of a server that a forward may be meant for. Any other would publish a different service. */

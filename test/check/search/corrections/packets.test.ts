@@ -171,12 +171,10 @@ const MISSING = "the firewall drops all that it does not admit, so an earlier ru
 const OTHER = "-d 10.7.0.7 -j";
 
 test.each<[string[], string | undefined]>([
-  [[POLICY], undefined],
-  [[POLICY, rule(`-A FORWARD ${OTHER} ACCEPT`), rule(`-A FORWARD ${OTHER} DROP`)], MISSING],
-  [[POLICY, rule(`-A FORWARD ${OTHER} DROP`)], undefined],
-  [[POLICY, rule(`-A INPUT ${OTHER} ACCEPT`)], MISSING],
-  [[POLICY, rule(`-A INPUT ${OTHER} RETURN`)], undefined],
-  [[POLICY, rule(`-t mangle -A FORWARD ${OTHER} ACCEPT`)], undefined],
+  [[POLICY], MISSING],
+  [[rule(`-A FORWARD ${OTHER} ACCEPT`), rule("-A FORWARD -j DROP")], MISSING],
+  [[rule("-A FORWARD -j DROP")], undefined],
+  [[rule("-A FORWARD -d 10.2.0.10 -j DROP")], expect.stringContaining("may be intended")],
   [
     [rule(`-A FORWARD ${OTHER} ACCEPT`), rule("-A FORWARD -s 10.1.0.10 -j DROP")],
     expect.stringContaining("may be intended"),
