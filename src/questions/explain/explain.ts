@@ -82,8 +82,8 @@ function searchFix(
   const { loaded, lab } = goal.failing;
   const patch = search.fix?.moves.length ? goal.patcher.editFor(search.fix, search.baseline) : undefined;
   const describe = (one: Fault): Fault =>
-    patch?.isCause && one === search.fix!.moves[0].fault
-      ? { ...one, file: patch.edit.file, line: patch.edit.line }
+    patch?.cause && one === search.fix!.moves[0].fault
+      ? { ...one, file: patch.cause.file, line: patch.cause.line }
       : withSourceLine(loaded, lab, withClosestRule(lab, one));
   const bans = search.fix?.moves.some(({ fault }) => !fault.correction)
     ? []
@@ -91,7 +91,7 @@ function searchFix(
   const { causes, fix, rivals = [] } = conclude(goal.initial.faults, search.finish(), describe, bans);
   return {
     causes,
-    fix: fix && { ...fixOf(withUndumped(search, fix)), ...(patch && { edits: [patch.edit] }) },
+    fix: fix && { ...fixOf(withUndumped(search, fix)), ...(patch && { edits: patch.edits }) },
     tries: search.tries,
     ...(rivals.length > 0 && { rivals }),
   };

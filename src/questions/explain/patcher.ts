@@ -7,16 +7,18 @@ import { objectId } from "../../inspect/failure/object.ts";
 import { namespacesOf } from "../../inspect/sandbox/sandbox.ts";
 import type { FixCommand } from "../../inspect/types.ts";
 import type { LineEdit } from "../../lab/file/line-edit.ts";
+import type { Lab } from "../../lab/lab.ts";
 import { programsOf } from "../../lab/live/terminal.ts";
 import { namespaceOf } from "../../lab/network/underlay.ts";
 import { parseProgram } from "../../userland/shell/syntax/parser.ts";
 import { NotModelledError, ScenarioError, UsageError } from "../../util/errors.ts";
 import { indexBy } from "../../util/group-by.ts";
 import { unixText } from "../../util/plain-text.ts";
-import type { Baseline, Failing } from "../repair/baseline.ts";
-import type { Effects } from "../repair/goal.ts";
+import { type Baseline, type Failing, settledTrial } from "../repair/baseline.ts";
+import type { Effects, Move } from "../repair/goal.ts";
+import { lineChanges } from "../repair/line-changes.ts";
 import type { Tried } from "../repair/search.ts";
-import { candidateEdits, isListingOf, listedIn } from "../repair/source-line.ts";
+import { candidateEdits, isListingOf, listedIn, makersOfFault } from "../repair/source-line.ts";
 import { Trial } from "../repair/trial.ts";
 import { atomsOf } from "../repair/word-edits.ts";
 import { settle } from "../start.ts";
@@ -26,9 +28,9 @@ import type { Request } from "./types.ts";
 /** The most edits that get a run for one correction. */
 const MAX_EDITS = 10;
 
-/** An edit after which the request works. */
+/** Edits after which the request works. */
 interface Patch {
-  readonly edit: LineEdit;
+  readonly edits: readonly LineEdit[];
   readonly trial: Trial;
   readonly found: Attempt;
   /** The objects that it changes, each with its new listing unless it is gone. */
@@ -47,7 +49,7 @@ function isAsProposed({ correction }: Fault, listing: string): boolean {
 }
 
 /** Reports whether an edit only gives one command the corrected listing, which has passed the gate already. */
-function isSameAsCommands({ correction }: Fault, { edit, changes }: Patch): boolean {
+function isSameAsCommands({ correction }: Fault, { edits: [edit], changes }: Patch): boolean {
   const [[{ makers }, listing]] = changes;
   const isOwn = makers.some(
     ({ file, first, inputs }) => file === edit.file && first === edit.line && inputs.length === 0,
@@ -98,8 +100,8 @@ export class Patcher {
     return { ...found, remedies: [{ ...found.remedies[0], steps }] };
   }
 
-  /** Returns the edit that does what a verified fix does, and passes the same gate. `isCause` says that its line is the mistake. */
-  editFor(fix: Tried<Attempt>, baseline: Baseline): { edit: LineEdit; isCause: boolean } | undefined {
+  /** Returns the edits that do what a verified fix does, and pass the same gate. `cause` is the line of the mistake. */
+  editFor(fix: Tried<Attempt>, baseline: Baseline): { edits: LineEdit[]; cause?: LineEdit } | undefined {
     const { moves } = fix;
     const passes = ({ trial, found }: Patch): boolean => {
       const effects = baseline.measure(trial, {
@@ -115,10 +117,38 @@ export class Patcher {
     const [{ fault }] = moves;
     for (const patch of this.patches(fault, this.editsFor(fault)))
       if ((moves.length === 1 && isSameAsCommands(fault, patch)) || passes(patch))
-        return { edit: patch.edit, isCause: true };
-    const edit = this.addition([...fix.applied.values()]);
-    const patch = edit && this.run(edit, fault);
-    return patch && passes(patch) ? { edit: patch.edit, isCause: false } : undefined;
+        return { edits: [...patch.edits], cause: patch.edits[0] };
+    for (const patch of this.equivalents(moves))
+      if (passes(patch))
+        return { edits: patch.edits.toSorted((a, b) => b.line - a.line), cause: patch.edits[0] };
+    const added = this.addition([...fix.applied.values()]);
+    const patch = added && this.run([added], fault);
+    return patch && passes(patch) ? { edits: [added] } : undefined;
+  }
+
+  /** Yields the edits that leave exactly the objects that the commands do. The gate would not miss a ban of an absent client. */
+  private *equivalents(moves: readonly Move[]): Generator<Patch> {
+    const { loaded, lab } = this.failing;
+    const [{ fault, remedy }] = moves;
+    // An exception leaves the lines as they are, and the fresh runs of a cluster cost too much.
+    if (
+      !this.isEditable ||
+      moves.length > 1 ||
+      remedy.effect === "admits" ||
+      lab.orchestrators.nodes().length > 0
+    )
+      return;
+    if (makersOfFault(lab, fault).length === 0) return;
+    const trial = settledTrial(loaded);
+    trial.apply(remedy.steps);
+    const listingOf = (one: Lab): string =>
+      namespacesOf(one)
+        .flatMap((ns) => listedIn(one, ns, fault).map(({ text }) => text))
+        .join("\n");
+    for (const edits of lineChanges(loaded, lab, trial.lab, fault).slice(0, MAX_EDITS)) {
+      const patch = this.run(edits, fault);
+      if (patch !== null && listingOf(patch.trial.lab) === listingOf(trial.lab)) yield patch;
+    }
   }
 
   /** The files alone do not describe a lab with dumps, or with the calls of a program. */
@@ -158,17 +188,17 @@ export class Patcher {
   private *patches(found: Fault, edits: readonly LineEdit[]): Generator<Patch> {
     for (const edit of edits) {
       const key = JSON.stringify(edit);
-      if (!this.runs.has(key)) this.runs.set(key, this.run(edit, found));
+      if (!this.runs.has(key)) this.runs.set(key, this.run([edit], found));
       const patch = this.runs.get(key);
       const listing = patch?.changes.find(([one]) => isListingOf(found, one))?.[1];
       if (listing !== undefined && isAsProposed(found, listing)) yield patch!;
     }
   }
 
-  private run(edit: LineEdit, fault: Fault): Patch | null {
+  private run(edits: readonly LineEdit[], fault: Fault): Patch | null {
     const { loaded, lab } = this.failing;
     try {
-      const trial = new Trial({ ...loaded, ...loaded.withEdits([edit]) });
+      const trial = new Trial({ ...loaded, ...loaded.withEdits(edits) });
       // A command that no longer runs could cure the request by leaving a rule out.
       if (failedChanges(trial.results) > this.failures) return null;
       settle(trial.lab);
@@ -180,7 +210,7 @@ export class Patcher {
         const added = indexBy(lacking(after, before), ({ title }) => title);
         return lacking(before, after).map((one) => [one, added.get(one.title)?.shift()?.text] as const);
       });
-      return { edit, trial, found, changes };
+      return { edits, trial, found, changes };
     } catch (error) {
       if (error instanceof UsageError || error instanceof NotModelledError || error instanceof ScenarioError)
         return null;

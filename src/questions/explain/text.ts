@@ -120,12 +120,12 @@ function printOpened(fix: Fix, output: Output): void {
 
 /** The lines stay unwrapped, so that they can be copied. */
 function editLines({ file, line, old, text }: LineEdit): string[] {
-  const [first, ...added] = text.split("\n");
-  const changed = first === old ? [] : [`  - ${old.trim()}`, `  + ${first.trim()}`];
+  const lines = text === "" ? [] : text.split("\n");
+  const kept = lines.indexOf(old);
   return [
-    `  ${first === old ? "after " : ""}${file}:${line}:`,
-    ...changed,
-    ...added.map((one) => `  + ${one}`),
+    `  ${kept < 0 ? "" : kept === 0 ? "after " : "before "}${file}:${line}:`,
+    ...(kept < 0 ? [`  - ${old.trim()}`] : []),
+    ...lines.flatMap((one, i) => (i === kept ? [] : `  + ${one.trim()}`)),
   ];
 }
 

@@ -23,7 +23,7 @@ import {
   wordChanges,
 } from "./word-edits.ts";
 
-type Line = Omit<LineEdit, "text">;
+export type Line = Omit<LineEdit, "text">;
 
 /** Returns the operator's objects in a namespace. The elements of a set count only for a fault of that set. */
 export const listedIn = (lab: Lab, ns: NetNs, { object }: Fault): Listed[] => [
@@ -34,7 +34,7 @@ export const listedIn = (lab: Lab, ns: NetNs, { object }: Fault): Listed[] => [
 export const isListingOf = ({ object, correction }: Fault, one: Listed): boolean =>
   isSameObject(one.object, object) && (correction === undefined || one.text === correction.present);
 
-function makersOfFault(lab: Lab, found: Fault): readonly Passage[] {
+export function makersOfFault(lab: Lab, found: Fault): readonly Passage[] {
   const { machine, netns, kind, key } = found.object;
   const ns = namespaceOf(lab, machine, netns);
   if (ns === undefined) return [];
@@ -43,7 +43,7 @@ function makersOfFault(lab: Lab, found: Fault): readonly Passage[] {
   return listedIn(lab, ns, found).find((one) => isListingOf(found, one))?.makers ?? [];
 }
 
-function linesIn(loaded: LoadedLabFile, passages: readonly Passage[]): Line[] {
+export function linesIn(loaded: LoadedLabFile, passages: readonly Passage[]): Line[] {
   const files = new Map(
     distinct(passages.map(({ file }) => file)).map((file) => [file, userLines(loaded, file)]),
   );

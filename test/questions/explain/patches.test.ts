@@ -65,12 +65,48 @@ test("the uses of one definition of nft do not vouch for its value", () => {
   expect(explain("nft -f r", { r }).fix).toMatchObject({ edits: [{ file: "r", line: 1 }], notes: [] });
 });
 
-test("another fix follows the last block that configures anything", () => {
-  const { causes, fix } = explain(
-    `echo 0 >/proc/sys/net/ipv4/ip_forward\nif true; then\n${DNAT} 10.1.0.10\nfi\nexit`,
+const ADMIT = "-A FORWARD -d 10.1.0.10 -p tcp --dport 80 -j ACCEPT";
+const DENY = "-A FORWARD -i client -j DROP";
+
+test.each([
+  ["a parameter", "ON=0\necho $ON >/proc/sys/net/ipv4/ip_forward", 2, [[2, "ON=1"]]],
+  ["a stray route", "ip route add 10.1.0.10 dev client", 2, [[2, ""]]],
+  [
+    "a late rule",
+    `iptables-restore <<E\n*filter\n${DENY}\n${ADMIT}\nCOMMIT\nE`,
+    5,
+    [
+      [5, ""],
+      [4, `${ADMIT}\n${DENY}`],
+    ],
+  ],
+])("the patch for %s changes the user's line", (_, script, line, edits) => {
+  const { causes, fix } = explain(`${script}\n${DNAT} 10.1.0.10`);
+  expect(fix!.edits!.map((one) => [one.line, one.text])).toEqual(edits);
+  expect(causes[0].line).toBe(line);
+});
+
+test.each([
+  "-P FORWARD DROP",
+  "-A FORWARD -i client -p tcp --dport 80 -j REJECT",
+])("`%s` may be intended", (rule) => {
+  expect(
+    explain(`iptables ${rule}\n${DNAT} 10.1.0.10 -s 203.0.113.10`).causes.filter(
+      ({ certainty }) => certainty === "confirmed",
+    ),
+  ).toEqual([]);
+});
+
+test("a line that also makes another route stays", () => {
+  const { fix } = explain(
+    `for a in 10.1.0.10 192.0.2.9; do\n:\nip route add $a dev client\ndone\n${DNAT} 10.1.0.10`,
   );
-  expect(causes).toMatchObject([{ file: "up.sh", line: 2 }]);
-  expect(fix!.edits).toMatchObject([{ line: 5, text: "fi\nsysctl -w net.ipv4.ip_forward=1" }]);
+  expect(fix!.edits).toMatchObject([{ line: 6 }]);
+});
+
+test("another fix follows the last block that configures anything", () => {
+  const { fix } = explain(`ip -n web route del default\nif true; then\n${DNAT} 10.1.0.10\nfi\nexit`);
+  expect(fix!.edits).toMatchObject([{ line: 5, text: expect.stringMatching(/^fi\n.*ip route add/) }]);
 });
 
 test("a public namespace gets no route in place of source NAT", () => {
