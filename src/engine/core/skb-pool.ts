@@ -6,10 +6,7 @@ import { applyLazyEncap } from "./flow-cache/lazy-encap.ts";
 import { Skb } from "./skb.ts";
 import { PacketTrace } from "./trace.ts";
 
-/**
- * The headroom of a new packet. It fits the 50-byte VXLAN header plus ESP, and the nested headers of a tunnel
- * that loops into itself until the transmit recursion limit stops it.
- */
+/** The headroom of a new packet. It fits the 50-byte VXLAN header plus ESP. Further tunnels use `cowHead`. */
 const HEADROOM = 256;
 const SMALL_BYTES = 2048;
 const LARGE_BYTES = 65536 + 512;

@@ -17,8 +17,8 @@ export function innerHeaderLen(ns: NetNs, type: number): number {
   return type === ETH_P_IPV6 && ns.ipv6 !== null ? IP6_HLEN : 0;
 }
 
-/** Makes room for the headers of an IPv6 underlay. It may replace the buffer. */
-export function udpTunnel6Prepare(skb: Skb): void {
+/** Makes room for the headers of a UDP tunnel. It may replace the buffer. */
+export function udpTunnelPrepare(skb: Skb): void {
   if (skb.data >= OUTER_HEADROOM) return;
   // Pending rewrites and flow IDs stand for offsets in the old buffer.
   applyLazyEncap(skb);

@@ -14,7 +14,7 @@ import { skbScrubPacket } from "../core/skb-scrub.ts";
 import { TRACE_PMTUD, TRACE_VXLAN_ENCAP } from "../core/trace.ts";
 import { isVlanProtocol, VLAN_HLEN } from "../core/vlan.ts";
 import { ip6BuildHeader } from "../inet/ip6-header.ts";
-import { innerHeaderLen, udpTunnel6Prepare } from "../inet/udp-tunnel.ts";
+import { innerHeaderLen, udpTunnelPrepare } from "../inet/udp-tunnel.ts";
 import { ipSelectIdent } from "../ipv4/ip-ident.ts";
 import { ipBuildHeader, ipDefaultTtl, ipLocalOut } from "../ipv4/ip-output.ts";
 import { ipv4Of } from "../ipv4/ipv4-net.ts";
@@ -97,7 +97,7 @@ function vxlanXmitOne(vxlan: VxlanDev, skb: Skb, rdst: VxlanRdst): void {
   const length = skb.length - skb.gsoExcess - ETH_HLEN;
   if (rec !== null) rec.limitLength(mtu - length);
   if (length > mtu && tunnelTooBig(vxlan, skb, mtu)) return;
-  if (cfg.family === 6) udpTunnel6Prepare(skb);
+  udpTunnelPrepare(skb);
   if (cfg.family === 6 && skb.csumStart !== 0) buildWithoutOffloads(vxlan, skb, rdst, dst, srcPort);
   else vxlanBuildSkb(vxlan, skb, rdst, dst, srcPort);
 }

@@ -84,3 +84,11 @@ test("a bridge answers its own ARP request for a suppressed port", () => {
   expect(shell("arping -c 1 -w 1 -I br0 <5.3>")).toContain(B.toUpperCase());
   expect(frames().map(({ dev }) => dev)).toEqual(["w1"]);
 });
+
+test("a tunnel whose underlay is its own bridge ends at the recursion limit", () => {
+  const { shell, ns } = router(
+    `${vtep("remote <5.9>")[0]}; ip address add <5.1>/24 dev br0; ip neigh add <5.9> lladdr ${B} dev br0`,
+  );
+  shell("ping -c 1 -W 1 10.0.5.9 || true");
+  expect(ns.device("vx")!.txPackets).toBeGreaterThan(2);
+});

@@ -12,7 +12,7 @@ import type { LazyCipher } from "../../core/flow-cache/lazy-encap.ts";
 import type { Skb } from "../../core/skb.ts";
 import { IPSKB_IGNORE_DF } from "../../core/skb.ts";
 import { skbScrubPacket } from "../../core/skb-scrub.ts";
-import { udpTunnel6Prepare } from "../../inet/udp-tunnel.ts";
+import { udpTunnelPrepare } from "../../inet/udp-tunnel.ts";
 import { ipSelectIdent } from "../../ipv4/ip-ident.ts";
 import { ipBuildHeader, ipDefaultTtl, ipLocalOut } from "../../ipv4/ip-output.ts";
 import { ipv4Of } from "../../ipv4/ipv4-net.ts";
@@ -73,7 +73,7 @@ export function sendTo(
     skb.drop(dst?.dev === dev ? DROP.LOOP : DROP.IP_NOROUTE);
     return false;
   }
-  if (is6) udpTunnel6Prepare(skb);
+  if (is6) udpTunnelPrepare(skb);
   const length = skb.length;
   skbScrubPacket(skb, true);
   skb.innerCsumLevel = skb.csumLevel;
