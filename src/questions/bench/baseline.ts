@@ -3,6 +3,7 @@
 import type { ParameterValues } from "../../lab/file/parameters.ts";
 import type { Doubt } from "../../lab/verdict.ts";
 import { badArgument } from "../../util/arguments.ts";
+import { numberText } from "../../util/number-text.ts";
 import { plural } from "../../util/plural.ts";
 import { changeText, exceedsTolerance } from "../../util/tolerance.ts";
 import { setUpText, variedNames } from "../set-ups.ts";
@@ -177,11 +178,41 @@ function changeOf(figure: Figure, oldRun: SetUpFigures, newRun: SetUpFigures, pe
   ];
 }
 
+/** Pairs the backends by their rank, because the names of containers differ between runs. */
+const byRank = <T>(before: readonly T[] | undefined, now: readonly T[] = []): [T, T][] =>
+  Array.isArray(before) && before.length === now.length ? now.map((one, i) => [before[i], one]) : [];
+
+/** Finds a backend that has become slower, although it decides none of the figures. */
+function backendChanges(before: NetworkFigures, now: NetworkFigures, percent: number): Change[] {
+  const delayed = byRank(before.backendMediansMs, now.backendMediansMs)
+    .slice(1, -1)
+    .map(([old, [low]]) => [Number(old?.[1]), low])
+    .find(([old, low]) => low > old && exceedsTolerance(old, low, percent));
+  const narrowed = byRank(before.backendBitsPerSecond, now.backendBitsPerSecond)
+    .find(([old, rate]) => rate < old && exceedsTolerance(old, rate, percent))
+    ?.map((rate) => rate / 1e6);
+  const worse = (label: string, unit: string, pair: readonly number[] | undefined): Change[] =>
+    pair === undefined
+      ? []
+      : [
+          {
+            isWorse: true,
+            text: `${label}: ${pair.map((one) => `${numberText(one)} ${unit}`).join(" -> ")}${changeText(pair[0], pair[1])}`,
+          },
+        ];
+  return [
+    ...worse("Another backend, p50", "ms", delayed),
+    ...worse("Slowest link to a backend", "Mbit/s", narrowed),
+  ];
+}
+
 /** Returns the figures that have changed by more than `percent`. */
 export function changesOf(before: SetUpFigures, now: SetUpFigures, percent: number): Change[] {
   const changes = COMPARED.filter((figure) => figureOf(before, figure) !== undefined).flatMap((figure) =>
     changeOf(figure, before, now, percent),
   );
+  if (!changes.some(({ isWorse }) => isWorse))
+    changes.push(...backendChanges(before.network, now.network, percent));
   if (now.path.fragmented && !before.path.fragmented)
     changes.push({ isWorse: true, text: "Full packets are now fragmented" });
   if (now.responsePath?.fragmented && before.responsePath?.fragmented === false)

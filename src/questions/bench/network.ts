@@ -4,6 +4,7 @@ import { xfrmStateDump } from "../../engine/ctl/xfrm.ts";
 import { MS, SEC } from "../../engine/sim/sim.ts";
 import type { MachineObserver } from "../../host/observer.ts";
 import { mayBeProxy } from "../../host/proxy-programs.ts";
+import { shortList } from "../../inspect/reach/wording.ts";
 import type { Lab } from "../../lab/lab.ts";
 import { type Caption, PART_FRAMES, RANK, sampled } from "../../lab/samples.ts";
 import { UsageError } from "../../util/errors.ts";
@@ -29,7 +30,7 @@ import { ROUND, willRepeat } from "./repeats.ts";
 import { backendFigures, REQUEST_TIMEOUT_NS, Request, requestFigures } from "./request.ts";
 import { idleSeries, type Series } from "./series.ts";
 import { type SlowRequest, sampleSlowest, slowestOf } from "./slowest.ts";
-import { cycleIntervals, idleIntervals, repeated } from "./spread.ts";
+import { cycleIntervals, idleIntervals, rankedMedians, repeated } from "./spread.ts";
 import type { BenchFigures, Intervals, NetworkFigures, RequestFigures } from "./types.ts";
 
 const REQUESTS = 1000;
@@ -99,12 +100,33 @@ function sampleRequests(
   return sampled(lab, "requests", send, () => IDLE_CAPTION, PART_FRAMES.start);
 }
 
-function noteProxies({ notes }: Lab, requests: readonly Request[]): void {
-  for (const backend of new Set(requests.map(({ connection }) => connection.backend)))
-    if (backend?.owner && mayBeProxy(backend.owner.comm))
-      notes.add(
-        `the path ends at ${backend.owner.comm}; if it is a proxy, use \`load\` to include its backends`,
-      );
+function noteBackends({ notes }: Lab, requests: readonly Request[], paths: readonly BackendPath[]): void {
+  const backends = [...new Set(requests.flatMap(({ connection }) => connection.backend ?? []))];
+  for (const { owner } of backends)
+    if (owner && mayBeProxy(owner.comm))
+      notes.add(`the path ends at ${owner.comm}; if it is a proxy, use \`load\` to include its backends`);
+  const rare = backends.filter((one) => !paths.some(({ backend }) => backend === one)).map(backendName);
+  if (rare.length > 0)
+    notes.add(
+      `too few connections reach ${shortList(rare)}, so the goodput and the path cover only the other backends`,
+    );
+}
+
+/** The goodput is that of one backend, and a mean dilutes each. A baseline needs them all. */
+function eachBackend(
+  requests: readonly Request[],
+  paths: readonly BackendPath[],
+): Pick<NetworkFigures, "backendMediansMs" | "backendBitsPerSecond"> {
+  const backendMediansMs = rankedMedians(requests);
+  if (backendMediansMs.length < 2) return {};
+  const rates = paths
+    .map(({ links }) => slowestRate(links))
+    .filter(Number.isFinite)
+    .sort((a, b) => a - b);
+  return {
+    backendMediansMs,
+    ...(rates.length === backendMediansMs.length && { backendBitsPerSecond: rates }),
+  };
 }
 
 function encryptionNs(lab: Lab): number {
@@ -227,7 +249,7 @@ function measureFigures(
   progress("measuring the request latency");
   const sent = sampleRequests(slowest, lab, connect, paths);
   const requests = repeated(sent, REQUESTS);
-  noteProxies(lab, sent);
+  noteBackends(lab, sent, paths);
   // Responses come last, so that the figures above meet the same random losses as in older baselines.
   progress("measuring the goodput of responses");
   const back = traceResponses(lab, connect, paths);
@@ -259,6 +281,7 @@ function measureFigures(
       encryptionNs: encryptionNs(lab),
       ...requestFigures(requests),
       ...backendFigures(requests),
+      ...eachBackend(requests, paths),
       emulatedRequests: sent.length,
     },
     intervals: intervalsOf(up, down, sent, traced),

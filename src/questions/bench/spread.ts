@@ -106,20 +106,26 @@ function meanInterval(times: readonly number[]): Interval {
   return [Math.max(0, mean - margin), mean + margin];
 }
 
+/** Returns the intervals of the lowest median among the backends, of the next one, and so on. */
+export function rankedMedians(requests: readonly RequestOutcome[]): Interval[] {
+  const medians = timesByBackend(requests).map(({ timesMs }) => percentileInterval(timesMs, 50));
+  const [lows, highs] = [0, 1].map((end) => medians.map((interval) => interval[end]).sort((a, b) => a - b));
+  return lows.map((low, i) => [low, highs[i]]);
+}
+
 /** Returns the intervals of idle requests, each of which may have met another backend or a loss. */
 export function idleIntervals(requests: readonly RequestOutcome[], isRandomPath: boolean): Intervals {
   const times = sortedTimesMs(requests);
   const { "network.failedRequests": failures, ...percentiles } = requestIntervals("network", requests);
-  const medians = timesByBackend(requests).map(({ timesMs }) => percentileInterval(timesMs, 50));
-  const [lows, highs] = [0, 1].map((end) => medians.map((interval) => interval[end]));
+  const medians = rankedMedians(requests);
   return {
     ...percentiles,
     // Where nothing is lost at random, the first failure is a change.
     ...((isRandomPath || times.length < requests.length) && { "network.failedRequests": failures }),
     ...(times.length > 0 && {
       "network.meanRequestMs": meanInterval(times),
-      "network.backendMs.fastest": [Math.min(...lows), Math.min(...highs)],
-      "network.backendMs.slowest": [Math.max(...lows), Math.max(...highs)],
+      "network.backendMs.fastest": medians[0],
+      "network.backendMs.slowest": medians.at(-1)!,
     }),
   };
 }

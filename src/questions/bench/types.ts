@@ -50,6 +50,10 @@ export interface NetworkFigures extends RequestFigures {
   readonly encryptionNs: number;
   /** The lowest and highest of the backends' median latencies; null without a response. Earlier releases lack them. */
   readonly backendMs?: Readonly<Record<"fastest" | "slowest", number>> | null;
+  /** For several backends, in ascending order: the interval of each one's median latency. */
+  readonly backendMediansMs?: readonly Interval[];
+  /** Likewise, the rate of the slowest link to each. Absent unless all were traced, and have a limit. */
+  readonly backendBitsPerSecond?: readonly number[];
   /** Fewer than `requests` if the rest would only have repeated them. */
   readonly emulatedRequests?: number;
   /** Where the time of the two transfers went; empty without a goodput. Results of earlier releases lack them. */

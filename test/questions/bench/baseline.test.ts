@@ -117,3 +117,21 @@ test.each([
 ])("a path with %j and the MSS %s has the fault %s", (change, mssBytes, fault) => {
   expect(String(faultOf({ ...network(change), path: { ...RUN.path, mssBytes } }))).toMatch(fault);
 });
+
+test.each([
+  [21, 10e6, []],
+  [30, 10e6, ["Another backend, p50: 21 ms -> 30 ms (+42.9%)"]],
+  [15, 20e6, []],
+  [20, 5e6, ["Slowest link to a backend: 10 Mbit/s -> 5 Mbit/s (-50%)"]],
+])("a backend with %d ms and %d bit/s that decides no figure", (ms, rate, expected) => {
+  const runWith = (middle: number, slowest: number) => ({
+    ...RUN,
+    ...network({
+      backendMediansMs: [5, middle, 80].map((one) => [one, one + 1]),
+      backendBitsPerSecond: [slowest, 50e6, 50e6],
+    }),
+  });
+  expect(changesOf(runWith(20, 10e6), runWith(ms, rate), 5)).toEqual(
+    expected.map((text) => ({ isWorse: true, text })),
+  );
+});

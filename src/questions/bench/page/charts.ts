@@ -8,7 +8,7 @@ import type { CurvePlot, Point } from "./data.ts";
 
 const CURVES_WIDTH = 520;
 const LINES_WIDTH = 330;
-const MARGIN = { left: 52, right: 32 };
+const MARGIN = { left: 56, right: 32 };
 
 /** The palette of Okabe and Ito, which stays distinct with colour blindness, with violet and grey for its yellow and black. */
 const COLOURS = ["#0a84d0", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#8661c5", "#858585"];
@@ -32,6 +32,7 @@ export function curveChart(plot: CurvePlot, shown: readonly number[]): Element {
       width: Math.min(CURVES_WIDTH, window.innerWidth - 70),
       height: 210,
       marginLeft: MARGIN.left,
+      marginRight: MARGIN.right,
       marginTop: 12,
       marginBottom: 44,
       x: { ...x, labelAnchor: "center", labelArrow: "none", labelOffset: 38 },
