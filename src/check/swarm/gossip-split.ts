@@ -3,7 +3,7 @@
  * and entries that are written by hand would repair nothing.
  */
 
-import { formatIp } from "../../engine/wire/ip-address.ts";
+import { formatIp, isIp6 } from "../../engine/wire/ip-address.ts";
 import { fault } from "../../inspect/failure/failure.ts";
 import { objectAt } from "../../inspect/failure/object.ts";
 import { shortList } from "../../inspect/reach/wording.ts";
@@ -60,7 +60,9 @@ function splitsOf(lab: Lab, nodes: readonly ClusterNode[], overlays: readonly Ov
 function unansweredArp(lab: Lab, lost: ClusterNode, others: readonly ClusterNode[]): Explanation | undefined {
   const link = addressesIn(lost.machine.hostNs).find(({ addr }) => addr === lost.address);
   const asked = others.flatMap(({ name }) =>
-    unansweredOf(dumpOf(lab, name)!.namespaces[0]).map((address) => ({ name, address })),
+    unansweredOf(dumpOf(lab, name)!.namespaces[0]).flatMap((address) =>
+      isIp6(address) ? [] : { name, address },
+    ),
   );
   const own = asked.find(({ address }) => address === lost.address);
   if (own !== undefined) {

@@ -100,14 +100,27 @@ export const isDefault = ({ prefixLen, family }: FibAlias): boolean => prefixLen
 const longestMatch = (routes: readonly FibAlias[], address: IpNumber): FibAlias | undefined =>
   routes.filter((one) => has(routeRange(one), address)).sort((a, b) => b.prefixLen - a.prefixLen)[0];
 
+const sharesSubnet = (a: NetDevice, b: NetDevice, family: IpFamily): boolean =>
+  routableAddresses(a, family).some(({ local, prefixLen }) =>
+    routableAddresses(b, family).some((one) => ipInPrefix(one.local, local, prefixLen)),
+  );
+
+/** Returns the entrance from which another dumped host could route a client to the link of `dev`. */
+function routerBeside(dev: NetDevice, source: IpNumber, all: readonly Entrance[]): Entrance | undefined {
+  const family = familyOfNumber(source);
+  const exits = all
+    .filter((one) => one.dev.ns !== dev.ns && sharesSubnet(one.dev, dev, family))
+    .flatMap(({ dev: near }) => {
+      const exit = longestMatch(nextHopsOf(near.ns, family), source)?.dev;
+      return exit === near ? [] : exit;
+    });
+  return all.find((one) => exits.includes(one.dev));
+}
+
 /** Returns the namespace that has the next hop of a route on one of the entrances `all`. */
 export function dumpedGateway({ gateway, dev: own }: FibAlias, all: readonly Entrance[]): NetNs | undefined {
   // A link-local address is unique only on its link.
-  const isNear = (dev: NetDevice): boolean =>
-    !ipNeedsZone(gateway) ||
-    routableAddresses(dev, 6).some(({ local, prefixLen }) =>
-      routableAddresses(own!, 6).some((one) => ipInPrefix(one.local, local, prefixLen)),
-    );
+  const isNear = (dev: NetDevice): boolean => !ipNeedsZone(gateway) || sharesSubnet(dev, own!, 6);
   return all.find(
     ({ dev }) =>
       [...addressesOf(dev), ...addresses6Of(dev)].some(({ local }) => local === gateway) && isNear(dev),
@@ -115,7 +128,7 @@ export function dumpedGateway({ gateway, dev: own }: FibAlias, all: readonly Ent
 }
 
 /**
- * Returns the entrance of the dumped gateway that a client must pass before `dev`, because the route back leads to it.
+ * Returns the entrance of the dumped gateway that a client must pass before `dev`, because the route back leads to it or is missing.
  * There is none for a client inside that gateway, such as a pod of a cluster's node.
  */
 export function entranceBefore(
@@ -125,9 +138,11 @@ export function entranceBefore(
 ): Entrance | undefined {
   const family = familyOfNumber(source);
   const route = longestMatch(routesThrough(dev, family), source);
-  const gateway = route && dumpedGateway(route, all);
+  if (route === undefined)
+    return longestMatch(nextHopsOf(dev.ns, family), source) ? undefined : routerBeside(dev, source, all);
+  const gateway = dumpedGateway(route, all);
   if (gateway === undefined) return undefined;
   const own = all.filter((one) => one.dev.ns === gateway && carries(one.dev, family));
   const back = longestMatch(nextHopsOf(gateway, family), source);
-  return own.find((one) => one.dev === back?.dev) ?? (isDefault(route!) ? own[0] : undefined);
+  return own.find((one) => one.dev === back?.dev) ?? (isDefault(route) ? own[0] : undefined);
 }

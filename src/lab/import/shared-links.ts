@@ -4,7 +4,7 @@
  */
 
 import { formatMac, parseIp4 } from "../../engine/wire/address.ts";
-import { ipInPrefix } from "../../engine/wire/ip-address.ts";
+import { ipInPrefix, parseIp } from "../../engine/wire/ip-address.ts";
 import type { DumpNetns, NodeDump } from "./dump.ts";
 import type { DumpedNic } from "./import-machine.ts";
 import { isJson, jsonList, linksOf, macOf, type Values, values } from "./link-json.ts";
@@ -21,8 +21,8 @@ export interface DumpedNeighbour {
 }
 
 /** The importer reports a malformed section. */
-function entriesOf({ sections }: DumpNetns): Values[] {
-  const section = sections.get("neigh");
+function entriesOf({ sections }: DumpNetns, name: string = "neigh"): Values[] {
+  const section = sections.get(name);
   return section === undefined || !isJson(section) ? [] : jsonList(section, values, new Problems(""));
 }
 
@@ -35,10 +35,16 @@ export const neighboursOf = (netns: DumpNetns): DumpedNeighbour[] =>
     return { address, mac: lladdr, isStatic, isStale: /STALE/.test(String(state)) };
   });
 
-/** Returns the IPv4 addresses from which a namespace got no ARP reply. */
+/** Returns the addresses from which a namespace got no ARP reply or neighbour advertisement. */
 export const unansweredOf = (netns: DumpNetns): number[] =>
-  entriesOf(netns).flatMap(({ dst, state }) =>
-    /FAILED|INCOMPLETE/.test(String(state)) ? (parseIp4(String(dst)) ?? []) : [],
+  [...entriesOf(netns), ...entriesOf(netns, "neigh6")].flatMap(({ dst, state }) =>
+    /FAILED|INCOMPLETE/.test(String(state)) ? (parseIp(String(dst)) ?? []) : [],
+  );
+
+/** Returns those from which it has got one. */
+export const answeredOf = (netns: DumpNetns): number[] =>
+  [...entriesOf(netns), ...entriesOf(netns, "neigh6")].flatMap(({ dst, lladdr }) =>
+    typeof lladdr === "string" ? (parseIp(String(dst)) ?? []) : [],
   );
 
 /** Returns the MAC addresses of a namespace. Linux can answer ARP for one interface with that of another. */

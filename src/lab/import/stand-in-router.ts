@@ -1,14 +1,14 @@
 /** Configures a router that the import has invented, beyond the addresses of its NICs. Addresses are int32 values. */
 
 import type { NetNs } from "../../engine/core/net-ns.ts";
-import { addressAdd, addressDel, addressesOf } from "../../engine/ctl/address.ts";
+import { addressAdd, addressDel, addresses6Of, addressesOf } from "../../engine/ctl/address.ts";
 import { iptAppend } from "../../engine/ctl/iptables.ts";
 import { routeAdd } from "../../engine/ctl/route.ts";
 import { formatIp4, isPrivateIp4 } from "../../engine/wire/address.ts";
 import type { Announced } from "./announced.ts";
 import type { NodeDump } from "./dump.ts";
 import { succeeds } from "./problems.ts";
-import { neighboursOf, unansweredOf } from "./shared-links.ts";
+import { answeredOf, unansweredOf } from "./shared-links.ts";
 
 export const PRIVATE_RANGES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"];
 
@@ -59,12 +59,14 @@ export function configureStandIn(ns: NetNs, standIn: StandInRouter): void {
   for (const [chain, rule] of natRules(standIn)) iptAppend(ns, "nat", chain, rule);
 }
 
-/** Takes from the stand-ins each address that got no ARP reply in some dump, and a reply in none. */
+/** Takes from the stand-ins each address that got no reply in some dump, and a reply in none. */
 export function silenceFailedNeighbours(standIns: readonly NetNs[], dumps: readonly NodeDump[]): void {
   const hosts = dumps.flatMap(({ namespaces }) => namespaces.slice(0, 1));
-  const answering = hosts.flatMap(neighboursOf).map(({ address }) => address);
+  const answering = hosts.flatMap(answeredOf);
   const silent = hosts.flatMap(unansweredOf).filter((address) => !answering.includes(address));
   for (const dev of standIns.flatMap((ns) => ns.devices()))
-    for (const { local, prefixLen } of addressesOf(dev).filter((one) => silent.includes(one.local)))
+    for (const { local, prefixLen } of [...addressesOf(dev), ...addresses6Of(dev)].filter((one) =>
+      silent.includes(one.local),
+    ))
       succeeds(() => addressDel(dev, local, prefixLen));
 }

@@ -477,3 +477,15 @@ test("a NETMAP of all foreign addresses ends the search", () => {
   const iptables = table("nat", "PREROUTING ! -d 203.0.113.0/24 -j NETMAP --to 203.0.113.0/24");
   expect(ask(dump([ETH0], { iptables }), { onlyOpen: "80/tcp" }).rows.length).toBeLessThan(100);
 });
+
+test("a host without a route back is still behind its dumped gateway", () => {
+  const { lab } = start(
+    dump([ETH0, device(3, "eth1", inet("10.1.0.1", 24))], {
+      iptables: table("filter", "FORWARD -j DROP"),
+      sysctl: "net.ipv4.ip_forward = 1",
+    }),
+    dump([device(4, "eth0", inet("10.1.0.10", 24))], { route: [] }),
+  );
+  const { rows } = reach(lab, { from, source: "198.51.100.7", to: "10.1.0.10:80" });
+  expect(rows).toMatchObject([{ outcomes: [{ reason: "NETFILTER_DROP" }] }]);
+});
